@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -17,16 +18,16 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Redis and SQLite have faults for some seconds. The others only start, and all names are acquired and released.
+// Redis and SQLite have one round of all faults. The others only start, and all names are acquired and released.
 func TestChaos(t *testing.T) {
-	duration := map[string]time.Duration{"redis": 10 * time.Second, "sqlite": 10 * time.Second}
+	duration := map[string]time.Duration{"redis": time.Second, "sqlite": time.Second}
 	for name := range stores {
 		if name == "kubernetes" { // takes a quarter of an hour to build
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := config{out: t.Output(), time: duration[name], lease: 2 * time.Second, processes: 3, patience: 2 * time.Minute}
+			c := config{out: t.Output(), time: duration[name], only: regexp.MustCompile(""), lease: 2 * time.Second, processes: 3, patience: 2 * time.Minute}
 			if err := run(t.Context(), c, name); err != nil {
 				t.Fatal(err)
 			}
@@ -52,7 +53,7 @@ func TestCheck(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got := ""
-			if err := check(test.history); err != nil {
+			if err := check(test.history, checkOrder, checkLinearizable); err != nil {
 				got = err.Error()
 			}
 			if got != test.want {
@@ -63,13 +64,13 @@ func TestCheck(t *testing.T) {
 }
 
 // porcupine finds the same errors without checkOrder.
-func TestIsLinearizable(t *testing.T) {
+func TestCheckLinearizable(t *testing.T) {
 	for want, histories := range map[bool][][]term{
 		true:  {{{token: 1, first: 1, last: 5}, {token: 2, first: 6, last: 7}}},
 		false: {{{token: 1, first: 1, last: 5}, {token: 2, first: 3, last: 7}}, {{token: 2, first: 1, last: 2}, {token: 1, first: 3, last: 4}}},
 	} {
 		for _, history := range histories {
-			if got := isLinearizable(history); got != want {
+			if got := checkLinearizable(history) == nil; got != want {
 				t.Errorf("%v: got %v, want %v", history, got, want)
 			}
 		}

@@ -8,14 +8,12 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 )
 
-// check returns an error for each rule that the terms break: at any instant, a name has one valid term at most, and each term has a greater
-// token than those before it.
-func check(history []term) error {
+// check applies the checks to the terms of each name, sorted by their beginning. It returns the errors of the first check that fails for each name.
+func check(history []term, checks ...func([]term) error) error {
 	byName := make(map[string][]term)
 	for _, t := range history {
 		byName[t.name] = append(byName[t.name], t)
@@ -24,17 +22,19 @@ func check(history []term) error {
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		terms := byName[name]
 		slices.SortFunc(terms, func(a, b term) int { return cmp.Compare(a.first, b.first) })
-		found := checkOrder(terms)
-		if len(found) == 0 && !isLinearizable(terms) {
-			found = append(found, fmt.Errorf("the terms of %s are not linearizable", name))
+		for _, check := range checks {
+			if err := check(terms); err != nil {
+				broken = append(broken, err)
+				break
+			}
 		}
-		broken = append(broken, found...)
 	}
 	return errors.Join(broken...)
 }
 
-// checkOrder checks the terms of one name, which are sorted by their beginning.
-func checkOrder(terms []term) (broken []error) {
+// checkOrder checks that at most one of the terms is valid at any instant, and that each has a greater token than those before it.
+func checkOrder(terms []term) error {
+	var broken []error
 	for i, t := range terms[1:] {
 		before := terms[i]
 		switch {
@@ -45,12 +45,12 @@ func checkOrder(terms []term) (broken []error) {
 			broken = append(broken, fmt.Errorf("%s gets the token %d after %d", t.name, t.token, before.token))
 		}
 	}
-	return broken
+	return errors.Join(broken...)
 }
 
-// isLinearizable checks the terms of one name with porcupine, as a lock whose tokens grow. This check is independent of checkOrder:
+// checkLinearizable checks the terms of one name with porcupine, as a lock whose tokens grow. This check is independent of checkOrder:
 // it knows only when each process began to hold the lease and when it last had it.
-func isLinearizable(terms []term) bool {
+func checkLinearizable(terms []term) error {
 	type operation struct {
 		acquire bool
 		token   uint64
@@ -76,7 +76,10 @@ func isLinearizable(terms []term) bool {
 			porcupine.Operation{ClientId: 2 * i, Input: operation{true, t.token}, Call: int64(min(t.asked, t.first)), Return: int64(t.first)},
 			porcupine.Operation{ClientId: 2*i + 1, Input: operation{false, t.token}, Call: int64(t.last), Return: ended})
 	}
-	return porcupine.CheckOperationsTimeout(model, operations, time.Minute) != porcupine.Illegal
+	if !porcupine.CheckOperations(model, operations) {
+		return fmt.Errorf("the terms of %s are not linearizable", terms[0].name)
+	}
+	return nil
 }
 
 // count returns a text like "3 kills, 2 pauses", in alphabetical order.

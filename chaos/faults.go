@@ -3,28 +3,22 @@ package main
 import (
 	"context"
 	"math/rand/v2"
+	"regexp"
+	"slices"
 	"syscall"
 	"time"
 )
 
 // fault is a kind of fault. inject causes it, and ends it before it returns.
 type fault struct {
-	name    string
-	server  bool // the store needs a server
-	restore bool // the store can be restored from a copy of its data
-	inject  func(ctx context.Context, r *runner) error
+	name   string
+	server bool // the store needs a server
+	inject func(ctx context.Context, r *runner) error
 }
 
 var faults = []fault{
-	{name: "process killed", inject: func(_ context.Context, r *runner) error {
-		i := rand.N(len(r.processes))
-		killed := r.processes[i]
-		r.processes = append(r.processes[:i], r.processes[i+1:]...)
-		if err := killed.kill(); err != nil {
-			return err
-		}
-		return r.start()
-	}},
+	{name: "process killed", inject: func(_ context.Context, r *runner) error { return r.replace((*process).kill) }},
+	{name: "process closed", inject: func(_ context.Context, r *runner) error { return r.replace((*process).stop) }},
 	{name: "process suspended", inject: func(ctx context.Context, r *runner) error {
 		p := r.someProcess()
 		if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
@@ -77,22 +71,19 @@ var faults = []fault{
 		r.sleep(ctx)
 		return r.store.server.Start(ctx)
 	}},
-	{name: "older data restored", restore: true, inject: func(ctx context.Context, r *runner) error {
-		r.store.server.Kill()
-		restore, err := r.store.save()
-		if err == nil {
-			err = r.store.server.Start(ctx)
-		}
-		if err != nil {
-			return err
-		}
-		r.sleep(ctx)
-		r.store.server.Kill()
-		if err := restore(); err != nil {
-			return err
-		}
-		return r.store.server.Start(ctx)
-	}},
+	{name: "older data restored", inject: restoreOlderData},
+	{name: "all data lost", inject: loseAllData},
+}
+
+// replace ends a random process, and starts a new one.
+func (r *runner) replace(end func(*process) error) error {
+	i := rand.N(len(r.processes))
+	p := r.processes[i]
+	r.processes = slices.Delete(r.processes, i, i+1)
+	if err := end(p); err != nil {
+		return err
+	}
+	return r.start()
 }
 
 // sleep waits for up to two lease durations.
@@ -103,11 +94,11 @@ func (r *runner) sleep(ctx context.Context) {
 	}
 }
 
-// drawFault returns a random fault that the store can have.
-func (r *runner) drawFault() fault {
-	for {
-		if f := faults[rand.N(len(faults))]; (!f.server || r.store.server != nil) && (!f.restore || r.store.save != nil) {
-			return f
-		}
-	}
+// faults returns the faults that the store can have, and whose names match a pattern, in a random order.
+func (s *store) faults(pattern *regexp.Regexp) []fault {
+	chosen := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+		return f.server && s.server == nil || !pattern.MatchString(f.name)
+	})
+	rand.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
+	return chosen
 }

@@ -1,10 +1,12 @@
 package main
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -19,8 +21,8 @@ import (
 type term struct {
 	name  string
 	token uint64
-	// asked is when the process began to hold the term. first is when Valid had returned true for the first time, and last
-	// is when the last call that returned true was made. So the term was valid at every instant from first to last.
+	// asked is when the process began to hold the term. first and last are the times just before the first and the last call of Valid
+	// that returned true. A term never becomes valid again, so it was valid at every instant from first to last.
 	asked, first, last actor.Instant
 	// ended is when a call of Valid had returned false. It is 0 if there was none: the process has released the lease, or has ended.
 	ended actor.Instant
@@ -40,12 +42,21 @@ const (
 	lineLength = 16 + 5*21 + 1
 )
 
-func createJournal(path string) (*journal, error) {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+func openJournal(path string) (*journal, error) {
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return nil, err
 	}
 	return &journal{file: file}, nil
+}
+
+// add appends a line, and returns its number. It writes under the lock, so that the file never has a gap.
+func (j *journal) add(t term) (line int64, err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	line = j.lines
+	j.lines++
+	return line, j.write(line, t)
 }
 
 func (j *journal) write(line int64, t term) error {
@@ -58,21 +69,18 @@ func (j *journal) write(line int64, t term) error {
 func (j *journal) hold(ctx context.Context, t *simba.Term, duration time.Duration) error {
 	var clock actor.SystemClock
 	entry := term{name: t.Name(), token: t.Token(), asked: clock.Now()}
-	j.mu.Lock()
-	line := j.lines
-	j.lines++
-	j.mu.Unlock()
+	line, err := j.add(entry)
+	if err != nil {
+		return err
+	}
 	ignoresContext := rand.N(10) == 0
-	for end := entry.asked.Add(duration); ; time.Sleep(time.Millisecond) {
+	for end := entry.asked.Add(duration); ; {
 		called := clock.Now()
 		valid := t.Valid()
-		switch now := clock.Now(); {
-		case !valid:
-			entry.ended = now
-		case entry.first == 0:
-			entry.first, entry.last = now, now
-		default:
-			entry.last = max(entry.last, called)
+		if valid {
+			entry.first, entry.last = cmp.Or(entry.first, called), called
+		} else {
+			entry.ended = clock.Now()
 		}
 		if err := j.write(line, entry); err != nil {
 			return err
@@ -80,6 +88,8 @@ func (j *journal) hold(ctx context.Context, t *simba.Term, duration time.Duratio
 		if !valid || !entry.last.Before(end) || ctx.Err() != nil && !ignoresContext {
 			return nil
 		}
+		// An overlap is most likely at the deadline, so the process looks more often before it.
+		time.Sleep(min(max(t.Remaining()/4, time.Millisecond), 10*time.Millisecond, end.Sub(called)))
 	}
 }
 
@@ -90,27 +100,31 @@ func readJournals(dir string) (history []term, err error) {
 		return nil, err
 	}
 	for _, path := range paths {
-		terms, failed := readJournal(path)
+		terms, failed := readJournal(path, 0)
 		history, err = append(history, terms...), errors.Join(err, failed)
 	}
 	return history, err
 }
 
-func readJournal(path string) (terms []term, err error) {
+// readJournal returns the terms that were added since the journal had the given size.
+func readJournal(path string, size int64) (terms []term, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	lines := bufio.NewScanner(file)
-	for lines.Scan() {
-		var t term
-		if _, err := fmt.Sscan(lines.Text(), &t.name, &t.token, &t.asked, &t.first, &t.last, &t.ended); err != nil {
-			return nil, fmt.Errorf("%s: invalid line %q: %w", path, lines.Text(), err)
+	text, err := io.ReadAll(io.NewSectionReader(file, size-size%lineLength, math.MaxInt64))
+	if err != nil {
+		return nil, err
+	}
+	for ; len(text) >= lineLength; text = text[lineLength:] { // the process may be writing the rest
+		line, t := string(text[:lineLength]), term{}
+		if _, err := fmt.Sscan(line, &t.name, &t.token, &t.asked, &t.first, &t.last, &t.ended); err != nil {
+			return nil, fmt.Errorf("%s: invalid line %q: %w", path, line, err)
 		}
 		if t.first != 0 { // otherwise it was over before the process looked
 			terms = append(terms, t)
 		}
 	}
-	return terms, lines.Err()
+	return terms, nil
 }

@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -23,12 +24,17 @@ func main() {
 		runWorker(os.Args[2:])
 		return
 	}
-	c := config{out: os.Stdout, patience: time.Minute}
+	c := config{out: os.Stdout, patience: time.Minute, only: new(regexp.Regexp)}
 	names := flag.String("store", strings.Join(slices.Sorted(maps.Keys(stores)), ","), "the stores, one after the other")
-	flag.DurationVar(&c.time, "time", time.Minute, "how long each store is tested")
+	flag.DurationVar(&c.time, "time", time.Minute, "how long each store is tested; the last round of faults is completed")
+	flag.TextVar(c.only, "faults", regexp.MustCompile(""), "inject only the faults whose names match this `regexp`")
 	flag.DurationVar(&c.lease, "lease", 2*time.Second, "the lease duration of the processes")
 	flag.IntVar(&c.processes, "processes", 4, "the number of processes")
 	flag.Parse()
+	if c.processes < 2 || c.time <= 0 || flag.NArg() > 0 {
+		fmt.Fprintln(os.Stderr, "chaos: want at least 2 processes, a time above 0, and no arguments after the flags")
+		os.Exit(2)
+	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -36,6 +42,9 @@ func main() {
 	for name := range strings.SplitSeq(*names, ",") {
 		if err := run(ctx, c, name); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", name, err))
+		}
+		if ctx.Err() != nil {
+			break
 		}
 	}
 	if failed != nil {

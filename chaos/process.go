@@ -16,10 +16,11 @@ import (
 
 // process is a worker that runs.
 type process struct {
-	cmd    *exec.Cmd
-	proxy  *proxy.Proxy // between it and the server; nil for a store without a server
-	stderr output
-	ended  chan struct{}
+	cmd     *exec.Cmd
+	journal string       // the path
+	proxy   *proxy.Proxy // between it and the server; nil for a store without a server
+	stderr  output
+	ended   chan struct{}
 }
 
 // output keeps the end of what a process has printed.
@@ -46,7 +47,10 @@ func (o *output) String() string {
 // start starts another process.
 func (r *runner) start() error {
 	r.started++
-	p := &process{ended: make(chan struct{})}
+	p := &process{journal: filepath.Join(r.dir, strconv.Itoa(r.started)), ended: make(chan struct{})}
+	if err := os.WriteFile(p.journal, nil, 0o600); err != nil {
+		return err
+	}
 	url := r.store.url
 	if r.store.addr != "" {
 		var err error
@@ -55,8 +59,7 @@ func (r *runner) start() error {
 		}
 		url = strings.Replace(url, r.store.addr, p.proxy.Addr, 1)
 	}
-	journal := filepath.Join(r.dir, strconv.Itoa(r.started))
-	p.cmd = exec.Command(os.Args[0], workerCommand, r.name, url, journal, r.lease.String())
+	p.cmd = exec.Command(os.Args[0], workerCommand, r.name, url, p.journal, r.lease.String())
 	p.cmd.Env = append(os.Environ(), workerVariable+"=1")
 	p.cmd.Stderr = &p.stderr
 	if err := p.cmd.Start(); err != nil {
@@ -69,6 +72,8 @@ func (r *runner) start() error {
 	r.processes = append(r.processes, p)
 	return nil
 }
+
+func (p *process) String() string { return "process " + filepath.Base(p.journal) }
 
 func (p *process) hasEnded() bool {
 	select {

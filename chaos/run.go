@@ -5,17 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
+	"regexp"
+	"slices"
+	"strings"
 	"time"
-
-	"github.com/simba-go/simba/actor"
 )
 
 // config has the sizes of a run.
 type config struct {
 	out       io.Writer
-	time      time.Duration // of a run
+	time      time.Duration  // of a run, at least
+	only      *regexp.Regexp // matches the names of the faults to inject
 	lease     time.Duration
 	processes int
 	patience  time.Duration // how long the processes may take to recover from a fault
@@ -25,7 +28,7 @@ type config struct {
 func run(ctx context.Context, c config, storeName string) (err error) {
 	open, ok := stores[storeName]
 	if !ok {
-		return errors.New("unknown store")
+		return fmt.Errorf("unknown store: want one of %s", strings.Join(slices.Sorted(maps.Keys(stores)), ", "))
 	}
 	fmt.Fprintf(c.out, "%s: starting the store, and %d processes that compete for %d names\n", storeName, c.processes, len(electionNames)+len(lockNames))
 	s, err := open(ctx)
@@ -33,17 +36,29 @@ func run(ctx context.Context, c config, storeName string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
+	if len(s.faults(c.only)) == 0 {
+		return fmt.Errorf("no fault of this store matches %q; chaos/README.md lists the faults", c.only)
+	}
+	if s.prepare != nil {
+		if err := s.prepare(ctx); err != nil {
+			return err
+		}
+	}
 	dir, err := os.MkdirTemp("", "simba-chaos-")
 	if err != nil {
 		return err
 	}
 	r := &runner{config: c, name: storeName, store: s, dir: dir, faults: make(map[string]int)}
-	err = errors.Join(r.loop(ctx), r.stopAll())
+	if err = r.loop(ctx); ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	err = errors.Join(err, r.endAll((*process).stop))
 	history, failed := readJournals(dir)
-	if err = errors.Join(err, failed, check(history)); err != nil {
+	if err = errors.Join(err, failed, check(history, checkOrder, checkLinearizable)); err != nil {
 		return fmt.Errorf("%w\nthe journals are in %s", err, dir)
 	}
-	r.report(history, "no name had two valid terms at once, and the tokens of each name increased")
+	fmt.Fprintf(c.out, "%s: %s\n", storeName, count(r.faults))
+	fmt.Fprintf(c.out, "%s: passed with %d terms: no name had two valid terms at once, and the tokens of each name increased\n", storeName, len(history))
 	return os.RemoveAll(dir)
 }
 
@@ -58,79 +73,89 @@ type runner struct {
 	faults    map[string]int
 }
 
-// loop injects faults until the time is over. After each one it waits until all names have had a new owner.
+// loop injects rounds of faults until the time is over. A round has each fault once. After each fault, loop waits until the processes have recovered.
 func (r *runner) loop(ctx context.Context) error {
-	for range r.config.processes {
-		if err := r.start(); err != nil {
-			return err
-		}
+	if err := r.startAll(); err != nil {
+		return err
 	}
 	if err := r.awaitProgress(ctx, "the start"); err != nil {
 		return err
 	}
-	begun, reported := time.Now(), time.Now()
-	for time.Since(begun) < r.time && ctx.Err() == nil {
-		f := r.drawFault()
-		r.faults[f.name]++
-		if err := f.inject(ctx, r); err != nil {
-			return fmt.Errorf("%s: %w", f.name, err)
-		}
-		if err := r.awaitProgress(ctx, f.name); err != nil {
-			return err
-		}
-		if time.Since(reported) > 10*time.Second {
-			reported = time.Now()
-			history, err := readJournals(r.dir)
-			if err != nil {
-				return err
+	for begun := time.Now(); time.Since(begun) < r.time; {
+		for _, f := range r.store.faults(r.only) {
+			fmt.Fprintf(r.out, "%s: %6v  %s\n", r.name, time.Since(begun).Round(time.Second), f.name)
+			r.faults[f.name]++
+			if err := f.inject(ctx, r); err != nil {
+				return fmt.Errorf("%s: %w", f.name, err)
 			}
-			if err := check(history); err != nil {
+			if err := r.awaitProgress(ctx, f.name); err != nil {
 				return err
-			}
-			r.report(history, fmt.Sprintf("%v left", max(0, r.time-time.Since(begun)).Round(time.Second)))
-		}
-	}
-	return nil
-}
-
-func (r *runner) report(history []term, state string) {
-	fmt.Fprintf(r.out, "%s: %d terms, %s: %s\n", r.name, len(history), count(r.faults), state)
-}
-
-// awaitProgress waits until each name has been acquired again since now.
-func (r *runner) awaitProgress(ctx context.Context, after string) error {
-	begun := actor.SystemClock{}.Now()
-	for end := time.Now().Add(r.patience); ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-		for _, p := range r.processes {
-			if p.hasEnded() {
-				return fmt.Errorf("a process has ended by itself:\n%s", p.stderr.String())
 			}
 		}
 		history, err := readJournals(r.dir)
 		if err != nil {
 			return err
 		}
-		acquired := make(map[string]bool)
-		for _, t := range history {
-			if t.first > begun {
-				acquired[t.name] = true
-			}
-		}
-		if len(acquired) == len(electionNames)+len(lockNames) {
-			return nil
-		}
-		if time.Now().After(end) {
-			return fmt.Errorf("%v after %s, only %d names were acquired again, want %d; one of the processes says:\n%s",
-				r.patience, after, len(acquired), len(electionNames)+len(lockNames), r.processes[0].stderr.String())
+		if check(history, checkOrder) != nil {
+			return errors.New("the last round of faults has broken a rule") // run says which
 		}
 	}
 	return nil
 }
 
-func (r *runner) stopAll() (err error) {
-	for _, p := range r.processes {
-		err = errors.Join(err, p.stop())
+// awaitProgress waits until each name and each process has had a new term.
+func (r *runner) awaitProgress(ctx context.Context, after string) error {
+	sizes := make([]int64, len(r.processes))
+	for i, p := range r.processes {
+		info, err := os.Stat(p.journal)
+		if err != nil {
+			return err
+		}
+		sizes[i] = info.Size()
 	}
+	for end := time.Now().Add(r.patience); ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		missing := slices.Concat(electionNames, lockNames)
+		suspect := r.processes[0]
+		for i, p := range r.processes {
+			if p.hasEnded() {
+				return fmt.Errorf("%v has ended by itself:\n%s", p, p.stderr.String())
+			}
+			terms, err := readJournal(p.journal, sizes[i])
+			if err != nil {
+				return err
+			}
+			if len(terms) == 0 {
+				missing, suspect = append(missing, p.String()), p
+			}
+			for _, t := range terms {
+				missing = slices.DeleteFunc(missing, func(name string) bool { return name == t.name })
+			}
+		}
+		if len(missing) == 0 {
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("%s: no new term within %v for %s; the log of %v:\n%s",
+				after, r.patience, strings.Join(missing, ", "), suspect, suspect.stderr.String())
+		}
+	}
+	return ctx.Err()
+}
+
+func (r *runner) startAll() error {
+	for range r.config.processes {
+		if err := r.start(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *runner) endAll(end func(*process) error) (err error) {
+	for _, p := range r.processes {
+		err = errors.Join(err, end(p))
+	}
+	r.processes = nil
 	return err
 }
 

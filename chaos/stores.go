@@ -24,14 +24,17 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-// store is a store that runs, and is ready to grant leases.
+// store is a store that runs.
 type store struct {
 	url    string
 	addr   string // the part of url that a proxy replaces; empty without a server
 	server server // nil without a server
+	data   storage
 	stop   func() error
-	// save copies the data of a server that was killed. It is nil unless the server grants no lease at first when it starts with older data.
-	save func() (restore func() error, err error)
+
+	prepare  func(context.Context) error // lets the new store grant leases at once; may be nil
+	restored recovery                    // after older data were restored
+	wiped    recovery                    // after all data were lost
 }
 
 // server is a server that can fail.
@@ -44,73 +47,134 @@ type server interface {
 
 // stores start the stores.
 var stores = map[string]func(context.Context) (*store, error){
-	"sqlite": func(context.Context) (*store, error) {
-		dir, err := os.MkdirTemp("", "simba-chaos-sqlite-")
-		return &store{url: filepath.Join(dir, "leases.db"), stop: func() error { return os.RemoveAll(dir) }}, err
-	},
-	"redis": func(context.Context) (*store, error) {
-		redis, err := servers.Redis("--appendonly", "yes")
-		s, err := onServer(redis, err)(nil)
-		if err == nil {
-			s.save = redis.Save
-		}
-		return s, err
-	},
-	"postgres": func(ctx context.Context) (*store, error) {
-		return onServer(servers.Postgres())(func(s *servers.Server) error {
-			conn, err := pgx.Connect(ctx, s.URL)
-			if err != nil {
-				return err
-			}
-			return errors.Join(postgres.Migrate(ctx, conn, postgres.Options{}), conn.Close(ctx))
-		})
-	},
-	"mysql": func(ctx context.Context) (*store, error) {
-		return onServer(servers.MariaDB("--innodb-flush-log-at-trx-commit=2"))(func(s *servers.Server) error {
-			config, err := mysql.ParseURL(s.URL)
-			if err != nil {
-				return err
-			}
-			return mysql.Migrate(ctx, config)
-		})
-	},
-	"zookeeper": func(context.Context) (*store, error) {
-		return onServer(servers.ZooKeeper())(nil)
-	},
-	"etcd": func(context.Context) (*store, error) {
-		program, err := servers.Build("../backend/etcd/testserver", "testserver")
+	"sqlite":     startSQLite,
+	"redis":      startRedis,
+	"postgres":   startPostgres,
+	"mysql":      startMySQL,
+	"zookeeper":  startZooKeeper,
+	"etcd":       startEtcd,
+	"nats":       startNATS,
+	"kubernetes": startKubernetes,
+	"s3":         startS3,
+}
+
+func startSQLite(context.Context) (*store, error) {
+	dir, err := os.MkdirTemp("", "simba-chaos-sqlite-")
+	if err != nil {
+		return nil, err
+	}
+	folder := sqliteFolder(dir)
+	return &store{url: filepath.Join(folder.data(), "leases.db"), data: folder, prepare: folder.Wipe, stop: func() error { return os.RemoveAll(dir) }}, nil
+}
+
+func startRedis(context.Context) (*store, error) {
+	return onServer(servers.Redis("--appendonly", "yes"))
+}
+
+func startPostgres(context.Context) (*store, error) {
+	s, err := onServer(servers.Postgres())
+	if err != nil {
+		return nil, err
+	}
+	s.prepare = func(ctx context.Context) error {
+		conn, err := pgx.Connect(ctx, s.url)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		return onServer(servers.Etcd(program))(nil)
-	},
-	"nats": func(ctx context.Context) (*store, error) {
-		program, err := servers.Build(".", "nats-server")
+		return errors.Join(postgres.Migrate(ctx, conn, postgres.Options{}), conn.Close(ctx))
+	}
+	s.restored, s.wiped = recovery{wait: true}, recovery{wait: true, repair: s.prepare}
+	return s, nil
+}
+
+func startMySQL(context.Context) (*store, error) {
+	s, err := onServer(servers.MariaDB("--innodb-flush-log-at-trx-commit=2"))
+	if err != nil {
+		return nil, err
+	}
+	s.prepare = func(ctx context.Context) error {
+		config, err := mysql.ParseURL(s.url)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		return onServer(servers.NATS(program))(func(s *servers.Server) error { return migrate(ctx, "nats", s.URL) })
-	},
-	"kubernetes": func(ctx context.Context) (*store, error) {
-		program, err := servers.Build("../backend/kubernetes/testserver", "testserver")
-		if err != nil {
-			return nil, err
+		return mysql.Migrate(ctx, config)
+	}
+	s.restored, s.wiped = recovery{wait: true}, recovery{wait: true, repair: s.prepare}
+	return s, nil
+}
+
+func startZooKeeper(context.Context) (*store, error) {
+	s, err := onServer(servers.ZooKeeper())
+	if err != nil {
+		return nil, err
+	}
+	s.prepare = func(ctx context.Context) error { return migrate(ctx, "zookeeper", s.url) }
+	s.restored.repair = func(ctx context.Context) error { return deleteZooKeeperTree(ctx, s.addr, "/simba") }
+	return s, nil
+}
+
+func startEtcd(context.Context) (*store, error) {
+	program, err := servers.Build("../backend/etcd/testserver", "testserver")
+	if err != nil {
+		return nil, err
+	}
+	s, err := onServer(servers.Etcd(program))
+	if err != nil {
+		return nil, err
+	}
+	s.restored.repair = func(ctx context.Context) error { return deleteEtcdKey(ctx, s.addr, "simba/clock") }
+	return s, nil
+}
+
+func startNATS(context.Context) (*store, error) {
+	program, err := servers.Build(".", "nats-server")
+	if err != nil {
+		return nil, err
+	}
+	s, err := onServer(servers.NATS(program))
+	if err != nil {
+		return nil, err
+	}
+	s.prepare = func(ctx context.Context) error { return migrate(ctx, "nats", s.url) }
+	s.restored.wait = true
+	return s, nil
+}
+
+func startKubernetes(context.Context) (*store, error) {
+	program, err := servers.Build("../backend/kubernetes/testserver", "testserver")
+	if err != nil {
+		return nil, err
+	}
+	server, err := servers.KubeAPIServer(program)
+	s, err := onServer(server, err)
+	if err != nil {
+		return nil, err
+	}
+	createNamespace := func(ctx context.Context) error {
+		_, err := server.KubeCall(ctx, "POST", "/api/v1/namespaces", "apiVersion: v1\nkind: Namespace\nmetadata: {name: chaos}")
+		return err
+	}
+	s.prepare = func(ctx context.Context) error {
+		if err := createNamespace(ctx); err != nil {
+			return err
 		}
-		return onServer(servers.KubeAPIServer(program))(func(s *servers.Server) error {
-			if _, err := s.KubeCall(ctx, "POST", "/api/v1/namespaces", "apiVersion: v1\nkind: Namespace\nmetadata: {name: chaos}"); err != nil {
-				return err
-			}
-			return migrate(ctx, "kubernetes", s.URL)
-		})
-	},
-	"s3": func(ctx context.Context) (*store, error) {
-		server := newS3Server()
-		if err := server.Start(ctx); err != nil {
-			return nil, err
-		}
-		url := "s3://chaos?region=local&endpoint=http://" + server.addr
-		return &store{url: url, addr: server.addr, server: server, stop: func() error { server.Kill(); return nil }}, migrate(ctx, "s3", url)
-	},
+		return migrate(ctx, "kubernetes", s.url)
+	}
+	s.restored.wait, s.wiped.repair = true, createNamespace
+	return s, nil
+}
+
+func startS3(ctx context.Context) (*store, error) {
+	server := newS3Server()
+	if err := server.Start(ctx); err != nil {
+		return nil, err
+	}
+	url := "s3://" + bucket + "?region=local&endpoint=http://" + server.addr
+	return &store{
+		url: url, addr: server.addr, server: server, data: server, stop: func() error { server.Kill(); return nil },
+		prepare:  func(ctx context.Context) error { return migrate(ctx, "s3", url) },
+		restored: recovery{wait: true},
+	}, nil
 }
 
 // migrate declares that a store is new, so that it grants leases at once.
@@ -122,19 +186,12 @@ func migrate(ctx context.Context, name, url string) error {
 	return errors.Join(store.(interface{ Migrate(context.Context) error }).Migrate(ctx), closeStore())
 }
 
-// onServer returns the store on a server that was started, after prepare, which may be nil.
-func onServer(server *servers.Server, err error) func(prepare func(*servers.Server) error) (*store, error) {
-	return func(prepare func(*servers.Server) error) (*store, error) {
-		if err != nil {
-			return nil, err
-		}
-		if prepare != nil {
-			if err := prepare(server); err != nil {
-				return nil, errors.Join(err, server.Stop())
-			}
-		}
-		return &store{url: server.URL, addr: server.Addr, server: server, stop: server.Stop}, nil
+// onServer returns the store on a server that was started.
+func onServer(server *servers.Server, err error) (*store, error) {
+	if err != nil {
+		return nil, err
 	}
+	return &store{url: server.URL, addr: server.Addr, server: server, data: server, stop: server.Stop}, nil
 }
 
 // openStore opens the store in a worker. It tries again until the server is available.

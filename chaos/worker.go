@@ -8,9 +8,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/simba-go/simba"
 )
@@ -22,6 +23,9 @@ const (
 	// workerVariable is set for workers, so that a test binary can be one.
 	workerVariable = "SIMBA_CHAOS_WORKER"
 )
+
+// maxHold is the longest time for which a worker holds a lock.
+const maxHold = 50 * time.Millisecond
 
 // The names for which the workers compete.
 var (
@@ -44,7 +48,7 @@ func work(ctx context.Context, storeName, url, journalPath, lease string) error 
 	if err != nil {
 		return err
 	}
-	j, err := createJournal(journalPath)
+	j, err := openJournal(journalPath)
 	if err != nil {
 		return err
 	}
@@ -64,29 +68,42 @@ func work(ctx context.Context, storeName, url, journalPath, lease string) error 
 		return errors.Join(err, closeStore())
 	}
 	w := &worker{client: client, journal: j, lease: duration}
-	var running sync.WaitGroup
-	errs := make(chan error, len(electionNames)+len(lockNames))
-	for _, name := range electionNames {
-		running.Go(func() { errs <- w.elect(ctx, name) })
-	}
-	for i := range lockNames {
-		running.Go(func() { errs <- w.lock(ctx, i) })
-	}
-	running.Wait()
-	close(errs)
-	for e := range errs {
-		err = errors.Join(err, e)
-	}
-	closing, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	client.Close(closing) // the server may be unavailable
-	return errors.Join(err, closeStore())
+	return errors.Join(w.run(ctx), closeStore())
 }
 
 type worker struct {
 	client  *simba.Client
 	journal *journal
 	lease   time.Duration
+}
+
+// run competes for all names until stop is done, or until a call returns an unexpected error. Then it closes the client. Half of the workers
+// end their calls first. The others close the client while it holds leases and waits in queues.
+func (w *worker) run(stop context.Context) error {
+	calls, endCalls := context.WithCancel(context.Background())
+	defer endCalls()
+	running, ctx := errgroup.WithContext(calls)
+	for _, name := range electionNames {
+		running.Go(func() error { return w.elect(ctx, name) })
+	}
+	for i := range lockNames {
+		running.Go(func() error { return w.lock(ctx, i) })
+	}
+	select {
+	case <-stop.Done():
+	case <-ctx.Done():
+	}
+	if rand.N(2) == 0 {
+		endCalls()
+		running.Wait() // returns the same error again below
+	}
+	closing, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	w.client.Close(closing) // the server may be unavailable
+	if err := running.Wait(); stop.Err() == nil || !errors.Is(err, simba.ErrClosed) {
+		return err
+	}
+	return nil
 }
 
 // elect leads again and again, each time for up to a lease duration.
@@ -102,30 +119,34 @@ func (w *worker) elect(ctx context.Context, name string) error {
 	return nil
 }
 
-// lock locks a name again and again, and sometimes the next one with it.
+// lock locks a name again and again, and sometimes the next one with it. One call in five gives up soon, and so leaves the queue.
 func (w *worker) lock(ctx context.Context, i int) error {
 	for ctx.Err() == nil {
-		names := []string{lockNames[i]}
+		names, patience := []string{lockNames[i]}, time.Hour
 		if rand.N(5) == 0 {
 			names = append(names, lockNames[(i+1)%len(lockNames)])
 		}
-		locks, err := w.client.LockAll(ctx, names...)
-		if ctx.Err() != nil {
-			return nil
+		if rand.N(5) == 0 {
+			patience = rand.N(2 * maxHold)
+		}
+		waiting, cancel := context.WithTimeout(ctx, patience)
+		locks, err := w.client.LockAll(waiting, names...)
+		gaveUp := err != nil && waiting.Err() != nil
+		cancel()
+		if gaveUp {
+			continue
 		}
 		if err != nil {
 			return err
 		}
-		duration := rand.N(50 * time.Millisecond)
-		var holding sync.WaitGroup
+		duration := rand.N(maxHold)
+		var holding errgroup.Group
 		for _, t := range locks.Terms() {
-			holding.Go(func() {
-				if err := w.journal.hold(ctx, t, duration); err != nil {
-					panic(err) // the disk is full, for example
-				}
-			})
+			holding.Go(func() error { return w.journal.hold(ctx, t, duration) })
 		}
-		holding.Wait()
+		if err := holding.Wait(); err != nil {
+			return err
+		}
 		release, cancel := context.WithTimeout(context.Background(), w.lease)
 		locks.Release(release) // continues in the background if the server is not available
 		cancel()

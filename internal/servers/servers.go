@@ -230,6 +230,14 @@ func (s *Server) Save() (restore func() error, err error) {
 	return func() error { return copyFolder(saved, data) }, copyFolder(data, saved)
 }
 
+// Wipe deletes the data of the server, which must have ended. After Start, it is like a new server at the same address.
+func (s *Server) Wipe(ctx context.Context) error {
+	if err := os.RemoveAll(filepath.Join(s.dir, "data")); err != nil || s.spec.prepare == nil {
+		return err
+	}
+	return s.spec.prepare(ctx, s)
+}
+
 // copyFolder replaces the folder to by a copy of from, with the same owners and permissions.
 func copyFolder(from, to string) error {
 	if err := os.RemoveAll(to); err != nil {

@@ -54,7 +54,7 @@ func prepare() (etcd string, err error) {
 		}
 	}
 	config := embed.NewConfig()
-	config.Dir, config.LogLevel = "etcd", "error"
+	config.Dir, config.LogLevel = "data", "error"
 	anyPort := neturl.URL{Scheme: "http", Host: "127.0.0.1:0"}
 	config.ListenClientUrls, config.ListenPeerUrls = []neturl.URL{anyPort}, []neturl.URL{anyPort}
 	server, err := embed.StartEtcd(config)
