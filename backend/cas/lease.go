@@ -55,7 +55,7 @@ type attempt struct {
 
 // acquire acquires a name, if no other session holds it, and sets its outcome.
 func (a *attempt) acquire(ctx context.Context, i int, name string) error {
-	if state, known := a.store.takeFree(name); known && a.withheld == 0 {
+	if state, known := a.takeFree(name); known && a.withheld == 0 {
 		if done, err := a.take(ctx, i, state); done || err != nil {
 			return err
 		}
@@ -330,7 +330,7 @@ func (sess *session) release(ctx context.Context, l backend.Lease) error {
 		}
 		sess.recordReleased(l.Name)
 		if released.Session == "" {
-			s.addFree(released)
+			sess.addFree(released)
 		}
 		return nil
 	}

@@ -28,6 +28,9 @@ type session struct {
 	renewals  uint64        // the number of the last answered renewal
 	renewedAt actor.Instant // when that renewal was sent
 	leases    map[string]nameState
+	// free has names that the session has released, to acquire them again without a read. A later session must not use these
+	// versions: the store may have lost data in between, and given the same versions to other records.
+	free map[string]nameState
 	// possible has the names that the session may own without knowing it, because the outcome of a call is unknown, or
 	// because it is in their queues. A name is checked in each renewal, at least until the given time.
 	possible map[string]actor.Instant
@@ -43,7 +46,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	}
 	sess := &session{
 		store: s, id: rand.Text(), label: label, lease: lease, renewing: make(chan struct{}, 1), revision: newRevision(),
-		leases: make(map[string]nameState), possible: make(map[string]actor.Instant),
+		leases: make(map[string]nameState), free: make(map[string]nameState), possible: make(map[string]actor.Instant),
 		busy: make(map[string]bool), unlocked: make(chan struct{}),
 	}
 	err := sess.write(ctx)
@@ -202,11 +205,6 @@ func (s *Store) CloseSession(ctx context.Context, id string) error {
 	if owned, err := sess.ownedLeases(ctx); err == nil {
 		_ = parallel(len(owned), func(i int) error { return sess.release(ctx, owned[i]) })
 	}
-	s.mu.Lock()
-	last := len(s.sessions) == 0
-	s.mu.Unlock()
-	if last {
-		_ = s.forget(ctx, 0)
-	}
+	_ = sess.forget(ctx, 0)
 	return nil
 }

@@ -29,7 +29,6 @@ type Store struct {
 	sessions map[string]*session    // those that this store has opened, and that have not ended
 	seen     map[string]observation // session id -> when its record changed last
 	ended    map[string]bool        // sessions that have ended for good
-	free     map[string]nameState   // free names that this store released, to acquire again without reading them
 	sweeping bool                   // a sweep runs, or has run within the last sweepInterval
 }
 
@@ -45,7 +44,7 @@ func New(kv KV) *Store {
 	s := &Store{
 		kv: kv, clock: actor.SystemClock{}, wall: func() uint64 { return uint64(time.Now().UnixMicro()) },
 		sessions: make(map[string]*session), seen: make(map[string]observation),
-		ended: make(map[string]bool), free: make(map[string]nameState),
+		ended: make(map[string]bool),
 	}
 	s.lifetime, s.cancel = context.WithCancel(context.Background())
 	return s

@@ -286,6 +286,60 @@ func TestStoreLosesItsData(t *testing.T) {
 	}
 }
 
+// A session that has not noticed the loss of all data gets no lease, also after another client has begun to use the empty store.
+func TestLostSessionInNewStore(t *testing.T) {
+	kv := cas.NewMemory()
+	owner, lost := openDriver(t, kv, time.Hour), openDriver(t, kv, time.Hour)
+	owner.acquire("a")
+	kv.Clear()
+	first := &driver{Store: cas.New(kv), t: t}
+	defer first.Close()
+	first.open(time.Hour)
+	for range 2 { // the second attempt finds the record of the first one
+		if outcomes, err := lost.Acquire(t.Context(), lost.session, []string{"a"}, backend.Each); err == nil {
+			t.Errorf("a session that the store has lost got an answer about a lease that is still valid: %+v", outcomes)
+		}
+	}
+}
+
+// replacedKV is a store that a test replaces by a new one, whose versions begin again.
+type replacedKV struct{ cas.KV }
+
+// A store that has lost data gives the same versions to other records. A new session neither replaces nor deletes a record by a
+// version from before.
+func TestVersionsRepeatAfterLoss(t *testing.T) {
+	for name, use := range map[string]func(*driver){
+		"acquire": func(d *driver) { d.acquire("a") },
+		"close":   func(d *driver) { d.CloseSession(context.Background(), d.session) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				kv := &replacedKV{cas.NewMemory()}
+				d := openDriver(t, kv, time.Hour)
+				d.release(d.acquire("a")...)
+				released, _ := kv.Get(t.Context(), "lease/a")
+				synctest.Wait()
+
+				kv.KV = cas.NewMemory()
+				owner := openDriver(t, kv, time.Hour)
+				owner.renew(0)
+				owner.acquire("a")
+				if held, _ := kv.Get(t.Context(), "lease/a"); held.Version != released.Version {
+					t.Fatalf("the test needs equal versions, and has %q and %q", held.Version, released.Version)
+				}
+				if _, err := d.Renew(t.Context(), d.session, 0, false); !errors.Is(err, backend.ErrExpired) {
+					t.Fatalf("Renew of a lost session returned %v, want ErrExpired", err)
+				}
+				d.open(time.Hour)
+				use(d)
+				if len(owner.renew(0).Leases) != 1 {
+					t.Error("the owner has lost its lease")
+				}
+			})
+		})
+	}
+}
+
 func TestStress(t *testing.T) {
 	kv := cas.NewMemory()
 	drivertest.StressBatches(t, open(t, kv), open(t, kv))

@@ -10,12 +10,14 @@ func (s *Store) nextToken(last uint64) uint64 { return max(last+1, s.wall()) }
 
 // aboveFloor returns r with a token above the floor if r is a new record. Earlier records of the name may have been deleted, and
 // the floor is at least as great as their tokens.
+//
+// It fails if the store grants no lease yet. Only a session from before a loss of all data creates a record then.
 func (s *Store) aboveFloor(ctx context.Context, r leaseRecord) (leaseRecord, error) {
 	if !r.Created {
 		return r, nil
 	}
 	state, version, err := s.readState(ctx)
-	if err == nil && version == "" {
+	if err == nil && (version == "" || state.New) {
 		err = errLostData
 	}
 	r.Token = max(r.Token, state.Floor+1)
@@ -33,43 +35,43 @@ func (s *Store) raiseFloor(ctx context.Context, token uint64) error {
 	})
 }
 
-// maxFree is the largest number of free names whose records the store keeps for the next acquisition. When there are more, it
+// maxFree is the largest number of free names whose records a session keeps for the next acquisition. When there are more, it
 // deletes most of them.
 const maxFree = 256
 
 // addFree remembers a free name, whose record need not be read before it is acquired again.
-func (s *Store) addFree(state nameState) {
-	s.mu.Lock()
-	s.free[state.name] = state
-	full := len(s.free) > maxFree
-	s.mu.Unlock()
+func (sess *session) addFree(state nameState) {
+	sess.mu.Lock()
+	sess.free[state.name] = state
+	full := len(sess.free) > maxFree
+	sess.mu.Unlock()
 	if full {
-		s.background(func(ctx context.Context) { _ = s.forget(ctx, maxFree/4) })
+		sess.store.background(func(ctx context.Context) { _ = sess.forget(ctx, maxFree/4) })
 	}
 }
 
-// takeFree returns the record of a free name, if the store knows it, and forgets it.
-func (s *Store) takeFree(name string) (nameState, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	state, ok := s.free[name]
-	delete(s.free, name)
+// takeFree returns the record of a free name, if the session knows it, and forgets it.
+func (sess *session) takeFree(name string) (nameState, bool) {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	state, ok := sess.free[name]
+	delete(sess.free, name)
 	return state, ok
 }
 
-// forget deletes the records of free names that this store has released, except for the given number of them.
-func (s *Store) forget(ctx context.Context, keep int) error {
+// forget deletes the records of free names that the session has released, except for the given number of them.
+func (sess *session) forget(ctx context.Context, keep int) error {
 	var names []nameState
-	s.mu.Lock()
-	for name, state := range s.free {
-		if len(s.free) <= keep {
+	sess.mu.Lock()
+	for name, state := range sess.free {
+		if len(sess.free) <= keep {
 			break
 		}
-		delete(s.free, name)
+		delete(sess.free, name)
 		names = append(names, state)
 	}
-	s.mu.Unlock()
-	return s.deleteFree(ctx, names)
+	sess.mu.Unlock()
+	return sess.store.deleteFree(ctx, names)
 }
 
 // deleteFree deletes the records of free names, unless they have changed. It keeps those with a note.
