@@ -1,6 +1,7 @@
 package nats_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -49,6 +50,29 @@ func TestServerRestarts(t *testing.T) {
 			s = startServer(t, folder, port)
 		}
 	})
+}
+
+// A store that is open creates its bucket again if the server has lost it, and withholds leases.
+func TestServerLosesItsData(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), -1)
+	port := s.Addr().(*net.TCPAddr).Port
+	store := openStore(t, newBucket(s.Addr().String()))
+	stopServer(s)
+	startServer(t, t.TempDir(), port)
+
+	var grant backend.Grant
+	drivertest.Eventually(t, "the store opens a session", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // a request on the old connection gets no answer
+		defer cancel()
+		var err error
+		grant, err = store.Open(ctx, time.Hour, "")
+		return err == nil
+	})
+	outcomes, err := store.Acquire(drivertest.Context(t), grant.Session, []string{"a"}, backend.Each)
+	if err != nil || outcomes[0].Withheld == 0 {
+		t.Errorf("the new bucket returned %+v, %v, want the lease withheld", outcomes, err)
+	}
 }
 
 // The process of the only server is killed, and starts again with its data.

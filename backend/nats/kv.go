@@ -17,6 +17,8 @@ import (
 //
 // Records have no TTL: JetStream drops the TTL of a key when the key is updated.
 type bucket struct {
+	js       jetstream.JetStream
+	config   jetstream.StreamConfig // of the stream when it was opened
 	kv       jetstream.KeyValue
 	stream   jetstream.Stream // has the records as messages
 	subjects string           // the beginning of their subjects
@@ -56,7 +58,7 @@ func (b *bucket) Put(ctx context.Context, key string, value []byte, version stri
 	var written uint64
 	var err error
 	if version == "" {
-		written, err = b.kv.Create(ctx, toBucket.Replace(key), value)
+		written, err = b.create(ctx, toBucket.Replace(key), value)
 	} else {
 		var revision uint64
 		if revision, err = strconv.ParseUint(version, 10, 64); err == nil {
@@ -67,6 +69,18 @@ func (b *bucket) Put(ctx context.Context, key string, value []byte, version stri
 		return "", explain(err)
 	}
 	return strconv.FormatUint(written, 10), nil
+}
+
+// create creates a record. If the servers have lost the bucket, it creates that again first. Each session begins with a new record.
+func (b *bucket) create(ctx context.Context, key string, value []byte) (revision uint64, err error) {
+	revision, err = b.kv.Create(ctx, key, value)
+	if !errors.Is(err, jetstream.ErrNoStreamResponse) {
+		return revision, err
+	}
+	if _, err := openStream(ctx, b.js, b.config); err != nil {
+		return 0, fmt.Errorf("opening the bucket again: %w", err)
+	}
+	return b.kv.Create(ctx, key, value)
 }
 
 // Delete implements [cas.KV]. It replaces the record by a marker: a server that leads a group of replicas compares the versions only

@@ -83,18 +83,12 @@ func openBucket(ctx context.Context, conn *nats.Conn, options Options) (*bucket,
 		return nil, err
 	}
 	name, subjects := "KV_"+options.Bucket, "$KV."+options.Bucket+"."
-	stream, err := js.Stream(ctx, name)
-	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		stream, err = js.CreateStream(ctx, jetstream.StreamConfig{
-			Name: name, Subjects: []string{subjects + ">"}, Replicas: max(options.Replicas, 1),
-			MaxMsgsPerSubject: 1, Discard: jetstream.DiscardNew, DenyDelete: true, AllowRollup: true,
-			AllowMsgTTL: true,  // only for the markers of deleted keys
-			AllowDirect: false, // direct reads may be answered by a replica that is behind
-		})
-		if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another process has just created it
-			stream, err = js.Stream(ctx, name)
-		}
-	}
+	stream, err := openStream(ctx, js, jetstream.StreamConfig{
+		Name: name, Subjects: []string{subjects + ">"}, Replicas: max(options.Replicas, 1),
+		MaxMsgsPerSubject: 1, Discard: jetstream.DiscardNew, DenyDelete: true, AllowRollup: true,
+		AllowMsgTTL: true,  // only for the markers of deleted keys
+		AllowDirect: false, // direct reads may be answered by a replica that is behind
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -106,11 +100,23 @@ func openBucket(ctx context.Context, conn *nats.Conn, options Options) (*bucket,
 	if err != nil {
 		return nil, err
 	}
-	b := &bucket{kv: kv, stream: stream, subjects: subjects}
+	b := &bucket{js: js, config: config, kv: kv, stream: stream, subjects: subjects}
 	if config.AllowMsgTTL {
 		b.markerTTL = time.Minute
 	}
 	return b, nil
+}
+
+// openStream opens the stream of a bucket, and creates it if it does not exist.
+func openStream(ctx context.Context, js jetstream.JetStream, config jetstream.StreamConfig) (jetstream.Stream, error) {
+	stream, err := js.Stream(ctx, config.Name)
+	if errors.Is(err, jetstream.ErrStreamNotFound) {
+		stream, err = js.CreateStream(ctx, config)
+	}
+	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another process has just created it
+		return js.Stream(ctx, config.Name)
+	}
+	return stream, err
 }
 
 // Close ends the store's goroutines, and closes the connection if [Open] has made it. It does not end open sessions, because their
