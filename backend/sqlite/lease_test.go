@@ -100,6 +100,25 @@ func TestOnlyReservationsAreDurable(t *testing.T) {
 	}
 }
 
+// Tokens stay near the wall clock although each process skips the reserved ones. So they increase if the file is lost a second later.
+func TestTokensAfterManyProcessesAndLoss(t *testing.T) {
+	c := &testClock{}
+	path := filepath.Join(t.TempDir(), "leases.db")
+	var token uint64
+	for range 20 {
+		s := openStore(t, path, c.environment())
+		session := s.OpenSession(time.Hour)
+		token = s.MustAcquire(session, "name")
+		s.MustRelease(session, "name", token)
+		c.advance(time.Millisecond)
+	}
+	c.advance(time.Second)
+	s := newStore(t, c.environment())
+	if got := s.MustAcquire(s.OpenSession(time.Hour), "name"); got <= token {
+		t.Errorf("R19: the token %d came after %d", got, token)
+	}
+}
+
 // A crash of the machine undoes all transactions after the last one that waited for the disk. New tokens are greater than
 // those that were lost, even if the wall clock is wrong after the crash.
 func TestTokensSurviveACrashOfTheMachine(t *testing.T) {

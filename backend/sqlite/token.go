@@ -12,6 +12,10 @@ const maxToken = 1<<53 - 1
 // reservation lasts for a tenth of a second.
 const reserveAhead = 100_000
 
+// minReserved is how many tokens are reserved at least, also if tokens are ahead of the wall clock. It is small, because each new
+// connection skips the reserved tokens. Many short processes would otherwise move tokens far ahead of the clock.
+const minReserved = 1000
+
 // errReserve says that a transaction needs a token, and that there is none which is reserved. The transaction must then
 // be repeated after tx.reserveTokens.
 var errReserve = errors.New("no token is reserved")
@@ -21,7 +25,7 @@ var errReserve = errors.New("no token is reserved")
 //
 // Tokens must rise even if a crash of the machine undoes the last transactions, because the protected resource may have
 // seen their tokens. Waiting for the disk at each acquisition would make it ten times slower. Instead, the store waits
-// for the disk only when it reserves tokens, at most ten times a second. After a crash, all processes have new
+// for the disk only when it reserves tokens, about ten times a second. After a crash, all processes have new
 // connections, and the first token of each connection is above all that were reserved.
 func (t *tx) nextToken() (uint64, error) {
 	if t.token > 0 {
@@ -50,7 +54,7 @@ func (t *tx) reserveTokens() error {
 	if !t.reserved {
 		last = reserved // a crash may have undone transactions that used these tokens
 	}
-	_, err := t.exec(reserveTokens, last, min(max(last, t.wallMicros())+reserveAhead, maxToken))
+	_, err := t.exec(reserveTokens, last, min(max(last+minReserved, t.wallMicros()+reserveAhead), maxToken))
 	return err
 }
 
