@@ -158,11 +158,11 @@ func (a *attempt) take(names []string) (held, again []string, err error) {
 	}
 	look, together := wait > 0 || a.refused, a.mode == backend.AllOrNone && !a.refused
 	created := make([]entry, len(names)) // without a revision
-	results, revision, err := a.store.transact(a.ctx, a.session, func(offset uint64) []step {
+	results, revision, err := a.store.transact(a.ctx, a.session, func(clock clockData) []step {
 		steps := make([]step, len(names))
 		for i, name := range names {
-			created[i] = a.newEntry(name, offset)
-			steps[i] = a.takeStep(name, created[i], offset, look)
+			created[i] = a.newEntry(name, clock.Offset)
+			steps[i] = a.takeStep(name, created[i], clock.Offset, look)
 		}
 		if together {
 			return []step{join(steps)}

@@ -64,7 +64,7 @@ func (sess *session) putNote(ctx context.Context, lease backend.Lease, note back
 			write.then = append(write.then, clientv3.OpPut(key, string(data)))
 			kept = note
 		}
-		results, _, err := s.transact(ctx, sess, func(uint64) []step { return []step{write} })
+		results, _, err := s.transact(ctx, sess, func(clockData) []step { return []step{write} })
 		if err != nil || results[0].done {
 			return kept, err == nil, err
 		}

@@ -24,11 +24,11 @@ import (
 func (a *attempt) enter(names []string) error {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return a.state(name).entry.key != "" })
 	created := make([]entry, len(names)) // without a revision
-	results, revision, err := a.store.transact(a.ctx, a.session, func(offset uint64) []step {
+	results, revision, err := a.store.transact(a.ctx, a.session, func(clock clockData) []step {
 		steps := make([]step, len(names))
 		for i, name := range names {
-			created[i] = a.newEntry(name, offset)
-			steps[i] = a.joinStep(name, created[i], offset)
+			created[i] = a.newEntry(name, clock.Offset)
+			steps[i] = a.joinStep(name, created[i], clock.Offset)
 		}
 		return steps
 	})
@@ -70,14 +70,14 @@ func (a *attempt) visit(names []string) (again []string, err error) {
 		return nil, nil
 	}
 	joined := make([]entry, len(names)) // the new entries, without a revision
-	results, revision, err := a.store.transact(a.ctx, a.session, func(offset uint64) []step {
+	results, revision, err := a.store.transact(a.ctx, a.session, func(clock clockData) []step {
 		steps := make([]step, len(names))
 		for i, name := range names {
 			joined[i] = entry{}
 			if a.mode == backend.EachOrQueue && !a.state(name).waits() {
-				joined[i] = a.newEntry(name, offset)
+				joined[i] = a.newEntry(name, clock.Offset)
 			}
-			steps[i] = a.visitStep(name, joined[i], offset)
+			steps[i] = a.visitStep(name, joined[i], clock.Offset)
 		}
 		return steps
 	})

@@ -115,11 +115,17 @@ func (r result) kvs(i int) []*mvccpb.KeyValue { return r.answers[i].GetResponseR
 //
 // If sess is not nil, the transaction has no effect unless the session is alive: transact then returns ErrExpired. If there was no answer, the
 // session must call settle before it relies on what it knows about the names.
-func (s *Store) transact(ctx context.Context, sess *session, build func(offset uint64) []step) (results []result, revision int64, err error) {
+func (s *Store) transact(ctx context.Context, sess *session, build func(clockData) []step) (results []result, revision int64, err error) {
 	for {
 		t, err := s.newTransaction(sess, build)
 		if err != nil {
 			return nil, 0, err
+		}
+		if sess != nil && (t.clock.revision == 0 || t.clock.Created != sess.namespace) {
+			if _, err := sess.readNames(ctx, nil); err != nil { // fails unless the store has recorded a late answer
+				return nil, 0, err
+			}
+			continue
 		}
 		resp, err := t.execute(ctx)
 		if err != nil {
@@ -151,7 +157,7 @@ type transaction struct {
 	seen     int64      // the latest revision that the session had seen before
 }
 
-func (s *Store) newTransaction(sess *session, build func(offset uint64) []step) (*transaction, error) {
+func (s *Store) newTransaction(sess *session, build func(clockData) []step) (*transaction, error) {
 	t := &transaction{store: s, sess: sess, clock: s.tokens.state()}
 	clock, changed, err := s.tokens.adjust(t.clock, s.revision.Load())
 	if err != nil {
@@ -169,7 +175,7 @@ func (s *Store) newTransaction(sess *session, build func(offset uint64) []step) 
 		t.adjusted = &clock
 		t.whole.then = append(t.whole.then, s.putClock(clock))
 	}
-	t.steps = build(clock.Offset)
+	t.steps = build(clock)
 	if len(t.steps) == 1 { // this is cheaper than a transaction within the transaction
 		t.whole.when = append(t.whole.when, t.steps[0].when...)
 		t.whole.then = append(t.whole.then, t.steps[0].then...)

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,5 +56,61 @@ func TestOlderData(t *testing.T) {
 		if token := later.MustAcquire(later.OpenSession(time.Minute), name); token <= last {
 			t.Errorf("R19: token %d came after %d", token, last)
 		}
+	}
+}
+
+// A cluster that has lost all data writes the offset of tokens at the same revision as before. A store that has read the old offset
+// withholds leases nevertheless.
+func TestRevisionsRepeatAfterLoss(t *testing.T) {
+	t.Parallel()
+	server, err := startServer(noSync)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Stop()
+	old := openStore(t, Options{}, server.Addr)
+	old.MustAcquire(old.OpenSession(maxLease), "name")
+	server.Kill()
+	if err := errors.Join(server.Wipe(t.Context()), server.Start(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	openUndeclared(t, Options{}, server.Addr).OpenSession(maxLease)
+
+	outcomes, err := old.Acquire(old.Ctx, old.OpenSession(maxLease), []string{"name"}, backend.Each)
+	if err != nil || outcomes[0].Withheld == 0 {
+		t.Errorf("the empty cluster returned %+v, %v, want the lease withheld", outcomes, err)
+	}
+}
+
+// After a restore, the operator deletes the offset of tokens. A session from the backup then gets no lease, even if it has not seen that the
+// revisions went back.
+func TestSessionFromBeforeOffsetWasDeleted(t *testing.T) {
+	t.Parallel()
+	for _, createdAgain := range []bool{false, true} {
+		s := testStore(t)
+		session := s.OpenSession(maxLease)
+		if _, err := s.client.Delete(s.Ctx, s.keys.clock()); err != nil {
+			t.Fatal(err)
+		}
+		if createdAgain {
+			openUndeclared(t, Options{Namespace: strings.TrimSuffix(s.keys.prefix, "/")}, s.endpoints...).OpenSession(maxLease)
+		}
+		if outcomes, err := s.Acquire(s.Ctx, session, []string{"name"}, backend.Each); !errors.Is(err, ErrRestored) {
+			t.Errorf("created again: %v; Acquire returned %+v, %v, want ErrRestored", createdAgain, outcomes, err)
+		}
+	}
+}
+
+// The time without leases begins again if the offset of tokens is lost once more.
+func TestSecondLossWithholdsAgain(t *testing.T) {
+	var c tokenClock
+	c.set(clockData{Created: 1, Undeclared: true}, 2, 10)
+	c.set(clockData{Created: 1, Undeclared: true, Offset: 1}, 3, 20)
+	if since := c.state().since; since != 10 {
+		t.Errorf("after a change of the offset, leases are withheld since %d, want 10", since)
+	}
+	c.set(clockData{Created: 2, Undeclared: true}, 2, 30)
+	if since := c.state().since; since != 30 {
+		t.Errorf("after a second loss, leases are withheld since %d, want 30", since)
 	}
 }

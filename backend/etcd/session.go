@@ -26,10 +26,11 @@ const maxLease = 5 * time.Minute
 
 // session is a session that this store has opened.
 type session struct {
-	store *Store
-	id    string
-	etcd  clientv3.LeaseID
-	lease time.Duration // how long the session lives at least without a renewal
+	store     *Store
+	id        string
+	etcd      clientv3.LeaseID
+	lease     time.Duration // how long the session lives at least without a renewal
+	namespace int64         // clockData.Created when the session was opened
 
 	fence    atomic.Int64 // the revision at which the session's key was written
 	seen     atomic.Int64 // the highest revision of the store in an answer
@@ -81,6 +82,10 @@ func (s *Store) openSession(ctx context.Context, lease time.Duration, label stri
 			return err
 		})
 	})
+	if err == nil {
+		// The cluster may have lost its data since the last read. If it loses them after this one, it loses the etcd lease too.
+		err = s.readClock(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +100,10 @@ func (s *Store) openSession(ctx context.Context, lease time.Duration, label stri
 		otherwise: []clientv3.Op{clientv3.OpGet(key)},
 	}
 	return sess, s.repeat(ctx, func() error {
-		results, revision, err := s.transact(ctx, nil, func(uint64) []step { return []step{create} })
+		results, revision, err := s.transact(ctx, nil, func(clock clockData) []step {
+			sess.namespace = clock.Created
+			return []step{create}
+		})
 		if err != nil {
 			return err
 		}
@@ -230,7 +238,7 @@ func (sess *session) settle(ctx context.Context) error {
 		return nil
 	}
 	s := sess.store
-	_, revision, err := s.transact(ctx, sess, func(uint64) []step {
+	_, revision, err := s.transact(ctx, sess, func(clockData) []step {
 		return []step{{then: []clientv3.Op{clientv3.OpPut(s.keys.session(sess.id), "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease())}}}
 	})
 	if err != nil {
@@ -269,8 +277,13 @@ func (sess *session) readNames(ctx context.Context, names []string) (*pb.Respons
 		return nil, backend.ErrExpired
 	}
 	sess.fence.Store(answers[0].Kvs[0].ModRevision)
-	if err := s.tokens.learn(answers[1].Kvs, s.clock.Now()); err != nil {
+	clock, err := s.tokens.learn(answers[1].Kvs, s.clock.Now())
+	if err != nil {
 		return nil, err
+	}
+	if len(answers[1].Kvs) == 0 || clock.Created != sess.namespace { // an operator has deleted the key after a restore
+		sess.restored.Store(true)
+		return nil, ErrRestored
 	}
 	answers = answers[2:]
 	for i, name := range names {

@@ -107,7 +107,8 @@ func (s *Store) readClock(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.tokens.learn(answers[0].Kvs, s.clock.Now())
+	_, err = s.tokens.learn(answers[0].Kvs, s.clock.Now())
+	return err
 }
 
 // Times after which gRPC closes a connection to a member that does not answer.

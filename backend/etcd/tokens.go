@@ -25,6 +25,9 @@ const maxOffset = 1<<53 - 1<<40
 // clockData is the value of the key of the offset, as JSON.
 type clockData struct {
 	Offset uint64 `json:"offset"`
+	// Created is the wall clock of the client that created the key. It tells the key from one that the cluster has lost, which may have
+	// had the same revision.
+	Created int64 `json:"created"`
 	// Undeclared means that a client has created the key because it did not exist. The cluster may have lost its data, or may have replaced
 	// another one, whose leases may still be valid.
 	Undeclared bool `json:"undeclared,omitempty"`
@@ -51,24 +54,21 @@ func (c *tokenClock) state() clockState {
 	return c.current
 }
 
-// learn records the key as it was read.
-func (c *tokenClock) learn(kvs []*mvccpb.KeyValue, now actor.Instant) error {
-	if len(kvs) == 0 {
-		c.set(clockData{}, 0, now)
-		return nil
+// learn records the key as it was read, and returns its value.
+func (c *tokenClock) learn(kvs []*mvccpb.KeyValue, now actor.Instant) (data clockData, err error) {
+	if len(kvs) > 0 {
+		if err := json.Unmarshal(kvs[0].Value, &data); err != nil {
+			return data, fmt.Errorf("the key %s has an invalid value: %w", kvs[0].Key, err)
+		}
 	}
-	var data clockData
-	if err := json.Unmarshal(kvs[0].Value, &data); err != nil {
-		return fmt.Errorf("the key %s has an invalid value: %w", kvs[0].Key, err)
-	}
-	c.set(data, kvs[0].ModRevision, now)
-	return nil
+	c.set(data, modRevision(kvs), now)
+	return data, nil
 }
 
 func (c *tokenClock) set(data clockData, revision int64, now actor.Instant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.current.Undeclared && data.Undeclared {
+	if c.current.Undeclared && data.Undeclared && c.current.Created == data.Created {
 		now = c.current.since
 	}
 	c.current = clockState{data, revision, now}
@@ -82,7 +82,7 @@ func (c *tokenClock) adjust(state clockState, revision int64) (data clockData, c
 		data.Offset, changed = uint64(now+headStart.Microseconds()-revision), true
 	}
 	if state.revision == 0 {
-		data.Undeclared, changed = true, true
+		data.Created, data.Undeclared, changed = now, true, true
 	}
 	if data.Offset > maxOffset {
 		return data, false, fmt.Errorf("the next token would be above %d: the clock of a client was in the far future", uint64(maxOffset))
