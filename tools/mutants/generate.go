@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A sample is a random choice of generated mutants. All of them are in one build, and the environment variable SIMBA_MUTANT
@@ -23,8 +25,9 @@ type sample struct {
 	packages []goPackage
 	texts    map[string]string // the unchanged source files, by name
 	edits    []edit
-	sweep    string            // the binary that runs simulations
-	tests    map[string]string // the test binary of each package, by its folder
+	sweep    string                   // the binary that runs simulations
+	tests    map[string]string        // the test binary of each package, by its folder
+	limits   map[string]time.Duration // for a run of each binary with a mutant, which may hang
 }
 
 // A goPackage is a part of the output of go list.
@@ -70,7 +73,7 @@ func limitMutant() {
 
 // newSample draws mutants of the packages that match the patterns.
 func newSample(ctx context.Context, r *runner, patterns []string, size int, seed uint64) (*sample, error) {
-	s := &sample{runner: r, texts: map[string]string{}, tests: map[string]string{}}
+	s := &sample{runner: r, texts: map[string]string{}, tests: map[string]string{}, limits: map[string]time.Duration{}}
 	list := r.command(ctx, "go", append([]string{"list", "-json=Dir,Name,GoFiles,TestGoFiles,XTestGoFiles"}, patterns...)...)
 	var problem bytes.Buffer
 	list.Stderr = &problem
@@ -125,7 +128,7 @@ func (s *sample) folderOf(e edit) string {
 	return filepath.Join(s.root, filepath.FromSlash(e.file), "..")
 }
 
-// build compiles the simulator's tests and those of each package with mutants.
+// build compiles the simulator's tests, those of each package with mutants, and those of the root package, which uses all others.
 func (s *sample) build(ctx context.Context) error {
 	texts, byFile := map[string]string{}, map[string][]edit{}
 	for _, e := range s.edits {
@@ -146,6 +149,9 @@ func (s *sample) build(ctx context.Context) error {
 		if len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 {
 			s.tests[p.Dir] = filepath.Join(s.dir, fmt.Sprintf("package%d.test", len(s.tests)))
 		}
+	}
+	if files, _ := fs.Glob(os.DirFS(s.root), "*_test.go"); len(files) > 0 {
+		s.tests[s.root] = filepath.Join(s.dir, "root.test")
 	}
 	overlay, err := writeOverlay(s.dir, s.root, texts)
 	if err != nil {
@@ -174,19 +180,24 @@ func (s *sample) check(ctx context.Context) error {
 	if found := s.runSweep(ctx, 0); found != "" {
 		return fmt.Errorf("the simulator fails without a mutant: %s", found)
 	}
-	for dir := range s.tests {
+	for dir, binary := range s.tests {
+		begun := time.Now()
 		if found := s.runTests(ctx, dir, 0); found != "" {
 			return fmt.Errorf("the tests in %s fail without a mutant: %s", dir, found)
 		}
+		s.limits[binary] = time.Minute + 10*time.Since(begun)
 	}
 	return nil
 }
 
-// test runs the simulator with a mutant and, if that finds nothing, the tests of its package.
+// test runs the simulator with a mutant and, if that finds nothing, the tests of its package and of the root package.
 func (s *sample) test(ctx context.Context, e edit) outcome {
 	o := outcome{edit: e, Sweep: s.runSweep(ctx, e.number)}
 	if o.Sweep == "" {
 		o.Tests = s.runTests(ctx, s.folderOf(e), e.number)
+	}
+	if o.Sweep == "" && o.Tests == "" && s.folderOf(e) != s.root {
+		o.Tests = s.runTests(ctx, s.root, e.number)
 	}
 	return o
 }
@@ -207,9 +218,9 @@ func (s *sample) runTests(ctx context.Context, dir string, mutant int) string {
 }
 
 func (s *sample) runBinary(ctx context.Context, dir string, mutant int, binary string, args ...string) (output string, err error) {
-	cmd := s.command(ctx, binary, append(args, "-test.timeout="+s.limit.String())...)
+	cmd := s.command(ctx, binary, append(args, "-test.timeout="+cmp.Or(s.limits[binary], s.limit).String())...)
 	cmd.Dir = dir
-	cmd.Env = append(cmd.Env, fmt.Sprint("SIMBA_MUTANT=", mutant))
+	cmd.Env = append(cmd.Env, fmt.Sprint("SIMBA_MUTANT=", mutant), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms")
 	text, err := cmd.CombinedOutput()
 	return string(text), errors.Join(ctx.Err(), err)
 }
@@ -260,7 +271,7 @@ func (s *sample) report(w io.Writer, outcomes []outcome) error {
 		}
 	}
 	percent := func(n int) int { return 100 * n / len(outcomes) }
-	_, err := fmt.Fprintf(w, "\n%d mutants: the simulator caught %d (%d %%) within %d seeds, tests of their packages %d more (%d %%), and %d survived\n",
+	_, err := fmt.Fprintf(w, "\n%d mutants: the simulator caught %d (%d %%) within %d seeds, the tests %d more (%d %%), and %d survived\n",
 		len(outcomes), bySweep, percent(bySweep), s.seeds, byTests, percent(byTests), survived)
 	return err
 }

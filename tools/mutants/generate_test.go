@@ -53,8 +53,8 @@ func TestFindEdits(t *testing.T) {
 	}
 }
 
-// TestGenerate tests the three mutants of a project: one for the simulator, one for the tests of its package, and one without an
-// effect.
+// TestGenerate tests the four mutants of a project: one for the simulator, one for the tests of its package, one for those of
+// the root package, and one without an effect.
 func TestGenerate(t *testing.T) {
 	code, stdout, stderr := runMutants(t, "-root", project, "-seeds", "100", "-generate", "10", ".", "./queue")
 	if code != 0 || stderr != "" {
@@ -64,8 +64,9 @@ func TestGenerate(t *testing.T) {
 	for _, want := range []string{
 		" comparison invariant 1, seed ",
 		" queue/queue.go:10 removed statement - TestAdd ",
+		" queue/queue.go:16 removed statement - TestSame ",
 		" survives: removed statement in line 11 @@ queue/queue.go - q.unused++ ",
-		" 3 mutants: the simulator caught 1 (33 %) within 100 seeds, tests of their packages 1 more (33 %), and 1 survived",
+		" 4 mutants: the simulator caught 1 (25 %) within 100 seeds, the tests 2 more (50 %), and 1 survived",
 	} {
 		if !strings.Contains(stdout, want) {
 			t.Errorf("the output lacks %q:\n%s", want, stdout)

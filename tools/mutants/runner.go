@@ -159,11 +159,11 @@ func (r *runner) runTest(ctx context.Context, binary, test string, args ...strin
 	return out.String(), errors.Join(ctx.Err(), err)
 }
 
-// command returns a command that uses one processor, because several run at once.
+// command returns a command that uses one processor, because several run at once. It trades memory for time in the garbage collector.
 func (r *runner) command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = r.root
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOFLAGS="+os.Getenv("GOFLAGS")+" -p=1", "GOWORK=off")
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOFLAGS="+os.Getenv("GOFLAGS")+" -p=1", "GOWORK=off")
 	cmd.WaitDelay = time.Second
 	return cmd
 }

@@ -10,3 +10,9 @@ func (q *queue) add(item int) {
 	q.items = append(q.items, item)
 	q.unused++
 }
+
+// Same returns its argument. Only the tests of the root package check it.
+func Same(item int) (same int) {
+	same = item
+	return same
+}
