@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -98,10 +99,45 @@ func (a *attempt) wait(free []string, taken []nameState) (again []string, err er
 		return nil, err
 	}
 	more, err := a.watchAll(a.ctx, wait)
+	var long []string
 	for _, state := range wait {
 		a.outcomes[a.index[state.name]].Queued = true
+		if len(state.entries) > longQueue && state.find(a.id) == len(state.entries)-1 {
+			long = append(long, state.name)
+		}
+	}
+	if sess := a.session; len(long) > 0 {
+		sess.store.background(func(ctx context.Context) { sess.prefetchNext(ctx, long) })
 	}
 	return append(again, more...), err
+}
+
+// A session at the end of a queue with more than longQueue entries looks for the entry after its own when it has waited for prefetchDelay.
+const (
+	longQueue     = 10
+	prefetchDelay = 250 * time.Millisecond
+)
+
+// prefetchNext does the read of readNext while the session still waits, so that the read does not delay the sessions behind it. The result
+// is only a hint: the transaction of the release checks it.
+func (sess *session) prefetchNext(ctx context.Context, names []string) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(prefetchDelay):
+	}
+	for i, before := range sess.copyStates(names) {
+		if before.ahead == "" || before.next != "" {
+			continue
+		}
+		state, err := sess.view().readName(ctx, names[i])
+		if err != nil {
+			return
+		}
+		if state.find(sess.id) > 0 { // other changes are left to the calls that report them to the client
+			sess.learn(before, state)
+		}
+	}
 }
 
 // leaveQueues deletes the entries of the session from the queues of names that other sessions hold.
@@ -224,7 +260,7 @@ func (sess *session) event(e zk.Event) {
 	}
 	if e.Type == zk.EventNodeDataChanged {
 		if l, before := sess.takeTurn(e.Path); l.Token != 0 {
-			if !sess.store.reportGranted(sess.id, l) || !sess.store.background(func(ctx context.Context) { sess.readNext(ctx, l.Name, before) }) {
+			if !sess.store.reportGranted(sess.id, l) || before.next != "" || !sess.store.background(func(ctx context.Context) { sess.readNext(ctx, l.Name, before) }) {
 				close(before.turn.read)
 			}
 			return

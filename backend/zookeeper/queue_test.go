@@ -12,6 +12,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -458,4 +459,31 @@ func (s *store) watches() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.listeners)
+}
+
+// A session in a long queue learns which entry is the next one while it waits. If that session ends meanwhile, the one after it gets the lease.
+func TestPrefetchedEntryLeaves(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: newNamespace()})
+	owner := s.mustOpen(10 * time.Minute).Session
+	lease := backend.Lease{Name: "name", Token: s.mustAcquire(owner, "name")}
+	first, second, third := s.newQueued("name"), s.newQueued("name"), s.newQueued("name")
+	sess := s.localSession(first.session)
+	sess.prefetchNext(s.ctx, []string{"name"})
+	if next := sess.copyStates([]string{"name"})[0].next; parseEntry(next).session != second.session {
+		t.Fatalf("the next entry is %q, want that of %s", next, second.session)
+	}
+	if err := s.CloseSession(s.ctx, second.session); err != nil {
+		t.Fatal(err)
+	}
+	s.mustAcquire(owner, "name") // the owner reads the queue, so its release tells the first session
+	s.mustRelease(owner, lease.Name, lease.Token)
+	drivertest.Eventually(t, "the first session has the lease", func() bool { // no read, which would correct the next entry
+		lease.Token, _ = sess.ownedToken("name")
+		return lease.Token != 0
+	})
+	s.mustRelease(first.session, lease.Name, lease.Token)
+	if token := third.awaitTurn("name"); token <= lease.Token {
+		t.Errorf("R19: the token %d came after %d", token, lease.Token)
+	}
 }
