@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 )
 
 // errLostData is the error of an attempt that found that the store has lost its data. The next renewal finds that the session has
@@ -78,21 +79,37 @@ func (sess *session) withheld(ctx context.Context) (time.Duration, error) {
 			return wait, err
 		}
 	}
-	lost := false
-	err := s.changeState(ctx, func(state *stateRecord, exists bool) bool {
-		lost = !exists
-		declare := state.New
-		state.New = false
-		return declare
-	})
-	if err == nil && lost {
-		err = errLostData
-	}
-	if err != nil {
+	if err := sess.endWithholding(ctx); err != nil {
 		return 0, err
 	}
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.grantsAt = 0
 	return 0, nil
+}
+
+// endWithholding declares that the store is not new any more. It fails if the store has lost its data since the session was opened.
+func (sess *session) endWithholding(ctx context.Context) error {
+	s := sess.store
+	for {
+		state, version, err := s.readState(ctx)
+		if err == nil && version == "" {
+			err = errLostData
+		}
+		if err != nil || !state.New {
+			return err
+		}
+		// If the session's record still exists, the state is that of the store in which the session has waited.
+		live, err := s.look(ctx, sess.id)
+		if err != nil {
+			return err
+		}
+		if live == nil {
+			return backend.ErrExpired
+		}
+		state.New = false
+		if _, err = s.put(ctx, stateKey, state, version); !errors.Is(err, ErrChanged) {
+			return err
+		}
+	}
 }

@@ -302,6 +302,35 @@ func TestLostSessionInNewStore(t *testing.T) {
 	}
 }
 
+// A session was opened in a new store, and makes its first attempt after that store was lost. Its waiting time does not count for the next store.
+func TestLostSessionDoesNotEndWithholding(t *testing.T) {
+	clock, kv := &clock{}, cas.NewMemory()
+	start := func() *driver {
+		d := &driver{Store: cas.New(kv), t: t}
+		t.Cleanup(func() { d.Close() })
+		d.SetClocks(clock, clock.wall)
+		d.open(time.Hour)
+		return d
+	}
+	idle, owner := start(), start()
+	for range 3 {
+		clock.advance(20 * time.Minute)
+		idle.renew(0)
+		owner.renew(0)
+	}
+	if len(owner.acquire("a")) != 1 {
+		t.Fatal("the store grants no lease after a lease duration")
+	}
+	kv.Clear()
+	first := start()
+	if outcomes, err := idle.Acquire(t.Context(), idle.session, []string{"b"}, backend.Each); err == nil {
+		t.Errorf("a session that the store has lost got an answer: %+v", outcomes)
+	}
+	if len(first.acquire("a")) != 0 {
+		t.Error("the empty store granted a lease that is still valid")
+	}
+}
+
 // replacedKV is a store that a test replaces by a new one, whose versions begin again.
 type replacedKV struct{ cas.KV }
 
