@@ -3,7 +3,9 @@ package cas
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -40,7 +42,7 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 	source.Interval, source.Freed, source.Failed = observeInterval, freed, failed
 	go func() {
 		defer close(ended)
-		err := notifier.Watch(ctx, leasePrefix, func(e Entry) {
+		err := watchLeases(ctx, notifier, set, func(e Entry) {
 			if names, report := freedNames(e, set); report {
 				select {
 				case freed <- names:
@@ -56,6 +58,43 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 	defer func() { <-ended }()
 	defer cancel()
 	return pollwatch.Watch(ctx, source, set, vacated)
+}
+
+// watchLeases reports changes of lease records, like [Notifier.Watch]. It begins again with each new session of the client: the store may
+// have lost data, and a watch that continues from an earlier version then stays silent.
+func watchLeases(ctx context.Context, notifier Notifier, set *backend.NameSet, changed func(Entry)) error {
+	for ctx.Err() == nil {
+		id := set.Session()
+		watching, cancel := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		running.Go(func() {
+			defer cancel()
+			awaitOtherSession(watching, set, id)
+		})
+		err := notifier.Watch(watching, leasePrefix, changed)
+		failed := watching.Err() == nil
+		cancel()
+		running.Wait()
+		if failed {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitOtherSession waits until the set has a session other than id, or until ctx is done.
+func awaitOtherSession(ctx context.Context, set *backend.NameSet, id string) {
+	for {
+		_, _, updated := set.Joined(math.MaxUint64) // lists no names
+		if current := set.Session(); current != "" && current != id {
+			return
+		}
+		select {
+		case <-updated:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // freedNames returns the name of a record that a client wants to know about: the name is free, or its session has got it from
