@@ -9,10 +9,18 @@ import (
 // owners of leases from before may still rely on them, for one lease duration. The first session that has waited declares the namespace new.
 func (sess *session) withheldTime() time.Duration {
 	clock := sess.store.tokens.state()
+	if !sess.belongsTo(clock) {
+		return sess.lease // not known until the key is read again
+	}
 	if !clock.Undeclared {
 		return 0
 	}
 	return max(0, sess.lease-sess.store.clock.Now().Sub(clock.since))
+}
+
+// belongsTo reports whether the session was opened with this key of the offset.
+func (sess *session) belongsTo(clock clockState) bool {
+	return clock.revision != 0 && clock.Created == sess.namespace
 }
 
 // Migrate declares that the namespace is new, so that it grants leases at once. Without it, a namespace that a client has created grants no lease for

@@ -121,7 +121,7 @@ func (s *Store) transact(ctx context.Context, sess *session, build func(clockDat
 		if err != nil {
 			return nil, 0, err
 		}
-		if sess != nil && (t.clock.revision == 0 || t.clock.Created != sess.namespace) {
+		if sess != nil && !sess.belongsTo(t.clock) {
 			if _, err := sess.readNames(ctx, nil); err != nil { // fails unless the store has recorded a late answer
 				return nil, 0, err
 			}

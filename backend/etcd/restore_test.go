@@ -114,3 +114,17 @@ func TestSecondLossWithholdsAgain(t *testing.T) {
 		t.Errorf("after a second loss, leases are withheld since %d, want 30", since)
 	}
 }
+
+// Two sessions of a store are opened in an empty cluster. One has read that the offset of tokens does not exist, and records this after the other
+// has created it. Leases are still withheld.
+func TestLateAnswerWithoutOffset(t *testing.T) {
+	t.Parallel()
+	s := openUndeclared(t, Options{Namespace: newNamespace()}, sharedServer.For(t).Addr)
+	session := s.OpenSession(maxLease)
+	if _, err := s.tokens.learn(nil, s.clock.Now()); err != nil {
+		t.Fatal(err)
+	}
+	if o := s.TryAcquire(session, "name"); o.Withheld == 0 {
+		t.Errorf("the empty cluster returned %+v, want the lease withheld", o)
+	}
+}
