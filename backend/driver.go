@@ -12,7 +12,8 @@ import (
 //
 // All methods are safe for concurrent use, return soon after their context is done, and do not change
 // their arguments. They may rely on what the requests promise: names are valid by [CheckName], there are
-// at most [MaxBatch] of them, and a call of Acquire has no name twice.
+// at most [MaxBatch] of them, and a call of Acquire has no name twice. Calls of one session for the same name
+// may overlap. They must take effect as if one came after the other.
 //
 // A method returns [ErrExpired] if and only if the session has ended for good. Every other error means that
 // the caller does not know whether the store has carried out the call. If a call fails, the driver returns an

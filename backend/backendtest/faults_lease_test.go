@@ -85,7 +85,7 @@ func leaseFaults() []fault {
 		inject: constantToken,
 	}, {
 		name:    "releases a lease with any token",
-		foundBy: []string{"ReleaseComparesTheToken", "ReleaseTakesMany", modelCheck},
+		foundBy: []string{"ReleaseComparesTheToken", "ReleaseTakesMany", "RepeatedReleaseKeepsAWin", modelCheck},
 		inject: func(d *faultyStore) {
 			d.release = func(ctx context.Context, session string, leases []backend.Lease) error {
 				leases = slices.Clone(leases)

@@ -36,6 +36,22 @@ func queueFaults() []fault {
 			}
 		},
 	}, {
+		name:    "removes a lease that the session has won when it leaves the queue",
+		foundBy: []string{"LeavingKeepsAWin"},
+		inject: func(d *faultyStore) {
+			queued := make(map[string]bool) // by session
+			d.acquire = func(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+				d.mu.Lock()
+				defer d.mu.Unlock()
+				outcomes, err := d.Store.Acquire(ctx, session, names, mode)
+				if err == nil && queued[session] {
+					err = d.Store.Release(ctx, session, wins(outcomes))
+				}
+				queued[session] = queued[session] || mode == backend.EachOrQueue
+				return outcomes, err
+			}
+		},
+	}, {
 		name:    "joins the queues of several names one after the other",
 		foundBy: []string{"QueuesAreJoinedTogether"},
 		inject: func(d *faultyStore) {

@@ -121,6 +121,8 @@ func checks() []check {
 		{"QueueSurvivesExpiry", queueSurvivesExpiry},
 		{"QueueUnderContention", queueUnderContention},
 		{"QueuesAreJoinedTogether", queuesAreJoinedTogether},
+		{"LeavingKeepsAWin", leavingKeepsAWin},
+		{"RepeatedReleaseKeepsAWin", repeatedReleaseKeepsAWin},
 
 		{"TakeKeepsTheQueue", takeKeepsTheQueue},
 		{"TakeComparesTheHolder", takeComparesTheHolder},

@@ -23,11 +23,10 @@ func (s *Store) Acquire(ctx context.Context, id string, names []string, mode bac
 	if err != nil {
 		return nil, err
 	}
-	unlock, err := sess.lockNames(ctx, names)
-	if err != nil {
+	if err := sess.busy.Lock(ctx, names...); err != nil {
 		return nil, err
 	}
-	defer unlock()
+	defer sess.busy.Unlock(names...)
 	withheld, err := sess.withheld(ctx)
 	if err != nil {
 		return nil, err
@@ -291,11 +290,10 @@ func (s *Store) Release(ctx context.Context, id string, leases []backend.Lease) 
 	for i, l := range leases {
 		names[i] = l.Name
 	}
-	unlock, err := sess.lockNames(ctx, names)
-	if err != nil {
+	if err := sess.busy.Lock(ctx, names...); err != nil {
 		return err
 	}
-	defer unlock()
+	defer sess.busy.Unlock(names...)
 	return parallel(len(leases), func(i int) error { return sess.release(ctx, leases[i]) })
 }
 
@@ -386,11 +384,10 @@ func (s *Store) PutNote(ctx context.Context, id string, l backend.Lease, note ba
 	if err != nil {
 		return kept, false, err
 	}
-	unlock, err := sess.lockNames(ctx, []string{l.Name})
-	if err != nil {
+	if err := sess.busy.Lock(ctx, l.Name); err != nil {
 		return kept, false, err
 	}
-	defer unlock()
+	defer sess.busy.Unlock(l.Name)
 	state, owned, possible := sess.ownership(l.Name)
 	for read := !owned && possible; ; read = true {
 		if read {

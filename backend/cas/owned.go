@@ -9,37 +9,6 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
-// lockNames waits until no other call of the session works on one of the names.
-func (sess *session) lockNames(ctx context.Context, names []string) (unlock func(), err error) {
-	for {
-		sess.mu.Lock()
-		if !slices.ContainsFunc(names, func(name string) bool { return sess.busy[name] }) {
-			for _, name := range names {
-				sess.busy[name] = true
-			}
-			sess.mu.Unlock()
-			return func() { sess.unlockNames(names) }, nil
-		}
-		unlocked := sess.unlocked
-		sess.mu.Unlock()
-		select {
-		case <-unlocked:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
-}
-
-func (sess *session) unlockNames(names []string) {
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	for _, name := range names {
-		delete(sess.busy, name)
-	}
-	close(sess.unlocked)
-	sess.unlocked = make(chan struct{})
-}
-
 // ownership returns the state of a name if the session is known to own it, and whether it may own it without knowing.
 func (sess *session) ownership(name string) (state nameState, owned, possible bool) {
 	sess.mu.Lock()

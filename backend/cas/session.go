@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/namelock"
 )
 
 // session is a session that this store has opened. Only this store renews it and changes its leases, so it knows which
@@ -21,6 +22,7 @@ type session struct {
 	label    string
 	lease    time.Duration
 	renewing chan struct{} // has a value while a renewal is in flight
+	busy     namelock.Set
 
 	mu        sync.Mutex
 	grantsAt  actor.Instant // before that, the store grants no lease; see newStore. 0 if it grants leases
@@ -34,9 +36,7 @@ type session struct {
 	// possible has the names that the session may own without knowing it, because the outcome of a call is unknown, or
 	// because it is in their queues. A name is checked in each renewal, at least until the given time.
 	possible map[string]actor.Instant
-	revision uint64          // of leases
-	busy     map[string]bool // see lockNames
-	unlocked chan struct{}   // closed when a name is not busy any more
+	revision uint64 // of leases
 }
 
 // Open implements [backend.Driver].
@@ -47,7 +47,6 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	sess := &session{
 		store: s, id: rand.Text(), label: label, lease: lease, renewing: make(chan struct{}, 1), revision: newRevision(),
 		leases: make(map[string]nameState), free: make(map[string]nameState), possible: make(map[string]actor.Instant),
-		busy: make(map[string]bool), unlocked: make(chan struct{}),
 	}
 	err := sess.write(ctx)
 	if err != nil {

@@ -356,3 +356,35 @@ func TestRenewalOfManyLeases(t *testing.T) {
 		t.Errorf("a renewal of %d leases took %d requests, want 2: %v", len(known.Leases), n, err)
 	}
 }
+
+// The request that leaves a queue arrives after its call has failed, and after the next call has won the name. It has no effect then.
+func TestDelayedLeave(t *testing.T) {
+	t.Parallel()
+	var delay atomic.Bool
+	var deliver func() error
+	intercept := func(ctx context.Context, method string, request, answer any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+		if text := method + fmt.Sprint(request); strings.Contains(strings.ToLower(text), "delete") && delay.CompareAndSwap(true, false) {
+			deliver = func() error { return invoke(t.Context(), method, request, answer, conn, options...) }
+			return errors.New("the request is delayed")
+		}
+		return invoke(ctx, method, request, answer, conn, options...)
+	}
+	s := openStore(t, Options{Namespace: newNamespace(), DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)}}, sharedServer.For(t).Addr)
+	owner, next := s.OpenSession(maxLease), s.OpenSession(maxLease)
+	token := s.MustAcquire(owner, "name")
+	if _, err := s.Acquire(s.Ctx, next, []string{"name"}, backend.EachOrQueue); err != nil {
+		t.Fatal(err)
+	}
+	delay.Store(true)
+	if _, err := s.Acquire(s.Ctx, next, []string{"name"}, backend.Each); err == nil {
+		t.Fatal("the call that leaves the queue has not failed")
+	}
+	s.MustRelease(owner, "name", token)
+	token = s.MustAcquire(next, "name")
+	if err := deliver(); err != nil {
+		t.Fatal(err)
+	}
+	if holders, err := s.Inspect(s.Ctx, []string{"name"}); err != nil || holders[0].Token != token {
+		t.Errorf("the holder is %+v, %v, want the lease with the token %d", holders, err, token)
+	}
+}

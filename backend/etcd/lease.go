@@ -18,6 +18,10 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 	if err != nil {
 		return nil, s.wrapErr(err)
 	}
+	if err := sess.busy.Lock(ctx, names...); err != nil {
+		return nil, s.wrapErr(err)
+	}
+	defer sess.busy.Unlock(names...)
 	a := &attempt{session: sess, ctx: ctx, mode: mode, outcomes: make(map[string]backend.Outcome, len(names))}
 	if err := a.run(names); err != nil {
 		return nil, s.wrapErr(err)
@@ -68,7 +72,7 @@ func (a *attempt) run(names []string) error {
 		return nil
 	}
 	for part := range slices.Chunk(a.taken, maxTogether) {
-		if err := a.session.run(a.ctx, part, func() error { return a.remove(a.ctx, part) }); err != nil {
+		if err := a.session.run(a.ctx, part, func() error { return a.withdraw(part) }); err != nil {
 			return err
 		}
 		for _, name := range part {
@@ -278,22 +282,31 @@ func (s *Store) Release(ctx context.Context, session string, leases []backend.Le
 		if err != nil {
 			break
 		}
-		names := make([]string, len(part))
-		for i, lease := range part {
-			names[i] = lease.Name
-		}
-		err = sess.run(ctx, names, func() error {
-			owned, err := sess.ownedNames(ctx, part)
-			if err != nil {
-				return err
-			}
-			return sess.remove(ctx, owned)
-		})
+		err = sess.release(ctx, part)
 	}
 	if isExpired(err) {
 		return nil // an ended session has no leases
 	}
 	return s.wrapErr(err)
+}
+
+// release releases those of the leases that the session owns, in one request.
+func (sess *session) release(ctx context.Context, leases []backend.Lease) error {
+	names := make([]string, len(leases))
+	for i, lease := range leases {
+		names[i] = lease.Name
+	}
+	if err := sess.busy.Lock(ctx, names...); err != nil {
+		return err
+	}
+	defer sess.busy.Unlock(names...)
+	return sess.run(ctx, names, func() error {
+		owned, err := sess.ownedNames(ctx, leases)
+		if err != nil {
+			return err
+		}
+		return sess.remove(ctx, owned)
+	})
 }
 
 // ownedNames returns the names of those leases that the session owns with exactly the given token.
@@ -317,15 +330,11 @@ func (sess *session) ownedNames(ctx context.Context, leases []backend.Lease) (na
 	return names, nil
 }
 
-// remove deletes the session's entries of names. So the session releases a name, or leaves its queue.
+// remove deletes the session's entries of names. So the session releases them.
 func (sess *session) remove(ctx context.Context, names []string) error {
-	if len(names) == 0 {
+	s, deletes := sess.store, sess.deleteOps(names)
+	if len(deletes) == 0 {
 		return nil
-	}
-	s := sess.store
-	deletes := make([]clientv3.Op, len(names))
-	for i, name := range names {
-		deletes[i] = clientv3.OpDelete(sess.state(name).entry.key)
 	}
 	seen := sess.seen.Load()
 	var revision int64
@@ -353,4 +362,14 @@ func (sess *session) remove(ctx context.Context, names []string) error {
 		sess.learn(name, revision, entry{}, entry{})
 	}
 	return nil
+}
+
+// deleteOps returns the operations that delete the session's entries of names, as far as it still has them.
+func (sess *session) deleteOps(names []string) (deletes []clientv3.Op) {
+	for _, name := range names {
+		if key := sess.state(name).entry.key; key != "" {
+			deletes = append(deletes, clientv3.OpDelete(key))
+		}
+	}
+	return deletes
 }

@@ -42,7 +42,7 @@ func (sess *session) begin(names []string) {
 	for _, name := range names {
 		state := sess.names[name]
 		if state == nil {
-			state = &nameState{}
+			state = &nameState{revision: sess.seen.Load()} // a slow read must not bring back an entry that was deleted
 			sess.names[name] = state
 		}
 		state.calls++
@@ -115,6 +115,9 @@ func (sess *session) learn(name string, revision int64, own, ahead entry) {
 	state := sess.names[name]
 	if state == nil || revision < state.revision {
 		return // a later request had its answer before
+	}
+	if own.key == "" {
+		ahead = entry{} // the session does not wait any more
 	}
 	before := state.owned()
 	state.revision, state.entry, state.ahead = revision, own, ahead

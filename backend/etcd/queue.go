@@ -130,7 +130,25 @@ func (a *attempt) visit(names []string) (again []string, err error) {
 		}
 		a.outcomes[name] = backend.Outcome{Name: name, Holder: owners[first.session].holder(name, first), Queued: a.mode == backend.EachOrQueue}
 	}
-	return again, a.remove(a.ctx, leave)
+	return again, a.withdraw(leave)
+}
+
+// withdraw deletes entries that the client has not won. Unlike a release, it uses a transaction that settle can stop: if the request is
+// delayed, a later attempt may win a name with the same entry.
+func (a *attempt) withdraw(names []string) error {
+	for deletes := a.deleteOps(names); len(deletes) > 0; {
+		results, revision, err := a.store.transact(a.ctx, a.session, func(clockData) []step { return []step{{then: deletes}} })
+		if err != nil {
+			return err
+		}
+		if results[0].done {
+			for _, name := range names {
+				a.learn(name, revision, entry{}, entry{})
+			}
+			break
+		}
+	}
+	return nil
 }
 
 // visitStep returns the step that reads the session of a name's owner, and creates the entry joined in its queue, unless that is none.

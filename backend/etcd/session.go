@@ -18,6 +18,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/namelock"
 )
 
 // maxLease is the longest lease of a session. Clusters write down how much of longer etcd leases is left, and a renewal at the same time can be
@@ -37,6 +38,7 @@ type session struct {
 	restored atomic.Bool  // the cluster has older data than before
 
 	changed chan struct{} // has a value after a nameState has changed
+	busy    namelock.Set  // the names of running acquisitions and releases
 
 	mu        sync.Mutex
 	renewed   actor.Instant // when the last answered renewal was sent

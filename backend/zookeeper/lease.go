@@ -26,6 +26,10 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 	if err != nil {
 		return nil, s.wrapErr(err)
 	}
+	if err := sess.busy.Lock(ctx, names...); err != nil {
+		return nil, s.wrapErr(err)
+	}
+	defer sess.busy.Unlock(names...)
 	a := &attempt{session: sess, ctx: ctx, mode: mode, outcomes: make([]backend.Outcome, len(names)), index: make(map[string]int, len(names))}
 	for i, name := range names {
 		a.index[name] = i
@@ -210,7 +214,8 @@ func (a *attempt) readAndEnter(names []string) (again []string, err error) {
 			return nil, err
 		}
 	}
-	return again, a.leaveQueues(taken)
+	changed, err := a.leaveQueues(taken)
+	return append(again, changed...), err
 }
 
 func (a *attempt) setWon(name string, token uint64) {
@@ -341,6 +346,11 @@ func (s *Store) Release(ctx context.Context, session string, leases []backend.Le
 
 // release releases those of the leases that the session owns, in one transaction. If the servers refuse it, release reads the names.
 func (sess *session) release(ctx context.Context, leases []backend.Lease) error {
+	names := namesOf(leases)
+	if err := sess.busy.Lock(ctx, names...); err != nil {
+		return err
+	}
+	defer sess.busy.Unlock(names...)
 	leases, err := sess.ownedLeases(ctx, leases)
 	if err != nil || len(leases) == 0 {
 		return err
@@ -349,16 +359,23 @@ func (sess *session) release(ctx context.Context, leases []backend.Lease) error 
 	if err != nil || released {
 		return err
 	}
-	names := make([]string, len(leases))
 	tokens := make(map[string]uint64, len(leases))
-	for i, l := range leases {
-		names[i], tokens[l.Name] = l.Name, l.Token
+	for _, l := range leases {
+		tokens[l.Name] = l.Token
 	}
-	err = sess.view().removeEntries(ctx, names, func(name string, e entry) bool {
+	err = sess.view().removeEntries(ctx, namesOf(leases), func(name string, e entry) bool {
 		return e.session == sess.id && e.token == tokens[name]
 	})
 	sess.recordRelease(leases, err == nil)
 	return err
+}
+
+func namesOf(leases []backend.Lease) []string {
+	names := make([]string, len(leases))
+	for i, l := range leases {
+		names[i] = l.Name
+	}
+	return names
 }
 
 // ownedLeases returns those of the leases that the session owns with exactly the given token. It asks the servers only about uncertain
@@ -392,10 +409,7 @@ func (sess *session) ownedLeases(ctx context.Context, leases []backend.Lease) ([
 // releaseUnread releases leases in one transaction, without reading their names. released is false if this is not possible, because their
 // queues have changed.
 func (sess *session) releaseUnread(ctx context.Context, leases []backend.Lease) (released bool, err error) {
-	names := make([]string, len(leases))
-	for i, l := range leases {
-		names[i] = l.Name
-	}
+	names := namesOf(leases)
 	sess.awaitNext(ctx, names)
 	operations, ok := sess.removeOps(names)
 	if !ok {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -92,7 +93,8 @@ func (a *attempt) wait(free []string, taken []nameState) (again []string, err er
 			wait = append(wait, state)
 		}
 	}
-	if err := a.leaveQueues(leave); err != nil {
+	changed, err := a.leaveQueues(leave)
+	if err != nil {
 		return nil, err
 	}
 	if again, err = a.enterAll(free, join); err != nil {
@@ -109,7 +111,7 @@ func (a *attempt) wait(free []string, taken []nameState) (again []string, err er
 	if sess := a.session; len(long) > 0 {
 		sess.store.background(func(ctx context.Context) { sess.prefetchNext(ctx, long) })
 	}
-	return append(again, more...), err
+	return slices.Concat(changed, again, more), err
 }
 
 // A session at the end of a queue with more than longQueue entries looks for the entry after its own when it has waited for prefetchDelay.
@@ -140,20 +142,40 @@ func (sess *session) prefetchNext(ctx context.Context, names []string) {
 	}
 }
 
-// leaveQueues deletes the entries of the session from the queues of names that other sessions hold.
-func (a *attempt) leaveQueues(taken []nameState) error {
+// leaveQueues deletes the entries of the session from the queues of names that other sessions hold. It returns the names to read again.
+func (a *attempt) leaveQueues(taken []nameState) (again []string, err error) {
 	var names []string
 	for _, state := range taken {
-		if state.find(a.id) >= 0 {
+		switch {
+		case state.find(a.id) < 0:
+		case a.beginLeave(state.name):
 			names = append(names, state.name)
+		default:
+			again = append(again, state.name)
 		}
 	}
 	if len(names) == 0 {
-		return nil
+		return again, nil
 	}
-	err := a.view().removeEntries(a.ctx, names, func(_ string, e entry) bool { return e.session == a.id })
+	err = a.view().removeEntries(a.ctx, names, func(_ string, e entry) bool { return e.session == a.id })
 	a.recordLeft(names, err == nil)
-	return err
+	return again, err
+}
+
+// beginLeave stops takeTurn from reporting a lease whose entry the session is about to delete. If it returns true, recordLeft must follow.
+// It returns false if the session has got the lease since it read the name, or if an earlier attempt is still running.
+func (sess *session) beginLeave(name string) bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	state := sess.leases[name]
+	if state == nil {
+		return true
+	}
+	if state.token != 0 || state.pending {
+		return false
+	}
+	state.pending = true
+	return true
 }
 
 // recordLeft records that the session has deleted its entries. known is false if the outcome is unknown.
@@ -162,8 +184,8 @@ func (sess *session) recordLeft(names []string, known bool) {
 	for _, name := range names {
 		switch state := sess.leases[name]; {
 		case state == nil:
-		case !known || state.pending:
-			state.unknown = true
+		case !known:
+			state.pending, state.unknown = false, true
 		default:
 			delete(sess.leases, name)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/namelock"
 )
 
 // session is a session that this store has opened.
@@ -29,6 +30,7 @@ type session struct {
 	tokenBase  uint64        // see namespaceInfo.tokenBase
 	grantsFrom atomic.Int64  // an actor.Instant; no lease is granted before it. 0 if the namespace was declared new
 	renewing   chan struct{} // has a value while renew runs
+	busy       namelock.Set  // the names of running acquisitions and releases
 
 	mu          sync.Mutex
 	ended       bool          // calls return ErrExpired from now on

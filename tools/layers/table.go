@@ -28,11 +28,12 @@ var layers = []layer{
 	{pkg: "backend", core: true, project: "actor"},
 	{pkg: "backend/memory", core: true, project: "actor backend"},
 	{pkg: "backend/backendtest", project: "actor backend backend/memory", outside: "pgregory.net/rapid"},
+	{pkg: "backend/internal/namelock"},
 	{pkg: "backend/internal/pollwatch", project: "backend"},
 	{pkg: "backend/internal/drivertest", project: "backend internal/proxy internal/ratio"},
 	{pkg: "backend/sqlite", project: "actor backend backend/internal/pollwatch", outside: "modernc.org/sqlite golang.org/x/sys", tests: "backend/internal/drivertest"},
 
-	{pkg: "backend/cas", project: "actor backend backend/internal/pollwatch", tests: ". term backend/internal/drivertest"},
+	{pkg: "backend/cas", project: "actor backend backend/internal/namelock backend/internal/pollwatch", tests: ". term backend/internal/drivertest"},
 	{pkg: "backend/internal/sqlstore", project: "backend backend/internal/pollwatch"},
 	{pkg: "internal/servers", outside: "github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql"},
 	{pkg: "backend/kubernetes", project: "backend/cas", tests: "backend backend/internal/drivertest internal/proxy internal/servers"},
@@ -40,7 +41,7 @@ var layers = []layer{
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},
 	{pkg: "backend/mysql", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore", outside: "github.com/go-sql-driver/mysql",
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},
-	{pkg: "backend/zookeeper", project: "actor backend", outside: "github.com/go-zookeeper/zk", tests: "internal/servers internal/proxy"},
+	{pkg: "backend/zookeeper", project: "actor backend backend/internal/namelock", outside: "github.com/go-zookeeper/zk", tests: "internal/servers internal/proxy"},
 	{pkg: "backend/redis", project: "actor backend", outside: "github.com/redis/go-redis/v9", tests: "internal/servers internal/proxy"},
 
 	{pkg: "session", core: true, project: "actor term observe backend"},
