@@ -12,7 +12,7 @@ STORE ?= redis
 MINUTES ?= 1
 
 # Sets the system $$os. Programs for another system are only checked, so they are compiled without optimization, which takes half the time.
-on_system = GOOS=$$os GOFLAGS="$$(go env GOFLAGS) $$([ $$os = $$(go env GOHOSTOS) ] || echo "'-gcflags=all=-N -l'")"
+on_system = GOOS=$$os GOFLAGS="$$(go env GOFLAGS) $$([ $$os = $$(go env GOHOSTOS) ] || echo "'-gcflags=all=-N -l -dwarf=false'")"
 
 each = @set -e; for module in $(MODULES); do echo "$@: $$module"; (cd $$module; $(1)); done
 
