@@ -207,10 +207,14 @@ func (sess *session) observe(seen, revision int64) error {
 	if sess.restored.Load() {
 		return ErrRestored
 	}
-	for {
-		if seen = sess.seen.Load(); revision <= seen || sess.seen.CompareAndSwap(seen, revision) {
-			return nil
-		}
+	raise(&sess.seen, revision)
+	return nil
+}
+
+// raise records a revision, unless a later one is known: answers may arrive in any order.
+func raise(known *atomic.Int64, revision int64) {
+	for old := known.Load(); old < revision && !known.CompareAndSwap(old, revision); {
+		old = known.Load()
 	}
 }
 
@@ -240,13 +244,16 @@ func (sess *session) settle(ctx context.Context) error {
 		return nil
 	}
 	s := sess.store
-	_, revision, err := s.transact(ctx, sess, func(clockData) []step {
+	results, revision, err := s.transact(ctx, sess, func(clockData) []step {
 		return []step{{then: []clientv3.Op{clientv3.OpPut(s.keys.session(sess.id), "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease())}}}
 	})
 	if err != nil {
 		return err
 	}
-	sess.fence.Store(revision)
+	if !results[0].done {
+		return errors.New("the cluster has refused to write the key of the session")
+	}
+	raise(&sess.fence, revision)
 	if _, err := sess.readNames(ctx, slices.Collect(maps.Keys(unclear))); err != nil {
 		return err
 	}
@@ -278,7 +285,7 @@ func (sess *session) readNames(ctx context.Context, names []string) (*pb.Respons
 		sess.forget()
 		return nil, backend.ErrExpired
 	}
-	sess.fence.Store(answers[0].Kvs[0].ModRevision)
+	raise(&sess.fence, answers[0].Kvs[0].ModRevision)
 	clock, err := s.tokens.learn(answers[1].Kvs, s.clock.Now())
 	if err != nil {
 		return nil, err

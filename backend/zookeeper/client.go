@@ -12,6 +12,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/namelock"
 )
 
 // client is one ZooKeeper session, through the library. It uses one connection at a time.
@@ -23,7 +24,8 @@ type client struct {
 	lib    *zk.Conn
 	events <-chan zk.Event
 
-	hasCredentials bool // the library sends them on each new connection
+	hasCredentials bool         // the library sends them on each new connection
+	deleting       namelock.Set // see deleteEntries
 
 	mu            sync.Mutex
 	closeReason   error          // the reason given to close, nil while the client is open
@@ -256,6 +258,28 @@ func transact(c *zk.Conn, operations []any) (answers []zk.MultiResponse, at int,
 		}
 	}
 	return nil, -1, err
+}
+
+// deleteEntries executes a transaction that deletes entries of names, unless ctx is done. It runs within do, and so may outlive its call.
+func (cl *client) deleteEntries(ctx context.Context, names []string, operations []any) error {
+	if err := cl.deleting.Lock(ctx, names...); err != nil {
+		return err
+	}
+	defer cl.deleting.Unlock(names...)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	_, _, err := transact(cl.lib, operations)
+	return err
+}
+
+// awaitDeletions waits until no call that has timed out can still send a deletion of an entry of the names.
+func (cl *client) awaitDeletions(ctx context.Context, names []string) error {
+	err := cl.deleting.Lock(ctx, names...)
+	if err == nil {
+		cl.deleting.Unlock(names...)
+	}
+	return err
 }
 
 // maxParallel is the maximum number of concurrent requests of one call.

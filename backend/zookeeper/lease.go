@@ -30,6 +30,9 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 		return nil, s.wrapErr(err)
 	}
 	defer sess.busy.Unlock(names...)
+	if err := sess.client.awaitDeletions(ctx, names); err != nil {
+		return nil, s.wrapErr(err)
+	}
 	a := &attempt{session: sess, ctx: ctx, mode: mode, outcomes: make([]backend.Outcome, len(names)), index: make(map[string]int, len(names))}
 	for i, name := range names {
 		a.index[name] = i
@@ -415,8 +418,8 @@ func (sess *session) releaseUnread(ctx context.Context, leases []backend.Lease) 
 	if !ok {
 		return false, nil
 	}
-	return do(ctx, sess.client, func(c *zk.Conn) (bool, error) {
-		_, _, err := transact(c, operations)
+	return do(ctx, sess.client, func(*zk.Conn) (bool, error) {
+		err := sess.client.deleteEntries(ctx, names, operations)
 		if changed(err) {
 			return false, nil
 		}

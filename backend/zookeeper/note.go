@@ -111,6 +111,9 @@ const (
 // writeNote replaces the stored note by note, if the session is alive and holds the lease.
 func (sess *session) writeNote(ctx context.Context, name string, stored storedNote, note backend.Note) (noteOutcome, error) {
 	operations := append([]any{sess.store.aliveOp(sess.id)}, sess.ownerChecks([]string{name})...)
+	if len(operations) == 1 { // the session has released the lease meanwhile
+		return notHeld, nil
+	}
 	if note != stored.note {
 		data, err := json.Marshal(noteData(note))
 		if err != nil {

@@ -3,12 +3,15 @@ package zookeeper
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/go-zookeeper/zk"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -485,5 +488,34 @@ func TestPrefetchedEntryLeaves(t *testing.T) {
 	s.mustRelease(first.session, lease.Name, lease.Token)
 	if token := third.awaitTurn("name"); token <= lease.Token {
 		t.Errorf("R19: the token %d came after %d", token, lease.Token)
+	}
+}
+
+// A name can be acquired after more of its waiting sessions have ended than one transaction can remove.
+func TestLongQueueOfEndedSessions(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: newNamespace()})
+	session := s.mustOpen(10 * time.Minute).Session
+	operations := []any{&zk.CreateRequest{Path: s.tree.lease("name"), Acl: s.acl.list}}
+	for i := range maxOperations + 10 {
+		operations = append(operations, &zk.CreateRequest{Path: s.tree.entry("name", fmt.Sprintf("ended%d.%010d", i, i)), Acl: s.acl.list})
+	}
+	if _, err := s.rawClient().Multi(operations...); err != nil {
+		t.Fatal(err)
+	}
+	if outcomes, err := s.Acquire(s.timeoutContext(waitLimit), session, []string{"name"}, backend.Each); err != nil || !outcomes[0].Won {
+		t.Errorf("Acquire returned %+v, %v, want a win", outcomes, err)
+	}
+}
+
+// A session does not write a note if it has released the lease since it compared the token.
+func TestNoteAfterRelease(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: newNamespace()})
+	session := s.mustOpen(10 * time.Minute).Session
+	s.mustRelease(session, "name", s.mustAcquire(session, "name"))
+	outcome, err := s.localSession(session).writeNote(s.ctx, "name", storedNote{version: -1}, backend.Note{Version: 1})
+	if err != nil || outcome != notHeld {
+		t.Errorf("writeNote returned %v, %v, want notHeld", outcome, err)
 	}
 }

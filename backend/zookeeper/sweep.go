@@ -124,15 +124,20 @@ func (v view) findEnded(ctx context.Context, states []nameState) error {
 // changed.
 func (v view) removeEnded(ctx context.Context, states []nameState) (complete bool, err error) {
 	var operations []any
+	var names []string
 	complete = true
 	for _, state := range states {
+		names = append(names, state.name)
 		ended, left := state.ended, ""
 		switch room := max(maxOperations-len(operations), 0); {
 		case !state.exists, len(ended) == 0 && len(state.entries) > 0:
 			continue
 		case len(ended) > room:
-			ended, left = ended[:room], ended[room].node
+			for _, e := range ended[:room] { // the next transactions delete the others
+				operations = append(operations, &zk.DeleteRequest{Path: v.store.tree.entry(state.name, e.node), Version: -1})
+			}
 			complete = false
+			continue
 		case len(state.entries) > 0:
 			left = state.entries[0].node
 		}
@@ -146,9 +151,8 @@ func (v view) removeEnded(ctx context.Context, states []nameState) (complete boo
 	if len(operations) == 0 {
 		return true, nil
 	}
-	_, err = do(ctx, v.client, func(c *zk.Conn) (struct{}, error) {
-		_, _, err := transact(c, operations)
-		return struct{}{}, err
+	_, err = do(ctx, v.client, func(*zk.Conn) (struct{}, error) {
+		return struct{}{}, v.client.deleteEntries(ctx, names, operations)
 	})
 	if changed(err) {
 		return false, nil
