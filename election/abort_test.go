@@ -196,3 +196,30 @@ func TestAbortBeforeStart(t *testing.T) {
 		t.Errorf("the election sent %+v, want one Leave", c.sent)
 	}
 }
+
+// TestAbortReportsTheEndOfTheTerm, so that observers do not see a leader any more.
+func TestAbortReportsTheEndOfTheTerm(t *testing.T) {
+	h := newHarness(t, callbacksOnly)
+	t1, _ := h.lead()
+	h.send(actor.Stopping{})
+	h.wantReason(t1, term.Stopped)
+	want := observe.Revoked{Name: name, Token: t1.Token(), Reason: term.Stopped}
+	if got := emitted[observe.Revoked](h); len(got) != 1 || got[0] != want {
+		t.Errorf("got the events %+v, want %+v", got, want)
+	}
+}
+
+// TestAbortDuringTheRelease: the caller of Stop gets an error, and the election does not leave its name again.
+func TestAbortDuringTheRelease(t *testing.T) {
+	c := newFakeContext(func(c *election.Config) { c.HasCallbacks, c.HasTask = false, false })
+	c.receive(won(1, validTerm(1)), actor.NewRequest(election.Stop{}, &c.caller), actor.Stopping{})
+	if got := count(c.sent, leave); got != 1 {
+		t.Errorf("the election released the name %d times, want 1", got)
+	}
+	if len(c.caller.answers) != 1 {
+		t.Fatalf("got the answers %v, want one", c.caller.answers)
+	}
+	if _, ok := c.caller.answers[0].(*election.AbortedError); !ok {
+		t.Errorf("got the answer %v, want an AbortedError", c.caller.answers[0])
+	}
+}

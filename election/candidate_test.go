@@ -273,3 +273,29 @@ func TestStepDownAfterStop(t *testing.T) {
 		t.Errorf("got answers %v and %v from Stop, want Done twice", stop.answers, again.answers)
 	}
 }
+
+// TestStartDuringCooldown: the election leaves the store's queue if a cooldown is under way, and contends
+// otherwise. A step-down without a cooldown does not interrupt the candidacy.
+func TestStartDuringCooldown(t *testing.T) {
+	for cooldown, want := range map[time.Duration]any{0: contend(1), 1: withdraw} {
+		c := &fakeContext{election: election.New(election.Config{Name: name, Params: params, Sink: observe.Discard})}
+		c.receive(actor.NewRequest(election.StepDown{Cooldown: cooldown}, &c.caller), election.Start{})
+		c.receive(actor.NewRequest(election.StepDown{}, &c.caller))
+		if len(c.sent) != 1 || c.sent[0] != want {
+			t.Errorf("cooldown %v: the election sent %#v, want %#v", cooldown, c.sent, want)
+		}
+	}
+}
+
+// TestCooldownHasOneTimer, however many messages arrive during it.
+func TestCooldownHasOneTimer(t *testing.T) {
+	h := newHarness(t)
+	timers := 0
+	h.spy.timerDelay = func(d time.Duration) time.Duration { timers++; return d }
+	for range 3 {
+		h.ask(election.StepDown{Cooldown: time.Minute})
+	}
+	if timers != 1 {
+		t.Errorf("the election set %d timers, want 1", timers)
+	}
+}

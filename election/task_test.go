@@ -342,3 +342,29 @@ func TestOnRevokedDoesNotOverrun(t *testing.T) {
 		t.Errorf("reported %v while OnRevoked runs", reported)
 	}
 }
+
+// TestNoPolicyAfterStop: the task has failed during its term, but the message arrives after the election
+// has stopped.
+func TestNoPolicyAfterStop(t *testing.T) {
+	h := newHarness(t, taskOnly)
+	t1, _ := h.win()
+	h.lose(t1, term.TakenOver)
+	h.ask(election.Stop{})
+	h.send(election.TaskExited{Term: t1, Err: errBoom})
+	h.wantSent(h.startTask(t1), cancel(t1, term.TakenOver), leave)
+	h.wantStatus(election.Stopped)
+}
+
+// TestOverrunIsReportedAfterMinBackoff, counted from the end of the term.
+func TestOverrunIsReportedAfterMinBackoff(t *testing.T) {
+	h := newHarness(t, taskOnly)
+	t1, _ := h.win()
+	h.sleep(time.Second)
+	h.lose(t1, term.TakenOver)
+	for want, d := range []time.Duration{params.MinBackoff - 1, 1} {
+		h.sleep(d)
+		if got := emitted[observe.TaskOverrunning](h); len(got) != want {
+			t.Errorf("got the events %+v, want %d", got, want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package lock_test
 
 import (
 	"errors"
+	"reflect"
 	"runtime"
 	"testing"
 	"time"
@@ -514,6 +515,52 @@ func TestAbort(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A lock that is aborted reports the end of each term that it ends.
+func TestAbortReportsItsTerms(t *testing.T) {
+	h := newHarness(t, "a", "b")
+	h.acquire()
+	h.events = nil
+	h.tell(actor.Stopping{})
+	h.wantEvents(observe.Revoked{Name: "a", Token: 1, Reason: term.Stopped}, observe.Revoked{Name: "b", Token: 2, Reason: term.Stopped})
+}
+
+// If the lock cannot join its names, the caller gets the reason, and the lock does not contend.
+func TestJoinFails(t *testing.T) {
+	for _, test := range []struct {
+		once         bool
+		answer, want any
+	}{
+		{true, &session.InUseError{Name: "b"}, &session.InUseError{Name: "b"}},
+		{false, &session.ClosedError{}, &session.ClosedError{}},
+		{false, actor.Unanswered{}, &session.ClosedError{}},
+	} {
+		names := []string{"a", "b"}
+		s := &sandbox{lock: lock.New(lock.Config{Names: names, Sink: observe.Discard})}
+		s.give(actor.NewRequest(lock.Acquire{Once: test.once}, &s.caller), test.answer)
+		if !reflect.DeepEqual(s.caller.answers, []any{test.want}) {
+			t.Errorf("%T: the answers are %v, want %v", test.answer, s.caller.answers, test.want)
+		}
+		if len(s.sent) != 2 || s.sent[1] != leave("a") {
+			t.Fatalf("%T: the lock sent %v, want Join and Leave", test.answer, s.sent)
+		}
+		want := session.Join{Names: names, Owner: s.Self(), Wait: !test.once}
+		if got := s.sent[0].(*actor.Request).Message; !reflect.DeepEqual(got, want) {
+			t.Errorf("the lock sent %+v, want %+v", got, want)
+		}
+	}
+}
+
+// The report of a failed attempt does not end a lock that is held.
+func TestFailedAttemptAfterTheWinIsIgnored(t *testing.T) {
+	h := newHarness(t)
+	terms := h.acquire()
+	h.tell(session.NotWon{Candidacy: 1, Err: &session.ClosedError{}})
+	h.wantSent()
+	if !terms[0].Valid() {
+		t.Error("the term is not valid")
 	}
 }
 

@@ -54,7 +54,7 @@ func TestHostForgetsFinishedCode(t *testing.T) {
 				if n := len(h.Callers.userCode) + len(h.Callers.loops); n > 0 {
 					t.Errorf("the tracker still has %d goroutines", n)
 				}
-				if h.term != nil || h.cancel != nil {
+				if h.term != nil || h.ctx != nil || h.cancel != nil {
 					t.Error("the host still has the term")
 				}
 			})

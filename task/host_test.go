@@ -501,3 +501,42 @@ func TestPanicErrorText(t *testing.T) {
 		t.Errorf("the error unwraps to %v, want nil", errors.Unwrap(err))
 	}
 }
+
+// TestContextOfATaskEndsWhenItReturns: goroutines that the task has started learn that its run is over.
+func TestContextOfATaskEndsWhenItReturns(t *testing.T) {
+	var got context.Context
+	h := newHarness(t, task.HostConfig{Task: func(ctx context.Context, _ *term.Term) error { got = ctx; return nil }})
+	h.startTask()
+	h.taskExited()
+	if got.Err() == nil {
+		t.Error("the context is not cancelled")
+	}
+	h.waitIdle()
+}
+
+// TestEachTermHasItsOwnContext, also if no OnRevoked runs between the terms.
+func TestEachTermHasItsOwnContext(t *testing.T) {
+	h := newHarness(t, task.HostConfig{Task: func(ctx context.Context, _ *term.Term) error { return ctx.Err() }})
+	for token := range uint64(2) {
+		h.term = newTerm(token + 1)
+		h.startTask()
+		if err := h.taskExited(); err != nil {
+			t.Errorf("term %d: the task started with a cancelled context: %v", token+1, err)
+		}
+		term.End(h.term, term.TakenOver)
+	}
+	h.waitIdle()
+}
+
+// TestReturnAfterTheDeadlineIsLate (R44), also if the session has not ended the term yet.
+func TestReturnAfterTheDeadlineIsLate(t *testing.T) {
+	h := newHarness(t, task.HostConfig{
+		Task:     func(_ context.Context, tm *term.Term) error { term.CapDeadline(tm, actor.MinInstant); return nil },
+		OnResult: func(error) { t.Error("OnResult was called") },
+	})
+	h.startTask()
+	if got, want := h.replies.next(t), (election.TaskExited{Term: h.term, Late: true}); got != want {
+		t.Errorf("got answer %+v, want %+v", got, want)
+	}
+	h.waitIdle()
+}

@@ -318,3 +318,37 @@ func TestReadingsAllocateNothing(t *testing.T) {
 		t.Error("the term is invalid, so the measurement means nothing")
 	}
 }
+
+func TestUnknownReasonIsNamedByItsNumber(t *testing.T) {
+	if got := (term.TakenOver + 1).String(); got != "Reason(6)" {
+		t.Errorf("got %q, want Reason(6)", got)
+	}
+}
+
+func TestExpiresAt(t *testing.T) {
+	const deadline = actor.Instant(10 * time.Second)
+	var (
+		tm    *term.Term
+		d     *term.Deadline
+		clock *manualClock
+	)
+	for name, test := range map[string]struct {
+		do   func()
+		want actor.Instant
+	}{
+		"new":                 {func() {}, deadline},
+		"renewed":             {func() { d.Extend(deadline + 1) }, deadline + 1},
+		"earlier cap":         {func() { term.CapDeadline(tm, deadline-1) }, deadline - 1},
+		"later cap":           {func() { term.CapDeadline(tm, deadline+1) }, deadline},
+		"ended":               {func() { term.End(tm, term.Stopped) }, actor.MinInstant},
+		"passed and not read": {func() { clock.advance(time.Hour) }, deadline},
+		"passed and read":     {func() { clock.advance(time.Hour); tm.Valid() }, actor.MinInstant},
+		"cap passed and read": {func() { term.CapDeadline(tm, 0); tm.Valid() }, actor.MinInstant},
+	} {
+		tm, d, clock = newTerm()
+		test.do()
+		if got := term.ExpiresAt(tm); got != test.want {
+			t.Errorf("%s: the term expires at %d, want %d", name, got, test.want)
+		}
+	}
+}
