@@ -115,3 +115,55 @@ func TestAssignSeatsAndFullMembers(t *testing.T) {
 		t.Errorf("with full members only: %v", got)
 	}
 }
+
+// Each letter is a session, and "-" is a free partition. The shares are those of a, b and c.
+func TestAssignShares(t *testing.T) {
+	for _, c := range []struct {
+		seats, full, owners string
+		want                [3]int
+	}{
+		{"abc", "", "----", [3]int{2, 1, 1}},
+		{"abc", "", "b---", [3]int{2, 1, 1}},
+		{"abc", "", "abb-", [3]int{1, 2, 1}},
+		{"abc", "", "aabb", [3]int{2, 1, 1}},
+		{"abc", "a", "aa--", [3]int{2, 1, 1}},
+		{"abc", "a", "aaa", [3]int{1, 1, 1}},
+		{"abc", "ab", "aaaab-----", [3]int{4, 1, 5}},
+		{"aaabbb", "a", "aa-", [3]int{2, 1, 0}},
+		{"bbaa", "a", "abb", [3]int{1, 2, 0}},
+		{"bbaa", "a", "bbbaaa", [3]int{3, 3, 0}},
+		{"bbaacc", "a", "bba", [3]int{1, 2, 0}},
+		{"bbbbaacc", "a", "abbb", [3]int{1, 3, 0}},
+		{"bbbbaacc", "a", "aaabbbbbbbbb", [3]int{3, 7, 2}},
+		{"abc", "a", "aabbbbbbb", [3]int{2, 4, 3}},
+	} {
+		v := group.View{Full: make(map[string]bool), Owners: make([]group.Owner, len(c.owners))}
+		for _, s := range c.seats {
+			v.Seats = append(v.Seats, string(s))
+		}
+		for _, s := range c.full {
+			v.Full[string(s)] = true
+		}
+		for p, s := range c.owners {
+			if s != '-' {
+				v.Owners[p] = group.Owner{Session: string(s), Token: uint64(p + 1)}
+			}
+		}
+		if n := counts(group.Assign(v)); [3]int{n["a"], n["b"], n["c"]} != c.want {
+			t.Errorf("%+v: got %v", c, n)
+		}
+	}
+}
+
+// With equal shares, the order of the seats does not affect who gets a free partition, and members do not get blocks.
+func TestAssignScattersFreePartitions(t *testing.T) {
+	v := group.View{Seats: []string{"a", "b", "c", "d"}, Owners: make([]group.Owner, 400)}
+	target := group.Assign(v)
+	slices.Reverse(v.Seats)
+	if !slices.Equal(group.Assign(v), target) {
+		t.Error("the targets depend on the order of the seats")
+	}
+	if blocks := slices.Compact(target); len(blocks) == len(v.Seats) {
+		t.Errorf("each member gets one block: %v", blocks)
+	}
+}

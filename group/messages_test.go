@@ -19,3 +19,11 @@ func TestLongestName(t *testing.T) {
 		t.Errorf("%d characters: %v, want %q", len(longest)+1, err, want)
 	}
 }
+
+func TestInvalidNames(t *testing.T) {
+	for _, name := range []string{"", "a b", "g:member", "g:full"} {
+		if group.CheckName(name) == nil {
+			t.Errorf("%q is accepted", name)
+		}
+	}
+}

@@ -431,3 +431,17 @@ func TestNoFreeSeat(t *testing.T) {
 	first.leave()
 	w.waitFor(2*lease, 4)
 }
+
+// A member that is cut to its limit shows its partitions in order, also if it has won a later one first.
+func TestPartitionsAreInOrderAtTheLimit(t *testing.T) {
+	w := newWorld(t, 1)
+	first := w.join(group.Config{Partitions: 4, Most: 2})
+	w.waitFor(lease, 2)
+	m := w.join(group.Config{Partitions: 4, Most: 3})
+	w.waitFor(lease, 2, 2)
+	first.leave()
+	w.waitFor(lease, 3)
+	if got := m.view.Load().Partitions; !slices.Equal(got, []int{0, 2, 3}) {
+		t.Errorf("the member shows the partitions %v", got)
+	}
+}
