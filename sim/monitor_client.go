@@ -41,7 +41,7 @@ type nodeRecord struct {
 	lastAttempts   map[string]pendingCall  // by name
 	joined         map[string]session.Join // of the owners that have contended, by the first of their names
 	wanted         map[string]uint64       // the names for which an owner contends now, each with its candidacy
-	releasedTokens map[releasedName]uint64 // the largest released token of each name
+	releasedTokens map[releasedName][]uint64
 	actors         map[actor.Ref]*actorRecord
 	recentCalls    [recentCallCount]sentCall // by id modulo recentCallCount
 	awaitedResult  *sentCall                 // the session must report the result of this call in this step; or nil
@@ -116,7 +116,7 @@ func (rec *nodeRecord) restart(c *Client) {
 		node: rec.node, client: c, termsByName: make(map[string][]*termRecord),
 		endedSessions: make(map[string]bool), expiredSessions: make(map[string]bool), knownExpired: make(map[string]bool), deadlines: make(map[string]actor.Instant),
 		attempts: make(map[uint64]attempt), lastAttempts: make(map[string]pendingCall), joined: make(map[string]session.Join),
-		wanted: make(map[string]uint64), releasedTokens: make(map[releasedName]uint64), actors: make(map[actor.Ref]*actorRecord), histories: make(map[string]history),
+		wanted: make(map[string]uint64), releasedTokens: make(map[releasedName][]uint64), actors: make(map[actor.Ref]*actorRecord), histories: make(map[string]history),
 	}
 }
 
@@ -280,10 +280,18 @@ func (m *Monitor) checkWin(rec *nodeRecord, msg session.Won) {
 		if wanted, ok := rec.wanted[t.Name()]; !ok || msg.Candidacy != wanted {
 			m.violateOn(rec.node, NoStaleWin, "%s begins for a candidacy that has been withdrawn or replaced", describeTerm(t))
 		}
-		if t.Token() <= rec.releasedTokens[releasedName{t.Session(), t.Name()}] {
+		if m.wasReleased(rec, t) {
 			m.violateOn(rec.node, NoStaleWin, "%s has a token that the client has already released", describeTerm(t))
 		}
 	}
+}
+
+// wasReleased reports whether the session of a term has released its token or a greater one. Once the address of the store has led to another
+// server, a greater one proves nothing: a replica knows the same sessions, but has its own tokens.
+func (m *Monitor) wasReleased(rec *nodeRecord, t *term.Term) bool {
+	return slices.ContainsFunc(rec.releasedTokens[releasedName{t.Session(), t.Name()}], func(released uint64) bool {
+		return released == t.Token() || released > t.Token() && m.Occurred[ServerChanged] == 0
+	})
 }
 
 // checkAnsweredWin checks a win that answers an attempt.

@@ -262,7 +262,7 @@ func (m *Monitor) hasOccurred(rec *nodeRecord, t *termRecord, r term.Reason) boo
 func (m *Monitor) checkRelease(from *simActor, id string, l backend.Lease) {
 	rec := m.nodeRecord(from.node)
 	released := releasedName{id, l.Name}
-	rec.releasedTokens[released] = max(rec.releasedTokens[released], l.Token)
+	rec.releasedTokens[released] = append(rec.releasedTokens[released], l.Token)
 	t := rec.term(l.Name, l.Token)
 	if t == nil || t.term.Session() != id {
 		return
