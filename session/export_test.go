@@ -1,15 +1,90 @@
 package session
 
-import "github.com/simba-go/simba/actor"
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+)
 
 // Inspector looks into a session that New would return.
-type Inspector struct{ session *session }
+type Inspector struct {
+	session *session
+	ctx     *timerContext
+}
 
 // NewWithInspector returns the behaviour of a session, and an inspector of it.
 func NewWithInspector(c Config) (actor.Behavior, Inspector) {
 	s := newSession(c)
-	return actor.AbortOnPanic(s), Inspector{s}
+	behavior, tracked := actor.AbortOnPanic(s), &timerContext{}
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		tracked.Context = ctx
+		if i := slices.IndexFunc(tracked.timers, func(t *trackedTimer) bool { return t.msg == msg }); i >= 0 {
+			tracked.timers = slices.Delete(tracked.timers, i, i+1)
+		}
+		behavior.Receive(tracked, msg)
+	}), Inspector{s, tracked}
 }
+
+// timerContext records the timers that have not fired and were not stopped.
+type timerContext struct {
+	actor.Context
+	timers []*trackedTimer
+}
+
+func (c *timerContext) After(d time.Duration, msg actor.Message) actor.Timer {
+	t := &trackedTimer{Timer: c.Context.After(d, msg), ctx: c, msg: msg}
+	c.timers = append(c.timers, t)
+	return t
+}
+
+type trackedTimer struct {
+	actor.Timer
+	ctx *timerContext
+	msg actor.Message
+}
+
+func (t *trackedTimer) Stop() bool {
+	t.ctx.timers = slices.DeleteFunc(t.ctx.timers, func(other *trackedTimer) bool { return other == t })
+	return t.Timer.Stop()
+}
+
+// CheckTimers returns an error if a timer runs although it was replaced, or its call, request or session has ended.
+func (i Inspector) CheckTimers() error {
+	for _, t := range i.ctx.timers {
+		if !i.needs(t) {
+			return fmt.Errorf("the timer for %#v was not stopped", t.msg)
+		}
+	}
+	return nil
+}
+
+func (i Inspector) needs(t *trackedTimer) bool {
+	l, n := i.session.lifecycle, i.session.names
+	switch m := t.msg.(type) {
+	case openTimeout, renewTimeout, closeTimeout:
+		return slices.Contains([]actor.Timer{l.opening.timeout, l.renewing.timeout, l.closing.call.timeout}, actor.Timer(t))
+	case renewNow, deadlineDue:
+		return l.id != "" && (t == l.nextRenewal || t == l.deadlineTimer)
+	case retryNow, queueCheckNow, releaseRetry:
+		return slices.Contains([]actor.Timer{n.nextRetry, n.nextQueueCheck, n.releases.retry}, actor.Timer(t))
+	case inspectTimeout:
+		return t == i.session.inspections[m.id].timeout
+	case acquireTimeout:
+		return n.attempts[m.id] != nil && t == n.attempts[m.id].timer
+	case forgetNow:
+		return n.attempts[m.id] != nil
+	case giveBackNow:
+		return m.owner.candidacy != 0 && t == m.owner.collecting.timer
+	case giveWayNow:
+		return slices.Contains(n.joins[m.request.names[0]], m.request)
+	}
+	return true
+}
+
+// ReleasedTokens counts the names whose released token the session remembers.
+func (i Inspector) ReleasedTokens() int { return len(i.session.names.releases.tokens) }
 
 // Footprint counts the entries in all maps and slices of the session.
 func (i Inspector) Footprint() int {
@@ -31,6 +106,7 @@ func (i Inspector) Snapshot() Snapshot {
 
 // Limits that the tests use.
 const (
+	KeptReleases       = keptReleases
 	FullEvery          = fullEvery
 	FullBelow          = smallSession
 	MaxPendingAttempts = maxPendingAttempts

@@ -59,7 +59,12 @@ func newHarness(t *testing.T, p session.Params) *harness {
 	h.inspector = inspector
 	h.session = h.node.Spawn("session", behavior)
 	h.RunFor(0)
-	h.OnStep(h.checkSnapshot)
+	h.OnStep(func() {
+		h.checkSnapshot()
+		if err := inspector.CheckTimers(); err != nil && !h.panics {
+			h.Fail(err)
+		}
+	})
 	t.Cleanup(func() {
 		if err := h.Err(); err != nil {
 			t.Error(err)

@@ -3,6 +3,7 @@ package session_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -80,4 +81,20 @@ func TestJoinCancelled(t *testing.T) {
 	}
 	o.contend(1)
 	wantNone[*backend.AcquireRequest](h)
+}
+
+// A request for several names blocks a free one for an interval, then twice as long each time, up to eight intervals.
+func TestJoinGivesWay(t *testing.T) {
+	h := newOpenHarness(t)
+	h.join("a")
+	set := h.waitFor("a", "b")
+	check(t, "NotWon messages", len(received[session.NotWon](&set.fakeOwner)), 1)
+	for _, intervals := range []time.Duration{1, 2, 4, 8, 8} {
+		single := h.waitFor("b")
+		h.runAndRenew(intervals*params.RenewInterval - 1)
+		check(t, "answers while the name is blocked", len(single.answers), 0)
+		h.RunFor(1)
+		check(t, "answers afterwards", len(single.answers), 1)
+		single.leave()
+	}
 }

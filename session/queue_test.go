@@ -229,3 +229,80 @@ func (h *harness) waitInQueue(name string) *fakeOwner {
 	wantNone[*backend.AcquireRequest](h)
 	return o
 }
+
+// answerNext answers the next attempt, which must have this mode and a name for each outcome.
+func (h *harness) answerNext(mode backend.Mode, outcomes ...backend.Outcome) {
+	h.t.Helper()
+	m := takeRequest[*backend.AcquireRequest](h)
+	check(h.t, "mode", m.Mode, mode)
+	check(h.t, "number of names", len(m.Names), len(outcomes))
+	h.tell(&backend.AcquireAnswer{ID: m.ID, Outcomes: outcomes})
+}
+
+// heldByOther returns the outcome for a name whose holder has a full lease left.
+func heldByOther(name string, queued bool) backend.Outcome {
+	o := outcome(name, 0)
+	o.Queued, o.Holder.Remaining = queued, params.Lease
+	return o
+}
+
+// An owner that contends while the session leaves the queue tries as soon as the session has left.
+func TestContendWhileTheQueueIsLeft(t *testing.T) {
+	h := newOpenHarness(t)
+	o := h.waitInQueue("x")
+	h.tell(session.Withdraw{Name: "x"})
+	leave := takeRequest[*backend.AcquireRequest](h)
+	o.contend(2)
+	wantNone[*backend.AcquireRequest](h)
+	h.answerAttempt(leave, 0)
+	h.answerNext(backend.EachOrQueue, outcome("x", 100))
+	check(t, "token", o.wonTerm().Token(), 100)
+}
+
+// An owner that has collected a name does not poll for the next one. It gives way after an interval, then after twice as long each time.
+func TestCollectingOwnerGivesWay(t *testing.T) {
+	h := newOpenHarness(t)
+	h.join("a", "b").contend(1)
+	h.answerNext(backend.AllOrNone, backend.Outcome{Name: "a"}, heldByOther("b", false))
+	h.answerNext(backend.EachOrQueue, outcome("a", 1), heldByOther("b", true))
+	for i := range uint64(2) {
+		h.runAndRenew(params.RenewInterval<<i - 1)
+		wantNone[*backend.AcquireRequest](h)
+		wantNone[*backend.ReleaseRequest](h)
+		h.RunFor(1)
+		h.answerNext(backend.AllOrNone, outcome("a", i+1), heldByOther("b", false))
+		h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+		h.answerNext(backend.EachOrQueue, outcome("a", i+2))
+		h.answerNext(backend.AllOrNone, outcome("a", i+2), heldByOther("b", false))
+		h.answerNext(backend.EachOrQueue, outcome("a", i+2), heldByOther("b", true))
+	}
+	h.tell(session.Withdraw{Name: "a"})
+	h.answerNext(backend.Each, outcome("a", 3), heldByOther("b", false))
+	check(t, "released", takeRequest[*backend.ReleaseRequest](h).Leases[0], backend.Lease{Name: "a", Token: 3})
+}
+
+// R26: an owner of several names that waits in no queue tries all or none at the usual period.
+func TestCollectingOwnerWithoutAQueue(t *testing.T) {
+	for name, answer := range map[string]func(h *harness){
+		"the store has no queues": func(h *harness) {
+			h.answerNext(backend.EachOrQueue, heldByOther("a", false))
+			h.tell(&backend.Freed{Names: []string{"a"}})
+			h.answerNext(backend.AllOrNone, heldByOther("a", false), heldByOther("b", false))
+		},
+		"the next name is withheld": func(h *harness) {
+			h.answerNext(backend.EachOrQueue, outcome("a", 1))
+			h.answerNext(backend.AllOrNone, outcome("a", 1), backend.Outcome{Name: "b", Withheld: time.Second})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newOpenHarness(t)
+			h.join("a", "b").contend(1)
+			h.answerNext(backend.AllOrNone, heldByOther("a", false), heldByOther("b", false))
+			answer(h)
+			h.RunFor(params.RenewInterval/2 - 1)
+			wantNone[*backend.AcquireRequest](h)
+			h.RunFor(params.RetryJitter)
+			h.answerNext(backend.AllOrNone, outcome("a", 1), outcome("b", 2))
+		})
+	}
+}

@@ -355,3 +355,73 @@ func (h *harness) runAndRenew(d time.Duration) {
 		h.answerRenewals()
 	}
 }
+
+// The release of a term whose lease has ended is complete at once, even if the next session is releasing the same token.
+func TestReleaseOfAnEndedLease(t *testing.T) {
+	h := newOpenHarness(t)
+	o, old := h.win("x", 7)
+	h.answerRenewal(h.nextRenewal(), 1)
+	o.release(old)
+	check(t, "Released messages in the same session", len(received[session.Released](o)), 1)
+	h.tell(&backend.RenewAnswer{ID: h.nextRenewal().ID, Err: backend.ErrExpired})
+	h.open(params.Lease)
+	o.contend(2)
+	h.answerAttempt(takeRequest[*backend.AcquireRequest](h), 7)
+	o.release(o.wonTerm())
+	o.release(old)
+	if got := received[session.Released](o); len(got) != 1 || got[0].Term != old {
+		t.Errorf("the owner received %v, want one Released with the old term", got)
+	}
+}
+
+// R28: the session remembers a released token for two lease durations, and while an earlier attempt may be answered.
+func TestReleasedTokenIsForgotten(t *testing.T) {
+	for hangs, kept := range map[bool]time.Duration{false: 2 * params.Lease, true: params.RenewInterval + 2*params.Lease} {
+		h := newOpenHarness(t)
+		o, tm := h.win("x", 7)
+		o.release(tm)
+		if hangs {
+			h.join("y")
+			h.tell(session.Contend{Name: "y", Candidacy: 1, Once: true})
+			takeRequest[*backend.AcquireRequest](h)
+			h.tell(session.Withdraw{Name: "y"})
+		}
+		h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+		h.runAndRenew(kept - 1)
+		h.win("a", 8) // each answer makes the session check its tokens
+		check(t, fmt.Sprint("tokens just before ", kept), h.inspector.ReleasedTokens(), 1)
+		h.RunFor(1)
+		if !hangs {
+			h.win("b", 9)
+		}
+		check(t, fmt.Sprint("tokens after ", kept), h.inspector.ReleasedTokens(), 0)
+	}
+}
+
+// R28: when the session forgets a release, it keeps the token of a later one of the same name.
+func TestLaterReleasedTokenIsKept(t *testing.T) {
+	h := newOpenHarness(t)
+	for token := range uint64(2) {
+		o, _ := h.win("x", token+1)
+		h.tell(session.Leave{Name: "x", Owner: o})
+		h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+		h.runAndRenew(params.Lease + params.RenewInterval)
+		check(t, "tokens", h.inspector.ReleasedTokens(), 1)
+	}
+	h.runAndRenew(params.Lease)
+	check(t, "entries", h.inspector.Footprint(), 0)
+}
+
+// The session remembers a limited number of confirmed releases.
+func TestReleasedTokensAreLimited(t *testing.T) {
+	h := newOpenHarness(t)
+	orphans := make([]backend.Lease, session.KeptReleases+1)
+	for i := range orphans {
+		orphans[i] = backend.Lease{Name: name(i), Token: 7}
+	}
+	h.answerRenewal(h.nextRenewal(), 1, orphans...)
+	for hasRequest[*backend.ReleaseRequest](h) {
+		h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+	}
+	check(t, "tokens", h.inspector.ReleasedTokens(), session.KeptReleases)
+}

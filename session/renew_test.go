@@ -618,3 +618,32 @@ func TestStates(t *testing.T) {
 	h.ask(session.Close{})
 	check(t, "closed", h.state(), session.Closed)
 }
+
+// AwaitOpen is answered as soon as there is a session, also a suspended one.
+func TestAwaitOpen(t *testing.T) {
+	h := newHarness(t, params)
+	early := h.ask(session.AwaitOpen{})
+	check(t, "without a session", early.Answer, nil)
+	h.open(params.Lease)
+	check[any](t, "after the grant", early.Answer, session.Done{})
+	check[any](t, "live", h.ask(session.AwaitOpen{}).Answer, session.Done{})
+	h.tell(&backend.RenewAnswer{ID: h.nextRenewal().ID, Err: errStore})
+	check[any](t, "suspended", h.ask(session.AwaitOpen{}).Answer, session.Done{})
+	check(t, "entries", h.inspector.Footprint(), 0)
+}
+
+// The timeouts of calls follow the renew interval of a shortened session.
+func TestTimeoutsOfAShortSession(t *testing.T) {
+	h := newHarness(t, params)
+	h.open(4 * time.Second)
+	want := 3500 * time.Millisecond / 3
+	o, tm := h.win("x", 7)
+	o.release(tm)
+	check(t, "release", takeRequest[*backend.ReleaseRequest](h).Timeout, want)
+	h.join("y").contend(1)
+	check(t, "attempt", takeRequest[*backend.AcquireRequest](h).Timeout, want)
+	h.ask(session.Inspect{})
+	check(t, "inspection", takeRequest[*backend.InspectRequest](h).Timeout, want)
+	h.ask(session.Close{})
+	check(t, "close", takeRequest[*backend.CloseRequest](h).Timeout, want)
+}

@@ -55,3 +55,30 @@ func TestInspect(t *testing.T) {
 	}
 	h.tell(&backend.InspectAnswer{ID: m.ID})
 }
+
+// A notification from before a candidacy causes no attempt, neither at once nor after the first attempt.
+func TestNotificationWithoutACandidacy(t *testing.T) {
+	h := newOpenHarness(t)
+	o := h.join("x")
+	h.tell(&backend.Freed{Names: []string{"x"}})
+	wantNone[*backend.AcquireRequest](h)
+	o.contend(1)
+	h.answerAttempt(takeRequest[*backend.AcquireRequest](h), 0)
+	wantNone[*backend.AcquireRequest](h)
+}
+
+// Close ends watches and pending requests, and keeps no entries for them.
+func TestWatchesEndWithClose(t *testing.T) {
+	h := newOpenHarness(t)
+	o := h.join("a")
+	h.waitFor("a", "b")
+	h.ask(session.Inspect{})
+	h.tell(session.Watch{Name: "x", Watcher: o})
+	takeRequest[*backend.WatchRequest](h)
+	h.ask(session.Close{})
+	check(t, "unwatched", fmt.Sprint(takeRequest[*backend.WatchRequest](h).Remove), "[x]")
+	h.tell(&backend.CloseAnswer{ID: takeRequest[*backend.CloseRequest](h).ID})
+	h.tell(session.Watch{Name: "y", Watcher: o})
+	h.tell(session.Leave{Name: "a", Owner: o})
+	check(t, "entries", h.inspector.Footprint(), 0)
+}
