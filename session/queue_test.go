@@ -306,3 +306,97 @@ func TestCollectingOwnerWithoutAQueue(t *testing.T) {
 		})
 	}
 }
+
+// R28: a notification that may not be about the current wait starts no term.
+func TestDoubtfulLeaseFromTheQueue(t *testing.T) {
+	wait := func(h *harness) *fakeOwner { return h.waitInQueue("x") }
+	for name, tt := range map[string]struct {
+		session string
+		prepare func(h *harness) *fakeOwner
+	}{
+		"another session":      {"other", wait},
+		"no owner":             {"session-1", func(h *harness) *fakeOwner { return h.join("y") }},
+		"a token that was won": {"session-1", func(h *harness) *fakeOwner { h.win("y", 100); return wait(h) }},
+		"a token that was released": {"session-1", func(h *harness) *fakeOwner {
+			h.answerRenewal(h.nextRenewal(), 1, backend.Lease{Name: "y", Token: 100})
+			return wait(h)
+		}},
+		"not in the queue": {"session-1", func(h *harness) *fakeOwner {
+			o := h.join("x")
+			o.contend(1)
+			h.answerNext(backend.EachOrQueue, heldByOther("x", false))
+			return o
+		}},
+		"several names": {"session-1", func(h *harness) *fakeOwner {
+			o := h.join("x", "y")
+			o.contend(1)
+			h.answerNext(backend.AllOrNone, heldByOther("x", false), heldByOther("y", false))
+			h.answerNext(backend.EachOrQueue, heldByOther("x", true))
+			return o
+		}},
+		"withdrawn": {"session-1", func(h *harness) *fakeOwner {
+			o := wait(h)
+			h.tell(session.Withdraw{Name: "x"})
+			h.answerNext(backend.Each, heldByOther("x", false))
+			return o
+		}},
+		"leaving the queue": {"session-1", func(h *harness) *fakeOwner {
+			o := wait(h)
+			h.tell(session.Withdraw{Name: "x"})
+			o.contend(2)
+			return o
+		}},
+		"an answer is missing": {"session-1", func(h *harness) *fakeOwner {
+			h.join("y").contend(1)
+			takeRequest[*backend.AcquireRequest](h)
+			h.runAndRenew(params.RenewInterval)
+			return wait(h)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newOpenHarness(t)
+			o := tt.prepare(h)
+			h.tell(&backend.Granted{Session: tt.session, Lease: backend.Lease{Name: "x", Token: 100}})
+			check(t, "Won messages", len(received[session.Won](o)), 0)
+		})
+	}
+}
+
+// A session that has got the lease from the queue does not have to leave the queue.
+func TestQueueEndsWithTheLease(t *testing.T) {
+	h := newOpenHarness(t)
+	h.answerRenewal(h.nextRenewal(), 1)
+	o := h.waitInQueue("x")
+	h.tell(&backend.Granted{Session: "session-1", Lease: backend.Lease{Name: "x", Token: 100}})
+	o.release(o.wonTerm())
+	h.tell(session.Leave{Name: "x", Owner: o})
+	wantNone[*backend.AcquireRequest](h)
+}
+
+// A candidate checks its place in the queue each time the holder may have expired.
+func TestQueueCheckIsRepeated(t *testing.T) {
+	h := newOpenHarness(t)
+	h.waitInQueue("x")
+	for range 3 {
+		h.runAndRenew(params.Lease - 1)
+		wantNone[*backend.AcquireRequest](h)
+		h.runAndRenew(params.RetryJitter)
+		h.answerNext(backend.EachOrQueue, heldByOther("x", true))
+	}
+}
+
+// The next session is in no queue. It tells the store its ID, and tries at once for the remaining candidates.
+func TestQueuesEndWithTheSession(t *testing.T) {
+	h := newOpenHarness(t)
+	h.answerRenewal(h.nextRenewal(), 1)
+	h.waitInQueue("x")
+	h.waitInQueue("y")
+	h.tell(&backend.RenewAnswer{ID: h.nextRenewal().ID, Err: backend.ErrExpired})
+	h.tell(session.Withdraw{Name: "y"})
+	takeAll[*backend.WatchRequest](h)
+	id := h.open(params.Lease)
+	check(t, "session of the watch", takeRequest[*backend.WatchRequest](h).Session, id)
+	h.answerNext(backend.EachOrQueue, heldByOther("x", true))
+	wantNone[*backend.AcquireRequest](h)
+	wantNone[*backend.WatchRequest](h)
+}

@@ -425,3 +425,20 @@ func TestReleasedTokensAreLimited(t *testing.T) {
 	}
 	check(t, "tokens", h.inspector.ReleasedTokens(), session.KeptReleases)
 }
+
+// A failed release shows in the snapshot and in an event. After a success, the back-off begins anew.
+func TestReleaseBackoffIsReset(t *testing.T) {
+	h := newOpenHarness(t)
+	for i := range 3 {
+		o, tm := h.win(name(i), 7)
+		o.release(tm)
+		h.RunFor(time.Millisecond)
+		h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID, Err: errStore})
+		check(t, "error", h.view.Load().LastErr, errStore)
+		check(t, "event", eventsOf[observe.Released](h)[2*i], observe.Released{Result: observe.Unknown, Leases: 1, Took: time.Millisecond})
+		h.tell(session.Watch{Name: name(i), Watcher: o}) // other calls do not shorten the back-off
+		wantNone[*backend.ReleaseRequest](h)
+		h.RunFor(2 * params.MinBackoff)
+		h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+	}
+}
