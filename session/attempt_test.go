@@ -545,3 +545,68 @@ func (h *harness) answerRenewals() {
 		h.tell(&backend.RenewAnswer{ID: m.ID, Renewal: backend.Renewal{Remaining: params.Lease, Revision: 1}})
 	}
 }
+
+// A failed attempt shows in the snapshot and in an event. Without jitter, the next one follows after half an interval.
+func TestFailedAttemptWithoutJitter(t *testing.T) {
+	p := params
+	p.RetryJitter = 0
+	h := newHarness(t, p)
+	h.open(p.Lease)
+	h.join("x").contend(1)
+	h.RunFor(time.Second)
+	h.tell(&backend.AcquireAnswer{ID: takeRequest[*backend.AcquireRequest](h).ID, Err: errStore})
+	check(t, "error", h.view.Load().LastErr, errStore)
+	check(t, "event", eventsOf[observe.Attempted](h)[0], observe.Attempted{Result: observe.Unknown, Names: 1, Took: time.Second})
+	h.RunFor(p.RenewInterval/2 - 1)
+	wantNone[*backend.AcquireRequest](h)
+	h.RunFor(1)
+	takeRequest[*backend.AcquireRequest](h)
+}
+
+// An attempt has no error if a name has a holder, or if no name is withheld.
+func TestNotWithheld(t *testing.T) {
+	for _, outcomes := range [][]backend.Outcome{{{Name: "a", Withheld: time.Second}, outcome("b", 0)}, {{Name: "a"}, {Name: "b"}}} {
+		h := newOpenHarness(t)
+		o := h.join("a", "b")
+		o.contend(1)
+		h.answerNext(backend.AllOrNone, outcomes...)
+		check(t, "error", received[session.NotWon](o)[0].Err, nil)
+		check(t, "collects names", hasRequest[*backend.AcquireRequest](h), outcomes[1].Holder.Held)
+	}
+}
+
+// An owner that collects names shares no call, and an owner that withdraws while it is due causes none.
+func TestOwnersThatShareNoCall(t *testing.T) {
+	for _, freed := range [][]string{{"a", "x", "y"}, {"y", "x", "a"}} {
+		h := newOpenHarness(t)
+		h.waitInQueue("x")
+		h.join("y").contend(1)
+		h.answerNext(backend.EachOrQueue, heldByOther("y", false))
+		h.join("b", "a").contend(1)
+		h.answerNext(backend.AllOrNone, heldByOther("b", false), heldByOther("a", false))
+		h.answerNext(backend.EachOrQueue, heldByOther("a", true))
+		h.session.Tell(&backend.Freed{Names: freed})
+		h.session.Tell(session.Withdraw{Name: "y"})
+		h.RunFor(0)
+		for range 2 {
+			check(t, "names", len(takeRequest[*backend.AcquireRequest](h).Names), 1)
+		}
+		wantNone[*backend.AcquireRequest](h)
+	}
+}
+
+// An owner that is due when the session ends tries with the next one. Unanswered attempts are forgotten.
+func TestDueWhenTheSessionEnds(t *testing.T) {
+	h := newOpenHarness(t)
+	h.answerRenewal(h.nextRenewal(), 1)
+	for i := range session.MaxPendingAttempts + 1 {
+		h.join(name(i)).contend(1)
+	}
+	h.tell(&backend.AcquireAnswer{ID: takeAll[*backend.AcquireRequest](h)[0].ID, Err: backend.ErrExpired})
+	h.open(params.Lease)
+	m := takeRequest[*backend.AcquireRequest](h)
+	check(t, "names", len(m.Names), session.MaxPendingAttempts+1)
+	h.tell(answerWon(m, 7))
+	h.runAndRenew(2 * params.Lease)
+	check(t, "entries of owners and leases", h.inspector.Footprint(), 2*len(m.Names))
+}

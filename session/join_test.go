@@ -98,3 +98,16 @@ func TestJoinGivesWay(t *testing.T) {
 		single.leave()
 	}
 }
+
+// R35: a request for several names waits until each has no owner and no earlier request.
+func TestJoinWaitsForAllNames(t *testing.T) {
+	h := newOpenHarness(t)
+	a, b, d := h.waitFor("a"), h.waitFor("b"), h.waitFor("d")
+	first, second := h.waitFor("a", "b", "c"), h.waitFor("c", "d")
+	a.leave()
+	d.leave()
+	d.leave() // has no effect any more
+	check(t, "answers", len(first.answers)+len(second.answers), 0)
+	b.leave()
+	check(t, "answers to the first", len(first.answers), 1)
+}

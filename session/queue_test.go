@@ -400,3 +400,32 @@ func TestQueuesEndWithTheSession(t *testing.T) {
 	wantNone[*backend.AcquireRequest](h)
 	wantNone[*backend.WatchRequest](h)
 }
+
+// The next owner of a name keeps the place in the queue until it withdraws, even if it has not contended.
+func TestNextOwnerKeepsThePlace(t *testing.T) {
+	h := newOpenHarness(t)
+	o := h.waitInQueue("x")
+	h.waitFor("x")
+	h.tell(session.Leave{Name: "x", Owner: o})
+	wantNone[*backend.AcquireRequest](h)
+	h.tell(session.Withdraw{Name: "x"})
+	m := takeRequest[*backend.AcquireRequest](h)
+	h.tell(session.Withdraw{Name: "x"})
+	h.answerAttempt(m, 0)
+	h.runAndRenew(params.RenewInterval)
+	wantNone[*backend.AcquireRequest](h)
+}
+
+// An owner keeps listed leases up to the name that it waits for. A notification during its attempt causes another one (R27).
+func TestCollectedNamesAreListed(t *testing.T) {
+	h := newOpenHarness(t)
+	m := h.nextRenewal()
+	h.join("a", "b").contend(1)
+	h.answerNext(backend.AllOrNone, backend.Outcome{Name: "a"}, heldByOther("b", false))
+	h.tell(&backend.Freed{Names: []string{"b"}})
+	for range 2 {
+		h.answerNext(backend.EachOrQueue, outcome("a", 1), heldByOther("b", true))
+	}
+	h.answerRenewal(m, 1, backend.Lease{Name: "a", Token: 1}, backend.Lease{Name: "b", Token: 100})
+	wantNone[*backend.ReleaseRequest](h)
+}

@@ -182,6 +182,7 @@ func TestReleaseOfALeaseThatIsBeingReleased(t *testing.T) {
 	wantNone[*backend.ReleaseRequest](h)
 	check(t, "Released before the store has confirmed", len(received[session.Released](o)), 0)
 	h.tell(&backend.ReleaseAnswer{ID: release.ID})
+	check[any](t, "last message", o.messages[len(o.messages)-1], session.Released{Term: tm})
 	check(t, "Released messages", len(received[session.Released](o)), 1)
 }
 
@@ -367,6 +368,9 @@ func TestReleaseOfAnEndedLease(t *testing.T) {
 	h.open(params.Lease)
 	o.contend(2)
 	h.answerAttempt(takeRequest[*backend.AcquireRequest](h), 7)
+	o.release(old)
+	wantNone[*backend.ReleaseRequest](h)
+	received[session.Released](o)
 	o.release(o.wonTerm())
 	o.release(old)
 	if got := received[session.Released](o); len(got) != 1 || got[0].Term != old {

@@ -647,3 +647,31 @@ func TestTimeoutsOfAShortSession(t *testing.T) {
 	h.ask(session.Close{})
 	check(t, "close", takeRequest[*backend.CloseRequest](h).Timeout, want)
 }
+
+// Each renewal that does not succeed has an event. Check sends no second renewal while one is pending (R11).
+func TestEventsOfFailedRenewals(t *testing.T) {
+	h := newHarness(t, params)
+	h.tell(session.Check{})
+	h.open(params.Lease)
+	m := h.nextRenewal()
+	h.tell(session.Check{})
+	wantNone[*backend.RenewRequest](h)
+	h.RunFor(params.RenewInterval)
+	for range 2 {
+		h.tell(&backend.RenewAnswer{ID: m.ID, Err: backend.ErrExpired})
+	}
+	check(t, "events", fmt.Sprint(eventsOf[observe.Renewed](h)), fmt.Sprint([]observe.Renewed{
+		{Result: observe.Unknown, Took: params.RenewInterval, Left: localValidity - 2*params.RenewInterval}, {Result: observe.Expired},
+	}))
+}
+
+// R49: each session with a shortened interval is reported.
+func TestEachShortSessionIsReported(t *testing.T) {
+	h := newHarness(t, params)
+	h.join("x")
+	for i, granted := range []time.Duration{params.Lease - 1, 4 * time.Second, 4 * time.Second} {
+		h.RunUntil(2*params.Lease, func() bool { return hasRequest[*backend.OpenRequest](h) })
+		h.open(granted)
+		check(t, "events", len(eventsOf[observe.SessionShortened](h)), i)
+	}
+}

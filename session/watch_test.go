@@ -54,6 +54,7 @@ func TestInspect(t *testing.T) {
 		t.Errorf("answer %+v, want a timeout error", reply.Answer)
 	}
 	h.tell(&backend.InspectAnswer{ID: m.ID})
+	check(t, "entries", h.inspector.Footprint(), 0)
 }
 
 // A notification from before a candidacy causes no attempt, neither at once nor after the first attempt.
@@ -80,5 +81,34 @@ func TestWatchesEndWithClose(t *testing.T) {
 	h.tell(&backend.CloseAnswer{ID: takeRequest[*backend.CloseRequest](h).ID})
 	h.tell(session.Watch{Name: "y", Watcher: o})
 	h.tell(session.Leave{Name: "a", Owner: o})
+	check(t, "entries", h.inspector.Footprint(), 0)
+}
+
+// Each candidacy watches its name until it ends, however many attempts it makes. The last one ends with the actor.
+func TestWatchOfEachCandidacy(t *testing.T) {
+	h := newOpenHarness(t)
+	o, tm := h.win("x", 7)
+	o.release(tm)
+	h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+	for i, end := range []func(){func() { h.tell(session.Withdraw{Name: "x"}) }, func() { h.node.Stop(h.session) }} {
+		o.contend(uint64(i + 2))
+		h.tell(&backend.Freed{Names: o.names})
+		for range 2 {
+			h.answerNext(backend.EachOrQueue, outcome("x", 0))
+		}
+		check(t, "watched", fmt.Sprint(takeRequest[*backend.WatchRequest](h).Add), "[x]")
+		end()
+		h.RunFor(0)
+		check(t, "unwatched", fmt.Sprint(takeRequest[*backend.WatchRequest](h).Remove), "[x]")
+	}
+}
+
+// A watch that ends at once causes no call and leaves no entry.
+func TestWatchThatEndsAtOnce(t *testing.T) {
+	h, o := newOpenHarness(t), &fakeOwner{}
+	h.session.Tell(session.Watch{Name: "x", Watcher: o})
+	h.session.Tell(session.Unwatch{Name: "x", Watcher: o})
+	h.RunFor(0)
+	wantNone[*backend.WatchRequest](h)
 	check(t, "entries", h.inspector.Footprint(), 0)
 }
