@@ -318,3 +318,30 @@ func TestCheckAfterAShortSleep(t *testing.T) {
 	check(t, "reason", tm.Reason(), term.DeadlinePassed)
 	check(t, "Ended messages", len(received[session.TermLost](o)), 1)
 }
+
+// The back-off between the calls that close the session doubles.
+func TestCloseBackoff(t *testing.T) {
+	h := newOpenHarness(t)
+	h.ask(session.Close{})
+	for i := range 3 {
+		h.tell(&backend.CloseAnswer{ID: takeRequest[*backend.CloseRequest](h).ID, Err: errStore})
+		h.RunFor(params.MinBackoff<<i - 1)
+		wantNone[*backend.CloseRequest](h)
+		h.RunFor(params.MinBackoff<<i + 1)
+	}
+}
+
+// A pending Close is answered after a panic.
+func TestPanicDuringClose(t *testing.T) {
+	h := newOpenHarness(t)
+	type incomparable struct {
+		actor.Ref
+		_ []int
+	}
+	o := incomparable{Ref: discard{}} // the session panics when it compares this owner
+	h.ask(session.Join{Names: []string{"x"}, Owner: o})
+	reply := h.ask(session.Close{})
+	h.OnReport, h.panics = func(actor.Ref, error) {}, true
+	h.tell(session.Leave{Name: "x", Owner: o})
+	check(t, "answer", fmt.Sprint(reply.Answer), "simba: the client is closed")
+}

@@ -111,3 +111,17 @@ func TestJoinWaitsForAllNames(t *testing.T) {
 	b.leave()
 	check(t, "answers to the first", len(first.answers), 1)
 }
+
+// R35: a request for one name keeps its place however long it waits, and leaves no entry.
+func TestJoinKeepsItsPlace(t *testing.T) {
+	h := newOpenHarness(t)
+	owner, first := h.waitFor("a"), h.waitFor("a")
+	h.RunFor(time.Second)
+	second := h.waitFor("a")
+	h.runTo(0, params.RenewInterval)
+	owner.leave()
+	check(t, "answers to the first", len(first.answers), 1)
+	first.leave()
+	second.leave()
+	check(t, "entries", h.inspector.Footprint(), 0)
+}

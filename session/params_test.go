@@ -44,6 +44,8 @@ func TestValidate(t *testing.T) {
 			[]string{"the lease is -1ns", "the renew interval is -2ns", "the drift is -0.1", "the margin is -3ns", "the retry jitter is -4ns", "the minimum back-off is -5ns"}},
 		{"all at most", session.Params{Lease: most, RenewInterval: most, Drift: math.MaxFloat64, Margin: most, RetryJitter: most, MinBackoff: most},
 			[]string{"the lease is 2562047h47m16.854775807s", "the drift is 1.79", "the retry jitter is 2562047h47m16.854775807s"}},
+		{"no lease", set(func(p *session.Params) { p.Lease = 0 }), []string{"the lease is 0s"}},
+		{"no interval", set(func(p *session.Params) { p.RenewInterval, p.Margin = 0, p.Lease }), []string{"the renew interval is 0s"}},
 		{"drift NaN", set(func(p *session.Params) { p.Drift = math.NaN() }), []string{"the drift is NaN"}},
 		{"drift infinite", set(func(p *session.Params) { p.Drift = math.Inf(1) }), []string{"the drift is +Inf"}},
 		{"drift a half", set(func(p *session.Params) { p.Drift = 0.5 }), []string{"the drift is 0.5"}},

@@ -429,3 +429,38 @@ func TestCollectedNamesAreListed(t *testing.T) {
 	h.answerRenewal(m, 1, backend.Lease{Name: "a", Token: 1}, backend.Lease{Name: "b", Token: 100})
 	wantNone[*backend.ReleaseRequest](h)
 }
+
+// An owner that gives way during an attempt tries all or none as soon as that attempt has ended. Its win ends all waits.
+func TestGivesWayDuringAFailedAttempt(t *testing.T) {
+	h := newOpenHarness(t)
+	h.join("a", "b").contend(1)
+	h.answerNext(backend.AllOrNone, backend.Outcome{Name: "a"}, heldByOther("b", false))
+	h.answerNext(backend.EachOrQueue, outcome("a", 1), heldByOther("b", true))
+	h.RunFor(time.Second)
+	h.tell(&backend.Freed{Names: []string{"b"}})
+	h.runTo(0, params.RenewInterval)
+	h.tell(&backend.AcquireAnswer{ID: takeRequest[*backend.AcquireRequest](h).ID, Err: errStore})
+	h.answerNext(backend.AllOrNone, outcome("a", 1), outcome("b", 100))
+	h.tell(session.Withdraw{Name: "a"})
+	wantNone[*backend.AcquireRequest](h)
+}
+
+// An owner that has collected all of its names has no queue to leave.
+func TestCollectingEndsWithTheWin(t *testing.T) {
+	h := newOpenHarness(t)
+	h.join("a", "b").contend(1)
+	h.answerNext(backend.AllOrNone, backend.Outcome{Name: "a"}, heldByOther("b", false))
+	h.answerNext(backend.EachOrQueue, outcome("a", 1), outcome("b", 100))
+	h.tell(session.Withdraw{Name: "a"})
+	wantNone[*backend.AcquireRequest](h)
+}
+
+// R29: a late answer collects no name.
+func TestLateAnswerCollectsNothing(t *testing.T) {
+	h := newOpenHarness(t)
+	h.join("a", "b").contend(1)
+	h.answerNext(backend.AllOrNone, backend.Outcome{Name: "a"}, heldByOther("b", false))
+	h.runAndRenew(params.RenewInterval)
+	h.answerNext(backend.EachOrQueue, outcome("a", 1), heldByOther("b", true))
+	check(t, "released", takeRequest[*backend.ReleaseRequest](h).Leases[0], backend.Lease{Name: "a", Token: 1})
+}

@@ -257,3 +257,17 @@ func TestRenewalWithoutTheList(t *testing.T) {
 	check(t, "valid", won.Valid(), true)
 	check(t, "lost terms", len(received[session.TermLost](o)), 0)
 }
+
+// R25: after an attempt with an unknown outcome, a large session asks for the list of its leases.
+func TestFullListAfterAFailedAttempt(t *testing.T) {
+	h := newOpenHarness(t)
+	var leases []backend.Lease
+	for i := range session.FullBelow + 1 {
+		h.win(name(i), 7)
+		leases = append(leases, backend.Lease{Name: name(i), Token: 7})
+	}
+	h.answerRenewal(h.nextRenewal(), 1, leases...)
+	h.join("x").contend(1)
+	h.tell(&backend.AcquireAnswer{ID: takeRequest[*backend.AcquireRequest](h).ID, Err: errStore})
+	check(t, "asks for the list", h.nextRenewal().Full, true)
+}

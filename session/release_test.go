@@ -446,3 +446,14 @@ func TestReleaseBackoffIsReset(t *testing.T) {
 		h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
 	}
 }
+
+// R28: the session keeps a token while it releases that token a second time.
+func TestTokenIsKeptDuringASecondRelease(t *testing.T) {
+	h := newOpenHarness(t)
+	o, tm := h.win("x", 7)
+	o.release(tm)
+	h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+	h.answerRenewal(h.nextRenewal(), 1, backend.Lease{Name: "x", Token: 7})
+	h.runAndRenew(2 * params.Lease)
+	check(t, "tokens", h.inspector.ReleasedTokens(), 1)
+}
