@@ -272,3 +272,59 @@ func TestNextTicks(t *testing.T) {
 		})
 	}
 }
+
+// TestPlanLimits: the limits themselves are valid, and only the valid interval of a rate limits the jitter.
+func TestPlanLimits(t *testing.T) {
+	for _, tt := range []struct {
+		when    When
+		options Options
+		invalid Field // the only invalid field, if there is one
+	}{
+		{Every(1), Options{Delay: maxDelay, Jitter: maxDelay}, ""},
+		{Every(1), Options{Delay: maxDelay + 1}, FieldDelay},
+		{Every(1), Options{Jitter: maxDelay + 1}, FieldJitter},
+		{Rate(time.Second), Options{Delay: time.Hour, Jitter: time.Second - 1}, ""},
+		{Rate(0), Options{Jitter: time.Second}, FieldInterval},
+	} {
+		_, err := NewPlan("report", tt.when, tt.options)
+		var got Field
+		if e, ok := err.(*Error); ok {
+			got = e.Field
+		}
+		if got != tt.invalid || (err == nil) != (got == "") {
+			t.Errorf("%v with %+v: got error %v, want the invalid field %q", tt.when, tt.options, err, tt.invalid)
+		}
+	}
+}
+
+// TestAheadLimit: a last tick in the future counts exactly up to the limit of the plan. The initial delay of a
+// durable plan does not move that limit.
+func TestAheadLimit(t *testing.T) {
+	last := Moment(time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC).UnixNano())
+	for when, limit := range map[When]time.Duration{
+		Rate(time.Second):         time.Minute,
+		Rate(59 * time.Minute):    177 * time.Minute,
+		Rate(61 * time.Minute):    3 * time.Hour,
+		Rate(math.MaxInt64):       3 * time.Hour,
+		Cron("* * * * *", "UTC"):  3 * time.Minute,
+		Cron("* 12 * * *", "UTC"): 3 * time.Hour,
+	} {
+		p, err := NewPlan("report", when, Options{Delay: time.Hour, Durable: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, ahead := range []time.Duration{0, limit, limit + 1} {
+			if got := p.nextTicks(last-Moment(ahead), last, false); got.ahead != ahead || got.ignored != (ahead > limit) {
+				t.Errorf("%v, ahead by %v: got %+v, want a limit of %v", when, ahead, got, limit)
+			}
+		}
+	}
+}
+
+// TestMissedTicksOfRate: a rate counts all missed ticks and keeps its phase, however many they are.
+func TestMissedTicksOfRate(t *testing.T) {
+	p := &Plan{when: Rate(10)}
+	if got := p.nextTicks(20*maxMissed+15, 0, false); got.missed != 2*maxMissed || got.last != 20*maxMissed+10 {
+		t.Errorf("got %+v, want %d missed ticks, the last one 5ns ago", got, 2*maxMissed)
+	}
+}

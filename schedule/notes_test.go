@@ -494,3 +494,106 @@ func TestWallClockSetBack(t *testing.T) {
 		h.wantNoReports()
 	}
 }
+
+// TestDurableDelayWithoutNote: ticks count from the end of the initial delay of the first leader.
+func TestDurableDelayWithoutNote(t *testing.T) {
+	h, _ := newDurable(t, schedule.Cron("0 * * * *", "UTC"), 40*minute)
+	h.lead(100 * time.Hour)
+	h.sleep(61 * minute)
+	h.wantStarts(time.Hour)
+	h.wantNoReports()
+}
+
+// TestRevertNeedsHandoverAndValidTerm: otherwise the task exits at once, and the store gets no more calls.
+func TestRevertNeedsHandoverAndValidTerm(t *testing.T) {
+	for reason, lasts := range map[term.Reason]time.Duration{term.TakenOver: time.Hour, term.SteppedDown: 10*minute + second} {
+		h, s := newDurable(t, schedule.Rate(10*minute), 0)
+		h.lead(lasts)
+		h.sleep(minute)
+		s.noAnswer = true
+		h.sleep(9*minute + 2*second)
+		h.wantState(schedule.Noting)
+		events := len(h.events)
+		h.cancel(reason)
+		h.wantExits(1)
+		h.sleep(minute)
+		h.wantNote(s, 10*minute)
+		if late := h.events[events:]; len(late) > 0 {
+			t.Errorf("%v: events after the term: %v", reason, late)
+		}
+		h.wantNoReports()
+	}
+}
+
+// TestRevertEndsAtTimeout: a second cancellation neither prolongs nor shortens the wait for the store.
+func TestRevertEndsAtTimeout(t *testing.T) {
+	h, s := newDurable(t, schedule.Rate(10*minute), 0)
+	h.lead(time.Hour)
+	h.sleep(minute)
+	s.noAnswer = true
+	h.sleep(9*minute + second)
+	h.cancel(term.SteppedDown)
+	h.sleep(second)
+	h.cancel(term.Stopped)
+	h.sleep(2*second - time.Millisecond)
+	h.wantExits(0)
+	h.sleep(time.Millisecond)
+	h.wantExits(1)
+	h.wantNoReports()
+}
+
+// TestNoNoteAfterDeadline: a tick after the deadline of the term is left to the next leader.
+func TestNoNoteAfterDeadline(t *testing.T) {
+	h, s := newDurable(t, schedule.Rate(10*minute), 0)
+	h.lead(minute)
+	h.sleep(11 * minute)
+	h.wantNote(s, 0)
+	h.wantNoReports()
+}
+
+// TestRetriesEndWithTerm: no retry follows the end of a term, and the next term begins with the shortest pause.
+func TestRetriesEndWithTerm(t *testing.T) {
+	h, s := newDurable(t, schedule.Rate(10*minute), 0)
+	s.err = errors.New("no")
+	for range 2 {
+		h.events = nil
+		h.lead(time.Hour)
+		for i, want := range []int{2, 2, 3, 3, 3, 4} {
+			if h.sleep(second); len(h.events) != want {
+				t.Errorf("%d failures after %ds, want %d", len(h.events), i+1, want)
+			}
+		}
+		h.cancel(term.SteppedDown)
+		if h.sleep(minute); len(h.events) != 4 {
+			t.Errorf("%d failures after the term, want still 4", len(h.events))
+		}
+	}
+	h.wantNoReports()
+}
+
+// TestTickAheadInEachTerm: each term reports a last tick that is more than a second ahead.
+func TestTickAheadInEachTerm(t *testing.T) {
+	for ahead, want := range map[time.Duration]int{second: 0, second + 1: 2} {
+		h, s := newDurable(t, schedule.Rate(minute), 0)
+		s.note = earlierNote(tickNote(ahead))
+		h.lead(time.Hour)
+		h.cancel(term.SteppedDown)
+		h.lead(time.Hour)
+		if got := h.tickAheadEvents(); len(got) != want {
+			t.Errorf("ahead by %v: got events %+v, want %d", ahead, got, want)
+		}
+	}
+}
+
+// TestNoNextTick: if the next tick is beyond the last moment, no run is due.
+func TestNoNextTick(t *testing.T) {
+	h, s := newDurable(t, schedule.Rate(math.MaxInt64), second)
+	s.note = earlierNote(tickNote(0))
+	h.lead(time.Hour)
+	h.sleep(2 * minute)
+	h.wantStarts()
+	if v := h.view.Load(); v.State != schedule.Waiting || v.Next != 0 {
+		t.Errorf("unexpected snapshot: %+v", v)
+	}
+	h.wantNoReports()
+}

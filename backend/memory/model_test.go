@@ -342,3 +342,67 @@ func TestRandomOperations(t *testing.T) {
 		}
 	}
 }
+
+// A copy has the queues and the last token. Handovers lists only those of the last call.
+func TestHandoversOfClone(t *testing.T) {
+	m := newTestModel(t, memory.Config{})
+	for _, id := range []string{"a", "b", "c"} {
+		m.open(0, id, time.Minute)
+		m.Acquire(0, id, []string{"x"}, backend.EachOrQueue)
+	}
+	for name, next := range map[string]func(c *memory.Model){
+		"Acquire": func(c *memory.Model) { c.Acquire(0, "a", nil, backend.Each) },
+		"Release": func(c *memory.Model) { c.Release(0, "a", nil) },
+		"Close":   func(c *memory.Model) { c.Close(0, "a") },
+		"Reset":   (*memory.Model).Reset,
+	} {
+		c := m.Clone()
+		want := []backend.Granted{{Session: "b", Lease: backend.Lease{Name: "x", Token: 2}}}
+		if vacated := c.Close(0, "a"); len(vacated) > 0 || !slices.Equal(c.Handovers(), want) || !slices.Equal(c.Waiting("x"), []string{"c"}) {
+			t.Errorf("Close vacated %v, handed over %v, and left %v waiting", vacated, c.Handovers(), c.Waiting("x"))
+		}
+		if next(c); len(c.Handovers()) > 0 {
+			t.Errorf("after %s, the handovers are %v, want none", name, c.Handovers())
+		}
+	}
+}
+
+// A record shows its owner until the model ends the session, or an operator removes the lease.
+func TestRecorded(t *testing.T) {
+	for name, end := range map[string]func(m *testModel){
+		"expiry":  func(m *testModel) { m.expectExpired(10, "a") },
+		"removal": func(m *testModel) { m.Remove("x"); m.Remove("x") },
+		"reset":   func(m *testModel) { m.Reset() },
+	} {
+		m := newTestModel(t, memory.Config{})
+		m.open(0, "a", 10)
+		m.open(0, "b", 100)
+		won := m.win(0, "a", "x")
+		m.Acquire(0, "b", []string{"x"}, backend.EachOrQueue)
+		if id, token := m.Recorded("x"); id != "a" || token != won {
+			t.Errorf("the record has %q and %d, want a and %d", id, token, won)
+		}
+		end(m)
+		if id, token := m.Recorded("x"); id != "" || token != 0 {
+			t.Errorf("after the %s, the record has %q and %d", name, id, token)
+		}
+	}
+}
+
+// Take needs the exact holder, which must be another session.
+func TestTakeNeedsTheHolder(t *testing.T) {
+	for _, c := range []struct {
+		by, from  string
+		token     uint64
+		remaining time.Duration // zero if the lease is not taken
+	}{{"b", "a", 1, 7}, {"a", "a", 1, 0}, {"b", "c", 1, 0}, {"b", "a", 2, 0}} {
+		m := newTestModel(t, memory.Config{})
+		m.open(0, "a", 10)
+		m.open(0, "b", 100)
+		m.win(0, "a", "x")
+		taken, remaining, err := m.Take(3, c.by, backend.Holder{Name: "x", Session: c.from, Token: c.token})
+		if owner, _ := m.Recorded("x"); err != nil || taken != (c.remaining > 0) || remaining != c.remaining || taken != (owner == "b") {
+			t.Errorf("%+v: Take returned %t, %v, %v, and the owner is %q", c, taken, remaining, err, owner)
+		}
+	}
+}
