@@ -187,6 +187,7 @@ func TestPlanErrors(t *testing.T) {
 		{"a minute out of range", Cron("61 3 * * *", "UTC"), 0, 0, false, []string{`cron line: "61 3 * * *"`}},
 		{"not a number", Cron("x 3 * * *", "UTC"), 0, 0, false, []string{`cron line: "x 3 * * *"`}},
 		{"an unknown word", Cron("@sometimes", "UTC"), 0, 0, false, []string{`cron line: "@sometimes"`}},
+		{"the reason of the parser", Cron("x 3 * * *", "UTC"), 0, 0, false, []string{`cron line: "x 3 * * *": `}},
 		{"a step of zero", Cron("*/0 * * * *", "UTC"), 0, 0, false, []string{`cron line: "*/0 * * * *"`}},
 		{"a comma too many", Cron("0,,3 * * * *", "UTC"), 0, 0, false, []string{`has an extra comma in "0,,3"`}},
 		{"a zone in the line", Cron("TZ=UTC 0 3 * * *", "UTC"), 0, 0, false, []string{"contains a time zone"}},
@@ -256,6 +257,7 @@ func TestNextTicks(t *testing.T) {
 		{"the next", 0, at(10, 30), at(10, 0), false, at(11, 0), 0},
 		{"due", 0, at(11, 0), at(10, 0), false, at(11, 0), 0},
 		{"set ahead", 0, at(15, 30), at(10, 0), false, at(11, 0), 4},
+		{"set ahead to a tick", 0, at(15, 0), at(10, 0), false, at(11, 0), 4},
 		{"set back a little", 0, at(9, 30), at(12, 0), false, at(13, 0), 0},
 		{"set back by more than the limit", 0, at(5, 30), at(12, 0), false, at(6, 0), 0},
 		{"more missed ticks than are counted", 0, at(10, 30) + 2*maxMissed*Moment(time.Hour), at(10, 0), false, at(11, 0), maxMissed},
@@ -326,5 +328,13 @@ func TestMissedTicksOfRate(t *testing.T) {
 	p := &Plan{when: Rate(10)}
 	if got := p.nextTicks(20*maxMissed+15, 0, false); got.missed != 2*maxMissed || got.last != 20*maxMissed+10 {
 		t.Errorf("got %+v, want %d missed ticks, the last one 5ns ago", got, 2*maxMissed)
+	}
+}
+
+// TestSearchFromRepeatedHour: a search that begins in the repeated hour does not find its tick again.
+func TestSearchFromRepeatedHour(t *testing.T) {
+	from := time.Date(2026, 10, 25, 1, 10, 0, 0, time.UTC)
+	if got := ticksBetween(mustCalendar(t, "30 2 * * *", "Europe/Berlin"), from, from.Add(time.Hour)); len(got) > 0 {
+		t.Errorf("got %q, want no tick", got)
 	}
 }

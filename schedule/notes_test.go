@@ -597,3 +597,14 @@ func TestNoNextTick(t *testing.T) {
 	}
 	h.wantNoReports()
 }
+
+// TestLateNoteAnswer: an answer after the timeout does not count as the answer to the retry.
+func TestLateNoteAnswer(t *testing.T) {
+	h, s := newDurable(t, schedule.Rate(10*minute), 0)
+	s.delay = 5 * second
+	h.lead(time.Hour)
+	h.sleep(minute)
+	if s.note.Version != 0 {
+		t.Errorf("the note is %+v, although no read has succeeded", s.note)
+	}
+}

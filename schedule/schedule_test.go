@@ -609,3 +609,19 @@ func TestAbort(t *testing.T) {
 	h.sleep(second)
 	h.wantExits(0)
 }
+
+// TestCancelWithoutTask: the host gets a cancellation before and after the task, because it ends OnElected.
+func TestCancelWithoutTask(t *testing.T) {
+	h := newHarness(t, schedule.Every(second), 0, 0)
+	plan, _ := schedule.NewPlan("report", schedule.Every(second), schedule.Options{Delay: minute})
+	h.ref = h.node.Spawn("another", schedule.New(schedule.Config{Plan: plan, Host: electionRef{h}}))
+	h.term = term.New("report", "s", 99, term.NewDeadline(h.node, actor.MaxInstant))
+	h.cancel(term.Stopped)
+	h.lead(time.Hour)
+	h.cancel(term.Stopped) // ends the task
+	h.cancel(term.TakenOver)
+	if len(h.answers) != 2 {
+		t.Errorf("the host got %v, want two cancellations", h.answers)
+	}
+	h.wantNoReports()
+}

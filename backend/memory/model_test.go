@@ -406,3 +406,11 @@ func TestTakeNeedsTheHolder(t *testing.T) {
 		}
 	}
 }
+
+// After the clock was set back, a session lives for one lease at most.
+func TestClockSetBackLimitsExpiry(t *testing.T) {
+	m := newTestModel(t, memory.Config{})
+	m.open(100, "a", 10)
+	m.win(0, "a", "x")
+	m.expectExpired(10, "a")
+}
