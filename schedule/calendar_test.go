@@ -338,3 +338,9 @@ func TestSearchFromRepeatedHour(t *testing.T) {
 		t.Errorf("got %q, want no tick", got)
 	}
 }
+
+func TestErrorWithoutName(t *testing.T) {
+	if _, err := NewPlan("", Every(0), Options{}); err == nil || !strings.Contains(err.Error(), "the interval of the schedule: ") {
+		t.Errorf("unexpected error: %v", err)
+	}
+}

@@ -280,3 +280,22 @@ func TestActorIsDeterministic(t *testing.T) {
 		t.Error("a run with another seed has the same session ids")
 	}
 }
+
+// A waiting session is told at once that it has got a name, if the owner closes or a rival finds it expired.
+func TestActorAnnouncesHandovers(t *testing.T) {
+	for _, expired := range []bool{false, true} {
+		a := newTestActor(t, 1)
+		owner, waiter := a.open(time.Second), a.open(time.Hour)
+		a.acquire(owner, "a")
+		a.send(&backend.AcquireRequest{Call: a.call(), Session: waiter, Names: []string{"a"}, Mode: backend.EachOrQueue})
+		a.send(&backend.WatchRequest{ReplyTo: a.inbox, Session: waiter, Add: []string{"a"}})
+		var request actor.Message = &backend.CloseRequest{Call: a.call(), Session: owner}
+		if expired {
+			a.world.RunFor(time.Minute)
+			request = &backend.AcquireRequest{Call: a.call(), Session: a.open(time.Hour), Names: []string{"a"}}
+		}
+		if got := a.send(request); len(got) != 2 {
+			t.Errorf("after %T, got %+v, want the answer and a notification", request, got)
+		}
+	}
+}

@@ -414,3 +414,21 @@ func TestClockSetBackLimitsExpiry(t *testing.T) {
 	m.win(0, "a", "x")
 	m.expectExpired(10, "a")
 }
+
+// A session that has left a queue in a copy still leaves it in the original. After Reset, tokens count from 1.
+func TestQueueAfterCloneAndTokenAfterReset(t *testing.T) {
+	m := newTestModel(t, memory.Config{})
+	for _, id := range []string{"a", "b"} {
+		m.open(0, id, time.Minute)
+		m.Acquire(0, id, []string{"x"}, backend.EachOrQueue)
+	}
+	m.Clone().Close(0, "b")
+	if m.Close(0, "b"); len(m.Waiting("x")) > 0 {
+		t.Errorf("the queue is %v, want it empty", m.Waiting("x"))
+	}
+	m.Reset()
+	m.open(0, "a", time.Minute)
+	if got := m.win(0, "a", "x"); got != 1 {
+		t.Errorf("after Reset, the token is %d, want 1", got)
+	}
+}

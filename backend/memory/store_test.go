@@ -260,3 +260,10 @@ func TestStoreIsSafeForConcurrentUse(t *testing.T) {
 		t.Errorf("after the end of all sessions, the leases are %+v, want none", all)
 	}
 }
+
+func TestStoreUsesTheGivenModel(t *testing.T) {
+	s := memory.New(memory.WithModel(memory.NewModel(memory.Config{MaxLease: time.Second})))
+	if g, err := s.Open(t.Context(), time.Hour, ""); err != nil || g.Remaining != time.Second {
+		t.Errorf("Open granted %v (%v), want 1s", g.Remaining, err)
+	}
+}
