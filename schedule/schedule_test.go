@@ -308,6 +308,20 @@ func TestCron(t *testing.T) {
 	h.wantNoReports()
 }
 
+// TestCronInLaterTerm: a leader does not make up the ticks between two of its terms, which other leaders may have run.
+func TestCronInLaterTerm(t *testing.T) {
+	h := newHarness(t, schedule.Cron("*/10 * * * *", "UTC"), 0, 0)
+	h.sleep(minute)
+	h.lead(2 * time.Hour)
+	h.sleep(14 * minute)
+	h.cancel(term.SteppedDown)
+	h.sleep(20 * minute)
+	h.lead(2 * time.Hour)
+	h.sleep(10 * minute)
+	h.wantStarts(10*minute, 40*minute)
+	h.wantNoReports()
+}
+
 // TestCronTicksDuringRun: one run replaces the ticks that pass during a run.
 func TestCronTicksDuringRun(t *testing.T) {
 	h := newHarness(t, schedule.Cron("*/10 * * * *", "UTC"), 0, 0)

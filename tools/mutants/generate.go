@@ -207,6 +207,9 @@ func (s *sample) runSweep(ctx context.Context, mutant int) string {
 	if v := parseSafety(output); v != nil {
 		return fmt.Sprintf("invariant %d, seed %d", v.Invariant, v.Seeds-1)
 	}
+	if strings.Contains(output, "situations have not occurred") {
+		return "" // a mutant changes the course of the simulations, so a rare situation may be missing by chance
+	}
 	return failure(output, err)
 }
 
