@@ -31,8 +31,8 @@ func main() {
 	flag.DurationVar(&c.lease, "lease", 2*time.Second, "the lease duration of the processes")
 	flag.IntVar(&c.processes, "processes", 4, "the number of processes")
 	flag.Parse()
-	if c.processes < 2 || c.time <= 0 || flag.NArg() > 0 {
-		fmt.Fprintln(os.Stderr, "chaos: want at least 2 processes, a time above 0, and no arguments after the flags")
+	if err := c.validate(flag.Args()); err != nil {
+		fmt.Fprintln(os.Stderr, "chaos:", err)
 		os.Exit(2)
 	}
 
@@ -51,4 +51,19 @@ func main() {
 		fmt.Fprintln(os.Stderr, "chaos:", failed)
 		os.Exit(1)
 	}
+}
+
+// validate checks the values of the flags, and the arguments after them.
+func (c config) validate(args []string) error {
+	switch {
+	case len(args) > 0:
+		return fmt.Errorf("unexpected argument %q: want only flags, such as -store redis", args[0])
+	case c.processes < 2:
+		return fmt.Errorf("invalid -processes %d: want at least 2", c.processes)
+	case c.time <= 0:
+		return fmt.Errorf("invalid -time %v: want more than 0", c.time)
+	case c.lease < time.Second:
+		return fmt.Errorf("invalid -lease %v: want at least 1s", c.lease)
+	}
+	return nil
 }

@@ -88,7 +88,7 @@ func (r sweepResult) print(w io.Writer) {
 	if r.Failure != nil {
 		return // finish prints the failure
 	}
-	fmt.Fprintln(w, "\nSituations that occurred:")
+	fmt.Fprintln(w, "\nSituations that the faults provoked (these are not errors):")
 	for i, n := range r.Occurred {
 		fmt.Fprintf(w, "%12d  %v\n", n, sim.Situation(i))
 	}
