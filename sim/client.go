@@ -271,3 +271,8 @@ func (e *Election) Stop(onStopped ...func()) *Reply {
 func (e *Election) StepDown(cooldown time.Duration) *Reply {
 	return ask(e.ref, election.StepDown{Cooldown: cooldown}, nil)
 }
+
+// RunsUntilCancelled reports whether a run of the current term is under way that does not return by itself.
+func (e *Election) RunsUntilCancelled() bool {
+	return e.host.taskTerm != nil && e.host.taskTerm == e.Term() && e.host.taskRun.Duration == 0
+}

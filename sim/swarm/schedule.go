@@ -25,7 +25,8 @@ func (s *Simulation) checkSchedulesRun() {
 		}
 		e := leader.Elections[name]
 		t := e.Term()
-		s.within(maxRunDelay, func() bool { return s.Monitor.HasRun(name, t.Token()) || e.Term() != t }, sim.ScheduleRuns,
+		// After a restore, the monitor has forgotten a run that began before it. If that run does not end, no other one can follow.
+		s.within(maxRunDelay, func() bool { return s.Monitor.HasRun(name, t.Token()) || e.RunsUntilCancelled() || e.Term() != t }, sim.ScheduleRuns,
 			"%v leads %q, but its schedule has not started a run within %v", leader, name, maxRunDelay)
 	}
 }
