@@ -369,6 +369,10 @@ func (sess *session) settle(ctx context.Context, names []string) (tokens map[str
 				tokens[state.name] = state.holder.Token
 			case state.holder.Held && state.find(sess.id) > 0:
 				waiting = append(waiting, state)
+				continue
+			}
+			if before[i].token == 0 { // the wait has ended, and a later event no longer matches the state
+				sess.store.publish([]string{state.name})
 			}
 		}
 		if names, err = sess.watchAll(ctx, waiting); err != nil {

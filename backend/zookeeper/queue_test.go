@@ -176,7 +176,7 @@ func TestNextSessionHasDied(t *testing.T) {
 	}
 }
 
-// The connection of a waiting session is interrupted while it gets the lease. It is notified, or its next renewal lists the lease.
+// The connection of a waiting session is interrupted while it gets the lease. It is notified, and its next renewal lists the lease.
 func TestWaitingSessionLosesConnection(t *testing.T) {
 	t.Parallel()
 	s, p := openBehindProxy(t)
@@ -199,6 +199,22 @@ func TestWaitingSessionLosesConnection(t *testing.T) {
 		}
 		s.mustRelease(w.session, "name", w.awaitTurn("name"))
 	}
+}
+
+// After a new connection, a renewal may find the lease before the event arrives. The event then has no effect, so the renewal must notify the session.
+func TestRenewalFindsLeaseFirst(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	other := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: s.tree.root})
+	owner := other.mustOpen(10 * time.Minute).Session
+	token := other.mustAcquire(owner, "name")
+	w := s.newQueued("name")
+	w.watched.Update([]string{"free"}, nil)
+	<-w.notified // so the watch has checked both names
+	s.localSession(w.session).takeUncertain(&conn{})
+	other.mustRelease(owner, "name", token)
+	s.renewUntilAnswered(w.session, 0, true)
+	w.awaitTurn("name")
 }
 
 // A queue that has had too many entries becomes empty before the servers run out of numbers.
