@@ -63,8 +63,8 @@ func (i Inspector) CheckTimers() error {
 func (i Inspector) needs(t *trackedTimer) bool {
 	l, n := i.session.lifecycle, i.session.names
 	switch m := t.msg.(type) {
-	case openTimeout, renewTimeout, closeTimeout:
-		return slices.Contains([]actor.Timer{l.opening.timeout, l.renewing.timeout, l.closing.call.timeout}, actor.Timer(t))
+	case openTimeout, renewTimeout, closeTimeout, releaseTimeout:
+		return slices.Contains([]actor.Timer{l.opening.timeout, l.renewing.timeout, l.closing.call.timeout, n.releases.call.timeout}, actor.Timer(t))
 	case renewNow, deadlineDue:
 		return l.id != "" && (t == l.nextRenewal || t == l.deadlineTimer)
 	case retryNow, queueCheckNow, releaseRetry:

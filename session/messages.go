@@ -111,8 +111,8 @@ type (
 		Name    string
 		Watcher actor.Ref
 	}
-	// Check makes the session check its deadline now, and renew. The client sends it when the machine may
-	// have been asleep, because timers do not count that time.
+	// Check makes the session check its deadline and its places in queues now, and renew. The client sends it when the
+	// machine may have been asleep, because timers do not count that time.
 	Check struct{}
 )
 

@@ -27,6 +27,7 @@ import (
 //   - begin and end when a session begins and has ended,
 //   - beginRenewal before each renewal, then reconcile with the list of leases that the answer may
 //     have, or leasesMayHaveChanged if the renewal has failed,
+//   - awoke after the machine was asleep,
 //   - close when the client closes, and flushWatches when the actor stops,
 //   - abort after a panic.
 type nameTable struct {

@@ -118,6 +118,13 @@ func (n *nameTable) scheduleQueueCheck(ctx actor.Context, holders []backend.Hold
 	n.nextQueueCheck = ctx.After(at.Sub(ctx.Now()), queueCheckNow{})
 }
 
+// awoke checks the queues after the machine was asleep, because nextQueueCheck is late by the length of the sleep.
+func (n *nameTable) awoke(ctx actor.Context) {
+	if n.nextQueueCheck != nil {
+		n.checkQueues(ctx)
+	}
+}
+
 // checkQueues makes all waiting owners due, also those whose session waits in a queue.
 func (n *nameTable) checkQueues(ctx actor.Context) {
 	if n.nextQueueCheck != nil {

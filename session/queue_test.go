@@ -147,6 +147,14 @@ func TestQueueCheckForTheFirstHolder(t *testing.T) {
 	}
 }
 
+// Timers do not count a sleep, in which a holder may have expired. So the session checks its places when the machine wakes up.
+func TestQueueCheckAfterASleep(t *testing.T) {
+	h := newOpenHarness(t)
+	h.waitInQueue("x")
+	h.tell(session.Check{})
+	check(t, "name in the check", takeRequest[*backend.AcquireRequest](h).Names[0], "x")
+}
+
 // A notification with the token of a lease from the queue starts the term without a call.
 func TestLeaseFromTheQueueStartsATermWithoutACall(t *testing.T) {
 	h := newOpenHarness(t)

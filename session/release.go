@@ -213,6 +213,7 @@ func (n *nameTable) pruneReleasedTokens(ctx actor.Context) {
 // dropReleases completes all pending releases when the session ends, because the leases end with
 // it.
 func (n *nameTable) dropReleases(ctx actor.Context) {
+	n.releases.call.forget()
 	if n.releases.retry != nil {
 		n.releases.retry.Stop()
 	}

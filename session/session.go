@@ -149,6 +149,7 @@ func (s *session) handle(ctx actor.Context, msg actor.Message) {
 		s.inspectAnswered(ctx, m)
 	case Check:
 		s.lifecycle.awoke(ctx) // Receive has checked the deadline already
+		s.names.awoke(ctx)
 	default:
 		s.timer(ctx, msg)
 	}
