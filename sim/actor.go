@@ -23,6 +23,8 @@ type simActor struct {
 	crashed  bool          // ended by [Node.Crash]
 	readyAt  actor.Instant // when it handles the last message in its mailbox
 	timers   []*event      // some of them may have been delivered or stopped
+
+	contracts []contract
 }
 
 var _ actor.Context = (*simActor)(nil)
@@ -150,14 +152,19 @@ func (a *simActor) runWork(ctx context.Context, work func(ctx context.Context) a
 	return work(ctx)
 }
 
-// After sets a timer. In a [Cluster], it checks that the actor does not have the same timer already.
+// After sets a timer.
 func (a *simActor) After(d time.Duration, msg actor.Message) actor.Timer {
-	e := &event{to: a, msg: msg, timer: true}
+	e := &event{to: a, msg: msg, timer: true, immediate: d <= 0}
 	a.timers = slices.DeleteFunc(a.timers, func(t *event) bool { return t.done })
-	if a.node.world.oneTimer && slices.ContainsFunc(a.timers, func(t *event) bool { return t.msg == msg }) {
-		a.node.world.Violate(OneTimer, "%s sets a timer with the message %T%+[2]v, and has the same timer already", a.name, msg)
+	if onTimer := a.node.world.onTimer; onTimer != nil {
+		onTimer(a, d, msg)
 	}
 	a.timers = append(a.timers, e)
 	a.node.world.push(a.node.instantAfter(d), e)
 	return e
+}
+
+// hasTimer reports whether the actor has a pending timer. With immediate, only timers without a delay count.
+func (a *simActor) hasTimer(immediate bool) bool {
+	return slices.ContainsFunc(a.timers, func(t *event) bool { return !t.done && (t.immediate || !immediate) })
 }

@@ -53,6 +53,7 @@ func (c *Client) Start() {
 	c.Session = c.Spawn("session", session.New(session.Config{
 		Params: c.cluster.Params, Label: c.String(), Store: &c.cluster.storeAddress, Clock: c.Node, Sink: c.sink, View: &c.view,
 	}))
+	withContracts(c.Session, &sessionContract{client: c}, &namesContract{client: c, names: make(map[string]*nameState)})
 }
 
 func (c *Client) sink(e observe.Event) {
@@ -174,6 +175,7 @@ func (c *Client) Elect(name string, code UserCode) *Election {
 		AfterReturn: code.AfterReturn, AfterFailure: code.AfterFailure,
 		Params: c.cluster.Params, Sink: c.sink, View: &e.view,
 	}))
+	withContracts(e.ref, &electionContract{election: e, before: e.view.Load()})
 	c.Elections[name] = e
 	c.allElections = append(c.allElections, e)
 	c.cluster.Monitor.nodeRecord(c.Node).actorRecord(e.ref).election = e

@@ -20,6 +20,7 @@ type Lock struct {
 func (c *Client) Lock(once bool, names ...string) *Lock {
 	l := &Lock{Acquired: &Reply{}, names: names}
 	l.ref = c.Spawn("lock "+names[0], lock.New(lock.Config{Names: names, Session: c.Session, Sink: c.sink}))
+	withContracts(l.ref, &lockContract{names: names})
 	c.cluster.Monitor.nodeRecord(c.Node).actorRecord(l.ref).lock = true
 	ask(l.ref, lock.Acquire{Once: once}, func(answer actor.Message) {
 		if _, held := answer.(*lock.HeldError); held {

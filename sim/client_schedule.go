@@ -16,8 +16,9 @@ func (c *Client) addSchedule(name string, code UserCode, host actor.Ref) actor.R
 		return host
 	}
 	r := &rhythm{plan: code.Plan}
+	contract := &scheduleContract{rhythm: r}
 	ref := c.Spawn("schedule "+name, schedule.New(schedule.Config{
-		Name: name, Plan: code.Plan, Host: host, Sink: c.sink,
+		Name: name, Plan: code.Plan, Host: host, Sink: c.sink, View: &contract.view,
 		Wall: func() schedule.Moment {
 			r.wallClock = c.wallClock()
 			return r.wallClock
@@ -26,6 +27,7 @@ func (c *Client) addSchedule(name string, code UserCode, host actor.Ref) actor.R
 		Timeout: c.cluster.Params.RenewInterval, MinBackoff: c.cluster.Params.MinBackoff,
 	}))
 	c.cluster.Monitor.nodeRecord(c.Node).actorRecord(ref).schedule = r
+	withContracts(ref, contract)
 	return ref
 }
 

@@ -46,7 +46,6 @@ func NewCluster(c Chooser, p session.Params) *Cluster {
 	cl := &Cluster{World: w, Net: w.NewNet(), Params: p, Store: w.NewNode("store", 0, 1), resource: w.NewNode("resource", 0, 1)}
 	cl.Model = memory.NewModel(memory.Config{Wall: cl.StoreWallClock})
 	cl.Monitor = newMonitor(cl)
-	cl.oneTimer = true
 	cl.checkedResource, cl.uncheckedResource = cl.newResource("guarded", true), cl.newResource("unguarded", false)
 	cl.StartStore()
 	return cl

@@ -21,6 +21,8 @@ type StoreFaults struct {
 	NoNotifications bool
 	// NoTokens makes the store notify clients of the names that they get from queues without the tokens, as some stores do.
 	NoTokens bool
+	// ShortRenewalOneIn is the odds that a renewal promises less than the lease, down to a quarter, as with ZooKeeper. Zero means never.
+	ShortRenewalOneIn int64
 }
 
 // ErrStore is the error of a call that fails because of StoreFaults.
@@ -127,6 +129,9 @@ func (c *faultyContext) Send(to actor.Ref, msg actor.Message) {
 	}
 	cl.setMessageScope(msg, cl.Store, to)
 	defer cl.setScope("")
+	if a, ok := msg.(*backend.RenewAnswer); ok && a.Err == nil && cl.OneIn("short renewal", cl.StoreFaults.ShortRenewalOneIn) {
+		a.Renewal.Remaining -= cl.Draw("shorter renewal", Uniform(0, a.Renewal.Remaining/4*3))
+	}
 	if failed := errorForAnswer(msg); failed != nil && c.faulty.injectError("error after") {
 		cl.Monitor.onAnswerLost(msg)
 		msg = failed

@@ -12,7 +12,7 @@ type Invariant struct {
 	Description string // one sentence
 }
 
-// The invariants. The monitor checks numbers 1 to 21, 29, 30, 34, 39, 42 to 44 and 48 after each step, and 32
+// The invariants. The monitor checks numbers 1 to 21, 29, 30, 34, 39 and 42 to 51 after each step, and 32
 // when a call returns. Package swarm checks the others after all faults have ended.
 var (
 	OneValidTerm          = Invariant{1, "one valid term", "At most one term of a name is valid at once, while clock rates stay within the drift."}
@@ -56,10 +56,16 @@ var (
 	EventsTellHistory     = Invariant{39, "events tell the history", "Each term has one event at its beginning and one at its end, in order, and the events alone tell at any moment whether an election leads, and with which token."}
 	LikeNew               = Invariant{40, "like new", "A client that has given up its names is like one that has just started: no earlier session, term or fault has left a counter, a flag, an entry or a timer behind."}
 	LostLeaseNoticed      = Invariant{41, "lost lease noticed", "A term whose lease an operator has deleted ends within 9 renewals, however many leases its session has."}
-	PauseAfterFailure     = Invariant{42, "pause after a failure", "After a failed call to open a session or to release leases, the client waits before the next one, for longer after each failure."}
+	PauseAfterFailure     = Invariant{42, "pause after a failure", "After a failed call to open or close a session, to release leases or to write a note, the client waits before the next one, for longer after each failure in a row."}
 	OneTimer              = Invariant{43, "one timer", "No actor sets a timer that it has already, with the same message."}
 	KeepsRhythm           = Invariant{44, "a schedule keeps its rhythm", "Runs of a schedule begin at its ticks, whatever the time that runs, pauses and handovers take. After a delay, one run covers all ticks that have passed."}
+	TrueSnapshots         = Invariant{45, "true snapshots", "The snapshot of each session, election, schedule and group agrees with its messages and events."}
+	RenewsInTime          = Invariant{46, "renews in time", "After each grant, failed renewal and sleep, a session plans its next renewal early enough, and its end for the deadline."}
+	NoNeedlessWait        = Invariant{47, "no needless wait", "A client contends, makes attempts, watches names and ends handovers as soon as it can, and does not leave that to a later retry."}
 	TrueResults           = Invariant{48, "true results", "Each renewal, attempt and release has one event, with its true result and duration. The note of a schedule is reported as failed only if the call has failed."}
+	FollowsPolicy         = Invariant{49, "policies are followed", "An election starts its task, pauses, steps down and stops exactly when its user or a policy asks for it."}
+	TrueAnswers           = Invariant{50, "true answers", "The answers of a lock fit its attempts. Those of the store fit its earlier grants and notes."}
+	OrderlyMember         = Invariant{51, "orderly members", "A member of a group starts only its own partitions, while it has a seat, and leaves nothing behind. Members agree on the number of partitions."}
 )
 
 // Invariants returns all invariants.
@@ -70,7 +76,7 @@ func Invariants() []Invariant {
 		NoUnwantedAttempt, OneTermPerLock, NoStaleWrite, RenewalEndsOlderTerms, ReachableStates,
 		NameHasLeader, DroppedRenewal, QuickHandover, CallsReturn, NoUnusedLease, PartitionsOwned, ConstantCallRate, TickRunsOnce, NoTickLost, ScheduleRuns,
 		FreeAfterReturn, LockIsWon, ServedInOrder, FewCallsPerLock, NoPlaceLeft, EvenShares, FewMoves, EventsTellHistory, LikeNew, LostLeaseNoticed, PauseAfterFailure, OneTimer, KeepsRhythm,
-		TrueResults,
+		TrueSnapshots, RenewsInTime, NoNeedlessWait, TrueResults, FollowsPolicy, TrueAnswers, OrderlyMember,
 	}
 }
 

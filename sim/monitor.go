@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -17,9 +18,7 @@ import (
 // store. It does not call Valid of a term, because that can change the term: one that was
 // seen invalid stays invalid (R10).
 //
-// This file dispatches messages and events to the checks. Those are in monitor_term.go,
-// monitor_client.go, monitor_store.go, monitor_user.go, monitor_tick.go, monitor_rhythm.go,
-// monitor_group.go, monitor_backoff.go, monitor_history.go and monitor_result.go.
+// This file dispatches messages and events to the checks. Those are in the files monitor_*.go and contract_*.go.
 type Monitor struct {
 	// Occurred counts the situations that have occurred.
 	Occurred Counts
@@ -32,6 +31,7 @@ type Monitor struct {
 	cluster       *Cluster
 	handler       *simActor     // the actor that handles a message in this step, or nil
 	message       actor.Message // the message that it handles
+	step          step          // the same, for the contracts of the actor
 	names         map[string]*nameRecord
 	nodes         []*nodeRecord // in the order of their creation
 	store         storeRecord
@@ -48,6 +48,7 @@ func newMonitor(c *Cluster) *Monitor {
 		ticks:         make(map[string]*tickRecord),
 		highestTokens: map[bool]map[string]uint64{true: {}, false: {}},
 	}
+	m.step.monitor, c.onTimer = m, m.onTimer
 	c.OnSend(m.onSend)
 	c.OnDeliver(m.onDeliver)
 	c.OnStep(m.onStep)
@@ -93,6 +94,7 @@ func (m *Monitor) nodeRecord(n *Node) *nodeRecord {
 // onSend handles each message that an actor sends to another one.
 func (m *Monitor) onSend(from, to actor.Ref, msg actor.Message) {
 	sender := from.(*simActor)
+	m.step.addSent(to, msg)
 	switch msg := msg.(type) {
 	case session.Won:
 		m.onWon(sender, to, msg)
@@ -142,6 +144,7 @@ func (m *Monitor) onSend(from, to actor.Ref, msg actor.Message) {
 func (m *Monitor) onDeliver(to actor.Ref, msg actor.Message) {
 	receiver := to.(*simActor)
 	m.handler, m.message = receiver, msg
+	m.step.begin(receiver, msg)
 	if receiver.node == m.cluster.Store {
 		m.onStoreRequest(msg)
 		return
@@ -180,6 +183,14 @@ func (m *Monitor) onDeliver(to actor.Ref, msg actor.Message) {
 	}
 }
 
+// onTimer checks that an actor does not have the timer already that it sets.
+func (m *Monitor) onTimer(a *simActor, d time.Duration, msg actor.Message) {
+	m.step.timers = append(m.step.timers, d)
+	if slices.ContainsFunc(a.timers, func(t *event) bool { return t.msg == msg }) {
+		m.violate(OneTimer, "%s sets a timer with the message %T%+[2]v, and has the same timer already", a.name, msg)
+	}
+}
+
 // onStep checks what the last step may have changed.
 func (m *Monitor) onStep() {
 	handler, msg := m.handler, m.message
@@ -195,6 +206,7 @@ func (m *Monitor) onStep() {
 		if rec := handler.node.record; rec != nil {
 			m.checkNode(rec)
 			m.checkActor(rec, handler, msg)
+			m.step.end()
 		}
 	}
 }
@@ -202,10 +214,18 @@ func (m *Monitor) onStep() {
 // onEvent handles an event of a client.
 func (m *Monitor) onEvent(c *Client, e observe.Event) {
 	rec := m.nodeRecord(c.Node)
+	m.step.events = append(m.step.events, e)
 	defer m.recordEvent(rec, e) // last, because other checks say more about a wrong event
 	switch e := e.(type) {
 	case observe.Renewed:
 		m.checkResult(rec, renewal, e.Result, e.Took)
+		if a, ok := m.message.(*backend.RenewAnswer); ok && e.Result == observe.Succeeded { // the new deadline may have passed already
+			at := m.cluster.Params.ClockBound().Deadline(c.Now().Add(-e.Took), a.Renewal.Remaining)
+			if at < rec.deadlines[rec.session] {
+				m.Occurred[DeadlineMovedBack]++
+				rec.deadlines[rec.session] = at
+			}
+		}
 		if e.Result == observe.Unknown {
 			m.Occurred[RenewalUnknown]++
 			rec.abandonedRenewal = rec.renewalsSent

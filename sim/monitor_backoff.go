@@ -55,12 +55,7 @@ func (m *Monitor) checkBackoff(rec *nodeRecord, kind int, call backend.Call, ses
 // leastBackoff returns the shortest pause after a number of failures in a row. It is half the longest one, which doubles with
 // each failure up to a renew interval.
 func (m *Monitor) leastBackoff(failures int) time.Duration {
-	p := m.cluster.Params
-	longest := p.RenewInterval
-	if p.MinBackoff <= longest>>min(failures, 62) {
-		longest = p.MinBackoff << failures
-	}
-	return max(p.MinBackoff, longest/2)
+	return max(m.cluster.Params.MinBackoff, m.doubled(failures)/2)
 }
 
 // onRetriedAnswer records the answer to a call.

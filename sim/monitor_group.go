@@ -21,7 +21,7 @@ func (m *Monitor) countMove(rec *nodeRecord, owner actor.Ref, n *nameRecord) {
 func Shares(members []*Group) (shares []int, free int) {
 	for i, g := range members {
 		if i == 0 {
-			free = g.partitions
+			free = g.config.Partitions
 		}
 		shares = append(shares, g.Owned())
 		free -= shares[i]

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -14,8 +15,9 @@ import (
 type storeRecord struct {
 	sessions map[string]*storeSession
 	leases   map[string]storeLease
-	queues   map[string][]string    // the sessions that wait for each name, in the order in which they came
-	removed  map[backend.Lease]bool // leases that an operator has deleted, or that are gone or back with older data
+	queues   map[string][]string     // the sessions that wait for each name, in the order in which they came
+	notes    map[string]backend.Note // the last one that the store has confirmed for each name
+	removed  map[backend.Lease]bool  // leases that an operator has deleted, or that are gone or back with older data
 }
 
 type storeSession struct {
@@ -33,7 +35,10 @@ type storeLease struct {
 }
 
 func newStoreRecord() storeRecord {
-	return storeRecord{sessions: make(map[string]*storeSession), leases: make(map[string]storeLease), queues: make(map[string][]string), removed: make(map[backend.Lease]bool)}
+	return storeRecord{
+		notes: make(map[string]backend.Note), sessions: make(map[string]*storeSession), leases: make(map[string]storeLease),
+		queues: make(map[string][]string), removed: make(map[backend.Lease]bool),
+	}
 }
 
 // isLost reports whether the store has lost a session or its last renewals, so that it may give the leases of the session to others
@@ -78,10 +83,12 @@ func (m *Monitor) onStoreAnswer(answer actor.Message) {
 	case *backend.RenewAnswer:
 		if r, ok := m.message.(*backend.RenewRequest); ok && a.Err == nil {
 			m.onRenew(r.Session, a.Renewal)
+			m.checkList(r, a.Renewal)
 		}
 	case *backend.AcquireAnswer:
 		if r, ok := m.message.(*backend.AcquireRequest); ok && a.Err == nil {
 			m.onHandovers()
+			m.checkOutcomes(r, a.Outcomes)
 			m.onAcquire(r.Session, a.Outcomes)
 			m.onQueued(r.Session, a.Outcomes)
 		}
@@ -90,13 +97,13 @@ func (m *Monitor) onStoreAnswer(answer actor.Message) {
 			m.onRelease(r)
 		}
 	case *backend.NoteAnswer:
-		if r, ok := m.message.(*backend.NoteRequest); ok && a.Err == nil && a.Held {
+		if r, ok := m.message.(*backend.NoteRequest); ok && a.Err == nil {
+			m.checkNote(r, a)
 			m.onNoteKept(r, a.Note)
 		}
 	case *backend.CloseAnswer:
 		if r, ok := m.message.(*backend.CloseRequest); ok && a.Err == nil && m.store.sessions[r.Session] != nil {
-			m.store.sessions[r.Session].ended = true
-			m.onHandovers()
+			m.onClose(r.Session)
 		}
 	}
 }
@@ -142,11 +149,30 @@ func (m *Monitor) onAcquire(id string, outcomes []backend.Outcome) {
 	}
 }
 
+// onClose checks that the leases of a session pass to the sessions that wait for them.
+func (m *Monitor) onClose(id string) {
+	var names []string
+	for name, queue := range m.store.queues { //deterministic:ignore the names are sorted below
+		if len(queue) > 0 && m.store.leases[name].session == id && m.store.isAlive(m.cluster.Store.Now(), id) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	m.store.sessions[id].ended = true
+	m.onHandovers()
+	for _, name := range names {
+		m.checkPassedOn(name)
+	}
+}
+
 // onRelease checks that a release frees only leases of its own session with its own tokens.
 func (m *Monitor) onRelease(r *backend.ReleaseRequest) {
 	for _, l := range r.Leases {
 		if last := m.store.leases[l.Name]; last.session == r.Session && last.token == l.Token {
 			m.store.leases[l.Name] = storeLease{token: last.token}
+			if m.store.isAlive(m.cluster.Store.Now(), r.Session) {
+				defer m.checkPassedOn(l.Name)
+			}
 		}
 	}
 	m.onHandovers()
@@ -212,6 +238,7 @@ func (m *Monitor) onDataLoss(withholds bool) {
 	}
 	m.markLost(withholds, func(*termRecord) bool { return true })
 	clear(m.store.queues)
+	clear(m.store.notes)
 	clear(m.ticks) // the notes are lost, too
 	m.Occurred[DataLost]++
 }
@@ -234,6 +261,7 @@ func (m *Monitor) onRestore(withholds bool) {
 		m.store.queues[name] = m.cluster.Model.Waiting(name)
 	}
 	m.markLost(withholds, func(*termRecord) bool { return true })
+	clear(m.store.notes)
 	clear(m.ticks) // the last notes are lost, too
 }
 

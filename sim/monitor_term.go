@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -15,7 +17,8 @@ import (
 // of the same name begins and the user's code has returned.
 type termRecord struct {
 	term               *term.Term
-	token              uint64 // at the time of the win
+	token              uint64          // at the time of the win
+	context            context.Context // nil before ReadTerms
 	node               *Node
 	owner              actor.Ref     // the election or the lock that has won it
 	begunAt            actor.Instant // in true time
@@ -174,10 +177,29 @@ func (m *Monitor) ReadTerms() {
 				m.violateOn(rec.node, EndedIsInvalid, "%s with the deadline %v reports valid=%v at %v, want %v",
 					describeTerm(t.term), time.Duration(term.ExpiresAt(t.term)), !valid, time.Duration(rec.node.Now()), valid)
 			}
-			if !t.processEnded && !t.term.Valid() && t.term.EnsureValid(-1) == nil {
-				m.violateOn(rec.node, EndedIsInvalid, "%s is invalid, but EnsureValid returns no error", describeTerm(t.term))
+			if !t.processEnded {
+				m.checkMethodsAgree(t)
 			}
 		}
+	}
+}
+
+// checkMethodsAgree checks that EnsureValid agrees with Remaining, and the context with Reason.
+func (m *Monitor) checkMethodsAgree(t *termRecord) {
+	left := t.term.Remaining()
+	enough, tooMuch := t.term.EnsureValid(left-1), t.term.EnsureValid(left)
+	if _, ended := errors.AsType[*term.EndedError](tooMuch); tooMuch == nil || ended != (left == 0) || (enough == nil) != (left > 0) {
+		m.violateOn(t.node, EndedIsInvalid, "%s has %v left, but EnsureValid returns %v for this time, and %v for less", describeTerm(t.term), left, tooMuch, enough)
+	}
+	if t.context == nil {
+		t.context = t.term.Context()
+	}
+	cause := term.None
+	if e, ok := errors.AsType[*term.EndedError](context.Cause(t.context)); ok {
+		cause = e.Reason
+	}
+	if cause != t.term.Reason() {
+		m.violateOn(t.node, EndedIsInvalid, "%s has the reason %v, but the cause of its context is %v", describeTerm(t.term), t.term.Reason(), context.Cause(t.context))
 	}
 }
 

@@ -56,6 +56,7 @@ const (
 	ClockSetBack                               // the store's clock was set back
 	ServerChanged                              // the address of the store has led to another server
 	GrantsWithheld                             // the store granted no lease, because earlier leases might still be valid
+	DeadlineMovedBack                          // a renewal granted so little that the deadline became earlier
 	situationCount
 )
 
@@ -70,7 +71,7 @@ var situationNames = []string{
 	"attempt with an unknown outcome", "release with an unknown outcome", "lock acquired", "lock held by another", "schedule ran", "durable tick ran", "ticks skipped",
 	"durable ticks continued in another term", "note of a tick undone", "note older than the stored one",
 	"lease given from a queue", "session expired early because the store's clock was set ahead", "store's clock set back",
-	"another server at the store's address", "attempt while the store withholds leases",
+	"another server at the store's address", "attempt while the store withholds leases", "deadline moved back by a renewal",
 }
 
 // String returns a short description.

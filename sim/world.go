@@ -40,7 +40,6 @@ type World struct {
 	deadLetters     uint64
 	err             error
 	phase           int  // see NextPhase
-	oneTimer        bool // check [OneTimer]
 	chooserPanicked bool // the panic in progress comes from the chooser, and must reach the caller of Step
 
 	stepLog    io.Writer // see WriteStepsTo
@@ -57,6 +56,8 @@ type World struct {
 	onArrive   []func(to actor.Ref, msg actor.Message)
 	onDeliver  []func(to actor.Ref, msg actor.Message)
 	onStep     []func()
+
+	onTimer func(a *simActor, d time.Duration, msg actor.Message) // called before a timer is set; may be nil
 }
 
 // Network returns when a message from one machine arrives at another: once after each delay
@@ -131,6 +132,7 @@ type event struct {
 	msg       actor.Message
 	call      func()        // a function to call instead of a message
 	timer     bool          // msg comes from a timer
+	immediate bool          // the timer has no delay
 	done      bool          // the timer was delivered or stopped
 	inMailbox bool          // it has arrived; see process
 	arrivedAt actor.Instant // when it arrived in the mailbox

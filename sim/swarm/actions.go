@@ -178,6 +178,8 @@ func (s *Simulation) loseLeases() {
 		s.storeNotifies, s.outage = false, false
 	case f.otherServers && s.yes("another server"):
 		s.changeServer()
+	case f.leaseRemovals && len(s.locks) > 0 && s.yes("lease of a lock"):
+		s.RemoveLease(s.locks[0].Names()[0])
 	case f.leaseRemovals:
 		s.RemoveLease(s.drawName())
 	}

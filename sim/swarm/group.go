@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/simba-go/simba/election"
@@ -125,5 +126,46 @@ func (s *Simulation) checkFewMoves() {
 			return
 		}
 		members = next
+	}
+}
+
+// checkNewSize changes the number of partitions, with two new members that wait until the old ones have left. Then it checks their
+// weights and limits.
+func (s *Simulation) checkNewSize() {
+	if !s.yes("new size") {
+		return
+	}
+	old, first, second := groupsOf(s.Clients), s.NewClient("first new member", 0, 1), s.NewClient("second new member", 0, 1)
+	code := func(string) sim.UserCode { return sim.UserCode{Task: sim.RunUntilCancelled} }
+	config := group.Config{Name: groupName, Partitions: 12}
+	if s.partitions == config.Partitions {
+		config.Partitions *= 2
+	}
+	refused := first.ShareWith(config, code)
+	isRefused := func() bool {
+		_, ok := errors.AsType[*group.SizeError](refused.Snapshot().LastErr)
+		return ok && refused.Snapshot().State == group.Left
+	}
+	if !s.within(maxShareTime, isRefused, sim.OrderlyMember, "%s wants another number of partitions, and is not refused", first) {
+		return
+	}
+	config.AwaitSize = true
+	plain := first.ShareWith(config, code)
+	config.Weight, config.Most = 1+int(s.Choose("weight", 3)), int(s.Choose("most partitions", 4))*3
+	special := second.ShareWith(config, code)
+	for _, g := range old {
+		g.Leave()
+	}
+	s.RunUntil(maxShareTime, func() bool { return plain.Snapshot().State == group.Joined || special.Snapshot().State == group.Joined })
+	if shares, _ := sim.Shares(old); shares[0] > 0 {
+		s.Violate(sim.OrderlyMember, "the number of partitions has changed while the old members still own %v", shares)
+	}
+	want := config.Partitions * config.Weight / (config.Weight + 1)
+	if config.Most > 0 {
+		want = min(want, config.Most)
+	}
+	if s.RunFor(maxShareTime); special.Owned() != want || plain.Owned() != config.Partitions-want {
+		s.Violate(sim.EvenShares, "a member with weight %d and limit %d owns %d of %d partitions, and the other one %d; want %d and the rest",
+			config.Weight, config.Most, special.Owned(), config.Partitions, plain.Owned(), want)
 	}
 }

@@ -24,7 +24,8 @@ func (s *Simulation) recoverAndCheck() {
 	switch {
 	case s.partitions > 0:
 		checks = []func(){
-			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkShares, s.checkCallsReturn, s.checkNoUnusedLeases, s.checkFewMoves, s.checkLikeNew, s.checkClose,
+			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkShares, s.checkCallsReturn, s.checkNoUnusedLeases, s.checkFewMoves,
+			s.checkNewSize, s.checkLikeNew, s.checkClose,
 		}
 	case s.crowd != nil:
 		checks = []func(){
@@ -264,7 +265,7 @@ func (s *Simulation) checkLikeNew() {
 	if s.Choose("keep the names", 4) > 0 {
 		return // until Close
 	}
-	if s.yes("new sessions") {
+	if s.yes("new sessions") || s.shortRenewals { // a session remembers that it has reported a short grant
 		s.replaceSessions()
 	}
 	old, fresh := s.Clients, s.NewClient("new client", 0, 1)

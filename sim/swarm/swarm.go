@@ -33,6 +33,7 @@ type Simulation struct {
 	durable       map[string]bool // names with a durable schedule
 	storeNotifies bool            // the store still has all subscriptions, so it notifies each candidate of a free name
 	slowElections bool            // elections lag behind, and the network has no delay
+	shortRenewals bool            // some renewals grant less than the lease
 	crowd         *crowd          // nil in a simulation of elections
 	partitions    int             // of the group that the clients share; 0 in a simulation without a group
 }
@@ -191,6 +192,9 @@ func (s *Simulation) drawStore() {
 	}
 	s.StoreFaults.NoNotifications = s.OneIn("no notifications", 4)
 	s.StoreFaults.NoTokens = s.OneIn("no tokens in notifications", 4)
+	if s.shortRenewals = s.OneIn("short renewals", 4); s.shortRenewals {
+		s.StoreFaults.ShortRenewalOneIn = 5
+	}
 }
 
 func (s *Simulation) drawMaxLease() time.Duration { return lease - s.upTo("shorter", 2*time.Second) }

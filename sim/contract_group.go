@@ -1,0 +1,64 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/session"
+)
+
+// groupContract checks what a member of a group tells its host and its session.
+type groupContract struct {
+	group   *Group
+	before  *group.Snapshot // after the last step
+	seated  bool
+	running map[int]bool // the partitions that the host runs; false after Stop
+	watches int
+}
+
+func (c *groupContract) check(s *step) {
+	v := c.group.Snapshot()
+	if m, ok := s.received.(group.Stopped); ok {
+		delete(c.running, m.Partition)
+	}
+	for _, sent := range s.sent {
+		switch m := sent.msg.(type) {
+		case group.Seated:
+			c.seated = m.Session != ""
+		case group.Start:
+			if _, runs := c.running[m.Partition]; runs || v.State != group.Joined || !slices.Contains(v.Partitions, m.Partition) {
+				s.violate(OrderlyMember, "starts partition %d; it is %v, should own %v, and the partition runs already: %v", m.Partition, v.State, v.Partitions, runs)
+			}
+			c.running[m.Partition] = true
+		case group.Stop:
+			if !c.running[m.Partition] || slices.Contains(v.Partitions, m.Partition) {
+				s.violate(OrderlyMember, "stops partition %d, which does not run, or which it should own", m.Partition)
+			}
+			c.running[m.Partition] = false
+		case session.Watch:
+			c.watches++
+		case session.Unwatch:
+			c.watches--
+		}
+	}
+	c.checkState(s, v)
+	c.before = v
+}
+
+func (c *groupContract) checkState(s *step, v *group.Snapshot) {
+	_, asked := s.received.(group.Leave)
+	switch most := c.group.config.Most; {
+	case c.seated != (v.State == group.Joined):
+		s.violate(OrderlyMember, "is %v, but has told its host that it has a seat: %v", v.State, c.seated)
+	case most > 0 && len(v.Partitions) > most:
+		s.violate(OrderlyMember, "wants %d partitions, but may own only %d", len(v.Partitions), most)
+	case v.State == group.Left && (len(c.running) > 0 || c.watches != 0):
+		s.violate(OrderlyMember, "has left with %d partitions and %d watches", len(c.running), c.watches)
+	case asked && c.before.State == group.Joined && c.before.Members > 1 && sends[group.Stop](s):
+		s.violate(OrderlyMember, "hands over its partitions before the other members can contend for them")
+	case v.Members != c.before.Members && c.watches < v.Members:
+		s.violate(NoNeedlessWait, "watches %d names, want the join name and the seats of %d other members", c.watches, v.Members-1)
+	case v.State == group.Joined:
+		wantShown(s, "the last error", v.LastErr, nil)
+	}
+}

@@ -1,0 +1,124 @@
+package sim
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/term"
+)
+
+// scheduleContract checks the snapshots of a schedule, its notes, and the ticks of a cron line that is not durable. monitor_rhythm.go checks the
+// other ticks.
+type scheduleContract struct {
+	*rhythm
+	view atomic.Pointer[schedule.Snapshot]
+
+	want      schedule.Snapshot // from the events, without State and Next
+	term      *term.Term
+	cancelled bool
+	running   bool
+	note      *backend.NoteRequest // the call under way, or nil
+	failures  int                  // of such calls, in a row
+	covered   schedule.Moment      // ticks of a cron line up to this moment need no run
+}
+
+// maxScheduleSleep is the longest time after which a schedule notices that the machine has slept, or that the wall clock was set.
+const maxScheduleSleep = 30 * time.Second
+
+func (c *scheduleContract) check(s *step) {
+	switch m := s.received.(type) {
+	case election.StartTask:
+		c.term, c.cancelled, c.covered = m.Term, false, c.wallClock+schedule.Moment(c.plan.Delay)-1
+	case election.CancelTask:
+		c.cancelled = c.cancelled || m.Term == c.term
+		if (c.running || m.Term != c.term) && !sends[election.CancelTask](s) {
+			s.violate(HandoverInOrder, "does not pass on the cancellation of %s", describeTerm(m.Term))
+		}
+	case election.TaskExited:
+		s.wantEvent(observe.RunEnded{Name: m.Term.Name(), Token: m.Term.Token(), Took: s.now.Sub(c.want.Last), Err: m.Err})
+	}
+	c.checkNotes(s)
+	c.followEvents(s)
+	if sends[election.TaskExited](s) {
+		if c.running || !c.cancelled {
+			s.violate(HandoverInOrder, "reports the end of its task before the cancellation, or during a run")
+		}
+		c.term, c.note, c.failures = nil, nil, 0
+	}
+	if len(s.timers) > 0 {
+		s.wantTimer(KeepsRhythm, "the next check", 0, max(maxScheduleSleep, s.monitor.cluster.Params.RenewInterval))
+	}
+	v := *c.view.Load()
+	wantShown(s, "that it is idle", v.State == schedule.Idle, c.term == nil)
+	if c.cancelled || c.running {
+		wantShown(s, "the next run", v.Next, 0)
+	}
+	v.State, v.Next = 0, 0
+	wantShown(s, "its runs", v, c.want)
+}
+
+// checkNotes checks that a durable schedule runs only when the store has confirmed its note, and that it retries with a back-off.
+func (c *scheduleContract) checkNotes(s *step) {
+	a, answered := s.received.(*backend.NoteAnswer)
+	answered = answered && c.note != nil && a.ID == c.note.ID
+	confirmed := answered && a.Err == nil && a.Held && (c.note.Note.Version == 0 || a.Note == c.note.Note)
+	if c.plan.Durable && emits[observe.RunStarted](s) && !confirmed {
+		s.violate(TickRunsOnce, "starts a run whose note the store has not confirmed")
+	}
+	switch {
+	case confirmed:
+		c.note, c.failures = nil, 0
+	case answered || emits[observe.NoteFailed](s):
+		if pause := s.monitor.doubled(c.failures); !c.cancelled {
+			s.wantTimer(PauseAfterFailure, "the next call for the note", pause, pause)
+		}
+		c.note, c.failures = nil, c.failures+1
+	}
+	if r, ok := firstSent[*backend.NoteRequest](s); ok {
+		c.note = r
+	}
+}
+
+func (c *scheduleContract) followEvents(s *step) {
+	skipped := 0
+	for _, event := range s.events {
+		switch e := event.(type) {
+		case observe.TicksSkipped:
+			skipped = e.Ticks
+		case observe.RunStarted:
+			c.running, c.want.Last = true, s.now
+			c.want.Runs++
+			c.want.Skipped += skipped
+			c.checkRun(s, skipped)
+		case observe.RunEnded:
+			c.running, c.want.Took = false, e.Took
+			if e.Err != nil {
+				c.want.Failed++
+				c.want.LastErr = e.Err
+			}
+		case observe.NoteFailed:
+			c.want.LastErr = e.Err
+		}
+	}
+}
+
+func (c *scheduleContract) checkRun(s *step, skipped int) {
+	switch {
+	case c.cancelled:
+		s.violate(HandoverInOrder, "starts a run after the cancellation")
+	case c.plan.Durable && s.now < c.next:
+		s.violate(KeepsRhythm, "starts a run %v before the end of its initial delay", c.next.Sub(s.now))
+	case !c.plan.Durable && c.followsWallClock():
+		due := 0
+		for tick, ok := c.plan.Next(c.covered); ok && tick <= c.wallClock; tick, ok = c.plan.Next(tick) {
+			due, c.covered = due+1, tick
+		}
+		if due != skipped+1 {
+			s.violate(KeepsRhythm, "starts a run for %d ticks at %s, but %d are due in this term", skipped+1, clockTime(int64(c.wallClock)), due)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// checkOutcomes checks that the outcomes of an attempt fit its mode and the data of the store.
+func (m *Monitor) checkOutcomes(r *backend.AcquireRequest, outcomes []backend.Outcome) {
+	refused := r.Mode == backend.AllOrNone && slices.ContainsFunc(outcomes, func(o backend.Outcome) bool { return o.Holder.Held })
+	for _, o := range outcomes {
+		last, known := m.store.leases[o.Name]
+		switch {
+		case o.Queued != (o.Holder.Held && r.Mode == backend.EachOrQueue), o.Holder.Session == r.Session,
+			!o.Won && !o.Holder.Held && !refused, o.Won && refused && known && last.session != r.Session:
+			m.violate(TrueAnswers, "the store answers an attempt of session %s in mode %v with %+v", short(r.Session), r.Mode, o)
+		case !o.Won:
+			m.checkHolder(o.Holder)
+		}
+	}
+}
+
+// checkHolder checks what the store says about the holder of a name.
+func (m *Monitor) checkHolder(h backend.Holder) {
+	s, last, now := m.store.sessions[h.Session], m.store.leases[h.Name], m.cluster.Store.Now()
+	if h.Held && s == nil {
+		return // a client of another server
+	}
+	if h.Held != m.store.isAlive(now, last.session) || h.Held && (last != storeLease{h.Session, h.Token} || h.Remaining != s.expires.Sub(now)) {
+		m.violate(TrueAnswers, "the store reports the holder %+v, which does not fit its last grant, %+v, and the renewals since", h, last)
+	}
+}
+
+// checkList checks the leases that a renewal lists.
+func (m *Monitor) checkList(r *backend.RenewRequest, a backend.Renewal) {
+	if !a.Complete && (r.Full || r.Known != a.Revision) {
+		m.violate(TrueAnswers, "the store does not list the leases of session %s", short(r.Session))
+	}
+	for _, l := range a.Leases {
+		if m.store.leases[l.Name] != (storeLease{r.Session, l.Token}) {
+			m.violate(TrueAnswers, "the store lists %v for session %s, which does not hold it", l, short(r.Session))
+		}
+	}
+}
+
+// checkNote checks that the store accepts notes from the current term only, and keeps the newest.
+func (m *Monitor) checkNote(r *backend.NoteRequest, a *backend.NoteAnswer) {
+	if held := m.store.leases[r.Lease.Name] == (storeLease{r.Session, r.Lease.Token}); a.Held != held {
+		m.violate(TrueAnswers, "the store accepts a note under %v: %v, want %v", r.Lease, a.Held, held)
+	}
+	if !a.Held {
+		return
+	}
+	want, known := m.store.notes[r.Lease.Name]
+	if r.Note.Version > want.Version {
+		want = r.Note
+	}
+	if known && a.Note != want {
+		m.violate(TrueAnswers, "the store keeps the note %+v of %q, want %+v", a.Note, r.Lease.Name, want)
+	}
+	m.store.notes[r.Lease.Name] = a.Note
+}
+
+// checkPassedOn checks that no session still waits for a name whose owner has just given it up.
+func (m *Monitor) checkPassedOn(name string) {
+	alive := func(id string) bool { return m.store.isAlive(m.cluster.Store.Now(), id) }
+	if queue := m.store.queues[name]; !alive(m.store.leases[name].session) && slices.ContainsFunc(queue, alive) {
+		m.violate(ServedInOrder, "the store leaves %q free, although the sessions %v wait for it", name, shortAll(queue))
+	}
+}
