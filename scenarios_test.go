@@ -525,7 +525,7 @@ func TestOneRenewalPerIntervalForManyLocks(t *testing.T) {
 		before := p.store.count(opRenew)
 		time.Sleep(intervals * interval)
 		calls := p.store.count(opRenew) - before
-		t.Logf("%d renewals kept %d locks for %v", calls, n, intervals*interval)
+		t.Logf("%d renewals kept %d locks for %d intervals of %v", calls, n, intervals, interval)
 		if calls > intervals+1 {
 			t.Errorf("%d renewals in %d intervals", calls, intervals)
 		}

@@ -1,6 +1,10 @@
 package sim
 
 import (
+	"slices"
+	"strings"
+	"time"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/observe"
@@ -67,3 +71,14 @@ func (e *Election) Ref() actor.Ref { return e.ref }
 
 // SetScope sets the subject of the following choices.
 func (w *World) SetScope(what string) { w.setScope(what) }
+
+// Hide hides messages, events and the durations of timers from the contracts of the actors of a kind, as if these had left them out.
+func (c *Cluster) Hide(kind string, hidden func(any) bool) {
+	c.onStep = slices.Insert(c.onStep, 0, func() {
+		if s := &c.Monitor.step; s.actor != nil && strings.Contains(s.actor.name, "/"+kind) {
+			s.sent = slices.DeleteFunc(s.sent, func(m sentMessage) bool { return hidden(m.msg) })
+			s.events = slices.DeleteFunc(s.events, func(e observe.Event) bool { return hidden(e) })
+			s.timers = slices.DeleteFunc(s.timers, func(d time.Duration) bool { return hidden(d) })
+		}
+	})
+}

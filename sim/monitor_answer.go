@@ -8,6 +8,9 @@ import (
 
 // checkOutcomes checks that the outcomes of an attempt fit its mode and the data of the store.
 func (m *Monitor) checkOutcomes(r *backend.AcquireRequest, outcomes []backend.Outcome) {
+	if !m.store.isAlive(m.cluster.Store.Now(), r.Session) {
+		return // onAcquire reports it
+	}
 	refused := r.Mode == backend.AllOrNone && slices.ContainsFunc(outcomes, func(o backend.Outcome) bool { return o.Holder.Held })
 	for _, o := range outcomes {
 		last, known := m.store.leases[o.Name]
@@ -38,7 +41,7 @@ func (m *Monitor) checkList(r *backend.RenewRequest, a backend.Renewal) {
 		m.violate(TrueAnswers, "the store does not list the leases of session %s", short(r.Session))
 	}
 	for _, l := range a.Leases {
-		if m.store.leases[l.Name] != (storeLease{r.Session, l.Token}) {
+		if id, token := m.cluster.Model.Recorded(l.Name); id != r.Session || token != l.Token {
 			m.violate(TrueAnswers, "the store lists %v for session %s, which does not hold it", l, short(r.Session))
 		}
 	}

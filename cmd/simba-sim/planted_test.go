@@ -13,7 +13,7 @@ import (
 	"github.com/simba-go/simba/sim"
 )
 
-// buggyCommand is simba-sim with a bug in the library: deadlines ignore the drift of clocks.
+// buggyCommand is simba-sim with a bug in the library: deadlines count from the answer to a renewal, and not from the request.
 type buggyCommand struct {
 	t      *testing.T
 	binary string
@@ -22,7 +22,7 @@ type buggyCommand struct {
 
 func buildBuggyCommand(t *testing.T) *buggyCommand {
 	t.Helper()
-	file, err := filepath.Abs("../../term/deadline.go")
+	file, err := filepath.Abs("../../session/lifecycle.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,13 +30,13 @@ func buildBuggyCommand(t *testing.T) *buggyCommand {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const right, wrong = "return remaining - b.maxDrift(remaining) - b.Margin", "return remaining - b.Margin"
+	const right, wrong = "Deadline(sentAt, r.Remaining)", "Deadline(ctx.Now(), r.Remaining)"
 	if strings.Count(string(source), right) != 1 {
 		t.Fatalf("%s does not contain %q once: plant another bug", file, right)
 	}
 	folder := t.TempDir()
 	p := &buggyCommand{t: t, binary: filepath.Join(folder, "simba-sim.exe"), folder: t.TempDir()}
-	bug, overlay := filepath.Join(folder, "deadline.go"), filepath.Join(folder, "overlay.json")
+	bug, overlay := filepath.Join(folder, "lifecycle.go"), filepath.Join(folder, "overlay.json")
 	replace, err := json.Marshal(map[string]map[string]string{"Replace": {file: bug}})
 	if err != nil {
 		t.Fatal(err)
