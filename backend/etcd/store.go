@@ -123,6 +123,10 @@ var reconnect = grpc.ConnectParams{
 	MinConnectTimeout: 2 * time.Second,
 }
 
+// window is how many bytes a member may send without an acknowledgement. Without a fixed size, gRPC measures the bandwidth with a ping after
+// nearly every answer.
+const window = 1 << 20
+
 func newStore(endpoints []string, options Options) (*Store, error) {
 	addresses, err := checkEndpoints(endpoints)
 	if err != nil {
@@ -132,9 +136,10 @@ func newStore(endpoints []string, options Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	dial := []grpc.DialOption{grpc.WithConnectParams(reconnect), grpc.WithStaticConnWindowSize(window), grpc.WithStaticStreamWindowSize(window)}
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: addresses, TLS: options.TLS, Username: options.User, Password: options.Password,
-		DialOptions:       append([]grpc.DialOption{grpc.WithConnectParams(reconnect)}, options.DialOptions...),
+		DialOptions:       append(dial, options.DialOptions...),
 		DialKeepAliveTime: pingAfter, DialKeepAliveTimeout: pingTimeout, Logger: zap.NewNop(),
 		MaxUnaryRetries: 2, // the second one has a new authentication token; the store repeats calls itself
 	})
