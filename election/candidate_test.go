@@ -299,3 +299,16 @@ func TestCooldownHasOneTimer(t *testing.T) {
 		t.Errorf("the election set %d timers, want 1", timers)
 	}
 }
+
+// A cooldown ends while the machine is asleep. Timers do not count that time.
+func TestCooldownEndsDuringASleep(t *testing.T) {
+	h := newHarness(t)
+	h.wantSent(contend(1))
+	h.ask(election.StepDown{Cooldown: time.Hour})
+	h.wantSent(withdraw)
+	h.node.Suspend()
+	h.sleep(time.Hour)
+	h.node.Wake()
+	h.sleep(params.RenewInterval)
+	h.wantSent(contend(2))
+}

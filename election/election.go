@@ -150,10 +150,11 @@ func (e *election) contend(ctx actor.Context) {
 	case e.task.term != nil, len(e.callbacks.queue) > 0:
 		return // code of an earlier term still runs (R31)
 	case ctx.Now() < e.coolUntil:
-		// A timer may fire early, and a second StepDown may have extended the cooldown.
+		// A timer may fire early, and a second StepDown may have extended the cooldown. Timers do not count the time
+		// in which the machine is asleep, so a long cooldown is checked once per interval.
 		if !e.cooldownTimer {
 			e.cooldownTimer = true
-			ctx.After(e.coolUntil.Sub(ctx.Now()), cooldownEnded{})
+			ctx.After(min(e.coolUntil.Sub(ctx.Now()), e.Params.RenewInterval), cooldownEnded{})
 		}
 		return
 	}

@@ -249,7 +249,11 @@ func (l *lifecycle) scheduleDeadlineCheck(ctx actor.Context) {
 // the sleep: without it, the deadline could pass before the next renewal.
 func (l *lifecycle) awoke(ctx actor.Context) {
 	l.scheduleDeadlineCheck(ctx)
-	if l.id != "" && l.renewing.id == 0 {
+	switch r := &l.renewing; {
+	case r.id != 0: // one renewal at a time (R11), but its timeout must count the sleep
+		r.timeout.Stop()
+		r.timeout = ctx.After(r.sentAt.Add(l.interval).Sub(ctx.Now()), renewTimeout{r.id})
+	case l.id != "":
 		l.nextRenewal.Stop()
 		l.scheduleRenewal(ctx, 0)
 	}

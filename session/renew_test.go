@@ -648,6 +648,18 @@ func TestTimeoutsOfAShortSession(t *testing.T) {
 	check(t, "close", takeRequest[*backend.CloseRequest](h).Timeout, want)
 }
 
+// The time asleep counts for the timeout of a pending renewal. Otherwise, the deadline would pass before the next one.
+func TestSleepDuringALostRenewal(t *testing.T) {
+	h := newOpenHarness(t)
+	h.nextRenewal()
+	h.node.Suspend()
+	h.RunFor(params.RenewInterval)
+	h.node.Wake()
+	h.tell(session.Check{})
+	h.RunFor(localValidity - 2*params.RenewInterval - 1)
+	takeRequest[*backend.RenewRequest](h)
+}
+
 // Each renewal that does not succeed has an event. Check sends no second renewal while one is pending (R11).
 func TestEventsOfFailedRenewals(t *testing.T) {
 	h := newHarness(t, params)
