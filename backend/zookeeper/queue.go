@@ -371,7 +371,7 @@ func (sess *session) settle(ctx context.Context, names []string) (tokens map[str
 				waiting = append(waiting, state)
 				continue
 			}
-			if before[i].token == 0 { // the wait has ended, and a later event no longer matches the state
+			if before[i].token == 0 { // the session no longer waits, so it will ignore the event of the entry ahead
 				sess.store.publish([]string{state.name})
 			}
 		}

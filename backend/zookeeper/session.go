@@ -320,6 +320,9 @@ func (sess *session) renewWithList(ctx context.Context, conn *conn) (backend.Ren
 	listCtx, cancel := halfOf(ctx)
 	defer cancel()
 	renewal, err := sess.list(listCtx, conn, owned)
+	if err != nil { // the session ignores the events of these names until it has read them, so its client must ask
+		sess.store.publish(sess.snapshotLeases().uncertain)
+	}
 	if err != nil && listCtx.Err() != nil && ctx.Err() == nil {
 		return backend.Renewal{Remaining: remaining}, nil // the next renewal continues with the names that are still uncertain
 	}
