@@ -154,7 +154,7 @@ func (a *simActor) runWork(ctx context.Context, work func(ctx context.Context) a
 
 // After sets a timer.
 func (a *simActor) After(d time.Duration, msg actor.Message) actor.Timer {
-	e := &event{to: a, msg: msg, timer: true, immediate: d <= 0}
+	e := &event{to: a, msg: msg, timer: true, duration: d}
 	a.timers = slices.DeleteFunc(a.timers, func(t *event) bool { return t.done })
 	if onTimer := a.node.world.onTimer; onTimer != nil {
 		onTimer(a, d, msg)
@@ -164,7 +164,7 @@ func (a *simActor) After(d time.Duration, msg actor.Message) actor.Timer {
 	return e
 }
 
-// hasTimer reports whether the actor has a pending timer. With immediate, only timers without a delay count.
-func (a *simActor) hasTimer(immediate bool) bool {
-	return slices.ContainsFunc(a.timers, func(t *event) bool { return !t.done && (t.immediate || !immediate) })
+// hasTimer reports whether the actor has a pending timer that was set for the duration most or less.
+func (a *simActor) hasTimer(most time.Duration) bool {
+	return slices.ContainsFunc(a.timers, func(t *event) bool { return !t.done && t.duration <= most })
 }

@@ -24,7 +24,7 @@ func (c *Client) Share(name string, partitions int, code func(lease string) User
 	return c.ShareWith(group.Config{Name: name, Partitions: partitions}, code)
 }
 
-// ShareWith is like Share, with the fields of config from Name to AwaitSize.
+// ShareWith is like Share, and takes Name, Partitions, Weight, Most and AwaitSize from config.
 func (c *Client) ShareWith(config group.Config, code func(lease string) UserCode) *Group {
 	g := &Group{client: c, config: config, code: code, elections: make(map[int]*Election)}
 	config.Session, config.Store, config.Host = c.Session, &c.cluster.storeAddress, g

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -57,7 +59,17 @@ func (s *step) end() {
 
 // violate reports a violation. The actor is the subject of the sentence.
 func (s *step) violate(i Invariant, format string, args ...any) {
-	s.monitor.violate(i, "%s "+format, append([]any{s.actor}, args...)...)
+	s.monitor.violate(i, "%s %s", s.actor, fmt.Sprintf(format, args...))
+}
+
+// wantAction checks that the actor has done something if it must, and not otherwise.
+func (s *step) wantAction(i Invariant, done, must bool, verb, object string) {
+	switch {
+	case must && !done:
+		s.violate(i, "must %s %s now, but does not", verb, object)
+	case done && !must:
+		s.violate(i, "must not %s %s now, but does", verb, object)
+	}
 }
 
 // wantTimer checks that the actor has set a timer of a duration from least to most in this step.
@@ -71,6 +83,13 @@ func (s *step) wantTimer(i Invariant, purpose string, least, most time.Duration)
 func wantShown[T comparable](s *step, field string, got, want T) {
 	if got != want {
 		s.violate(TrueSnapshots, "shows %s: %v, but its messages and events say %v", field, got, want)
+	}
+}
+
+// wantLastErr checks the error in the actor's snapshot. The errors of users need not be comparable.
+func wantLastErr(s *step, got, want error) {
+	if !reflect.DeepEqual(got, want) {
+		s.violate(TrueSnapshots, "shows the last error %v, but its messages and events say %v", got, want)
 	}
 }
 
@@ -107,7 +126,7 @@ func emits[E any](s *step) bool {
 
 // wantEvent checks that the step has an event.
 func (s *step) wantEvent(e observe.Event) {
-	if !slices.Contains(s.events, e) {
+	if !slices.ContainsFunc(s.events, func(got observe.Event) bool { return reflect.DeepEqual(got, e) }) {
 		s.violate(EventsTellHistory, "has the events %+v, want %T%+[2]v", s.events, e)
 	}
 }

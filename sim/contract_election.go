@@ -42,7 +42,7 @@ func (c *electionContract) check(s *step) {
 	c.checkHandover(s, v)
 	c.checkStatus(s, v)
 	wantShown(s, "that the task runs", v.Running, c.taskRuns)
-	wantShown(s, "the last error", v.LastErr, c.lastErr)
+	wantLastErr(s, v.LastErr, c.lastErr)
 	c.before = v
 }
 
@@ -159,9 +159,7 @@ func (c *electionContract) checkTaskStart(s *step, v *election.Snapshot) {
 		c.restart = nil
 	}
 	want := (first || restarts) && v.Status == election.Leader && c.election.Leads()
-	if starts := sends[election.StartTask](s); starts != want {
-		s.violate(FollowsPolicy, "starts the task: %v, want %v", starts, want)
-	}
+	s.wantAction(FollowsPolicy, sends[election.StartTask](s), want, "start", "the task")
 }
 
 // checkHandover checks that the user's code learns when its term ends, and has the time until D0 (R32).
@@ -211,7 +209,10 @@ func (c *electionContract) checkStatus(s *step, v *election.Snapshot) {
 		s.violate(FollowsPolicy, "has a cooldown of another %v, want %v", max(v.CooldownEnd.Sub(s.now), 0), max(c.coolUntil.Sub(s.now), 0))
 	case want == election.SteppingDown && c.working == nil:
 		s.violate(NoNeedlessWait, "does not end its handover, although OnElected and the task have returned")
-	case want == election.Candidate && c.started && !c.contends && !c.callback && !c.taskRuns && (s.now >= c.coolUntil || !s.actor.hasTimer(false)):
+	case want != election.Candidate || !c.started || c.contends || c.callback || c.taskRuns:
+	case s.now >= c.coolUntil:
 		s.violate(NoNeedlessWait, "does not contend, and has nothing to wait for")
+	case !s.actor.hasTimer(s.monitor.cluster.Params.RenewInterval):
+		s.violate(NoNeedlessWait, "does not check its cooldown within a renew interval, so it would be late after a sleep")
 	}
 }

@@ -27,7 +27,7 @@ func (c *groupContract) check(s *step) {
 			c.seated = m.Session != ""
 		case group.Start:
 			if _, runs := c.running[m.Partition]; runs || v.State != group.Joined || !slices.Contains(v.Partitions, m.Partition) {
-				s.violate(OrderlyMember, "starts partition %d; it is %v, should own %v, and the partition runs already: %v", m.Partition, v.State, v.Partitions, runs)
+				s.violate(OrderlyMember, "starts partition %d twice, or without a right to it: it is %v, and should own %v", m.Partition, v.State, v.Partitions)
 			}
 			c.running[m.Partition] = true
 		case group.Stop:
@@ -46,10 +46,9 @@ func (c *groupContract) check(s *step) {
 }
 
 func (c *groupContract) checkState(s *step, v *group.Snapshot) {
+	s.wantAction(OrderlyMember, c.seated, v.State == group.Joined, "let its host", "start tasks")
 	_, asked := s.received.(group.Leave)
 	switch most := c.group.config.Most; {
-	case c.seated != (v.State == group.Joined):
-		s.violate(OrderlyMember, "is %v, but has told its host that it has a seat: %v", v.State, c.seated)
 	case most > 0 && len(v.Partitions) > most:
 		s.violate(OrderlyMember, "wants %d partitions, but may own only %d", len(v.Partitions), most)
 	case v.State == group.Left && (len(c.running) > 0 || c.watches != 0):
@@ -59,6 +58,6 @@ func (c *groupContract) checkState(s *step, v *group.Snapshot) {
 	case v.Members != c.before.Members && c.watches < v.Members:
 		s.violate(NoNeedlessWait, "watches %d names, want the join name and the seats of %d other members", c.watches, v.Members-1)
 	case v.State == group.Joined:
-		wantShown(s, "the last error", v.LastErr, nil)
+		wantLastErr(s, v.LastErr, nil)
 	}
 }

@@ -29,9 +29,7 @@ func (o *claim) mayGiveWay(s *step) bool {
 func (j *joins) add(s *step, o *claim) {
 	j.remove(o.Owner)
 	_, refused := s.sentTo(o.replyTo).(*session.InUseError)
-	if want := !o.Wait && (o.inUse() || slices.ContainsFunc(j.waiting, o.overlaps)); refused != want {
-		s.violate(ServedInOrder, "refuses %q as in use: %v, want %v", o.Names, refused, want)
-	}
+	s.wantAction(ServedInOrder, refused, !o.Wait && (o.inUse() || slices.ContainsFunc(j.waiting, o.overlaps)), "refuse the names of", o.Owner.String())
 	if !refused {
 		j.waiting = append(j.waiting, o)
 	}

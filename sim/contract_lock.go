@@ -35,9 +35,7 @@ func (c *lockContract) check(s *step) {
 	for _, sent := range s.sent {
 		switch m := sent.msg.(type) {
 		case session.Contend:
-			if m.Once != c.once {
-				s.violate(NoPlaceLeft, "asks for a single attempt: %v, want %v", m.Once, c.once)
-			}
+			s.wantAction(NoPlaceLeft, m.Once, c.once, "ask for", "a single attempt")
 		case session.Release:
 			c.releasing = append(c.releasing, m.Term)
 		case session.Leave:
@@ -50,8 +48,8 @@ func (c *lockContract) check(s *step) {
 	if s.actor.ended && len(c.releasing) > 0 {
 		s.violate(FreeAfterReturn, "ends before the release of %s is complete", describeTerm(c.releasing[0]))
 	}
-	if _, first := s.received.(actor.Started); !first && c.left != (c.caller == nil && c.terms == 0) {
-		s.violate(TrueAnswers, "has given up its names: %v, but its events leave %d terms, and its caller waits: %v", c.left, c.terms, c.caller != nil)
+	if _, first := s.received.(actor.Started); !first {
+		s.wantAction(TrueAnswers, c.left, c.caller == nil && c.terms == 0, "give up", "its names")
 	}
 }
 
@@ -59,9 +57,8 @@ func (c *lockContract) onReceived(s *step) {
 	switch m := s.received.(type) {
 	case lock.Acquire:
 		c.once, c.caller = m.Once, s.replyTo
-		if join, _ := firstSent[session.Join](s); join.Wait == m.Once {
-			s.violate(TrueAnswers, "waits for other locks of its client: %v, want %v", join.Wait, !m.Once)
-		}
+		join, _ := firstSent[session.Join](s)
+		s.wantAction(TrueAnswers, join.Wait, !m.Once, "wait for", "other locks of its client")
 	case session.Won:
 		c.terms = len(m.Terms)
 		a, _ := s.sentTo(c.caller).(lock.Acquired)

@@ -134,7 +134,7 @@ func (c *namesContract) check(s *step) {
 	if v != nil {
 		wantShown(s, "the number of leases", v.Leases, len(c.held))
 	}
-	if len(c.changed) > 0 && !s.actor.hasTimer(true) {
+	if len(c.changed) > 0 && !s.actor.hasTimer(0) {
 		c.changed = slices.DeleteFunc(c.changed, func(n *nameState) bool {
 			n.changed = !c.checkName(s, n)
 			return !n.changed
@@ -145,9 +145,7 @@ func (c *namesContract) check(s *step) {
 // checkName checks that the session has nothing to do for a name. It returns false if the session has a reason to wait.
 func (c *namesContract) checkName(s *step, n *nameState) (done bool) {
 	o := n.owner
-	if want := len(n.watchers) > 0 || o.contends() && o.lost; n.watched != want {
-		s.violate(NoNeedlessWait, "watches %q at the store: %v, want %v", n.name, n.watched, want)
-	}
+	s.wantAction(NoNeedlessWait, n.watched, len(n.watchers) > 0 || o.contends() && o.lost, "watch the name", n.name)
 	blocked := !c.open || len(c.attempts) >= maxAttempts || n.attempts > 0
 	switch {
 	case o.contends() && o.due != "":

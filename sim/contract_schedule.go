@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +18,8 @@ type scheduleContract struct {
 	*rhythm
 	view atomic.Pointer[schedule.Snapshot]
 
-	want      schedule.Snapshot // from the events, without State and Next
+	want      schedule.Snapshot // from the events, without State, Next and LastErr
+	lastErr   error
 	term      *term.Term
 	cancelled bool
 	running   bool
@@ -49,15 +51,16 @@ func (c *scheduleContract) check(s *step) {
 		}
 		c.term, c.note, c.failures = nil, nil, 0
 	}
-	if len(s.timers) > 0 {
-		s.wantTimer(KeepsRhythm, "the next check", 0, max(maxScheduleSleep, s.monitor.cluster.Params.RenewInterval))
+	if most := max(maxScheduleSleep, s.monitor.cluster.Params.RenewInterval); len(s.timers) > 0 && slices.Max(s.timers) > most {
+		s.violate(KeepsRhythm, "sets timers of %v, want at most %v", s.timers, most)
 	}
 	v := *c.view.Load()
 	wantShown(s, "that it is idle", v.State == schedule.Idle, c.term == nil)
 	if c.cancelled || c.running {
 		wantShown(s, "the next run", v.Next, 0)
 	}
-	v.State, v.Next = 0, 0
+	wantLastErr(s, v.LastErr, c.lastErr)
+	v.State, v.Next, v.LastErr = 0, 0, nil
 	wantShown(s, "its runs", v, c.want)
 }
 
@@ -98,10 +101,10 @@ func (c *scheduleContract) followEvents(s *step) {
 			c.running, c.want.Took = false, e.Took
 			if e.Err != nil {
 				c.want.Failed++
-				c.want.LastErr = e.Err
+				c.lastErr = e.Err
 			}
 		case observe.NoteFailed:
-			c.want.LastErr = e.Err
+			c.lastErr = e.Err
 		}
 	}
 }

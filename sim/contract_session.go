@@ -95,7 +95,7 @@ func (c *sessionContract) checkResult(s *step, v *session.Snapshot, event observ
 	switch e := event.(type) {
 	case observe.OpenFailed:
 		c.opens++
-		wantShown(s, "the last error", v.LastErr, e.Err)
+		wantLastErr(s, v.LastErr, e.Err)
 		wantShown(s, "the number of the attempt", e.Attempt, c.opens)
 		wantBackoff(s, "the next session", c.opens)
 	case observe.SessionOpened:
@@ -154,8 +154,9 @@ func (c *sessionContract) checkRenewal(s *step, v *session.Snapshot, e observe.R
 // checkGrant checks the deadline and the next renewal after the store has granted a duration.
 func (c *sessionContract) checkGrant(s *step, v *session.Snapshot, granted time.Duration) {
 	wantShown(s, "the state", v.State, session.Live)
-	wantShown(s, "the last error", v.LastErr, nil)
+	wantLastErr(s, v.LastErr, nil)
 	if v.Deadline == nil {
+		s.violate(TrueSnapshots, "shows no deadline")
 		return
 	}
 	p := c.client.cluster.Params
@@ -180,7 +181,10 @@ func (c *sessionContract) checkReceived(s *step) {
 			return
 		}
 		s.wantTimer(RenewsInTime, "the deadline", 0, c.deadline.Sub(s.now))
-		if !c.renewing {
+		if c.renewing {
+			left := c.askedAt.Add(c.client.Snapshot().RenewInterval).Sub(s.now)
+			s.wantTimer(RenewsInTime, "the timeout of the pending renewal", left, left)
+		} else {
 			s.wantTimer(RenewsInTime, "a renewal after the sleep", 0, 0)
 		}
 	case *backend.OpenAnswer:
@@ -188,7 +192,7 @@ func (c *sessionContract) checkReceived(s *step) {
 			s.violate(NoUnusedLease, "neither uses nor closes session %s", short(m.Grant.Session))
 		}
 	case *backend.CloseAnswer:
-		if m.ID == c.closeCall && m.Err != nil {
+		if id, result := resultOf(m); id == c.closeCall && result == observe.Unknown {
 			c.checkFailedClose(s)
 		}
 	}

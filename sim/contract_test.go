@@ -63,16 +63,21 @@ func TestContractsNoticeOmissions(t *testing.T) {
 	}
 }
 
+// errorList is an error that cannot be compared with ==.
+type errorList []error
+
+func (errorList) Error() string { return "several errors" }
+
 // useAllActors lets two clients use each kind of actor, before and after an outage of the store.
 func useAllActors(t *testing.T, c *sim.Cluster) {
 	plan, err := schedule.NewPlan("report", schedule.Rate(500*time.Millisecond), schedule.Options{Durable: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	shortRun := func(*term.Term) sim.TaskRun { return sim.TaskRun{Duration: time.Millisecond} }
+	shortRun := func(*term.Term) sim.TaskRun { return sim.TaskRun{Duration: time.Millisecond, Err: errorList{}} }
 	for _, name := range []string{"a", "b"} {
 		cl := c.NewClient(name, 0, 1)
-		cl.Elect("job", sim.UserCode{Task: shortRun, AfterReturn: election.PolicyRestart})
+		cl.Elect("job", sim.UserCode{Task: shortRun, AfterFailure: election.PolicyRestart})
 		cl.Elect("report", sim.UserCode{Task: shortRun, Plan: plan})
 		cl.Share("orders", 2, func(string) sim.UserCode { return sim.UserCode{Task: sim.RunUntilCancelled} })
 		cl.Lock(true, "x")

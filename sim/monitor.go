@@ -174,6 +174,8 @@ func (m *Monitor) onDeliver(to actor.Ref, msg actor.Message) {
 			m.Occurred[ContendedBeforeWinArrived]++
 		}
 		rec.onContend(msg)
+	case session.Check:
+		m.nodeRecord(receiver.node).onAwake()
 	case session.Withdraw:
 		m.nodeRecord(receiver.node).onWithdraw(msg.Name)
 	case session.Leave:

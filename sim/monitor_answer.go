@@ -14,10 +14,18 @@ func (m *Monitor) checkOutcomes(r *backend.AcquireRequest, outcomes []backend.Ou
 	refused := r.Mode == backend.AllOrNone && slices.ContainsFunc(outcomes, func(o backend.Outcome) bool { return o.Holder.Held })
 	for _, o := range outcomes {
 		last, known := m.store.leases[o.Name]
+		wrong := func(what string) {
+			m.violate(TrueAnswers, "the store %s: %+v for session %s in mode %v", what, o, short(r.Session), r.Mode)
+		}
 		switch {
-		case o.Queued != (o.Holder.Held && r.Mode == backend.EachOrQueue), o.Holder.Session == r.Session,
-			!o.Won && !o.Holder.Held && !refused, o.Won && refused && known && last.session != r.Session:
-			m.violate(TrueAnswers, "the store answers an attempt of session %s in mode %v with %+v", short(r.Session), r.Mode, o)
+		case o.Queued != (o.Holder.Held && r.Mode == backend.EachOrQueue):
+			wrong("does not queue as the mode says")
+		case o.Holder.Session == r.Session:
+			wrong("refuses a name that the session holds")
+		case !o.Won && !o.Holder.Held && !refused:
+			wrong("refuses a free name")
+		case o.Won && refused && known && last.session != r.Session:
+			wrong("grants only some names, in place of all or none")
 		case !o.Won:
 			m.checkHolder(o.Holder)
 		}
@@ -27,15 +35,15 @@ func (m *Monitor) checkOutcomes(r *backend.AcquireRequest, outcomes []backend.Ou
 // checkHolder checks what the store says about the holder of a name.
 func (m *Monitor) checkHolder(h backend.Holder) {
 	s, last, now := m.store.sessions[h.Session], m.store.leases[h.Name], m.cluster.Store.Now()
-	if h.Held && s == nil {
-		return // a client of another server
+	if id, _ := m.cluster.Model.Recorded(h.Name); s == nil && id != "" && id == h.Session {
+		return // a session that no simulated client has opened
 	}
 	if h.Held != m.store.isAlive(now, last.session) || h.Held && (last != storeLease{h.Session, h.Token} || h.Remaining != s.expires.Sub(now)) {
 		m.violate(TrueAnswers, "the store reports the holder %+v, which does not fit its last grant, %+v, and the renewals since", h, last)
 	}
 }
 
-// checkList checks the leases that a renewal lists.
+// checkList checks that a renewal lists no other leases than those of its session.
 func (m *Monitor) checkList(r *backend.RenewRequest, a backend.Renewal) {
 	if !a.Complete && (r.Full || r.Known != a.Revision) {
 		m.violate(TrueAnswers, "the store does not list the leases of session %s", short(r.Session))
@@ -50,7 +58,7 @@ func (m *Monitor) checkList(r *backend.RenewRequest, a backend.Renewal) {
 // checkNote checks that the store accepts notes from the current term only, and keeps the newest.
 func (m *Monitor) checkNote(r *backend.NoteRequest, a *backend.NoteAnswer) {
 	if held := m.store.leases[r.Lease.Name] == (storeLease{r.Session, r.Lease.Token}); a.Held != held {
-		m.violate(TrueAnswers, "the store accepts a note under %v: %v, want %v", r.Lease, a.Held, held)
+		m.violate(TrueAnswers, "the store answers a note under %v with Held=%v, want %v", r.Lease, a.Held, held)
 	}
 	if !a.Held {
 		return

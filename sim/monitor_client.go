@@ -165,6 +165,15 @@ func (m *Monitor) onRenewRequest(from *simActor, msg *backend.RenewRequest) {
 	rec.renewal = pendingCall{id: msg.ID, renewalNumber: rec.renewalsSent, session: msg.Session, timeoutAt: now.Add(msg.Timeout - timerRounding)}
 }
 
+// onAwake counts the sleep of the machine for the timeout of a pending renewal.
+func (rec *nodeRecord) onAwake() {
+	if c := rec.recentCall(rec.renewal.id); c != nil && c.kind == renewal && !c.reported {
+		left := max(c.sentAt.Add(c.timeout).Sub(rec.node.Now()), 0)
+		rec.renewal.timeoutAt = rec.node.timerTime().Add(left)
+		c.timeoutAt = rec.renewal.timeoutAt.Add(-timerRounding)
+	}
+}
+
 // checkSessionAlive checks that the client does not use a session after its end.
 func (m *Monitor) checkSessionAlive(rec *nodeRecord, id, what string) {
 	if rec.endedSessions[id] || rec.knownExpired[id] {

@@ -29,6 +29,7 @@ type sentCall struct {
 	session   string
 	sentAt    actor.Instant // by the node's clock
 	timeoutAt actor.Instant // by the node's timerTime
+	timeout   time.Duration
 	kind      callKind
 	reported  bool // an event has told its result
 }
@@ -38,7 +39,7 @@ const recentCallCount = 256
 
 func (rec *nodeRecord) sentCall(kind callKind, c backend.Call, session string) sentCall {
 	return sentCall{
-		id: c.ID, session: session, kind: kind,
+		id: c.ID, session: session, kind: kind, timeout: c.Timeout,
 		sentAt: rec.node.Now(), timeoutAt: rec.node.timerTime().Add(c.Timeout - timerRounding),
 	}
 }
@@ -143,6 +144,8 @@ func resultOf(msg actor.Message) (id uint64, r observe.Result) {
 	case *backend.AcquireAnswer:
 		id, err = a.ID, a.Err
 	case *backend.ReleaseAnswer:
+		id, err = a.ID, a.Err
+	case *backend.CloseAnswer:
 		id, err = a.ID, a.Err
 	case *backend.NoteAnswer:
 		id, err = a.ID, a.Err

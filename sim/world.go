@@ -132,7 +132,7 @@ type event struct {
 	msg       actor.Message
 	call      func()        // a function to call instead of a message
 	timer     bool          // msg comes from a timer
-	immediate bool          // the timer has no delay
+	duration  time.Duration // of the timer
 	done      bool          // the timer was delivered or stopped
 	inMailbox bool          // it has arrived; see process
 	arrivedAt actor.Instant // when it arrived in the mailbox
