@@ -254,7 +254,10 @@ func (a *attempt) takeStep(name string, created entry, offset uint64, look bool)
 
 // noKeys returns the condition that there are no keys with a prefix.
 func noKeys(prefix string) clientv3.Cmp {
-	return clientv3.Compare(clientv3.CreateRevision(prefix), "=", 0).WithPrefix()
+	condition := clientv3.CreateRevision(prefix)
+	c := condition.GetCompare() // see unchanged
+	c.Result, c.TargetUnion, c.RangeEnd = pb.Compare_EQUAL, &pb.Compare_CreateRevision{}, []byte(clientv3.GetPrefixRangeEnd(prefix))
+	return condition
 }
 
 // join returns a step that executes all steps or none. Each of them has one operation in otherwise.

@@ -64,8 +64,14 @@ func (s *Store) once(ctx context.Context, f func(ctx context.Context) error) err
 	}
 	ctx, cancel := s.attemptContext(ctx)
 	defer cancel()
-	return f(ctx)
+	return f(localDeadline{ctx})
 }
+
+// localDeadline is a context whose deadline gRPC does not send to the member, which saves a header and a timer for each request. gRPC still
+// cancels the request when the context ends, and members have a time limit of their own.
+type localDeadline struct{ context.Context }
+
+func (localDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 // maxReads is the number of keys in one request of read.
 const maxReads = 100
@@ -194,7 +200,10 @@ func (s *Store) newTransaction(sess *session, build func(clockData) []step) (*tr
 
 // unchanged returns the condition that a key was last written at a revision, or does not exist if that is 0.
 func unchanged(key string, revision int64) clientv3.Cmp {
-	return clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+	condition := clientv3.ModRevision(key)
+	c := condition.GetCompare() // clientv3.Compare would copy the condition by reflection
+	c.Result, c.TargetUnion = pb.Compare_EQUAL, &pb.Compare_ModRevision{ModRevision: revision}
+	return condition
 }
 
 func (t *transaction) execute(ctx context.Context) (resp *clientv3.TxnResponse, err error) {
