@@ -129,6 +129,7 @@ func TestAssignShares(t *testing.T) {
 		{"abc", "a", "aa--", [3]int{2, 1, 1}},
 		{"abc", "a", "aaa", [3]int{1, 1, 1}},
 		{"abc", "ab", "aaaab-----", [3]int{4, 1, 5}},
+		{"abc", "ab", "aaaaaab--------", [3]int{6, 1, 8}},
 		{"aaabbb", "a", "aa-", [3]int{2, 1, 0}},
 		{"bbaa", "a", "abb", [3]int{1, 2, 0}},
 		{"bbaa", "a", "bbbaaa", [3]int{3, 3, 0}},

@@ -429,6 +429,20 @@ func TestMemberReadsSeatsInProportionToTheGroup(t *testing.T) {
 	}
 }
 
+func TestMemberStillSeesAHighSeatWhenLowerOnesAreFree(t *testing.T) {
+	h := newJoined(t, 0)
+	for _, seat := range []string{"g:member:11", "g:member:30"} {
+		h.owners[seat] = "c"
+		h.look(renew)
+	}
+	delete(h.owners, "g:member:11")
+	h.look(renew)
+	h.look(renew)
+	if got := h.view.Load().Members; got != 3 {
+		t.Errorf("the member sees %d members, want 3", got)
+	}
+}
+
 func TestMemberSnapshotsAreIndependent(t *testing.T) {
 	h := newJoined(t, 0)
 	h.view.Load().Partitions[0] = 9

@@ -345,3 +345,15 @@ func TestPanicDuringClose(t *testing.T) {
 	h.tell(session.Leave{Name: "x", Owner: o})
 	check(t, "answer", fmt.Sprint(reply.Answer), "simba: the client is closed")
 }
+
+// A second Close waits for the store as well, also between two calls.
+func TestSecondCloseDuringTheBackoff(t *testing.T) {
+	h := newOpenHarness(t)
+	first := h.ask(session.Close{})
+	h.tell(&backend.CloseAnswer{ID: takeRequest[*backend.CloseRequest](h).ID, Err: errStore})
+	second := h.ask(session.Close{})
+	check(t, "an answer during the back-off", first.Done() || second.Done(), false)
+	h.RunFor(2 * params.MinBackoff)
+	h.tell(&backend.CloseAnswer{ID: takeRequest[*backend.CloseRequest](h).ID})
+	check(t, "both answers", first.Done() && second.Done(), true)
+}

@@ -356,6 +356,14 @@ func TestOpenBackoff(t *testing.T) {
 	}
 }
 
+func TestBackoffIsNotBelowALargeMinimum(t *testing.T) {
+	p := params
+	p.MinBackoff = p.RenewInterval
+	h := newHarness(t, p)
+	h.tell(&backend.OpenAnswer{ID: takeRequest[*backend.OpenRequest](h).ID, Err: errStore})
+	check(t, "pause", eventsOf[observe.OpenFailed](h)[0].Retry, p.MinBackoff)
+}
+
 // R15: a grant that has no valid time left when it arrives counts as a failure, and so does one
 // without an ID. A call that hangs times out.
 func TestOpenFailures(t *testing.T) {
