@@ -75,14 +75,18 @@ func (s *step) wantAction(i Invariant, done, must bool, verb, object string) {
 // wantTimer checks that the actor has set a timer of a duration from least to most in this step.
 func (s *step) wantTimer(i Invariant, purpose string, least, most time.Duration) {
 	if !slices.ContainsFunc(s.timers, func(d time.Duration) bool { return least <= d && d <= most }) {
-		s.violate(i, "sets timers of %v, want one of %v to %v for %s", s.timers, least, most, purpose)
+		want := least.String()
+		if most != least {
+			want += " to " + most.String()
+		}
+		s.violate(i, "needs a timer of %s for %s, but sets %v", want, purpose, s.timers)
 	}
 }
 
 // wantShown checks a field of the actor's snapshot.
 func wantShown[T comparable](s *step, field string, got, want T) {
 	if got != want {
-		s.violate(TrueSnapshots, "shows %s: %v, but its messages and events say %v", field, got, want)
+		s.violate(TrueSnapshots, "has %s=%v in its snapshot, but its messages and events say %v", field, got, want)
 	}
 }
 

@@ -41,7 +41,7 @@ func (c *electionContract) check(s *step) {
 	c.checkTaskStart(s, v)
 	c.checkHandover(s, v)
 	c.checkStatus(s, v)
-	wantShown(s, "that the task runs", v.Running, c.taskRuns)
+	wantShown(s, "Running", v.Running, c.taskRuns)
 	wantLastErr(s, v.LastErr, c.lastErr)
 	c.before = v
 }
@@ -204,7 +204,7 @@ func (c *electionContract) checkStatus(s *step, v *election.Snapshot) {
 	case v.Status != want:
 		s.violate(FollowsPolicy, "is %v, want %v", v.Status, want)
 	case want == election.Stopped:
-		wantShown(s, "the end of a cooldown", v.CooldownEnd, 0)
+		wantShown(s, "CooldownEnd", v.CooldownEnd, 0)
 	case max(v.CooldownEnd, s.now) != max(c.coolUntil, s.now):
 		s.violate(FollowsPolicy, "has a cooldown of another %v, want %v", max(v.CooldownEnd.Sub(s.now), 0), max(c.coolUntil.Sub(s.now), 0))
 	case want == election.SteppingDown && c.working == nil:

@@ -32,6 +32,7 @@ type nameState struct {
 	held     bool
 	attempts int  // under way
 	queued   bool // the last attempt may have left the session in the store's queue
+	unused   bool // a renewal has listed its lease, which the session must release
 	watched  bool // at the store
 	watchers []actor.Ref
 }
@@ -47,6 +48,7 @@ type claim struct {
 	withdrawn bool
 	lost      bool          // an attempt has not won
 	inQueue   bool          // according to the answer to the last attempt
+	missing   string        // of several names, the first one for which it waits in a queue
 	due       string        // why it needs an attempt now; empty if it needs none
 	retryAt   actor.Instant // the latest time for the next attempt, by timerTime; 0 if there is none
 }
@@ -101,7 +103,10 @@ func (c *namesContract) makeDue(o *claim, why string) {
 
 func (c *namesContract) endCandidacy(o *claim) {
 	if o.contends() {
-		o.candidacy, o.lost, o.due, o.retryAt = session.Contend{}, false, "", 0
+		o.candidacy, o.lost, o.due, o.missing, o.retryAt = session.Contend{}, false, "", "", 0
+		for _, n := range o.states {
+			n.unused = false
+		}
 		c.contended = slices.DeleteFunc(c.contended, func(other *claim) bool { return other == o })
 		c.mark(o.states...)
 	}
@@ -120,7 +125,7 @@ func (c *namesContract) dropTerms(drop func(heldTerm) bool) {
 func (c *namesContract) check(s *step) {
 	v := c.client.Snapshot()
 	if v != nil && v.State == session.Closed {
-		wantShown(s, "the number of leases", v.Leases, 0)
+		wantShown(s, "Leases", v.Leases, 0)
 		return
 	}
 	for _, e := range s.events {
@@ -132,7 +137,7 @@ func (c *namesContract) check(s *step) {
 	}
 	c.joins.checkWaiting(s)
 	if v != nil {
-		wantShown(s, "the number of leases", v.Leases, len(c.held))
+		wantShown(s, "Leases", v.Leases, len(c.held))
 	}
 	if len(c.changed) > 0 && !s.actor.hasTimer(0) {
 		c.changed = slices.DeleteFunc(c.changed, func(n *nameState) bool {
@@ -148,6 +153,11 @@ func (c *namesContract) checkName(s *step, n *nameState) (done bool) {
 	s.wantAction(NoNeedlessWait, n.watched, len(n.watchers) > 0 || o.contends() && o.lost, "watch the name", n.name)
 	blocked := !c.open || len(c.attempts) >= maxAttempts || n.attempts > 0
 	switch {
+	case n.unused:
+		if c.releasing != nil || len(c.attempts) > 0 {
+			return false
+		}
+		s.violate(NoUnusedLease, "does not release %q, which a renewal lists, and which no election or lock may keep", n.name)
 	case o.contends() && o.due != "":
 		if blocked || c.releasing != nil || slices.ContainsFunc(o.states, func(n *nameState) bool { return n.held || n.attempts > 0 }) {
 			return false
@@ -172,7 +182,7 @@ func (c *namesContract) onEvent(s *step, event observe.Event) {
 	case observe.SessionEnded:
 		c.open, c.held, c.attempts, c.releasing = false, nil, nil, nil
 		for _, n := range c.names { //deterministic:ignore all get the same values
-			n.held, n.attempts, n.queued = false, 0, false
+			n.held, n.attempts, n.queued, n.unused = false, 0, false, false
 		}
 	case observe.Released:
 		if e.Result == observe.Succeeded {
@@ -199,7 +209,12 @@ func (c *namesContract) onListed(s *step, leases []backend.Lease) {
 		return lost
 	})
 	for _, l := range leases {
-		if n := c.names[l.Name]; n != nil && n.owner.contends() && len(n.owner.states) == 1 && n.attempts == 0 {
+		switch n := c.names[l.Name]; {
+		case n == nil || n.held:
+		case !n.owner.contends() || n.owner.missing != "" && n.name > n.owner.missing:
+			n.unused = c.releasing == nil // otherwise it may be in that call
+			c.mark(n)
+		case len(n.owner.states) == 1 && n.attempts == 0:
 			c.makeDue(n.owner, "a renewal lists its lease")
 		}
 	}
@@ -237,6 +252,9 @@ func (c *namesContract) onAttemptEnded(s *step, e observe.Attempted) {
 			continue
 		}
 		o.lost, o.inQueue = true, n.queued && !failed // unless Won follows
+		if o.inQueue && (o.missing == "" || n.name < o.missing) {
+			o.missing = n.name
+		}
 		if len(o.states) == 1 {
 			o.retryAt = s.actor.node.timerTime().Add(pause + p.RetryJitter + timerRounding) // R26
 		}
@@ -328,6 +346,9 @@ func (c *namesContract) onSent(s *step, sent sentMessage) {
 	case *backend.ReleaseRequest:
 		if m.Session == c.client.Snapshot().Session {
 			c.releasing = m.Leases
+			for _, l := range m.Leases {
+				c.touch(l.Name).unused = false
+			}
 		}
 	case *backend.WatchRequest:
 		for _, name := range m.Add {
@@ -354,12 +375,12 @@ func (c *namesContract) onAttempt(s *step, r *backend.AcquireRequest) {
 	for i, name := range r.Names {
 		n := c.touch(name)
 		o := n.owner
-		n.attempts++
+		n.attempts, n.unused = n.attempts+1, false
 		a.parts[i].state = n
 		if !o.contends() || r.Mode == backend.Each && !o.candidacy.Once {
 			continue // it leaves the queue
 		}
-		a.parts[i], o.due, o.retryAt = attemptPart{n, o, o.candidacy.Candidacy}, "", 0
+		a.parts[i], o.due, o.missing, o.retryAt = attemptPart{n, o, o.candidacy.Candidacy}, "", "", 0
 		switch {
 		case o.candidacy.Once && r.Mode == backend.EachOrQueue:
 			s.violate(NoPlaceLeft, "joins the queue of %q for a lock that tries only once", name)

@@ -55,13 +55,13 @@ func (c *scheduleContract) check(s *step) {
 		s.violate(KeepsRhythm, "sets timers of %v, want at most %v", s.timers, most)
 	}
 	v := *c.view.Load()
-	wantShown(s, "that it is idle", v.State == schedule.Idle, c.term == nil)
+	wantShown(s, "idle", v.State == schedule.Idle, c.term == nil)
 	if c.cancelled || c.running {
-		wantShown(s, "the next run", v.Next, 0)
+		wantShown(s, "Next", v.Next, 0)
 	}
 	wantLastErr(s, v.LastErr, c.lastErr)
 	v.State, v.Next, v.LastErr = 0, 0, nil
-	wantShown(s, "its runs", v, c.want)
+	wantShown(s, "runs", v, c.want)
 }
 
 // checkNotes checks that a durable schedule runs only when the store has confirmed its note, and that it retries with a back-off.

@@ -39,8 +39,8 @@ func (c *sessionContract) check(s *step) {
 	for _, e := range s.events {
 		c.followState(s, e)
 	}
-	wantShown(s, "the session", v.Session, c.id)
-	wantShown(s, "the state", v.State, c.state)
+	wantShown(s, "Session", v.Session, c.id)
+	wantShown(s, "State", v.State, c.state)
 	for _, e := range s.events {
 		c.checkResult(s, v, e)
 	}
@@ -96,7 +96,7 @@ func (c *sessionContract) checkResult(s *step, v *session.Snapshot, event observ
 	case observe.OpenFailed:
 		c.opens++
 		wantLastErr(s, v.LastErr, e.Err)
-		wantShown(s, "the number of the attempt", e.Attempt, c.opens)
+		s.wantEvent(observe.OpenFailed{Err: e.Err, Retry: e.Retry, Attempt: c.opens})
 		wantBackoff(s, "the next session", c.opens)
 	case observe.SessionOpened:
 		c.opens++
@@ -118,7 +118,7 @@ func (c *sessionContract) checkResult(s *step, v *session.Snapshot, event observ
 		}
 	case observe.Attempted:
 		if e.Result == observe.Unknown {
-			wantShown(s, "an error", v.LastErr != nil, true)
+			wantFailureShown(s, v)
 		}
 	case observe.Released:
 		if e.Result != observe.Unknown {
@@ -126,8 +126,14 @@ func (c *sessionContract) checkResult(s *step, v *session.Snapshot, event observ
 			return
 		}
 		c.releaseFailures++
-		wantShown(s, "an error", v.LastErr != nil, true)
+		wantFailureShown(s, v)
 		wantBackoff(s, "the next release", c.releaseFailures)
+	}
+}
+
+func wantFailureShown(s *step, v *session.Snapshot) {
+	if v.LastErr == nil {
+		s.violate(TrueSnapshots, "reports a failed call, but has no LastErr in its snapshot")
 	}
 }
 
@@ -145,15 +151,15 @@ func (c *sessionContract) checkRenewal(s *step, v *session.Snapshot, e observe.R
 		c.checkGrant(s, v, a.Renewal.Remaining)
 		return
 	}
-	wantShown(s, "the state", v.State, session.Suspended)
-	wantShown(s, "an error", v.LastErr != nil, true)
+	wantShown(s, "State", v.State, session.Suspended)
+	wantFailureShown(s, v)
 	least := min(c.client.cluster.Params.MinBackoff, v.RenewInterval/2)
 	s.wantTimer(RenewsInTime, "the retry of a renewal", least, max(least, min(left/2, v.RenewInterval))) // R12
 }
 
 // checkGrant checks the deadline and the next renewal after the store has granted a duration.
 func (c *sessionContract) checkGrant(s *step, v *session.Snapshot, granted time.Duration) {
-	wantShown(s, "the state", v.State, session.Live)
+	wantShown(s, "State", v.State, session.Live)
 	wantLastErr(s, v.LastErr, nil)
 	if v.Deadline == nil {
 		s.violate(TrueSnapshots, "shows no deadline")
