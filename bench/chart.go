@@ -34,7 +34,7 @@ type bar struct {
 const (
 	middle     = 610 // where the speeds are equal
 	perDouble  = 40  // for each factor of two
-	mostSlower = 3   // factors of two to the left; a longer bar would cover the name of the library
+	mostSlower = 2.5 // factors of two to the left; a longer bar would cover the name of the library
 	mostFaster = 5   // and to the right; the figure beside a bar is exact also if the bar is cut
 	lineHeight = 22
 )

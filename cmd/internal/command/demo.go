@@ -192,6 +192,7 @@ func (d *demo) handover(ctx context.Context) error {
 		return err
 	}
 	d.result("handover in %v, %v of it without a leader", rounded(time.Since(asked)), rounded(d.gap))
+	d.result("the work of %s had ended before %s began", name, d.check.node)
 	return nil
 }
 

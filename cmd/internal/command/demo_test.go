@@ -65,7 +65,7 @@ func TestDemo(t *testing.T) {
 	p := w.start("demo")
 	for _, text := range []string{
 		"Three processes, one lease of 2s", "leads with token", "kill -9", "leads with token", "✓  takeover", "started",
-		"SIGTERM", "leads with token", "✓  handover in", "the lease is free", "✓  never two leaders at once", "✓  tokens only grow",
+		"SIGTERM", "leads with token", "✓  handover in", "had ended before", "the lease is free", "✓  never two leaders at once", "✓  tokens only grow",
 	} {
 		p.waitForLine(text)
 	}
