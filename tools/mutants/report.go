@@ -84,7 +84,10 @@ func (s summary) line() string {
 	if s.dry {
 		return fmt.Sprintf("%d of %d mutants apply and compile", good, all)
 	}
-	line := fmt.Sprintf("%d of %d mutants caught by the invariant that they name, %d shrunk to at most %d decisions", good, all, s.shrunk(), maxDecisions)
+	line := fmt.Sprintf("%d of %d mutants caught by the invariant that they name", good, all)
+	if s.complete || s.shrunk() > 0 {
+		line += fmt.Sprintf(", %d shrunk to at most %d decisions", s.shrunk(), maxDecisions)
+	}
 	if !s.shrinksEnough() {
 		line += " (want three in four)"
 	}
