@@ -92,7 +92,7 @@ func wantShown[T comparable](s *step, field string, got, want T) {
 
 // wantLastErr checks the error in the actor's snapshot. The errors of users need not be comparable.
 func wantLastErr(s *step, got, want error) {
-	if !reflect.DeepEqual(got, want) {
+	if !reflect.DeepEqual(got, want) { //deterministic:ignore the result does not depend on the order of maps
 		s.violate(TrueSnapshots, "shows the last error %v, but its messages and events say %v", got, want)
 	}
 }
@@ -130,7 +130,7 @@ func emits[E any](s *step) bool {
 
 // wantEvent checks that the step has an event.
 func (s *step) wantEvent(e observe.Event) {
-	if !slices.ContainsFunc(s.events, func(got observe.Event) bool { return reflect.DeepEqual(got, e) }) {
+	if !slices.ContainsFunc(s.events, func(got observe.Event) bool { return reflect.DeepEqual(got, e) }) { //deterministic:ignore the result does not depend on the order of maps
 		s.violate(EventsTellHistory, "has the events %+v, want %T%+[2]v", s.events, e)
 	}
 }
