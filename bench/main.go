@@ -110,6 +110,10 @@ func measureStore(ctx context.Context, c config, storeName string, runNames []st
 			fmt.Fprintf(os.Stderr, "%s %s: skipped, the store is not measured with %d clients\n", storeName, name, m.clients)
 			continue
 		}
+		if reason := s.skipped[name]; reason != "" {
+			fmt.Fprintf(os.Stderr, "%s %s: skipped, %s\n", storeName, name, reason)
+			continue
+		}
 		fmt.Fprintln(os.Stderr, storeName, name)
 		medians, failed := interleave(ctx, c, s, m)
 		if failed != nil {

@@ -31,6 +31,7 @@ type store struct {
 	prepare    func(context.Context) error // creates what the libraries need
 	libraries  []library                   // the first one is Simba
 	maxClients int                         // how many clients with connections of their own the server can carry on a small machine
+	skipped    map[string]string           // other measurements that such a machine cannot do, each with the reason
 	// calls returns how many requests of clients the server has served.
 	calls func(context.Context) (float64, error)
 	// records returns how many records Simba keeps. It is nil if they cannot be counted.

@@ -29,6 +29,7 @@ func startZooKeeper(rtt time.Duration) (*store, error) {
 			onZooKeeper("create, delete", false, withNodes),
 		},
 		maxClients: 1001,
+		skipped:    map[string]string{"clients10000": "the buffers of go-zookeeper would take up to 30 GB in this process"},
 		calls:      func(ctx context.Context) (float64, error) { return monitored(ctx, server, "zk_packets_received") },
 		records:    func(ctx context.Context) (float64, error) { return monitored(ctx, server, "zk_znode_count") },
 		stop:       server.Stop,
