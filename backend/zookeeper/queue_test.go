@@ -217,6 +217,28 @@ func TestRenewalFindsLeaseFirst(t *testing.T) {
 	w.awaitTurn("name")
 }
 
+// A renewal cannot read a queue after a new connection. The session then ignores the events of that queue, so its client must ask again.
+func TestRenewalCannotReadQueue(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	s.mustAcquire(s.mustOpen(10*time.Minute).Session, "name")
+	w := s.newQueued("name")
+	w.watched.Update([]string{"free"}, nil)
+	<-w.notified // so the watch has checked both names
+	s.localSession(w.session).takeUncertain(&conn{})
+	if _, err := s.rawClient().SetACL(s.tree.lease("name"), zk.WorldACL(zk.PermAll&^zk.PermRead), -1); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Renew(s.ctx, w.session, 0, true); err == nil {
+		t.Fatal("the renewal has succeeded, want an error for the queue that it may not read")
+	}
+	select {
+	case <-w.notified:
+	case <-time.After(waitLimit):
+		t.Fatal("the session was not notified")
+	}
+}
+
 // A queue that has had too many entries becomes empty before the servers run out of numbers.
 func TestQueueNumbersEnd(t *testing.T) {
 	t.Parallel()
