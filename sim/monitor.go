@@ -31,7 +31,7 @@ type Monitor struct {
 	cluster       *Cluster
 	handler       *simActor     // the actor that handles a message in this step, or nil
 	message       actor.Message // the message that it handles
-	step          step          // the same, for the contracts of the actor
+	step          step          // what that actor has received and done, for its contracts
 	names         map[string]*nameRecord
 	nodes         []*nodeRecord // in the order of their creation
 	store         storeRecord
@@ -185,7 +185,7 @@ func (m *Monitor) onDeliver(to actor.Ref, msg actor.Message) {
 	}
 }
 
-// onTimer checks that an actor does not have the timer already that it sets.
+// onTimer records a new timer, and checks that the actor has no other one with the same message.
 func (m *Monitor) onTimer(a *simActor, d time.Duration, msg actor.Message) {
 	m.step.timers = append(m.step.timers, d)
 	if slices.ContainsFunc(a.timers, func(t *event) bool { return t.msg == msg }) {

@@ -255,7 +255,7 @@ func (a *attempt) takeStep(name string, created entry, offset uint64, look bool)
 // noKeys returns the condition that there are no keys with a prefix.
 func noKeys(prefix string) clientv3.Cmp {
 	condition := clientv3.CreateRevision(prefix)
-	c := condition.GetCompare() // see unchanged
+	c := condition.GetCompare() // clientv3.Compare would copy the condition by reflection
 	c.Result, c.TargetUnion, c.RangeEnd = pb.Compare_EQUAL, &pb.Compare_CreateRevision{}, []byte(clientv3.GetPrefixRangeEnd(prefix))
 	return condition
 }
