@@ -33,6 +33,8 @@ type session struct {
 	// free has names that the session has released, to acquire them again without a read. A later session must not use these
 	// versions: the store may have lost data in between, and given the same versions to other records.
 	free map[string]nameState
+	// deleted is closed when all deletions of free names that were started in the background have ended. It is nil if there was none.
+	deleted chan struct{}
 	// possible has the names that the session may own without knowing it, because the outcome of a call is unknown, or
 	// because it is in their queues. A name is checked in each renewal, at least until the given time.
 	possible map[string]actor.Instant
@@ -204,6 +206,6 @@ func (s *Store) CloseSession(ctx context.Context, id string) error {
 	if owned, err := sess.ownedLeases(ctx); err == nil {
 		_ = parallel(len(owned), func(i int) error { return sess.release(ctx, owned[i]) })
 	}
-	_ = sess.forget(ctx, 0)
+	_ = sess.deleteAllFree(ctx)
 	return nil
 }

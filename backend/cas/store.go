@@ -73,6 +73,18 @@ func (s *Store) background(f func(ctx context.Context)) {
 	}
 }
 
+// waitFor waits until work in the background closes done, ctx is done, or the store is closed. If done is nil, it returns at once.
+func (s *Store) waitFor(ctx context.Context, done <-chan struct{}) {
+	if done == nil {
+		return
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	case <-s.lifetime.Done():
+	}
+}
+
 // maxParallel is the largest number of calls that one operation has in flight.
 const maxParallel = 16
 

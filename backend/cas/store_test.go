@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -197,6 +198,53 @@ func TestFreeNamesAreForgotten(t *testing.T) {
 	if n := kv.Len(); n != 1 {
 		t.Errorf("after the last session was closed, there are %d records, want only the floor of the tokens", n)
 	}
+}
+
+// slowKV takes a second to delete the record of a name.
+type slowKV struct{ cas.KV }
+
+func (k slowKV) Delete(ctx context.Context, key, version string) error {
+	if strings.Contains(key, "name-") {
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return k.KV.Delete(ctx, key, version)
+}
+
+// A process closes its store right after its session. That cancels the deletions that still run in the background.
+func TestCloseSessionWaitsForDeletions(t *testing.T) {
+	start := func(t *testing.T, kv cas.KV) *driver {
+		d := openDriver(t, slowKV{kv}, time.Hour)
+		for i := range 460 { // starts two deletions of 13 s, and leaves one of 5 s to CloseSession
+			d.release(d.acquire(fmt.Sprint("name-", i))...)
+			synctest.Wait()
+		}
+		return d
+	}
+	synctest.Test(t, func(t *testing.T) {
+		kv := cas.NewMemory()
+		d := start(t, kv)
+		if err := d.CloseSession(t.Context(), d.session); err != nil {
+			t.Fatal(err)
+		}
+		d.Close()
+		if n := kv.Len(); n != 1 {
+			t.Errorf("there are %d records, want only the floor of the tokens", n)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		d := start(t, cas.NewMemory())
+		const limit = 8 * time.Second
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		defer cancel()
+		began := time.Now()
+		if err := d.CloseSession(ctx, d.session); err != nil || time.Since(began) != limit {
+			t.Errorf("CloseSession returned %v after %v, want nil when its context ends after %v", err, time.Since(began), limit)
+		}
+	})
 }
 
 // A new store deletes the records of processes that have died.

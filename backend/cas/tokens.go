@@ -43,11 +43,19 @@ const maxFree = 256
 func (sess *session) addFree(state nameState) {
 	sess.mu.Lock()
 	sess.free[state.name] = state
-	full := len(sess.free) > maxFree
-	sess.mu.Unlock()
-	if full {
-		sess.store.background(func(ctx context.Context) { _ = sess.forget(ctx, maxFree/4) })
+	if len(sess.free) <= maxFree {
+		sess.mu.Unlock()
+		return
 	}
+	names := sess.trimFree(maxFree / 4)
+	earlier, deleted := sess.deleted, make(chan struct{})
+	sess.deleted = deleted
+	sess.mu.Unlock()
+	sess.store.background(func(ctx context.Context) {
+		defer close(deleted)
+		_ = sess.store.deleteFree(ctx, names)
+		sess.store.waitFor(ctx, earlier)
+	})
 }
 
 // takeFree returns the record of a free name, if the session knows it, and forgets it.
@@ -59,10 +67,8 @@ func (sess *session) takeFree(name string) (nameState, bool) {
 	return state, ok
 }
 
-// forget deletes the records of free names that the session has released, except for the given number of them.
-func (sess *session) forget(ctx context.Context, keep int) error {
-	var names []nameState
-	sess.mu.Lock()
+// trimFree forgets free names, except for the given number of them, and returns their records. The caller holds the lock.
+func (sess *session) trimFree(keep int) (names []nameState) {
 	for name, state := range sess.free {
 		if len(sess.free) <= keep {
 			break
@@ -70,8 +76,18 @@ func (sess *session) forget(ctx context.Context, keep int) error {
 		delete(sess.free, name)
 		names = append(names, state)
 	}
+	return names
+}
+
+// deleteAllFree deletes the records of the free names that the session has released. It also waits for the deletions that run in the
+// background, because [Store.Close] would cancel them.
+func (sess *session) deleteAllFree(ctx context.Context) error {
+	sess.mu.Lock()
+	names, earlier := sess.trimFree(0), sess.deleted
 	sess.mu.Unlock()
-	return sess.store.deleteFree(ctx, names)
+	err := sess.store.deleteFree(ctx, names)
+	sess.store.waitFor(ctx, earlier)
+	return err
 }
 
 // deleteFree deletes the records of free names, unless they have changed. It keeps those with a note.
