@@ -58,17 +58,27 @@ type entry struct {
 	token    uint64
 }
 
+// parseKey returns the first entry in the answer to a read, without its token, or none.
+func parseKey(kvs []*mvccpb.KeyValue) entry {
+	if len(kvs) == 0 {
+		return entry{}
+	}
+	key := string(kvs[0].Key)
+	return entry{key: key, session: sessionOf(key), revision: kvs[0].ModRevision}
+}
+
 // parseEntry returns the first entry in the answer to a read, or none.
 func parseEntry(kvs []*mvccpb.KeyValue) (entry, error) {
 	if len(kvs) == 0 {
 		return entry{}, nil
 	}
-	key, revision := string(kvs[0].Key), kvs[0].ModRevision
+	e := parseKey(kvs)
 	offset, err := strconv.ParseUint(string(kvs[0].Value), 10, 64)
 	if err != nil {
-		return entry{}, fmt.Errorf("the key %s has the invalid value %.100q", key, kvs[0].Value)
+		return entry{}, fmt.Errorf("the key %s has the invalid value %.100q", e.key, kvs[0].Value)
 	}
-	return entry{key: key, session: sessionOf(key), revision: revision, token: offset + uint64(revision)}, nil
+	e.token = offset + uint64(e.revision)
+	return e, nil
 }
 
 // sessionOf returns the session of an entry.

@@ -12,7 +12,7 @@ type nameState struct {
 	unclear  int   // the number of the last request without an answer, 0 if the entry is known
 	revision int64 // of the store when the rest was read
 	entry    entry // of the session, or none
-	ahead    entry // the entry before it, none if the session owns the name
+	ahead    entry // the entry before it, without its token; none if the session owns the name
 }
 
 // owned returns the entry if the session owns the name.

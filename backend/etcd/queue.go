@@ -37,9 +37,7 @@ func (a *attempt) enter(names []string) error {
 	}
 	for i, name := range names {
 		if results[i].done { // otherwise another call of the session has created an entry
-			if err := a.learnJoined(name, created[i], revision, results[i].kvs(0)); err != nil {
-				return err
-			}
+			a.learnJoined(name, created[i], revision, results[i].kvs(0))
 		}
 	}
 	return nil
@@ -49,18 +47,14 @@ func (a *attempt) enter(names []string) error {
 func (a *attempt) joinStep(name string, created entry, offset uint64) step {
 	return step{
 		when: []clientv3.Cmp{noKeys(a.store.keys.own(name, a.id))},
-		then: []clientv3.Op{clientv3.OpGet(a.store.keys.entries(name), clientv3.WithLastCreate()...), putEntry(created, offset)},
+		then: []clientv3.Op{a.store.getLast(name), putEntry(created, offset)},
 	}
 }
 
 // learnJoined records an entry that joinStep has created at a revision.
-func (a *attempt) learnJoined(name string, own entry, revision int64, ahead []*mvccpb.KeyValue) error {
-	before, err := parseEntry(ahead)
-	if err == nil {
-		own.revision, own.token = revision, own.token+uint64(revision)
-		a.learn(name, revision, own, before)
-	}
-	return err
+func (a *attempt) learnJoined(name string, own entry, revision int64, ahead []*mvccpb.KeyValue) {
+	own.revision, own.token = revision, own.token+uint64(revision)
+	a.learn(name, revision, own, parseKey(ahead))
 }
 
 // visit sets the outcomes of names that other sessions own, and joins or leaves their queues. It returns the names that have changed, or whose owner has
@@ -96,9 +90,7 @@ func (a *attempt) visit(names []string) (again []string, err error) {
 			return nil, err
 		}
 		if own := joined[i]; own.key != "" {
-			if err := a.learnJoined(name, own, revision, r.kvs(1)); err != nil {
-				return nil, err
-			}
+			a.learnJoined(name, own, revision, r.kvs(1))
 		}
 	}
 	if _, err := a.readNames(a.ctx, changed); err != nil {

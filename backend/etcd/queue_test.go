@@ -3,8 +3,12 @@ package etcd
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -101,5 +105,59 @@ func TestWaitingSessionsAreCalled(t *testing.T) {
 	w.lock("b")
 	if err := <-closed; err != nil {
 		t.Error(err)
+	}
+}
+
+// mustQueue makes sessions wait for a name.
+func (s *store) mustQueue(name string, sessions ...string) {
+	s.TB.Helper()
+	for _, session := range sessions {
+		if o, err := s.Acquire(s.Ctx, session, []string{name}, backend.EachOrQueue); err != nil || !o[0].Queued {
+			s.TB.Fatalf("the session does not wait for %q: %+v, %v", name, o, err)
+		}
+	}
+}
+
+// The cost of a renewal does not depend on the length of the queue in which the session waits.
+func TestRenewalDoesNotSearchTheQueue(t *testing.T) {
+	t.Parallel()
+	type counter struct{}
+	intercept := func(ctx context.Context, method string, request, answer any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+		err := invoke(ctx, method, request, answer, conn, options...)
+		if keys, ok := ctx.Value(counter{}).(*atomic.Int64); ok {
+			for _, r := range answer.(*pb.TxnResponse).Responses {
+				keys.Add(r.GetResponseRange().Count) // before filters and limits
+			}
+		}
+		return err
+	}
+	s := openStore(t, Options{Namespace: newNamespace(), DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)}}, sharedServer.For(t).Addr)
+	s.MustAcquire(s.OpenSession(maxLease), "name")
+	var last string
+	for range 10 {
+		last = s.OpenSession(maxLease)
+		s.mustQueue("name", last)
+	}
+	var keys atomic.Int64
+	if _, err := s.Renew(context.WithValue(s.Ctx, counter{}, &keys), last, 0, false); err != nil || keys.Load() != 4 {
+		t.Errorf("the renewal has read %d keys, want the session, the clock and two entries: %v", keys.Load(), err)
+	}
+}
+
+// A renewal lists a lease when all entries ahead are gone, and not before.
+func TestRenewalFollowsTheQueue(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	owner, middle, last := s.OpenSession(maxLease), s.OpenSession(maxLease), s.OpenSession(maxLease)
+	token := s.MustAcquire(owner, "name")
+	s.mustQueue("name", middle, last)
+	s.TryAcquire(middle, "name") // leaves the queue
+	if leases := s.MustRenew(last).Leases; len(leases) != 0 {
+		t.Errorf("while another session owns the name, the renewal lists %v", leases)
+	}
+	s.MustRelease(owner, "name", token)
+	s.mustQueue("name", owner) // with the same key as before
+	if leases, h := s.MustRenew(last).Leases, s.Holder("name"); len(leases) != 1 || leases[0].Token != h.Token {
+		t.Errorf("the renewal lists %v, but the holder is %+v", leases, h)
 	}
 }

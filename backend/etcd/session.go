@@ -261,72 +261,6 @@ func (sess *session) settle(ctx context.Context) error {
 	return nil
 }
 
-// readNames reads the session's entries of names, its key and the offset of tokens. It returns ErrExpired if the session has ended. The header is that of
-// the last answer.
-func (sess *session) readNames(ctx context.Context, names []string) (*pb.ResponseHeader, error) {
-	s := sess.store
-	gets := []clientv3.Op{clientv3.OpGet(s.keys.session(sess.id), clientv3.WithKeysOnly()), clientv3.OpGet(s.keys.clock())}
-	states := make([]nameState, len(names))
-	for i, name := range names {
-		gets = append(gets, clientv3.OpGet(s.keys.own(name, sess.id), clientv3.WithPrefix()))
-		if states[i] = sess.state(name); states[i].waits() {
-			gets = append(gets, s.getAhead(name, states[i].entry))
-		}
-	}
-	seen := sess.seen.Load()
-	answers, header, err := s.read(ctx, gets...)
-	if err != nil {
-		return nil, err
-	}
-	if err := sess.observe(seen, header.Revision); err != nil {
-		return nil, err
-	}
-	if len(answers[0].Kvs) == 0 {
-		sess.forget()
-		return nil, backend.ErrExpired
-	}
-	raise(&sess.fence, answers[0].Kvs[0].ModRevision)
-	clock, err := s.tokens.learn(answers[1].Kvs, s.clock.Now())
-	if err != nil {
-		return nil, err
-	}
-	if len(answers[1].Kvs) == 0 || clock.Created != sess.namespace { // an operator has deleted the key after a restore
-		sess.restored.Store(true)
-		return nil, ErrRestored
-	}
-	answers = answers[2:]
-	for i, name := range names {
-		own, err := parseEntry(answers[0].Kvs)
-		revision, ahead := answers[0].Header.Revision, entry{}
-		answers = answers[1:]
-		if err == nil && states[i].waits() {
-			ahead, err = parseEntry(answers[0].Kvs)
-			answers = answers[1:]
-		}
-		if err == nil && own != states[i].entry && own.key != "" { // it is new
-			ahead, err = s.readAhead(ctx, name, own)
-		}
-		if err != nil {
-			return nil, err
-		}
-		sess.learn(name, revision, own, ahead)
-	}
-	return header, nil
-}
-
-// getAhead returns the operation that reads the entry before another one.
-func (s *Store) getAhead(name string, own entry) clientv3.Op {
-	return clientv3.OpGet(s.keys.entries(name), append(clientv3.WithLastCreate(), clientv3.WithMaxCreateRev(own.revision-1))...)
-}
-
-func (s *Store) readAhead(ctx context.Context, name string, own entry) (entry, error) {
-	answers, _, err := s.read(ctx, s.getAhead(name, own))
-	if err != nil {
-		return entry{}, err
-	}
-	return parseEntry(answers[0].Kvs)
-}
-
 // Renew implements [backend.Driver].
 func (s *Store) Renew(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
 	sess, err := s.findSession(ctx, session)
@@ -347,7 +281,7 @@ func (sess *session) renew(ctx context.Context, known uint64, full bool) (backen
 		if err != nil {
 			return backend.Renewal{}, err
 		}
-		header, err := sess.readNames(ctx, sess.allNames(!full))
+		header, err := sess.checkNames(ctx, sess.allNames(!full))
 		if err != nil {
 			return backend.Renewal{}, err
 		}
