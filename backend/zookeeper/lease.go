@@ -409,24 +409,52 @@ func (sess *session) ownedLeases(ctx context.Context, leases []backend.Lease) ([
 	return mine, nil
 }
 
-// releaseUnread releases leases in one transaction, without reading their names. released is false if this is not possible, because their
+// releaseUnread releases leases without reading their names first. released is false if this is not possible, because their
 // queues have changed.
 func (sess *session) releaseUnread(ctx context.Context, leases []backend.Lease) (released bool, err error) {
 	names := namesOf(leases)
 	sess.awaitNext(ctx, names)
-	operations, ok := sess.removeOps(names)
+	states := sess.copyStates(names)
+	operations, ok := sess.removeOps(names, states)
 	if !ok {
 		return false, nil
 	}
-	return do(ctx, sess.client, func(*zk.Conn) (bool, error) {
+	err = sess.commitRelease(ctx, leases, operations)
+	if errors.Is(err, zk.ErrNotEmpty) {
+		err = sess.passToQueues(ctx, leases, states)
+	}
+	if changed(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// passToQueues releases leases of which at least one has a queue that the session has not read. It reads the queues only afterwards, to delete
+// unused nodes, so that the next owner need not wait for that.
+func (sess *session) passToQueues(ctx context.Context, leases []backend.Lease, states []leaseState) error {
+	names := namesOf(leases)
+	if err := sess.commitRelease(ctx, leases, sess.passOps(names, states)); err != nil {
+		return err
+	}
+	for _, name := range names {
+		sess.store.held.set(name, true)
+	}
+	sess.view().removeEntries(ctx, names, nil) // if this fails, the next session that asks for the name does it
+	return nil
+}
+
+// commitRelease executes operations that release leases, and records the outcome, unless the servers refuse them.
+func (sess *session) commitRelease(ctx context.Context, leases []backend.Lease, operations []any) error {
+	names := namesOf(leases)
+	_, err := do(ctx, sess.client, func(*zk.Conn) (struct{}, error) {
 		err := sess.client.deleteEntries(ctx, names, operations)
-		if changed(err) {
-			return false, nil
+		if !changed(err) {
+			for i, state := range sess.copyStates(names) {
+				sess.store.held.set(names[i], state.next != "")
+			}
+			sess.recordRelease(leases, err == nil) // even if the caller has given up
 		}
-		for i, state := range sess.copyStates(names) {
-			sess.store.held.set(names[i], state.next != "")
-		}
-		sess.recordRelease(leases, err == nil) // even if the caller has given up
-		return err == nil, err
+		return struct{}{}, err
 	})
+	return err
 }

@@ -384,8 +384,8 @@ func (sess *session) settle(ctx context.Context, names []string) (tokens map[str
 
 // removeOps returns the operations that delete the entries of the session, as far as it knows the queues of the names. ok is false if it must
 // read them first.
-func (sess *session) removeOps(names []string) (operations []any, ok bool) {
-	for i, state := range sess.copyStates(names) {
+func (sess *session) removeOps(names []string, states []leaseState) (operations []any, ok bool) {
+	for i, state := range states {
 		neighbour := cmp.Or(state.next, state.ahead)
 		if state.entry == "" || neighbour == "" && parseEntry(state.entry).number > 0 { // there were other entries, so there may be new ones
 			return nil, false
@@ -396,6 +396,19 @@ func (sess *session) removeOps(names []string) (operations []any, ok bool) {
 		operations = append(operations, sess.store.removeOps(names[i], neighbour, state.entry)...)
 	}
 	return operations, true
+}
+
+// passOps returns the operations that delete the entries of the session, and tell the next sessions that they own the names. They may leave
+// nodes of names without entries, and entries of ended sessions.
+func (sess *session) passOps(names []string, states []leaseState) (operations []any) {
+	for i, state := range states {
+		path := sess.store.tree.entry(names[i], state.entry)
+		if state.token != 0 {
+			operations = append(operations, &zk.SetDataRequest{Path: path, Version: -1})
+		}
+		operations = append(operations, &zk.DeleteRequest{Path: path, Version: -1})
+	}
+	return operations
 }
 
 // removeOps returns the operations that delete entries of a name. left is another entry, whose session is alive. If there is none, they delete

@@ -471,16 +471,10 @@ func TestReleaseGrantsTheLease(t *testing.T) {
 		t.Fatalf("the session does not wait any more: %+v, %v", o, err)
 	}
 	token := s.holder("name").Token
-	s.mustRelease(sessions[0], "name", token)
-	// The first owner did not know that others wait, so the next session has to ask.
-	if o, err := s.Acquire(t.Context(), sessions[2], []string{"name"}, backend.EachOrQueue); err != nil || !o[0].Won {
-		t.Fatalf("the next session does not own the name: %+v, %v", o, err)
-	}
-	token = s.holder("name").Token
-	s.mustRelease(sessions[2], "name", token)
-	for _, i := range []int{3, 4} {
+	s.mustRelease(sessions[0], "name", token) // the first owner does not know that others wait
+	for _, i := range []int{2, 3, 4} {
 		msg := clients[i].next(t)
-		if _, ok := msg.(*backend.Freed); ok { // the first check of its watch was so late that the session had the lease already
+		for isFreed(msg) { // a check of its watch was late
 			msg = clients[i].next(t)
 		}
 		got, ok := msg.(*backend.Granted)
@@ -492,6 +486,66 @@ func TestReleaseGrantsTheLease(t *testing.T) {
 	}
 	if names := s.children(s.rawClient(), s.tree.leases()); len(names) != 0 {
 		t.Errorf("the nodes %v are left", names)
+	}
+}
+
+func isFreed(msg actor.Message) bool {
+	_, ok := msg.(*backend.Freed)
+	return ok
+}
+
+// A session releases three names together, and knows of no queue. A session waits for the first name, an ended one for the second, and none for
+// the third. Only the nodes of the first name stay.
+func TestReleaseFindsQueues(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	c := s.rawClient()
+	owner := s.mustOpen(10 * time.Minute).Session
+	var leases []backend.Lease
+	for _, name := range []string{"a", "b", "c"} {
+		leases = append(leases, backend.Lease{Name: name, Token: s.mustAcquire(owner, name)})
+	}
+	next, dead := s.newQueued("a"), s.newQueued("b")
+	if err := c.Delete(s.tree.session(dead.session), -1); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Release(s.ctx, owner, leases); err != nil {
+		t.Fatal(err)
+	}
+	if names := s.children(c, s.tree.leases()); len(names) != 1 || names[0] != "a" {
+		t.Errorf("the nodes are %v, want only a", names)
+	}
+	if token := next.awaitTurn("a"); token <= leases[0].Token {
+		t.Errorf("R19: token %d came after %d", token, leases[0].Token)
+	}
+}
+
+// The answers to a release that finds a queue are lost. The next renewal says whether the session still owns the name.
+func TestLostAnswersOfHandover(t *testing.T) {
+	t.Parallel()
+	s, p := openBehindProxy(t)
+	other := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: s.tree.root})
+	owner := s.mustOpen(10 * time.Minute).Session
+	for after := 0; after <= 300; after += 50 {
+		name := fmt.Sprint("name-", after)
+		lease := backend.Lease{Name: name, Token: s.mustAcquire(owner, name)}
+		next := other.newQueued(name)
+		p.CutAnswers(after)
+		err := s.Release(s.timeoutContext(300*time.Millisecond), owner, []backend.Lease{lease})
+		p.Pass()
+		if err != nil {
+			if err := s.localSession(owner).client.awaitDeletions(s.ctx, []string{name}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		listed := len(s.renewUntilAnswered(owner, 0, true).Leases) > 0
+		if h := other.holder(name); listed != (h.Session == owner) || listed && err == nil {
+			t.Fatalf("after %d bytes, Release returned %v, and the holder is %+v; the renewal lists the lease: %t", after, err, h, listed)
+		}
+		s.mustRelease(owner, name, lease.Token)
+		if token := next.awaitTurn(name); token <= lease.Token {
+			t.Errorf("R19: token %d came after %d", token, lease.Token)
+		}
 	}
 }
 
@@ -517,7 +571,6 @@ func TestPrefetchedEntryLeaves(t *testing.T) {
 	if err := s.CloseSession(s.ctx, second.session); err != nil {
 		t.Fatal(err)
 	}
-	s.mustAcquire(owner, "name") // the owner reads the queue, so its release tells the first session
 	s.mustRelease(owner, lease.Name, lease.Token)
 	drivertest.Eventually(t, "the first session has the lease", func() bool { // no read, which would correct the next entry
 		lease.Token, _ = sess.ownedToken("name")

@@ -453,7 +453,7 @@ func (sess *session) closeSession(ctx context.Context) error {
 
 // deleteWithEntries deletes the session's node and its entries in one transaction. deleted is false if the queues of the names have changed.
 func (sess *session) deleteWithEntries(ctx context.Context, names []string) (deleted bool, err error) {
-	operations, ok := sess.removeOps(names)
+	operations, ok := sess.removeOps(names, sess.copyStates(names))
 	if !ok {
 		return false, nil
 	}
