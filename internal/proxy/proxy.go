@@ -24,6 +24,7 @@ type Proxy struct {
 	changed *sync.Cond
 	mode    mode
 	left    int // bytes of responses that still pass in modes drop and cut
+	lost    int // bytes of responses that did not pass in these modes
 	delay   time.Duration
 	open    map[*connPair]bool
 	closed  bool
@@ -175,12 +176,15 @@ func (l *connPair) reset() {
 	}
 }
 
-// admitRequest blocks while the proxy stalls. Requests always pass as a whole.
+// admitRequest blocks while the proxy stalls. Requests pass as a whole, unless the proxy is closed.
 func (p *Proxy) admitRequest(n int) (allowed int, ok bool) {
 	p.sleep()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return n, p.waitWhileStalled()
+	if !p.waitWhileStalled() {
+		return 0, false
+	}
+	return n, true
 }
 
 // admitResponse returns how many of n bytes may pass, and whether the connection stays open.
@@ -188,11 +192,15 @@ func (p *Proxy) admitResponse(n int) (allowed int, ok bool) {
 	p.sleep()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.waitWhileStalled() || p.mode == pass {
-		return n, !p.closed
+	if !p.waitWhileStalled() {
+		return 0, false
+	}
+	if p.mode == pass {
+		return n, true
 	}
 	allowed = min(n, p.left)
 	p.left -= allowed
+	p.lost += n - allowed
 	return allowed, allowed == n || p.mode == drop
 }
 

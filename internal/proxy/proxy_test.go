@@ -114,6 +114,10 @@ func (c *client) expectLine(want string) {
 // expectOnly checks that no data follows want, and that the connection stays open.
 func (c *client) expectOnly(want string) {
 	c.t.Helper()
+	c.SetReadDeadline(time.Now().Add(testTimeout))
+	if got, err := c.r.Peek(len(want)); err != nil {
+		c.t.Fatalf("got %q, %v, want %q", got, err, want)
+	}
 	if got, err := c.readLine(silence); got != want || !errors.Is(err, os.ErrDeadlineExceeded) {
 		c.t.Fatalf("got %q, %v, want %q and no more", got, err, want)
 	}
@@ -132,6 +136,21 @@ func (e *echoServer) waitForLines(t *testing.T, lines int64) {
 	for end := time.Now().Add(testTimeout); e.lines.Load() != lines; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("the server has read %d lines, want %d", e.lines.Load(), lines)
+		}
+	}
+}
+
+// waitForLoss waits until the proxy has dropped that many bytes of responses.
+func waitForLoss(t *testing.T, p *Proxy, bytes int) {
+	t.Helper()
+	lost := func() int {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.lost
+	}
+	for end := time.Now().Add(testTimeout); lost() != bytes; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("the proxy has dropped %d bytes, want %d", lost(), bytes)
 		}
 	}
 }
@@ -176,6 +195,7 @@ func TestDropAnswers(t *testing.T) {
 	c.expectOnly("123")
 	c.writeLine("lost")
 	e.waitForLines(t, 2)
+	waitForLoss(t, p, len("45\nlost\n"))
 	c.expectOnly("")
 	p.Pass()
 	c.writeLine("again")
