@@ -188,12 +188,13 @@ func TestCommandThatLeavesTheGroup(t *testing.T) {
 
 // TestTimeUpOutsideTheGroup: a command that has left the group is killed at the deadline too.
 func TestTimeUpOutsideTheGroup(t *testing.T) {
+	t.Parallel()
 	var over atomic.Bool
 	p, out := start(t, Config{Grace: time.Hour, Remaining: func() time.Duration {
 		if over.Load() {
 			return 0
 		}
-		return 300 * time.Millisecond
+		return 4 * time.Second // enough to start the command on a busy machine
 	}}, `exec setsid sh -c 'trap "" TERM; echo ready; read never'`)
 	out.expect("ready")
 	over.Store(true)
