@@ -54,7 +54,7 @@ func TestFree(t *testing.T) {
 			w.waitFor("the first one to notice", func() bool { return strings.Contains(first.stderr.String(), "revoked") })
 			for _, p := range []*process{first, second} {
 				p.signal(syscall.SIGTERM)
-				p.signal(syscall.SIGINT)
+				p.cmd.Process.Signal(syscall.SIGINT) // fails if the first signal has ended the process
 				p.wait()
 			}
 		})
