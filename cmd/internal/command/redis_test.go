@@ -28,7 +28,8 @@ func startRedis(t *testing.T) (*testEnv, *servers.Server) {
 func TestRedis(t *testing.T) {
 	t.Parallel()
 	w, server := startRedis(t)
-	if out := w.mustRun("lock", "job", "--lease", "1s", "--log-level", "error", "--", binary, "status"); !strings.Contains(out, "job") || strings.Contains(out, "No lease") {
+	w.run("migrate")
+	if out := w.mustRun("lock", "job", "--log-level", "error", "--", binary, "status"); !strings.Contains(out, "job") || strings.Contains(out, "No lease") {
 		t.Errorf("while it is held, status prints %q", out)
 	}
 	if out := w.mustRun("status"); out != "No lease is held.\n" {
