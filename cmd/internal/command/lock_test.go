@@ -62,13 +62,21 @@ func TestLockNotAcquired(t *testing.T) {
 	w := newTestEnv(t)
 	holder := w.start("lock", "x", "--id", "the holder", "--", "sh", "-c", exitsOnInput)
 	holder.beginToken()
-	for _, timeout := range []string{"0", "300ms"} {
-		p := w.start("lock", "x", "--timeout", timeout, "--", "sh", "-c", "echo ran")
+	lock := func(timeout time.Duration) (stderr string) {
+		p := w.start("lock", "x", "--timeout", timeout.String(), "--", "sh", "-c", "echo ran")
 		p.expectExit(75)
 		if got := p.readRest(); got != "" {
 			t.Errorf("CMD has run: %q", got)
 		}
-		stderr := p.stderr.String()
+		return p.stderr.String()
+	}
+	for _, timeout := range []time.Duration{0, 300 * time.Millisecond} {
+		stderr := lock(timeout)
+		// The error cannot name the holder if the timeout ends before the first answer of the store.
+		for 0 < timeout && timeout < 4*time.Second && strings.HasSuffix(stderr, "timed out after "+timeout.String()) {
+			timeout *= 2
+			stderr = lock(timeout)
+		}
 		if !strings.HasPrefix(stderr, "simba: ") || !strings.Contains(stderr, `held by "the holder"`) || strings.Contains(stderr, "\n") {
 			t.Errorf("--timeout %s: got %q", timeout, stderr)
 		}
