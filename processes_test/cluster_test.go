@@ -195,19 +195,23 @@ func (c *cluster) lastWriter() (w writer) {
 	return w
 }
 
-// nextLeader waits until a process has written under a higher token, and returns that process.
+// nextLeader waits until a process has written under a higher token, and returns that process. It ignores processes that have
+// ended: on a busy machine, a leader can lose its term and win another one before the test ends it.
 func (c *cluster) nextLeader(last writer) (writer, *process) {
 	c.t.Helper()
 	var w writer
-	c.waitFor(fmt.Sprintf("a new leader after %+v", last), func() bool { w = c.lastWriter(); return w.token > last.token })
+	c.waitFor(fmt.Sprintf("a new leader after %+v", last), func() bool {
+		w = c.lastWriter()
+		return w.token > last.token && c.processOf(w) != nil
+	})
 	return w, c.processOf(w)
 }
 
+// processOf returns the process of a writer, or nil if it has ended.
 func (c *cluster) processOf(w writer) *process {
-	c.t.Helper()
 	i := slices.IndexFunc(c.processes, func(p *process) bool { return p.cmd.Process.Pid == w.pid })
 	if i < 0 {
-		c.t.Fatalf("there is no process for %+v", w)
+		return nil
 	}
 	return c.processes[i]
 }
