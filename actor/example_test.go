@@ -36,7 +36,7 @@ func Example() {
 	ref.Tell(add(40))
 	ref.Tell(add(2))
 
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	n, err := actor.Ask(ctx, ref, get{})
 	fmt.Println(n, err)

@@ -68,9 +68,12 @@ func (d *demo) start(label string) (*process, error) {
 // takeoverTimeout is longer than a takeover needs.
 const takeoverTimeout = 5 * lease
 
+// stepTimeout is enough for a process to start and to write, also on a busy machine.
+const stepTimeout = time.Minute
+
 // waitFor waits for a line that contains the text.
-func (p *process) waitFor(text string) error {
-	timeout := time.NewTimer(takeoverTimeout)
+func (p *process) waitFor(text string, limit time.Duration) error {
+	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
 	for {
 		select {
@@ -83,7 +86,7 @@ func (p *process) waitFor(text string) error {
 				return nil
 			}
 		case <-timeout.C:
-			return fmt.Errorf("the %s process has not printed %q within %v", p.label, text, takeoverTimeout)
+			return fmt.Errorf("the %s process has not printed %q within %v", p.label, text, limit)
 		}
 	}
 }

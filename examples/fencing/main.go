@@ -70,7 +70,7 @@ func (d *demo) runProcesses() error {
 	if err != nil {
 		return err
 	}
-	if err := first.waitFor("about to write"); err != nil {
+	if err := first.waitFor("about to write", stepTimeout); err != nil {
 		return err
 	}
 	d.print("SIGSTOP to the first one, for longer than its lease of %v", lease)
@@ -81,7 +81,7 @@ func (d *demo) runProcesses() error {
 	if err != nil {
 		return err
 	}
-	for second.waitFor("has written") != nil {
+	for second.waitFor("has written", takeoverTimeout) != nil {
 		if second.exited {
 			return second.exitError()
 		}
@@ -95,7 +95,7 @@ func (d *demo) runProcesses() error {
 	if err := first.resume(); err != nil {
 		return err
 	}
-	return first.waitFor("done")
+	return first.waitFor("done", stepTimeout)
 }
 
 // compareRows prints which process has written each row last.
