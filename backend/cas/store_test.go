@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -200,13 +199,17 @@ func TestFreeNamesAreForgotten(t *testing.T) {
 	}
 }
 
-// slowKV takes a second to delete the record of a name.
-type slowKV struct{ cas.KV }
+// slowKV delays the first call of Delete.
+type slowKV struct {
+	cas.KV
+	delay   time.Duration
+	delayed atomic.Bool
+}
 
-func (k slowKV) Delete(ctx context.Context, key, version string) error {
-	if strings.Contains(key, "name-") {
+func (k *slowKV) Delete(ctx context.Context, key, version string) error {
+	if !k.delayed.Swap(true) {
 		select {
-		case <-time.After(time.Second):
+		case <-time.After(k.delay):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -216,35 +219,34 @@ func (k slowKV) Delete(ctx context.Context, key, version string) error {
 
 // A process closes its store right after its session. That cancels the deletions that still run in the background.
 func TestCloseSessionWaitsForDeletions(t *testing.T) {
-	start := func(t *testing.T, kv cas.KV) *driver {
-		d := openDriver(t, slowKV{kv}, time.Hour)
-		for i := range 460 { // starts two deletions of 13 s, and leaves one of 5 s to CloseSession
-			d.release(d.acquire(fmt.Sprint("name-", i))...)
-			synctest.Wait()
-		}
-		return d
+	for _, c := range []struct {
+		name                 string
+		delay, timeout, want time.Duration
+		records              int // with the floor of the tokens
+	}{
+		{"a deletion is slow", 10 * time.Second, time.Hour, 10 * time.Second, 1},
+		{"the context ends first", 10 * time.Second, time.Second, time.Second, 2},
+		{"a deletion hangs", time.Hour, time.Hour, time.Minute, 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			kv := cas.NewMemory()
+			d := openDriver(t, &slowKV{KV: kv, delay: c.delay}, time.Hour)
+			for i := range 500 { // starts two deletions
+				d.release(d.acquire(fmt.Sprint("name-", i))...)
+				synctest.Wait()
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+			defer cancel()
+			began := time.Now()
+			if err := d.CloseSession(ctx, d.session); err != nil || time.Since(began) != c.want {
+				t.Errorf("%s: CloseSession returned %v after %v, want nil after %v", c.name, err, time.Since(began), c.want)
+			}
+			d.Close()
+			if n := kv.Len(); n != c.records {
+				t.Errorf("%s: there are %d records, want %d", c.name, n, c.records)
+			}
+		})
 	}
-	synctest.Test(t, func(t *testing.T) {
-		kv := cas.NewMemory()
-		d := start(t, kv)
-		if err := d.CloseSession(t.Context(), d.session); err != nil {
-			t.Fatal(err)
-		}
-		d.Close()
-		if n := kv.Len(); n != 1 {
-			t.Errorf("there are %d records, want only the floor of the tokens", n)
-		}
-	})
-	synctest.Test(t, func(t *testing.T) {
-		d := start(t, cas.NewMemory())
-		const limit = 8 * time.Second
-		ctx, cancel := context.WithTimeout(t.Context(), limit)
-		defer cancel()
-		began := time.Now()
-		if err := d.CloseSession(ctx, d.session); err != nil || time.Since(began) != limit {
-			t.Errorf("CloseSession returned %v after %v, want nil when its context ends after %v", err, time.Since(began), limit)
-		}
-	})
 }
 
 // A new store deletes the records of processes that have died.

@@ -3,6 +3,7 @@ package cas
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // nextToken returns the token that follows the last token of a name.
@@ -39,6 +40,9 @@ func (s *Store) raiseFloor(ctx context.Context, token uint64) error {
 // deletes most of them.
 const maxFree = 256
 
+// deleteTimeout limits a deletion in the background. A sweep deletes the rest.
+const deleteTimeout = time.Minute
+
 // addFree remembers a free name, whose record need not be read before it is acquired again.
 func (sess *session) addFree(state nameState) {
 	sess.mu.Lock()
@@ -53,6 +57,8 @@ func (sess *session) addFree(state nameState) {
 	sess.mu.Unlock()
 	sess.store.background(func(ctx context.Context) {
 		defer close(deleted)
+		ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
+		defer cancel()
 		_ = sess.store.deleteFree(ctx, names)
 		sess.store.waitFor(ctx, earlier)
 	})
