@@ -347,7 +347,8 @@ func (s *Store) Release(ctx context.Context, session string, leases []backend.Le
 	return s.wrapErr(err)
 }
 
-// release releases those of the leases that the session owns, in one transaction. If the servers refuse it, release reads the names.
+// release releases those of the leases that the session owns, in one transaction. If the servers refuse it, release reads the names and tries
+// again. If they refuse that too, it also looks for entries of ended sessions.
 func (sess *session) release(ctx context.Context, leases []backend.Lease) error {
 	names := namesOf(leases)
 	if err := sess.busy.Lock(ctx, names...); err != nil {
@@ -359,6 +360,9 @@ func (sess *session) release(ctx context.Context, leases []backend.Lease) error 
 		return err
 	}
 	released, err := sess.releaseUnread(ctx, leases)
+	if err == nil && !released {
+		released, err = sess.readAndRelease(ctx, leases)
+	}
 	if err != nil || released {
 		return err
 	}
@@ -409,52 +413,54 @@ func (sess *session) ownedLeases(ctx context.Context, leases []backend.Lease) ([
 	return mine, nil
 }
 
-// releaseUnread releases leases without reading their names first. released is false if this is not possible, because their
-// queues have changed.
+// longHold is the time after which the owner of a name reads its queue before the release. A session may have joined by then, and a read costs less
+// than a refused transaction.
+const longHold = 100 * time.Millisecond
+
+// releaseUnread releases leases in one transaction, without reading their names. released is false if their queues have changed, or may have changed.
 func (sess *session) releaseUnread(ctx context.Context, leases []backend.Lease) (released bool, err error) {
 	names := namesOf(leases)
 	sess.awaitNext(ctx, names)
 	states := sess.copyStates(names)
-	operations, ok := sess.removeOps(names, states)
-	if !ok {
+	heldLong := len(names) == 1 && states[0].next == "" && sess.store.clock.Now().Sub(states[0].entered) > longHold
+	if heldLong || !knowsQueues(states) {
 		return false, nil
 	}
-	err = sess.commitRelease(ctx, leases, operations)
-	if errors.Is(err, zk.ErrNotEmpty) {
-		err = sess.passToQueues(ctx, leases, states)
-	}
-	if changed(err) {
-		return false, nil
-	}
-	return err == nil, err
+	return sess.commitRelease(ctx, leases, states)
 }
 
-// passToQueues releases leases of which at least one has a queue that the session has not read. It reads the queues only afterwards, to delete
-// unused nodes, so that the next owner need not wait for that.
-func (sess *session) passToQueues(ctx context.Context, leases []backend.Lease, states []leaseState) error {
-	names := namesOf(leases)
-	if err := sess.commitRelease(ctx, leases, sess.passOps(names, states)); err != nil {
-		return err
+// readAndRelease reads the queues of leases, and releases them in one transaction. released is false if the session has lost one of them, a queue has
+// changed again, or its next session has ended.
+func (sess *session) readAndRelease(ctx context.Context, leases []backend.Lease) (released bool, err error) {
+	queues, err := sess.view().readEntries(ctx, namesOf(leases))
+	if err != nil {
+		return false, err
 	}
-	for _, name := range names {
-		sess.store.held.set(name, true)
-	}
-	sess.view().removeEntries(ctx, names, nil) // if this fails, the next session that asks for the name does it
-	return nil
-}
-
-// commitRelease executes operations that release leases, and records the outcome, unless the servers refuse them.
-func (sess *session) commitRelease(ctx context.Context, leases []backend.Lease, operations []any) error {
-	names := namesOf(leases)
-	_, err := do(ctx, sess.client, func(*zk.Conn) (struct{}, error) {
-		err := sess.client.deleteEntries(ctx, names, operations)
-		if !changed(err) {
-			for i, state := range sess.copyStates(names) {
-				sess.store.held.set(names[i], state.next != "")
-			}
-			sess.recordRelease(leases, err == nil) // even if the caller has given up
+	states := make([]leaseState, len(leases))
+	for i, queue := range queues {
+		if queue.find(sess.id) != 0 || queue.entries[0].token != leases[i].Token {
+			return false, nil
 		}
-		return struct{}{}, err
+		states[i] = leaseState{entry: queue.entries[0].node, token: leases[i].Token}
+		if len(queue.entries) > 1 {
+			states[i].next = queue.entries[1].node
+		}
+	}
+	return sess.commitRelease(ctx, leases, states)
+}
+
+// commitRelease executes the transaction of a release, and records its outcome. released is false if the queues differ from the states.
+func (sess *session) commitRelease(ctx context.Context, leases []backend.Lease, states []leaseState) (released bool, err error) {
+	names := namesOf(leases)
+	return do(ctx, sess.client, func(*zk.Conn) (bool, error) {
+		err := sess.client.deleteEntries(ctx, names, sess.removeOps(names, states))
+		if changed(err) {
+			return false, nil
+		}
+		for i, state := range states {
+			sess.store.held.set(names[i], state.next != "")
+		}
+		sess.recordRelease(leases, err == nil) // even if the caller has given up
+		return err == nil, err
 	})
-	return err
 }

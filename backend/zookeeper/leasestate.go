@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 )
 
@@ -20,6 +21,8 @@ type leaseState struct {
 	turn    turn   // what the session gets when the owner of the entry ahead releases the name
 	pending bool   // an attempt is running
 	unknown bool   // the outcome of an attempt or a release was lost
+
+	entered actor.Instant // when the session created the entry
 }
 
 // turn is the lease for which a session waits.
@@ -75,7 +78,7 @@ func (sess *session) endAttempt(names []string, free int, got answer, known bool
 		state.pending = false
 		state.unknown = state.unknown || !known
 		if got.entries != nil {
-			*state = leaseState{entry: got.entries[i]}
+			*state = leaseState{entry: got.entries[i], entered: sess.store.clock.Now()}
 			if i < free {
 				state.token = got.token
 			}
@@ -143,7 +146,7 @@ func (sess *session) learn(before leaseState, read nameState) {
 	if state == nil || *state != before || state.pending {
 		return
 	}
-	*state = leaseState{}
+	*state = leaseState{entered: before.entered}
 	if i := read.find(sess.id); i >= 0 {
 		state.entry = read.entries[i].node
 		if i+1 < len(read.entries) {

@@ -12,7 +12,7 @@ import (
 )
 
 func newTestSession() *session {
-	return &session{store: &Store{}, revision: 1, leases: make(map[string]*leaseState)}
+	return &session{store: &Store{clock: actor.SystemClock{}}, revision: 1, leases: make(map[string]*leaseState)}
 }
 
 func (sess *session) recordAcquired(names []string, token uint64) {
@@ -62,7 +62,6 @@ func TestRevisionOfOutdatedList(t *testing.T) {
 // If the expiry timer fires just after a renewal, the session continues, and the timer is set again.
 func TestExpiryTimerAfterRenewal(t *testing.T) {
 	sess := newTestSession()
-	sess.store.clock = actor.SystemClock{}
 	sess.expiresAt = sess.store.clock.Now().Add(waitLimit)
 	if sess.endIfExpired() || sess.ended {
 		t.Error("the session was ended")

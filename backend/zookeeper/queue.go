@@ -382,31 +382,23 @@ func (sess *session) settle(ctx context.Context, names []string) (tokens map[str
 	return tokens, nil
 }
 
-// removeOps returns the operations that delete the entries of the session, as far as it knows the queues of the names. ok is false if it must
-// read them first.
-func (sess *session) removeOps(names []string, states []leaseState) (operations []any, ok bool) {
-	for i, state := range states {
-		neighbour := cmp.Or(state.next, state.ahead)
-		if state.entry == "" || neighbour == "" && parseEntry(state.entry).number > 0 { // there were other entries, so there may be new ones
-			return nil, false
+// knowsQueues reports whether the session can try to delete its entries without reading their queues first.
+func knowsQueues(states []leaseState) bool {
+	for _, state := range states {
+		if state.entry == "" || state.next == "" && state.ahead == "" && parseEntry(state.entry).number > 0 { // there were other entries, so there may be new ones
+			return false
 		}
+	}
+	return true
+}
+
+// removeOps returns the operations that delete the entries of the session, if the names have these states.
+func (sess *session) removeOps(names []string, states []leaseState) (operations []any) {
+	for i, state := range states {
 		if state.next != "" && state.token != 0 { // this tells the next session that it owns the name
 			operations = append(operations, &zk.SetDataRequest{Path: sess.store.tree.entry(names[i], state.entry), Version: -1})
 		}
-		operations = append(operations, sess.store.removeOps(names[i], neighbour, state.entry)...)
-	}
-	return operations, true
-}
-
-// passOps returns the operations that delete the entries of the session, and tell the next sessions that they own the names. They may leave
-// nodes of names without entries, and entries of ended sessions.
-func (sess *session) passOps(names []string, states []leaseState) (operations []any) {
-	for i, state := range states {
-		path := sess.store.tree.entry(names[i], state.entry)
-		if state.token != 0 {
-			operations = append(operations, &zk.SetDataRequest{Path: path, Version: -1})
-		}
-		operations = append(operations, &zk.DeleteRequest{Path: path, Version: -1})
+		operations = append(operations, sess.store.removeOps(names[i], cmp.Or(state.next, state.ahead), state.entry)...)
 	}
 	return operations
 }

@@ -377,7 +377,7 @@ func TestRenewalDoesNotWaitForTheList(t *testing.T) {
 	token := s.mustAcquire(owner, "name")
 	w := s.newQueued("name")
 	s.mustRelease(owner, "name", token)
-	<-w.notified // the session must read the name to know whether it owns it
+	<-w.notified // the first renewal on a connection reads the names for which the session has waited
 	reads.on.Store(true)
 	for {
 		ctx, cancel := context.WithTimeout(s.ctx, time.Second)
@@ -517,6 +517,22 @@ func TestReleaseFindsQueues(t *testing.T) {
 	}
 	if token := next.awaitTurn("a"); token <= leases[0].Token {
 		t.Errorf("R19: token %d came after %d", token, leases[0].Token)
+	}
+}
+
+// An operator has ended a waiting session, which still has its connection and its watch. A release does not tell it that it owns the name.
+func TestNoGrantToEndedSession(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	sessions, clients := s.queuedClients(t, "name", 2)
+	token := s.holder("name").Token
+	if err := s.rawClient().Delete(s.tree.session(sessions[1]), -1); err != nil {
+		t.Fatal(err)
+	}
+	s.mustRelease(sessions[0], "name", token)
+	msg := clients[1].next(t)
+	if owned, _ := s.localSession(sessions[1]).ownedToken("name"); !isFreed(msg) || owned != 0 {
+		t.Errorf("the client of the ended session got %#v, and the session has the token %d", msg, owned)
 	}
 }
 

@@ -453,11 +453,11 @@ func (sess *session) closeSession(ctx context.Context) error {
 
 // deleteWithEntries deletes the session's node and its entries in one transaction. deleted is false if the queues of the names have changed.
 func (sess *session) deleteWithEntries(ctx context.Context, names []string) (deleted bool, err error) {
-	operations, ok := sess.removeOps(names, sess.copyStates(names))
-	if !ok {
+	states := sess.copyStates(names)
+	if !knowsQueues(states) {
 		return false, nil
 	}
-	operations = append(operations, &zk.DeleteRequest{Path: sess.store.tree.session(sess.id), Version: -1})
+	operations := append(sess.removeOps(names, states), &zk.DeleteRequest{Path: sess.store.tree.session(sess.id), Version: -1})
 	return do(ctx, sess.client, func(c *zk.Conn) (bool, error) {
 		_, _, err := transact(c, operations)
 		if changed(err) {
