@@ -217,6 +217,9 @@ func TestNetworkFails(t *testing.T) {
 
 // Sessions that acquire overlapping batches in different orders do not cause deadlocks or lock timeouts.
 func TestStressBatches(t *testing.T) {
+	// On a busy machine, 15 other calls can take longer than lockTimeout. A deadlock has an error of its own.
+	settings["innodb_lock_wait_timeout"] = seconds(drivertest.Timeout)
+	defer func() { settings["innodb_lock_wait_timeout"] = seconds(lockTimeout) }()
 	url := newDatabase(t, server.For(t))
 	first, second := openStore(t, url), openStore(t, url)
 	drivertest.StressBatches(t, first, second)

@@ -25,9 +25,9 @@ func RunInParallel() {
 	}
 }
 
-// Context returns a context for the calls of a test. It ends after [Timeout].
+// Context returns a context for the calls of a test. Its deadline only ends a test that hangs: some tests make thousands of calls.
 func Context(tb testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	tb.Cleanup(cancel)
 	return ctx
 }
