@@ -99,13 +99,17 @@ func queueSurvivesExpiry(s *suite) {
 	case c[0].granted <= owner.granted:
 		s.Skip("the store grants no session a longer lease than the one that expires")
 	}
+	vacant := "a" // after the owner has expired
 	for _, waiting := range c[:2] {
-		if o := waiting.acquire(backend.EachOrQueue, "a")[0]; o.Won { // the machine is slow, and the owner has expired
+		switch o := waiting.acquire(backend.EachOrQueue, "a")[0]; {
+		case o.Won: // the machine is slow, and the owner has expired
 			waiting.free("a", o.Token)
 			return
+		case o.Holder.Session == c[0].id && s.store.Advance == nil: // the owner has expired between the two calls
+			vacant = "b"
 		}
 	}
-	owner.expire("a")
+	owner.expire(vacant)
 	c[0].expectOwner(c[2].lose("a"), "a", s.holder("a").Token)
 	token := c[0].expectHandover("a", tokens[0])
 	c[0].free("a", token)
