@@ -193,8 +193,9 @@ func TestDeletedKeys(t *testing.T) {
 	if _, err := s.Renew(s.Ctx, other, 0, true); !errors.Is(err, backend.ErrExpired) {
 		t.Errorf("got %v", err)
 	}
-	session = s.OpenSession(time.Second)
-	if o := s.TryAcquire(session, "a"); o.Won || o.Withheld <= 0 || o.Withheld > time.Second {
+	const lease = 30 * time.Second
+	session = s.OpenSession(lease)
+	if o := s.TryAcquire(session, "a"); o.Won || o.Withheld <= 0 || o.Withheld > lease {
 		t.Errorf("a session of a new namespace got %+v", o)
 	}
 	if err := s.Migrate(s.Ctx); err != nil {
@@ -209,8 +210,8 @@ func TestDeletedKeys(t *testing.T) {
 func TestUndeclaredNamespace(t *testing.T) {
 	t.Parallel()
 	s := openUndeclared(t, Options{Namespace: newNamespace()}, sharedServer.For(t).Addr)
+	begin := time.Now() // the time without leases begins during Open
 	session := s.OpenSession(2 * time.Second)
-	begin := time.Now()
 	for _, mode := range []backend.Mode{backend.Each, backend.EachOrQueue, backend.AllOrNone} {
 		outcomes, err := s.Acquire(s.Ctx, session, []string{"a", "b"}, mode)
 		if err != nil || time.Since(begin) < time.Second && (outcomes[0].Withheld <= 0 || outcomes[1].Withheld <= 0) {
@@ -245,7 +246,18 @@ func TestNoKeysAreLeft(t *testing.T) {
 		}
 		drivertest.Eventually(t, "all keys are deleted", func() bool { return len(s.keysBelow("leases/"))+len(s.keysBelow("sessions/")) == 0 })
 	}
-	s.MustAcquireMany(s.OpenSession(time.Second), 3*sweepBatch)
+	drivertest.Eventually(t, "a short session acquires the names", func() bool {
+		names := drivertest.Names(3 * sweepBatch)
+		grant, err := s.Open(s.Ctx, time.Second, "")
+		if err != nil {
+			return false // on a slow machine, the session can expire during either call
+		}
+		outcomes, err := s.Acquire(s.Ctx, grant.Session, names, backend.AllOrNone)
+		if err != nil && !errors.Is(err, backend.ErrExpired) {
+			t.Fatal(err)
+		}
+		return len(drivertest.Won(outcomes)) == len(names)
+	})
 	drivertest.Eventually(t, "the session expires", func() bool { return len(s.keysBelow("sessions/")) == 0 })
 	kept := s.OpenSession(time.Minute)
 	s.MustAcquire(kept, "kept")
@@ -345,11 +357,7 @@ func TestRenewalOfManyLeases(t *testing.T) {
 	session := s.OpenSession(time.Minute)
 	s.MustAcquireMany(session, 10_000)
 	known := s.MustRenew(session)
-	drivertest.Eventually(t, "the sweep after Open has ended", func() bool {
-		before := requests.Load()
-		time.Sleep(20 * time.Millisecond)
-		return requests.Load() == before
-	})
+	s.running.Wait() // for the sweep that Open has started
 	requests.Store(0)
 	r, err := s.Renew(s.Ctx, session, known.Revision, false)
 	if n := requests.Load(); err != nil || r.Complete || len(known.Leases) != 10_000 || n != 2 {

@@ -31,7 +31,10 @@ func TestOlderData(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := saved
-	for range 100 {
+	for i := range 100 {
+		if i%5 == 0 {
+			s.MustRenew(session) // on a slow machine, the loop takes longer than the lease
+		}
 		last = s.MustAcquire(session, "lost")
 		s.MustRelease(session, "lost", last)
 	}
