@@ -103,7 +103,13 @@ func TestLostAnswers(t *testing.T) {
 					s.mustRenew(session) // so that both pools have a connection
 					before := scriptCalls(t, server)
 					inject(p, after)
-					err := operations(s, session, token)[name](timeoutContext(t, 100*time.Millisecond))
+					ctx := s.ctx
+					if fault == "dropped" { // only a deadline ends the call
+						ctx = timeoutContext(t, 100*time.Millisecond)
+					}
+					err := operations(s, session, token)[name](ctx)
+					c := rawClient(t, server)
+					eventually(t, "the server has run the script of "+name, func() bool { return commandCalls(t, c, "evalsha") > before })
 					if n := scriptCalls(t, server) - before; n != 1 {
 						t.Errorf("%s sent its script %d times", name, n)
 					}
@@ -142,11 +148,20 @@ func TestNoRetries(t *testing.T) {
 // scriptCalls returns the number of scripts that a server has run.
 func scriptCalls(t *testing.T, server *servers.Server) int {
 	t.Helper()
-	info, err := rawClient(t, server).Info(t.Context(), "commandstats").Result()
+	return commandCalls(t, rawClient(t, server), "evalsha")
+}
+
+// commandCalls returns how often a server has run a command.
+func commandCalls(t *testing.T, c *goredis.Client, command string) int {
+	t.Helper()
+	info, err := c.Info(t.Context(), "commandstats").Result()
 	if err != nil {
 		t.Fatal(err)
 	}
-	stats, _, _ := strings.Cut(strings.TrimPrefix(infoField(info, "cmdstat_evalsha"), "calls="), ",")
+	stats, _, _ := strings.Cut(strings.TrimPrefix(infoField(info, "cmdstat_"+command), "calls="), ",")
+	if stats == "" {
+		return 0 // the server lists only commands that it has run
+	}
 	n, err := strconv.Atoi(stats)
 	if err != nil {
 		t.Fatal(err)

@@ -27,6 +27,7 @@ type Store struct {
 	keys         []string // the keys that every script gets; see lua/prelude.lua
 	replicas     int
 	pingInterval time.Duration // the constant pingInterval, except in tests
+	pingTimeout  time.Duration // the constant pingTimeout, except in tests
 
 	client        goredis.UniversalClient
 	renewalClient goredis.UniversalClient // has its own connections, so that other calls cannot delay renewals
@@ -121,7 +122,8 @@ func open(ctx context.Context, config clientConfig) (*Store, error) {
 		return nil, fmt.Errorf("simba: redis: invalid number of replicas %d: want 0 or more", config.options.Replicas)
 	}
 	s := &Store{
-		addr: config.addr, namespace: namespace, replicas: config.options.Replicas, pingInterval: pingInterval,
+		addr: config.addr, namespace: namespace, replicas: config.options.Replicas,
+		pingInterval: pingInterval, pingTimeout: pingTimeout,
 		client: config.newClient(0), renewalClient: config.newClient(renewalConns),
 	}
 	s.keys = []string{s.key(""), s.key("leases")}

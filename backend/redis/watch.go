@@ -17,9 +17,12 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
-// pingInterval is how long a subscription may be silent before the watch sends a ping, and how long the watch waits for the
-// answer. Without pings, a broken connection would look like an idle one.
+// pingInterval is how long a subscription may be silent before the watch sends a ping. Without pings, a broken connection
+// would look like an idle one.
 const pingInterval = 3 * time.Second
+
+// pingTimeout is how long the watch waits for the answer to a ping.
+const pingTimeout = 3 * time.Second
 
 // expiryDelay is added to the time at which a session expires, so that one call covers all sessions that expire within it.
 const expiryDelay = 10 * time.Millisecond
@@ -186,7 +189,11 @@ func (w *watch) unsubscribe(ctx context.Context) error {
 // connection breaks or is closed.
 func (w *watch) readMessages(ctx context.Context) {
 	for pinged := false; ; {
-		m, err := w.sub.ReceiveTimeout(ctx, w.store.pingInterval)
+		timeout := w.store.pingInterval
+		if pinged {
+			timeout = w.store.pingTimeout
+		}
+		m, err := w.sub.ReceiveTimeout(ctx, timeout)
 		if isTimeout(err) && !pinged {
 			if err = w.sub.Ping(ctx); err == nil {
 				pinged = true

@@ -156,7 +156,7 @@ func TestWatchAfterLostConnection(t *testing.T) {
 // Watch returns an error if the server stops answering without closing the connection.
 func TestWatchSilentServer(t *testing.T) {
 	s, p := openBehindProxy(t, shared.For(t), newNamespace())
-	s.pingInterval = 200 * time.Millisecond
+	s.pingInterval, s.pingTimeout = 200*time.Millisecond, 200*time.Millisecond
 	w := s.startWatch("free")
 	w.awaitVacant("free")
 	p.Stall()
@@ -172,11 +172,14 @@ func TestWatchIdle(t *testing.T) {
 	token := s.mustAcquire(session, "name")
 	w := s.startWatch("name", "free")
 	w.awaitVacant("free")
-	select {
-	case err := <-w.ended:
-		t.Fatalf("Watch returned %v", err)
-	case <-time.After(10 * s.pingInterval):
-	}
+	c := rawClient(t, shared.For(t))
+	before := commandCalls(t, c, "ping")
+	eventually(t, "the watch has sent 8 pings", func() bool {
+		if len(w.ended) > 0 {
+			t.Fatalf("Watch returned %v", w.awaitError())
+		}
+		return commandCalls(t, c, "ping") >= before+8
+	})
 	s.mustRelease(session, "name", token)
 	w.awaitVacant("name")
 }
@@ -218,6 +221,9 @@ func TestWatchReportsOnlyItsSet(t *testing.T) {
 	leases := s.mustAcquireAll(session, "left", "stayed")
 	w := s.startWatch("left", "stayed", "free")
 	w.awaitVacant("free")
+	// The watch inspects the first three names in any order, but none of them after a name that joins later.
+	w.set.Update([]string{"later"}, nil)
+	w.awaitVacant("later")
 	w.set.Update(nil, []string{"left"})
 	for _, l := range leases {
 		s.mustRelease(session, l.Name, l.Token)
