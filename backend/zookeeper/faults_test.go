@@ -224,6 +224,7 @@ func TestManuallyDeletedNodes(t *testing.T) {
 		}
 	}
 	session, other := s.mustOpen(time.Minute).Session, s.mustOpen(time.Minute).Session
+	s.awaitBackground() // a sweep could delete an empty node before the test does
 	a, b := s.mustAcquire(session, "a"), s.mustAcquire(session, "b")
 
 	// A deleted lease: the next renewal tells its owner (R24), whose release does not affect the next owner.
@@ -580,6 +581,7 @@ func TestManuallyDeletedLeaseOfMany(t *testing.T) {
 	if len(first.Leases) != len(names) {
 		t.Errorf("the renewal lists %d of %d leases", len(first.Leases), len(names))
 	}
+	s.awaitBackground() // a sweep could delete the empty node before the test does
 	const gone = 321
 	for _, path := range []string{s.entryPath(names[gone], session), s.tree.lease(names[gone])} {
 		if err := c.Delete(path, -1); err != nil {

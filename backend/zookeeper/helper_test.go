@@ -137,6 +137,9 @@ func (s *store) expectExpired(session string) {
 	}
 }
 
+// awaitBackground waits until the background work of earlier calls has ended, such as the sweep that each Open starts.
+func (s *store) awaitBackground() { s.running.Wait() }
+
 // rawClient returns a client of the library, to change nodes like an operator.
 func (s *store) rawClient() *zk.Conn {
 	s.tb.Helper()

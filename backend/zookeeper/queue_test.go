@@ -121,6 +121,7 @@ func TestQueueOrderAndCost(t *testing.T) {
 		for i := range waiters {
 			waiters[i] = s.newQueued("name")
 		}
+		s.awaitBackground() // the requests of sweeps and prefetches do not belong to a release
 		before := requests.Load()
 		s.mustRelease(owner, "name", token)
 		for i, w := range waiters {
