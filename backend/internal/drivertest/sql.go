@@ -270,9 +270,11 @@ func testSessionRowIsLocked(t *testing.T, s *SQLStore) {
 // A session expires while its renewal waits for a lock. The renewal must read the clock after the wait,
 // and fail.
 func testRenewalWaitsTooLong(t *testing.T, s *SQLStore) {
-	session, other := s.OpenSession(500*time.Millisecond), s.OpenSession(time.Hour)
+	session, other := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 	token := s.MustAcquire(session, "name")
 	lock := s.Connect()
+	// With a short lease, the session could expire before it has acquired the name.
+	lock.MustExec("UPDATE " + s.Table("session") + " SET expires_at = " + s.SQLTime(500*time.Millisecond) + " WHERE id = '" + session + "'")
 	s.lockRow(lock, "session", session)
 	renewed := s.startRenew(session)
 	s.WaitForLock(lock)
