@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,7 +110,7 @@ func TestCutOffAndTooLate(t *testing.T) {
 func TestManyRowsAreLocked(t *testing.T) {
 	s, first := newTestStore(t)
 	session := s.OpenSession(time.Hour)
-	names := []string{"a", "b", "c", "d"}
+	names := strings.Split("abcdefghijklmnopqrst", "")
 	outcomes, err := s.Acquire(s.Ctx, session, names, backend.AllOrNone)
 	if err != nil {
 		t.Fatal(err)
@@ -126,9 +127,9 @@ func TestManyRowsAreLocked(t *testing.T) {
 		lock.MustExec("SELECT * FROM simba_lease WHERE name = ? FOR UPDATE", names[i])
 	}
 	done := s.StartAcquire(s.Ctx, session, names...)
-	const hold = 1500 * time.Millisecond // less than lockTimeout
+	first.waitForLock()
+	hold := (Timeout + time.Second) / time.Duration(len(locks)) // far less than lockTimeout, so that the test may be late
 	for _, lock := range locks {
-		lock.waitForLock()
 		timer := time.NewTimer(hold)
 		select {
 		case r := <-done:
