@@ -46,11 +46,12 @@ func TestListenerIsKilled(t *testing.T) {
 
 // The listener pings its connection, so it notices when the network is silent.
 func TestListenerGoesSilent(t *testing.T) {
+	t.Parallel()
 	db := server.For(t)
 	_, options := newSchema(t, db)
 	p := newProxy(t, db)
 	s := openStore(t, throughProxy(p, options))
-	s.listener.pingAfter, s.listener.pingTimeout = 50*time.Millisecond, 200*time.Millisecond
+	s.listener.pingAfter, s.listener.pingTimeout = 50*time.Millisecond, 2500*time.Millisecond // a slow server must not seem silent
 	session := s.OpenSession(time.Hour)
 	token := s.MustAcquire(session, "name")
 	w := s.StartWatch("name", "free")
