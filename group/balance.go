@@ -19,6 +19,7 @@ func (g *group) balance(ctx actor.Context, v View) {
 	}
 	mine := g.limit(ctx, v, me)
 	g.snapshot.Members, g.snapshot.Partitions = countMembers(v), mine
+	g.publish()
 	wanted := make(map[int]bool, len(mine))
 	for _, p := range mine {
 		wanted[p] = true

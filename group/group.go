@@ -86,6 +86,7 @@ func (g *group) Receive(ctx actor.Context, msg actor.Message) {
 	g.handle(ctx, msg)
 	if g.machine.State() == Leaving && len(g.running) == 0 {
 		g.machine.Apply(ctx, AllStopped)
+		g.publish()
 		for _, ref := range g.leavers {
 			ctx.Send(ref, session.Done{})
 		}
@@ -227,6 +228,7 @@ func (g *group) lockEnded(ctx actor.Context, ref actor.Ref) {
 	}
 }
 
+// publish shows the snapshot. The member also calls it before a message that starts or resumes code of the user, which may read the snapshot at once.
 func (g *group) publish() {
 	g.snapshot.State = g.machine.State()
 	if g.View != nil {

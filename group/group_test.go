@@ -38,6 +38,7 @@ type harness struct {
 	owners  map[string]string   // the session that holds each name
 	note    *backend.NoteRequest
 	reads   []*actor.Request // not answered yet
+	aborted bool             // the member answers Leave although its partitions have not stopped
 }
 
 type fakeRef struct {
@@ -87,6 +88,7 @@ func (h *harness) Send(to actor.Ref, msg actor.Message) {
 	if ok {
 		msg = request.Message
 	}
+	h.checkPublished(msg)
 	switch m := msg.(type) {
 	case lock.Acquire:
 		if to.(*fakeRef).acquire = request; m.Once {
@@ -112,6 +114,22 @@ func (h *harness) Send(to actor.Ref, msg actor.Message) {
 	default:
 		_, name, _ := strings.Cut(fmt.Sprintf("%T", m), ".")
 		h.record("%s%v", name, m)
+	}
+}
+
+// checkPublished checks that the snapshot shows what a message says. The receiver may read it before the member's step has ended.
+func (h *harness) checkPublished(msg actor.Message) {
+	s, shown := h.view.Load(), true
+	switch m := msg.(type) {
+	case group.Start:
+		shown = slices.Contains(s.Partitions, m.Partition)
+	case group.Refused:
+		shown = s.LastErr == m.Err
+	case session.Done:
+		shown = s.State == group.Left || h.aborted
+	}
+	if !shown {
+		h.t.Errorf("the member sends %#v while its snapshot is %+v", msg, s)
 	}
 }
 
@@ -263,6 +281,7 @@ func TestMemberHandsOverAndAnswersEachCallerOnce(t *testing.T) {
 
 	h = newJoined(t, 0)
 	h.leave()
+	h.aborted = true
 	h.Tell(actor.Stopping{})
 	h.want(givesUpSeat + ", after 2s, Stop{0}, Done{}")
 }

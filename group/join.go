@@ -147,6 +147,7 @@ func (g *group) seatsRead(ctx actor.Context, seats, oldPartitions []backend.Hold
 // refuse ends the membership because of an error that does not pass.
 func (g *group) refuse(ctx actor.Context, err error) {
 	g.snapshot.LastErr = err
+	g.publish()
 	ctx.Send(g.Host, Refused{Err: err})
 	g.leave(ctx)
 }
