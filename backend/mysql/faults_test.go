@@ -195,7 +195,7 @@ func TestConnectionsAreSilent(t *testing.T) {
 			return err
 		},
 	} {
-		ctx, cancel := context.WithTimeout(s.Ctx, 100*time.Millisecond)
+		ctx, cancel := context.WithTimeout(s.Ctx, time.Second) // must not end before the call has a connection
 		defer cancel()
 		wantError(t, call(ctx), context.DeadlineExceeded)
 		if err := call(s.Ctx); err != nil {
@@ -215,7 +215,7 @@ func TestNetworkFails(t *testing.T) {
 	}, func() { drivertest.InjectNetworkFaults(networks) })
 }
 
-// Sessions that acquire overlapping batches in different orders do not cause deadlocks or lock timeouts.
+// Sessions that acquire overlapping batches in different orders do not cause deadlocks, and each call ends within [Timeout].
 func TestStressBatches(t *testing.T) {
 	// On a busy machine, 15 other calls can take longer than lockTimeout. A deadlock has an error of its own.
 	settings["innodb_lock_wait_timeout"] = seconds(drivertest.Timeout)

@@ -17,10 +17,11 @@ func TestFailedConnectionsAreNotReused(t *testing.T) {
 	namespace := newNamespace()
 	allowGrants(t, rawClient(t, server), namespace)
 	var unreachable atomic.Bool
-	dialed := make(chan struct{}, 100)
+	var dials, failed atomic.Int64
 	client := goredis.NewClient(&goredis.Options{Addr: server.Addr, Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if unreachable.Load() {
-			defer func() { dialed <- struct{}{} }()
+			dials.Add(1)
+			defer failed.Add(1)
 			time.Sleep(100 * time.Millisecond) // longer than the callers wait
 			return nil, errors.New("no route")
 		}
@@ -38,16 +39,15 @@ func TestFailedConnectionsAreNotReused(t *testing.T) {
 		t.Fatal(err)
 	}
 	restart(t, server) // ends all existing connections
-	for range 4 {
+	eventually(t, "four renewals have tried to connect", func() bool { // a context may end before that
 		ctx, cancel := context.WithTimeout(s.ctx, 10*time.Millisecond)
 		if _, err := s.Renew(ctx, session, 0, false); err == nil {
 			t.Error("a renewal has succeeded without a connection")
 		}
 		cancel()
-	}
-	for range 4 {
-		<-dialed
-	}
+		return dials.Load() >= 4
+	})
+	eventually(t, "the attempts to connect have failed", func() bool { return failed.Load() == dials.Load() })
 	time.Sleep(100 * time.Millisecond) // go-redis then has the failed connections in its pool
 	unreachable.Store(false)
 	for range 4 {

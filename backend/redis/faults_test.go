@@ -229,7 +229,7 @@ func TestCancelDuringCall(t *testing.T) {
 		timeout string
 		end     func(s *store) error
 	}{
-		{"200ms", func(*store) error { return nil }},
+		{"1s", func(*store) error { return nil }}, // the calls before the stall have this limit too
 		{"1h", func(s *store) error { return s.Close() }},
 	} {
 		ns := newNamespace()

@@ -156,7 +156,7 @@ func TestWatchAfterLostConnection(t *testing.T) {
 // Watch returns an error if the server stops answering without closing the connection.
 func TestWatchSilentServer(t *testing.T) {
 	s, p := openBehindProxy(t, shared.For(t), newNamespace())
-	s.pingInterval, s.pingTimeout = 200*time.Millisecond, 200*time.Millisecond
+	s.pingInterval, s.pingTimeout = 200*time.Millisecond, 2*time.Second
 	w := s.startWatch("free")
 	w.awaitVacant("free")
 	p.Stall()

@@ -40,11 +40,18 @@ func TestAnotherProcessHoldsTheLock(t *testing.T) {
 		"CloseSession": func(ctx context.Context) error { return s.CloseSession(ctx, session) },
 	}
 	for name, call := range calls {
-		ctx, cancel := context.WithTimeout(s.Ctx, 20*time.Millisecond)
-		err := call(ctx)
-		cancel()
+		const cause = "another process kept the file locked"
+		var err error
+		for timeout := 20 * time.Millisecond; timeout < 3*time.Second; timeout *= 2 { // a context may end before its call has reached the lock
+			ctx, cancel := context.WithTimeout(s.Ctx, timeout)
+			err = call(ctx)
+			cancel()
+			if !errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), cause) {
+				break
+			}
+		}
 		if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, backend.ErrExpired) ||
-			!strings.Contains(err.Error(), s.path) || !strings.Contains(err.Error(), "another process kept the file locked") {
+			!strings.Contains(err.Error(), s.path) || !strings.Contains(err.Error(), cause) {
 			t.Errorf("%s returned %v, want an error that names the file and the cause", name, err)
 		}
 	}
