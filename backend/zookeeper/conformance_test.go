@@ -17,9 +17,9 @@ func runConformance(t *testing.T, lease time.Duration, addresses []string, empty
 		t.Fatal(err)
 	}
 	next := 0
-	open := func(tb testing.TB, options Options) *Store {
+	open := func(tb testing.TB, options Options) *store {
 		next++
-		return openStore(tb, addresses[next%len(addresses):][:1], options).Store
+		return openStore(tb, addresses[next%len(addresses):][:1], options)
 	}
 	backendtest.Run(t, backendtest.Config{
 		Lease:    lease,
@@ -28,15 +28,18 @@ func runConformance(t *testing.T, lease time.Duration, addresses []string, empty
 			options := Options{Namespace: newNamespace()}
 			first := open(tb, options)
 			store := backendtest.Store{
-				Driver: first,
-				Peer:   func(tb testing.TB) backend.Driver { return open(tb, options) },
+				Driver: first.Store,
+				Peer:   func(tb testing.TB) backend.Driver { return open(tb, options).Store },
 				Reopen: func(tb testing.TB) backend.Driver {
 					first.Close()
-					return open(tb, options)
+					return open(tb, options).Store
 				},
 			}
 			if emptyServer != "" {
 				store.Wipe = func(tb testing.TB) backend.Driver {
+					// The transactions of other tests put the tokens of a new namespace ahead of the clock; see tokenBase.
+					last := time.UnixMicro(int64(first.mustAcquire(first.mustOpen(time.Minute).Session, "last")))
+					eventually(tb, "the clock has passed the last token", func() bool { return time.Since(last) > time.Millisecond })
 					first.Close()
 					return openStore(tb, []string{emptyServer}, options).Store
 				}

@@ -41,7 +41,8 @@ func (s *Store) readNamespace(ctx context.Context, cl *client) (namespaceInfo, e
 
 // tokenBase returns when the namespace was created, in microseconds since 1970, by the leader's clock. A token is the sum of this
 // time and the id of the transaction that acquired the lease. The ids increase while the ensemble keeps its data. If it loses
-// them, or another ensemble replaces it, the namespace is created again at a later time. So tokens always increase (R19).
+// them, or another ensemble replaces it, the namespace is created again at a later time. Then tokens increase (R19) if that
+// time is after the last token. The tokens of a new namespace are ahead of the clock, by 72 minutes for each election that the ensemble has had.
 func (n namespaceInfo) tokenBase() uint64 { return uint64(n.created) * 1000 }
 
 // withheldTime returns for how long a new session gets no lease in an undeclared namespace. sessionCreated is in milliseconds since
