@@ -39,6 +39,7 @@ func TestFailedConnectionsAreNotReused(t *testing.T) {
 		t.Fatal(err)
 	}
 	restart(t, server) // ends all existing connections
+
 	eventually(t, "four renewals have tried to connect", func() bool { // a context may end before that
 		ctx, cancel := context.WithTimeout(s.ctx, 10*time.Millisecond)
 		if _, err := s.Renew(ctx, session, 0, false); err == nil {
