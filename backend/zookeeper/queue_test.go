@@ -537,32 +537,74 @@ func TestNoGrantToEndedSession(t *testing.T) {
 	}
 }
 
+// setHeldLong decides whether a session has held a name for longer than longHold, however slow the machine is.
+func (s *store) setHeldLong(session, name string, long bool) {
+	sess := s.localSession(session)
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	shift := time.Hour
+	if long {
+		shift = -time.Second
+	}
+	sess.leases[name].entered = sess.leases[name].entered.Add(shift)
+}
+
+// After a long hold, the owner reads the queue first. That saves a refused transaction if a session waits, and costs a read if none does.
+func TestRequestsOfRelease(t *testing.T) {
+	t.Parallel()
+	requests := &requestCounter{}
+	s := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: newNamespace(), Dial: requests.dial})
+	other := openStore(t, s.servers, Options{Namespace: s.tree.root})
+	owner := s.mustOpen(10 * time.Minute).Session
+	s.awaitBackground()
+	for i, c := range []struct {
+		long, waits bool
+		want        int64
+	}{{false, false, 1}, {false, true, 3}, {true, false, 2}, {true, true, 2}} {
+		name := fmt.Sprint("name-", i)
+		token := s.mustAcquire(owner, name)
+		if c.waits {
+			other.newQueued(name)
+		}
+		s.setHeldLong(owner, name, c.long)
+		requests.Store(0)
+		s.mustRelease(owner, name, token)
+		if n := requests.Load(); n != c.want {
+			t.Errorf("%+v: the release took %d requests", c, n)
+		}
+	}
+}
+
 // The answers to a release that finds a queue are lost. The next renewal says whether the session still owns the name.
 func TestLostAnswersOfHandover(t *testing.T) {
 	t.Parallel()
 	s, p := openBehindProxy(t)
 	other := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: s.tree.root})
 	owner := s.mustOpen(10 * time.Minute).Session
+	s.awaitBackground()
+	lost := 0 // answers to transactions that the server has executed
 	for after := 0; after <= 300; after += 50 {
 		name := fmt.Sprint("name-", after)
 		lease := backend.Lease{Name: name, Token: s.mustAcquire(owner, name)}
 		next := other.newQueued(name)
+		s.setHeldLong(owner, name, true)
 		p.CutAnswers(after)
-		err := s.Release(s.timeoutContext(300*time.Millisecond), owner, []backend.Lease{lease})
+		err := s.Release(s.ctx, owner, []backend.Lease{lease})
 		p.Pass()
-		if err != nil {
-			if err := s.localSession(owner).client.awaitDeletions(s.ctx, []string{name}); err != nil {
-				t.Fatal(err)
-			}
-		}
 		listed := len(s.renewUntilAnswered(owner, 0, true).Leases) > 0
 		if h := other.holder(name); listed != (h.Session == owner) || listed && err == nil {
 			t.Fatalf("after %d bytes, Release returned %v, and the holder is %+v; the renewal lists the lease: %t", after, err, h, listed)
+		}
+		if err != nil && !listed {
+			lost++
 		}
 		s.mustRelease(owner, name, lease.Token)
 		if token := next.awaitTurn(name); token <= lease.Token {
 			t.Errorf("R19: token %d came after %d", token, lease.Token)
 		}
+	}
+	if lost == 0 {
+		t.Error("the test is broken: no answer to a transaction was lost")
 	}
 }
 
