@@ -288,3 +288,16 @@ func TestEndedSessionsLeaveNoRecords(t *testing.T) {
 		t.Errorf("the tables have %d rows, want at most 20", n)
 	}
 }
+
+// A new session removes an expired one, whichever of them has the greater id.
+func TestSweepFindsSmallerIDs(t *testing.T) {
+	c := &testClock{}
+	s := newStore(t, c.environment())
+	for range 20 {
+		s.OpenSession(time.Second)
+		if n := s.records("sessions"); n != 1 {
+			t.Fatalf("the table has %d sessions, want only the new one", n)
+		}
+		c.advance(time.Minute)
+	}
+}

@@ -69,8 +69,10 @@ const (
 	updateRevision = `UPDATE sessions SET revision = ? WHERE id = ?`
 	endSession     = `UPDATE sessions SET deadline = 0 WHERE id = ?`
 
-	// selectSweep selects a random sample of the sessions for tx.sweep: those whose ids follow a random one.
-	selectSweep = `SELECT id, lease, deadline FROM sessions WHERE id > ? ORDER BY id LIMIT 64`
+	// selectSweep selects a random sample of the sessions for tx.sweep: those whose ids follow a random one. After the last id,
+	// it continues with the first. Otherwise, a session with a small id would hardly ever be selected.
+	selectSweep = `SELECT id, lease, deadline FROM sessions WHERE id > ?1
+		UNION ALL SELECT id, lease, deadline FROM sessions WHERE id < ?1 LIMIT 64`
 
 	// These remove what an ended session has left: its places in queues, its ownership of up to a number of names for
 	// which no session waits, and its row if it owns no names any more.
