@@ -32,6 +32,7 @@ func (sess *session) recordOwned(state nameState) {
 		sess.revision = newRevision()
 	}
 	sess.leases[state.name] = state
+	delete(sess.free, state.name)
 	delete(sess.possible, state.name)
 }
 

@@ -199,6 +199,29 @@ func TestFreeNamesAreForgotten(t *testing.T) {
 	}
 }
 
+// A session wins a name together with another one, after it has released it once. What it remembers of that release must not change the token.
+func TestTokenStaysAfterAllOrNone(t *testing.T) {
+	kv := cas.NewMemory()
+	useOnce := func(name string) { // deletes the record of the name, and raises the floor
+		other := openDriver(t, kv, time.Hour)
+		other.release(other.acquire(name)...)
+		if err := other.CloseSession(t.Context(), other.session); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d := openDriver(t, kv, time.Hour)
+	d.release(d.acquire("a")...)
+	useOnce("a")
+	won, err := d.Acquire(t.Context(), d.session, []string{"a", "b"}, backend.AllOrNone)
+	if err != nil {
+		t.Fatal(err)
+	}
+	useOnce("c")
+	if again := d.acquire("a"); again[0].Token != won[0].Token {
+		t.Errorf("R30: acquired again, the name has token %d, want %d", again[0].Token, won[0].Token)
+	}
+}
+
 // slowKV delays the first call of Delete.
 type slowKV struct {
 	cas.KV
