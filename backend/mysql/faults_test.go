@@ -215,11 +215,8 @@ func TestNetworkFails(t *testing.T) {
 	}, func() { drivertest.InjectNetworkFaults(networks) })
 }
 
-// Sessions that acquire overlapping batches in different orders do not cause deadlocks, and each call ends within [Timeout].
+// Sessions that acquire overlapping batches in different orders do not cause deadlocks or lock timeouts.
 func TestStressBatches(t *testing.T) {
-	// On a busy machine, 15 other calls can take longer than lockTimeout. A deadlock has an error of its own.
-	settings["innodb_lock_wait_timeout"] = seconds(drivertest.Timeout)
-	defer func() { settings["innodb_lock_wait_timeout"] = seconds(lockTimeout) }()
 	url := newDatabase(t, server.For(t))
 	first, second := openStore(t, url), openStore(t, url)
 	drivertest.StressBatches(t, first, second)
