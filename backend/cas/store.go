@@ -12,7 +12,7 @@ import (
 )
 
 // ErrClosed is the error of calls to a closed [Store].
-var ErrClosed = errors.New("simba: cas: the store is closed")
+var ErrClosed = backend.NewError(backend.ErrClosed, "simba: cas: the store is closed")
 
 // Store keeps leases in a [KV]. It is safe for concurrent use, and all clients of a process can share one.
 type Store struct {

@@ -15,11 +15,11 @@ import (
 // Errors of this package. Errors that match one of them also name the endpoints and the namespace.
 var (
 	// ErrClosed means that the store was closed.
-	ErrClosed = errors.New("the store is closed")
+	ErrClosed = backend.NewError(backend.ErrClosed, "the store is closed")
 	// ErrURL means that a URL, an endpoint or an option is invalid.
-	ErrURL = errors.New("invalid configuration")
+	ErrURL = backend.NewError(backend.ErrURL, "invalid configuration")
 	// ErrPermission means that the user may not access the keys of the namespace, or that the password is wrong.
-	ErrPermission = errors.New("the cluster does not permit the operation")
+	ErrPermission = backend.NewError(backend.ErrPermission, "the cluster does not permit the operation")
 	// ErrConnection means that no member answered, or that the cluster had no leader. The outcome of the call is unknown.
 	ErrConnection = errors.New("no answer: the outcome is unknown")
 	// ErrRestored means that the cluster has older data than before, for example those of a restored backup. The session is not renewed

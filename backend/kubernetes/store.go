@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -17,11 +16,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
 )
 
 // ErrURL is the error for a URL or an option that is invalid.
-var ErrURL = errors.New("invalid configuration")
+var ErrURL = backend.NewError(backend.ErrURL, "invalid configuration")
 
 // Store keeps leases in one namespace. It is safe for concurrent use, and all clients of a process can share one.
 type Store struct {

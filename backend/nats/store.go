@@ -11,11 +11,12 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
 )
 
 // ErrURL is the error for a URL or an option that is invalid.
-var ErrURL = errors.New("invalid configuration")
+var ErrURL = backend.NewError(backend.ErrURL, "invalid configuration")
 
 // Store keeps leases in one bucket. It is safe for concurrent use, and all clients of a process can share one.
 type Store struct {

@@ -18,13 +18,13 @@ import (
 // server's message.
 var (
 	// ErrClosed means that the store was closed.
-	ErrClosed = errors.New("the store is closed")
+	ErrClosed = backend.NewError(backend.ErrClosed, "the store is closed")
 	// ErrNoSchema means that some or all of the tables and functions are missing.
 	ErrNoSchema = errors.New("the tables of Simba are missing; create them with simba migrate, or postgres.Migrate")
 	// ErrVersion means that another version of this package has created the tables.
-	ErrVersion = errors.New("the tables are those of another version of Simba")
+	ErrVersion = backend.NewError(backend.ErrVersion, "the tables are those of another version of Simba")
 	// ErrPrivilege means that the database user lacks a privilege.
-	ErrPrivilege = errors.New("the user lacks a privilege; docs/backends/postgres.md lists the privileges that it needs")
+	ErrPrivilege = backend.NewError(backend.ErrPermission, "the user lacks a privilege; docs/backends/postgres.md lists the privileges that it needs")
 	// ErrReadOnly means that the server is a replica, or refuses writes for another reason.
 	ErrReadOnly = errors.New("the server is read-only; connect to the primary, for example with target_session_attrs=read-write")
 	// ErrLocked means that another transaction has kept a row locked for too long. The call had no effect.

@@ -4,14 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/simba-go/simba/backend"
 )
 
 // Errors of this package. Errors that match one of them also name the server, and quote its answer.
 var (
 	// ErrClosed means that the store was closed.
-	ErrClosed = errors.New("the store is closed")
+	ErrClosed = backend.NewError(backend.ErrClosed, "the store is closed")
 	// ErrURL means that a URL is invalid.
-	ErrURL = errors.New("invalid Redis URL")
+	ErrURL = backend.NewError(backend.ErrURL, "invalid Redis URL")
 	// ErrNamespace means that a namespace is invalid.
 	ErrNamespace = errors.New("invalid namespace: want 1 to 128 characters of A-Z a-z 0-9 . _ : -")
 	// ErrCluster means that the server belongs to a cluster, but the client given to [New] is for a single server.
@@ -21,11 +23,11 @@ var (
 	// ErrEviction means that the server may delete keys of the store when its memory is full.
 	ErrEviction = errors.New("the server may evict leases when its memory is full; set maxmemory-policy to noeviction, or use another server")
 	// ErrVersion means that the version of the server, or the format of the stored keys, is not supported.
-	ErrVersion = errors.New("unsupported version")
+	ErrVersion = backend.NewError(backend.ErrVersion, "unsupported version")
 	// ErrLogin means that the user or the password is wrong or missing.
 	ErrLogin = errors.New("the user or the password is wrong or missing")
 	// ErrPermission means that the user lacks a permission that the store needs.
-	ErrPermission = errors.New("the user lacks a permission")
+	ErrPermission = backend.NewError(backend.ErrPermission, "the user lacks a permission")
 	// ErrReplica means that the server is a replica, which accepts no writes.
 	ErrReplica = errors.New("the server is a replica; connect to the master, or through Sentinel")
 	// ErrInherited means that [Store.Migrate] cannot declare the namespace new, because it has older sessions.

@@ -4,7 +4,6 @@ package s3
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -13,11 +12,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
 )
 
 // ErrURL is the error for a URL or an option that is invalid, and for a server that cannot keep leases.
-var ErrURL = errors.New("invalid configuration")
+var ErrURL = backend.NewError(backend.ErrURL, "invalid configuration")
 
 // Store keeps leases in one bucket. It is safe for concurrent use, and all clients of a process can share one.
 type Store struct{ *cas.Store }

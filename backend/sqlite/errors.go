@@ -5,13 +5,15 @@ import (
 	"fmt"
 
 	"modernc.org/sqlite"
+
+	"github.com/simba-go/simba/backend"
 )
 
 // Errors of a store. The returned errors match one of these with [errors.Is], and also contain the path of the
 // file and the error of SQLite or the operating system.
 var (
 	// ErrClosed is returned by calls after or during [Store.Close].
-	ErrClosed = errors.New("the store is closed")
+	ErrClosed = backend.NewError(backend.ErrClosed, "the store is closed")
 	// ErrNoFile says that there is no file, and that [MustExist] was given.
 	ErrNoFile = errors.New("there is no lease file yet; the first process that asks for a lease creates it")
 	// ErrNetwork says that the file is on a file system that other machines may use too. Their clocks differ, and
@@ -22,7 +24,7 @@ var (
 	// ErrForeign says that the file is the database of another application.
 	ErrForeign = errors.New("the database belongs to another application; choose another path")
 	// ErrVersion says that another version of this package wrote the file.
-	ErrVersion = errors.New("the file was made by another version of Simba")
+	ErrVersion = backend.NewError(backend.ErrVersion, "the file was made by another version of Simba")
 	// ErrReplaced says that the path no longer names the file that the store has open. Other processes do not see
 	// changes in the old file, so its sessions cannot be renewed. A new session uses the file that is at the path
 	// now.

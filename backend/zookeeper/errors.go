@@ -13,11 +13,11 @@ import (
 // Errors of this package. Errors that match one of them also name the servers and the namespace.
 var (
 	// ErrClosed means that the store was closed.
-	ErrClosed = errors.New("the store is closed")
+	ErrClosed = backend.NewError(backend.ErrClosed, "the store is closed")
 	// ErrURL means that a URL, a server address or an option is invalid.
-	ErrURL = errors.New("invalid configuration")
+	ErrURL = backend.NewError(backend.ErrURL, "invalid configuration")
 	// ErrPermission means that the user may not access the nodes of the namespace.
-	ErrPermission = errors.New("the access control list of a node forbids the operation; use the user that created the namespace")
+	ErrPermission = backend.NewError(backend.ErrPermission, "the access control list of a node forbids the operation; use the user that created the namespace")
 	// ErrConnection means that there was no connection, or that it failed. If the message does not say "not done", the outcome of
 	// the call is unknown.
 	ErrConnection = errors.New("no connection")

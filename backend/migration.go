@@ -1,0 +1,15 @@
+package backend
+
+// MigrateOptions are the options of MigrateURL, the function with which the package of each store
+// brings stored data up to date.
+type MigrateOptions struct {
+	// DryRun lists the steps that are needed, and changes nothing.
+	DryRun bool
+}
+
+// Migration is the result of comparing what is installed at a store with what this program needs.
+type Migration struct {
+	// Steps describes each change that was made, or that a dry run would make, such as "create the
+	// table queue". It is empty if the store was up to date.
+	Steps []string
+}
