@@ -29,6 +29,7 @@ var layers = []layer{
 	{pkg: "backend/memory", core: true, project: "actor backend"},
 	{pkg: "backend/backendtest", project: "actor backend backend/memory", outside: "pgregory.net/rapid"},
 	{pkg: "backend/internal/namelock"},
+	{pkg: "backend/internal/maxlease", project: "backend"},
 	{pkg: "backend/internal/pollwatch", project: "backend"},
 	{pkg: "backend/internal/drivertest", project: "backend internal/proxy internal/ratio"},
 	{pkg: "backend/sqlite", project: "actor backend backend/internal/pollwatch", outside: "modernc.org/sqlite golang.org/x/sys", tests: "backend/internal/drivertest"},
