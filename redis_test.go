@@ -66,9 +66,7 @@ func TestOneLeaderOnRedis(t *testing.T) {
 		name   = "leader"
 	)
 	server, err := servers.Redis()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	terms := &termSet{}
 	var proxies []*proxy.Proxy
@@ -141,9 +139,7 @@ func TestOneLeaderOnRedis(t *testing.T) {
 // Migrate, which declares the namespace new, the first attempt succeeds.
 func TestFirstLockOnRedis(t *testing.T) {
 	server, err := servers.Redis()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	store, err := redis.Open(t.Context(), server.URL)
 	if err != nil {

@@ -27,11 +27,7 @@ const namespace = "bench"
 
 func startKubernetes(rtt time.Duration) (*store, error) {
 	klog.SetSlogLogger(slog.New(slog.DiscardHandler))
-	program, err := servers.Build("../backend/kubernetes/testserver", "testserver")
-	if err != nil {
-		return nil, err
-	}
-	server, err := atDistance(rtt)(servers.KubeAPIServer(program))
+	server, err := atDistance(rtt)(servers.KubeAPIServer())
 	if err != nil {
 		return nil, err
 	}

@@ -141,11 +141,7 @@ func startNATS(context.Context) (*store, error) {
 }
 
 func startKubernetes(context.Context) (*store, error) {
-	program, err := servers.Build("../backend/kubernetes/testserver", "testserver")
-	if err != nil {
-		return nil, err
-	}
-	server, err := servers.KubeAPIServer(program)
+	server, err := servers.KubeAPIServer()
 	s, err := onServer(server, err)
 	if err != nil {
 		return nil, err

@@ -125,9 +125,7 @@ func TestGroup(t *testing.T) {
 		start, args = servers.Postgres, []string{"-c", "max_connections=200"} // a process has up to 7
 	}
 	server, err := start(args...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { server.Stop() })
 	if err := migrate(t.Context(), server.URL); err != nil {
 		t.Fatal(err)

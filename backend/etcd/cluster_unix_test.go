@@ -31,9 +31,7 @@ func suspend(tb testing.TB, server *servers.Server, d time.Duration) {
 func TestServerFaults(t *testing.T) {
 	t.Parallel()
 	server, err := startServer(noSync)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	drivertest.Contend(t, func(int) backend.Driver {
 		return openStore(t, Options{}, server.Addr).Store

@@ -42,13 +42,9 @@ func startServer(settings ...string) (*servers.Server, error) {
 func startCluster(tb testing.TB) []*servers.Server {
 	tb.Helper()
 	program, err := serverProgram()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	servers.Check(tb, err)
 	members, err := servers.EtcdCluster(program, 3, noSync)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	servers.Check(tb, err)
 	tb.Cleanup(func() {
 		for _, member := range members {
 			if err := member.Stop(); err != nil {

@@ -8,15 +8,14 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/servers"
 )
 
 // A server starts with older data. Its revisions go back, but tokens increase. Sessions that notice it are not renewed any more, and expire.
 func TestOlderData(t *testing.T) {
 	t.Parallel()
 	server, err := startServer(noSync)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	options := Options{Namespace: newNamespace()}
 	s := openStore(t, options, server.Addr)
@@ -67,9 +66,7 @@ func TestOlderData(t *testing.T) {
 func TestRevisionsRepeatAfterLoss(t *testing.T) {
 	t.Parallel()
 	server, err := startServer(noSync)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	old := openStore(t, Options{}, server.Addr)
 	old.MustAcquire(old.OpenSession(maxLease), "name")

@@ -13,8 +13,8 @@ import (
 
 // The process of a real API server is suspended, so that requests and watches hang, and are answered late.
 func TestSuspendedServer(t *testing.T) {
-	if *kubeAPIServer == "" {
-		t.Skip("needs a real API server: make kubernetes")
+	if !*kubeAPIServer {
+		t.Skip("needs a real API server: make matrix")
 	}
 	s, _, _ := startOwnServer(t)
 	server := s.(realServer)

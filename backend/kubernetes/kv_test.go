@@ -319,8 +319,8 @@ func TestErrors(t *testing.T) {
 
 // In a namespace without the role, the error says what to add.
 func TestMissingRole(t *testing.T) {
-	if *kubeAPIServer == "" {
-		t.Skip("needs a real API server: make kubernetes")
+	if !*kubeAPIServer {
+		t.Skip("needs a real API server: make matrix")
 	}
 	options := startServer(t).newNamespace(t)
 	options.Namespace = "default"

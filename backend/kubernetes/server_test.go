@@ -17,14 +17,10 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-var kubeAPIServer = flag.String("kube-apiserver", "", "run the tests on a real API server: the `path` of the program that testserver builds, see make kubernetes")
-
-func startKubeAPIServer(...string) (*servers.Server, error) {
-	return servers.KubeAPIServer(*kubeAPIServer)
-}
+var kubeAPIServer = flag.Bool("kube-apiserver", false, "run all tests on a real API server, as make matrix does")
 
 // sharedServer is the real API server of all tests that do not stop it.
-var sharedServer = servers.Share(startKubeAPIServer)
+var sharedServer = servers.Share(servers.KubeAPIServer)
 
 func TestMain(m *testing.M) {
 	drivertest.RunInParallel()
@@ -42,7 +38,7 @@ var namespaces atomic.Int64
 // startServer returns a server, which the test may share with others.
 func startServer(tb testing.TB) server {
 	tb.Helper()
-	if *kubeAPIServer != "" {
+	if *kubeAPIServer {
 		return realServer{sharedServer.For(tb)}
 	}
 	address, _ := newAPIServer().start(tb, "127.0.0.1:0")
@@ -52,15 +48,13 @@ func startServer(tb testing.TB) server {
 // startOwnServer returns a server that the test may stop and start again.
 func startOwnServer(tb testing.TB) (s server, stop, start func()) {
 	tb.Helper()
-	if *kubeAPIServer == "" {
+	if !*kubeAPIServer {
 		small := newAPIServer()
 		address, end := small.start(tb, "127.0.0.1:0")
 		return smallServer(address), func() { end() }, func() { _, end = small.start(tb, address) }
 	}
-	own, err := startKubeAPIServer()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	own, err := servers.KubeAPIServer()
+	servers.Check(tb, err)
 	tb.Cleanup(func() {
 		if err := own.Stop(); err != nil {
 			tb.Error(err)

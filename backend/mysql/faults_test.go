@@ -25,9 +25,7 @@ func contend(t *testing.T, url func(i int) string, inject func()) {
 func TestServerIsKilled(t *testing.T) {
 	t.Parallel()
 	db, err := startMariaDB()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { db.Stop() })
 	url := newDatabase(t, db)
 	contend(t, func(int) string { return url }, func() {

@@ -19,7 +19,7 @@ import (
 // startMariaDB starts a server that passes commits to the operating system at once, so that they
 // survive when the server is killed.
 func startMariaDB(args ...string) (*servers.Server, error) {
-	return servers.MariaDB(append([]string{"--innodb-flush-log-at-trx-commit=2"}, args...)...)
+	return servers.MariaDBOrMySQL(append([]string{"--innodb-flush-log-at-trx-commit=2"}, args...)...)
 }
 
 var server = servers.Share(startMariaDB)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/servers"
 )
 
 // Several processes may migrate at the same time, and while the tables are in use.
@@ -206,9 +207,7 @@ func TestPrivileges(t *testing.T) {
 // becomes read-only later, calls return ErrReadOnly.
 func TestUnsuitableServers(t *testing.T) {
 	db, err := startMariaDB("--sysdate-is-now")
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { db.Stop() })
 	_, err = Open(drivertest.Context(t), newDatabase(t, db))
 	wantError(t, err, ErrClock)
@@ -283,9 +282,7 @@ func TestURL(t *testing.T) {
 // The store does not depend on the server's defaults.
 func TestUnusualServerDefaults(t *testing.T) {
 	db, err := startMariaDB("--completion-type=CHAIN", "--autocommit=0", "--innodb-force-primary-key=ON", "--init-connect=SET sql_safe_updates=1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer db.Stop()
 	root := connect(t, "mysql://root@"+db.Addr+"/simba")
 	for _, statement := range []string{

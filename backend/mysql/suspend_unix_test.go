@@ -3,6 +3,7 @@
 package mysql
 
 import (
+	"github.com/simba-go/simba/internal/servers"
 	"math/rand/v2"
 	"syscall"
 	"testing"
@@ -13,9 +14,7 @@ import (
 func TestServerIsSuspended(t *testing.T) {
 	t.Parallel()
 	db, err := startMariaDB()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { db.Stop() })
 	url := newDatabase(t, db)
 	contend(t, func(int) string { return url }, func() {

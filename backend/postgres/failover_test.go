@@ -22,9 +22,7 @@ type failover struct {
 func newFailover(t *testing.T) *failover {
 	t.Helper()
 	primary, err := servers.Postgres()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { primary.Stop() })
 	url, options := newSchema(t, primary)
 	s := openStore(t, url)
@@ -32,9 +30,7 @@ func newFailover(t *testing.T) *failover {
 	s.MustAcquireMany(f.session, 300)
 	f.withoutLost = s.MustRenew(f.session)
 	replica, err := servers.PostgresReplica(primary)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { replica.Stop() })
 	conn := connect(t, replica)
 	connections := func() int64 { return conn.QueryNumber("SELECT count(*) FROM pg_stat_wal_receiver") }

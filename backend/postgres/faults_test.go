@@ -23,9 +23,7 @@ func contend(t *testing.T, url func(i int) string, inject func()) {
 func TestServerIsKilled(t *testing.T) {
 	t.Parallel()
 	db, err := servers.Postgres()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { db.Stop() })
 	url, _ := newSchema(t, db)
 	contend(t, func(int) string { return url }, func() {
@@ -134,18 +132,14 @@ func TestExhaustedPool(t *testing.T) {
 func TestReplica(t *testing.T) {
 	t.Parallel()
 	primary, err := servers.Postgres()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { primary.Stop() })
 	url, options := newSchema(t, primary)
 	s := openStore(t, url)
 	session := s.OpenSession(time.Hour)
 	token := s.MustAcquire(session, "name")
 	replica, err := servers.PostgresReplica(primary)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() { replica.Stop() })
 	_, err = Open(drivertest.Context(t), replica.URL+"&simba_schema="+options.Schema)
 	wantError(t, err, ErrReadOnly)

@@ -28,9 +28,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(servers.StopAfter(m, shared)
 func startServer(tb testing.TB, args ...string) *servers.Server {
 	tb.Helper()
 	server, err := servers.Redis(args...)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	servers.Check(tb, err)
 	tb.Cleanup(func() {
 		if err := server.Stop(); err != nil {
 			tb.Error(err)

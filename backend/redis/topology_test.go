@@ -40,9 +40,7 @@ type cluster struct {
 
 func startCluster(t *testing.T) *cluster {
 	nodes, err := servers.RedisCluster()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() {
 		for _, node := range nodes {
 			if err := node.Stop(); err != nil {
@@ -281,9 +279,7 @@ func startPair(t *testing.T) replicatedPair {
 func TestFailover(t *testing.T) {
 	p := startPair(t)
 	sentinel, err := servers.RedisSentinel(p.master)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() {
 		if err := sentinel.Stop(); err != nil {
 			t.Error(err)

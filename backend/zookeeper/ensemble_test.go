@@ -43,9 +43,7 @@ func (q *ensemble) start(tb testing.TB, route servers.Route) {
 	})
 	var err error
 	q.Ensemble, err = servers.NewEnsemble(3, route, fmt.Sprintf("tickTime=%d", tick.Milliseconds()), longSessions)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	servers.Check(tb, err)
 }
 
 func (q *ensemble) route(from, to int, address string) string {

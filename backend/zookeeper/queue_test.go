@@ -299,9 +299,7 @@ func TestQueueAfterRestartWithOlderData(t *testing.T) {
 	t.Parallel()
 	data, saved := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "saved")
 	server, err := servers.ZooKeeper(longSessions, "dataDir="+data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	s := openStore(t, []string{server.Addr}, Options{Namespace: newNamespace()})
 	first := s.mustOpen(10 * time.Minute).Session

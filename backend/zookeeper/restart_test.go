@@ -17,9 +17,7 @@ func TestRestartWithOlderData(t *testing.T) {
 	t.Parallel()
 	data, saved := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "saved")
 	server, err := servers.ZooKeeper(longSessions, "dataDir="+data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	s := openStore(t, []string{server.Addr}, Options{Namespace: newNamespace()})
 	session := s.mustOpen(time.Minute).Session

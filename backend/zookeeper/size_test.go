@@ -16,9 +16,7 @@ import (
 func TestLargestTransactions(t *testing.T) {
 	t.Parallel()
 	server, err := servers.ZooKeeper(longSessions)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	namespace := "/" + strings.Repeat("n", maxNamespace-1)
 	s := openStore(t, []string{server.Addr}, Options{Namespace: namespace, User: strings.Repeat("u", maxUser), Password: "p"})

@@ -98,9 +98,7 @@ func TestTLS(t *testing.T) {
 		fmt.Sprintf("secureClientPort=%d", secure.Port), "secureClientPortAddress=127.0.0.1",
 		"ssl.keyStore.location="+i.path("server.pem"), "ssl.trustStore.location="+i.path("ca-cert.pem"), "ssl.clientAuth=need",
 	)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()

@@ -44,13 +44,9 @@ func TestNATS(t *testing.T) {
 // TestEtcd: the commands work on an etcd server.
 func TestEtcd(t *testing.T) {
 	program, err := servers.Build("../../backend/etcd/testserver", "testserver")
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	s, err := servers.Etcd(program)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer s.Stop()
 	checkCommands(t, s.URL)
 }

@@ -21,7 +21,10 @@ import (
 
 var postgres = servers.Share(servers.Postgres)
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(servers.StopAfter(m, postgres)) }
+func TestMain(m *testing.M) {
+	servers.SkipExamplesWithout(postgres)
+	goleak.VerifyTestMain(servers.StopAfter(m, postgres))
+}
 
 var accounts = fencepgx.Column{Table: "account", Key: "id", Token: "token"}
 

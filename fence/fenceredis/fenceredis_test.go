@@ -24,7 +24,10 @@ var (
 	cluster = servers.Share(servers.Redis, "--cluster-enabled", "yes")
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(servers.StopAfter(m, single, cluster)) }
+func TestMain(m *testing.M) {
+	servers.SkipExamplesWithout(single)
+	goleak.VerifyTestMain(servers.StopAfter(m, single, cluster))
+}
 
 // client returns a client for an empty server.
 func client(t testing.TB, configure ...func(*redis.Options)) *redis.Client {

@@ -42,8 +42,8 @@ func NewEnsemble(n int, route Route, settings ...string) (*Ensemble, error) {
 }
 
 func newPeer() (p peer, err error) {
-	if p.quorum, err = freePort(); err == nil {
-		p.election, err = freePort()
+	if p.quorum, err = FreePort(); err == nil {
+		p.election, err = FreePort()
 	}
 	return p, err
 }

@@ -9,9 +9,7 @@ import (
 // TestEnsemble: the ensemble elects another leader when one is killed, and accepts it back.
 func TestEnsemble(t *testing.T) {
 	e, err := NewEnsemble(3, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	defer e.Stop()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()

@@ -13,12 +13,16 @@ import (
 // Etcd starts an etcd server with one member. program is that of backend/etcd/testserver. settings, as "name: value",
 // are appended to the configuration.
 func Etcd(program string, settings ...string) (*Server, error) {
-	return start(etcd(program, func(s *Server) []string {
+	return start(singleEtcd(program, settings...))
+}
+
+func singleEtcd(program string, settings ...string) serverSpec {
+	return etcd(program, func(s *Server) []string {
 		// The member has no others to talk to, so its own address does not matter.
 		return append([]string{
 			"listen-peer-urls: http://127.0.0.1:0", "initial-advertise-peer-urls: http://127.0.0.1:1", "initial-cluster: default=http://127.0.0.1:1",
 		}, settings...)
-	}))
+	})
 }
 
 // etcd returns the spec. It calls settings once the server has a port.
@@ -62,7 +66,7 @@ func EtcdCluster(program string, n int, settings ...string) ([]*Server, error) {
 	peers := make([]string, n)
 	members := make([]string, n)
 	for i := range n {
-		port, err := freePort()
+		port, err := FreePort()
 		if err != nil {
 			return nil, err
 		}

@@ -3,8 +3,12 @@ package servers
 import (
 	"bytes"
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,20 +17,57 @@ import (
 	"strconv"
 )
 
-// KubeAPIServer starts an API server of Kubernetes, with an etcd server in the same process. program is the path of the program that
-// backend/kubernetes/testserver builds.
-func KubeAPIServer(program string) (*Server, error) {
+// KubeAPIServer starts an API server of Kubernetes and an etcd server for it. The token "admin" may
+// do everything. args are appended to its command line.
+func KubeAPIServer(args ...string) (*Server, error) {
+	spec := singleEtcd("etcd", "logger: zap")
+	spec.conda = KubeEtcdPackage
+	spec.args = func(*Server) []string { return []string{"--config-file", "etcd.yaml"} }
+	storage, err := start(spec)
+	if err != nil {
+		return nil, err
+	}
 	return start(serverSpec{
-		program:    program,
-		aliases:    []string{program},
+		program:    "kube-apiserver",
+		conda:      KubernetesPackage,
+		storage:    storage,
 		stopSignal: os.Kill,
-		args:       func(s *Server) []string { return []string{strconv.Itoa(s.port)} },
-		url:        func(s *Server) string { return "https://" + s.Addr },
+		prepare:    writeKubeCredentials,
+		args: func(s *Server) []string {
+			return append([]string{
+				"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port=" + strconv.Itoa(s.port),
+				"--cert-dir=.", "--etcd-servers=http://" + storage.Addr,
+				"--authorization-mode=RBAC", "--token-auth-file=" + kubeTokens,
+				"--service-account-issuer=https://kubernetes.default.svc",
+				"--service-account-key-file=" + kubeSigningKey, "--service-account-signing-key-file=" + kubeSigningKey,
+				"--service-cluster-ip-range=10.0.0.0/24",
+				"--endpoint-reconciler-type=none", // it refuses addresses of the loopback interface
+			}, args...)
+		},
+		url: func(s *Server) string { return "https://" + s.Addr },
 		ping: func(ctx context.Context, s *Server) error {
 			_, err := s.KubeCall(ctx, "GET", "/readyz", "")
 			return err
 		},
 	})
+}
+
+const kubeTokens, kubeSigningKey = "tokens.csv", "service-accounts.key"
+
+func writeKubeCredentials(_ context.Context, s *Server) error {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	der, err := x509.MarshalECPrivateKey(key) // the server cannot take the public key from PKCS #8
+	if err != nil {
+		return err
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})
+	if err := os.WriteFile(s.Path(kubeSigningKey), text, 0o600); err != nil {
+		return err
+	}
+	return os.WriteFile(s.Path(kubeTokens), []byte("admin,admin,admin,system:masters\n"), 0o600)
 }
 
 // KubeCertificate returns the certificate of an API server, in the PEM format.

@@ -1,7 +1,8 @@
 // Package servers starts database servers for tests. Each runs on a free port of the loopback interface, in a temporary folder, as a
 // child process that the test may kill. No other state of the machine changes.
 //
-// If the program of a server is missing, the error names its Debian package. Tests fail in that case: they never skip a server.
+// Programs come from Debian or from conda-forge (see [Package]). Tests pass the error of a start to
+// [Check], which decides whether to skip or to fail.
 package servers
 
 import (
@@ -14,7 +15,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,7 +22,7 @@ import (
 )
 
 // timeout is how long a server may take to answer, and to end.
-const timeout = time.Minute
+const timeout = 3 * time.Minute
 
 // Server is a running server of a test.
 type Server struct {
@@ -45,6 +45,8 @@ type serverSpec struct {
 	program      string
 	aliases      []string // other names of the program, and patterns of its path
 	pkg          string   // the Debian package
+	conda        Package  // the package of conda-forge, if Debian has none
+	storage      *Server  // holds the data, and starts and ends with the server
 	unprivileged bool     // the server refuses to run as root
 	prepare      func(ctx context.Context, s *Server) error
 	config       func(s *Server) (name, text string) // a file in the folder of the server, written once the port is known
@@ -58,6 +60,9 @@ type serverSpec struct {
 const attempts = 3
 
 func start(spec serverSpec) (*Server, error) {
+	if short() {
+		return nil, errShort
+	}
 	s := &Server{spec: spec}
 	err := s.setUp()
 	if err != nil {
@@ -69,6 +74,9 @@ func start(spec serverSpec) (*Server, error) {
 
 // Build builds a tool of the module in dir, unless it is in the build cache. It returns the path of the program.
 func Build(dir, tool string) (program string, err error) {
+	if short() {
+		return "", errShort
+	}
 	build := exec.Command("go", "tool", "-n", tool)
 	build.Dir = dir
 	path, err := build.Output()
@@ -118,7 +126,7 @@ func (s *Server) setUp() (err error) {
 		}
 	}
 	for range attempts {
-		if s.port, err = freePort(); err != nil {
+		if s.port, err = FreePort(); err != nil {
 			return err
 		}
 		s.Addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(s.port))
@@ -145,6 +153,11 @@ func (s *Server) configure() error {
 func (s *Server) Start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if storage := s.spec.storage; storage != nil && !storage.Running() {
+		if err := storage.Start(ctx); err != nil {
+			return err
+		}
+	}
 	log, err := os.OpenFile(s.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -195,19 +208,37 @@ func (s *Server) ping(ctx context.Context) error {
 	return s.spec.ping(ctx, s)
 }
 
+// Running reports whether the process of the server exists.
+func (s *Server) Running() bool {
+	select {
+	case <-s.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// Path returns the path of a file in the server's folder.
+func (s *Server) Path(name string) string { return filepath.Join(s.dir, name) }
+
+// Port returns the port of Addr.
+func (s *Server) Port() int { return s.port }
+
 // Pid returns the process id of the server.
 func (s *Server) Pid() int { return s.cmd.Process.Pid }
 
 // Kill ends the server with SIGKILL, like a crash, and waits until it has ended.
-func (s *Server) Kill() { s.end(os.Kill) }
+func (s *Server) Kill() {
+	s.end(os.Kill)
+	if s.spec.storage != nil {
+		s.spec.storage.Kill()
+	}
+}
 
 // Stop ends the server and removes its data. It may be called again.
 func (s *Server) Stop() error {
 	s.end(s.spec.stopSignal)
-	if s.dir == "" {
-		return nil
-	}
-	return os.RemoveAll(s.dir)
+	return errors.Join(os.RemoveAll(s.dir), stopAll([]*Server{s.spec.storage}))
 }
 
 func (s *Server) end(by os.Signal) {
@@ -226,12 +257,18 @@ func (s *Server) end(by os.Signal) {
 // Save copies the data of the server. The function that it returns replaces the data by the copy, like the restoring of a backup. The
 // server must have ended before both calls.
 func (s *Server) Save() (restore func() error, err error) {
+	if s.spec.storage != nil {
+		return s.spec.storage.Save()
+	}
 	data, saved := filepath.Join(s.dir, "data"), filepath.Join(s.dir, "saved")
 	return func() error { return copyFolder(saved, data) }, copyFolder(data, saved)
 }
 
 // Wipe deletes the data of the server, which must have ended. After Start, it is like a new server at the same address.
 func (s *Server) Wipe(ctx context.Context) error {
+	if s.spec.storage != nil {
+		return s.spec.storage.Wipe(ctx)
+	}
 	if err := os.RemoveAll(filepath.Join(s.dir, "data")); err != nil || s.spec.prepare == nil {
 		return err
 	}
@@ -287,22 +324,6 @@ func (s *Server) log() string {
 	return string(text[max(0, len(text)-2000):])
 }
 
-// find returns the path of the server's program.
-func (spec serverSpec) find() (string, error) {
-	for _, name := range append([]string{spec.program}, spec.aliases...) {
-		if !filepath.IsAbs(name) {
-			if path, err := exec.LookPath(name); err == nil {
-				return path, nil
-			}
-			continue
-		}
-		if paths, _ := filepath.Glob(name); len(paths) > 0 {
-			return slices.Max(paths), nil
-		}
-	}
-	return "", fmt.Errorf("the program is not installed; on Debian: apt-get install %s", spec.pkg)
-}
-
 // folder creates a temporary folder that belongs to the user of the server.
 func folder(user bool) (string, error) {
 	dir, err := os.MkdirTemp("", "simba-server-")
@@ -313,13 +334,4 @@ func folder(user bool) (string, error) {
 		return "", errors.Join(err, os.RemoveAll(dir))
 	}
 	return dir, nil
-}
-
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
 }

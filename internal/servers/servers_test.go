@@ -2,6 +2,7 @@ package servers
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -14,12 +15,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // TestServers: each server answers, starts again on the same port after Kill, and leaves no files behind.
 func TestServers(t *testing.T) {
-	for name, start := range map[string]func(...string) (*Server, error){"Redis": Redis, "Postgres": Postgres, "MariaDB": MariaDB, "ZooKeeper": ZooKeeper} {
+	for name, start := range map[string]func(...string) (*Server, error){"Redis": Redis, "Postgres": Postgres, "MariaDB": MariaDB, "MySQL": MySQL, "ZooKeeper": ZooKeeper} {
 		t.Run(name, func(t *testing.T) {
 			s, err := start()
-			if err != nil {
-				t.Fatal(err)
-			}
+			Check(t, err)
 			defer s.Stop()
 			if err := s.ping(t.Context()); err != nil {
 				t.Fatal(err)
@@ -54,14 +53,10 @@ func TestServers(t *testing.T) {
 // TestPostgresReplica: a replica accepts connections and refuses writes.
 func TestPostgresReplica(t *testing.T) {
 	primary, err := Postgres()
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	defer primary.Stop()
 	replica, err := PostgresReplica(primary)
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	defer replica.Stop()
 	conn, err := pgx.Connect(t.Context(), replica.URL)
 	if err != nil {
@@ -76,14 +71,10 @@ func TestPostgresReplica(t *testing.T) {
 // TestPgBouncer: the pooler answers only while its server does.
 func TestPgBouncer(t *testing.T) {
 	server, err := Postgres()
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	defer server.Stop()
 	pooler, err := PgBouncer(server)
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	defer pooler.Stop()
 	if err := pooler.ping(t.Context()); err != nil {
 		t.Fatal(err)
@@ -91,13 +82,6 @@ func TestPgBouncer(t *testing.T) {
 	server.Kill()
 	if err := pooler.ping(t.Context()); err == nil {
 		t.Error("the pooler answers without its server")
-	}
-}
-
-func TestMissingProgram(t *testing.T) {
-	_, err := start(serverSpec{program: "no-such-server", aliases: []string{"/no/such/*"}, pkg: "the-package"})
-	if err == nil || !strings.Contains(err.Error(), "apt-get install the-package") {
-		t.Fatalf("got %v, want the name of the package", err)
 	}
 }
 
@@ -109,15 +93,13 @@ func TestInvalidOption(t *testing.T) {
 		t.Fatal("the server has started with an invalid option")
 	}
 	if !strings.Contains(err.Error(), "no-such-option") {
-		t.Errorf("the error does not contain the output of the server: %v", err)
+		Check(t, fmt.Errorf("the error does not contain the output of the server: %w", err))
 	}
 }
 
 func TestNoAnswer(t *testing.T) {
 	s, err := Redis()
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	defer s.Stop()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -130,9 +112,7 @@ func TestNoAnswer(t *testing.T) {
 // TestRedisCluster: each node knows all slots.
 func TestRedisCluster(t *testing.T) {
 	nodes, err := RedisCluster()
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	for _, node := range nodes {
 		state, err := node.redisCommand(t.Context(), "CLUSTER INFO")
 		if err != nil || !strings.Contains(state, "cluster_slots_ok:16384") {
@@ -146,14 +126,10 @@ func TestRedisCluster(t *testing.T) {
 
 func TestRedisSentinel(t *testing.T) {
 	master, err := Redis()
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	defer master.Stop()
 	sentinel, err := RedisSentinel(master)
-	if err != nil {
-		t.Fatal(err)
-	}
+	Check(t, err)
 	defer sentinel.Stop()
 	state, err := sentinel.redisCommand(t.Context(), "INFO sentinel")
 	if err != nil || !strings.Contains(state, "master0:name=mymaster,status=ok,address="+master.Addr) {

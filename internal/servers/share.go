@@ -25,13 +25,11 @@ func (s *Shared) Get() (*Server, error) {
 	return s.server, s.err
 }
 
-// For returns the server. It fails the test if the server did not start.
+// For returns the server. If it did not start, the test ends as in [Check].
 func (s *Shared) For(tb testing.TB) *Server {
 	tb.Helper()
 	server, err := s.Get()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	Check(tb, err)
 	return server
 }
 

@@ -30,7 +30,7 @@ func zookeeper(settings func(s *Server) []string) serverSpec {
 		stopSignal: os.Kill,
 		prepare: func(context.Context, *Server) error {
 			if _, err := os.Stat(zookeeperJar); err != nil {
-				return fmt.Errorf("the server is not installed; on Debian: apt-get install libzookeeper-java: %w", err)
+				return fmt.Errorf("%w; on Debian: apt-get install libzookeeper-java", ErrMissing)
 			}
 			return nil
 		},

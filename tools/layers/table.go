@@ -37,6 +37,7 @@ var layers = []layer{
 	{pkg: "backend/cas", project: "actor backend backend/internal/namelock backend/internal/pollwatch", tests: ". term backend/internal/drivertest"},
 	{pkg: "backend/internal/sqlstore", project: "backend backend/internal/pollwatch"},
 	{pkg: "internal/servers", outside: "github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql"},
+	{pkg: "internal/servers/install", project: "internal/servers"},
 	{pkg: "backend/kubernetes", project: "backend backend/cas", tests: "backend/internal/drivertest internal/proxy internal/servers"},
 	{pkg: "backend/postgres", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore", outside: "github.com/jackc/pgx/v5",
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},

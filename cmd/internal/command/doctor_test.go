@@ -65,9 +65,7 @@ func TestDoctor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			server, err := test.start()
-			if err != nil {
-				t.Fatal(err)
-			}
+			servers.Check(t, err)
 			defer server.Stop()
 			w := newTestEnv(t)
 			w.env = append(w.env, "SIMBA_STORE="+fmt.Sprintf(test.url, server.Addr))
@@ -91,23 +89,17 @@ func TestDoctorFindsMistakes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	redis, err := servers.Redis("--maxmemory-policy", "allkeys-lru")
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer redis.Stop()
 	if f := w.doctor(exitUnavailable, "--store", "redis://"+redis.Addr)["store"]; !strings.Contains(f.Text, "set maxmemory-policy to noeviction") {
 		t.Errorf("eviction: got %+v", f)
 	}
 
 	postgres, err := servers.Postgres("-c", "fsync=off")
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer postgres.Stop()
 	pooler, err := servers.PgBouncer(postgres)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer pooler.Stop()
 	const url = "postgres://postgres@%s/postgres?sslmode=disable"
 	w.mustMigrate(fmt.Sprintf(url, postgres.Addr))

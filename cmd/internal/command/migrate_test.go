@@ -21,9 +21,7 @@ func TestMigrate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			server, err := c.start()
-			if err != nil {
-				t.Fatal(err)
-			}
+			servers.Check(t, err)
 			defer server.Stop()
 			url := c.url(server.Addr)
 			w := newTestEnv(t)

@@ -11,9 +11,7 @@ import (
 func startRedis(t *testing.T) (*testEnv, *servers.Server) {
 	t.Helper()
 	server, err := servers.Redis("--requirepass", "tiger")
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	t.Cleanup(func() {
 		if err := server.Stop(); err != nil {
 			t.Error(err)

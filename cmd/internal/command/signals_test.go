@@ -40,9 +40,7 @@ func TestSignalFreesLease(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			server, err := start()
-			if err != nil {
-				t.Fatal(err)
-			}
+			servers.Check(t, err)
 			defer server.Stop()
 			url := server.URL
 			switch name {

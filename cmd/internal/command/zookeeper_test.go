@@ -15,9 +15,7 @@ import (
 func TestZooKeeperGrantsLess(t *testing.T) {
 	t.Parallel()
 	server, err := servers.ZooKeeper("maxSessionTimeout=6000")
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	w := newTestEnv(t)
 	w.env = append(w.env, "SIMBA_STORE="+server.URL)
@@ -54,9 +52,7 @@ func TestZooKeeperGrantsLess(t *testing.T) {
 func TestZooKeeperDemo(t *testing.T) {
 	t.Parallel()
 	server, err := servers.ZooKeeper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers.Check(t, err)
 	defer server.Stop()
 	w := newTestEnv(t)
 	w.run("migrate", "--store", server.URL)
