@@ -18,6 +18,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/observe"
+	"go.uber.org/goleak"
 )
 
 // The default parameters, for tests in virtual time.
@@ -430,3 +431,5 @@ func leasesOf(terms ...*simba.Term) []backend.Lease {
 	}
 	return leases
 }
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

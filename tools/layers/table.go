@@ -69,10 +69,10 @@ var layers = []layer{
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
 	{pkg: "docs", tests: "session election lock group schedule sim"},
-	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule", tests: "backend/sqlite backend/redis internal/servers internal/proxy"},
+	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule"},
 	{pkg: "simbatest", core: true, project: ". actor backend backend/memory group", tests: "fence"},
 	{pkg: "status", project: ". group observe", tests: "actor simbatest"},
-	{pkg: "processes_test", tests: ". actor backend backend/postgres backend/redis backend/sqlite fence fence/fencefile internal/servers", drivers: "github.com/jackc/pgx/v5"},
+	{pkg: "processes_test", tests: ". actor backend backend/postgres backend/redis backend/sqlite fence fence/fencefile internal/proxy internal/servers", drivers: "github.com/jackc/pgx/v5"},
 	{pkg: "examples/orders", project: ". backend/sqlite"},
 	{pkg: "examples/schedule", project: ". observe backend/sqlite"},
 	{pkg: "examples/share", project: ". backend/sqlite"},

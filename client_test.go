@@ -4,12 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/observe"
 )
 
 func TestCloseMoreThanOnce(t *testing.T) {
@@ -397,5 +404,361 @@ func TestAnotherClientIsClosed(t *testing.T) {
 			}
 		}
 		p.store.heal()
+	})
+}
+
+func TestOpenEndsWithItsContext(t *testing.T) {
+	const timedOut = "cannot open a session: context deadline exceeded ("
+	tests := []struct {
+		name  string
+		fault func(*faultyStore) fault
+		text  string // part of the error's text
+		match error  // that the error matches, besides that of the context
+	}{
+		{"fail", func(*faultyStore) fault { return fail }, timedOut + "backend: open: " + errUnavailable.Error() + ")", errUnavailable},
+		{"hang", func(*faultyStore) fault { return hang }, timedOut, nil},
+		{"ignore context", func(s *faultyStore) fault { return s.ignoreContext }, timedOut, nil},
+		{"drop reply", func(*faultyStore) fault { return dropReply }, timedOut + "backend: open: " + errUnavailable.Error() + ")", errUnavailable},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				store := newFaultyStore(env.store)
+				store.inject(test.fault(store))
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				begin := time.Now()
+				c, err := env.open(ctx, store)
+				// Open waits up to a tenth of a second for a driver that ignores its context.
+				if took := time.Since(begin); took < time.Minute || took > time.Minute+time.Second/10 {
+					t.Errorf("Open took %v", took)
+				}
+				var open *simba.OpenError
+				if c != nil || !errors.As(err, &open) || !errors.Is(err, context.DeadlineExceeded) ||
+					test.match != nil && !errors.Is(err, test.match) || !strings.Contains(err.Error(), test.text) {
+					t.Errorf("Open returned %v", err)
+				}
+				if n := store.count(opOpen); n < 5 && test.name != "ignore context" {
+					t.Errorf("the client tried %d times in a minute", n)
+				}
+				store.heal() // synctest fails if a goroutine is left
+			})
+		})
+	}
+}
+
+func TestOpenWaitsForUnavailableStore(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		store := newFaultyStore(env.store)
+		store.inject(fail)
+		time.AfterFunc(time.Hour, store.heal)
+		events := eventLog{wait: env.wait}
+		c, err := env.open(t.Context(), store, simba.WithEvents(events.add))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s := c.Snapshot(); s.State != simba.StateLive || s.LastErr != nil {
+			t.Errorf("%+v", s)
+		}
+		failed := eventsOf[observe.OpenFailed](&events)
+		if n := len(failed); n < 600 || n > 1500 { // up to a renew interval apart
+			t.Errorf("%d attempts in an hour", n)
+		}
+		c.Close(t.Context())
+	})
+}
+
+func TestOpenWithDoneContextDoesNotCallTheStore(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		store := newFaultyStore(env.store)
+		ctx, cancel := context.WithCancelCause(t.Context())
+		why := errors.New("why")
+		cancel(why)
+		var open *simba.OpenError
+		if _, err := env.open(ctx, store); !errors.Is(err, why) || !errors.As(err, &open) {
+			t.Errorf("Open returned %v", err)
+		}
+		if n := store.count(opOpen); n != 0 {
+			t.Errorf("%d sessions were opened", n)
+		}
+	})
+}
+
+// The context of Open does not bound the client's life.
+func TestContextOfOpenBoundsOnlyOpen(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		ctx, cancel := context.WithCancel(t.Context())
+		c, err := env.open(ctx, newFaultyStore(env.store))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := must(c.Lock(ctx, "n"))
+		cancel()
+		time.Sleep(10 * lease)
+		if !l.Valid() {
+			t.Errorf("the lock has ended: %v", l.Reason())
+		}
+		c.Close(t.Context())
+	})
+}
+
+// behaviorStore is a store that implements the protocol itself.
+type behaviorStore func() actor.Behavior
+
+func (f behaviorStore) Behavior() actor.Behavior { return f() }
+
+// A store that panics closes the client.
+func TestStoreThatPanics(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var broken atomic.Bool
+		store := behaviorStore(func() actor.Behavior {
+			inner := backend.Serve(env.store)
+			return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+				if _, ok := msg.(*backend.RenewRequest); ok && broken.Load() {
+					panic("a bug")
+				}
+				inner.Receive(ctx, msg)
+			})
+		})
+		c, err := env.open(t.Context(), store)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := must(c.Lock(t.Context(), "n"))
+		broken.Store(true)
+		within(t, lease, "the end of the term", l.Done())
+		if _, err := c.Lock(t.Context(), "m"); !errors.Is(err, simba.ErrClosed) {
+			t.Errorf("Lock returned %v", err)
+		}
+		if err := c.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+
+		store = func() actor.Behavior {
+			return actor.BehaviorFunc(func(actor.Context, actor.Message) { panic("at once") })
+		}
+		var open *simba.OpenError
+		if _, err := env.open(t.Context(), store); !errors.As(err, &open) || !errors.Is(err, simba.ErrClosed) {
+			t.Errorf("Open returned %v", err)
+		}
+		store = func() actor.Behavior { return nil }
+		if _, err := env.open(t.Context(), store); !errors.As(err, &open) {
+			t.Errorf("Open returned %v", err)
+		}
+	})
+}
+
+func TestOptionsReportEveryBrokenRule(t *testing.T) {
+	tests := []struct {
+		name string
+		opts []simba.Option
+		want []string // one for each broken rule, in order
+	}{
+		{"lease", []simba.Option{simba.WithLease(-time.Second)}, []string{"the lease is -1s; it must be above zero"}},
+		{"zero lease", []simba.Option{simba.WithLease(0)}, []string{"the lease is 0s; it must be above zero"}},
+		{"overflow", []simba.Option{simba.WithLease(math.MaxInt64)}, []string{"the lease is 2562047h47m16.854775807s; it must be"}},
+		{"renew", []simba.Option{simba.WithRenewInterval(0)}, []string{"the renew interval is 0s; it must be above zero"}},
+		{"renew does not fit", []simba.Option{simba.WithRenewInterval(8 * time.Second)},
+			[]string{"the renew interval 8s does not fit twice into the lease 15s; it must be at most 7.5s"}},
+		{"drift", []simba.Option{simba.WithDrift(0.5)}, []string{"the drift is 0.5; it must be at least 0 and below 0.5"}},
+		{"drift NaN", []simba.Option{simba.WithDrift(math.NaN())}, []string{"the drift is NaN"}},
+		{"margin", []simba.Option{simba.WithMargin(-1)}, []string{"the margin is -1ns; it must not be negative"}},
+		{"margin too large", []simba.Option{simba.WithMargin(12 * time.Second)},
+			[]string{"a lease of 15s with drift 0.01 and margin 12s can be relied on for 2.85s, which must be more than the renew interval 5s"}},
+		{"jitter", []simba.Option{simba.WithRetryJitter(-1)}, []string{"the retry jitter is -1ns; it must not be negative"}},
+		{"back-off", []simba.Option{simba.WithMinBackoff(0)}, []string{"the minimum back-off is 0s; it must be above zero"}},
+		{"long back-off", []simba.Option{simba.WithMinBackoff(time.Minute)},
+			[]string{"the minimum back-off 1m0s is longer than the renew interval 5s"}},
+		{"label", []simba.Option{simba.WithLabel("")}, []string{"the label has 0 bytes; it must have 1 to 256"}},
+		{"long label", []simba.Option{simba.WithLabel(strings.Repeat("x", 257))}, []string{"the label has 257 bytes"}},
+		{"unprintable label", []simba.Option{simba.WithLabel("a\nb")}, []string{`contains '\n', which is not printable`}},
+		{"label not UTF-8", []simba.Option{simba.WithLabel("a\xff")}, []string{`the label "a\xff" is not UTF-8`}},
+		{"nil", []simba.Option{
+			simba.WithLogger(nil), simba.WithEvents(nil), simba.WithExecutor(nil), simba.WithClock(nil), nil,
+		}, []string{"option 5 of 5 is nil", "the logger is nil", "the function for events is nil", "the executor is nil", "the clock is nil"}},
+		{"many", []simba.Option{
+			simba.WithLease(time.Second), simba.WithRenewInterval(-1), simba.WithDrift(-1), simba.WithMargin(-1),
+			simba.WithRetryJitter(-1), simba.WithMinBackoff(-1), simba.WithLabel("\t"),
+		}, []string{"renew interval", "back-off", "margin", "drift", "jitter", "label"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := simba.Open(t.Context(), memory.New(), test.opts...)
+			var params *simba.ParamsError
+			if !errors.As(err, &params) {
+				t.Fatalf("Open returned %v", err)
+			}
+			if early := simba.CheckOptions(test.opts...); early == nil || early.Error() != err.Error() {
+				t.Errorf("CheckOptions returned %v, and Open %v", early, err)
+			}
+			if len(params.Broken) != len(test.want) {
+				t.Errorf("%d broken rules, want %d: %v", len(params.Broken), len(test.want), err)
+			}
+			for i, want := range test.want {
+				if i < len(params.Broken) && !strings.Contains(params.Broken[i].Error(), want) {
+					t.Errorf("rule %d is %q, want %q", i, params.Broken[i], want)
+				}
+				if !strings.Contains(err.Error(), want) {
+					t.Errorf("the text %q is not in %v", want, err)
+				}
+			}
+			if !strings.HasPrefix(err.Error(), "simba: ") {
+				t.Errorf("error %v", err)
+			}
+		})
+	}
+}
+
+func TestCheckOptionsAcceptsWhatOpenDoes(t *testing.T) {
+	for _, opts := range [][]simba.Option{nil, {simba.WithLease(time.Minute), simba.WithLabel("me")}} {
+		if err := simba.CheckOptions(opts...); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestOpenWithoutAStore(t *testing.T) {
+	_, err := simba.Open(t.Context(), nil, simba.WithDrift(2))
+	var params *simba.ParamsError
+	if !errors.As(err, &params) || len(params.Broken) != 2 || !strings.Contains(err.Error(), "the store is nil; open one") {
+		t.Errorf("Open returned %v", err)
+	}
+}
+
+// The options have the same effect in any order.
+func TestOptionsInAnyOrder(t *testing.T) {
+	opts := []simba.Option{
+		simba.WithMinBackoff(time.Second), simba.WithRetryJitter(0), simba.WithRenewInterval(2 * time.Second), simba.WithLease(time.Minute),
+		simba.WithMargin(time.Second), simba.WithDrift(0.1), simba.WithLabel("me ✓"),
+	}
+	for range len(opts) {
+		opts = append(opts[1:], opts[0])
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			p := env.start(opts...)
+			if s := p.Snapshot(); s.Interval != 2*time.Second || s.Remaining != time.Minute-6*time.Second-time.Second {
+				t.Errorf("interval %v, remaining %v", s.Interval, s.Remaining)
+			}
+			must(p.Lock(t.Context(), "held"))
+			if h := env.holder("held"); h.Label != "me ✓" {
+				t.Errorf("label %q", h.Label)
+			}
+			// Without a queue, attempts come every half interval, without jitter.
+			other := env.start(opts...)
+			other.store.noQueues.Store(true)
+			must(other.Elect("held", simba.Listener{}))
+			time.Sleep(10*time.Second + time.Millisecond)
+			if n := other.store.count(opAcquire); n != 11 {
+				t.Errorf("%d attempts in 10s", n)
+			}
+			// The client retries after the minimum back-off at the earliest.
+			other.store.inject(fail, opOpen)
+			other.store.inject(expire, opRenew)
+			time.Sleep(2 * time.Second)
+			n := other.store.count(opOpen)
+			time.Sleep(time.Second / 2)
+			if m := other.store.count(opOpen) - n; m > 1 {
+				t.Errorf("%d attempts to open a session in half a second", m)
+			}
+		})
+	}
+}
+
+func TestDefaults(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		if s := p.Snapshot(); s.Interval != interval || s.Remaining != local || s.State != simba.StateLive || s.Session == "" {
+			t.Errorf("%+v", s)
+		}
+		must(p.Lock(t.Context(), "n"))
+		if h := env.holder("n"); h.Remaining != lease || !strings.Contains(h.Label, ":") {
+			t.Errorf("%+v", h)
+		}
+	})
+}
+
+// A bug of other libraries: the program exits before the release is sent, and the next leader waits for a lease duration.
+func TestCloseWaitsForReleases(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		a, b := env.start(), env.start()
+		startLeading(t, a, "led")
+		must(a.Lock(t.Context(), "locked"))
+		must(a.Elect("elected", simba.Listener{}))
+		synctest.Wait()
+		a.store.inject(delayReply(time.Second), opRelease, opClose)
+		if err := a.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{"led", "locked", "elected"} {
+			if h := env.holder(name); h.Held {
+				t.Errorf("after Close: %+v", h)
+			}
+			must(b.TryLock(t.Context(), name))
+		}
+	})
+}
+
+// A bug of other libraries: two processes are configured with the same id, and both acquire the lock.
+func TestTwoProcessesWithSameLabel(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		a, b := env.start(simba.WithLabel("same")), env.start(simba.WithLabel("same"))
+		l := must(a.Lock(t.Context(), "n"))
+		_, err := b.TryLock(t.Context(), "n")
+		var held *simba.HeldError
+		if !errors.As(err, &held) || held.Holder.Label != "same" || held.Holder.Token != l.Token() {
+			t.Errorf("the second process got %v", err)
+		}
+		if a.Snapshot().Session == b.Snapshot().Session {
+			t.Error("both have the same session")
+		}
+	})
+}
+
+// A bug of other libraries: the lease is as long as the renew interval, so a healthy leader loses its term again and again.
+func TestLeaseThatCannotBeRenewedInTimeIsRefused(t *testing.T) {
+	env := realTime(t)
+	_, err := simba.Open(t.Context(), env.store, simba.WithLease(10*time.Second), simba.WithRenewInterval(10*time.Second))
+	var params *simba.ParamsError
+	if !errors.As(err, &params) {
+		t.Fatalf("Open returned %v", err)
+	}
+}
+
+// A bug of other libraries: close hangs because the session is lost at the same time.
+func TestCloseWhileSessionIsLost(t *testing.T) {
+	for _, f := range []fault{expire, fail, hang, dropReply} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			for offset := range 40 {
+				p := env.start()
+				startLeading(t, p, fmt.Sprint("n", offset))
+				p.store.inject(f)
+				time.Sleep(time.Duration(offset) * lease / 30)
+				begin := time.Now()
+				if err := p.Close(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				if took := time.Since(begin); took > lease {
+					t.Errorf("Close took %v", took)
+				}
+			}
+		})
+	}
+}
+
+// A bug of other libraries: the client closes without calling OnRevoked.
+func TestCloseCallsOnRevoked(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		var calls textLog
+		must(p.Elect("n", simba.Listener{
+			OnElected: func(context.Context, *simba.Term) { time.Sleep(2 * lease); calls.add("elected") },
+			OnRevoked: func(_ context.Context, _ *simba.Term, r simba.Reason) { time.Sleep(lease); calls.add(r.String()) },
+		}))
+		time.Sleep(time.Second)
+		if err := p.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if calls.String() != "elected STOPPED" {
+			t.Errorf("callbacks before Close returned: %s", &calls)
+		}
 	})
 }

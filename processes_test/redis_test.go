@@ -1,4 +1,6 @@
-package simba_test
+//go:build unix
+
+package processes_test
 
 import (
 	"context"
@@ -6,6 +8,9 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -98,13 +103,16 @@ func TestOneLeaderOnRedis(t *testing.T) {
 		}
 		proxies, elections = append(proxies, connection), append(elections, e)
 	}
-	defer repeat(1, func() bool {
-		err := terms.checkExclusive()
-		if err != nil {
-			t.Error(err)
+	var checker sync.WaitGroup
+	t.Cleanup(checker.Wait)
+	checker.Go(func() {
+		for ; t.Context().Err() == nil; runtime.Gosched() {
+			if err := terms.checkExclusive(); err != nil {
+				t.Error(err)
+				return
+			}
 		}
-		return err == nil
-	})()
+	})
 	for range rounds {
 		i := rand.N(len(proxies))
 		connection := proxies[i]
@@ -146,8 +154,12 @@ func TestFirstLockOnRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	var logs logBuffer
-	client, err := simba.Open(t.Context(), store, simba.WithLease(time.Minute), simba.WithLogger(logs.logger(slog.LevelInfo)))
+	logs, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer logs.Close()
+	client, err := simba.Open(t.Context(), store, simba.WithLease(time.Minute), simba.WithLogger(slog.New(slog.NewTextHandler(logs, nil))))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +171,10 @@ func TestFirstLockOnRedis(t *testing.T) {
 	if _, err = client.TryLock(t.Context(), "name"); !withheld(err) {
 		t.Errorf("TryLock returned %v", err)
 	}
-	eventually(t, "a message that the store grants no lease yet", func() bool { return strings.Contains(logs.String(), "grants no lease yet") })
+	eventually(t, "a message that the store grants no lease yet", func() bool {
+		text, err := os.ReadFile(logs.Name())
+		return err == nil && strings.Contains(string(text), "grants no lease yet")
+	})
 	err = nil
 	for timeout := 10 * time.Millisecond; !withheld(err); timeout *= 2 { // the first may be too short for an answer
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
@@ -174,5 +189,14 @@ func TestFirstLockOnRedis(t *testing.T) {
 	}
 	if _, err := client.TryLock(t.Context(), "name"); err != nil {
 		t.Error(err)
+	}
+}
+
+func eventually(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	for end := time.Now().Add(timeout); !condition(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("timed out waiting for %s", what)
+		}
 	}
 }
