@@ -2,17 +2,14 @@ package status
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/redact"
 )
-
-// secret matches URLs, which may be that of the store, and passwords in the notation of database drivers.
-var secret = regexp.MustCompile(`(?i)\b[a-z][a-z0-9+.-]*://[^\s"'` + "`" + `]+|\b(?:pass|pwd|secret|token)[a-z_-]*=[^\s"';&]+`)
 
 // errorText returns the first line of an error without secrets, or "" for nil. The method of a user's error may panic.
 func errorText(err error) (text string) {
@@ -26,7 +23,7 @@ func errorText(err error) (text string) {
 	}()
 	const most = 300
 	text, _, _ = strings.Cut(strings.TrimPrefix(err.Error(), "simba: "), "\n")
-	text = secret.ReplaceAllString(text, "[hidden]")
+	text = redact.Text(text)
 	if runes := []rune(text); len(runes) > most {
 		text = string(runes[:most]) + " …"
 	}

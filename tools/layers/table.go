@@ -18,6 +18,7 @@ type layer struct {
 // and give the reason in the commit message.
 var layers = []layer{
 	{pkg: "internal/ratio"},
+	{pkg: "internal/redact"},
 	{pkg: "internal/proxy"},
 
 	{pkg: "actor", core: true, outside: "github.com/looplab/fsm golang.org/x/sys"},
@@ -71,7 +72,7 @@ var layers = []layer{
 	{pkg: "docs", tests: "session election lock group schedule sim"},
 	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule"},
 	{pkg: "simbatest", core: true, project: ". actor backend backend/memory group", tests: "fence"},
-	{pkg: "status", project: ". group observe", tests: "actor simbatest"},
+	{pkg: "status", project: ". internal/redact group observe", tests: "actor simbatest"},
 	{pkg: "processes_test", tests: ". actor backend backend/postgres backend/redis backend/sqlite fence fence/fencefile internal/proxy internal/servers", drivers: "github.com/jackc/pgx/v5"},
 	{pkg: "examples/orders", project: ". backend/sqlite"},
 	{pkg: "examples/schedule", project: ". observe backend/sqlite"},
@@ -81,7 +82,10 @@ var layers = []layer{
 	{pkg: "cmd/internal/child", outside: "golang.org/x/sys"},
 	{pkg: "cmd/internal/control", outside: "golang.org/x/sys"},
 	{pkg: "cmd/internal/tty", outside: "golang.org/x/sys"},
-	{pkg: "cmd/internal/command", project: ". backend session backend/kubernetes backend/memory backend/mysql backend/postgres backend/redis backend/sqlite backend/zookeeper cmd/internal/child cmd/internal/control cmd/internal/tty status",
+	{pkg: "cmd/internal/human"},
+	{pkg: "cmd/internal/doctor", project: "backend session cmd/internal/human"},
+	{pkg: "cmd/internal/demo", project: ". cmd/internal/child cmd/internal/tty"},
+	{pkg: "cmd/internal/command", project: ". backend session backend/kubernetes backend/memory backend/mysql backend/postgres backend/redis backend/sqlite backend/zookeeper cmd/internal/child cmd/internal/control cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/tty internal/redact status",
 		outside: "github.com/spf13/cobra github.com/spf13/pflag github.com/jackc/pgx/v5 github.com/redis/go-redis/v9", tests: "internal/servers", drivers: "golang.org/x/sys"},
 	{pkg: "cmd/simba", project: "cmd/internal/command"},
 	{pkg: "cmd/simba-sim/internal/experiment", project: "actor backend observe session sim term",

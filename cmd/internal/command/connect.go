@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/redact"
 )
 
 // connectTimeout is how long a store may take to answer when simba starts. Waiting for a lease begins after that, and has
@@ -80,11 +81,11 @@ func (a *app) open(ctx context.Context, s Scheme, url string) (*connection, erro
 	defer cancel()
 	store, closeStore, err := s.open(ctx, url)
 	if err != nil {
-		return nil, signalOr(ctx, toUnavailable(redact(err, url)))
+		return nil, signalOr(ctx, toUnavailable(redact.Error(err, url)))
 	}
 	client, err := simba.Open(ctx, store, a.global.options()...)
 	if err != nil {
-		return nil, signalOr(ctx, redact(errors.Join(err, closeStore()), url))
+		return nil, signalOr(ctx, redact.Error(errors.Join(err, closeStore()), url))
 	}
 	return &connection{Client: client, scheme: s, store: store, closeStore: closeStore}, nil
 }

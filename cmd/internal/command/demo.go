@@ -1,22 +1,18 @@
 package command
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 	"time"
 
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/cmd/internal/demo"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/simba-go/simba/cmd/internal/child"
-	"github.com/simba-go/simba/cmd/internal/control"
-	"github.com/simba-go/simba/cmd/internal/tty"
 )
 
 const demoHelp = `Start three simba run processes that contend for one lease, and show what they
@@ -31,10 +27,7 @@ takeover does not happen.
 The lease is in a temporary SQLite file, or in the store of --store. It lasts
 2s unless you set --lease.`
 
-const (
-	demoLease = "2s"
-	demoPause = 1500 * time.Millisecond // between two steps, so that people can follow
-)
+const demoLease = "2s"
 
 func (a *app) demoCommand() *cobra.Command {
 	return &cobra.Command{
@@ -56,44 +49,9 @@ func (a *app) demoWorkCommand() *cobra.Command {
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
 		RunE: runE(func(ctx context.Context, args []string) error {
-			write := func(kind string) error { // in one system call, so that records do not mix
-				_, err := fmt.Printf(recordFormat, kind, os.Getenv("SIMBA_TOKEN"), args[0])
-				return err
-			}
-			err := write(recordBegin)
-			for err == nil {
-				select {
-				case <-ctx.Done():
-					return write(recordEnd)
-				case <-time.After(10 * time.Millisecond):
-					err = write(recordWork)
-				}
-			}
-			return err
+			return demo.Work(ctx, args[0])
 		}),
 	}
-}
-
-// demo is one run of simba demo. Other goroutines only send to events; the one that calls runSteps uses all other fields.
-type demo struct {
-	app         *app
-	folder      string
-	leaseName   string // the NAME for simba run
-	client      *connection
-	start       time.Time
-	records     *os.File // the end of the shared pipe that the processes write to
-	events      chan func() error
-	nodes       map[string]*demoNode
-	check       leaderCheck
-	vacantSince time.Time     // when the last leader was killed or ended, zero while a process leads
-	gap         time.Duration // how long no process led before the current leader
-}
-
-// demoNode is a simba run process.
-type demoNode struct {
-	*child.Process
-	stopping bool // the demo has killed it or asked it to end
-	ended    bool
 }
 
 func (a *app) demo(ctx context.Context) (err error) {
@@ -103,340 +61,41 @@ func (a *app) demo(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-	d := &demo{app: a, folder: folder, leaseName: "demo", start: time.Now(), events: make(chan func() error), nodes: make(map[string]*demoNode)}
-	store, err := d.setFlags()
+	name, store, err := a.setDemoFlags(folder)
 	if err != nil {
 		return err
 	}
-	if d.client, err = a.connectShared(ctx); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, d.client.disconnect(a.signals)) }()
-
-	records, w, err := os.Pipe()
+	c, err := a.connectShared(ctx)
 	if err != nil {
 		return err
 	}
-	d.records = w
-	defer w.Close()
-	running, cancel := context.WithCancel(ctx)
-	defer d.stopAll()
-	defer cancel()
-	go d.readLines(running, records, d.addRecord)
-	fmt.Printf("Three processes, one lease of %v, in %s\n\n", a.global.lease, store)
-	defer d.showStatus("")
-	return d.runSteps(running)
-}
-
-// setFlags chooses the store and the lease, unless the user has, and describes the store.
-func (d *demo) setFlags() (store string, err error) {
-	flags := d.app.global.flags
-	if !flags.Changed("lease") {
-		if err := flags.Set("lease", demoLease); err != nil {
-			return "", err
-		}
-	}
-	if flags.Changed("store") {
-		d.leaseName = fmt.Sprintf("simba-demo-%d-%x", os.Getpid(), time.Now().UnixMilli())
-		return "the store of --store", nil
-	}
-	path := filepath.Join(d.folder, "leases.db")
-	return path, flags.Set("store", "sqlite:"+path)
-}
-
-// runSteps runs the steps of the demo, and checks all records meanwhile.
-func (d *demo) runSteps(ctx context.Context) error {
-	for _, name := range []string{"node-a", "node-b", "node-c"} {
-		if err := d.startNode(ctx, name); err != nil {
-			return err
-		}
-	}
-	for _, step := range []func(context.Context) error{
-		func(ctx context.Context) error { return d.waitForLeader(ctx, 0) },
-		d.pause, d.crash, d.pause, d.handover, d.pause, d.end,
-	} {
-		if err := step(ctx); err != nil {
-			return err
-		}
-	}
-	d.result("never two leaders at once: %d records, each under the newest token", d.check.records)
-	d.result("tokens only grow: %s", strings.Trim(strings.ReplaceAll(fmt.Sprint(d.check.tokens), " ", " < "), "[]"))
-	return nil
-}
-
-// crash kills the leader with a signal that it cannot catch, and starts it again after the takeover.
-func (d *demo) crash(ctx context.Context) error {
-	name, token := d.check.node, d.check.token
-	d.nodes[name].stopping = true
-	d.vacantSince = time.Now()
-	d.nodes[name].Kill()
-	d.print(name, "killed (kill -9): its lease is not released, and has to expire")
-	if err := d.waitForLeader(ctx, token); err != nil {
-		return err
-	}
-	d.result("takeover %v after the crash, with a lease of %v", rounded(d.gap), d.app.global.lease)
-	if err := d.pause(ctx); err != nil {
-		return err
-	}
-	return d.startNode(ctx, name)
-}
-
-// handover asks the leader to end.
-func (d *demo) handover(ctx context.Context) error {
-	name, token := d.check.node, d.check.token
-	d.check.handover = true
-	asked := time.Now()
-	d.stopNode(name)
-	d.print(name, "asked to end (SIGTERM): it stops its CMD and releases the lease")
-	if err := d.waitForLeader(ctx, token); err != nil {
-		return err
-	}
-	d.result("handover in %v, %v of it without a leader", rounded(time.Since(asked)), rounded(d.gap))
-	d.result("the work of %s had ended before %s began", name, d.check.node)
-	return nil
-}
-
-// end asks all processes to end, and checks that they have released the lease.
-func (d *demo) end(ctx context.Context) error {
-	for name := range d.nodes {
-		d.stopNode(name)
-	}
-	err := d.waitUntil(ctx, "all processes to end", func() bool {
-		for _, n := range d.nodes {
-			if !n.ended {
-				return false
-			}
-		}
-		return true
-	})
-	if err != nil {
-		return err
-	}
-	holders, err := queryHolders(ctx, d.client, []string{d.leaseName})
-	if err != nil {
-		return err
-	}
-	if holders[0].Held {
-		return fmt.Errorf("all processes have ended, but %q is still held by %s", d.leaseName, holders[0].Label)
-	}
-	d.print("all", "ended, and the lease is free")
-	return nil
-}
-
-// waitForLeader waits for a leader with a higher token than the last one.
-func (d *demo) waitForLeader(ctx context.Context, last uint64) error {
-	return d.waitUntil(ctx, fmt.Sprintf("a leader with a token above %d", last), func() bool { return d.check.token > last })
-}
-
-func (d *demo) pause(ctx context.Context) error {
-	end := time.Now().Add(demoPause)
-	return d.waitUntil(ctx, "", func() bool { return time.Now().After(end) })
-}
-
-// waitUntil handles events until done returns true.
-func (d *demo) waitUntil(ctx context.Context, what string, done func() bool) error {
-	timeout := time.After(connectTimeout + 5*d.app.global.lease)
-	refresh := time.NewTicker(100 * time.Millisecond)
-	defer refresh.Stop()
-	for !done() {
-		select {
-		case handle := <-d.events:
-			if err := handle(); err != nil {
-				return err
-			}
-		case <-refresh.C:
-			d.showStatus(d.status())
-		case <-timeout:
-			return fmt.Errorf("timed out waiting for %s", what)
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return nil
-}
-
-// startNode starts simba run with the flags of the demo. The process ends with the demo, however that ends.
-func (d *demo) startNode(ctx context.Context, name string) error {
-	exe, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	args := []string{exe, "run", d.leaseName, "--id", name}
-	d.app.global.flags.VisitAll(func(f *pflag.Flag) {
+	defer func() { err = errors.Join(err, c.disconnect(a.signals)) }()
+	var args []string
+	a.global.flags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed && f.Name != "store" && f.Name != "id" { // the URL of a store may hold a password
 			args = append(args, "--"+f.Name+"="+f.Value.String())
 		}
 	})
-	input, err := os.Open(os.DevNull)
-	if err != nil {
-		return err
-	}
-	defer input.Close()
-	logs, stderr, err := os.Pipe()
-	if err != nil {
-		return err
-	}
-	defer stderr.Close()
-	go d.readLines(ctx, logs, func(line string) error {
-		if _, message, ok := strings.Cut(line, "level="); ok {
-			line = message
-		}
-		d.print(name, "%s", line)
-		return nil
+	fmt.Printf("Three processes, one lease of %v, in %s\n\n", a.global.lease, store)
+	return demo.Run(ctx, demo.Config{
+		Name: name, Lease: a.global.lease, Flags: args, Kill: a.signals.killRequested,
+		Env:     []string{storeVar + "=" + a.global.store, control.FolderVar + "=" + folder},
+		Holders: func(ctx context.Context) ([]simba.Holder, error) { return queryHolders(ctx, c, []string{name}) },
 	})
-	p, err := child.Start(ctx, child.Config{
-		Args:  append(args, "--", exe, "demo-work", name),
-		Env:   []string{storeVar + "=" + d.app.global.store, control.FolderVar + "=" + d.folder},
-		Stdin: input, Stdout: d.records, Stderr: stderr, Grace: connectTimeout,
-	})
-	if err != nil {
-		return err
-	}
-	n := &demoNode{Process: p}
-	d.nodes[name] = n
-	d.print(name, "started, pid %d", p.PID())
-	go func() {
-		exit, err := p.Wait()
-		d.send(ctx, func() error {
-			n.ended = true
-			if n.stopping {
-				return err
-			}
-			return errors.Join(fmt.Errorf("%s has ended by itself, with exit code %d", name, exit.Code), err)
-		})
-	}()
-	return nil
 }
 
-// stopNode asks a process to end, and does not wait for that.
-func (d *demo) stopNode(name string) {
-	d.nodes[name].stopping = true
-	go d.nodes[name].Stop(d.app.signals.killRequested)
-}
-
-// stopAll ends all processes, and waits for that.
-func (d *demo) stopAll() {
-	var stopping sync.WaitGroup
-	for _, n := range d.nodes {
-		stopping.Go(func() { n.Stop(d.app.signals.killRequested) })
-	}
-	stopping.Wait()
-}
-
-// readLines sends each line of a pipe to waitUntil, which calls handle for it.
-func (d *demo) readLines(ctx context.Context, from *os.File, handle func(line string) error) {
-	defer from.Close()
-	for lines := bufio.NewScanner(from); lines.Scan(); {
-		line := lines.Text()
-		d.send(ctx, func() error { return handle(line) })
-	}
-}
-
-func (d *demo) send(ctx context.Context, event func() error) {
-	select {
-	case d.events <- event:
-	case <-ctx.Done():
-	}
-}
-
-func (d *demo) addRecord(line string) error {
-	last := d.check.token
-	if err := d.check.add(line); err != nil {
-		return err
-	}
-	switch {
-	case d.check.ended:
-		d.vacantSince = time.Now()
-	case d.check.token != last:
-		d.gap, d.vacantSince = time.Since(d.vacantSince), time.Time{}
-		d.print(d.check.node, "leads with token %d", d.check.token)
-	}
-	return nil
-}
-
-// print shows an event of a process.
-func (d *demo) print(node, format string, args ...any) {
-	d.showStatus("")
-	fmt.Printf("%6.2fs  %-6s  %s\n", time.Since(d.start).Seconds(), node, fmt.Sprintf(format, args...))
-}
-
-// result shows what the demo has measured or checked.
-func (d *demo) result(format string, args ...any) {
-	d.showStatus("")
-	fmt.Printf("      ✓  %s\n", fmt.Sprintf(format, args...))
-}
-
-// status says who leads now, in less than 80 columns.
-func (d *demo) status() string {
-	switch {
-	case d.check.token == 0 || d.check.ended:
-		return "no leader"
-	case !d.vacantSince.IsZero():
-		left := max(0, d.app.global.lease-time.Since(d.vacantSince))
-		return fmt.Sprintf("no leader; the lease expires within %.1fs", left.Seconds())
-	}
-	return fmt.Sprintf("%s leads, and has written %d records", d.check.node, d.check.written)
-}
-
-// showStatus replaces the last line of a terminal, which is not part of the output.
-func (d *demo) showStatus(text string) {
-	if tty.IsTerminal(os.Stdout) {
-		fmt.Print("\r\x1b[K")
-		if text != "" {
-			fmt.Print("         " + text)
+// setDemoFlags chooses the store and the lease, unless the user has. It returns the name of the
+// lease and a description of the store.
+func (a *app) setDemoFlags(folder string) (name, store string, err error) {
+	flags := a.global.flags
+	if !flags.Changed("lease") {
+		if err := flags.Set("lease", demoLease); err != nil {
+			return "", "", err
 		}
 	}
-}
-
-// The kinds of records that a leader writes.
-const (
-	recordBegin = "begin"
-	recordWork  = "work"
-	recordEnd   = "end"
-
-	recordFormat = "%s %v %s\n" // kind, token, node
-)
-
-// leaderCheck checks the records of all leaders. They come from one pipe, so no clock is needed to order them.
-type leaderCheck struct {
-	node     string // the newest leader
-	token    uint64
-	written  int  // the number of its records
-	ended    bool // it has written recordEnd
-	handover bool // it must write recordEnd before another process leads
-	records  int  // of all leaders
-	tokens   []uint64
-}
-
-// add returns an error if two processes lead at the same time.
-func (c *leaderCheck) add(line string) error {
-	var kind, node string
-	var token uint64
-	if _, err := fmt.Sscanf(line, strings.TrimSpace(recordFormat), &kind, &token, &node); err != nil {
-		return fmt.Errorf("invalid record %q: %w", line, err)
+	if flags.Changed("store") {
+		return fmt.Sprintf("simba-demo-%d-%x", os.Getpid(), time.Now().UnixMilli()), "the store of --store", nil
 	}
-	switch {
-	case kind == recordBegin && token <= c.token:
-		return fmt.Errorf("tokens must grow, but %s leads with token %d after %s with token %d", node, token, c.node, c.token)
-	case kind == recordBegin && c.handover && !c.ended:
-		return fmt.Errorf("two leaders at once: %s began with token %d before %s with token %d had handed over", node, token, c.node, c.token)
-	case kind == recordBegin:
-		*c = leaderCheck{node: node, token: token, records: c.records, tokens: append(c.tokens, token)}
-	case token != c.token:
-		return fmt.Errorf("two leaders at once: %s wrote with token %d after %s had begun with token %d", node, token, c.node, c.token)
-	case c.ended:
-		return fmt.Errorf("%s wrote with token %d after it had ended its work", node, token)
-	}
-	c.ended = kind == recordEnd
-	c.written++
-	c.records++
-	return nil
-}
-
-// rounded returns a duration as people want to read it.
-func rounded(d time.Duration) time.Duration {
-	if d < time.Second {
-		return d.Round(time.Millisecond)
-	}
-	return d.Round(10 * time.Millisecond)
+	path := filepath.Join(folder, "leases.db")
+	return "demo", path, flags.Set("store", "sqlite:"+path)
 }

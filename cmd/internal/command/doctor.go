@@ -2,16 +2,15 @@ package command
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/doctor"
+	"github.com/simba-go/simba/internal/redact"
 	"github.com/spf13/cobra"
 )
 
@@ -50,9 +49,9 @@ func (a *app) doctor(ctx context.Context, asJSON bool) error {
 		return err
 	}
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the report has what a store would log
-	r := &checklist{}
+	r := &doctor.Report{}
 	if !asJSON {
-		r.w = os.Stdout
+		r.Output = os.Stdout
 	}
 	if err := a.examineStore(ctx, s, url, r); err != nil {
 		if ctx.Err() != nil {
@@ -62,24 +61,21 @@ func (a *app) doctor(ctx context.Context, asJSON bool) error {
 		if errors.As(err, &exit) && exit.code == exitUsage {
 			return err
 		}
-		r.add(backend.Finding{Check: "store", Status: backend.Problem, Text: oneLine(redact(err, url))})
+		r.Add(backend.Finding{Check: "store", Status: backend.Problem, Text: oneLine(redact.Error(err, url))})
 	}
 	if asJSON {
-		if err := r.writeJSON(os.Stdout); err != nil {
+		if err := r.WriteJSON(os.Stdout); err != nil {
 			return err
 		}
 	}
-	if r.problems > 0 {
+	if r.Problems > 0 {
 		return &exitError{exitUnavailable, nil}
 	}
 	return nil
 }
 
-// examinationTimeout is how long the checks of an open store may take.
-const examinationTimeout = 30 * time.Second
-
 // examineStore opens the store and adds the result of each check to the report. An error means that the other checks cannot be made.
-func (a *app) examineStore(ctx context.Context, s Scheme, url string, r *checklist) (err error) {
+func (a *app) examineStore(ctx context.Context, s Scheme, url string, r *doctor.Report) (err error) {
 	open := s.open
 	if s.openExisting != nil {
 		open = s.openExisting
@@ -92,80 +88,13 @@ func (a *app) examineStore(ctx context.Context, s Scheme, url string, r *checkli
 		return err
 	}
 	defer func() { err = errors.Join(err, closeStore()) }()
-	r.ok("connection", "opened in %s", short(time.Since(begun)))
+	r.OK("connection", "opened in %s", short(time.Since(begun)))
 	driver, ok := store.(backend.Driver)
 	if !ok {
 		return fmt.Errorf("the store %T cannot be checked", store)
 	}
 	if s.private {
-		r.add(backend.Finding{Check: "store", Status: backend.Warning, Text: "memory: exists in this process only", Advice: "use sqlite:PATH"})
+		r.Add(backend.Finding{Check: "store", Status: backend.Warning, Text: "memory: exists in this process only", Advice: "use sqlite:PATH"})
 	}
-	if d, ok := driver.(backend.Diagnoser); ok {
-		findings, err := d.Diagnose(openCtx)
-		if err != nil {
-			return err
-		}
-		for _, f := range findings {
-			r.add(f)
-		}
-	}
-	checkCtx, cancel := context.WithTimeoutCause(ctx, examinationTimeout, fmt.Errorf("the store was too slow: the checks took more than %v", examinationTimeout))
-	defer cancel()
-	e := &examination{driver: driver, scheme: s, params: a.global.params(), report: r}
-	return e.run(checkCtx)
-}
-
-// checklist collects the results of checks, and writes each at once unless w is nil.
-type checklist struct {
-	w        io.Writer
-	findings []backend.Finding
-	problems int
-}
-
-func (r *checklist) ok(check, format string, args ...any) {
-	r.add(backend.Finding{Check: check, Status: backend.OK, Text: fmt.Sprintf(format, args...)})
-}
-
-func (r *checklist) add(f backend.Finding) {
-	r.findings = append(r.findings, f)
-	if f.Status == backend.Problem {
-		r.problems++
-	}
-	if r.w == nil {
-		return
-	}
-	writeHanging(r.w, fmt.Sprintf("%-8s %-13s", f.Status, f.Check), f.Text)
-	if f.Advice != "" {
-		writeHanging(r.w, strings.Repeat(" ", 22), "-> "+f.Advice)
-	}
-}
-
-// writeHanging writes text in lines for a terminal of 80 columns. All but the first begin below the text.
-func writeHanging(w io.Writer, first, text string) {
-	const width = 80
-	line := first
-	for _, word := range strings.Fields(text) {
-		if len(line)+1+len(word) > width && len(line) > len(first) {
-			fmt.Fprintln(w, line)
-			line = strings.Repeat(" ", len(first))
-		}
-		line += " " + word
-	}
-	fmt.Fprintln(w, line)
-}
-
-func (r *checklist) writeJSON(w io.Writer) error {
-	type finding struct {
-		Check  string         `json:"check"`
-		Status backend.Status `json:"status"`
-		Text   string         `json:"text"`
-		Advice string         `json:"advice"`
-	}
-	array := make([]finding, len(r.findings))
-	for i, f := range r.findings {
-		array[i] = finding(f)
-	}
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	return e.Encode(array)
+	return doctor.Examine(ctx, driver, a.global.params(), r)
 }

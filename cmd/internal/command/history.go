@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/human"
 )
 
 // history writes the holders of one lease as simba watch sees them, and remembers how long each had it.
@@ -133,15 +134,4 @@ func (h *history) writeSummary(at time.Time) error {
 	return t.Flush()
 }
 
-// short returns a duration with a precision that suits its length.
-func short(d time.Duration) string {
-	switch {
-	case d >= time.Minute:
-		return d.Round(time.Second).String()
-	case d >= time.Second:
-		return d.Round(100 * time.Millisecond).String()
-	case d >= 10*time.Millisecond:
-		return d.Round(time.Millisecond).String()
-	}
-	return d.Round(10 * time.Microsecond).String()
-}
+func short(d time.Duration) string { return human.Duration(d) }

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -22,7 +24,7 @@ import (
 // testTimeout is how long a test waits for an expected event. No test depends on it being short.
 const testTimeout = 60 * time.Second
 
-// binary is the path of the command, built with the race detector.
+// binary is the path of the command, built with the race detector if the tests are.
 var binary string
 
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
@@ -34,7 +36,9 @@ func testMain(m *testing.M) int {
 	}
 	defer os.RemoveAll(folder)
 	binary = filepath.Join(folder, "simba.exe")
-	if out, err := exec.Command("go", "build", "-race", "-buildvcs=false", "-o", binary, "../../simba").CombinedOutput(); err != nil {
+	info, _ := debug.ReadBuildInfo()
+	race := slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+	if out, err := exec.Command("go", "build", fmt.Sprint("-race=", race), "-buildvcs=false", "-o", binary, "../../simba").CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "%v\n%s", err, out)
 		return 1
 	}

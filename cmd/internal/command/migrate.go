@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/simba-go/simba/internal/redact"
 	"github.com/spf13/cobra"
 )
 
@@ -63,7 +64,7 @@ func (a *app) migrate(ctx context.Context, print bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
 	defer cancel()
 	if err := s.migrate(ctx, url); err != nil {
-		return signalOr(ctx, toUnavailable(redact(err, url)))
+		return signalOr(ctx, toUnavailable(redact.Error(err, url)))
 	}
 	fmt.Fprintln(os.Stderr, "simba: "+s.ready)
 	return nil

@@ -61,3 +61,5 @@ func TestShouldExit(t *testing.T) {
 		}
 	}
 }
+
+var errBoom = errors.New("boom")

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/redact"
 )
 
 // storeVar is the environment variable with the URL of the store. It suits URLs with a password, since all users of a
@@ -143,7 +144,7 @@ func schemeOf(url string) (Scheme, error) {
 }
 
 // invalidURL gives an error about a URL the exit code 64, and hides the password in it.
-func invalidURL(err error, url string) error { return &exitError{exitUsage, redact(err, url)} }
+func invalidURL(err error, url string) error { return &exitError{exitUsage, redact.Error(err, url)} }
 
 // defaultPath returns the SQLite file that the processes of a user share by default. It creates the folder of the file.
 func defaultPath() (string, error) {

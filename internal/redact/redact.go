@@ -1,4 +1,5 @@
-package command
+// Package redact hides passwords in errors.
+package redact
 
 import (
 	"net/url"
@@ -16,8 +17,8 @@ type redactedError struct {
 	secrets []string
 }
 
-// redact hides the secrets of rawURL in the text of err. errors.Is and errors.As still find the errors that err wraps.
-func redact(err error, rawURL string) error {
+// Error hides the secrets of rawURL in the text of err. errors.Is and errors.As still find the errors that err wraps.
+func Error(err error, rawURL string) error {
 	if err == nil {
 		return nil
 	}
@@ -38,14 +39,26 @@ func (e *redactedError) Unwrap() error { return e.err }
 var userInfo = regexp.MustCompile(`^[^:/?#]+:(?://)?([^/?#]*)@`)
 
 // parameter matches parameters whose names suggest a secret, in the query of a URL or in the key=value notation of a driver.
-var parameter = regexp.MustCompile(`(?i)(?:pass|pwd|secret|token|key)[a-z_-]*=([^&\s;]+)`)
+var parameter = regexp.MustCompile(`(?i)[a-z_-]*(?:pass|pwd|secret|token|key)[a-z_-]*=('[^']*'|[^&\s;]+)`)
+
+// anyURL matches a URL within a text.
+var anyURL = regexp.MustCompile(`(?i)\b[a-z][a-z0-9+.-]*://[^\s"` + "`]+")
+
+// Text hides all URLs and all parameters that look like secrets. It is for callers that do not know
+// the URL of the store.
+func Text(text string) string {
+	return parameter.ReplaceAllString(anyURL.ReplaceAllString(text, "[hidden]"), "[hidden]")
+}
 
 // secretsOf returns the secrets of a URL in each spelling that a driver may use, the longest first. It also works for
 // malformed URLs, since the mistake may be in the password.
 func secretsOf(rawURL string) []string {
 	var found []string
 	if m := userInfo.FindStringSubmatch(rawURL); m != nil {
-		_, password, _ := strings.Cut(m[1], ":")
+		user, password, ok := strings.Cut(m[1], ":")
+		if scheme, _, _ := strings.Cut(strings.ToLower(rawURL), ":"); !ok && (scheme == "nats" || scheme == "tls") {
+			password = user // NATS takes a token in the place of the user
+		}
 		found = append(found, password)
 	}
 	for _, m := range parameter.FindAllStringSubmatch(rawURL, -1) {

@@ -1,4 +1,5 @@
-package command
+// Package doctor checks a store for simba doctor.
+package doctor
 
 import (
 	"context"
@@ -9,15 +10,29 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/session"
 )
+
+// examinationTimeout is how long the checks of an open store may take.
+const examinationTimeout = 30 * time.Second
+
+// callTimeout is how long a single answer or notification may take.
+const callTimeout = 10 * time.Second
+
+// Examine adds the result of each check to the report. params are those of the clients that will use
+// the store. An error means that the remaining checks cannot be made.
+func Examine(ctx context.Context, driver backend.Driver, params session.Params, report *Report) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, examinationTimeout, fmt.Errorf("the store was too slow: the checks took more than %v", examinationTimeout))
+	defer cancel()
+	return (&examination{driver: driver, params: params, report: report}).run(ctx)
+}
 
 // examination checks a store with a session and a lease of its own.
 type examination struct {
 	driver backend.Driver
-	scheme Scheme
 	params session.Params
-	report *checklist
+	report *Report
 
 	session string
 	granted time.Duration // the most that the store has granted
@@ -30,7 +45,7 @@ func (e *examination) run(ctx context.Context) error {
 	e.name = fmt.Sprintf("simba-doctor-%d", rand.IntN(1000))
 	grant, err := e.driver.Open(ctx, e.params.Lease, "simba doctor")
 	if err != nil {
-		return fmt.Errorf("opening a session: %w", err)
+		return errors.Join(fmt.Errorf("opening a session: %w", err), e.diagnose(ctx))
 	}
 	e.session, e.granted = grant.Session, grant.Remaining
 	err = errors.Join(e.check(ctx), e.close(ctx))
@@ -42,12 +57,45 @@ func (e *examination) run(ctx context.Context) error {
 
 // close ends the session also after a signal, which would otherwise leave it for one lease duration.
 func (e *examination) close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), connectTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	return e.driver.CloseSession(ctx, e.session)
 }
 
+// diagnose adds the findings of the store itself.
+func (e *examination) diagnose(ctx context.Context) error {
+	d, ok := e.driver.(backend.Diagnoser)
+	if !ok {
+		return nil
+	}
+	findings, err := d.Diagnose(ctx)
+	for _, f := range findings {
+		e.report.Add(f)
+	}
+	return err
+}
+
+// diagnoseInSession is like diagnose, and keeps the session alive meanwhile. A store that compares
+// the leases of its sessions thus also sees the one that the user has asked about.
+func (e *examination) diagnoseInSession(ctx context.Context) error {
+	done := make(chan error, 1)
+	go func() { done <- e.diagnose(ctx) }()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(e.granted / 3):
+			if _, err := e.driver.Renew(ctx, e.session, 0, false); err != nil {
+				return errors.Join(<-done, fmt.Errorf("renewing a session: %w", err))
+			}
+		}
+	}
+}
+
 func (e *examination) check(ctx context.Context) error {
+	if err := e.diagnoseInSession(ctx); err != nil {
+		return err
+	}
 	if err := e.measureCalls(ctx); err != nil {
 		return err
 	}
@@ -58,7 +106,7 @@ func (e *examination) check(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("acquiring a lease: %w", err)
 	case outcomes[0].Withheld > 0:
-		e.report.add(backend.Finding{
+		e.report.Add(backend.Finding{
 			Check: "grants", Status: backend.Warning,
 			Text:   (&backend.WithheldError{For: outcomes[0].Withheld}).Error()[len("simba: "):],
 			Advice: "wait, or run simba migrate if no client has used the namespace in that time",
@@ -73,7 +121,7 @@ func (e *examination) check(ctx context.Context) error {
 			return fmt.Errorf("reading the note of a lease: %w", err)
 		}
 	}
-	e.report.ok("rights", "the user may use sessions, leases and notes")
+	e.report.OK("rights", "the user may use sessions, leases and notes")
 	e.checkWallClock(l.Token, begun, answered)
 	return e.checkClockAndRelease(ctx, l)
 }
@@ -92,13 +140,13 @@ func (e *examination) measureCalls(ctx context.Context) error {
 	}
 	slices.Sort(took)
 	e.slow = took[len(took)*99/100]
-	e.report.ok("calls", "renewals take %s, %s at the 99th percentile", short(took[len(took)/2]), short(e.slow))
+	e.report.OK("calls", "renewals take %s, %s at the 99th percentile", human.Duration(took[len(took)/2]), human.Duration(e.slow))
 	return nil
 }
 
 // checkWallClock compares the token of a lease that was acquired between two times.
 func (e *examination) checkWallClock(token uint64, begun, answered time.Time) {
-	if !e.scheme.tokensAreTimes {
+	if clock, ok := e.driver.(backend.TokenClock); !ok || !clock.TokensAreTimes() {
 		return
 	}
 	at := time.UnixMicro(int64(token))
@@ -111,7 +159,7 @@ func (e *examination) checkWallClock(token uint64, begun, answered time.Time) {
 	}
 	switch {
 	case ahead.Abs() <= time.Second:
-		e.report.ok("wall clock", "the same as here, to within %s", short(ahead.Abs()+answered.Sub(begun)))
+		e.report.OK("wall clock", "the same as here, to within %s", human.Duration(ahead.Abs()+answered.Sub(begun)))
 	case ahead > 0:
 		e.addWallClock("the store's clock is, or was, %s ahead of this machine's", ahead)
 	default:
@@ -120,9 +168,9 @@ func (e *examination) checkWallClock(token uint64, begun, answered time.Time) {
 }
 
 func (e *examination) addWallClock(format string, difference time.Duration) {
-	e.report.add(backend.Finding{
+	e.report.Add(backend.Finding{
 		Check: "wall clock", Status: backend.Warning,
-		Text:   fmt.Sprintf(format, short(difference)) + "; if a correction makes it jump, leases end too early or too late",
+		Text:   fmt.Sprintf(format, human.Duration(difference)) + "; if a correction makes it jump, leases end too early or too late",
 		Advice: "let a time service slew both clocks",
 	})
 }
@@ -164,12 +212,12 @@ func (e *examination) checkClockAndRelease(ctx context.Context, l backend.Lease)
 	}
 	select {
 	case <-vacated:
-		e.report.ok("handover", "waiting clients learn of a release after %s", short(time.Since(released)))
+		e.report.OK("handover", "waiting clients learn of a release after %s", human.Duration(time.Since(released)))
 	case err := <-watchEnded:
 		return fmt.Errorf("watching a lease: %w", err)
-	case <-time.After(connectTimeout):
-		e.report.add(backend.Finding{
-			Check: "handover", Status: backend.Warning, Text: fmt.Sprintf("a waiting client did not learn of a release within %v, and has to ask", connectTimeout),
+	case <-time.After(callTimeout):
+		e.report.Add(backend.Finding{
+			Check: "handover", Status: backend.Warning, Text: fmt.Sprintf("a waiting client did not learn of a release within %v, and has to ask", callTimeout),
 			Advice: "look at the section about notifications in the manual of the store",
 		})
 	case <-ctx.Done():
@@ -216,12 +264,12 @@ func (e *examination) checkClock(ctx context.Context, pause time.Duration) error
 	difference := max(least-atStore, atStore-most, 0) // what the duration of the calls does not explain
 	drift, precision := difference.Seconds()/least.Seconds(), (most-least).Seconds()/least.Seconds()
 	if drift <= e.params.Drift {
-		e.report.ok("clock rate", "the same as here, to within %.2g %%", 100*(drift+precision))
+		e.report.OK("clock rate", "the same as here, to within %.2g %%", 100*(drift+precision))
 		return nil
 	}
-	e.report.add(backend.Finding{
+	e.report.Add(backend.Finding{
 		Check: "clock rate", Status: backend.Problem,
-		Text:   fmt.Sprintf("in %s, the store's clock has advanced by %s: a lease can have two holders", short(least), short(atStore)),
+		Text:   fmt.Sprintf("in %s, the store's clock has advanced by %s: a lease can have two holders", human.Duration(least), human.Duration(atStore)),
 		Advice: "repair the clocks, or look for a step of the store's clock; run simba doctor again",
 	})
 	return nil
@@ -245,26 +293,26 @@ func (e *examination) checkLease() {
 		}
 	}
 	text := fmt.Sprintf("%v", asked)
-	advice := fmt.Sprintf("use --lease %v, which leaves %s or more", best, short(needed))
+	advice := fmt.Sprintf("use --lease %v, which leaves %s or more", best, human.Duration(needed))
 	shortened := e.granted < asked
 	if shortened {
-		text += fmt.Sprintf(", of which the store grants %s,", short(e.granted))
+		text += fmt.Sprintf(", of which the store grants %s,", human.Duration(e.granted))
 		advice = "use a longer --lease; if that does not help, raise the limit of the store for sessions"
 	}
 	spare := spareTime(e.params, e.granted)
 	if spare < needed {
-		e.report.add(backend.Finding{
+		e.report.Add(backend.Finding{
 			Check: "lease", Status: backend.Warning,
-			Text:   fmt.Sprintf("%s survives a lost renewal only if the next answer comes within %s", text, short(spare)),
+			Text:   fmt.Sprintf("%s survives a lost renewal only if the next answer comes within %s", text, human.Duration(spare)),
 			Advice: advice,
 		})
 		return
 	}
-	text += fmt.Sprintf(" survives a lost renewal and a %s pause", short(spare))
+	text += fmt.Sprintf(" survives a lost renewal and a %s pause", human.Duration(spare))
 	if best < asked && !shortened {
 		text += fmt.Sprintf("; %v would do", best)
 	}
-	e.report.ok("lease", "%s", text)
+	e.report.OK("lease", "%s", text)
 }
 
 // paramsFor returns the parameters for another lease.

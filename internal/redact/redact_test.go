@@ -1,4 +1,4 @@
-package command
+package redact
 
 import (
 	"errors"
@@ -19,10 +19,11 @@ func TestRedact(t *testing.T) {
 		{"mysql://user:with@sign@host/db", "with@sign"},
 		{"mysql:user:with@sign@tcp(host)/db", "with@sign"},
 		{"postgres:host=h user=u password=s3cret dbname=d", "s3cret"},
+		{"nats://s3cret@host", "s3cret"},
 		{"x://u:aa@h?token=aaa", "aaa"},
 	} {
 		cause := fmt.Errorf("cannot use %s (%s): %w", c.url, c.secret, errBoom)
-		err := redact(cause, c.url)
+		err := Error(cause, c.url)
 		if strings.Contains(err.Error(), c.secret) || !strings.Contains(err.Error(), redacted) {
 			t.Errorf("%s: got %q", c.url, err)
 		}
@@ -31,12 +32,25 @@ func TestRedact(t *testing.T) {
 		}
 	}
 	const plain = "sqlite:/var/lib/leases.db"
-	if err := redact(fmt.Errorf("cannot use %s", plain), plain); err.Error() != "cannot use "+plain {
+	if err := Error(fmt.Errorf("cannot use %s", plain), plain); err.Error() != "cannot use "+plain {
 		t.Errorf("got %q", err)
 	}
-	if redact(nil, "x://u:p@h") != nil {
-		t.Error("redact(nil) returned an error")
+	if Error(nil, "x://u:p@h") != nil {
+		t.Error("Error(nil) returned an error")
 	}
 }
 
 var errBoom = errors.New("boom")
+
+func TestText(t *testing.T) {
+	for text, want := range map[string]string{
+		"dial redis://u:it's@host/0 failed": "dial [hidden] failed",
+		"host=h sslpassword=a key=b user=u": "host=h [hidden] [hidden] user=u",
+		"password='two words' user=u":       "[hidden] user=u",
+		"dial tcp 127.0.0.1:1: refused":     "dial tcp 127.0.0.1:1: refused",
+	} {
+		if got := Text(text); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
