@@ -59,6 +59,9 @@ type Watcher interface {
 	// session: all names in set when it begins and after its connection was interrupted, and each name that joins
 	// the set later (see [NameSet.Joined]). The set may become empty in the meantime.
 	//
+	// For a name that is [NameSet.Observed], Watch should also report that its lease has passed
+	// directly to a different session, and report it when it joins the set, whoever holds it.
+	//
 	// vacated never blocks, does not keep its arguments, and is safe for concurrent use.
 	Watch(ctx context.Context, set *NameSet, vacated func(names ...string)) error
 }

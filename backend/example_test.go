@@ -43,5 +43,5 @@ func ExampleCheckName() {
 	fmt.Println(backend.CheckName("orders/17"))
 	// Output:
 	// <nil>
-	// simba: invalid name "orders/17": it contains '/'; a name has 1 to 128 characters of A-Z a-z 0-9 . _ : - and is not "." or ".."
+	// simba: invalid name "orders/17": it contains '/'; a name has 1 to 128 characters of A-Z a-z 0-9 . _ : - and is not "." or ".."; simba.NameFor makes one from any text
 }

@@ -1,6 +1,11 @@
 package backend
 
-import "fmt"
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"strings"
+)
 
 // MaxName is the largest length of a name, in bytes.
 const MaxName = 128
@@ -13,7 +18,7 @@ type NameError struct {
 
 // Error says what is wrong with the name, and which names are valid.
 func (e *NameError) Error() string {
-	return fmt.Sprintf("simba: invalid name %q: %s; a name has 1 to %d characters of A-Z a-z 0-9 . _ : - and is not \".\" or \"..\"",
+	return fmt.Sprintf("simba: invalid name %q: %s; a name has 1 to %d characters of A-Z a-z 0-9 . _ : - and is not \".\" or \"..\"; simba.NameFor makes one from any text",
 		e.Name, e.Why, MaxName)
 }
 
@@ -42,4 +47,38 @@ func nameRune(r rune) bool {
 		return true
 	}
 	return r == '.' || r == '_' || r == ':' || r == '-'
+}
+
+// The parts of a name that [NameFor] derives. Stored names depend on these values.
+const (
+	maxReadable   = 62
+	hashSeparator = "--"
+	hashDigits    = 32
+)
+
+// NameFor returns a valid name for any text. It implements simba.NameFor, which states the format.
+func NameFor(text string) string {
+	if CheckName(text) == nil && !endsInHash(text) {
+		return text
+	}
+	readable := make([]byte, 0, maxReadable)
+	for i := 0; i < len(text) && len(readable) < maxReadable; i++ {
+		switch c := text[i]; {
+		case nameRune(rune(c)):
+			readable = append(readable, c)
+		case i == 0 || nameRune(rune(text[i-1])):
+			readable = append(readable, '_')
+		}
+	}
+	if text == "" {
+		readable = append(readable, '_') // a leading dash would read as a flag
+	}
+	sum := sha256.Sum256([]byte(text))
+	return string(readable) + hashSeparator + hex.EncodeToString(sum[:hashDigits/2])
+}
+
+// endsInHash reports whether [NameFor] could have derived name from a different text.
+func endsInHash(name string) bool {
+	i := len(name) - hashDigits
+	return i > 0 && strings.HasSuffix(name[:i], hashSeparator) && strings.Trim(name[i:], "0123456789abcdef") == ""
 }

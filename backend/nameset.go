@@ -3,6 +3,7 @@
 package backend
 
 import (
+	"container/list"
 	"maps"
 	"slices"
 	"sync"
@@ -14,17 +15,25 @@ import (
 // only reads it. It is safe for concurrent use. Create it with [NewNameSet]: its zero value is not usable.
 type NameSet struct {
 	mu      sync.Mutex
-	names   map[string]uint64 // name to the serial number of the update that added it
-	session string            // see Session
-	serial  uint64            // the number of the last update that added a name
-	changed chan struct{}     // closed at the next change
+	names   map[string]*list.Element // of order
+	order   list.List                // of *setMember, by serial number
+	session string                   // see Session
+	serial  uint64                   // the number of the last update that added a name
+	changed chan struct{}            // closed at the next change
 	// receiver is sent the leases that watchers pass to Granted. It is nil if the caller of Watch wants names only.
 	receiver actor.Ref
 }
 
+// setMember is a name in a [NameSet].
+type setMember struct {
+	name     string
+	serial   uint64 // of the update that added it
+	observed bool
+}
+
 // NewNameSet returns an empty set.
 func NewNameSet() *NameSet {
-	return &NameSet{names: make(map[string]uint64), changed: make(chan struct{})}
+	return &NameSet{names: make(map[string]*list.Element), changed: make(chan struct{})}
 }
 
 // Update first removes and then adds names. A name that is in both lists leaves the set and joins it again.
@@ -32,11 +41,14 @@ func (s *NameSet) Update(add, remove []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, name := range remove {
-		delete(s.names, name)
+		if e := s.names[name]; e != nil {
+			s.order.Remove(e)
+			delete(s.names, name)
+		}
 	}
 	for _, name := range add {
 		if _, member := s.names[name]; !member {
-			s.names[name] = s.serial + 1
+			s.names[name] = s.order.PushBack(&setMember{name: name, serial: s.serial + 1})
 		}
 	}
 	if len(add) > 0 {
@@ -44,6 +56,31 @@ func (s *NameSet) Update(add, remove []string) {
 	}
 	close(s.changed)
 	s.changed = make(chan struct{})
+}
+
+// Observe marks names of the set as observed until they leave it. They join the set again, so that
+// the watcher notices the change.
+func (s *NameSet) Observe(names ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.serial++
+	for _, name := range names {
+		if e := s.names[name]; e != nil {
+			e.Value = &setMember{name: name, serial: s.serial, observed: true}
+			s.order.MoveToBack(e)
+		}
+	}
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// Observed reports whether the client wants to hear of every handover of name. Clients that only
+// wait for a name do not: one handover would wake all of them.
+func (s *NameSet) Observed(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.names[name]
+	return e != nil && e.Value.(*setMember).observed
 }
 
 // SetSession sets the session that waits in the queues of the names. If it is another one than before, all names
@@ -56,8 +93,8 @@ func (s *NameSet) SetSession(id string) {
 	}
 	s.session = id
 	s.serial++
-	for name := range s.names {
-		s.names[name] = s.serial
+	for _, e := range s.names {
+		e.Value.(*setMember).serial = s.serial
 	}
 	close(s.changed)
 	s.changed = make(chan struct{})
@@ -112,12 +149,8 @@ func (s *NameSet) Names() (names []string, changed <-chan struct{}) {
 func (s *NameSet) Joined(serial uint64) (names []string, latest uint64, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if serial < s.serial {
-		for name, joined := range s.names {
-			if joined > serial {
-				names = append(names, name)
-			}
-		}
+	for e := s.order.Back(); e != nil && e.Value.(*setMember).serial > serial; e = e.Prev() {
+		names = append(names, e.Value.(*setMember).name)
 	}
 	return names, s.serial, s.changed
 }

@@ -93,7 +93,23 @@ type Renewal struct {
 	// time. The session then asks for the list in the next renewal.
 	Complete bool
 	Leases   []Lease
+	// Tracked keeps the renewals of a large session small while its leases come and go. It gives
+	// Revision a different meaning: the revision may stay the same when the session acquires or
+	// releases a lease, or receives one from a queue. It must change, to a value not used before,
+	//
+	//   - when the session loses a lease in any other way, such as by [Taker],
+	//   - when the store may have lost writes: after a restart, a failover or a restore,
+	//   - within eight renewals after an operator has deleted or changed a lease by hand.
+	//
+	// A session with more than [SmallSession] leases then asks for the list only after a call with
+	// an unknown outcome, or if Count contradicts what it knows.
+	Tracked bool
+	// Count is the number of leases that the session owns. It is required if Tracked is true.
+	Count int
 }
+
+// SmallSession is the number of leases up to which a session asks for the list in every renewal.
+const SmallSession = 256
 
 // Note is a short text that a store keeps with a name; see [NoteRequest].
 type Note struct {
@@ -193,6 +209,11 @@ type (
 		Call
 		Session string
 		Leases  []Lease // at most [MaxBatch]
+		// Paired says that the sender's next message is an [AcquireRequest] of the same session,
+		// perhaps for the same names. The store should carry out both in one step, the release
+		// first. Each has its own answer. Only speed depends on this, and sessions set it only if
+		// their [OpenAnswer] had Exchanges.
+		Paired bool
 	}
 	// CloseRequest ends a session and frees all of its leases, as a ReleaseRequest does. The answer is a [CloseAnswer]. Closing a
 	// session that has expired is not an error.
@@ -230,6 +251,9 @@ type (
 		Session string
 		Add     []string
 		Remove  []string
+		// Observed are the names in Add for which ReplyTo also wants [Freed] when the lease passes
+		// directly from one session to another.
+		Observed []string
 	}
 )
 
@@ -267,6 +291,8 @@ type (
 		ID    uint64
 		Err   error
 		Grant Grant
+		// Exchanges says that the store combines a Paired [ReleaseRequest] with the next request.
+		Exchanges bool
 	}
 	// RenewAnswer answers [RenewRequest] with a Renewal.
 	RenewAnswer struct {

@@ -20,7 +20,9 @@ import (
 //
 // If the driver is a [Watcher], its Watch runs as long as a name has a subscriber. When Watch fails, the
 // actor reports the error and calls Watch again after a back-off that grows from 100 ms to 10 s.
-func Serve(driver Driver) actor.Behavior {
+func Serve(driver Driver) actor.Behavior { return newServer(driver) }
+
+func newServer(driver Driver) *server {
 	watcher, _ := driver.(Watcher)
 	return &server{driver: driver, watchLoop: newWatchLoop(watcher)}
 }
@@ -29,9 +31,14 @@ func Serve(driver Driver) actor.Behavior {
 type server struct {
 	driver    Driver
 	watchLoop *watchLoop
+	exchanger Exchanger // nil unless the actor is from ServeExchanger
+	pairing   pairing
 }
 
 func (s *server) Receive(ctx actor.Context, msg actor.Message) {
+	if s.exchanger != nil && s.pair(ctx, msg) {
+		return
+	}
 	switch m := msg.(type) {
 	case actor.Started, actor.Stopping: // the actor system cancels the calls
 	case *OpenRequest:
@@ -42,6 +49,8 @@ func (s *server) Receive(ctx actor.Context, msg actor.Message) {
 		s.acquire(ctx, m)
 	case *ReleaseRequest:
 		s.release(ctx, m)
+	case *exchanged:
+		m.answer(ctx)
 	case *CloseRequest:
 		s.close(ctx, m)
 	case *InspectRequest:
@@ -73,7 +82,7 @@ func (s *server) open(ctx actor.Context, m *OpenRequest) {
 		}
 		return grant, err
 	}, func(grant Grant, err error) actor.Message {
-		return &OpenAnswer{ID: m.ID, Err: err, Grant: grant}
+		return &OpenAnswer{ID: m.ID, Err: err, Grant: grant, Exchanges: s.exchanger != nil}
 	})
 }
 

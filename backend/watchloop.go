@@ -60,6 +60,9 @@ func (l *watchLoop) update(ctx actor.Context, m *WatchRequest) {
 	if joined, left := l.subscribers.Update(m); len(joined)+len(left) > 0 {
 		l.set.Update(joined, left) //deterministic:ignore the set takes a lock only for the driver's goroutine
 	}
+	if len(m.Observed) > 0 {
+		l.set.Observe(m.Observed...) //deterministic:ignore the set takes a lock only for the driver's goroutine
+	}
 	l.startOrStop(ctx)
 }
 

@@ -1,0 +1,87 @@
+package backend
+
+import (
+	"context"
+
+	"github.com/simba-go/simba/actor"
+)
+
+// Exchanger is a [Driver] that can release and acquire leases in one round trip. Pass it to
+// [ServeExchanger].
+type Exchanger interface {
+	Driver
+	// Exchange has the effect of Release followed by Acquire, and returns what Acquire returns. Each
+	// list has 1 to [MaxBatch] elements. A name may be in both: the first waiting session then
+	// receives the lease, or, if none waits, this session does, with a new token.
+	//
+	// An error applies to both parts. It is safe to send the call twice.
+	Exchange(ctx context.Context, session string, release []Lease, names []string, mode Mode) ([]Outcome, error)
+}
+
+// ServeExchanger is like [Serve], but calls Exchange when releases and attempts are due together.
+//
+// Serve does not look for that method by itself: a type that embeds a store and overrides Acquire
+// or Release would inherit an Exchange that bypasses them.
+func ServeExchanger(driver Exchanger) actor.Behavior {
+	s := newServer(driver)
+	s.exchanger = driver
+	return s
+}
+
+// pairing is a Paired release that waits for its [AcquireRequest].
+type pairing struct {
+	release *ReleaseRequest // nil if none waits
+	timer   actor.Timer
+}
+
+// partnerMissing says that no AcquireRequest has followed a Paired release.
+type partnerMissing struct{}
+
+// pair reports whether it has handled msg as one half of an exchange.
+func (s *server) pair(ctx actor.Context, msg actor.Message) bool {
+	switch m := msg.(type) {
+	case *ReleaseRequest:
+		if m.Paired && m.Timeout > 0 && s.pairing.release == nil {
+			s.pairing = pairing{m, ctx.After(0, partnerMissing{})}
+			return true
+		}
+	case *AcquireRequest:
+		if r := s.pairing.release; r != nil && r.Session == m.Session && m.Timeout > 0 {
+			s.pairing.timer.Stop()
+			s.pairing = pairing{}
+			s.exchange(ctx, r, m)
+			return true
+		}
+	case partnerMissing:
+		s.release(ctx, s.pairing.release)
+		s.pairing = pairing{}
+		return true
+	}
+	return false
+}
+
+func (s *server) exchange(ctx actor.Context, r *ReleaseRequest, a *AcquireRequest) {
+	c := Call{ReplyTo: ctx.Self(), Timeout: min(r.Timeout, a.Timeout)}
+	call(ctx, "release and acquire", c, func(ctx context.Context) ([]Outcome, error) {
+		outcomes, err := s.exchanger.Exchange(ctx, a.Session, r.Leases, a.Names, a.Mode)
+		if err == nil {
+			err = checkOutcomes(a.Names, outcomes)
+		}
+		return outcomes, err
+	}, func(outcomes []Outcome, err error) actor.Message {
+		return &exchanged{r, a, outcomes, err}
+	})
+}
+
+// exchanged is the result of [Exchanger.Exchange].
+type exchanged struct {
+	release  *ReleaseRequest
+	acquire  *AcquireRequest
+	outcomes []Outcome
+	err      error
+}
+
+func (e *exchanged) answer(ctx actor.Context) {
+	ctx.Send(e.release.ReplyTo, &ReleaseAnswer{ID: e.release.ID, Err: e.err})
+	ctx.Send(e.acquire.ReplyTo, &AcquireAnswer{ID: e.acquire.ID, Err: e.err, Outcomes: e.outcomes})
+}
