@@ -3,6 +3,7 @@ module github.com/simba-go/simba/tools
 go 1.26.0
 
 tool (
+	github.com/simba-go/simba/tools/compat
 	github.com/simba-go/simba/tools/deterministic
 	github.com/simba-go/simba/tools/documented
 	github.com/simba-go/simba/tools/layers
@@ -11,7 +12,10 @@ tool (
 	honnef.co/go/tools/cmd/staticcheck
 )
 
-require golang.org/x/tools v0.51.0
+require (
+	golang.org/x/exp v0.0.0-20260824195058-e88cd73687aa
+	golang.org/x/tools v0.51.0
+)
 
 require (
 	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c // indirect

@@ -1,0 +1,126 @@
+// Command compat fails if a program or script that was written for a release would no longer work.
+// Run it in the root of the repository. Its arguments are the folders of the modules to check; the
+// default is all that users import.
+//
+// It compares the Go API with that of each commit in .ci/releases. The file accepted/COMMIT.txt lists
+// the differences that cannot be repaired because a later release has made them. It also looks for
+// each line of surface.txt: commands, flags, variables, exit codes, JSON fields, routes and metrics.
+// Additions pass, and -update adds them to that file.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/tools/go/packages"
+
+	"github.com/simba-go/simba/tools/internal/repo"
+)
+
+const surfaceFile = "tools/compat/surface.txt"
+
+func main() {
+	update := flag.Bool("update", false, "add what is new to "+surfaceFile)
+	flag.Parse()
+	modules := flag.Args()
+	if len(modules) == 0 {
+		modules = repo.Libraries
+	}
+	if err := run(modules, *update); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(modules []string, update bool) error {
+	releases, err := readLines(".ci/releases")
+	if err != nil {
+		return err
+	}
+	temp, err := os.MkdirTemp("", "simba-compat-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+	for _, release := range releases {
+		if err := repo.Extract(".", release, filepath.Join(temp, release)); err != nil {
+			return err
+		}
+	}
+	var problems []error
+	l := newLoader()
+	for _, module := range modules {
+		current, err := l.load(module)
+		if err != nil {
+			return err
+		}
+		for _, release := range releases {
+			problems = append(problems, checkAPI(l, release, filepath.Join(temp, release, module), current))
+		}
+		found := sourceSurface(current)
+		if module == "." {
+			commands, err := commandSurface(temp)
+			if err != nil {
+				return err
+			}
+			found = append(found, commands...)
+		}
+		problems = append(problems, checkSurface(surfaceFile, module, found, update))
+	}
+	return errors.Join(problems...)
+}
+
+// checkAPI compares the packages of a module with those of a release, which are in dir.
+func checkAPI(l *loader, release, dir string, current []*packages.Package) error {
+	if _, err := os.Stat(filepath.Join(dir, "go.mod")); errors.Is(err, fs.ErrNotExist) {
+		return nil // the module is younger than the release
+	}
+	old, err := l.load(dir)
+	if err != nil {
+		return err
+	}
+	accepted, err := readLines(fmt.Sprintf("tools/compat/accepted/%.7s.txt", release))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var problems []error
+	for _, change := range breakingChanges(old, current) {
+		if !slices.Contains(accepted, change) {
+			problems = append(problems, fmt.Errorf("since %.7s: %s", release, change))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// checkSurface reports the lines of a file that are about the module and are not in found.
+func checkSurface(file, module string, found []string, update bool) error {
+	lines, err := readLines(file)
+	if err != nil {
+		return err
+	}
+	var problems []error
+	for _, line := range lines {
+		if entry, ok := strings.CutPrefix(line, module+" "); ok && !slices.Contains(found, entry) {
+			problems = append(problems, fmt.Errorf("%s: removed or changed: %s", file, entry))
+		}
+	}
+	if !update || len(problems) > 0 {
+		return errors.Join(problems...)
+	}
+	for _, entry := range found {
+		lines = append(lines, module+" "+entry)
+	}
+	slices.Sort(lines)
+	return os.WriteFile(file, []byte(strings.Join(slices.Compact(lines), "\n")+"\n"), 0o666)
+}
+
+func readLines(file string) ([]string, error) {
+	text, err := os.ReadFile(file)
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' || r == '\r' }), err
+}
