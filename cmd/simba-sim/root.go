@@ -32,7 +32,7 @@ func root() *cobra.Command {
 		SilenceUsage:  true,
 	}
 	cobra.EnableCommandSorting = false // a global setting of cobra
-	cmd.AddCommand(runCommand(), sweepCommand(), replayCommand(), shrinkCommand(), experiment.Command())
+	cmd.AddCommand(runCommand(), sweepCommand(), replayCommand(), shrinkCommand(), reportCommand(), withFormerFlags(experiment.Command()))
 	return cmd
 }
 

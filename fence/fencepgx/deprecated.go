@@ -1,0 +1,6 @@
+package fencepgx
+
+// Beginner is a former name.
+//
+// Deprecated: Use [TxBeginner].
+type Beginner = TxBeginner

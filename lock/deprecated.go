@@ -1,0 +1,9 @@
+package lock
+
+// Former names.
+//
+// Deprecated: Use the names on the right.
+const (
+	LoseLast = LastTermLost
+	Settle   = AllReleased
+)
