@@ -16,12 +16,12 @@ type Proxy struct {
 	// Addr is the host and port that clients connect to instead of the server's.
 	Addr string
 
-	target   string
 	listener net.Listener
 	running  sync.WaitGroup
 
 	mu      sync.Mutex
 	changed *sync.Cond
+	target  string
 	mode    mode
 	left    int // bytes of responses that still pass in modes drop and cut
 	lost    int // bytes of responses that did not pass in these modes
@@ -53,6 +53,13 @@ func New(target string) (*Proxy, error) {
 	p.changed = sync.NewCond(&p.mu)
 	p.running.Go(p.accept)
 	return p, nil
+}
+
+// Redirect forwards new connections to another server, like a DNS name that was changed.
+func (p *Proxy) Redirect(target string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.target = target
 }
 
 // Cut resets all connections. New ones are forwarded.
@@ -120,7 +127,10 @@ func (p *Proxy) accept() {
 
 // serve forwards one connection until either side closes it.
 func (p *Proxy) serve(client net.Conn) {
-	server, err := net.Dial("tcp", p.target)
+	p.mu.Lock()
+	target := p.target
+	p.mu.Unlock()
+	server, err := net.Dial("tcp", target)
 	if err != nil {
 		client.Close()
 		return

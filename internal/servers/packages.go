@@ -16,10 +16,11 @@ type Package string
 
 // The default versions of the servers that Debian does not have.
 const (
-	MySQLPackage      Package = "mysql-server=8.4"
-	KubernetesPackage Package = "kubernetes-server=1.34"
-	KubeEtcdPackage   Package = "etcd=3.4" // too old for package etcd, but not for the API server
-	SeaweedFSPackage  Package = "seaweedfs=4.18"
+	MySQLPackage       Package = "mysql-server=8.4"
+	MySQLClientPackage Package = "mysql-client=8.4"
+	KubernetesPackage  Package = "kubernetes-server=1.34"
+	KubeEtcdPackage    Package = "etcd=3.4" // too old for package etcd, but not for the API server
+	SeaweedFSPackage   Package = "seaweedfs=4.18"
 )
 
 // PackagesVariable is the environment variable that chooses versions of servers. It lists packages,

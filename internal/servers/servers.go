@@ -7,15 +7,14 @@ package servers
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -47,7 +46,9 @@ type serverSpec struct {
 	pkg          string   // the Debian package
 	conda        Package  // the package of conda-forge, if Debian has none
 	storage      *Server  // holds the data, and starts and ends with the server
-	unprivileged bool     // the server refuses to run as root
+	port         int      // 0 for any
+	env          []string
+	unprivileged bool // the server refuses to run as root
 	prepare      func(ctx context.Context, s *Server) error
 	config       func(s *Server) (name, text string) // a file in the folder of the server, written once the port is known
 	args         func(s *Server) []string
@@ -129,7 +130,8 @@ func (s *Server) setUp() (err error) {
 		if s.port, err = FreePort(); err != nil {
 			return err
 		}
-		s.Addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(s.port))
+		s.port = cmp.Or(s.spec.port, s.port)
+		s.Addr = loopback(s.port)
 		s.URL = s.spec.url(s)
 		if err := s.configure(); err != nil {
 			return err
@@ -291,7 +293,7 @@ func copyFolder(from, to string) error {
 func (s *Server) command(program string, args ...string) (*exec.Cmd, error) {
 	cmd := exec.Command(program, args...)
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "LC_ALL=C")
+	cmd.Env = append(append(os.Environ(), "LC_ALL=C"), s.spec.env...)
 	return cmd, setUser(cmd, s.spec.unprivileged)
 }
 
