@@ -39,6 +39,14 @@ type stop struct{}
 
 // Tell puts msg into the mailbox.
 func (p *process) Tell(msg Message) {
+	if p.system.scheduler != nil {
+		p.schedule(msg, false, 0)
+		return
+	}
+	p.deliver(msg)
+}
+
+func (p *process) deliver(msg Message) {
 	if !p.put(msg) {
 		p.system.deadLetter(p, msg)
 	}
@@ -160,12 +168,25 @@ func (p *process) free() {
 	p.behavior = nil // frees the actor's state, even if other actors still refer to p
 }
 
-func (p *process) Self() Ref                { return p }
-func (p *process) Now() Instant             { return p.system.clock.Now() }
-func (p *process) Send(to Ref, msg Message) { to.Tell(msg) }
-func (p *process) Stop()                    { p.stopping = true }
-func (p *process) Random(n int64) int64     { return rand.Int64N(n) }
-func (p *process) Report(err error)         { p.system.onError(err) }
+func (p *process) Self() Ref        { return p }
+func (p *process) Now() Instant     { return p.system.clock.Now() }
+func (p *process) Stop()            { p.stopping = true }
+func (p *process) Report(err error) { p.system.onError(err) }
+
+func (p *process) Send(to Ref, msg Message) {
+	if q, ok := to.(*process); ok && q.system.scheduler != nil {
+		q.schedule(msg, true, 0)
+		return
+	}
+	to.Tell(msg)
+}
+
+func (p *process) Random(n int64) int64 {
+	if s := p.system.scheduler; s != nil {
+		return s.Random(n)
+	}
+	return rand.Int64N(n)
+}
 
 func (p *process) Spawn(name string, b Behavior) Ref {
 	return p.system.spawn(name, b, p)
@@ -188,9 +209,12 @@ func (p *process) Go(f func(ctx context.Context) Message) {
 func (p *process) After(d time.Duration, msg Message) Timer {
 	t := &timer{process: p, msg: msg}
 	p.timers.add(t)
-	if d <= 0 {
+	switch {
+	case p.system.scheduler != nil:
+		t.cancel = p.schedule(t, true, max(d, 0))
+	case d <= 0:
 		t.fire()
-	} else {
+	default:
 		t.timer = time.AfterFunc(d, t.fire)
 	}
 	return t

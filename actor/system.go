@@ -15,6 +15,7 @@ import (
 // concurrent use.
 type System struct {
 	clock        Clock
+	scheduler    Scheduler // the clock, if it is one
 	onDeadLetter func(to Ref, msg Message)
 	onError      func(err error)
 
@@ -33,7 +34,7 @@ type System struct {
 // Option configures a [System].
 type Option func(*System)
 
-// WithClock sets the clock that actors read, [SystemClock] by default.
+// WithClock sets the clock that actors read, [SystemClock] by default. See also [Scheduler].
 func WithClock(c Clock) Option { return func(s *System) { s.clock = c } }
 
 // WithDeadLetters sets a function that is called for each message to an actor that has ended. The
@@ -60,6 +61,7 @@ func NewSystem(options ...Option) *System {
 	for _, o := range options {
 		o(s)
 	}
+	s.scheduler, _ = s.clock.(Scheduler)
 	return s
 }
 
@@ -104,7 +106,7 @@ func (s *System) newProcess(name string, parent Ref) *process {
 }
 
 func (s *System) start(p *process) {
-	p.mailbox.put(letter{p, Started{}})
+	p.Tell(Started{})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -141,7 +143,7 @@ func (s *System) Shutdown(ctx context.Context) error {
 	live := slices.Collect(maps.Keys(s.live))
 	s.mu.Unlock()
 	for _, p := range live {
-		p.put(stop{})
+		p.Tell(stop{})
 	}
 
 	select {

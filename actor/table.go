@@ -153,9 +153,12 @@ func (m *Machine[S, E]) Step(event E) error {
 // Apply is Step for actors: it reports an [*UndefinedError] through ctx, and returns whether the
 // table has the transition.
 func (m *Machine[S, E]) Apply(ctx Context, event E) bool {
+	from := m.state
 	err := m.Step(event)
 	if err != nil {
 		ctx.Report(err)
+	} else if o, ok := ctx.(TransitionObserver); ok {
+		o.ObserveTransition(Transition{Actor: ctx.Self(), Machine: m.table.name, From: from, Event: event, To: m.state})
 	}
 	return err == nil
 }

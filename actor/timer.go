@@ -10,6 +10,7 @@ type timer struct {
 	process    *process
 	msg        Message
 	timer      *time.Timer // nil if the timer fired at once
+	cancel     func()      // of a Scheduler, which takes the place of timer
 	next, prev *timer      // in the list of the actor's pending timers
 	done       bool        // delivered or stopped
 }
@@ -23,6 +24,8 @@ func (t *timer) Stop() bool {
 	t.process.timers.remove(t)
 	if t.timer != nil {
 		t.timer.Stop()
+	} else if t.cancel != nil {
+		t.cancel()
 	}
 	return true
 }
