@@ -39,6 +39,7 @@ type Option func(*options)
 type options struct {
 	lease                          time.Duration
 	renew, margin, jitter, backoff *time.Duration // nil if not set
+	resend                         time.Duration
 	drift                          *float64
 	label                          string
 	logger                         *slog.Logger
@@ -55,6 +56,12 @@ func WithLease(d time.Duration) Option { return func(o *options) { o.lease = d }
 // most half of the lease, and less than the local validity, which is the lease less drift and margin. If
 // two renewals do not fit into the local validity, the client renews after each third of it instead.
 func WithRenewInterval(d time.Duration) Option { return func(o *options) { o.renew = &d } }
+
+// WithRenewalResend makes the client repeat a renewal each time that d passes without an answer, and
+// accept the first answer to any copy. Terms then survive several lost messages in a row, at the cost
+// of more calls to a slow store. A quarter of the renew interval is a good value. It must be between
+// the minimum back-off and half of the renew interval. By default, a renewal is sent once.
+func WithRenewalResend(d time.Duration) Option { return func(o *options) { o.resend = d } }
 
 // WithDrift sets by how much the rates of this machine's clock and the store's clock may differ, as a
 // fraction in [0, 0.5). The default is 0.01.
@@ -149,7 +156,7 @@ func (o *options) params() session.Params {
 	if o.lease > 0 {
 		p = session.Defaults(o.lease)
 	}
-	p.Lease = o.lease
+	p.Lease, p.ResendAfter = o.lease, o.resend
 	if o.renew != nil {
 		p.RenewInterval = *o.renew
 		if *o.renew > 0 {

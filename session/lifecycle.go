@@ -162,7 +162,7 @@ func (l *lifecycle) scheduleRenewal(ctx actor.Context, d time.Duration) {
 func (l *lifecycle) renew(ctx actor.Context, known uint64, full bool) {
 	c := l.newCall(ctx, l.interval)
 	l.renewing = pendingCall{id: c.ID, sentAt: ctx.Now(), timeout: ctx.After(c.Timeout, renewTimeout{c.ID})}
-	ctx.Send(l.Store, &backend.RenewRequest{Call: c, Session: l.id, Known: known, Full: full})
+	l.sendRenewal(ctx, &backend.RenewRequest{Call: c, Session: l.id, Known: known, Full: full})
 }
 
 // renewAnswered returns what the answer means for the session: Renewed, RenewalFailed, Expired or

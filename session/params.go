@@ -27,6 +27,9 @@ type Params struct {
 	RetryJitter time.Duration
 	// MinBackoff is the shortest delay before the session repeats a failed call.
 	MinBackoff time.Duration
+	// ResendAfter is the time after which a renewal without an answer is sent again, until it times
+	// out. Zero means that it is sent once.
+	ResendAfter time.Duration
 }
 
 // Defaults returns the default parameters for a lease of this duration.
@@ -70,6 +73,9 @@ func (p Params) Validate() error {
 	if renewOK && backoffOK {
 		require(p.MinBackoff <= p.RenewInterval, "the minimum back-off %v is longer than the renew interval %v; it must be at most that",
 			p.MinBackoff, p.RenewInterval)
+		require(p.ResendAfter == 0 || p.MinBackoff <= p.ResendAfter && p.ResendAfter <= p.RenewInterval/2,
+			"renewals are resent after %v; want from the minimum back-off, %v, to half of the renew interval, %v",
+			p.ResendAfter, p.MinBackoff, p.RenewInterval/2)
 	}
 	if leaseOK && renewOK && marginOK && driftOK {
 		local := p.ClockBound().LocalValidity(p.Lease)

@@ -107,13 +107,17 @@ type pendingCall struct {
 	id      uint64
 	sentAt  actor.Instant
 	timeout actor.Timer
+	resend  actor.Timer // nil unless the call is repeated
 }
 
 // forget stops the timeout and makes the session ignore a later answer to the call.
 func (c *pendingCall) forget() {
 	if c.id != 0 {
 		c.timeout.Stop()
-		c.id, c.timeout = 0, nil
+		if c.resend != nil {
+			c.resend.Stop()
+		}
+		c.id, c.timeout, c.resend = 0, nil, nil
 	}
 }
 
@@ -163,6 +167,8 @@ func (s *session) timer(ctx actor.Context, msg actor.Message) {
 		s.lifecycle.openTimedOut(ctx, m.id)
 	case renewNow:
 		s.renew(ctx)
+	case resendRenewal:
+		s.lifecycle.resend(ctx, m.request)
 	case renewTimeout:
 		s.renewAnswered(ctx, &backend.RenewAnswer{ID: m.id, Err: errNoAnswer})
 	case deadlineDue:
