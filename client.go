@@ -36,7 +36,7 @@ type Client struct {
 	system          *actor.System
 	session         actor.Ref
 	store           actor.Ref
-	storeKeepsNotes bool // durable schedules need a store that keeps notes
+	storeKeepsNotes func() bool // false if the store answers that it keeps no notes
 	storeName       string
 	view            atomic.Pointer[session.Snapshot]
 	callers         *task.CallerTracker
@@ -105,7 +105,7 @@ func (c *Client) start(store Store, o *options) {
 	c.mu.Lock() // if an actor panics at once, startClosing waits here until c.session is set
 	defer c.mu.Unlock()
 	c.system = actor.NewSystem(actor.WithClock(o.clock), actor.WithErrors(c.engineError))
-	_, c.storeKeepsNotes = store.(backend.NoteStore)
+	c.storeKeepsNotes = func() bool { return c.probeNotes(store) }
 	c.storeName = packageName(store)
 	c.session = c.system.SpawnWith(sessionActor, func(self actor.Ref) actor.Behavior {
 		// The session sends most messages to the store, and the store's actor never blocks.
@@ -115,6 +115,24 @@ func (c *Client) start(store Store, o *options) {
 		})
 	})
 	c.running.Go(c.watchSleep)
+}
+
+// probeNotes asks the store whether it keeps notes, with a request that changes nothing. Without a
+// prompt answer it assumes so: a feature that needs notes then reports the error when it uses them.
+func (c *Client) probeNotes(store Store) bool {
+	if _, ok := store.(backend.NoteStore); ok {
+		return true
+	}
+	reply := make(firstReply, 1)
+	call := backend.Call{ID: 1, ReplyTo: reply, Timeout: min(time.Second, c.params.RenewInterval)}
+	c.store.Tell(&backend.NoteRequest{Call: call, Session: c.view.Load().Session, Lease: backend.Lease{Name: "simba.probe", Token: 1}})
+	select {
+	case answer := <-reply:
+		a, ok := answer.(*backend.NoteAnswer)
+		return !ok || !errors.Is(a.Err, backend.ErrNoNotes)
+	case <-time.After(call.Timeout):
+		return true
+	}
 }
 
 // packageName returns the name of the package that defines the type of a store.

@@ -91,8 +91,7 @@ func Jitter(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { 
 // run has failed or its process has died. One run makes up for all ticks that came while no client led.
 //
 // It works with [Cron], and with [Rate], whose rhythm then continues from term to term and follows the
-// wall clock. All stores of this module keep such notes; your own needs the method PutNote of
-// backend.NoteStore.
+// wall clock. All stores of this module keep such notes; your own must answer backend.NoteRequest.
 //
 // If the wall clocks of two leaders differ by too much, ticks may run again: see observe.TickAhead.
 func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = true } }
@@ -135,7 +134,7 @@ func (c *Client) Schedule(name string, when When, fn TaskFunc, opts ...ScheduleO
 	if fn == nil {
 		err = joinErrors(err, &ScheduleError{Name: name, Field: FieldFunction, Problem: "it is nil; want one that returns when its context is done"})
 	}
-	if plan != nil && plan.Durable && !c.storeKeepsNotes {
+	if plan != nil && plan.Durable && !c.storeKeepsNotes() {
 		err = joinErrors(err, &ScheduleError{
 			Name: name, Field: FieldDurable, Problem: "this store cannot keep notes; leave Durable out, or use another store",
 		})

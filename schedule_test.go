@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/observe"
 )
@@ -283,10 +284,15 @@ func TestLastTickAhead(t *testing.T) {
 	})
 }
 
+// withoutNotes is a store whose driver has no method PutNote.
+type withoutNotes struct{ backend.Driver }
+
+func (s withoutNotes) Behavior() actor.Behavior { return backend.Serve(s) }
+
 // Durable needs a store that can keep notes, and does not work with Every.
 func TestDurableErrors(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
-		p := must(simba.Open(t.Context(), struct{ simba.Store }{env.store}, simba.WithClock(env.clock), simba.WithLogger(discardLogs)))
+		p := must(simba.Open(t.Context(), withoutNotes{env.store}, simba.WithClock(env.clock), simba.WithLogger(discardLogs)))
 		defer p.Close(t.Context())
 		for when, want := range map[simba.When]string{
 			simba.Rate(time.Minute):  `simba: the durability of schedule "report": this store cannot keep notes; leave Durable out, or use another store`,

@@ -126,7 +126,7 @@ func (cfg *shareConfig) check(c *Client, name string, partitions int, fn Partiti
 	require(fn != nil, "the function for its partitions is nil")
 	require(cfg.weight >= 1 && cfg.weight <= 100, "the weight %d; want 1 to 100", cfg.weight)
 	require(cfg.most >= 0, "at most %d partitions for this process; want 1 or more", cfg.most)
-	require(c.storeKeepsNotes, "this store cannot keep notes, which groups need; use another store")
+	require(c.storeKeepsNotes(), "this store cannot keep notes, which groups need; use another store")
 	for _, p := range []Policy{cfg.run.afterReturn, cfg.run.afterFailure} {
 		require(p < Stop, "the policy %v; want Hold, Restart or StepDown", p)
 	}
