@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/statemodel"
 )
 
 // simActor is an actor on a node. It is also the [actor.Context] of its behaviour.
@@ -25,6 +26,7 @@ type simActor struct {
 	timers   []*event      // some of them may have been delivered or stopped
 
 	contracts []contract
+	model     statemodel.Follower
 }
 
 var _ actor.Context = (*simActor)(nil)
@@ -85,6 +87,13 @@ func (a *simActor) Self() actor.Ref    { return a }
 func (a *simActor) Now() actor.Instant { return a.node.Now() }
 func (a *simActor) Stop()              { a.stopping = true }
 func (a *simActor) Report(err error)   { a.node.world.OnReport(a, err) }
+
+// ObserveTransition reports a transition that the independent model does not make.
+func (a *simActor) ObserveTransition(t actor.Transition) {
+	if err := a.model.Follow(t); err != nil {
+		a.Report(err)
+	}
+}
 
 // Random draws from a sequence that belongs to this actor, so that other actors do not
 // change it.

@@ -30,6 +30,7 @@ type Cluster struct {
 	lostData          bool          // the store has lost data
 	setBack           time.Duration // by how much the store's wall clock was set back before that
 	withheldUntil     actor.Instant // by the store's clock; until then it grants no lease; 0 if it grants leases
+	custom            *customStore  // nil with the reference store
 	storeAddress      Address
 	resource          *Node     // the machine of the two protected resources
 	checkedResource   actor.Ref // checks fencing tokens
@@ -60,6 +61,10 @@ func (c *Cluster) newResource(name string, checksTokens bool) actor.Ref {
 // StartStore starts the store on its machine after a crash, with the data of Model.
 func (c *Cluster) StartStore() {
 	c.logFault(c.Store.name, "started", "the store starts")
+	if c.custom != nil {
+		c.custom.down = false
+		return
+	}
 	c.storeAddress.Bind(c.Store.Spawn("server", &faultyStore{store: memory.NewActor(c.Model), cluster: c}))
 }
 

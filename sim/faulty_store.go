@@ -163,11 +163,18 @@ func errorForAnswer(answer actor.Message) actor.Message {
 }
 
 // StopStore ends the store's process. The store keeps its data.
-func (c *Cluster) StopStore() { c.Store.Crash() }
+func (c *Cluster) StopStore() {
+	if c.custom == nil {
+		c.Store.Crash()
+		return
+	}
+	c.custom.down = true
+	c.logFault(c.Store.name, "crashed", "the store cannot be reached")
+}
 
 // RestartStore restarts the store with its data.
 func (c *Cluster) RestartStore() {
-	c.Store.Crash()
+	c.StopStore()
 	c.StartStore()
 }
 
@@ -175,6 +182,7 @@ func (c *Cluster) RestartStore() {
 // failover to an empty replica. The monitor then accepts that other clients get leases that
 // were granted before, unless the store withholds leases. Tokens still grow.
 func (c *Cluster) LoseData() {
+	c.needReferenceStore("LoseData")
 	c.Model.Reset()
 	c.keepTokensGrowing()
 	c.withholdGrants(c.Withholds)
@@ -186,6 +194,7 @@ func (c *Cluster) LoseData() {
 // RestoreData restarts the store with a copy of its earlier data, like a failover to a replica that lags behind. Leases that were
 // granted since are lost, and leases that were released since are back. Tokens still grow.
 func (c *Cluster) RestoreData(earlier *memory.Model) {
+	c.needReferenceStore("RestoreData")
 	c.Model = earlier
 	c.keepTokensGrowing()
 	c.withholdGrants(false)
@@ -199,6 +208,7 @@ func (c *Cluster) RestoreData(earlier *memory.Model) {
 // proxy. All connections break. isNew says that no client has used that server before. Only then it can know that it may lack leases. The
 // tokens of the two servers are independent of each other.
 func (c *Cluster) ChangeServer(to *memory.Model, isNew bool) {
+	c.needReferenceStore("ChangeServer")
 	withholds := isNew && c.Withholds
 	c.Model = to
 	c.withholdGrants(withholds)
@@ -245,6 +255,7 @@ func (c *Cluster) SetStoreClock(d time.Duration, monotonic bool) {
 // RemoveLease deletes the lease of name at the store, as an operator can. The client that
 // holds it learns of that from its next renewal.
 func (c *Cluster) RemoveLease(name string) {
+	c.needReferenceStore("RemoveLease")
 	if id, _ := c.Model.Recorded(name); id == "" {
 		return
 	}

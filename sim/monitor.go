@@ -94,6 +94,9 @@ func (m *Monitor) nodeRecord(n *Node) *nodeRecord {
 // onSend handles each message that an actor sends to another one.
 func (m *Monitor) onSend(from, to actor.Ref, msg actor.Message) {
 	sender := from.(*simActor)
+	if m.isResent(sender, msg) {
+		return
+	}
 	m.step.addSent(to, msg)
 	switch msg := msg.(type) {
 	case session.Won:
@@ -319,7 +322,7 @@ func (m *Monitor) nameRecord(name string) *nameRecord {
 // UnusedLeases returns the leases at the store that no valid term uses.
 func (m *Monitor) UnusedLeases() []backend.Holder {
 	var unused []backend.Holder
-	for _, h := range m.cluster.Model.Inspect(m.cluster.Store.Now(), nil) {
+	for _, h := range m.cluster.StoreData().Inspect(m.cluster.Store.Now(), nil) {
 		if !m.isUsed(h) {
 			unused = append(unused, h)
 		}

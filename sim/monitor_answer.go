@@ -18,7 +18,7 @@ func (m *Monitor) checkOutcomes(r *backend.AcquireRequest, outcomes []backend.Ou
 			m.violate(TrueAnswers, "the store %s: %+v for session %s in mode %v", what, o, short(r.Session), r.Mode)
 		}
 		switch {
-		case o.Queued != (o.Holder.Held && r.Mode == backend.EachOrQueue):
+		case o.Queued != (o.Holder.Held && r.Mode == backend.EachOrQueue && m.cluster.storeHasQueues()):
 			wrong("does not queue as the mode says")
 		case o.Holder.Session == r.Session:
 			wrong("refuses a name that the session holds")
@@ -35,7 +35,7 @@ func (m *Monitor) checkOutcomes(r *backend.AcquireRequest, outcomes []backend.Ou
 // checkHolder checks what the store says about the holder of a name.
 func (m *Monitor) checkHolder(h backend.Holder) {
 	s, last, now := m.store.sessions[h.Session], m.store.leases[h.Name], m.cluster.Store.Now()
-	if id, _ := m.cluster.Model.Recorded(h.Name); s == nil && id != "" && id == h.Session {
+	if id, _ := m.cluster.StoreData().Recorded(h.Name); s == nil && id != "" && id == h.Session {
 		return // a session that no simulated client has opened
 	}
 	if h.Held != m.store.isAlive(now, last.session) || h.Held && (last != storeLease{h.Session, h.Token} || h.Remaining != s.expires.Sub(now)) {
@@ -49,7 +49,7 @@ func (m *Monitor) checkList(r *backend.RenewRequest, a backend.Renewal) {
 		m.violate(TrueAnswers, "the store does not list the leases of session %s", short(r.Session))
 	}
 	for _, l := range a.Leases {
-		if id, token := m.cluster.Model.Recorded(l.Name); id != r.Session || token != l.Token {
+		if id, token := m.cluster.StoreData().Recorded(l.Name); id != r.Session || token != l.Token {
 			m.violate(TrueAnswers, "the store lists %v for session %s, which does not hold it", l, short(r.Session))
 		}
 	}

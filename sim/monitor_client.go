@@ -152,6 +152,17 @@ func (rec *nodeRecord) findTerm(term *term.Term) *termRecord {
 	return nil
 }
 
+// isResent reports whether msg is a permitted copy of the renewal that is under way. All checks treat
+// it like a message that the network has duplicated.
+func (m *Monitor) isResent(from *simActor, msg actor.Message) bool {
+	r, ok := msg.(*backend.RenewRequest)
+	if !ok || m.cluster.Params.ResendAfter == 0 {
+		return false
+	}
+	rec := m.nodeRecord(from.node)
+	return rec.renewal.id == r.ID && rec.renewal.renewalNumber != rec.abandonedRenewal && !rec.endedSessions[r.Session]
+}
+
 // onRenewRequest checks that a session has at most one renewal under way.
 func (m *Monitor) onRenewRequest(from *simActor, msg *backend.RenewRequest) {
 	rec := m.nodeRecord(from.node)
@@ -455,7 +466,7 @@ func (m *Monitor) checkDeadlineBeforeExpiry(rec *nodeRecord) {
 		return
 	}
 	local := rec.node.machine.clock.instantOf(rec.deadline)
-	expires, known := m.cluster.Model.Expires(rec.session)
+	expires, known := m.cluster.StoreData().Expires(rec.session)
 	if !known {
 		m.violateOn(rec.node, DeadlineBeforeExpiry, "session %s is valid for another %v, but the store does not know it any more",
 			short(rec.session), local.Sub(m.cluster.now))

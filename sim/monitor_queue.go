@@ -10,7 +10,7 @@ import (
 // session in the queue that is alive, with a greater token than all before.
 func (m *Monitor) onHandovers() {
 	now := m.cluster.Store.Now()
-	for _, h := range m.cluster.Model.Handovers() {
+	for _, h := range m.cluster.StoreData().Handovers() {
 		m.Occurred[LeaseFromQueue]++
 		queue, last := m.store.queues[h.Name], m.store.leases[h.Name]
 		first := slices.IndexFunc(queue, func(id string) bool { return m.store.isAlive(now, id) })

@@ -67,7 +67,7 @@ func (m *Monitor) onStoreRequest(msg actor.Message) {
 		return
 	}
 	for _, l := range r.Leases {
-		if id, token := m.cluster.Model.Recorded(l.Name); id != "" && (id != r.Session || token != l.Token) {
+		if id, token := m.cluster.StoreData().Recorded(l.Name); id != "" && (id != r.Session || token != l.Token) {
 			m.Occurred[LateRelease]++
 		}
 	}
@@ -178,7 +178,7 @@ func (m *Monitor) onRelease(r *backend.ReleaseRequest) {
 	m.onHandovers()
 	for _, l := range r.Leases {
 		last := m.store.leases[l.Name]
-		if id, _ := m.cluster.Model.Recorded(l.Name); m.store.isAlive(m.cluster.Store.Now(), last.session) && id != last.session {
+		if id, _ := m.cluster.StoreData().Recorded(l.Name); m.store.isAlive(m.cluster.Store.Now(), last.session) && id != last.session {
 			m.violate(ReleaseOwnLease, "session %s releases %q with token %d, and the store frees token %d of session %s",
 				short(r.Session), l.Name, l.Token, last.token, short(last.session))
 		}
@@ -207,7 +207,7 @@ func (m *Monitor) checkStore() {
 			if t.leaseLost || !t.valid() {
 				continue
 			}
-			id, token := m.cluster.Model.Recorded(t.term.Name())
+			id, token := m.cluster.StoreData().Recorded(t.term.Name())
 			if (id != t.term.Session() || token != t.token) && !m.store.expiresEarly(t.term.Session()) {
 				holds := fmt.Sprintf("session %s holds it with token %d", short(id), token)
 				if id == "" {
@@ -222,11 +222,11 @@ func (m *Monitor) checkStore() {
 
 // isLeased reports whether the store has the lease of a term for a live session.
 func (m *Monitor) isLeased(t *termRecord) bool {
-	id, token := m.cluster.Model.Recorded(t.term.Name())
+	id, token := m.cluster.StoreData().Recorded(t.term.Name())
 	if id != t.term.Session() || token != t.token {
 		return false
 	}
-	expires, known := m.cluster.Model.Expires(id)
+	expires, known := m.cluster.StoreData().Expires(id)
 	return known && m.cluster.Store.Now().Before(expires)
 }
 
@@ -246,19 +246,19 @@ func (m *Monitor) onDataLoss(withholds bool) {
 // onRestore records that the store has other data now, older ones for example.
 func (m *Monitor) onRestore(withholds bool) {
 	// If the clock was set back since, this limits the sessions to one lease from now.
-	m.cluster.Model.Records(m.cluster.Store.Now())
+	m.cluster.StoreData().Records(m.cluster.Store.Now())
 	for id, session := range m.store.sessions { //deterministic:ignore the sessions do not affect each other
-		expires, known := m.cluster.Model.Expires(id)
+		expires, known := m.cluster.StoreData().Expires(id)
 		*session = storeSession{expires: expires, lost: !known, stale: known}
 	}
 	for name, last := range m.store.leases { //deterministic:ignore the names do not affect each other
-		id, token := m.cluster.Model.Recorded(name)
+		id, token := m.cluster.StoreData().Recorded(name)
 		if id != last.session || token != last.token {
 			m.store.removed[backend.Lease{Name: name, Token: last.token}] = true
 			m.store.removed[backend.Lease{Name: name, Token: token}] = true // it is back after its release
 		}
 		m.store.leases[name] = storeLease{id, token}
-		m.store.queues[name] = m.cluster.Model.Waiting(name)
+		m.store.queues[name] = m.cluster.StoreData().Waiting(name)
 	}
 	m.markLost(withholds, func(*termRecord) bool { return true })
 	clear(m.store.notes)
@@ -280,9 +280,9 @@ func (m *Monitor) onStoreClockSet(d time.Duration) {
 	if d < 0 {
 		m.Occurred[ClockSetBack]++
 		// This limits the sessions to one lease from now.
-		m.cluster.Model.Records(now)
+		m.cluster.StoreData().Records(now)
 		for id, session := range m.store.sessions { //deterministic:ignore the sessions do not affect each other
-			expires, known := m.cluster.Model.Expires(id)
+			expires, known := m.cluster.StoreData().Expires(id)
 			session.expires, session.ended = expires, !known
 		}
 		return

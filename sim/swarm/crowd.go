@@ -135,7 +135,7 @@ func (s *Simulation) checkNoPlaceLeft() {
 	s.RunFor(maxMessageDelay + lease) // until the sessions of crashed processes have expired
 	// The store may have handled a duplicated request after its session had left the queue. Then the session waits
 	// there until it gets the lease, and releases it.
-	ignored := slices.DeleteFunc(s.Model.Records(s.Store.Now()), func(name string) bool { return len(name) == 1 })
+	ignored := slices.DeleteFunc(s.StoreData().Records(s.Store.Now()), func(name string) bool { return len(name) == 1 })
 	holder := s.ask(s.Clients[0], "y")
 	if s.checkLocksWon(); s.Err() != nil {
 		return
@@ -156,8 +156,8 @@ func (s *Simulation) checkNoPlaceLeft() {
 // checkNothingLeft checks that soon only the wanted names have a record at the store, and that no session waits for them.
 func (s *Simulation) checkNothingLeft(ignored []string, wanted ...string) {
 	left := func() (left []string) {
-		for _, name := range s.Model.Records(s.Store.Now()) {
-			if waiting := len(s.Model.Waiting(name)); !slices.Contains(ignored, name) && (waiting > 0 || !slices.Contains(wanted, name)) {
+		for _, name := range s.StoreData().Records(s.Store.Now()) {
+			if waiting := len(s.StoreData().Waiting(name)); !slices.Contains(ignored, name) && (waiting > 0 || !slices.Contains(wanted, name)) {
 				left = append(left, fmt.Sprintf("%q, for which %d sessions wait", name, waiting))
 			}
 		}
@@ -203,12 +203,12 @@ func (s *Simulation) checkNewServer() {
 
 // checkTurns lets all clients wait for one name, and checks how long each lock waits and how many calls that takes.
 func (s *Simulation) checkTurns() {
-	if s.yes("another server before") {
+	if !s.customStore && s.yes("another server before") {
 		if s.checkNewServer(); s.Err() != nil {
 			return
 		}
 	}
-	if !s.storeNotifies {
+	if !s.storeNotifies || s.noQueues {
 		return // a client finds out with its next renewal that it has got a lease from the queue
 	}
 	const hold = 20 * time.Millisecond
@@ -271,16 +271,18 @@ func (s *Simulation) checkManyLeases() {
 	holder.Lock(true, tried)
 	timeout := 3*s.Params.RenewInterval + 100*time.Millisecond // that of the attempt, and two renewals
 	s.RunFor(s.Params.RenewInterval / 2)
-	if !s.within(timeout, func() bool { id, _ := s.Model.Recorded(tried); return id == "" }, sim.NoUnusedLease,
+	if !s.within(timeout, func() bool { id, _ := s.StoreData().Recorded(tried); return id == "" }, sim.NoUnusedLease,
 		"%s still has the lease of %q %v after the answer to its attempt was lost", holder, tried, timeout) {
 		return
 	}
 	s.RunFor(3 * s.Params.RenewInterval) // until the renewals do not list the leases any more
-	lost := locks[s.Choose("lost lease", leases)].Terms()[0]
-	s.RemoveLease(lost.Name())
-	limit := 9*s.Params.RenewInterval + time.Second
-	s.within(limit, func() bool { return lost.Reason() == term.TakenOver }, sim.LostLeaseNoticed,
-		"%s has a term of %q %v after its lease was deleted", holder, lost.Name(), limit)
+	if !s.customStore {
+		lost := locks[s.Choose("lost lease", leases)].Terms()[0]
+		s.RemoveLease(lost.Name())
+		limit := 9*s.Params.RenewInterval + time.Second
+		s.within(limit, func() bool { return lost.Reason() == term.TakenOver }, sim.LostLeaseNoticed,
+			"%s has a term of %q %v after its lease was deleted", holder, lost.Name(), limit)
+	}
 	for _, l := range locks {
 		l.Release()
 	}

@@ -29,7 +29,7 @@ func explainSession(cl *sim.Client) string {
 func (s *Simulation) explainName(name string) explanation {
 	return func() string {
 		var parts []string
-		if h := s.Model.Inspect(s.Store.Now(), []string{name})[0]; h.Held {
+		if h := s.StoreData().Inspect(s.Store.Now(), []string{name})[0]; h.Held {
 			parts = append(parts, fmt.Sprintf("at the store, %s holds it with token %d", h.Label, h.Token))
 		} else {
 			parts = append(parts, "at the store, it is free")

@@ -332,7 +332,7 @@ func (s *Simulation) checkClose() {
 			return
 		}
 	}
-	for _, h := range s.Model.Inspect(s.Store.Now(), nil) {
+	for _, h := range s.StoreData().Inspect(s.Store.Now(), nil) {
 		if closed[h.Session] {
 			s.Violate(sim.NoUnusedLease, "the lease of %q is still held by %s after Close has returned", h.Name, h.Label)
 		}
@@ -340,7 +340,7 @@ func (s *Simulation) checkClose() {
 	// The leases of crashed processes expire within a lease after the arrival of their last
 	// message.
 	s.RunFor(maxMessageDelay + lease)
-	if held := s.Model.Inspect(s.Store.Now(), nil); len(held) > 0 {
+	if held := s.StoreData().Inspect(s.Store.Now(), nil); len(held) > 0 {
 		s.Violate(sim.NoUnusedLease, "the lease of %q is still held by %s after all clients were closed", held[0].Name, held[0].Label)
 	}
 }

@@ -32,6 +32,8 @@ type Simulation struct {
 	outage        bool            // the store is down
 	durable       map[string]bool // names with a durable schedule
 	storeNotifies bool            // the store still has all subscriptions, so it notifies each candidate of a free name
+	customStore   bool            // see Config.Store
+	noQueues      bool            // the custom store has none
 	slowElections bool            // elections lag behind, and the network has no delay
 	shortRenewals bool            // some renewals grant less than the lease
 	crowd         *crowd          // nil in a simulation of elections
@@ -77,8 +79,14 @@ const (
 func New(c sim.Chooser) *Simulation { return NewWithLog(c, nil) }
 
 // NewWithLog is like New. It calls log for each thing that happens, unless log is nil.
-func NewWithLog(c sim.Chooser, log func(sim.Entry)) *Simulation {
+func NewWithLog(c sim.Chooser, log func(sim.Entry)) *Simulation { return Config{}.New(c, log) }
+
+// New draws a simulation with this configuration, like [NewWithLog].
+func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	p := session.Defaults(lease)
+	if config.Resend {
+		p.ResendAfter = p.RenewInterval / 4
+	}
 	p.Drift = 0.02
 	if c.Choose("margin", 2) == 1 {
 		p.Margin = 0 // the drift alone must be enough, to the nanosecond
@@ -110,6 +118,9 @@ func NewWithLog(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	s.drawFaults()
 	s.drawNet()
 	s.drawStore()
+	if config.Store != nil {
+		s.useCustomStore(config.Store())
+	}
 	if log != nil {
 		s.Cluster.Log(log)
 	}

@@ -23,6 +23,8 @@ type Sweep struct {
 	Workers int
 	// Twice runs each simulation twice and compares the hashes.
 	Twice bool
+	// Config is the configuration of all simulations; nil means the zero value.
+	Config *Config
 }
 
 // Result is the result of a sweep.
@@ -62,6 +64,9 @@ const seedsPerChunk = 32
 // never from two goroutines at once; progress may be nil. If ctx ends, Run returns the result
 // so far and the error of ctx.
 func (s Sweep) Run(ctx context.Context, progress func(Result)) (Result, error) {
+	if s.Config == nil {
+		s.Config = &Config{}
+	}
 	r := &sweepRun{Sweep: s, progress: progress}
 	r.end.Store(s.Seeds)
 	workers := s.Workers
@@ -91,7 +96,7 @@ func (r *sweepRun) work(ctx context.Context) {
 		from := r.next.Add(seedsPerChunk) - seedsPerChunk
 		var part Result
 		for i := from; i < min(from+seedsPerChunk, r.end.Load()) && part.Failure == nil; i++ {
-			part.runSeed(r.From+i, r.Twice)
+			part.runSeed(*r.Config, r.From+i, r.Twice)
 		}
 		if part.Seeds == 0 {
 			return
@@ -101,11 +106,11 @@ func (r *sweepRun) work(ctx context.Context) {
 }
 
 // runSeed runs the simulation of a seed and adds its result.
-func (f *Result) runSeed(seed uint64, twice bool) {
-	s := New(sim.Random(seed))
+func (f *Result) runSeed(config Config, seed uint64, twice bool) {
+	s := config.New(sim.Random(seed), nil)
 	err := s.Run()
 	if twice {
-		again := New(sim.Random(seed))
+		again := config.New(sim.Random(seed), nil)
 		if againErr := again.Run(); again.Hash() != s.Hash() || (err == nil) != (againErr == nil) {
 			err = errors.Join(&DivergedError{Seed: seed, First: s.Hash(), Second: again.Hash()}, err)
 		}

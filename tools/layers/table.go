@@ -23,6 +23,7 @@ var layers = []layer{
 
 	{pkg: "actor", core: true, outside: "github.com/looplab/fsm golang.org/x/sys"},
 	{pkg: "internal/tables", project: "actor", outside: "github.com/looplab/fsm pgregory.net/rapid"},
+	{pkg: "internal/statemodel", core: true, project: "actor", outside: "github.com/looplab/fsm", tests: "session election"},
 	{pkg: "term", core: true, project: "actor"},
 	{pkg: "observe", core: true, project: "term"},
 
@@ -64,7 +65,7 @@ var layers = []layer{
 	{pkg: "fence/fencehttp", project: "backend fence"},
 	{pkg: "fence/fencefile", project: "fence", outside: "github.com/gofrs/flock", drivers: "golang.org/x/sys"},
 
-	{pkg: "sim", core: true, project: "actor term observe backend backend/memory session election lock group task schedule"},
+	{pkg: "sim", core: true, project: "actor internal/statemodel term observe backend backend/memory session election lock group task schedule"},
 	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule"},
 	{pkg: "sim/scenario", project: "actor backend session sim term"},
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
