@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/simba-go/simba/cmd/simba-sim/internal/report"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/scenario"
+	"github.com/simba-go/simba/sim/timeline"
 )
 
 // output has the flags for the output of a simulation.
@@ -31,7 +31,7 @@ func (o *output) register(cmd *cobra.Command) {
 func (o *output) print(w io.Writer, s *simulation, t *trace, command string) error {
 	if o.html != "" {
 		var page bytes.Buffer
-		if err := report.Write(&page, s.report(t, command)); err != nil {
+		if err := timeline.Write(&page, s.report(t, command)); err != nil {
 			return err
 		}
 		if err := writeFile(o.html, page.Bytes(), "page"); err != nil {
@@ -48,11 +48,11 @@ func (o *output) print(w io.Writer, s *simulation, t *trace, command string) err
 	return nil
 }
 
-func (s *simulation) report(t *trace, command string) report.Run {
-	r := report.Run{
+func (s *simulation) report(t *trace, command string) timeline.Run {
+	r := timeline.Run{
 		Title:   t.title(),
 		Command: command,
-		Params: []report.Param{
+		Params: []timeline.Param{
 			{Name: "lease", Value: s.Params.Lease.String()},
 			{Name: "renew interval", Value: s.Params.RenewInterval.Round(time.Millisecond).String()},
 			{Name: "drift", Value: fmt.Sprint(s.Params.Drift)},

@@ -68,6 +68,7 @@ var layers = []layer{
 	{pkg: "sim", core: true, project: "actor internal/statemodel term observe backend backend/memory session election lock group task schedule"},
 	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule"},
 	{pkg: "sim/scenario", project: "actor backend session sim term"},
+	{pkg: "sim/timeline", project: "sim", tests: "sim/scenario internal/servers"},
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
 	{pkg: "docs", tests: "session election lock group schedule sim"},
@@ -91,8 +92,7 @@ var layers = []layer{
 	{pkg: "cmd/simba", project: "cmd/internal/command"},
 	{pkg: "cmd/simba-sim/internal/experiment", project: "actor backend observe session sim term",
 		outside: "github.com/spf13/cobra github.com/spf13/pflag"},
-	{pkg: "cmd/simba-sim/internal/report", project: "sim", tests: "sim/scenario"},
-	{pkg: "cmd/simba-sim", project: "sim sim/scenario sim/swarm cmd/simba-sim/internal/experiment cmd/simba-sim/internal/report", outside: "github.com/spf13/cobra"},
+	{pkg: "cmd/simba-sim", project: "sim sim/scenario sim/swarm cmd/simba-sim/internal/experiment sim/timeline", outside: "github.com/spf13/cobra"},
 }
 
 // Every test may import these as well.

@@ -1,6 +1,6 @@
-// Package report writes the timeline of a simulation as one HTML file. The file contains its style, script and data, and
+// Package timeline writes the timeline of a simulation as one HTML file. The file contains its style, script and data, and
 // loads nothing.
-package report
+package timeline
 
 import (
 	"crypto/sha256"
