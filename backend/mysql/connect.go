@@ -6,12 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // Timeout is the server's time limit for one call. The driver does not cancel a call at the server when
@@ -44,13 +43,13 @@ type connector struct {
 	timeout time.Duration // for connecting and logging in; the driver's own timeout does not include the login
 }
 
-func newConnector(config *mysql.Config) (*connector, error) {
+func newConnector(config *mysql.Config, options ...mysql.Option) (*connector, error) {
 	c := config.Clone()
 	c.InterpolateParams = true // saves a round trip
 	c.MultiStatements = false
 	c.ClientFoundRows = false // ROW_COUNT() must be the number of rows that were changed
 	// utf8mb4 can store every label, and the driver can quote it safely.
-	if err := c.Apply(mysql.Charset("utf8mb4", "")); err != nil {
+	if err := c.Apply(append(options, mysql.Charset("utf8mb4", ""))...); err != nil {
 		return nil, err
 	}
 	if c.Timeout == 0 {
@@ -58,6 +57,9 @@ func newConnector(config *mysql.Config) (*connector, error) {
 	}
 	params := maps.Clone(settings)
 	for name, value := range c.Params {
+		if sqlstore.AboutTLS(name) {
+			return nil, unsupportedTLS(name)
+		}
 		if _, required := params[name]; !required {
 			params[name] = value
 		}
@@ -81,76 +83,4 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 		return nil, errors.Join(err, conn.Close())
 	}
 	return conn, nil
-}
-
-const scheme = "mysql://"
-
-// ParseURL parses mysql://USER:PASSWORD@HOST:PORT/DATABASE?PARAMETERS, with the parameters of
-// go-sql-driver/mysql, for example tls=true. It also accepts a data source name of that driver, for
-// example USER:PASSWORD@unix(/run/mysqld/mysqld.sock)/DATABASE.
-func ParseURL(text string) (*mysql.Config, error) {
-	config, err := parseURL(text)
-	if err == nil {
-		config.Logger = &mysql.NopLogger{} // the driver returns the errors that it logs
-	}
-	if err == nil && config.DBName == "" {
-		err = errors.New("the URL names no database; write mysql://USER:PASSWORD@HOST:PORT/DATABASE")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("simba: mysql: %w", err)
-	}
-	return config, nil
-}
-
-func parseURL(text string) (*mysql.Config, error) {
-	if !strings.HasPrefix(strings.ToLower(text), scheme) {
-		return parseDSN(text)
-	}
-	u, err := url.Parse(text)
-	if err != nil {
-		// The error of url.Parse quotes the URL, including the password.
-		return nil, errors.New("invalid URL; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40 for an @ in a password")
-	}
-	addr := u.Host
-	_, rest, _ := strings.Cut(text[len(scheme):], "/")
-	database, _, _ := strings.Cut(rest, "?")
-	switch {
-	case strings.ContainsAny(rest, "@#") || strings.Contains(database, "/"):
-		// For url.Parse, a slash in a password ends the host, and the rest of the password is in the path.
-		return nil, errors.New("the URL has an unescaped @, / or #; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40, %2F and %23 for these characters in a password, a name or a parameter")
-	case u.Hostname() == "":
-		return nil, errors.New("the URL names no host; write mysql://USER:PASSWORD@HOST:PORT/DATABASE")
-	case u.Port() == "":
-		addr = net.JoinHostPort(u.Hostname(), "3306")
-	}
-	// ParseDSN gets the address, because it derives the host name for the TLS certificate from it. It
-	// takes the last slash for the one before the database, so slashes in parameters are escaped.
-	config, err := mysql.ParseDSN("tcp(" + addr + ")/?" + strings.ReplaceAll(u.RawQuery, "/", "%2F"))
-	if err != nil {
-		return nil, err
-	}
-	config.User = u.User.Username()
-	config.Passwd, _ = u.User.Password()
-	config.DBName = strings.TrimPrefix(u.Path, "/")
-	return config, nil
-}
-
-// parseDSN parses a data source name. Its errors quote only the parameters, because a mistake before
-// them may be in the password.
-func parseDSN(text string) (*mysql.Config, error) {
-	const forms = "write mysql://USER:PASSWORD@HOST:PORT/DATABASE, or USER:PASSWORD@tcp(HOST:PORT)/DATABASE"
-	config, err := mysql.ParseDSN(text)
-	if err != nil {
-		name, _, _ := strings.Cut(text, "?")
-		if _, nameErr := mysql.ParseDSN(name); nameErr != nil {
-			err = errors.New("invalid URL; " + forms)
-		}
-		return nil, err
-	}
-	// Without a host, the driver would connect to the local server.
-	before := text[:max(0, strings.LastIndexByte(text, '/'))]
-	if !strings.HasSuffix(before, ")") || strings.HasSuffix(before, "()") || strings.HasPrefix(config.Addr, ":") {
-		return nil, errors.New("the URL names no host; " + forms)
-	}
-	return config, nil
 }

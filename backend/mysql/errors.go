@@ -8,6 +8,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // The errors of a database. An error that matches one of them also names the database, and has the
@@ -32,6 +33,12 @@ var (
 
 var errToken = errors.New("the next token would be too large: the clock of the server is, or was, far in the future")
 
+var (
+	errLogin    = backend.NewError(backend.ErrPermission, "the server has refused the login")
+	errNeedsTLS = errors.New("the server requires TLS; " + tlsSpelling)
+	errVariable = errors.New("a parameter of the URL is unknown to the driver and the server; remove it")
+)
+
 // errorsByNumber maps the error numbers of the server to the errors of this package.
 var errorsByNumber = map[uint16]error{
 	1049: ErrNoSchema,  // unknown database
@@ -43,6 +50,13 @@ var errorsByNumber = map[uint16]error{
 	1143: ErrPrivilege, // for a column
 	1227: ErrPrivilege, // for an administrative statement
 	1370: ErrPrivilege, // for a procedure
+	1045: errLogin,     // wrong user or password
+	1698: errLogin,     // wrong method of authentication
+	1862: errLogin,     // expired password
+	3118: errLogin,     // locked account in MySQL
+	4151: errLogin,     // locked account in MariaDB
+	3159: errNeedsTLS,  // require_secure_transport
+	1193: errVariable,  // unknown system variable
 	1290: ErrReadOnly,  // --read-only
 	1792: ErrReadOnly,  // read-only transaction
 	1836: ErrReadOnly,  // read-only mode
@@ -67,6 +81,17 @@ func isDeadlock(err error) bool {
 	return errors.As(err, &e) && e.Number == 1213
 }
 
+// isDemoted reports whether err means that the server is read-only, or a Galera node outside the quorum.
+func isDemoted(err error) bool {
+	e, ok := errors.AsType[*mysql.MySQLError](err)
+	return errors.Is(err, ErrReadOnly) || ok && (errorsByNumber[e.Number] == ErrReadOnly || e.Number == 1047)
+}
+
+func lacksProcedure(err error) bool {
+	e, ok := errors.AsType[*mysql.MySQLError](err)
+	return ok && e.Number == 1305
+}
+
 // wrapErr adds the database and the matching error of this package to err.
 func (s *Store) wrapErr(err error) error {
 	if err == nil || errors.Is(err, backend.ErrExpired) {
@@ -85,5 +110,5 @@ func explain(err error) error {
 	if errors.As(err, &e) && errorsByNumber[e.Number] != nil && !errors.Is(err, errorsByNumber[e.Number]) {
 		return fmt.Errorf("%w (%w)", errorsByNumber[e.Number], err)
 	}
-	return err
+	return sqlstore.ExplainTLS(err, "ssl-ca")
 }

@@ -17,7 +17,7 @@ import (
 // finds out why. They are prepared, because parsing takes as long as the rest.
 const (
 	acquireSQL = `UPDATE simba_lease SET session = ?, released = FALSE, token = LAST_INSERT_ID(GREATEST(token + 1, {{now}}))
-WHERE name = ? AND released AND NOT queued AND (SELECT expires_at FROM simba_session WHERE id = ?) > {{now}}`
+WHERE name = ? AND released AND NOT queued AND (SELECT expires_at FROM simba_session WHERE id = ?) > {{now}} AND ` + isWritable
 	releaseSQL = `UPDATE simba_lease SET released = TRUE
 WHERE name = ? AND session = ? AND token = ? AND NOT released AND NOT queued`
 )

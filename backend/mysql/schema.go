@@ -2,32 +2,37 @@ package mysql
 
 import (
 	"context"
-	"database/sql"
-	"embed"
-	"errors"
+	_ "embed"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
-	"github.com/go-sql-driver/mysql"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // Version is the version of the tables and procedures that this package needs.
 const Version = 3
 
-// schemaFiles has the changes of the tables from each version to the next, as N.sql, and the procedures
-// of the newest version in procedures.sql. Each statement can be repeated, because MySQL cannot roll
-// back a migration that fails half-way.
-//
-//go:embed schema/*.sql
-var schemaFiles embed.FS
+// format is what [Migrate] installs. Each release that changes the SQL files raises Revision.
+var format = sqlstore.Format{Version: Version, Revision: 1}
 
-// delimiter separates the statements in the files.
+var (
+	//go:embed schema/tables.sql
+	tablesSQL string
+	//go:embed schema/procedures.sql
+	proceduresSQL string
+)
+
+// delimiter follows each statement in procedures.sql and in [Script].
 const delimiter = "\n//\n"
 
 const (
 	idType   = "VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin"
 	nameType = "VARCHAR(128) CHARACTER SET ascii COLLATE ascii_bin"
+	// isWritable is needed because read_only does not stop a user with SUPER, who would keep a lease
+	// at the old primary after a switchover. The variable is a number or, in MariaDB 12, a word.
+	isWritable = "(CONCAT(@@read_only) IN ('0', 'OFF'))"
 )
 
 // placeholders replaces texts in the files that occur in many statements.
@@ -40,124 +45,94 @@ var placeholders = strings.NewReplacer(
 	"{{name_type}}", nameType,
 	// JSON_TABLE(x, {{name_list}}) is a table with the column name, for a JSON array x of names.
 	"{{name_list}}", "'$[*]' COLUMNS (name "+nameType+" PATH '$')",
+	"{{check_writable}}", "IF NOT "+isWritable+" THEN SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 1290, MESSAGE_TEXT = 'simba: read_only is on'; END IF",
+	"\r\n", "\n",
 )
 
-// upgradeSQL returns the statements that bring the tables and procedures from a version to [Version].
-// Version 0 means that there are none.
-func upgradeSQL(from int) (statements []string) {
-	add := func(file string) {
-		text, err := schemaFiles.ReadFile("schema/" + file + ".sql")
-		if err != nil {
-			panic(err) // the files are embedded
-		}
-		sql := placeholders.Replace(strings.TrimSuffix(string(text), delimiter))
-		statements = append(statements, strings.Split(sql, delimiter)...)
+func tables() []sqlstore.Object { return sqlstore.Objects(placeholders.Replace(tablesSQL)) }
+
+// procedure is a procedure of procedures.sql.
+type procedure struct{ name, sql, body string }
+
+var procedurePattern = regexp.MustCompile(`(?s)(CREATE PROCEDURE (\w+).*?SQL SECURITY INVOKER(.*?))` + delimiter)
+
+func procedures() (all []procedure) {
+	for _, m := range procedurePattern.FindAllStringSubmatch(placeholders.Replace(proceduresSQL), -1) {
+		all = append(all, procedure{name: m[2], sql: m[1], body: m[3]})
 	}
-	for n := from + 1; n <= Version; n++ {
-		add(strconv.Itoa(n))
-	}
-	add("procedures")
-	return append(statements, "DELETE FROM simba_version", fmt.Sprintf("INSERT INTO simba_version VALUES (%d)", Version))
+	return all
 }
+
+// setVersion returns the statements that record a version. They need no UPDATE privilege.
+func setVersion(version int) []string {
+	return []string{"START TRANSACTION", "DELETE FROM simba_version", fmt.Sprintf("INSERT INTO simba_version VALUES (%d)", version), "COMMIT"}
+}
+
+var setRevision = "ALTER TABLE simba_version COMMENT '" + format.Comment() + "'"
+
+// scriptChecks makes the script refuse what [Migrate] refuses or leaves alone. Its parameters are
+// the query of the objects, Version, the query of the comment, and the revision.
+const scriptChecks = `IF (SELECT COUNT(*) FROM (%[1]s) o WHERE name IN ('table simba_version', 'table simba_session')) = 2 THEN
+IF EXISTS (SELECT 1 FROM simba_version WHERE version > %[2]d)
+	OR CAST(CONCAT('0', REGEXP_SUBSTR(%[3]s, '(?<=^Simba revision )[0-9]+')) AS UNSIGNED) > %[4]d THEN
+	SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'simba: a newer version has installed these tables';
+ELSEIF EXISTS (SELECT 1 FROM simba_version, simba_session
+	WHERE version < %[2]d AND expires_at > TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))) THEN
+	SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'simba: stop the processes of the older version first; simba_session lists them';
+END IF;
+END IF;
+`
 
 // Script returns the SQL that creates the tables and procedures, for administrators who run it
 // themselves with the command-line client. It can be repeated, and upgrades tables of an older version.
 func Script() string {
-	return "DELIMITER //\n" + strings.Join(upgradeSQL(0), delimiter) + delimiter + "DELIMITER ;\n"
+	// The tables are created by a procedure, because only procedures can have conditions.
+	upgrade := "CREATE PROCEDURE simba_upgrade() SQL SECURITY INVOKER\nBEGIN\nDECLARE v_objects TEXT CHARACTER SET ascii;\n" +
+		fmt.Sprintf(scriptChecks, selectObjects, Version, selectComment, format.Revision) +
+		"SELECT COALESCE(GROUP_CONCAT(name), '') INTO v_objects FROM (" + selectObjects + ") o;\n"
+	for _, object := range tables() {
+		upgrade += fmt.Sprintf("IF FIND_IN_SET('%s', v_objects) = 0 THEN\n%s;\nEND IF;\n", object.Name, object.SQL)
+	}
+	statements := []string{
+		"SET group_concat_max_len = 65535", "DROP PROCEDURE IF EXISTS simba_upgrade", upgrade + "END",
+		"CALL simba_upgrade()", "DROP PROCEDURE simba_upgrade",
+	}
+	for _, p := range procedures() {
+		statements = append(statements, "DROP PROCEDURE IF EXISTS "+p.name, p.sql)
+	}
+	statements = append(append(statements, setVersion(Version)...), setRevision)
+	return "DELIMITER //\n" + strings.Join(statements, delimiter) + delimiter + "DELIMITER ;\n"
 }
 
-// migrationLock is the name of the lock for migrations. Locks belong to the whole server, so the name
-// includes the database.
-const migrationLock = "CONCAT('simba:', MD5(DATABASE()))"
+const selectComment = `(SELECT table_comment FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'simba_version')`
 
-// Migrate creates the tables and procedures, or upgrades them to [Version]. It does nothing if they
-// have this version. Several processes may call it at the same time. It does not change tables of a
-// newer version; then the error matches [ErrVersion]. After any other error, call it again: MySQL
-// cannot roll back a part of a migration.
-func Migrate(ctx context.Context, config *mysql.Config) error {
-	if err := migrate(ctx, config); err != nil {
-		return fmt.Errorf("simba: mysql: creating the tables in %s: %w", databaseOf(config), explain(err))
-	}
-	return nil
-}
-
-func migrate(ctx context.Context, config *mysql.Config) (err error) {
-	c, err := newConnector(config)
-	if err != nil {
-		return err
-	}
-	db := sql.OpenDB(c)
-	defer func() { err = errors.Join(err, db.Close()) }() // closing the connection releases the lock
-	conn, err := db.Conn(ctx)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	var locked sql.NullBool
-	if err := conn.QueryRowContext(ctx, "SELECT GET_LOCK("+migrationLock+", 60)").Scan(&locked); err != nil {
-		return err
-	}
-	if !locked.Bool {
-		return errors.New("another migration of this database has been running for a minute")
-	}
-	have, err := readVersion(ctx, conn)
-	switch {
-	case errors.Is(err, ErrNoSchema):
-	case err != nil:
-		return err
-	case have > Version:
-		return versionError(have)
-	case have == Version:
-		return nil
-	}
-	for _, statement := range upgradeSQL(have) {
-		if _, err := conn.ExecContext(ctx, statement); err != nil {
+// checkFormat returns an error unless this package may use the tables, and the server is writable.
+func (s *Store) checkFormat(ctx context.Context) error {
+	var version int
+	var comment string
+	err := s.query(ctx, s.mainPool, func(_ int, row sqlstore.Row) error {
+		var writable bool
+		if err := row.Scan(&version, &comment, &writable); err != nil || writable {
 			return err
 		}
-	}
-	return nil
-}
-
-// querier is a connection or a pool.
-type querier interface {
-	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
-}
-
-// readVersion returns the version of the tables. If there are none, the error matches ErrNoSchema.
-func readVersion(ctx context.Context, db querier) (n int, err error) {
-	err = db.QueryRowContext(ctx, "SELECT version FROM simba_version").Scan(&n)
-	if errors.Is(err, sql.ErrNoRows) { // the first migration has not finished
-		return 0, ErrNoSchema
-	}
-	return n, explain(err)
-}
-
-func versionError(have int) error {
-	return fmt.Errorf("%w: they have version %d, and this program needs version %d", ErrVersion, have, Version)
-}
-
-// checkServer returns an error unless the tables have this package's version, the server is writable, and
-// its clock runs during a statement; see [ErrClock].
-func checkServer(ctx context.Context, db *sql.DB) error {
-	have, err := readVersion(ctx, db)
-	switch {
-	case err != nil:
-		return err
-	case have < Version:
-		return fmt.Errorf("%w; upgrade them with simba migrate, or mysql.Migrate", versionError(have))
-	case have > Version:
-		return versionError(have)
-	}
-	var before, after, readOnly string
-	var slept int
-	err = db.QueryRowContext(ctx, "SELECT SYSDATE(6), SLEEP(0.001), SYSDATE(6), @@read_only").Scan(&before, &slept, &after, &readOnly)
-	switch {
-	case err != nil:
-		return err
-	case before == after:
-		return ErrClock
-	case readOnly != "0" && readOnly != "OFF":
 		return ErrReadOnly
+	}, "SELECT version, "+selectComment+", "+isWritable+" FROM simba_version")
+	switch {
+	case err != nil:
+		return err
+	case version == 0: // the first migration has not finished
+		return s.wrapErr(ErrNoSchema)
 	}
-	return nil
+	return s.wrapErr(sqlstore.ParseFormat(version, comment).Check(format, ErrVersion))
+}
+
+// checkClock returns an error unless the server's clock runs during a statement; see [ErrClock].
+func (s *Store) checkClock(ctx context.Context) error {
+	var before, after string
+	var slept int
+	err := s.renewPool.QueryRowContext(ctx, "SELECT SYSDATE(6), SLEEP(0.001), SYSDATE(6)").Scan(&before, &slept, &after)
+	if err == nil && before == after {
+		err = ErrClock
+	}
+	return s.wrapErr(err)
 }

@@ -36,59 +36,25 @@ func TestConcurrentMigrations(t *testing.T) {
 	}
 }
 
-// createVersion1 changes the tables and procedures of a database back to those of version 1: the oldest
-// databases have no table of notes. The procedures fail here, so that a call shows whether it uses an
-// old one.
-func createVersion1(t *testing.T, conn *testConn) {
-	t.Helper()
-	conn.MustExec("DROP TABLE simba_note, simba_queue, simba_floor")
-	conn.MustExec("ALTER TABLE simba_lease DROP CONSTRAINT simba_token, DROP COLUMN released, DROP COLUMN queued")
-	conn.MustExec("ALTER TABLE simba_session ADD COLUMN revision BIGINT NOT NULL DEFAULT 1")
-	for _, name := range []string{"open", "renew", "acquire", "release", "look", "held"} {
-		conn.MustExec("DROP PROCEDURE simba_" + name)
-		conn.MustExec("CREATE PROCEDURE simba_" + name + "() SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'a procedure of version 1'")
-	}
-	conn.MustExec("DROP PROCEDURE simba_note_keep")
-	conn.MustExec("UPDATE simba_version SET version = 1")
-}
-
-// A migration from version 1 replaces the procedures, creates the missing tables and columns, and keeps sessions and
-// leases. The script for administrators does the same.
-func TestMigrateVersion1(t *testing.T) {
-	for name, migrate := range map[string]func(url string, conn *testConn){
-		"Migrate": func(url string, _ *testConn) { mustMigrate(t, url) },
-		"Script":  func(_ string, conn *testConn) { runScript(t, conn) },
-	} {
-		url := newDatabase(t, server.For(t))
-		conn, before := connect(t, url), openStore(t, url)
-		session := before.OpenSession(time.Hour)
-		token := before.MustAcquire(session, "name")
-		createVersion1(t, conn)
-		_, err := Open(drivertest.Context(t), url)
-		wantError(t, err, ErrVersion)
-		migrate(url, conn)
-		s := openStore(t, url)
-		if r := s.MustRenew(session); len(r.Leases) != 1 || r.Leases[0].Token != token {
-			t.Errorf("%s: the session has the leases %v, want one with token %d", name, r.Leases, token)
-		}
-		for method, err := range s.CallAll(session, backend.Lease{Name: "name", Token: token}) {
-			if err != nil {
-				t.Errorf("%s: %s: %v", name, method, err)
-			}
-		}
-	}
-}
-
-// runScript runs the script as the command-line client does.
-func runScript(t *testing.T, conn *testConn) {
-	t.Helper()
-	body, ok := strings.CutPrefix(Script(), "DELIMITER //\n")
+// runScript runs a script as the command-line client does.
+func runScript(conn *testConn, script string) error {
+	_, body, ok := strings.Cut(script, "DELIMITER //\n")
 	body, end := strings.CutSuffix(body, "\n//\nDELIMITER ;\n")
 	if !ok || !end {
-		t.Fatal("the script does not set the delimiter of the command-line client")
+		return errors.New("the script does not set the delimiter of the command-line client")
 	}
 	for statement := range strings.SplitSeq(body, "\n//\n") {
-		conn.MustExec(statement)
+		if err := conn.TryExec(statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func mustRunScript(t *testing.T, conn *testConn, script string) {
+	t.Helper()
+	if err := runScript(conn, script); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -96,11 +62,11 @@ func runScript(t *testing.T, conn *testConn) {
 func TestScript(t *testing.T) {
 	url := emptyDatabase(t, server.For(t))
 	conn := connect(t, url)
-	runScript(t, conn)
+	mustRunScript(t, conn, Script())
 	s := openStore(t, url)
 	token := s.MustAcquire(s.OpenSession(time.Hour), "name")
-	runScript(t, conn)
-	mustMigrate(t, url)
+	mustRunScript(t, conn, Script())
+	wantSteps(t, url)
 	if h := s.Holder("name"); h.Token != token {
 		t.Errorf("after the second run, the holder is %+v", h)
 	}
@@ -188,7 +154,7 @@ func TestPrivileges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.MustExec("UPDATE simba_version SET version = 0")
+	a.MustExec("DROP PROCEDURE simba_sweep")
 	if err := Migrate(drivertest.Context(t), config); !errors.Is(err, ErrPrivilege) {
 		t.Errorf("Migrate without privileges: got the error %v", err)
 	}

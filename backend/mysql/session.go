@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"strings"
@@ -32,7 +33,13 @@ func (s *Store) query(ctx context.Context, db *sql.DB, scan scanFunc, query stri
 			return false, err
 		}
 		defer conn.Close()
-		return scanAll(ctx, conn, scan, query, args...)
+		answered, err = scanAll(ctx, conn, scan, query, args...)
+		if err != nil {
+			// The connection may be inside a transaction: after KILL QUERY, MySQL does not run the handler
+			// that rolls it back. This closes the connection.
+			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
+		}
+		return answered, err
 	})
 }
 
@@ -59,7 +66,8 @@ func (s *Store) exec(ctx context.Context, stmt *statement, args ...any) (changed
 // call makes one call over a connection of the pool. If the connection ends before an answer comes, call makes the call
 // once more over a new connection: a restart of the server or of a proxy ends all connections at once. The server may
 // carry out both. It also repeats a call that the server has undone because of a deadlock: InnoDB locks more rows than a statement changes, so
-// one is possible even though all calls lock names in the same order.
+// one is possible even though all calls lock names in the same order. And it repeats a call that a
+// former primary has refused, because a new connection may lead to the new one.
 func (s *Store) call(ctx context.Context, db *sql.DB, once func(ctx context.Context) (answered bool, err error)) error {
 	ctx, cancel := sqlstore.WithLifetime(ctx, s.lifetime)
 	defer cancel()
@@ -67,21 +75,39 @@ func (s *Store) call(ctx context.Context, db *sql.DB, once func(ctx context.Cont
 		return s.wrapErr(context.Cause(ctx))
 	}
 	answered, err := once(ctx)
-	closeIdleAfter(ctx, db, err)
-	if !answered && (hasEnded(err) || isDeadlock(err)) && ctx.Err() == nil {
-		_, err = once(ctx)
-		closeIdleAfter(ctx, db, err)
+	s.closeIdleAfter(ctx, db, err)
+	if !answered && (hasEnded(err) || isDeadlock(err) || isDemoted(err)) && ctx.Err() == nil {
+		answered, err = once(ctx)
+		s.closeIdleAfter(ctx, db, err)
+	}
+	// While a migration replaces a procedure, MySQL has neither the old one nor the new one.
+	for delay := 10 * time.Millisecond; !answered && lacksProcedure(err) && delay < time.Second/2; delay *= 2 {
+		select {
+		case <-time.After(delay):
+			answered, err = once(ctx)
+		case <-ctx.Done():
+		}
 	}
 	return s.wrapErr(sqlstore.WithCause(ctx, err))
 }
 
 // closeIdleAfter closes the idle connections of the pool if a connection has ended, or was silent until the deadline:
 // they use the same server and the same network.
-func closeIdleAfter(ctx context.Context, db *sql.DB, err error) {
-	if hasEnded(err) || err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		db.SetMaxIdleConns(0)
-		db.SetMaxIdleConns(db.Stats().MaxOpenConnections)
+// After a switchover it closes those of both pools.
+func (s *Store) closeIdleAfter(ctx context.Context, db *sql.DB, err error) {
+	switch {
+	case err == nil:
+	case isDemoted(err):
+		closeIdle(s.mainPool)
+		closeIdle(s.renewPool)
+	case hasEnded(err) || errors.Is(ctx.Err(), context.DeadlineExceeded):
+		closeIdle(db)
 	}
+}
+
+func closeIdle(db *sql.DB) {
+	db.SetMaxIdleConns(0)
+	db.SetMaxIdleConns(db.Stats().MaxOpenConnections)
 }
 
 // scanAll runs one statement and reads all of its results, because the server reports an error of the
@@ -111,6 +137,9 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		return backend.Grant{}, s.wrapErr(fmt.Errorf("invalid lease %v: want at least 1µs", lease))
 	}
 	lease = lease.Truncate(time.Microsecond)
+	if err := s.checkFormat(ctx); err != nil {
+		return backend.Grant{}, err
+	}
 	id := rand.Text() // R3: 128 random bits
 	err := s.query(ctx, s.mainPool, nil, "CALL simba_open(?, ?, ?)", id, lease.Microseconds(), strings.ToValidUTF8(label, "\uFFFD"))
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,23 +67,26 @@ func Open(ctx context.Context, url string) (*Store, error) {
 	return New(ctx, config)
 }
 
+// OpenURL is [Open], under the name that the packages of all stores have.
+func OpenURL(ctx context.Context, url string) (*Store, error) { return Open(ctx, url) }
+
 // New does what [Open] does, with a configuration of go-sql-driver/mysql.
 func New(ctx context.Context, config *mysql.Config) (*Store, error) {
 	c, err := newConnector(config)
 	if err != nil {
-		return nil, fmt.Errorf("simba: mysql: %w", err)
+		return nil, invalid(err)
 	}
 	s := &Store{database: databaseOf(config), mainPool: newPool(c, mainConns), renewPool: newPool(c, renewalConns)}
 	s.acquire, s.release = &statement{sql: placeholders.Replace(acquireSQL)}, &statement{sql: releaseSQL}
 	s.lifetime, s.end = context.WithCancelCause(context.Background())
 	// Connect immediately, so that the caller gets errors now, and the first renewal does not have to
 	// connect.
-	err = checkServer(ctx, s.mainPool)
+	err = s.checkFormat(ctx)
 	if err == nil {
-		err = s.renewPool.PingContext(ctx)
+		err = s.checkClock(ctx)
 	}
 	if err != nil {
-		return nil, errors.Join(s.wrapErr(err), s.Close())
+		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
@@ -119,6 +121,9 @@ func (s *statement) prepare(ctx context.Context, db *sql.DB) (*sql.Stmt, error) 
 	}
 	return prepared, err
 }
+
+// TokensAreTimes implements [backend.TokenClock].
+func (s *Store) TokensAreTimes() bool { return true }
 
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }

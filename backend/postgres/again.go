@@ -12,13 +12,12 @@ import (
 // UPDATE of the lease's row is enough for each step. It has an effect only if no session waits, and if the row of the session
 // lists the name already. Otherwise the store calls the functions lease_acquire and lease_release, which do everything.
 
-// acquireAgain acquires a free lease that the session owned last, under the conditions that the function guard checks.
+// acquireAgain acquires a free lease that the session owned last.
 const acquireAgain = `UPDATE SCHEMA.lease l
 	SET free = false, token = greatest(l.token + 1, (date_part('epoch', clock_timestamp()) * 1000000)::bigint)
 	FROM SCHEMA.session s
 	WHERE l.name = $2 AND l.session = $1 AND l.free AND l.queue IS NULL AND l.token < 9007199254740991
 		AND s.id = $1 AND s.expires_at > clock_timestamp() AND s.names IS NOT NULL
-		AND current_setting('transaction_isolation') = 'read committed' AND current_setting('synchronous_commit') <> 'off'
 	RETURNING l.token`
 
 // releaseAgain releases a lease. It does not wait for the disk, for the same reason as lease_release.
@@ -62,7 +61,7 @@ func (s *Store) tryAcquireAgain(ctx context.Context, session, name string) (toke
 	if !s.uncontended.has(session, name) {
 		return 0, nil
 	}
-	_, err = s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&token) }, s.acquireAgain, session, name)
+	_, err = s.query(ctx, s.grantPool(), func(row sqlstore.Row) error { return row.Scan(&token) }, s.acquireAgain, session, name)
 	if token == 0 {
 		s.uncontended.remove(name)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // The errors of a database. An error that matches one of them also names the database, and has the
@@ -31,6 +32,8 @@ var (
 	ErrLocked = errors.New("not done, because another transaction keeps a row locked; look for it in pg_stat_activity and pg_locks")
 )
 
+var errLogin = backend.NewError(backend.ErrPermission, "the server has refused the login")
+
 // errorsBySQLState maps the codes of the server to the errors of this package.
 var errorsBySQLState = map[string]error{
 	"3F000": ErrNoSchema,  // invalid_schema_name
@@ -38,6 +41,8 @@ var errorsBySQLState = map[string]error{
 	"42883": ErrNoSchema,  // undefined_function
 	"42703": ErrNoSchema,  // undefined_column
 	"42501": ErrPrivilege, // insufficient_privilege
+	"28000": errLogin,     // invalid_authorization_specification
+	"28P01": errLogin,     // invalid_password
 	"25006": ErrReadOnly,  // read_only_sql_transaction
 	"55P03": ErrLocked,    // lock_not_available
 	"40P01": ErrLocked,    // deadlock_detected
@@ -68,9 +73,13 @@ func explain(err error) error {
 	}
 	var e *pgconn.PgError
 	if !errors.As(err, &e) {
-		return err
+		return sqlstore.ExplainTLS(err, "sslrootcert")
 	}
-	if known := errorsBySQLState[e.Code]; known != nil && !errors.Is(err, known) {
+	known := errorsBySQLState[e.Code]
+	if isPooler(e) && strings.Contains(e.Message, "authentication failed") { // PgBouncer has one code for all errors
+		known = errLogin
+	}
+	if known != nil && !errors.Is(err, known) {
 		err = fmt.Errorf("%w (%w)", known, err)
 	}
 	if e.Hint != "" {

@@ -22,7 +22,7 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 	slices.Sort(sorted)                    // the functions lock leases in this order
 	for {
 		var result acquireResult
-		err := s.call(ctx, s.mainPool, result.scan, "lease_acquire($1, $2, $3, $4)",
+		err := s.call(ctx, s.grantPool(), result.scan, "lease_acquire($1, $2, $3, $4)",
 			session, sorted, mode == backend.AllOrNone, mode == backend.EachOrQueue)
 		switch {
 		case err != nil:
@@ -40,7 +40,7 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 			}
 		}
 		if len(result.vacant) > 0 {
-			if err := s.passOn(ctx, s.mainPool, result.vacant); err != nil {
+			if err := s.passOn(ctx, s.grantPool(), result.vacant); err != nil {
 				return nil, err
 			}
 		}
@@ -164,7 +164,7 @@ func (s *Store) readLeases(ctx context.Context, names []string, scan func(sqlsto
 // PutNote implements [backend.NoteStore].
 func (s *Store) PutNote(ctx context.Context, session string, lease backend.Lease, note backend.Note) (kept backend.Note, held bool, err error) {
 	var result sqlstore.NoteResult
-	err = s.call(ctx, s.mainPool, result.Scan, "note_keep($1, $2, $3, $4, $5)",
+	err = s.call(ctx, s.grantPool(), result.Scan, "note_keep($1, $2, $3, $4, $5)",
 		session, lease.Name, int64(lease.Token), int64(note.Version), []byte(note.Text))
 	if err != nil {
 		return backend.Note{}, false, err

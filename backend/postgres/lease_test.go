@@ -88,7 +88,7 @@ func TestLabel(t *testing.T) {
 }
 
 // The store works if the role has another isolation level, no synchronous commits, or a long statement
-// timeout. With the caller's pool, it refuses another isolation level.
+// timeout, even with the caller's pool.
 func TestUnusualRoleSettings(t *testing.T) {
 	db := server.For(t)
 	url, options := newSchema(t, db)
@@ -109,11 +109,9 @@ func TestUnusualRoleSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = closeAfter(t, withPool).Open(drivertest.Context(t), time.Hour, "")
-	if !contains(err, "must be read committed") || !contains(err, "default_transaction_isolation") {
-		t.Errorf("got the error %v, want one about the isolation level", err)
-	}
-	for set, want := range map[string]string{"off": "on", "local": "local", "remote_apply": "remote_apply"} {
+	s = closeAfter(t, withPool)
+	s.MustAcquire(s.OpenSession(time.Hour), "other")
+	for set, want := range map[string]string{"off": "on", "local": "on", "remote_apply": "remote_apply"} {
 		conn.MustExec("BEGIN")
 		conn.MustExec("SET LOCAL synchronous_commit = " + set)
 		conn.MustExec("SELECT " + options.Schema + ".guard()")

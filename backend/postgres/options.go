@@ -11,6 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // DefaultSchema is the database schema of the tables unless [Options] name another one.
@@ -33,15 +35,18 @@ type Options struct {
 
 var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,39}$`)
 
+// invalid returns the error for an invalid URL or option.
+func invalid(err error) error { return fmt.Errorf("simba: postgres: %w", sqlstore.InvalidURL(err)) }
+
 func (o Options) check() error {
 	if !schemaName.MatchString(o.schema()) {
-		return fmt.Errorf("simba: postgres: invalid schema name %q: want a lowercase letter or underscore, then at most 39 lowercase letters, digits or underscores", o.Schema)
+		return invalid(fmt.Errorf("invalid schema name %.60q: want a lowercase letter or underscore, then at most 39 lowercase letters, digits or underscores", o.Schema))
 	}
 	if o.Direct == "" {
 		return nil
 	}
 	if err := checkURL(o.Direct); err != nil {
-		return fmt.Errorf("simba: postgres: the direct URL: %w", err)
+		return invalid(fmt.Errorf("the direct URL: %w", err))
 	}
 	return nil
 }
@@ -74,21 +79,28 @@ const (
 // two more parameters: simba_schema and simba_direct set the fields Schema and Direct of [Options].
 //
 // ParseURL refuses a text with a host that pgx would ignore, because pgx would then connect to the
-// local server.
+// local server. It ignores the parameters that only configure other clients, but refuses those that may
+// demand TLS. Errors match backend.ErrURL.
 func ParseURL(text string) (*pgxpool.Config, Options, error) {
+	if err := sqlstore.CheckURLSize(text); err != nil {
+		return nil, Options{}, invalid(err)
+	}
 	text, o, err := cutOptions(text)
 	if err == nil {
 		err = checkURL(text)
 	}
 	if err != nil {
-		return nil, o, fmt.Errorf("simba: postgres: %w", err)
+		return nil, o, invalid(err)
 	}
 	if err := o.check(); err != nil {
 		return nil, o, err
 	}
 	config, err := pgxpool.ParseConfig(text)
+	if err == nil {
+		err = adoptParameters(config.ConnConfig)
+	}
 	if err != nil {
-		return nil, o, fmt.Errorf("simba: postgres: %w", withoutURL(err))
+		return nil, o, invalid(withoutURL(err))
 	}
 	return config, o, nil
 }
@@ -164,6 +176,9 @@ func checkURL(text string) error {
 		return errors.New("the host would be ignored: want postgres://HOST/DATABASE, or host=HOST dbname=DATABASE")
 	}
 	config, err := pgx.ParseConfig(text)
+	if err == nil {
+		err = adoptParameters(config)
+	}
 	if err != nil {
 		return withoutURL(err)
 	}
@@ -198,6 +213,9 @@ func withoutURL(err error) error {
 	var e *pgconn.ParseConfigError
 	if errors.As(err, &e) {
 		e.ConnString = "the URL"
+		if strings.Contains(e.Error(), "sslmode") {
+			return fmt.Errorf("%w; %s", err, tlsSpelling)
+		}
 	}
 	return err
 }

@@ -35,6 +35,9 @@ var settings = map[string]string{
 	"statement_timeout":             milliseconds(Timeout),
 	"lock_timeout":                  milliseconds(lockTimeout),
 	"default_transaction_isolation": "read committed",
+	// A grant must survive a crash and a failover; see also errNotReplicated.
+	"synchronous_commit":  "on",
+	"client_min_messages": "warning",
 	// Small tables may grow before the next plan, so the plans must use indexes.
 	"enable_seqscan": "off",
 	"jit":            "off",
@@ -60,6 +63,7 @@ type pool struct {
 func newPool(ctx context.Context, config *pgxpool.Config) (*pool, error) {
 	config = config.Copy()
 	config.BeforeConnect = useFirstHost(config.BeforeConnect)
+	config.ConnConfig.OnNotice = noteCancelledCommits(config.ConnConfig.OnNotice)
 	// pgxpool reports only to this hook how long a connection was idle. pool.acquire needs that, and pings.
 	config.ShouldPing = func(_ context.Context, p pgxpool.ShouldPingParams) bool {
 		p.Conn.PgConn().CustomData()[idleKey] = p.IdleDuration
@@ -94,6 +98,7 @@ func setDefaults(c *pgx.ConnConfig, settings map[string]string) {
 	if _, ok := c.RuntimeParams["application_name"]; !ok {
 		c.RuntimeParams["application_name"] = "simba"
 	}
+	delete(c.RuntimeParams, "default_transaction_isolation") // the store chooses it, and a pooler refuses it
 	for name, value := range settings {
 		c.RuntimeParams[name] = value
 	}
@@ -141,8 +146,13 @@ func (p *pool) close() {
 	}
 }
 
-// setTimeouts sets the timeouts until the end of the transaction, which is the end of the batch.
-var setTimeouts = fmt.Sprintf("SELECT set_config('statement_timeout', '%s', true), set_config('lock_timeout', '%s', true)",
+// setIsolation begins a batch. Unlike BEGIN, it leaves no transaction open after an error, and unlike
+// SET TRANSACTION, it causes no warning in the server's log.
+const setIsolation = "SET transaction_isolation = 'read committed'"
+
+// setTimeouts sets the timeouts and the durability until the end of the transaction, which is the end of the batch.
+var setTimeouts = fmt.Sprintf("SELECT set_config('statement_timeout', '%s', true), set_config('lock_timeout', '%s', true), "+
+	"set_config('synchronous_commit', 'on', true), set_config('client_min_messages', 'warning', true)",
 	milliseconds(Timeout), milliseconds(lockTimeout))
 
 const (
@@ -242,6 +252,9 @@ func (p *pool) query(ctx context.Context, ping bool, scan func(sqlstore.Row) err
 		answered = true
 		return scan(row)
 	}, sql, args...)
+	if unconfirmed := checkReplicated(conn.Conn().PgConn()); err == nil {
+		err = unconfirmed
+	}
 	if isReadOnly(err) {
 		conn.Conn().Close(ctx) // so that the call is repeated over a new connection, which may lead to the primary
 	}
@@ -262,10 +275,14 @@ func (p *pool) run(ctx context.Context, conn *pgx.Conn, scan func(sqlstore.Row) 
 		return scanAll(rows, err, scan)
 	}
 	var batch pgx.Batch
+	batch.Queue(setIsolation)
 	batch.Queue(setTimeouts)
 	batch.Queue(sql, args...)
 	results := conn.SendBatch(ctx, &batch)
 	_, err := results.Exec()
+	if err == nil {
+		_, err = results.Exec()
+	}
 	if err == nil {
 		rows, queryErr := results.Query()
 		err = scanAll(rows, queryErr, scan)

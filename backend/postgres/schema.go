@@ -2,41 +2,49 @@ package postgres
 
 import (
 	"context"
-	"embed"
-	"errors"
+	_ "embed"
 	"fmt"
-	"strconv"
+	"regexp"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // Version is the version of the tables and functions that this package needs.
 const Version = 3
 
-// schemaFiles has the changes of the tables from each version to the next, as N.sql, and the functions
-// of the newest version in functions.sql.
-//
-//go:embed schema/*.sql
-var schemaFiles embed.FS
+// format is what [Migrate] installs. Each release that changes the SQL files raises Revision.
+var format = sqlstore.Format{Version: Version, Revision: 1}
 
-// upgradeSQL returns the SQL that brings the tables and functions from a version to [Version]. Version
-// 0 means that there are none.
-func upgradeSQL(from int, schema string) string {
-	var sql strings.Builder
-	add := func(file string) {
-		text, err := schemaFiles.ReadFile("schema/" + file + ".sql")
-		if err != nil {
-			panic(err) // the files are embedded
-		}
-		sql.WriteString(strings.ReplaceAll(string(text), "{{schema}}", schema) + "\n")
+var (
+	//go:embed schema/tables.sql
+	tablesSQL string
+	//go:embed schema/functions.sql
+	functionsSQL string
+)
+
+// expand puts the schema into SQL.
+func (o Options) expand(sql string) string {
+	return strings.ReplaceAll(sql, "{{schema}}", o.quotedSchema())
+}
+
+// function is a function of functions.sql.
+type function struct {
+	sqlstore.Object
+	code string // its settings and its body, as readCatalog returns them
+}
+
+var (
+	functionPattern = regexp.MustCompile(`(?:--.*\n)*CREATE OR REPLACE FUNCTION "\w+"\.(\w+)(?s:(.*?)\$\$(.*?)\$\$;)`)
+	settingPattern  = regexp.MustCompile(`SET \w+ = \w+`)
+)
+
+func (o Options) functions() (functions []function) {
+	for _, m := range functionPattern.FindAllStringSubmatch(o.expand(functionsSQL), -1) {
+		code := strings.Join(settingPattern.FindAllString(m[2], -1), " ") + m[3]
+		functions = append(functions, function{sqlstore.Object{Name: "function " + m[1], SQL: m[0]}, code})
 	}
-	for n := from + 1; n <= Version; n++ {
-		add(strconv.Itoa(n))
-	}
-	add("functions")
-	fmt.Fprintf(&sql, "DELETE FROM %s.version;\nINSERT INTO %s.version VALUES (%d);\n", schema, schema, Version)
-	return sql.String()
+	return functions
 }
 
 // Script returns the SQL that creates the tables and functions, for administrators who run it
@@ -45,110 +53,42 @@ func Script(options Options) (string, error) {
 	if err := options.check(); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("BEGIN;\nCREATE SCHEMA %s;\n%sCOMMIT;\n", options.quotedSchema(), upgradeSQL(0, options.quotedSchema())), nil
-}
-
-// TxBeginner is a *pgx.Conn or a *pgxpool.Pool.
-type TxBeginner interface {
-	// Begin begins a transaction.
-	Begin(ctx context.Context) (pgx.Tx, error)
-}
-
-// lockMigrations waits for other migrations in the database. The key is "SIMB" in ASCII.
-const lockMigrations = "SELECT pg_advisory_xact_lock(x'53494d42'::bigint)"
-
-// Migrate creates the tables and functions, or upgrades them to [Version]. It does nothing if they have
-// this version. Several processes may call it at the same time. It does not change a schema of a newer
-// version; then the error matches [ErrVersion].
-func Migrate(ctx context.Context, db TxBeginner, options Options) error {
-	if err := options.check(); err != nil {
-		return err
+	var sql strings.Builder
+	for _, step := range new(catalog).plan(options) {
+		sql.WriteString(options.expand(strings.Join(step.SQL, "\n")) + "\n\n")
 	}
-	err := pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error { return migrate(ctx, tx, options) })
+	return "BEGIN;\n" + sql.String() + "COMMIT;\n", nil
+}
+
+// formatColumns are the arguments of [sqlstore.ParseFormat], in a query of the table version.
+const formatColumns = `version, coalesce(pg_catalog.obj_description(tableoid, 'pg_class'), '')`
+
+// checkFormat returns an error unless this package may use the tables. It also notes what the
+// database offers, because a migration or a failover may have changed that.
+func (s *Store) checkFormat(ctx context.Context, ping bool) error {
+	var version int
+	var comment string
+	var synchronous bool
+	err := s.mainPool.query(ctx, ping, func(row sqlstore.Row) error { return row.Scan(&version, &comment, &synchronous) },
+		fmt.Sprintf("SELECT %s, current_setting('synchronous_standby_names') <> '' FROM %s.version", formatColumns, s.options.quotedSchema()))
 	if err != nil {
-		return fmt.Errorf("simba: postgres: creating the tables in the schema %s: %w", options.schema(), explain(err))
-	}
-	return nil
-}
-
-func migrate(ctx context.Context, tx pgx.Tx, options Options) error {
-	// READ COMMITTED, because after waiting for the lock, this transaction must see what the other
-	// migration has created.
-	for _, sql := range []string{"SET TRANSACTION ISOLATION LEVEL READ COMMITTED", lockMigrations} {
-		if _, err := tx.Exec(ctx, sql, pgx.QueryExecModeExec); err != nil {
-			return err
-		}
-	}
-	have, err := readVersion(ctx, tx, options.quotedSchema())
-	switch {
-	case errors.Is(err, ErrNoSchema):
-		if err := createSchema(ctx, tx, options); err != nil {
-			return err
-		}
-	case err != nil:
 		return err
-	case have > Version:
-		return versionError(have)
-	case have == Version:
-		return nil
 	}
-	// Only the simple protocol accepts several statements at once.
-	_, err = tx.Conn().PgConn().Exec(ctx, upgradeSQL(have, options.quotedSchema())).ReadAll()
-	return err
-}
-
-// createSchema creates the schema unless it exists. IF NOT EXISTS would require the privilege in both cases.
-func createSchema(ctx context.Context, tx pgx.Tx, options Options) error {
-	var exists bool
-	err := tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)", pgx.QueryExecModeExec, options.schema()).Scan(&exists)
-	if err == nil && !exists {
-		_, err = tx.Exec(ctx, "CREATE SCHEMA "+options.quotedSchema(), pgx.QueryExecModeExec)
+	if version == 0 {
+		return ErrNoSchema
 	}
-	return err
+	have := sqlstore.ParseFormat(version, comment)
+	s.revision.Store(int64(have.Revision))
+	s.synchronous.Store(synchronous)
+	return have.Check(format, ErrVersion)
 }
 
-// querier is a connection, a pool or a transaction.
-type querier interface {
-	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
-}
-
-// readVersion returns the version of the tables. If there are none, the error matches ErrNoSchema. It
-// uses no prepared statements, because there may be a pooler between client and server.
-func readVersion(ctx context.Context, db querier, schema string) (n int, err error) {
-	var exists bool
-	table := schema + ".version"
-	if err := db.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", pgx.QueryExecModeExec, table).Scan(&exists); err != nil {
-		return 0, err
-	}
-	if !exists {
-		return 0, ErrNoSchema
-	}
-	err = db.QueryRow(ctx, "SELECT version FROM "+table, pgx.QueryExecModeExec).Scan(&n)
-	return n, err
-}
-
-func versionError(have int) error {
-	return fmt.Errorf("%w: they have version %d, and this program needs version %d", ErrVersion, have, Version)
-}
-
-// checkVersion returns an error unless the tables have this package's version.
-func (p *pool) checkVersion(ctx context.Context, schema string) error {
-	have, err := readVersion(ctx, p, schema)
-	switch {
-	case err != nil:
-		return err
-	case have < Version:
-		return fmt.Errorf("%w; upgrade them with simba migrate, or postgres.Migrate", versionError(have))
-	case have > Version:
-		return versionError(have)
-	}
-	return nil
-}
-
-// checkWritable returns an error if the server is read-only.
+// checkWritable returns an error if the server is read-only. It accepts a role that is read-only by
+// its own settings, because such a role may inspect leases.
 func (p *pool) checkWritable(ctx context.Context) error {
 	var readOnly bool
-	err := p.QueryRow(ctx, "SELECT current_setting('transaction_read_only')::bool").Scan(&readOnly)
+	err := p.QueryRow(ctx, `SELECT current_setting('transaction_read_only')::bool AND (pg_is_in_recovery() OR
+		(SELECT source NOT IN ('user', 'database user') FROM pg_settings WHERE name = 'default_transaction_read_only'))`).Scan(&readOnly)
 	if err == nil && readOnly {
 		err = ErrReadOnly
 	}

@@ -317,7 +317,7 @@ func TestMigrationWaits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := migrate(drivertest.Context(t), tx, options); err != nil {
+	if _, err := migrate(drivertest.Context(t), tx, options, false); err != nil {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)

@@ -53,6 +53,9 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	lease = lease.Truncate(time.Microsecond)
 	var id string
 	err := s.withRetry(ctx, func(ctx context.Context, isRetry bool) error {
+		if err := s.checkFormat(ctx, isRetry); err != nil {
+			return err
+		}
 		// R3: each attempt has a new id of 128 random bits. With the same id, a first attempt that the
 		// server handles late could open the session again after the client has closed it.
 		id = rand.Text()

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -36,6 +37,10 @@ type Store struct {
 	releasePool *pool
 	// renewPool renews sessions, so that no other call of this process delays a renewal.
 	renewPool *pool
+
+	// What checkFormat has last read.
+	revision    atomic.Int64 // of the schema
+	synchronous atomic.Bool  // commits wait for a standby
 
 	uncontended                uncontended // for acquireAgain and releaseAgain
 	acquireAgain, releaseAgain string      // the statements, with the schema
@@ -66,11 +71,12 @@ func Open(ctx context.Context, url string) (*Store, error) {
 	return newStore(ctx, config, options, nil)
 }
 
+// OpenURL is [Open], under the name that the packages of all stores have.
+func OpenURL(ctx context.Context, url string) (*Store, error) { return Open(ctx, url) }
+
 // New returns a store that uses the caller's pool. The caller closes the pool after the store.
 // Renewals, releases and notifications have connections of their own, with the configuration of the
 // pool, so that they continue when the pool is exhausted.
-//
-// The connections of the pool must have the isolation level READ COMMITTED, which is PostgreSQL's default.
 func New(ctx context.Context, p *pgxpool.Pool, options Options) (*Store, error) {
 	if err := options.check(); err != nil {
 		return nil, err
@@ -109,7 +115,7 @@ func (s *Store) connect(ctx context.Context, config *pgxpool.Config, callerPool 
 	if err := s.mainPool.checkWritable(ctx); err != nil {
 		return err
 	}
-	if err := s.mainPool.checkVersion(ctx, s.options.quotedSchema()); err != nil {
+	if err := s.checkFormat(ctx, false); err != nil {
 		return err
 	}
 	s.renewPool, err = newPool(ctx, withMaxConns(config, renewalConns))
@@ -127,6 +133,9 @@ func withMaxConns(config *pgxpool.Config, conns int32) *pgxpool.Config {
 	config.MaxConns, config.MinConns, config.MinIdleConns = conns, 0, 0
 	return config
 }
+
+// TokensAreTimes implements [backend.TokenClock].
+func (s *Store) TokensAreTimes() bool { return true }
 
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }

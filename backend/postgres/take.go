@@ -28,7 +28,7 @@ const loseLease = `UPDATE SCHEMA.session s SET revision = s.revision + 1 WHERE s
 func (s *Store) Take(ctx context.Context, session string, from backend.Holder) (taken bool, remaining time.Duration, err error) {
 	alive := true
 	withSchema := func(sql string) string { return strings.ReplaceAll(sql, "SCHEMA", s.options.quotedSchema()) }
-	repeated, err := s.query(ctx, s.mainPool, func(row sqlstore.Row) error {
+	repeated, err := s.query(ctx, s.grantPool(), func(row sqlstore.Row) error {
 		taken = true
 		return row.Scan(&alive)
 	}, withSchema(takeLease), session, from.Name, from.Session, int64(from.Token))
@@ -47,6 +47,6 @@ func (s *Store) Take(ctx context.Context, session string, from backend.Holder) (
 		return false, 0, nil
 	}
 	var micros int64
-	_, err = s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&micros) }, withSchema(loseLease), from.Session)
+	_, err = s.query(ctx, s.grantPool(), func(row sqlstore.Row) error { return row.Scan(&micros) }, withSchema(loseLease), from.Session)
 	return err == nil, time.Duration(max(0, micros)) * time.Microsecond, err
 }

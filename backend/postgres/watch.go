@@ -70,7 +70,8 @@ func newListener(config *pgxpool.Config, o Options) *listener {
 	}
 	if o.Direct != "" {
 		l.config, _ = pgx.ParseConfig(o.Direct) // options.check has parsed it before
-		l.beforeConnect = useFirstHost(nil)     // the caller's hook belongs to the main URL
+		_ = adoptParameters(l.config)
+		l.beforeConnect = useFirstHost(nil) // the caller's hook belongs to the main URL
 	}
 	setDefaults(l.config, nil)
 	l.config.DefaultQueryExecMode = pgx.QueryExecModeExec
@@ -101,7 +102,7 @@ func (l *listener) listen(ctx context.Context, s *Store, set *backend.NameSet) (
 	if mustPoll {
 		return nil, errNotDelivered
 	}
-	conn, err := l.connect(ctx)
+	conn, err := connectTo(ctx, l.config, l.beforeConnect)
 	if err != nil {
 		return nil, err
 	}
@@ -159,10 +160,10 @@ func (c *notifyConn) awaitSession(ctx context.Context, session string) {
 	}
 }
 
-// connect runs the hook that a pool would run, and connects.
-func (l *listener) connect(ctx context.Context) (*pgx.Conn, error) {
-	config := l.config.Copy()
-	if err := l.beforeConnect(ctx, config); err != nil {
+// connectTo runs the hook that a pool would run, and connects.
+func connectTo(ctx context.Context, config *pgx.ConnConfig, before beforeConnect) (*pgx.Conn, error) {
+	config = config.Copy()
+	if err := before(ctx, config); err != nil {
 		return nil, err
 	}
 	return pgx.ConnectConfig(ctx, config)

@@ -26,7 +26,7 @@ type conn struct {
 }
 
 // dial opens the database at an absolute path. mode is "rw", or "rwc" to create an empty database if there is
-// none.
+// none; see also Store.readOnce.
 func dial(path, mode string) (*conn, error) {
 	// A new Driver does not have the functions and hooks that the program may have registered with the default one.
 	raw, err := new(sqlite.Driver).Open(dsn(path, mode))

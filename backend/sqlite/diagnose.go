@@ -17,6 +17,9 @@ const maxWAL = 64 << 20
 func (s *Store) Diagnose(context.Context) ([]backend.Finding, error) {
 	findings := []backend.Finding{{Check: "file", Status: backend.OK, Text: s.path + ", on a disk of this machine"}}
 	info, err := os.Stat(s.path + "-wal")
+	if err != nil && s.readOnly { // no process has the file open
+		return findings, nil
+	}
 	if err != nil {
 		return nil, s.wrapErr(err)
 	}

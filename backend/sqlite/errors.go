@@ -32,7 +32,7 @@ var (
 	// ErrCorrupt says that the file is damaged.
 	ErrCorrupt = errors.New("the database is damaged; stop everything that uses it, and repair it or move it away")
 	// ErrReadOnly says that this process may not write to the file or to its folder.
-	ErrReadOnly = errors.New("the file and its folder must be writable")
+	ErrReadOnly = backend.NewError(backend.ErrPermission, "the file and its folder must be writable")
 	// ErrFull says that the disk is full or the user's quota is used up.
 	ErrFull = errors.New("there is no space left for the database")
 )

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // openDatabase opens the database at the path of the store, and creates the file and the tables if they are
@@ -59,29 +61,36 @@ func (s *Store) checkPath() (os.FileInfo, error) {
 	return info, nil
 }
 
-// prepare sets the journal mode and creates missing tables.
+// prepare creates the tables of a new database, and upgrades those of an older version.
 func (s *Store) prepare(ctx context.Context, c *conn) error {
-	// Checked before the first read, which would create -wal and -shm files that cannot be written either.
-	if writable, err := c.writable(); err != nil || !writable {
-		return errors.Join(ErrReadOnly, err)
+	have, err := s.adopt(ctx, c)
+	switch {
+	case err != nil:
+	case s.mustExist && isOlderVersion(have): // looking at a file must not lock out the programs that use it
+		err = have.Check(format, ErrVersion)
+	case have.Version != schemaVersion:
+		_, err = s.migrate(ctx, c)
 	}
-	var isNew bool
-	err := s.retry(ctx, func() (err error) {
-		isNew, err = c.isNew()
-		return err
-	})
 	if err != nil {
 		return err
 	}
-	if err := s.retry(ctx, c.useWAL); err != nil {
-		return err
-	}
-	if isNew {
-		if err := s.createSchema(ctx, c); err != nil {
-			return err
-		}
-	}
 	return s.retry(ctx, func() error { return c.synchronous(false) })
+}
+
+// adopt checks that this package may change the database, sets its journal mode, and returns its format.
+func (s *Store) adopt(ctx context.Context, c *conn) (have sqlstore.Format, err error) {
+	// Checked before the first read, which would create -wal and -shm files that cannot be written either.
+	if writable, err := c.writable(); err != nil || !writable {
+		return have, errors.Join(ErrReadOnly, err)
+	}
+	err = s.retry(ctx, func() (err error) {
+		have, err = c.readFormat()
+		return err
+	})
+	if err != nil {
+		return have, err
+	}
+	return have, s.retry(ctx, c.useWAL)
 }
 
 // useWAL sets the journal mode WAL, in which reads do not wait for a write. SQLite stores the mode in the file.
@@ -94,7 +103,7 @@ func (c *conn) useWAL() error {
 	if err == nil {
 		// If the file was not in this mode, for example a copy made by VACUUM INTO, SQLite creates its -wal and -shm
 		// only when it reads the file.
-		_, err = c.isNew()
+		_, err = c.readFormat()
 	}
 	return err
 }
@@ -116,23 +125,4 @@ func (s *Store) reopenDatabase(ctx context.Context) (*conn, error) {
 		return nil, errors.Join(err, c.close())
 	}
 	return c, nil
-}
-
-// createSchema creates the tables in an empty database, unless another process has done so since.
-func (s *Store) createSchema(ctx context.Context, c *conn) error {
-	if err := s.retry(ctx, func() error { return c.run("BEGIN IMMEDIATE") }); err != nil {
-		return err
-	}
-	isNew, err := c.isNew()
-	if isNew {
-		for _, statement := range schema {
-			if err == nil {
-				err = c.run(statement)
-			}
-		}
-	}
-	if err != nil {
-		return err // the caller closes the connection, which rolls the transaction back
-	}
-	return c.run("COMMIT")
 }

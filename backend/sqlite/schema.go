@@ -1,6 +1,10 @@
 package sqlite
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
 
 // The header of the file has the id of the application and the version of the format.
 const (
@@ -8,7 +12,10 @@ const (
 	schemaVersion = 3
 )
 
-// schema creates the tables.
+// format is what a migration installs. Each release that adds to schema raises Revision.
+var format = sqlstore.Format{Version: schemaVersion, Revision: 1}
+
+// schema has the tables. A migration creates each object that the file lacks.
 //
 // A session has ended if its deadline has passed or if it has no row. Before the store gives a lease of an expired
 // session to another one, it sets the deadline to zero, so that the session stays expired. So a lease is held if and
@@ -18,47 +25,48 @@ const (
 // The row of a free name is removed soon; see tx.removeFree. All names take their tokens from one counter, the only row
 // of tokens; see tx.nextToken. Deadlines are nanoseconds since the start of the machine; see session.alive for restarts
 // of the machine.
-var schema = []string{
-	`CREATE TABLE sessions (
+var schema = []sqlstore.Object{
+	{Name: "table sessions", SQL: `CREATE TABLE sessions (
 		id       TEXT    NOT NULL PRIMARY KEY,
 		label    TEXT    NOT NULL,
 		lease    INTEGER NOT NULL,
 		deadline INTEGER NOT NULL,
 		revision INTEGER NOT NULL
-	) STRICT, WITHOUT ROWID`,
+	) STRICT, WITHOUT ROWID`},
 
 	// session is empty if the lease was released. waiting is 1 if sessions may wait for the name, so that other calls need
 	// not read the queue. passed is 1 if the owner got the lease from the queue.
-	`CREATE TABLE leases (
+	{Name: "table leases", SQL: `CREATE TABLE leases (
 		name    TEXT    NOT NULL PRIMARY KEY,
 		session TEXT    NOT NULL,
 		token   INTEGER NOT NULL,
 		waiting INTEGER NOT NULL,
 		passed  INTEGER NOT NULL
-	) STRICT, WITHOUT ROWID`,
-	`CREATE INDEX owned ON leases (session, waiting, token)`,
-	`CREATE INDEX handovers ON leases (token) WHERE passed = 1`,
+	) STRICT, WITHOUT ROWID`},
+	{Name: "index owned", SQL: `CREATE INDEX owned ON leases (session, waiting, token)`},
+	{Name: "index handovers", SQL: `CREATE INDEX handovers ON leases (token) WHERE passed = 1`},
 
 	// The sessions that wait for a name, in the order of place. Some may have ended.
-	`CREATE TABLE queue (
+	{Name: "table queue", SQL: `CREATE TABLE queue (
 		name    TEXT    NOT NULL,
 		place   INTEGER NOT NULL,
 		session TEXT    NOT NULL,
 		PRIMARY KEY (name, place)
-	) STRICT, WITHOUT ROWID`,
-	`CREATE UNIQUE INDEX waiting ON queue (session, name)`,
+	) STRICT, WITHOUT ROWID`},
+	{Name: "index waiting", SQL: `CREATE UNIQUE INDEX waiting ON queue (session, name)`},
 
-	`CREATE TABLE tokens (last INTEGER NOT NULL, reserved INTEGER NOT NULL) STRICT`,
-	`INSERT INTO tokens (last, reserved) VALUES (0, 0)`,
+	{Name: "table tokens", SQL: `CREATE TABLE tokens (last INTEGER NOT NULL, reserved INTEGER NOT NULL) STRICT`},
+	{Name: "row of tokens", SQL: `INSERT INTO tokens SELECT coalesce(max(token), 0), coalesce(max(token), 0) FROM leases`},
 
 	// A note outlives the lease, for the next owner of the name.
-	`CREATE TABLE notes (
+	{Name: "table notes", SQL: `CREATE TABLE notes (
 		name    TEXT    NOT NULL PRIMARY KEY,
 		version INTEGER NOT NULL,
 		note    TEXT    NOT NULL
-	) STRICT, WITHOUT ROWID`,
-	fmt.Sprintf(`PRAGMA application_id = %d`, applicationID),
-	fmt.Sprintf(`PRAGMA user_version = %d`, schemaVersion),
+	) STRICT, WITHOUT ROWID`},
+
+	// Its only row has the rest of the format. Files of revision 0 lack this table.
+	{Name: "table format", SQL: `CREATE TABLE format (revision INTEGER NOT NULL, oldest_client INTEGER NOT NULL) STRICT`},
 }
 
 // The statements.
@@ -146,23 +154,37 @@ const (
 		ON CONFLICT (name) DO UPDATE SET version = excluded.version, note = excluded.note`
 )
 
-// isNew reports whether the database has no tables yet. It returns an error if the database belongs to another
-// application or has another format.
-func (c *conn) isNew() (bool, error) {
+// readFormat returns the format of the database, which is zero if it has no tables yet. It returns an
+// error if the database belongs to another application, or if no migration can make it usable.
+func (c *conn) readFormat() (have sqlstore.Format, err error) {
 	// One statement, because another process may be creating the tables at the same time.
-	var application, version, tables int64
-	err := c.query(func(r row) { application, version, tables = r.number(0), r.number(1), r.number(2) },
-		`SELECT a.application_id, v.user_version, (SELECT count(*) FROM sqlite_schema)
-		FROM pragma_application_id a, pragma_user_version v`)
+	var application, tables, recorded int64
+	err = c.query(func(r row) {
+		application, have.Version, tables, recorded = r.number(0), int(r.number(1)), r.number(2), r.number(3)
+	}, `SELECT a.application_id, v.user_version, (SELECT count(*) FROM sqlite_schema),
+		(SELECT count(*) FROM sqlite_schema WHERE name = 'format') FROM pragma_application_id a, pragma_user_version v`)
 	switch {
-	case err != nil:
-		return false, err
-	case application == 0 && version == 0 && tables == 0:
-		return true, nil
+	case err != nil, application == 0 && have.Version == 0 && tables == 0:
+		return have, err
 	case application != applicationID:
-		return false, ErrForeign
-	case version != schemaVersion:
-		return false, fmt.Errorf("%w: it has the format %d, and this version reads %d", ErrVersion, version, schemaVersion)
+		return have, ErrForeign
+	case have.Version < 1:
+		return have, fmt.Errorf("%w: it has the unknown format %d", ErrVersion, have.Version)
+	case have.Version == schemaVersion && recorded > 0:
+		err = c.query(func(r row) { have.Revision, have.OldestClient = int(r.number(0)), int(r.number(1)) },
+			`SELECT revision, oldest_client FROM format`)
 	}
-	return false, nil
+	if err == nil && have.Excludes(format) {
+		err = have.Check(format, ErrVersion)
+	}
+	return have, err
+}
+
+// checkFormat returns an error unless this package may use the database as it is.
+func (c *conn) checkFormat() error {
+	have, err := c.readFormat()
+	if err != nil {
+		return err
+	}
+	return have.Check(format, ErrVersion)
 }

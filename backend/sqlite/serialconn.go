@@ -73,6 +73,9 @@ func (sc *serialConn) disconnect() error {
 
 // connect makes sure that there is a connection to the file that the store uses.
 func (sc *serialConn) connect(ctx context.Context) error {
+	if sc.store.readOnly {
+		return ErrReadOnly
+	}
 	if sc.conn != nil && sc.conn.files.same(sc.store.currentFiles()) {
 		return nil
 	}
@@ -87,6 +90,9 @@ func (sc *serialConn) connect(ctx context.Context) error {
 // read waits for the turn and runs f. To see a consistent state, f must use only one statement.
 func (sc *serialConn) read(ctx context.Context, f func(c *conn) error) error {
 	return sc.use(ctx, func() error {
+		if sc.store.readOnly {
+			return sc.store.readOnce(ctx, f)
+		}
 		if err := sc.connect(ctx); err != nil {
 			return err
 		}

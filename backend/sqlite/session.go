@@ -54,6 +54,9 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 }
 
 func (t *tx) open(id string, lease time.Duration, label string) error {
+	if err := t.checkFormat(); err != nil {
+		return err
+	}
 	if err := t.sweep(id); err != nil {
 		return err
 	}

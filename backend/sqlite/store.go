@@ -24,6 +24,7 @@ import (
 type Store struct {
 	path      string // absolute, without symbolic links
 	mustExist bool
+	readOnly  bool // the user may not write, so the store keeps no connections; see readOnce
 	environment
 
 	lifetime    context.Context // done after Close
@@ -61,21 +62,27 @@ type environment struct {
 type Option func(*Store)
 
 // MustExist makes [Open] return [ErrNoFile] if there is no file, instead of creating one. It is for programs
-// that only inspect leases.
+// that only inspect leases: it does not upgrade the file, and permission to read it is enough for
+// [Store.Inspect] and [Store.Watch].
 func MustExist() Option { return func(s *Store) { s.mustExist = true } }
 
 // Open opens the database at path, and creates it if it does not exist. Its folder must exist. Open also
 // creates two lock files beside it, with the suffixes -queue and -next, and SQLite adds -wal and -shm. ctx
-// limits only the time to open.
+// limits only the time to open. Open upgrades a file of an older format, unless processes still use it.
 //
 // Open does not change a database of another application. Errors match [ErrForeign], [ErrNotDatabase],
 // [ErrVersion], [ErrNetwork] and the other errors of this package.
 func Open(ctx context.Context, path string, options ...Option) (*Store, error) {
-	clock, err := sharedClock()
+	env, err := realEnvironment()
 	if err != nil {
 		return nil, err
 	}
-	return open(ctx, path, environment{clock: clock, wall: time.Now, networkFileSystem: networkFileSystem}, options...)
+	return open(ctx, path, env, options...)
+}
+
+func realEnvironment() (environment, error) {
+	clock, err := sharedClock()
+	return environment{clock: clock, wall: time.Now, networkFileSystem: networkFileSystem}, err
 }
 
 func open(ctx context.Context, path string, env environment, options ...Option) (*Store, error) {
@@ -90,7 +97,12 @@ func open(ctx context.Context, path string, env environment, options ...Option) 
 	s.lifetime, s.endLifetime = context.WithCancel(context.Background())
 	s.writer, s.renewer, s.reader = newSerialConn(s), newSerialConn(s), newSerialConn(s)
 	s.poller = newPoller(s)
-	if err := s.connect(ctx); err != nil {
+	err = s.connect(ctx)
+	if s.mustExist && errors.Is(err, ErrReadOnly) {
+		s.readOnly = true
+		err = s.reader.read(ctx, (*conn).checkFormat)
+	}
+	if err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -130,6 +142,9 @@ func (s *Store) openFairLocks() error {
 	return nil
 }
 
+// TokensAreTimes implements [backend.TokenClock].
+func (s *Store) TokensAreTimes() bool { return true }
+
 // Behavior implements [backend.Store] with [backend.Serve].
 func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
 
@@ -162,6 +177,9 @@ func (s *Store) currentFiles() fileSet {
 // reopenIfReplaced opens the file that is at the path now, unless the store uses it already. The caller has the
 // writer's turn. The other connections switch to the new file when they are used next.
 func (s *Store) reopenIfReplaced(ctx context.Context) error {
+	if s.readOnly {
+		return ErrReadOnly
+	}
 	if old := s.currentFiles(); old[0] != nil {
 		if old.checkUnchanged(s.path) == nil {
 			return nil

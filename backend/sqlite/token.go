@@ -3,10 +3,12 @@ package sqlite
 import (
 	"errors"
 	"fmt"
+
+	"github.com/simba-go/simba/backend"
 )
 
 // maxToken is the greatest token; floating-point numbers represent all integers up to it.
-const maxToken = 1<<53 - 1
+const maxToken = backend.MaxToken
 
 // reserveAhead is how many tokens are reserved at a time. New tokens follow the wall clock in microseconds, so a
 // reservation lasts for a tenth of a second.

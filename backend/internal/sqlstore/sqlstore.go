@@ -1,6 +1,6 @@
-// Package sqlstore has the common code of the PostgreSQL and MySQL stores. It reads the results of their
-// functions and procedures, which have the same columns in both databases. The statements are different,
-// and are in the packages of the stores.
+// Package sqlstore has the common code of the SQL stores: formats, plans of migrations, URL
+// parameters, and the results that have the same columns in PostgreSQL and MySQL. The statements are
+// different, and are in the packages of the stores.
 package sqlstore
 
 import (
@@ -15,60 +15,6 @@ import (
 type Row interface {
 	// Scan reads the columns.
 	Scan(dest ...any) error
-}
-
-// AcquireResult reads the result of an acquisition: a row for each name, and one without a name, which
-// tells whether the session is alive.
-type AcquireResult struct {
-	outcomes []backend.Outcome
-	index    map[string]int // of a name in outcomes
-	complete bool           // the row without a name was read
-	alive    bool
-}
-
-// NewAcquireResult returns the result for these names, before its first row.
-func NewAcquireResult(names []string) *AcquireResult {
-	r := &AcquireResult{outcomes: make([]backend.Outcome, len(names)), index: make(map[string]int, len(names))}
-	for i, name := range names {
-		r.outcomes[i].Name = name
-		r.index[name] = i
-	}
-	return r
-}
-
-// Scan reads one row.
-func (r *AcquireResult) Scan(row Row) error {
-	var name *string
-	var won bool
-	var l lease
-	if err := row.Scan(&name, &won, &l.token, &l.session, &l.label, &l.remaining); err != nil {
-		return err
-	}
-	if name == nil {
-		r.complete, r.alive = true, won
-		return nil
-	}
-	l.name = *name
-	o := backend.Outcome{Name: l.name, Won: won}
-	if won {
-		o.Token = l.token
-	} else {
-		o.Holder = l.holder()
-	}
-	r.outcomes[r.index[l.name]] = o
-	return nil
-}
-
-// Outcomes returns an outcome for each name, in order. The error is [backend.ErrExpired] if the session
-// has ended.
-func (r *AcquireResult) Outcomes() ([]backend.Outcome, error) {
-	switch {
-	case !r.complete:
-		return nil, errors.New("the result of the acquisition is incomplete")
-	case !r.alive:
-		return nil, backend.ErrExpired
-	}
-	return r.outcomes, nil
 }
 
 // NoteResult reads the result of writing a note, which is one row. Its zero value is ready for use.

@@ -1,4 +1,5 @@
--- The procedures of the newest version. Each migration replaces all of them.
+-- The procedures. A migration replaces each one that differs. Older programs keep calling them, so their
+-- arguments and results never change: add a procedure instead, and raise the revision in schema.go.
 --
 -- They need connections with READ COMMITTED, where each statement sees what was committed before it.
 --
@@ -18,8 +19,6 @@
 --
 -- simba_pass_on gives a vacant lease to the first waiting session that is alive. If there is none, the lease is free.
 -- The caller commits.
-DROP PROCEDURE IF EXISTS simba_pass_on
-//
 CREATE PROCEDURE simba_pass_on(p_name {{name_type}}) SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_owner, v_next {{id_type}};
@@ -43,8 +42,6 @@ END
 //
 -- simba_end ends a session: in every case, or only if it has expired. It passes on the leases for which other sessions
 -- wait. The others are vacant without a change, so this is one small write however many leases the session has.
-DROP PROCEDURE IF EXISTS simba_end
-//
 CREATE PROCEDURE simba_end(p_id {{id_type}}, p_only_expired BOOLEAN) SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_name {{name_type}};
@@ -72,37 +69,40 @@ BEGIN
 END
 //
 -- simba_open creates a session. It also ends some expired sessions: those whose leases no client wants would otherwise
--- stay in the table. It looks at the 64 ids after the new one, and skips rows that are locked. Ids are random, so these
--- are a random sample. A repeated call with the same id, after an answer was lost, changes nothing.
-DROP PROCEDURE IF EXISTS simba_open
-//
+-- stay in the table. It looks at the 64 ids after the new one, continues with the first id after the last, and skips rows
+-- that are locked. Ids are random, so these are a random sample.
+-- A repeated call with the same id, after an answer was lost, changes nothing.
 CREATE PROCEDURE simba_open(p_id {{id_type}}, p_lease BIGINT, p_label MEDIUMTEXT CHARACTER SET utf8mb4) SQL SECURITY INVOKER
 BEGIN
-	DECLARE v_expired, v_last {{id_type}};
+	DECLARE v_id {{id_type}};
+	DECLARE v_expired TEXT CHARACTER SET ascii;
+	DECLARE v_unlocked BOOLEAN;
 
 	INSERT INTO simba_session (id, label, lease, expires_at)
 	VALUES (p_id, p_label, p_lease, {{now}} + p_lease)
 	ON DUPLICATE KEY UPDATE id = p_id;
 
-	SELECT MAX(id) INTO v_last FROM (SELECT id FROM simba_session WHERE id > p_id ORDER BY id LIMIT 64) s;
-	REPEAT
-		SET v_expired = NULL;
-		SELECT id INTO v_expired FROM simba_session
-		WHERE id > p_id AND id <= v_last AND expires_at <= {{now}} ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED;
-		IF v_expired IS NOT NULL THEN
-			CALL simba_end(v_expired, TRUE);
+	SELECT CONCAT(GROUP_CONCAT(id), ',') INTO v_expired FROM (
+		(SELECT id, expires_at FROM simba_session WHERE id > p_id ORDER BY id LIMIT 64)
+		UNION ALL (SELECT id, expires_at FROM simba_session WHERE id < p_id ORDER BY id LIMIT 64) LIMIT 64
+	) s WHERE expires_at <= {{now}};
+	WHILE v_expired <> '' DO
+		SET v_id = SUBSTRING_INDEX(v_expired, ',', 1);
+		SET v_expired = SUBSTRING(v_expired, LENGTH(v_id) + 2);
+		SELECT COUNT(*) INTO v_unlocked FROM simba_session WHERE id = v_id FOR UPDATE SKIP LOCKED;
+		IF v_unlocked THEN
+			CALL simba_end(v_id, TRUE);
 		END IF;
-	UNTIL v_expired IS NULL END REPEAT;
+	END WHILE;
 END
 //
 -- simba_renew renews a session. It returns no row for a session that has ended. A second result lists the session's
 -- leases, unless the caller knows their revision.
-DROP PROCEDURE IF EXISTS simba_renew
-//
 CREATE PROCEDURE simba_renew(p_id {{id_type}}, p_known BIGINT, p_full BOOLEAN) SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_lease, v_revision BIGINT;
 
+	{{check_writable}};
 	-- This may set an earlier time, if the clock has been set back since the last renewal. Otherwise the session would
 	-- outlive its process by the difference.
 	UPDATE simba_session SET expires_at = {{now}} + lease WHERE id = p_id AND expires_at > {{now}};
@@ -125,8 +125,6 @@ END
 -- simba_check_owners looks at the sessions that own the leases. It ends those that have expired. If a session has more
 -- time left than its lease, the clock has been set back since the last renewal. Then the session expires one lease from
 -- now. Otherwise the session of a dead process would keep its leases for as long as the clock was ahead.
-DROP PROCEDURE IF EXISTS simba_check_owners
-//
 CREATE PROCEDURE simba_check_owners(p_names LONGTEXT CHARACTER SET ascii) SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_name {{name_type}};
@@ -150,8 +148,6 @@ END
 -- last one counts. A row without a name says that the session has ended.
 --
 -- The first UPDATE takes a free lease. If that fails, the procedure looks for the reason, and removes it if it can.
-DROP PROCEDURE IF EXISTS simba_acquire
-//
 CREATE PROCEDURE simba_acquire(p_session {{id_type}}, p_names LONGTEXT CHARACTER SET ascii, p_mode INT) SQL SECURITY INVOKER
 acquire: BEGIN
 	DECLARE v_rest LONGTEXT CHARACTER SET ascii DEFAULT p_names; -- the names that are not done
@@ -165,6 +161,7 @@ acquire: BEGIN
 	DECLARE v_begun BIGINT DEFAULT {{now}};
 	DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
 
+	{{check_writable}};
 	-- This waits for a renewal that began in time and is not committed yet. If the session ends after this, the leases
 	-- that it acquires are vacant.
 	SELECT expires_at > {{now}} INTO v_alive FROM simba_session WHERE id = p_session LOCK IN SHARE MODE;
@@ -172,6 +169,10 @@ acquire: BEGIN
 		CALL simba_end(p_session, TRUE);
 		SELECT NULL, FALSE, 0, NULL, NULL, 0, FALSE;
 		LEAVE acquire;
+	END IF;
+
+	IF LEFT(p_names, 1) = '[' THEN -- programs of version 1 send JSON
+		SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'simba: this program is too old for the tables';
 	END IF;
 
 	START TRANSACTION;
@@ -238,15 +239,14 @@ acquire: BEGIN
 		SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 1205, MESSAGE_TEXT = 'simba: the call waited too long for locks';
 	END IF;
 	COMMIT;
-	IF v_new > 0 AND RAND() < v_new / 50 THEN
+	WHILE RAND() < v_new / 50 AND {{now}} < v_begun + {{timeout}} / 2 DO
 		CALL simba_sweep();
-	END IF;
+		SET v_new = v_new - 50;
+	END WHILE;
 END
 //
 -- simba_release releases the leases that the session owns with exactly these tokens. p_leases has a name, a space, a
 -- token and a comma for each of them.
-DROP PROCEDURE IF EXISTS simba_release
-//
 CREATE PROCEDURE simba_release(p_session {{id_type}}, p_leases LONGTEXT CHARACTER SET ascii) SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_lease VARCHAR(160) CHARACTER SET ascii;
@@ -277,10 +277,8 @@ BEGIN
 END
 //
 -- simba_sweep deletes the rows of free leases among the next 200 rows. First it raises the floor, so that the next token
--- of a deleted name is greater than the last one. One of 50 acquisitions of a name without a row calls it. So there are
+-- of a deleted name is greater than the last one. simba_acquire calls it once for every 50 new rows. So there are
 -- never many more rows than leases that are held.
-DROP PROCEDURE IF EXISTS simba_sweep
-//
 CREATE PROCEDURE simba_sweep() SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_from, v_to, v_name, v_last {{name_type}};
@@ -323,8 +321,6 @@ END
 -- simba_note_keep stores the note of a lease if the session owns the lease with exactly this token, and the note's
 -- version is greater than that of the stored note. It returns the note that is then stored. It locks the lease, so that
 -- its owner cannot change meanwhile.
-DROP PROCEDURE IF EXISTS simba_note_keep
-//
 CREATE PROCEDURE simba_note_keep(p_session {{id_type}}, p_name {{name_type}},
 	p_token BIGINT, p_version BIGINT, p_note BLOB) SQL SECURITY INVOKER
 BEGIN
@@ -333,6 +329,7 @@ BEGIN
 	DECLARE v_begun BIGINT DEFAULT {{now}};
 	DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
 
+	{{check_writable}};
 	-- This waits for a renewal that began in time and is not committed yet.
 	SELECT expires_at > {{now}} INTO v_alive FROM simba_session WHERE id = p_session LOCK IN SHARE MODE;
 	IF v_alive THEN
@@ -354,8 +351,6 @@ BEGIN
 END
 //
 -- simba_look returns the state of leases: a row for each name that has one. The holder is NULL if the lease is vacant.
-DROP PROCEDURE IF EXISTS simba_look
-//
 CREATE PROCEDURE simba_look(p_names LONGTEXT CHARACTER SET utf8mb4) SQL SECURITY INVOKER
 BEGIN
 	SELECT l.name, l.token, s.id AS holder, s.label, COALESCE(s.expires_at - {{now}}, 0) AS remaining
@@ -366,8 +361,6 @@ END
 //
 -- simba_poll returns the state of leases for a session that may wait for them. The column place is its place in the queue,
 -- or 0. The column held_for is the time since the last token was given, because tokens come from the clock.
-DROP PROCEDURE IF EXISTS simba_poll
-//
 CREATE PROCEDURE simba_poll(p_session {{id_type}}, p_names LONGTEXT CHARACTER SET utf8mb4) SQL SECURITY INVOKER
 BEGIN
 	SELECT n.name, COALESCE(l.token, 0) AS token, COALESCE(s.id, '') AS holder, COALESCE(s.expires_at - {{now}}, 0) AS remaining,
@@ -380,8 +373,6 @@ BEGIN
 END
 //
 -- simba_held returns a row for each lease that is held, in the order of names.
-DROP PROCEDURE IF EXISTS simba_held
-//
 CREATE PROCEDURE simba_held() SQL SECURITY INVOKER
 BEGIN
 	SELECT l.name, l.token, s.id AS holder, s.label, s.expires_at - {{now}} AS remaining

@@ -1,5 +1,5 @@
--- The functions of the newest version. Each migration replaces all of them. If the arguments or the
--- result of a function change, the numbered file of that version must drop the old function.
+-- The functions. A migration replaces each one that differs. Older programs keep calling them, so their
+-- arguments and results never change: add a function instead, and raise the revision in schema.go.
 --
 -- Locks. All transactions lock rows in the same order, which prevents deadlocks: first leases by name, and then sessions by
 -- id. So the names in arguments are sorted, and no function waits for a lease after it has locked a session.
@@ -14,7 +14,7 @@
 -- guard begins each function whose result a client relies on. lease_release does not even wait for the disk: if a crash undoes a
 -- release, the next renewal lists the lease, and the client releases it again. guard refuses any isolation level except READ
 -- COMMITTED, because a statement after a lock must see what was committed while the function waited for
--- the lock. It turns synchronous_commit on, because the result must survive a crash.
+-- the lock. It turns synchronous_commit on, because the result must survive a crash and a failover.
 CREATE OR REPLACE FUNCTION {{schema}}.guard() RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
 	IF current_setting('transaction_isolation') <> 'read committed' THEN
@@ -22,14 +22,14 @@ BEGIN
 			USING HINT = 'Set default_transaction_isolation for the connection, the role or the database.',
 				ERRCODE = 'invalid_transaction_state';
 	END IF;
-	IF current_setting('synchronous_commit') = 'off' THEN
+	IF current_setting('synchronous_commit') IN ('off', 'local') THEN
 		PERFORM set_config('synchronous_commit', 'on', true);
 	END IF;
 END $$;
 
 -- session_open creates a session. It also deletes some expired sessions: those whose leases no client
--- wants would otherwise stay in the table. It looks at the 64 ids after the new one. Ids are random, so
--- these are a random sample.
+-- wants would otherwise stay in the table. It looks at the 64 ids after the new one, and continues with
+-- the first id after the last. Ids are random, so these are a random sample.
 CREATE OR REPLACE FUNCTION {{schema}}.session_open(p_id text, p_lease bigint, p_label text) RETURNS void LANGUAGE plpgsql
 SET search_path = pg_catalog SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -37,7 +37,8 @@ DECLARE
 BEGIN
 	PERFORM {{schema}}.guard();
 	SELECT array_agg(id) INTO expired
-	FROM (SELECT id, expires_at FROM {{schema}}.session WHERE id > p_id ORDER BY id LIMIT 64) s
+	FROM ((SELECT id, expires_at FROM {{schema}}.session WHERE id > p_id ORDER BY id LIMIT 64)
+		UNION ALL (SELECT id, expires_at FROM {{schema}}.session WHERE id < p_id ORDER BY id LIMIT 64) LIMIT 64) s
 	WHERE expires_at <= clock_timestamp();
 	IF expired IS NOT NULL THEN
 		DELETE FROM {{schema}}.session s

@@ -1,0 +1,51 @@
+package sqlstore
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// CheckURLSize refuses a URL that is far longer than any in use. Access tokens, which some
+// providers use as passwords, have a few thousand bytes.
+func CheckURLSize(url string) error {
+	const limit = 64 << 10
+	if len(url) > limit {
+		return fmt.Errorf("the URL has %d bytes; want at most %d", len(url), limit)
+	}
+	return nil
+}
+
+// InvalidURL returns an error that matches both err and [backend.ErrURL]. Its text is the
+// beginning of that of err.
+func InvalidURL(err error) error { return urlError{err} }
+
+type urlError struct{ err error }
+
+func (e urlError) Error() string   { return fmt.Sprintf("%.500s", e.err) }
+func (e urlError) Unwrap() []error { return []error{e.err, backend.ErrURL} }
+
+var separators = strings.NewReplacer("-", "", "_", "", " ", "")
+
+// Fold returns one spelling for those that clients have for a parameter or a value: ssl-mode,
+// ssl_mode and sslMode all become sslmode.
+func Fold(word string) string { return separators.Replace(strings.ToLower(word)) }
+
+// AboutTLS reports whether the name of a parameter suggests that it may demand encryption.
+func AboutTLS(name string) bool {
+	name = strings.ToLower(name)
+	return strings.Contains(name, "ssl") || strings.Contains(name, "tls") ||
+		strings.Contains(name, "certificate") || name == "encrypt"
+}
+
+// ExplainTLS adds the remedy to the error about a server's certificate. caParameter is the URL
+// parameter for the file of trusted CAs.
+func ExplainTLS(err error, caParameter string) error {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); !ok {
+		return err
+	}
+	return fmt.Errorf("%w; use the host name in the server's certificate, and name its CA with %s=FILE", err, caParameter)
+}

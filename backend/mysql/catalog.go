@@ -1,0 +1,136 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+// catalog is what a database contains, as far as the user may see it.
+type catalog struct {
+	format  sqlstore.Format
+	mariaDB bool
+	objects map[string]bool   // by the names of [sqlstore.Object]
+	bodies  map[string]string // by procedure; empty if the user may not read it
+	// Grants on single objects. Those on the whole database cover new objects anyway.
+	tableGrants [][2]string // the privileges on simba_lease, each with its account
+	callers     []string    // the accounts that may execute one of the procedures
+}
+
+const (
+	ownTables     = ` WHERE table_schema = DATABASE() AND LEFT(table_name, 6) = 'simba_'`
+	selectObjects = `SELECT CAST(CONCAT('table ', table_name) AS CHAR) AS name FROM information_schema.tables` + ownTables + `
+	UNION SELECT CAST(CONCAT('column ', table_name, '.', column_name) AS CHAR) FROM information_schema.columns` + ownTables + `
+	UNION SELECT CAST(CONCAT('index ', table_name, '.', index_name) AS CHAR) FROM information_schema.statistics` + ownTables + `
+	UNION SELECT CAST(CONCAT('constraint ', constraint_name) AS CHAR) FROM information_schema.check_constraints
+		WHERE constraint_schema = DATABASE() AND constraint_name = 'simba_token'`
+	selectBodies = `SELECT routine_name, COALESCE(routine_definition, '') FROM information_schema.routines
+	WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE' AND LEFT(routine_name, 6) = 'simba_'`
+	// In MariaDB, an account without a host is a role.
+	account           = `CONCAT(QUOTE(user), IF(host = '', '', CONCAT('@', QUOTE(host))))`
+	selectTableGrants = `SELECT p.name, ` + account + ` FROM mysql.tables_priv
+	JOIN (SELECT 'Select' AS name UNION SELECT 'Insert' UNION SELECT 'Update' UNION SELECT 'Delete') p
+	WHERE db = DATABASE() AND table_name = 'simba_lease' AND FIND_IN_SET(p.name, CAST(table_priv AS CHAR))`
+	selectCallers = `SELECT DISTINCT ` + account + ` FROM mysql.procs_priv WHERE db = DATABASE()
+	AND LEFT(routine_name, 6) = 'simba_' AND FIND_IN_SET('Execute', proc_priv) AND CONCAT(user, '@', host) <> CURRENT_USER()`
+)
+
+// forEachRow runs a query, and calls f after it has read a row into columns.
+func forEachRow(ctx context.Context, conn *sql.Conn, query string, f func(), columns ...any) error {
+	_, err := scanAll(ctx, conn, func(_ int, row sqlstore.Row) error {
+		err := row.Scan(columns...)
+		if err == nil {
+			f()
+		}
+		return err
+	}, query)
+	return explain(err)
+}
+
+func readCatalog(ctx context.Context, conn *sql.Conn) (*catalog, error) {
+	c := &catalog{objects: make(map[string]bool), bodies: make(map[string]string)}
+	var a, b string
+	var n int
+	for _, q := range []struct {
+		query   string
+		columns []any
+		ignore  error
+		row     func()
+	}{
+		{"SELECT VERSION()", []any{&a}, nil, func() { c.mariaDB = strings.Contains(a, "MariaDB") }},
+		{selectObjects, []any{&a}, nil, func() { c.objects[a] = true }},
+		{selectBodies, []any{&a, &b}, nil, func() { c.bodies[a] = b }},
+		{"SELECT version, " + selectComment + " FROM simba_version", []any{&n, &a}, ErrNoSchema, func() { c.format = sqlstore.ParseFormat(n, a) }},
+		{"SELECT id FROM simba_floor", []any{&n}, ErrNoSchema, func() { c.objects["row of simba_floor"] = true }},
+		{selectTableGrants, []any{&a, &b}, ErrPrivilege, func() { c.tableGrants = append(c.tableGrants, [2]string{a, b}) }},
+		{selectCallers, []any{&a}, ErrPrivilege, func() { c.callers = append(c.callers, a) }},
+	} {
+		if err := forEachRow(ctx, conn, q.query, q.row, q.columns...); err != nil && !errors.Is(err, q.ignore) {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func (c *catalog) isOlderVersion() bool { return c.format.Version > 0 && c.format.Version < Version }
+
+// plan returns the steps that bring the database to the format of this package. The format is
+// recorded last, so the next migration completes one that was interrupted.
+func (c *catalog) plan() (plan sqlstore.Plan) {
+	if c.format.Version == 1 {
+		plan.Add("keep programs of version 1 from starting", setVersion(2)...)
+	}
+	for _, object := range tables() {
+		if !c.objects[object.Name] {
+			plan.Add("create the "+object.Name, c.createObject(object)...)
+		}
+	}
+	for _, p := range procedures() {
+		switch body, exists := c.bodies[p.name]; {
+		case !exists:
+			plan.Add("create the procedure "+p.name, c.withGrants(p, p.sql)...)
+		case body == "" && c.format != format, body != "" && !sqlstore.SameCode(body, p.body):
+			plan.Add("replace the procedure "+p.name, c.replaceProcedure(p)...)
+		}
+	}
+	if c.format.Version != Version {
+		plan.Add(fmt.Sprint("record version ", Version), setVersion(Version)...)
+	}
+	if c.format.Revision != format.Revision {
+		plan.Add(fmt.Sprint("record revision ", format.Revision), setRevision)
+	}
+	return plan
+}
+
+func (c *catalog) createObject(object sqlstore.Object) []string {
+	statements := []string{object.SQL}
+	if table, ok := strings.CutPrefix(object.Name, "table "); ok {
+		for _, grant := range c.tableGrants {
+			statements = append(statements, fmt.Sprintf("GRANT %s ON %s TO %s", grant[0], table, grant[1]))
+		}
+	}
+	return statements
+}
+
+// withGrants appends the grants on a procedure to the statements that create it. They give no
+// account more power, because the procedures run with the privileges of the caller.
+func (c *catalog) withGrants(p procedure, statements ...string) []string {
+	for _, caller := range c.callers {
+		statements = append(statements, "GRANT EXECUTE ON PROCEDURE "+p.name+" TO "+caller)
+	}
+	return statements
+}
+
+func (c *catalog) replaceProcedure(p procedure) []string {
+	if c.mariaDB { // one step, which keeps the grants
+		return []string{strings.Replace(p.sql, "CREATE", "CREATE OR REPLACE", 1)}
+	}
+	// A trial under another name shows that the user can restore what it drops.
+	const dropTrial = "DROP PROCEDURE IF EXISTS simba_upgrade"
+	trial := c.withGrants(procedure{name: "simba_upgrade"}, dropTrial, strings.Replace(p.sql, p.name, "simba_upgrade", 1))
+	return c.withGrants(p, append(trial, dropTrial, "DROP PROCEDURE "+p.name, p.sql)...)
+}

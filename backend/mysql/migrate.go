@@ -1,0 +1,131 @@
+package mysql
+
+import (
+	"context"
+	"crypto/md5"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+// Migrate compares the tables and procedures with those of this package, and creates or replaces
+// what differs. Several processes may call it at the same time, while others hold leases. After an
+// error, call it again: MySQL cannot roll back a part of a migration.
+//
+// It leaves the tables of a newer program as they are. The error matches [ErrVersion] if this program
+// cannot use them, or if processes that need an older [Version] are running. If the tables are
+// usable and the user may not upgrade them, Migrate only logs a warning.
+func Migrate(ctx context.Context, config *mysql.Config) error {
+	_, err := migrateDatabase(ctx, config, false)
+	return err
+}
+
+// MigrateURL does what [Migrate] does for the database at a URL, and returns the steps.
+func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
+	config, err := ParseURL(url)
+	if err != nil {
+		return backend.Migration{}, err
+	}
+	return migrateDatabase(ctx, config, options.DryRun)
+}
+
+func migrateDatabase(ctx context.Context, config *mysql.Config, dryRun bool) (backend.Migration, error) {
+	// The statements of a step are sent together, so that no round trip lies between DROP and CREATE.
+	c, err := newConnector(config, func(c *mysql.Config) error { c.MultiStatements = true; return nil })
+	if err != nil {
+		return backend.Migration{}, invalid(err)
+	}
+	db := sql.OpenDB(c)
+	defer db.Close() // releases the lock
+	done, err := migrate(ctx, db, dryRun)
+	if err != nil {
+		err = fmt.Errorf("simba: mysql: creating the tables in %s: %w", databaseOf(config), explain(err))
+	}
+	return done.Migration(), err
+}
+
+// migrate returns the steps that it has completed, or all steps of a dry run.
+func migrate(ctx context.Context, db *sql.DB, dryRun bool) (sqlstore.Plan, error) {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if err := lockMigrations(ctx, conn); err != nil {
+		return nil, err
+	}
+	c, err := readCatalog(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	if c.format.Excludes(format) || c.format.Revision > format.Revision {
+		return nil, c.format.Check(format, ErrVersion)
+	}
+	if c.isOlderVersion() && c.objects["table simba_session"] {
+		if err := refuseOldProcesses(ctx, conn); err != nil {
+			return nil, err
+		}
+	}
+	plan := c.plan()
+	if dryRun {
+		return plan, nil
+	}
+	for i, step := range plan {
+		err := runStep(ctx, conn, step)
+		if i == 0 && errors.Is(explain(err), ErrPrivilege) && c.format.Version == Version && c.format.Revision < format.Revision && len(c.bodies) > 0 {
+			slog.Warn("simba: mysql: the tables are usable, but were not upgraded; run simba migrate as an administrator", "error", err)
+			return nil, nil
+		}
+		if err != nil {
+			return plan[:i], fmt.Errorf("%s: %w", step.Text, err)
+		}
+	}
+	return plan, nil
+}
+
+// runStep gives a step that has begun [Timeout] to finish after ctx has ended, because clients
+// would fail until the next migration if it stopped between DROP and CREATE.
+func runStep(ctx context.Context, conn *sql.Conn, step sqlstore.Step) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	late, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(Timeout, cancel) })()
+	_, err := conn.ExecContext(late, strings.Join(step.SQL, ";\n"))
+	return sqlstore.WithCause(ctx, err)
+}
+
+// lockMigrations waits for other migrations of the database, including those of other releases, so
+// the name of the lock must stay. The client computes the hash, because MySQL 9.6 has no MD5().
+func lockMigrations(ctx context.Context, conn *sql.Conn) error {
+	var database []byte
+	if err := conn.QueryRowContext(ctx, "SELECT DATABASE()").Scan(&database); err != nil {
+		return err
+	}
+	var locked sql.NullBool
+	err := conn.QueryRowContext(ctx, "SELECT GET_LOCK(?, 60)", fmt.Sprintf("simba:%x", md5.Sum(database))).Scan(&locked)
+	if err == nil && !locked.Bool {
+		err = errors.New("another migration of this database has been running for a minute")
+	}
+	return err
+}
+
+// refuseOldProcesses returns an error if a session is alive.
+func refuseOldProcesses(ctx context.Context, conn *sql.Conn) error {
+	var label string
+	var labels []string
+	query := fmt.Sprint("SELECT LEFT(label, 100) FROM simba_session WHERE expires_at > {{now}} ORDER BY 1 LIMIT ", sqlstore.MaxOldProcesses)
+	if err := forEachRow(ctx, conn, placeholders.Replace(query), func() { labels = append(labels, label) }, &label); err != nil {
+		return err
+	}
+	return sqlstore.RefuseOldProcesses(labels, ErrVersion)
+}

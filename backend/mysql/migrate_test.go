@@ -1,0 +1,194 @@
+package mysql
+
+import (
+	_ "embed"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
+)
+
+var (
+	//go:embed testdata/db6c216.sql
+	version1 string
+	//go:embed testdata/efc8df6.sql
+	revision0 string
+)
+
+// oldDatabase returns a database that the script of an earlier release has prepared.
+func oldDatabase(t *testing.T, script string) (url string, conn *testConn) {
+	t.Helper()
+	url = emptyDatabase(t, server.For(t))
+	conn = connect(t, url)
+	conn.MustExec("SET time_zone = '+00:00'")
+	mustRunScript(t, conn, script)
+	return url, conn
+}
+
+// newUser creates a user for the database at url, with grants such as "SELECT ON *".
+func newUser(t *testing.T, url string, grants ...string) (userURL string) {
+	t.Helper()
+	conn, user := connect(t, url), fmt.Sprint("user_", databases.Add(1))
+	conn.MustExec("CREATE USER " + user)
+	for _, grant := range grants {
+		conn.MustExec("GRANT " + grant + " TO " + user)
+	}
+	return strings.Replace(url, "root@", user+"@", 1)
+}
+
+// wantSteps checks that a dry run and then a migration report these steps.
+func wantSteps(t *testing.T, url string, want ...string) {
+	t.Helper()
+	for _, dryRun := range []bool{true, false} {
+		m, err := MigrateURL(drivertest.Context(t), url, backend.MigrateOptions{DryRun: dryRun})
+		if err != nil || !slices.Equal(m.Steps, want) {
+			t.Fatalf("dry run %t: got the steps %q and the error %v, want %q", dryRun, m.Steps, err, want)
+		}
+	}
+}
+
+func (s *store) wantWorking() {
+	s.TB.Helper()
+	session := s.OpenSession(time.Hour)
+	for method, err := range s.CallAll(session, backend.Lease{Name: "works", Token: s.MustAcquire(session, "works")}) {
+		if err != nil {
+			s.TB.Errorf("%s: %v", method, err)
+		}
+	}
+}
+
+// Version 1 is upgraded only after its processes have ended. Tokens and notes stay.
+func TestMigrateVersion1(t *testing.T) {
+	for name, migrate := range map[string]func(url string, conn *testConn) error{
+		"Migrate": func(url string, _ *testConn) error {
+			_, err := MigrateURL(drivertest.Context(t), url, backend.MigrateOptions{})
+			return err
+		},
+		"Script": func(_ string, conn *testConn) error { return runScript(conn, Script()) },
+	} {
+		url, conn := oldDatabase(t, version1)
+		conn.MustExec("CALL simba_open('old', 3600000000, 'web-1')")
+		conn.MustExec("INSERT INTO simba_lease VALUES ('name', 'old', 9000000000000000)")
+		conn.MustExec("CALL simba_note_keep('old', 'name', 9000000000000000, 7, 'last run')")
+		_, err := Open(drivertest.Context(t), url)
+		wantError(t, err, ErrVersion)
+		if err := migrate(url, conn); err == nil || !strings.Contains(err.Error(), "stop ") {
+			t.Fatalf("%s while an old process runs: %v", name, err)
+		}
+		conn.MustExec(`CALL simba_acquire('old', '["other"]', FALSE)`)
+		conn.MustExec("UPDATE simba_session SET expires_at = 1")
+		if err := migrate(url, conn); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		wantSteps(t, url)
+		s := openStore(t, url)
+		session := s.OpenSession(time.Hour)
+		lease := backend.Lease{Name: "name", Token: s.MustAcquire(session, "name")}
+		note, _, err := s.PutNote(s.Ctx, session, lease, backend.Note{})
+		if lease.Token != 9000000000000001 || note != (backend.Note{Version: 7, Text: "last run"}) || err != nil {
+			t.Errorf("%s: got %+v, %+v and the error %v", name, lease, note, err)
+		}
+		conn.MustExec("CALL simba_open('late', 3600000000, 'web-2')")
+		if conn.TryExec(`CALL simba_acquire('late', '["other"]', FALSE)`) == nil {
+			t.Errorf("%s: an old process that returns can acquire leases", name)
+		}
+	}
+}
+
+// The migration is interrupted after each step. Grants on single tables and procedures are carried over.
+func TestInterruptedMigration(t *testing.T) {
+	url, _ := oldDatabase(t, version1)
+	grants := []string{"SELECT ON simba_version"}
+	for _, table := range []string{"session", "lease", "note"} {
+		grants = append(grants, "SELECT, INSERT, UPDATE, DELETE ON simba_"+table)
+	}
+	for _, p := range []string{"open", "renew", "acquire", "release", "note_keep", "look", "held"} {
+		grants = append(grants, "EXECUTE ON PROCEDURE simba_"+p)
+	}
+	app, conn, ctx := newUser(t, url, grants...), connect(t, url+"?multiStatements=true"), drivertest.Context(t)
+	for left := -1; left != 0; {
+		c, err := readCatalog(ctx, conn.Conn)
+		if err != nil {
+			t.Fatal(err)
+		}
+		plan := c.plan()
+		if left > 0 && len(plan) != left {
+			t.Fatalf("got the steps %q, want %d", plan.Migration().Steps, left)
+		}
+		if err := runStep(ctx, conn.Conn, plan[0]); err != nil {
+			t.Fatal(err)
+		}
+		left = len(plan) - 1
+	}
+	wantSteps(t, url)
+	openStore(t, app).wantWorking()
+}
+
+// Revision 0 is usable before, during and after its migration, and its own script still runs afterwards.
+func TestMigrateRevision0(t *testing.T) {
+	url, conn := oldDatabase(t, revision0)
+	app := newUser(t, url, "SELECT, INSERT, UPDATE, DELETE, EXECUTE ON *")
+	mustMigrate(t, app) // only a warning
+	s := openStore(t, app)
+	s.wantWorking()
+	session := s.OpenSession(time.Hour)
+	s.MustAcquire(session, "name")
+	done := make(chan error, 1)
+	go func() {
+		_, err := MigrateURL(s.Ctx, url, backend.MigrateOptions{})
+		done <- err
+	}()
+	for len(done) == 0 {
+		s.MustRenew(session)
+	}
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	if v := conn.QueryNumber("SELECT version FROM simba_version"); v != 3 || s.Holder("name").Session != session {
+		t.Errorf("the version is %d, and the holder %+v", v, s.Holder("name"))
+	}
+	wantSteps(t, app)
+	wantSteps(t, newUser(t, url, "SELECT, EXECUTE ON *"))
+	mustRunScript(t, conn, revision0)
+	s.wantWorking()
+	wantSteps(t, url, "replace the procedure simba_open", "replace the procedure simba_renew",
+		"replace the procedure simba_acquire", "replace the procedure simba_note_keep")
+}
+
+func TestMigrationRepairs(t *testing.T) {
+	url := newDatabase(t, server.For(t))
+	conn := connect(t, url)
+	for _, damage := range []string{
+		"DROP TABLE simba_note", "DROP INDEX held ON simba_lease", "DELETE FROM simba_floor",
+		"DROP PROCEDURE simba_renew", "DROP PROCEDURE simba_held", "CREATE PROCEDURE simba_held() SELECT 1",
+	} {
+		conn.MustExec(damage)
+	}
+	wantSteps(t, url, "create the index simba_lease.held", "create the table simba_note", "create the row of simba_floor",
+		"create the procedure simba_renew", "replace the procedure simba_held")
+	wantSteps(t, url)
+	openStore(t, url).wantWorking()
+}
+
+// A later revision is used as it is, until it names a later oldest client.
+func TestLaterRevision(t *testing.T) {
+	url := newDatabase(t, server.For(t))
+	s, conn := openStore(t, url), connect(t, url)
+	conn.MustExec("ALTER TABLE simba_version COMMENT 'Simba revision 99, oldest client 1'")
+	conn.MustExec("DROP PROCEDURE simba_sweep")
+	conn.MustExec("CREATE PROCEDURE simba_sweep() BEGIN END")
+	wantSteps(t, url)
+	if err := runScript(conn, Script()); err == nil || !strings.Contains(err.Error(), "newer version") {
+		t.Errorf("the script returned %v", err)
+	}
+	s.wantWorking()
+	conn.MustExec("ALTER TABLE simba_version COMMENT 'Simba revision 99, oldest client 98'")
+	_, err := s.Open(s.Ctx, time.Hour, "")
+	wantError(t, err, backend.ErrVersion)
+	_, err = MigrateURL(s.Ctx, url, backend.MigrateOptions{})
+	wantError(t, err, backend.ErrVersion)
+}

@@ -1,0 +1,58 @@
+package mysql
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+// ignoredParameters configure other clients: JDBC, Prisma, Rails, Doctrine and those of Node.js. They
+// are spelled as [sqlstore.Fold] returns them.
+var ignoredParameters = strings.Fields(`
+	allowpublickeyretrieval autoreconnect characterencoding connectionlimit connecttimeout encoding
+	multiplestatements pool poolsize pooltimeout reconnect rewritebatchedstatements servertimezone
+	serverversion sockettimeout statementcachesize strict timezone useunicode zerodatetimebehavior`)
+
+// parseWithParameters parses a data source name without parameters, and its query. It first takes out
+// the parameters of other clients. The driver would send them to the server as variables, after a
+// login without the TLS that they may demand.
+func parseWithParameters(name, query string) (*mysql.Config, error) {
+	var demand tlsDemand
+	var rest []string
+	login := make(map[string]string)
+	for pair := range strings.SplitSeq(query, "&") {
+		rawKey, rawValue, _ := strings.Cut(pair, "=")
+		key, keyErr := url.QueryUnescape(rawKey)
+		value, valueErr := url.QueryUnescape(rawValue)
+		switch {
+		case keyErr != nil || valueErr != nil:
+			return nil, fmt.Errorf("the parameter %.40q is not percent-encoded; write %%25 for %%", rawKey)
+		case key == "user" || key == "password":
+			login[key] = value
+		case tlsInValue.MatchString(rawValue):
+			return nil, fmt.Errorf("a parameter about TLS is part of the value of %.40q; separate parameters with &, and %s", key, tlsSpelling)
+		case sqlstore.AboutTLS(key):
+			if !demand.add(key, value) {
+				return nil, unsupportedTLS(key)
+			}
+		case !slices.Contains(ignoredParameters, sqlstore.Fold(key)):
+			// The driver takes the last slash for the one before the database.
+			rest = append(rest, strings.ReplaceAll(pair, "/", "%2F"))
+		}
+	}
+	if mode := demand.driverMode(); mode != "" {
+		rest = append(rest, "tls="+url.QueryEscape(mode))
+	}
+	config, err := mysql.ParseDSN(name + "?" + strings.Join(rest, "&"))
+	if err != nil {
+		return nil, err
+	}
+	config.User, config.Passwd = cmp.Or(config.User, login["user"]), cmp.Or(config.Passwd, login["password"])
+	return config, demand.apply(config)
+}

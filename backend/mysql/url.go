@@ -1,0 +1,96 @@
+package mysql
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+const scheme = "mysql://"
+
+// ParseURL parses mysql://USER:PASSWORD@HOST:PORT/DATABASE?PARAMETERS, with the parameters of
+// go-sql-driver/mysql, for example tls=true. It also accepts a data source name of that driver, for
+// example USER:PASSWORD@unix(/run/mysqld/mysqld.sock)/DATABASE.
+//
+// It understands how other clients ask for TLS, such as ssl-mode=REQUIRED and ssl-ca=FILE, and refuses
+// parameters about TLS that it does not know. Errors match backend.ErrURL.
+func ParseURL(text string) (*mysql.Config, error) {
+	config, err := parseURL(text)
+	if err == nil {
+		config.Logger = &mysql.NopLogger{} // the driver returns the errors that it logs
+	}
+	if err == nil && config.DBName == "" {
+		err = errors.New("the URL names no database; write mysql://USER:PASSWORD@HOST:PORT/DATABASE")
+	}
+	if err != nil {
+		return nil, invalid(err)
+	}
+	return config, nil
+}
+
+func parseURL(text string) (*mysql.Config, error) {
+	if err := sqlstore.CheckURLSize(text); err != nil {
+		return nil, err
+	}
+	if !strings.HasPrefix(strings.ToLower(text), scheme) {
+		return parseDSN(text)
+	}
+	u, err := url.Parse(text)
+	if err != nil {
+		// The error of url.Parse quotes the URL, including the password.
+		return nil, errors.New("invalid URL; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40 for an @ in a password")
+	}
+	addr := u.Host
+	_, rest, _ := strings.Cut(text[len(scheme):], "/")
+	database, _, _ := strings.Cut(rest, "?")
+	switch {
+	case strings.ContainsAny(rest, "@#") || strings.Contains(database, "/"):
+		// For url.Parse, a slash in a password ends the host, and the rest of the password is in the path.
+		return nil, errors.New("the URL has an unescaped @, / or #; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40, %2F and %23 for these characters in a password, a name or a parameter")
+	case tlsInValue.MatchString(database):
+		return nil, errors.New("the parameters must follow a ?; " + tlsSpelling)
+	case u.Hostname() == "":
+		return nil, errors.New("the URL names no host; write mysql://USER:PASSWORD@HOST:PORT/DATABASE")
+	case u.Port() == "":
+		addr = net.JoinHostPort(u.Hostname(), "3306")
+	}
+	// The driver gets the address, because it derives the host name for the TLS certificate from it.
+	config, err := parseWithParameters("tcp("+addr+")/", u.RawQuery)
+	if err != nil {
+		return nil, err
+	}
+	if u.User != nil {
+		config.User = u.User.Username()
+	}
+	if password, ok := u.User.Password(); ok {
+		config.Passwd = password
+	}
+	config.DBName = strings.TrimPrefix(u.Path, "/")
+	return config, nil
+}
+
+// parseDSN parses a data source name. Its errors quote only the parameters, because a mistake before
+// them may be in the password.
+func parseDSN(text string) (*mysql.Config, error) {
+	const forms = "write mysql://USER:PASSWORD@HOST:PORT/DATABASE, or USER:PASSWORD@tcp(HOST:PORT)/DATABASE"
+	before := text[:max(0, strings.LastIndexByte(text, '/'))]
+	database, query, _ := strings.Cut(text[len(before):], "?")
+	config, err := mysql.ParseDSN(before + database)
+	if err != nil {
+		return nil, errors.New("invalid URL; " + forms)
+	}
+	// Without a host, the driver would connect to the local server.
+	if !strings.HasSuffix(before, ")") || strings.HasSuffix(before, "()") || strings.HasPrefix(config.Addr, ":") {
+		return nil, errors.New("the URL names no host; " + forms)
+	}
+	return parseWithParameters(before+database, query)
+}
+
+// invalid returns the error for an invalid URL or configuration.
+func invalid(err error) error { return fmt.Errorf("simba: mysql: %w", sqlstore.InvalidURL(err)) }

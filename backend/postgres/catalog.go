@@ -1,0 +1,144 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+// catalog is what a schema contains. Its zero value describes a schema that does not exist.
+type catalog struct {
+	format  sqlstore.Format
+	objects map[string]string // by the names of [sqlstore.Object]; for a function, its code
+}
+
+func (c *catalog) has(object string) bool {
+	_, ok := c.objects[object]
+	return ok
+}
+
+func (c *catalog) isOlderVersion() bool { return c.format.Version > 0 && c.format.Version < Version }
+
+const selectObjects = `WITH n AS (SELECT oid FROM pg_namespace WHERE nspname = $1),
+		t AS (SELECT c.oid, relname, relreplident FROM pg_class c JOIN n ON n.oid = relnamespace WHERE relkind = 'r')
+	SELECT 'schema', '' FROM n
+	UNION ALL SELECT 'table ' || relname, '' FROM t
+	UNION ALL SELECT 'replica identity of ' || relname, '' FROM t WHERE relreplident = 'f'
+	UNION ALL SELECT 'column ' || relname || '.' || attname, '' FROM t JOIN pg_attribute ON attrelid = t.oid
+	UNION ALL SELECT 'function ' || proname, concat('SET ' || array_to_string(proconfig, ' SET '), prosrc)
+		FROM pg_proc JOIN n ON n.oid = pronamespace`
+
+func readCatalog(ctx context.Context, tx pgx.Tx, o Options) (*catalog, error) {
+	c := &catalog{objects: make(map[string]string)}
+	each := func(sql string, columns []any, f func(), args ...any) error {
+		rows, _ := tx.Query(ctx, o.expand(sql), append([]any{pgx.QueryExecModeExec}, args...)...)
+		_, err := pgx.ForEachRow(rows, columns, func() error { f(); return nil })
+		return err
+	}
+	var name, text string
+	var n int
+	err := each(selectObjects, []any{&name, &text}, func() { c.objects[name] = text }, o.schema())
+	if err == nil && c.has("table version") {
+		err = each("SELECT "+formatColumns+" FROM {{schema}}.version", []any{&n, &text}, func() { c.format = sqlstore.ParseFormat(n, text) })
+	}
+	if err == nil && c.has("table forgotten") {
+		err = each("SELECT 1 FROM {{schema}}.forgotten", []any{&n}, func() { c.objects["row of forgotten"] = "" })
+	}
+	if err == nil && c.isForeign() {
+		err = errors.New("another application has a table with a name that Simba needs; choose a different schema")
+	}
+	return c, err
+}
+
+// isForeign reports whether Simba was never installed, although one of its table names is in use.
+func (c *catalog) isForeign() bool {
+	if c.has("function session_open") || c.has("column session.revision") && c.has("column lease.token") {
+		return false
+	}
+	return c.has("table version") || c.has("table session") || c.has("table lease") || c.has("table note") || c.has("table forgotten")
+}
+
+// plan returns the steps that bring the schema to the format of this package.
+func (c *catalog) plan(o Options) (plan sqlstore.Plan) {
+	if !c.has("schema") {
+		plan.Add("create the schema "+o.schema(), "CREATE SCHEMA {{schema}};")
+	}
+	for _, object := range sqlstore.Objects(tablesSQL) {
+		if !c.has(object.Name) {
+			plan.Add("create the "+object.Name, object.SQL, c.copyGrants(object.Name))
+		}
+	}
+	for _, f := range o.functions() {
+		signature, changed := olderSignatures[f.Name]
+		switch {
+		case !c.has(f.Name):
+			plan.Add("create the "+f.Name, f.SQL, c.copyGrants(f.Name))
+		case changed && c.isOlderVersion():
+			plan.Add("replace the "+f.Name, "DROP FUNCTION IF EXISTS {{schema}}."+signature+";", f.SQL, c.copyGrants(f.Name))
+		case !sqlstore.SameCode(c.objects[f.Name], f.code):
+			plan.Add("replace the "+f.Name, f.SQL)
+		}
+	}
+	if c.format.Version != Version {
+		plan.Add(fmt.Sprint("record version ", Version),
+			"DELETE FROM {{schema}}.version;", fmt.Sprintf("INSERT INTO {{schema}}.version VALUES (%d);", Version))
+	}
+	if c.format.Revision != format.Revision {
+		plan.Add(fmt.Sprint("record revision ", format.Revision), "COMMENT ON TABLE {{schema}}.version IS '"+format.Comment()+"';")
+	}
+	return plan
+}
+
+// olderSignatures has the functions whose arguments or results are different before version 3.
+var olderSignatures = map[string]string{
+	"function session_close": "session_close(text)",
+	"function lease_acquire": "lease_acquire(text, text[], boolean)",
+	"function lease_release": "lease_release(text, text[], bigint[])",
+}
+
+// grantModels says, for each kind of object, whose owner and grants a new one gets: those of the
+// first of the names that exists.
+var grantModels = map[string]struct {
+	names []string
+	query string
+}{
+	"table":    {[]string{"lease", "session", "note"}, "relowner, relacl FROM pg_class WHERE oid = '{{schema}}.%s'::regclass"},
+	"function": {[]string{"lease_look", "session_open"}, "proowner, proacl FROM pg_proc WHERE oid = '{{schema}}.%s'::regproc"},
+}
+
+// copyGrantsSQL has two parameters: the new object, and the query of its model. If the model's owner
+// may not own new objects, it gets all privileges instead.
+const copyGrantsSQL = `DO $$
+DECLARE owner oid; acl aclitem[]; g record;
+BEGIN
+	SELECT INTO owner, acl %[2]s;
+	FOR g IN SELECT * FROM aclexplode(acl) LOOP
+		EXECUTE concat('GRANT ', g.privilege_type, ' ON %[1]s TO ',
+			CASE g.grantee WHEN 0 THEN 'PUBLIC' ELSE g.grantee::regrole::text END,
+			CASE WHEN g.is_grantable THEN ' WITH GRANT OPTION' END);
+	END LOOP;
+	IF acl IS NULL AND '%[1]s' LIKE 'function%%' THEN -- by default, every role may call a function
+		GRANT ALL ON %[1]s TO PUBLIC;
+	END IF;
+	BEGIN
+		EXECUTE concat('ALTER %[1]s OWNER TO ', owner::regrole);
+	EXCEPTION WHEN insufficient_privilege THEN
+		EXECUTE concat('GRANT ALL ON %[1]s TO ', owner::regrole);
+	END;
+END $$;`
+
+// copyGrants returns the SQL that lets the users of the schema use a new object. It may be empty.
+func (c *catalog) copyGrants(object string) string {
+	kind, name, _ := strings.Cut(object, " ")
+	for _, model := range grantModels[kind].names {
+		if c.has(kind + " " + model) {
+			return fmt.Sprintf(copyGrantsSQL, kind+" {{schema}}."+name, fmt.Sprintf(grantModels[kind].query, model))
+		}
+	}
+	return ""
+}

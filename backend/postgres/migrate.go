@@ -1,0 +1,132 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+// TxBeginner is a *pgx.Conn or a *pgxpool.Pool.
+type TxBeginner interface {
+	// Begin begins a transaction.
+	Begin(ctx context.Context) (pgx.Tx, error)
+}
+
+// Migrate compares the tables and functions with those of this package, and creates or replaces
+// what differs, in one transaction. New objects get the owner and the grants of the existing ones.
+// Several processes may call it at the same time, while others hold leases.
+//
+// It leaves the schema of a newer program as it is. The error matches [ErrVersion] if this program
+// cannot use that schema, or if processes that need an older [Version] are running. If the schema is
+// usable and the user may not upgrade it, Migrate only logs a warning.
+func Migrate(ctx context.Context, db TxBeginner, options Options) error {
+	if err := options.check(); err != nil {
+		return err
+	}
+	_, err := migrateDatabase(ctx, db, options, false)
+	return err
+}
+
+// MigrateURL does what [Migrate] does for the database at a URL, and returns the steps.
+func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
+	config, o, err := ParseURL(url)
+	if err != nil {
+		return backend.Migration{}, err
+	}
+	setDefaults(config.ConnConfig, nil)
+	conn, err := connectTo(ctx, config.ConnConfig, useFirstHost(nil))
+	if err != nil {
+		return backend.Migration{}, migrationError(o, err)
+	}
+	defer closeConn(conn)
+	return migrateDatabase(ctx, conn, o, options.DryRun)
+}
+
+func migrationError(o Options, err error) error {
+	return fmt.Errorf("simba: postgres: creating the tables in the schema %s: %w", o.schema(), explain(err))
+}
+
+// errNotUpgraded marks the failure of a migration that this package can do without.
+var errNotUpgraded = errors.New("the tables are usable, but were not upgraded; run simba migrate as their owner")
+
+func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool) (backend.Migration, error) {
+	var plan sqlstore.Plan
+	err := pgx.BeginFunc(ctx, db, func(tx pgx.Tx) (err error) {
+		plan, err = migrate(ctx, tx, o, dryRun)
+		return err
+	})
+	switch {
+	case errors.Is(err, errNotUpgraded):
+		o.logger().Warn("simba: postgres: "+err.Error(), "schema", o.schema())
+	case err != nil:
+		return backend.Migration{}, migrationError(o, err)
+	}
+	return plan.Migration(), nil
+}
+
+// beginMigration waits for other migrations in the database; the key is "SIMB" in ASCII. With READ
+// COMMITTED, the transaction then sees what they have created. While it waits for a table, for
+// example behind pg_dump, all clients wait behind it; so that wait is short.
+const beginMigration = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = pg_catalog;
+	SELECT pg_advisory_xact_lock(x'53494d42'::bigint); SET LOCAL lock_timeout = '1500ms'`
+
+// migrate prepares no statements, because there may be a pooler between client and server.
+func migrate(ctx context.Context, tx pgx.Tx, o Options, dryRun bool) (sqlstore.Plan, error) {
+	run := func(sql string) error {
+		_, err := tx.Conn().PgConn().Exec(ctx, o.expand(sql)).ReadAll()
+		return err
+	}
+	if err := run(beginMigration); err != nil {
+		return nil, err
+	}
+	c, err := readCatalog(ctx, tx, o)
+	if err != nil {
+		return nil, err
+	}
+	if c.format.Excludes(format) || c.format.Revision > format.Revision {
+		return nil, c.format.Check(format, ErrVersion)
+	}
+	if c.isOlderVersion() && c.has("table session") {
+		if err := refuseOldProcesses(ctx, tx, o, !dryRun); err != nil {
+			return nil, err
+		}
+	}
+	plan := c.plan(o)
+	if dryRun {
+		return plan, nil
+	}
+	for _, step := range plan {
+		err := run(strings.Join(step.SQL, "\n"))
+		if errors.Is(explain(err), ErrPrivilege) && c.format.Version == Version && c.format.Revision < format.Revision {
+			return nil, fmt.Errorf("%w (%w)", errNotUpgraded, err)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", step.Text, err)
+		}
+	}
+	return plan, nil
+}
+
+// refuseOldProcesses returns an error if a session is alive. With lock, none can begin until the
+// transaction ends. The lock comes after a first check, so that it does not delay renewals.
+func refuseOldProcesses(ctx context.Context, tx pgx.Tx, o Options, lock bool) error {
+	var labels []string
+	query := fmt.Sprintf("SELECT ARRAY(SELECT label FROM %s.session WHERE expires_at > clock_timestamp() ORDER BY 1 LIMIT %d)",
+		o.quotedSchema(), sqlstore.MaxOldProcesses)
+	if err := tx.QueryRow(ctx, query, pgx.QueryExecModeExec).Scan(&labels); err != nil {
+		return err
+	}
+	if len(labels) > 0 || !lock {
+		return sqlstore.RefuseOldProcesses(labels, ErrVersion)
+	}
+	if _, err := tx.Exec(ctx, o.expand("LOCK {{schema}}.session"), pgx.QueryExecModeExec); err != nil {
+		return err
+	}
+	return refuseOldProcesses(ctx, tx, o, false)
+}

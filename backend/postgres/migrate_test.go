@@ -1,0 +1,145 @@
+package postgres
+
+import (
+	_ "embed"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
+)
+
+var (
+	//go:embed testdata/db6c216.sql
+	version1 string
+	//go:embed testdata/efc8df6.sql
+	revision0 string
+)
+
+// oldSchema returns a schema that the script of an earlier release has created. appURL is that of a
+// role with grants on its objects. exec runs SQL in which {{schema}} is the schema and the role.
+func oldSchema(t *testing.T, script string) (url, appURL string, exec func(sql string)) {
+	t.Helper()
+	db, o := server.For(t), Options{Schema: fmt.Sprint("old_", schemas.Add(1))}
+	conn := connect(t, db)
+	exec = func(sql string) { t.Helper(); conn.MustExec(o.expand(sql)) }
+	exec(strings.ReplaceAll(script, `"simba"`, "{{schema}}"))
+	exec(`CREATE ROLE {{schema}} LOGIN; GRANT USAGE ON SCHEMA {{schema}} TO {{schema}};
+		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA {{schema}} TO {{schema}}`)
+	url = db.URL + "&simba_schema=" + o.Schema
+	return url, strings.Replace(url, "postgres@", o.Schema+"@", 1), exec
+}
+
+func mustMigrate(t *testing.T, url string) {
+	t.Helper()
+	if _, err := MigrateURL(drivertest.Context(t), url, backend.MigrateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantSteps checks that a dry run and then a migration report these steps.
+func wantSteps(t *testing.T, url string, want ...string) {
+	t.Helper()
+	for _, dryRun := range []bool{true, false} {
+		m, err := MigrateURL(drivertest.Context(t), url, backend.MigrateOptions{DryRun: dryRun})
+		if err != nil || !slices.Equal(m.Steps, want) {
+			t.Fatalf("dry run %t: got the steps %q and the error %v, want %q", dryRun, m.Steps, err, want)
+		}
+	}
+}
+
+func (s *store) wantWorking() {
+	s.TB.Helper()
+	session := s.OpenSession(time.Hour)
+	for method, err := range s.CallAll(session, backend.Lease{Name: "works", Token: s.MustAcquire(session, "works")}) {
+		if err != nil {
+			s.TB.Errorf("%s: %v", method, err)
+		}
+	}
+}
+
+// Version 1 is upgraded only after its processes have ended. Tokens, notes and grants stay.
+func TestMigrateVersion1(t *testing.T) {
+	url, app, exec := oldSchema(t, version1)
+	exec(`SELECT {{schema}}.session_open('old', 3600000000, 'web-1');
+		INSERT INTO {{schema}}.lease VALUES ('name', 'old', 9000000000000000);
+		SELECT {{schema}}.note_keep('old', 'name', 9000000000000000, 7, 'last run')`)
+	_, err := MigrateURL(drivertest.Context(t), url, backend.MigrateOptions{})
+	wantError(t, err, ErrVersion)
+	if !contains(err, "web-1") {
+		t.Errorf("the error does not name the process to stop: %v", err)
+	}
+	exec(`SELECT {{schema}}.lease_acquire('old', '{other}', false); UPDATE {{schema}}.session SET expires_at = 'epoch'`)
+	exec("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
+	defer exec("ALTER DEFAULT PRIVILEGES GRANT EXECUTE ON FUNCTIONS TO PUBLIC")
+	mustMigrate(t, url)
+	wantSteps(t, url)
+	s := openStore(t, app)
+	s.wantWorking()
+	session := s.OpenSession(time.Hour)
+	lease := backend.Lease{Name: "name", Token: s.MustAcquire(session, "name")}
+	note, _, err := s.PutNote(s.Ctx, session, lease, backend.Note{})
+	if lease.Token <= 9000000000000000 || note != (backend.Note{Version: 7, Text: "last run"}) || err != nil {
+		t.Errorf("got %+v, %+v and the error %v", lease, note, err)
+	}
+}
+
+// Revision 0 is usable before and after its migration, and keeps the version that its programs demand.
+func TestMigrateRevision0(t *testing.T) {
+	url, app, exec := oldSchema(t, revision0)
+	mustMigrate(t, app) // only a warning
+	s := openStore(t, app)
+	s.wantWorking()
+	session := s.OpenSession(time.Hour)
+	s.MustAcquire(session, "name")
+	mustMigrate(t, url)
+	wantSteps(t, app)
+	exec("DO $$ BEGIN ASSERT (SELECT version FROM {{schema}}.version) = 3; END $$")
+	s.wantWorking()
+	if r := s.MustRenew(session); len(r.Leases) != 1 {
+		t.Errorf("after the migration, the session has the leases %v", r.Leases)
+	}
+}
+
+// A migration that cannot finish changes nothing, and the next one repairs everything.
+func TestMigrationRepairs(t *testing.T) {
+	url, o := newSchema(t, server.For(t))
+	conn := connect(t, server.For(t))
+	conn.MustExec(o.expand(`DROP TABLE {{schema}}.note; DELETE FROM {{schema}}.forgotten; DROP FUNCTION {{schema}}.session_check;
+		CREATE OR REPLACE FUNCTION {{schema}}.guard() RETURNS void LANGUAGE plpgsql AS 'BEGIN END';
+		ALTER FUNCTION {{schema}}.lease_look RESET search_path`))
+	conn.MustExec(o.expand("BEGIN; LOCK {{schema}}.forgotten IN SHARE MODE"))
+	_, err := MigrateURL(drivertest.Context(t), url, backend.MigrateOptions{})
+	wantError(t, err, ErrLocked)
+	conn.MustExec("ROLLBACK")
+	wantSteps(t, url, "create the table note", "create the row of forgotten", "replace the function guard",
+		"create the function session_check", "replace the function lease_look")
+	wantSteps(t, url)
+	openStore(t, url).wantWorking()
+}
+
+func TestMigrationLeavesForeignTables(t *testing.T) {
+	conn := connect(t, server.For(t))
+	conn.MustExec("CREATE SCHEMA shop; CREATE TABLE shop.session (id text)")
+	defer conn.MustExec("DROP SCHEMA shop CASCADE")
+	if err := Migrate(drivertest.Context(t), conn.Conn, Options{Schema: "shop"}); !contains(err, "another application") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+// A later revision is used as it is, until it names a later oldest client.
+func TestLaterRevision(t *testing.T) {
+	url, o := newSchema(t, server.For(t))
+	s, conn := openStore(t, url), connect(t, server.For(t))
+	conn.MustExec(o.expand(`COMMENT ON TABLE {{schema}}.version IS 'Simba revision 99, oldest client 1';
+		ALTER FUNCTION {{schema}}.lease_look RESET jit`))
+	wantSteps(t, url)
+	s.wantWorking()
+	conn.MustExec(o.expand("COMMENT ON TABLE {{schema}}.version IS 'Simba revision 99, oldest client 98'"))
+	_, err := s.Open(s.Ctx, time.Hour, "")
+	wantError(t, err, backend.ErrVersion)
+	wantError(t, Migrate(s.Ctx, conn.Conn, o), backend.ErrVersion)
+}

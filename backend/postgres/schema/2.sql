@@ -1,1 +1,0 @@
--- Version 2 changes only functions, not tables.

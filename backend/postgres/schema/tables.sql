@@ -1,0 +1,59 @@
+-- The tables. A migration creates each object that the database lacks, so changes are additive.
+--
+-- A lease is held if free is false and its session has a row whose expires_at has not passed. So
+-- closing a session changes one row, however many leases it has. A client that finds an expired
+-- session deletes its row before it acquires one of its leases.
+--
+-- The tables have no index except the primary keys, and each page has much free space. So an updated
+-- row stays on its page (a HOT update), no index changes, and a vacuum has nothing to do. There are few
+-- sessions, and each row is updated often, so the pages of the table session have only a few rows.
+
+-- object: table version
+CREATE TABLE {{schema}}.version (version integer NOT NULL);
+
+-- object: table session
+CREATE TABLE {{schema}}.session (
+	id         text COLLATE "C" PRIMARY KEY,
+	label      text NOT NULL,
+	lease      bigint NOT NULL,                           -- microseconds
+	expires_at timestamptz NOT NULL,
+	revision   bigint NOT NULL DEFAULT 1,                 -- of the session's set of leases
+	names      text[] COLLATE "C" DEFAULT '{}'            -- of its leases; NULL if there are more than 256
+) WITH (fillfactor = 10);
+
+-- object: table lease
+CREATE TABLE {{schema}}.lease (
+	name    text COLLATE "C" PRIMARY KEY,
+	session text COLLATE "C",
+	token   bigint NOT NULL                               -- the last fencing token of the name
+) WITH (fillfactor = 50);
+
+-- object: column lease.free
+-- A released lease keeps its session, which can then acquire it again without updating its own row.
+ALTER TABLE {{schema}}.lease ADD COLUMN free boolean NOT NULL DEFAULT false;
+
+-- object: column lease.queue
+-- The sessions that wait, in order; NULL if there are none. Random ids cannot be compressed.
+ALTER TABLE {{schema}}.lease ADD COLUMN queue text[] COLLATE "C", ALTER COLUMN queue SET STORAGE EXTERNAL;
+
+-- object: table note
+CREATE TABLE {{schema}}.note (
+	name    text COLLATE "C" PRIMARY KEY,
+	version bigint NOT NULL,
+	note    bytea NOT NULL                                -- in UTF-8
+) WITH (fillfactor = 50);
+
+-- object: table forgotten
+-- Its only row has the greatest token of all removed leases, and the name up to which rows were
+-- checked; see lease_forget.
+CREATE TABLE {{schema}}.forgotten (token bigint NOT NULL, name text COLLATE "C" NOT NULL);
+
+-- object: row of forgotten
+INSERT INTO {{schema}}.forgotten SELECT coalesce(max(token), 0), '' FROM {{schema}}.lease;
+
+-- object: replica identity of version
+-- Without this, the server refuses to update a table that has no key and is part of a publication.
+ALTER TABLE {{schema}}.version REPLICA IDENTITY FULL;
+
+-- object: replica identity of forgotten
+ALTER TABLE {{schema}}.forgotten REPLICA IDENTITY FULL;
