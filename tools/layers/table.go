@@ -34,7 +34,7 @@ var layers = []layer{
 	{pkg: "backend/internal/maxlease", project: "backend"},
 	{pkg: "backend/internal/pollwatch", project: "backend"},
 	{pkg: "backend/internal/drivertest", project: "backend internal/proxy internal/ratio"},
-	{pkg: "backend/sqlite", project: "actor backend backend/internal/pollwatch", outside: "modernc.org/sqlite golang.org/x/sys", tests: "backend/internal/drivertest"},
+	{pkg: "backend/sqlite", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore", outside: "modernc.org/sqlite golang.org/x/sys", tests: "backend/internal/drivertest"},
 
 	{pkg: "backend/cas", project: "actor backend backend/internal/namelock backend/internal/pollwatch", tests: ". term backend/internal/drivertest"},
 	{pkg: "backend/internal/sqlstore", project: "backend backend/internal/pollwatch"},
