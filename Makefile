@@ -14,9 +14,9 @@ MINUTES ?= 1
 # Sets the system $$os. Programs for another system are only checked, so they are compiled without optimization, which takes half the time.
 on_system = GOOS=$$os GOFLAGS="$$(go env GOFLAGS) $$([ $$os = $$(go env GOHOSTOS) ] || echo "'-gcflags=all=-N -l -dwarf=false'")"
 
-each = @set -e; for module in $(MODULES); do echo "$@: $$module"; (cd $$module; $(1)); done
+each = @code=0; for module in $(MODULES); do echo "$@: $$module"; (set -e; cd $$module; $(1)); [ $$? = 0 ] || code=1; done; exit $$code
 
-.PHONY: help demo test clientgo kubernetes check bench compare chaos mutants figures gofmt vet staticcheck tidy layers deterministic documented prose bin
+.PHONY: help demo test quick clientgo matrix upgrade release compat versions check bench compare chaos mutants figures gofmt vet staticcheck tidy layers deterministic documented prose bin
 
 help: ## list these commands
 	@sed -n 's/^\([a-z]*\):[^#]*## /\1	/p' $(MAKEFILE_LIST) | expand -t 15
@@ -24,18 +24,27 @@ help: ## list these commands
 demo: ## watch a leader be killed and another take over
 	go run ./cmd/simba demo
 
+quick: ## run the tests of the main module that need only Go
+	go test -short ./...
+
 test: ## run every test, most of them under the race detector, and 10,000 simulated worlds, setting up what they need
 	@.ci/test
 
 clientgo: bin ## check what uses client-go, which takes minutes to build: the adapter, with its tests, and the comparison
 	cd adapters/clientgo && go vet ./... && "$(CURDIR)/bin/staticcheck" ./... && go mod tidy -diff && go test -race ./...
 	cd bench && go vet -tags kubernetes . && "$(CURDIR)/bin/staticcheck" -tags kubernetes .
-
-kubernetes: ## test the store for Kubernetes and its comparison on a real API server; the first run builds it, which takes a quarter of an hour
-	go test -race -count=1 -timeout 20m ./backend/kubernetes -kube-apiserver "$$(go -C backend/kubernetes/testserver tool -n testserver)"
 	go -C bench test -count=1 -tags kubernetes -run TestMeasurements/kubernetes .
 
-check: gofmt vet staticcheck tidy layers deterministic documented prose ## run every static check, from gofmt to documented
+matrix: ## run conformance and the deployment scenarios on real servers: ROWS=regexp
+	@go -C chaos run ./matrix -rows "$(ROWS)"
+
+upgrade: ## run the last release and this code together, through a migration and a rollback: STORES=regexp
+	go -C chaos test -count=1 -v -timeout 30m -run '^TestUpgrade$$/$(STORES)' . -upgrade-phase 5s
+
+release: bin ## make the nested modules require the current commit, and print the tags: VERSION=v0.3.0
+	@bin/versions set $(VERSION)
+
+check: gofmt vet staticcheck tidy layers deterministic documented prose compat versions ## run every static check, from gofmt to versions
 
 bench: bin ## run the benchmarks and sum them up: BENCH=regexp COUNT=runs, raw figures in .tmp/bench.txt
 	@mkdir -p .tmp
@@ -46,7 +55,7 @@ compare: ## measure locks beside other libraries on real servers: ARGS='-store r
 	@go -C bench run . $(ARGS)
 
 chaos: ## look for a second leader on a real server while processes, connections and the server fail: STORE=redis MINUTES=30
-	@go -C chaos run . -store $(STORE) -time $(MINUTES)m
+	@go -C chaos run . -store $(STORE) -time $(MINUTES)m $(ARGS)
 
 mutants: bin ## inject known bugs, one at a time, and check that the simulator finds each (docs/mutants.md)
 	@bin/mutants
@@ -66,8 +75,9 @@ vet: ## go vet, tests included; the main module, which has all code for single s
 staticcheck: bin ## staticcheck
 	$(call each,"$(CURDIR)/bin/staticcheck" ./...)
 
+# go mod tidy ignores go.work, so make versions checks the module that has one.
 tidy: ## go.mod and go.sum say what the code imports
-	$(call each,go mod tidy -diff)
+	$(call each,test -e go.work || go mod tidy -diff)
 
 layers: bin ## packages import only lower layers, and the core imports no driver (tools/layers/table.go)
 	@echo "$@: ."
@@ -88,6 +98,14 @@ prose: ## comments, messages and documents name the actor: no "nobody", "whoever
 	@echo "$@: ."
 	@git grep -niwE -e 'nobody|somebody|anybody|everybody|whoever|heed(s|ed)?|in vain|of no account' --and --not -e '"nobody"' \
 		-- '*.go' '*.md' '*.sql' '*.lua' '*.mutant'; test $$? = 1
+
+compat: bin ## programs and scripts that were written for a release still work (tools/compat)
+	@echo "$@: ."
+	@bin/compat
+
+versions: bin ## each nested module works with the versions that it requires (tools/versions)
+	@echo "$@: ."
+	@bin/versions check
 
 bin: # the tools that tools/go.mod lists, in their pinned versions
 	@GOBIN="$(CURDIR)/bin" go -C tools install -buildvcs=false tool

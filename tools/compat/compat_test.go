@@ -33,8 +33,8 @@ func project(t *testing.T, from, to string) string {
 }
 
 func TestOnlyAdditionsPass(t *testing.T) {
-	l, released, list := newLoader(), project(t, "", ""), filepath.Join(t.TempDir(), "surface.txt")
-	old, err := l.load(released)
+	l, released, list := repo.NewLoader(), project(t, "", ""), filepath.Join(t.TempDir(), "surface.txt")
+	old, err := l.Load(released, nil)
 	if err := errors.Join(err, os.WriteFile(list, nil, 0o666), checkSurface(list, ".", sourceSurface(old), true)); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestOnlyAdditionsPass(t *testing.T) {
 		{"uint64", "string", "row.token uint64"},
 		{"term.ended", "terms.ended", "metric simba.term.ended"},
 	} {
-		current, err := l.load(project(t, c.from, c.to))
+		current, err := l.Load(project(t, c.from, c.to), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -54,9 +54,9 @@ func run(modules []string, update bool) error {
 		}
 	}
 	var problems []error
-	l := newLoader()
+	l := repo.NewLoader()
 	for _, module := range modules {
-		current, err := l.load(module)
+		current, err := l.Load(module, nil)
 		if err != nil {
 			return err
 		}
@@ -77,11 +77,11 @@ func run(modules []string, update bool) error {
 }
 
 // checkAPI compares the packages of a module with those of a release, which are in dir.
-func checkAPI(l *loader, release, dir string, current []*packages.Package) error {
+func checkAPI(l *repo.Loader, release, dir string, current []*packages.Package) error {
 	if _, err := os.Stat(filepath.Join(dir, "go.mod")); errors.Is(err, fs.ErrNotExist) {
 		return nil // the module is younger than the release
 	}
-	old, err := l.load(dir)
+	old, err := l.Load(dir, nil)
 	if err != nil {
 		return err
 	}
