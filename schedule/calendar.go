@@ -1,21 +1,18 @@
-//deterministic:ignore this file reads time zones, and parses cron lines with another library
+//deterministic:ignore this file reads time zones
 
 package schedule
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
-	"strings"
+	"math"
 	"time"
-
-	lib "github.com/netresearch/go-cron"
 )
 
-// calendar is a cron line in a time zone.
-//
-// The library interprets the line in UTC only. Changes of the time zone are handled here, because
-// libraries assume that clocks move by whole hours, and on Lord Howe Island they move by half an hour.
+// calendar is a cron expression in a time zone.
 type calendar struct {
-	spec *lib.SpecSchedule // in UTC, which represents the local time
+	expression
 	zone *time.Location
 	// hourly says that the line has ticks in each hour of the day. Such a line means a frequency
 	// and follows real time, also when an hour comes twice. Other lines mean a time of day, which
@@ -23,104 +20,108 @@ type calendar struct {
 	hourly bool
 }
 
-// searchYears limits the search for the next tick. The longest time between two ticks is eight years, from
-// 29 February 2096 to 29 February 2104.
-const searchYears = 12
+// searchYears limits the search for the next tick. Two ticks are at most 40 years apart: 29
+// February is a Sunday in 2088, and then in 2128.
+const searchYears = 41
 
 // newCalendar parses a cron line and loads a time zone.
 func newCalendar(line, zone string) (*calendar, []*Error) {
 	var problems []*Error
-	addProblem := func(f Field, format string, args ...any) {
-		problems = append(problems, &Error{Field: f, Problem: fmt.Sprintf(format, args...)})
+	e, err := parse(line)
+	if err == nil && e.every == 0 && e.nextLocal(time.Unix(0, 0).UTC()).IsZero() {
+		err = fmt.Errorf("%s never runs: the month has no such day", quote(line))
 	}
-	spec, problem := parse(line)
-	if problem != "" {
-		addProblem(FieldCron, "%s", problem)
-	}
-	switch zone {
-	case "":
-		addProblem(FieldZone, `missing: want the name of a time zone, such as "Europe/Berlin" or "UTC"`)
-		return nil, problems
-	case "Local", "localtime":
-		addProblem(FieldZone, `%q depends on the machine, and the next leader may have another one: want a name, such as "Europe/Berlin" or "UTC"`, zone)
-		return nil, problems
-	}
-	loc, err := time.LoadLocation(zone)
 	if err != nil {
-		addProblem(FieldZone, `unknown time zone %q: want a name of the tz database, such as "Europe/Berlin" or "UTC"`, zone)
+		problems = append(problems, &Error{Field: FieldCron, Problem: err.Error()})
+	}
+	if e.zoneName != "" && zone != "" && e.zoneName != zone {
+		e.warn("the time zone %s in the expression overrides %s", quote(e.zoneName), quote(zone))
+	}
+	if e.every != 0 {
+		zone = cmp.Or(zone, "UTC")
+	}
+	e.zoneName = cmp.Or(e.zoneName, zone)
+	loc, err := loadZone(e.zoneName, time.LoadLocation)
+	if err != nil {
+		problems = append(problems, &Error{Field: FieldZone, Problem: err.Error()})
 	}
 	if len(problems) > 0 {
 		return nil, problems
 	}
 	const allHours = 1<<24 - 1
-	return &calendar{spec: spec, zone: loc, hourly: spec.Hour&allHours == allHours}, nil
+	return &calendar{expression: e, zone: loc, hourly: e.hours == allHours || e.every != 0}, nil
 }
 
-var parser = lib.MustNewParser(lib.Minute | lib.Hour | lib.Dom | lib.Month | lib.Dow | lib.Descriptor | lib.DowOrDom).
-	WithMaxSearchYears(searchYears)
-
-// parse returns the parsed line, or a text that says what is wrong with it.
-func parse(line string) (*lib.SpecSchedule, string) {
-	const format = `want minute, hour, day of month, month and day of week, such as "0 3 * * *", or one of @hourly, @daily, @weekly, @monthly and @yearly`
-	fields := strings.Fields(line)
-	switch {
-	case len(fields) == 0:
-		return nil, "empty: " + format
-	case strings.HasPrefix(line, "TZ=") || strings.HasPrefix(line, "CRON_TZ="):
-		return nil, fmt.Sprintf("%q contains a time zone: pass the zone separately", line)
-	case strings.HasPrefix(fields[0], "@every"):
-		return nil, fmt.Sprintf("%q is an interval: use Rate or Every", line)
-	case fields[0][0] != '@' && len(fields) != 5:
-		return nil, fmt.Sprintf("%q has %d instead of 5 fields: %s", line, len(fields), format)
+// loadZone loads a time zone that is the same on all machines.
+func loadZone(name string, load func(string) (*time.Location, error)) (*time.Location, error) {
+	switch name {
+	case "":
+		return nil, errors.New(`missing: want the name of a time zone, such as "Europe/Berlin" or "UTC"`)
+	case "Local", "localtime":
+		return nil, fmt.Errorf(`%q depends on the machine, and the next leader may have another one: want a name, such as "Europe/Berlin" or "UTC"`, name)
 	}
-	for _, f := range fields {
-		for part := range strings.SplitSeq(f, ",") {
-			switch {
-			case part == "":
-				return nil, fmt.Sprintf("%q has an extra comma in %q", line, f)
-			case strings.HasPrefix(part, "*-"), strings.HasPrefix(part, "?-"): // the library would read this as *
-				return nil, fmt.Sprintf("%q has a range from an asterisk in %q: want a number before the -", line, f)
-			}
+	if loc, err := load(name); err == nil {
+		return loc, nil
+	}
+	if _, err := load("Europe/Berlin"); err != nil {
+		return nil, fmt.Errorf(`cannot load %s, because this machine has no time zone database: install tzdata, or add import _ "time/tzdata" to the program`, quote(name))
+	}
+	return nil, fmt.Errorf(`unknown time zone %s: want a name of the tz database, such as "Europe/Berlin" or "UTC"`, quote(name))
+}
+
+// nextLocal returns the first matching local time after from, or the zero time if there is none.
+// Local times are represented in UTC.
+func (e *expression) nextLocal(from time.Time) time.Time {
+	t := from.Truncate(time.Minute).Add(time.Minute)
+	for limit := from.AddDate(searchYears, 0, 0); t.Before(limit); {
+		switch year, month, day := t.Date(); {
+		case !e.months.has(int(month)):
+			t = time.Date(year, month+1, 1, 0, 0, 0, 0, time.UTC)
+		case !e.matchesDay(day, t.Weekday()):
+			t = time.Date(year, month, day+1, 0, 0, 0, 0, time.UTC)
+		case !e.hours.has(t.Hour()):
+			t = t.Truncate(time.Hour).Add(time.Hour)
+		case !e.minutes.has(t.Minute()):
+			t = t.Add(time.Minute)
+		default:
+			return t
 		}
 	}
-	parsed, err := parser.Parse(line)
-	if err != nil {
-		why, _, _ := strings.Cut(err.Error(), ": strconv.") // a Go detail
-		return nil, fmt.Sprintf("%q: %s: %s", line, why, format)
+	return time.Time{}
+}
+
+func (e *expression) matchesDay(day int, weekday time.Weekday) bool {
+	if e.eitherDay {
+		return e.days.has(day) || e.weekdays.has(int(weekday))
 	}
-	spec, ok := parsed.(*lib.SpecSchedule)
-	if !ok {
-		return nil, fmt.Sprintf("%q has no times: %s", line, format)
-	}
-	spec.Location = time.UTC
-	// Every date that exists comes within searchYears of this one.
-	if spec.Next(time.Date(1999, 12, 31, 0, 0, 0, 0, time.UTC)).IsZero() {
-		return nil, fmt.Sprintf("%q never runs: the month has no such day", line)
-	}
-	return spec, ""
+	return e.days.has(day) && e.weekdays.has(int(weekday))
 }
 
 // next returns the first tick after a moment, or false if there is none.
 //
-// A time zone is a sequence of periods, each with a constant offset from UTC. Within a period the library
-// can interpret the line. Between two periods the local clock jumps:
+// A time zone is a sequence of periods, each with a constant offset from UTC. Between
+// two periods the local clock jumps:
 //   - If it jumps forward, it leaves out some local times. If there are ticks among them, one tick at the
 //     moment of the jump replaces them all.
 //   - If it is set back, some local times come twice. Only the first time has ticks.
 //
 // Hourly lines follow real time in both cases.
 func (c *calendar) next(after Moment) (Moment, bool) {
+	if every := Moment(c.every); every != 0 {
+		tick := after + every - (after%every+every)%every
+		return tick, tick > after
+	}
 	at := time.Unix(0, int64(after)).In(c.zone)
-	start, end := at.ZoneBounds()
+	start, end := zoneBounds(at)
 	offset := utcOffset(at)
 	from := localAsUTC(at, offset) // the tick is later than this local time
 	if !start.IsZero() {
 		from = c.skipRepeated(from, start, utcOffset(start.Add(-1).In(c.zone)))
 	}
-	const maxPeriods = 200 // more than any zone has in searchYears
+	const maxPeriods = 10 * searchYears // more than any zone has in searchYears
 	for range maxPeriods {
-		local := c.spec.Next(from)
-		if local.IsZero() {
+		local := c.nextLocal(from)
+		if local.IsZero() || local.Year() >= time.Unix(0, math.MaxInt64).Year() {
 			return 0, false
 		}
 		tick := local.Add(-offset)
@@ -134,9 +135,20 @@ func (c *calendar) next(after Moment) (Moment, bool) {
 		}
 		from = c.skipRepeated(localAsUTC(end, nextOffset).Add(-1), end, offset)
 		offset = nextOffset
-		_, end = end.ZoneBounds()
+		_, end = zoneBounds(end)
 	}
 	return 0, false
+}
+
+// zoneBounds returns a period around t with a constant offset from UTC. Where zone data has a rule
+// instead of a list of changes, package time ends the last period of a leap year a day too early,
+// even if t is on that day.
+func zoneBounds(t time.Time) (start, end time.Time) {
+	start, end = t.ZoneBounds()
+	if !end.IsZero() && !end.After(t) {
+		end = end.Add(24 * time.Hour)
+	}
+	return start, end
 }
 
 // skipRepeated returns the local time after which a period may have ticks: from, or a later time if the clock

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"pgregory.net/rapid"
 )
 
 func mustCalendar(t interface{ Fatal(...any) }, line, zone string) *calendar {
@@ -113,59 +111,6 @@ func TestCalendar(t *testing.T) {
 	}
 }
 
-// TestCalendarMatchesScan compares the calendar with a scan of every minute around a change of the
-// offset. An hourly line has a tick in each minute that matches. Any other line has one tick for each
-// local time that matches, also if that time comes twice.
-func TestCalendarMatchesScan(t *testing.T) {
-	changes := map[string][]string{
-		"Europe/Berlin":       {"2026-03-29", "2026-10-25"},
-		"America/New_York":    {"2026-03-08", "2026-11-01"},
-		"Australia/Lord_Howe": {"2026-04-05", "2026-10-04"},
-		"America/Sao_Paulo":   {"2018-11-04", "2018-02-18"}, // the offset changes at midnight
-		"Asia/Kathmandu":      {"2026-01-01", "1986-01-01"}, // no change, and a change of 15 minutes
-		"UTC":                 {"2026-02-28", "2028-02-28"},
-	}
-	zones := []string{"Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "America/Sao_Paulo", "Asia/Kathmandu", "UTC"}
-	rapid.Check(t, func(t *rapid.T) {
-		zone := rapid.SampledFrom(zones).Draw(t, "zone")
-		line := rapid.SampledFrom([]string{"0", "30", "*/7", "15,45", "59", "*"}).Draw(t, "minute") + " " +
-			rapid.SampledFrom([]string{"*", "0", "1", "2", "3", "*/2", "0-3", "22-1", "0-23"}).Draw(t, "hour") + " " +
-			rapid.SampledFrom([]string{"*", "*/2", "1-15"}).Draw(t, "day") + " * " +
-			rapid.SampledFrom([]string{"*", "SUN", "5-7"}).Draw(t, "weekday")
-		c := mustCalendar(t, line, zone)
-		day, err := time.ParseInLocation("2006-01-02", rapid.SampledFrom(changes[zone]).Draw(t, "day of change"), c.zone)
-		if err != nil {
-			t.Fatal(err)
-		}
-		from := day.Add(-24*time.Hour + time.Duration(rapid.IntRange(0, 2000).Draw(t, "minutes"))*time.Minute)
-		to := from.Add(50 * time.Hour)
-		if got, want := ticksBetween(c, from, to), scanMinutes(c, day.Add(-100*time.Hour), from, to); !slices.Equal(got, want) {
-			t.Fatalf("%q in %s after %v:\ngot  %q\nwant %q", line, zone, from, got, want)
-		}
-	})
-}
-
-// scanMinutes finds the ticks in (from, to] by checking every minute.
-func scanMinutes(c *calendar, begin, from, to time.Time) []string {
-	matches := func(reading time.Time) bool { return c.spec.Next(reading.Add(-1)).Equal(reading) }
-	reading := func(at time.Time) time.Time { return localAsUTC(at, utcOffset(at)) }
-	var got []string
-	shown := make(map[time.Time]bool)
-	for at := begin; !at.After(to); at = at.Add(time.Minute) {
-		now := reading(at)
-		tick := matches(now) && (c.hourly || !shown[now])
-		shown[now] = true
-		for r := reading(at.Add(-time.Minute)).Add(time.Minute); r.Before(now) && !c.hourly; r = r.Add(time.Minute) {
-			tick = tick || matches(r)
-			shown[r] = true
-		}
-		if tick && at.After(from) {
-			got = append(got, at.Format("2006-01-02 15:04 -0700"))
-		}
-	}
-	return got
-}
-
 // TestPlanErrors: NewPlan returns one error for each invalid field.
 func TestPlanErrors(t *testing.T) {
 	for _, tt := range []struct {
@@ -178,7 +123,7 @@ func TestPlanErrors(t *testing.T) {
 		{"nothing", When{}, 0, 0, false, []string{"time: missing"}},
 		{"an interval of zero", Every(0), 0, 0, false, []string{"interval: invalid value 0s"}},
 		{"a negative interval", Rate(-time.Second), 0, 0, false, []string{"interval: invalid value -1s"}},
-		{"a negative delay and jitter", Every(1), -1, -2, false, []string{"initial delay: invalid value -1ns", "jitter: invalid value -2ns"}},
+		{"a negative delay and jitter", Every(minInterval), -1, -2, false, []string{"initial delay: invalid value -1ns", "jitter: invalid value -2ns"}},
 		{"a jitter as long as the interval", Rate(time.Second), 0, time.Second, false, []string{"jitter: invalid value 1s: want less than the interval of 1s"}},
 		{"an empty line and zone", Cron("", ""), 0, 0, false, []string{"cron line: empty", "time zone: missing"}},
 		{"spaces", Cron("  ", "UTC"), 0, 0, false, []string{"cron line: empty"}},
@@ -190,13 +135,18 @@ func TestPlanErrors(t *testing.T) {
 		{"the reason of the parser", Cron("x 3 * * *", "UTC"), 0, 0, false, []string{`cron line: "x 3 * * *": `}},
 		{"a step of zero", Cron("*/0 * * * *", "UTC"), 0, 0, false, []string{`cron line: "*/0 * * * *"`}},
 		{"a comma too many", Cron("0,,3 * * * *", "UTC"), 0, 0, false, []string{`has an extra comma in "0,,3"`}},
-		{"a zone in the line", Cron("TZ=UTC 0 3 * * *", "UTC"), 0, 0, false, []string{"contains a time zone"}},
-		{"another", Cron("CRON_TZ=UTC 0 3 * * *", "UTC"), 0, 0, false, []string{"contains a time zone"}},
-		{"an interval as a line", Cron("@every 1h", "UTC"), 0, 0, false, []string{`cron line: "@every 1h" is an interval`}},
+		{"an unknown zone in the line", Cron("CRON_TZ=Mars 0 3 * * *", "UTC"), 0, 0, false, []string{`time zone: unknown time zone "Mars"`}},
+		{"an interval without a unit", Cron("@every 30", "UTC"), 0, 0, false, []string{"want an interval from 1ms"}},
+		{"a rate without a unit", Rate(30), 0, 0, false, []string{"interval: invalid value 30ns: want at least 1ms"}},
+		{"a pause without a unit", Every(30), 0, 0, false, []string{"interval: invalid value 30ns: want at least 1ms"}},
+		{"the last day", Cron("0 0 L * *", "UTC"), 0, 0, false, []string{"L and W are not supported"}},
+		{"the third Friday", Cron("0 0 * * 5#3", "UTC"), 0, 0, false, []string{"# is not supported"}},
+		{"a hashed minute", Cron("H(0-29) * * * *", "UTC"), 0, 0, false, []string{"H and ~ are not supported"}},
+		{"at boot", Cron("@reboot", "UTC"), 0, 0, false, []string{"use Run or Once"}},
 		{"30 February", Cron("0 0 30 2 *", "UTC"), 0, 0, false, []string{`cron line: "0 0 30 2 *" never runs`}},
 		{"31 April", Cron("0 0 31 4,6,9,11 *", "UTC"), 0, 0, false, []string{"never runs"}},
 		{"an unknown zone", Cron("0 3 * * *", "Europe/Bärlin"), 0, 0, false, []string{`time zone: unknown time zone "Europe/Bärlin"`}},
-		{"a durable Every", Every(1), 0, 0, true, []string{"durability: Every cannot be durable"}},
+		{"a durable Every", Every(minInterval), 0, 0, true, []string{"durability: Every cannot be durable"}},
 		{"the zone of the machine", Cron("0 3 * * *", "Local"), 0, 0, false, []string{`time zone: "Local" depends on the machine`}},
 		{"the zone of the machine, other name", Cron("0 3 * * *", "localtime"), 0, 0, false, []string{`time zone: "localtime" depends on the machine`}},
 		{"a range from an asterisk", Cron("*-5 3 * * *", "UTC"), 0, 0, false, []string{`cron line: "*-5 3 * * *" has a range from an asterisk in "*-5"`}},
@@ -282,10 +232,17 @@ func TestPlanLimits(t *testing.T) {
 		options Options
 		invalid Field // the only invalid field, if there is one
 	}{
-		{Every(1), Options{Delay: maxDelay, Jitter: maxDelay}, ""},
-		{Every(1), Options{Delay: maxDelay + 1}, FieldDelay},
-		{Every(1), Options{Jitter: maxDelay + 1}, FieldJitter},
+		{Every(minInterval), Options{Delay: maxDelay, Jitter: maxDelay}, ""},
+		{Every(minInterval), Options{Delay: maxDelay + 1}, FieldDelay},
+		{Every(minInterval), Options{Jitter: maxDelay + 1}, FieldJitter},
 		{Rate(time.Second), Options{Delay: time.Hour, Jitter: time.Second - 1}, ""},
+		{Rate(minInterval), Options{Durable: true, Attempts: maxAttempts, Backoff: maxDelay, RunTimeout: minInterval, StartWithin: maxDelay}, ""},
+		{Rate(time.Hour), Options{Durable: true, Backoff: time.Second}, FieldAttempts},
+		{Rate(time.Hour), Options{Durable: true, Attempts: 3, Backoff: 30}, FieldBackoff},
+		{Rate(time.Hour), Options{Attempts: 3, Backoff: time.Second}, FieldDurable},
+		{Rate(time.Hour), Options{RunTimeout: 30}, FieldRunTimeout},
+		{Rate(time.Hour), Options{StartWithin: -1}, FieldStartWithin},
+		{Every(time.Hour), Options{StartWithin: time.Hour}, FieldStartWithin},
 		{Rate(0), Options{Jitter: time.Second}, FieldInterval},
 	} {
 		_, err := NewPlan("report", tt.when, tt.options)

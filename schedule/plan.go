@@ -3,6 +3,7 @@ package schedule
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -21,10 +22,24 @@ type Options struct {
 	Jitter time.Duration
 	// Durable says that the store keeps the last tick for the next leader.
 	Durable bool
+	// Attempts is the limit of runs for one tick; 0 means that no tick is repeated. It needs Durable.
+	Attempts int
+	// Backoff is the pause before the second attempt. It doubles with each attempt, five times.
+	Backoff time.Duration
+	// RunTimeout is the time after which the host cancels a run; 0 means no limit.
+	RunTimeout time.Duration
+	// StartWithin is the longest time from a tick to its first attempt; 0 means no limit.
+	StartWithin time.Duration
 }
 
 // maxDelay is the limit of Delay and Jitter, a hundred years, so that no moment overflows.
 const maxDelay = 100 * 365 * 24 * time.Hour
+
+const (
+	// minInterval is the shortest interval, back-off and timeout. A smaller value lacks its unit.
+	minInterval = time.Millisecond
+	maxAttempts = 1_000_000
+)
 
 // NewPlan returns a plan, or an error that holds an [*Error] for each invalid field.
 func NewPlan(name string, w When, o Options) (*Plan, error) {
@@ -37,6 +52,8 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 	case every, rate:
 		if w.interval <= 0 {
 			addProblem(FieldInterval, "invalid value %v: want more than zero", w.interval)
+		} else if w.interval < minInterval {
+			addProblem(FieldInterval, "invalid value %v: want at least %v; is the unit missing?", w.interval, minInterval)
 		}
 	case cron:
 		p.calendar, problems = newCalendar(w.line, w.zone) //deterministic:ignore a calendar depends on the cron line and the time zone only
@@ -60,6 +77,7 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 	if o.Durable && w.kind == every {
 		addProblem(FieldDurable, "Every cannot be durable, because it counts from the end of the last run; use Rate or Cron")
 	}
+	p.checkRunOptions(addProblem)
 	if len(problems) == 0 {
 		return p, nil
 	}
@@ -72,6 +90,41 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 		return nil, errs[0]
 	}
 	return nil, errors.Join(errs...)
+}
+
+// checkRunOptions checks the options that limit and repeat runs.
+func (p *Plan) checkRunOptions(addProblem func(f Field, format string, args ...any)) {
+	checkDuration := func(f Field, d time.Duration) {
+		if d < minInterval || d > maxDelay {
+			addProblem(f, "invalid value %v: want %v to %.0fh", d, minInterval, maxDelay.Hours())
+		}
+	}
+	if p.Attempts != 0 || p.Backoff != 0 {
+		if p.Attempts < 1 || p.Attempts > maxAttempts {
+			addProblem(FieldAttempts, "invalid value %d: want 1 to %d", p.Attempts, maxAttempts)
+		}
+		if !p.Durable {
+			addProblem(FieldDurable, "only a durable schedule can repeat a tick")
+		}
+		checkDuration(FieldBackoff, p.Backoff)
+	}
+	if p.RunTimeout != 0 {
+		checkDuration(FieldRunTimeout, p.RunTimeout)
+	}
+	if p.StartWithin != 0 {
+		checkDuration(FieldStartWithin, p.StartWithin)
+		if p.when.kind == every {
+			addProblem(FieldStartWithin, "Every misses no ticks, because it counts from the end of the last run; use Rate or Cron")
+		}
+	}
+}
+
+// Warnings says how the parts of a cron expression on which dialects disagree were read.
+func (p *Plan) Warnings() []string {
+	if p.calendar == nil {
+		return nil
+	}
+	return p.calendar.warnings
 }
 
 // When returns the time specification of the plan.
@@ -108,6 +161,7 @@ func (p *Plan) nextTicks(now, after Moment, fresh bool) clockReading {
 		delay = 0
 	}
 	s := clockReading{now: now}
+	after = max(after, max(now, 0)-math.MaxInt64) // a damaged note must not overflow a difference
 	// after may be in the future by the initial delay, which the first reading of a term adds.
 	switch ahead := after - now - delay; {
 	case fresh && p.when.kind == rate:
@@ -134,11 +188,24 @@ func (p *Plan) nextTicks(now, after Moment, fresh bool) clockReading {
 		}
 		s.missed++
 		if s.last = tick; s.missed == maxMissed {
-			s.last = now
+			s.last = p.lastTick(tick, now)
 			break
 		}
 	}
 	return s
+}
+
+// lastTick returns the last tick of a cron expression up to now, by bisection from an earlier tick.
+func (p *Plan) lastTick(tick, now Moment) Moment {
+	for tick < now {
+		middle := tick + (now-tick)/2
+		if next, ok := p.Next(middle); ok && next <= now {
+			tick = next
+		} else {
+			now = middle
+		}
+	}
+	return tick
 }
 
 // aheadLimit returns how far the last tick may be in the future of the wall clock. That happens if

@@ -44,7 +44,7 @@ func Rate(interval time.Duration) When { return When{kind: rate, interval: inter
 
 // Cron starts runs at the times of a cron line in a time zone, such as "Europe/Berlin" or "UTC". The
 // line has five fields (minute, hour, day of month, month, day of week), or is one of @hourly,
-// @daily, @weekly, @monthly and @yearly.
+// @daily, @weekly, @monthly, @yearly and "@every DURATION". A prefix CRON_TZ=ZONE overrides zone.
 func Cron(line, zone string) When { return When{kind: cron, line: line, zone: zone} }
 
 // String returns the value as Go code, for example Every(30s).
@@ -79,6 +79,11 @@ const (
 	FieldDurable  Field = "durability"
 	FieldFunction Field = "function"
 	FieldOption   Field = "option"
+
+	FieldAttempts    Field = "number of attempts"
+	FieldBackoff     Field = "back-off"
+	FieldRunTimeout  Field = "run timeout"
+	FieldStartWithin Field = "latest start"
 )
 
 // Error names the schedule, the field and the problem.
@@ -86,5 +91,5 @@ func (e *Error) Error() string {
 	if e.Name == "" {
 		return fmt.Sprintf("simba: the %s of the schedule: %s", e.Field, e.Problem)
 	}
-	return fmt.Sprintf("simba: the %s of schedule %q: %s", e.Field, e.Name, e.Problem)
+	return fmt.Sprintf("simba: the %s of schedule %.128q: %s", e.Field, e.Name, e.Problem)
 }

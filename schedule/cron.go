@@ -1,0 +1,225 @@
+package schedule
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// maxExpression is the limit of a cron expression, in bytes.
+const maxExpression = 1024
+
+const cronFormat = `want minute, hour, day of month, month and day of week, such as "0 3 * * *", or one of @hourly, @daily, @weekly, @monthly, @yearly and "@every 90m"`
+
+// expression is a parsed cron expression.
+type expression struct {
+	minutes, hours, days, months, weekdays valueSet
+
+	eitherDay bool          // a date needs to match only one of days and weekdays
+	every     time.Duration // the interval of @every; the sets are then empty
+	zoneName  string        // from a CRON_TZ= prefix
+	warnings  []string      // how the parts on which dialects disagree were read
+}
+
+// valueSet has one bit for each value that a field matches.
+type valueSet uint64
+
+func (s valueSet) has(value int) bool { return s&(1<<value) != 0 }
+
+// cronField describes one of the five fields.
+type cronField struct {
+	name     string
+	min, max int
+	cycle    int      // number of distinct values: Sunday is both 0 and 7
+	words    []string // names of the values, starting at min
+}
+
+var cronFields = [...]cronField{
+	{"minute", 0, 59, 60, nil},
+	{"hour", 0, 23, 24, nil},
+	{"day of month", 1, 31, 31, nil},
+	{"month", 1, 12, 12, strings.Fields("january february march april may june july august september october november december")},
+	{"day of week", 0, 7, 7, strings.Fields("sunday monday tuesday wednesday thursday friday saturday")},
+}
+
+var shorthands = map[string]string{
+	"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
+	"@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
+}
+
+// parse reads a cron expression. After an error, only zoneName of the result is meaningful.
+func parse(line string) (e expression, err error) {
+	if len(line) > maxExpression {
+		return e, fmt.Errorf("%s has %d bytes: want at most %d", quote(line), len(line), maxExpression)
+	}
+	fields := strings.Fields(line)
+	if len(fields) > 0 {
+		if key, zone, ok := strings.Cut(fields[0], "="); ok && (key == "CRON_TZ" || key == "TZ") {
+			e.zoneName, fields = strings.Trim(zone, `"'`), fields[1:]
+		}
+	}
+	if len(fields) == 0 {
+		return e, errors.New("empty: " + cronFormat)
+	}
+	switch first := strings.ToLower(fields[0]); {
+	case first == "@every":
+		err = e.parseInterval(strings.Join(fields[1:], " "))
+	case first == "@reboot":
+		err = errors.New("a cluster has no boot time: use Run or Once")
+	case len(fields) == 1 && shorthands[first] != "":
+		err = e.parseFields(strings.Fields(shorthands[first]))
+	case first[0] == '@':
+		err = errors.New(cronFormat)
+	case len(fields) != len(cronFields):
+		return e, fmt.Errorf("%s has %d instead of 5 fields: %s", quote(line), len(fields), cronFormat)
+	default:
+		if err := checkLists(fields); err != nil {
+			return e, fmt.Errorf("%s %w", quote(line), err)
+		}
+		err = e.parseFields(fields)
+	}
+	if err != nil {
+		return e, fmt.Errorf("%s: %w", quote(line), err)
+	}
+	return e, nil
+}
+
+// checkLists names two typing errors that would otherwise be reported as invalid values.
+func checkLists(fields []string) error {
+	for _, field := range fields {
+		for item := range strings.SplitSeq(field, ",") {
+			switch {
+			case item == "":
+				return fmt.Errorf("has an extra comma in %s", quote(field))
+			case strings.HasPrefix(item, "*-"), strings.HasPrefix(item, "?-"):
+				return fmt.Errorf("has a range from an asterisk in %s: want a number before the -", quote(field))
+			}
+		}
+	}
+	return nil
+}
+
+func (e *expression) parseInterval(text string) (err error) {
+	if e.every, err = time.ParseDuration(text); err != nil || e.every < minInterval || e.every > maxDelay {
+		return fmt.Errorf("want an interval from %v to %.0fh, such as 90m", minInterval, maxDelay.Hours())
+	}
+	e.warn("ticks are the multiples of %v since 1970 UTC, and do not count from the start of the process", e.every)
+	return nil
+}
+
+func (e *expression) parseFields(fields []string) error {
+	for i, set := range []*valueSet{&e.minutes, &e.hours, &e.days, &e.months, &e.weekdays} {
+		for item := range strings.SplitSeq(fields[i], ",") {
+			values, err := e.parseItem(cronFields[i], item)
+			if err != nil {
+				return err
+			}
+			*set |= values
+		}
+	}
+	e.combineDays(fields[2], fields[4])
+	return nil
+}
+
+// combineDays decides whether a date must match both day fields. cron(8) looks at their first
+// characters, whereas Kubernetes and most libraries look for an asterisk without a step.
+func (e *expression) combineDays(days, weekdays string) {
+	e.eitherDay = !isWildcard(days[:1]) && !isWildcard(weekdays[:1])
+	eitherElsewhere := !slices.ContainsFunc(strings.Split(days+","+weekdays, ","), func(item string) bool {
+		return isWildcard(strings.TrimSuffix(item, "/1"))
+	})
+	switch {
+	case e.eitherDay == eitherElsewhere:
+	case e.eitherDay:
+		e.warn("a date must match the day of month OR the day of week, as in cron(8), because neither field starts with *; Kubernetes requires both")
+	default:
+		e.warn("a date must match the day of month AND the day of week, as in cron(8), because one field starts with *; Kubernetes accepts either")
+	}
+}
+
+func isWildcard(text string) bool { return text == "*" || text == "?" }
+
+// parseItem reads one item of a list: a value, a range or an asterisk, with an optional step.
+func (e *expression) parseItem(f cronField, item string) (set valueSet, err error) {
+	span, stepText, hasStep := strings.Cut(item, "/")
+	first, last, err := f.parseRange(span, hasStep)
+	if err != nil {
+		return 0, err
+	}
+	step := 1
+	if hasStep {
+		if step, err = strconv.Atoi(stepText); err != nil || step < 1 {
+			return 0, fmt.Errorf("invalid step %s of the %s: want a number above zero", quote(stepText), f.name)
+		}
+	}
+	if step > last-first+1 {
+		e.warn("%s matches only the %s %d, as in cron(8), because the step exceeds the range; for an interval use @every", quote(item), f.name, first)
+	}
+	for value := first; value <= last; value++ {
+		if (value-first)%step == 0 {
+			set |= 1 << (f.min + (value-f.min)%f.cycle)
+		}
+	}
+	return set, nil
+}
+
+// parseRange returns the bounds of a range. If it wraps around, last is in the next cycle.
+func (f cronField) parseRange(span string, hasStep bool) (first, last int, err error) {
+	if isWildcard(span) {
+		return f.min, f.max, nil
+	}
+	from, to, isRange := strings.Cut(span, "-")
+	switch first, err = f.parseValue(from); {
+	case err != nil:
+		return 0, 0, err
+	case isRange:
+		if last, err = f.parseValue(to); last < first {
+			last += f.cycle
+		}
+		return first, last, err
+	case hasStep:
+		return first, f.max, nil
+	}
+	return first, first, nil
+}
+
+func (f cronField) parseValue(text string) (int, error) {
+	if n, err := strconv.Atoi(text); err == nil && f.min <= n && n <= f.max {
+		return n, nil
+	}
+	lower := strings.ToLower(text)
+	for i, word := range f.words {
+		if len(lower) >= 3 && strings.HasPrefix(word, lower) {
+			return f.min + i, nil
+		}
+	}
+	hint := ""
+	if f.words != nil {
+		hint = " or a name such as " + strings.ToUpper(f.words[0][:3])
+	}
+	switch letters := strings.Trim(lower, "0123456789("); {
+	case letters == "h", letters == "~":
+		hint += "; H and ~ are not supported: choose a value, and spread the runs with jitter"
+	case strings.Contains(letters, "#"):
+		hint += `; # is not supported: "0 0 15-21 * *" covers the third week, and the job can check the weekday`
+	case letters == "l", letters == "w", letters == "lw":
+		hint += "; L and W are not supported: run on each possible day, and let the job check the date"
+	}
+	return 0, fmt.Errorf("invalid %s %s: want %d to %d%s", f.name, quote(text), f.min, f.max, hint)
+}
+
+func (e *expression) warn(format string, args ...any) {
+	e.warnings = append(e.warnings, fmt.Sprintf(format, args...))
+}
+
+// quote returns the start of a text in quotes, so that long input gives a short error.
+func quote(text string) string {
+	const most = 64
+	if len(text) > most {
+		return strconv.Quote(text[:most]) + "..."
+	}
+	return strconv.Quote(text)
+}
