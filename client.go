@@ -41,6 +41,7 @@ type Client struct {
 	view            atomic.Pointer[session.Snapshot]
 	callers         *task.CallerTracker
 	running         sync.WaitGroup // goroutines that run the user's code, and watchSleep
+	checkpoints     sync.Map       // from *Term to actor.Ref; see checkpointActor
 
 	closing   context.Context // done once Close was called, with ErrClosed as its cause
 	close     func()          // cancels closing
@@ -111,7 +112,7 @@ func (c *Client) start(store Store, o *options) {
 		// The session sends most messages to the store, and the store's actor never blocks.
 		c.store = c.system.SpawnOn(self, storeActor, store.Behavior())
 		return session.New(session.Config{
-			Params: c.params, Label: c.label, Store: c.store, Clock: o.clock, Sink: c.events.sink(aboutClient), View: &c.view,
+			Params: c.params, Label: c.label, Store: c.store, Clock: o.clock, Sink: c.events.sink(aboutClient), View: &c.view, Client: c,
 		})
 	})
 	c.running.Go(c.watchSleep)

@@ -159,6 +159,9 @@ func (cfg *electionConfig) apply(name string, opts []RunOption) error {
 // fn runs again in the next term. Two runs never overlap in this process. A panic of fn is returned
 // as a [*PanicError].
 //
+// Nothing records the result, so each caller runs fn in its turn. To do a job once among all
+// processes, use [Client.Once].
+//
 // When ctx is done, or the client is closed, Lead hands over: fn's context is cancelled, and Lead
 // returns what fn returns. If fn is not running, or its term ends before it has returned, Lead
 // returns an error that matches ctx.Err() and the cause of ctx, or [ErrClosed]. Lead never returns
@@ -213,6 +216,10 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 		Name: name, Listener: cfg.listener.engine(), Values: cfg.values, OnResult: cfg.onResult,
 		Executor: task.Executor(c.executor), Callers: c.callers, Running: &c.running,
 	}
+	if cfg.plan != nil {
+		e.schedule = &Schedule{election: e}
+		cfg.task = e.schedule.withTick(cfg.task, cfg.plan.RunTimeout)
+	}
 	if cfg.task != nil {
 		hostConfig.Task = func(ctx context.Context, t *term.Term) error { return cfg.task(ctx, (*Term)(t)) }
 	}
@@ -220,7 +227,6 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	sink := c.events.sink(cfg.about)
 	var host actor.Ref = task.NewHost(hostConfig)
 	if cfg.plan != nil {
-		e.schedule = &Schedule{election: e}
 		host = e.schedule.start(cfg.plan, host, sink)
 	}
 	if cfg.gate != nil {

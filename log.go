@@ -122,6 +122,29 @@ func (l *eventLog) leaseEvent(r observe.Record) {
 		l.tickAhead(e)
 	case observe.TicksSkipped:
 		l.log.Info("simba: one run makes up for several ticks of a schedule", "name", e.Name, "token", e.Token, "skipped", e.Ticks)
+	default:
+		l.tickEvent(r.Event)
+	}
+}
+
+// tickEvent logs an event about the ticks of a schedule.
+func (l *eventLog) tickEvent(event observe.Event) {
+	at := func(tick int64) time.Time { return time.Unix(0, tick).UTC() }
+	switch e := event.(type) {
+	case observe.RunInterrupted:
+		l.log.Warn("simba: a run of a schedule was interrupted in an earlier term", "name", e.Name, "token", e.Token, "tick", at(e.Tick), "attempt", e.Attempt)
+	case observe.RetryPlanned:
+		l.log.Info("simba: a tick of a schedule will run again", "name", e.Name, "token", e.Token, "tick", at(e.Tick), "attempt", e.Attempt, "in", e.In)
+	case observe.TickAbandoned:
+		l.log.Error("simba: giving up on a tick of a schedule", "name", e.Name, "token", e.Token, "tick", at(e.Tick), "attempts", e.Attempts)
+	case observe.TickMissed:
+		l.log.Warn("simba: a tick of a schedule is dropped, because it is too late to start", "name", e.Name, "token", e.Token, "late", e.Late.Round(time.Millisecond))
+	case observe.ScheduleChanged:
+		l.log.Info("simba: the times of a durable schedule have changed, and apply to future ticks only", "name", e.Name, "token", e.Token)
+	case observe.ScheduleStalled:
+		l.log.Error("simba: a schedule has no next tick and does not run; check its times and this machine's clock", "name", e.Name, "token", e.Token)
+	case observe.CronAmbiguous:
+		l.log.Warn("simba: dialects of cron disagree about this expression", "name", e.Name, "schedule", e.When, "reading", e.Reading)
 	}
 }
 

@@ -2,6 +2,7 @@ package simba
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ type Schedule struct {
 	election *Election
 	ref      actor.Ref
 	view     atomic.Pointer[schedule.Snapshot]
+	progress atomic.Pointer[schedule.Progress]
 }
 
 // When says when a scheduled function runs. [Every], [Rate] and [Cron] return one.
@@ -26,17 +28,19 @@ type When schedule.When
 func (w When) String() string { return schedule.When(w).String() }
 
 // Every is a fixed delay: each run begins an interval after the end of the previous one. The first
-// run begins with the term.
+// run begins with the term. The interval is at least 1ms, or time.Nanosecond for no pause.
 func Every(interval time.Duration) When { return When(schedule.Every(interval)) }
 
 // Rate is a fixed rate: ticks come an interval apart, however long a run takes. One run makes up for
 // all ticks that pass during a run, and later ticks keep to the rhythm. The first tick comes when
-// the term begins.
+// the term begins. The interval is at least 1ms.
 func Rate(interval time.Duration) When { return When(schedule.Rate(interval)) }
 
 // Cron follows a cron line by the wall clock of a time zone of the tz database, such as
 // "Europe/Berlin" or "UTC". The line has five fields (minute, hour, day of month, month, day of
-// week), or is one of @hourly, @daily, @weekly, @monthly and @yearly.
+// week), or is one of @hourly, @daily, @weekly, @monthly, @yearly and "@every DURATION". A prefix
+// CRON_TZ=ZONE overrides zone, which may then be empty. Where dialects disagree, cron(8) decides,
+// and the client logs how it has read the expression.
 //
 // On a day on which the zone's clock changes, a time that is skipped runs right after the gap, and a
 // time that comes twice runs the first time. Lines with ticks in each hour of the day go by real time
@@ -70,6 +74,14 @@ const (
 	FieldFunction = schedule.FieldFunction
 	// FieldOption is an option that is nil.
 	FieldOption = schedule.FieldOption
+	// FieldAttempts is the first argument of [Retry].
+	FieldAttempts = schedule.FieldAttempts
+	// FieldBackoff is the second argument of [Retry].
+	FieldBackoff = schedule.FieldBackoff
+	// FieldRunTimeout is the duration of [RunTimeout].
+	FieldRunTimeout = schedule.FieldRunTimeout
+	// FieldStartWithin is the duration of [StartWithin].
+	FieldStartWithin = schedule.FieldStartWithin
 )
 
 // ScheduleOption configures [Client.Schedule].
@@ -87,14 +99,50 @@ func InitialDelay(d time.Duration) ScheduleOption { return func(o *scheduleOptio
 func Jitter(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Jitter = d } }
 
 // Durable records each tick at the store, under the leader's token, before its run begins. The next
-// leader continues from there. It does not repeat a tick whose run has begun on any leader, even if that
-// run has failed or its process has died. One run makes up for all ticks that came while no client led.
+// leader continues from there. Without [Retry] it does not repeat a tick whose run has begun, but
+// it reports an interrupted run. One run makes up for all ticks that came while no client led.
 //
 // It works with [Cron], and with [Rate], whose rhythm then continues from term to term and follows the
 // wall clock. All stores of this module keep such notes; your own must answer backend.NoteRequest.
 //
 // If the wall clocks of two leaders differ by too much, ticks may run again: see observe.TickAhead.
 func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = true } }
+
+// Retry repeats a tick whose run has failed, was cancelled or has died, on whichever client leads,
+// until a run returns nil or the tick has had this many attempts (1 to 1,000,000). The pause starts
+// at backoff and doubles up to 32 times backoff. Later ticks wait meanwhile. Giving up is logged as
+// an error. Retry implies [Durable].
+//
+// A run that stops early must return an error, such as ctx.Err(). A crash between the work and its
+// record repeats the tick, so use [Tick.Time] as the work's idempotency key.
+func Retry(attempts int, backoff time.Duration) ScheduleOption {
+	return func(o *scheduleOptions) { o.Durable, o.Attempts, o.Backoff = true, attempts, backoff }
+}
+
+// RunTimeout cancels the context of a run after d. The next run still waits until it has returned.
+// Zero, the default, means no limit.
+func RunTimeout(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.RunTimeout = d } }
+
+// StartWithin drops a tick of [Cron] or [Rate], with a warning, if its first attempt cannot start
+// within d plus the [Jitter]. Zero, the default, means no limit.
+func StartWithin(d time.Duration) ScheduleOption {
+	return func(o *scheduleOptions) { o.StartWithin = d }
+}
+
+// Tick says what a run of a schedule is for.
+type Tick struct {
+	Time    time.Time // when the run was due, without jitter, in UTC; the same in all attempts
+	Attempt int       // counts from 1; see Retry
+	Skipped int       // number of earlier ticks that this run makes up for; at most 10,000 with Cron
+}
+
+type tickKey struct{}
+
+// TickOf returns the tick of the run to which ctx belongs, or the zero Tick outside of a schedule.
+func TickOf(ctx context.Context) Tick {
+	tick, _ := ctx.Value(tickKey{}).(Tick)
+	return tick
+}
 
 // CheckSchedule returns the error that [Client.Schedule] would return for these arguments: nil, or
 // one that holds a [*ScheduleError] for each field that is wrong.
@@ -148,7 +196,44 @@ func (c *Client) Schedule(name string, when When, fn TaskFunc, opts ...ScheduleO
 	if err != nil {
 		return nil, err
 	}
+	c.warnAboutCron(name, plan)
 	return e.schedule, nil
+}
+
+// warnAboutCron says how the ambiguous parts of a cron expression were read. plan may be nil.
+func (c *Client) warnAboutCron(name string, plan *schedule.Plan) {
+	if plan == nil {
+		return
+	}
+	for _, reading := range plan.Warnings() {
+		c.events.emit(&observe.Record{Kind: observe.KindSchedule}, observe.CronAmbiguous{Name: name, When: plan.When().String(), Reading: reading})
+	}
+}
+
+// withTick returns a task that runs fn with the tick and the timeout of the current run.
+func (s *Schedule) withTick(fn TaskFunc, timeout time.Duration) TaskFunc {
+	return func(ctx context.Context, t *Term) error {
+		p := s.progress.Load()
+		ctx = context.WithValue(ctx, tickKey{}, Tick{Time: s.timeOf(p, p.Tick), Attempt: p.Attempt, Skipped: p.Skipped})
+		if timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("simba: the run took longer than %v: %w", timeout, context.DeadlineExceeded))
+			defer cancel()
+		}
+		return fn(ctx, t)
+	}
+}
+
+// timeOf converts a moment of p.
+func (s *Schedule) timeOf(p *schedule.Progress, m schedule.Moment) time.Time {
+	if p.Monotonic {
+		return s.wallTime(actor.Instant(m)).UTC()
+	}
+	return time.Unix(0, int64(m)).UTC()
+}
+
+func (s *Schedule) wallTime(i actor.Instant) time.Time {
+	return time.Now().Add(i.Sub(s.election.client.system.Clock().Now())).Round(time.Millisecond)
 }
 
 // start spawns the schedule's actor. It stands between the election and its host: it makes the host
@@ -158,6 +243,7 @@ func (s *Schedule) start(plan *schedule.Plan, host actor.Ref, sink observe.Sink)
 	s.ref = c.system.Spawn("schedule "+s.Name(), schedule.New(schedule.Config{
 		Name: s.Name(), Plan: plan, Host: host, Wall: schedule.WallClock, Sink: sink, View: &s.view,
 		Store: c.store, Timeout: c.params.RenewInterval, MinBackoff: c.params.MinBackoff,
+		Progress: &s.progress, Session: c.session, LockSink: observe.Discard,
 	}))
 	return s.ref
 }
@@ -196,7 +282,17 @@ type ScheduleSnapshot struct {
 	Failed  int           // number of runs that have failed
 	Skipped int           // number of ticks without a run of their own, because a later run made up for them
 	LastErr error         // error of the last run or note that failed; nil if none did
+
+	// With Durable, these include the runs of earlier leaders. They are current only while this client
+	// leads. A time is zero if there is none.
+	Tick        Tick      // of the last run
+	LastSuccess time.Time // when the last successful run ended
+	LastFailure time.Time // when the last run failed or was found interrupted, or a tick was missed
+	Failure     string    // the start of the reason for LastFailure
+	Due         time.Time // the first tick since LastSuccess, or Next; in the past while work is overdue
 }
+
+var errNoNextTick = errors.New("simba: the schedule has no next tick")
 
 // Snapshot returns the schedule's state. It never waits.
 func (s *Schedule) Snapshot() ScheduleSnapshot {
@@ -208,13 +304,39 @@ func (s *Schedule) Snapshot() ScheduleSnapshot {
 	if e.Term != nil {
 		snap.Token = e.Term.Token()
 	}
-	now, instant := time.Now(), s.election.client.system.Clock().Now()
-	wallTime := func(i actor.Instant) time.Time { return now.Add(i.Sub(instant)).Round(time.Millisecond) }
 	if v.Next != 0 {
-		snap.Next = wallTime(v.Next)
+		snap.Next = s.wallTime(v.Next)
 	}
 	if v.Runs > 0 {
-		snap.Last = wallTime(v.Last)
+		snap.Last = s.wallTime(v.Last)
 	}
+	s.addProgress(&snap)
 	return snap
 }
+
+func (s *Schedule) addProgress(snap *ScheduleSnapshot) {
+	p := s.progress.Load()
+	if p.Attempt > 0 {
+		snap.Tick = Tick{Time: s.timeOf(p, p.Tick), Attempt: p.Attempt, Skipped: p.Skipped}
+	}
+	if p.Success != 0 {
+		snap.LastSuccess = s.timeOf(p, p.Success)
+	}
+	if p.Failure != 0 {
+		snap.LastFailure, snap.Failure = s.timeOf(p, p.Failure), p.Error
+	}
+	if snap.Due = snap.Next; p.Unfinished != 0 {
+		snap.Due = s.timeOf(p, p.Unfinished)
+	}
+	switch {
+	case p.Stalled:
+		snap.LastErr = errNoNextTick
+	case snap.LastErr == nil && p.Failure > p.Success:
+		snap.LastErr = recordedError(p.Error)
+	}
+}
+
+// recordedError is a failure of which only the text is known.
+type recordedError string
+
+func (e recordedError) Error() string { return string(e) }

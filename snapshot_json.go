@@ -123,9 +123,16 @@ func (s ScheduleSnapshot) MarshalJSON() ([]byte, error) {
 		Failed      int        `json:"failed"`
 		Skipped     int        `json:"skipped"`
 		LastError   string     `json:"last_error"`
+		Tick        *time.Time `json:"tick,omitempty"`
+		Attempt     int        `json:"attempt,omitempty"`
+		LastSuccess *time.Time `json:"last_success,omitempty"`
+		LastFailure *time.Time `json:"last_failure,omitempty"`
+		Failure     string     `json:"failure,omitempty"`
+		Due         *time.Time `json:"due,omitempty"`
 	}{
 		s.Name, s.Status, s.Token, s.Running, wallTime(s.Next), wallTime(s.Last), readable(s.Took), seconds(s.Took),
 		s.Runs, s.Failed, s.Skipped, errorText(s.LastErr),
+		wallTime(s.Tick.Time), s.Tick.Attempt, wallTime(s.LastSuccess), wallTime(s.LastFailure), s.Failure, wallTime(s.Due),
 	})
 }
 

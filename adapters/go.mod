@@ -14,6 +14,5 @@ require (
 require (
 	github.com/jonboulle/clockwork v0.5.0 // indirect
 	github.com/looplab/fsm v1.0.3 // indirect
-	github.com/netresearch/go-cron v0.9.1 // indirect
 	golang.org/x/sys v0.50.0 // indirect
 )

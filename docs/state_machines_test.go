@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/tables"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/schedule"
@@ -38,6 +39,7 @@ func TestStateMachines(t *testing.T) {
 	section("Lock", "A lock takes one term of a name, or one term of each of several names together. OVER is final.", lock.Table.Mermaid())
 	section("Schedule", "A schedule runs a function repeatedly while its election leads. For the election, the schedule is a task, which "+
 		"has returned when the schedule is IDLE.", schedule.Table.Mermaid())
+	section("Once", "A call of Once holds the lease of its key from RECHECKING to RECORDING.", job.Table.Mermaid())
 	section("Group", "A member of a group owns partitions while it is JOINED. It loses its seat when its session ends, and joins again. LEFT is "+
 		"final.", group.Table.Mermaid())
 
@@ -62,5 +64,6 @@ func TestTwins(t *testing.T) {
 	t.Run("election", func(t *testing.T) { tables.Check(t, election.Table) })
 	t.Run("lock", func(t *testing.T) { tables.Check(t, lock.Table) })
 	t.Run("group", func(t *testing.T) { tables.Check(t, group.Table) })
+	t.Run("once", func(t *testing.T) { tables.Check(t, job.Table) })
 	t.Run("schedule", func(t *testing.T) { tables.Check(t, schedule.Table) })
 }

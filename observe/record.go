@@ -60,5 +60,5 @@ func About(e Event) (name string, token uint64) {
 	case TickAhead:
 		return e.Name, e.Token
 	}
-	return "", 0
+	return aboutTick(e)
 }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -16,7 +16,7 @@ import (
 // notes is the state of the note that a durable schedule keeps at the store. The note is the last
 // tick that needs no run any more. It is written before the run begins, so that no later leader
 // runs the tick again. Each note has a greater version than the one before, so a late call
-// cannot replace a newer note (ADR 16).
+// cannot replace a newer note (ADR 14).
 type notes struct {
 	lastID    uint64 // id of the last call
 	callID    uint64 // id of the call that is under way or will be retried; 0 if there is none
@@ -24,7 +24,6 @@ type notes struct {
 	version   uint64 // version of the newest note that was read or sent
 	kept      Moment // the moment in the last note that the store has confirmed
 	tick      Moment // the tick that is being written; its run follows
-	skipped   int    // number of earlier ticks that the same run makes up for
 	reverting bool   // the previous note is being restored; see revertNote
 	sending   bool   // the call is under way
 	failures  int    // failed calls in a row
@@ -42,15 +41,6 @@ func (n *notes) reset() { n.callID, n.sending, n.reverting, n.failures = 0, fals
 
 // readNote reads the note of the last leader.
 func (s *schedule) readNote(ctx actor.Context) { s.callStore(ctx, backend.NoteRequest{}) }
-
-// noteTick writes a tick to the store before its run.
-func (s *schedule) noteTick(ctx actor.Context, tick Moment, skipped int) {
-	if !s.term.Valid() || !s.machine.Apply(ctx, Note) {
-		return // the term is lost, and the election is about to cancel the task
-	}
-	s.notes.tick, s.notes.skipped = tick, skipped
-	s.writeNote(ctx, tick)
-}
 
 func (s *schedule) writeNote(ctx actor.Context, m Moment) {
 	s.notes.version++
@@ -110,21 +100,12 @@ func (s *schedule) noteAnswered(ctx actor.Context, m *backend.NoteAnswer) {
 	case err != nil, !m.Held:
 		// If the term is lost, the election is about to cancel the task. If it is not, the answer came from another server, or the
 		// store had older data for a while.
-		ctx.After(s.backoff(), noteRetry{n.callID})
+		ctx.After(job.Backoff(s.MinBackoff, s.Timeout, n.failures), noteRetry{n.callID})
 		n.failures++
 	default:
 		n.callID, n.failures = 0, 0
 		s.noteConfirmed(ctx, m.Note.Text)
 	}
-}
-
-// backoff returns the pause before a retry. It doubles with each failure in a row, up to Timeout.
-func (s *schedule) backoff() time.Duration {
-	d := s.Timeout
-	if shift := min(s.notes.failures, 62); s.MinBackoff <= d>>shift { // MinBackoff<<shift could overflow
-		d = s.MinBackoff << shift
-	}
-	return d
 }
 
 // checkNote returns an error if the store has kept another note than the one that was sent. No other
@@ -133,16 +114,21 @@ func (s *schedule) backoff() time.Duration {
 func (s *schedule) checkNote(kept backend.Note) error {
 	n := &s.notes
 	if kept.Version >= maxVersion {
-		return fmt.Errorf("simba: the store has the note %q with version %d: want a version below %d; delete the note, or set its version to 1", kept.Text, kept.Version, uint64(maxVersion))
+		return fmt.Errorf("simba: the store has the note %.64q with version %d: want a version below %d; delete the note, or set its version to 1", kept.Text, kept.Version, uint64(maxVersion))
 	}
 	n.version = max(n.version, kept.Version)
-	if wanted := &n.request.Note; wanted.Version > 0 && kept != *wanted {
+	if wanted := &n.request.Note; wanted.Version > 0 && kept != *wanted && !s.mustMove(kept.Text) {
 		n.version++
-		err := fmt.Errorf("simba: the store has the note %q with version %d instead of %q with version %d", kept.Text, kept.Version, wanted.Text, wanted.Version)
+		err := fmt.Errorf("simba: the store has the note %.64q with version %d instead of %q with version %d", kept.Text, kept.Version, wanted.Text, wanted.Version)
 		wanted.Version = n.version
 		return err
 	}
 	return nil
+}
+
+// mustMove reports whether a note is a checkpoint from before the schedule's first note.
+func (s *schedule) mustMove(note string) bool {
+	return job.IsCheckpoint(note) && len(note) <= backend.MaxNote && s.Session != nil && s.machine.State() == Waiting
 }
 
 // noteConfirmed continues after a successful call.
@@ -152,11 +138,14 @@ func (s *schedule) noteConfirmed(ctx actor.Context, note string) {
 	switch {
 	case ok:
 		n.kept, s.ticks.after, s.ticks.fresh = kept, kept, false
+	case s.mustMove(note):
+		s.moveCheckpoint(ctx, note)
+		return
 	case note != "":
-		ctx.Report(fmt.Errorf("simba: replacing the note %q of %q: it is not the note of a schedule", note, s.Name))
+		ctx.Report(fmt.Errorf("simba: replacing the note %.64q of %q: it is not the note of a schedule", note, s.Name))
 	}
 	if s.machine.State() == Noting {
-		s.run(ctx, n.tick, n.skipped)
+		s.run(ctx)
 		return
 	}
 	s.checkTick(ctx)
@@ -182,6 +171,6 @@ func (s *schedule) revertNote(ctx actor.Context, reason term.Reason) {
 // leaveTerm ends the task of a term in which nothing runs.
 func (s *schedule) leaveTerm(ctx actor.Context) {
 	if s.machine.Apply(ctx, Return) {
-		s.reportTaskExited()
+		s.reportTaskExited(ctx)
 	}
 }

@@ -12,6 +12,7 @@ type Plan struct {
 	when When
 	Options
 	calendar *calendar // of a cron line
+	id       string    // see Record.Plan
 }
 
 // Options are the options of a schedule.
@@ -52,7 +53,7 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 	case every, rate:
 		if w.interval <= 0 {
 			addProblem(FieldInterval, "invalid value %v: want more than zero", w.interval)
-		} else if w.interval < minInterval {
+		} else if w.interval < minInterval && w != Every(time.Nanosecond) { // which means no pause
 			addProblem(FieldInterval, "invalid value %v: want at least %v; is the unit missing?", w.interval, minInterval)
 		}
 	case cron:
@@ -79,6 +80,7 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 	}
 	p.checkRunOptions(addProblem)
 	if len(problems) == 0 {
+		p.id = p.identify() //deterministic:ignore a hash of the times
 		return p, nil
 	}
 	errs := make([]error, len(problems))

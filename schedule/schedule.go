@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -32,6 +33,21 @@ type Config struct {
 	Sink                observe.Sink  // receives the events
 	// View receives a snapshot after each change.
 	View *atomic.Pointer[Snapshot]
+	// Progress is like View. The host can read the tick of its run there. It may be nil.
+	Progress *atomic.Pointer[Progress]
+	// Session locks the lease that has the [Record] of a durable plan, and LockSink receives the
+	// events of that lock. If Session is nil, the next leader learns only the last tick.
+	Session  actor.Ref
+	LockSink observe.Sink
+}
+
+// Progress is what a schedule knows about its runs, including those of earlier leaders.
+type Progress struct {
+	Record
+	Stalled bool // the schedule finds no next tick
+	// Monotonic says that the moments of the record are values of [actor.Instant], because the plan
+	// does not follow the wall clock.
+	Monotonic bool
 }
 
 // Snapshot is the state of a schedule at one moment. It is immutable.
@@ -66,7 +82,8 @@ func New(c Config) actor.Behavior {
 }
 
 // schedule is the actor's state. schedule.go handles messages of the election and the host,
-// ticks.go finds out when the next run is due, notes.go stores ticks of durable schedules.
+// ticks.go finds out when the next run is due, notes.go stores ticks of durable schedules,
+// attempts.go keeps the record of runs, recorder.go stores it, and resume.go continues from it.
 type schedule struct {
 	Config
 	machine  actor.Machine[State, Event]
@@ -74,6 +91,9 @@ type schedule struct {
 	election actor.Ref  // receives TaskExited when nothing runs any more; nil while idle
 	ticks    ticks
 	notes    notes
+	record   Record
+	recorder recorder
+	running  bool // the host runs the function
 	snapshot Snapshot
 	outbox   []outgoing
 }
@@ -108,6 +128,8 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.clockRead(ctx, m)
 	case *backend.NoteAnswer:
 		s.noteAnswered(ctx, m)
+	case job.Result:
+		s.recordAnswered(ctx, m)
 	case noteTimeout:
 		s.noteAnswered(ctx, &backend.NoteAnswer{ID: m.id, Err: errNoAnswer})
 	case noteRetry:
@@ -128,39 +150,41 @@ func (s *schedule) termBegan(ctx actor.Context, m election.StartTask) {
 
 // run starts one run, unless the term is not valid any more. In that case the election is about
 // to cancel the task.
-func (s *schedule) run(ctx actor.Context, tick Moment, skipped int) {
+func (s *schedule) run(ctx actor.Context) {
 	if !s.term.Valid() {
 		return
 	}
-	if !s.machine.Apply(ctx, Tick) {
+	if s.dropIfLate(ctx) || !s.machine.Apply(ctx, Tick) {
 		return
 	}
+	s.running = true
 	s.snapshot.Next, s.snapshot.Last = 0, ctx.Now()
 	s.snapshot.Runs++
-	if skipped > 0 {
+	if skipped := s.record.Skipped; skipped > 0 && s.record.Attempt == 1 {
 		s.snapshot.Skipped += skipped
 		s.Sink(observe.TicksSkipped{Name: s.Name, Token: s.term.Token(), Ticks: skipped})
 	}
-	s.Sink(observe.RunStarted{Name: s.Name, Token: s.term.Token(), Tick: int64(tick)})
+	started := observe.RunStarted{Name: s.Name, Token: s.term.Token()}
+	if s.Plan.Durable {
+		started.Tick = int64(s.record.Tick)
+	}
+	s.Sink(started)
 	s.sendLater(s.Host, election.StartTask{ReplyTo: ctx.Self(), Term: s.term})
 }
 
 // runExited handles the end of a run. A failed run does not stop the schedule.
 func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
-	if m.Term != s.term || s.notes.reverting || !s.machine.Apply(ctx, Return) {
+	if m.Term != s.term || !s.running || !s.machine.Apply(ctx, Finish) {
 		return
 	}
+	s.running = false
 	s.snapshot.Took = ctx.Now().Sub(s.snapshot.Last)
 	if m.Err != nil {
 		s.snapshot.Failed++
 		s.snapshot.LastErr = m.Err
 	}
 	s.Sink(observe.RunEnded{Name: s.Name, Token: s.term.Token(), Took: s.snapshot.Took, Err: m.Err})
-	if s.machine.State() == Idle {
-		s.reportTaskExited()
-		return
-	}
-	s.afterRun(ctx)
+	s.finish(ctx, m.Err)
 }
 
 // cancel cancels the current run. The election gets TaskExited after the run has returned (R32).
@@ -178,7 +202,13 @@ func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
 	switch {
 	case was == Waiting:
 		s.notes.reset()
-		s.reportTaskExited()
+		s.reportTaskExited(ctx)
+	case s.recorder.purpose == beginning:
+		s.leaveTerm(ctx) // the tick was not sent, so there is nothing to revert
+	case s.recorder.purpose == ending:
+		if !s.term.Valid() {
+			s.leaveTerm(ctx)
+		}
 	case was == Noting || s.notes.reverting:
 		s.revertNote(ctx, m.Reason)
 	default:
@@ -187,7 +217,8 @@ func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
 }
 
 // reportTaskExited tells the election that nothing runs any more.
-func (s *schedule) reportTaskExited() {
+func (s *schedule) reportTaskExited(ctx actor.Context) {
+	s.recorder.close(ctx)
 	s.sendLater(s.election, election.TaskExited{Term: s.term, Late: !s.term.Valid()})
 	s.term, s.election = nil, nil
 }
@@ -206,6 +237,9 @@ func (s *schedule) flushOutbox(ctx actor.Context) {
 
 // publish stores a new snapshot.
 func (s *schedule) publish() {
+	if s.Progress != nil {
+		s.Progress.Store(&Progress{s.record, s.ticks.stalled, !s.Plan.usesWallClock()})
+	}
 	if s.View == nil {
 		return
 	}
@@ -218,14 +252,11 @@ func (s *schedule) publish() {
 // progress, Abort cancels it, but cannot wait for it. Then it does not report TaskExited, so the
 // election keeps the name, because no leader is better than two.
 func (s *schedule) Abort(ctx actor.Context) {
-	switch s.machine.State() {
-	case Waiting, Noting:
-		ctx.Send(s.election, election.TaskExited{Term: s.term, Err: ErrAborted})
-	case Running, Leaving:
-		if s.notes.reverting {
-			ctx.Send(s.election, election.TaskExited{Term: s.term, Err: ErrAborted})
-			return
-		}
+	s.recorder.close(ctx)
+	switch {
+	case s.running:
 		ctx.Send(s.Host, election.CancelTask{Term: s.term, Reason: term.Stopped})
+	case s.machine.State() != Idle:
+		ctx.Send(s.election, election.TaskExited{Term: s.term, Err: ErrAborted})
 	}
 }

@@ -19,13 +19,15 @@ const (
 	// Running: the function runs.
 	Running
 	// Leaving: the term is being handed over or has ended. The cancelled run has not
-	// returned yet, or the note of a tick is being reverted.
+	// returned yet, its result is being written, or the note of a tick is being reverted.
 	Leaving
+	// Recording: the result of a run is being written to the store, if the schedule is durable.
+	Recording
 )
 
 // String returns the name that diagrams and errors use.
 func (s State) String() string {
-	return actor.NameOf([]string{"IDLE", "WAITING", "NOTING", "RUNNING", "LEAVING"}, uint8(s), "State")
+	return actor.NameOf([]string{"IDLE", "WAITING", "NOTING", "RUNNING", "LEAVING", "RECORDING"}, uint8(s), "State")
 }
 
 // Event moves the state machine of a schedule.
@@ -39,15 +41,17 @@ const (
 	Note
 	// Tick: a run begins. If the schedule is durable, the store has written the tick.
 	Tick
-	// Return: the run has returned or panicked, or no run will start.
+	// Return: the result of the run is recorded, or no run will start.
 	Return
 	// Cancel: the term is being handed over, or has ended.
 	Cancel
+	// Finish: the run has returned or panicked, or it is too late to start it.
+	Finish
 )
 
 // String returns the name that diagrams and errors use.
 func (e Event) String() string {
-	return actor.NameOf([]string{"lead", "note", "tick", "return", "cancel"}, uint8(e), "Event")
+	return actor.NameOf([]string{"lead", "note", "tick", "return", "cancel", "finish"}, uint8(e), "Event")
 }
 
 // Table is the schedule's state machine.
@@ -58,8 +62,10 @@ var Table = actor.NewTable("schedule", Idle,
 	actor.Row[State, Event]{From: []State{Noting}, On: Tick, To: Running},
 	actor.Row[State, Event]{From: []State{Noting}, On: Cancel, To: Leaving},
 	actor.Row[State, Event]{From: []State{Waiting}, On: Cancel, To: Idle},
-	actor.Row[State, Event]{From: []State{Running}, On: Return, To: Waiting},
-	actor.Row[State, Event]{From: []State{Running}, On: Cancel, To: Leaving},
+	actor.Row[State, Event]{From: []State{Waiting, Noting, Running}, On: Finish, To: Recording},
+	actor.Row[State, Event]{From: []State{Recording}, On: Return, To: Waiting},
+	actor.Row[State, Event]{From: []State{Running, Recording}, On: Cancel, To: Leaving},
 	actor.Row[State, Event]{From: []State{Leaving}, On: Cancel, To: Leaving},
+	actor.Row[State, Event]{From: []State{Leaving}, On: Finish, To: Leaving},
 	actor.Row[State, Event]{From: []State{Leaving}, On: Return, To: Idle},
 )

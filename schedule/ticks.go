@@ -18,11 +18,23 @@ type ticks struct {
 
 	at actor.Instant // the next tick of Every and Rate
 
-	notBefore     actor.Instant // end of the initial delay; durable schedules start no run before it
+	notBefore     actor.Instant // end of the initial delay or a back-off; durable schedules start no run before it
 	fresh         bool          // no earlier tick is known
 	after         Moment        // ticks up to this moment need no run any more
 	jitterFor     Moment        // the tick for which jitter was drawn
 	aheadReported bool          // an event has said that the last tick is in the future
+	stalled       bool          // an event has said that there is no next tick
+
+	termStart  actor.Instant
+	resumed    bool   // the record of the last leader was handled in this term
+	owed       Moment // a missed tick from before an edit of the times, or zero
+	wallOffset Moment // the wall clock minus the actor's clock, at the last reading
+}
+
+// wallNow estimates the wall clock from its last reading. A plan that never reads it gets the
+// actor's clock; see [Progress.Monotonic].
+func (s *schedule) wallNow(ctx actor.Context) Moment {
+	return max(s.ticks.wallOffset+Moment(ctx.Now()), 1) // zero means "never" in the record
 }
 
 // tickTimer checks the next tick. It is never stopped: a timer of an earlier generation is ignored.
@@ -40,9 +52,10 @@ func (p *Plan) usesWallClock() bool { return p.when.kind == cron || p.Durable }
 func (s *schedule) firstTick(ctx actor.Context) {
 	now := ctx.Now()
 	s.ticks.fresh, s.ticks.jitterFor, s.ticks.aheadReported = true, math.MinInt64, false
+	s.ticks.termStart, s.ticks.resumed, s.ticks.owed, s.ticks.stalled = now, false, 0, false
 	if s.Plan.Durable {
 		s.ticks.notBefore = now.Add(s.Plan.Delay)
-		s.readNote(ctx)
+		s.loadRecord(ctx)
 		return
 	}
 	s.setTick(ctx, now.Add(s.Plan.Delay))
@@ -86,14 +99,14 @@ func (s *schedule) checkTick(ctx actor.Context) {
 		s.checkLater(ctx, due.Sub(now))
 		return
 	}
-	skipped := 0
+	tick, skipped := s.ticks.at, 0
 	if s.Plan.when.kind == rate {
 		interval := s.Plan.when.interval
 		passed := now.Sub(s.ticks.at) / interval
-		skipped = int(passed)
+		tick, skipped = tick.Add(passed*interval), int(passed)
 		s.setTick(ctx, s.ticks.at.Add(passed*interval).Add(interval))
 	}
-	s.run(ctx, 0, skipped)
+	s.begin(ctx, Moment(tick), 1, skipped)
 }
 
 // readWallClock reads the wall clock and finds the next tick, on another goroutine. The answer is a
@@ -131,6 +144,7 @@ func (s *schedule) clockRead(ctx actor.Context, m clockReading) {
 		return
 	}
 	t := &s.ticks
+	t.wallOffset = m.now - Moment(ctx.Now())
 	s.reportAhead(m)
 	first := t.fresh
 	t.fresh, t.after = false, m.after
@@ -140,10 +154,33 @@ func (s *schedule) clockRead(ctx actor.Context, m clockReading) {
 		s.writeNote(ctx, m.after)
 		return
 	}
-	if m.noTick {
-		s.snapshot.Next = 0
-		ctx.After(maxSleep, tickTimer{t.generation})
-		return
+	switch r := s.record; {
+	case m.noTick:
+		s.stall(ctx)
+	case s.Plan.Durable && !t.resumed:
+		s.resume(ctx, m)
+	case r.RetryAt != 0:
+		s.begin(ctx, r.Tick, r.Attempt+1, r.Skipped)
+	default:
+		s.awaitTick(ctx, m)
+	}
+}
+
+// stall reports that there is no next tick, and checks again later: the wall clock may be wrong.
+func (s *schedule) stall(ctx actor.Context) {
+	if !s.ticks.stalled {
+		s.Sink(observe.ScheduleStalled{Name: s.Name, Token: s.term.Token()})
+	}
+	s.ticks.stalled, s.snapshot.Next = true, 0
+	ctx.After(maxSleep, tickTimer{s.ticks.generation})
+}
+
+// awaitTick starts the run of a tick of the wall clock if it is due, and otherwise waits.
+func (s *schedule) awaitTick(ctx actor.Context, m clockReading) {
+	t := &s.ticks
+	t.stalled = false
+	if t.owed != 0 && m.tick > m.now {
+		m.tick, m.last = t.owed, t.owed
 	}
 	if m.tick != t.jitterFor {
 		t.jitterFor, t.jitter = m.tick, s.drawJitter(ctx)
@@ -153,11 +190,8 @@ func (s *schedule) clockRead(ctx actor.Context, m clockReading) {
 		return
 	}
 	t.after = m.last
-	if s.Plan.Durable {
-		s.noteTick(ctx, m.last, m.missed)
-		return
-	}
-	s.run(ctx, 0, m.missed)
+	t.owed = 0
+	s.begin(ctx, m.last, 1, m.missed)
 }
 
 // clockTolerance is a difference between the wall clocks of machines that is not reported.

@@ -112,6 +112,7 @@ func (l *lifecycle) openFailed(ctx actor.Context, err error) {
 func (l *lifecycle) begin(ctx actor.Context, g backend.Grant, sentAt, deadline actor.Instant) {
 	l.machine.Apply(ctx, Opened)
 	l.id, l.deadline = g.Session, term.NewDeadline(l.Clock, deadline)
+	term.SetClient(l.deadline, l.Client)
 	l.openTries++ // only a successful renewal resets it; see reopen
 	l.firstCallID, l.shortened, l.lastErr = l.lastCallID+1, false, nil
 	l.Sink(observe.SessionOpened{Session: l.id, Remaining: l.deadline.Remaining()})

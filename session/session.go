@@ -16,7 +16,7 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
-// Config configures a session. All fields but View are required.
+// Config configures a session. All fields but View and Client are required.
 type Config struct {
 	Params Params       // valid ones, see Params.Validate
 	Label  string       // shown to people as the holder of the client's leases
@@ -25,6 +25,8 @@ type Config struct {
 	Sink   observe.Sink // receives the session's events
 	// View receives a new snapshot whenever the session's state has changed.
 	View *atomic.Pointer[Snapshot]
+	// Client is the value of [term.Client] for all terms.
+	Client any
 }
 
 // New returns the behaviour of a session.

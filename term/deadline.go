@@ -75,6 +75,7 @@ const passed = int64(actor.MinInstant)
 type Deadline struct {
 	clock   actor.Clock
 	instant atomic.Int64 // the deadline, or passed
+	client  any          // see SetClient
 }
 
 // NewDeadline returns a deadline at the given instant of clock.

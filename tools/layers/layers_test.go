@@ -17,7 +17,7 @@ func TestTable(t *testing.T) {
 
 // A new dependency of the core needs a change of this test.
 func TestCoreImportsNoDriver(t *testing.T) {
-	light := []string{"github.com/looplab/fsm", "golang.org/x/sys", "github.com/netresearch/go-cron"} // go-cron parses cron lines and has no dependencies
+	light := []string{"github.com/looplab/fsm", "golang.org/x/sys"}
 	core := map[string]bool{}
 	for _, row := range layers {
 		if !row.core {

@@ -53,7 +53,8 @@ var layers = []layer{
 	{pkg: "lock", core: true, project: "actor term observe backend session"},
 	{pkg: "group", core: true, project: "actor term observe backend session lock", tests: "backend/memory sim"},
 	{pkg: "task", core: true, project: "actor term observe backend session election"},
-	{pkg: "schedule", core: true, project: "actor term observe backend election", outside: "github.com/netresearch/go-cron"},
+	{pkg: "internal/job", core: true, project: "actor term observe backend lock", tests: ". simbatest"},
+	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job", tests: ". simbatest"},
 
 	{pkg: "fence", core: true},
 	{pkg: "fence/internal/statement", project: "fence"},
@@ -65,14 +66,14 @@ var layers = []layer{
 	{pkg: "fence/fencehttp", project: "backend fence"},
 	{pkg: "fence/fencefile", project: "fence", outside: "github.com/gofrs/flock", drivers: "golang.org/x/sys"},
 
-	{pkg: "sim", core: true, project: "actor internal/statemodel term observe backend backend/memory session election lock group task schedule"},
-	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule"},
+	{pkg: "sim", core: true, project: "actor internal/statemodel term observe backend backend/memory session election lock group task schedule internal/job"},
+	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule internal/job"},
 	{pkg: "sim/scenario", project: "actor backend session sim term"},
 	{pkg: "sim/timeline", project: "sim", tests: "sim/scenario internal/servers"},
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
-	{pkg: "docs", tests: "session election lock group schedule sim"},
-	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule"},
+	{pkg: "docs", tests: "session election lock group schedule sim internal/job"},
+	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job"},
 	{pkg: "simbatest", core: true, project: ". actor backend backend/memory group", tests: "fence"},
 	{pkg: "status", project: ". internal/redact group observe", tests: "actor simbatest"},
 	{pkg: "processes_test", tests: ". actor backend backend/postgres backend/redis backend/sqlite fence fence/fencefile internal/proxy internal/servers", drivers: "github.com/jackc/pgx/v5"},

@@ -1,0 +1,49 @@
+package job
+
+import (
+	"encoding/base64"
+	"strings"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// The completed keys of a name are spread over a fixed number of notes, because notes cannot be
+// deleted. Each note lists the fingerprints of its newest keys. All of this is a stored format.
+const (
+	// Buckets is the largest number of notes for one name.
+	Buckets = 256
+	// BucketKeys is the number of keys that one note keeps.
+	BucketKeys = (backend.MaxNote - len(bucketPrefix)) / fingerprintSize
+
+	bucketPrefix    = "once "
+	fingerprintSize = 16 // 96 bits in base64
+)
+
+// fingerprint identifies a key within its bucket. As an [Edit], it adds the key.
+type fingerprint string
+
+func fingerprintOf(key string) fingerprint {
+	sum := digest(key)
+	return fingerprint(base64.RawURLEncoding.EncodeToString(sum[:12]))
+}
+
+// find reports whether a note lists the key, and whether it is a bucket at all.
+func (f fingerprint) find(text string) (found, valid bool) {
+	list, ok := strings.CutPrefix(text, bucketPrefix)
+	if !ok || len(list)%fingerprintSize != 0 {
+		return false, text == ""
+	}
+	for ; list != ""; list = list[fingerprintSize:] {
+		if strings.HasPrefix(list, string(f)) {
+			return true, true
+		}
+	}
+	return false, true
+}
+
+// Apply implements [Edit]. A full bucket drops its oldest key.
+func (f fingerprint) Apply(old string) (string, bool) {
+	found, valid := f.find(old)
+	list := strings.TrimPrefix(old, bucketPrefix) + string(f)
+	return bucketPrefix + list[max(0, len(list)-BucketKeys*fingerprintSize):], valid && !found
+}

@@ -1,0 +1,143 @@
+package job
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/term"
+)
+
+// MaxCheckpoint is the largest size of a checkpoint, in bytes. In base64 it fits into a note.
+const MaxCheckpoint = 700
+
+// ErrUnknown means that the store has not confirmed a write, which may still have happened.
+var ErrUnknown = errors.New("simba: the outcome is unknown")
+
+// Requests to a checkpoint's actor, each sent as an [actor.Request]. It handles them in order, and
+// answers with a [Value] or an error.
+type (
+	// Load reads the checkpoint.
+	Load struct{}
+	// Save replaces the checkpoint with Value, which has at most [MaxCheckpoint] bytes.
+	Save struct{ Value Value }
+	// Value is the content of a checkpoint; it is empty if none was saved.
+	Value string
+)
+
+const checkpointPrefix = "checkpoint "
+
+// IsCheckpoint reports whether the text of a note is a checkpoint.
+func IsCheckpoint(text string) bool { return strings.HasPrefix(text, checkpointPrefix) }
+
+func hasOtherUse(text string) bool { return text != "" && !IsCheckpoint(text) }
+
+// Apply implements [Edit].
+func (s Save) Apply(old string) (string, bool) {
+	return checkpointPrefix + base64.StdEncoding.EncodeToString([]byte(s.Value)), !hasOtherUse(old)
+}
+
+func parseCheckpoint(text string) (Value, bool) {
+	value, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(text, checkpointPrefix))
+	return Value(value), err == nil && !hasOtherUse(text) && len(value) <= MaxCheckpoint
+}
+
+// NewCheckpoint returns the actor for the checkpoint of a term. Send it [Close] when the term has
+// ended. The checkpoint is the note of the term's lease. If that note has a different use, as with
+// a durable schedule, it is the note of [CheckpointName].
+func NewCheckpoint(env Env, t *term.Term) actor.Behavior { return &checkpoint{env: env, term: t} }
+
+type checkpoint struct {
+	env     Env
+	term    *term.Term
+	name    string // of the lease that has the note
+	note    actor.Ref
+	queue   []*actor.Request // the first one is under way
+	closing bool
+}
+
+// Receive handles one message.
+func (c *checkpoint) Receive(ctx actor.Context, msg actor.Message) {
+	switch m := msg.(type) {
+	case actor.Started:
+		c.open(ctx, c.term.Name())
+	case *actor.Request:
+		if c.queue = append(c.queue, m); len(c.queue) == 1 {
+			c.begin(ctx)
+		}
+	case Result:
+		c.noteAnswered(ctx, m)
+	case Close:
+		c.closing = true
+	case actor.Stopping:
+		for _, r := range c.queue {
+			ctx.Send(r.ReplyTo(), c.explain(r, errNoAnswer))
+		}
+		ctx.Send(c.note, Close{})
+		return
+	}
+	if c.closing && len(c.queue) == 0 {
+		ctx.Stop()
+	}
+}
+
+func (c *checkpoint) open(ctx actor.Context, name string) {
+	c.name = name
+	c.note = ctx.Spawn("note "+name, NewNote(NoteConfig{Env: c.env, Name: name, Guard: c.term, ReplyTo: ctx.Self()}))
+}
+
+func (c *checkpoint) begin(ctx actor.Context) {
+	edit, _ := c.queue[0].Message.(Edit) // nil for Load
+	ctx.Send(c.note, Update{Edit: edit})
+}
+
+func (c *checkpoint) noteAnswered(ctx actor.Context, m Result) {
+	if hasOtherUse(m.Text) && c.name == c.term.Name() {
+		ctx.Send(c.note, Close{})
+		c.open(ctx, CheckpointName(c.name))
+		c.begin(ctx)
+		return
+	}
+	r := c.queue[0]
+	switch value, ok := parseCheckpoint(m.Text); {
+	case m.Err != nil:
+		ctx.Send(r.ReplyTo(), c.explain(r, m.Err))
+	case !ok:
+		ctx.Send(r.ReplyTo(), fmt.Errorf("simba: the note of %q is not a valid checkpoint: %.40q", c.name, m.Text))
+	default:
+		ctx.Send(r.ReplyTo(), value)
+	}
+	if c.queue = c.queue[1:]; len(c.queue) > 0 {
+		c.begin(ctx)
+	}
+}
+
+// explain returns the caller's error for a failed request.
+func (c *checkpoint) explain(r *actor.Request, err error) error {
+	name := c.term.Name()
+	switch {
+	case isFinal(err), errors.Is(err, errWaiting):
+		return err
+	case errors.Is(err, backend.ErrExpired):
+		return &term.EndedError{Name: name, Token: c.term.Token(), Reason: term.SessionExpired}
+	case errors.Is(err, errNotHeld) && c.name == name:
+		return &term.EndedError{Name: name, Token: c.term.Token(), Reason: term.TakenOver}
+	case r.Message == Load{}:
+		return fmt.Errorf("simba: loading the checkpoint of %q: %w", name, err)
+	}
+	return SaveUnknown(name, err)
+}
+
+// SaveUnknown returns the error of a save that the store has not confirmed.
+func SaveUnknown(name string, cause error) error {
+	return fmt.Errorf("%w: saving the checkpoint of %q: %w", ErrUnknown, name, cause)
+}
+
+// isFinal reports whether no retry follows the error of a [Result].
+func isFinal(err error) bool {
+	_, ended := err.(*term.EndedError)
+	return ended || errors.Is(err, backend.ErrNoNotes)
+}

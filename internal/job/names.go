@@ -1,0 +1,45 @@
+// Package job records the progress of work in notes: the checkpoint of a name ([NewCheckpoint]) and
+// the keys that are complete ([NewOnce]). Both are actors on top of [NewNote], which schedules use
+// as well. ADR 51 has the design.
+package job
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strconv"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// RunsName returns the lease whose note has the run record of a durable schedule.
+func RunsName(name string) string { return derive(name, "runs") }
+
+// CheckpointName returns the lease whose note has the checkpoint of name, if the note of name
+// itself has a different use.
+func CheckpointName(name string) string { return derive(name, "checkpoint") }
+
+// BucketName returns the lease whose note lists key when it is complete.
+func BucketName(name, key string) string {
+	return derive(name, "once."+strconv.Itoa(int(digest(key)[sha256.Size-1])%Buckets))
+}
+
+// KeyName returns the lease that the caller holds while it works on key. It has no note, so the
+// store forgets it afterwards.
+func KeyName(name, key string) string { return derive(name, "key."+hexDigest(key)) }
+
+// derive returns a valid name for a role of name. A hash replaces the end of a long name.
+func derive(name, role string) string {
+	suffix := ":simba." + role
+	if len(name)+len(suffix) > backend.MaxName {
+		suffix += "." + hexDigest(name)
+		name = name[:backend.MaxName-len(suffix)]
+	}
+	return name + suffix
+}
+
+func digest(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text)) }
+
+func hexDigest(text string) string {
+	sum := digest(text)
+	return hex.EncodeToString(sum[:12])
+}

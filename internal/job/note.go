@@ -1,0 +1,253 @@
+package job
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/term"
+)
+
+// Env has the parts of a client that the actors of this package use. All fields are required.
+type Env struct {
+	Session, Store actor.Ref
+	Timeout        time.Duration // of one call to the store, and the longest back-off
+	MinBackoff     time.Duration
+	Sink           observe.Sink // receives the events of the locks that protect notes
+}
+
+// NoteConfig configures the actor of one note.
+type NoteConfig struct {
+	Env
+	// Name is the lease of the note. Unless it is that of Guard, the actor locks it until [Close].
+	Name string
+	// Guard is the term on whose behalf the actor works, or nil. No call begins after its end.
+	Guard *term.Term
+	// Retry repeats an update that has failed, after a back-off. Each failure still has a [Result].
+	Retry   bool
+	ReplyTo actor.Ref // receives the results
+}
+
+// Edit changes the text of a note.
+type Edit interface {
+	// Apply returns the new text, or false to keep the old one. It may be called more than once.
+	Apply(old string) (text string, write bool)
+}
+
+// Replace is an [Edit] that ignores the old text.
+type Replace string
+
+// Apply implements [Edit].
+func (r Replace) Apply(string) (string, bool) { return string(r), true }
+
+// The messages of a note's actor.
+type (
+	// Update applies Edit to the note, or reads the note if Edit is nil. It replaces an update that
+	// is under way. The answer is a [Result] with the same ID.
+	Update struct {
+		ID   uint64
+		Edit Edit
+	}
+	// Result has the Text that the store has confirmed. If Err is set, a write may have happened.
+	Result struct {
+		ID   uint64
+		Text string
+		Err  error
+	}
+	// Close ends an actor of this package, after the release of its leases.
+	Close struct{}
+
+	callTimeout struct{}
+	retryCall   struct{}
+	checkGuard  struct{}
+)
+
+var (
+	errNoAnswer = errors.New("simba: the store did not answer in time")
+	errWaiting  = errors.New("simba: still waiting for the lease")
+	errNotHeld  = errors.New("simba: the store does not list this client as the holder")
+)
+
+// maxVersion is the greatest version of a note; see [backend.Note].
+const maxVersion = 1<<53 - 1
+
+// NewNote returns an actor that reads and changes one note.
+//
+// Each write has the version after the last one that the store has shown, and a store keeps the
+// first note of a version. A write is therefore a compare-and-swap: it replaces only the text that
+// its edit has seen, however late it arrives. The first write assumes that there is no note.
+func NewNote(c NoteConfig) actor.Behavior {
+	n := &note{NoteConfig: c}
+	if c.Guard != nil && c.Guard.Name() == c.Name {
+		n.term = c.Guard
+	}
+	return n
+}
+
+type note struct {
+	NoteConfig
+	lock    actor.Ref  // nil if the actor has none
+	term    *term.Term // of Name; nil while the lock waits
+	known   backend.Note
+	closing bool
+
+	update   *Update              // nil if there is none
+	call     *backend.NoteRequest // under way, or nil
+	lastID   uint64
+	timer    actor.Timer // the timeout or the back-off of update
+	failures int         // of update
+}
+
+// Receive handles one message.
+func (n *note) Receive(ctx actor.Context, msg actor.Message) {
+	switch m := msg.(type) {
+	case Update:
+		n.update, n.failures = &m, 0
+		n.attempt(ctx)
+	case retryCall:
+		n.attempt(ctx)
+	case lock.Acquired:
+		if n.term = m.Terms[0]; n.update != nil {
+			n.attempt(ctx)
+		}
+	case *backend.NoteAnswer:
+		if n.call != nil && m.ID == n.call.ID {
+			n.answered(ctx, m)
+		}
+	case callTimeout:
+		if n.call != nil {
+			n.fail(ctx, errNoAnswer)
+		} else {
+			n.fail(ctx, fmt.Errorf("%w %q", errWaiting, n.Name))
+		}
+	case actor.Started, checkGuard:
+		n.watchGuard(ctx)
+	case actor.Exited:
+		n.lock, n.term = nil, nil
+	case Close:
+		n.endAttempt()
+		n.update, n.closing = nil, true
+		release(ctx, n.lock)
+	}
+	if n.closing && n.lock == nil {
+		ctx.Stop()
+	}
+}
+
+// watchGuard frees the lease for the next holder even if the work outlasts its term.
+func (n *note) watchGuard(ctx actor.Context) {
+	switch {
+	case n.Guard == nil, n.Guard == n.term:
+	case n.Guard.Valid():
+		ctx.After(n.Timeout, checkGuard{})
+	default:
+		release(ctx, n.lock)
+	}
+}
+
+// attempt calls the store, or waits for the lease.
+func (n *note) attempt(ctx actor.Context) {
+	n.endAttempt()
+	if n.Guard != nil && !n.Guard.Valid() {
+		n.finish(ctx, Result{Err: n.Guard.EnsureValid(0)})
+		return
+	}
+	n.timer = ctx.After(n.Timeout, callTimeout{})
+	switch {
+	case n.term != nil:
+		n.callStore(ctx)
+	case n.lock == nil:
+		n.lock = acquire(ctx, n.Session, n.Name, n.Sink)
+	}
+}
+
+func (n *note) callStore(ctx actor.Context) {
+	n.lastID++
+	n.call = &backend.NoteRequest{
+		Call:    backend.Call{ID: n.lastID, ReplyTo: ctx.Self(), Timeout: n.Timeout},
+		Session: n.term.Session(), Lease: backend.Lease{Name: n.Name, Token: n.term.Token()},
+	}
+	if text, write := n.edit(); write {
+		n.call.Note = backend.Note{Version: n.known.Version + 1, Text: text}
+	}
+	ctx.Send(n.Store, n.call)
+}
+
+func (n *note) edit() (text string, write bool) {
+	if n.update.Edit == nil {
+		return "", false
+	}
+	return n.update.Edit.Apply(n.known.Text)
+}
+
+func (n *note) answered(ctx actor.Context, m *backend.NoteAnswer) {
+	switch sent := n.call.Note; {
+	case errors.Is(m.Err, backend.ErrNoNotes):
+		n.finish(ctx, Result{Err: m.Err})
+	case m.Err != nil:
+		n.fail(ctx, m.Err)
+	case !m.Held:
+		n.fail(ctx, errNotHeld)
+	case m.Note.Version >= maxVersion, m.Note.Version < sent.Version, len(m.Note.Text) > backend.MaxNote:
+		n.fail(ctx, fmt.Errorf("simba: the note of %q has version %d and %d bytes: want a version from %d to 2^53-2 and at most %d bytes",
+			n.Name, m.Note.Version, len(m.Note.Text), sent.Version, backend.MaxNote))
+	default:
+		n.known = m.Note
+		written := sent.Version > 0 && m.Note == sent
+		if _, write := n.edit(); write && !written {
+			n.attempt(ctx)
+			return
+		}
+		n.finish(ctx, Result{Text: m.Note.Text})
+	}
+}
+
+func (n *note) fail(ctx actor.Context, err error) {
+	if !n.Retry {
+		n.finish(ctx, Result{Err: err})
+		return
+	}
+	n.endAttempt()
+	ctx.Send(n.ReplyTo, Result{ID: n.update.ID, Err: err})
+	n.timer = ctx.After(Backoff(n.MinBackoff, n.Timeout, n.failures), retryCall{})
+	n.failures++
+}
+
+func (n *note) finish(ctx actor.Context, r Result) {
+	n.endAttempt()
+	r.ID, n.update = n.update.ID, nil
+	ctx.Send(n.ReplyTo, r)
+}
+
+func (n *note) endAttempt() {
+	if n.timer != nil {
+		n.timer.Stop()
+	}
+	n.call, n.timer = nil, nil
+}
+
+// Backoff returns least, doubled for each failure, up to most.
+func Backoff(least, most time.Duration, failures int) time.Duration {
+	if shift := min(failures, 62); least <= most>>shift { // least<<shift could overflow
+		return least << shift
+	}
+	return most
+}
+
+// acquire starts a lock, which sends [lock.Acquired] when it has won, and [actor.Exited] at its end.
+func acquire(ctx actor.Context, session actor.Ref, name string, sink observe.Sink) actor.Ref {
+	ref := ctx.Spawn("lock "+name, lock.New(lock.Config{Names: []string{name}, Session: session, Sink: sink}))
+	ctx.Send(ref, actor.NewRequest(lock.Acquire{}, ctx.Self()))
+	return ref
+}
+
+// release ends a lock, unless it is nil.
+func release(ctx actor.Context, ref actor.Ref) {
+	if ref != nil {
+		ctx.Send(ref, actor.NewRequest(lock.Release{}, ctx.Self()))
+	}
+}

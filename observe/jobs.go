@@ -1,0 +1,72 @@
+package observe
+
+import "time"
+
+// Events about the ticks of schedules. Name is the name of the lease, Token the token of the term,
+// and Tick a time in nanoseconds since 1970.
+type (
+	// RunInterrupted says that a run of a durable schedule in an earlier term has no recorded result:
+	// it was cancelled, or its process died.
+	RunInterrupted struct {
+		Name    string
+		Token   uint64
+		Tick    int64
+		Attempt int // counts from 1
+	}
+	// RetryPlanned says that Attempt for a tick begins after the pause In.
+	RetryPlanned struct {
+		Name    string
+		Token   uint64
+		Tick    int64
+		Attempt int
+		In      time.Duration
+	}
+	// TickAbandoned says that none of the Attempts for a tick has succeeded, and that no more follow.
+	TickAbandoned struct {
+		Name     string
+		Token    uint64
+		Tick     int64
+		Attempts int
+	}
+	// TickMissed says that a tick has no run, because it is Late by more than the schedule allows.
+	TickMissed struct {
+		Name  string
+		Token uint64
+		Late  time.Duration
+	}
+	// ScheduleChanged says that the last leader of a durable schedule had different times. Past ticks
+	// of the new times have no run.
+	ScheduleChanged struct {
+		Name  string
+		Token uint64
+	}
+	// ScheduleStalled says that a schedule finds no next tick. It is emitted once per term.
+	ScheduleStalled struct {
+		Name  string
+		Token uint64
+	}
+	// CronAmbiguous says that dialects of cron disagree about a part of the expression When. Reading
+	// says how Simba reads it. It is emitted when the schedule is created.
+	CronAmbiguous struct{ Name, When, Reading string }
+)
+
+// aboutTick is [About] for the events of this file.
+func aboutTick(e Event) (name string, token uint64) {
+	switch e := e.(type) {
+	case RunInterrupted:
+		return e.Name, e.Token
+	case RetryPlanned:
+		return e.Name, e.Token
+	case TickAbandoned:
+		return e.Name, e.Token
+	case TickMissed:
+		return e.Name, e.Token
+	case ScheduleChanged:
+		return e.Name, e.Token
+	case ScheduleStalled:
+		return e.Name, e.Token
+	case CronAmbiguous:
+		return e.Name, 0
+	}
+	return "", 0
+}
