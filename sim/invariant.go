@@ -66,6 +66,10 @@ var (
 	FollowsPolicy         = Invariant{49, "policies are followed", "An election starts its task, pauses, steps down and stops exactly when its user or a policy asks for it."}
 	TrueAnswers           = Invariant{50, "true answers", "The answers of a lock fit its attempts. Those of the store fit its earlier grants and notes."}
 	OrderlyMember         = Invariant{51, "orderly members", "A member of a group starts only its own partitions, while it has a seat, and leaves nothing behind. Members agree on the number of partitions."}
+	SuccessIsFinal        = Invariant{52, "success is final", "No key or tick runs after its success was recorded, and a handover without faults records a success."}
+	NoFalseSuccess        = Invariant{53, "no false success", "Once returns nil only if a run of the key has succeeded and the store has recorded that."}
+	WorkFinishes          = Invariant{54, "work finishes", "Once all faults have ended, each key that is asked for and each tick of a schedule with retries is covered by a successful run."}
+	FreshCheckpoint       = Invariant{55, "fresh checkpoint", "A loaded checkpoint is never older than the last confirmed one."}
 )
 
 // Invariants returns all invariants.
@@ -77,6 +81,7 @@ func Invariants() []Invariant {
 		NameHasLeader, DroppedRenewal, QuickHandover, CallsReturn, NoUnusedLease, PartitionsOwned, ConstantCallRate, TickRunsOnce, NoTickLost, ScheduleRuns,
 		FreeAfterReturn, LockIsWon, ServedInOrder, FewCallsPerLock, NoPlaceLeft, EvenShares, FewMoves, EventsTellHistory, LikeNew, LostLeaseNoticed, PauseAfterFailure, OneTimer, KeepsRhythm,
 		TrueSnapshots, RenewsInTime, NoNeedlessWait, TrueResults, FollowsPolicy, TrueAnswers, OrderlyMember,
+		SuccessIsFinal, NoFalseSuccess, WorkFinishes, FreshCheckpoint,
 	}
 }
 

@@ -103,7 +103,8 @@ func TestMonitorChecksRhythm(t *testing.T) {
 func TestMonitorChecksRhythmOfTheWallClock(t *testing.T) {
 	at := func(clock, tick schedule.Moment) func(h *harness) {
 		return func(h *harness) {
-			readClock := h.client.AsSchedule(h.self, newPlan(t, schedule.Rate(10), schedule.Options{Durable: true}))
+			clock, tick := clock*schedule.Moment(time.Second), tick*schedule.Moment(time.Second)
+			readClock := h.client.AsSchedule(h.self, newPlan(t, schedule.Rate(10*time.Second), schedule.Options{Durable: true}))
 			readClock(clock)
 			h.handle("a tick", func(actor.Context) { h.client.EmitEvent(observe.RunStarted{Name: "x", Token: 1, Tick: int64(tick)}) })
 		}

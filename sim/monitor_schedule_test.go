@@ -106,7 +106,7 @@ func TestMonitorChecksSchedules(t *testing.T) {
 func TestMonitorChecksTicks(t *testing.T) {
 	code := sim.UserCode{
 		// The schedule itself starts its first run after the end of the test.
-		Plan: newPlan(t, schedule.Rate(10), schedule.Options{Durable: true, Delay: time.Hour}),
+		Plan: newPlan(t, schedule.Rate(10*time.Second), schedule.Options{Durable: true, Delay: time.Hour}),
 		Task: sim.RunUntilCancelled,
 	}
 	// runs reports a run of a tick, which also stands for other ticks.
@@ -115,7 +115,7 @@ func TestMonitorChecksTicks(t *testing.T) {
 		if others > 0 {
 			h.client.EmitEvent(observe.TicksSkipped{Name: "x", Token: token, Ticks: others})
 		}
-		h.client.EmitEvent(observe.RunStarted{Name: "x", Token: token, Tick: tick})
+		h.client.EmitEvent(observe.RunStarted{Name: "x", Token: token, Tick: tick * int64(time.Second)})
 	}
 	// again ends the term, and waits until the client leads with a new one.
 	again := func(h *harness, end func(e *sim.Election)) {
