@@ -53,9 +53,9 @@ func (b *bench) renew(n int, full bool) {
 // withoutStore runs the scripts for an acquisition and a release with go-redis alone.
 func (b *bench) withoutStore(n int) {
 	for range n {
-		answer, err := b.admin.EvalSha(b.ctx, acquireScript.hash, b.keys, b.id, "all", "other").Slice()
+		answer, err := b.admin.EvalSha(b.ctx, acquireScript.hash, b.keys, b.id, 0, "all", 0, "other").Slice()
 		if err == nil {
-			err = b.admin.EvalSha(b.ctx, releaseScript.hash, b.keys, b.id, "other", answer[0]).Err()
+			err = b.admin.EvalSha(b.ctx, releaseScript.hash, b.keys, b.id, 1, "other", answer[0]).Err()
 		}
 		if err != nil {
 			b.b.Fatal(err)

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,53 +11,55 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// storageFormat is the version of the keys and their contents. An incompatible change gets a new number.
-const storageFormat = "2"
-
-// checkServer returns an error if the store cannot use the server. It also connects both clients.
-func (s *Store) checkServer(ctx context.Context) error {
-	answer, err := s.do(ctx, call{script: checkScript, client: s.client, args: []any{storageFormat}})
+// checkServer returns an error if the store cannot use the server.
+func (s *Store) checkServer(ctx context.Context, asCluster bool) error {
+	answer, err := s.do(ctx, call{script: checkScript})
 	if err != nil {
-		return explainOpenError(err)
+		return explainOpenError(err, asCluster)
 	}
 	var r replyReader
-	fields := r.fields(answer, 3)
+	fields := r.fields(answer, 2)
 	if fields == nil {
 		return s.wrapErr(r.err)
 	}
-	var refused []string
-	for _, line := range r.list(fields[2]) {
-		refused = append(refused, r.text(line))
-	}
-	info, format := r.text(fields[0]), r.text(fields[1])
+	info, refused := r.text(fields[0]), r.texts(fields[1])
 	if r.err != nil {
 		return s.wrapErr(r.err)
 	}
-	if _, single := s.client.(*goredis.Client); single && infoField(info, "redis_mode") == "cluster" {
+	if !asCluster && serverMode(info) == "cluster" {
 		return s.wrapErr(ErrCluster) // this node has the slot of the namespace now, but the slot can move
 	}
-	if err := checkReport(info, format, refused); err != nil {
-		return s.wrapErr(err)
+	return s.wrapErr(checkReport(info, refused))
+}
+
+// serverMode returns "standalone" or "cluster". Valkey has its own name for the field.
+func serverMode(info string) string {
+	return cmp.Or(infoField(info, "redis_mode"), infoField(info, "server_mode"))
+}
+
+// checkFormat returns s, or closes it if it cannot use the keys of the namespace. It also opens the
+// first connection for renewals, so that the first renewal does not have to wait for it.
+func (s *Store) checkFormat(ctx context.Context) (*Store, error) {
+	if _, err := s.do(ctx, call{script: versionScript, renewal: true}); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
-	return s.connectRenewals(ctx)
+	return s, nil
 }
 
-// connectRenewals opens the first connection for renewals, so that the first renewal does not have to wait for it.
-func (s *Store) connectRenewals(ctx context.Context) error {
-	_, err := s.do(ctx, call{script: listScript, client: s.renewalClient, args: []any{"0"}})
-	return err
-}
+// errNoIdentity is the error for a server whose restarts and failovers a script cannot detect.
+var errNoIdentity = fmt.Errorf("%w: scripts cannot read master_replid with INFO, so a failover could give a lease to two clients; "+
+	"Redis Enterprise and Redis Cloud are not supported: use Redis Open Source, Valkey or a different store", ErrVersion)
 
-// checkReport returns an error if the store cannot use the server or the namespace. The arguments are the results of check.lua.
-func checkReport(info, format string, refused []string) error {
+// checkReport returns an error if the store cannot use the server. The arguments are the results of check.lua.
+func checkReport(info string, refused []string) error {
 	if err := refusedError(refused); err != nil {
 		return err
 	}
 	if version := infoField(info, "redis_version"); tooOld(version) {
 		return fmt.Errorf("%w: the server is Redis %s; want 6.2 or later", ErrVersion, version)
 	}
-	if format != storageFormat {
-		return fmt.Errorf("%w: the namespace has the format %q; want %q", ErrVersion, format, storageFormat)
+	if infoField(info, "master_replid") == "" {
+		return errNoIdentity
 	}
 	// The volatile policies evict only keys that expire, and the store has none.
 	if policy := infoField(info, "maxmemory_policy"); policy != "" && policy != "noeviction" && !strings.HasPrefix(policy, "volatile-") {
@@ -72,16 +75,19 @@ func refusedError(refused []string) error {
 	}
 	_, message, _ := strings.Cut(refused[0], ": ")
 	if err := explain(errors.New(message)); !errors.Is(err, ErrPermission) {
+		if strings.HasPrefix(refused[0], "INFO") {
+			return fmt.Errorf("%w (%w)", errNoIdentity, err)
+		}
 		return fmt.Errorf("the server refused the command %s (%w)", refused[0], err)
 	}
 	return fmt.Errorf("%w; refused commands: %s; docs/backends/redis.md lists all necessary permissions", ErrPermission, strings.Join(refused, "; "))
 }
 
 // explainOpenError adds the probable cause to the error of a server that could not run check.lua.
-func explainOpenError(err error) error {
+func explainOpenError(err error, asCluster bool) error {
 	var serverErr goredis.Error
 	switch {
-	case !errors.As(err, &serverErr):
+	case asCluster, !errors.As(err, &serverErr):
 		return err
 	case goredis.HasErrorPrefix(serverErr, "MOVED"), goredis.HasErrorPrefix(serverErr, "CLUSTERDOWN"):
 		return fmt.Errorf("%w: %w", ErrCluster, err)

@@ -12,11 +12,16 @@ func (s *store) records() (keys, sessions, leases, queues int) {
 	defer c.Close()
 	p := c.Pipeline()
 	sessionKeys, queueKeys := p.Keys(s.ctx, s.key("session:*")), p.Keys(s.ctx, s.key("queue:*"))
-	ids, names := p.ZCard(s.ctx, s.key("sessions")), p.HLen(s.ctx, s.key("leases"))
+	ids, names := p.ZCard(s.ctx, s.key("sessions")), p.HKeys(s.ctx, s.key("leases"))
 	if _, err := p.Exec(s.ctx); err != nil {
 		s.tb.Fatal(err)
 	}
-	return len(sessionKeys.Val()), int(ids.Val()), max(int(names.Val())-3, 0), len(queueKeys.Val()) // without the fields #last, #granting and #before
+	for _, name := range names.Val() {
+		if name[0] != '#' {
+			leases++
+		}
+	}
+	return len(sessionKeys.Val()), int(ids.Val()), leases, len(queueKeys.Val())
 }
 
 // Closing a session deletes its keys and notifies watches of every name.

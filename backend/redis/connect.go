@@ -1,9 +1,8 @@
 package redis
 
 import (
-	"errors"
+	"context"
 	"fmt"
-	"net/url"
 	"strconv"
 	"strings"
 
@@ -24,37 +23,46 @@ type clientConfig struct {
 	cluster  *goredis.ClusterOptions
 }
 
-// newClient returns a new client, which connects when it is first used. pool is the maximum number of its connections; with 0,
-// the options decide.
-func (config clientConfig) newClient(pool int) goredis.UniversalClient {
+// failoverAddr is the address in the options of a client from [goredis.NewFailoverClient].
+const failoverAddr = "FailoverClient"
+
+// newRouter returns a router to the master of a namespace, which connects when it is first used.
+func (config clientConfig) newRouter(lifetime context.Context, namespace string) *router {
+	r := &router{lifetime: lifetime}
 	switch {
 	case config.sentinel != nil:
-		o := *config.sentinel
-		o.MaxRetries, o.DialerRetries = noRetries, 1
-		o.ContextTimeoutEnabled = true
-		o.ReplicaOnly, o.RouteByLatency, o.RouteRandomly = false, false, false
-		o.PipelinePoolSize = disabled
-		if pool > 0 {
-			o.PoolSize, o.MinIdleConns, o.MaxActiveConns = pool, 0, 0
-		}
-		c := goredis.NewFailoverClient(&o)
-		c.AddHook(quietDial{})
-		return c
+		server, sentinel := sentinelOptions(*config.sentinel)
+		r.connect, r.verifies = connector(server, nil), true
+		r.locator = newDirectory(config.sentinel.SentinelAddrs, connector(sentinel, nil), askSentinel(config.sentinel.MasterName))
 	case config.cluster != nil:
-		o := *config.cluster
-		o.MaxRetries, o.DialerRetries = noRetries, 1
-		o.ContextTimeoutEnabled = true
-		o.ReadOnly, o.RouteByLatency, o.RouteRandomly = false, false, false
-		o.PipelinePoolSize = disabled
-		o.MaintNotificationsConfig = noMaintNotifications()
-		if pool > 0 {
-			o.PoolSize, o.MinIdleConns, o.MaxActiveConns = pool, 0, 0
+		r.connect, r.redirects = connector(nodeOptions(config.cluster), config.cluster.NewClient), true
+		if slots := config.cluster.ClusterSlots; slots != nil { // as in a FailoverClusterClient
+			r.locator, r.verifies = slotsLocator(slots, slotOf(namespace)), true
+		} else {
+			r.locator = newDirectory(config.cluster.Addrs, r.connect, askCluster(slotOf(namespace)))
 		}
-		c := goredis.NewClusterClient(&o)
-		c.OnNewNode(func(node *goredis.Client) { node.AddHook(quietDial{}) })
-		return c
+	case config.single.Addr == failoverAddr:
+		r.connect, r.locator, r.verifies = connector(*config.single, nil), dialLocator(config.single), true
 	default:
-		o := *config.single
+		r.connect = connector(*config.single, nil)
+		r.switchTo(config.single.Addr)
+	}
+	return r
+}
+
+// connectFunc returns a client of one server, which connects when it is first used. pool is the
+// maximum number of its connections; with 0, the options decide.
+type connectFunc func(addr string, pool int) *goredis.Client
+
+// connector returns a connectFunc whose clients observe deadlines and never repeat a command.
+// newClient may be nil.
+func connector(options goredis.Options, newClient func(*goredis.Options) *goredis.Client) connectFunc {
+	if newClient == nil {
+		newClient = goredis.NewClient
+	}
+	return func(addr string, pool int) *goredis.Client {
+		o := options
+		o.Addr, o.NodeAddress = addr, addr
 		o.MaxRetries, o.DialerRetries = noRetries, 1
 		o.ContextTimeoutEnabled = true
 		o.PipelinePoolSize = disabled
@@ -63,7 +71,7 @@ func (config clientConfig) newClient(pool int) goredis.UniversalClient {
 		if pool > 0 {
 			o.PoolSize, o.MinIdleConns, o.MaxActiveConns = pool, 0, 0
 		}
-		c := goredis.NewClient(&o)
+		c := newClient(&o)
 		c.AddHook(quietDial{})
 		return c
 	}
@@ -102,95 +110,4 @@ func addrWithDB(addr string, db int) string {
 		return addr
 	}
 	return addr + "/" + strconv.Itoa(db)
-}
-
-// parseURL parses a URL. With asCluster, it reads the URL of a single server as that of a cluster node. Errors contain no part of the
-// URL that could be a password.
-func parseURL(raw string, asCluster bool) (clientConfig, error) {
-	config, err := parseConfig(raw, asCluster)
-	if err != nil && maybeUnescaped(raw) {
-		return clientConfig{}, errUnescaped
-	}
-	return config, err
-}
-
-// errUnescaped is the error for a special character in the user or the password that is not escaped, the most common mistake.
-var errUnescaped = fmt.Errorf("simba: redis: %w; in the user and the password, characters other than letters and digits must be escaped, such as %%40 for @", ErrURL)
-
-// maybeUnescaped reports whether the password may contain an unescaped /, ? or #. The rest of the password and the host then look
-// like the path, a parameter or the fragment.
-func maybeUnescaped(raw string) bool {
-	u, err := url.Parse(raw)
-	return err != nil || u.User == nil && strings.Contains(u.Path+u.RawQuery+u.Fragment, "@")
-}
-
-// parseConfig does what parseURL does, but its errors do not mention unescaped characters.
-func parseConfig(raw string, asCluster bool) (clientConfig, error) {
-	u, options, err := splitURL(raw)
-	if err != nil {
-		return clientConfig{}, err
-	}
-	config := clientConfig{options: options}
-	switch q := u.Query(); {
-	case q.Has("master_name"):
-		if config.sentinel, err = goredis.ParseFailoverURL(u.String()); err == nil {
-			config.addr = config.sentinel.MasterName + " behind " + strings.Join(config.sentinel.SentinelAddrs, ",")
-		}
-	case asCluster || q.Has("addr"):
-		if database := strings.Trim(u.Path, "/"); database != "" && database != "0" {
-			err = fmt.Errorf("invalid database %q: a cluster has only the database 0", database)
-		} else if config.cluster, err = goredis.ParseClusterURL(u.String()); err == nil {
-			config.addr = strings.Join(config.cluster.Addrs, ",")
-		}
-	default:
-		if config.single, err = goredis.ParseURL(u.String()); err == nil {
-			config.addr = addrWithDB(config.single.Addr, config.single.DB)
-		}
-	}
-	if err != nil {
-		// The error of go-redis quotes only a parameter or the path, so it contains no password.
-		return clientConfig{}, fmt.Errorf("simba: redis: %w: %s", ErrURL, strings.TrimPrefix(err.Error(), "redis: "))
-	}
-	return config, nil
-}
-
-// checkHost returns an error for a URL without a host, because go-redis would connect to localhost, and for a host that go-redis
-// would ignore. The errors do not quote the URL, because it may contain a password.
-func checkHost(u *url.URL) error {
-	switch {
-	case u.Scheme != "redis" && u.Scheme != "rediss" && u.Scheme != "unix":
-		return fmt.Errorf("invalid scheme %q: want redis, rediss or unix", u.Scheme)
-	case u.Scheme == "unix" && (u.Host != "" || u.Opaque != ""):
-		return errors.New("the path of the socket must be absolute: want unix:///PATH")
-	case u.Scheme != "unix" && u.Hostname() == "":
-		return fmt.Errorf("the host is missing: want %s://HOST:PORT", u.Scheme)
-	}
-	return nil
-}
-
-// splitURL returns the URL for go-redis, and the options that Simba adds to it.
-func splitURL(raw string) (*url.URL, Options, error) {
-	u, err := url.Parse(raw)
-	if err != nil {
-		return nil, Options{}, errUnescaped
-	}
-	if err := checkHost(u); err != nil {
-		return nil, Options{}, fmt.Errorf("simba: redis: %w: %w", ErrURL, err)
-	}
-	var options Options
-	q := u.Query()
-	if q.Has("namespace") {
-		if options.Namespace = q.Get("namespace"); options.Namespace == "" {
-			return nil, Options{}, fmt.Errorf("simba: redis: %w: the parameter namespace is empty; omit it for the default %q", ErrURL, DefaultNamespace)
-		}
-	}
-	if q.Has("replicas") {
-		if options.Replicas, err = strconv.Atoi(q.Get("replicas")); err != nil {
-			return nil, Options{}, fmt.Errorf("simba: redis: %w: invalid replicas %q: want a number", ErrURL, q.Get("replicas"))
-		}
-	}
-	q.Del("namespace")
-	q.Del("replicas")
-	u.RawQuery = q.Encode()
-	return u, options, nil
 }

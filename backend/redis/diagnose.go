@@ -2,25 +2,57 @@ package redis
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 var _ backend.Diagnoser = (*Store)(nil)
 
 // Diagnose implements [backend.Diagnoser].
 func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
-	node, err := master(ctx, s.client, s.keys[0])
+	var info string
+	err := s.router.do(ctx, false, func(n *node) (err error) {
+		info, err = n.calls.Info(ctx).Result()
+		return err
+	})
 	if err != nil {
 		return nil, s.wrapErr(err)
 	}
-	info, err := node.Info(ctx).Result()
-	if err != nil {
-		return nil, s.wrapErr(err)
+	more, err := s.diagnoseSessions(ctx)
+	if err != nil && !errors.Is(err, ErrPermission) {
+		return nil, err
 	}
-	return diagnose(info, s.namespace, s.replicas), nil
+	return append(diagnose(info, s.namespace, s.replicas), more...), nil
+}
+
+// diagnoseSessions checks the lease durations of the live sessions, and the cost of renewals.
+func (s *Store) diagnoseSessions(ctx context.Context) ([]backend.Finding, error) {
+	answer, err := s.do(ctx, call{script: diagnoseScript})
+	if err != nil {
+		return nil, err
+	}
+	var r replyReader
+	fields := r.fields(answer, 2)
+	if fields == nil {
+		return nil, s.wrapErr(r.err)
+	}
+	var leases []time.Duration
+	for _, v := range r.list(fields[1]) {
+		leases = append(leases, r.duration(v))
+	}
+	findings := []backend.Finding{maxlease.Finding(s.maxLease, leases)}
+	if r.number(fields[0]) == 0 {
+		findings = append(findings, backend.Finding{
+			Check: "permissions", Status: backend.Warning, Advice: "add +hlen to the ACL of the user",
+			Text: "the user may not run HLEN: a renewal lists all leases of its session whenever one has changed",
+		})
+	}
+	return findings, s.wrapErr(r.err)
 }
 
 // diagnose checks the output of INFO. replicas is how many replicas must confirm a write.
@@ -29,8 +61,12 @@ func diagnose(info, namespace string, replicas int) []backend.Finding {
 		n, _ := strconv.ParseInt(infoField(info, name), 10, 64)
 		return n
 	}
+	server := "Redis " + infoField(info, "redis_version")
+	if version := infoField(info, "valkey_version"); version != "" {
+		server = "Valkey " + version
+	}
 	findings := []backend.Finding{
-		{Check: "server", Status: backend.OK, Text: fmt.Sprintf("Redis %s (%s), namespace %s", infoField(info, "redis_version"), infoField(info, "redis_mode"), namespace)},
+		{Check: "server", Status: backend.OK, Text: fmt.Sprintf("%s (%s), namespace %s", server, serverMode(info), namespace)},
 		{Check: "eviction", Status: backend.OK, Text: fmt.Sprintf("%s: the server does not delete leases", infoField(info, "maxmemory_policy"))},
 	}
 	memory := backend.Finding{Check: "memory", Status: backend.OK, Text: infoField(info, "used_memory_human") + " in use, without a limit"}

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -15,7 +16,7 @@ var (
 	// ErrURL means that a URL is invalid.
 	ErrURL = backend.NewError(backend.ErrURL, "invalid Redis URL")
 	// ErrNamespace means that a namespace is invalid.
-	ErrNamespace = errors.New("invalid namespace: want 1 to 128 characters of A-Z a-z 0-9 . _ : -")
+	ErrNamespace = backend.NewError(backend.ErrURL, "invalid namespace: want 1 to 128 characters of A-Z a-z 0-9 . _ : -")
 	// ErrCluster means that the server belongs to a cluster, but the client given to [New] is for a single server.
 	ErrCluster = errors.New("the server belongs to a cluster")
 	// ErrClient means that [New] does not support this type of client.
@@ -25,7 +26,7 @@ var (
 	// ErrVersion means that the version of the server, or the format of the stored keys, is not supported.
 	ErrVersion = backend.NewError(backend.ErrVersion, "unsupported version")
 	// ErrLogin means that the user or the password is wrong or missing.
-	ErrLogin = errors.New("the user or the password is wrong or missing")
+	ErrLogin = backend.NewError(backend.ErrPermission, "the user or the password is wrong or missing")
 	// ErrPermission means that the user lacks a permission that the store needs.
 	ErrPermission = backend.NewError(backend.ErrPermission, "the user lacks a permission")
 	// ErrReplica means that the server is a replica, which accepts no writes.
@@ -48,6 +49,10 @@ func (s *Store) wrapErr(err error) error {
 func explain(err error) error {
 	message := err.Error()
 	switch {
+	case strings.HasPrefix(message, versionCode):
+		return fmt.Errorf("%w: %s", ErrVersion, message[len(versionCode):])
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w; name the file of the CA in the parameter ca", err)
 	case strings.Contains(message, echoedArgs):
 		before, _, _ := strings.Cut(message, echoedArgs)
 		return redactedError(before)
@@ -60,6 +65,9 @@ func explain(err error) error {
 	}
 	return err
 }
+
+// versionCode begins the errors of lua/format.lua.
+const versionCode = "SIMBAVERSION "
 
 // echoedArgs precedes the arguments that a server repeats when it does not know a command. Those of AUTH include the password.
 const echoedArgs = ", with args beginning with"

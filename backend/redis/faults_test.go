@@ -248,7 +248,9 @@ func TestCancelDuringCall(t *testing.T) {
 				}
 			})
 		}
-		eventually(t, "two calls are running", func() bool { return busyConns(s.client)+busyConns(s.renewalClient) >= 2 })
+		eventually(t, "two calls are running", func() bool {
+			return busyConns(s.router.current.Load().calls)+busyConns(s.router.current.Load().renewals) >= 2
+		})
 		began := time.Now()
 		cancel()
 		if err := c.end(s); err != nil {
@@ -274,7 +276,7 @@ func TestCloseEndsCalls(t *testing.T) {
 		_, err := s.Acquire(s.ctx, session, []string{"name"}, backend.Each)
 		failed <- err
 	}()
-	eventually(t, "the call is running", func() bool { return busyConns(s.client) == 1 })
+	eventually(t, "the call is running", func() bool { return busyConns(s.router.current.Load().calls) == 1 })
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
@@ -315,7 +317,7 @@ func TestPoolExhausted(t *testing.T) {
 	session := s.mustOpen(waitLimit)
 	defer hang(user)()
 	token := s.mustAcquire(session, "name") // does not need a connection of the application's client
-	defer hang(s.client)()
+	defer hang(s.router.current.Load().calls)()
 	if _, err := s.Inspect(timeoutContext(t, 50*time.Millisecond), []string{"name"}); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("the test is broken: a call got a connection: %v", err)
 	}

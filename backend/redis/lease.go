@@ -15,12 +15,16 @@ var modes = map[backend.Mode]string{backend.Each: "each", backend.EachOrQueue: "
 
 // Acquire implements [backend.Driver].
 func (s *Store) Acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
-	args := make([]any, 0, len(names)+2)
-	args = append(args, session, modes[mode])
+	return s.Exchange(ctx, session, nil, names, mode)
+}
+
+// Exchange implements [backend.Exchanger].
+func (s *Store) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+	args := append(releaseArgs(session, release, len(names)+2), modes[mode], s.received.greatest(session))
 	for _, name := range names {
 		args = append(args, name)
 	}
-	answer, err := s.do(ctx, call{script: acquireScript, client: s.client, waitReplicas: true, args: args})
+	answer, err := s.do(ctx, call{script: acquireScript, waitReplicas: true, args: args})
 	if err != nil {
 		return nil, err
 	}
@@ -36,10 +40,13 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 		return nil, s.wrapErr(r.err)
 	}
 	outcomes := make([]backend.Outcome, len(names))
+	var greatest uint64
 	for i, name := range names {
 		outcomes[i] = r.outcome(name, list[i])
 		outcomes[i].Queued = outcomes[i].Holder.Held && mode == backend.EachOrQueue
+		greatest = max(greatest, outcomes[i].Token)
 	}
+	s.received.record(session, greatest)
 	return outcomes, s.wrapErr(r.err)
 }
 
@@ -49,9 +56,9 @@ func (r *replyReader) outcome(name string, v any) backend.Outcome {
 	case !free:
 		return backend.Outcome{Name: name, Holder: r.holder(name, v)}
 	case n > 0:
-		return backend.Outcome{Name: name, Won: true, Token: uint64(n)}
+		return backend.Outcome{Name: name, Won: true, Token: r.token(v)}
 	default:
-		return backend.Outcome{Name: name, Holder: backend.Holder{Name: name}, Withheld: time.Duration(-n) * time.Microsecond}
+		return backend.Outcome{Name: name, Holder: backend.Holder{Name: name}, Withheld: r.duration(-n)}
 	}
 }
 
@@ -65,25 +72,29 @@ func (r *replyReader) holder(name string, v any) backend.Holder {
 		return backend.Holder{Name: name}
 	}
 	return backend.Holder{
-		Name: name, Held: true, Session: r.text(fields[0]), Token: uint64(r.number(fields[1])),
-		Remaining: time.Duration(r.number(fields[2])) * time.Microsecond, Label: r.text(fields[3]),
+		Name: name, Held: true, Session: r.text(fields[0]), Token: r.token(fields[1]),
+		Remaining: r.duration(fields[2]), Label: r.text(fields[3]),
 	}
 }
 
 // Release implements [backend.Driver].
 func (s *Store) Release(ctx context.Context, session string, leases []backend.Lease) error {
-	args := make([]any, 0, 2*len(leases)+1)
-	args = append(args, session)
+	_, err := s.do(ctx, call{script: releaseScript, args: releaseArgs(session, leases, 0)})
+	return err
+}
+
+// releaseArgs returns the arguments of release_free.lua, with room for more.
+func releaseArgs(session string, leases []backend.Lease, more int) []any {
+	args := append(make([]any, 0, 2+2*len(leases)+more), session, len(leases))
 	for _, l := range leases {
 		args = append(args, l.Name, l.Token)
 	}
-	_, err := s.do(ctx, call{script: releaseScript, client: s.client, args: args})
-	return err
+	return args
 }
 
 // Take implements [backend.Taker].
 func (s *Store) Take(ctx context.Context, session string, from backend.Holder) (taken bool, remaining time.Duration, err error) {
-	answer, err := s.do(ctx, call{script: takeScript, client: s.client, waitReplicas: true, args: []any{session, from.Name, from.Session, from.Token}})
+	answer, err := s.do(ctx, call{script: takeScript, waitReplicas: true, args: []any{session, from.Name, from.Session, from.Token}})
 	if err != nil {
 		return false, 0, err
 	}
@@ -91,7 +102,7 @@ func (s *Store) Take(ctx context.Context, session string, from backend.Holder) (
 		return false, 0, backend.ErrExpired
 	}
 	var r replyReader
-	remaining = time.Duration(r.number(answer)) * time.Microsecond
+	remaining = r.duration(answer)
 	return remaining > 0, remaining, s.wrapErr(r.err)
 }
 
@@ -111,7 +122,7 @@ func (s *Store) inspectNames(ctx context.Context, names []string) (holders []bac
 	for i, name := range names {
 		args[i] = name
 	}
-	answer, err := s.do(ctx, call{script: inspectScript, client: s.client, args: args})
+	answer, err := s.do(ctx, call{script: inspectScript, args: args})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -131,14 +142,14 @@ func (s *Store) inspectNames(ctx context.Context, names []string) (holders []bac
 	for i, name := range names {
 		holders[i] = r.holder(name, list[i])
 	}
-	return holders, time.Duration(r.number(fields[0])) * time.Microsecond, s.wrapErr(r.err)
+	return holders, r.duration(max(r.number(fields[0]), 0)), s.wrapErr(r.err)
 }
 
 // inspectAll returns the holders of all leases, sorted by name.
 func (s *Store) inspectAll(ctx context.Context) ([]backend.Holder, error) {
 	found := make(map[string]backend.Holder)
 	for cursor := "0"; ; {
-		answer, err := s.do(ctx, call{script: listScript, client: s.client, args: []any{cursor}})
+		answer, err := s.do(ctx, call{script: listScript, args: []any{cursor}})
 		if err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -9,7 +10,7 @@ import (
 // PutNote implements [backend.NoteStore].
 func (s *Store) PutNote(ctx context.Context, session string, lease backend.Lease, note backend.Note) (kept backend.Note, held bool, err error) {
 	answer, err := s.do(ctx, call{
-		script: noteScript, client: s.client, waitReplicas: note.Version > 0,
+		script: noteScript, waitReplicas: note.Version > 0,
 		args: []any{session, lease.Name, lease.Token, note.Version, note.Text},
 	})
 	if err != nil {
@@ -26,6 +27,9 @@ func (s *Store) PutNote(ctx context.Context, session string, lease backend.Lease
 	if fields == nil {
 		return kept, false, s.wrapErr(r.err)
 	}
-	kept = backend.Note{Version: uint64(r.number(fields[0])), Text: r.text(fields[1])}
+	kept = backend.Note{Version: r.token(fields[0]), Text: r.text(fields[1])}
+	if len(kept.Text) > backend.MaxNote {
+		return backend.Note{}, false, s.wrapErr(fmt.Errorf("invalid note of %s: it has %d bytes, want at most %d", lease.Name, len(kept.Text), backend.MaxNote))
+	}
 	return kept, true, s.wrapErr(r.err)
 }

@@ -133,26 +133,26 @@ func TestVolatileEviction(t *testing.T) {
 }
 
 func TestCheckReport(t *testing.T) {
-	const healthy = "# Server\r\nredis_version:7.0.15\r\nmaxmemory_policy:noeviction\r\n"
+	const healthy = "# Server\r\nredis_version:7.0.15\r\nmaxmemory_policy:noeviction\r\nmaster_replid:a1\r\n"
 	for _, c := range []struct {
-		info, format string
-		refused      []string
-		want         error
+		info    string
+		refused []string
+		want    error
 	}{
-		{healthy, storageFormat, nil, nil},
-		{strings.Replace(healthy, "7.0.15", "6.2.0", 1), storageFormat, nil, nil},
-		{strings.Replace(healthy, "7.0.15", "10.0.0", 1), storageFormat, nil, nil},
-		{strings.Replace(healthy, "7.0.15", "6.0.16", 1), storageFormat, nil, ErrVersion},
-		{strings.Replace(healthy, "7.0.15", "5.9.9", 1), storageFormat, nil, ErrVersion},
-		{strings.Replace(healthy, "7.0.15", "unstable", 1), storageFormat, nil, nil},
-		{strings.Replace(healthy, "noeviction", "volatile-ttl", 1), storageFormat, nil, nil},
-		{strings.Replace(healthy, "noeviction", "allkeys-random", 1), storageFormat, nil, ErrEviction},
-		{healthy, "1", nil, ErrVersion},
-		{healthy, storageFormat, []string{"ZADD key: NOPERM this user has no permissions"}, ErrPermission},
-		{healthy, storageFormat, []string{"ZADD key: ERR The user executing the script can't run this command or subcommand"}, ErrPermission},
+		{healthy, nil, nil},
+		{strings.Replace(healthy, "7.0.15", "6.2.0", 1), nil, nil},
+		{strings.Replace(healthy, "7.0.15", "10.0.0", 1), nil, nil},
+		{strings.Replace(healthy, "7.0.15", "6.0.16", 1), nil, ErrVersion},
+		{strings.Replace(healthy, "7.0.15", "5.9.9", 1), nil, ErrVersion},
+		{strings.Replace(healthy, "7.0.15", "unstable", 1), nil, nil},
+		{strings.Replace(healthy, "noeviction", "volatile-ttl", 1), nil, nil},
+		{strings.Replace(healthy, "noeviction", "allkeys-random", 1), nil, ErrEviction},
+		{strings.Replace(healthy, "master_replid", "other", 1), nil, ErrVersion},
+		{healthy, []string{"ZADD key: NOPERM this user has no permissions"}, ErrPermission},
+		{healthy, []string{"ZADD key: ERR The user executing the script can't run this command or subcommand"}, ErrPermission},
 	} {
-		if err := checkReport(c.info, c.format, c.refused); !errors.Is(err, c.want) {
-			t.Errorf("%q, %q, %q: got %v, want %v", c.info, c.format, c.refused, err, c.want)
+		if err := checkReport(c.info, c.refused); !errors.Is(err, c.want) {
+			t.Errorf("%q, %q: got %v, want %v", c.info, c.refused, err, c.want)
 		}
 	}
 }

@@ -196,7 +196,7 @@ func TestFreeNamesLeaveNoRecords(t *testing.T) {
 	if keys != 1 || sessions != 1 || leases+queues > 0 {
 		t.Errorf("%d keys of sessions, %d sessions, %d leases and %d queues are left", keys, sessions, leases, queues)
 	}
-	if n := rawClient(t, shared.For(t)).HLen(s.ctx, s.key("session:"+session)).Val(); n > 3 {
+	if n := rawClient(t, shared.For(t)).HLen(s.ctx, s.key("session:"+session)).Val(); n > 4 { // #duration, #label, #limit and #newest
 		t.Errorf("the session has %d fields", n)
 	}
 }

@@ -17,21 +17,33 @@ import (
 var sources embed.FS
 
 // script is a Lua script, which the server runs as one atomic step.
-type script struct{ source, hash string }
+type script struct {
+	source, hash string
+	readOnly     bool // it works without the permission to write
+}
 
 var (
-	checkScript   = loadScript("prelude", "grant", "functions", "check")
-	openScript    = loadScript("prelude", "grant", "functions", "open")
-	renewScript   = loadScript("prelude", "grant", "functions", "renew")
-	acquireScript = loadScript("prelude", "grant", "acquire_free", "functions", "acquire")
-	releaseScript = loadScript("prelude", "release_free", "grant", "functions", "release")
-	noteScript    = loadScript("prelude", "grant", "functions", "note")
-	closeScript   = loadScript("prelude", "grant", "functions", "close")
-	inspectScript = loadScript("prelude", "grant", "functions", "inspect")
-	listScript    = loadScript("prelude", "grant", "functions", "list")
-	takeScript    = loadScript("prelude", "grant", "functions", "take")
-	migrateScript = loadScript("prelude", "grant", "functions", "migrate")
+	checkScript    = loadScript("prelude", "grant", "functions", "check").forReaders()
+	openScript     = loadScript("prelude", "grant", "functions", "format", "open")
+	renewScript    = loadScript("prelude", "grant", "functions", "renew")
+	acquireScript  = loadScript("prelude", "release_free", "grant", "acquire_free", "functions", "release", "acquire")
+	releaseScript  = loadScript("prelude", "release_free", "grant", "functions", "release")
+	noteScript     = loadScript("prelude", "grant", "functions", "note")
+	closeScript    = loadScript("prelude", "grant", "functions", "close")
+	inspectScript  = loadScript("prelude", "grant", "functions", "inspect").forReaders()
+	listScript     = loadScript("prelude", "grant", "functions", "list").forReaders()
+	takeScript     = loadScript("prelude", "grant", "functions", "take")
+	migrateScript  = loadScript("prelude", "grant", "functions", "format", "migrate")
+	convertScript  = loadScript("prelude", "grant", "functions", "format", "convert")
+	versionScript  = loadScript("prelude", "grant", "functions", "format", "version").forReaders()
+	diagnoseScript = loadScript("prelude", "grant", "diagnose").forReaders()
 )
+
+// forReaders marks a script that works without the permission to write.
+func (sc *script) forReaders() *script {
+	sc.readOnly = true
+	return sc
+}
 
 // loadScript joins files of the folder lua to one script.
 func loadScript(files ...string) *script {
@@ -40,7 +52,7 @@ func loadScript(files ...string) *script {
 		source.WriteString(readSource(name))
 	}
 	hash := sha1.Sum([]byte(source.String()))
-	return &script{source.String(), hex.EncodeToString(hash[:])}
+	return &script{source: source.String(), hash: hex.EncodeToString(hash[:])}
 }
 
 func readSource(name string) string {
@@ -53,58 +65,47 @@ func readSource(name string) string {
 
 // run runs the script by its hash. If the server does not know the hash, because it was restarted or its scripts were flushed,
 // run sends the source.
-func (sc *script) run(ctx context.Context, c goredis.UniversalClient, keys []string, args []any) (any, error) {
+func (sc *script) run(ctx context.Context, c *goredis.Client, keys []string, args []any) (any, error) {
 	answer, err := eval(ctx, c, "evalsha", sc.hash, keys, args)
 	if goredis.HasErrorPrefix(err, "NOSCRIPT") {
 		answer, err = eval(ctx, c, "eval", sc.source, keys, args)
 	}
+	if sc.readOnly && goredis.HasErrorPrefix(err, "NOPERM") { // EVAL needs the right to write its keys
+		answer, readErr := eval(ctx, c, "eval_ro", sc.source, keys, args)
+		if !goredis.HasErrorPrefix(readErr, "NOPERM") && !goredis.HasErrorPrefix(readErr, "unknown command") {
+			return answer, readErr
+		}
+	}
 	return answer, err
 }
 
-// eval sends one command that runs a script. A cluster client repeats the command only if a node has refused it because
-// another node has the keys.
-func eval(ctx context.Context, c goredis.UniversalClient, command, script string, keys []string, args []any) (any, error) {
+// eval sends one command that runs a script.
+func eval(ctx context.Context, c *goredis.Client, command, script string, keys []string, args []any) (any, error) {
 	all := make([]any, 0, 3+len(keys)+len(args))
 	all = append(all, command, script, len(keys))
 	for _, key := range keys {
 		all = append(all, key)
 	}
-	cmd := noRetryCmd{goredis.NewCmd(ctx, append(all, args...)...)}
-	cmd.SetFirstKeyPos(3)
-	c.Process(ctx, cmd) // the error is also in cmd
-	return cmd.Result()
+	return c.Do(ctx, append(all, args...)...).Result()
 }
-
-// noRetryCmd is a command that go-redis does not repeat when the outcome is unknown.
-type noRetryCmd struct{ *goredis.Cmd }
-
-// NoRetry implements [goredis.Cmder].
-func (noRetryCmd) NoRetry() bool { return true }
 
 // replicaTimeout limits how long a write waits for the confirmation of replicas.
 const replicaTimeout = time.Second
 
 // runConfirmed runs the script and waits until the given number of replicas has received its writes. Both commands use one
 // connection, because WAIT only covers the writes of its own connection.
-func (sc *script) runConfirmed(ctx context.Context, c goredis.UniversalClient, replicas int, keys []string, args []any) (any, error) {
-	node, err := master(ctx, c, keys[0])
-	if err != nil {
-		return nil, err
-	}
-	p := node.Pipeline()
+func (sc *script) runConfirmed(ctx context.Context, c *goredis.Client, replicas int, keys []string, args []any) (any, error) {
+	p := c.Pipeline()
 	answer := p.EvalSha(ctx, sc.hash, keys, args...)
 	confirmed := p.Do(ctx, "wait", replicas, replicaTimeout.Milliseconds())
 	p.Exec(ctx) // the errors are also in the commands
 	if goredis.HasErrorPrefix(answer.Err(), "NOSCRIPT") {
-		p = node.Pipeline()
+		p = c.Pipeline()
 		answer = p.Eval(ctx, sc.source, keys, args...)
 		confirmed = p.Do(ctx, "wait", replicas, replicaTimeout.Milliseconds())
 		p.Exec(ctx)
 	}
 	if err := answer.Err(); err != nil {
-		if cluster, ok := c.(*goredis.ClusterClient); ok {
-			cluster.ReloadState(ctx) // the slot may have moved to another node
-		}
 		return nil, err
 	}
 	n, err := confirmed.Int64()
@@ -117,18 +118,11 @@ func (sc *script) runConfirmed(ctx context.Context, c goredis.UniversalClient, r
 	return answer.Val(), nil
 }
 
-// master returns a client for the node that has the key.
-func master(ctx context.Context, c goredis.UniversalClient, key string) (goredis.UniversalClient, error) {
-	if cluster, ok := c.(*goredis.ClusterClient); ok {
-		return cluster.MasterForKey(ctx, key)
-	}
-	return c, nil
-}
-
 // call is one execution of a script.
 type call struct {
 	script       *script
-	client       goredis.UniversalClient
+	renewal      bool // use the connections for renewals
+	extends      bool // the answer extends the deadline of a session
 	waitReplicas bool // wait for the replicas that the options ask for
 	args         []any
 }
@@ -148,16 +142,24 @@ func (s *Store) do(ctx context.Context, c call) (any, error) {
 		return nil, s.wrapErr(fmt.Errorf("not done: %w", context.Cause(ctx)))
 	}
 	var answer any
-	if c.waitReplicas && s.replicas > 0 {
-		answer, err = c.script.runConfirmed(ctx, c.client, s.replicas, s.keys, c.args)
-	} else {
-		answer, err = c.script.run(ctx, c.client, s.keys, c.args)
-	}
+	err = s.router.do(ctx, c.extends, func(n *node) (err error) {
+		client := n.calls
+		if c.renewal {
+			client = n.renewals
+		}
+		if c.waitReplicas && s.replicas > 0 {
+			answer, err = c.script.runConfirmed(ctx, client, s.replicas, s.keys, c.args)
+		} else {
+			answer, err = c.script.run(ctx, client, s.keys, c.args)
+		}
+		if errors.Is(err, goredis.Nil) {
+			return nil
+		}
+		return err
+	})
 	switch {
 	case err == nil:
 		return answer, nil
-	case errors.Is(err, goredis.Nil):
-		return nil, nil
 	case s.lifetime.Err() != nil:
 		return nil, s.wrapErr(fmt.Errorf("%w (%w)", ErrClosed, err))
 	}

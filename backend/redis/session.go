@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // Open implements [backend.Driver].
@@ -17,19 +18,20 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	if granted <= 0 {
 		return backend.Grant{}, s.wrapErr(fmt.Errorf("invalid lease duration %v: want at least 1µs", lease))
 	}
+	if err := maxlease.Check(lease, s.maxLease); err != nil {
+		return backend.Grant{}, s.wrapErr(err)
+	}
 	id := cryptorand.Text() // R3: 128 random bits
-	answer, err := s.do(ctx, call{script: openScript, client: s.client, waitReplicas: true, args: []any{id, granted.Microseconds(), label}})
+	answer, err := s.do(ctx, call{script: openScript, extends: true, waitReplicas: true, args: []any{id, granted.Microseconds(), label, s.maxLease.Microseconds()}})
 	if err != nil {
 		return backend.Grant{}, err
 	}
 	var r replyReader
-	var ended []string
-	for _, id := range r.list(answer) {
-		ended = append(ended, r.text(id))
-	}
+	ended := r.texts(answer)
 	if r.err != nil {
 		return backend.Grant{}, s.wrapErr(r.err)
 	}
+	s.received.begin(id)
 	s.cleanUpSessions(ended)
 	return backend.Grant{Session: id, Remaining: granted}, nil
 }
@@ -37,27 +39,31 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 // Renew implements [backend.Driver].
 func (s *Store) Renew(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
 	answer, err := s.do(ctx, call{
-		script: renewScript, client: s.renewalClient, waitReplicas: true,
-		args: []any{session, known, full, 1 + rand.Int64N(math.MaxInt64)},
+		script: renewScript, renewal: true, extends: true, waitReplicas: true,
+		args: []any{session, known, full, 1 + rand.Int64N(math.MaxInt64), s.received.greatest(session), backend.SmallSession},
 	})
 	if err != nil {
 		return backend.Renewal{}, err
 	}
 	if answer == nil {
+		s.received.end(session)
 		return backend.Renewal{}, backend.ErrExpired // R2
 	}
 	var r replyReader
-	fields := r.fields(answer, 2)
+	fields := r.fields(answer, 3)
 	if r.err != nil {
 		return backend.Renewal{}, s.wrapErr(r.err)
 	}
 	renewal := backend.Renewal{
-		Remaining: time.Duration(r.number(fields[0])) * time.Microsecond,
+		Remaining: r.duration(fields[0]),
 		Revision:  uint64(r.number(fields[1])),
-		Complete:  len(fields) > 2,
+		Complete:  len(fields) > 3,
+	}
+	if count := r.number(fields[2]); count >= 0 {
+		renewal.Tracked, renewal.Count = true, int(count)
 	}
 	if renewal.Complete {
-		renewal.Leases = r.leases(fields[2])
+		renewal.Leases = r.leases(fields[3])
 	}
 	return renewal, s.wrapErr(r.err)
 }
@@ -67,7 +73,7 @@ func (r *replyReader) leases(v any) []backend.Lease {
 	list := r.list(v)
 	leases := make([]backend.Lease, 0, len(list)/2)
 	for i := 0; i+1 < len(list); i += 2 {
-		leases = append(leases, backend.Lease{Name: r.text(list[i]), Token: uint64(r.number(list[i+1]))})
+		leases = append(leases, backend.Lease{Name: r.text(list[i]), Token: r.token(list[i+1])})
 	}
 	return leases
 }
@@ -96,7 +102,8 @@ func (s *Store) finishClosing(ctx context.Context, session, cursor string) {
 
 // closeStep runs close.lua once. It returns the cursor for the next call, "0" at the end.
 func (s *Store) closeStep(ctx context.Context, session, cursor string) (next string, err error) {
-	answer, err := s.do(ctx, call{script: closeScript, client: s.client, args: []any{session, cursor}})
+	s.received.end(session)
+	answer, err := s.do(ctx, call{script: closeScript, args: []any{session, cursor}})
 	if err != nil {
 		return "", err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // Store stores the leases of one namespace. It is safe for concurrent use, and all clients of a process can share one.
@@ -26,11 +27,12 @@ type Store struct {
 	namespace    string
 	keys         []string // the keys that every script gets; see lua/prelude.lua
 	replicas     int
+	maxLease     time.Duration
 	pingInterval time.Duration // the constant pingInterval, except in tests
 	pingTimeout  time.Duration // the constant pingTimeout, except in tests
 
-	client        goredis.UniversalClient
-	renewalClient goredis.UniversalClient // has its own connections, so that other calls cannot delay renewals
+	router   *router
+	received receivedTokens
 
 	lifetime context.Context // cancelled by Close
 	cancel   context.CancelFunc
@@ -44,11 +46,13 @@ type Store struct {
 }
 
 var (
-	_ backend.Store     = (*Store)(nil)
-	_ backend.Driver    = (*Store)(nil)
-	_ backend.Watcher   = (*Store)(nil)
-	_ backend.NoteStore = (*Store)(nil)
-	_ backend.Taker     = (*Store)(nil)
+	_ backend.Store      = (*Store)(nil)
+	_ backend.Driver     = (*Store)(nil)
+	_ backend.Watcher    = (*Store)(nil)
+	_ backend.NoteStore  = (*Store)(nil)
+	_ backend.TokenClock = (*Store)(nil)
+	_ backend.Exchanger  = (*Store)(nil)
+	_ backend.Taker      = (*Store)(nil)
 )
 
 // Options configure a store that [New] opens. The zero value is ready to use.
@@ -61,6 +65,10 @@ type Options struct {
 	// lost. This makes it less likely that a failover loses writes; it is not consensus. The default is 0: the store does not
 	// wait for replicas.
 	Replicas int
+	// MaxLease is the longest lease duration of all clients of the namespace. The store refuses
+	// longer leases, and a server that may have lost data withholds grants for this long. Set it in
+	// every client if their durations differ. The default is 0: no limit.
+	MaxLease time.Duration
 }
 
 // Open opens a namespace of the server at a URL. The URL has the form that go-redis reads:
@@ -70,12 +78,22 @@ type Options struct {
 //	redis://host:26379/0?master_name=mymaster&addr=host2:26379    behind Sentinel
 //	redis://host:7000?addr=host2:7000&addr=host3:7000             a cluster
 //
-// The URL accepts the parameters of go-redis, and also namespace and replicas, as in [Options]. The parameters addr of a cluster
-// are optional: Open detects that a server belongs to a cluster.
+// The URL accepts the parameters of go-redis; namespace, replicas and max_lease, as in [Options];
+// and for TLS the files ca, cert and key. The parameters addr of a cluster are optional: Open
+// detects that a server belongs to a cluster.
 //
 // Open connects and checks that the server can be used. ctx limits only this check. Errors match [ErrURL], [ErrEviction],
 // [ErrPermission] and the others of this package, and never contain the password.
 func Open(ctx context.Context, url string) (*Store, error) {
+	s, err := openURL(ctx, url)
+	if err != nil {
+		return nil, err
+	}
+	return s.checkFormat(ctx)
+}
+
+// openURL does what Open does, but accepts keys of any format.
+func openURL(ctx context.Context, url string) (*Store, error) {
 	config, err := parseURL(url, false)
 	if err != nil {
 		return nil, err
@@ -106,7 +124,10 @@ func New(ctx context.Context, client goredis.UniversalClient, options Options) (
 	if errors.Is(err, ErrCluster) {
 		return nil, fmt.Errorf("%w; use a redis.ClusterClient", err)
 	}
-	return s, err
+	if err != nil {
+		return nil, err
+	}
+	return s.checkFormat(ctx)
 }
 
 func open(ctx context.Context, config clientConfig) (*Store, error) {
@@ -119,16 +140,20 @@ func open(ctx context.Context, config clientConfig) (*Store, error) {
 		return nil, fmt.Errorf("simba: redis: %w; got %q: %s", ErrNamespace, nameErr.Name, nameErr.Why)
 	}
 	if config.options.Replicas < 0 {
-		return nil, fmt.Errorf("simba: redis: invalid number of replicas %d: want 0 or more", config.options.Replicas)
+		return nil, backend.NewError(ErrURL, fmt.Sprintf("simba: redis: invalid number of replicas %d: want 0 or more", config.options.Replicas))
+	}
+	if err := maxlease.Validate(config.options.MaxLease); err != nil {
+		return nil, backend.NewError(ErrURL, "simba: redis: "+err.Error())
 	}
 	s := &Store{
 		addr: config.addr, namespace: namespace, replicas: config.options.Replicas,
 		pingInterval: pingInterval, pingTimeout: pingTimeout,
-		client: config.newClient(0), renewalClient: config.newClient(renewalConns),
+		maxLease: config.options.MaxLease,
 	}
 	s.keys = []string{s.key(""), s.key("leases")}
 	s.lifetime, s.cancel = context.WithCancel(context.Background())
-	if err := s.checkServer(ctx); err != nil {
+	s.router = config.newRouter(s.lifetime, namespace)
+	if err := s.checkServer(ctx, config.cluster != nil); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -144,39 +169,17 @@ func (s *Store) key(name string) string { return "{" + s.namespace + "}:" + name
 // leaseChannel returns the channel that announces that a lease is free.
 func (s *Store) leaseChannel(name string) string { return s.key("leases:" + name) }
 
+// handoverChannel returns the channel that announces that a lease has passed to another session.
+func (s *Store) handoverChannel(name string) string { return s.key("handover:" + name) }
+
 // sessionChannel returns the channel that announces the leases that a session gets from queues.
 func (s *Store) sessionChannel(session string) string { return s.key("session:" + session) }
 
 // Behavior implements [backend.Store].
-func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
+func (s *Store) Behavior() actor.Behavior { return backend.ServeExchanger(s) }
 
-// Migrate declares that the namespace is new, so that the server grants leases at once. Without it, a server that sees a
-// namespace for the first time grants nothing for one lease duration, because another server may have granted leases before.
-//
-// Migrate is safe if, within the last lease duration, no client of the namespace was connected to another server, or to this
-// server before its data were deleted. If the namespace had sessions when this server first saw it, as after a restart with its
-// data or after a failover, Migrate changes nothing and returns [ErrInherited]. If the server already grants leases, Migrate does
-// nothing.
-func (s *Store) Migrate(ctx context.Context) error {
-	answer, err := s.do(ctx, call{script: migrateScript, client: s.client})
-	if err != nil {
-		return err
-	}
-	if answer == nil {
-		return nil // the server grants leases now
-	}
-	var r replyReader
-	fields := r.fields(answer, 2)
-	if fields == nil {
-		return s.wrapErr(r.err)
-	}
-	sessions := r.number(fields[0])
-	wait := time.Duration(r.number(fields[1])) * time.Microsecond
-	if r.err != nil {
-		return s.wrapErr(r.err)
-	}
-	return s.wrapErr(fmt.Errorf("%w: namespace %q has %d old sessions; the server grants leases again in %v", ErrInherited, s.namespace, sessions, wait.Round(time.Second)))
-}
+// TokensAreTimes implements [backend.TokenClock].
+func (s *Store) TokensAreTimes() bool { return true }
 
 // Close closes all connections and waits for all goroutines of the store. Running calls return [ErrClosed]. Open sessions
 // are not closed; they expire. Further calls of Close return the result of the first one.
@@ -186,7 +189,7 @@ func (s *Store) Close() error {
 		s.closed = true
 		s.mu.Unlock()
 		s.cancel()
-		s.closeErr = s.wrapErr(errors.Join(s.client.Close(), s.renewalClient.Close()))
+		s.closeErr = s.wrapErr(s.router.close())
 		s.running.Wait()
 	})
 	return s.closeErr

@@ -447,6 +447,7 @@ func TestTLS(t *testing.T) {
 
 	expectError(t, tryOpen(t, url), addr, "certificate")
 
+	openStore(t, url+"&ca="+cert).mustOpen(waitLimit)
 	s := openStore(t, url+"&skip_verify=true")
 	s.mustRenew(s.mustOpen(waitLimit))
 

@@ -51,6 +51,9 @@ type watch struct {
 
 	toInspect map[string]bool      // names to inspect as soon as sessionConfirmed is true
 	vacantAt  map[string]time.Time // when a name becomes vacant, unless its owner renews
+	firstDue  time.Time            // not after any time in vacantAt; zero if nothing is due
+
+	observed map[string]bool // names whose handover channel has a subscription
 }
 
 // Watch implements [backend.Watcher].
@@ -66,8 +69,8 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 	w := &watch{
 		store: s, set: set, vacated: vacated,
 		subscribed: make(chan string, 100), readErr: make(chan error, 1),
-		sessionConfirmed: true,
-		names:            make(map[string]bool), toInspect: make(map[string]bool), vacantAt: make(map[string]time.Time),
+		sessionConfirmed: true, observed: make(map[string]bool),
+		names: make(map[string]bool), toInspect: make(map[string]bool), vacantAt: make(map[string]time.Time),
 	}
 	err = w.run(watchCtx)
 	cancel()
@@ -78,6 +81,7 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 	case s.lifetime.Err() != nil:
 		return s.wrapErr(ErrClosed)
 	}
+	s.router.failed.Store(true)
 	return err
 }
 
@@ -125,6 +129,10 @@ func (w *watch) subscribe(ctx context.Context, joined []string) error {
 		} else if confirmed {
 			w.toInspect[name] = true
 		}
+		if w.set.Observed(name) { // the server also confirms a repeated subscription
+			w.observed[name] = true
+			channels = append(channels, w.store.handoverChannel(name))
+		}
 	}
 	before := w.session
 	if w.session = w.set.Session(); w.session != before { // all names have joined the set again
@@ -135,7 +143,11 @@ func (w *watch) subscribe(ctx context.Context, joined []string) error {
 	}
 	first := w.sub == nil
 	if first {
-		w.sub = w.store.client.Subscribe(ctx) // connects with the first channel
+		n, err := w.store.router.master(ctx, false)
+		if err != nil {
+			return w.store.wrapErr(err)
+		}
+		w.sub = n.calls.Subscribe(ctx) // connects with the first channel
 	}
 	for channels := range slices.Chunk(channels, backend.MaxBatch) {
 		if err := w.sub.Subscribe(ctx, channels...); err != nil {
@@ -162,6 +174,9 @@ func (w *watch) confirm(channel string) {
 		}
 		return
 	}
+	if w.reportHandover(channel) { // one may have happened before the subscription
+		return
+	}
 	name, ok := w.leaseOf(channel)
 	if _, subscribed := w.names[name]; ok && subscribed {
 		w.names[name] = true
@@ -177,6 +192,10 @@ func (w *watch) unsubscribe(ctx context.Context) error {
 	var channels []string
 	for name := range w.names {
 		if !w.set.Has(name) {
+			if w.observed[name] {
+				delete(w.observed, name)
+				channels = append(channels, w.store.handoverChannel(name))
+			}
 			delete(w.names, name)
 			delete(w.vacantAt, name)
 			channels = append(channels, w.store.leaseChannel(name))
@@ -207,12 +226,17 @@ func (w *watch) readMessages(ctx context.Context) {
 		pinged = false
 		switch m := m.(type) {
 		case *goredis.Message:
+			if w.reportHandover(m.Channel) {
+				continue
+			}
 			name, free := w.leaseOf(m.Channel)
 			if !free { // the session has got a lease from a queue
 				l := parseGranted(m.Payload)
 				name = l.Name
+				session := strings.TrimPrefix(m.Channel, w.store.sessionChannel(""))
+				w.store.received.record(session, l.Token)
 				// If replicas must confirm the lease, the client asks for it, which waits for them.
-				if w.store.replicas == 0 && w.set.Granted(strings.TrimPrefix(m.Channel, w.store.sessionChannel("")), l) {
+				if w.store.replicas == 0 && w.set.Granted(session, l) {
 					continue
 				}
 			}
@@ -232,10 +256,22 @@ func (w *watch) readMessages(ctx context.Context) {
 	}
 }
 
+// reportHandover reports the name of a handover channel, and returns false for other channels.
+func (w *watch) reportHandover(channel string) bool {
+	name, ok := strings.CutPrefix(channel, w.store.handoverChannel(""))
+	if ok && w.set.Observed(name) {
+		w.vacated(name)
+	}
+	return ok
+}
+
 // parseGranted returns the lease in a message of a session's channel, which is "NAME TOKEN".
 func parseGranted(payload string) backend.Lease {
 	name, token, _ := strings.Cut(payload, " ")
-	n, _ := strconv.ParseUint(token, 10, 64) // with the token 0, the client asks for the lease
+	n, err := strconv.ParseUint(token, 10, 64)
+	if err != nil || n > backend.MaxToken {
+		n = 0 // the client then asks for the lease
+	}
 	return backend.Lease{Name: name, Token: n}
 }
 
@@ -282,7 +318,9 @@ func (w *watch) inspect(ctx context.Context) error {
 			names = append(names, name)
 		}
 	}
-	clear(w.toInspect)
+	if len(w.toInspect) > 0 {
+		w.toInspect = make(map[string]bool) // a cleared map stays as slow to iterate as it was
+	}
 	for names := range slices.Chunk(names, backend.MaxBatch) {
 		holders, withheld, err := w.store.inspectNames(ctx, names)
 		if err != nil {
@@ -295,9 +333,9 @@ func (w *watch) inspect(ctx context.Context) error {
 			case h.Held && h.Session == w.session:
 				available = append(available, h.Name)
 			case h.Held:
-				w.vacantAt[h.Name] = now.Add(h.Remaining)
+				w.expect(h.Name, now.Add(h.Remaining))
 			case withheld > 0:
-				w.vacantAt[h.Name] = now.Add(withheld)
+				w.expect(h.Name, now.Add(withheld))
 			default:
 				available = append(available, h.Name)
 			}
@@ -311,19 +349,29 @@ func (w *watch) inspect(ctx context.Context) error {
 
 // untilNextDue returns the time until the first name in vacantAt is due.
 func (w *watch) untilNextDue() time.Duration {
-	first := time.Duration(math.MaxInt64)
-	for _, at := range w.vacantAt {
-		first = min(first, time.Until(at)+expiryDelay)
+	if w.firstDue.IsZero() {
+		return math.MaxInt64
 	}
-	return max(first, 0)
+	return max(time.Until(w.firstDue.Add(expiryDelay)), 0)
+}
+
+// expect records when a name becomes vacant.
+func (w *watch) expect(name string, at time.Time) {
+	w.vacantAt[name] = at
+	if w.firstDue.IsZero() || at.Before(w.firstDue) {
+		w.firstDue = at
+	}
 }
 
 // markDue adds names to toInspect if they should be vacant by now.
 func (w *watch) markDue() {
 	now := time.Now()
+	w.firstDue = time.Time{}
 	for name, at := range w.vacantAt {
 		if at.Before(now) {
 			w.toInspect[name] = true
+		} else {
+			w.expect(name, at)
 		}
 	}
 }

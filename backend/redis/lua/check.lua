@@ -1,20 +1,32 @@
 -- Tries each command that the other scripts use, so that missing permissions are found when the store is opened. The commands
 -- do not change sessions or leases.
--- ARGV: format of the keys.
--- Returns the output of INFO, the format that the namespace has, and a list of refused commands with their errors.
+-- Returns the output of INFO, and a list of refused commands with their errors. The list omits writes
+-- if the user may not write at all: such a user can still inspect leases.
 local refused = {}
-for _, command in ipairs({
-  {'INFO', 'server'}, {'HSETNX', META, 'format', ARGV[1]}, {'HGET', META, 'format'}, {'HSET', META, 'checked', to_text(now)},
-  {'ZADD', SESSIONS, 'XX', 0, ''}, {'ZREM', SESSIONS, ''}, {'ZSCORE', SESSIONS, ''}, {'ZRANGEBYSCORE', SESSIONS, 0, 0},
-  {'HMGET', LEASES, ''}, {'HDEL', LEASES, ''}, {'HGETALL', SESSION}, {'HSCAN', SESSION, 0}, {'UNLINK', SESSION},
-  {'ZPOPMIN', QUEUE}, {'ZRANDMEMBER', QUEUE}, {'EXISTS', QUEUE},
-  {'PUBLISH', SESSION, ''}, {'PUBLISH', LEASES .. ':', ''},
-}) do
-  local answer = redis.pcall(unpack(command))
-  if type(answer) == 'table' and answer.err then
-    table.insert(refused, command[1] .. ' ' .. command[2] .. ': ' .. answer.err)
+local function try(commands)
+  for _, command in ipairs(commands) do
+    local answer = redis.pcall(unpack(command))
+    if type(answer) == 'table' and answer.err then
+      table.insert(refused, command[1] .. ' ' .. command[2] .. ': ' .. answer.err)
+    end
   end
 end
-if #refused > 0 then return {'', '', refused} end
-local info = redis.call('INFO', 'server') .. redis.call('INFO', 'memory')
-return {info, redis.call('HGET', META, 'format'), refused}
+
+local function is_denied(answer)
+  local text = type(answer) == 'table' and answer.err or ''
+  for _, part in ipairs({'NOPERM', 'ACL failure', 'user executing the script', 'read-only scripts'}) do
+    if string.find(text, part, 1, true) then return true end
+  end
+end
+
+try({{'INFO', 'server'}, {'HGET', META, 'format'}, {'ZSCORE', SESSIONS, ''}, {'HMGET', LEASES, ''}, {'HSCAN', SESSION, 0}})
+if not (is_denied(redis.pcall('HSET', SESSION, '', '')) and is_denied(redis.pcall('ZADD', SESSIONS, 'XX', 0, ''))) then
+  try({
+    {'HSET', SESSION, '', ''}, {'HSETNX', SESSION, '', ''}, {'HGETALL', SESSION}, {'HDEL', SESSION, ''}, {'UNLINK', SESSION},
+    {'ZADD', SESSIONS, 'XX', 0, ''}, {'ZREM', SESSIONS, ''}, {'ZRANGEBYSCORE', SESSIONS, 0, 0},
+    {'ZPOPMIN', QUEUE}, {'ZRANDMEMBER', QUEUE}, {'EXISTS', QUEUE},
+    {'PUBLISH', SESSION, ''}, {'PUBLISH', LEASES .. ':', ''},
+  })
+end
+if #refused > 0 then return {'', refused} end
+return {redis.call('INFO', 'server') .. redis.call('INFO', 'memory') .. redis.call('INFO', 'replication'), refused}

@@ -7,8 +7,9 @@ local id, cursor = ARGV[1], ARGV[2]
 redis.call('ZADD', SESSIONS, 'XX', 0, id)
 local page = redis.call('HSCAN', SESSION .. id, cursor, 'COUNT', 100)
 local next_cursor, fields = page[1], page[2] -- fields: names and values in turn
-for i = 1, #fields, 2 do
-  if release(fields[i], id, fields[i + 1]) then release_queued(fields[i], id, fields[i + 1]) end
+for from = 1, #fields, 2000 do -- COUNT is only a hint, and unpack has a limit
+  local queued = release(id, fields, from, math.min(from + 1999, #fields))
+  if queued then release_queued(queued) end
 end
 if next_cursor == '0' then
   redis.call('UNLINK', SESSION .. id)

@@ -3,17 +3,29 @@ local META  = PREFIX .. 'meta'   -- hash: format of the keys, and the fields of 
 local NOTES = PREFIX .. 'notes'  -- hash: name -> "VERSION DAY TEXT", a note for the next owner; see note.lua
 local QUEUE = PREFIX .. 'queue:' -- .. name: sorted set of the sessions that wait for the name: session id -> time of arrival
 
+local deadlines, details = {}, {} -- by session id: what this script has read already
+local correct = redis.call -- corrects a deadline; scripts that a read-only user may run use pcall
+
 -- Returns the time until a session expires, or nil if it has ended.
 local function remaining_time(id)
-  local deadline = tonumber(redis.call('ZSCORE', SESSIONS, id) or 0)
+  local deadline = deadlines[id]
+  if not deadline then
+    deadline = tonumber(redis.call('ZSCORE', SESSIONS, id) or 0)
+    if deadline > 0 and deadline <= now then correct('ZADD', SESSIONS, 0, id) end
+    deadlines[id] = deadline
+  end
   if deadline > now then return deadline - now end
-  if deadline > 0 then redis.call('ZADD', SESSIONS, 0, id) end
+end
+
+local function read_details(id)
+  details[id] = details[id] or redis.call('HMGET', SESSION .. id, '#duration', '#label', '#limit')
+  return details[id]
 end
 
 -- Splits a record of LEASES into the token, the id of the owner, and whether the name has a queue.
 local function parse_record(record)
   local token, owner, queue = string.match(record, '^(%d+) (%w+)( ?%+?)$')
-  if not token then error('invalid record "' .. record .. '" of a lease: want "TOKEN SESSION" or "TOKEN SESSION +"') end
+  if not token then error('invalid record "' .. string.sub(record, 1, 80) .. '" of a lease: want "TOKEN SESSION" or "TOKEN SESSION +"') end
   return tonumber(token), owner, queue ~= ''
 end
 
@@ -21,18 +33,39 @@ end
 local function holder(token, id)
   local remaining = remaining_time(id)
   if not remaining then return false end
-  local duration, label = unpack(redis.call('HMGET', SESSION .. id, '#duration', '#label'))
+  local duration, label = unpack(read_details(id))
   duration = tonumber(duration) or remaining
   if remaining > duration then -- the clock was set back after the last renewal
     remaining = duration
-    redis.call('ZADD', SESSIONS, to_text(now + duration), id)
+    correct('ZADD', SESSIONS, to_text(now + duration), id)
   end
   return {id, token, remaining, label or ''}
 end
 
+-- Returns what withheld_time records for a server that does not grant yet: the remaining time, its
+-- whole length, the number of inherited sessions, and the server.
+local function plan_withholding(duration, limit)
+  local server = string.match(replication, 'master_replid:%w+')
+  local known, ends, length, inherited = unpack(redis.call('HMGET', META, 'withholding', 'until', 'withheld', 'inherited'))
+  local remaining = (ends or 0) - now
+  length = tonumber(length) or 0
+  -- If more remains than the whole length, the clock was set back, and the time starts again.
+  if known ~= server or remaining > length then
+    local sessions = redis.call('ZRANGEBYSCORE', SESSIONS, '(0', '+inf')
+    length, inherited = duration, #sessions
+    for _, id in ipairs(sessions) do
+      local fields = read_details(id)
+      length = math.max(length, tonumber(fields[1]) or 0, tonumber(fields[3]) or 0)
+    end
+    remaining = length
+  end
+  local extension = math.max((limit or 0) - length, 0)
+  return remaining + extension, length + extension, tonumber(inherited) or 0, server
+end
+
 -- Returns for how long this server must still not grant leases, or 0 if it may. If this server is new to the namespace, the time begins
 -- now. It is the longest duration of all sessions, so the session that calls must be in SESSIONS. If it is not yet, duration is its
--- lease duration; otherwise 0.
+-- lease duration; otherwise 0. A session with max_lease counts with that limit, even if it opens later.
 --
 -- A server that was restarted, or took over from another one, may lack the latest writes: sessions, renewals and leases. A
 -- server that sees the namespace for the first time may lack all of them, because its address may have belonged to another
@@ -42,20 +75,10 @@ end
 -- it in 'withholding' during the time without grants, the end of that time in 'until', its whole length in 'withheld', and the number of
 -- sessions at its start in 'inherited'. After that time, LEASES has the server in #granting, and the last token of earlier servers in
 -- #before. If an operator deletes LEASES, the time begins again.
-local function withheld_time(duration)
+local function withheld_time(duration, limit)
   if is_granting(redis.call('HGET', LEASES, '#granting')) then return 0 end
-  local server = string.match(redis.call('INFO', 'replication'), 'master_replid:%w+')
-  local known, ends, length = unpack(redis.call('HMGET', META, 'withholding', 'until', 'withheld'))
-  local remaining = (ends or 0) - now
-  -- If more remains than the whole length, the clock was set back, and the time starts again.
-  if known ~= server or remaining > (tonumber(length) or 0) then
-    local sessions = redis.call('ZRANGEBYSCORE', SESSIONS, '(0', '+inf')
-    remaining = duration
-    for _, id in ipairs(sessions) do
-      remaining = math.max(remaining, tonumber(redis.call('HGET', SESSION .. id, '#duration')) or 0)
-    end
-    redis.call('HSET', META, 'withholding', server, 'until', to_text(now + remaining), 'withheld', to_text(remaining), 'inherited', #sessions)
-  end
+  local remaining, length, inherited, server = plan_withholding(duration, limit)
+  redis.call('HSET', META, 'withholding', server, 'until', to_text(now + remaining), 'withheld', to_text(length), 'inherited', inherited)
   if remaining > 0 then return remaining end
   redis.call('HDEL', META, 'withholding')
   redis.call('HSET', LEASES, '#granting', server, '#before', redis.call('HGET', LEASES, '#last') or 0)
@@ -70,22 +93,24 @@ local function pass_on(name)
   while id do
     if remaining_time(id) then
       local has_queue = redis.call('EXISTS', queue) == 1
-      local token = grant(name, id, redis.call('HGET', LEASES, '#last'), has_queue)
+      local token = grant(id, {name}, 0, {has_queue})[1]
+      -- Clients of revision 0 write no #limit, and expect a new #revision after every change.
+      if not read_details(id)[3] then redis.call('HDEL', SESSION .. id, '#revision') end
       redis.pcall('PUBLISH', SESSION .. id, name .. ' ' .. to_text(token)) -- the lease is granted even if the notification fails
+      redis.pcall('PUBLISH', PREFIX .. 'handover:' .. name, '')
       return token, id, has_queue
     end
     id = redis.call('ZPOPMIN', queue)[1]
   end
-  redis.call('HDEL', LEASES, name)
+  delete_records(name)
 end
 
--- Frees a lease of a name with a queue, which the session holds with this token. If a session waits for the name, it gets the lease.
-local function release_queued(name, id, token)
-  redis.call('HDEL', SESSION .. id, name, '#revision')
-  if not is_granting(redis.call('HGET', LEASES, '#granting')) then
-    redis.call('HSET', LEASES, name, token .. ' none +') -- a later call gives it to a session in the queue
-  elseif pass_on(name) then
-    return
+-- Frees the leases that release has returned. If a session waits for a name, it gets the lease.
+local function release_queued(queued)
+  local grants = is_granting(granting)
+  for name, token in pairs(queued) do
+    -- A later call gives the lease to a session in the queue.
+    if not grants then redis.call('HSET', LEASES, name, token .. ' none +') end
+    if not (grants and pass_on(name)) then redis.pcall('PUBLISH', LEASES .. ':' .. name, '') end
   end
-  redis.pcall('PUBLISH', LEASES .. ':' .. name, '')
 end

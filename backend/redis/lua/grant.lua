@@ -2,23 +2,40 @@
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2] -- in microseconds since 1970, like all times here
 
--- Converts an integer to text. Lua's own conversion rounds to 14 digits.
-local function to_text(n) return string.format('%.0f', n) end
+local replication -- the output of INFO, the most expensive command of a script
 
 -- Returns whether this server may grant leases. server is the field #granting.
 local function is_granting(server)
-  return server and string.find(redis.call('INFO', 'replication'), server, 1, true)
+  replication = replication or redis.call('INFO', 'replication')
+  return server and string.find(replication, server, 1, true)
 end
 
--- Makes a session the owner of a name, and returns the token. last is the field #last: it is at least the name's last token. The time
--- keeps the token above those that the server may have lost (R19).
-local function grant(name, id, last, has_queue)
-  local token = math.max((last or 0) + 1, now)
-  local text = to_text(token)
-  if token > 9007199254740991 then
-    error('the next token of ' .. name .. ' would be ' .. text .. ', above the maximum of 2^53-1')
+-- Makes a session the owner of names, and returns their tokens. added is the number of names without
+-- a record. has_queue says for each index whether the name has a queue. #last is at least the last
+-- token of every name. The time keeps tokens above those that the server may have lost (R19).
+local function grant(id, names, added, has_queue)
+  local before = math.max(last, now - 1)
+  if before + #names > 9007199254740991 then
+    error('the next token of ' .. names[#names] .. ' would be ' .. to_text(before + #names) .. ', above the maximum of 2^53-1')
   end
-  redis.call('HSET', LEASES, '#last', text, name, text .. ' ' .. id .. (has_queue and ' +' or ''))
-  redis.call('HSET', SESSION .. id, name, text, '#revision', '')
-  return token
+  local tokens, records, index, text = {}, {}, {}, nil
+  for i = 1, #names do
+    tokens[i], text = before + i, to_text(before + i)
+    records[2 * i - 1] = names[i]
+    records[2 * i] = text .. ' ' .. id .. (has_queue[i] and ' +' or '')
+    index[2 * i - 1] = names[i]
+    index[2 * i] = text
+  end
+  last, tally = before + #names, tally - last + before + #names + added
+  redis.call('HSET', LEASES, '#last', text, '#tally', to_text(tally), unpack(records))
+  redis.call('HSET', SESSION .. id, '#newest', text, '#same', '', unpack(index))
+  return tokens
+end
+
+-- Makes the next renewal list the leases if the client has received a token that the server has
+-- lost. Older data can be loaded into a running server, which keeps its identity.
+local function detect_restore(id, received)
+  if received ~= '0' and received + 0 > (tonumber(redis.call('HGET', SESSION .. id, '#newest')) or 0) then
+    redis.call('HSET', SESSION .. id, '#newest', received, '#revision', '')
+  end
 end

@@ -14,19 +14,52 @@
 local PREFIX   = KEYS[1]
 -- Hash: name -> "TOKEN SESSION", or "TOKEN SESSION +" if the name has a queue. A free name without a queue has no record.
 -- #last: the last token of all names. #granting: the server that grants leases, see withheld_time in functions.lua.
+-- #tally: #last plus the number of records. #epoch: changes when a renewal finds #tally wrong.
 local LEASES   = KEYS[2]
 local SESSIONS = PREFIX .. 'sessions' -- sorted set: session id -> deadline, in microseconds since 1970; 0 if the session has ended
--- .. session id: hash of #duration, #label, #revision, and name -> token for each lease of the session (an index of LEASES).
--- #revision is empty or missing after a change of the leases, until the next renewal.
+-- .. session id: hash of name -> token for each lease of the session (an index of LEASES), and the
+-- fields that renew.lua describes.
 local SESSION  = PREFIX .. 'session:'
 
--- Frees a lease that the session holds with exactly this token, and notifies the clients that wait for it without a queue. If the name
--- has a queue, it changes nothing and returns true; the caller must call release_queued then.
-local function release(name, id, token)
-  local record = redis.call('HGET', LEASES, name)
-  local without_queue = token .. ' ' .. id
-  if record ~= without_queue then return record == without_queue .. ' +' end
-  redis.call('HDEL', LEASES, name)
-  redis.call('HDEL', SESSION .. id, name, '#revision')
-  redis.pcall('PUBLISH', LEASES .. ':' .. name, '') -- the lease is free even if the notification fails
+-- Converts an integer to text. Lua's own conversion rounds to 14 digits.
+local function to_text(n) return string.format('%.0f', n) end
+
+local granting, last, tally -- these fields of LEASES
+
+-- Reads the fields above, which a script needs before it changes LEASES. Returns the records of the
+-- given names, from index 4 on.
+local function read_records(...)
+  local fields = redis.call('HMGET', LEASES, '#granting', '#last', '#tally', ...)
+  granting, last, tally = fields[1], (fields[2] or 0) + 0, tonumber(fields[3]) or 0
+  return fields
+end
+
+local function delete_records(...)
+  tally = tally - redis.call('HDEL', LEASES, ...)
+  redis.call('HSET', LEASES, '#tally', to_text(tally))
+end
+
+-- Frees the leases that the session holds with exactly these tokens, and notifies the clients that
+-- wait for them without a queue. list has names and tokens in turn, between the two indexes. Returns
+-- name -> token for the names with a queue, or nil. The caller must pass that to release_queued.
+local function release(id, list, from, to)
+  if from > to then return end
+  local names, owned, free, queued = {}, {}, {}, nil
+  for i = from, to, 2 do names[#names + 1] = list[i] end
+  local records = read_records(unpack(names))
+  for i = 1, #names do
+    local name, token, record = names[i], list[from + 2 * i - 1], records[i + 3]
+    local own = token .. ' ' .. id
+    if record == own then
+      owned[#owned + 1], free[#free + 1] = name, name
+    elseif record == own .. ' +' then
+      queued = queued or {}
+      owned[#owned + 1], queued[name] = name, token
+    end
+  end
+  if owned[1] then redis.call('HDEL', SESSION .. id, '#same', unpack(owned)) end
+  if free[1] then delete_records(unpack(free)) end
+  -- A lease is free even if the notification fails.
+  for i = 1, #free do redis.pcall('PUBLISH', LEASES .. ':' .. free[i], '') end
+  return queued
 end

@@ -1,3 +1,3 @@
 -- The second part of release_free.lua.
-for _, i in ipairs(queued) do release_queued(ARGV[i], id, ARGV[i + 1]) end
-return 0
+if queued then release_queued(queued) end
+if #ARGV == used then return 0 end

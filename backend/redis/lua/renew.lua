@@ -1,44 +1,95 @@
 -- Renews a session: it expires after its full duration from now.
--- ARGV: session id, revision that the client knows, 1 to get the list of leases even if the revision is the same, a new revision.
--- Returns the duration, the revision and, unless the client knows it, the list of leases: names and tokens in turn.
+-- ARGV: session id, revision that the client knows, 1 to get the list of leases in any case, a random
+-- number, the greatest token that the session has received, the size of a small session.
+-- Returns the duration, the revision, the number of leases (-1 if the user may not run HLEN) and,
+-- unless the client needs none, the list of leases: names and tokens in turn.
 -- Returns false if the session has ended.
-local id, known_revision, full, new_revision = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4]
+local id, known_revision, full, random, received, small = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4], ARGV[5], ARGV[6] + 0
 if not remaining_time(id) then return false end
-local duration, revision = unpack(redis.call('HMGET', SESSION .. id, '#duration', '#revision'))
+detect_restore(id, received)
+
+-- Returns fields of a hash, and the number of its other fields, or nil if HLEN is refused.
+local function read_and_count(key, ...)
+  local fields, count = redis.call('HMGET', key, ...), tonumber(redis.pcall('HLEN', key))
+  for i = 1, #fields do
+    if count and fields[i] then count = count - 1 end
+  end
+  return fields, count
+end
+
+local session, count = read_and_count(SESSION .. id,
+  '#duration', -- of its leases
+  '#revision', -- of the last list; empty or missing if the session may have lost a lease since
+  '#same',     -- "1" until it acquires or releases a lease
+  '#server',   -- that made the last list
+  '#epoch',    -- of LEASES at that time
+  '#age',      -- renewals since
+  '#cursor',   -- the next leases to compare with LEASES
+  '#newest',   -- its last token
+  '#limit',    -- its max_lease, or 0
+  '#label')
+local duration, revision, same, listed_server, listed_epoch, age, cursor = unpack(session)
 if not duration then -- an operator has deleted it
   redis.call('ZADD', SESSIONS, 0, id)
   return false
 end
 withheld_time(0) -- records a new server as early as possible
 redis.call('ZADD', SESSIONS, to_text(now + duration), id)
-if revision == '' then revision = nil end -- the leases have changed
-if revision and revision == known_revision and not full then return {duration, revision} end
+local server = string.match(replication, 'master_replid:(%w+)')
 
-local fields = redis.call('HGETALL', SESSION .. id) -- names and values in turn
-local names, tokens, n = {}, {}, 0
-for i = 1, #fields, 2 do
-  if string.byte(fields[i]) ~= 35 then -- not a # field
-    n = n + 1
-    names[n], tokens[n] = fields[i], fields[i + 1]
-  end
+-- Only these scripts keep #tally right. If it is wrong, an operator or a client of revision 0 has
+-- changed LEASES, and a new epoch makes every session compare all of its leases.
+local totals, records = read_and_count(LEASES, '#last', '#tally', '#epoch', '#granting', '#before')
+local epoch = totals[3] or ''
+if records and (totals[1] or 0) + records ~= (tonumber(totals[2]) or 0) then
+  epoch = random
+  redis.call('HSET', LEASES, '#tally', to_text((totals[1] or 0) + records), '#epoch', epoch)
 end
--- LEASES decides who holds a lease. Entries of SESSION that disagree were changed by an operator, and are deleted.
-local leases, size, changed = {}, 0, not revision
-for from = 1, n, 1000 do -- unpack has a limit
-  for i, record in ipairs(redis.call('HMGET', LEASES, unpack(names, from, math.min(from + 999, n)))) do
-    local name, token = names[from + i - 1], tokens[from + i - 1]
-    local own = token .. ' ' .. id
-    if record == own or record == own .. ' +' then
-      leases[size + 1], leases[size + 2] = name, token
-      size = size + 2
-    else
-      redis.call('HDEL', SESSION .. id, name)
-      changed = true
+
+local lost = not revision or revision == '' or server ~= listed_server
+
+-- Returns the leases among fields of the session, both as names and values in turn. LEASES decides
+-- who holds a lease. Fields that disagree were changed by an operator, and are deleted.
+local function verify(fields)
+  local names, tokens, n = {}, {}, 0
+  for i = 1, #fields, 2 do
+    if string.byte(fields[i]) ~= 35 then -- not a # field
+      n = n + 1
+      names[n], tokens[n] = fields[i], fields[i + 1]
     end
   end
+  local leases, size = {}, 0
+  for from = 1, n, 1000 do -- unpack has a limit
+    for i, record in ipairs(redis.call('HMGET', LEASES, unpack(names, from, math.min(from + 999, n)))) do
+      local name, token = names[from + i - 1], tokens[from + i - 1]
+      local own = token .. ' ' .. id
+      if record == own or record == own .. ' +' then
+        leases[size + 1], leases[size + 2] = name, token
+        size = size + 2
+      else
+        redis.call('HDEL', SESSION .. id, name)
+        lost = true
+      end
+    end
+  end
+  return leases
 end
-if changed then
-  revision = new_revision
-  redis.call('HSET', SESSION .. id, '#revision', revision)
+
+-- Beside clients of revision 0 the epoch changes all the time, so it causes at most one list in eight
+-- renewals.
+age = (tonumber(age) or 0) + 1
+local large = count and count > small
+if revision == known_revision and not full and (large or same == '1') and (epoch == listed_epoch or age < 8) then
+  -- An overwritten record leaves #tally right, so each renewal also compares a few leases.
+  local page = redis.call('HSCAN', SESSION .. id, cursor or 0, 'COUNT', small)
+  verify(page[2])
+  if not lost then
+    redis.call('HSET', SESSION .. id, '#age', age, '#cursor', page[1])
+    return {duration, revision, count or -1}
+  end
 end
-return {duration, revision, leases}
+
+local leases = verify(redis.call('HGETALL', SESSION .. id))
+if lost or same ~= '1' then revision = random end
+redis.call('HSET', SESSION .. id, '#revision', revision, '#same', '1', '#server', server, '#epoch', epoch, '#age', '0')
+return {duration, revision, count and #leases / 2 or -1, leases}

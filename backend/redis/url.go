@@ -1,0 +1,131 @@
+package redis
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/simba-go/simba/backend/internal/maxlease"
+)
+
+// maxURL is the greatest length of a URL in bytes. It leaves room for an access token as a password.
+const maxURL = 32 << 10
+
+// parseURL parses a URL. With asCluster, it reads the URL of a single server as that of a cluster node. Errors contain no part of the
+// URL that could be a password.
+func parseURL(raw string, asCluster bool) (clientConfig, error) {
+	if len(raw) > maxURL {
+		return clientConfig{}, fmt.Errorf("simba: redis: %w: it has %d bytes, want at most %d", ErrURL, len(raw), maxURL)
+	}
+	config, err := parseConfig(raw, asCluster)
+	if err != nil && maybeUnescaped(raw) {
+		return clientConfig{}, errUnescaped
+	}
+	return config, err
+}
+
+// errUnescaped is the error for a special character in the user or the password that is not escaped, the most common mistake.
+var errUnescaped = fmt.Errorf("simba: redis: %w; in the user and the password, characters other than letters and digits must be escaped, such as %%40 for @", ErrURL)
+
+// maybeUnescaped reports whether the password may contain an unescaped /, ? or #. The rest of the password and the host then look
+// like the path, a parameter or the fragment.
+func maybeUnescaped(raw string) bool {
+	u, err := url.Parse(raw)
+	return err != nil || u.User == nil && strings.Contains(u.Path+u.RawQuery+u.Fragment, "@")
+}
+
+// parseConfig does what parseURL does, but its errors do not mention unescaped characters.
+func parseConfig(raw string, asCluster bool) (clientConfig, error) {
+	u, options, err := splitURL(raw)
+	if err != nil {
+		return clientConfig{}, err
+	}
+	secure, err := splitTLS(u)
+	if err != nil {
+		return clientConfig{}, fmt.Errorf("simba: redis: %w: %w", ErrURL, err)
+	}
+	config := clientConfig{options: options}
+	switch q := u.Query(); {
+	case q.Has("master_name"):
+		if config.sentinel, err = goredis.ParseFailoverURL(u.String()); err == nil {
+			config.sentinel.TLSConfig = secure
+			config.addr = config.sentinel.MasterName + " behind " + strings.Join(config.sentinel.SentinelAddrs, ",")
+		}
+	case asCluster || q.Has("addr"):
+		if database := strings.Trim(u.Path, "/"); database != "" && database != "0" {
+			err = fmt.Errorf("invalid database %q: a cluster has only the database 0", database)
+		} else if config.cluster, err = goredis.ParseClusterURL(u.String()); err == nil {
+			config.cluster.TLSConfig = secure
+			config.addr = strings.Join(config.cluster.Addrs, ",")
+		}
+	default:
+		if config.single, err = goredis.ParseURL(u.String()); err == nil {
+			config.single.TLSConfig = secure
+			config.addr = addrWithDB(config.single.Addr, config.single.DB)
+		}
+	}
+	if err != nil {
+		// The error of go-redis quotes only a parameter or the path, so it contains no password.
+		return clientConfig{}, fmt.Errorf("simba: redis: %w: %.200s", ErrURL, strings.TrimPrefix(err.Error(), "redis: "))
+	}
+	return config, nil
+}
+
+// checkHost returns an error for a URL without a host, because go-redis would connect to localhost, and for a host that go-redis
+// would ignore. The errors do not quote the URL, because it may contain a password.
+func checkHost(u *url.URL) error {
+	switch {
+	case u.Scheme != "redis" && u.Scheme != "rediss" && u.Scheme != "unix":
+		return fmt.Errorf("invalid scheme %.40q: want redis, rediss or unix", u.Scheme)
+	case u.Scheme == "unix" && (u.Host != "" || u.Opaque != ""):
+		return errors.New("the path of the socket must be absolute: want unix:///PATH")
+	case u.Scheme != "unix" && u.Hostname() == "":
+		return fmt.Errorf("the host is missing: want %s://HOST:PORT", u.Scheme)
+	}
+	return nil
+}
+
+// splitURL returns the URL for go-redis, and the options that Simba adds to it.
+func splitURL(raw string) (*url.URL, Options, error) {
+	u, err := url.Parse(raw)
+	if err != nil {
+		return nil, Options{}, errUnescaped
+	}
+	if u.Scheme == "valkey" || u.Scheme == "valkeys" {
+		u.Scheme = strings.Replace(u.Scheme, "valkey", "redis", 1)
+	}
+	if err := checkHost(u); err != nil {
+		return nil, Options{}, fmt.Errorf("simba: redis: %w: %w", ErrURL, err)
+	}
+	var options Options
+	// go-redis would skip what it cannot parse, which may be a demand for TLS.
+	q, err := url.ParseQuery(u.RawQuery)
+	if err != nil || strings.ContainsAny(u.Fragment, "=@") {
+		return nil, Options{}, fmt.Errorf("simba: redis: %w: invalid parameters: want NAME=VALUE, separated by &; the characters ; # and %% must be escaped", ErrURL)
+	}
+	if q.Has(maxlease.Parameter) {
+		if options.MaxLease, err = maxlease.Parse(q.Get(maxlease.Parameter)); err != nil {
+			return nil, Options{}, fmt.Errorf("simba: redis: %w: %w", ErrURL, err)
+		}
+	}
+	if q.Has("namespace") {
+		if options.Namespace = q.Get("namespace"); options.Namespace == "" {
+			return nil, Options{}, fmt.Errorf("simba: redis: %w: the parameter namespace is empty; omit it for the default %q", ErrURL, DefaultNamespace)
+		}
+	}
+	if q.Has("replicas") {
+		if options.Replicas, err = strconv.Atoi(q.Get("replicas")); err != nil {
+			return nil, Options{}, fmt.Errorf("simba: redis: %w: invalid replicas %.40q: want a number", ErrURL, q.Get("replicas"))
+		}
+	}
+	q.Del("family") // ioredis needs it for IPv6; Go tries both families
+	q.Del(maxlease.Parameter)
+	q.Del("namespace")
+	q.Del("replicas")
+	u.RawQuery = q.Encode()
+	return u, options, nil
+}

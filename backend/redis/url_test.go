@@ -1,0 +1,95 @@
+package redis
+
+import (
+	"crypto/tls"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/simba-go/simba/backend"
+)
+
+func (config clientConfig) tls() *tls.Config {
+	switch {
+	case config.sentinel != nil:
+		return config.sentinel.TLSConfig
+	case config.cluster != nil:
+		return config.cluster.TLSConfig
+	}
+	return config.single.TLSConfig
+}
+
+var providerURLs = map[string]string{
+	"redis://default:p@h:1?family=0":         "plain",
+	"valkey://h?ssl=False":                   "plain",
+	"valkeys://default:p@h:1?":               "verified",
+	"redis://h?ssl=True":                     "verified",
+	"redis://h?tls=true&ssl=true":            "verified",
+	"rediss://:p@h/0?ssl_cert_reqs=required": "verified",
+	"rediss://:p@h?ssl_cert_reqs=CERT_NONE":  "unverified",
+	"rediss://h?skip_verify=true":            "unverified",
+	"redis://h?ssl_cert_reqs=required":       "refused",
+	"redis://h?sslmode=require":              "refused",
+	"redis://h?ssl=true;abortConnect=false":  "refused",
+	"redis://h?tls":                          "refused",
+	"redis://h?tls=false&tls=true":           "refused",
+	"redis://h?client_name=a#b&tls=true":     "refused",
+	"rediss://h?tls=false":                   "refused",
+	"rediss://h?ca=/no/such/file":            "refused",
+	"unix:///redis.sock?tls=true":            "refused",
+}
+
+func TestProviderURLs(t *testing.T) {
+	for url, want := range providerURLs {
+		for _, topology := range []string{"", "&addr=h2:1", "&master_name=m"} {
+			got := "verified"
+			switch config, err := parseURL(url+topology, false); {
+			case errors.Is(err, backend.ErrURL):
+				got = "refused"
+			case config.tls() == nil:
+				got = "plain"
+			case config.tls().InsecureSkipVerify:
+				got = "unverified"
+			}
+			if got != want {
+				t.Errorf("%s: %s, want %s", url+topology, got, want)
+			}
+		}
+	}
+}
+
+func FuzzURL(f *testing.F) {
+	for url := range providerURLs {
+		f.Add(url)
+	}
+	f.Add("redis://h?" + strings.Repeat("x", 10_000))
+	f.Fuzz(func(t *testing.T, url string) {
+		config, err := parseURL(url, false)
+		if err != nil && (!errors.Is(err, backend.ErrURL) || len(err.Error()) > 2500) {
+			t.Fatalf("got %v", err)
+		}
+		if err == nil && (strings.HasPrefix(url, "rediss:") || strings.HasSuffix(url, "&tls=true") && strings.Contains(url, "?")) && config.tls() == nil {
+			t.Fatal("TLS was dropped")
+		}
+	})
+}
+
+// Whatever the server has stored, the client gets an error or values within the protocol's limits.
+func FuzzReply(f *testing.F) {
+	f.Add("1", int64(1))
+	f.Add("9007199254740992", int64(1))
+	f.Add("-1", int64(-1<<63))
+	f.Add("1", int64(1<<62))
+	f.Fuzz(func(t *testing.T, text string, number int64) {
+		for _, v := range []any{text, number, []any{text}, []any{"session", text, number, "label"}} {
+			var r replyReader
+			o := r.outcome("name", v)
+			if r.err == nil && (max(o.Token, o.Holder.Token) > backend.MaxToken || min(o.Withheld, o.Holder.Remaining) < 0) {
+				t.Errorf("%v: got %+v", v, o)
+			}
+		}
+		if l := parseGranted("name " + text); l.Token > backend.MaxToken {
+			t.Errorf("got %+v", l)
+		}
+	})
+}
