@@ -224,7 +224,7 @@ func BenchmarkTakeover(b *testing.B) {
 	vacated := make(chan struct{}, 1)
 	set := backend.NewNameSet()
 	set.Update([]string{"name"}, nil)
-	go other.Watch(other.lifetime, set, func(...string) {
+	go other.Watch(other.lifetime.Context(), set, func(...string) {
 		select {
 		case vacated <- struct{}{}:
 		default:

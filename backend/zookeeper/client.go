@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/namelock"
@@ -287,33 +288,13 @@ const maxParallel = 32
 
 // parallel calls f for each i below n, up to maxParallel at a time. After an error it starts no more calls, and returns the error.
 func parallel(n int, f func(i int) error) error {
-	var mu sync.Mutex
-	var first error
-	next := 0
-	take := func() (i int, ok bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		i, ok = next, next < n && first == nil
-		next++
-		return i, ok
+	if n == 1 {
+		return f(0) // the usual case needs no goroutine
 	}
-	var running sync.WaitGroup
-	work := func() {
-		for i, ok := take(); ok; i, ok = take() {
-			if err := f(i); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				if first == nil {
-					first = err
-				}
-				return
-			}
-		}
+	calls, failed := errgroup.WithContext(context.Background())
+	calls.SetLimit(maxParallel)
+	for i := 0; i < n && failed.Err() == nil; i++ {
+		calls.Go(func() error { return f(i) })
 	}
-	for range min(n, maxParallel) - 1 {
-		running.Go(work)
-	}
-	work()
-	running.Wait()
-	return first
+	return calls.Wait()
 }

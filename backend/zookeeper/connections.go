@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -96,23 +97,24 @@ type connManager struct {
 	cancel   context.CancelFunc
 
 	mu          sync.Mutex
-	hasSession  bool          // a handshake has succeeded
-	conn        *conn         // the connection in use, or nil
-	pending     *conn         // the connection whose handshake is not complete, or nil
-	latest      *conn         // the last connection that was opened
-	reason      error         // given to end
-	changed     chan struct{} // closed when conn changes
-	watches     bool          // the client has set a watch, and has no credentials; see conn.awaitWatches
-	next        int           // index in servers
-	failures    int           // failed connections in a row
-	lastFailure error         // the error of the last failed connection
+	hasSession  bool            // a handshake has succeeded
+	conn        *conn           // the connection in use, or nil
+	pending     *conn           // the connection whose handshake is not complete, or nil
+	latest      *conn           // the last connection that was opened
+	reason      error           // given to end
+	changed     chan struct{}   // closed when conn changes
+	watches     bool            // the client has set a watch, and has no credentials; see conn.awaitWatches
+	next        int             // index in servers
+	failures    int             // failed connections in a row
+	lastFailure error           // the error of the last failed connection
+	untrusted   map[string]bool // servers whose certificates were refused
 }
 
 func newConnManager(servers []string, dialServer dialer, clock actor.Clock, timeout time.Duration, singleConn bool) *connManager {
 	m := &connManager{
 		servers: servers, dialServer: dialServer, clock: clock, singleConn: singleConn,
 		handshakeLimit: min(max(timeout/handshakeLimitDivisor, minHandshakeLimit), maxHandshakeLimit),
-		changed:        make(chan struct{}), next: rand.N(len(servers)),
+		changed:        make(chan struct{}), next: rand.N(len(servers)), untrusted: make(map[string]bool),
 	}
 	m.lifetime, m.cancel = context.WithCancel(context.Background())
 	return m
@@ -154,6 +156,7 @@ func (m *connManager) dial(_, address string, _ time.Duration) (net.Conn, error)
 	var err error
 	if c.Conn, err = m.dialServer(ctx, address); err != nil {
 		m.recordFailure(fmt.Errorf("%s: %w", address, err))
+		m.checkTrust(address, err)
 		return nil, err
 	}
 	c.address = address
@@ -213,6 +216,20 @@ func (m *connManager) recordFailure(err error) {
 	defer m.mu.Unlock()
 	m.failures++
 	m.lastFailure = err
+}
+
+// checkTrust ends a new client if it has refused the certificate of every server, because further
+// attempts would only delay the error.
+func (m *connManager) checkTrust(address string, err error) {
+	m.mu.Lock()
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		m.untrusted[address] = true
+	}
+	all := !m.hasSession && !slices.ContainsFunc(m.servers, func(server string) bool { return !m.untrusted[server] })
+	m.mu.Unlock()
+	if all {
+		m.end(fmt.Errorf("not done: %w: %s: %w; check the host name and the parameter ca", ErrConnection, address, err))
+	}
 }
 
 // checkRequest checks the library's request in a handshake. It returns an error if the request is for a second session.

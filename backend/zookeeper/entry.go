@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/simba-go/simba/backend"
 )
 
 // entry is a node below the node of a name. It belongs to a session that owns the name or waits for it.
@@ -30,15 +32,12 @@ func compareEntries(a, b entry) int {
 	return cmp.Or(cmp.Compare(a.number, b.number), strings.Compare(a.node, b.node))
 }
 
-// maxToken is the highest token that a floating-point number can represent exactly.
-const maxToken = 1<<53 - 1
-
 // tokenOf returns the token of an entry. created is the id of the transaction that created the node of the name. A transaction creates at
 // most one entry of a name, so the sum is at most the id of the transaction that created the entry, and less than that of any later one.
 func tokenOf(base uint64, created int64, number uint32) (uint64, error) {
 	t := base + uint64(created) + uint64(number)
-	if t > maxToken {
-		return 0, fmt.Errorf("the next token would be %d, above the maximum %d: the namespace was created in the far future, or the ensemble had a million elections", t, maxToken)
+	if t > backend.MaxToken {
+		return 0, fmt.Errorf("the next token would be %d, above the maximum %d: the namespace was created in the far future, or the ensemble had a million elections", t, uint64(backend.MaxToken))
 	}
 	return t, nil
 }

@@ -138,7 +138,7 @@ func (s *store) expectExpired(session string) {
 }
 
 // awaitBackground waits until the background work of earlier calls has ended, such as the sweep that each Open starts.
-func (s *store) awaitBackground() { s.running.Wait() }
+func (s *store) awaitBackground() { s.lifetime.Wait() }
 
 // rawClient returns a client of the library, to change nodes like an operator.
 func (s *store) rawClient() *zk.Conn {

@@ -20,6 +20,10 @@ const maxOperations = 500
 // maxTogether is the number of names that fit into one transaction, with two operations for each name and two others.
 const maxTogether = maxOperations/2 - 1
 
+// maxRemoved is the number of names whose entries one transaction deletes, with up to four operations
+// for each name and one other.
+const maxRemoved = (maxOperations - 1) / 4
+
 // Acquire implements [backend.Driver].
 func (s *Store) Acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
 	sess, err := s.findSession(ctx, session)
@@ -293,11 +297,11 @@ func (a *attempt) enter(free, held []string) (token uint64, err error) {
 func (s *Store) enterOps(free, held []string, id string) []any {
 	operations := []any{s.aliveOp(id)}
 	for _, name := range free {
-		operations = append(operations, &zk.CreateRequest{Path: s.tree.lease(name), Acl: s.acl.list, Flags: zk.FlagPersistent},
-			&zk.CreateRequest{Path: s.tree.entry(name, firstEntry(id)), Acl: s.acl.list, Flags: zk.FlagPersistent})
+		operations = append(operations, &zk.CreateRequest{Path: s.tree.lease(name), Acl: s.nodeACL(), Flags: zk.FlagPersistent},
+			&zk.CreateRequest{Path: s.tree.entry(name, firstEntry(id)), Acl: s.nodeACL(), Flags: zk.FlagPersistent})
 	}
 	for _, name := range held {
-		operations = append(operations, &zk.CreateRequest{Path: s.tree.entry(name, id+"."), Acl: s.acl.list, Flags: zk.FlagSequence})
+		operations = append(operations, &zk.CreateRequest{Path: s.tree.entry(name, id+"."), Acl: s.nodeACL(), Flags: zk.FlagSequence})
 	}
 	if len(free) > 0 { // the answer has the id of the transaction
 		operations = append(operations, &zk.SetDataRequest{Path: s.tree.leases(), Version: -1})
@@ -337,7 +341,7 @@ func (sess *session) commit(c *zk.Conn, free, held []string) (got answer, err er
 func (s *Store) Release(ctx context.Context, session string, leases []backend.Lease) error {
 	sess, err := s.findSession(ctx, session)
 	for err == nil && len(leases) > 0 {
-		n := min(len(leases), maxTogether)
+		n := min(len(leases), maxRemoved)
 		err = sess.release(ctx, leases[:n])
 		leases = leases[n:]
 	}

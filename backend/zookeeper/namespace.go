@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,9 +48,9 @@ func (n namespaceInfo) tokenBase() uint64 { return uint64(n.created) * 1000 }
 
 // withheldTime returns for how long a new session gets no lease in an undeclared namespace. sessionCreated is in milliseconds since
 // 1970, by the leader's clock. timeout is the session timeout.
-func (n namespaceInfo) withheldTime(sessionCreated int64, timeout time.Duration) time.Duration {
+func (n namespaceInfo) withheldTime(sessionCreated int64, timeout, maxLease time.Duration) time.Duration {
 	age := time.Duration(max(sessionCreated-n.created, 0)) * time.Millisecond
-	return max(minWithheld, maxGrant(timeout)) - age
+	return cmp.Or(maxLease, max(minWithheld, maxGrant(timeout))) - age
 }
 
 // withheldTime returns for how long the session still gets no lease. The first session that has waited long enough declares the
@@ -82,15 +83,4 @@ func (sess *session) withheldTime(ctx context.Context) (time.Duration, error) {
 func (s *Store) declareNew(ctx context.Context, cl *client) error {
 	_, err := do(ctx, cl, func(c *zk.Conn) (*zk.Stat, error) { return c.Set(s.tree.root, nil, -1) })
 	return err
-}
-
-// Migrate declares that the namespace is new, so that it grants leases at once. Without it, a namespace that a client has created
-// grants no lease for its first 17 seconds, because the ensemble may have replaced another one. Migrate is safe if, in the last
-// 17 seconds, no process has used the namespace at another ensemble, or before it was deleted.
-func (s *Store) Migrate(ctx context.Context) error {
-	r, err := s.reader(ctx)
-	if err != nil {
-		return s.wrapErr(err)
-	}
-	return s.wrapErr(s.declareNew(ctx, r.client))
 }

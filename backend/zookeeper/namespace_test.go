@@ -81,7 +81,7 @@ func TestWithheld(t *testing.T) {
 		{young, created - 5000, time.Second, minWithheld}, // the clock of the next leader is behind
 		{young, created, 2 * time.Minute, 50 * time.Second},
 	} {
-		if got := c.root.withheldTime(c.at, c.timeout); got != c.want {
+		if got := c.root.withheldTime(c.at, c.timeout, 0); got != c.want {
 			t.Errorf("%+v, after %d ms, with a timeout of %v: %v, want %v", c.root, c.at-created, c.timeout, got, c.want)
 		}
 	}

@@ -91,11 +91,23 @@ func (sess *session) readNote(ctx context.Context, name string) (storedNote, err
 	if err != nil {
 		return storedNote{}, err
 	}
-	var written noteData
-	if err := json.Unmarshal(n.data, &written); err != nil {
+	note, err := parseNote(n.data)
+	if err != nil {
 		return storedNote{}, fmt.Errorf("the node %s has invalid data: %w", path, err)
 	}
-	return storedNote{backend.Note(written), n.stat.Version}, nil
+	return storedNote{note, n.stat.Version}, nil
+}
+
+// parseNote parses the content of a note's node.
+func parseNote(data []byte) (backend.Note, error) {
+	var note noteData
+	if err := json.Unmarshal(data, &note); err != nil {
+		return backend.Note{}, fmt.Errorf("%.200v", err) // it may quote a number of any length
+	}
+	if note.Version > backend.MaxToken || len(note.Text) > backend.MaxNote {
+		return backend.Note{}, fmt.Errorf("version %d and %d bytes: want a version below 2^53, and at most %d bytes", note.Version, len(note.Text), backend.MaxNote)
+	}
+	return backend.Note(note), nil
 }
 
 // noteOutcome is the outcome of an attempt to write a note.
@@ -121,7 +133,7 @@ func (sess *session) writeNote(ctx context.Context, name string, stored storedNo
 		}
 		path := sess.store.tree.note(name)
 		if stored.version < 0 {
-			operations = append(operations, &zk.CreateRequest{Path: path, Data: data, Acl: sess.store.acl.list, Flags: zk.FlagPersistent})
+			operations = append(operations, &zk.CreateRequest{Path: path, Data: data, Acl: sess.store.nodeACL(), Flags: zk.FlagPersistent})
 		} else {
 			operations = append(operations, &zk.SetDataRequest{Path: path, Data: data, Version: stored.version})
 		}

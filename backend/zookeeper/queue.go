@@ -109,7 +109,7 @@ func (a *attempt) wait(free []string, taken []nameState) (again []string, err er
 		}
 	}
 	if sess := a.session; len(long) > 0 {
-		sess.store.background(func(ctx context.Context) { sess.prefetchNext(ctx, long) })
+		sess.store.lifetime.Go(func(ctx context.Context) { sess.prefetchNext(ctx, long) })
 	}
 	return slices.Concat(changed, again, more), err
 }
@@ -282,7 +282,7 @@ func (sess *session) event(e zk.Event) {
 	}
 	if e.Type == zk.EventNodeDataChanged {
 		if l, before := sess.takeTurn(e.Path); l.Token != 0 {
-			if !sess.store.reportGranted(sess.id, l) || before.next != "" || !sess.store.background(func(ctx context.Context) { sess.readNext(ctx, l.Name, before) }) {
+			if !sess.store.reportGranted(sess.id, l) || before.next != "" || !sess.store.lifetime.Go(func(ctx context.Context) { sess.readNext(ctx, l.Name, before) }) {
 				close(before.turn.read)
 			}
 			return

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -109,7 +108,7 @@ func (v view) findHolders(ctx context.Context, states []nameState) error {
 		k, _ := slices.BinarySearch(ids, first.session)
 		if r := sessions[k]; r != nil {
 			state.holder = backend.Holder{Name: state.name, Held: true, Session: first.session, Label: r.Label, Token: first.token}
-			state.holder.Remaining, _ = time.ParseDuration(r.Lease)
+			state.holder.Remaining = r.duration()
 		}
 	}
 	return nil

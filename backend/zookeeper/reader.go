@@ -49,7 +49,7 @@ func (s *Store) reader(ctx context.Context) (*reader, error) {
 func (s *Store) sharedReader() (*reader, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
+	if s.lifetime.Ended() {
 		return nil, ErrClosed
 	}
 	if s.currentReader != nil {
@@ -57,7 +57,7 @@ func (s *Store) sharedReader() (*reader, error) {
 			return s.currentReader, nil
 		}
 		old := s.currentReader.client
-		s.running.Go(func() { old.close(ErrClosed) })
+		s.lifetime.Go(func(context.Context) { old.close(ErrClosed) })
 		s.currentReader = nil
 	}
 	r := &reader{store: s, watches: make(map[string]*pathWatch)}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/namelock"
 )
 
@@ -58,17 +59,26 @@ type sessionData struct {
 	Lease string `json:"lease"` // how long the session lives without a renewal
 }
 
+// duration returns Lease, limited to what a server can grant; 0 if it is invalid.
+func (d *sessionData) duration() time.Duration {
+	lease, _ := time.ParseDuration(d.Lease)
+	return min(max(lease, 0), maxTimeout)
+}
+
 // Open implements [backend.Driver].
 func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (backend.Grant, error) {
 	if lease <= 0 {
 		return backend.Grant{}, s.wrapErr(fmt.Errorf("invalid lease duration %v: want more than 0", lease))
+	}
+	if err := maxlease.Check(lease, s.maxLease); err != nil {
+		return backend.Grant{}, s.wrapErr(err)
 	}
 	open, granted, err := s.openSession(ctx, lease, label)
 	if err != nil {
 		return backend.Grant{}, s.wrapErr(err)
 	}
 	now := min(open.created, time.Now().UnixMilli()) // one of the two clocks may be in the future
-	s.background(func(ctx context.Context) { s.sweep(ctx, now) })
+	s.lifetime.Go(func(ctx context.Context) { s.sweep(ctx, now) })
 	return backend.Grant{Session: open.id, Remaining: granted}, nil
 }
 
@@ -105,6 +115,9 @@ func (sess *session) start(ctx context.Context, lease time.Duration, label strin
 	}
 	sess.lease = min(lease, conn.timeout)
 	sess.info = sessionData{Label: label, Lease: sess.lease.String()}
+	if err := sess.store.loadReaders(ctx, sess.client); err != nil {
+		return 0, err
+	}
 	sent := sess.store.clock.Now()
 	sess.created, err = sess.createNode(ctx)
 	if errors.Is(err, zk.ErrNoNode) { // the namespace was deleted
@@ -121,10 +134,14 @@ func (sess *session) start(ctx context.Context, lease time.Duration, label strin
 	if err != nil {
 		return 0, err
 	}
+	// After a write, so that the server is up to date.
+	if _, err := sess.store.checkFormat(ctx, sess.client); err != nil {
+		return 0, err
+	}
 	answered := sess.store.clock.Now()
 	sess.tokenBase = info.tokenBase()
 	if !info.declared {
-		sess.grantsFrom.Store(int64(answered.Add(info.withheldTime(sess.created, conn.timeout))))
+		sess.grantsFrom.Store(int64(answered.Add(info.withheldTime(sess.created, conn.timeout, sess.store.maxLease))))
 	}
 	return sess.recordWrite(conn, answeredRequest{sent, answered})
 }
@@ -137,8 +154,9 @@ func (sess *session) createNode(ctx context.Context) (created int64, err error) 
 	}
 	node := sess.store.tree.session(sess.id)
 	operations := []any{
-		&zk.CreateRequest{Path: node, Acl: sess.store.acl.list, Flags: zk.FlagEphemeral},
+		&zk.CreateRequest{Path: node, Acl: sess.store.nodeACL(), Flags: zk.FlagEphemeral},
 		&zk.SetDataRequest{Path: node, Data: data, Version: -1}, // only its answer has a time
+		&zk.CreateRequest{Path: sess.store.tree.session(aliasOf(sess.id)), Data: data, Acl: sess.store.nodeACL(), Flags: zk.FlagEphemeral},
 	}
 	return do(ctx, sess.client, func(c *zk.Conn) (int64, error) {
 		answers, _, err := transact(c, operations)
@@ -182,7 +200,7 @@ func (sess *session) resetTimer(now actor.Instant) {
 func (s *Store) register(sess *session) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
+	if s.lifetime.Ended() {
 		return ErrClosed
 	}
 	s.sessions[sess.id] = sess
@@ -191,13 +209,7 @@ func (s *Store) register(sess *session) error {
 
 // closeInBackground closes a client. It waits for the end only if the store is closed.
 func (s *Store) closeInBackground(cl *client) {
-	s.mu.Lock()
-	closed := s.closed
-	if !closed {
-		s.running.Go(func() { cl.close(ErrClosed) })
-	}
-	s.mu.Unlock()
-	if closed {
+	if !s.lifetime.Go(func(context.Context) { cl.close(ErrClosed) }) {
 		cl.close(ErrClosed)
 	}
 }
@@ -206,7 +218,7 @@ func (s *Store) closeInBackground(cl *client) {
 // use it. Then findSession ends the session first, because ErrExpired promises that the session has no leases any more.
 func (s *Store) findSession(ctx context.Context, id string) (*session, error) {
 	s.mu.Lock()
-	sess, closed := s.sessions[id], s.closed
+	sess, closed := s.sessions[id], s.lifetime.Ended()
 	s.mu.Unlock()
 	switch {
 	case closed:
@@ -440,7 +452,7 @@ func (sess *session) closeSession(ctx context.Context) error {
 		return err
 	}
 	sess.forget()
-	if !sess.store.background(func(ctx context.Context) {
+	if !sess.store.lifetime.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 		defer cancel()
 		sess.view().removeEntries(ctx, leftovers, own)
@@ -451,13 +463,17 @@ func (sess *session) closeSession(ctx context.Context) error {
 	return nil
 }
 
-// deleteWithEntries deletes the session's node and its entries in one transaction. deleted is false if the queues of the names have changed.
+// deleteWithEntries deletes the session's node and its entries in one transaction. deleted is false if the queues of the names have changed,
+// or if the transaction would be too large.
 func (sess *session) deleteWithEntries(ctx context.Context, names []string) (deleted bool, err error) {
 	states := sess.copyStates(names)
 	if !knowsQueues(states) {
 		return false, nil
 	}
 	operations := append(sess.removeOps(names, states), &zk.DeleteRequest{Path: sess.store.tree.session(sess.id), Version: -1})
+	if len(operations) > maxOperations {
+		return false, nil
+	}
 	return do(ctx, sess.client, func(c *zk.Conn) (bool, error) {
 		_, _, err := transact(c, operations)
 		if changed(err) {
@@ -504,7 +520,7 @@ func (sess *session) expire() {
 	if !sess.endIfExpired() {
 		return
 	}
-	sess.store.background(func(ctx context.Context) {
+	sess.store.lifetime.Go(func(ctx context.Context) {
 		// If this fails, the servers let the session expire.
 		ctx, cancel := context.WithTimeout(ctx, sess.lease)
 		defer cancel()

@@ -5,15 +5,23 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-zookeeper/zk"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/hosturl"
+	"github.com/simba-go/simba/backend/internal/lifetime"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // Store stores the leases of one namespace in an ensemble. It is safe for concurrent use, and all clients of a process can share
@@ -21,32 +29,33 @@ import (
 //
 // A call returns soon after its context is done. The servers may still execute it after that.
 type Store struct {
-	servers []string // host:port
-	tree    tree
-	acl     acl
-	dial    dialer
-	clock   actor.Clock
+	servers  []string // host:port
+	tree     tree
+	acl      acl
+	dial     dialer
+	clock    actor.Clock
+	maxLease time.Duration
 
 	lastNumber uint32 // the constant lastNumber, except in tests
 
-	lifetime context.Context // cancelled by Close
-	cancel   context.CancelFunc
-	running  sync.WaitGroup // goroutines that Close waits for
+	lifetime *lifetime.Lifetime // ended by Close, with mu held
+
+	readers atomic.Pointer[[]zk.ACL] // see nodeACL
 
 	held heldNames // names that must be read, or whose queue must be joined, to acquire them
 
 	mu            sync.Mutex
-	closed        bool // calls fail from now on
 	sessions      map[string]*session
 	currentReader *reader              // the shared connection for reads, nil until it is needed
 	listeners     map[*eventPaths]bool // running watches
 }
 
 var (
-	_ backend.Store     = (*Store)(nil)
-	_ backend.Driver    = (*Store)(nil)
-	_ backend.Watcher   = (*Store)(nil)
-	_ backend.NoteStore = (*Store)(nil)
+	_ backend.Store      = (*Store)(nil)
+	_ backend.Driver     = (*Store)(nil)
+	_ backend.Watcher    = (*Store)(nil)
+	_ backend.TokenClock = (*Store)(nil)
+	_ backend.NoteStore  = (*Store)(nil)
 )
 
 // Options configure a store that [New] opens. The zero value is ready to use.
@@ -62,6 +71,10 @@ type Options struct {
 	TLS *tls.Config
 	// Dial opens connections, for example through a proxy. The default is a [net.Dialer]. The store adds TLS itself.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// MaxLease is the longest lease duration of all clients of the namespace. The store refuses
+	// longer leases, and a namespace that it had to create withholds grants for this long instead of
+	// 17 seconds. Give every client the same value. The default is 0: no limit.
+	MaxLease time.Duration
 }
 
 // Open opens a namespace of the ensemble at a URL:
@@ -72,12 +85,13 @@ type Options struct {
 // The default port is 2181, and the default namespace is "/simba". User and password are as in [Options]; special characters in
 // them are escaped with %. The parameter tls=true turns on TLS. For TLS, there are the parameters ca, a file with the authorities
 // to trust instead of those of the system, and cert and key, the files of a client certificate.
+// The parameter max_lease is [Options.MaxLease].
 //
 // ctx limits the opening, as with [New]. Errors never contain the password.
 func Open(ctx context.Context, url string) (*Store, error) {
 	servers, options, err := parseURL(url)
 	if err != nil {
-		return nil, fmt.Errorf("simba: zookeeper: %w", err)
+		return nil, fmt.Errorf("simba: zookeeper: %w: %w", ErrURL, err)
 	}
 	return New(ctx, servers, options)
 }
@@ -113,9 +127,9 @@ func (s *Store) closeWithin(ctx context.Context) {
 }
 
 func newStore(servers []string, options Options) (*Store, error) {
-	addresses, err := checkServers(servers)
-	if err != nil {
-		return nil, err
+	addresses, err := hosturl.Addresses(servers, defaultPort)
+	if err := cmp.Or(err, maxlease.Validate(options.MaxLease)); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrURL, err)
 	}
 	root, err := checkNamespace(options.Namespace)
 	if err != nil {
@@ -125,12 +139,11 @@ func newStore(servers []string, options Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{
+	return &Store{
 		servers: addresses, tree: tree{root}, acl: acl, dial: newDialer(options), clock: actor.SystemClock{}, lastNumber: lastNumber,
 		sessions: make(map[string]*session), listeners: make(map[*eventPaths]bool),
-	}
-	s.lifetime, s.cancel = context.WithCancel(context.Background())
-	return s, nil
+		maxLease: options.MaxLease, lifetime: lifetime.New(),
+	}, nil
 }
 
 // Behavior implements [backend.Store].
@@ -141,31 +154,22 @@ func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
 // returns nil.
 func (s *Store) Close() error {
 	s.mu.Lock()
-	s.closed = true
+	s.lifetime.End()
 	sessions, reader := s.sessions, s.currentReader
 	s.sessions, s.currentReader = nil, nil
 	s.mu.Unlock()
-	s.cancel()
 	for _, open := range sessions {
 		open.abandon(ErrClosed)
 	}
 	if reader != nil {
 		reader.client.close(ErrClosed)
 	}
-	s.running.Wait()
+	s.lifetime.Wait()
 	return nil
 }
 
-// background runs f in a goroutine and returns true. If the store is closed, it does not run f, and returns false. Close cancels the
-// context of f and waits for f.
-func (s *Store) background(f func(ctx context.Context)) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.closed {
-		s.running.Go(func() { f(s.lifetime) })
-	}
-	return !s.closed
-}
+// TokensAreTimes implements [backend.TokenClock].
+func (s *Store) TokensAreTimes() bool { return false }
 
 // wrapErr adds the servers and the namespace to an error.
 func (s *Store) wrapErr(err error) error {

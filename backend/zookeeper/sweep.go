@@ -73,7 +73,7 @@ func randomChildren(ctx context.Context, cl *client, path string) []string {
 // removeEntries deletes the entries of names for which leaves returns true, and those of ended sessions before the next owner. It deletes the
 // nodes of names that then have no entry. leaves can be nil.
 func (v view) removeEntries(ctx context.Context, names []string, leaves func(name string, e entry) bool) error {
-	for size := maxTogether; len(names) > 0; size = 1 { // after a conflict, each name has its own transaction
+	for size := maxRemoved; len(names) > 0; size = 1 { // after a conflict, each name has its own transaction
 		states, err := v.readEntries(ctx, names)
 		if err != nil {
 			return err
@@ -129,11 +129,11 @@ func (v view) removeEnded(ctx context.Context, states []nameState) (complete boo
 	for _, state := range states {
 		names = append(names, state.name)
 		ended, left := state.ended, ""
-		switch room := max(maxOperations-len(operations), 0); {
+		switch room := maxOperations - len(operations) - 2; { // removeOps adds up to two
 		case !state.exists, len(ended) == 0 && len(state.entries) > 0:
 			continue
 		case len(ended) > room:
-			for _, e := range ended[:room] { // the next transactions delete the others
+			for _, e := range ended[:max(room, 0)] { // the next transactions delete the others
 				operations = append(operations, &zk.DeleteRequest{Path: v.store.tree.entry(state.name, e.node), Version: -1})
 			}
 			complete = false

@@ -131,7 +131,7 @@ func TestTLS(t *testing.T) {
 				t.Fatalf("Open(%q) succeeded", url)
 			}
 			last = err
-			return strings.Contains(err.Error(), want)
+			return strings.Contains(err.Error(), want) && (want == "" || ctx.Err() == nil) // without waiting for the deadline
 		})
 		t.Logf("%s: %v", url, last)
 	}

@@ -16,7 +16,9 @@ import (
 // tree returns the paths of the nodes:
 //
 //	root                            its creation time is the base of all tokens
+//	root/sessions                   the format; see formatRecord
 //	root/sessions/SESSION           ephemeral; the session is alive while this node exists
+//	root/sessions/ALIAS             ephemeral; see aliasOf
 //	root/leases/NAME                exists while a session owns the name or waits for it
 //	root/leases/NAME/SESSION.NUMBER an entry of a session that owns the name or waits for it
 //	root/notes/NAME                 the note of the name
@@ -65,34 +67,13 @@ func checkNamespace(namespace string) (root string, err error) {
 	return namespace, nil
 }
 
-// acl is the access control list of all nodes, and the credentials for it.
-type acl struct {
-	list []zk.ACL
-	auth func() []byte // returns "user:password"; nil without a user. A function, so that the password is not printed with the store
-}
-
-// maxUser limits the size of requests, like maxNamespace: the request for each node contains the access control list.
-const maxUser = 64
-
-func newACL(user, password string) (acl, error) {
-	switch {
-	case user == "" && password == "":
-		return acl{list: zk.WorldACL(zk.PermAll)}, nil
-	case user == "" || password == "":
-		return acl{}, fmt.Errorf("%w: a user needs a password, and a password needs a user", ErrURL)
-	case len(user) > maxUser:
-		return acl{}, fmt.Errorf("%w: the user has %d bytes: want at most %d", ErrURL, len(user), maxUser)
-	case strings.Contains(user, ":"):
-		return acl{}, fmt.Errorf("%w: invalid user %q: want no colon", ErrURL, user)
-	}
-	auth := func() []byte { return []byte(user + ":" + password) }
-	return acl{list: zk.DigestACL(zk.PermAll, user, password), auth: auth}, nil
-}
-
 // prepare creates the nodes of the namespace if necessary, and checks the permission to read them.
 func (s *Store) prepare(ctx context.Context) error {
 	r, err := s.reader(ctx)
 	if err != nil {
+		return err
+	}
+	if _, err := s.checkFormat(ctx, r.client); err != nil {
 		return err
 	}
 	if err := s.createNamespace(ctx, r.client); err != nil {
@@ -108,23 +89,17 @@ func (s *Store) prepare(ctx context.Context) error {
 // createNamespace creates those nodes of the namespace that do not exist: its root, the parents of the root, and the parents of
 // sessions, leases and notes.
 func (s *Store) createNamespace(ctx context.Context, cl *client) error {
-	var missing []string // children before their parents
-	for _, p := range []string{s.tree.notes(), s.tree.leases(), s.tree.sessions()} {
-		for ; p != "/"; p = path.Dir(p) {
-			found, err := exists(ctx, cl, p)
-			if err != nil {
-				return err
-			}
-			if found != nil {
-				break
-			}
-			missing = append(missing, p)
-		}
+	missing, err := s.missingNodes(ctx, cl)
+	if err != nil {
+		return err
 	}
-	for _, p := range slices.Backward(missing) {
+	for _, p := range missing {
 		var data []byte
-		if p == s.tree.root {
+		switch p {
+		case s.tree.root:
 			data = []byte(undeclared)
+		case s.tree.sessions():
+			data = currentFormat.encode()
 		}
 		_, err := do(ctx, cl, func(c *zk.Conn) (string, error) { return c.Create(p, data, zk.FlagPersistent, s.acl.list) })
 		if err != nil && !errors.Is(err, zk.ErrNodeExists) {
@@ -132,4 +107,22 @@ func (s *Store) createNamespace(ctx context.Context, cl *client) error {
 		}
 	}
 	return nil
+}
+
+// missingNodes returns the nodes that createNamespace must create, parents before their children.
+func (s *Store) missingNodes(ctx context.Context, cl *client) (missing []string, err error) {
+	for _, p := range []string{s.tree.notes(), s.tree.leases(), s.tree.sessions()} {
+		for ; p != "/" && !slices.Contains(missing, p); p = path.Dir(p) {
+			found, err := exists(ctx, cl, p)
+			if err != nil {
+				return nil, err
+			}
+			if found != nil {
+				break
+			}
+			missing = append(missing, p)
+		}
+	}
+	slices.Sort(missing)
+	return missing, nil
 }

@@ -166,12 +166,13 @@ func (w *watch) checkNames(ctx context.Context, names []string) error {
 		positions = session.copyStates(names)
 	}
 	err := parallel(len(names), func(i int) (err error) {
-		if positions[i].entry != "" {
+		observed := w.set.Observed(names[i]) // any change of its entries may be a handover
+		if positions[i].entry != "" && !observed {
 			available[i] = positions[i].ahead == ""
 			return nil
 		}
 		owners[i], err = w.owner(ctx, names[i])
-		available[i] = owners[i] == ""
+		available[i] = owners[i] == "" || observed
 		return err
 	})
 	if err != nil {

@@ -45,8 +45,8 @@ var layers = []layer{
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},
 	{pkg: "backend/mysql", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore", outside: "github.com/go-sql-driver/mysql",
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},
-	{pkg: "backend/zookeeper", project: "actor backend backend/internal/namelock", outside: "github.com/go-zookeeper/zk", tests: "backend/internal/drivertest internal/servers internal/proxy"},
-	{pkg: "backend/redis", project: "actor backend", outside: "github.com/redis/go-redis/v9", tests: "internal/servers internal/proxy"},
+	{pkg: "backend/zookeeper", project: "actor backend backend/internal/hosturl backend/internal/lifetime backend/internal/maxlease backend/internal/namelock", outside: "github.com/go-zookeeper/zk golang.org/x/sync", tests: "backend/internal/drivertest internal/servers internal/proxy"},
+	{pkg: "backend/redis", project: "actor backend backend/internal/hosturl backend/internal/maxlease", outside: "github.com/redis/go-redis/v9", tests: "internal/servers internal/proxy"},
 
 	{pkg: "session", core: true, project: "actor term observe backend"},
 	{pkg: "election", core: true, project: "actor term observe backend session"},

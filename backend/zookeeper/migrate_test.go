@@ -1,0 +1,118 @@
+package zookeeper
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/simba-go/simba/backend"
+)
+
+func (s *store) url() string { return "zookeeper://" + s.servers[0] + s.tree.root }
+
+// edit changes nodes in one transaction, as an operator or a different version would.
+func (s *store) edit(c *zk.Conn, operations ...any) {
+	s.tb.Helper()
+	if _, _, err := transact(c, operations); err != nil {
+		s.tb.Fatal(err)
+	}
+}
+
+func createOp(path, data string) any {
+	return &zk.CreateRequest{Path: path, Data: []byte(data), Acl: zk.WorldACL(zk.PermAll)}
+}
+func setOp(path, data string) any {
+	return &zk.SetDataRequest{Path: path, Data: []byte(data), Version: -1}
+}
+func deleteOp(path string) any { return &zk.DeleteRequest{Path: path, Version: -1} }
+
+// expectRefused checks that a store, a session and a migration all fail with ErrVersion.
+func (s *store) expectRefused(advice string) {
+	s.tb.Helper()
+	_, openErr := Open(s.ctx, s.url())
+	_, sessionErr := s.Open(s.ctx, time.Minute, "")
+	_, migrateErr := MigrateURL(s.ctx, s.url(), backend.MigrateOptions{})
+	for _, err := range []error{openErr, sessionErr, migrateErr} {
+		if !errors.Is(err, backend.ErrVersion) || !strings.Contains(err.Error(), advice) {
+			s.tb.Errorf("got %v, want ErrVersion with %q", err, advice)
+		}
+	}
+}
+
+// expectMigration checks that dry runs find these many steps, and none after concurrent migrations.
+func expectMigration(t *testing.T, url string, steps int) {
+	t.Helper()
+	plan := func(want int) {
+		t.Helper()
+		if m, err := MigrateURL(t.Context(), url, backend.MigrateOptions{DryRun: true}); err != nil || len(m.Steps) != want {
+			t.Errorf("the steps are %q, %v; want %d", m.Steps, err, want)
+		}
+	}
+	plan(steps)
+	plan(steps)
+	if err := parallel(3, func(int) error { _, err := MigrateURL(t.Context(), url, backend.MigrateOptions{}); return err }); err != nil {
+		t.Error(err)
+	}
+	plan(0)
+}
+
+func TestMigrateCreatesAndRepairs(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	expectMigration(t, s.url()+"-new", 5)
+	s.edit(s.rawClient(), deleteOp(s.tree.notes()))
+	expectMigration(t, s.url(), 1)
+}
+
+func TestFormat1(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	c := s.rawClient()
+	const old = `{"label":"web-3:4711","lease":"15s"}`
+	s.edit(c, setOp(s.tree.sessions(), ""), createOp(s.tree.session("OLD"), old), createOp(s.tree.lease("job"), ""),
+		createOp(s.tree.note("job"), `{"version":7,"text":"done"}`))
+	s.expectRefused("web-3:4711")
+	s.edit(c, setOp(s.tree.session("OLD"), old), createOp(s.tree.entry("job", "OLD"), "")) // an acquisition
+	s.expectRefused("web-3:4711")
+	_, root, err1 := c.Get(s.tree.root)
+	_, name, err2 := c.Get(s.tree.lease("job"))
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	oldToken := uint64(root.Ctime*1000 + name.Pzxid)
+
+	s.edit(c, deleteOp(s.tree.session("OLD")))
+	expectMigration(t, s.url(), 2)
+	session := s.mustOpen(time.Minute).Session
+	lease := backend.Lease{Name: "job", Token: s.mustAcquire(session, "job")}
+	note, _, err := s.PutNote(s.ctx, session, lease, backend.Note{})
+	if lease.Token <= oldToken || note != (backend.Note{Version: 7, Text: "done"}) {
+		t.Errorf("token %d after %d, note %+v, %v", lease.Token, oldToken, note, err)
+	}
+	if entry := s.children(c, s.tree.lease("job"))[0]; !slices.Contains(s.children(c, s.tree.sessions()), entry) {
+		t.Errorf("a process of format 1 would delete the entry %s", entry)
+	}
+}
+
+func TestOtherRevisions(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	c := s.rawClient()
+	s.edit(c, setOp(s.tree.sessions(), ""), createOp(s.tree.session("ZERO"), ""), setOp(s.tree.session("ZERO"), "{}"))
+	s.mustOpen(time.Minute) // beside a session of revision 0
+	s.expectFinding("format", backend.Warning)
+	expectMigration(t, s.url(), 1)
+	s.expectFinding("format", backend.OK)
+
+	s.edit(c, setOp(s.tree.sessions(), `{"format":2,"revision":9,"oldest":1,"more":true}`))
+	s.mustOpen(time.Minute)
+	expectMigration(t, s.url(), 0)
+	for _, record := range []string{`{"format":2,"revision":9,"oldest":2}`, `{"format":3}`} {
+		s.edit(c, setOp(s.tree.sessions(), record))
+		s.expectRefused("upgrade this program")
+	}
+}
