@@ -32,6 +32,7 @@ type Client struct {
 	events   *events
 	lockSink observe.Sink // of all locks
 	executor Executor
+	openedAt time.Time
 
 	system          *actor.System
 	session         actor.Ref
@@ -91,6 +92,7 @@ func newClient(o *options, params session.Params) *Client {
 		events:    events,
 		lockSink:  events.sink(observe.Record{Kind: observe.KindLock}),
 		executor:  o.executor,
+		openedAt:  time.Now(),
 		callers:   task.NewCallerTracker(),
 		closing:   closing,
 		close:     func() { cancel(ErrClosed) },
@@ -105,7 +107,7 @@ func newClient(o *options, params session.Params) *Client {
 func (c *Client) start(store Store, o *options) {
 	c.mu.Lock() // if an actor panics at once, startClosing waits here until c.session is set
 	defer c.mu.Unlock()
-	c.system = actor.NewSystem(actor.WithClock(o.clock), actor.WithErrors(c.engineError))
+	c.system = actor.NewSystem(actor.WithClock(o.clock), actor.WithErrors(c.engineError), actor.WithUrgent(session.Urgent))
 	c.storeKeepsNotes = func() bool { return c.probeNotes(store) }
 	c.storeName = packageName(store)
 	c.session = c.system.SpawnWith(sessionActor, func(self actor.Ref) actor.Behavior {

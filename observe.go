@@ -6,6 +6,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/session"
 )
@@ -33,10 +34,15 @@ func (c *Client) Holders(ctx context.Context, names ...string) ([]Holder, error)
 	if len(names) > backend.MaxBatch {
 		return nil, fmt.Errorf("simba: cannot look up %d names at once; want at most %d", len(names), backend.MaxBatch)
 	}
+	return c.inspect(ctx, session.Inspect{Names: names})
+}
+
+// inspect sends the session a request that it answers with holders.
+func (c *Client) inspect(ctx context.Context, request actor.Message) ([]Holder, error) {
 	if err := c.checkMayWait(); err != nil {
 		return nil, err
 	}
-	answer, err := c.askSession(ctx, session.Inspect{Names: names})
+	answer, err := c.askSession(ctx, request)
 	switch {
 	case err == ErrClosed:
 		return nil, err
@@ -55,8 +61,9 @@ func (c *Client) Holders(ctx context.Context, names ...string) ([]Holder, error)
 }
 
 // Observe yields the holder of name, now and after each change that it notices, until ctx is done or
-// the loop ends. It does not contend. It asks the store when the store reports that the name is free,
-// and every half renew interval, so it misses a client that held the name only in between.
+// the loop ends. It does not contend. It asks the store when the store reports a release or a handover,
+// and every half renew interval, so it misses a client that held the name only in between. The
+// observers of a client share their calls.
 //
 // If the store returns an error, Observe yields it once and continues. When the store answers again,
 // it yields the holder again. After a [*NameError], [ErrClosed] or [ErrInline] it ends.
@@ -68,7 +75,7 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Holder, err
 		}
 		// Watch before the first poll, so that no release in between is missed.
 		freed := make(firstReply, 1)
-		c.session.Tell(session.Watch{Name: name, Watcher: freed})
+		c.session.Tell(session.Watch{Name: name, Watcher: freed, Handovers: true})
 		defer c.session.Tell(session.Unwatch{Name: name, Watcher: freed})
 		o := observer{client: c, name: name}
 		for o.poll(ctx, yield) {
@@ -88,7 +95,7 @@ type observer struct {
 
 // poll asks the store for the holder, yields it if it has changed, and reports whether to continue.
 func (o *observer) poll(ctx context.Context, yield func(Holder, error) bool) bool {
-	holders, err := o.client.Holders(ctx, o.name)
+	holders, err := o.client.inspect(ctx, session.Poll{Name: o.name})
 	switch {
 	case err == ErrClosed, err == ErrInline:
 		yield(Holder{Name: o.name}, err)
@@ -119,10 +126,11 @@ func (o *observer) poll(ctx context.Context, yield func(Holder, error) bool) boo
 // the name has been free.
 func (o *observer) wait(ctx context.Context, freed firstReply) {
 	delay := o.client.params.RenewInterval / 2
-	if !o.freeSince.IsZero() {
-		delay = min(delay, max(20*time.Millisecond, time.Since(o.freeSince)))
+	for !o.freeSince.IsZero() && delay > max(40*time.Millisecond, time.Since(o.freeSince)) {
+		delay /= 2
 	}
-	timer := time.NewTimer(delay)
+	// All observers of the client wake at multiples of their delays, so that they share calls.
+	timer := time.NewTimer(delay - time.Since(o.client.openedAt)%delay)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():

@@ -48,7 +48,7 @@ type Context interface {
 	// Now returns the time on the actor's clock.
 	Now() Instant
 	// Send sends msg. Messages from one actor to another arrive in the order in which they were
-	// sent.
+	// sent, except as [WithUrgent] says.
 	Send(to Ref, msg Message)
 	// After sends msg to the actor itself after d. If d <= 0, it does so at once: msg arrives after
 	// the messages that are in the mailbox already. Timers that are due at nearly the same time may

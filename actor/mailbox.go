@@ -2,7 +2,10 @@
 
 package actor
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // mailbox is an unbounded queue with one consumer. The consumer takes the whole queue at once, so
 // that a burst costs one lock. While the queue is empty, it waits on a channel, so that an idle
@@ -14,6 +17,9 @@ type mailbox struct {
 	waiting bool // the consumer waits, and the next put must wake it
 	away    bool // the consumer has left, and the next put must find another one
 	closed  bool
+
+	urgent    []*urgentLetter // these are in queue as well
+	hasUrgent atomic.Bool
 }
 
 // letter is a message with its receiver: the actor of the mailbox, or a guest on its goroutine.
@@ -37,6 +43,10 @@ func (m *mailbox) put(l letter) (ok, deserted bool) {
 		return false, false
 	}
 	m.queue = append(m.queue, l)
+	if u, ok := l.msg.(*urgentLetter); ok {
+		m.urgent = append(m.urgent, u)
+		m.hasUrgent.Store(true)
+	}
 	wake := m.waiting
 	m.waiting = false
 	deserted = m.away

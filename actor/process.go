@@ -23,6 +23,7 @@ type process struct {
 	batch    []letter // taken from the mailbox
 	next     int      // index in batch of the next letter
 	work     work     // to do on this goroutine when the mailbox is empty; see Go
+	started  bool
 	stopping bool
 	ended    bool
 	err      error // why the actor ends, nil if it was stopped
@@ -54,6 +55,9 @@ func (p *process) deliver(msg Message) {
 
 // put puts msg into the mailbox, and returns false if that is closed.
 func (p *process) put(msg Message) bool {
+	if p.system.isUrgent(msg) {
+		msg = &urgentLetter{letter: letter{p, msg}}
+	}
 	ok, deserted := p.mailbox.put(letter{p, msg})
 	if deserted {
 		p.system.run(job{actor: p.goroutine()})
@@ -97,15 +101,28 @@ func (p *process) loop() (w work, left bool) {
 		p.batch = p.mailbox.take(handled)
 		for p.next < len(p.batch) && !p.stopping {
 			p.next++
-			if l := p.batch[p.next-1]; l.to == p {
-				p.step(l.msg)
-			} else {
-				l.to.stepAsGuest(l.msg)
-			}
+			p.handle(p.batch[p.next-1])
 			p.batch[p.next-1] = letter{}
+			if p.mailbox.hasUrgent.Load() {
+				p.handleUrgent()
+			}
 		}
 	}
 	return work{}, false
+}
+
+// handle handles one letter, for this actor or one of its guests.
+func (p *process) handle(l letter) {
+	l, ok := l.open()
+	if !ok {
+		return
+	}
+	if l.to == p {
+		p.started = true
+		p.step(l.msg)
+	} else {
+		l.to.stepAsGuest(l.msg)
+	}
 }
 
 // step handles one message for this actor.
@@ -154,7 +171,9 @@ func (p *process) cleanUp() {
 	}
 	rest := append(p.batch[p.next:], p.mailbox.close()...)
 	for _, l := range slices.Backward(rest) { // deferred calls run in reverse order
-		defer p.system.deadLetter(l.to, l.msg)
+		if l, ok := l.open(); ok {
+			defer p.system.deadLetter(l.to, l.msg)
+		}
 	}
 }
 

@@ -18,6 +18,7 @@ type System struct {
 	scheduler    Scheduler // the clock, if it is one
 	onDeadLetter func(to Ref, msg Message)
 	onError      func(err error)
+	urgent       func(Message) bool // nil if no message is urgent
 
 	dead          atomic.Uint64
 	working       atomic.Int64 // running calls of Context.Go

@@ -249,6 +249,10 @@ func (l *lock) releaseTerm(ctx actor.Context, t *term.Term) {
 }
 
 func (l *lock) released(m session.Released) {
+	if len(l.releasing) > 0 && l.releasing[0] == m.Term { // the usual order, which needs no search
+		l.releasing = l.releasing[1:]
+		return
+	}
 	l.releasing = slices.DeleteFunc(l.releasing, func(t *term.Term) bool { return t == m.Term })
 }
 

@@ -45,7 +45,7 @@ func (n *nameTable) flushAttempts(ctx actor.Context) {
 func (n *nameTable) sendAttempt(ctx actor.Context, owners []*owner) {
 	c := n.newCall(ctx, n.interval)
 	a := &attempt{session: n.id, sentAt: ctx.Now(), owners: owners, mode: owners[0].mode(), pending: true}
-	var names []string
+	names := make([]string, 0, len(owners))
 	for _, o := range owners {
 		o.attemptID, o.attemptCandidacy, o.tryAgain, o.queued = c.ID, o.candidacy, false, false
 		names = append(names, o.nextNames()...)
@@ -137,6 +137,7 @@ func (n *nameTable) attemptFailed(ctx actor.Context, id uint64, a *attempt, err 
 	n.leasesMayHaveChanged()
 	n.lastErr = err
 	n.publish()
+	n.tracking.recheckAt = n.renewalNumber + fullEvery
 	n.queues.outcomeUnknown(a, n.lastCallID)
 	for _, o := range a.owners {
 		switch {
@@ -207,7 +208,7 @@ func (n *nameTable) startTerms(ctx actor.Context, o *owner, outcomes []backend.O
 		n.lastToken = max(n.lastToken, out.Token)
 		won.Terms = append(won.Terms, t)
 	}
-	n.leasesMayHaveChanged()
+	n.ownLeasesChanged()
 	o.attemptID = 0
 	n.endCandidacy(ctx, o)
 	n.publishLeases()

@@ -25,6 +25,7 @@ type owner struct {
 	queuedAfter      uint64 // nameTable.lastToken at that time: only a lease from the queue has a greater token
 	queuedInRenewal  uint64 // nameTable.renewalNumber at that time
 	collecting       collecting
+	rejoins          bool // the release of its name goes into the call that is being made; see pairedOwners
 	leavesQueue      bool // this is no owner, but an attempt to leave the queue; see nameTable.leaveQueues
 
 	subscribed bool // the session asks the store for notifications about its names; see subscribe
@@ -55,7 +56,7 @@ func (o *owner) mode() backend.Mode {
 type (
 	retryNow      struct{}
 	queueCheckNow struct{}
-	flushNow      struct{}
+	flushNow      struct{ postponed int } // see postponeFlush
 )
 
 func (n *nameTable) contend(ctx actor.Context, m Contend) {
@@ -70,6 +71,7 @@ func (n *nameTable) contend(ctx actor.Context, m Contend) {
 	// If an attempt for the previous candidacy is pending, the new candidacy waits for its end
 	// (R26); see attemptAbandoned.
 	o.candidacy, o.once, o.report, o.tryAgain, o.withdrawn = m.Candidacy, m.Once, m.Report, false, false
+	n.candidates[o.names[0]] = o
 	n.enqueue(ctx, o)
 }
 
@@ -92,6 +94,7 @@ func (n *nameTable) withdraw(ctx actor.Context, name string) {
 // endCandidacy is called when an owner has won its names, or does not want them any more.
 func (n *nameTable) endCandidacy(ctx actor.Context, o *owner) {
 	o.candidacy, o.tryAgain = 0, false
+	delete(n.candidates, o.names[0])
 	o.stopCollecting()
 	n.unsubscribe(ctx, o)
 }
@@ -124,30 +127,6 @@ func (n *nameTable) flush(ctx actor.Context) {
 	n.flushAttempts(ctx)
 }
 
-// nextBatch removes the owners of the next call from due, and returns them: up to MaxBatch owners
-// of a single name with the same mode, or one owner of several names. It also removes owners that cannot
-// make an attempt now. The others keep their order.
-func (n *nameTable) nextBatch() []*owner {
-	var batch []*owner
-	rest := n.due[:0]
-	for _, o := range n.due {
-		switch {
-		case !o.leavesQueue && (o.candidacy == 0 || n.mustWait(o)):
-			o.due = false
-		case len(batch) == 0, len(o.names) == 1 && len(batch[0].names) == 1 && o.mode() == batch[0].mode() && len(batch) < backend.MaxBatch:
-			o.due = false
-			batch = append(batch, o)
-		default:
-			rest = append(rest, o)
-		}
-	}
-	clear(n.due[len(rest):])
-	if n.due = rest; len(rest) == 0 {
-		n.due = nil
-	}
-	return batch
-}
-
 // mustWait reports whether the owner cannot make an attempt yet.
 //
 // The session may still have a lease of one of the names. The store would answer an attempt for that name
@@ -158,7 +137,7 @@ func (n *nameTable) nextBatch() []*owner {
 // Or the session may be leaving the queue of one of the names. Then leftQueue makes the owner due again.
 func (n *nameTable) mustWait(o *owner) bool {
 	return slices.ContainsFunc(o.names, func(name string) bool {
-		return n.held[name] != nil || n.releases.perName[name] > 0 || n.queues.leaving[name] != nil
+		return n.held[name] != nil || n.releases.perName[name] > 0 && !o.rejoins || n.queues.leaving[name] != nil
 	})
 }
 
@@ -214,7 +193,7 @@ func (n *nameTable) retryAll(ctx actor.Context) {
 		n.nextRetry.Stop()
 		n.nextRetry = nil
 	}
-	for _, name := range sortedKeys(n.owners) {
+	for _, name := range sortedKeys(n.candidates) {
 		if o := n.owners[name]; !o.queued {
 			n.enqueue(ctx, o)
 		}

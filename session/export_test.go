@@ -78,7 +78,7 @@ func (i Inspector) needs(t *trackedTimer) bool {
 	case giveBackNow:
 		return m.owner.candidacy != 0 && t == m.owner.collecting.timer
 	case giveWayNow:
-		return slices.Contains(n.joins[m.request.names[0]], m.request)
+		return slices.Contains(slices.Collect(n.joins.all(m.request.names[0])), m.request)
 	}
 	return true
 }
@@ -93,7 +93,8 @@ func (i Inspector) Footprint() int {
 		len(s.names.releases.pending) + len(s.names.releases.queue) + len(s.names.releases.perName) + len(s.names.releases.sent) +
 		len(s.names.releases.tokens) + len(s.names.releases.confirmed) +
 		len(s.names.watches.subscribers) + len(s.names.watches.watchers) + len(s.names.watches.atStore) +
-		len(s.names.watches.changed) +
+		len(s.names.watches.changed) + len(s.names.watches.places) + len(s.names.watches.observers) + len(s.names.watches.lingering) +
+		len(s.names.waitingJoins) + len(s.names.candidates) + len(s.polls.waiting) +
 		len(s.names.queues.joined) + len(s.names.queues.unwanted) + len(s.names.queues.leaving) + len(s.inspections) + len(s.lifecycle.closing.callers)
 }
 

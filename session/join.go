@@ -1,6 +1,7 @@
 package session
 
 import (
+	"container/list"
 	"slices"
 	"time"
 
@@ -14,9 +15,16 @@ type joinRequest struct {
 	names   []string
 	owner   actor.Ref
 	replyTo actor.Ref
+	places  []*list.Element // in the queue of each name
 
 	blockTime time.Duration // how long the request may block free names; 0 for a single name
 	timer     actor.Timer   // nil for a single name
+}
+
+// nameAndRef identifies a waiting request by its first name and its owner, or a watch.
+type nameAndRef struct {
+	name string
+	ref  actor.Ref
 }
 
 // maxBlockIntervals is for how many renew intervals a request for several names may block a free name.
@@ -35,7 +43,7 @@ func (n *nameTable) join(ctx actor.Context, m Join, replyTo actor.Ref) {
 	}
 	n.cancelJoin(ctx, m.Names[0], m.Owner) // a second request of an owner replaces the first one
 	j := &joinRequest{names: m.Names, owner: m.Owner, replyTo: replyTo}
-	i := slices.IndexFunc(m.Names, func(name string) bool { return n.owners[name] != nil || len(n.joins[name]) > 0 })
+	i := slices.IndexFunc(m.Names, func(name string) bool { return n.owners[name] != nil || n.joins[name] != nil })
 	switch {
 	case i < 0:
 		n.grantJoin(ctx, j)
@@ -53,8 +61,9 @@ func (n *nameTable) join(ctx actor.Context, m Join, replyTo actor.Ref) {
 // queueJoin puts the request at the end of the queue of each of its names.
 func (n *nameTable) queueJoin(ctx actor.Context, j *joinRequest) {
 	for _, name := range j.names {
-		n.joins[name] = append(n.joins[name], j)
+		j.places = append(j.places, n.joins.push(name, j))
 	}
+	n.waitingJoins[nameAndRef{j.names[0], j.owner}] = j
 	if j.blockTime > 0 {
 		j.timer = ctx.After(j.blockTime, giveWayNow{j})
 	}
@@ -98,6 +107,7 @@ func (n *nameTable) leave(ctx actor.Context, m Leave) {
 	n.queueUnwanted(ctx, o)
 	n.publishLeases()
 	n.grantNextJoins(ctx, o.names)
+	n.expectSuccessor(m.Name)
 }
 
 // grantNextJoins is called when names may have become free. It grants the first request in the
@@ -108,11 +118,11 @@ func (n *nameTable) grantNextJoins(ctx actor.Context, names []string) {
 	// cannot unblock it, because it only gives names an owner.
 	blocked := make(map[*joinRequest]bool)
 	for _, name := range names {
-		if len(n.joins[name]) == 0 || blocked[n.joins[name][0]] {
+		j := n.joins.first(name)
+		if j == nil || blocked[j] {
 			continue
 		}
-		j := n.joins[name][0]
-		blocked[j] = slices.ContainsFunc(j.names, func(other string) bool { return n.owners[other] != nil || n.joins[other][0] != j })
+		blocked[j] = slices.ContainsFunc(j.names, func(other string) bool { return n.owners[other] != nil || n.joins.first(other) != j })
 		if !blocked[j] {
 			n.removeJoin(j)
 			n.grantJoin(ctx, j)
@@ -122,23 +132,24 @@ func (n *nameTable) grantNextJoins(ctx actor.Context, names []string) {
 
 // cancelJoin removes the request of owner that waits for name, if there is one, without an answer.
 func (n *nameTable) cancelJoin(ctx actor.Context, name string, owner actor.Ref) {
-	i := slices.IndexFunc(n.joins[name], func(j *joinRequest) bool { return j.owner == owner })
-	if i < 0 {
+	if n.joins[name] == nil {
 		return
 	}
-	j := n.joins[name][i]
+	j := n.waitingJoins[nameAndRef{name, owner}]
+	if j == nil {
+		return
+	}
 	n.removeJoin(j)
 	n.grantNextJoins(ctx, j.names) // it may have been the first in a queue
 }
 
 func (n *nameTable) removeJoin(j *joinRequest) {
 	j.stopTimer()
-	for _, name := range j.names {
-		rest := slices.DeleteFunc(n.joins[name], func(other *joinRequest) bool { return other == j })
-		if n.joins[name] = rest; len(rest) == 0 {
-			delete(n.joins, name)
-		}
+	for i, name := range j.names {
+		n.joins.remove(name, j.places[i])
 	}
+	j.places = nil
+	delete(n.waitingJoins, nameAndRef{j.names[0], j.owner})
 }
 
 func (j *joinRequest) stopTimer() {
@@ -150,7 +161,7 @@ func (j *joinRequest) stopTimer() {
 // refuseJoins answers all waiting requests with a ClosedError.
 func (n *nameTable) refuseJoins(ctx actor.Context) {
 	for _, name := range sortedKeys(n.joins) {
-		for _, j := range n.joins[name] {
+		for j := range n.joins.all(name) {
 			if j.names[0] == name { // once for each request, which waits in the queue of each of its names
 				j.stopTimer()
 				ctx.Send(j.replyTo, &ClosedError{})
@@ -158,6 +169,7 @@ func (n *nameTable) refuseJoins(ctx actor.Context) {
 		}
 	}
 	clear(n.joins)
+	clear(n.waitingJoins)
 }
 
 // sortedOwners returns each owner once, in the order of their first names.

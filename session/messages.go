@@ -25,11 +25,13 @@ type (
 		Wait  bool
 	}
 	// AwaitOpen is answered with [Done] once there is a session, or with a [*ClosedError] when the
-	// client is closed.
+	// client is closed. If the store refuses with [backend.ErrURL], that error is the answer.
 	AwaitOpen struct{}
 	// Inspect asks the store who holds the leases with these Names; without names, who holds any
 	// lease. The answer is a [*backend.InspectAnswer] or a [*ClosedError].
 	Inspect struct{ Names []string }
+	// Poll is an [Inspect] of one Name that may wait for a few milliseconds to share a call.
+	Poll struct{ Name string }
 	// Close ends the session and all of its terms at once. The answer is [Done], sent when the
 	// store has confirmed, or when the session has expired there anyway. All other requests,
 	// pending ones included, are answered with a [*ClosedError] from then on.
@@ -105,6 +107,8 @@ type (
 	Watch struct {
 		Name    string
 		Watcher actor.Ref
+		// Handovers also asks for a notification when Name passes directly to another session.
+		Handovers bool
 	}
 	// Unwatch undoes one Watch with the same Name and Watcher.
 	Unwatch struct {

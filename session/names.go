@@ -21,6 +21,8 @@ import (
 //   - attempt.go sends these attempts and handles their outcomes.
 //   - release.go releases leases.
 //   - reconcile.go compares the leases that the store lists with those that the session knows.
+//   - tracking.go does without that list at stores that track the leases of a large session.
+//   - batch.go decides which attempts and releases share a call.
 //   - watch.go subscribes to names, and tells owners and watchers when they become free.
 //
 // The actor passes it the messages in receive and the [Join] requests, and calls
@@ -39,6 +41,7 @@ type nameTable struct {
 	revision            uint64 // of the list
 	listedInRenewal     uint64 // the number of the renewal that was answered with the list
 	changedAfterRenewal uint64 // the renewal after which leases have changed, or may have
+	tracking            tracking
 
 	// withheldUntil is when the store will grant leases again; see [backend.WithheldError]. There
 	// is one GrantsWithheld event for the time until then.
@@ -47,8 +50,10 @@ type nameTable struct {
 	// lastToken is the greatest token of all leases that the client has won or released with this session; see granted.
 	lastToken uint64
 
-	owners          map[string]*owner         // by each of their names
-	joins           map[string][]*joinRequest // waiting, by each of their names, in the order of arrival
+	owners          map[string]*owner           // by each of their names
+	joins           listsByName[*joinRequest]   // waiting, by each of their names, in the order of arrival
+	waitingJoins    map[nameAndRef]*joinRequest // the same requests
+	candidates      map[string]*owner           // the owners that contend, by their first names
 	held            map[string]*heldLease
 	attempts        map[uint64]*attempt // unanswered, by call ID; includes those that timed out
 	pendingAttempts int                 // attempts that have not timed out
@@ -58,6 +63,7 @@ type nameTable struct {
 	queueCheckAt    actor.Instant       // when nextQueueCheck fires
 	flushing        bool                // a flush is scheduled
 	releases        releases
+	batching        batching
 	watches         watches
 	queues          queues
 }
@@ -73,14 +79,16 @@ type heldLease struct {
 
 func newNameTable(c *common) *nameTable {
 	return &nameTable{
-		common:   c,
-		owners:   make(map[string]*owner),
-		joins:    make(map[string][]*joinRequest),
-		held:     make(map[string]*heldLease),
-		attempts: make(map[uint64]*attempt),
-		releases: newReleases(),
-		watches:  newWatches(),
-		queues:   newQueues(),
+		common:       c,
+		owners:       make(map[string]*owner),
+		joins:        make(listsByName[*joinRequest]),
+		waitingJoins: make(map[nameAndRef]*joinRequest),
+		candidates:   make(map[string]*owner),
+		held:         make(map[string]*heldLease),
+		attempts:     make(map[uint64]*attempt),
+		releases:     newReleases(),
+		watches:      newWatches(),
+		queues:       newQueues(),
 	}
 }
 
@@ -97,7 +105,7 @@ func (n *nameTable) receive(ctx actor.Context, msg actor.Message) (expired bool)
 	case Leave:
 		n.leave(ctx, m)
 	case Watch:
-		n.watch(ctx, m.Name, m.Watcher)
+		n.watch(ctx, m)
 	case Unwatch:
 		n.unwatch(ctx, m.Name, m.Watcher)
 	case *backend.AcquireAnswer:
@@ -123,7 +131,11 @@ func (n *nameTable) timer(ctx actor.Context, msg actor.Message) {
 	case giveBackNow:
 		n.giveBack(ctx, m.owner)
 	case flushNow:
-		n.flush(ctx)
+		if !n.postponeFlush(ctx, m) {
+			n.flush(ctx)
+		}
+	case lingerOver:
+		n.endLinger(ctx)
 	case acquireTimeout:
 		n.acquireTimedOut(ctx, m.id)
 	case forgetNow:
@@ -143,6 +155,7 @@ func (n *nameTable) timer(ctx actor.Context, msg actor.Message) {
 func (n *nameTable) begin(ctx actor.Context) {
 	// The session may be at another server, whose tokens are smaller.
 	n.lastToken = 0
+	n.tracking = tracking{}
 	n.flushWatches(ctx) // so that the store knows the new session before it can wait in a queue
 	n.checkQueues(ctx)
 }
@@ -189,6 +202,9 @@ func (n *nameTable) endTerms(ctx actor.Context, reason term.Reason) {
 
 // publishLeases updates View after held has changed.
 func (n *nameTable) publishLeases() {
+	if n.leases == len(n.held) {
+		return
+	}
 	n.leases = len(n.held)
 	n.publish()
 }

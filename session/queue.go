@@ -76,7 +76,7 @@ func (n *nameTable) leaveQueues() {
 		n.queues.leaving[name] = o
 		n.due = append(n.due, o)
 	}
-	clear(n.queues.unwanted)
+	n.queues.unwanted = emptied(n.queues.unwanted)
 }
 
 // isWanted reports whether an owner contends for name, or is about to. An owner that has withdrawn counts while its last
@@ -131,7 +131,7 @@ func (n *nameTable) checkQueues(ctx actor.Context) {
 		n.nextQueueCheck.Stop()
 		n.nextQueueCheck = nil
 	}
-	for _, o := range n.owners { //deterministic:ignore it sets the same value for all
+	for _, o := range n.candidates { //deterministic:ignore it sets the same value for all
 		o.queued = false
 	}
 	n.retryAll(ctx)

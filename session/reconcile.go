@@ -11,10 +11,10 @@ import (
 
 // A renewal asks for the complete list of leases if the session has at most smallSession of them.
 // In a larger session, every fullEvery-th renewal does. This finds leases that an operator has
-// deleted by hand, which does not change the revision of the list (R24).
+// deleted by hand, which does not change the revision of the list (R24). See also tracking.
 const (
 	fullEvery    = 8
-	smallSession = 256
+	smallSession = backend.SmallSession
 )
 
 // leasesMayHaveChanged is called when the leases at the store have changed, or may have because the
@@ -32,7 +32,8 @@ func (n *nameTable) beginRenewal() (known uint64, full bool) {
 	// If leases have changed since the last list, ask for the list even if its revision has not
 	// changed: a store that was restored from a backup has the old revision, but not the new
 	// leases.
-	full = n.listMayBeOutdated() || len(n.held) <= smallSession || n.renewalNumber%fullEvery == 0
+	full = n.listMayBeOutdated() || len(n.held) <= smallSession || n.routineListDue()
+	n.tracking.begin(len(n.held), len(n.releases.pending))
 	return n.revision, full
 }
 

@@ -93,6 +93,7 @@ func (n *nameTable) queueRelease(ctx actor.Context, l backend.Lease, p *pendingR
 	if n.releases.pending[l] != nil {
 		return
 	}
+	n.tracking.released++
 	n.releases.pending[l] = p
 	n.releases.perName[l.Name]++
 	n.releases.queue = append(n.releases.queue, l)
@@ -104,11 +105,14 @@ func (n *nameTable) flushReleases(ctx actor.Context) {
 		return
 	}
 	size := min(len(n.releases.queue), backend.MaxBatch)
-	n.releases.sent = slices.Clone(n.releases.queue[:size])
-	n.releases.queue = slices.Delete(n.releases.queue, 0, size)
+	n.releases.sent, n.releases.queue = n.releases.queue[:size:size], n.releases.queue[size:]
+	owners := n.pairedOwners(ctx, n.releases.sent)
 	c := n.newCall(ctx, n.interval)
 	n.releases.call = pendingCall{id: c.ID, sentAt: ctx.Now(), timeout: ctx.After(c.Timeout, releaseTimeout{c.ID})}
-	ctx.Send(n.Store, &backend.ReleaseRequest{Call: c, Session: n.id, Leases: n.releases.sent})
+	ctx.Send(n.Store, &backend.ReleaseRequest{Call: c, Session: n.id, Leases: n.releases.sent, Paired: len(owners) > 0})
+	if len(owners) > 0 {
+		n.sendAttempt(ctx, owners)
+	}
 }
 
 func (n *nameTable) releaseTimedOut(ctx actor.Context, id uint64) {
@@ -135,7 +139,7 @@ func (n *nameTable) releaseAnswered(ctx actor.Context, m *backend.ReleaseAnswer)
 
 func (n *nameTable) releaseSucceeded(ctx actor.Context) {
 	n.releases.failures = 0
-	n.leasesMayHaveChanged()
+	n.ownLeasesChanged()
 	for _, l := range n.releases.sent {
 		n.confirmRelease(ctx, l)
 	}

@@ -32,6 +32,16 @@ type Config struct {
 // New returns the behaviour of a session.
 func New(c Config) actor.Behavior { return actor.AbortOnPanic(newSession(c)) }
 
+// Urgent reports whether msg is a step of a renewal, for [actor.WithUrgent]. A renewal must not wait
+// behind the messages of locks (R71).
+func Urgent(msg actor.Message) bool {
+	switch msg.(type) {
+	case renewNow, renewTimeout, resendRenewal, *backend.RenewRequest, *backend.RenewAnswer:
+		return true
+	}
+	return false
+}
+
 func newSession(c Config) *session {
 	shared := &common{Config: c, machine: actor.NewMachine(Table), interval: c.Params.RenewInterval}
 	return &session{
@@ -57,7 +67,8 @@ type session struct {
 	lifecycle    *lifecycle
 	names        *nameTable
 	inspections  map[uint64]inspection // by call ID
-	awaitingOpen []actor.Ref           // callers of AwaitOpen
+	polls        polls
+	awaitingOpen []actor.Ref // callers of AwaitOpen
 }
 
 // common is what the actor and both parts use.
@@ -157,11 +168,14 @@ func (s *session) handle(ctx actor.Context, msg actor.Message) {
 		s.lifecycle.awoke(ctx) // Receive has checked the deadline already
 		s.names.awoke(ctx)
 	default:
-		s.timer(ctx, msg)
+		if !s.timer(ctx, msg) && s.names.receive(ctx, msg) {
+			s.lost(ctx, Expired, term.SessionExpired) // R2
+		}
 	}
 }
 
-func (s *session) timer(ctx actor.Context, msg actor.Message) {
+// timer reports whether it has handled msg as a timer of the actor or of its lifecycle.
+func (s *session) timer(ctx actor.Context, msg actor.Message) bool {
 	switch m := msg.(type) {
 	case openNow:
 		s.lifecycle.open(ctx)
@@ -181,11 +195,12 @@ func (s *session) timer(ctx actor.Context, msg actor.Message) {
 		s.lifecycle.closeTimedOut(ctx, m.id)
 	case inspectTimeout:
 		s.inspectAnswered(ctx, &backend.InspectAnswer{ID: m.id, Err: errNoAnswer})
+	case pollsDue:
+		s.sendPolls(ctx)
 	default:
-		if s.names.receive(ctx, msg) {
-			s.lost(ctx, Expired, term.SessionExpired) // R2
-		}
+		return false
 	}
+	return true
 }
 
 func (s *session) request(ctx actor.Context, r *actor.Request) {
@@ -196,6 +211,8 @@ func (s *session) request(ctx actor.Context, r *actor.Request) {
 		s.awaitOpen(ctx, r.ReplyTo())
 	case Inspect:
 		s.inspect(ctx, m, r.ReplyTo())
+	case Poll:
+		s.poll(ctx, m, r.ReplyTo())
 	case Close:
 		s.close(ctx, r.ReplyTo())
 	default:
@@ -205,10 +222,14 @@ func (s *session) request(ctx actor.Context, r *actor.Request) {
 
 func (s *session) openAnswered(ctx actor.Context, m *backend.OpenAnswer) {
 	if !s.lifecycle.openAnswered(ctx, m) {
+		if errors.Is(m.Err, backend.ErrURL) {
+			s.answerAwaitOpen(ctx, m.Err) // no retry can mend the configuration
+		}
 		return
 	}
 	s.reportShortened(m.Grant.Remaining)
 	s.answerAwaitOpen(ctx, Done{})
+	s.names.batching.exchanges = m.Exchanges
 	s.names.begin(ctx)
 }
 
@@ -235,6 +256,10 @@ func (s *session) renewAnswered(ctx actor.Context, m *backend.RenewAnswer) {
 		s.reportShortened(m.Renewal.Remaining)
 		if m.Renewal.Complete {
 			s.names.reconcile(ctx, m.Renewal)
+		}
+		if s.names.track(ctx, m.Renewal) {
+			s.lifecycle.nextRenewal.Stop()
+			s.lifecycle.scheduleRenewal(ctx, 0)
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package session
 
 import (
-	"slices"
+	"container/list"
+	"maps"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -9,18 +11,30 @@ import (
 
 // watches are the names about which the store notifies this client when they become free.
 type watches struct {
-	subscribers map[string]int         // number of candidates and watchers that wait for the name
-	watchers    map[string][]actor.Ref // from [Watch], by name
-	atStore     map[string]struct{}    // names in the store's watch list for this client
-	changed     map[string]struct{}    // names whose subscribers have changed since the last flush
-	session     string                 // in the last WatchRequest
+	subscribers map[string]int                 // number of candidates and watchers that wait for the name
+	watchers    listsByName[Watch]             // from [Watch], by name
+	places      map[nameAndRef][]*list.Element // in watchers
+	observers   map[string]int                 // number of watchers that want handovers
+	atStore     map[string]bool                // names in the store's watch list for this client, and whether they are observed
+	changed     map[string]struct{}            // names whose subscribers have changed since the last flush
+	session     string                         // in the last WatchRequest
+	lingering   map[string]struct{}            // names that have lost their last subscriber; see watchLinger
 }
+
+// watchLinger is the longest time for which a store with exchanges still watches a name that has no
+// subscriber. A busy name soon has the next one, and a new watch costs more calls than the lock.
+const watchLinger = time.Second
+
+type lingerOver struct{}
 
 func newWatches() watches {
 	return watches{
 		subscribers: make(map[string]int),
-		watchers:    make(map[string][]actor.Ref),
-		atStore:     make(map[string]struct{}),
+		watchers:    make(listsByName[Watch]),
+		places:      make(map[nameAndRef][]*list.Element),
+		observers:   make(map[string]int),
+		lingering:   make(map[string]struct{}),
+		atStore:     make(map[string]bool),
 		changed:     make(map[string]struct{}),
 	}
 }
@@ -65,6 +79,17 @@ func (n *nameTable) removeSubscriber(name string) {
 
 // flushWatches sends the store the changes to the names that it must watch.
 func (n *nameTable) flushWatches(ctx actor.Context) {
+	n.sendWatches(ctx, n.batching.exchanges && n.id != "")
+}
+
+func (n *nameTable) endLinger(ctx actor.Context) { n.sendWatches(ctx, false) }
+
+// sendWatches implements flushWatches. With linger, it puts off the removal of names.
+func (n *nameTable) sendWatches(ctx actor.Context, linger bool) {
+	if !linger && len(n.watches.lingering) > 0 {
+		maps.Copy(n.watches.changed, n.watches.lingering)
+		n.watches.lingering = emptied(n.watches.lingering)
+	}
 	newSession := n.id != n.watches.session
 	if len(n.watches.changed) == 0 && !newSession {
 		return
@@ -73,39 +98,61 @@ func (n *nameTable) flushWatches(ctx actor.Context) {
 	m := &backend.WatchRequest{ReplyTo: ctx.Self(), Session: n.id}
 	for _, name := range sortedKeys(n.watches.changed) {
 		wanted := n.watches.subscribers[name] > 0
-		_, watched := n.watches.atStore[name]
+		observed := n.watches.observers[name] > 0
+		wasObserved, watched := n.watches.atStore[name]
 		switch {
-		case wanted && !watched:
+		case wanted && (!watched || observed != wasObserved):
+			if wasObserved {
+				m.Remove = append(m.Remove, name)
+			}
+			if observed {
+				m.Observed = append(m.Observed, name)
+			}
 			m.Add = append(m.Add, name)
-			n.watches.atStore[name] = struct{}{}
+			n.watches.atStore[name] = observed
+		case !wanted && watched && linger && !wasObserved:
+			if len(n.watches.lingering) == 0 {
+				ctx.After(watchLinger, lingerOver{})
+			}
+			n.watches.lingering[name] = struct{}{}
 		case !wanted && watched:
 			m.Remove = append(m.Remove, name)
 			delete(n.watches.atStore, name)
 		}
 	}
-	clear(n.watches.changed)
+	n.watches.changed = emptied(n.watches.changed)
 	if len(m.Add)+len(m.Remove) > 0 || newSession && len(n.watches.atStore) > 0 {
 		ctx.Send(n.Store, m)
 	}
 }
 
-func (n *nameTable) watch(ctx actor.Context, name string, watcher actor.Ref) {
+func (n *nameTable) watch(ctx actor.Context, m Watch) {
 	if n.machine.State() == Closed {
 		return
 	}
-	n.watches.watchers[name] = append(n.watches.watchers[name], watcher)
-	n.addSubscriber(name)
+	w, key := &n.watches, nameAndRef{m.Name, m.Watcher}
+	w.places[key] = append(w.places[key], w.watchers.push(m.Name, m))
+	if m.Handovers {
+		w.observers[m.Name]++
+	}
+	n.addSubscriber(m.Name)
 	n.scheduleFlush(ctx)
 }
 
 func (n *nameTable) unwatch(ctx actor.Context, name string, watcher actor.Ref) {
-	i := slices.Index(n.watches.watchers[name], watcher)
-	if i < 0 {
+	w, key := &n.watches, nameAndRef{name, watcher}
+	if len(w.places[key]) == 0 {
 		return
 	}
-	n.watches.watchers[name] = slices.Delete(n.watches.watchers[name], i, i+1)
-	if len(n.watches.watchers[name]) == 0 {
-		delete(n.watches.watchers, name)
+	place := w.places[key][0]
+	if w.places[key] = w.places[key][1:]; len(w.places[key]) == 0 {
+		delete(w.places, key)
+	}
+	w.watchers.remove(name, place)
+	if place.Value.(Watch).Handovers {
+		if w.observers[name]--; w.observers[name] == 0 {
+			delete(w.observers, name)
+		}
 	}
 	n.removeSubscriber(name)
 	n.scheduleFlush(ctx)
@@ -114,11 +161,13 @@ func (n *nameTable) unwatch(ctx actor.Context, name string, watcher actor.Ref) {
 // unwatchAll removes all watchers when the client closes.
 func (n *nameTable) unwatchAll(ctx actor.Context) {
 	for name, watchers := range n.watches.watchers { //deterministic:ignore it only counts
-		for range watchers {
+		for range watchers.Len() {
 			n.removeSubscriber(name)
 		}
 	}
 	clear(n.watches.watchers)
+	clear(n.watches.places)
+	clear(n.watches.observers)
 	n.scheduleFlush(ctx)
 }
 
@@ -131,8 +180,8 @@ func (n *nameTable) namesFreed(ctx actor.Context, names []string) {
 			o.tryAgain = true // after a pending attempt
 			n.enqueue(ctx, o)
 		}
-		for _, w := range n.watches.watchers[name] {
-			ctx.Send(w, &backend.Freed{Names: []string{name}})
+		for w := range n.watches.watchers.all(name) {
+			ctx.Send(w.Watcher, &backend.Freed{Names: []string{name}})
 		}
 	}
 }

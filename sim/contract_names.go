@@ -16,6 +16,7 @@ type namesContract struct {
 	client    *Client
 	joins     joins
 	open      bool
+	exchanges bool // of the store: watches may linger, and attempts may be paired with releases
 	names     map[string]*nameState
 	changed   []*nameState // to check when the actor has sent all that it has collected
 	contended []*claim
@@ -150,7 +151,7 @@ func (c *namesContract) check(s *step) {
 // checkName checks that the session has nothing to do for a name. It returns false if the session has a reason to wait.
 func (c *namesContract) checkName(s *step, n *nameState) (done bool) {
 	o := n.owner
-	s.wantAction(NoNeedlessWait, n.watched, len(n.watchers) > 0 || o.contends() && o.lost, "watch the name", n.name)
+	s.wantAction(NoNeedlessWait, n.watched, len(n.watchers) > 0 || o.contends() && o.lost || n.watched && c.exchanges, "watch the name", n.name)
 	blocked := !c.open || len(c.attempts) >= maxAttempts || n.attempts > 0
 	switch {
 	case n.unused:
@@ -176,6 +177,9 @@ func (c *namesContract) onEvent(s *step, event observe.Event) {
 	switch e := event.(type) {
 	case observe.SessionOpened:
 		c.open = true
+		if a, ok := s.received.(*backend.OpenAnswer); ok && a.Exchanges {
+			c.exchanges = true
+		}
 		for _, o := range c.contended {
 			c.makeDue(o, "it has a new session")
 		}
@@ -372,6 +376,8 @@ func (c *namesContract) onSent(s *step, sent sentMessage) {
 
 func (c *namesContract) onAttempt(s *step, r *backend.AcquireRequest) {
 	a := sentAttempt{r, s.now, make([]attemptPart, len(r.Names))}
+	release, ok := firstSent[*backend.ReleaseRequest](s)
+	paired := ok && c.exchanges && release.Paired && release.ID+1 == r.ID // R70
 	for i, name := range r.Names {
 		n := c.touch(name)
 		o := n.owner
@@ -384,7 +390,7 @@ func (c *namesContract) onAttempt(s *step, r *backend.AcquireRequest) {
 		switch {
 		case o.candidacy.Once && r.Mode == backend.EachOrQueue:
 			s.violate(NoPlaceLeft, "joins the queue of %q for a lock that tries only once", name)
-		case r.Mode != backend.Each && (n.held || slices.ContainsFunc(c.releasing, func(l backend.Lease) bool { return l.Name == name })):
+		case r.Mode != backend.Each && (n.held || !paired && slices.ContainsFunc(c.releasing, func(l backend.Lease) bool { return l.Name == name })):
 			s.violate(OneInFlight, "attempts %q before the release of its last lease is complete", name)
 		}
 	}

@@ -23,6 +23,9 @@ type StoreFaults struct {
 	NoTokens bool
 	// ShortRenewalOneIn is the odds that a renewal promises less than the lease, down to a quarter, as with ZooKeeper. Zero means never.
 	ShortRenewalOneIn int64
+	// Exchanges makes the store invite Paired releases. It still handles the two requests separately,
+	// so either may fail, be lost or come first.
+	Exchanges bool
 }
 
 // ErrStore is the error of a call that fails because of StoreFaults.
@@ -126,6 +129,9 @@ func (c *faultyContext) Send(to actor.Ref, msg actor.Message) {
 	}
 	if isGranted && cl.StoreFaults.NoTokens {
 		msg = &backend.Freed{Names: []string{granted.Name}}
+	}
+	if a, ok := msg.(*backend.OpenAnswer); ok {
+		a.Exchanges = cl.StoreFaults.Exchanges
 	}
 	cl.setMessageScope(msg, cl.Store, to)
 	defer cl.setScope("")

@@ -64,6 +64,10 @@ func (m *comparison) renew(t *rapid.T, full bool) {
 		t.Fatalf("Renew by %s returned the revision 0", p.modelID)
 	case !fromStore.Complete && (full || known.number == 0 || known.number != fromStore.Revision || len(fromStore.Leases) > 0):
 		t.Fatalf("Renew(known %d, full %t) by %s returned the incomplete %+v", known.number, full, p.modelID, fromStore)
+	case fromStore.Tracked && fromStore.Count != len(want):
+		t.Fatalf("Renew by %s counts %d leases, want %d", p.modelID, fromStore.Count, len(want))
+	case !fromStore.Complete && fromStore.Tracked:
+		fromStore.Leases = want // the session's own changes need no list
 	case !fromStore.Complete:
 		fromStore.Leases = known.leases
 	}
@@ -71,7 +75,7 @@ func (m *comparison) renew(t *rapid.T, full bool) {
 		t.Fatalf("Renew by %s returned the leases %v, want %v", p.modelID, got, want)
 	}
 	for _, r := range p.known {
-		if r.number == fromStore.Revision && !slices.Equal(r.leases, want) {
+		if !fromStore.Tracked && r.number == fromStore.Revision && !slices.Equal(r.leases, want) {
 			t.Fatalf("%s has the revision %d for %v and for %v", p.modelID, r.number, r.leases, want)
 		}
 	}

@@ -95,6 +95,7 @@ func revisionChangesWithTheLeases(s *suite) {
 		switch {
 		case err != nil:
 			s.Fatalf("Renew after %s: %v", what, err)
+		case r.Tracked && known != 0 && r.Revision == known: // see largeSessionIsTracked
 		case !r.Complete:
 			s.Fatalf("Renew after %s omitted the list, but the client knows only revision %d", what, known)
 		case r.Revision == 0:

@@ -124,6 +124,9 @@ func checks() []check {
 		{"LeavingKeepsAWin", leavingKeepsAWin},
 		{"RepeatedReleaseKeepsAWin", repeatedReleaseKeepsAWin},
 
+		{"LargeSessionIsTracked", largeSessionIsTracked},
+		{"ExchangeReleasesFirst", exchangeReleasesFirst},
+
 		{"TakeKeepsTheQueue", takeKeepsTheQueue},
 		{"TakeComparesTheHolder", takeComparesTheHolder},
 

@@ -63,7 +63,7 @@ func (m *Model) assign(now actor.Instant, s *session, name string) (token uint64
 	}
 	r.token, r.owner = m.lastToken, s
 	s.leases[name] = r.token
-	s.updateRevision(name, r.token)
+	s.ownChange(name, r.token)
 	return r.token
 }
 
@@ -115,7 +115,7 @@ func (m *Model) Release(now actor.Instant, id string, leases []backend.Lease) (v
 		}
 		m.leases[l.Name].owner = nil
 		delete(s.leases, l.Name)
-		s.updateRevision(l.Name, 0)
+		s.ownChange(l.Name, 0)
 		if !m.passOn(now, l.Name) {
 			vacated = append(vacated, l.Name)
 		}
@@ -194,6 +194,9 @@ func (m *Model) Records(now actor.Instant) []string {
 // Remove takes the lease of name away from its owner, as an operator does who edits the record by hand.
 func (m *Model) Remove(name string) {
 	if r := m.leases[name]; r != nil && r.owner != nil {
+		if r.owner.tracked() {
+			r.owner.updateRevision(name, 0)
+		}
 		delete(r.owner.leases, name)
 		r.owner = nil
 		m.forget(name)

@@ -40,7 +40,8 @@ type Model struct {
 	lastToken uint64 // of all names
 	handovers []backend.Granted
 	notes     map[string]backend.Note
-	sweepAt   int // the number of sessions at which to remove expired ones
+	clones    uint64 // calls of Clone
+	sweepAt   int    // the number of sessions at which to remove expired ones
 }
 
 type session struct {
@@ -86,6 +87,7 @@ func (m *Model) Reset() {
 
 // Clone returns an independent copy of the model, like a backup of a server's data.
 func (m *Model) Clone() *Model {
+	m.clones++
 	c := &Model{
 		config: m.config, sweepAt: m.sweepAt, lastToken: m.lastToken, notes: maps.Clone(m.notes),
 		sessions: make(map[string]*session, len(m.sessions)), leases: make(map[string]*record, len(m.leases)),
@@ -93,6 +95,9 @@ func (m *Model) Clone() *Model {
 	for id, s := range m.sessions { //deterministic:ignore the copies do not depend on each other
 		copied := *s
 		copied.leases, copied.waits = maps.Clone(s.leases), maps.Clone(s.waits)
+		if copied.tracked() {
+			copied.updateRevision("", m.clones) // the copy may replace newer data
+		}
 		c.sessions[id] = &copied
 	}
 	for name, r := range m.leases { //deterministic:ignore the copies do not depend on each other
@@ -135,6 +140,9 @@ func (m *Model) Renew(now actor.Instant, id string, known uint64, full bool) (ba
 	}
 	s.expires = now.Add(s.lease)
 	r := backend.Renewal{Remaining: s.lease, Revision: s.revision}
+	if s.tracked() {
+		r.Tracked, r.Count = true, len(s.leases)
+	}
 	if full || known != s.revision {
 		r.Complete = true
 		r.Leases = make([]backend.Lease, 0, len(s.leases))
@@ -143,6 +151,17 @@ func (m *Model) Renew(now actor.Instant, id string, known uint64, full bool) (ba
 		}
 	}
 	return r, nil
+}
+
+// tracked reports whether the session's renewals are Tracked; see [backend.Renewal].
+func (s *session) tracked() bool { return len(s.leases) > backend.SmallSession }
+
+// ownChange is called after a win or a release. The revision stays if the session was tracked before
+// the change, and still is.
+func (s *session) ownChange(name string, token uint64) {
+	if len(s.leases) <= backend.SmallSession+1 {
+		s.updateRevision(name, token)
+	}
 }
 
 // updateRevision sets a new revision after the session has won the lease of name with token. After a release, token

@@ -55,8 +55,8 @@ func New(options ...Option) *Store {
 
 func systemWall(actor.Instant) uint64 { return uint64(time.Now().UnixMicro()) }
 
-// Behavior implements [backend.Store] with [backend.Serve].
-func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
+// Behavior implements [backend.Store] with [backend.ServeExchanger].
+func (s *Store) Behavior() actor.Behavior { return backend.ServeExchanger(s) }
 
 // Open implements [backend.Driver].
 func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (grant backend.Grant, err error) {
@@ -101,6 +101,14 @@ func (s *Store) Release(ctx context.Context, session string, leases []backend.Le
 		s.notifyHandovers(now)
 		return nil
 	})
+}
+
+// Exchange implements [backend.Exchanger].
+func (s *Store) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+	if err := s.Release(ctx, session, release); err != nil {
+		return nil, err
+	}
+	return s.Acquire(ctx, session, names, mode)
 }
 
 // CloseSession implements [backend.Driver].
@@ -175,7 +183,7 @@ func (s *Store) notifyHandovers(now actor.Instant) {
 	for _, h := range s.model.Handovers() {
 		names = append(names, h.Name)
 		for w := range s.watches {
-			if w.set.Session() == h.Session && !w.set.Granted(h.Session, h.Lease) {
+			if w.set.Session() == h.Session && !w.set.Granted(h.Session, h.Lease) || w.set.Observed(h.Name) {
 				w.report(h.Name)
 			}
 		}

@@ -76,6 +76,11 @@ func (s *Store) newlyVacant(w *watch, joined []string) (vacant []string, wait ti
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.clock.Now()
+	for _, name := range joined {
+		if w.set.Observed(name) {
+			w.freed = append(w.freed, name) // it may have changed hands before it was watched
+		}
+	}
 	check := joined
 	if !now.Before(w.nextExpiry) { // the owner of any name may have expired
 		w.nextExpiry = actor.MaxInstant

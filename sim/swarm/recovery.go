@@ -45,7 +45,7 @@ func (s *Simulation) recoverAndCheck() {
 func (s *Simulation) endFaults() {
 	s.recovering, s.triggers = true, nil
 	s.Net.ClearFaults()
-	s.StoreFaults = sim.StoreFaults{}
+	s.StoreFaults = sim.StoreFaults{Exchanges: s.StoreFaults.Exchanges}
 	s.Store.Resume()
 	s.endOutage()
 	for _, cl := range s.Clients {

@@ -203,6 +203,7 @@ func (s *Simulation) drawStore() {
 	}
 	s.StoreFaults.NoNotifications = s.OneIn("no notifications", 4)
 	s.StoreFaults.NoTokens = s.OneIn("no tokens in notifications", 4)
+	s.StoreFaults.Exchanges = s.OneIn("exchanges", 3)
 	if s.shortRenewals = s.OneIn("short renewals", 4); s.shortRenewals {
 		s.StoreFaults.ShortRenewalOneIn = 5
 	}
