@@ -134,6 +134,7 @@ func (w *world) run() {
 		running.Go(c.run)
 	}
 	for range steps {
+		time.Sleep(10 * time.Millisecond) // ends back-offs; the clocks of the clients do not move
 		synctest.Wait()
 		w.check()
 		if w.violation != "" {

@@ -2,8 +2,9 @@
 //
 // A store joins with the four methods of [KV]; [New] makes a [backend.Store] of it, with queues, notes and fencing
 // tokens. [Memory] is an example. If the store can report changes, it also implements [Notifier].
+// If it knows when a record was written, it implements [Ager].
 //
-// Such a store has no clock that Simba could use. So each driver observes the records of the other sessions, and
+// Such a store does not let sessions expire. So each driver observes the records of the other sessions, and
 // ends a session whose record has not changed for a whole lease on the driver's own clock. docs/adr/0030-compare-and-swap.md
 // proves that no lease has two owners.
 package cas
@@ -11,10 +12,14 @@ package cas
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // ErrChanged is the error of [KV] for a write that was not done because the record does not have the given version.
 var ErrChanged = errors.New("simba: cas: the record has changed")
+
+// MaxValue is the size in bytes above which a record is invalid. A [KV] need not read more.
+const MaxValue = 1 << 20
 
 // Entry is a record of a [KV].
 type Entry struct {
@@ -56,4 +61,13 @@ type Notifier interface {
 	// calls changed with the zero Entry when it has begun to watch, and whenever it may have missed changes. It may
 	// report deleted records or not. If it cannot go on, it returns an error. changed never blocks for long.
 	Watch(ctx context.Context, prefix string, changed func(Entry)) error
+}
+
+// Ager is an optional interface of a [KV] whose server records the time of each write. Without it,
+// a process must run for a whole lease before it gets a name whose owner has died.
+type Ager interface {
+	// Age returns how long the record has had this version at least: the difference between two
+	// times of the server's clock. It returns 0 if the record has a different version, or if the
+	// age is not known. It must not use the clock of the client.
+	Age(ctx context.Context, key, version string) (time.Duration, error)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // maxWaiting is the largest number of sessions in the queue of a name. Further ones try again later.
@@ -59,7 +60,7 @@ func (a *attempt) acquire(ctx context.Context, i int, name string) error {
 			return err
 		}
 	}
-	for {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		state, err := a.settle(ctx, i, name)
 		if o := a.outcomes[i]; err != nil || o.Won || o.Holder.Held || o.Withheld > 0 {
 			return err
@@ -114,7 +115,7 @@ func (a *attempt) acquireAll(ctx context.Context, names []string) error {
 // settle finds out who holds a name, and sets the outcome. It gives a vacant name to the first session in its queue that is
 // alive. It returns the state of the name if it is vacant then.
 func (a *attempt) settle(ctx context.Context, i int, name string) (nameState, error) {
-	for {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		state, err := a.store.readLease(ctx, name)
 		if err != nil {
 			return state, err
@@ -304,8 +305,8 @@ func (sess *session) release(ctx context.Context, l backend.Lease) error {
 	if !possible && (!owned || state.Token != l.Token) {
 		return nil
 	}
-	for read := !owned; ; read = true {
-		if read {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
+		if !owned || retries > 0 {
 			var err error
 			if state, err = s.readLease(ctx, l.Name); err != nil {
 				return err
@@ -334,9 +335,10 @@ func (sess *session) release(ctx context.Context, l backend.Lease) error {
 	}
 }
 
-// Inspect implements [backend.Driver].
+// Inspect implements [backend.Driver]. A store that has never opened a session only reads. Any
+// other also ends the owners that have expired.
 func (s *Store) Inspect(ctx context.Context, names []string) ([]backend.Holder, error) {
-	states, owners, err := s.inspect(ctx, names)
+	states, owners, err := s.inspect(ctx, names, shareOfBatch)
 	if err != nil {
 		return nil, err
 	}
@@ -355,8 +357,11 @@ func (s *Store) Inspect(ctx context.Context, names []string) ([]backend.Holder, 
 }
 
 // inspect reads the records of names, or all of them, and the sessions of their owners that are alive.
-func (s *Store) inspect(ctx context.Context, names []string) (states []nameState, owners map[string]*liveSession, err error) {
-	if states, err = s.readLeases(ctx, names); err != nil {
+func (s *Store) inspect(ctx context.Context, names []string, share float64) (states []nameState, owners map[string]*liveSession, err error) {
+	if s.life.Ended() {
+		return nil, nil, ErrClosed
+	}
+	if states, err = s.readLeases(ctx, names, share); err != nil {
 		return nil, nil, err
 	}
 	owners = make(map[string]*liveSession)
@@ -365,10 +370,14 @@ func (s *Store) inspect(ctx context.Context, names []string) (states []nameState
 			owners[state.Session] = nil
 		}
 	}
+	look := s.peek
+	if s.opened.Load() {
+		look = s.look
+	}
 	ids := slices.Collect(maps.Keys(owners))
 	live := make([]*liveSession, len(ids))
 	err = parallel(len(ids), func(i int) (err error) {
-		live[i], err = s.look(ctx, ids[i])
+		live[i], err = look(ctx, ids[i])
 		return err
 	})
 	for i, id := range ids {
@@ -389,8 +398,8 @@ func (s *Store) PutNote(ctx context.Context, id string, l backend.Lease, note ba
 	}
 	defer sess.busy.Unlock(l.Name)
 	state, owned, possible := sess.ownership(l.Name)
-	for read := !owned && possible; ; read = true {
-		if read {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
+		if !owned && possible || retries > 0 {
 			if state, err = s.readLease(ctx, l.Name); err != nil {
 				return kept, false, err
 			}

@@ -7,12 +7,14 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Memory is a [KV] in the memory of one process, for tests and as an example. It is safe for concurrent use.
 type Memory struct {
 	mu       sync.Mutex
 	records  map[string]Entry
+	written  map[string]time.Time
 	writes   uint64
 	watchers map[*watcher]struct{}
 }
@@ -26,12 +28,13 @@ type watcher struct {
 
 var (
 	_ KV       = (*Memory)(nil)
+	_ Ager     = (*Memory)(nil)
 	_ Notifier = (*Memory)(nil)
 )
 
 // NewMemory returns an empty store.
 func NewMemory() *Memory {
-	return &Memory{records: make(map[string]Entry), watchers: make(map[*watcher]struct{})}
+	return &Memory{records: make(map[string]Entry), written: make(map[string]time.Time), watchers: make(map[*watcher]struct{})}
 }
 
 // Get implements [KV].
@@ -50,7 +53,7 @@ func (m *Memory) Put(ctx context.Context, key string, value []byte, version stri
 	}
 	m.writes++
 	e := Entry{Key: key, Value: value, Version: strconv.FormatUint(m.writes, 10)}
-	m.records[key] = e
+	m.records[key], m.written[key] = e, time.Now()
 	for w := range m.watchers {
 		if strings.HasPrefix(key, w.prefix) {
 			w.add(e)
@@ -67,7 +70,18 @@ func (m *Memory) Delete(ctx context.Context, key, version string) error {
 		return err
 	}
 	delete(m.records, key)
+	delete(m.written, key)
 	return nil
+}
+
+// Age implements [Ager].
+func (m *Memory) Age(ctx context.Context, key, version string) (time.Duration, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if written, ok := m.written[key]; ok && m.records[key].Version == version {
+		return time.Since(written), ctx.Err()
+	}
+	return 0, ctx.Err()
 }
 
 // check returns an error unless the record has this version.

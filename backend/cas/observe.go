@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // observation is the last known renewal of a session, and when this store first received an answer with it.
 type observation struct {
 	renewals uint64
 	since    actor.Instant
+	renewed  bool // the store has also seen an earlier renewal
 }
 
 // maxSeen limits the number of observations. When there are more, all begin again: sessions then expire later.
@@ -31,7 +33,7 @@ func (s *Store) observe(id string, record sessionRecord) (remaining time.Duratio
 		if len(s.seen) >= maxSeen {
 			clear(s.seen)
 		}
-		last = observation{record.Renewals, now}
+		last = observation{record.Renewals, now, known}
 		s.seen[id] = last
 	}
 	return record.Lease - now.Sub(last.since)
@@ -49,6 +51,29 @@ func (s *Store) look(ctx context.Context, id string) (*liveSession, error) {
 	return s.lookOrEnd(ctx, id, false)
 }
 
+// peek is like look, but only reads. So nil is no proof that the session has ended.
+func (s *Store) peek(ctx context.Context, id string) (*liveSession, error) {
+	e, err := s.kv.Get(ctx, sessionPrefix+id)
+	if err != nil || e.Version == "" {
+		return nil, err
+	}
+	e.Key = sessionPrefix + id
+	return s.judge(ctx, e)
+}
+
+// judge returns the session of a record that was just read, or nil if it has expired.
+func (s *Store) judge(ctx context.Context, e Entry) (*liveSession, error) {
+	id, live := e.Key[len(sessionPrefix):], &liveSession{version: e.Version}
+	if err := decode(e, &live.sessionRecord); err != nil {
+		return nil, err
+	}
+	live.remaining = s.observe(id, live.sessionRecord)
+	if live.remaining <= 0 || s.abandoned(ctx, id, e.Version, live.sessionRecord) {
+		return nil, nil
+	}
+	return live, nil
+}
+
 // end ends a session, whether or not it has expired.
 func (s *Store) end(ctx context.Context, id string) error {
 	_, err := s.lookOrEnd(ctx, id, true)
@@ -61,7 +86,7 @@ func (s *Store) end(ctx context.Context, id string) error {
 // come after it.
 func (s *Store) lookOrEnd(ctx context.Context, id string, end bool) (*liveSession, error) {
 	key := sessionPrefix + id
-	for !s.hasEnded(id) {
+	for retries := 0; !s.hasEnded(id); retries = backoff.Wait(ctx, retries) {
 		e, err := s.kv.Get(ctx, key)
 		if err != nil {
 			return nil, err
@@ -74,7 +99,7 @@ func (s *Store) lookOrEnd(ctx context.Context, id string, end bool) (*liveSessio
 			err = decode(e, &record)
 		}
 		if err == nil {
-			if remaining := s.observe(id, record); remaining > 0 && !end {
+			if remaining := s.observe(id, record); remaining > 0 && !end && !s.abandoned(ctx, id, e.Version, record) {
 				return &liveSession{record, e.Version, remaining}, nil
 			}
 			err = s.kv.Delete(ctx, key, e.Version)
@@ -82,6 +107,7 @@ func (s *Store) lookOrEnd(ctx context.Context, id string, end bool) (*liveSessio
 		switch {
 		case err == nil:
 			s.recordEnd(id)
+			return nil, nil
 		case !errors.Is(err, ErrChanged):
 			return nil, err
 		}

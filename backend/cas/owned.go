@@ -116,7 +116,7 @@ func (sess *session) checkPossible(ctx context.Context) (gained []backend.Lease,
 	if len(names) == 0 {
 		return nil, nil
 	}
-	states, err := sess.store.readLeases(ctx, names)
+	states, err := sess.store.readLeases(ctx, names, shareOfSet)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (sess *session) verify(ctx context.Context) (verified []backend.Lease, err 
 	if len(names) == 0 {
 		return nil, nil
 	}
-	states, err := sess.store.readLeases(ctx, names)
+	states, err := sess.store.readLeases(ctx, names, shareOfSet)
 	if err != nil {
 		return nil, err
 	}

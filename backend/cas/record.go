@@ -3,7 +3,9 @@ package cas
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -14,6 +16,7 @@ const (
 	sessionPrefix = "session/" // and the id of the session
 	leasePrefix   = "lease/"   // and the name
 	stateKey      = "store/state"
+	formatKey     = "store/format"
 )
 
 // sessionRecord is the record of a session. The session is alive while the record exists. The zero value is the record of
@@ -21,7 +24,10 @@ const (
 type sessionRecord struct {
 	Label    string        `json:"label"`
 	Lease    time.Duration `json:"lease_ns"`
-	Renewals uint64        `json:"renewals"` // each renewal changes it
+	Renewals uint64        `json:"renewals"`             // each renewal changes it
+	Written  uint64        `json:"written_us,omitempty"` // the client's wall clock; see olderThan
+	Format   int           `json:"format,omitempty"`     // that the client knows; 0 for format 1
+	Alerts   uint64        `json:"alerts,omitempty"`     // since the last renewal; see Take
 }
 
 // leaseRecord is the record of a name. The name is held if Session is alive.
@@ -49,6 +55,8 @@ type stateRecord struct {
 	Floor uint64 `json:"token_floor"`
 	// New says that the store has granted no lease yet, because it may have replaced another one; see Migrate.
 	New bool `json:"new,omitempty"`
+	// Written is the wall clock of the client that found the store empty; see olderThan.
+	Written uint64 `json:"written_us,omitempty"`
 }
 
 // nameState is the record of a name as it was read or written last.
@@ -66,9 +74,44 @@ func (r leaseRecord) note() backend.Note {
 	return backend.Note(*r.Note)
 }
 
-func decode(e Entry, record any) error {
-	if err := json.Unmarshal(e.Value, record); err != nil {
-		return fmt.Errorf("the record %s is invalid: %w", e.Key, err)
+func (r sessionRecord) check() error {
+	if r.Lease < 0 {
+		return errors.New("the lease duration is negative")
+	}
+	return nil
+}
+
+func (r leaseRecord) check() error {
+	invalidID := func(id string) bool { return backend.CheckName(id) != nil }
+	switch note := r.note(); {
+	case len(r.Waiting) > backend.MaxBatch:
+		return fmt.Errorf("the queue has %d sessions", len(r.Waiting))
+	case r.Session != "" && invalidID(r.Session), slices.ContainsFunc(r.Waiting, invalidID):
+		return errors.New("a session has an invalid id")
+	case note.Version > backend.MaxToken, len(note.Text) > backend.MaxNote:
+		return fmt.Errorf("the note has version %d and %d bytes", note.Version, len(note.Text))
+	}
+	return checkToken(r.Token)
+}
+
+func (r stateRecord) check() error { return checkToken(r.Floor) }
+
+func checkToken(token uint64) error {
+	if token > backend.MaxToken {
+		return fmt.Errorf("the token %d is above the limit of 2^53-1: the clock of a client is or was in the far future", token)
+	}
+	return nil
+}
+
+// decode parses a record, and checks that its values are within their limits.
+func decode(e Entry, record interface{ check() error }) (err error) {
+	if len(e.Value) > MaxValue {
+		err = fmt.Errorf("it has more than %d bytes", MaxValue)
+	} else if err = json.Unmarshal(e.Value, record); err == nil {
+		err = record.check()
+	}
+	if err != nil {
+		return fmt.Errorf("the record %.200s is invalid: %.200v", e.Key, err)
 	}
 	return nil
 }
@@ -84,7 +127,8 @@ func (s *Store) put(ctx context.Context, key string, record any, version string)
 
 func decodeLease(e Entry) (nameState, error) {
 	l := nameState{name: e.Key[len(leasePrefix):], version: e.Version}
-	return l, decode(e, &l.leaseRecord)
+	err := decode(e, &l.leaseRecord)
+	return l, err
 }
 
 func (s *Store) readLease(ctx context.Context, name string) (nameState, error) {
@@ -98,43 +142,9 @@ func (s *Store) readLease(ctx context.Context, name string) (nameState, error) {
 
 // writeLease replaces the record of l, and returns the new state of the name.
 func (s *Store) writeLease(ctx context.Context, l nameState, r leaseRecord) (nameState, error) {
+	if err := checkToken(r.Token); err != nil {
+		return l, err
+	}
 	version, err := s.put(ctx, leasePrefix+l.name, r, l.version)
 	return nameState{leaseRecord: r, name: l.name, version: version}, err
-}
-
-// listAbove is the number of names above which the store reads all leases with one List, and not each name with a Get. Clients list up to 256
-// leases in each renewal.
-const listAbove = 256
-
-// readLeases reads the records of names. Without names, it returns all records.
-func (s *Store) readLeases(ctx context.Context, names []string) ([]nameState, error) {
-	if len(names) > 0 && len(names) <= listAbove {
-		leases := make([]nameState, len(names))
-		err := parallel(len(names), func(i int) (err error) {
-			leases[i], err = s.readLease(ctx, names[i])
-			return err
-		})
-		return leases, err
-	}
-	entries, err := s.kv.List(ctx, leasePrefix)
-	if err != nil {
-		return nil, err
-	}
-	all := make([]nameState, len(entries))
-	byName := make(map[string]nameState, len(entries))
-	for i, e := range entries {
-		if all[i], err = decodeLease(e); err != nil {
-			return nil, err
-		}
-		byName[all[i].name] = all[i]
-	}
-	if len(names) == 0 {
-		return all, nil
-	}
-	leases := make([]nameState, len(names))
-	for i, name := range names {
-		leases[i] = byName[name]
-		leases[i].name = name
-	}
-	return leases, nil
 }

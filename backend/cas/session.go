@@ -11,6 +11,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/backoff"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/namelock"
 )
 
@@ -25,10 +27,11 @@ type session struct {
 	busy     namelock.Set
 
 	mu        sync.Mutex
-	grantsAt  actor.Instant // before that, the store grants no lease; see newStore. 0 if it grants leases
+	grantsAt  actor.Instant // before that, the store grants no lease; see beginWithholding. 0 if it grants leases
 	version   string        // of the session's record, after the last answered renewal
 	renewals  uint64        // the number of the last answered renewal
 	renewedAt actor.Instant // when that renewal was sent
+	alerted   int           // the number of renewals that must still read all leases; see Take
 	leases    map[string]nameState
 	// free has names that the session has released, to acquire them again without a read. A later session must not use these
 	// versions: the store may have lost data in between, and given the same versions to other records.
@@ -46,24 +49,33 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	if lease <= 0 {
 		return backend.Grant{}, fmt.Errorf("invalid lease duration %v: want more than 0", lease)
 	}
+	if s.life.Ended() {
+		return backend.Grant{}, ErrClosed
+	}
+	if err := maxlease.Check(lease, s.maxLease); err != nil {
+		return backend.Grant{}, err
+	}
+	if err := s.checkFormat(ctx); err != nil {
+		return backend.Grant{}, err
+	}
 	sess := &session{
 		store: s, id: rand.Text(), label: label, lease: lease, renewing: make(chan struct{}, 1), revision: newRevision(),
 		leases: make(map[string]nameState), free: make(map[string]nameState), possible: make(map[string]actor.Instant),
 	}
-	err := sess.write(ctx)
+	err := sess.renew(ctx)
 	if err != nil {
 		return backend.Grant{}, err
 	}
-	if sess.grantsAt, err = s.grantsAt(ctx, lease); err != nil {
+	if err := sess.beginWithholding(ctx); err != nil {
 		return backend.Grant{}, err
 	}
 	s.mu.Lock()
-	closed := s.closed
 	s.sessions[sess.id] = sess
 	s.mu.Unlock()
-	if closed {
+	if s.life.Ended() {
 		return backend.Grant{}, ErrClosed
 	}
+	s.opened.Store(true)
 	s.sweepSoon()
 	return backend.Grant{Session: sess.id, Remaining: lease}, nil
 }
@@ -76,7 +88,7 @@ func (sess *session) write(ctx context.Context) error {
 	s := sess.store
 	sess.mu.Lock()
 	version := sess.version
-	record := sessionRecord{Label: sess.label, Lease: sess.lease, Renewals: sess.renewals + 1}
+	record := sessionRecord{Label: sess.label, Lease: sess.lease, Renewals: sess.renewals + 1, Written: s.wall(), Format: format.Format}
 	sess.mu.Unlock()
 	sentAt := s.clock.Now()
 	version, err := s.put(ctx, sessionPrefix+sess.id, record, version)
@@ -94,10 +106,10 @@ func (sess *session) write(ctx context.Context) error {
 // it, and ends it: ErrExpired promises that the session has no leases any more.
 func (s *Store) session(ctx context.Context, id string) (*session, error) {
 	s.mu.Lock()
-	sess, closed := s.sessions[id], s.closed
+	sess := s.sessions[id]
 	s.mu.Unlock()
 	switch {
-	case closed:
+	case s.life.Ended():
 		return nil, ErrClosed
 	case sess != nil:
 		return sess, sess.checkAlive(ctx)
@@ -135,7 +147,15 @@ func (s *Store) Renew(ctx context.Context, id string, known uint64, full bool) (
 	if err := sess.renew(ctx); err != nil {
 		return backend.Renewal{}, err
 	}
-	renewal, err := sess.list(ctx, known, full)
+	sess.mu.Lock()
+	alerted := sess.alerted > 0
+	sess.mu.Unlock()
+	renewal, err := sess.list(ctx, known, full || alerted)
+	if alerted && err == nil {
+		sess.mu.Lock()
+		sess.alerted--
+		sess.mu.Unlock()
+	}
 	renewal.Remaining = sess.lease
 	return renewal, err
 }
@@ -148,7 +168,8 @@ func (sess *session) renew(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	err := sess.write(ctx)
-	for errors.Is(err, ErrChanged) {
+	for retries := 0; errors.Is(err, ErrChanged); {
+		retries = backoff.Wait(ctx, retries)
 		if err = sess.readVersion(ctx); err == nil {
 			err = sess.write(ctx)
 		}
@@ -176,6 +197,9 @@ func (sess *session) readVersion(ctx context.Context) error {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.version, sess.renewals = live.version, live.Renewals
+	if live.Alerts > 0 {
+		sess.alerted = alertedRenewals
+	}
 	return nil
 }
 
@@ -207,5 +231,6 @@ func (s *Store) CloseSession(ctx context.Context, id string) error {
 		_ = parallel(len(owned), func(i int) error { return sess.release(ctx, owned[i]) })
 	}
 	_ = sess.deleteAllFree(ctx)
+	s.awaitSweep(ctx)
 	return nil
 }

@@ -1,19 +1,20 @@
 package cas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // errLostData is the error of an attempt that found that the store has lost its data. The next renewal finds that the session has
 // expired.
 var errLostData = errors.New("the store has lost its data")
 
-// minWithheld is the shortest time for which a new store grants no lease: the default lease. Sessions with a longer lease wait longer.
+// minWithheld is the shortest time for which a new store without MaxLease grants no lease: the default lease. Sessions with a longer lease wait longer.
 const minWithheld = 15 * time.Second
 
 func (s *Store) readState(ctx context.Context) (state stateRecord, version string, err error) {
@@ -26,7 +27,7 @@ func (s *Store) readState(ctx context.Context) (state stateRecord, version strin
 
 // changeState replaces the record of the store, unless change returns false. exists is false if there is no record.
 func (s *Store) changeState(ctx context.Context, change func(state *stateRecord, exists bool) bool) error {
-	for {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		state, version, err := s.readState(ctx)
 		if err != nil || !change(&state, version != "") {
 			return err
@@ -37,31 +38,37 @@ func (s *Store) changeState(ctx context.Context, change func(state *stateRecord,
 	}
 }
 
-// Migrate declares that the store is new, so that it grants leases at once. Without it, an empty store grants no lease for 15 seconds,
-// or for the lease of a session if that is longer, because it may have replaced another one whose leases are still valid. Migrate is
-// safe if no process has used the store in that time.
-func (s *Store) Migrate(ctx context.Context) error {
-	return s.changeState(ctx, func(state *stateRecord, exists bool) bool {
-		declare := state.New || !exists
-		state.New = false
-		return declare
-	})
+// beginWithholding finds out when a new session may get leases. The session's record exists
+// already, so if the store loses its data later, the session ends too.
+func (sess *session) beginWithholding(ctx context.Context) error {
+	s := sess.store
+	state, version, err := s.readOrCreateState(ctx)
+	if err != nil || !state.New {
+		return err
+	}
+	wait := cmp.Or(s.maxLease, max(sess.lease, minWithheld))
+	if s.olderThan(ctx, Entry{Key: stateKey, Version: version}, state.Written, wait) {
+		return sess.endWithholding(ctx)
+	}
+	sess.grantsAt = s.clock.Now().Add(wait)
+	return nil
 }
 
-// grantsAt returns when a new session may get leases, or 0 if it may get them now. The session's record exists already, so if the
-// store loses its data later, the session ends too.
-func (s *Store) grantsAt(ctx context.Context, lease time.Duration) (actor.Instant, error) {
-	state, version, err := s.readState(ctx)
-	if err == nil && version == "" {
-		state.New = true
-		if _, err = s.put(ctx, stateKey, state, ""); errors.Is(err, ErrChanged) {
-			state, _, err = s.readState(ctx)
+// readOrCreateState reads the record of the store. In an empty store, it creates that record and
+// the one of the format.
+func (s *Store) readOrCreateState(ctx context.Context) (state stateRecord, version string, err error) {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
+		if state, version, err = s.readState(ctx); err != nil || version != "" {
+			return state, version, err
+		}
+		if _, err := s.recordFormat(ctx, backend.MigrateOptions{}); err != nil {
+			return state, "", err
+		}
+		state = stateRecord{New: true, Written: s.wall()}
+		if version, err = s.put(ctx, stateKey, state, ""); !errors.Is(err, ErrChanged) {
+			return state, version, err
 		}
 	}
-	if err != nil || !state.New {
-		return 0, err
-	}
-	return s.clock.Now().Add(max(lease, minWithheld)), nil
 }
 
 // withheld returns for how long the session still gets no lease. The first session that has waited long enough declares that the store
@@ -91,7 +98,7 @@ func (sess *session) withheld(ctx context.Context) (time.Duration, error) {
 // endWithholding declares that the store is not new any more. It fails if the store has lost its data since the session was opened.
 func (sess *session) endWithholding(ctx context.Context) error {
 	s := sess.store
-	for {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		state, version, err := s.readState(ctx)
 		if err == nil && version == "" {
 			err = errLostData

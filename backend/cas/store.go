@@ -2,13 +2,16 @@ package cas
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/lifetime"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // ErrClosed is the error of calls to a closed [Store].
@@ -20,35 +23,59 @@ type Store struct {
 	clock actor.Clock
 	wall  func() uint64 // microseconds since 1970
 
-	lifetime context.Context // cancelled by Close
-	cancel   context.CancelFunc
-	running  sync.WaitGroup // goroutines that Close waits for
+	maxLease time.Duration
+	life     *lifetime.Lifetime
+	opened   atomic.Bool  // a session was opened; until then, Inspect and Watch only read
+	listed   atomic.Int64 // the number of leases in the last List
 
 	mu       sync.Mutex
-	closed   bool
 	sessions map[string]*session    // those that this store has opened, and that have not ended
 	seen     map[string]observation // session id -> when its record changed last
 	ended    map[string]bool        // sessions that have ended for good
-	sweeping bool                   // a sweep runs, or has run within the last sweepInterval
+	// swept is closed after the first pass of a sweep. It is nil if none began within sweepInterval.
+	swept chan struct{}
 }
 
 var (
-	_ backend.Store     = (*Store)(nil)
-	_ backend.Driver    = (*Store)(nil)
-	_ backend.Watcher   = (*Store)(nil)
-	_ backend.NoteStore = (*Store)(nil)
+	_ backend.Store      = (*Store)(nil)
+	_ backend.Driver     = (*Store)(nil)
+	_ backend.Watcher    = (*Store)(nil)
+	_ backend.Taker      = (*Store)(nil)
+	_ backend.Diagnoser  = (*Store)(nil)
+	_ backend.TokenClock = (*Store)(nil)
+	_ backend.NoteStore  = (*Store)(nil)
 )
 
 // New returns a store that keeps its records in kv.
 func New(kv KV) *Store {
-	s := &Store{
+	return &Store{
 		kv: kv, clock: actor.SystemClock{}, wall: func() uint64 { return uint64(time.Now().UnixMicro()) },
 		sessions: make(map[string]*session), seen: make(map[string]observation),
-		ended: make(map[string]bool),
+		ended: make(map[string]bool), life: lifetime.New(),
 	}
-	s.lifetime, s.cancel = context.WithCancel(context.Background())
-	return s
 }
+
+// Options configure a store. The zero value is ready to use.
+type Options struct {
+	// MaxLease is the longest lease duration that the store accepts, and the time for which it
+	// withholds leases after a loss of all data. Give all clients the same value. With 0 there is
+	// no limit, and a session waits for its own lease duration, but at least for 15 s.
+	MaxLease time.Duration
+}
+
+// NewWithOptions is like [New]. The error for an invalid option matches [backend.ErrURL].
+func NewWithOptions(kv KV, options Options) (*Store, error) {
+	if err := maxlease.Validate(options.MaxLease); err != nil {
+		return nil, backend.NewError(backend.ErrURL, err.Error())
+	}
+	s := New(kv)
+	s.maxLease = options.MaxLease
+	return s, nil
+}
+
+// TokensAreTimes implements [backend.TokenClock]. It returns false: tokens follow the wall clocks
+// of the clients, and not that of the store.
+func (s *Store) TokensAreTimes() bool { return false }
 
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
@@ -56,21 +83,9 @@ func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
 // Close ends the store's goroutines. It does not close the KV, and does not end open sessions, because their clients may
 // still rely on them: they expire. Later calls return [ErrClosed]. Close can be called again, and always returns nil.
 func (s *Store) Close() error {
-	s.mu.Lock()
-	s.closed = true
-	s.mu.Unlock()
-	s.cancel()
-	s.running.Wait()
+	s.life.End()
+	s.life.Wait()
 	return nil
-}
-
-// background runs f in a goroutine, unless the store is closed.
-func (s *Store) background(f func(ctx context.Context)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.closed {
-		s.running.Go(func() { f(s.lifetime) })
-	}
 }
 
 // waitFor waits until work in the background closes done, ctx is done, or the store is closed. If done is nil, it returns at once.
@@ -81,35 +96,22 @@ func (s *Store) waitFor(ctx context.Context, done <-chan struct{}) {
 	select {
 	case <-done:
 	case <-ctx.Done():
-	case <-s.lifetime.Done():
+	case <-s.life.Done():
 	}
 }
 
 // maxParallel is the largest number of calls that one operation has in flight.
 const maxParallel = 16
 
-// parallel calls f for 0 to n-1, and returns the errors. After an error, it starts no more calls.
+// parallel calls f for 0 to n-1, and returns the first error. After an error, it starts no more calls.
 func parallel(n int, f func(i int) error) error {
 	if n == 1 {
 		return f(0)
 	}
-	var next atomic.Int64
-	var failed atomic.Bool
-	var running sync.WaitGroup
-	errs := make([]error, min(n, maxParallel))
-	for worker := range errs {
-		running.Go(func() {
-			for !failed.Load() {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return
-				}
-				if errs[worker] = f(i); errs[worker] != nil {
-					failed.Store(true)
-				}
-			}
-		})
+	group, failed := errgroup.WithContext(context.Background())
+	group.SetLimit(maxParallel)
+	for i := 0; i < n && failed.Err() == nil; i++ {
+		group.Go(func() error { return f(i) })
 	}
-	running.Wait()
-	return errors.Join(errs...)
+	return group.Wait()
 }

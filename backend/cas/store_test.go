@@ -194,8 +194,8 @@ func TestFreeNamesAreForgotten(t *testing.T) {
 	if err := d.CloseSession(context.Background(), d.session); err != nil {
 		t.Fatal(err)
 	}
-	if n := kv.Len(); n != 1 {
-		t.Errorf("after the last session was closed, there are %d records, want only the floor of the tokens", n)
+	if n := kv.Len(); n != 2 {
+		t.Errorf("after the last session was closed, there are %d records, want only the floor of the tokens and the format", n)
 	}
 }
 
@@ -245,11 +245,11 @@ func TestCloseSessionWaitsForDeletions(t *testing.T) {
 	for _, c := range []struct {
 		name                 string
 		delay, timeout, want time.Duration
-		records              int // with the floor of the tokens
+		records              int // with the floor of the tokens and the format
 	}{
-		{"a deletion is slow", 10 * time.Second, time.Hour, 10 * time.Second, 1},
-		{"the context ends first", 10 * time.Second, time.Second, time.Second, 2},
-		{"a deletion hangs", time.Hour, time.Hour, time.Minute, 2},
+		{"a deletion is slow", 10 * time.Second, time.Hour, 10 * time.Second, 2},
+		{"the context ends first", 10 * time.Second, time.Second, time.Second, 3},
+		{"a deletion hangs", time.Hour, time.Hour, time.Minute, 3},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			kv := cas.NewMemory()
@@ -292,8 +292,8 @@ func TestSweep(t *testing.T) {
 		time.Sleep(time.Minute)
 		d.renew(0)
 		time.Sleep(time.Minute + time.Second)
-		if n := kv.Len(); n != 3 {
-			t.Errorf("there are %d records after the sweep, want 3: a session, a lease, and the floor of the tokens", n)
+		if n := kv.Len(); n != 4 {
+			t.Errorf("there are %d records after the sweep, want 4: a session, a lease, the format, and the floor of the tokens", n)
 		}
 	})
 }

@@ -1,9 +1,11 @@
 package cas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -14,58 +16,80 @@ const sweepInterval = time.Hour
 // behind, and start again.
 func (s *Store) sweepSoon() {
 	s.mu.Lock()
-	start := !s.sweeping
-	s.sweeping = true
-	s.mu.Unlock()
-	if !start {
+	defer s.mu.Unlock()
+	if s.swept != nil {
 		return
 	}
-	s.background(func(ctx context.Context) {
-		_ = s.sweep(ctx)
+	swept := make(chan struct{})
+	s.swept = swept
+	s.life.Go(func(ctx context.Context) {
+		// The second pass finds the sessions that expire while this store watches them.
+		versions, longest, err := s.sweep(ctx, nil)
+		close(swept)
+		if err == nil {
+			sleep(ctx, longest)
+			_, _, _ = s.sweep(ctx, versions)
+		}
 		sleep(ctx, sweepInterval)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.sweeping = false
+		s.swept = nil
 	})
 }
 
-// sweep deletes what processes that died have left: sessions that have expired, and the records of names that are free and were not
-// used for a while. It reads everything twice, the longest lease apart.
-func (s *Store) sweep(ctx context.Context) error {
-	leases, err := s.readLeases(ctx, nil)
+// sweepGrace is how long closing a session waits for a sweep.
+const sweepGrace = time.Second
+
+// awaitSweep lets the first pass of a sweep finish, which a short-lived process would cancel.
+func (s *Store) awaitSweep(ctx context.Context) {
+	s.mu.Lock()
+	swept := s.swept
+	s.mu.Unlock()
+	grace := sweepGrace
+	if deadline, ok := ctx.Deadline(); ok {
+		grace = min(grace, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+	s.waitFor(ctx, swept)
+}
+
+// keepFree is how long a sweep spares a released name, which its last owner may want again.
+const keepFree = time.Minute
+
+// sweep deletes what dead processes have left: expired sessions, and the records of free names. It
+// returns the versions of the names, which the next pass takes as before, and the longest lease of
+// a live session. It skips invalid records: the calls that need them report the error.
+func (s *Store) sweep(ctx context.Context, before map[string]string) (versions map[string]string, longest time.Duration, err error) {
+	began := s.wall()
+	alive, longest, err := s.endExpired(ctx)
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
-	_, longest, err := s.endExpired(ctx)
+	entries, err := s.kv.List(ctx, leasePrefix)
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
-	before := make(map[string]string, len(leases))
-	for _, state := range leases {
-		before[state.name] = state.version
-	}
-	sleep(ctx, longest)
-	if leases, err = s.readLeases(ctx, nil); err != nil {
-		return err
-	}
-	alive, _, err := s.endExpired(ctx) // after the leases were read, so it has all of their owners
-	if err != nil {
-		return err
-	}
+	s.listed.Store(int64(len(entries)))
+	versions = make(map[string]string, len(entries))
 	var unused []nameState
-	for _, state := range leases {
-		if before[state.name] != state.version || alive[state.Session] ||
-			slices.ContainsFunc(state.Waiting, func(id string) bool { return alive[id] }) {
+	for _, e := range entries {
+		state, err := decodeLease(e)
+		if err != nil || alive[state.Session] || state.Note != nil {
 			continue
 		}
-		if state.Session != "" { // the list of sessions may have been out of date
-			if live, err := s.look(ctx, state.Session); err != nil || live != nil {
-				continue
-			}
+		versions[state.name] = state.version
+		// A token is about the time of the last use. If it is wrong, the next lock only costs more.
+		recent := state.Token >= began || len(alive) > 1 && state.Token+uint64(keepFree.Microseconds()) > began
+		if state.Session == "" && recent && before[state.name] != state.version {
+			continue
 		}
-		unused = append(unused, state)
+		if next, _, err := s.resolve(ctx, state.leaseRecord); err == nil && next.Session == "" {
+			unused = append(unused, state)
+		}
 	}
-	return s.deleteFree(ctx, unused)
+	slices.SortFunc(unused, func(a, b nameState) int { return cmp.Compare(a.Token, b.Token) }) // the oldest first
+	return versions, longest, s.deleteFree(ctx, unused)
 }
 
 // endExpired ends the sessions that have expired. It returns the others, and the longest of their leases.
@@ -75,27 +99,25 @@ func (s *Store) endExpired(ctx context.Context) (alive map[string]bool, longest 
 		return nil, 0, err
 	}
 	alive = make(map[string]bool, len(sessions))
-	for _, e := range sessions {
-		var record sessionRecord
-		if err := decode(e, &record); err != nil {
-			return nil, 0, err
-		}
+	var mu sync.Mutex
+	err = parallel(len(sessions), func(i int) error {
+		e := sessions[i]
 		id := e.Key[len(sessionPrefix):]
-		if s.observe(id, record) > 0 {
-			alive[id] = true
-			longest = max(longest, record.Lease)
-			continue
-		}
-		switch err := s.kv.Delete(ctx, e.Key, e.Version); {
+		switch live, err := s.judge(ctx, e); {
+		case live != nil:
+			mu.Lock()
+			defer mu.Unlock()
+			alive[id], longest = true, max(longest, live.Lease)
 		case err == nil:
-			s.recordEnd(id)
-		case errors.Is(err, ErrChanged): // renewed, or ended by another client
-			alive[id] = true
-		default:
-			return nil, 0, err
+			if err := s.kv.Delete(ctx, e.Key, e.Version); err == nil {
+				s.recordEnd(id)
+			} else if !errors.Is(err, ErrChanged) { // renewed, or ended by another client
+				return err
+			}
 		}
-	}
-	return alive, longest, nil
+		return nil
+	})
+	return alive, longest, err
 }
 
 // sleep waits for d, or until ctx is done.

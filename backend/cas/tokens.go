@@ -55,7 +55,7 @@ func (sess *session) addFree(state nameState) {
 	earlier, deleted := sess.deleted, make(chan struct{})
 	sess.deleted = deleted
 	sess.mu.Unlock()
-	sess.store.background(func(ctx context.Context) {
+	sess.store.life.Go(func(ctx context.Context) {
 		defer close(deleted)
 		ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 		defer cancel()

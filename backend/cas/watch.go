@@ -97,7 +97,7 @@ func awaitOtherSession(ctx context.Context, set *backend.NameSet, id string) {
 	}
 }
 
-// freedNames returns the name of a record that a client wants to know about: the name is free, or its session has got it from
+// freedNames returns the name of a record that a client wants to know about: the name is free or observed, or its session has got it from
 // the queue. The result is nil if any name may have changed.
 func freedNames(e Entry, set *backend.NameSet) (names []string, report bool) {
 	if e.Key == "" {
@@ -107,7 +107,7 @@ func freedNames(e Entry, set *backend.NameSet) (names []string, report bool) {
 		return nil, false
 	}
 	state, err := decodeLease(e)
-	if err != nil || state.Session != "" && state.Session != set.Session() {
+	if err != nil || state.Session != "" && state.Session != set.Session() && !set.Observed(state.name) {
 		return nil, false
 	}
 	return []string{state.name}, true
@@ -115,7 +115,7 @@ func freedNames(e Entry, set *backend.NameSet) (names []string, report bool) {
 
 // readForWatch returns the states of names for package pollwatch.
 func (s *Store) readForWatch(ctx context.Context, names []string) ([]pollwatch.Lease, error) {
-	states, owners, err := s.inspect(ctx, names)
+	states, owners, err := s.inspect(ctx, names, shareOfSet)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // Parameters are the parameters of a URL.
@@ -94,4 +97,12 @@ func (f *TLSFiles) Load() (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	return config, nil
+}
+
+// MaxLease returns the value of the parameter max_lease, or 0 if the URL has none.
+func (p Parameters) MaxLease() (time.Duration, error) {
+	if !p.Has(maxlease.Parameter) {
+		return 0, nil
+	}
+	return maxlease.Parse(strings.Join(p.Values[maxlease.Parameter], ",")) // two values are invalid
 }
