@@ -11,7 +11,10 @@ import (
 	neturl "net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/simba-go/simba/backend"
 )
 
 // api is a client for the Lease objects of one namespace.
@@ -19,6 +22,7 @@ type api struct {
 	client    *http.Client
 	namespace string
 	leases    *neturl.URL
+	timedOut  atomic.Bool // the last request had no answer in time
 }
 
 // lease is a Lease object, with the fields that this package uses.
@@ -84,11 +88,16 @@ type statusError struct {
 
 // Error says which request failed, why, and what to do.
 func (e *statusError) Error() string {
-	text := fmt.Sprintf("%s leases %s: the API server answers %d %s: %s", e.verb, e.name, e.Code, e.Reason, e.Message)
+	text := fmt.Sprintf("%s leases %s: the API server answers %d %.100s: %.1000s", e.verb, e.name, e.Code, e.Reason, e.Message)
 	if e.advice != "" {
 		text += "; " + e.advice
 	}
 	return text
+}
+
+// Is makes a refusal of the credentials or of the verb match [backend.ErrPermission].
+func (e *statusError) Is(target error) bool {
+	return target == backend.ErrPermission && (e.Code == http.StatusUnauthorized || e.Code == http.StatusForbidden)
 }
 
 // hasReason returns whether the server refused a request for this reason.
@@ -113,8 +122,15 @@ func (a *api) call(ctx context.Context, verb, name string, query neturl.Values, 
 	if err != nil {
 		return err
 	}
+	return decodeAnswer(response, answer)
+}
+
+// maxAnswer limits the size of an answer in bytes. It is enough for a list of 200,000 leases.
+const maxAnswer = 256 << 20
+
+func decodeAnswer(response *http.Response, answer any) error {
 	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
 	if err != nil {
 		return err
 	}
@@ -141,8 +157,14 @@ func (a *api) send(ctx context.Context, verb, name string, query neturl.Values, 
 		request.Header.Set("Accept", "application/json")
 		request.Header.Set("Content-Type", "application/json")
 		request.Header["Idempotency-Key"] = nil // is not sent: net/http sends the request again if an idle connection was broken
+		// A client of the caller may speak HTTP/2, and a watch keeps its only connection busy.
+		// Close retires that connection, which may lead to a silent server.
+		request.Close = a.timedOut.Swap(false)
 		response, err := a.client.Do(request)
 		if err != nil {
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) && !request.Close {
+				a.timedOut.Store(true)
+			}
 			a.client.CloseIdleConnections() // they may be broken too
 			return nil, err
 		}
@@ -156,10 +178,10 @@ func (a *api) send(ctx context.Context, verb, name string, query neturl.Values, 
 	}
 }
 
-// wait waits for some seconds, at least one. It returns false, at once if possible, if ctx ends before.
+// wait waits for some seconds, from 1 to 60. It returns false, at once if possible, if ctx ends before.
 func wait(ctx context.Context, seconds string) bool {
 	n, _ := strconv.Atoi(seconds)
-	pause := time.Duration(max(n, 1)) * time.Second
+	pause := time.Duration(min(max(n, 1), 60)) * time.Second
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= pause {
 		return false
 	}

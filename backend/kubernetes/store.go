@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -18,6 +19,8 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/hosturl"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // ErrURL is the error for a URL or an option that is invalid.
@@ -39,6 +42,9 @@ type Options struct {
 	// Client sends the requests to Server, and adds the credentials. The default has none, which suits kubectl proxy. It must
 	// not have a Timeout, because watches last for minutes.
 	Client *http.Client
+	// MaxLease is the longest lease duration that the store accepts, and the time for which it
+	// withholds leases after a loss of all data; see [cas.Options]. In a URL, it is max_lease.
+	MaxLease time.Duration
 }
 
 // Open opens the store of a URL:
@@ -62,16 +68,28 @@ func parseURL(url string) (Options, error) {
 		return Options{}, fmt.Errorf("%w: want kubernetes:NAMESPACE", ErrURL)
 	}
 	namespace, query, _ := strings.Cut(rest, "?")
-	parameters, err := neturl.ParseQuery(query)
+	parameters, err := hosturl.ParseParameters(query, "server", maxlease.Parameter)
+	options := Options{Namespace: namespace, Server: parameters.Get("server")}
+	if err == nil {
+		options.MaxLease, err = parameters.MaxLease()
+	}
+	if err == nil && strings.Contains(namespace, "@") {
+		err = errors.New("the URL has a user or a password; want kubernetes:NAMESPACE")
+	}
 	if err != nil {
-		return Options{}, fmt.Errorf("%w: invalid parameters: want NAME=VALUE, separated by &, special characters escaped with %%", ErrURL)
+		return Options{}, fmt.Errorf("%w: %w", ErrURL, err)
 	}
-	for name := range parameters {
-		if name != "server" {
-			return Options{}, fmt.Errorf("%w: unknown parameter %q: want server", ErrURL, name)
-		}
+	return options, nil
+}
+
+// MigrateURL does the work of [cas.Store.Migrate] for the store of a URL, and lists the steps.
+func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
+	store, err := Open(ctx, url)
+	if err != nil {
+		return backend.Migration{}, err
 	}
-	return Options{Namespace: namespace, Server: parameters.Get("server")}, nil
+	defer store.Close()
+	return store.MigrateWithOptions(ctx, options)
 }
 
 // serviceAccount is the folder with the credentials of a pod.
@@ -93,7 +111,11 @@ func open(options Options, account string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{Store: cas.New(r), client: r.api.client}, nil
+	store, err := cas.NewWithOptions(r, cas.Options{MaxLease: options.MaxLease})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrURL, err)
+	}
+	return &Store{Store: store, client: r.api.client}, nil
 }
 
 func openRecords(options Options, account string) (*records, error) {
@@ -106,7 +128,7 @@ func openRecords(options Options, account string) (*records, error) {
 		}
 	}
 	if !validNamespace.MatchString(options.Namespace) {
-		return nil, fmt.Errorf("%w: invalid namespace %q; want kubernetes:NAMESPACE", ErrURL, options.Namespace)
+		return nil, fmt.Errorf("%w: invalid namespace %.80q; want kubernetes:NAMESPACE", ErrURL, options.Namespace)
 	}
 	server, err := neturl.Parse(options.Server)
 	if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.Host == "" {
@@ -141,13 +163,9 @@ func fromPod(options *Options, account string) error {
 		return fmt.Errorf("%w: this process does not run in a pod of Kubernetes: KUBERNETES_SERVICE_HOST is not set; "+
 			"elsewhere, run kubectl proxy and use kubernetes:NAMESPACE?server=http://127.0.0.1:8001", ErrURL)
 	}
-	certificates, err := os.ReadFile(filepath.Join(account, "ca.crt"))
-	if err != nil {
-		return fmt.Errorf("the pod has no service account: %w; set automountServiceAccountToken: true", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(certificates) {
-		return fmt.Errorf("%s has no certificate", filepath.Join(account, "ca.crt"))
+	transport := &podTransport{caFile: filepath.Join(account, "ca.crt")}
+	if _, err := transport.current(); err != nil {
+		return err
 	}
 	if options.Namespace == "" {
 		namespace, err := os.ReadFile(filepath.Join(account, "namespace"))
@@ -157,13 +175,13 @@ func fromPod(options *Options, account string) error {
 		options.Namespace = strings.TrimSpace(string(namespace))
 	}
 	options.Server = "https://" + net.JoinHostPort(host, port)
-	options.Client = &http.Client{Transport: &withToken{newTransport(roots), filepath.Join(account, "token")}}
+	options.Client = &http.Client{Transport: &withToken{transport, filepath.Join(account, "token")}}
 	return nil
 }
 
 // withToken adds the token of a service account to each request. Kubernetes replaces the file with the token about every hour.
 type withToken struct {
-	*http.Transport
+	transport
 	file string
 }
 
@@ -175,7 +193,7 @@ func (t *withToken) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	request = request.Clone(request.Context())
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	return t.Transport.RoundTrip(request)
+	return t.transport.RoundTrip(request)
 }
 
 // Close ends the store's goroutines. It does not end open sessions, because their clients may still rely on them: they expire. Close can be
