@@ -9,14 +9,19 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/middleware"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // bucket implements [cas.KV] on the objects of a bucket. The version of a record is the ETag of its object.
@@ -24,12 +29,21 @@ type bucket struct {
 	client *s3.Client
 	name   string
 	prefix string // of the keys of all objects; it ends with a slash
+
+	checking chan struct{} // has a value while check runs
+	checked  atomic.Bool   // check has passed, and has set the fields below
+	// unquoted says that the server wants the ETag in a condition without quotes.
+	unquoted bool
 	// deletesIfMatch says that the server can delete an object only if it has not changed. Otherwise, an empty object
 	// replaces a record that is deleted.
 	deletesIfMatch bool
 }
 
-var _ cas.KV = (*bucket)(nil)
+var (
+	_ cas.KV            = (*bucket)(nil)
+	_ cas.Ager          = (*bucket)(nil)
+	_ backend.Diagnoser = (*bucket)(nil)
+)
 
 // suffix follows each key. Without it, some servers would refuse a lease with the name "..".
 const suffix = ".json"
@@ -52,10 +66,10 @@ func (b *bucket) read(ctx context.Context, key string) (cas.Entry, error) {
 		return cas.Entry{Key: key}, nil
 	}
 	if err != nil {
-		return cas.Entry{}, err
+		return cas.Entry{}, explainDenial(err)
 	}
 	defer output.Body.Close()
-	value, err := io.ReadAll(output.Body)
+	value, err := io.ReadAll(io.LimitReader(output.Body, cas.MaxValue+1))
 	if err != nil {
 		return cas.Entry{}, err
 	}
@@ -65,7 +79,10 @@ func (b *bucket) read(ctx context.Context, key string) (cas.Entry, error) {
 
 // Put implements [cas.KV].
 func (b *bucket) Put(ctx context.Context, key string, value []byte, version string) (string, error) {
-	for etag := version; ; {
+	if err := b.ensureChecked(ctx); err != nil {
+		return "", err
+	}
+	for etag, retries := version, 0; ; retries = backoff.Wait(ctx, retries) {
 		written, err := b.write(ctx, key, value, etag)
 		if version != "" || !errors.Is(err, cas.ErrChanged) {
 			return written, err
@@ -82,16 +99,16 @@ func (b *bucket) Put(ctx context.Context, key string, value []byte, version stri
 }
 
 // write writes an object if it still has this ETag. The empty ETag creates the object.
-func (b *bucket) write(ctx context.Context, key string, value []byte, etag string) (string, error) {
+func (b *bucket) write(ctx context.Context, key string, value []byte, etag string, options ...func(*s3.Options)) (string, error) {
 	input := &s3.PutObjectInput{
 		Bucket: &b.name, Key: b.object(key), Body: bytes.NewReader(value), ContentType: aws.String("application/json"),
 	}
 	if etag == "" {
 		input.IfNoneMatch = aws.String("*")
 	} else {
-		input.IfMatch = &etag
+		input.IfMatch = b.ifMatch(&etag)
 	}
-	output, err := b.client.PutObject(ctx, input)
+	output, err := b.client.PutObject(ctx, input, options...)
 	if err != nil {
 		return "", explain(err)
 	}
@@ -100,6 +117,9 @@ func (b *bucket) write(ctx context.Context, key string, value []byte, etag strin
 
 // Delete implements [cas.KV].
 func (b *bucket) Delete(ctx context.Context, key, version string) error {
+	if err := b.ensureChecked(ctx); err != nil {
+		return err
+	}
 	if b.deletesIfMatch {
 		return b.remove(ctx, key, &version)
 	}
@@ -115,7 +135,7 @@ func (b *bucket) Delete(ctx context.Context, key, version string) error {
 // remove removes an object, if it has this ETag or if etag is nil. Removing an object that does not exist may succeed: that suits the
 // callers, who want it to be gone.
 func (b *bucket) remove(ctx context.Context, key string, etag *string) error {
-	_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: b.object(key), IfMatch: etag})
+	_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: b.object(key), IfMatch: b.ifMatch(etag)})
 	return explain(err)
 }
 
@@ -129,7 +149,7 @@ func (b *bucket) List(ctx context.Context, prefix string) ([]cas.Entry, error) {
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
-			return nil, err
+			return nil, explainDenial(err)
 		}
 		for _, o := range page.Contents {
 			if key, ok := strings.CutSuffix(strings.TrimPrefix(aws.ToString(o.Key), b.prefix), suffix); ok && aws.ToInt64(o.Size) > 0 {
@@ -137,23 +157,45 @@ func (b *bucket) List(ctx context.Context, prefix string) ([]cas.Entry, error) {
 			}
 		}
 	}
-	entries, errs := make([]cas.Entry, len(keys)), make([]error, len(keys))
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var running sync.WaitGroup
-	slots := make(chan struct{}, maxParallel)
+	entries := make([]cas.Entry, len(keys))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxParallel)
 	for i, key := range keys {
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
-			if entries[i], errs[i] = b.Get(ctx, key); errs[i] != nil {
-				cancel() // the others need not be read
-			}
+		group.Go(func() (err error) {
+			entries[i], err = b.Get(ctx, key)
+			return err
 		})
 	}
-	running.Wait()
-	entries = slices.DeleteFunc(entries, func(e cas.Entry) bool { return e.Version == "" }) // deleted since they were listed
-	return entries, errors.Join(errs...)
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(entries, func(e cas.Entry) bool { return e.Version == "" }), nil // deleted since they were listed
+}
+
+// Age implements [cas.Ager], with the headers Last-Modified and Date. Both have whole seconds.
+func (b *bucket) Age(ctx context.Context, key, version string) (time.Duration, error) {
+	output, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.name, Key: b.object(key)})
+	if errorCode(err) == "NoSuchKey" {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, explainDenial(err)
+	}
+	defer output.Body.Close()
+	now, ok := middleware.GetServerTime(output.ResultMetadata)
+	written := aws.ToTime(output.LastModified)
+	if !ok || written.Unix() <= 0 || aws.ToString(output.ETag) != version {
+		return 0, nil
+	}
+	return max(now.Sub(written.Add(time.Second)), 0), nil
+}
+
+// ifMatch returns an ETag in the form that the server accepts in a condition.
+func (b *bucket) ifMatch(etag *string) *string {
+	if etag != nil && b.unquoted {
+		return aws.String(strings.Trim(*etag, `"`))
+	}
+	return etag
 }
 
 // checkETag returns an error if the server has sent no ETag.
@@ -169,6 +211,21 @@ func explain(err error) error {
 	var response *awshttp.ResponseError
 	if errors.As(err, &response) && response.HTTPStatusCode() == http.StatusPreconditionFailed || errorCode(err) == "NoSuchKey" {
 		return cas.ErrChanged
+	}
+	return explainDenial(err)
+}
+
+var errDenied = backend.NewError(backend.ErrPermission, "the server refuses the credentials or the operation")
+
+// explainDenial makes the errors for wrong credentials and missing permissions match
+// [backend.ErrPermission].
+func explainDenial(err error) error {
+	var response *awshttp.ResponseError
+	if !errors.As(err, &response) {
+		return err
+	}
+	if status := response.HTTPStatusCode(); status == http.StatusUnauthorized || status == http.StatusForbidden || errorCode(err) == "ExpiredToken" {
+		return fmt.Errorf("%w: %w", errDenied, err)
 	}
 	return err
 }

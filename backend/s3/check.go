@@ -1,45 +1,143 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strings"
+	"sync"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/simba-go/simba/backend/cas"
 )
+
+// ensureChecked runs check, unless the server has passed it. No record is written before that.
+func (b *bucket) ensureChecked(ctx context.Context) error {
+	if b.checked.Load() {
+		return nil
+	}
+	select {
+	case b.checking <- struct{}{}:
+		defer func() { <-b.checking }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if b.checked.Load() {
+		return nil
+	}
+	err := b.check(ctx)
+	b.checked.Store(err == nil)
+	return err
+}
+
+// otherETag is the ETag of no object.
+const otherETag = `"00000000000000000000000000000000"`
 
 // check returns an error if the server ignores the conditions of writes, as some servers do: two clients could then own the same lease. It
 // tries them on an object that no other client uses, and finds out whether the server also has conditions for deletions.
 func (b *bucket) check(ctx context.Context) error {
 	key := "check/" + rand.Text()
 	defer b.remove(ctx, key, nil)
-	otherETag := `"` + strings.Repeat("0", 32) + `"`
-	if err := b.checkRefused(ctx, key, otherETag, "If-Match for an object that does not exist"); err != nil {
-		return err
+	for _, step := range []func(context.Context, string) error{b.checkCreation, b.checkUpdate, b.checkDeletion, b.checkAtomic} {
+		if err := step(ctx, key); err != nil {
+			return err
+		}
 	}
-	// ErrChanged can mean here that the client has sent the request twice, because the first answer was lost.
-	if _, err := b.write(ctx, key, []byte("{}"), ""); err != nil && !errors.Is(err, cas.ErrChanged) {
-		return err
-	}
-	if e, err := b.read(ctx, key); err != nil {
-		return err
-	} else if e.Version == "" {
+	return nil
+}
+
+// checkCreation creates the object.
+func (b *bucket) checkCreation(ctx context.Context, key string) error {
+	switch done, err := b.tryWrite(ctx, key, ""); {
+	case errorCode(err) == "NotImplemented", err == nil && !done:
 		return fmt.Errorf("%w: the server does not create an object with the condition If-None-Match", ErrURL)
-	}
-	if err := b.checkRefused(ctx, key, "", "If-None-Match"); err != nil {
+	case err != nil:
 		return err
 	}
-	if err := b.checkRefused(ctx, key, otherETag, "If-Match"); err != nil {
+	return b.checkRefused(ctx, key, "", "If-None-Match")
+}
+
+// checkUpdate finds the form in which the server accepts an ETag. Some versions of Ceph refuse the
+// quotes that they send.
+func (b *bucket) checkUpdate(ctx context.Context, key string) error {
+	e, err := b.read(ctx, key)
+	if err != nil {
 		return err
 	}
-	err := b.remove(ctx, key, &otherETag)
-	b.deletesIfMatch = errors.Is(err, cas.ErrChanged)
-	if b.deletesIfMatch || errorCode(err) == "NotImplemented" {
-		return nil
+	for _, b.unquoted = range []bool{false, true} {
+		if done, err := b.tryWrite(ctx, key, e.Version); err != nil {
+			return err
+		} else if done {
+			return b.checkRefused(ctx, key, e.Version, "If-Match")
+		}
 	}
-	return err
+	return fmt.Errorf("%w: the server refuses If-Match with the current ETag, with and without quotes, so it cannot keep leases; upgrade it", ErrURL)
+}
+
+// checkDeletion deletes the object, and sets deletesIfMatch.
+func (b *bucket) checkDeletion(ctx context.Context, key string) error {
+	e, err := b.read(ctx, key)
+	if err != nil {
+		return err
+	}
+	b.deletesIfMatch = false
+	if err = b.remove(ctx, key, aws.String(otherETag)); errors.Is(err, cas.ErrChanged) {
+		err = b.remove(ctx, key, &e.Version)
+		b.deletesIfMatch = err == nil
+	}
+	if errors.Is(err, cas.ErrChanged) || errorCode(err) == "NotImplemented" {
+		err = b.remove(ctx, key, nil)
+	}
+	if err != nil && !errors.Is(err, cas.ErrChanged) {
+		return err
+	}
+	return b.checkRefused(ctx, key, e.Version, "If-Match for an object that does not exist")
+}
+
+// racers is the number of writes that checkAtomic sends at the same time.
+const racers = 8
+
+// checkAtomic lets writes race to create the object, and then to replace it. A server that checks
+// a condition and writes in two steps lets several of them win.
+func (b *bucket) checkAtomic(ctx context.Context, key string) error {
+	etag := ""
+	for range 2 {
+		won := make(chan string, racers)
+		var running sync.WaitGroup
+		for range racers {
+			running.Go(func() {
+				// Any error loses the race: servers also answer 409, 429 or 503 to concurrent writes.
+				if written, err := b.write(ctx, key, uniqueValue(), etag, func(o *s3.Options) { o.Retryer = aws.NopRetryer{} }); err == nil {
+					won <- written
+				}
+			})
+		}
+		running.Wait()
+		if len(won) > 1 {
+			return fmt.Errorf("%w: the server does not check conditions atomically: it accepted %d of %d concurrent writes with the same condition, "+
+				"so two processes could own a lease; upgrade the server, or use a different store", ErrURL, len(won), racers)
+		}
+		if len(won) == 1 {
+			etag = <-won
+		}
+	}
+	return ctx.Err()
+}
+
+// uniqueValue returns a value whose ETag differs from all others.
+func uniqueValue() []byte { return fmt.Appendf(nil, `{"check":%q}`, rand.Text()) }
+
+// tryWrite reports whether the server carries out a write with this ETag.
+func (b *bucket) tryWrite(ctx context.Context, key, etag string) (bool, error) {
+	value := uniqueValue()
+	if _, err := b.write(ctx, key, value, etag); !errors.Is(err, cas.ErrChanged) {
+		return err == nil, err
+	}
+	e, err := b.read(ctx, key) // the client may have sent the request twice
+	return bytes.Equal(e.Value, value), err
 }
 
 // checkRefused returns an error unless the server refuses a write whose condition is false.

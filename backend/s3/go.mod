@@ -11,6 +11,7 @@ require (
 	github.com/aws/smithy-go v1.30.1
 	github.com/simba-go/simba v0.0.0-00010101000000-000000000000
 	go.uber.org/goleak v1.3.0
+	golang.org/x/sync v0.24.0
 )
 
 require (

@@ -4,9 +4,10 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
-	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // ErrURL is the error for a URL or an option that is invalid, and for a server that cannot keep leases.
@@ -28,6 +30,9 @@ type Options struct {
 	Bucket string
 	// Prefix begins the keys of all objects, "simba" by default. A slash follows it. Stores with different prefixes are independent.
 	Prefix string
+	// MaxLease is the longest lease duration that the store accepts, and the time for which it
+	// withholds leases after a loss of all data; see [cas.Options]. In a URL, it is max_lease.
+	MaxLease time.Duration
 }
 
 // Open opens the store of a URL:
@@ -39,30 +44,76 @@ type Options struct {
 // The credentials, and the region if the URL has none, come from the environment, the files in ~/.aws or the machine, as for the
 // command aws. ctx limits the opening.
 func Open(ctx context.Context, url string) (*Store, error) {
-	options, parameters, err := parseURL(url)
+	client, options, err := clientOf(ctx, url)
 	if err != nil {
-		return nil, fmt.Errorf("simba: s3: %w", err)
-	}
-	client, err := newClient(ctx, parameters)
-	if err != nil {
-		return nil, fmt.Errorf("simba: s3: %w", err)
+		return nil, err
 	}
 	return New(ctx, client, options)
 }
 
+// clientOf returns the client and the options that a URL describes.
+func clientOf(ctx context.Context, url string) (client *s3.Client, options Options, err error) {
+	options, parameters, err := parseURL(url)
+	if err == nil {
+		client, err = newClient(ctx, parameters)
+	}
+	if err != nil {
+		return nil, options, fmt.Errorf("simba: s3: %w", err)
+	}
+	return client, options, nil
+}
+
 // New opens a store with a client of the caller. It writes an object to find out whether the server obeys the conditions of writes, and
-// deletes it.
+// deletes it. For a user who may only read, that check is put off until the first write.
 func New(ctx context.Context, client *s3.Client, options Options) (*Store, error) {
 	b, err := openBucket(ctx, client, options)
 	if err != nil {
-		return nil, fmt.Errorf("simba: s3: bucket %s: %w", options.Bucket, err)
+		return nil, fmt.Errorf("simba: s3: bucket %.100s: %w", options.Bucket, err)
 	}
-	return &Store{cas.New(b)}, nil
+	store, err := cas.NewWithOptions(b, cas.Options{MaxLease: options.MaxLease})
+	if err != nil {
+		return nil, err
+	}
+	return &Store{store}, nil
+}
+
+// MigrateURL does the work of [cas.Store.Migrate] for the store of a URL, and lists the steps. A
+// dry run writes nothing, so it does not check the server's conditional writes.
+func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
+	client, location, err := clientOf(ctx, url)
+	if err != nil {
+		return backend.Migration{}, err
+	}
+	b, err := newBucket(client, location)
+	if err == nil && !options.DryRun {
+		err = b.ensureChecked(ctx)
+	}
+	if err != nil {
+		return backend.Migration{}, fmt.Errorf("simba: s3: bucket %.100s: %w", location.Bucket, err)
+	}
+	store := cas.New(b)
+	defer store.Close()
+	return store.MigrateWithOptions(ctx, options)
 }
 
 var validPrefix = regexp.MustCompile(`^[A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*$`)
 
 func openBucket(ctx context.Context, client *s3.Client, options Options) (*bucket, error) {
+	b, err := newBucket(client, options)
+	if err != nil {
+		return nil, err
+	}
+	if err = b.ensureChecked(ctx); errors.Is(err, backend.ErrPermission) {
+		_, err = b.read(ctx, "store/state")
+	}
+	return b, err
+}
+
+// newBucket checks the options, and sends no requests.
+func newBucket(client *s3.Client, options Options) (*bucket, error) {
+	if err := maxlease.Validate(options.MaxLease); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrURL, err)
+	}
 	if options.Bucket == "" {
 		return nil, fmt.Errorf("%w: the bucket has no name", ErrURL)
 	}
@@ -70,7 +121,7 @@ func openBucket(ctx context.Context, client *s3.Client, options Options) (*bucke
 		options.Prefix = "simba"
 	}
 	if !validPrefix.MatchString(options.Prefix) {
-		return nil, fmt.Errorf("%w: invalid prefix %q: want characters of A-Z a-z 0-9 . _ - and single slashes between them", ErrURL, options.Prefix)
+		return nil, fmt.Errorf("%w: invalid prefix %.100q: want characters of A-Z a-z 0-9 . _ - and single slashes between them", ErrURL, options.Prefix)
 	}
 	client = s3.New(client.Options(), func(o *s3.Options) {
 		// The answer to a write while another one for the same object is in flight. It says nothing about the version.
@@ -78,7 +129,7 @@ func openBucket(ctx context.Context, client *s3.Client, options Options) (*bucke
 		// Not all servers know the checksums that the client adds by default.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		o.HTTPClient = withRedial(o.HTTPClient)
 	})
-	b := &bucket{client: client, name: options.Bucket, prefix: strings.TrimSuffix(options.Prefix, "/") + "/"}
-	return b, b.check(ctx)
+	return &bucket{client: client, name: options.Bucket, prefix: options.Prefix + "/", checking: make(chan struct{}, 1)}, nil
 }

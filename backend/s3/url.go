@@ -8,6 +8,9 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/simba-go/simba/backend/internal/hosturl"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // parameters are the parameters of a URL. Each may be empty.
@@ -25,22 +28,21 @@ func parseURL(url string) (options Options, p parameters, err error) {
 	}
 	options.Bucket, options.Prefix, _ = strings.Cut(path, "/")
 	options.Prefix = strings.TrimSuffix(options.Prefix, "/")
-	values, err := neturl.ParseQuery(query)
-	if err != nil {
-		return options, p, fmt.Errorf("%w: invalid parameters: want NAME=VALUE, separated by &, special characters escaped with %%", ErrURL)
+	if strings.Count(options.Bucket, ":") == 1 || strings.HasSuffix(options.Bucket, ".amazonaws.com") {
+		return options, p, fmt.Errorf("%w: the URL has a server in place of the bucket; want s3://BUCKET/PREFIX?endpoint=https://HOST:PORT", ErrURL)
 	}
-	for name := range values {
-		switch name {
-		case "region":
-			p.region = values.Get(name)
-		case "endpoint":
-			p.endpoint = values.Get(name)
-			server, err := neturl.Parse(p.endpoint)
-			if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.Host == "" || server.User != nil {
-				return options, p, fmt.Errorf("%w: invalid parameter endpoint: want https://HOST:PORT", ErrURL)
-			}
-		default:
-			return options, p, fmt.Errorf("%w: unknown parameter %q: want region or endpoint", ErrURL, name)
+	values, err := hosturl.ParseParameters(query, "region", "endpoint", maxlease.Parameter)
+	if err == nil {
+		options.MaxLease, err = values.MaxLease()
+	}
+	if err != nil {
+		return options, p, fmt.Errorf("%w: %w", ErrURL, err)
+	}
+	p = parameters{region: values.Get("region"), endpoint: values.Get("endpoint")}
+	if values.Has("endpoint") {
+		server, err := neturl.Parse(p.endpoint)
+		if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.Host == "" || server.User != nil {
+			return options, p, fmt.Errorf("%w: invalid parameter endpoint: want https://HOST:PORT", ErrURL)
 		}
 	}
 	return options, p, nil

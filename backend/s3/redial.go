@@ -1,0 +1,38 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync/atomic"
+
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+// redialer starts a new pool of connections after a request has timed out. Otherwise each idle
+// connection to a silent server would cost one renewal. The old pool closes them after a while.
+type redialer struct {
+	pool atomic.Pointer[awshttp.BuildableClient]
+}
+
+// withRedial wraps the HTTP client of the AWS library. It returns any other client unchanged.
+func withRedial(client s3.HTTPClient) s3.HTTPClient {
+	pool, ok := client.(*awshttp.BuildableClient)
+	if !ok {
+		return client
+	}
+	r := &redialer{}
+	r.pool.Store(pool)
+	return r
+}
+
+// Do implements [s3.HTTPClient].
+func (r *redialer) Do(request *http.Request) (*http.Response, error) {
+	pool := r.pool.Load()
+	response, err := pool.Do(request)
+	if err != nil && errors.Is(request.Context().Err(), context.DeadlineExceeded) {
+		r.pool.CompareAndSwap(pool, pool.WithTransportOptions()) // a copy without connections
+	}
+	return response, err
+}
