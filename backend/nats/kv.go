@@ -1,6 +1,7 @@
 package nats
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
 )
 
@@ -17,6 +19,7 @@ import (
 //
 // Records have no TTL: JetStream drops the TTL of a key when the key is updated.
 type bucket struct {
+	*link
 	js       jetstream.JetStream
 	config   jetstream.StreamConfig // of the stream when it was opened
 	kv       jetstream.KeyValue
@@ -27,8 +30,10 @@ type bucket struct {
 }
 
 var (
-	_ cas.KV       = (*bucket)(nil)
-	_ cas.Notifier = (*bucket)(nil)
+	_ cas.KV            = (*bucket)(nil)
+	_ cas.Ager          = (*bucket)(nil)
+	_ backend.Diagnoser = (*bucket)(nil)
+	_ cas.Notifier      = (*bucket)(nil)
 )
 
 // toBucket and fromBucket translate keys: those of a bucket have no colons, and dots only between their parts.
@@ -39,14 +44,64 @@ var (
 
 // Get implements [cas.KV].
 func (b *bucket) Get(ctx context.Context, key string) (cas.Entry, error) {
-	e, err := b.kv.Get(ctx, toBucket.Replace(key))
-	if errors.Is(err, jetstream.ErrKeyNotFound) {
-		return cas.Entry{Key: key}, nil
+	message, err := b.last(ctx, b.subject(key))
+	if err != nil || !isRecord(message) {
+		return cas.Entry{Key: key}, err
 	}
+	return b.entryOf(message), nil
+}
+
+func (b *bucket) subject(key string) string { return b.subjects + toBucket.Replace(key) }
+
+// last asks the leader for the last message of a subject. It returns nil if there is none, even if
+// the servers have lost the whole bucket.
+func (b *bucket) last(ctx context.Context, subject string) (*jetstream.RawStreamMsg, error) {
+	message, err := call(ctx, b.link, func(ctx context.Context) (*jetstream.RawStreamMsg, error) {
+		return b.stream.GetLastMsgForSubject(ctx, subject)
+	})
+	if errors.Is(err, jetstream.ErrMsgNotFound) || errors.Is(err, jetstream.ErrStreamNotFound) {
+		return nil, nil
+	}
+	return message, err
+}
+
+// isRecord reports whether there is a message, and it is not the marker of a deleted key.
+func isRecord(m *jetstream.RawStreamMsg) bool {
+	return m != nil && m.Header.Get("KV-Operation") == "" && m.Header.Get(jetstream.MarkerReasonHeader) == ""
+}
+
+func (b *bucket) entryOf(m *jetstream.RawStreamMsg) cas.Entry {
+	key := fromBucket.Replace(strings.TrimPrefix(m.Subject, b.subjects))
+	return cas.Entry{Key: key, Value: m.Data, Version: strconv.FormatUint(m.Sequence, 10)}
+}
+
+// info returns the state of the stream. It uses a new handle, because b.stream would learn from the
+// answer that it may read from replicas.
+func (b *bucket) info(ctx context.Context, options ...jetstream.StreamInfoOpt) (*jetstream.StreamInfo, error) {
+	return call(ctx, b.link, func(ctx context.Context) (*jetstream.StreamInfo, error) {
+		stream, err := b.js.Stream(ctx, b.config.Name)
+		if err != nil {
+			return nil, err
+		}
+		if len(options) == 0 {
+			return stream.CachedInfo(), nil
+		}
+		return stream.Info(ctx, options...)
+	})
+}
+
+// Age implements [cas.Ager]. The leader stamps each message and, from version 2.10 on, the state of
+// the stream.
+func (b *bucket) Age(ctx context.Context, key, version string) (time.Duration, error) {
+	info, err := b.info(ctx)
 	if err != nil {
-		return cas.Entry{}, explain(err)
+		return 0, err
 	}
-	return entry(e), nil
+	message, err := b.last(ctx, b.subject(key))
+	if err != nil || !isRecord(message) || b.entryOf(message).Version != version {
+		return 0, err
+	}
+	return max(info.TimeStamp.Sub(message.Time), 0), nil
 }
 
 func entry(e jetstream.KeyValueEntry) cas.Entry {
@@ -58,29 +113,45 @@ func (b *bucket) Put(ctx context.Context, key string, value []byte, version stri
 	var written uint64
 	var err error
 	if version == "" {
-		written, err = b.create(ctx, toBucket.Replace(key), value)
+		written, err = b.create(ctx, key, value)
 	} else {
 		var revision uint64
 		if revision, err = strconv.ParseUint(version, 10, 64); err == nil {
-			written, err = b.kv.Update(ctx, toBucket.Replace(key), value, revision)
+			written, err = b.update(ctx, key, value, revision)
 		}
 	}
 	if err != nil {
-		return "", explain(err)
+		return "", err
 	}
 	return strconv.FormatUint(written, 10), nil
 }
 
 // create creates a record. If the servers have lost the bucket, it creates that again first. Each session begins with a new record.
 func (b *bucket) create(ctx context.Context, key string, value []byte) (revision uint64, err error) {
-	revision, err = b.kv.Create(ctx, key, value)
-	if !errors.Is(err, jetstream.ErrNoStreamResponse) {
+	revision, err = b.update(ctx, key, value, 0)
+	if errors.Is(err, jetstream.ErrNoStreamResponse) {
+		reopen := func(ctx context.Context) (jetstream.Stream, error) { return openStream(ctx, b.js, b.config) }
+		if _, err := call(ctx, b.link, reopen); err != nil {
+			return 0, fmt.Errorf("opening the bucket again: %w", err)
+		}
+		revision, err = b.update(ctx, key, value, 0)
+	}
+	if !errors.Is(err, cas.ErrChanged) {
 		return revision, err
 	}
-	if _, err := openStream(ctx, b.js, b.config); err != nil {
-		return 0, fmt.Errorf("opening the bucket again: %w", err)
+	marker, err := b.last(ctx, b.subject(key))
+	if err != nil || marker == nil || isRecord(marker) {
+		return 0, cmp.Or(err, cas.ErrChanged)
 	}
-	return b.kv.Create(ctx, key, value)
+	return b.update(ctx, key, value, marker.Sequence)
+}
+
+// update writes a record if the last message of its key has this revision, 0 for none.
+func (b *bucket) update(ctx context.Context, key string, value []byte, revision uint64) (uint64, error) {
+	written, err := call(ctx, b.link, func(ctx context.Context) (uint64, error) {
+		return b.kv.Update(ctx, toBucket.Replace(key), value, revision)
+	})
+	return written, explain(err)
 }
 
 // Delete implements [cas.KV]. It replaces the record by a marker: a server that leads a group of replicas compares the versions only
@@ -94,60 +165,11 @@ func (b *bucket) Delete(ctx context.Context, key, version string) error {
 	if b.markerTTL > 0 {
 		options = append(options, jetstream.PurgeTTL(b.markerTTL))
 	}
-	return explain(b.kv.Purge(ctx, toBucket.Replace(key), options...))
-}
-
-// List implements [cas.KV]. It does not use the watch of package jetstream, which waits for ever if the server deletes a marker while it
-// sends the records.
-func (b *bucket) List(ctx context.Context, prefix string) (entries []cas.Entry, err error) {
-	consumer, err := b.stream.CreateConsumer(ctx, jetstream.ConsumerConfig{
-		FilterSubject: b.subjects + toBucket.Replace(prefix) + "*", DeliverPolicy: jetstream.DeliverLastPerSubjectPolicy,
-		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: listTimeout,
+	_, err = call(ctx, b.link, func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, b.kv.Purge(ctx, toBucket.Replace(key), options...)
 	})
-	if err != nil {
-		return nil, err
-	}
-	defer b.stream.DeleteConsumer(ctx, consumer.CachedInfo().Name) // if this fails, the server deletes it after listTimeout
-	for received, empty := uint64(0), 0; ; {
-		before := received
-		batch, err := consumer.FetchNoWait(1000)
-		if err != nil {
-			return nil, err
-		}
-		for message := range batch.Messages() {
-			received++
-			header := message.Headers()
-			if header.Get("KV-Operation") != "" || header.Get(jetstream.MarkerReasonHeader) != "" {
-				continue // the marker of a deleted key
-			}
-			metadata, err := message.Metadata()
-			if err != nil {
-				return nil, err
-			}
-			entries = append(entries, cas.Entry{
-				Key: fromBucket.Replace(strings.TrimPrefix(message.Subject(), b.subjects)), Value: message.Data(),
-				Version: strconv.FormatUint(metadata.Sequence.Stream, 10),
-			})
-		}
-		// A batch also ends without an error if the connection was lost.
-		info, err := consumer.Info(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if info.Delivered.Consumer != received {
-			return nil, fmt.Errorf("the connection lost %d of %d records", info.Delivered.Consumer-received, info.Delivered.Consumer)
-		}
-		if received == before {
-			empty++
-		}
-		if info.NumPending == 0 || empty > 1 {
-			return entries, nil
-		}
-	}
+	return explain(err)
 }
-
-// listTimeout is how long the server keeps a list that no client reads.
-const listTimeout = 10 * time.Second
 
 // Watch implements [cas.Notifier].
 func (b *bucket) Watch(ctx context.Context, prefix string, changed func(cas.Entry)) error {

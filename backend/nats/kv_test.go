@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/cas"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/ratio"
 )
@@ -100,7 +101,7 @@ func BenchmarkAcquireRelease(b *testing.B) {
 	for name, syncAlways := range map[string]bool{"sync=always": true, "sync=default": false} {
 		b.Run(name, func(b *testing.B) {
 			bucket := openTestBucket(b, syncAlways)
-			store := newStore(bucket)
+			store := cas.New(bucket)
 			defer store.Close()
 			if err := store.Migrate(context.Background()); err != nil {
 				b.Fatal(err)
@@ -126,7 +127,7 @@ func BenchmarkAcquireRelease(b *testing.B) {
 // Compares a renewal with 10,000 leases to one with a single lease.
 func BenchmarkRenewMany(b *testing.B) {
 	drivertest.RenewMany(b, func() backend.Driver {
-		store := newStore(openTestBucket(b, false))
+		store := cas.New(openTestBucket(b, false))
 		b.Cleanup(func() { store.Close() })
 		if err := store.Migrate(context.Background()); err != nil {
 			b.Fatal(err)

@@ -3,9 +3,11 @@
 package nats
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // ErrURL is the error for a URL or an option that is invalid.
@@ -21,6 +24,7 @@ var ErrURL = backend.NewError(backend.ErrURL, "invalid configuration")
 // Store keeps leases in one bucket. It is safe for concurrent use, and all clients of a process can share one.
 type Store struct {
 	*cas.Store
+	link  *link
 	close func() // closes the connection if Open has made it
 }
 
@@ -30,6 +34,9 @@ type Options struct {
 	Bucket string
 	// Replicas is the number of servers that have the data of a new bucket, 1 by default. Use 3 in a cluster.
 	Replicas int
+	// MaxLease is the longest lease duration that the store accepts, and the time for which it
+	// withholds leases after a loss of all data; see [cas.Options]. In a URL, it is max_lease.
+	MaxLease time.Duration
 }
 
 // Open connects to the servers of a URL, and opens a bucket:
@@ -38,21 +45,14 @@ type Options struct {
 //	nats://user:password@host1:4222,host2:4222/?bucket=billing&replicas=3
 //	tls://host:4222/?creds=/etc/nats/billing.creds
 //
-// The parameters are those of [Options], and creds, a file with the credentials of a user. ctx limits the opening. Errors never
-// contain the password.
+// The parameters are those of [Options], and creds, a file with the credentials of a user. With
+// TLS, ca is a file with the CAs to trust, and cert and key are a client certificate.
+//
+// ctx limits the opening. Errors never contain the password.
 func Open(ctx context.Context, url string) (*Store, error) {
-	servers, connect, options, err := parseURL(url)
+	conn, options, err := connect(ctx, url)
 	if err != nil {
-		return nil, fmt.Errorf("simba: nats: %w", err)
-	}
-	connect = append(connect, nats.Name("simba"), nats.MaxReconnects(-1),
-		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // calls return the errors, so the library need not print them
-	if deadline, ok := ctx.Deadline(); ok {
-		connect = append(connect, nats.Timeout(time.Until(deadline)))
-	}
-	conn, err := nats.Connect(servers, connect...)
-	if err != nil {
-		return nil, fmt.Errorf("simba: nats: connecting: %w", err)
+		return nil, err
 	}
 	store, err := New(ctx, conn, options)
 	if err != nil {
@@ -65,21 +65,47 @@ func Open(ctx context.Context, url string) (*Store, error) {
 
 // New opens a bucket over a connection of the caller, who closes the connection after the store.
 func New(ctx context.Context, conn *nats.Conn, options Options) (*Store, error) {
-	if options.Bucket == "" {
-		options.Bucket = "simba"
-	}
+	options.Bucket = cmp.Or(options.Bucket, defaultBucket)
 	b, err := openBucket(ctx, conn, options)
 	if err != nil {
-		return nil, fmt.Errorf("simba: nats: bucket %s: %w", options.Bucket, err)
+		return nil, fmt.Errorf("simba: nats: bucket %.100s: %w", options.Bucket, err)
 	}
-	return newStore(b), nil
+	store, err := cas.NewWithOptions(b, cas.Options{MaxLease: options.MaxLease})
+	if err != nil {
+		b.close()
+		return nil, err
+	}
+	return &Store{Store: store, link: b.link, close: func() {}}, nil
 }
 
-func newStore(b *bucket) *Store { return &Store{Store: cas.New(b), close: func() {}} }
+const defaultBucket = "simba"
+
+var validBucket = regexp.MustCompile(`^[A-Za-z0-9_-]{1,252}$`)
+
+// check returns an error for an invalid option.
+func (o Options) check() error {
+	if !validBucket.MatchString(o.Bucket) {
+		return fmt.Errorf("invalid bucket %.40q: want 1 to 252 characters of A-Z a-z 0-9 _ -", o.Bucket)
+	}
+	return maxlease.Validate(o.MaxLease)
+}
 
 // openBucket opens a bucket, and creates it if it does not exist.
 func openBucket(ctx context.Context, conn *nats.Conn, options Options) (*bucket, error) {
-	js, err := jetstream.New(conn)
+	if err := options.check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrURL, err)
+	}
+	l := newLink(conn, options.Bucket)
+	b, err := call(ctx, l, func(ctx context.Context) (*bucket, error) { return bindBucket(ctx, l, options) })
+	if err != nil {
+		l.close()
+	}
+	return b, err
+}
+
+// bindBucket is one attempt of openBucket.
+func bindBucket(ctx context.Context, l *link, options Options) (*bucket, error) {
+	js, err := jetstream.New(l.conn)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +127,9 @@ func openBucket(ctx context.Context, conn *nats.Conn, options Options) (*bucket,
 	if err != nil {
 		return nil, err
 	}
-	b := &bucket{js: js, config: config, kv: kv, stream: stream, subjects: subjects}
+	// This makes the library ask the leader, even if the bucket allows direct reads.
+	stream.CachedInfo().Config.AllowDirect = false
+	b := &bucket{link: l, js: js, config: config, kv: kv, stream: stream, subjects: subjects}
 	if config.AllowMsgTTL {
 		b.markerTTL = time.Minute
 	}
@@ -124,6 +152,7 @@ func openStream(ctx context.Context, js jetstream.JetStream, config jetstream.St
 // clients may still rely on them: they expire. Close can be called again, and always returns nil.
 func (s *Store) Close() error {
 	s.Store.Close()
+	s.link.close()
 	s.close()
 	return nil
 }

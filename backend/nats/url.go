@@ -1,58 +1,104 @@
 package nats
 
 import (
+	"cmp"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	neturl "net/url"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/simba-go/simba/backend/internal/hosturl"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // parseURL splits a URL into the servers with the user, in the form of package nats, and the options. Errors contain no part of the URL
 // that could be a password.
 func parseURL(url string) (servers string, connect []nats.Option, options Options, err error) {
-	scheme, rest, ok := strings.Cut(url, "://")
-	if !ok || scheme != "nats" && scheme != "tls" {
-		return "", nil, options, fmt.Errorf("%w: want nats://HOST:4222/?bucket=NAME, or tls://", ErrURL)
+	url, query, _ := strings.Cut(url, "?")
+	if servers, err = parseServers(url); err != nil {
+		return "", nil, options, err
 	}
-	rest, query, _ := strings.Cut(rest, "?")
-	hosts, path, _ := strings.Cut(rest, "/")
-	if path != "" {
-		return "", nil, options, fmt.Errorf("%w: the URL has a path; write ?bucket=NAME for a bucket, and escape / in a password as %%2F", ErrURL)
-	}
-	user := ""
-	if i := strings.LastIndex(hosts, "@"); i >= 0 {
-		user, hosts = hosts[:i+1], hosts[i+1:]
-	}
-	var list []string
-	for host := range strings.SplitSeq(hosts, ",") {
-		if host == "" {
-			return "", nil, options, fmt.Errorf("%w: the URL has no host, or an empty one", ErrURL)
-		}
-		server := scheme + "://" + user + host
-		if _, err := neturl.Parse(server); err != nil {
-			return "", nil, options, fmt.Errorf("%w: invalid host, user or password; special characters are escaped with %%", ErrURL)
-		}
-		list = append(list, server)
-	}
-	parameters, err := neturl.ParseQuery(query)
+	parameters, err := hosturl.ParseParameters(query, "bucket", "replicas", maxlease.Parameter, "creds", "tls", "ca", "cert", "key")
 	if err != nil {
-		return "", nil, options, fmt.Errorf("%w: invalid parameters: want NAME=VALUE, separated by &, special characters escaped with %%", ErrURL)
+		return "", nil, options, err
 	}
-	for name, values := range parameters {
-		switch name {
-		case "bucket":
-			options.Bucket = values[0]
-		case "replicas":
-			if options.Replicas, err = strconv.Atoi(values[0]); err != nil || options.Replicas < 1 || options.Replicas > 5 {
-				return "", nil, options, fmt.Errorf("%w: invalid parameter replicas=%q: want 1 to 5", ErrURL, values[0])
-			}
-		case "creds":
-			connect = append(connect, nats.UserCredentials(values[0]))
-		default:
-			return "", nil, options, fmt.Errorf("%w: unknown parameter %q: want bucket, replicas or creds", ErrURL, name)
+	if connect, err = parseTLS(parameters, strings.Contains(servers, "tls://")); err != nil {
+		return "", nil, options, err
+	}
+	if parameters.Has("creds") {
+		connect = append(connect, nats.UserCredentials(parameters.Get("creds")))
+	}
+	if text := parameters.Get("replicas"); parameters.Has("replicas") {
+		if options.Replicas, err = strconv.Atoi(text); err != nil || options.Replicas < 1 || options.Replicas > 5 {
+			return "", nil, options, fmt.Errorf("invalid parameter replicas=%.40q: want 1 to 5", text)
 		}
 	}
-	return strings.Join(list, ","), connect, options, nil
+	options.Bucket = cmp.Or(parameters.Get("bucket"), defaultBucket)
+	if options.MaxLease, err = parameters.MaxLease(); err == nil {
+		err = options.check()
+	}
+	return servers, connect, options, err
+}
+
+// nextURL matches the start of a further URL in a list such as nats://a,nats://b, the form that the
+// tools of NATS use.
+var nextURL = regexp.MustCompile(`, *((nats|tls)://)`)
+
+// parseServers returns one URL for each host, separated by commas.
+func parseServers(urls string) (string, error) {
+	var list []string
+	for url := range strings.SplitSeq(nextURL.ReplaceAllString(urls, "\n$1"), "\n") {
+		scheme, rest, ok := strings.Cut(url, "://")
+		if !ok || scheme != "nats" && scheme != "tls" {
+			return "", errors.New("want nats://HOST:4222/?bucket=NAME, or tls://")
+		}
+		hosts, path, _ := strings.Cut(rest, "/")
+		if path != "" {
+			return "", errors.New("the URL has a path; write ?bucket=NAME for a bucket, and escape / in a password as %2F")
+		}
+		user := hosts[:strings.LastIndex(hosts, "@")+1]
+		for host := range strings.SplitSeq(hosts[len(user):], ",") {
+			if host == "" {
+				return "", errors.New("the URL has no host, or an empty one")
+			}
+			server := scheme + "://" + strings.ReplaceAll(user, ",", "%2C") + host
+			if _, err := neturl.Parse(server); err != nil || strings.Contains(user, "#") || len(host) > maxHost {
+				return "", errors.New("invalid host, user or password; special characters are escaped with %")
+			}
+			list = append(list, server)
+		}
+	}
+	return strings.Join(list, ","), nil
+}
+
+// maxHost is the length of the longest name in the DNS, with a port.
+const maxHost = 255 + len(":65535")
+
+// parseTLS returns the options for TLS, which apply to all servers. demanded says that a server has
+// the scheme tls. The library reads the files again for each connection.
+func parseTLS(parameters hosturl.Parameters, demanded bool) ([]nats.Option, error) {
+	if demanded && !parameters.Has("tls") {
+		parameters.Set("tls", "true")
+	}
+	files, err := parameters.TLS()
+	if err == nil && files == nil && demanded {
+		err = errors.New("the parameter tls=false contradicts the scheme tls://")
+	}
+	if err != nil || files == nil {
+		return nil, err
+	}
+	options := []nats.Option{nats.Secure(&tls.Config{})}
+	if files.CA != "" {
+		options = append(options, nats.RootCAs(files.CA))
+	}
+	if files.Cert != "" {
+		options = append(options, nats.ClientCert(files.Cert, files.Key))
+	}
+	_, err = files.Load()
+	return options, err
 }

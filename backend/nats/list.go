@@ -1,0 +1,103 @@
+package nats
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/simba-go/simba/backend/cas"
+)
+
+const (
+	// consumeAbove is the number of keys above which List creates a consumer.
+	consumeAbove = 256
+	// maxParallel is the largest number of keys that List reads at the same time.
+	maxParallel = 16
+	// listTimeout is how long the server keeps a consumer that no client reads.
+	listTimeout = 10 * time.Second
+)
+
+// List implements [cas.KV]. It asks the leader for the keys, and reads each. A consumer is faster
+// for many keys, but the cluster may place it on a replica that is behind or silent.
+func (b *bucket) List(ctx context.Context, prefix string) (entries []cas.Entry, err error) {
+	filter := b.subject(prefix) + "*"
+	info, err := b.info(ctx, jetstream.WithSubjectFilter(filter))
+	if err != nil {
+		return nil, err
+	}
+	subjects := slices.Collect(maps.Keys(info.State.Subjects))
+	var consumed map[string]*jetstream.RawStreamMsg
+	if len(subjects) > consumeAbove {
+		consumed = b.consume(ctx, filter)
+	}
+	messages := make([]*jetstream.RawStreamMsg, len(subjects))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxParallel)
+	for i, subject := range subjects {
+		if messages[i] = consumed[subject]; messages[i] == nil {
+			group.Go(func() (err error) {
+				messages[i], err = b.last(ctx, subject)
+				return err
+			})
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	for _, message := range messages {
+		if isRecord(message) {
+			entries = append(entries, b.entryOf(message))
+		}
+	}
+	return entries, nil
+}
+
+// consume returns the last message of each subject, or nil if it cannot show that they are up to
+// date. It does not use the watch of package jetstream, which waits forever if the server deletes a
+// marker while it sends the records.
+func (b *bucket) consume(ctx context.Context, filter string) map[string]*jetstream.RawStreamMsg {
+	newest, err := b.last(ctx, filter)
+	if err != nil || newest == nil {
+		return nil
+	}
+	creating, cancel := context.WithTimeout(ctx, answerTimeout/2)
+	defer cancel()
+	consumer, err := b.stream.CreateConsumer(creating, jetstream.ConsumerConfig{
+		FilterSubject: filter, DeliverPolicy: jetstream.DeliverLastPerSubjectPolicy,
+		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: listTimeout,
+	})
+	if err != nil {
+		return nil
+	}
+	defer b.life.Go(func(ctx context.Context) {
+		_ = b.stream.DeleteConsumer(ctx, consumer.CachedInfo().Name) // or the server does, after listTimeout
+	})
+	messages := make(map[string]*jetstream.RawStreamMsg)
+	for received := uint64(0); ctx.Err() == nil; {
+		before, complete := received, false
+		batch, err := consumer.FetchNoWait(1000)
+		if err != nil {
+			return nil
+		}
+		for m := range batch.Messages() {
+			received++
+			metadata, err := m.Metadata()
+			if err != nil || metadata.Sequence.Consumer != received { // the connection has lost some
+				return nil
+			}
+			messages[m.Subject()] = &jetstream.RawStreamMsg{Subject: m.Subject(), Sequence: metadata.Sequence.Stream, Header: m.Headers(), Data: m.Data()}
+			complete = complete || metadata.NumPending == 0 && metadata.Sequence.Stream >= newest.Sequence
+		}
+		if complete {
+			return messages
+		}
+		if received == before {
+			break
+		}
+	}
+	return nil
+}
