@@ -37,7 +37,7 @@ func explain(err error) error {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled:
 		return fmt.Errorf("%w (%w)", ErrConnection, err)
 	}
-	if errors.Is(err, rpctypes.ErrAuthFailed) || errors.Is(err, rpctypes.ErrUserEmpty) {
+	if errors.Is(err, rpctypes.ErrAuthFailed) || refusesToken(err) {
 		return fmt.Errorf("%w (%w)", ErrPermission, err)
 	}
 	return err

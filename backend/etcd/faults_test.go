@@ -357,7 +357,7 @@ func TestRenewalOfManyLeases(t *testing.T) {
 	session := s.OpenSession(time.Minute)
 	s.MustAcquireMany(session, 10_000)
 	known := s.MustRenew(session)
-	s.running.Wait() // for the sweep that Open has started
+	s.life.Wait() // for the sweep that Open has started
 	requests.Store(0)
 	r, err := s.Renew(s.Ctx, session, known.Revision, false)
 	if n := requests.Load(); err != nil || r.Complete || len(known.Leases) != 10_000 || n != 2 {

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -38,10 +38,13 @@ func readOwner(owners map[string]*owner, id string, kvs []*mvccpb.KeyValue) erro
 	if err == nil {
 		o := &owner{id: id, label: data.Label, etcd: clientv3.LeaseID(kvs[0].Lease)}
 		o.lease, err = time.ParseDuration(data.Lease)
+		if err == nil && (o.lease <= 0 || o.lease > maxLease) {
+			err = fmt.Errorf("the lease duration is %v", o.lease)
+		}
 		owners[id] = o
 	}
 	if err != nil {
-		return fmt.Errorf("the key %s has an invalid value: %w", kvs[0].Key, err)
+		return invalidValue(kvs[0], err)
 	}
 	return nil
 }
@@ -51,14 +54,12 @@ const maxParallel = 16
 
 // readRemaining sets how long sessions live if they are not renewed.
 func (s *Store) readRemaining(ctx context.Context, owners map[string]*owner) error {
-	var running sync.WaitGroup
-	slots := make(chan struct{}, maxParallel)
+	var running errgroup.Group
+	running.SetLimit(maxParallel)
 	for _, o := range owners {
 		o.remaining = o.lease // if the leader has just changed, the time is not known
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
-			s.once(ctx, func(ctx context.Context) error {
+		running.Go(func() error {
+			return s.once(ctx, func(ctx context.Context) error {
 				left, err := s.client.TimeToLive(ctx, o.etcd)
 				if err == nil { // the cluster rounds down
 					o.remaining = min(time.Duration(max(left.TTL, 0)+1)*time.Second, o.lease)
@@ -67,7 +68,7 @@ func (s *Store) readRemaining(ctx context.Context, owners map[string]*owner) err
 			})
 		})
 	}
-	running.Wait()
+	_ = running.Wait() // an owner without an answer keeps its whole lease
 	return ctx.Err()
 }
 

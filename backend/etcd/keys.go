@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -38,6 +39,9 @@ func newKeys(namespace string) (keys, error) {
 }
 
 func (k keys) clock() string            { return k.prefix + "clock" }
+func (k keys) offset() string           { return k.prefix + "offset" }
+func (k keys) format() string           { return k.prefix + "format" }
+func (k keys) timer() string            { return k.prefix + "timer" }
 func (k keys) sweep() string            { return k.prefix + "sweep" }
 func (k keys) sessions() string         { return k.prefix + "sessions/" }
 func (k keys) session(id string) string { return k.sessions() + id }
@@ -74,8 +78,8 @@ func parseEntry(kvs []*mvccpb.KeyValue) (entry, error) {
 	}
 	e := parseKey(kvs)
 	offset, err := strconv.ParseUint(string(kvs[0].Value), 10, 64)
-	if err != nil {
-		return entry{}, fmt.Errorf("the key %s has the invalid value %.100q", e.key, kvs[0].Value)
+	if err != nil || offset > backend.MaxToken || offset+uint64(e.revision) > backend.MaxToken {
+		return entry{}, fmt.Errorf("the key %.400s has the invalid value %.100q", e.key, kvs[0].Value)
 	}
 	e.token = offset + uint64(e.revision)
 	return e, nil
@@ -91,4 +95,28 @@ func sessionOf(entry string) string {
 func (k keys) name(entry string) string {
 	name, _, _ := strings.Cut(strings.TrimPrefix(entry, k.leases()), "/")
 	return name
+}
+
+// value returns the first value in the answer to a read, or nil.
+func value(kvs []*mvccpb.KeyValue) []byte {
+	if len(kvs) == 0 {
+		return nil
+	}
+	return kvs[0].Value
+}
+
+// decode parses the first value in the answer to a read as JSON. Without one, it leaves v as it is.
+func decode(kvs []*mvccpb.KeyValue, v any) error {
+	if len(kvs) == 0 {
+		return nil
+	}
+	if err := json.Unmarshal(kvs[0].Value, v); err != nil {
+		return invalidValue(kvs[0], err)
+	}
+	return nil
+}
+
+// invalidValue returns an error of limited length about a stored value.
+func invalidValue(kv *mvccpb.KeyValue, why error) error {
+	return fmt.Errorf("the key %.400s has an invalid value: %.200v", kv.Key, why)
 }

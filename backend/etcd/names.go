@@ -119,6 +119,9 @@ func (sess *session) learn(name string, revision int64, own, ahead entry) {
 	if own.key == "" {
 		ahead = entry{} // the session does not wait any more
 	}
+	if own.key != "" && own != state.entry && own.revision < state.revision {
+		sess.restored.Store(true) // the session has deleted this entry, and it is back
+	}
 	before := state.owned()
 	state.revision, state.entry, state.ahead = revision, own, ahead
 	if state.owned() != before {

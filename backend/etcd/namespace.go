@@ -2,20 +2,26 @@ package etcd
 
 import (
 	"context"
+	"encoding/json"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/simba-go/simba/backend"
 )
 
 // withheldTime returns for how long the session still gets no lease. It is above zero if the offset of tokens was created a short time ago, by a client:
 // owners of leases from before may still rely on them, for one lease duration. The first session that has waited declares the namespace new.
 func (sess *session) withheldTime() time.Duration {
 	clock := sess.store.tokens.state()
+	wait := min(max(sess.lease, sess.store.maxLease), maxLease)
 	if !sess.belongsTo(clock) {
-		return sess.lease // not known until the key is read again
+		return wait // not known until the key is read again
 	}
 	if !clock.Undeclared {
 		return 0
 	}
-	return max(0, sess.lease-sess.store.clock.Now().Sub(clock.since))
+	return max(0, wait-sess.store.clock.Now().Sub(clock.since))
 }
 
 // belongsTo reports whether the session was opened with this key of the offset.
@@ -23,36 +29,61 @@ func (sess *session) belongsTo(clock clockState) bool {
 	return clock.revision != 0 && clock.Created == sess.namespace
 }
 
-// Migrate declares that the namespace is new, so that it grants leases at once. Without it, a namespace that a client has created grants no lease for
-// one lease duration, because the cluster may have lost its data, or may have replaced another one. Migrate is safe if no process has used the
-// namespace in that time.
-func (s *Store) Migrate(ctx context.Context) error {
-	for {
-		declared, err := s.declare(ctx)
-		if declared || err != nil {
-			return s.wrapErr(err)
-		}
-	}
+// timerData is the value of the timer's key, as JSON. The timer is an etcd lease of maxLease that
+// is never renewed. It tells a process for how long the namespace has withheld leases before the
+// process started. A change of the leader restarts it, which is safe.
+type timerData struct {
+	Created int64            `json:"created"` // as in clockData
+	Lease   clientv3.LeaseID `json:"lease"`
 }
 
-// declare declares that the namespace is new. It returns true if that was done before.
-func (s *Store) declare(ctx context.Context) (declared bool, err error) {
-	if err := s.readClock(ctx); err != nil {
-		return false, err
-	}
-	clock := s.tokens.state()
-	if clock.revision != 0 && !clock.Undeclared {
-		return true, nil
-	}
-	data, _, err := s.tokens.adjust(clock, s.revision.Load())
+// joinUndeclared reads the timer of an undeclared namespace. If there is none, it records the
+// format and starts the timer.
+func (sess *session) joinUndeclared(ctx context.Context) error {
+	s := sess.store
+	answers, _, err := s.read(ctx, clientv3.OpGet(s.keys.timer()))
 	if err != nil {
-		return false, err
+		return err
 	}
-	data.Undeclared = false
-	return false, s.repeat(ctx, func() error { // the next call reads the result
+	var timer timerData
+	if decode(answers[0].Kvs, &timer) != nil || timer.Created != sess.namespace {
+		if _, err := s.recordFormat(ctx, backend.MigrateOptions{}); err != nil {
+			return err
+		}
+		return s.repeat(ctx, func() error { return sess.startTimer(ctx, modRevision(answers[0].Kvs)) })
+	}
+	return s.repeat(ctx, func() error {
 		return s.once(ctx, func(ctx context.Context) error {
-			_, err := s.client.Txn(ctx).If(unchanged(s.keys.clock(), clock.revision)).Then(s.putClock(data)).Commit()
+			left, err := s.client.TimeToLive(ctx, timer.Lease)
+			if err == nil { // TTL is rounded down, and -1 after the lease has expired
+				remaining := time.Duration(min(max(left.TTL+1, 0), timerSeconds)) * time.Second
+				s.tokens.backdate(timer.Created, s.clock.Now().Add(remaining-maxLease))
+			}
 			return err
 		})
 	})
+}
+
+const timerSeconds = int64(maxLease / time.Second)
+
+// startTimer starts the timer, unless its key was written after the given revision.
+func (sess *session) startTimer(ctx context.Context, revision int64) error {
+	s := sess.store
+	var granted *clientv3.LeaseGrantResponse
+	err := s.once(ctx, func(ctx context.Context) (err error) {
+		granted, err = s.client.Grant(ctx, timerSeconds)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	data, err := json.Marshal(timerData{Created: sess.namespace, Lease: granted.ID})
+	if err != nil {
+		return err
+	}
+	key := s.keys.timer()
+	_, _, err = s.transact(ctx, sess, func(clockData) []step {
+		return []step{{when: []clientv3.Cmp{unchanged(key, revision)}, then: []clientv3.Op{clientv3.OpPut(key, string(data))}}}
+	})
+	return err
 }

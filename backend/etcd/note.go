@@ -5,15 +5,25 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // noteData is the value of a note's key, as JSON.
 type noteData struct {
 	Version uint64 `json:"version"`
 	Text    string `json:"text"`
+}
+
+// parseNote returns the note in the answer to a read, or the zero note.
+func parseNote(kvs []*mvccpb.KeyValue) (note noteData, err error) {
+	if err = decode(kvs, &note); err == nil && (note.Version > backend.MaxToken || len(note.Text) > backend.MaxNote) {
+		err = invalidValue(kvs[0], fmt.Errorf("the note has version %d and %d bytes", note.Version, len(note.Text)))
+	}
+	return note, err
 }
 
 // PutNote implements [backend.NoteStore].
@@ -34,16 +44,14 @@ func (s *Store) PutNote(ctx context.Context, session string, lease backend.Lease
 func (sess *session) putNote(ctx context.Context, lease backend.Lease, note backend.Note) (kept backend.Note, held bool, err error) {
 	s := sess.store
 	key := s.keys.note(lease.Name)
-	for {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		answers, _, err := s.read(ctx, clientv3.OpGet(key))
 		if err != nil {
 			return kept, false, err
 		}
-		var stored noteData
-		if kvs := answers[0].Kvs; len(kvs) > 0 {
-			if err := json.Unmarshal(kvs[0].Value, &stored); err != nil {
-				return kept, false, fmt.Errorf("the key %s has an invalid value: %w", key, err)
-			}
+		stored, err := parseNote(answers[0].Kvs)
+		if err != nil {
+			return kept, false, err
 		}
 		owned, err := sess.ownedNames(ctx, []backend.Lease{lease})
 		if err != nil {

@@ -8,14 +8,13 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // maxTogether is the number of names in one transaction, or in a transaction within one. Clusters allow 128 operations in a transaction together with those
 // around it.
 const maxTogether = 60
-
-// retryPause is the time between two requests if the first one was not answered.
-const retryPause = 20 * time.Millisecond
 
 // minAttempt is how long a member gets at least to answer a request.
 const minAttempt = 500 * time.Millisecond
@@ -32,34 +31,30 @@ func (s *Store) attemptContext(ctx context.Context) (context.Context, context.Ca
 	return ctx, func() {}
 }
 
-// pause waits before a request is repeated. It returns the error err of the first one if ctx is done.
-func (s *Store) pause(ctx context.Context, err error) error {
-	select {
-	case <-ctx.Done():
-		return err
-	case <-s.lifetime.Done():
-		return ErrClosed
-	case <-time.After(retryPause):
-		return nil
-	}
-}
-
 // repeat calls f, which sends a request that is safe to repeat, until it is answered.
 func (s *Store) repeat(ctx context.Context, f func() error) error {
-	for {
+	for retries := 0; ; {
 		err := f()
 		if !unanswered(err) {
 			return err
 		}
-		if err := s.pause(ctx, err); err != nil {
+		if retries = backoff.Wait(ctx, retries); ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// once calls f, which sends one request, with its context.
+// once calls f, which sends one request, with its context. It logs in if that is necessary.
 func (s *Store) once(ctx context.Context, f func(ctx context.Context) error) error {
-	if s.lifetime.Err() != nil {
+	if s.login == nil {
+		return s.send(ctx, f)
+	}
+	return s.login.do(ctx, func() error { return s.send(ctx, f) })
+}
+
+// send is once without a login.
+func (s *Store) send(ctx context.Context, f func(ctx context.Context) error) error {
+	if s.life.Ended() {
 		return ErrClosed
 	}
 	ctx, cancel := s.attemptContext(ctx)
@@ -122,7 +117,7 @@ func (r result) kvs(i int) []*mvccpb.KeyValue { return r.answers[i].GetResponseR
 // If sess is not nil, the transaction has no effect unless the session is alive: transact then returns ErrExpired. If there was no answer, the
 // session must call settle before it relies on what it knows about the names.
 func (s *Store) transact(ctx context.Context, sess *session, build func(clockData) []step) (results []result, revision int64, err error) {
-	for {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		t, err := s.newTransaction(sess, build)
 		if err != nil {
 			return nil, 0, err
@@ -159,6 +154,7 @@ type transaction struct {
 
 	clock    clockState // the offset of tokens must be as the store knows it
 	adjusted *clockData // its new value, nil if it stays
+	saves    uint64     // the offset of which the transaction writes a copy, or 0
 	fence    int64      // the revision of the session's key
 	seen     int64      // the latest revision that the session had seen before
 }
@@ -180,6 +176,10 @@ func (s *Store) newTransaction(sess *session, build func(clockData) []step) (*tr
 	if changed {
 		t.adjusted = &clock
 		t.whole.then = append(t.whole.then, s.putClock(clock))
+	}
+	if changed || s.tokens.saved.Load() != clock.Offset {
+		t.saves = clock.Offset
+		t.whole.then = append(t.whole.then, s.saveOffset(clock.Offset))
 	}
 	t.steps = build(clock)
 	if len(t.steps) == 1 { // this is cheaper than a transaction within the transaction
@@ -230,6 +230,10 @@ func (t *transaction) results(resp *clientv3.TxnResponse) (results []result, ref
 	}
 	if t.adjusted != nil {
 		t.store.tokens.set(*t.adjusted, resp.Header.Revision, t.store.clock.Now())
+		answers = answers[1:]
+	}
+	if t.saves != 0 {
+		t.store.tokens.saved.Store(t.saves)
 		answers = answers[1:]
 	}
 	if len(t.steps) == 1 {

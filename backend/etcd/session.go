@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -18,6 +19,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/backoff"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/namelock"
 )
 
@@ -33,9 +36,11 @@ type session struct {
 	lease     time.Duration // how long the session lives at least without a renewal
 	namespace int64         // clockData.Created when the session was opened
 
-	fence    atomic.Int64 // the revision at which the session's key was written
-	seen     atomic.Int64 // the highest revision of the store in an answer
-	restored atomic.Bool  // the cluster has older data than before
+	fence    atomic.Int64  // the revision at which the session's key was written
+	seen     atomic.Int64  // the highest revision of the store in an answer
+	audited  atomic.Int64  // the revision at the last renewal; see audit
+	term     atomic.Uint64 // the raft term at the last renewal
+	restored atomic.Bool   // the cluster has older data than before
 
 	changed chan struct{} // has a value after a nameState has changed
 	busy    namelock.Set  // the names of running acquisitions and releases
@@ -59,14 +64,23 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	if lease <= 0 {
 		return backend.Grant{}, s.wrapErr(fmt.Errorf("invalid lease duration %v: want more than 0", lease))
 	}
+	if err := maxlease.Check(lease, s.maxLease); err != nil {
+		return backend.Grant{}, s.wrapErr(err)
+	}
+	if err := s.checkFormat(ctx); err != nil {
+		return backend.Grant{}, s.wrapErr(err)
+	}
 	sess, err := s.openSession(ctx, min(lease, maxLease), label)
+	if err == nil && s.tokens.state().Undeclared {
+		err = sess.joinUndeclared(ctx)
+	}
 	if err == nil {
 		err = s.register(sess)
 	}
 	if err != nil {
 		return backend.Grant{}, s.wrapErr(err)
 	}
-	s.background(s.sweep)
+	s.life.Go(s.sweep)
 	return backend.Grant{Session: sess.id, Remaining: sess.lease}, nil
 }
 
@@ -110,6 +124,7 @@ func (s *Store) openSession(ctx context.Context, lease time.Duration, label stri
 			return err
 		}
 		sess.seen.Store(revision)
+		sess.audited.Store(revision)
 		sess.fence.Store(revision)
 		if !results[0].done { // an earlier attempt, whose answer was lost
 			sess.fence.Store(modRevision(results[0].answers[0].GetResponseRange().Kvs))
@@ -125,7 +140,7 @@ const forgetAfter = 10
 func (s *Store) register(sess *session) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
+	if s.life.Ended() {
 		return ErrClosed
 	}
 	now := s.clock.Now()
@@ -156,10 +171,10 @@ func (sess *session) forget() {
 // the session.
 func (s *Store) findSession(ctx context.Context, id string) (*session, error) {
 	s.mu.Lock()
-	sess, closed := s.sessions[id], s.closed
+	sess := s.sessions[id]
 	s.mu.Unlock()
 	switch {
-	case closed:
+	case s.life.Ended():
 		return nil, ErrClosed
 	case sess != nil && !sess.restored.Load():
 		return sess, nil
@@ -227,6 +242,9 @@ func (sess *session) run(ctx context.Context, names []string, f func() error) er
 		if err == nil {
 			err = f()
 		}
+		if err == nil && sess.restored.Load() {
+			err = ErrRestored
+		}
 		if err != nil && !isExpired(err) {
 			sess.markUnclear(names)
 		}
@@ -272,7 +290,7 @@ func (s *Store) Renew(ctx context.Context, session string, known uint64, full bo
 }
 
 func (sess *session) renew(ctx context.Context, known uint64, full bool) (backend.Renewal, error) {
-	for {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		sent := sess.store.clock.Now()
 		term, err := sess.keepAlive(ctx)
 		if err == nil {
@@ -282,6 +300,9 @@ func (sess *session) renew(ctx context.Context, known uint64, full bool) (backen
 			return backend.Renewal{}, err
 		}
 		header, err := sess.checkNames(ctx, sess.allNames(!full))
+		if err == nil {
+			err = sess.audit(ctx, header)
+		}
 		if err != nil {
 			return backend.Renewal{}, err
 		}
@@ -306,7 +327,7 @@ func (sess *session) keepAlive(ctx context.Context) (term uint64, err error) {
 			if err != nil {
 				return err
 			}
-			if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(sess.etcd)}); err != nil {
+			if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(sess.etcd)}); err != nil && !errors.Is(err, io.EOF) { // Recv has the cause of EOF
 				return err
 			}
 			resp, err = stream.Recv()
@@ -366,7 +387,7 @@ func (sess *session) close(ctx context.Context) error {
 	if len(names) <= maxReads {
 		return sess.removeAll(ctx, names)
 	}
-	sess.store.background(func(ctx context.Context) {
+	sess.store.life.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 		defer cancel()
 		sess.removeAll(ctx, names) // the rest is left to later sessions

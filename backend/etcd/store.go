@@ -22,6 +22,9 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/hosturl"
+	"github.com/simba-go/simba/backend/internal/lifetime"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // Store stores the leases of one namespace in an etcd cluster. It is safe for concurrent use, and all clients of a process can share
@@ -34,22 +37,23 @@ type Store struct {
 	client    *clientv3.Client
 	clock     actor.Clock
 	tokens    tokenClock
-	revision  atomic.Int64 // of the last answer
-
-	lifetime context.Context // cancelled by Close
-	cancel   context.CancelFunc
-	running  sync.WaitGroup // goroutines that Close waits for
+	revision  atomic.Int64  // of the last answer
+	maxLease  time.Duration // see Options
+	login     *login        // nil without a password
+	tls       *handshaker   // nil without TLS
+	life      *lifetime.Lifetime
 
 	mu       sync.Mutex
-	closed   bool // calls fail from now on
 	sessions map[string]*session
 }
 
 var (
-	_ backend.Store     = (*Store)(nil)
-	_ backend.Driver    = (*Store)(nil)
-	_ backend.Watcher   = (*Store)(nil)
-	_ backend.NoteStore = (*Store)(nil)
+	_ backend.Store      = (*Store)(nil)
+	_ backend.Driver     = (*Store)(nil)
+	_ backend.Watcher    = (*Store)(nil)
+	_ backend.Diagnoser  = (*Store)(nil)
+	_ backend.TokenClock = (*Store)(nil)
+	_ backend.NoteStore  = (*Store)(nil)
 )
 
 // Options configure a store that [New] opens. The zero value is ready to use.
@@ -63,6 +67,12 @@ type Options struct {
 	TLS *tls.Config
 	// DialOptions are further options of gRPC, for example a dialer that uses a proxy.
 	DialOptions []grpc.DialOption
+	// MaxLease is the longest lease duration that the store accepts, and the time for which it
+	// withholds leases after a loss of data. Give all clients the same value. With 0, a session
+	// waits for its own lease duration. In a URL, it is max_lease.
+	MaxLease time.Duration
+
+	tlsFiles *hosturl.TLSFiles // from which TLS was loaded, if the options come from a URL
 }
 
 // Open opens a namespace of the cluster at a URL:
@@ -93,7 +103,7 @@ func New(ctx context.Context, endpoints []string, options Options) (*Store, erro
 	if err != nil {
 		return nil, fmt.Errorf("simba: etcd: %w", err)
 	}
-	if err := s.readClock(ctx); err != nil {
+	if err := s.connect(ctx); err != nil {
 		err = s.wrapErr(err)
 		s.Close()
 		return nil, err
@@ -103,10 +113,15 @@ func New(ctx context.Context, endpoints []string, options Options) (*Store, erro
 
 // readClock reads the offset of tokens.
 func (s *Store) readClock(ctx context.Context) error {
-	answers, _, err := s.read(ctx, clientv3.OpGet(s.keys.clock()))
+	answers, _, err := s.read(ctx, clientv3.OpGet(s.keys.clock()), clientv3.OpGet(s.keys.offset()))
 	if err != nil {
 		return err
 	}
+	var saved uint64
+	if err := decode(answers[1].Kvs, &saved); err != nil {
+		return err
+	}
+	s.tokens.saved.Store(saved)
 	_, err = s.tokens.learn(answers[0].Kvs, s.clock.Now())
 	return err
 }
@@ -136,21 +151,33 @@ func newStore(endpoints []string, options Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial := []grpc.DialOption{grpc.WithConnectParams(reconnect), grpc.WithStaticConnWindowSize(window), grpc.WithStaticStreamWindowSize(window)}
-	client, err := clientv3.New(clientv3.Config{
-		Endpoints: addresses, TLS: options.TLS, Username: options.User, Password: options.Password,
-		DialOptions:       append(dial, options.DialOptions...),
-		DialKeepAliveTime: pingAfter, DialKeepAliveTimeout: pingTimeout, Logger: zap.NewNop(),
-		MaxUnaryRetries: 2, // the second one has a new authentication token; the store repeats calls itself
-	})
-	if err != nil {
-		return nil, err
+	if err := maxlease.Validate(options.MaxLease); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrURL, err)
 	}
-	s := &Store{endpoints: addresses, keys: keys, client: client, clock: actor.SystemClock{}, sessions: make(map[string]*session)}
+	dial := []grpc.DialOption{grpc.WithConnectParams(reconnect), grpc.WithStaticConnWindowSize(window), grpc.WithStaticStreamWindowSize(window)}
+	s := &Store{
+		endpoints: addresses, keys: keys, clock: actor.SystemClock{}, maxLease: options.MaxLease,
+		life: lifetime.New(), sessions: make(map[string]*session),
+	}
 	s.tokens.wall = func() int64 { return time.Now().UnixMicro() }
-	s.lifetime, s.cancel = context.WithCancel(context.Background())
-	return s, nil
+	if options.User != "" && options.Password != "" {
+		s.login = &login{store: s, user: options.User, password: options.Password}
+		dial = append(dial, grpc.WithPerRPCCredentials(s.login))
+	}
+	if options.TLS != nil {
+		s.tls = newHandshaker(options, len(addresses))
+		dial = append(dial, grpc.WithTransportCredentials(s.tls))
+	}
+	s.client, err = clientv3.New(clientv3.Config{
+		Endpoints: addresses, TLS: options.TLS, DialOptions: append(dial, options.DialOptions...),
+		DialKeepAliveTime: pingAfter, DialKeepAliveTimeout: pingTimeout, Logger: zap.NewNop(),
+		MaxUnaryRetries: 1, // counts attempts; the store repeats calls itself
+	})
+	return s, err
 }
+
+// TokensAreTimes implements [backend.TokenClock]. It returns false: tokens run ahead of the clock.
+func (s *Store) TokensAreTimes() bool { return false }
 
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
@@ -159,23 +186,13 @@ func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
 // sessions, because their clients may still rely on them; the cluster lets them expire. Close can be called again, and always
 // returns nil.
 func (s *Store) Close() error {
+	s.life.End()
 	s.mu.Lock()
-	s.closed = true
 	s.sessions = nil
 	s.mu.Unlock()
-	s.cancel()
 	s.client.Close() // returns the error of its own context
-	s.running.Wait()
+	s.life.Wait()
 	return nil
-}
-
-// background runs f in a goroutine. Close cancels the context of f and waits for f. If the store is closed, background does nothing.
-func (s *Store) background(f func(ctx context.Context)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.closed {
-		s.running.Go(func() { f(s.lifetime) })
-	}
 }
 
 // wrapErr adds the endpoints and the namespace to an error.
@@ -183,10 +200,10 @@ func (s *Store) wrapErr(err error) error {
 	if err == nil || isExpired(err) {
 		return err
 	}
-	s.mu.Lock()
-	if s.closed {
+	if s.life.Ended() {
 		err = ErrClosed
+	} else if untrusted := s.tls.failure(); untrusted != nil && unanswered(err) {
+		err = fmt.Errorf("%w; %w", err, untrusted)
 	}
-	s.mu.Unlock()
 	return fmt.Errorf("simba: etcd: %s/%s: %w", strings.Join(s.endpoints, ","), strings.TrimSuffix(s.keys.prefix, "/"), explain(err))
 }

@@ -3,13 +3,16 @@ package etcd
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 )
 
 // A token is the sum of an offset and the revision of the store at which the session got the lease. So tokens increase with the revisions
@@ -20,7 +23,7 @@ import (
 const headStart = time.Minute
 
 // maxOffset limits the offset, so that tokens stay below 2^53 for a trillion revisions.
-const maxOffset = 1<<53 - 1<<40
+const maxOffset = backend.MaxToken + 1 - 1<<40
 
 // clockData is the value of the key of the offset, as JSON.
 type clockData struct {
@@ -36,6 +39,10 @@ type clockData struct {
 // tokenClock is what a store knows about the key of the offset. It is safe for concurrent use.
 type tokenClock struct {
 	wall func() int64 // microseconds since 1970
+	// saved is the last known value of a second key with the offset. A restore with --bump-revision
+	// moves tokens far ahead of the clock, and the copy keeps them there when the operator deletes
+	// the first key.
+	saved atomic.Uint64
 
 	mu      sync.Mutex
 	current clockState
@@ -56,10 +63,8 @@ func (c *tokenClock) state() clockState {
 
 // learn records the key as it was read, and returns its value.
 func (c *tokenClock) learn(kvs []*mvccpb.KeyValue, now actor.Instant) (data clockData, err error) {
-	if len(kvs) > 0 {
-		if err := json.Unmarshal(kvs[0].Value, &data); err != nil {
-			return data, fmt.Errorf("the key %s has an invalid value: %w", kvs[0].Key, err)
-		}
+	if err := decode(kvs, &data); err != nil {
+		return data, err
 	}
 	c.set(data, modRevision(kvs), now)
 	return data, nil
@@ -74,17 +79,29 @@ func (c *tokenClock) set(data clockData, revision int64, now actor.Instant) {
 	c.current = clockState{data, revision, now}
 }
 
+// backdate records that the undeclared key with this time of creation existed at since.
+func (c *tokenClock) backdate(created int64, since actor.Instant) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.current.Created == created && since.Before(c.current.since) {
+		c.current.since = since
+	}
+}
+
 // adjust returns what the key must be for tokens at revisions after the given one. changed is false if it is so already.
 func (c *tokenClock) adjust(state clockState, revision int64) (data clockData, changed bool, err error) {
 	data = state.clockData
 	now := c.wall()
-	if int64(data.Offset)+revision < now {
-		data.Offset, changed = uint64(now+headStart.Microseconds()-revision), true
+	if state.revision == 0 {
+		data.Offset = c.saved.Load()
+	}
+	if data.Offset <= maxOffset && (int64(data.Offset)+revision < now || state.revision == 0) {
+		data.Offset, changed = uint64(max(now+headStart.Microseconds()-revision, int64(data.Offset), 1)), true
 	}
 	if state.revision == 0 {
 		data.Created, data.Undeclared, changed = now, true, true
 	}
-	if data.Offset > maxOffset {
+	if data.Offset > maxOffset || data.Offset+uint64(revision) > maxOffset {
 		return data, false, fmt.Errorf("the next token would be above %d: the clock of a client was in the far future", uint64(maxOffset))
 	}
 	return data, changed, nil
@@ -97,4 +114,9 @@ func (s *Store) putClock(data clockData) clientv3.Op {
 		panic(err) // it has only numbers
 	}
 	return clientv3.OpPut(s.keys.clock(), string(value))
+}
+
+// saveOffset returns an operation that writes the copy of the offset.
+func (s *Store) saveOffset(offset uint64) clientv3.Op {
+	return clientv3.OpPut(s.keys.offset(), strconv.FormatUint(offset, 10))
 }

@@ -1,115 +1,49 @@
 package etcd
 
 import (
-	"crypto/tls"
 	"fmt"
-	"net"
-	"net/netip"
 	neturl "net/url"
-	"strconv"
 	"strings"
 
-	"go.etcd.io/etcd/client/pkg/v3/transport"
+	"github.com/simba-go/simba/backend/internal/hosturl"
+	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
 // defaultPort is the port on which members accept clients.
 const defaultPort = "2379"
 
-// wantURL ends the errors about the form of a URL.
-const wantURL = "want etcd://HOST:2379,HOST:2379/NAMESPACE"
-
-// parseURL parses a URL. Package net/url accepts only one host, so it parses only the other parts. Errors contain no part of the URL
-// that could be a password.
+// parseURL parses a URL. Errors contain no part of it that could be a password.
 func parseURL(url string) (endpoints []string, options Options, err error) {
-	rest, ok := strings.CutPrefix(url, "etcd://")
-	if !ok {
-		return nil, options, fmt.Errorf("%w: the URL must begin with etcd://; %s", ErrURL, wantURL)
+	u, err := hosturl.Parse(url, "etcd://HOST:2379,HOST:2379/NAMESPACE", "tls", "ca", "cert", "key", maxlease.Parameter)
+	if err == nil {
+		options, err = optionsOf(u)
 	}
-	authority, tail := rest, ""
-	if i := strings.IndexAny(rest, "/?"); i >= 0 {
-		authority, tail = rest[:i], rest[i:]
-	}
-	user, hosts, ok := strings.Cut(authority, "@")
-	if !ok {
-		user, hosts = "", authority
-	}
-	if strings.Contains(user, ",") || strings.Contains(hosts+tail, "@") {
-		return nil, options, fmt.Errorf("%w: the URL may have one USER:PASSWORD@, in front of all hosts; "+
-			"in the user and the password, write @ as %%40, / as %%2F, ? as %%3F and a comma as %%2C", ErrURL)
-	}
-	if hosts == "" {
-		return nil, options, fmt.Errorf("%w: the URL has no host; %s", ErrURL, wantURL)
-	}
-	u, err := neturl.Parse("etcd://" + user + "@host" + tail)
 	if err != nil {
-		return nil, options, fmt.Errorf("%w: a %% in the URL is not followed by two hexadecimal digits, or it has an invalid character; %s", ErrURL, wantURL)
+		return nil, Options{}, fmt.Errorf("%w: %w", ErrURL, err)
 	}
-	options.User = u.User.Username()
-	options.Password, _ = u.User.Password()
-	options.Namespace = strings.TrimPrefix(u.Path, "/")
-	options.TLS, err = parseParameters(u.RawQuery)
-	return strings.Split(hosts, ","), options, err
+	return u.Hosts, options, nil
 }
 
-func parseParameters(query string) (*tls.Config, error) {
-	parameters, err := neturl.ParseQuery(query)
-	if err != nil {
-		return nil, fmt.Errorf("%w: invalid parameters: %w", ErrURL, err)
+func optionsOf(u hosturl.URL) (options Options, err error) {
+	options.User, options.Password = u.User, u.Password
+	if options.Namespace, err = neturl.PathUnescape(strings.TrimPrefix(u.Path, "/")); err != nil {
+		return options, err
 	}
-	for name, values := range parameters {
-		switch name {
-		case "tls", "ca", "cert", "key":
-		default:
-			return nil, fmt.Errorf("%w: unknown parameter %q: want tls, ca, cert or key", ErrURL, name)
-		}
-		if len(values) > 1 {
-			return nil, fmt.Errorf("%w: the parameter %q appears twice", ErrURL, name)
-		}
+	if options.MaxLease, err = u.Parameters.MaxLease(); err != nil {
+		return options, err
 	}
-	on := false
-	if value := parameters.Get("tls"); value != "" {
-		if on, err = strconv.ParseBool(value); err != nil {
-			return nil, fmt.Errorf("%w: invalid parameter tls=%q: want true or false", ErrURL, value)
-		}
+	if options.tlsFiles, err = u.Parameters.TLS(); err != nil {
+		return options, err
 	}
-	if !on {
-		if parameters.Has("ca") || parameters.Has("cert") || parameters.Has("key") {
-			return nil, fmt.Errorf("%w: the parameters ca, cert and key need tls=true", ErrURL)
-		}
-		return nil, nil
-	}
-	files := transport.TLSInfo{TrustedCAFile: parameters.Get("ca"), CertFile: parameters.Get("cert"), KeyFile: parameters.Get("key")}
-	config, err := files.ClientConfig()
-	if err != nil {
-		return nil, fmt.Errorf("%w: the parameters ca, cert and key: %w", ErrURL, err)
-	}
-	return config, nil
+	options.TLS, err = options.tlsFiles.Load()
+	return options, err
 }
 
-// checkEndpoints checks addresses and adds the default port. Errors do not quote them, because the port in etcd://USER:PASSWORD is a
-// password.
+// checkEndpoints checks addresses and adds the default port.
 func checkEndpoints(endpoints []string) ([]string, error) {
-	if len(endpoints) == 0 {
-		return nil, fmt.Errorf("%w: no endpoint was given", ErrURL)
-	}
-	addresses := make([]string, len(endpoints))
-	for i, endpoint := range endpoints {
-		host, port := splitEndpoint(endpoint)
-		n, err := strconv.ParseUint(port, 10, 16)
-		if host == "" || strings.ContainsAny(host, " \t\r\n/\\?#@;[]") || err != nil || n == 0 {
-			return nil, fmt.Errorf("%w: invalid endpoint %d of %d: want HOST or HOST:PORT, such as etcd1.example.com:2379", ErrURL, i+1, len(endpoints))
-		}
-		addresses[i] = net.JoinHostPort(host, port)
+	addresses, err := hosturl.Addresses(endpoints, defaultPort)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrURL, err)
 	}
 	return addresses, nil
-}
-
-// splitEndpoint splits an address. The host is empty if the address is invalid.
-func splitEndpoint(endpoint string) (host, port string) {
-	bare := strings.TrimSuffix(strings.TrimPrefix(endpoint, "["), "]")
-	if _, err := netip.ParseAddr(bare); err == nil || !strings.Contains(endpoint, ":") {
-		return bare, defaultPort
-	}
-	host, port, _ = net.SplitHostPort(endpoint)
-	return host, port
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
-// Watch implements [backend.Watcher]. For each name for which the client's session waits, it watches the entry ahead. For any other name, it watches all
+// Watch implements [backend.Watcher]. For each name for which the client's session waits, it watches the entry ahead. For any other or observed name, it watches all
 // entries. One more watch reports the end of sessions.
 func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
 	for {
@@ -34,6 +34,7 @@ const watchTimeout = 10 * time.Second
 // watch is a call of Watch, while the client has the same session.
 type watch struct {
 	store   *Store
+	stream  clientv3.Watcher
 	set     *backend.NameSet
 	session *session // the client's, nil if it has none
 	vacated func(names ...string)
@@ -59,6 +60,12 @@ type event struct {
 func (s *Store) watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	w := &watch{store: s, set: set, vacated: vacated, names: make(map[string]*watchedName), events: make(chan event)}
+	// A stream keeps the token with which it began, so each watch has its own, and ends with it.
+	w.stream = clientv3.NewWatcher(s.client)
+	defer w.stream.Close()
+	if s.login != nil {
+		defer context.AfterFunc(s.login.token.Load().current, cancel)()
+	}
 	defer w.running.Wait()
 	defer cancel() // ends the watches
 	id := set.Session()
@@ -114,7 +121,7 @@ func (w *watch) revision(ctx context.Context) (int64, error) {
 func (w *watch) start(ctx context.Context, name, key string, from int64, options ...clientv3.OpOption) context.CancelFunc {
 	ctx, cancel := context.WithCancel(ctx)
 	sessions := w.store.keys.sessions()
-	deleted := w.store.client.Watch(ctx, key, append(options, clientv3.WithFilterPut(), clientv3.WithRev(from))...)
+	deleted := w.stream.Watch(ctx, key, append(options, clientv3.WithFilterPut(), clientv3.WithRev(from))...)
 	w.running.Go(func() {
 		for open := true; open; {
 			var resp clientv3.WatchResponse
@@ -158,7 +165,7 @@ func (w *watch) update(ctx context.Context, joined []string) error {
 	var owned, others []string
 	for name, watched := range w.names {
 		var state nameState
-		if w.session != nil {
+		if w.session != nil && !w.set.Observed(name) {
 			state = w.session.state(name)
 		}
 		key := w.store.keys.entries(name)
@@ -200,7 +207,7 @@ func (w *watch) report(names []string) {
 	}
 }
 
-// check reports those of the names that are free.
+// check reports those of the names that are free or observed.
 func (w *watch) check(ctx context.Context, names []string) error {
 	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
@@ -215,7 +222,7 @@ func (w *watch) check(ctx context.Context, names []string) error {
 	var free []string
 	for i, name := range names {
 		w.names[name].owner = entries[i].session
-		if owners[entries[i].session] == nil {
+		if owners[entries[i].session] == nil || w.set.Observed(name) {
 			free = append(free, name)
 		}
 	}
