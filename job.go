@@ -176,6 +176,9 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (ran bool, err
 	if ctx.Err() != nil {
 		return false, o.notStarted(ctx)
 	}
+	if !t.Valid() {
+		return false, nil // the actor adds the error
+	}
 	defer context.AfterFunc(t.Context(), func() { o.cancel(context.Cause(t.Context())) })()
 	ctx, leave := o.client.callers.Enter(ctx) // so that Close does not wait for fn when fn calls it
 	defer leave()

@@ -36,7 +36,7 @@ const maxLeavingFailures = 3
 
 func (s *schedule) openNote(ctx actor.Context, name string) actor.Ref {
 	env := job.Env{Session: s.Session, Store: s.Store, Timeout: s.Timeout, MinBackoff: s.MinBackoff, Sink: s.LockSink}
-	return ctx.Spawn("note "+name, job.NewNote(job.NoteConfig{Env: env, Name: name, Guard: s.term, Retry: true, ReplyTo: ctx.Self()}))
+	return ctx.Spawn("note "+name, job.NewNote(job.NoteConfig{Env: env, Name: name, Guard: s.term, CheckGuard: true, Retry: true, ReplyTo: ctx.Self()}))
 }
 
 // loadRecord reads the record of the last leader, and then its tick.

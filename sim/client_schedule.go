@@ -23,7 +23,7 @@ func (c *Client) addSchedule(name string, code UserCode, host actor.Ref) actor.R
 			r.wallClock = c.wallClock()
 			return r.wallClock
 		},
-		Store:   &c.cluster.storeAddress,
+		Store: &c.cluster.storeAddress, Session: c.Session, LockSink: c.sink,
 		Timeout: c.cluster.Params.RenewInterval, MinBackoff: c.cluster.Params.MinBackoff,
 	}))
 	c.cluster.Monitor.nodeRecord(c.Node).actorRecord(ref).schedule = r

@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/term"
@@ -72,7 +73,9 @@ func (c *scheduleContract) checkNotes(s *step) {
 	if c.plan.Durable && emits[observe.RunStarted](s) && !confirmed {
 		s.violate(TickRunsOnce, "starts a run whose note the store has not confirmed")
 	}
+	_, aboutRecord := s.received.(job.Result) // the actor of that note does the retries
 	switch {
+	case aboutRecord:
 	case confirmed:
 		c.note, c.failures = nil, 0
 	case answered || emits[observe.NoteFailed](s):

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 )
@@ -34,12 +35,20 @@ func (m *Monitor) onScheduleEvent(c *Client, e observe.Event) {
 	switch e := e.(type) {
 	case observe.RunStarted:
 		m.Occurred[ScheduleRan]++
+		if r := m.scheduleOf(c); r != nil && r.plan.Attempts > 0 {
+			return // ticks repeat; package swarm checks invariants 52 and 54 instead
+		}
 		m.checkRhythm(c, e)
 		m.onRunStarted(c, e)
 	case observe.TicksSkipped:
 		m.Occurred[TicksSkipped]++
 		m.tickRecord(e.Name).skipped = e.Ticks
+	case observe.ScheduleChanged:
+		m.tickRecord(e.Name).excused[0] = true // until the next run
 	case observe.NoteFailed:
+		if _, aboutRecord := m.message.(job.Result); aboutRecord {
+			return
+		}
 		m.checkNoteFailed(m.nodeRecord(c.Node))
 		if t := m.nodeRecord(c.Node).term(e.Name, e.Token); t != nil && t.handoverStarted {
 			t.noteMayRemain = true // the handover may have failed to undo it
@@ -125,7 +134,7 @@ func clockTime(tick int64) string {
 func (m *Monitor) onNoteRequest(from *simActor, r *backend.NoteRequest) {
 	rec := m.nodeRecord(from.node)
 	rec.actorRecord(from).note = rec.sentCall(noteWrite, r.Call, r.Session)
-	if t := rec.term(r.Lease.Name, r.Lease.Token); t != nil && t.handoverStarted && r.Note.Version > 0 {
+	if t := rec.term(r.Lease.Name, r.Lease.Token); t != nil && t.handoverStarted && r.Note.Version > 0 && !job.IsCheckpoint(r.Note.Text) {
 		m.Occurred[NoteReverted]++
 	}
 }

@@ -47,3 +47,12 @@ func (f fingerprint) Apply(old string) (string, bool) {
 	list := strings.TrimPrefix(old, bucketPrefix) + string(f)
 	return bucketPrefix + list[max(0, len(list)-BucketKeys*fingerprintSize):], valid && !found
 }
+
+// ListsKey reports whether the text of a note lists key as complete.
+func ListsKey(text, key string) bool {
+	if !strings.HasPrefix(text, bucketPrefix) {
+		return false
+	}
+	found, _ := fingerprintOf(key).find(text)
+	return found
+}

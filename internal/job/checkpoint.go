@@ -86,7 +86,7 @@ func (c *checkpoint) Receive(ctx actor.Context, msg actor.Message) {
 
 func (c *checkpoint) open(ctx actor.Context, name string) {
 	c.name = name
-	c.note = ctx.Spawn("note "+name, NewNote(NoteConfig{Env: c.env, Name: name, Guard: c.term, ReplyTo: ctx.Self()}))
+	c.note = ctx.Spawn("note "+name, NewNote(NoteConfig{Env: c.env, Name: name, Guard: c.term, CheckGuard: true, ReplyTo: ctx.Self()}))
 }
 
 func (c *checkpoint) begin(ctx actor.Context) {
@@ -123,7 +123,7 @@ func (c *checkpoint) explain(r *actor.Request, err error) error {
 		return err
 	case errors.Is(err, backend.ErrExpired):
 		return &term.EndedError{Name: name, Token: c.term.Token(), Reason: term.SessionExpired}
-	case errors.Is(err, errNotHeld) && c.name == name:
+	case errors.Is(err, errNotHeld):
 		return &term.EndedError{Name: name, Token: c.term.Token(), Reason: term.TakenOver}
 	case r.Message == Load{}:
 		return fmt.Errorf("simba: loading the checkpoint of %q: %w", name, err)

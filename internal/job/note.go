@@ -27,6 +27,9 @@ type NoteConfig struct {
 	Name string
 	// Guard is the term on whose behalf the actor works, or nil. No call begins after its end.
 	Guard *term.Term
+	// CheckGuard asks the store about Guard after Name was locked. An operator may have given the
+	// lease of Guard to a successor, whose note must not be replaced.
+	CheckGuard bool
 	// Retry repeats an update that has failed, after a back-off. Each failure still has a [Result].
 	Retry   bool
 	ReplyTo actor.Ref // receives the results
@@ -94,6 +97,7 @@ type note struct {
 	term    *term.Term // of Name; nil while the lock waits
 	known   backend.Note
 	closing bool
+	unsure  bool // the call for CheckGuard has not succeeded yet
 
 	update   *Update              // nil if there is none
 	call     *backend.NoteRequest // under way, or nil
@@ -111,7 +115,7 @@ func (n *note) Receive(ctx actor.Context, msg actor.Message) {
 	case retryCall:
 		n.attempt(ctx)
 	case lock.Acquired:
-		if n.term = m.Terms[0]; n.update != nil {
+		if n.term, n.unsure = m.Terms[0], n.CheckGuard; n.update != nil {
 			n.attempt(ctx)
 		}
 	case *backend.NoteAnswer:
@@ -166,10 +170,14 @@ func (n *note) attempt(ctx actor.Context) {
 }
 
 func (n *note) callStore(ctx actor.Context) {
+	t := n.term
+	if n.unsure {
+		t = n.Guard
+	}
 	n.lastID++
 	n.call = &backend.NoteRequest{
 		Call:    backend.Call{ID: n.lastID, ReplyTo: ctx.Self(), Timeout: n.Timeout},
-		Session: n.term.Session(), Lease: backend.Lease{Name: n.Name, Token: n.term.Token()},
+		Session: t.Session(), Lease: backend.Lease{Name: t.Name(), Token: t.Token()},
 	}
 	if text, write := n.edit(); write {
 		n.call.Note = backend.Note{Version: n.known.Version + 1, Text: text}
@@ -178,7 +186,7 @@ func (n *note) callStore(ctx actor.Context) {
 }
 
 func (n *note) edit() (text string, write bool) {
-	if n.update.Edit == nil {
+	if n.update.Edit == nil || n.unsure {
 		return "", false
 	}
 	return n.update.Edit.Apply(n.known.Text)
@@ -192,6 +200,9 @@ func (n *note) answered(ctx actor.Context, m *backend.NoteAnswer) {
 		n.fail(ctx, m.Err)
 	case !m.Held:
 		n.fail(ctx, errNotHeld)
+	case n.unsure:
+		n.unsure = false
+		n.attempt(ctx)
 	case m.Note.Version >= maxVersion, m.Note.Version < sent.Version, len(m.Note.Text) > backend.MaxNote:
 		n.fail(ctx, fmt.Errorf("simba: the note of %q has version %d and %d bytes: want a version from %d to 2^53-2 and at most %d bytes",
 			n.Name, m.Note.Version, len(m.Note.Text), sent.Version, backend.MaxNote))

@@ -27,6 +27,11 @@ func (s *Simulation) recoverAndCheck() {
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkShares, s.checkCallsReturn, s.checkNoUnusedLeases, s.checkFewMoves,
 			s.checkNewSize, s.checkLikeNew, s.checkClose,
 		}
+	case s.jobs != nil:
+		checks = []func(){
+			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkKeysFinish, s.checkTicksFinish, s.checkCallsReturn,
+			s.checkNoUnusedLeases, s.checkLikeNew, s.checkClose,
+		}
 	case s.crowd != nil:
 		checks = []func(){
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkLocksWon, s.checkCallsReturn,

@@ -36,6 +36,7 @@ type Simulation struct {
 	noQueues      bool            // the custom store has none
 	slowElections bool            // elections lag behind, and the network has no delay
 	shortRenewals bool            // some renewals grant less than the lease
+	jobs          *jobs           // nil unless the clients use Once, checkpoints and retries
 	crowd         *crowd          // nil in a simulation of elections
 	partitions    int             // of the group that the clients share; 0 in a simulation without a group
 }
@@ -121,6 +122,7 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	if config.Store != nil {
 		s.useCustomStore(config.Store())
 	}
+	s.drawJobs()
 	if log != nil {
 		s.Cluster.Log(log)
 	}
@@ -280,6 +282,7 @@ func (s *Simulation) Run() error {
 	for range actions {
 		s.NextPhase()
 		s.useLocks()
+		s.useKeys()
 		s.RunFor(s.drawDuration("phase length", 1500*time.Millisecond))
 		if s.Err() != nil {
 			return s.Err()

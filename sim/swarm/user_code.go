@@ -31,6 +31,9 @@ func (s *Simulation) electAll(cl *sim.Client) {
 			})
 		}
 	}
+	if s.jobs != nil {
+		cl.Sink = s.jobSink(cl)
+	}
 	for _, name := range s.names {
 		cl.Elect(name, s.drawUserCode(cl, name))
 	}
@@ -39,6 +42,9 @@ func (s *Simulation) electAll(cl *sim.Client) {
 // drawUserCode draws the listener and the task of an election. After the end of all faults,
 // they return quickly and do not fail.
 func (s *Simulation) drawUserCode(cl *sim.Client, name string) sim.UserCode {
+	if s.jobs != nil {
+		return s.drawJobCode(cl, name)
+	}
 	code := sim.UserCode{
 		AfterReturn:  election.Policy(s.Choose("after return", 3)),
 		AfterFailure: election.Policy(s.Choose("after failure", 3)),

@@ -1,0 +1,69 @@
+package sim
+
+import (
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/term"
+)
+
+func (c *Client) jobEnv() job.Env {
+	p := c.cluster.Params
+	return job.Env{Session: c.Session, Store: &c.cluster.storeAddress, Timeout: p.RenewInterval, MinBackoff: p.MinBackoff, Sink: c.sink}
+}
+
+// Once runs a task unless key is complete, like Once of a real client. Of the [TaskRun], only
+// Duration and Err count. The reply is an error unless the key is complete.
+func (c *Client) Once(name, key string, task func(*term.Term) TaskRun) *Reply {
+	reply := &Reply{}
+	var call actor.Ref
+	c.Spawn("caller of "+name, actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		switch m := msg.(type) {
+		case actor.Started:
+			call = ctx.Spawn("once "+name, job.NewOnce(job.OnceConfig{
+				Env: c.jobEnv(), Name: name, Key: key, Caller: ctx.Self(), KeySink: c.sink, Patience: 2 * c.cluster.Params.Lease,
+			}))
+		case job.Run:
+			var run TaskRun
+			if m.Term.Valid() {
+				run = task(m.Term)
+			}
+			ctx.After(run.Duration, job.Returned{Err: run.Err})
+		case job.Returned:
+			ctx.Send(call, m)
+		case job.Finished:
+			if m.Err != nil {
+				msg = m.Err
+			}
+			reply.Tell(msg)
+			ctx.Stop()
+		}
+	}))
+	return reply
+}
+
+// Checkpoint is the checkpoint of a term.
+type Checkpoint struct{ ref actor.Ref }
+
+// Checkpoint returns the checkpoint of one of the client's terms. Close it when the term has ended.
+func (c *Client) Checkpoint(t *term.Term) *Checkpoint {
+	return &Checkpoint{c.Spawn("checkpoint "+t.Name(), job.NewCheckpoint(c.jobEnv(), t))}
+}
+
+// Load reads the checkpoint, and calls loaded if that succeeds.
+func (c *Checkpoint) Load(loaded func(value string)) { c.ask(job.Load{}, loaded) }
+
+// Save replaces the checkpoint, and calls confirmed if the store confirms that.
+func (c *Checkpoint) Save(value string, confirmed func()) {
+	c.ask(job.Save{Value: job.Value(value)}, func(string) { confirmed() })
+}
+
+func (c *Checkpoint) ask(request actor.Message, then func(value string)) {
+	ask(c.ref, request, func(answer actor.Message) {
+		if value, ok := answer.(job.Value); ok {
+			then(string(value))
+		}
+	})
+}
+
+// Close ends the checkpoint's actor.
+func (c *Checkpoint) Close() { c.ref.Tell(job.Close{}) }
