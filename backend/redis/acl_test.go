@@ -95,6 +95,8 @@ func TestMissingPermissions(t *testing.T) {
 		switch permission {
 		case "resetkeys", "resetchannels": // they remove permissions
 			continue
+		case "+hlen": // optional; see TestRenewalWithoutHLEN
+			continue
 		case "+ping", "+unsubscribe": // only used later
 			continue
 		}
