@@ -2,36 +2,70 @@ package simbatest
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 )
 
-// Cluster is a store in memory and the processes that use it.
+// Cluster is a store and the processes that use it.
 type Cluster struct {
-	t     testing.TB
-	log   *slog.Logger
-	clock actor.Clock // follows the virtual time
-	store *memory.Store
-	ended atomic.Bool // the test has ended, so no process wins a lease any more
+	server
+	t       TB
+	log     *slog.Logger
+	clock   actor.Clock // follows the virtual time
+	effects sync.Mutex  // held while an effect is applied
+	ended   atomic.Bool // the test has ended, so no process wins a lease any more
 }
 
 // New returns a cluster without processes. It must be called within [synctest.Test], with the t of
 // that function.
 func New(t testing.TB) *Cluster {
 	t.Helper()
+	return NewCluster(t, nil)
+}
+
+// TB is what a cluster needs of a test. *testing.T and *rapid.T implement it.
+type TB interface {
+	// Helper marks the caller as a helper function.
+	Helper()
+	// Cleanup calls f at the end of the test.
+	Cleanup(f func())
+	// Context returns a context that ends with the test.
+	Context() context.Context
+	// Output returns the log of the test.
+	Output() io.Writer
+	// Errorf fails the test.
+	Errorf(format string, args ...any)
+	// Fatal fails and ends the test.
+	Fatal(args ...any)
+	// Fatalf is like Fatal, with a format.
+	Fatalf(format string, args ...any)
+}
+
+// NewCluster is like [New], with any store that uses no network; nil means one in memory. It also
+// accepts the *rapid.T of rapid.SyncTest.
+func NewCluster(t TB, store simba.Store) *Cluster {
+	t.Helper()
 	if !timeIsVirtual() {
 		t.Fatal("simbatest: New was called outside of testing/synctest.Test, so the test would have to wait for leases in real time")
 	}
 	clock := actor.NewGoClock()
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	return &Cluster{t: t, log: log, clock: clock, store: memory.New(memory.WithClock(clock))}
+	if store == nil {
+		store = memory.New(memory.WithClock(clock))
+	}
+	server := newServer(store, clock, func(err error) { t.Errorf("simbatest: the store has failed: %v", err) })
+	t.Cleanup(func() { server.system.Shutdown(context.Background()) })
+	return &Cluster{server: server, t: t, log: log, clock: clock}
 }
 
 // timeIsVirtual reports whether the caller runs in a synctest bubble. Outside of one, Wait panics.
@@ -50,8 +84,9 @@ func timeIsVirtual() (virtual bool) {
 func (c *Cluster) Start(name string, opts ...simba.Option) *Process {
 	c.t.Helper()
 	p := &Process{cluster: c, name: name, log: c.log.With("process", name)}
+	p.changed.L = &p.mu
 	opts = slices.Concat([]simba.Option{simba.WithLabel(name), simba.WithLogger(p.log)}, opts, []simba.Option{simba.WithClock(processClock{p})})
-	client, err := simba.Open(c.t.Context(), connection{c.store, p}, opts...)
+	client, err := simba.Open(c.t.Context(), connection{p, c.connect()}, opts...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -69,12 +104,20 @@ func (c *Cluster) Start(name string, opts ...simba.Option) *Process {
 // process may lead before that: only fencing tokens protect against the writes of the old leader.
 func (c *Cluster) RemoveLease(name string) {
 	c.log.Info("simbatest: an operator removes the lease", "name", name)
-	c.store.Remove(name)
+	store, ok := c.store.(interface{ Remove(name string) })
+	if !ok {
+		c.t.Fatalf("simbatest: RemoveLease needs a store with a method Remove(name string), and %T has none", c.store)
+	}
+	store.Remove(name)
 }
 
 // holder describes the holder of name for an error message.
 func (c *Cluster) holder(name string) string {
-	holders, err := c.store.Inspect(context.Background(), []string{name})
+	driver, ok := c.store.(backend.Driver)
+	if !ok {
+		return "its log has the details"
+	}
+	holders, err := driver.Inspect(context.Background(), []string{name})
 	switch {
 	case err != nil:
 		return err.Error()

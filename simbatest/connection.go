@@ -1,71 +1,82 @@
 package simbatest
 
 import (
-	"time"
+	"reflect"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/backend/memory"
 )
 
-// connection is the store as one process sees it.
+// connection is the store as one process sees it. It passes messages on between the client and the
+// store's actor, which runs on the cluster's clock, and drops them while the process has a fault.
 type connection struct {
-	*memory.Store
 	process *Process
+	store   actor.Ref
 }
 
 // Behavior implements [simba.Store].
-func (c connection) Behavior() actor.Behavior {
-	return &faultyBehavior{store: c.Store.Behavior(), process: c.process}
-}
+func (c connection) Behavior() actor.Behavior { return c }
 
-// faultyBehavior passes messages on between the client and the store, and drops them while the process cannot reach the store.
-type faultyBehavior struct {
-	store   actor.Behavior
-	process *Process
-}
-
-func (b *faultyBehavior) Receive(ctx actor.Context, msg actor.Message) {
-	if b.process.passes(msg) {
-		b.store.Receive(ctx, msg)
+// Receive implements [actor.Behavior].
+func (c connection) Receive(_ actor.Context, msg actor.Message) {
+	p := c.process
+	switch msg.(type) {
+	case actor.Started:
+	case actor.Stopping:
+		p.transmit(func() { p.cluster.disconnect(c.store) })
+	default:
+		if p.passes(msg, false) {
+			p.transmit(func() { c.store.Tell(p.withReturnPath(msg)) })
+		}
 	}
 }
 
+// withReturnPath returns a copy of a request whose answers pass the faults of the process.
+func (p *Process) withReturnPath(request actor.Message) actor.Message {
+	original := reflect.ValueOf(request).Elem()
+	copied := reflect.New(original.Type())
+	copied.Elem().Set(original)
+	replyTo := copied.Elem().FieldByName("ReplyTo").Addr().Interface().(*actor.Ref)
+	*replyTo = returnPath{*replyTo, p}
+	return copied.Interface()
+}
+
+// returnPath is the address at which the store reaches an actor of a process.
+type returnPath struct {
+	actor.Ref
+	process *Process
+}
+
+// Tell implements [actor.Ref].
+func (r returnPath) Tell(msg actor.Message) {
+	if r.process.passes(msg, true) {
+		r.process.transmit(func() { r.Ref.Tell(msg) })
+	}
+}
+
+// transmit calls arrive when a message has crossed the network, which takes time only in [Check].
+func (p *Process) transmit(arrive func()) {
+	if p.node == nil {
+		arrive()
+		return
+	}
+	p.node.submit(submission{source: fromNetwork, delay: p.node.latency, event: &event{run: arrive}})
+}
+
 // passes reports whether msg reaches its receiver.
-func (p *Process) passes(msg actor.Message) bool {
+func (p *Process) passes(msg actor.Message, fromStore bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch m := msg.(type) {
 	case *backend.OpenRequest:
-		p.session = m.ReplyTo
+		p.session, p.lease = m.ReplyTo, m.Lease
 	case *backend.AcquireRequest, *backend.Granted:
 		if p.cluster.ended.Load() {
 			return false
 		}
-	case *backend.RenewRequest, *backend.ReleaseRequest, *backend.CloseRequest,
-		*backend.InspectRequest, *backend.NoteRequest:
-	default:
-		return true // a message of the actor to itself, or a change of the names that it watches for the client
+	case *backend.WatchRequest, *backend.Freed:
+		return true // a driver restores its subscriptions, and reports the names that it may have missed
 	}
-	return !p.condition.disconnected && !p.condition.paused && !p.condition.crashed
-}
-
-// processClock is the clock of a process.
-type processClock struct{ process *Process }
-
-// Now implements [actor.Clock].
-func (c processClock) Now() actor.Instant {
-	now := c.process.cluster.clock.Now()
-	c.process.mu.Lock()
-	defer c.process.mu.Unlock()
-	switch condition := c.process.condition; {
-	case condition.crashed:
-		const century = 100 * 365 * 24 * time.Hour
-		return now.Add(century) // all deadlines have passed
-	case condition.paused:
-		// The clock nearly stands still. If it stopped, a timer that fires just before the end of a term would be set
-		// again and again, and take the computer's time instead of virtual time.
-		return condition.pausedAt.Add(now.Sub(condition.pausedAt) / 1000)
-	}
-	return now
+	c := p.condition
+	return !c.disconnected && !c.paused && !c.crashed && !(fromStore && c.losesAnswers)
 }

@@ -1,6 +1,8 @@
 // Package simbatest tests what your code does when the leader crashes, loses its connection to the
 // store, or is paused.
 //
+// [Check] lets rapid search for faults that break your properties. To inject faults by hand, use [New].
+//
 // A [Cluster] is a store in memory with any number of processes, and a [Process] is a client to which
 // a test can inject faults. Tests run within [testing/synctest.Test]: time is virtual, also for the
 // code under test, so no test waits for a lease to expire.

@@ -27,23 +27,32 @@ type Process struct {
 	cluster *Cluster
 	name    string
 	log     *slog.Logger
+	trial   *trial // nil outside of Check
+	node    *node  // nil outside of Check
 
 	mu        sync.Mutex
 	condition condition
-	session   actor.Ref // the actor that talks to the store
+	changed   sync.Cond     // of condition
+	lease     time.Duration // that the client asks for
+	session   actor.Ref     // the actor that talks to the store
 }
 
 // condition says which faults a process has.
 type condition struct {
 	disconnected bool
+	losesAnswers bool
 	paused       bool
 	pausedAt     actor.Instant // by the clock of the cluster
 	crashed      bool
 }
 
+// Name returns the name of the process, which is also the label of its leases.
+func (p *Process) Name() string { return p.name }
+
 // AwaitTerm waits until the process leads name, and the function of its task, schedule or partition has started. It
 // fails the test after an hour of virtual time. Partition 3 of the group "orders" has the name "orders:3".
 func (p *Process) AwaitTerm(name string) {
+	p.needCluster()
 	p.cluster.t.Helper()
 	// Steps of 0.1 % of the wait are precise enough for a test, and a long wait needs few of them.
 	for start := time.Now(); ; time.Sleep(max(time.Millisecond, time.Since(start)/1000)) {
@@ -85,8 +94,8 @@ func (p *Process) Reconnect() {
 // hear of the process, so another process wins its leases when they expire. The process does not notice that:
 // its terms look valid, and their contexts are not cancelled.
 //
-// Go cannot stop the goroutines of the code under test. They continue, like a process that was paused after it had
-// checked its term and before it writes. So between Pause and Resume, only fencing tokens protect the data.
+// Go cannot stop the goroutines of the code under test. They continue until they call [Process.Effect], like a process
+// that was paused after it had checked its term and before it writes. Only fencing tokens protect the data from such a write.
 func (p *Process) Pause() {
 	p.set("the process is paused", func(c *condition) {
 		if !c.paused {
@@ -103,8 +112,9 @@ func (p *Process) Resume() { p.set("the process is resumed", func(c *condition) 
 //
 // Go cannot kill the goroutines of the code under test. Instead, all terms end at once, their contexts are cancelled,
 // and Crash waits until the functions of the client have returned. It fails the test if that takes longer than an
-// hour of virtual time. If such a function calls Crash, it does not wait.
+// hour of virtual time. If such a function calls Crash, it does not wait. A goroutine ends when it calls [Process.Effect].
 func (p *Process) Crash() {
+	p.needCluster()
 	p.cluster.t.Helper()
 	p.set("the process crashes", func(c *condition) { c.crashed = true })
 	time.Sleep(time.Nanosecond) // time passes when all goroutines wait, so all terms have ended then
@@ -121,11 +131,25 @@ func (p *Process) close(event string) {
 	}
 }
 
+func (p *Process) needCluster() {
+	if p.trial != nil {
+		panic("simbatest: Check injects the faults and controls the time; use New to do that by hand")
+	}
+}
+
+func (p *Process) change(change func(c *condition)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change(&p.condition)
+	p.changed.Broadcast()
+}
+
 // set logs an event and changes the condition of the process. It does not wait until the process has reacted.
 func (p *Process) set(event string, change func(c *condition)) {
+	p.needCluster()
 	p.log.Info("simbatest: " + event)
+	p.change(change)
 	p.mu.Lock()
-	change(&p.condition)
 	session := p.session
 	p.mu.Unlock()
 	// A session checks its deadline whenever it receives a message. This one has no other effect.

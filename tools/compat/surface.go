@@ -19,7 +19,7 @@ import (
 var (
 	// noSurface matches the packages whose output no script reads. The JSON of the stores is stored
 	// data, which make upgrade checks.
-	noSurface = regexp.MustCompile(`^(backend|examples|internal|cmd/internal/demo|cmd/simba-sim/internal/report)\b`)
+	noSurface = regexp.MustCompile(`^(backend|examples|internal|cmd/internal/demo|sim/timeline)\b`)
 
 	variableName = regexp.MustCompile(`^(SIMBA_[A-Z_]+)(=|$)`)
 	metricName   = regexp.MustCompile(`^simba\.[a-z_.]+$`)

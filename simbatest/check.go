@@ -1,0 +1,171 @@
+package simbatest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/simba-go/simba"
+)
+
+// Spec is a service and its properties, for one case of [Check]. It needs Start and a property.
+type Spec struct {
+	// Start starts the service on a process, and again after each restart. It may return immediately
+	// or run until ctx is done, which stands for SIGTERM. An error before the first fault fails the
+	// test. After a later error, the process exits and restarts.
+	Start func(ctx context.Context, p *Process) error
+	// Always is the safety property. It is called after each effect, and must return nil.
+	Always func() error
+	// Eventually must return nil at some time after all faults have ended, within Timeout.
+	Eventually func() error
+
+	// Processes is the number of processes, at most 26. By default rapid draws 2 or 3.
+	Processes int
+	// Faults are the kinds of faults to inject, by default all.
+	Faults []Fault
+	// Options are those of each client. The clock is always virtual, and by default nothing is logged.
+	Options []simba.Option
+	// Store is a new, empty store that uses no network. The default is one in memory.
+	Store simba.Store
+	// Period is the longest time between two effects of the service, such as the interval of its
+	// schedule. Faults are about that far apart. The default is two lease durations.
+	Period time.Duration
+	// Timeout is the time for Eventually. The default is 20 lease durations, and at least 3 periods.
+	Timeout time.Duration
+}
+
+// Check looks for faults under which a service violates its properties. For each of rapid's cases it
+// calls setup, which creates new fake resources and may draw from rapid. It then runs the service on
+// several processes in virtual time, with up to 12 faults.
+//
+// A failure is shrunk, and printed as a story with the command that replays it. If the environment
+// variable SIMBATEST_TIMELINE names a folder, Check also writes the story there as a web page.
+//
+// Processes must share state only through [Process.Effect], for example in a [KV]. The same seed then
+// gives the same history, within the limits that docs/testing.md lists. Do not call Check within
+// synctest.Test, and do not call the methods of [Process] that inject faults or wait for terms.
+func Check(t *testing.T, setup func(*rapid.T) Spec) {
+	t.Helper()
+	if problem := check(t, setup).problem(); problem != "" {
+		t.Fatal(problem)
+	}
+}
+
+// check runs rapid, and returns what it has found without failing t.
+func check(t *testing.T, setup func(*rapid.T) Spec) *report {
+	t.Helper()
+	r := &report{TB: t}
+	cases := newSearch()
+	rapid.Check(r, func(rt *rapid.T) {
+		if r.fatal != nil {
+			return // there is nothing to shrink
+		}
+		s, err := runCase(t, rt, setup, cases)
+		if r.fatal = err; err != nil {
+			return
+		}
+		if r.effects += s.effects; s.failure != "" {
+			r.story = s
+			rt.FailNow()
+		}
+	})
+	return r
+}
+
+// runCase draws and runs one case in a new synctest bubble. An error means that the test is wrong.
+func runCase(t *testing.T, rt *rapid.T, setup func(*rapid.T) Spec, cases *search) (*story, error) {
+	var (
+		s        *story
+		err      = errors.New("a property or a fake has ended the test; return an error instead")
+		panicked any
+		steps    atomic.Uint64
+		done     = make(chan struct{})
+	)
+	go func() {
+		defer close(done)
+		defer ignoreLeakedGoroutines()
+		synctest.Test(t, func(*testing.T) {
+			defer func() {
+				panicked = recover() // rapid ends a case with a panic, which has to reach it unchanged
+				if e, ok := panicked.(runtime.Error); ok {
+					panicked, err = nil, fmt.Errorf("panic: %w\n%s", e, debug.Stack())
+				}
+				steps.Add(1) // publishes the results, even if goroutines are left in the bubble
+			}()
+			spec := setup(rt)
+			if invalid := spec.complete(); invalid != nil {
+				err = invalid
+				return
+			}
+			s, err = cases.run(rt, spec, &steps), nil
+		})
+	}()
+	if !awaitCase(done, &steps) {
+		return nil, errStuck
+	}
+	if panicked != nil {
+		panic(panicked)
+	}
+	return s, err
+}
+
+// ignoreLeakedGoroutines recovers from synctest's panic about goroutines that are still blocked at
+// the end. A real process would end them with its exit. It must be deferred.
+func ignoreLeakedGoroutines() {
+	if v := recover(); v != nil && !strings.HasPrefix(fmt.Sprint(v), "deadlock:") {
+		panic(v)
+	}
+}
+
+var errStuck = errors.New("virtual time cannot pass: a goroutine spins, waits for the network, or waits for " +
+	"a sync.Mutex that another one holds during an effect or a sleep; use a channel in place of such a mutex")
+
+// awaitCase waits for done. It returns false after 20 s of real time without a step. It counts ticks,
+// so that a stall of the whole machine does not count.
+func awaitCase(done <-chan struct{}, steps *atomic.Uint64) bool {
+	ticker := time.NewTicker(100 * time.Millisecond)
+	defer ticker.Stop()
+	for last, idle := uint64(0), 0; idle < 200; idle++ {
+		select {
+		case <-done:
+			steps.Load()
+			return true
+		case <-ticker.C:
+			if now := steps.Load(); now != last {
+				last, idle = now, 0
+			}
+		}
+	}
+	return false
+}
+
+// complete checks the fields, and sets the default of Faults.
+func (s *Spec) complete() error {
+	const maxTime = 366 * 24 * time.Hour
+	if len(s.Faults) == 0 {
+		s.Faults = allFaults
+	}
+	switch {
+	case s.Start == nil:
+		return errors.New("the Spec has no function Start")
+	case s.Always == nil && s.Eventually == nil:
+		return errors.New("the Spec has no property: want Always, Eventually or both")
+	case s.Processes < 0 || s.Processes > 26:
+		return fmt.Errorf("the Spec has %d processes: want 1 to 26, or 0 for the default", s.Processes)
+	case min(s.Period, s.Timeout) < 0 || max(s.Period, s.Timeout) > maxTime:
+		return fmt.Errorf("the Spec has the period %v and the timeout %v: want from 0 to a year", s.Period, s.Timeout)
+	case slices.ContainsFunc(s.Faults, func(f Fault) bool { return !slices.Contains(allFaults, f) }):
+		return fmt.Errorf("the Spec has the faults %q: want some of %q", s.Faults, allFaults)
+	}
+	return simba.CheckOptions(s.Options...)
+}

@@ -1,0 +1,190 @@
+package simbatest
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/simba-go/simba"
+)
+
+var thorough = flag.Bool("thorough", false, "find and shrink each bug with 10 seeds, run 10,000 cases of each corrected service, and repeat each history 100 times")
+
+// setRapid sets a flag of rapid for one test.
+func setRapid(t *testing.T, name string, value any) {
+	f := flag.Lookup("rapid." + name).Value
+	old := f.String()
+	t.Cleanup(func() { f.Set(old) })
+	if err := f.Set(fmt.Sprint(value)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// find runs 100 cases from a seed.
+func find(t *testing.T, seed int, spec func() Spec) *report {
+	setRapid(t, "nofailfile", true)
+	setRapid(t, "seed", seed*1_000_003)
+	setRapid(t, "checks", map[bool]int{false: 100, true: 500}[testing.Short()]) // rapid divides by 5 with -short
+	return check(t, func(*rapid.T) Spec { return spec() })
+}
+
+func TestCheckFindsTypicalBugs(t *testing.T) {
+	seeds, shrinkTime := 1, time.Nanosecond // TestStoryAndTimeline shrinks one bug in any case
+	if *thorough {
+		seeds, shrinkTime = 10, time.Hour
+	}
+	setRapid(t, "shrinktime", shrinkTime)
+	for name, service := range services {
+		t.Run(name, func(t *testing.T) {
+			var faults []int
+			for seed := 1; seed <= seeds; seed++ {
+				r := find(t, seed, func() Spec { return service(true) })
+				if r.story == nil {
+					continue
+				}
+				if *thorough && r.story.faults > 6 || !strings.Contains(r.story.failure, "violated") || strings.Contains(r.problem(), "did not repeat") {
+					t.Errorf("want a violation that repeats, with at most 6 faults: %s", r.problem())
+				} else if faults == nil {
+					t.Log(r.problem())
+				}
+				faults = append(faults, r.story.faults)
+			}
+			t.Logf("found with %d of %d seeds; faults after shrinking: %v", len(faults), seeds, faults)
+			if 10*len(faults) < 9*seeds {
+				t.Error("want 9 of 10 seeds")
+			}
+		})
+	}
+}
+
+func TestCheckPassesCorrectedServices(t *testing.T) {
+	setRapid(t, "checks", map[bool]int{false: 20, true: 10_000}[*thorough])
+	for name, service := range services {
+		t.Run(name, func(t *testing.T) { Check(t, func(*rapid.T) Spec { return service(false) }) })
+	}
+}
+
+// busyService has several goroutines in each process that contend for locks, and a schedule.
+func busyService(bool) Spec {
+	var kv KV[int]
+	return Spec{
+		Start: func(ctx context.Context, p *Process) error {
+			count := func(_ context.Context, t *simba.Term) error {
+				return increment(kv.Fenced(p, t.Name(), t.Token()), t.Name())
+			}
+			for _, name := range []string{"x", "x", "y"} {
+				p.Go(func() {
+					for ; ctx.Err() == nil; time.Sleep(7 * time.Second) {
+						p.WithLock(ctx, name, count)
+					}
+				})
+			}
+			_, err := p.Schedule("z", simba.Rate(10*time.Second), count, simba.Durable(), simba.Jitter(time.Second))
+			return err
+		},
+		Always: counts(&kv, "x", "y", "z"),
+	}
+}
+
+func TestSameSeedSameHistory(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	runs := 4
+	if *thorough {
+		runs = 100
+	}
+	plans := rapid.Custom(func(t *rapid.T) plan { return drawPlan(t, Spec{Faults: allFaults}) })
+	for i, service := range []func(bool) Spec{unfencedWrite, checkThenAct, wrongToken, busyService} {
+		for seed := range 5 {
+			var first *story
+			for run := range runs {
+				runtime.GOMAXPROCS([]int{1, 8}[run%2])
+				var s *story
+				synctest.Test(t, func(*testing.T) { s = runTrial(service(false), plans.Example(seed), new(atomic.Uint64)) })
+				if first == nil {
+					first = s
+				}
+				if s.effects == 0 || s.failure != "" || !slices.Equal(s.entries, first.entries) {
+					t.Fatalf("service %d, seed %d, run %d:\n%v\nwant effects, no failure, and the first history:\n%v", i, seed, run, s, first)
+				}
+			}
+		}
+	}
+}
+
+func TestCheckExplainsWrongTests(t *testing.T) {
+	holds := func() error { return nil }
+	idle := func(context.Context, *Process) error { return nil }
+	for want, spec := range map[string]Spec{
+		"no function Start":            {Always: holds},
+		"no property":                  {Start: idle},
+		"27 processes":                 {Start: idle, Always: holds, Processes: 27},
+		`the faults ["flood"]`:         {Start: idle, Always: holds, Faults: []Fault{"flood"}},
+		"the period -1s":               {Start: idle, Always: holds, Period: -time.Second},
+		"invalid parameters":           {Start: idle, Always: holds, Options: []simba.Option{simba.WithLease(-1)}},
+		"had no effect":                {Start: idle, Always: holds, Processes: 1},
+		"without a fault: no config":   {Start: func(context.Context, *Process) error { return errors.New("no config") }, Always: holds},
+		"Check injects the faults":     {Start: func(_ context.Context, p *Process) error { p.Crash(); return nil }, Always: holds},
+		"panics: a bug in the task":    {Start: leader(func(context.Context, *Process, *simba.Term) error { panic("a bug in the task") }), Always: holds},
+		"panic: a bug in the property": {Start: idle, Always: func() error { panic("a bug in the property") }},
+	} {
+		if got := find(t, 1, func() Spec { return spec }).problem(); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestStoryAndTimeline(t *testing.T) {
+	folder := filepath.Join(t.TempDir(), "new")
+	t.Setenv(timelineVar, folder)
+	setRapid(t, "shrinktime", time.Hour)
+	r := find(t, 1, func() Spec { return checkThenAct(true) })
+	got := r.problem()
+	if r.story == nil || r.story.faults != 1 {
+		t.Fatalf("want a story with one fault: %s", got)
+	}
+	for _, want := range []string{`wins "seat" with token 2`, "FAULT 1: is paused", "update tickets -> 2", "Always is violated: the seat", "go test -run '^TestStoryAndTimeline$' -rapid.seed="} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in:\n%s", want, got)
+		}
+	}
+	if page, err := os.ReadFile(filepath.Join(folder, t.Name()+".html")); err != nil || !strings.Contains(string(page), "FAULT 1") {
+		t.Errorf("the timeline does not show the fault: %v", err)
+	}
+}
+
+// By hand, too, a pause blocks an effect, and a crash between two effects prevents the second.
+func TestEffectsInACluster(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rapid.SyncTest(t, func(t *rapid.T) {
+			var kv KV[int]
+			p := NewCluster(t, nil).Start("a")
+			p.Pause()
+			p.Go(func() {
+				kv.Unfenced(p).Put("n", 1)
+				p.Crash()
+				kv.Unfenced(p).Put("n", 2)
+			})
+			time.Sleep(time.Duration(rapid.IntRange(1, 30).Draw(t, "pause")) * time.Second)
+			if n := kv.Value("n"); n != 0 {
+				t.Errorf("the paused process has written %d", n)
+			}
+			p.Resume()
+			time.Sleep(time.Minute)
+			if got := kv.History("n"); !slices.Equal(got, []int{1}) {
+				t.Errorf("the process has written %v, want only the value before its crash", got)
+			}
+		})
+	})
+}

@@ -1,0 +1,29 @@
+package simbatest
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+)
+
+// century is added to the clock of a crashed process.
+const century = 100 * 365 * 24 * time.Hour
+
+// processClock is the clock of a process.
+type processClock struct{ process *Process }
+
+// Now implements [actor.Clock].
+func (c processClock) Now() actor.Instant {
+	now := c.process.cluster.clock.Now()
+	c.process.mu.Lock()
+	defer c.process.mu.Unlock()
+	switch condition := c.process.condition; {
+	case condition.crashed:
+		return now.Add(century) // all deadlines have passed
+	case condition.paused:
+		// The clock nearly stands still. If it stopped, a timer that fires just before the end of a term would be set
+		// again and again, and take the computer's time instead of virtual time.
+		return condition.pausedAt.Add(now.Sub(condition.pausedAt) / 1000)
+	}
+	return now
+}

@@ -1,0 +1,113 @@
+package simbatest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// runStep waits for the moment of a step, and injects its fault. If the effect for which it waits
+// does not come, the fault hits a leader.
+func (t *trial) runStep(s step) {
+	t.runFor(time.Duration(s.periods * float64(t.spec.Period)))
+	if s.moment == beforeEffect || s.moment == afterEffect {
+		t.waiting = new(s)
+		// The lease covers a takeover after the previous fault.
+		if t.runUntil(t.spec.Period+t.lease, func() bool { return t.waiting == nil || t.failed() }) {
+			return
+		}
+		t.waiting = nil
+	}
+	targets := slices.DeleteFunc(slices.Clone(t.instances), func(in *instance) bool { return in.dead })
+	leaders := slices.DeleteFunc(slices.Clone(targets), func(in *instance) bool { return in.terms == 0 })
+	if s.moment != atAnyProcess && len(leaders) > 0 {
+		targets = leaders
+	}
+	if len(targets) > 0 && !t.failed() {
+		t.inject(s, targets[s.skip%len(targets)], "")
+	}
+}
+
+// inject begins a fault, unless the process has one of that kind, and plans its end. where
+// continues the sentence that tells of it.
+func (t *trial) inject(s step, in *instance, where string) {
+	if in.faults[s.fault] {
+		return
+	}
+	in.faults[s.fault] = true
+	t.active++
+	length := time.Duration(s.leases * float64(t.lease))
+	begin := func(state, text string) { t.tellFault(in, state, text+where) }
+	ended := func() { in.faults[s.fault] = false; t.active-- }
+	endWith := func(undo func()) { t.after(length, nil, func() { undo(); ended() }) }
+	cut := func(set func(c *condition, on bool)) {
+		in.change(func(c *condition) { set(c, true) })
+		endWith(func() {
+			in.change(func(c *condition) { set(c, false) })
+			t.tell(in, "healed", "is connected again")
+		})
+	}
+	switch s.fault {
+	case Crash:
+		begin("crashed", "crashes")
+		deployed := in.onDeath != nil // the deployment starts the next process
+		t.kill(in)
+		endWith(func() {
+			if !deployed {
+				t.restart(in)
+			}
+		})
+	case Pause:
+		begin("paused", fmt.Sprintf("is paused for %v", length))
+		in.node.actors.closed, in.node.effects.closed = true, true
+		t.after(length, nil, func() { t.resume(in, ended) })
+	case Disconnect:
+		begin("cut", fmt.Sprintf("is cut off from the store for %v", length))
+		cut(func(c *condition, on bool) { c.disconnected = on })
+	case LostAnswer:
+		begin("cut", fmt.Sprintf("gets no answers from the store for %v", length))
+		cut(func(c *condition, on bool) { c.losesAnswers = on })
+	case Deploy:
+		begin("deployed", "is told to shut down for a deployment")
+		in.onDeath = func() { endWith(func() { t.restart(in) }) }
+		t.after(0, &in.node.actors, in.cancel)
+		t.after(2*t.lease, nil, func() {
+			t.tell(in, "crashed", "is killed, because it has not shut down")
+			t.kill(in)
+		})
+	case Drift:
+		rate := 0.991
+		if s.variant {
+			rate = 1.009
+		}
+		begin("drift", fmt.Sprintf("has a clock with the rate %v for %v", rate, length))
+		in.node.setClock(0, rate)
+		endWith(func() { in.node.setClock(0, 1) })
+	}
+}
+
+func (t *trial) tellFault(in *instance, state, text string) {
+	if !t.failed() {
+		t.story.faults++
+		t.tell(in, state, fmt.Sprintf("FAULT %d: %s", t.story.faults, text))
+	}
+}
+
+// resume ends a pause. The user's code runs first, for up to a second, before the client notices
+// what it has missed. That is the worst order for the user. It also keeps a select from finding both
+// a tick and a cancelled context, between which Go would choose at random.
+func (t *trial) resume(in *instance, ended func()) {
+	t.tell(in, "resumed", "resumes")
+	t.open(&in.node.effects)
+	deadline := t.now() + time.Second
+	var poll func()
+	poll = func() {
+		if in.effects > 0 && t.now() < deadline {
+			t.after(effectLatency, nil, poll)
+			return
+		}
+		t.open(&in.node.actors)
+		ended()
+	}
+	poll()
+}

@@ -1,0 +1,181 @@
+package simbatest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/statemodel"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/sim"
+)
+
+// instance is one life of a process in a trial, from its start to its exit or crash.
+type instance struct {
+	*Process
+	cancel  context.CancelFunc // of the context of Start
+	killed  chan struct{}
+	dead    bool
+	exited  bool   // its client has closed, and Start has returned
+	onDeath func() // of a deployment, or nil
+	terms   int
+	effects int // under way
+	faults  map[Fault]bool
+	models  map[actor.Ref]*statemodel.Follower
+}
+
+func (t *trial) instanceOf(p *Process) *instance { return t.instances[p.node.id-1] }
+
+func (t *trial) startProcess(name string) {
+	ctx, cancel := context.WithCancel(context.Background())
+	in := &instance{
+		Process: &Process{cluster: t.cluster, name: name, trial: t, node: newNode(t.scheduler, len(t.instances)+1, t.plan.seed)},
+		cancel:  cancel, killed: make(chan struct{}),
+		faults: make(map[Fault]bool), models: make(map[actor.Ref]*statemodel.Follower),
+	}
+	in.node.onTransition = func(tr actor.Transition) { t.onTransition(in, tr) }
+	t.instances = append(t.instances, in)
+	go t.serve(ctx, in, connection{in.Process, t.cluster.connect()})
+}
+
+// serve is the main function of a process. It runs on its own goroutine.
+func (t *trial) serve(ctx context.Context, in *instance, store simba.Store) {
+	var err error
+	defer func() { in.node.call(func() { t.onExit(in, err) }) }()
+	defaults := []simba.Option{simba.WithLabel(in.name), simba.WithLogger(slog.New(slog.DiscardHandler))}
+	in.Client, err = simba.Open(ctx, store, slices.Concat(defaults, t.spec.Options, []simba.Option{simba.WithClock(in.node)})...)
+	if err != nil {
+		return
+	}
+	go func() { // Start may be blocked in a call of the client
+		<-in.killed
+		in.Close(context.Background())
+	}()
+	defer func() {
+		turn := make(chan struct{}) // other goroutines react to the end of ctx first
+		in.node.call(func() { close(turn) })
+		<-turn
+		in.Close(context.Background())
+	}()
+	defer t.reportPanic(in.Process)
+	err = in.Subscribe(func(r observe.Record) {
+		in.node.submit(submission{source: fromEvents, event: &event{run: func() { t.onEvent(in, r) }}})
+	})
+	if err != nil {
+		return
+	}
+	if err = t.spec.Start(ctx, in.Process); err == nil {
+		<-ctx.Done()
+	}
+}
+
+// reportPanic fails the case if the calling goroutine of p panics. It must be deferred.
+func (t *trial) reportPanic(p *Process) {
+	if v := recover(); v != nil {
+		stack := debug.Stack()
+		p.node.call(func() {
+			if !t.instanceOf(p).dead {
+				t.fail("process %s panics: %v\n%s", p.name, v, stack)
+			}
+		})
+	}
+}
+
+func (t *trial) onExit(in *instance, err error) {
+	in.exited = true
+	switch {
+	case in.dead:
+	case in.onDeath != nil:
+		t.tell(in, "crashed", "exits")
+	case t.story.faults == 0:
+		t.fail("process %s has failed without a fault: %v", in.name, err)
+	default:
+		t.tell(in, "crashed", fmt.Sprint("exits: ", err))
+		t.after(time.Second, nil, func() { t.restart(in) })
+	}
+	t.kill(in)
+}
+
+// kill cuts a process off from everything. Its client and its goroutines then end unobserved.
+func (t *trial) kill(in *instance) {
+	if in.dead {
+		return
+	}
+	in.dead = true
+	in.change(func(c *condition) { c.crashed = true })
+	in.node.setClock(century, 1)
+	t.open(&in.node.actors)
+	t.open(&in.node.effects)
+	in.cancel()
+	close(in.killed)
+	if in.onDeath != nil {
+		in.onDeath()
+	}
+}
+
+func (t *trial) restart(old *instance) {
+	if !t.ended {
+		t.startProcess(old.name)
+		t.tell(t.instances[len(t.instances)-1], "started", "starts again")
+	}
+}
+
+// onTransition follows a change of state in the independent model.
+func (t *trial) onTransition(in *instance, tr actor.Transition) {
+	if in.models[tr.Actor] == nil {
+		in.models[tr.Actor] = new(statemodel.Follower)
+	}
+	if err := in.models[tr.Actor].Follow(tr); err != nil {
+		t.fail("a bug in Simba: %v", err)
+	}
+	if tr.Machine == "session" && tr.From != tr.To {
+		t.record(in, sim.Entry{Kind: sim.KindSession, State: tr.To.String(), Text: tr.Event.String()})
+	}
+}
+
+func (t *trial) onEvent(in *instance, r observe.Record) {
+	record := func(kind sim.Kind, state, format string, args ...any) {
+		t.record(in, sim.Entry{Kind: kind, Name: r.Name, Token: r.Token, State: state, Text: fmt.Sprintf(format, args...)})
+	}
+	var err error
+	switch e := r.Event.(type) {
+	case observe.Elected:
+		in.terms++
+		record(sim.KindTerm, "begun", "wins %q with token %d", r.Name, r.Token)
+	case observe.Revoked:
+		in.terms--
+		record(sim.KindTerm, "ended", "ends its term of %q (%v)", r.Name, e.Reason)
+	case observe.TaskStarted:
+		record(sim.KindTask, "running", "the task starts")
+	case observe.TaskEnded:
+		err = e.Err
+		record(sim.KindTask, "exited", "the task returns %v", err)
+	case observe.RunEnded:
+		err = e.Err
+	case observe.CallbackFailed:
+		err = e.Err
+	case observe.EngineFailed:
+		t.fail("a bug in Simba or in the store: %v", e.Err)
+	}
+	if p, ok := errors.AsType[*simba.PanicError](err); ok && !in.dead {
+		t.fail("process %s panics: %v\n%s", in.name, p.Value, p.Stack)
+	}
+}
+
+// tell adds a fault, or its end, to the story. state is one of those of [sim.KindFault].
+func (t *trial) tell(in *instance, state, text string) {
+	t.record(in, sim.Entry{Kind: sim.KindFault, State: state, Text: text})
+}
+
+func (t *trial) record(in *instance, e sim.Entry) {
+	if !in.dead && !t.failed() {
+		e.At, e.Node = t.now(), in.name
+		t.story.entries = append(t.story.entries, e)
+	}
+}

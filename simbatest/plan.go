@@ -1,0 +1,112 @@
+package simbatest
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+
+	"pgregory.net/rapid"
+)
+
+// Fault is a kind of fault that [Check] injects. Each lasts for 0.1 to 3 lease durations.
+type Fault string
+
+const (
+	// Crash kills a process, which has no further effect. It restarts later.
+	Crash Fault = "crash"
+	// Pause stops the client of a process, and blocks its effects, as SIGSTOP does.
+	Pause Fault = "pause"
+	// Disconnect cuts a process off from the store, but not from its resources.
+	Disconnect Fault = "disconnect"
+	// LostAnswer makes effects return [ErrLostAnswer], or drops the store's answers to a process.
+	LostAnswer Fault = "lost answer"
+	// Deploy cancels the context of Start, closes the client when Start has returned, and starts a
+	// new process later. It kills a process that has not ended after two lease durations.
+	Deploy Fault = "deploy"
+	// Drift makes the lease clock of a process 0.9% fast or slow, which the default options tolerate.
+	Drift Fault = "drift"
+)
+
+var allFaults = []Fault{Crash, Pause, LostAnswer, Disconnect, Deploy, Drift}
+
+// plan has all random decisions of one case. rapid shrinks each field towards its first choice.
+type plan struct {
+	processes int
+	steps     []step
+	seed      uint64 // of latencies, jitter and ids
+}
+
+// step is one fault, and its moment after the previous one.
+type step struct {
+	fault   Fault
+	leases  float64 // how long the fault lasts
+	periods float64 // how long to wait first
+	moment  moment
+	skip    int // the number of effects to let pass, or which process to hit
+	kind    int // if above zero, it selects one kind of effect, so that frequent ones do not hide it
+	// variant makes a drifting clock fast. It makes a lost answer the first of a series, in which
+	// one effect of each kind loses its answer. It makes the next step wait for the end of a pause.
+	variant bool
+}
+
+// moment says when a fault comes, and so which process it hits.
+type moment uint8
+
+const (
+	beforeEffect moment = iota
+	afterEffect
+	atLeader
+	atAnyProcess
+)
+
+const maxSteps = 12
+
+// planLabel is the label of the plan in rapid's log. The story replaces that line.
+const planLabel = "simbatest plan"
+
+// The choices of a step. A value that stands several times is more likely. Most steps hit one of the
+// next few effects, because some services have only a few.
+var (
+	lengths = []float64{2, 2, 2, 3, 1.2, 0.9, 0.5, 0.1}
+	waits   = []float64{0, 0, 0, 0, 0, 0.1, 0.3, 1}
+	moments = []moment{beforeEffect, afterEffect, beforeEffect, afterEffect, beforeEffect, afterEffect, atLeader, atAnyProcess}
+	skips   = []int{0, 1, 2, 3, 0, 1, 2, 3, 0, 1, 4, 5, 0, 1, 7, 12}
+	kinds   = []int{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 4, 5}
+	weights = map[Fault]int{Crash: 3, Pause: 4, LostAnswer: 4, Disconnect: 2, Deploy: 2, Drift: 1}
+)
+
+func drawPlan(t *rapid.T, spec Spec) plan {
+	var faults []Fault
+	for _, f := range spec.Faults {
+		faults = append(faults, slices.Repeat([]Fault{f}, weights[f])...)
+	}
+	steps := rapid.Custom(func(t *rapid.T) step {
+		return step{
+			fault: pick(t, faults), leases: pick(t, lengths), periods: pick(t, waits), moment: pick(t, moments),
+			skip: pick(t, skips), kind: pick(t, kinds), variant: rapid.Bool().Draw(t, "variant"),
+		}
+	})
+	return rapid.Custom(func(t *rapid.T) plan {
+		p := plan{processes: cmp.Or(spec.Processes, pick(t, []int{2, 3})), seed: drawBits(t, 8)}
+		p.steps = rapid.SliceOfN(steps, 0, maxSteps).Draw(t, "steps")
+		if rapid.Bool().Draw(t, "opening") && len(p.steps) > 0 { // see opening
+			first := &p.steps[0]
+			first.leases, first.periods, first.moment, first.kind = lengths[0], 0, first.moment%atLeader, 0
+		}
+		return p
+	}).Draw(t, planLabel)
+}
+
+// pick draws one of the choices, nearly uniformly. rapid.SampledFrom prefers the first and the last.
+func pick[T any](t *rapid.T, choices []T) T {
+	return choices[int(drawBits(t, bits.Len(uint(len(choices)-1))))%len(choices)]
+}
+
+func drawBits(t *rapid.T, n int) (value uint64) {
+	for range n {
+		if value <<= 1; rapid.Bool().Draw(t, "bit") {
+			value++
+		}
+	}
+	return value
+}

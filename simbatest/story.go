@@ -1,0 +1,93 @@
+package simbatest
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba/sim"
+	"github.com/simba-go/simba/sim/timeline"
+)
+
+// story is what has happened in one case.
+type story struct {
+	entries []sim.Entry
+	faults  int
+	effects int
+	failure string        // empty if the case has passed
+	length  time.Duration // until the failure
+}
+
+// String tells the faults, the first and last terms between them, and the effects next to those.
+func (s *story) String() string {
+	entries := slices.DeleteFunc(slices.Clone(s.entries), func(e sim.Entry) bool {
+		return e.Kind == sim.KindSession || e.Kind == sim.KindTask
+	})
+	var b strings.Builder
+	shown, omitted := worthTelling(entries), 0
+	for i, e := range entries {
+		if !shown[i] && (omitted > 0 || !shown[i+1]) { // one line is as short as its omission
+			omitted++
+			continue
+		}
+		if omitted > 0 {
+			fmt.Fprintf(&b, "%13s(%d more events)\n", "", omitted)
+		}
+		omitted = 0
+		fmt.Fprintf(&b, "%8.3fs %s: %s\n", e.At.Seconds(), e.Node, e.Text)
+	}
+	fmt.Fprintf(&b, "%8.3fs %s\n", s.length.Seconds(), s.failure)
+	return b.String()
+}
+
+// worthTelling selects entries for a short story. The last one is always among them.
+func worthTelling(entries []sim.Entry) []bool {
+	const nearby, termsPerFault = 2, 3
+	shown := make([]bool, len(entries))
+	show := func(from, to int) {
+		for i := max(from, 0); i <= min(to, len(entries)-1); i++ {
+			shown[i] = true
+		}
+	}
+	terms, lastTerm := 0, make(map[string]int)
+	for i, e := range entries {
+		switch e.Kind {
+		case sim.KindFault:
+			terms = 0
+			show(i-nearby, i+1)
+			show(lastTerm[e.Node], lastTerm[e.Node])
+		case sim.KindTerm:
+			lastTerm[e.Node] = i
+			if terms++; terms <= termsPerFault {
+				show(i, i+nearby)
+			}
+		}
+	}
+	for _, i := range lastTerm {
+		show(i, i)
+	}
+	show(len(entries)-2*nearby, len(entries))
+	return shown
+}
+
+// writeTimeline writes the story as a web page into folder, and returns its path.
+func (s *story) writeTimeline(folder, test, command string) (path string, err error) {
+	var page bytes.Buffer
+	err = timeline.Write(&page, timeline.Run{
+		Title: test, Command: command, Length: s.length, Entries: s.entries,
+		Violation: &sim.Violation{Invariant: sim.Invariant{Name: "a property of the test"}, At: s.length, Detail: s.failure},
+	})
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(folder, 0o777); err != nil {
+		return "", err
+	}
+	path = filepath.Join(folder, regexp.MustCompile(`[^\pL\pN]+`).ReplaceAllString(test, "_")+".html")
+	return path, os.WriteFile(path, page.Bytes(), 0o666)
+}

@@ -1,0 +1,125 @@
+package simbatest
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/simba-go/simba/backend/memory"
+)
+
+// trial is one case of [Check]. Only the scheduler's goroutine uses it, unless a method says otherwise.
+type trial struct {
+	*scheduler
+	spec    Spec
+	plan    plan
+	cluster *Cluster
+	lease   time.Duration
+
+	instances   []*instance    // all that have started
+	waiting     *step          // the step that waits for an effect, or nil
+	effectKinds []string       // in the order of their first occurrence
+	losesAnswer [maxKinds]bool // the next effect of that kind loses its answer
+	active      int            // the number of faults that have not ended
+	ended       bool
+	story       story
+}
+
+// runTrial runs a case to its end. It must be called in a synctest bubble.
+func runTrial(spec Spec, p plan, steps *atomic.Uint64) *story {
+	t := &trial{scheduler: newScheduler(steps), spec: spec, plan: p}
+	if spec.Store == nil {
+		spec.Store = SharedActor(memory.NewActor(memory.NewModel(memory.Config{})))
+	}
+	store := newNode(t.scheduler, 0, p.seed)
+	t.cluster = &Cluster{server: newServer(spec.Store, store, func(err error) {
+		store.call(func() { t.fail("the store has failed: %v", err) })
+	})}
+	t.startAll()
+	for _, s := range p.steps {
+		if t.runStep(s); s.fault == Pause && s.variant {
+			t.awaitEndOfFaults()
+		}
+	}
+	t.settle()
+	t.shutDown()
+	return &t.story
+}
+
+// startAll starts the processes, and learns their lease duration from the first request.
+func (t *trial) startAll() {
+	for i := range t.plan.processes {
+		t.startProcess(string(rune('a' + i)))
+	}
+	t.runFor(0)
+	if t.lease = t.instances[0].lease; t.spec.Period == 0 {
+		t.spec.Period = 2 * t.lease
+	}
+	if t.spec.Timeout == 0 {
+		t.spec.Timeout = max(20*t.lease, 3*t.spec.Period)
+	}
+}
+
+func (t *trial) failed() bool { return t.story.failure != "" }
+
+func (t *trial) runFor(d time.Duration) { t.runUntil(d, t.failed) }
+
+func (t *trial) fail(format string, args ...any) {
+	if !t.failed() && !t.ended {
+		t.story.failure, t.story.length = fmt.Sprintf(format, args...), t.now()
+	}
+}
+
+// protect calls the user's code, and fails the case if that panics.
+func (t *trial) protect(f func() error) error {
+	defer func() {
+		if v := recover(); v != nil {
+			t.fail("panic: %v\n%s", v, debug.Stack())
+		}
+	}()
+	if f == nil {
+		return nil
+	}
+	return f()
+}
+
+func (t *trial) checkAlways() {
+	if err := t.protect(t.spec.Always); err != nil {
+		t.fail("Always is violated: %v", err)
+	}
+}
+
+func (t *trial) awaitEndOfFaults() {
+	t.runUntil(century, func() bool { return t.active == 0 || t.failed() })
+}
+
+// settle waits until all faults have ended and their consequences had time to appear, and then for
+// the property Eventually.
+func (t *trial) settle() {
+	t.awaitEndOfFaults()
+	deadline := t.now() + t.spec.Timeout
+	t.runFor(min(max(t.spec.Period, 2*t.lease), t.spec.Timeout))
+	t.checkAlways()
+	var err error
+	checked := -1 // the number of effects at the last check
+	holds := func() bool { err, checked = t.protect(t.spec.Eventually), t.story.effects; return err == nil }
+	if !t.runUntil(deadline-t.now(), func() bool { return t.failed() || checked != t.story.effects && holds() }) && !holds() {
+		t.fail("Eventually is still violated after %v without faults: %v", t.spec.Timeout, err)
+	}
+}
+
+// shutDown ends all goroutines, except those of the user that never return and have no effects.
+func (t *trial) shutDown() {
+	t.ended, t.waiting = true, nil
+	for _, in := range t.instances {
+		t.kill(in)
+	}
+	t.runUntil(t.spec.Timeout, func() bool {
+		return !slices.ContainsFunc(t.instances, func(in *instance) bool { return !in.exited })
+	})
+	go t.cluster.system.Shutdown(context.Background())
+	t.runUntil(t.spec.Period, func() bool { return false })
+}

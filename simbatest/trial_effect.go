@@ -1,0 +1,138 @@
+package simbatest
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/simba-go/simba/sim"
+)
+
+// effectLatency is the mean time that the request of an effect takes, and its answer again.
+const effectLatency = 10 * time.Millisecond
+
+// maxKinds is the number of kinds of effects that steps tell apart; see [trial.kindOf].
+const maxKinds = 8
+
+// pendingEffect is a call of [Process.Effect] in a trial.
+type pendingEffect struct {
+	*instance
+	what   string
+	apply  func() (result string, err error)
+	answer chan error // closed if the process has died
+}
+
+// effect passes an effect to the scheduler and waits for it. It runs on a goroutine of the user.
+func (t *trial) effect(p *Process, what string, apply func() (string, error)) error {
+	answer := make(chan error, 1)
+	p.node.submit(submission{source: fromGoroutine, label: what, goroutine: goroutineID(), event: &event{run: func() {
+		e := &pendingEffect{t.instanceOf(p), what, apply, answer}
+		e.effects++
+		t.continueEffect(e, p.node.around(effectLatency), func() { t.arrive(e) })
+	}}})
+	err, alive := <-answer
+	if !alive {
+		runtime.Goexit()
+	}
+	return err
+}
+
+// continueEffect calls next after d, when the process is not paused, unless it has died.
+func (t *trial) continueEffect(e *pendingEffect, d time.Duration, next func()) {
+	t.after(d, &e.node.effects, func() {
+		if e.dead {
+			close(e.answer)
+		} else {
+			next()
+		}
+	})
+}
+
+func (t *trial) arrive(e *pendingEffect) {
+	if s := t.takeStep(beforeEffect, e); s != nil && s.fault == LostAnswer {
+		t.tellFault(e.instance, "lost", fmt.Sprintf("the request %q is lost", e.what))
+		t.loseMoreAnswers(*s)
+		t.answer(e, ErrLostAnswer)
+		return
+	} else if s != nil {
+		t.inject(*s, e.instance, fmt.Sprintf(", before %q", e.what))
+	}
+	t.continueEffect(e, 0, func() { t.perform(e) })
+}
+
+func (t *trial) perform(e *pendingEffect) {
+	var result string
+	err := t.protect(func() (err error) { result, err = e.apply(); return err })
+	entry := sim.Entry{Kind: sim.KindWrite, Name: "effects", State: "accepted", Text: e.what}
+	if err != nil {
+		entry.State, result = "refused", err.Error()
+	}
+	if result != "" {
+		entry.Text += " -> " + result
+	}
+	t.record(e.instance, entry)
+	t.story.effects++
+	t.checkAlways()
+	lost := &t.losesAnswer[t.kindOf(e.what)]
+	if s := t.takeStep(afterEffect, e); s != nil && s.fault == LostAnswer {
+		t.loseMoreAnswers(*s)
+		*lost = true
+	} else if s != nil {
+		t.inject(*s, e.instance, "")
+	}
+	if *lost && !e.dead {
+		t.tellFault(e.instance, "lost", fmt.Sprintf("the answer to %q is lost", e.what))
+		err, *lost = ErrLostAnswer, false
+	}
+	t.answer(e, err)
+}
+
+// loseMoreAnswers begins a series of lost answers, if the step asks for one.
+func (t *trial) loseMoreAnswers(s step) {
+	if !s.variant {
+		return
+	}
+	for kind := range t.losesAnswer {
+		t.losesAnswer[kind] = true
+	}
+	t.active++
+	t.after(time.Duration(s.leases*float64(t.lease)), nil, func() { clear(t.losesAnswer[:]); t.active-- })
+}
+
+func (t *trial) answer(e *pendingEffect, err error) {
+	t.continueEffect(e, e.node.around(effectLatency), func() {
+		e.effects--
+		e.answer <- err
+	})
+}
+
+// takeStep returns the waiting step if its moment has come, and nil otherwise.
+func (t *trial) takeStep(m moment, e *pendingEffect) *step {
+	kind, s := t.kindOf(e.what), t.waiting
+	if s == nil || s.moment != m || s.kind > 0 && s.kind%len(t.effectKinds) != kind {
+		return nil
+	}
+	if s.skip > 0 {
+		s.skip--
+		return nil
+	}
+	t.waiting = nil
+	return s
+}
+
+// kindOf numbers the kinds of effects. A description up to its first digit or "=" is the kind.
+func (t *trial) kindOf(what string) int {
+	if i := strings.IndexFunc(what, func(r rune) bool { return unicode.IsDigit(r) || r == '=' }); i >= 0 {
+		what = what[:i]
+	}
+	if i := slices.Index(t.effectKinds, what); i >= 0 {
+		return i
+	}
+	if len(t.effectKinds) < maxKinds {
+		t.effectKinds = append(t.effectKinds, what)
+	}
+	return len(t.effectKinds) - 1
+}
