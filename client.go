@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/task"
@@ -49,6 +50,8 @@ type Client struct {
 	closeOnce sync.Once
 	drained   chan struct{} // closed when the client is closing and no resource is left
 	closed    chan struct{} // closed when the client has closed
+
+	spreader func() actor.Ref // of all groups; the first call starts it
 
 	mu        sync.Mutex
 	resources map[resource]struct{}
@@ -117,6 +120,7 @@ func (c *Client) start(store Store, o *options) {
 			Params: c.params, Label: c.label, Store: c.store, Clock: o.clock, Sink: c.events.sink(aboutClient), View: &c.view, Client: c,
 		})
 	})
+	c.spreader = sync.OnceValue(func() actor.Ref { return c.system.Spawn("spreader", group.NewSpreader()) })
 	c.running.Go(c.watchSleep)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
@@ -80,19 +81,17 @@ type Election struct {
 	view     atomic.Pointer[election.Snapshot]
 	done     chan struct{}
 	schedule *Schedule // nil unless a schedule runs in the terms
-	gate     *seatGate // nil unless the election belongs to a group
-	onEnd    func()    // the same
 }
 
 // electionConfig has the settings that differ between Elect, Run, Lead and Schedule.
 type electionConfig struct {
 	listener     Listener
-	task         TaskFunc        // nil if there is none
-	values       context.Context // its values are visible to the callbacks and the task; may be nil
-	gate         *seatGate       // lets the task start, for an election of a group; otherwise nil
-	onEnd        func()          // called when the election has ended, for an election of a group; otherwise nil
-	onResult     func(error)     // receives the result of a task that returned during its term; may be nil
-	plan         *schedule.Plan  // when to run the task; nil to run it once per term
+	task         TaskFunc                  // nil if there is none
+	values       context.Context           // its values are visible to the callbacks and the task; may be nil
+	gate         *group.Gate               // for an election of a group; otherwise nil
+	slot         *atomic.Pointer[Election] // shows an election of a group before its task can start
+	onResult     func(error)               // receives the result of a task that returned during its term; may be nil
+	plan         *schedule.Plan            // when to run the task; nil to run it once per term
 	afterReturn  Policy
 	afterFailure Policy
 	about        observe.Record // what its events are about; by default an election
@@ -211,7 +210,7 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
-	e := &Election{client: c, name: name, done: make(chan struct{}), gate: cfg.gate, onEnd: cfg.onEnd}
+	e := &Election{client: c, name: name, done: make(chan struct{})}
 	hostConfig := task.HostConfig{
 		Name: name, Listener: cfg.listener.engine(), Values: cfg.values, OnResult: cfg.onResult,
 		Executor: task.Executor(c.executor), Callers: c.callers, Running: &c.running,
@@ -230,16 +229,20 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 		host = e.schedule.start(cfg.plan, host, sink)
 	}
 	if cfg.gate != nil {
-		cfg.gate.host, host = host, cfg.gate
+		host = cfg.gate.Host(host)
 	}
-	e.ref = c.system.Spawn("election "+name, onExit{e.ended, election.New(election.Config{
+	var behavior actor.Behavior = onExit{e.ended, election.New(election.Config{
 		Name: name, Session: c.session, Host: host,
 		HasCallbacks: cfg.listener.OnElected != nil || cfg.listener.OnRevoked != nil,
 		HasTask:      cfg.task != nil,
 		AfterReturn:  election.Policy(cfg.afterReturn), AfterFailure: election.Policy(cfg.afterFailure),
 		Params: c.params, Sink: sink, View: &e.view,
-	})})
-	if cfg.onEnd == nil { // a group stops its elections when the client closes
+	})}
+	if cfg.gate != nil { // a group stops its elections when the client closes
+		e.ref = c.system.Spawn("election "+name, cfg.gate.Around(behavior))
+		cfg.slot.Store(e)
+	} else {
+		e.ref = c.system.Spawn("election "+name, behavior)
 		if err := c.register(e); err != nil {
 			c.system.Stop(e.ref)
 			return nil, err
@@ -288,9 +291,6 @@ func (e *Election) ended() {
 	}
 	e.client.unregister(e)
 	close(e.done)
-	if e.onEnd != nil {
-		e.onEnd()
-	}
 }
 
 // requestStop implements resource.

@@ -104,6 +104,8 @@ func (l *eventLog) leaseEvent(r observe.Record) {
 		l.log.Log(context.Background(), level, msg, "name", e.Name, "token", e.Token)
 	case observe.Revoked:
 		l.revoked(r.Kind, e)
+	case observe.GroupBlocked:
+		l.log.Warn("simba: partitions of a group do not run", "name", e.Name, "err", e.Err)
 	case observe.HandoverTimedOut:
 		l.log.Warn("simba: OnElected or the task did not return before its term was over", "name", e.Name, "token", e.Token)
 	case observe.CallbackFailed:

@@ -1,15 +1,14 @@
 package simba
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/observe"
 )
@@ -68,14 +67,10 @@ type Group struct {
 	partitions int
 	fn         PartitionFunc
 	run        electionConfig
-	ref        actor.Ref // guarded by mu until Share has returned
+	ref        actor.Ref
 	view       atomic.Pointer[group.Snapshot]
 	done       chan struct{}
-
-	mu        sync.Mutex
-	elections map[int]*Election // of the partitions that this process owns or contends for
-	seat      string            // the session in which the process is a member
-	err       error             // why the process could not be a member
+	elections  []atomic.Pointer[Election] // the latest one of each partition
 }
 
 // Share joins the group name, whose members share its partitions, numbered from 0. Each partition belongs to one member
@@ -84,7 +79,8 @@ type Group struct {
 // before it starts in the new one. After a crash, the partitions are free when the lease has expired.
 //
 // Each partition is an election of the lease "name:0", "name:1" and so on, with the policies of [Client.Run]; the policy
-// [Stop] is not allowed.
+// [Stop] is not allowed. With the default policy for failures, a partition whose task keeps failing
+// moves to another member.
 //
 // Share does not wait until the process is a member. All members must use the same number of partitions: otherwise the
 // process is not accepted, and [Group.Err] returns a [*GroupSizeError]. See [AwaitResize] for changing the number. The
@@ -100,13 +96,12 @@ func (c *Client) Share(name string, partitions int, fn PartitionFunc, opts ...Sh
 	if err := cfg.check(c, name, partitions, fn); err != nil {
 		return nil, err
 	}
-	g := &Group{client: c, name: name, partitions: partitions, fn: fn, run: cfg.run, done: make(chan struct{}), elections: make(map[int]*Election)}
-	g.mu.Lock()
+	g := &Group{client: c, name: name, partitions: partitions, fn: fn, run: cfg.run, done: make(chan struct{}), elections: make([]atomic.Pointer[Election], partitions)}
 	g.ref = c.system.Spawn("group "+name, onExit{g.ended, group.New(group.Config{
 		Name: name, Partitions: partitions, Weight: cfg.weight, Most: cfg.most, AwaitSize: cfg.awaitSize,
-		Session: c.session, Store: c.store, Host: groupHost{g}, Params: c.params, Sink: c.events.sink(observe.Record{Kind: observe.KindSeat, Group: name}), View: &g.view,
+		MoveFailing: cfg.run.afterFailure == StepDown, Elect: g.elect, Spreader: c.spreader(),
+		Session: c.session, Store: c.store, Params: c.params, Sink: c.events.sink(observe.Record{Kind: observe.KindSeat, Group: name}), View: &g.view,
 	})})
-	g.mu.Unlock()
 	if err := c.register(g); err != nil {
 		c.system.Stop(g.ref)
 		return nil, err
@@ -138,69 +133,17 @@ func (cfg *shareConfig) check(c *Client, name string, partitions int, fn Partiti
 	return joinErrors(broken...)
 }
 
-// groupHost is the [actor.Ref] that receives the messages of the group's actor.
-type groupHost struct{ group *Group }
-
-func (h groupHost) String() string { return "host of group " + h.group.name }
-
-// Tell implements [actor.Ref]. It does not block.
-func (h groupHost) Tell(msg actor.Message) {
-	switch m := msg.(type) {
-	case group.Start:
-		h.group.start(m.Partition)
-	case group.Stop:
-		h.group.stop(m.Partition)
-	case group.Seated:
-		h.group.seated(m.Session)
-	case group.Refused:
-		h.group.mu.Lock()
-		h.group.err = m.Err
-		h.group.mu.Unlock()
-	}
-}
-
-// start starts the election of a partition.
-func (g *Group) start(partition int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	cfg, ref := g.run, g.ref
-	cfg.gate = &seatGate{seat: g.seat}
+// elect implements [group.ElectFunc].
+func (g *Group) elect(partition int, gate *group.Gate) actor.Ref {
+	cfg := g.run
+	cfg.gate, cfg.slot = gate, &g.elections[partition]
 	cfg.about = observe.Record{Kind: observe.KindPartition, Group: g.name, Partition: partition}
 	cfg.task = func(ctx context.Context, t *Term) error { return g.fn(ctx, partition, t) }
-	cfg.onEnd = func() {
-		g.mu.Lock()
-		delete(g.elections, partition)
-		g.mu.Unlock()
-		ref.Tell(group.Stopped{Partition: partition})
-	}
 	e, err := g.client.elect(group.PartitionName(g.name, partition), cfg)
 	if err != nil {
-		ref.Tell(group.Stopped{Partition: partition})
-		return
+		panic(err) // Share has checked the name
 	}
-	g.elections[partition] = e
-}
-
-// seated tells the elections in which session the process is a member.
-func (g *Group) seated(session string) {
-	g.mu.Lock()
-	g.seat = session
-	elections := slices.Collect(maps.Values(g.elections))
-	g.mu.Unlock() // a gate may wait for a callback, which may call a method of g
-	for _, e := range elections {
-		e.gate.seated(session)
-	}
-}
-
-// stop hands over a partition. When its election has ended, the group's actor is told.
-func (g *Group) stop(partition int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if e := g.elections[partition]; e != nil {
-		e.requestStop()
-	} else {
-		g.ref.Tell(group.Stopped{Partition: partition})
-	}
+	return e.ref
 }
 
 // ended is called when the group's actor has ended.
@@ -220,11 +163,7 @@ func (g *Group) Done() <-chan struct{} { return g.done }
 
 // Err returns why the process could not be a member, for example a [*GroupSizeError]. It returns nil as long as the
 // process tries to join, is a member, or has left by itself.
-func (g *Group) Err() error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.err
-}
+func (g *Group) Err() error { return g.view.Load().Refusal }
 
 // Leave hands over all partitions, and leaves the group. It gives the other members a few seconds to get ready, so
 // that a partition is free for only a moment. It waits until the tasks have returned; ctx bounds the wait as in
@@ -255,10 +194,15 @@ func (g *Group) StepDown(ctx context.Context, partition int, cooldown time.Durat
 	return &StoppedError{Name: group.PartitionName(g.name, partition)}
 }
 
+// election returns the election of a partition that this process owns or contends for, or nil.
 func (g *Group) election(partition int) *Election {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.elections[partition]
+	if partition < 0 || partition >= g.partitions {
+		return nil
+	}
+	if e := g.elections[partition].Load(); e != nil && e.view.Load().Status != election.Stopped {
+		return e
+	}
+	return nil
 }
 
 // GroupSnapshot is the state of a membership, for status pages and metrics.
@@ -269,7 +213,9 @@ type GroupSnapshot struct {
 	Members    int        // of the group, as far as this one knows; 0 before it has joined
 	Owned      []int      // the partitions that this process owns now, in order
 	Wanted     []int      // the partitions that it should own
-	LastErr    error      // why the last step of joining has failed; nil if it succeeded
+	// LastErr says why the process has not joined, or what blocks partitions. Otherwise it wraps the
+	// error of the last task that failed, and is nil if none did.
+	LastErr error
 }
 
 // GroupState is the state of a membership.
@@ -295,15 +241,21 @@ func (g *Group) Snapshot() GroupSnapshot {
 	v := g.view.Load()
 	s := GroupSnapshot{
 		Name: g.name, State: GroupState(v.State), Partitions: g.partitions, Members: v.Members,
-		Wanted: v.Partitions, LastErr: v.LastErr,
+		Wanted: v.Partitions, LastErr: cmp.Or(v.LastErr, v.Blocked, v.TaskErr),
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for p, e := range g.elections {
+	for p := range g.partitions {
+		e := g.election(p)
+		if e == nil {
+			continue
+		}
 		if t := e.Term(); t != nil && t.Valid() {
 			s.Owned = append(s.Owned, p)
 		}
+		if s.LastErr == nil && e.schedule != nil {
+			if err := e.schedule.view.Load().LastErr; err != nil {
+				s.LastErr = &group.TaskError{Name: e.name, Err: err}
+			}
+		}
 	}
-	slices.Sort(s.Owned)
 	return s
 }

@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"hash/fnv"
+	"math"
 	"slices"
 	"strconv"
 )
@@ -16,6 +17,16 @@ type View struct {
 	Full map[string]bool
 	// Owners has the owner of each partition.
 	Owners []Owner
+
+	// Limits has the largest number of partitions of each member that has a limit.
+	Limits map[string]int
+	// Trial has the full members that accept one more partition.
+	Trial map[string]bool
+	// Claims maps a member whose share should be rounded down to the one that takes the partition.
+	Claims map[string]string
+	// Legacy says that a member runs a release that knows no Limits, Trial and Claims. All members
+	// then ignore those, and round shares as that release does: by up to one for each seat.
+	Legacy bool
 }
 
 // Owner is the owner of a partition.
@@ -27,13 +38,17 @@ type Owner struct {
 // Assign returns the session of the member that should own each partition, or "" if all members are full. All
 // members compute it from the same view, so they agree without talking to each other.
 //
-// The numbers of partitions of two members differ by at most one for each seat. No partition moves unless its
+// Each member gets its share by weight, rounded up or down. No partition moves unless its
 // owner has too many or is no member any more. A member that has too many gives up those that it won last.
 func Assign(v View) []string {
-	members, quota := quotas(v)
+	members, _ := v.members()
+	owned := v.byOwner()
+	quota, _ := quotas(v, owned)
+	if v.Legacy {
+		quota = legacyQuotas(v, owned)
+	}
 	target := make([]string, len(v.Owners))
-	for session, partitions := range v.byOwner() { //deterministic:ignore the members do not affect each other
-		slices.SortFunc(partitions, func(a, b int) int { return cmp.Compare(v.Owners[a].Token, v.Owners[b].Token) })
+	for session, partitions := range owned { //deterministic:ignore the members do not affect each other
 		keep := min(len(partitions), quota[session]) // the quota of a session that is no member is 0
 		for _, p := range partitions[:keep] {
 			target[p] = session
@@ -50,7 +65,7 @@ func Assign(v View) []string {
 	return target
 }
 
-// byOwner returns the partitions of each session.
+// byOwner returns the partitions of each session, the oldest first.
 func (v View) byOwner() map[string][]int {
 	owned := make(map[string][]int)
 	for p, o := range v.Owners {
@@ -58,55 +73,82 @@ func (v View) byOwner() map[string][]int {
 			owned[o.Session] = append(owned[o.Session], p)
 		}
 	}
+	for _, partitions := range owned { //deterministic:ignore the members do not affect each other
+		slices.SortFunc(partitions, func(a, b int) int { return cmp.Compare(v.Owners[a].Token, v.Owners[b].Token) })
+	}
 	return owned
 }
 
-// quotas returns the members in the order of their first seats, and how many partitions each of them should own.
-func quotas(v View) (members []string, quota map[string]int) {
-	quota = make(map[string]int)
-	owned, seats := v.byOwner(), make(map[string]int)
+// members returns the members in the order of their first seats, and their weights.
+func (v View) members() (members []string, weight map[string]int) {
+	weight = make(map[string]int)
 	for _, session := range v.Seats {
-		if seats[session]++; seats[session] == 1 {
+		if weight[session]++; weight[session] == 1 {
 			members = append(members, session)
 		}
 	}
-	// A full member keeps what it owns, unless that is more than its share. The others share the rest, so their shares grow, and
-	// another full member may now own less than its share.
-	left, free := len(v.Owners), len(v.Seats) // partitions for the other members, and their seats
-	keeps := make(map[string]bool)
-	for again := true; again; {
-		again = false
-		for _, session := range members {
-			if n := len(owned[session]); v.Full[session] && !keeps[session] && n*free <= left*seats[session] {
-				keeps[session], quota[session] = true, n
-				left, free, again = left-n, free-seats[session], true
+	return members, weight
+}
+
+// most returns the largest number of partitions that a member accepts, given how many it owns.
+func (v View) most(session string, owned int) int {
+	most := cmp.Or(v.Limits[session], len(v.Owners))
+	switch {
+	case !v.Full[session]:
+		return most
+	case v.Trial[session]:
+		return min(most, owned+1)
+	}
+	return min(most, owned)
+}
+
+// quotas returns how many partitions each member should own, and the members whose shares were
+// rounded up.
+func quotas(v View, owned map[string][]int) (quota map[string]int, roundedUp []string) {
+	quota = make(map[string]int)
+	members, weight := v.members()
+	// A member that accepts no more than its share gets what it accepts. The others share the rest,
+	// so their shares grow, and may reach further limits.
+	left, seats := len(v.Owners), len(v.Seats)
+	for before := 0; before != len(members); {
+		before = len(members)
+		members = slices.DeleteFunc(members, func(m string) bool {
+			most := v.most(m, len(owned[m]))
+			if most*seats > left*weight[m] {
+				return false
 			}
+			quota[m], left, seats = most, left-most, seats-weight[m]
+			return true
+		})
+	}
+	rest := left
+	for _, m := range members {
+		quota[m] = left * weight[m] / seats
+		rest -= quota[m]
+	}
+	fraction := func(m string) int { return left * weight[m] % seats }
+	claim := make(map[string]int)
+	for from, to := range v.Claims { //deterministic:ignore it only counts
+		claim[from]++
+		claim[to]--
+	}
+	// A member that already owns one more comes first, so that nothing moves, and among those the
+	// one that has owned it longest.
+	since := func(m string) uint64 {
+		if len(owned[m]) > quota[m] {
+			return v.Owners[owned[m][quota[m]]].Token
 		}
+		return math.MaxUint64
 	}
-	if free == 0 {
-		return members, quota
+	members = slices.DeleteFunc(members, func(m string) bool { return fraction(m) == 0 })
+	slices.SortStableFunc(members, func(a, b string) int {
+		return cmp.Or(claim[a]-claim[b], cmp.Compare(since(a), since(b)), fraction(b)-fraction(a))
+	})
+	roundedUp = members[:min(rest, len(members))]
+	for _, m := range roundedUp {
+		quota[m]++
 	}
-	for _, session := range members {
-		if !keeps[session] {
-			quota[session] = left / free * seats[session]
-		}
-	}
-	// One more partition for some seats: first for members that own it already, then in the order of the seats.
-	given := make(map[string]int)
-	for range left % free {
-		best := ""
-		for _, session := range members {
-			if keeps[session] || given[session] == seats[session] || v.Full[session] && len(owned[session]) <= quota[session] {
-				continue
-			}
-			if best == "" || len(owned[session]) > quota[session] && len(owned[best]) <= quota[best] {
-				best = session
-			}
-		}
-		quota[best]++
-		given[best]++
-	}
-	return members, quota
+	return quota, roundedUp
 }
 
 // choose returns the member that should take partition p, among those that own less than their quota. The choice

@@ -1,6 +1,7 @@
 package group_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -150,7 +151,13 @@ func TestAssignShares(t *testing.T) {
 				v.Owners[p] = group.Owner{Session: string(s), Token: uint64(p + 1)}
 			}
 		}
+		v.Legacy = true
 		if n := counts(group.Assign(v)); [3]int{n["a"], n["b"], n["c"]} != c.want {
+			t.Errorf("%+v with a legacy member: got %v", c, n)
+		}
+		v.Legacy = false
+		byWeight := map[string][3]int{"bba": {1, 1, 1}, "abbb": {1, 2, 1}, "aaabbbbbbbbb": {3, 6, 3}}
+		if n := counts(group.Assign(v)); [3]int{n["a"], n["b"], n["c"]} != cmp.Or(byWeight[c.owners], c.want) {
 			t.Errorf("%+v: got %v", c, n)
 		}
 	}

@@ -4,76 +4,77 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/lock"
-	"github.com/simba-go/simba/observe"
 )
 
 // balance starts the partitions that this member should own, and stops the others.
 func (g *group) balance(ctx actor.Context, v View) {
-	me := g.seats[0].Session()
-	if !slices.Contains(v.Seats, me) {
-		return // the store answered before it has granted the seat, or the seat is lost
-	}
-	mine := g.limit(ctx, v, me)
-	g.snapshot.Members, g.snapshot.Partitions = countMembers(v), mine
+	owned := v.byOwner()
+	g.recuperate(ctx, owned[g.me()])
+	g.atLimit = g.isAtLimit(v, len(owned[g.me()]))
+	g.showHealth(ctx)
+	g.spread(ctx, v, owned)
+	mine := g.limit(ctx, v, g.wanted(ctx, v))
+	g.snapshot.Members, g.snapshot.Partitions = len(g.peers), mine
 	g.publish()
-	wanted := make(map[int]bool, len(mine))
 	for _, p := range mine {
-		wanted[p] = true
 		if _, runs := g.running[p]; !runs {
 			g.running[p] = false
 			ctx.Send(g.Host, Start{Partition: p})
 		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(g.running)) {
-		if !wanted[p] {
+		if _, wanted := slices.BinarySearch(mine, p); !wanted {
 			g.stop(ctx, p)
 		}
 	}
 }
 
-func countMembers(v View) int {
-	members := make(map[string]bool)
-	for _, session := range v.Seats {
-		members[session] = true
-	}
-	return len(members)
-}
-
-// limit returns the partitions that this member should own, but not more than it may. If it owns as many as it may,
-// and should own more, it tells the other members, so that they take the rest.
-func (g *group) limit(ctx actor.Context, v View, me string) []int {
-	mine := partitionsOf(Assign(v), me)
-	if g.Most == 0 {
-		return mine
-	}
-	wasFull := v.Full[me]
-	delete(v.Full, me)
-	share := len(partitionsOf(Assign(v), me))
-	owned := len(v.byOwner()[me])
-	switch isFull := share > g.Most && owned >= g.Most; {
-	case isFull && !wasFull && g.full == nil:
-		g.full = g.lock(ctx, lock.Acquire{}, observe.Discard, strings.Replace(g.seats[0].Name(), ":member:", ":full:", 1))
-	case !isFull:
-		g.release(ctx, &g.full)
-	}
-	if len(mine) > g.Most {
-		slices.SortStableFunc(mine, func(a, b int) int { return cmp.Compare(v.rank(a, me), v.rank(b, me)) })
-		mine = mine[:g.Most]
-		slices.Sort(mine)
+// wanted returns the partitions that this member should own, in order: those that [Assign] gives it,
+// and those that it runs in the place of members that are silent or resting.
+func (g *group) wanted(ctx actor.Context, v View) (mine []int) {
+	working := g.withoutFailing(ctx, v)
+	target := Assign(working)
+	g.track(ctx.Now(), v, target)
+	extra := make([]bool, g.Partitions)
+	g.coverForSilent(ctx, working, extra)
+	g.takeLeftovers(ctx, v, target, extra)
+	for p, session := range target {
+		if session == g.me() || extra[p] {
+			mine = append(mine, p)
+		}
 	}
 	return mine
 }
 
-// rank orders partitions: first those that the session owns, the oldest first, and then the others.
-func (v View) rank(p int, session string) uint64 {
-	if v.Owners[p].Session == session {
-		return v.Owners[p].Token
+// isAtLimit reports whether the member must say that it is full, because it should own more than
+// its limit and a member of the group cannot read limits.
+func (g *group) isAtLimit(v View, owned int) bool {
+	if !v.Legacy || g.Most == 0 || owned < g.Most {
+		return false
 	}
-	return 1<<63 + uint64(p)
+	v.Full = maps.Clone(v.Full)
+	delete(v.Full, g.me())
+	return len(partitionsOf(Assign(v), g.me())) > g.Most
+}
+
+// limit cuts the partitions down to the member's limit. It prefers those that it owns, the oldest
+// first, and takes failing ones last.
+func (g *group) limit(ctx actor.Context, v View, mine []int) []int {
+	if g.Most == 0 || len(mine) <= g.Most {
+		return mine
+	}
+	rank := func(p int) uint64 {
+		if v.Owners[p].Session == g.me() && !g.keepsFailing(ctx, p) {
+			return v.Owners[p].Token
+		}
+		return 1<<63 + uint64(g.health.failures[p].count)
+	}
+	slices.SortStableFunc(mine, func(a, b int) int { return cmp.Compare(rank(a), rank(b)) })
+	mine = mine[:g.Most]
+	slices.Sort(mine)
+	return mine
 }
 
 func partitionsOf(target []string, session string) (partitions []int) {

@@ -27,6 +27,12 @@ type Config struct {
 	Most       int    // the largest number of partitions that the member owns, 0 for no limit
 	// AwaitSize makes the member wait, instead of failing, while other members use another number of partitions.
 	AwaitSize bool
+	// MoveFailing makes the member leave partitions whose tasks keep failing to other members.
+	MoveFailing bool
+	// Elect lets the member run the elections of its partitions itself. Host is then not used.
+	Elect ElectFunc
+	// Spreader is the client's actor from [NewSpreader], or nil.
+	Spreader actor.Ref
 
 	Session actor.Ref      // of this client
 	Store   actor.Ref      // of this client
@@ -39,10 +45,14 @@ type Config struct {
 
 // Snapshot is the state of a member at one moment. It is immutable.
 type Snapshot struct {
-	State      State // of the machine in table.go
-	Members    int   // of the group, as far as this member knows; 0 before it has joined
-	Partitions []int // those that this member should own, in order
-	LastErr    error // why the last step of joining has failed, nil if it succeeded
+	State      State  // of the machine in table.go
+	Members    int    // of the group, as far as this member knows; 0 before it has joined
+	Partitions []int  // those that this member should own, in order
+	LastErr    error  // why the last step of joining has failed, nil if it succeeded
+	Refusal    error  // why the process cannot be a member, or nil
+	Blocked    error  // a [*BlockedError], or nil
+	TaskErr    error  // the last [*TaskError], or nil
+	Health     Health // whether the member accepts partitions
 }
 
 // New returns the behaviour of a member. Its actor stops by itself when it has left.
@@ -50,6 +60,7 @@ func New(c Config) actor.Behavior {
 	g := &group{
 		Config: c, machine: actor.NewMachine(Table),
 		running: make(map[int]bool), watched: make(map[string]bool),
+		health: health{failures: make(map[int]failures)},
 	}
 	g.Weight = max(g.Weight, 1)
 	g.publish()
@@ -63,8 +74,16 @@ type group struct {
 	machine actor.Machine[State, Event]
 	joining joining
 	seat    actor.Ref    // the lock of the member's seats; nil if it has none
-	seats   []*term.Term // one for each seat
+	seats   []*term.Term // one for each seat, followed by those of ownFlags
 	full    actor.Ref    // the lock that says that the member owns as many partitions as it may; nil if it does not
+
+	firstSeat int        // the number in the names of the member's flags
+	atLimit   bool       // see isAtLimit
+	claim     actor.Ref  // the lock of another member's flag "spare", or nil
+	peers     []peer     // in the order of their seats; nil without a seat
+	sightings []sighting // by partition; nil without a seat
+	rollCall  rollCall
+	health    health
 
 	look    look
 	watched map[string]bool // names for which the session notifies this actor
@@ -93,13 +112,38 @@ func (g *group) Receive(ctx actor.Context, msg actor.Message) {
 		g.leavers = nil
 		ctx.Stop()
 	}
-	g.publish()
+	switch msg.(type) { // two messages come for each partition, so they must not copy the list of all
+	case Stopped:
+	case taskFailed:
+		if g.View != nil {
+			g.show(g.View.Load().Partitions)
+		}
+	default:
+		g.publish()
+	}
 }
 
 func (g *group) handle(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
-	case actor.Started, joinNow:
+	case actor.Started:
+		if g.Elect != nil {
+			g.Host = &host{member: ctx.Self(), elect: g.Elect, elections: make(map[int]actor.Ref)}
+		}
 		g.join(ctx)
+	case joinNow:
+		g.join(ctx)
+	case checkJoinName:
+		g.checkJoinName(ctx, m)
+	case *backend.InspectAnswer:
+		g.joinNameRead(m)
+	case seatEnded:
+		if slices.ContainsFunc(g.seats, func(t *term.Term) bool { return t.Reason() != term.None }) {
+			g.rejoin(ctx)
+		}
+	case taskFailed:
+		g.taskFailed(ctx, m)
+	case claimFrom:
+		g.claimFrom(ctx, m.session)
 	case lockAnswer:
 		g.lockAnswered(ctx, m)
 	case *backend.NoteAnswer:
@@ -147,17 +191,53 @@ func (g *group) leave(ctx actor.Context) {
 		return
 	}
 	g.machine.Apply(ctx, LeaveAsked)
-	ctx.Send(g.Host, Seated{}) // before another process can see that the seat is free
-	g.snapshot.Partitions = nil
-	g.stopJoining(ctx)
-	g.release(ctx, &g.seat)
-	g.release(ctx, &g.full)
+	g.giveUpSeat(ctx)
 	g.unwatchAll(ctx)
 	if g.closed || was == Joining || g.snapshot.Members < 2 {
 		g.stopAll(ctx)
 		return
 	}
 	ctx.After(2*g.settleTime(), stopAllNow{})
+}
+
+// me returns the session in which the member has its seats.
+func (g *group) me() string { return g.seats[0].Session() }
+
+// giveUpSeat releases the member's seats and flags, and forgets the other members.
+func (g *group) giveUpSeat(ctx actor.Context) {
+	ctx.Send(g.Host, Seated{}) // before another process can see that the seat is free
+	g.snapshot.Partitions, g.seats, g.peers, g.sightings = nil, nil, nil, nil
+	g.stopJoining(ctx)
+	g.release(ctx, &g.seat)
+	for _, ref := range g.flags() {
+		g.release(ctx, ref)
+	}
+	if g.Spreader != nil {
+		ctx.Send(g.Spreader, shareReport{member: ctx.Self()})
+	}
+}
+
+// rejoin takes new seats. Until it has them, the member contends for no partition: it could not run
+// it, and would keep it from the other members (R60).
+func (g *group) rejoin(ctx actor.Context) {
+	g.machine.Apply(ctx, SeatLost)
+	g.giveUpSeat(ctx)
+	g.stopAll(ctx)
+	g.join(ctx)
+}
+
+// flags returns the locks of the flags that come and go while the member has its seats.
+func (g *group) flags() []*actor.Ref {
+	return []*actor.Ref{&g.full, &g.health.trial, &g.rollCall.alive, &g.claim}
+}
+
+// setFlag acquires or releases a flag, whose lock is in ref.
+func (g *group) setFlag(ctx actor.Context, ref *actor.Ref, name string, on bool) {
+	if !on {
+		g.release(ctx, ref)
+	} else if *ref == nil {
+		*ref = g.lock(ctx, lock.Acquire{}, observe.Discard, name)
+	}
 }
 
 // lockAnswer is the answer of a lock to [lock.Acquire].
@@ -189,6 +269,9 @@ func (g *group) lockAnswered(ctx actor.Context, m lockAnswer) {
 	case *session.ClosedError, actor.Unanswered:
 		g.closed = true
 		g.leave(ctx)
+	case *lock.HeldError:
+		g.blockedBy(answer.Holder)
+		g.joinFailed(ctx, answer)
 	case error:
 		g.joinFailed(ctx, answer)
 	}
@@ -210,18 +293,16 @@ func (discard) String() string     { return "discard" }
 
 // lockEnded handles the end of a lock that this actor has not released.
 func (g *group) lockEnded(ctx actor.Context, ref actor.Ref) {
+	for _, flag := range g.flags() {
+		if *flag == ref {
+			*flag = nil
+		}
+	}
 	switch ref {
 	case g.seat:
-		g.seat, g.seats = nil, nil
-		g.release(ctx, &g.full) // its name belongs to the seat
-		if g.machine.State() == Joined {
-			g.machine.Apply(ctx, SeatLost)
-			g.abandonLook()
-			ctx.Send(g.Host, Seated{})
-			g.join(ctx)
+		if g.seat = nil; g.machine.State() == Joined {
+			g.rejoin(ctx)
 		}
-	case g.full:
-		g.full = nil
 	case g.joining.gate:
 		g.joining.gate = nil
 		g.joinFailed(ctx, errGateLost)
@@ -229,11 +310,13 @@ func (g *group) lockEnded(ctx actor.Context, ref actor.Ref) {
 }
 
 // publish shows the snapshot. The member also calls it before a message that starts or resumes code of the user, which may read the snapshot at once.
-func (g *group) publish() {
+func (g *group) publish() { g.show(slices.Clone(g.snapshot.Partitions)) }
+
+func (g *group) show(partitions []int) {
 	g.snapshot.State = g.machine.State()
 	if g.View != nil {
 		shown := g.snapshot
-		shown.Partitions = slices.Clone(shown.Partitions)
+		shown.Partitions = partitions
 		g.View.Store(&shown)
 	}
 }

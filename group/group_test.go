@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
 )
@@ -67,6 +68,7 @@ func (t *fakeTimer) Stop() bool {
 
 func (h *harness) Tell(msg actor.Message) { h.member.Receive(h, msg) }
 func (h *harness) String() string         { return "group" }
+func (h *harness) Now() actor.Instant     { return 0 }
 func (h *harness) Self() actor.Ref        { return h }
 func (h *harness) Stop()                  { h.record("exit") }
 func (h *harness) Report(err error)       { h.t.Errorf("the member reports: %v", err) }
@@ -212,12 +214,12 @@ func (h *harness) takeSeat() {
 // newJoining returns a member that waits for the join name.
 func newJoining(t *testing.T, most int) *harness {
 	h := &harness{t: t, params: session.Defaults(lease), locks: make(map[string]*fakeRef), owners: make(map[string]string)}
-	h.member = group.New(group.Config{Name: "g", Partitions: 2, Most: most, Params: h.params, View: &h.view})
+	h.member = group.New(group.Config{Name: "g", Partitions: 2, Most: most, Params: h.params, Sink: observe.Discard, View: &h.view})
 	if h.view.Load() == nil {
 		t.Fatal("a new member has no snapshot")
 	}
 	h.Tell(actor.Started{})
-	h.want("acquire g:join")
+	h.want("acquire g:join, after 15s")
 	return h
 }
 
@@ -298,10 +300,6 @@ func TestMemberHoldsItsFullNameWhileFull(t *testing.T) {
 	h.look(renew)
 	h.want("after 5s")
 	h.lose("g:full:0")
-	h.owners["g:full:0"] = "a" // the store still has the lease
-	h.look(renew)
-	h.want("after 5s")
-	delete(h.owners, "g:full:0")
 	h.look(renew)
 	h.want("acquire g:full:0, after 5s")
 	delete(h.owners, "g:0")
@@ -324,17 +322,17 @@ func TestMemberJoinsAgainAfterLosingItsSeat(t *testing.T) {
 	h.fire(renew)
 	h.lose("g:member:0")
 	h.answerReads(errStore)
-	h.want("release g:full:0, Seated{}, acquire g:join")
+	h.want("Seated{}, release g:full:0, Stop{0}, acquire g:join, after 15s")
 	h.lose("g:join")
 	h.fire(backoff)
-	h.want("after 100ms, acquire g:join")
+	h.want("after 100ms, acquire g:join, after 15s")
 	h.takeSeat()
 	h.lose("g:member:0")
 	h.lose("g:join") // the back-off begins anew
-	h.want("Seated{}, acquire g:join, after 100ms")
+	h.want("Seated{}, acquire g:join, after 15s, after 100ms")
 	h.leave()
 	h.fire(backoff)
-	h.want("Seated{}, unwatch g:join, unwatch g:member:1, Stop{0}")
+	h.want("Seated{}, unwatch g:join, unwatch g:member:1")
 }
 
 func TestMemberBacksOffWhenJoiningFails(t *testing.T) {
@@ -375,7 +373,7 @@ func TestMemberBacksOffWhenJoiningFails(t *testing.T) {
 					t.Errorf("the member shows the error %v, want %q", err, c.err)
 				}
 				h.fire(pause)
-				h.want("acquire g:join")
+				h.want("acquire g:join, after 15s")
 			}
 			h.takeSeat()
 		})
@@ -428,7 +426,7 @@ func TestMemberSchedulesOneLook(t *testing.T) {
 	h.Tell(&backend.Freed{})
 	h.fire(settle)
 	h.lose("g:member:0") // the member forgets that it has to repeat the look
-	h.want("after 1s, Seated{}, acquire g:join")
+	h.want("after 1s, Seated{}, Stop{0}, acquire g:join, after 15s")
 	h.takeSeat()
 	h.look(settle)
 	h.want("after 5s")
@@ -442,7 +440,8 @@ func TestMemberReadsSeatsInProportionToTheGroup(t *testing.T) {
 			h.owners[fmt.Sprint("g:member:", i)] = "a"
 		}
 		h.look(renew)
-		if got, want := h.look(renew), 2*c.read+2; got != want {
+		// The seats, three flags of the one member, and the partitions.
+		if got, want := h.look(renew), c.read+3+2; got != want {
 			t.Errorf("with %d seats, the member reads %d names, want %d", c.held, got, want)
 		}
 	}

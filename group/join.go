@@ -23,6 +23,7 @@ type joining struct {
 	note     backend.Note
 	written  bool // the last call has written the note
 	failures int
+	blocker  uint64 // the token of the join name at the last check
 }
 
 // maxSeats is the largest number of seats of a group.
@@ -42,6 +43,7 @@ var (
 func (g *group) join(ctx actor.Context) {
 	if g.machine.State() == Joining && g.joining.gate == nil {
 		g.joining.gate = g.lock(ctx, lock.Acquire{}, observe.Discard, joinName(g.Name))
+		ctx.After(g.Params.Lease, checkJoinName{g.joining.gate})
 	}
 }
 
@@ -55,13 +57,13 @@ func (g *group) stopJoining(ctx actor.Context) {
 // acquired handles the success of a lock.
 func (g *group) acquired(ctx actor.Context, terms []*term.Term) {
 	switch {
-	case g.machine.State() != Joining: // the lock says that the member is full, or its release is on its way
+	case g.machine.State() != Joining: // the lock is that of a flag, or its release is on its way
 	case terms[0].Name() == joinName(g.Name):
 		g.joining.term = terms[0]
 		g.callNote(ctx, backend.Note{})
 	case g.seat != nil:
 		g.seats = terms
-		g.joining.failures, g.snapshot.LastErr = 0, nil
+		g.joining.failures, g.snapshot.LastErr, g.snapshot.Blocked = 0, nil, nil
 		g.machine.Apply(ctx, SeatWon)
 		ctx.Send(g.Host, Seated{Session: terms[0].Session()})
 		g.stopJoining(ctx)
@@ -108,10 +110,13 @@ func (g *group) writeSize(ctx actor.Context) {
 	g.callNote(ctx, backend.Note{Version: g.joining.note.Version + 1, Text: sizePrefix + strconv.Itoa(g.Partitions)})
 }
 
-// size returns the number of partitions that the note has, 0 if it has none.
+// size returns the number of partitions that the note has, 0 if it has no valid one.
 func (j *joining) size() int {
 	digits, _ := strings.CutPrefix(j.note.Text, sizePrefix)
 	size, _ := strconv.Atoi(digits)
+	if size < 0 || size > MaxPartitions {
+		return 0
+	}
 	return size
 }
 
@@ -127,15 +132,19 @@ func (g *group) seatsRead(ctx actor.Context, seats, oldPartitions []backend.Hold
 			free = append(free, h.Name)
 		}
 	}
-	taken := slices.ContainsFunc(slices.Concat(seats, oldPartitions), func(h backend.Holder) bool { return h.Held })
+	taken := slices.DeleteFunc(slices.Concat(seats, oldPartitions), func(h backend.Holder) bool { return !h.Held })
 	switch size := g.joining.size(); {
 	case size == g.Partitions && len(free) < g.Weight:
 		g.joinFailed(ctx, fmt.Errorf("simba: group %q has no free seat: it can have %d members", g.Name, maxSeats))
 	case size == g.Partitions:
-		g.seat = g.lock(ctx, lock.Acquire{Once: true}, g.Sink, free...)
-	case !taken:
+		first, _ := ParseName(free[0])
+		g.firstSeat = first.Number
+		g.look.members = max(g.look.members, g.firstSeat+g.Weight)
+		g.seat = g.lock(ctx, lock.Acquire{Once: true}, seatSink(g.Sink, ctx.Self()), append(free, g.ownFlags(g.firstSeat)...)...)
+	case len(taken) == 0:
 		g.writeSize(ctx)
 	case size == 0:
+		g.blockedBy(taken[0])
 		g.joinFailed(ctx, fmt.Errorf("simba: the store has lost the number of partitions of group %q; this process joins when the other members have left", g.Name))
 	case g.AwaitSize:
 		g.joinFailed(ctx, &SizeError{Name: g.Name, Mine: g.Partitions, Size: size})
@@ -144,9 +153,25 @@ func (g *group) seatsRead(ctx actor.Context, seats, oldPartitions []backend.Hold
 	}
 }
 
+// seatEnded tells a member that the term of a seat has ended, or of a flag that it won with the seats.
+type seatEnded struct{}
+
+// seatSink returns the sink for the lock of a member's seats. It passes on no events about flags.
+func seatSink(sink observe.Sink, member actor.Ref) observe.Sink {
+	return func(e observe.Event) {
+		name, _ := observe.About(e)
+		if l, _ := ParseName(name); l.Role == RoleSeat {
+			sink(e)
+		}
+		if r, ok := e.(observe.Revoked); ok && !r.Reason.Voluntary() {
+			member.Tell(seatEnded{})
+		}
+	}
+}
+
 // refuse ends the membership because of an error that does not pass.
 func (g *group) refuse(ctx actor.Context, err error) {
-	g.snapshot.LastErr = err
+	g.snapshot.LastErr, g.snapshot.Refusal = err, err
 	g.publish()
 	ctx.Send(g.Host, Refused{Err: err})
 	g.leave(ctx)

@@ -1,12 +1,6 @@
 package group
 
-import (
-	"fmt"
-	"strconv"
-	"strings"
-
-	"github.com/simba-go/simba/backend"
-)
+import "fmt"
 
 // Leave asks a member to leave the group, as an [actor.Request]. It hands over its partitions first. The answer is
 // [session.Done], sent when the member has left.
@@ -44,33 +38,16 @@ func (e *SizeError) Error() string {
 // MaxPartitions is the largest number of partitions of a group.
 const MaxPartitions = 10_000
 
-// The names of the leases of a group:
-//
-//	NAME:0, NAME:1, ...            a partition each
-//	NAME:member:0, ...             a seat each; a member holds one, or more if it has a weight
-//	NAME:full:0, ...               held by the member with that seat if it owns as many partitions as it may
-//	NAME:join                      held by a process while it takes a seat; its note has the number of partitions
-
-// PartitionName returns the name of the lease of a partition.
-func PartitionName(group string, partition int) string { return group + ":" + strconv.Itoa(partition) }
-
-func seatName(group string, seat int) string { return group + ":member:" + strconv.Itoa(seat) }
-func fullName(group string, seat int) string { return group + ":full:" + strconv.Itoa(seat) }
-func joinName(group string) string           { return group + ":join" }
-
-// CheckName returns a [*backend.NameError] unless name is valid for a group: its longest lease must have a valid
-// name.
-func CheckName(name string) error {
-	if err := backend.CheckName(name); err != nil {
-		return err
-	}
-	for _, suffix := range []string{":member", ":full"} {
-		if group, found := strings.CutSuffix(name, suffix); found {
-			return &backend.NameError{Name: name, Why: fmt.Sprintf("it ends with %q, which the group %q uses itself", suffix, group)}
-		}
-	}
-	if longest := seatName(name, maxSeats-1); len(longest) > backend.MaxName {
-		return &backend.NameError{Name: name, Why: fmt.Sprintf("the name of a group has at most %d characters", len(name)-len(longest)+backend.MaxName)}
-	}
-	return nil
+// TaskError is the error of a partition's task, or the panic of its callback.
+type TaskError struct {
+	Name string // of the partition's lease
+	Err  error  // what the task returned
 }
+
+// Error names the partition.
+func (e *TaskError) Error() string {
+	return fmt.Sprintf("simba: partition %q failed: %v", e.Name, e.Err)
+}
+
+// Unwrap returns Err.
+func (e *TaskError) Unwrap() error { return e.Err }

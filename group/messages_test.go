@@ -27,3 +27,21 @@ func TestInvalidNames(t *testing.T) {
 		}
 	}
 }
+
+func TestParseName(t *testing.T) {
+	for _, name := range []string{"g", ":", "g:7", "g:join", "g:member:a", "g:full:1", "g:0.v2"} {
+		for suffix, want := range map[string]group.Lease{
+			":17": {name, group.RolePartition, 17}, ":member:3": {name, group.RoleSeat, 3}, ":join": {name, group.RoleJoin, 0},
+			":full:3": {name, group.RoleFlag, 3}, ":3.v2": {name, group.RoleFlag, 3}, ":3.max13": {name, group.RoleFlag, 3},
+		} {
+			if got, ok := group.ParseName(name + suffix); !ok || got != want {
+				t.Errorf("ParseName(%q) = %+v, %v; want %+v", name+suffix, got, ok, want)
+			}
+		}
+	}
+	for _, name := range []string{"g", ":1", "g:", "g:01", "g:-1", "g:10000", "g:1.5", "g:member", "g:3:simba.runs"} {
+		if got, ok := group.ParseName(name); ok {
+			t.Errorf("ParseName(%q) = %+v", name, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -11,14 +12,14 @@ import (
 
 // look is the state of a member that reads the owners of seats and partitions from the store. It reads all seats while
 // it joins, and the old partitions if their number changes. Later it reads as many seats as the group is known to have,
-// and the partitions.
+// the flags of its members, and the partitions.
 type look struct {
-	number    uint64   // tells looks apart, so that late answers have no effect
-	names     []string // still to read; nil if no look is under way
-	holders   []backend.Holder
-	seats     int  // number of seats in this look
-	members   int  // the highest occupied seat in the last look, plus 1
-	again     bool // something has changed during the look
+	number    uint64                    // tells looks apart, so that late answers have no effect
+	names     []string                  // still to read; nil if no look is under way
+	holders   map[string]backend.Holder // read so far, by name
+	seats     int                       // number of seats in this look
+	members   int                       // the highest occupied seat in the last look, plus 1
+	again     bool                      // something has changed during the look
 	scheduled actor.Timer
 	settling  bool // scheduled is for a change
 }
@@ -35,7 +36,7 @@ func (g *group) scheduleLook(ctx actor.Context, change bool) {
 	if g.look.scheduled != nil {
 		g.look.scheduled.Stop()
 	}
-	delay := g.Params.RenewInterval
+	delay := cmp.Or(g.rollCall.pause, g.Params.RenewInterval)
 	if change {
 		delay = g.settleTime()
 	}
@@ -77,26 +78,37 @@ func (g *group) startLook(ctx actor.Context) {
 		l.again = true
 		return
 	}
-	l.holders, l.names = nil, nil
+	l.holders = make(map[string]backend.Holder)
+	partitions := 0
 	if l.seats = maxSeats; g.machine.State() == Joined {
-		l.seats = min(2*l.members+8, maxSeats)
-	}
-	for i := range l.seats {
-		l.names = append(l.names, seatName(g.Name, i))
-	}
-	if g.machine.State() == Joined {
-		for i := range l.seats {
-			l.names = append(l.names, fullName(g.Name, i))
-		}
-		for p := range g.Partitions {
-			l.names = append(l.names, PartitionName(g.Name, p))
-		}
+		l.seats, partitions = seatsToRead(l.members), g.Partitions
 	} else if size := g.joining.size(); size != g.Partitions {
-		for p := range size {
-			l.names = append(l.names, PartitionName(g.Name, p))
-		}
+		partitions = size
 	}
+	l.names = append(g.names(seatName, l.seats), g.flagsToRead(ctx.Now(), g.peers, false)...)
+	l.names = append(l.names, g.names(PartitionName, partitions)...)
 	g.readMore(ctx)
+}
+
+// seatsToRead returns how many seats a look reads, given the highest occupied one plus 1.
+func seatsToRead(occupied int) int { return min(2*occupied+8, maxSeats) }
+
+// names returns the names of the first n seats or partitions.
+func (g *group) names(name func(group string, number int) string, n int) []string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = name(g.Name, i)
+	}
+	return names
+}
+
+// holdersOf returns what the look has found for names.
+func (l *look) holdersOf(names []string) []backend.Holder {
+	holders := make([]backend.Holder, len(names))
+	for i, name := range names {
+		holders[i] = l.holders[name]
+	}
+	return holders
 }
 
 func (g *group) readMore(ctx actor.Context) {
@@ -116,13 +128,15 @@ func (g *group) inspected(ctx actor.Context, m lookAnswer) {
 		g.lookAgainLater(ctx)
 		return
 	}
-	l.holders = append(l.holders, m.Holders...)
+	for i, h := range m.Holders {
+		l.holders[l.names[i]] = h
+	}
 	if l.names = l.names[len(m.Holders):]; len(l.names) > 0 {
 		g.readMore(ctx)
 		return
 	}
 	l.names = nil
-	seats := l.holders[:l.seats]
+	seats := l.holdersOf(g.names(seatName, l.seats))
 	l.members = 0
 	for i, h := range seats {
 		if h.Held {
@@ -130,14 +144,26 @@ func (g *group) inspected(ctx actor.Context, m lookAnswer) {
 		}
 	}
 	if g.machine.State() == Joining {
-		g.seatsRead(ctx, seats, l.holders[l.seats:])
+		g.seatsRead(ctx, seats, l.holdersOf(g.names(PartitionName, g.joining.size())))
 		return
 	}
-	if l.members == l.seats && l.seats < maxSeats {
-		g.startLook(ctx) // there may be more seats
+	// What the look has found may call for more seats, or for more flags.
+	l.seats = max(l.seats, seatsToRead(l.members))
+	peers, newcomer := g.peersOf(ctx.Now(), seats)
+	for _, name := range append(g.names(seatName, l.seats), g.flagsToRead(ctx.Now(), peers, newcomer)...) {
+		if _, read := l.holders[name]; !read {
+			l.names = append(l.names, name)
+		}
+	}
+	if l.names != nil {
+		g.readMore(ctx)
 		return
 	}
-	g.lookDone(ctx, seats, l.holders[l.seats:2*l.seats], l.holders[2*l.seats:])
+	if l.holders[g.seats[0].Name()].Session == g.me() { // otherwise the seat is lost
+		g.peers = peers
+		g.lookDone(ctx, seats, newcomer)
+	}
+	l.holders = nil
 	g.lookAgainLater(ctx)
 }
 
@@ -150,26 +176,28 @@ func (g *group) lookAgainLater(ctx actor.Context) {
 }
 
 // lookDone uses the result of a look.
-func (g *group) lookDone(ctx actor.Context, seats, full, partitions []backend.Holder) {
-	v := View{Full: make(map[string]bool), Owners: make([]Owner, len(partitions))}
-	watch := map[string]bool{joinName(g.Name): true}
-	for i, h := range seats {
-		if !h.Held {
-			continue
-		}
-		v.Seats = append(v.Seats, h.Session)
-		if h.Session != g.seats[0].Session() {
-			watch[h.Name] = true
-		}
-		if full[i].Session == h.Session {
-			v.Full[h.Session] = true
+func (g *group) lookDone(ctx actor.Context, seats []backend.Holder, newcomer bool) {
+	v := View{Owners: make([]Owner, g.Partitions)}
+	for _, h := range seats {
+		if h.Held {
+			v.Seats = append(v.Seats, h.Session)
 		}
 	}
-	for p, h := range partitions {
+	for p := range v.Owners {
+		h := g.look.holders[PartitionName(g.Name, p)]
 		v.Owners[p] = Owner{Session: h.Session, Token: h.Token}
 	}
+	g.readFlags(&v)
+	watch := map[string]bool{joinName(g.Name): true}
+	for _, p := range g.peers {
+		if p.Session != g.me() {
+			watch[p.Name] = true
+		}
+	}
 	g.updateWatches(ctx, watch)
+	g.callRoll(ctx, newcomer)
 	g.balance(ctx, v)
+	g.checkStuck(ctx)
 }
 
 // updateWatches makes the session notify this actor when one of the names becomes free: the join name, after a

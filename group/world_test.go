@@ -445,3 +445,17 @@ func TestPartitionsAreInOrderAtTheLimit(t *testing.T) {
 		t.Errorf("the member shows the partitions %v", got)
 	}
 }
+
+// A member with many seats comes and goes between two looks, so the first member does not read as
+// far as the seat of the last one.
+func TestMemberThatIsOverlookedTakesALowerSeat(t *testing.T) {
+	w := newWorld(t, 1)
+	w.join(group.Config{Partitions: 4})
+	w.waitFor(lease, 4)
+	heavy := w.join(group.Config{Partitions: 4, Weight: 50})
+	w.RunFor(time.Millisecond)
+	w.join(group.Config{Partitions: 4})
+	w.RunFor(time.Millisecond)
+	heavy.leave()
+	w.waitFor(3*lease, 2, 2)
+}

@@ -35,6 +35,8 @@ func About(e Event) (name string, token uint64) {
 		return e.Name, e.Token
 	case Revoked:
 		return e.Name, e.Token
+	case GroupBlocked:
+		return e.Name, 0
 	case HandoverStarted:
 		return e.Name, e.Token
 	case HandoverTimedOut:

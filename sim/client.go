@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -25,6 +26,7 @@ type Client struct {
 	view         atomic.Pointer[session.Snapshot]
 	generation   int // the number of processes so far
 	closing      bool
+	spreader     actor.Ref   // of the current process; nil until it joins a group
 	allElections []*Election // of the current process, including those that have ended
 }
 
@@ -46,7 +48,7 @@ func (c *Client) Start() {
 	c.cluster.Monitor.nodeRecord(c.Node).restart(c)
 	c.Elections, c.Group = make(map[string]*Election), nil
 	c.view.Store(nil)
-	c.allElections = nil
+	c.allElections, c.spreader = nil, nil
 	c.generation++
 	c.world.logFault(c.name, "started", "the process starts")
 	c.closing = false
@@ -166,15 +168,25 @@ type Election struct {
 
 // Elect makes the client contend for name, as soon as none of its earlier elections and
 // locks uses that name.
-func (c *Client) Elect(name string, code UserCode) *Election {
-	e := &Election{name: name, client: c}
+func (c *Client) Elect(name string, code UserCode) *Election { return c.elect(name, code, nil) }
+
+// elect starts an election, which is that of a partition if it has a gate.
+func (c *Client) elect(name string, code UserCode, gate *group.Gate) *Election {
+	e := &Election{name: name, client: c, partition: gate != nil}
 	e.host = NewFakeHost(c.cluster, name, code)
 	host := c.addSchedule(name, code, c.Spawn("host of "+name, e.host))
-	e.ref = c.Spawn("election "+name, election.New(election.Config{
+	if gate != nil {
+		host = gate.Host(host)
+	}
+	behavior := election.New(election.Config{
 		Name: name, Session: c.Session, Host: host, HasCallbacks: code.Callback != nil, HasTask: code.Task != nil,
 		AfterReturn: code.AfterReturn, AfterFailure: code.AfterFailure,
 		Params: c.cluster.Params, Sink: c.sink, View: &e.view,
-	}))
+	})
+	if gate != nil {
+		behavior = gate.Around(behavior)
+	}
+	e.ref = c.Spawn("election "+name, behavior)
 	withContracts(e.ref, &electionContract{election: e, before: e.view.Load()})
 	c.Elections[name] = e
 	c.allElections = append(c.allElections, e)

@@ -5,17 +5,17 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/term"
 )
 
-// Group is the membership of a client in a group whose members share partitions. It is also the host of the group's
-// actor, which starts and stops an election for each partition. The number of partitions changes only without faults, so
-// the host does not wait for [group.Seated] before it starts a task.
+// Group is the membership of a client in a group whose members share partitions.
 type Group struct {
 	client    *Client
 	config    group.Config
 	ref       actor.Ref
 	code      func(lease string) UserCode
 	elections map[int]*Election
+	seatedIn  map[string]bool // the sessions in which the member has had a seat
 	view      atomic.Pointer[group.Snapshot]
 }
 
@@ -24,10 +24,13 @@ func (c *Client) Share(name string, partitions int, code func(lease string) User
 	return c.ShareWith(group.Config{Name: name, Partitions: partitions}, code)
 }
 
-// ShareWith is like Share, and takes Name, Partitions, Weight, Most and AwaitSize from config.
+// ShareWith is like Share, and takes Name, Partitions, Weight, Most, AwaitSize and MoveFailing from config.
 func (c *Client) ShareWith(config group.Config, code func(lease string) UserCode) *Group {
-	g := &Group{client: c, config: config, code: code, elections: make(map[int]*Election)}
-	config.Session, config.Store, config.Host = c.Session, &c.cluster.storeAddress, g
+	g := &Group{client: c, config: config, code: code, elections: make(map[int]*Election), seatedIn: make(map[string]bool)}
+	if c.spreader == nil {
+		c.spreader = c.Spawn("spreader", group.NewSpreader())
+	}
+	config.Session, config.Store, config.Elect, config.Spreader = c.Session, &c.cluster.storeAddress, g.elect, c.spreader
 	config.Params, config.Sink, config.View = c.cluster.Params, c.sink, &g.view
 	g.ref = c.Spawn("group "+config.Name, group.New(config))
 	withContracts(g.ref, &groupContract{group: g, before: g.Snapshot(), running: make(map[int]bool)})
@@ -35,21 +38,36 @@ func (c *Client) ShareWith(config group.Config, code func(lease string) UserCode
 	return g
 }
 
-// Tell handles the messages of the group's actor.
-func (g *Group) Tell(msg actor.Message) {
-	switch m := msg.(type) {
-	case group.Start:
-		name := group.PartitionName(g.config.Name, m.Partition)
-		e := g.client.Elect(name, g.code(name))
-		e.partition = true
-		g.elections[m.Partition] = e
-	case group.Stop:
-		g.elections[m.Partition].Stop(func() { g.ref.Tell(group.Stopped(m)) })
+// elect implements [group.ElectFunc].
+func (g *Group) elect(partition int, gate *group.Gate) actor.Ref {
+	name := group.PartitionName(g.config.Name, partition)
+	code := g.code(name)
+	if task := code.Task; task != nil {
+		code.Task = func(t *term.Term) TaskRun {
+			if !g.seatedIn[t.Session()] {
+				g.client.cluster.Monitor.violateOn(g.client.Node, OrderlyMember, "starts a task under %s without a seat in its session", describeTerm(t))
+			}
+			return task(t)
+		}
 	}
+	g.elections[partition] = g.client.elect(name, code, gate)
+	return g.elections[partition].ref
 }
 
+// Tell sends a message to the member's actor.
+func (g *Group) Tell(msg actor.Message) { g.ref.Tell(msg) }
+
 // String implements [actor.Ref].
-func (g *Group) String() string { return "host of group " + g.config.Name }
+func (g *Group) String() string { return "group " + g.config.Name }
+
+// Working returns the term under which the member runs a task of the partition that does not return
+// by itself, or nil.
+func (g *Group) Working(partition int) *term.Term {
+	if e := g.elections[partition]; e != nil && e.Leads() && e.RunsUntilCancelled() && !e.host.cancelled {
+		return e.Term()
+	}
+	return nil
+}
 
 // Leave makes the client leave the group, after it has handed over its partitions. Then it calls the functions onLeft.
 func (g *Group) Leave(onLeft ...func()) *Reply {

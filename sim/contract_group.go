@@ -25,6 +25,7 @@ func (c *groupContract) check(s *step) {
 		switch m := sent.msg.(type) {
 		case group.Seated:
 			c.seated = m.Session != ""
+			c.group.seatedIn[m.Session] = true
 		case group.Start:
 			if _, runs := c.running[m.Partition]; runs || v.State != group.Joined || !slices.Contains(v.Partitions, m.Partition) {
 				s.violate(OrderlyMember, "starts partition %d twice, or without a right to it: it is %v, and should own %v", m.Partition, v.State, v.Partitions)

@@ -72,6 +72,20 @@ var (
 	FreshCheckpoint       = Invariant{55, "fresh checkpoint", "A loaded checkpoint is never older than the last confirmed one."}
 )
 
+// The invariants of groups, semaphores and read-write locks. The monitor checks 65 and 66 whenever
+// a term is handed out, and package swarm checks the others after all faults have ended.
+var (
+	PartitionsRun       = Invariant{60, "partitions run", "Once all faults have ended, each partition runs that a member with room for it can run."}
+	SharesFollowWeights = Invariant{61, "shares follow weights", "Once no task fails, each member runs its share by weight and limit, rounded up or down."}
+	PartitionsStay      = Invariant{62, "partitions stay", "A group at rest moves nothing, and neither a crash loop nor a failing task takes the share of a healthy member."}
+	NoIdleProcess       = Invariant{63, "no idle process", "Processes that share several small groups run equal numbers of their partitions, within one."}
+	BlockerNamed        = Invariant{64, "blockers are named", "If a plain lock keeps partitions from running, a member names its holder."}
+	WithinLimit         = Invariant{65, "within the limit", "A semaphore never has more valid permits than its limit, and no slot has two."}
+	WriterAlone         = Invariant{66, "a writer is alone", "A valid write lock has no other valid read or write lock beside it."}
+	WaitersServed       = Invariant{67, "waiters are served", "Once all faults have ended, each waiter for a permit, read lock or write lock is served, in order, and as soon as there is room."}
+	PlainLockExcludes   = Invariant{68, "plain locks exclude", "A plain lock and the permits or read locks of its name wait for each other, or those terms end within a lease."}
+)
+
 // Invariants returns all invariants.
 func Invariants() []Invariant {
 	return []Invariant{
@@ -82,6 +96,7 @@ func Invariants() []Invariant {
 		FreeAfterReturn, LockIsWon, ServedInOrder, FewCallsPerLock, NoPlaceLeft, EvenShares, FewMoves, EventsTellHistory, LikeNew, LostLeaseNoticed, PauseAfterFailure, OneTimer, KeepsRhythm,
 		TrueSnapshots, RenewsInTime, NoNeedlessWait, TrueResults, FollowsPolicy, TrueAnswers, OrderlyMember,
 		SuccessIsFinal, NoFalseSuccess, WorkFinishes, FreshCheckpoint,
+		PartitionsRun, SharesFollowWeights, PartitionsStay, NoIdleProcess, BlockerNamed, WithinLimit, WriterAlone, WaitersServed, PlainLockExcludes,
 	}
 }
 

@@ -31,6 +31,10 @@ func (s *Simulation) drawGroup() {
 
 // share makes a client a member of the group.
 func (s *Simulation) share(cl *sim.Client) {
+	if s.fleet != nil {
+		s.joinFleet(cl)
+		return
+	}
 	policy := election.Policy(s.Choose("after return", 3))
 	cl.Share(groupName, s.partitions, func(lease string) sim.UserCode {
 		return sim.UserCode{AfterReturn: policy, Task: func(*term.Term) sim.TaskRun { return s.drawTaskRun(cl, lease) }}
@@ -48,6 +52,15 @@ func (s *Simulation) leave(cl *sim.Client) {
 			s.share(cl)
 		}
 	}))
+}
+
+// restartEndlessTasks restarts the clients with a task that never returns, for which Leave waits.
+func (s *Simulation) restartEndlessTasks() {
+	for _, cl := range s.Clients {
+		if cl.HasEndlessTask() {
+			s.redeploy(cl)
+		}
+	}
 }
 
 func groupsOf(clients []*sim.Client) (groups []*sim.Group) {

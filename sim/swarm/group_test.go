@@ -1,32 +1,34 @@
 package swarm_test
 
 import (
+	"flag"
 	"testing"
 
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/swarm"
 )
 
-// groupChooser returns the choices of a simulation in which the clients share the partitions of a group.
-func groupChooser(seed uint64) sim.Chooser {
-	random := sim.Random(seed)
-	return sim.ChooserFunc(func(label string, n int64) int64 {
-		switch v := random.Choose(label, n); label {
-		case "many names":
-			return n - 1
-		case "crowd":
-			return 2
-		default:
-			return v
-		}
-	})
-}
+var rareSeeds = flag.Uint64("rare-seeds", 20, "the number of simulations of each kind that is rare in a sweep")
 
-// TestGroups runs simulations of groups only, which are rare in a sweep.
-func TestGroups(t *testing.T) {
-	for seed := range uint64(20) {
-		if err := swarm.New(groupChooser(seed)).Run(); err != nil {
+// runRare runs simulations in which the choices with some labels are fixed.
+func runRare(t *testing.T, fixed map[string]int64) {
+	for seed := range *rareSeeds {
+		random := sim.Random(seed)
+		chooser := sim.ChooserFunc(func(label string, n int64) int64 {
+			drawn := random.Choose(label, n)
+			if label == "many names" {
+				return n - 1
+			}
+			if v, ok := fixed[label]; ok {
+				return v
+			}
+			return drawn
+		})
+		if err := swarm.New(chooser).Run(); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 	}
 }
+
+func TestGroups(t *testing.T) { runRare(t, map[string]int64{"crowd": 2}) }
+func TestFleets(t *testing.T) { runRare(t, map[string]int64{"crowd": 0, "fleet": 1}) }

@@ -22,9 +22,13 @@ func (s *Simulation) recoverAndCheck() {
 		s.checkNoUnusedLeases, s.checkDroppedRenewal, s.checkCallRate, s.checkEachClientCanLead, s.checkCooldown, s.checkLikeNew, s.checkClose,
 	}
 	switch {
+	case s.fleet != nil:
+		checks = []func(){
+			s.restartEndlessTasks, s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkFleet, s.checkNoUnusedLeases, s.checkClose,
+		}
 	case s.partitions > 0:
 		checks = []func(){
-			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkShares, s.checkCallsReturn, s.checkNoUnusedLeases, s.checkFewMoves,
+			s.restartEndlessTasks, s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkShares, s.checkCallsReturn, s.checkNoUnusedLeases, s.checkFewMoves,
 			s.checkNewSize, s.checkLikeNew, s.checkClose,
 		}
 	case s.jobs != nil:

@@ -38,6 +38,7 @@ type Simulation struct {
 	shortRenewals bool            // some renewals grant less than the lease
 	jobs          *jobs           // nil unless the clients use Once, checkpoints and retries
 	crowd         *crowd          // nil in a simulation of elections
+	fleet         *fleet          // nil unless the members of the group differ
 	partitions    int             // of the group that the clients share; 0 in a simulation without a group
 }
 
@@ -101,6 +102,10 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 			s.names = append(s.names, fmt.Sprint("n", i))
 		}
 		switch s.Choose("crowd", 4) {
+		case 0:
+			if s.yes("fleet") {
+				s.drawFleet()
+			}
 		case 1, 3:
 			s.crowd = &crowd{manyNames: s.yes("new names")}
 		case 2:
@@ -220,6 +225,8 @@ func (s *Simulation) drawClients() {
 	switch {
 	case s.crowd != nil:
 		count += int(s.Choose("more clients", maxCrowd-2))
+	case s.fleet != nil:
+		count = 2 + int(s.Choose("members", maxFleet-1))
 	case s.partitions > 0:
 		count = 1 + int(s.Choose("members", maxMembers))
 	}
@@ -276,7 +283,7 @@ func (s *Simulation) drawRate() float64 {
 // a [*sim.Violation] if an invariant was violated.
 func (s *Simulation) Run() error {
 	actions := actionCount
-	if s.crowd != nil || s.partitions > 0 {
+	if s.crowd != nil || s.partitions > 0 && s.fleet == nil {
 		actions = crowdActions
 	}
 	for range actions {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/group"
 )
 
 // groupStatus says how many partitions of a group each member owns.
@@ -29,48 +29,26 @@ type memberStatus struct {
 func findGroups(holders []simba.Holder) (groups []*groupStatus, others []simba.Holder) {
 	byName := make(map[string]*groupStatus)
 	for _, h := range holders {
-		if name, kind, _ := cutGroup(h.Name); kind == "member" && byName[name] == nil {
-			byName[name] = &groupStatus{name: name}
-			groups = append(groups, byName[name])
+		if l, ok := group.ParseName(h.Name); ok && l.Role == group.RoleSeat && byName[l.Group] == nil {
+			byName[l.Group] = &groupStatus{name: l.Group}
+			groups = append(groups, byName[l.Group])
 		}
 	}
 	for _, h := range holders {
-		name, kind, ok := cutGroup(h.Name)
-		g := byName[name]
+		l, ok := group.ParseName(h.Name)
+		g := byName[l.Group]
 		switch {
 		case !ok || g == nil:
 			others = append(others, h)
-		case kind == "":
+		case l.Role == group.RolePartition:
 			g.owned++
 			g.member(h).owned++
-		case kind == "member":
+		case l.Role == group.RoleSeat:
 			g.member(h)
 		}
 	}
 	slices.SortFunc(groups, func(a, b *groupStatus) int { return cmp.Compare(a.name, b.name) })
 	return groups, others
-}
-
-// cutGroup returns the group to which a lease belongs, if its name has such a form: GROUP:3 is a partition and has no kind, and
-// GROUP:member:3, GROUP:full:3 and GROUP:join have the kinds member, full and join.
-func cutGroup(lease string) (group, kind string, ok bool) {
-	i := strings.LastIndexByte(lease, ':')
-	if i < 0 {
-		return "", "", false
-	}
-	group, last := lease[:i], lease[i+1:]
-	if last == "join" {
-		return group, last, true
-	}
-	if _, err := strconv.ParseUint(last, 10, 32); err != nil {
-		return "", "", false
-	}
-	for _, kind := range []string{"member", "full"} {
-		if g, ok := strings.CutSuffix(group, ":"+kind); ok {
-			return g, kind, true
-		}
-	}
-	return group, "", true
 }
 
 // member returns the member that holds a lease of the group.

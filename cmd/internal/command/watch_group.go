@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/group"
 )
 
 // groupOf returns the group with this name, or nil if there is none or a process holds a lease with the name.
@@ -76,11 +77,11 @@ func (a *app) watchGroup(ctx context.Context, c *connection, name string, asJSON
 }
 
 // writeMoves writes the partitions whose owners have changed, and updates owners.
-func (s Scheme) writeMoves(group string, owners map[string]simba.Holder, holders []simba.Holder) error {
+func (s Scheme) writeMoves(groupName string, owners map[string]simba.Holder, holders []simba.Holder) error {
 	now := time.Now()
 	held := make(map[string]bool)
 	for _, h := range holders {
-		if name, kind, ok := cutGroup(h.Name); !ok || name != group || kind != "" {
+		if l, ok := group.ParseName(h.Name); !ok || l.Group != groupName || l.Role != group.RolePartition {
 			continue
 		}
 		held[h.Name] = true

@@ -1,0 +1,125 @@
+package group
+
+import (
+	"fmt"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/session"
+)
+
+// BlockedError means that partitions do not run because a lease of the group has a holder that does
+// not act as a member, such as a plain lock of that name.
+type BlockedError struct {
+	Group  string         // the name of the group
+	Holder backend.Holder // of the lease
+}
+
+// Error names the lease and its holder.
+func (e *BlockedError) Error() string {
+	return fmt.Sprintf("simba: group %q is blocked by %q, which holds the lease %q; no lock or election may use that name",
+		e.Group, e.Holder.Label, e.Holder.Name)
+}
+
+// blockedBy shows the holder that blocks the group, and reports each one once (R64). A holder that
+// is not Held means that nothing blocks the group.
+func (g *group) blockedBy(h backend.Holder) {
+	last, _ := g.snapshot.Blocked.(*BlockedError)
+	switch {
+	case !h.Held:
+		g.snapshot.Blocked = nil
+	case last == nil || last.Holder.Name != h.Name || last.Holder.Session != h.Session:
+		g.snapshot.Blocked = &BlockedError{Group: g.Name, Holder: h}
+		g.Sink(observe.GroupBlocked{Name: h.Name, Err: g.snapshot.Blocked})
+	}
+}
+
+// sighting is the state of a partition, and since when looks have found it unchanged.
+type sighting struct {
+	owner, target string
+	ownerSince    actor.Instant
+	since         actor.Instant // of both
+}
+
+// track records the state of each partition.
+func (g *group) track(now actor.Instant, v View, target []string) {
+	first := g.sightings == nil
+	if first {
+		g.sightings = make([]sighting, g.Partitions)
+	}
+	for p, o := range v.Owners {
+		switch s := &g.sightings[p]; {
+		case first || s.owner != o.Session:
+			*s = sighting{o.Session, target[p], now, now}
+		case s.target != target[p]:
+			s.target, s.since = target[p], now
+		}
+	}
+}
+
+// isAbandoned reports whether a partition is still free when all members have had time to see that.
+func (g *group) isAbandoned(ctx actor.Context, p int) bool {
+	s := g.sightings[p]
+	return s.owner == "" && ctx.Now().Sub(s.ownerSince) >= g.Params.RenewInterval
+}
+
+// checkStuck looks for partitions that have not reached their members for longer than a handover or
+// the expiry of a session takes.
+func (g *group) checkStuck(ctx actor.Context) {
+	peers := make(map[string]peer, len(g.peers))
+	for _, p := range g.peers {
+		peers[p.Session] = p
+	}
+	var blocker backend.Holder
+	if h := g.look.holders[fullName(g.Name, g.firstSeat)]; g.full != nil && !peers[h.Session].Held {
+		blocker = h
+	}
+	for p, s := range g.sightings {
+		switch {
+		case s.owner == s.target || ctx.Now().Sub(s.since) < 2*g.Params.Lease:
+		case s.owner != "" && !peers[s.owner].Held:
+			blocker = g.look.holders[PartitionName(g.Name, p)]
+		case s.owner == "" && !peers[s.target].v2:
+			blocker = peers[s.target].Holder
+		case g.mayBeOverlooked():
+			g.rejoin(ctx)
+			return
+		}
+	}
+	g.blockedBy(blocker)
+}
+
+// mayBeOverlooked reports whether so many seats below those of this member are free that another
+// member may not read as far.
+func (g *group) mayBeOverlooked() bool {
+	for seat := g.firstSeat - 1; seat >= 0; seat-- {
+		if g.look.holders[seatName(g.Name, seat)].Held {
+			return g.firstSeat >= seatsToRead(seat+1)
+		}
+	}
+	return false
+}
+
+// checkJoinName is a timer of a member that waits for the join name with this lock.
+type checkJoinName struct{ gate actor.Ref }
+
+// checkJoinName asks who holds the join name, once in each lease while the member waits for it.
+func (g *group) checkJoinName(ctx actor.Context, m checkJoinName) {
+	if m.gate == g.joining.gate && g.joining.term == nil {
+		ctx.Send(g.Session, actor.NewRequest(session.Inspect{Names: []string{joinName(g.Name)}}, ctx.Self()))
+		ctx.After(g.Params.Lease, m)
+	}
+}
+
+// joinNameRead reports a holder that has kept the join name from one check to the next.
+func (g *group) joinNameRead(m *backend.InspectAnswer) {
+	if m.Err != nil || len(m.Holders) != 1 || g.machine.State() != Joining || g.joining.term != nil {
+		return
+	}
+	h := m.Holders[0]
+	if h.Token == g.joining.blocker {
+		g.blockedBy(h)
+	}
+	g.joining.blocker = h.Token
+}

@@ -1,0 +1,219 @@
+package group_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/simbatest"
+)
+
+var errBroken = errors.New("the disk is full")
+
+// worker is a process that counts the partitions on which it works.
+type worker struct {
+	*simbatest.Process
+	t       *testing.T
+	running atomic.Int64
+	fails   func(partition int) bool // may be nil
+}
+
+// withWorkers runs a test in virtual time, with real clients.
+func withWorkers(t *testing.T, test func(t *testing.T, start func(...simba.Option) *worker)) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, count := simbatest.New(t), 0
+		test(t, func(opts ...simba.Option) *worker {
+			count++
+			opts = append([]simba.Option{simba.WithLogger(slog.New(slog.DiscardHandler))}, opts...)
+			return &worker{Process: cluster.Start(fmt.Sprint("web-", count), opts...), t: t}
+		})
+	})
+}
+
+func (w *worker) share(name string, partitions int, opts ...simba.ShareOption) *simba.Group {
+	g, err := w.Share(name, partitions, func(ctx context.Context, p int, _ *simba.Term) error {
+		if w.fails != nil && w.fails(p) {
+			return errBroken
+		}
+		w.running.Add(1)
+		defer w.running.Add(-1)
+		<-ctx.Done()
+		return nil
+	}, opts...)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return g
+}
+
+// fewest returns the smallest number of partitions that ran at the workers during the time d.
+func fewest(d time.Duration, workers ...*worker) int64 {
+	least := int64(1 << 30)
+	for range d / time.Second {
+		time.Sleep(time.Second)
+		synctest.Wait()
+		sum := int64(0)
+		for _, w := range workers {
+			sum += w.running.Load()
+		}
+		least = min(least, sum)
+	}
+	return least
+}
+
+// wantShares checks the numbers of partitions a minute from now.
+func wantShares(t *testing.T, want string, workers ...*worker) {
+	t.Helper()
+	time.Sleep(time.Minute)
+	synctest.Wait()
+	var got []int64
+	for _, w := range workers {
+		got = append(got, w.running.Load())
+	}
+	if fmt.Sprint(got) != want {
+		t.Errorf("the workers run %v partitions, want %s", got, want)
+	}
+}
+
+func TestMemberReturnsAfterAResize(t *testing.T) {
+	withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+		old, a, b := start(), start(), start()
+		old.share("g", 8, simba.AwaitResize())
+		wantShares(t, "[8]", old)
+		first := a.share("g", 16, simba.AwaitResize())
+		old.Disconnect()
+		wantShares(t, "[0 16]", old, a)
+		old.Reconnect()
+		time.Sleep(lease)
+		second := b.share("g", 16)
+		time.Sleep(lease)
+		first.Leave(t.Context())
+		wantShares(t, "[0 16]", old, b)
+		second.Leave(t.Context())
+		wantShares(t, "[8]", old)
+	})
+}
+
+func TestLargeWeightsShareEvenly(t *testing.T) {
+	withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+		a, b := start(), start()
+		a.share("g", 64, simba.Weight(100))
+		wantShares(t, "[64]", a)
+		b.share("g", 64, simba.Weight(100))
+		wantShares(t, "[32 32]", a, b)
+	})
+}
+
+func TestPoisonedPartitionStopsNoOther(t *testing.T) {
+	withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+		small, large := start(), start()
+		small.fails = func(p int) bool { return p == 0 }
+		large.fails = small.fails
+		g := small.share("g", 64, simba.MaxPartitions(4))
+		time.Sleep(2 * time.Second)
+		large.share("g", 64)
+		time.Sleep(lease)
+		if n := fewest(5*time.Minute, small, large); n != 63 {
+			t.Errorf("only %d of 63 healthy partitions ran", n)
+		}
+		if err := g.Snapshot().LastErr; !errors.Is(err, errBroken) || !strings.Contains(err.Error(), "g:0") {
+			t.Errorf("the group shows the error %v", err)
+		}
+	})
+}
+
+func TestFailingMemberIsRelievedAndTriedAgain(t *testing.T) {
+	withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+		var repaired atomic.Bool
+		healthy, broken := start(), start()
+		broken.fails = func(int) bool { return !repaired.Load() }
+		healthy.share("g", 12)
+		broken.share("g", 12)
+		time.Sleep(lease + renew)
+		if n := fewest(3*time.Minute, healthy); n < 11 {
+			t.Errorf("only %d of 12 partitions ran, but a trial needs one", n)
+		}
+		repaired.Store(true)
+		time.Sleep(3 * time.Minute)
+		wantShares(t, "[6 6]", healthy, broken)
+	})
+}
+
+func TestCrashLoopLeavesHealthyMembersAlone(t *testing.T) {
+	for _, period := range []time.Duration{time.Second, 3 * time.Second, 20 * time.Second} {
+		withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+			a, b, c := start(), start(), start()
+			for _, w := range []*worker{a, b, c} {
+				w.share("g", 24)
+			}
+			wantShares(t, "[8 8 8]", a, b, c)
+			for range 12 {
+				c.Crash()
+				c = start()
+				c.share("g", 24)
+				if n := fewest(period, a, b); n < 16 {
+					t.Fatalf("with a crash every %v, the healthy members fell to %d of 24", period, n)
+				}
+			}
+			wantShares(t, "[8 8 8]", a, b, c)
+		})
+	}
+}
+
+func TestSmallGroupsSpreadOverAllProcesses(t *testing.T) {
+	withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+		workers := []*worker{start(), start(), start()}
+		for _, w := range workers {
+			for i := range 12 {
+				w.share(fmt.Sprint("g", i), 2)
+			}
+			time.Sleep(lease)
+		}
+		wantShares(t, "[8 8 8]", workers...)
+	})
+}
+
+func TestPlainLockThatBlocksAGroupIsNamed(t *testing.T) {
+	for _, name := range []string{"g:3", "g:member:7", "g:join", "g:0.v2"} {
+		withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+			other := start()
+			earlier := other.share("g", 8)
+			time.Sleep(lease)
+			earlier.Leave(t.Context())
+			if _, err := other.Lock(t.Context(), name); err != nil {
+				t.Fatal(err)
+			}
+			var log bytes.Buffer
+			w := start(simba.WithLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))))
+			g := w.share("g", 8)
+			time.Sleep(2 * time.Minute)
+			shown := fmt.Sprint(g.Snapshot().LastErr)
+			w.Close(t.Context())
+			for _, text := range []string{shown, log.String()} {
+				if strings.Count(text, "web-1") != 1 || !strings.Contains(text, name) {
+					t.Errorf("want the holder of %s once in %q", name, text)
+				}
+			}
+		})
+	}
+}
+
+func TestErrorOfAScheduledRunIsShown(t *testing.T) {
+	withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+		w := start()
+		w.fails = func(int) bool { return true }
+		g := w.share("g", 2, simba.OnSchedule(simba.Rate(time.Second)))
+		time.Sleep(lease)
+		if err := g.Snapshot().LastErr; !errors.Is(err, errBroken) {
+			t.Errorf("the group shows the error %v", err)
+		}
+	})
+}

@@ -1,0 +1,132 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/term"
+)
+
+// ElectFunc starts the election of a partition behind gate, and returns its actor. The member's
+// actor calls it, so it must not block.
+type ElectFunc func(partition int, gate *Gate) actor.Ref
+
+// host is the part of a member's actor that runs the elections of its partitions. No other actor
+// sends to it. It has no mailbox, so an election has [Seated] in its own before the member frees
+// its seat, and therefore before any term that it wins after that.
+type host struct {
+	member    actor.Ref
+	elect     ElectFunc
+	seat      string
+	elections map[int]actor.Ref
+}
+
+func (h *host) String() string { return "host of " + h.member.String() }
+
+// Tell implements [actor.Ref].
+func (h *host) Tell(msg actor.Message) {
+	switch m := msg.(type) {
+	case Start:
+		h.elections[m.Partition] = h.elect(m.Partition, &Gate{member: h.member, partition: m.Partition, seat: h.seat})
+	case Stop:
+		h.elections[m.Partition].Tell(actor.NewRequest(election.Stop{}, discard{}))
+		delete(h.elections, m.Partition)
+	case Seated:
+		h.seat = m.Session
+		for _, p := range slices.Sorted(maps.Keys(h.elections)) {
+			h.elections[p].Tell(m)
+		}
+	}
+}
+
+// Gate is the part of an election's actor that connects it to a group. It holds back the task until
+// the member has a seat in the session of the term (R46), and tells the member when the task fails
+// and when the election has ended. Use both of its methods once, to build that actor.
+type Gate struct {
+	member    actor.Ref
+	partition int
+	host      actor.Ref
+	election  actor.Behavior
+
+	seat      string              // the session in which the member has a seat, or empty
+	open      *term.Term          // the last term whose task has started; it may start again
+	cancelled *term.Term          // the last term whose task was cancelled
+	waiting   *election.StartTask // nil if no task waits
+	startedAt actor.Instant
+}
+
+// taskFailed tells a member that the task or a callback of a partition has failed.
+type taskFailed struct {
+	partition int
+	err       error
+	lasted    time.Duration
+}
+
+// Host returns the host for the election's configuration. It passes messages on to host.
+func (g *Gate) Host(host actor.Ref) actor.Ref {
+	g.host = host
+	return gateHost{g}
+}
+
+// Around returns the behaviour of the actor, given that of the election.
+func (g *Gate) Around(election actor.Behavior) actor.Behavior {
+	g.election = election
+	return actor.BehaviorFunc(g.receive)
+}
+
+// gateHost receives the election's requests to its host, during a step of the election.
+type gateHost struct{ *Gate }
+
+func (g gateHost) String() string { return g.host.String() }
+
+// Tell implements [actor.Ref].
+func (g gateHost) Tell(msg actor.Message) {
+	switch m := msg.(type) {
+	case election.StartTask:
+		g.waiting = &m
+		return
+	case election.CancelTask:
+		g.cancelled = m.Term
+	}
+	g.host.Tell(msg)
+}
+
+func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
+	ended := true // remains true after a panic
+	defer func() {
+		if ended {
+			ctx.Send(g.member, Stopped{Partition: g.partition})
+		}
+	}()
+	switch m := msg.(type) {
+	case Seated:
+		g.seat = m.Session
+	case election.TaskExited:
+		if m.Err != nil && !m.Late && m.Term != g.cancelled {
+			ctx.Send(g.member, taskFailed{g.partition, m.Err, ctx.Now().Sub(g.startedAt)})
+		}
+	case election.CallbackDone:
+		if m.Err != nil {
+			ctx.Send(g.member, taskFailed{g.partition, m.Err, 0})
+		}
+	}
+	g.election.Receive(ctx, msg)
+	g.admit(ctx)
+	_, ended = msg.(actor.Stopping)
+}
+
+// admit starts the task that waits, if it may start, or reports its end if it was cancelled.
+func (g *Gate) admit(ctx actor.Context) {
+	switch w := g.waiting; {
+	case w == nil:
+	case w.Term == g.cancelled:
+		g.waiting = nil
+		ctx.Send(w.ReplyTo, election.TaskExited{Term: w.Term, Late: !w.Term.Valid()})
+	case w.Term == g.open || w.Term.Session() == g.seat:
+		g.waiting, g.open, g.startedAt = nil, w.Term, ctx.Now()
+		g.host.Tell(*w)
+	}
+}

@@ -1,0 +1,8 @@
+package observe
+
+// GroupBlocked says that partitions of a group do not run because the lease Name has a holder that
+// does not act as a member, such as a plain lock. Err names the holder.
+type GroupBlocked struct {
+	Name string
+	Err  error
+}
