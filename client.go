@@ -51,7 +51,7 @@ type Client struct {
 	drained   chan struct{} // closed when the client is closing and no resource is left
 	closed    chan struct{} // closed when the client has closed
 
-	spreader func() actor.Ref // of all groups; the first call starts it
+	spreader actor.Ref // of all groups
 
 	mu        sync.Mutex
 	resources map[resource]struct{}
@@ -120,7 +120,7 @@ func (c *Client) start(store Store, o *options) {
 			Params: c.params, Label: c.label, Store: c.store, Clock: o.clock, Sink: c.events.sink(aboutClient), View: &c.view, Client: c,
 		})
 	})
-	c.spreader = sync.OnceValue(func() actor.Ref { return c.system.Spawn("spreader", group.NewSpreader()) })
+	c.spreader = c.system.SpawnOn(c.session, "spreader", group.NewSpreader())
 	c.running.Go(c.watchSleep)
 }
 

@@ -61,9 +61,7 @@ type program struct {
 func newProgram(env *testEnv, seed uint64) *program {
 	p := &program{testEnv: env, dice: dice{seed: seed, used: make(map[string]uint64)}, end: time.Now().Add(3 * time.Minute)}
 	p.calm, p.groups = p.roll("calm", 4) == 0, p.roll("groups", 4) == 0
-	if !p.groups { // a group reads the clock while it holds a mutex, and virtual time stands still while a goroutine waits for one
-		p.lag = []time.Duration{0, time.Millisecond, 50 * time.Millisecond}[p.roll("lag", 3)]
-	}
+	p.lag = []time.Duration{0, time.Millisecond, 50 * time.Millisecond}[p.roll("lag", 3)]
 	p.judge = newJudge(p)
 	return p
 }

@@ -99,7 +99,7 @@ func (c *Client) Share(name string, partitions int, fn PartitionFunc, opts ...Sh
 	g := &Group{client: c, name: name, partitions: partitions, fn: fn, run: cfg.run, done: make(chan struct{}), elections: make([]atomic.Pointer[Election], partitions)}
 	g.ref = c.system.Spawn("group "+name, onExit{g.ended, group.New(group.Config{
 		Name: name, Partitions: partitions, Weight: cfg.weight, Most: cfg.most, AwaitSize: cfg.awaitSize,
-		MoveFailing: cfg.run.afterFailure == StepDown, Elect: g.elect, Spreader: c.spreader(),
+		MoveFailing: cfg.run.afterFailure == StepDown, Elect: g.elect, Spreader: c.spreader,
 		Session: c.session, Store: c.store, Params: c.params, Sink: c.events.sink(observe.Record{Kind: observe.KindSeat, Group: name}), View: &g.view,
 	})})
 	if err := c.register(g); err != nil {

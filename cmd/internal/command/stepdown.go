@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/group"
 	"github.com/spf13/cobra"
 )
 
@@ -82,8 +83,8 @@ func (a *app) holderOf(ctx context.Context, name string) (h simba.Holder, isPart
 	if h = holders[0]; !h.Held {
 		return h, false, notHeld(ctx, c, name, "leads")
 	}
-	if group, kind, ok := cutGroup(name); ok && kind == "" {
-		g, err := groupOf(ctx, c, group)
+	if l, ok := group.ParseName(name); ok && l.Role == group.RolePartition {
+		g, err := groupOf(ctx, c, l.Group)
 		if err != nil {
 			return h, false, signalOr(ctx, toUnavailable(err))
 		}
