@@ -17,7 +17,7 @@ func TestMeasurements(t *testing.T) {
 	tests := map[string]map[string][]string{
 		"memory": {"alone": simba, "names": simba, "contend": simba, "queue8": simba, "unlock": simba, "held100": simba, "million": simba, "killed": nil, "clients100": nil},
 		"redis": {
-			"alone": all, "names": all, "contend": locks, "queue8": locks, "unlock": locks, "killed": locks, "cutoff": locks,
+			"alone": all, "hot20": locks, "names": all, "contend": locks, "queue8": locks, "unlock": locks, "killed": locks, "cutoff": locks,
 			"held100": locks, "clients100": locks, "million": simba,
 		},
 	}
@@ -44,5 +44,17 @@ func TestMeasurements(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestTargetNeedsSpeedAndWait(t *testing.T) {
+	simba := figures{}
+	simba.setP99(append(slices.Repeat([]time.Duration{time.Millisecond}, 98), time.Hour, 5*time.Millisecond))
+	for peer, want := range map[[2]float64]bool{{1.5, 6}: true, {1.4, 6}: false, {2, 5}: false} {
+		v := target{Want: 1.5, LowerP99: true}.judge(simba, figures{ratio: peer[0], p99Wait: peer[1]})
+		var row strings.Builder
+		if v.print(&row); v.Reached != want || strings.Contains(row.String(), "missed") == want {
+			t.Errorf("ratio and p99 %v: %s", peer, &row)
+		}
 	}
 }

@@ -17,12 +17,12 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-func startEtcd(rtt time.Duration) (*store, error) {
+func startEtcd(c config) (*store, error) {
 	program, err := servers.Build("../backend/etcd/testserver", "testserver")
 	if err != nil {
 		return nil, err
 	}
-	server, err := atDistance(rtt)(servers.Etcd(program, "unsafe-no-fsync: true"))
+	server, err := atDistance(c.rtt)(servers.Etcd(program, "unsafe-no-fsync: "+c.disk("false", "true")))
 	if err != nil {
 		return nil, err
 	}

@@ -25,9 +25,9 @@ func init() { stores["kubernetes"] = startKubernetes }
 
 const namespace = "bench"
 
-func startKubernetes(rtt time.Duration) (*store, error) {
+func startKubernetes(c config) (*store, error) {
 	klog.SetSlogLogger(slog.New(slog.DiscardHandler))
-	server, err := atDistance(rtt)(servers.KubeAPIServer())
+	server, err := atDistance(c.rtt)(servers.KubeAPIServer())
 	if err != nil {
 		return nil, err
 	}

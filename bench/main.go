@@ -13,6 +13,7 @@ import (
 	"maps"
 	"os"
 	"os/signal"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"syscall"
@@ -30,27 +31,64 @@ type config struct {
 	lease   time.Duration // of owners that fail
 	million int           // how many names are locked once
 	rtt     time.Duration // the time that a request and its answer travel
+	fsync   bool          // the servers wait for the disk
+	peers   []string      // the libraries that are measured besides Simba; nil for all
 	chart   string        // the path of the chart; empty for none
+}
+
+// disk returns the server setting that fits c.fsync.
+func (c config) disk(waits, doesNotWait string) string {
+	if c.fsync {
+		return waits
+	}
+	return doesNotWait
 }
 
 func main() {
 	c := config{limit: 30 * time.Second, observe: 20 * time.Second, lease: 6 * time.Second}
 	storeNames := flag.String("store", "memory,sqlite,redis,postgres,mysql,zookeeper,etcd", "the stores")
-	runNames := flag.String("run", "alone,names,contend,queue8,queue100,queue1000,unlock,killed,cutoff,held100,held10000,clients100,clients1000,clients10000", "the measurements; million is another one, and takes long")
+	runNames := flag.String("run", "alone,names,names256,hot1,hot20,contend,queue8,queue100,queue1000,unlock,killed,cutoff,held100,held10000,clients100,clients1000,clients10000", "the measurements; million is another one, and takes long")
 	asJSON := flag.Bool("json", false, "print JSON instead of tables")
 	flag.StringVar(&c.chart, "chart", "", "also draw a chart, and write it to this SVG file")
 	flag.DurationVar(&c.turn, "time", 500*time.Millisecond, "how long a library is measured before it is the turn of the next one")
 	flag.IntVar(&c.rounds, "rounds", 7, "how many turns each library has; the results are medians")
 	flag.IntVar(&c.million, "names", 1_000_000, "how many names the measurement million locks")
 	flag.DurationVar(&c.rtt, "rtt", 0, "put the servers at a distance: how long a request and its answer travel, at least")
+	flag.BoolVar(&c.fsync, "fsync", false, "let the servers wait for the disk")
+	flag.Func("peers", "measure only these `libraries` besides Simba", func(s string) error { c.peers = strings.Split(s, ","); return nil })
+	onlyTargets := flag.Bool("targets", false, "print the throughput of Simba relative to its targets, as medians of three")
+	profile := flag.String("cpuprofile", "", "write a CPU profile of the clients to this `file`")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, c, strings.Split(*storeNames, ","), strings.Split(*runNames, ","), *asJSON); err != nil {
+	err := withProfile(*profile, func() error {
+		if *onlyTargets {
+			c.rounds, c.turn = 3, 2*c.turn
+			return runTargets(ctx, os.Stdout, c, strings.Split(*storeNames, ","), *asJSON)
+		}
+		return run(ctx, c, strings.Split(*storeNames, ","), strings.Split(*runNames, ","), *asJSON)
+	})
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
+}
+
+// withProfile calls f, and profiles it unless path is empty.
+func withProfile(path string, f func() error) error {
+	if path == "" {
+		return f()
+	}
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	if err = pprof.StartCPUProfile(file); err == nil {
+		err = f()
+		pprof.StopCPUProfile()
+	}
+	return errors.Join(err, file.Close())
 }
 
 func run(ctx context.Context, c config, storeNames, runNames []string, asJSON bool) error {
@@ -93,7 +131,7 @@ func checkNames[T any](chosen []string, known map[string]T) error {
 // measureStore starts a store and measures all libraries on it. If a measurement fails, the others go on.
 func measureStore(ctx context.Context, c config, storeName string, runNames []string) (results []result, err error) {
 	fmt.Fprintln(os.Stderr, storeName)
-	s, err := stores[storeName](c.rtt)
+	s, err := stores[storeName](c)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", storeName, err)
 	}
@@ -133,7 +171,9 @@ func interleave(ctx context.Context, c config, s *store, m measurement) (medians
 	if m.rounds > 0 {
 		rounds = min(rounds, m.rounds)
 	}
-	libraries := m.of(s)
+	libraries := slices.DeleteFunc(m.of(s), func(l library) bool {
+		return c.peers != nil && l.name != s.libraries[0].name && !slices.Contains(c.peers, l.name)
+	})
 	turns := make([][]figures, len(libraries))
 	for range rounds {
 		round := make([]figures, len(libraries))

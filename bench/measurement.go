@@ -13,8 +13,11 @@ import (
 )
 
 var measurements = map[string]measurement{
-	"alone":        {run: ownNames(1), clients: 1},
-	"names":        {run: ownNames(goroutines), clients: 1},
+	"alone":        {run: busy(1, 1, 1), clients: 1},
+	"names":        {run: busy(1, goroutines, goroutines), clients: 1},
+	"names256":     {run: busy(1, manyGoroutines, manyGoroutines), clients: 1},
+	"hot1":         {run: busy(4, 16, 1), waits: true, clients: 4},
+	"hot20":        {run: busy(4, 64, 20), waits: true, clients: 4},
 	"contend":      {run: contend, waits: true, clients: contenders},
 	"queue8":       {run: queue(8), waits: true, clients: 9},
 	"queue100":     {run: queue(100), waits: true, clients: 101, rounds: 3},
@@ -56,7 +59,7 @@ func (m measurement) of(s *store) []library {
 }
 
 // goroutines is how many goroutines lock names of their own.
-const goroutines = 32
+const goroutines, manyGoroutines = 32, 256
 
 // patience is how long a worker may wait for a name that the others have stopped to lock.
 const patience = 5 * time.Second

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"time"
 
 	"github.com/simba-go/simba/backend/memory"
 )
@@ -12,7 +11,7 @@ type memoryStore struct{ *memory.Store }
 
 func (memoryStore) Close() error { return nil }
 
-func startMemory(time.Duration) (*store, error) {
+func startMemory(config) (*store, error) {
 	shared := memoryStore{memory.New()}
 	return &store{
 		prepare:    func(context.Context) error { return nil },

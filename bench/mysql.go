@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"time"
 
 	driver "github.com/go-sql-driver/mysql"
 
@@ -12,11 +11,11 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-func startMySQL(rtt time.Duration) (*store, error) {
+func startMySQL(c config) (*store, error) {
 	if err := driver.SetLogger(&driver.NopLogger{}); err != nil { // it logs each connection that breaks
 		return nil, err
 	}
-	server, err := atDistance(rtt)(servers.MariaDB("--max-connections=1000"))
+	server, err := atDistance(c.rtt)(servers.MariaDB("--max-connections=1000", "--innodb-flush-log-at-trx-commit="+c.disk("1", "0")))
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	_ "github.com/jackc/pgx/v5/stdlib"
@@ -13,8 +12,8 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-func startPostgres(rtt time.Duration) (*store, error) {
-	server, err := atDistance(rtt)(servers.Postgres("-c", "max_connections=1000", "-c", "shared_preload_libraries=pg_stat_statements"))
+func startPostgres(c config) (*store, error) {
+	server, err := atDistance(c.rtt)(servers.Postgres("-c", c.disk("fsync=on", "fsync=off"), "-c", "max_connections=1000", "-c", "shared_preload_libraries=pg_stat_statements"))
 	if err != nil {
 		return nil, err
 	}

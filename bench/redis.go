@@ -21,8 +21,8 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-func startRedis(rtt time.Duration) (*store, error) {
-	server, err := atDistance(rtt)(servers.Redis())
+func startRedis(c config) (*store, error) {
+	server, err := atDistance(c.rtt)(servers.Redis("--appendonly", c.disk("yes", "no"), "--appendfsync", "always"))
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func withRedislock(c *goredis.Client, o options) lockFunc {
 		ctx, cancel := context.WithTimeout(ctx, time.Hour) // without a deadline, it gives up after the time to live
 		defer cancel()
 		l, err := locker.Obtain(ctx, "redislock:"+name, o.lease, &redislock.Options{
-			RetryStrategy: redislock.LinearBackoff(100 * time.Millisecond), // as in its examples
+			RetryStrategy: redislock.LinearBackoff(o.poll),
 		})
 		if err != nil {
 			return nil, err

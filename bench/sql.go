@@ -9,7 +9,7 @@ import (
 // createRows creates a row for each goroutine of the measurement names.
 func createRows(ctx context.Context, db *sql.DB) error {
 	_, err := db.ExecContext(ctx, "CREATE TABLE bench (name VARCHAR(128) PRIMARY KEY, holder INT NOT NULL)")
-	for i := range goroutines {
+	for i := range manyGoroutines {
 		if err != nil {
 			break
 		}
@@ -57,7 +57,7 @@ func onSQL(name string, waits bool, open func(url string) (*sql.DB, error), with
 		if err != nil {
 			return client{}, err
 		}
-		db.SetMaxIdleConns(goroutines)
+		db.SetMaxIdleConns(manyGoroutines)
 		return client{with(db), db.Close}, nil
 	}}
 }

@@ -6,12 +6,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/simba-go/simba/backend/sqlite"
 )
 
-func startSQLite(time.Duration) (*store, error) {
+func startSQLite(config) (*store, error) {
 	dir, err := os.MkdirTemp("", "simba-bench-")
 	if err != nil {
 		return nil, err

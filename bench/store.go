@@ -14,8 +14,8 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-// stores start the stores. rtt is how long a request and its answer travel; the embedded stores ignore it.
-var stores = map[string]func(rtt time.Duration) (*store, error){
+// stores start the stores. The embedded ones ignore rtt and fsync.
+var stores = map[string]func(config) (*store, error){
 	"memory":    startMemory,
 	"sqlite":    startSQLite,
 	"redis":     startRedis,
@@ -71,7 +71,8 @@ type library struct {
 type options struct {
 	addr, url string // of the server, or of a proxy in front of it
 	lease     time.Duration
-	sessions  int // how many sessions share the connections of the client, and lock names in turn
+	poll      time.Duration // between two attempts of redislock
+	sessions  int           // how many sessions share the connections of the client, and lock names in turn
 	// renewed is called after each renewal of Simba, with the time since the one before. If it is not nil, the locks of libraries that
 	// leave renewals to the program are renewed as well.
 	renewed func(interval time.Duration)
@@ -79,7 +80,7 @@ type options struct {
 
 // options returns the options of a client that is alone in its process.
 func (s *store) options() options {
-	o := options{lease: simba.DefaultLease, sessions: 1}
+	o := options{lease: simba.DefaultLease, sessions: 1, poll: 100 * time.Millisecond} // as in the examples of redislock
 	if s.server != nil {
 		o.addr, o.url = s.server.Addr, s.server.URL
 	}

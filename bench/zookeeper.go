@@ -7,7 +7,6 @@ import (
 	"log"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -15,8 +14,8 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-func startZooKeeper(rtt time.Duration) (*store, error) {
-	server, err := atDistance(rtt)(servers.ZooKeeper("tickTime=2000")) // the default, which allows sessions of 15 s
+func startZooKeeper(c config) (*store, error) {
+	server, err := atDistance(c.rtt)(servers.ZooKeeper("tickTime=2000", "forceSync="+c.disk("yes", "no"))) // the default, which allows sessions of 15 s
 	if err != nil {
 		return nil, err
 	}
