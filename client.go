@@ -40,6 +40,7 @@ type Client struct {
 	store           actor.Ref
 	storeKeepsNotes func() bool // false if the store answers that it keeps no notes
 	storeName       string
+	tokensAreTimes  bool
 	view            atomic.Pointer[session.Snapshot]
 	callers         *task.CallerTracker
 	running         sync.WaitGroup // goroutines that run the user's code, and watchSleep
@@ -112,7 +113,7 @@ func (c *Client) start(store Store, o *options) {
 	defer c.mu.Unlock()
 	c.system = actor.NewSystem(actor.WithClock(o.clock), actor.WithErrors(c.engineError), actor.WithUrgent(session.Urgent))
 	c.storeKeepsNotes = func() bool { return c.probeNotes(store) }
-	c.storeName = packageName(store)
+	c.storeName, c.tokensAreTimes = packageName(store), backend.TokensAreTimes(store)
 	c.session = c.system.SpawnWith(sessionActor, func(self actor.Ref) actor.Behavior {
 		// The session sends most messages to the store, and the store's actor never blocks.
 		c.store = c.system.SpawnOn(self, storeActor, store.Behavior())

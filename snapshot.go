@@ -62,12 +62,15 @@ type Snapshot struct {
 	Groups    []GroupSnapshot    // groups that the client has not left, sorted by name
 	Locks     []LockSnapshot     // locks that the client holds, sorted by name
 	Dropped   uint64             // number of events that the logger and the functions for events were too slow for
+
+	// TokensAreTimes says that a token of this store is the time of its grant; see backend.TokenClock.
+	TokensAreTimes bool
 }
 
 // Snapshot returns the client's state. It never waits. The session and each election are read one
 // after the other, so they may be of slightly different moments.
 func (c *Client) Snapshot() Snapshot {
-	s := Snapshot{Label: c.label, Lease: c.params.Lease}
+	s := Snapshot{Label: c.label, Lease: c.params.Lease, TokensAreTimes: c.tokensAreTimes}
 	if v := c.view.Load(); v != nil {
 		s.Session, s.State, s.Interval, s.Leases, s.LastErr = v.Session, SessionState(v.State), v.RenewInterval, v.Leases, v.LastErr
 		if v.Deadline != nil {

@@ -1,5 +1,7 @@
 package backend
 
+import "time"
+
 // MaxToken is the greatest fencing token, and the greatest version of a note.
 const MaxToken = 1<<53 - 1
 
@@ -8,4 +10,19 @@ type TokenClock interface {
 	// TokensAreTimes reports whether a token is the time at which the lease was granted, in
 	// microseconds since 1970, by the clock of the store.
 	TokensAreTimes() bool
+}
+
+// TokensAreTimes reports whether a store or a driver is a [TokenClock] whose tokens are times.
+func TokensAreTimes(store any) bool {
+	clock, ok := store.(TokenClock)
+	return ok && clock.TokensAreTimes()
+}
+
+// GrantedAt returns the time in a token of a store whose tokens are times. It returns the zero time if
+// that is well after now: a store whose clock was set back continues above its last token.
+func GrantedAt(token uint64, now time.Time) time.Time {
+	if at := time.UnixMicro(int64(token)); at.Sub(now) <= time.Minute {
+		return at
+	}
+	return time.Time{}
 }

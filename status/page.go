@@ -160,7 +160,7 @@ func (v *view) Until(t time.Time) string { return duration(t.Sub(v.Time)) }
 func (v *view) Dropped() int { return int(v.Client.Dropped) }
 
 // Granted returns when a term with this token began, or nil if that is not known.
-func (v *view) Granted(token uint64) *time.Time { return granted(v.Client.Store, token) }
+func (v *view) Granted(token uint64) *time.Time { return granted(v.Client, token) }
 
 // Names returns the number of elections and schedules.
 func (v *view) Names() int { return v.Total.Elections + v.Total.Schedules }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/group"
 )
 
@@ -205,7 +206,7 @@ func (p *page) leader(s simba.Snapshot, a answer, name string, token uint64, sta
 	holder, known := a.known[name]
 	switch {
 	case leads:
-		l.State, l.Process, l.Session, l.Token, l.Since = here, s.Label, s.Session, token, granted(s.Store, token)
+		l.State, l.Process, l.Session, l.Token, l.Since = here, s.Label, s.Session, token, granted(s, token)
 		if status == simba.StatusSteppingDown {
 			l.State = handingOver
 		}
@@ -216,7 +217,7 @@ func (p *page) leader(s simba.Snapshot, a answer, name string, token uint64, sta
 	case holder.Held && holder.Session != s.Session:
 		l.Process, l.Session, l.Token = printable(holder.Label), holder.Session, holder.Token
 		if a.err == nil || time.Since(a.at) < holder.Remaining {
-			l.State, l.Since = elsewhere, granted(s.Store, holder.Token)
+			l.State, l.Since = elsewhere, granted(s, holder.Token)
 		}
 	case a.err == nil:
 		l.State = vacant
@@ -224,14 +225,12 @@ func (p *page) leader(s simba.Snapshot, a answer, name string, token uint64, sta
 	return l
 }
 
-// granted returns when a term with this token was granted, or nil if the token does not say it. A new token is the time in
-// microseconds, but etcd and ZooKeeper count changes instead, and a store whose clock was set back continues above its last token.
-func granted(store string, token uint64) *time.Time {
-	at := time.UnixMicro(int64(token))
-	if store == "etcd" || store == "zookeeper" || time.Until(at) > time.Minute {
-		return nil
+// granted returns when a term with this token was granted, or nil if the token does not say it.
+func granted(s simba.Snapshot, token uint64) *time.Time {
+	if at := backend.GrantedAt(token, time.Now()); s.TokensAreTimes && !at.IsZero() {
+		return &at
 	}
-	return &at
+	return nil
 }
 
 // owners returns who owns the partitions of a group.

@@ -210,3 +210,9 @@ func (s *Store) updateExpiry(now actor.Instant, names []string) {
 		}
 	}
 }
+
+// TokensAreTimes implements [backend.TokenClock].
+func (s *Store) TokensAreTimes() bool { return s.model.config.Wall != nil }
+
+// Close does nothing. It lets a program treat this store like the others.
+func (s *Store) Close() error { return nil }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -12,7 +13,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
-
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -39,6 +39,7 @@ func TestNATS(t *testing.T) {
 		t.Fatal("the server does not accept connections")
 	}
 	checkCommands(t, s.ClientURL())
+	checkFree(t, s.ClientURL())
 }
 
 // TestEtcd: the commands work on an etcd server.
@@ -75,6 +76,8 @@ func checkCommands(t *testing.T, url string) {
 	for _, c := range []struct{ args, want string }{
 		{"migrate", "simba: the store is ready"},
 		{"lock job --timeout 0 -- " + exe + " status", "job "},
+		{"migrate --dry-run --json", `"steps":[]`},
+		{"doctor", "the store is up to date"},
 		{"status", "No lease is held."},
 	} {
 		cmd := exec.Command(exe, strings.Fields(c.args)...)
@@ -125,5 +128,32 @@ func TestMetrics(t *testing.T) {
 	io.Copy(io.Discard, stderr)
 	if err := cmd.Wait(); err != nil {
 		t.Error(err)
+	}
+}
+
+// checkFree lets simba doctor notice a holder with a shorter lease, and simba free take its lease away.
+func checkFree(t *testing.T, url string) {
+	command := func(args string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], strings.Fields(args)...)
+		cmd.Env = append(os.Environ(), asCommand+"=1", "SIMBA_STORE="+url)
+		return cmd
+	}
+	holder := command("lock job --lease 5s -- sh -c")
+	holder.Args = append(holder.Args, "echo held; exec sleep 600")
+	stdout, err := holder.StdoutPipe()
+	if err := errors.Join(err, holder.Start()); err != nil {
+		t.Fatal(err)
+	}
+	bufio.NewScanner(stdout).Scan()
+	for _, c := range []struct{ args, want string }{
+		{"doctor --json", "set max_lease=15s"},
+		{"free job --yes --store " + url + "?max_lease=5s", `has lost "job"`},
+	} {
+		if out, err := command(c.args).CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
+			t.Fatalf("simba %s: %v, and it prints %s, want %q", c.args, err, out, c.want)
+		}
+	}
+	if err := holder.Wait(); holder.ProcessState.ExitCode() != 76 {
+		t.Errorf("the holder ended with %v, want the exit code 76", err)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/redact"
 )
 
@@ -21,80 +23,110 @@ type connection struct {
 	*simba.Client
 	scheme     Scheme
 	store      simba.Store
+	location   stores.Location
 	closeStore func() error
+}
+
+// Scheme describes the kind of an open store.
+type Scheme struct {
+	name           string // the part of the URL before the colon
+	private        bool   // no other process can see the store
+	tokensAreTimes bool   // see backend.TokenClock
 }
 
 // errPrivate is the error of commands that need a store that other processes can see.
 var errPrivate = usagef("the store memory: exists in this process only; use sqlite:PATH")
 
-// connectShared is like connect, but refuses a store that other processes cannot see.
-func (a *app) connectShared(ctx context.Context) (*connection, error) {
-	s, url, err := a.selectedStore()
-	if err != nil {
-		return nil, err
-	}
-	if s.private {
-		return nil, errPrivate
-	}
-	return a.open(ctx, s, url)
-}
+// access says what a command does with its store.
+type access int
 
-// connectExisting is like connectShared, but does not create a store. It is for commands that only read.
-func (a *app) connectExisting(ctx context.Context) (*connection, error) {
-	s, url, err := a.selectedStore()
-	if err != nil {
-		return nil, err
-	}
-	if s.private {
-		return nil, errPrivate
-	}
-	if s.openExisting != nil {
-		s.open = s.openExisting
-	}
-	return a.open(ctx, s, url)
-}
+const (
+	mayCreate access = iota
+	readOnly         // the store must exist, and the client has no session at the store
+)
 
 // connect opens the store that the user has chosen, and a client of it.
 func (a *app) connect(ctx context.Context) (*connection, error) {
-	s, url, err := a.selectedStore()
+	l, err := a.selectedStore()
 	if err != nil {
 		return nil, err
 	}
-	return a.open(ctx, s, url)
+	return a.open(ctx, l, mayCreate)
+}
+
+// connectShared is like connect, but refuses a store that other processes cannot see.
+func (a *app) connectShared(ctx context.Context) (*connection, error) {
+	return a.openShared(ctx, mayCreate)
+}
+
+// connectReadOnly is like connectShared, but does not create a store, and the client can only
+// look up and observe holders.
+func (a *app) connectReadOnly(ctx context.Context) (*connection, error) {
+	return a.openShared(ctx, readOnly)
+}
+
+func (a *app) openShared(ctx context.Context, how access) (*connection, error) {
+	l, err := a.selectedStore()
+	if err != nil {
+		return nil, err
+	}
+	if l.Private() {
+		return nil, errPrivate
+	}
+	return a.open(ctx, l, how)
 }
 
 // selectedStore returns the store that the user has chosen. It checks the other flags first, because opening a store may
 // create a file or take time.
-func (a *app) selectedStore() (s Scheme, url string, err error) {
+func (a *app) selectedStore() (stores.Location, error) {
 	if err := simba.CheckOptions(a.global.options()...); err != nil {
-		return Scheme{}, "", err
+		return stores.Location{}, err
 	}
-	if url, err = a.global.storeURL(); err != nil {
-		return Scheme{}, "", err
+	url, err := a.global.storeURL()
+	if err != nil {
+		return stores.Location{}, toUnavailable(err)
 	}
-	s, err = schemeOf(url)
-	return s, url, err
+	l, err := stores.Parse(url)
+	if err != nil {
+		return l, &exitError{exitUsage, err}
+	}
+	return l, nil
 }
 
-func (a *app) open(ctx context.Context, s Scheme, url string) (*connection, error) {
+func (a *app) open(ctx context.Context, l stores.Location, how access) (*connection, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
 	defer cancel()
-	store, closeStore, err := s.open(ctx, url)
-	if err != nil {
-		return nil, signalOr(ctx, toUnavailable(redact.Error(err, url)))
+	if limit := l.LimitLease(a.global.lease); how != readOnly && limit < a.global.lease {
+		return nil, usagef("--lease %v is longer than max_lease=%v in the URL of the store; shorten --lease, or raise max_lease for all clients", a.global.lease, limit)
 	}
-	client, err := simba.Open(ctx, store, a.global.options()...)
-	if err != nil {
-		return nil, signalOr(ctx, redact.Error(errors.Join(err, closeStore()), url))
+	open := l.OpenExisting
+	if how == mayCreate {
+		open = l.Open
 	}
-	return &connection{Client: client, scheme: s, store: store, closeStore: closeStore}, nil
+	store, err := open(ctx)
+	if err != nil {
+		return nil, signalOr(ctx, toUnavailable(err))
+	}
+	var served backend.Store = store
+	if how == readOnly {
+		served = stores.ReadOnly(store)
+	}
+	client, err := simba.Open(ctx, served, a.global.options()...)
+	if err != nil {
+		return nil, signalOr(ctx, redact.Error(errors.Join(err, store.Close()), l.URL))
+	}
+	s := Scheme{name: l.Kind, private: l.Private(), tokensAreTimes: backend.TokensAreTimes(store)}
+	return &connection{Client: client, scheme: s, store: store, location: l, closeStore: store.Close}, nil
 }
 
-// toUnavailable gives an error of a store the exit code 69, unless it has one already.
+// toUnavailable gives an error of a store the exit code 69, or 64 for an invalid URL, unless it has one already.
 func toUnavailable(err error) error {
 	var exit *exitError
 	if errors.As(err, &exit) {
 		return err
+	}
+	if errors.Is(err, backend.ErrURL) {
+		return &exitError{exitUsage, err}
 	}
 	return &exitError{exitUnavailable, err}
 }

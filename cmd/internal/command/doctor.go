@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/doctor"
+	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/spf13/cobra"
 )
@@ -44,7 +45,7 @@ func (a *app) doctorCommand() *cobra.Command {
 }
 
 func (a *app) doctor(ctx context.Context, asJSON bool) error {
-	s, url, err := a.selectedStore()
+	l, err := a.selectedStore()
 	if err != nil {
 		return err
 	}
@@ -53,15 +54,14 @@ func (a *app) doctor(ctx context.Context, asJSON bool) error {
 	if !asJSON {
 		r.Output = os.Stdout
 	}
-	if err := a.examineStore(ctx, s, url, r); err != nil {
+	if err := a.examineStore(ctx, l, r); err != nil {
 		if ctx.Err() != nil {
 			return signalOr(ctx, err)
 		}
-		var exit *exitError
-		if errors.As(err, &exit) && exit.code == exitUsage {
-			return err
+		if errors.Is(err, backend.ErrURL) {
+			return &exitError{exitUsage, err}
 		}
-		r.Add(backend.Finding{Check: "store", Status: backend.Problem, Text: oneLine(redact.Error(err, url))})
+		r.Add(backend.Finding{Check: "store", Status: backend.Problem, Text: oneLine(redact.Error(err, l.URL))})
 	}
 	if asJSON {
 		if err := r.WriteJSON(os.Stdout); err != nil {
@@ -75,26 +75,24 @@ func (a *app) doctor(ctx context.Context, asJSON bool) error {
 }
 
 // examineStore opens the store and adds the result of each check to the report. An error means that the other checks cannot be made.
-func (a *app) examineStore(ctx context.Context, s Scheme, url string, r *doctor.Report) (err error) {
-	open := s.open
-	if s.openExisting != nil {
-		open = s.openExisting
-	}
+func (a *app) examineStore(ctx context.Context, l stores.Location, r *doctor.Report) (err error) {
 	openCtx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
 	defer cancel()
 	begun := time.Now()
-	store, closeStore, err := open(openCtx, url)
+	store, err := l.OpenExisting(openCtx)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, closeStore()) }()
+	defer func() { err = errors.Join(err, store.Close()) }()
 	r.OK("connection", "opened in %s", short(time.Since(begun)))
 	driver, ok := store.(backend.Driver)
 	if !ok {
 		return fmt.Errorf("the store %T cannot be checked", store)
 	}
-	if s.private {
+	if l.Private() {
 		r.Add(backend.Finding{Check: "store", Status: backend.Warning, Text: "memory: exists in this process only", Advice: "use sqlite:PATH"})
 	}
-	return doctor.Examine(ctx, driver, a.global.params(), r)
+	err = doctor.Examine(ctx, driver, a.global.params(), r)
+	doctor.CheckMigration(ctx, l.Migrate, r)
+	return err
 }

@@ -9,9 +9,13 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/session"
 	"github.com/spf13/pflag"
 )
+
+const storeVar = stores.Variable
 
 // globalFlags are the flags of every command.
 type globalFlags struct {
@@ -30,13 +34,29 @@ func (g *globalFlags) register(flags *pflag.FlagSet) {
 	g.flags = flags
 	flags.SortFlags = false
 	flags.StringVar(&g.store, "store", "",
-		"`URL` of the store: "+knownSchemes()+"\n(default $"+storeVar+", or if that is unset, a SQLite file in your state folder)")
+		"`URL` of the store: "+strings.Join(registry.Usages(), ", ")+"\n(default $"+storeVar+", or if that is unset, a SQLite file in your state folder)")
+	registerFormerFlags(flags)
 	flags.Var((*leaseDuration)(&g.lease), "lease", "how long a lease lasts after a crash of this process, at least "+minLease.String())
 	flags.Var((*duration)(&g.renew), "renew-interval", "time between renewals (default a third of the lease)")
 	flags.Var((*fraction)(&g.drift), "drift", "largest difference between the rates of two clocks")
 	flags.Var((*duration)(&g.margin), "margin", "safety margin, subtracted from the lease in addition to the drift")
 	flags.StringVar(&g.id, "id", "", "`LABEL` that simba status shows for this process (default host:pid)")
 	flags.Var((*level)(&g.logLevel), "log-level", "least severe messages to log: debug, info, warn or error")
+}
+
+// storeURL returns the URL from --store, from the environment, or of the default file.
+func (g *globalFlags) storeURL() (string, error) {
+	if url, ok, err := g.formerStoreURL(); ok {
+		return url, err
+	}
+	if g.flags.Changed("store") {
+		return g.store, nil
+	}
+	if url := os.Getenv(storeVar); url != "" {
+		return url, nil
+	}
+	path, err := stores.DefaultPath()
+	return "sqlite:" + path, err
 }
 
 // options returns the flags that the user has set. The library has defaults for the others, some of which

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/spf13/cobra"
 )
@@ -65,7 +66,7 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 	if !f.yes && !tty.IsTerminal(os.Stdin) {
 		return usagef("simba free asks for a confirmation, but the input is not a terminal; add --yes")
 	}
-	c, err := a.connectExisting(ctx)
+	c, err := a.connectReadOnly(ctx)
 	if err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 			return err
 		}
 	}
-	if err := a.takeAway(ctx, store, h, f.now); err != nil {
+	if err := a.takeAway(ctx, c.location, store, h, f.now); err != nil {
 		return err
 	}
 	return reportFreed(ctx, c, h)
@@ -149,8 +150,8 @@ func confirm(ctx context.Context, question string) (bool, error) {
 // takeAway takes the lease away from h, and frees it once h does not rely on it any more, or at once if now is true.
 //
 // A session of its own keeps the lease in between. If this process ends early, that session expires, and its lease is at least as
-// long as that of h: clients renew within half of their lease.
-func (a *app) takeAway(ctx context.Context, store takingStore, h simba.Holder, now bool) error {
+// long as that of h: clients renew within half of their lease, and none exceeds max_lease.
+func (a *app) takeAway(ctx context.Context, l stores.Location, store takingStore, h simba.Holder, now bool) error {
 	fail := func(err error) error { return signalOr(ctx, toUnavailable(err)) }
 	call := func(f func(ctx context.Context) error) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
@@ -165,7 +166,7 @@ func (a *app) takeAway(ctx context.Context, store takingStore, h simba.Holder, n
 			return err
 		}
 		h.Remaining = max(h.Remaining, current[0].Remaining)
-		grant, err = store.Open(ctx, max(2*h.Remaining, a.global.lease)+time.Second, freeLabel)
+		grant, err = store.Open(ctx, l.LimitLease(max(2*h.Remaining, a.global.lease)+time.Second), freeLabel)
 		return err
 	})
 	if err != nil {

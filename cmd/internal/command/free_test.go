@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -163,7 +163,7 @@ func TestFreeAfterALongQuestion(t *testing.T) {
 	seen := simba.Holder(holders[0])
 	seen.Remaining = time.Second // when the question was asked
 	a := &app{global: globalFlags{lease: time.Second}}
-	if err := a.takeAway(ctx, store, seen, true); err != nil {
+	if err := a.takeAway(ctx, stores.Location{}, store, seen, true); err != nil {
 		t.Fatal(err)
 	}
 	if store.lease < time.Minute {

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 )
 
 // holderJSON is the JSON form of a holder. If the lease is free, only the name is set.
@@ -26,12 +27,10 @@ type holderJSON struct {
 // grantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
 // store's tokens do not say.
 func (s Scheme) grantedAt(h simba.Holder) time.Time {
-	t := time.UnixMicro(int64(h.Token))
-	// A store whose clock was set back continues above its last token, which is then in the future.
-	if !h.Held || !s.tokensAreTimes || time.Until(t) > time.Minute {
+	if !h.Held || !s.tokensAreTimes {
 		return time.Time{}
 	}
-	return t
+	return backend.GrantedAt(h.Token, time.Now())
 }
 
 func (s Scheme) toJSON(h simba.Holder) holderJSON {

@@ -12,11 +12,10 @@ import (
 // MetricsHandler returns a handler that serves the metrics of a client.
 type MetricsHandler func(*simba.Client) (http.Handler, error)
 
-// Main runs the command with the arguments of this process, and exits. The command supports the stores of more, besides its own.
+// Main runs the command with the arguments of this process, and exits. The command supports all stores that the program imports.
 // If metrics is not nil, --http serves them as well.
-func Main(metrics MetricsHandler, more ...Scheme) {
+func Main(metrics MetricsHandler) {
 	child.RunGuard()
-	schemes = append(schemes, more...)
 	app := &app{args: os.Args[1:], signals: handleSignals(), metrics: metrics}
 	os.Exit(report(os.Stderr, app.root().ExecuteContext(app.signals.stopRequested)))
 }

@@ -2,80 +2,121 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
-	"strings"
+	"time"
 
-	"github.com/simba-go/simba/internal/redact"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/spf13/cobra"
 )
 
-const migrateHelp = `Prepare a store for simba. If the store is ready, this changes nothing. It is
-safe to run several simba migrate at the same time.
+const migrateHelp = `Prepare a new store, or bring one up to date. simba migrate compares what is
+installed with what this program needs, repairs it, and prints each step. It is
+safe to interrupt, to repeat, and to run several at the same time. Processes of
+the previous release keep working. If older ones must stop first, it says so.
 
-PostgreSQL and MySQL: create the tables of simba, or update them to the version
-of this program. This needs a user that may create tables; processes that use
-leases need fewer privileges. --print prints the SQL without connecting to the
-database, for administrators who run it themselves.
+PostgreSQL and MySQL: this needs a user that may create tables; processes that
+use leases need fewer privileges. --print prints the SQL without connecting to
+the database, for administrators who run it themselves.
 
-Other servers, such as Redis: declare the namespace new, so that the first lock
-does not have to wait. When a store sees a namespace for the first time, it
-grants no leases in it for the duration of a lease (Redis: 15s, ZooKeeper: 17s),
-because clients may still hold leases from another server. Run simba migrate
-only if no client has used the namespace during that time.`
+Other servers, such as Redis: it also declares an empty namespace new, so that
+the first lock does not have to wait. Otherwise the store grants no leases there
+for the duration of a lease, because clients may still hold leases from another
+server. So after a loss of data or a change of the server, wait for the longest
+lease before you run simba migrate.
 
-// tablesReady is the message of simba migrate for a database.
-const tablesReady = "the tables are ready, in the version of this program"
+--json prints an object with the fields store, dry_run and steps. The array
+steps is empty if the store was up to date.`
+
+type migrateFlags struct {
+	print, dryRun, json bool
+	timeout             nonNegative
+}
 
 func (a *app) migrateCommand() *cobra.Command {
-	var print bool
+	f := &migrateFlags{timeout: nonNegative{duration(30 * time.Second)}}
 	cmd := &cobra.Command{
 		Use:     "migrate",
-		Short:   "Prepare a store on a server",
+		Short:   "Prepare a store, or bring it up to date",
 		Long:    migrateHelp,
-		Example: "  simba migrate --store postgres://admin@db/app\n  simba migrate --store mysql://db/app --print | mysql app\n  simba migrate --store redis://db",
+		Example: "  simba migrate --store postgres://admin@db/app\n  simba migrate --store mysql://db/app --print | mysql app\n  simba migrate --store redis://db --dry-run",
 		GroupID: groupMore,
 		Args:    noArgs,
-		RunE:    runE(func(ctx context.Context, _ []string) error { return a.migrate(ctx, print) }),
+		RunE:    runE(func(ctx context.Context, _ []string) error { return a.migrate(ctx, f) }),
 	}
-	cmd.Flags().BoolVar(&print, "print", false, "print the SQL without running it")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the steps that are needed, and change nothing")
+	cmd.Flags().BoolVar(&f.json, "json", false, "print a JSON object")
+	cmd.Flags().BoolVar(&f.print, "print", false, "print the SQL without running it")
+	cmd.Flags().Var(&f.timeout, "timeout", "give up after this time; 0 for no limit")
 	return cmd
 }
 
-func (a *app) migrate(ctx context.Context, print bool) error {
-	s, url, err := a.selectedStore()
-	if err != nil {
+func (a *app) migrate(ctx context.Context, f *migrateFlags) error {
+	l, err := a.selectedStore()
+	switch {
+	case err != nil:
 		return err
+	case l.Private():
+		return errPrivate
+	case f.print && (f.dryRun || f.json):
+		return usagef("--print cannot be combined with --dry-run or --json: it prints all SQL without connecting")
+	case f.print:
+		return printScript(l)
 	}
-	if s.migrate == nil {
-		return usagef("%s: needs no preparation; simba migrate supports %s", s.name, strings.Join(migratableStores(), ", "))
+	if limit := time.Duration(f.timeout.duration); limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v (see --timeout)", limit))
+		defer cancel()
 	}
-	if print && s.script == nil {
-		return usagef("%s: has no SQL to print; remove --print", s.name)
+	slow := time.AfterFunc(connectTimeout, func() {
+		fmt.Fprintln(os.Stderr, "simba: still waiting for the store; it is safe to interrupt simba migrate")
+	})
+	m, err := l.Migrate(ctx, backend.MigrateOptions{DryRun: f.dryRun})
+	slow.Stop()
+	if err != nil {
+		return signalOr(ctx, toUnavailable(err))
 	}
-	if print {
-		script, err := s.script(url)
-		if err != nil {
-			return err
-		}
-		fmt.Print(script)
-		return nil
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
-	defer cancel()
-	if err := s.migrate(ctx, url); err != nil {
-		return signalOr(ctx, toUnavailable(redact.Error(err, url)))
-	}
-	fmt.Fprintln(os.Stderr, "simba: "+s.ready)
-	return nil
+	return f.writeResult(l.Kind, m.Steps)
 }
 
-// migratableStores returns the URLs of the stores that simba migrate supports.
-func migratableStores() (usages []string) {
-	for _, s := range schemes {
-		if s.migrate != nil {
-			usages = append(usages, s.usage)
+func printScript(l stores.Location) error {
+	script, err := l.Script()
+	if err != nil {
+		return &exitError{exitUsage, err}
+	}
+	if script == "" {
+		return usagef("%s: has no SQL to print; remove --print", l.Kind)
+	}
+	_, err = fmt.Print(script)
+	return err
+}
+
+type migrationJSON struct {
+	Store  string   `json:"store"`
+	DryRun bool     `json:"dry_run"`
+	Steps  []string `json:"steps"`
+}
+
+func (f *migrateFlags) writeResult(kind string, steps []string) error {
+	if f.json {
+		return json.NewEncoder(os.Stdout).Encode(migrationJSON{kind, f.dryRun, append([]string{}, steps...)})
+	}
+	for _, step := range steps {
+		if _, err := fmt.Println(step); err != nil {
+			return err
 		}
 	}
-	return usages
+	result := "the store is ready and grants leases in this namespace"
+	switch {
+	case f.dryRun && len(steps) > 0:
+		result = "nothing was changed; remove --dry-run to take these steps"
+	case f.dryRun:
+		result = "the store is up to date"
+	case kind == "postgres", kind == "mysql", kind == "sqlite":
+		result = "the tables are ready, in the version of this program"
+	}
+	fmt.Fprintln(os.Stderr, "simba: "+result)
+	return nil
 }

@@ -3,6 +3,7 @@
 package command
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -33,6 +34,7 @@ func TestMigrate(t *testing.T) {
 				}
 			}
 			run(exitUnavailable, "simba migrate", "status")
+			run(0, "nothing was changed", "migrate", "--dry-run")
 			run(0, "CREATE TABLE", "migrate", "--print")
 			run(exitUnavailable, "simba migrate", "status")
 			run(0, "the tables are ready", "migrate")
@@ -42,5 +44,21 @@ func TestMigrate(t *testing.T) {
 			}
 			run(0, "No lease is held", "status")
 		})
+	}
+}
+
+// A dry run announces the steps of the migration, after which none is left.
+func TestMigrateDryRun(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	planned := w.mustRun("migrate", "--json", "--dry-run")
+	if _, err := os.Stat(w.path("leases.db")); err == nil {
+		t.Error("the dry run has created the file")
+	}
+	if done := w.mustRun("migrate", "--json"); done != strings.Replace(planned, `"dry_run":true`, `"dry_run":false`, 1) || strings.Contains(done, "[]") {
+		t.Errorf("planned %s, done %s", planned, done)
+	}
+	if got, want := w.mustRun("migrate", "--json"), `{"store":"sqlite","dry_run":false,"steps":[]}`+"\n"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

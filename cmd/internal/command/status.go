@@ -52,7 +52,7 @@ func namesOnly(_ *cobra.Command, args []string) error {
 }
 
 func (a *app) status(ctx context.Context, names []string, asJSON bool) (err error) {
-	c, err := a.connectExisting(ctx)
+	c, err := a.connectReadOnly(ctx)
 	if err != nil {
 		return err
 	}

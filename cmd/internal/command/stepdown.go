@@ -71,7 +71,7 @@ func (a *app) stepDown(ctx context.Context, name string, cooldown time.Duration,
 // holderOf returns the holder of name in the store, and whether name is a partition of a group. The session of the holder
 // identifies the leader among all processes on this machine, which may use several stores.
 func (a *app) holderOf(ctx context.Context, name string) (h simba.Holder, isPartition bool, err error) {
-	c, err := a.connectExisting(ctx)
+	c, err := a.connectReadOnly(ctx)
 	if err != nil {
 		return h, false, err
 	}

@@ -51,7 +51,7 @@ func oneName(cmd *cobra.Command, args []string) error {
 }
 
 func (a *app) watch(ctx context.Context, name string, asJSON bool) (err error) {
-	c, err := a.connectExisting(ctx)
+	c, err := a.connectReadOnly(ctx)
 	if err != nil {
 		return err
 	}

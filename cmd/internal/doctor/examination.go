@@ -146,7 +146,7 @@ func (e *examination) measureCalls(ctx context.Context) error {
 
 // checkWallClock compares the token of a lease that was acquired between two times.
 func (e *examination) checkWallClock(token uint64, begun, answered time.Time) {
-	if clock, ok := e.driver.(backend.TokenClock); !ok || !clock.TokensAreTimes() {
+	if !backend.TokensAreTimes(e.driver) {
 		return
 	}
 	at := time.UnixMicro(int64(token))

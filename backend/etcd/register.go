@@ -1,0 +1,16 @@
+package etcd
+
+import (
+	"context"
+
+	"github.com/simba-go/simba/backend/registry"
+)
+
+func init() {
+	registry.Register(registry.Scheme{
+		Names:   []string{"etcd"},
+		Usage:   "etcd://HOST:PORT,.../NAMESPACE",
+		Open:    func(ctx context.Context, url string) (registry.Store, error) { return Open(ctx, url) },
+		Migrate: MigrateURL,
+	})
+}

@@ -1,0 +1,16 @@
+package nats
+
+import (
+	"context"
+
+	"github.com/simba-go/simba/backend/registry"
+)
+
+func init() {
+	registry.Register(registry.Scheme{
+		Names:   []string{"nats", "tls"},
+		Usage:   "nats://HOST:PORT",
+		Open:    func(ctx context.Context, url string) (registry.Store, error) { return Open(ctx, url) },
+		Migrate: MigrateURL,
+	})
+}

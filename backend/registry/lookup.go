@@ -1,0 +1,72 @@
+package registry
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/simba-go/simba/backend"
+)
+
+var schemeName = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)
+
+// packages maps the schemes of Simba's stores to their folders in backend.
+var packages = map[string]string{
+	"sqlite": "sqlite", "redis": "redis", "rediss": "redis", "postgres": "postgres", "postgresql": "postgres", "mysql": "mysql",
+	"zookeeper": "zookeeper", "kubernetes": "kubernetes", "etcd": "etcd", "nats": "nats", "tls": "nats", "s3": "s3",
+	"valkey": "redis", "valkeys": "redis",
+}
+
+// NotImportedError means that the program does not import the package of a store. It matches
+// [backend.ErrURL].
+type NotImportedError struct {
+	Scheme  string // of the URL
+	Package string // the import path
+}
+
+// Error names the import to add.
+func (e *NotImportedError) Error() string {
+	return fmt.Sprintf("simba: this program does not support the scheme %q; add import _ %q", e.Scheme, e.Package)
+}
+
+// Unwrap returns [backend.ErrURL].
+func (e *NotImportedError) Unwrap() error { return backend.ErrURL }
+
+// Lookup returns the kind of store that a URL names, without connecting. Its errors match
+// [backend.ErrURL]. They show only the scheme or the path of a file, because the rest of a URL may
+// hold a password.
+func Lookup(url string) (Scheme, error) {
+	name, rest, ok := strings.Cut(url, ":")
+	name = strings.ToLower(name)
+	mu.RLock()
+	s, known := schemes[name]
+	mu.RUnlock()
+	mayBePath := !strings.ContainsAny(url, "@?=")
+	kind, _, _ := strings.Cut(name, "+")
+	switch {
+	case mayBePath && (filepath.IsAbs(url) || !ok && strings.HasSuffix(url, ".db")):
+		return Scheme{}, invalidURL("the URL of the store has no scheme; for a SQLite file, write sqlite:%s", url)
+	case !ok || !schemeName.MatchString(name):
+		return Scheme{}, invalidURL("the URL of the store has no scheme; want one of %s", strings.Join(Usages(), ", "))
+	case known && strings.Contains(s.Usage, "://") && !strings.HasPrefix(rest, "//"):
+		return Scheme{}, invalidURL("the URL of the store has no // after %q; write %s", name+":", s.Usage)
+	case known:
+		return s, nil
+	case mayBePath && name == "file":
+		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; for a SQLite file, write sqlite:%s", name, strings.TrimPrefix(rest, "//"))
+	case packages[name] != "":
+		return Scheme{}, &NotImportedError{name, "github.com/simba-go/simba/backend/" + packages[name]}
+	case kind == "mariadb":
+		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; write mysql instead", name)
+	case name == "jdbc":
+		return Scheme{}, invalidURL("the URL of the store is for JDBC; remove jdbc: from its beginning")
+	case packages[kind] == "postgres" || kind == "mysql" || kind == "sqlite": // SQLAlchemy adds its driver
+		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; write %s instead", name, kind)
+	}
+	return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; want one of %s", name, strings.Join(Usages(), ", "))
+}
+
+func invalidURL(format string, args ...any) error {
+	return backend.NewError(backend.ErrURL, "simba: "+fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,107 @@
+// Package registry opens a store by its URL, as the command simba does. A program supports the stores
+// whose packages it imports, and links no others:
+//
+//	import (
+//		_ "github.com/simba-go/simba/backend/postgres"
+//		_ "github.com/simba-go/simba/backend/redis"
+//	)
+//
+// The URL "memory:" always works. It opens a new store that no other process can see.
+package registry
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/redact"
+)
+
+// Store is an open store. Pass it to simba.Open, and close it after its clients. Its dynamic type is
+// the Store of the package, with all optional interfaces.
+type Store interface {
+	backend.Store
+	io.Closer
+}
+
+// Scheme describes a kind of store. Its functions get the whole URL. If that is invalid, their errors
+// match [backend.ErrURL].
+type Scheme struct {
+	// Names are the parts of URLs before the colon, in lower case, the usual one first.
+	Names []string
+	// Usage shows the form of a URL, such as "redis://HOST:PORT".
+	Usage string
+	// Open opens the store.
+	Open func(ctx context.Context, url string) (Store, error)
+	// Migrate brings the stored data up to date. It is nil if there is never anything to do.
+	Migrate func(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error)
+}
+
+var (
+	mu      sync.RWMutex
+	schemes = map[string]Scheme{"memory": {Names: []string{"memory"}, Usage: "memory:", Open: openMemory}}
+)
+
+func openMemory(_ context.Context, url string) (Store, error) {
+	if len(url) > len("memory:") {
+		return nil, invalidURL("memory: takes no path or parameters after the colon")
+	}
+	return memory.New(), nil
+}
+
+// Register adds a kind of store. The package of the store calls it from init. It panics if Names or
+// Open is missing, or if a name is invalid or taken.
+func Register(s Scheme) {
+	mu.Lock()
+	defer mu.Unlock()
+	if len(s.Names) == 0 || s.Open == nil {
+		panic("simba: registry: a scheme needs Names and Open")
+	}
+	for _, name := range s.Names {
+		if _, taken := schemes[name]; taken || !schemeName.MatchString(name) {
+			panic(fmt.Sprintf("simba: registry: the scheme %q is invalid or registered twice", name))
+		}
+		schemes[name] = s
+	}
+}
+
+// Usages returns the forms of the URLs that this program supports, in alphabetical order.
+func Usages() []string {
+	mu.RLock()
+	defer mu.RUnlock()
+	var usages []string
+	for _, s := range schemes {
+		usages = append(usages, s.Usage)
+	}
+	slices.Sort(usages)
+	return slices.Compact(usages)
+}
+
+// Open opens the store at url. ctx bounds this call only. The error does not show the password, and
+// matches [backend.ErrURL] if the URL is invalid.
+func Open(ctx context.Context, url string) (Store, error) {
+	s, err := Lookup(url)
+	if err != nil {
+		return nil, err
+	}
+	store, err := s.Open(ctx, url)
+	if err != nil {
+		return nil, redact.Error(err, url)
+	}
+	return store, nil
+}
+
+// Migrate prepares the store at url or brings it up to date, like simba migrate. Its errors are like
+// those of [Open].
+func Migrate(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
+	s, err := Lookup(url)
+	if err != nil || s.Migrate == nil {
+		return backend.Migration{}, err
+	}
+	m, err := s.Migrate(ctx, url, options)
+	return m, redact.Error(err, url)
+}

@@ -1,0 +1,16 @@
+package s3
+
+import (
+	"context"
+
+	"github.com/simba-go/simba/backend/registry"
+)
+
+func init() {
+	registry.Register(registry.Scheme{
+		Names:   []string{"s3"},
+		Usage:   "s3://BUCKET/PREFIX",
+		Open:    func(ctx context.Context, url string) (registry.Store, error) { return Open(ctx, url) },
+		Migrate: MigrateURL,
+	})
+}

@@ -1,5 +1,0 @@
-package command
-
-import "github.com/simba-go/simba/backend/kubernetes"
-
-var kubernetesScheme = NewScheme("kubernetes", "kubernetes:NAMESPACE", kubernetes.Open, kubernetes.ErrURL)

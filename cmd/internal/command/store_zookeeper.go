@@ -1,5 +1,0 @@
-package command
-
-import "github.com/simba-go/simba/backend/zookeeper"
-
-var zookeeperScheme = NewScheme("zookeeper", "zookeeper://HOST:PORT,.../NAMESPACE", zookeeper.Open, zookeeper.ErrURL)

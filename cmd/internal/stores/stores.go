@@ -1,0 +1,124 @@
+// Package stores links the stores of the command simba, and has what the command needs beyond package
+// registry.
+package stores
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	neturl "net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9/logging"
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	_ "github.com/simba-go/simba/backend/kubernetes"
+	"github.com/simba-go/simba/backend/mysql"
+	"github.com/simba-go/simba/backend/postgres"
+	"github.com/simba-go/simba/backend/redis"
+	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/zookeeper"
+	"github.com/simba-go/simba/internal/redact"
+)
+
+// go-redis logs failed connections, which simba's errors report already.
+func init() { logging.Disable() }
+
+// Location is a store that the user has chosen. Errors of its methods do not show the password.
+type Location struct {
+	Kind string // the usual scheme, such as "postgres"
+	URL  string
+}
+
+// Parse checks the scheme of a URL. Its errors match [backend.ErrURL].
+func Parse(url string) (Location, error) {
+	s, err := registry.Lookup(url)
+	if missing, ok := errors.AsType[*registry.NotImportedError](err); ok {
+		err = backend.NewError(backend.ErrURL, fmt.Sprintf("this command does not support %s:// URLs; use simba-all, which is simba with more stores", missing.Scheme))
+	}
+	if err != nil {
+		return Location{}, err
+	}
+	return Location{s.Names[0], url}, nil
+}
+
+// Private reports whether no other process can see the store.
+func (l Location) Private() bool { return l.Kind == "memory" }
+
+// LimitLease returns lease, or the parameter max_lease of the URL if that is shorter.
+func (l Location) LimitLease(lease time.Duration) time.Duration {
+	_, query, _ := strings.Cut(l.URL, "?")
+	values, _ := neturl.ParseQuery(query) // the store reports invalid parameters
+	if limit, err := time.ParseDuration(values.Get("max_lease")); err == nil && limit > 0 {
+		return min(lease, limit)
+	}
+	return lease
+}
+
+// Open opens the store.
+func (l Location) Open(ctx context.Context) (registry.Store, error) {
+	store, err := registry.Open(ctx, l.URL)
+	return store, l.explain(err)
+}
+
+// OpenExisting is like Open, but does not create a SQLite file.
+func (l Location) OpenExisting(ctx context.Context) (registry.Store, error) {
+	if l.Kind != "sqlite" {
+		return l.Open(ctx)
+	}
+	store, err := sqlite.OpenURL(ctx, l.URL, sqlite.MustExist())
+	if err != nil {
+		return nil, redact.Error(err, l.URL)
+	}
+	return store, nil
+}
+
+// Migrate prepares the store, or brings it up to date.
+func (l Location) Migrate(ctx context.Context, options backend.MigrateOptions) (backend.Migration, error) {
+	m, err := registry.Migrate(ctx, l.URL, options)
+	return m, l.explain(err)
+}
+
+// Script returns the SQL that prepares the store, or "" if an administrator cannot run any.
+func (l Location) Script() (string, error) {
+	switch l.Kind {
+	case "mysql":
+		return mysql.Script(), nil
+	case "postgres":
+		_, options, err := postgres.ParseURL(l.URL)
+		if err != nil {
+			return "", redact.Error(err, l.URL)
+		}
+		return postgres.Script(options)
+	}
+	return "", nil
+}
+
+// explain adds the remedy to the errors of common mistakes.
+func (l Location) explain(err error) error {
+	if name := namespaceInPath(l.URL); name != "" && errors.Is(err, redis.ErrURL) {
+		return fmt.Errorf("%w; for the namespace %s, write ?namespace=%s instead of /%s", err, name, name, name)
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return fmt.Errorf("%w; the server's CA is not trusted: docs/backends/%s.md says how to name its certificate", err, l.Kind)
+	}
+	return err
+}
+
+// namespaceInPath returns the path of a URL if the user may have meant a namespace, as in the URL of a ZooKeeper store.
+// In the URL of a Redis server, the path is the number of a database.
+func namespaceInPath(url string) string {
+	u, err := neturl.Parse(url)
+	if err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") { // it may be a part of the password
+		return ""
+	}
+	name := strings.Trim(u.Path, "/")
+	if _, err := strconv.Atoi(name); err == nil || simba.CheckName(name) != nil {
+		return ""
+	}
+	return name
+}
