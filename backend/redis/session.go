@@ -31,7 +31,6 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	if r.err != nil {
 		return backend.Grant{}, s.wrapErr(r.err)
 	}
-	s.received.begin(id)
 	s.cleanUpSessions(ended)
 	return backend.Grant{Session: id, Remaining: granted}, nil
 }
@@ -46,7 +45,7 @@ func (s *Store) Renew(ctx context.Context, session string, known uint64, full bo
 		return backend.Renewal{}, err
 	}
 	if answer == nil {
-		s.received.end(session)
+		s.received.resize(session, 0)
 		return backend.Renewal{}, backend.ErrExpired // R2
 	}
 	var r replyReader
@@ -62,6 +61,7 @@ func (s *Store) Renew(ctx context.Context, session string, known uint64, full bo
 	if count := r.number(fields[2]); count >= 0 {
 		renewal.Tracked, renewal.Count = true, int(count)
 	}
+	s.received.resize(session, renewal.Count)
 	if renewal.Complete {
 		renewal.Leases = r.leases(fields[3])
 	}
@@ -102,7 +102,7 @@ func (s *Store) finishClosing(ctx context.Context, session, cursor string) {
 
 // closeStep runs close.lua once. It returns the cursor for the next call, "0" at the end.
 func (s *Store) closeStep(ctx context.Context, session, cursor string) (next string, err error) {
-	s.received.end(session)
+	s.received.resize(session, 0)
 	answer, err := s.do(ctx, call{script: closeScript, args: []any{session, cursor}})
 	if err != nil {
 		return "", err

@@ -18,17 +18,21 @@ local function grant(id, names, added, has_queue)
   if before + #names > 9007199254740991 then
     error('the next token of ' .. names[#names] .. ' would be ' .. to_text(before + #names) .. ', above the maximum of 2^53-1')
   end
-  local tokens, records, index, text = {}, {}, {}, nil
+  -- Growing a table is expensive, so these have room for one name, and fields serves both hashes.
+  local tokens, fields, text = {0}, {'', ''}, nil
   for i = 1, #names do
     tokens[i], text = before + i, to_text(before + i)
-    records[2 * i - 1] = names[i]
-    records[2 * i] = text .. ' ' .. id .. (has_queue[i] and ' +' or '')
-    index[2 * i - 1] = names[i]
-    index[2 * i] = text
+    fields[2 * i - 1] = names[i]
+    fields[2 * i] = text
   end
-  last, tally = before + #names, tally - last + before + #names + added
-  redis.call('HSET', LEASES, '#last', text, '#tally', to_text(tally), unpack(records))
-  redis.call('HSET', SESSION .. id, '#newest', text, '#same', '', unpack(index))
+  redis.call('HSET', SESSION .. id, '#newest', text, '#same', '', unpack(fields))
+  for i = 1, #names do fields[2 * i] = fields[2 * i] .. ' ' .. id .. (has_queue[i] and ' +' or '') end
+  redis.call('HSET', LEASES, '#last', text, unpack(fields))
+  if tally then
+    tally = tally - last + before + #names + added
+    redis.call('HSET', LEASES, '#tally', to_text(tally))
+  end
+  last = before + #names
   return tokens
 end
 

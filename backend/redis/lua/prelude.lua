@@ -14,15 +14,21 @@
 local PREFIX   = KEYS[1]
 -- Hash: name -> "TOKEN SESSION", or "TOKEN SESSION +" if the name has a queue. A free name without a queue has no record.
 -- #last: the last token of all names. #granting: the server that grants leases, see withheld_time in functions.lua.
--- #tally: #last plus the number of records. #epoch: changes when a renewal finds #tally wrong.
+-- #tally: #last plus the number of records; missing until a session has many leases.
+-- #epoch: changes when a renewal finds #tally wrong.
 local LEASES   = KEYS[2]
 local SESSIONS = PREFIX .. 'sessions' -- sorted set: session id -> deadline, in microseconds since 1970; 0 if the session has ended
 -- .. session id: hash of name -> token for each lease of the session (an index of LEASES), and the
 -- fields that renew.lua describes.
 local SESSION  = PREFIX .. 'session:'
 
--- Converts an integer to text. Lua's own conversion rounds to 14 digits.
-local function to_text(n) return string.format('%.0f', n) end
+-- Converts an integer to text. Lua's own conversion rounds to 14 digits, %.0f is slow, and %d has only
+-- 32 bits on some machines.
+local function to_text(n)
+  if n < 1e9 then return string.format('%.0f', n) end
+  local low = n % 1e9
+  return string.format('%d%09d', (n - low) / 1e9, low)
+end
 
 local granting, last, tally -- these fields of LEASES
 
@@ -30,12 +36,14 @@ local granting, last, tally -- these fields of LEASES
 -- given names, from index 4 on.
 local function read_records(...)
   local fields = redis.call('HMGET', LEASES, '#granting', '#last', '#tally', ...)
-  granting, last, tally = fields[1], (fields[2] or 0) + 0, tonumber(fields[3]) or 0
+  granting, last, tally = fields[1], (fields[2] or 0) + 0, fields[3]
   return fields
 end
 
 local function delete_records(...)
-  tally = tally - redis.call('HDEL', LEASES, ...)
+  local deleted = redis.call('HDEL', LEASES, ...)
+  if not tally then return end
+  tally = tally - deleted
   redis.call('HSET', LEASES, '#tally', to_text(tally))
 end
 
@@ -44,22 +52,25 @@ end
 -- name -> token for the names with a queue, or nil. The caller must pass that to release_queued.
 local function release(id, list, from, to)
   if from > to then return end
-  local names, owned, free, queued = {}, {}, {}, nil
-  for i = from, to, 2 do names[#names + 1] = list[i] end
+  local names, count, free, queued = {false}, (to - from + 1) / 2, 0, nil
+  for i = 1, count do names[i] = list[from + 2 * i - 2] end
   local records = read_records(unpack(names))
-  for i = 1, #names do
+  for i = 1, count do
     local name, token, record = names[i], list[from + 2 * i - 1], records[i + 3]
     local own = token .. ' ' .. id
     if record == own then
-      owned[#owned + 1], free[#free + 1] = name, name
+      free = free + 1
+      names[free] = name
     elseif record == own .. ' +' then
       queued = queued or {}
-      owned[#owned + 1], queued[name] = name, token
+      queued[name] = token
+      redis.call('HDEL', SESSION .. id, '#same', name)
     end
   end
-  if owned[1] then redis.call('HDEL', SESSION .. id, '#same', unpack(owned)) end
-  if free[1] then delete_records(unpack(free)) end
+  if free == 0 then return queued end
+  delete_records(unpack(names, 1, free))
+  redis.call('HDEL', SESSION .. id, '#same', unpack(names, 1, free))
   -- A lease is free even if the notification fails.
-  for i = 1, #free do redis.pcall('PUBLISH', LEASES .. ':' .. free[i], '') end
+  for i = 1, free do redis.pcall('PUBLISH', LEASES .. ':' .. names[i], '') end
   return queued
 end

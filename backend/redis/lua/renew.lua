@@ -22,7 +22,7 @@ local session, count = read_and_count(SESSION .. id,
   '#revision', -- of the last list; empty or missing if the session may have lost a lease since
   '#same',     -- "1" until it acquires or releases a lease
   '#server',   -- that made the last list
-  '#epoch',    -- of LEASES at that time
+  '#epoch',    -- of LEASES at that time; empty if the session was small
   '#age',      -- renewals since
   '#cursor',   -- the next leases to compare with LEASES
   '#newest',   -- its last token
@@ -38,12 +38,16 @@ redis.call('ZADD', SESSIONS, to_text(now + duration), id)
 local server = string.match(replication, 'master_replid:(%w+)')
 
 -- Only these scripts keep #tally right. If it is wrong, an operator or a client of revision 0 has
--- changed LEASES, and a new epoch makes every session compare all of its leases.
-local totals, records = read_and_count(LEASES, '#last', '#tally', '#epoch', '#granting', '#before')
-local epoch = totals[3] or ''
-if records and (totals[1] or 0) + records ~= (tonumber(totals[2]) or 0) then
-  epoch = random
-  redis.call('HSET', LEASES, '#tally', to_text((totals[1] or 0) + records), '#epoch', epoch)
+-- changed LEASES, and a new epoch makes every large session compare all of its leases.
+local large, epoch = count and count > small, ''
+if large then
+  local totals, records = read_and_count(LEASES, '#last', '#tally', '#epoch', '#granting', '#before')
+  local expected = to_text((totals[1] or 0) + records)
+  epoch = totals[3]
+  if not epoch or totals[2] ~= expected then
+    epoch = random
+    redis.call('HSET', LEASES, '#tally', expected, '#epoch', epoch)
+  end
 end
 
 local lost = not revision or revision == '' or server ~= listed_server
@@ -78,8 +82,8 @@ end
 -- Beside clients of revision 0 the epoch changes all the time, so it causes at most one list in eight
 -- renewals.
 age = (tonumber(age) or 0) + 1
-local large = count and count > small
-if revision == known_revision and not full and (large or same == '1') and (epoch == listed_epoch or age < 8) then
+local tracked = large and listed_epoch ~= ''
+if revision == known_revision and not full and (tracked or same == '1') and (epoch == listed_epoch or age < 8) then
   -- An overwritten record leaves #tally right, so each renewal also compares a few leases.
   local page = redis.call('HSCAN', SESSION .. id, cursor or 0, 'COUNT', small)
   verify(page[2])
