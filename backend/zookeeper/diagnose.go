@@ -25,20 +25,15 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	if err != nil {
 		return nil, s.wrapErr(err)
 	}
-	record, err := s.checkFormat(ctx, r.client)
+	record, err := s.readFormat(ctx, r.client)
 	if err != nil {
 		return nil, s.wrapErr(err)
-	}
-	format := backend.Finding{Check: "format", Status: backend.OK, Text: fmt.Sprintf("%d, revision %d", record.Format, record.Revision)}
-	if record.Revision < currentFormat.Revision {
-		format.Status, format.Advice = backend.Warning, "run simba migrate"
-		format.Text = "an earlier version has created the namespace"
 	}
 	leases, err := s.diagnoseLeases(ctx, r.client)
 	if err != nil {
 		return nil, s.wrapErr(err)
 	}
-	return []backend.Finding{f, format, leases}, nil
+	return []backend.Finding{f, currentFormat.Finding(record.data), leases}, nil
 }
 
 // diagnoseLeases checks the lease durations of the live sessions.

@@ -18,9 +18,6 @@ var (
 	ErrURL = backend.NewError(backend.ErrURL, "invalid configuration")
 	// ErrPermission means that the user may not access the nodes of the namespace.
 	ErrPermission = backend.NewError(backend.ErrPermission, "the access control list of a node forbids the operation; use the user that created the namespace")
-	// ErrVersion means that the namespace needs a newer program, or that a process with an
-	// incompatible format is using it.
-	ErrVersion = backend.NewError(backend.ErrVersion, "unsupported version")
 	// ErrConnection means that there was no connection, or that it failed. If the message does not say "not done", the outcome of
 	// the call is unknown.
 	ErrConnection = errors.New("no connection")

@@ -2,67 +2,49 @@ package zookeeper
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/dataformat"
 )
 
-// formatRecord is the version of a namespace. It is the content of the node sessions, which clients
-// of revision 0 neither read nor overwrite.
-type formatRecord struct {
-	Format   int `json:"format"`   // a client must know exactly this one
-	Revision int `json:"revision"` // raised by each addition
-	Oldest   int `json:"oldest"`   // the lowest revision of a client that may use the namespace
+// currentFormat is the version that this client records. It is the content of the node sessions,
+// which earlier clients neither read nor overwrite. Format 1 had no queues: an entry was just SESSION.
+var currentFormat = dataformat.Record{Format: 2, OldestClient: 2}
 
+// formatRecord is the stored version of a namespace.
+type formatRecord struct {
+	data    []byte
 	version int32 // of the node
 }
 
-// currentFormat is what this client records. Format 1 had no queues: an entry was just SESSION.
-var currentFormat = formatRecord{Format: 2, Revision: 1}
-
-func (f formatRecord) encode() []byte {
-	data, _ := json.Marshal(f) // it has only numbers
-	return data
-}
-
-// parseFormat returns an error unless this client may use a namespace with this record.
-func parseFormat(data []byte) (formatRecord, error) {
-	if len(data) == 0 {
-		return formatRecord{Format: currentFormat.Format}, nil
-	}
-	var f formatRecord
-	switch err := json.Unmarshal(data, &f); {
-	case err != nil:
-		return f, fmt.Errorf("%w: the node sessions has the invalid format record %.60q", ErrVersion, data)
-	case f.Format != currentFormat.Format:
-		return f, fmt.Errorf("%w: the namespace has the format %d; want %d: upgrade this program", ErrVersion, f.Format, currentFormat.Format)
-	case f.Oldest > currentFormat.Revision:
-		return f, fmt.Errorf("%w: the namespace needs a client of revision %d, and this is %d: upgrade this program", ErrVersion, f.Oldest, currentFormat.Revision)
-	}
-	return f, nil
-}
-
-// checkFormat returns the version of the namespace, or an error if this client must not use it now.
-func (s *Store) checkFormat(ctx context.Context, cl *client) (formatRecord, error) {
-	record, err := do(ctx, cl, func(c *zk.Conn) (formatRecord, error) {
+func (s *Store) readFormat(ctx context.Context, cl *client) (formatRecord, error) {
+	return do(ctx, cl, func(c *zk.Conn) (formatRecord, error) {
 		data, stat, err := c.Get(s.tree.sessions())
+		if errors.Is(err, zk.ErrNoNode) {
+			return formatRecord{data: currentFormat.Encode()}, nil // createNamespace records it
+		}
 		if err != nil {
 			return formatRecord{}, err
 		}
-		record, err := parseFormat(data)
-		record.version = stat.Version
-		return record, err
+		return formatRecord{data, stat.Version}, nil
 	})
-	if errors.Is(err, zk.ErrNoNode) {
-		return currentFormat, nil // createNamespace records it
-	}
+}
+
+// checkFormat returns an error if this client must not use the namespace now.
+func (s *Store) checkFormat(ctx context.Context, cl *client) error {
+	record, err := s.readFormat(ctx, cl)
 	if err != nil {
-		return record, err
+		return err
 	}
-	return record, s.refuseFormat1(ctx, cl)
+	if _, err := currentFormat.Check(record.data); err != nil {
+		return err
+	}
+	return s.refuseFormat1(ctx, cl)
 }
 
 // aliasOf returns the name of a session's second node. A process of format 1 takes the whole name of
@@ -93,7 +75,7 @@ func (s *Store) refuseFormat1(ctx context.Context, cl *client) error {
 		if data == nil {
 			return err
 		}
-		return fmt.Errorf("%w: the process %.80q uses the format 1, and could take leases that are held: "+
-			"stop all processes of that version of Simba, then run simba migrate", ErrVersion, data.Label)
+		return backend.NewError(backend.ErrVersion, fmt.Sprintf("the process %.80q uses the format 1, and could take leases that are held: "+
+			"stop all processes of that version of Simba, then run simba migrate", data.Label))
 	})
 }

@@ -29,7 +29,7 @@ func FuzzURL(f *testing.F) {
 func FuzzNodes(f *testing.F) {
 	for _, text := range []string{
 		`{"version":7,"text":"done"}`, `{"version":9007199254740992}`, `{"text":"` + strings.Repeat("x", 2000) + `"}`,
-		`{"version":` + strings.Repeat("9", 2000) + `}`, `{"format":2,"oldest":2}`, "ID.-2147483648", "-5s", "2000000h",
+		`{"version":` + strings.Repeat("9", 2000) + `}`, `{"format":3,"oldest_client":3}`, "ID.-2147483648", "-5s", "2000000h",
 	} {
 		f.Add(text)
 	}
@@ -38,8 +38,8 @@ func FuzzNodes(f *testing.F) {
 		if note.Version > backend.MaxToken || len(note.Text) > backend.MaxNote {
 			t.Errorf("the note is %+v", note)
 		}
-		record, formatErr := parseFormat([]byte(text))
-		if formatErr == nil && record.Oldest > currentFormat.Revision {
+		record, formatErr := currentFormat.Check([]byte(text))
+		if formatErr == nil && record.OldestClient > currentFormat.Format {
 			t.Errorf("the format %+v was accepted", record)
 		}
 		for _, err := range []error{noteErr, formatErr} {

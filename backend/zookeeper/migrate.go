@@ -12,7 +12,7 @@ import (
 )
 
 // MigrateURL creates or updates the namespace at a URL, and declares it new as [Store.Migrate] does.
-// While a process of format 1 has a session, the error matches [ErrVersion]. It is safe to
+// While a process of format 1 has a session, the error matches [backend.ErrVersion]. It is safe to
 // interrupt, to repeat and to run concurrently.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	servers, storeOptions, err := parseURL(url)
@@ -66,7 +66,14 @@ func (s *Store) planMigration(ctx context.Context, cl *client) (steps []migratio
 	if err := syncServer(ctx, cl, s.tree.root); err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return nil, err
 	}
-	record, err := s.checkFormat(ctx, cl)
+	if err := s.refuseFormat1(ctx, cl); err != nil {
+		return nil, err
+	}
+	record, err := s.readFormat(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	formatSteps, err := currentFormat.Steps(record.data)
 	if err != nil {
 		return nil, err
 	}
@@ -85,9 +92,8 @@ func (s *Store) planMigration(ctx context.Context, cl *client) (steps []migratio
 		steps = append(steps, migrationStep{fmt.Sprintf("delete the expired leases of format 1 (%d)", len(old)),
 			func() error { return s.view(cl, 0).removeEntries(ctx, old, nil) }})
 	}
-	if record.Revision < currentFormat.Revision {
-		steps = append(steps, migrationStep{fmt.Sprintf("record format %d, revision %d", currentFormat.Format, currentFormat.Revision),
-			func() error { return s.recordFormat(ctx, cl, record) }})
+	for _, text := range formatSteps {
+		steps = append(steps, migrationStep{text, func() error { return s.recordFormat(ctx, cl, record) }})
 	}
 	info, err := s.readNamespace(ctx, cl)
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
@@ -119,10 +125,10 @@ func (s *Store) namesOfFormat1(ctx context.Context, cl *client) (old []string, e
 // recordFormat replaces a record by currentFormat, unless another migration has replaced it.
 func (s *Store) recordFormat(ctx context.Context, cl *client, old formatRecord) error {
 	_, err := do(ctx, cl, func(c *zk.Conn) (*zk.Stat, error) {
-		return c.Set(s.tree.sessions(), currentFormat.encode(), old.version)
+		return c.Set(s.tree.sessions(), currentFormat.Encode(), old.version)
 	})
 	if errors.Is(err, zk.ErrBadVersion) {
-		_, err = s.checkFormat(ctx, cl)
+		err = s.checkFormat(ctx, cl)
 	}
 	return err
 }

@@ -98,21 +98,21 @@ func TestFormat1(t *testing.T) {
 	}
 }
 
-func TestOtherRevisions(t *testing.T) {
+func TestOtherVersions(t *testing.T) {
 	t.Parallel()
 	s := testStore(t)
 	c := s.rawClient()
 	s.edit(c, setOp(s.tree.sessions(), ""), createOp(s.tree.session("ZERO"), ""), setOp(s.tree.session("ZERO"), "{}"))
-	s.mustOpen(time.Minute) // beside a session of revision 0
+	s.mustOpen(time.Minute) // beside a session of a client that records no format
 	s.expectFinding("format", backend.Warning)
 	expectMigration(t, s.url(), 1)
 	s.expectFinding("format", backend.OK)
 
-	s.edit(c, setOp(s.tree.sessions(), `{"format":2,"revision":9,"oldest":1,"more":true}`))
+	s.edit(c, setOp(s.tree.sessions(), `{"format":9,"oldest_client":2,"more":true}`))
 	s.mustOpen(time.Minute)
 	expectMigration(t, s.url(), 0)
-	for _, record := range []string{`{"format":2,"revision":9,"oldest":2}`, `{"format":3}`} {
-		s.edit(c, setOp(s.tree.sessions(), record))
-		s.expectRefused("upgrade this program")
-	}
+	s.edit(c, setOp(s.tree.sessions(), `{"format":9,"oldest_client":3}`))
+	s.expectRefused("upgrade this program")
+	s.edit(c, setOp(s.tree.sessions(), "damaged"))
+	expectMigration(t, s.url(), 1)
 }

@@ -135,7 +135,7 @@ func (sess *session) start(ctx context.Context, lease time.Duration, label strin
 		return 0, err
 	}
 	// After a write, so that the server is up to date.
-	if _, err := sess.store.checkFormat(ctx, sess.client); err != nil {
+	if err := sess.store.checkFormat(ctx, sess.client); err != nil {
 		return 0, err
 	}
 	answered := sess.store.clock.Now()

@@ -73,7 +73,7 @@ func (s *Store) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.checkFormat(ctx, r.client); err != nil {
+	if err := s.checkFormat(ctx, r.client); err != nil {
 		return err
 	}
 	if err := s.createNamespace(ctx, r.client); err != nil {
@@ -99,7 +99,7 @@ func (s *Store) createNamespace(ctx context.Context, cl *client) error {
 		case s.tree.root:
 			data = []byte(undeclared)
 		case s.tree.sessions():
-			data = currentFormat.encode()
+			data = currentFormat.Encode()
 		}
 		_, err := do(ctx, cl, func(c *zk.Conn) (string, error) { return c.Create(p, data, zk.FlagPersistent, s.acl.list) })
 		if err != nil && !errors.Is(err, zk.ErrNodeExists) {

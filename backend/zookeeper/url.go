@@ -22,8 +22,8 @@ func parseURL(url string) (servers []string, options Options, err error) {
 	if err == nil {
 		options.TLS, err = files.Load()
 	}
-	if err == nil && u.Parameters.Has(maxlease.Parameter) {
-		options.MaxLease, err = maxlease.Parse(u.Parameters.Get(maxlease.Parameter))
+	if err == nil {
+		options.MaxLease, err = u.Parameters.MaxLease()
 	}
 	if err != nil && u.User == "" && strings.Contains(url, "@") { // the ? may be part of the password
 		err = errors.New("invalid parameters; in the user and the password, a ? must be escaped as %3F")
