@@ -19,7 +19,8 @@
 //
 // # Which call to use
 //
-//   - [Client.Lead] runs a function once, on one process at a time, and returns its result.
+//   - [Client.Once] runs a function for a key until it has succeeded in one process.
+//   - [Client.Lead] runs a function in each process that calls it, one at a time, and returns its result.
 //   - [Client.Run] runs a function for as long as this process leads.
 //   - [Client.Schedule] runs a function again and again while this process leads.
 //   - [Client.Share] runs a function for each partition of a group, spread over all processes.

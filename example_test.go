@@ -105,7 +105,7 @@ func ExampleTerm() {
 	// true
 }
 
-// Lead runs a function once, on one process at a time, and returns its result.
+// Lead runs a function in each process that calls it, one at a time, and returns its result.
 func ExampleClient_Lead() {
 	ctx := context.Background()
 	client, err := simba.Open(ctx, memory.New())

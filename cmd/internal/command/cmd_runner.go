@@ -66,6 +66,9 @@ func (r *cmdRunner) run(ctx context.Context, t *simba.Term, env ...string) outco
 	subscribe(forward)
 	defer signal.Stop(forward)
 	limit := &runLimit{term: t, grace: r.grace}
+	socket, closeSocket := serveCheckpoint(t)
+	defer closeSocket()
+	env = append(env, socket)
 	p, err := child.Start(ctx, child.Config{
 		Args: r.cmd, Env: append(environment(t), env...), Stdin: r.stdin, Grace: r.grace, Remaining: limit.remaining,
 	})

@@ -36,12 +36,13 @@ they have seen: this stops a CMD that was paused, lost the lease meanwhile, and
 then continues to write.`
 
 const rootExamples = `  simba demo
-  simba run nightly-report -- ./report.sh
+  simba run mailer -- ./mailer
+  simba once nightly-report --per 24h -- ./report.sh
   simba lock deploy --timeout 1m -- ./deploy.sh
   simba schedule report --cron '0 3 * * *' --tz Europe/Berlin -- ./report.sh
   simba share orders --partitions 16 -- ./worker.sh
   simba status --json
-  simba stepdown nightly-report`
+  simba stepdown mailer`
 
 // root returns the root command with all subcommands.
 func (a *app) root() *cobra.Command {
@@ -77,7 +78,8 @@ func (a *app) root() *cobra.Command {
 	root.SetCompletionCommandGroupID(groupMore)
 	a.global.register(root.PersistentFlags())
 	root.SetHelpCommand(helpCommand())
-	root.AddCommand(a.runCommand(), a.lockCommand(), a.scheduleCommand(), a.shareCommand(), a.statusCommand(), a.watchCommand(), a.doctorCommand(),
+	root.AddCommand(a.runCommand(), a.lockCommand(), a.scheduleCommand(), a.shareCommand(), a.onceCommand(), checkpointCommand(),
+		a.statusCommand(), a.watchCommand(), a.doctorCommand(),
 		a.stepDownCommand(), a.freeCommand(), a.demoCommand(), a.migrateCommand(), a.demoWorkCommand())
 	root.InitDefaultCompletionCmd()
 	refuseUnknownShells(root)

@@ -15,8 +15,10 @@ const runHelp = `Contend for the lease NAME, and run CMD while holding it. Start
 command several times, on one or more machines: CMD runs in one place only, and
 in another one if that fails.
 
-If CMD exits with 0, its work is done: simba releases the lease and exits with
-0. If CMD fails, simba steps down, so that another process can lead, and
+If CMD exits with 0, simba releases the lease and exits with 0. The next process
+then runs CMD too; to do a job in one process only, use simba once.
+
+If CMD fails, simba steps down, so that another process can lead, and
 contends again after a back-off that grows with each failure. With --once simba
 exits with CMD's code instead.
 
@@ -29,7 +31,7 @@ third of the lease and exited with 0.
 
 ` + stopHelp
 
-const runExamples = `  simba run nightly-report -- ./report.sh
+const runExamples = `  simba run indexer -- ./indexer
   simba run mailer --lease 5s --grace 2s -- ./mailer --queue prod
   simba run address --policy hold -- ip address add 10.0.0.7/24 dev eth0`
 
@@ -47,7 +49,8 @@ already: use --grace 0s if they must be killed at once.
 If simba is killed, CMD is killed too. simba forwards SIGUSR1 and SIGUSR2 to
 CMD.
 
-CMD finds SIMBA_NAME, SIMBA_TOKEN and SIMBA_SESSION in its environment.`
+CMD finds SIMBA_NAME, SIMBA_TOKEN and SIMBA_SESSION in its environment, and can
+keep its progress with simba checkpoint.`
 
 type runFlags struct {
 	grace  nonNegative

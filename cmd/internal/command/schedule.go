@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -20,7 +21,8 @@ only. Give exactly one of:
   --rate 30s   when simba becomes the leader, and every 30s after that
   --cron LINE  at the times of a cron line in the time zone --tz. LINE has five
                fields (minute, hour, day of month, month, day of week), or is
-               @hourly, @daily, @weekly, @monthly or @yearly
+               @hourly, @daily, @weekly, @monthly, @yearly or "@every 90m".
+               A prefix CRON_TZ=ZONE replaces --tz
 
 Runs never overlap. If CMD is still running at one or more of its times, it
 runs once more afterwards. If CMD fails, simba logs that, and runs CMD again at
@@ -29,6 +31,11 @@ the next time. simba continues until it gets SIGTERM, SIGINT or SIGHUP.
 With --durable the store records which times have been handled. One run then
 makes up for all times that were missed while there was no leader, and no time
 runs twice once CMD was started. Without --durable missed times are skipped.
+
+With --attempts, which implies --durable, a run that has failed, was stopped or
+has died is repeated on whichever machine leads. The pause starts at --backoff
+and doubles five times. CMD finds the time for which it runs in SIMBA_TICK, and
+the number of the attempt in SIMBA_ATTEMPT.
 
 When clocks go forward, a time in the gap runs right after the gap. When they
 go back, a time that occurs twice runs the first time only. A LINE that runs in
@@ -42,17 +49,19 @@ const scheduleExamples = `  simba schedule mailbox --every 30s -- ./fetch.sh
   simba schedule metrics --rate 1m --jitter 10s -- ./push.sh`
 
 type scheduleFlags struct {
-	every, rate   duration
-	cron, zone    string
-	delay, jitter duration
-	durable       bool
-	grace         nonNegative
-	http          httpAddress
-	cmd           *cobra.Command
+	every, rate                      duration
+	cron, zone                       string
+	delay, jitter                    duration
+	durable                          bool
+	attempts                         int
+	backoff, runTimeout, startWithin duration
+	grace                            nonNegative
+	http                             httpAddress
+	cmd                              *cobra.Command
 }
 
 func (a *app) scheduleCommand() *cobra.Command {
-	f := &scheduleFlags{grace: defaultGrace}
+	f := &scheduleFlags{grace: defaultGrace, backoff: duration(10 * time.Second)}
 	cmd := &cobra.Command{
 		Use:               "schedule NAME [flags] -- CMD ARG...",
 		Short:             "Run CMD at set times while leading",
@@ -80,6 +89,10 @@ func (f *scheduleFlags) register(cmd *cobra.Command) {
 	cmd.Flags().Var(&f.delay, "delay", "time between winning the election and the first run")
 	cmd.Flags().Var(&f.jitter, "jitter", "delay each run by a random time below this")
 	cmd.Flags().BoolVar(&f.durable, "durable", false, "record handled times in the store, for --rate and --cron")
+	cmd.Flags().IntVar(&f.attempts, "attempts", 0, "repeat a run until it succeeds, `N` attempts at most")
+	cmd.Flags().Var(&f.backoff, "backoff", "pause before the second attempt")
+	cmd.Flags().Var(&f.runTimeout, "run-timeout", "stop CMD after this time, and count the run as failed")
+	cmd.Flags().Var(&f.startWithin, "start-within", "drop a run that would start later than this")
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
 	cmd.Flags().Var(&f.http, "http", httpUsage)
 }
@@ -98,10 +111,14 @@ func (f *scheduleFlags) when() (when simba.When, opts []simba.ScheduleOption, er
 		return when, nil, usagef("the schedule is missing; give one of --every, --rate and --cron")
 	case len(kinds) > 1:
 		return when, nil, usagef("%s cannot be combined; give one of them", strings.Join(kinds, " and "))
-	case given("cron") && !given("tz"):
+	case given("cron") && !given("tz") && !strings.Contains(f.cron, "TZ=") && !strings.Contains(f.cron, "@every"):
 		return when, nil, usagef("--tz is missing; give the time zone of --cron, such as Europe/Berlin or UTC")
 	case given("tz") && !given("cron"):
 		return when, nil, usagef("--tz applies to --cron only; remove it")
+	case given("backoff") && !given("attempts"):
+		return when, nil, usagef("--backoff applies to --attempts only; add the limit of attempts")
+	case given("attempts") && given("every"):
+		return when, nil, usagef("--attempts applies to --rate and --cron only; --every runs CMD again in any case")
 	case f.durable && given("every"):
 		return when, nil, usagef("--durable applies to --rate and --cron only; the times of --every depend on the end of the last run")
 	}
@@ -114,6 +131,10 @@ func (f *scheduleFlags) when() (when simba.When, opts []simba.ScheduleOption, er
 		when = simba.Cron(f.cron, f.zone)
 	}
 	opts = []simba.ScheduleOption{simba.InitialDelay(time.Duration(f.delay)), simba.Jitter(time.Duration(f.jitter))}
+	opts = append(opts, simba.RunTimeout(time.Duration(f.runTimeout)), simba.StartWithin(time.Duration(f.startWithin)))
+	if given("attempts") {
+		opts = append(opts, simba.Retry(f.attempts, time.Duration(f.backoff)))
+	}
 	if f.durable {
 		opts = append(opts, simba.Durable())
 	}
@@ -126,6 +147,8 @@ func withFlagNames(err error, kind string) error {
 	flags := map[simba.ScheduleField]string{
 		simba.FieldInterval: kind, simba.FieldCron: kind, simba.FieldZone: "--tz",
 		simba.FieldDelay: "--delay", simba.FieldJitter: "--jitter", simba.FieldDurable: "--durable",
+		simba.FieldAttempts: "--attempts", simba.FieldBackoff: "--backoff",
+		simba.FieldRunTimeout: "--run-timeout", simba.FieldStartWithin: "--start-within",
 	}
 	var problems []error
 	var walk func(error)
@@ -151,6 +174,7 @@ func withFlagNames(err error, kind string) error {
 // scheduleRunner is the state of one simba schedule.
 type scheduleRunner struct {
 	*cmdRunner
+	durable     bool
 	once        sync.Once
 	interrupted chan struct{} // closed when ^C at the terminal has ended CMD
 	result      outcome       // of the interrupted run
@@ -167,6 +191,7 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 	}
 	r := &scheduleRunner{
 		cmdRunner:   newCmdRunner(cmd, time.Duration(f.grace.duration), a.signals, c),
+		durable:     f.durable || f.attempts > 0,
 		interrupted: make(chan struct{}),
 	}
 	s, err := c.Schedule(name, when, r.runTick, opts...)
@@ -189,13 +214,16 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 
 // runTick runs CMD once. The client logs the error that it returns.
 func (r *scheduleRunner) runTick(ctx context.Context, t *simba.Term) error {
-	o := r.run(ctx, t)
+	tick := simba.TickOf(ctx)
+	o := r.run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
 	switch {
 	case o.exit.Interrupted:
 		r.once.Do(func() {
 			r.result = o
 			close(r.interrupted)
 		})
+	case r.durable, errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return unfinished(ctx, o)
 	case ctx.Err() != nil && o.lost == nil:
 		return nil // simba has stopped CMD, so its exit code is not a failure
 	}

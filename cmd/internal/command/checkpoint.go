@@ -1,0 +1,143 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/relay"
+	"github.com/spf13/cobra"
+)
+
+const checkpointHelp = `Load or save the checkpoint of the lease under which CMD runs: up to 700 bytes
+that the next holder of the name can read. Call it from within CMD. It asks the
+simba process that has started CMD, and needs no --store.
+
+load prints the value exactly as it was saved, or nothing if there is none.
+save takes VALUE, or standard input without it. An empty value clears it.
+
+The exit code is 76 if the term has ended, and 69 if the store has not
+confirmed the call. After 69 the value may have been saved.`
+
+const checkpointExamples = `  offset=$(simba checkpoint load) || exit
+  simba checkpoint save "$offset" || exit`
+
+// checkpointVar has the address at which CMD reaches its term, or noRelay and the reason.
+const (
+	checkpointVar = "SIMBA_CHECKPOINT_SOCKET"
+	noRelay       = "unavailable: "
+)
+
+type checkpointRequest struct {
+	Save  bool
+	Value []byte
+}
+
+type checkpointAnswer struct {
+	Value []byte
+	Code  int // the exit code
+	Error string
+}
+
+// serveCheckpoint answers simba checkpoint for one run of CMD, which needs the variable env. If it
+// cannot listen, only a CMD that uses checkpoints gets the error.
+func serveCheckpoint(t *simba.Term) (env string, stop func()) {
+	address, stop, err := relay.Serve(func(r checkpointRequest) (a checkpointAnswer) {
+		var err error
+		if r.Save {
+			err = t.SaveCheckpoint(context.Background(), r.Value)
+		} else {
+			a.Value, err = t.LoadCheckpoint(context.Background())
+		}
+		if err != nil {
+			a.Code, a.Error = asStoreError(err).code, err.Error()
+		}
+		return a
+	})
+	if err != nil {
+		address, stop = noRelay+err.Error(), func() {}
+	}
+	return checkpointVar + "=" + address, stop
+}
+
+// asStoreError blames the store for an error that has no exit code of its own.
+func asStoreError(err error) *exitError {
+	exit := toExitError(err)
+	if _, own := errors.AsType[*exitError](err); !own && exit.code == exitSoftware {
+		exit.code = exitUnavailable
+	}
+	return exit
+}
+
+func checkpointCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:       "checkpoint load | save [VALUE]",
+		Short:     "From within CMD, load or save its progress",
+		Long:      checkpointHelp,
+		Example:   checkpointExamples,
+		GroupID:   groupRun,
+		ValidArgs: []string{"load", "save"},
+		Args:      cobra.ArbitraryArgs,
+		RunE:      runE(checkpoint),
+	}
+}
+
+func checkpoint(ctx context.Context, args []string) error {
+	save := len(args) > 0 && len(args) <= 2 && args[0] == "save"
+	address := os.Getenv(checkpointVar)
+	switch {
+	case !save && (len(args) != 1 || args[0] != "load"):
+		return usagef("want simba checkpoint load, or simba checkpoint save [VALUE]")
+	case address == "":
+		return usagef("%s is not set; call this from a CMD of simba, such as: simba lock NAME -- simba checkpoint load", checkpointVar)
+	case strings.HasPrefix(address, noRelay):
+		return fmt.Errorf("checkpoints are %s", address)
+	}
+	request := checkpointRequest{Save: save}
+	if save {
+		var err error
+		if request.Value, err = checkpointValue(ctx, args[1:]); err != nil {
+			return err
+		}
+	}
+	answer, sent, err := relay.Call[checkpointAnswer](ctx, address, request)
+	switch {
+	case !sent:
+		return signalOr(ctx, &exitError{exitTermLost, fmt.Errorf("the run of CMD has ended, or its simba process is out of reach: %w", err)})
+	case err != nil:
+		return signalOr(ctx, &exitError{exitUnavailable, fmt.Errorf("%w: the process that has started CMD did not answer: %w", simba.ErrUnknownOutcome, err)})
+	case answer.Code != 0:
+		return &exitError{answer.Code, errors.New(answer.Error)}
+	case !save:
+		_, err = os.Stdout.Write(answer.Value)
+	}
+	return err
+}
+
+// checkpointValue returns the argument, or standard input if there is none.
+func checkpointValue(ctx context.Context, args []string) ([]byte, error) {
+	var input io.Reader = os.Stdin
+	if len(args) > 0 {
+		input = strings.NewReader(args[0])
+	}
+	var value []byte
+	done := make(chan error, 1)
+	go func() { // a signal does not interrupt a read
+		var err error
+		value, err = io.ReadAll(io.LimitReader(input, simba.MaxCheckpoint+1))
+		done <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case err := <-done:
+		if len(value) > simba.MaxCheckpoint {
+			err = &exitError{exitUsage, simba.ErrCheckpointSize}
+		}
+		return value, err
+	}
+}

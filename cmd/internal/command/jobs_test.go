@@ -1,0 +1,100 @@
+//go:build unix
+
+package command
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// expect runs simba, and checks its exit code and output.
+func (w *testEnv) expect(t *testing.T, wantCode int, wantOutput string, args ...string) {
+	t.Helper()
+	if code, stdout, stderr := w.run(args...); code != wantCode || strings.TrimSpace(stdout) != wantOutput {
+		t.Errorf("%.200q: exit code %d, output %q, errors %q; want %d, %q", args, code, stdout, stderr, wantCode, wantOutput)
+	}
+}
+
+func TestOnceRunsUntilSuccess(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.expect(t, 9, "", "once", "x", "--key", "a b", "--", "sh", "-c", "exit 9")
+	stopped := w.start("once", "x", "--key", "a b", "--", "sh", "-c", `trap 'exit 0' TERM; echo begun; while :; do sleep 0.1; done`)
+	stopped.expectLine("begun")
+	w.expect(t, 75, "", "once", "x", "--key", "a b", "--timeout", "50ms", "--", "echo", "too early")
+	stopped.signal(syscall.SIGTERM)
+	stopped.expectExit(143)
+	w.expect(t, 0, "a b", "once", "x", "--key", "a b", "--", "printenv", "SIMBA_KEY")
+	w.expect(t, 0, "", "once", "x", "--key", "a b", "--", "echo", "again")
+	w.expect(t, 0, "first", "once", "x", "--per", "2400000h", "--", "echo", "first")
+	w.expect(t, 3, "", "once", "x", "--per", "2400000h", "--skipped-code", "3", "--", "echo", "again")
+	for _, flags := range []string{"", "--key=", "--key a --per 1h", "--per 1ms", "--per 1h --tz UTC", "--per 24h --tz Local"} {
+		w.expect(t, 64, "", strings.Fields("once x "+flags+" -- true")...)
+	}
+}
+
+func TestPeriodKey(t *testing.T) {
+	for _, tt := range []struct {
+		now    string
+		period time.Duration
+		start  string
+	}{
+		{"2027-01-01T23:59:05Z", 24 * time.Hour, "2027-01-01T00:00:00"},
+		{"2027-01-01T23:59:45Z", 24 * time.Hour, "2027-01-02T00:00:00"},
+		{"2027-01-02T00:00:15Z", 24 * time.Hour, "2027-01-02T00:00:00"},
+		{"2027-03-28T01:30:00+01:00", 24 * time.Hour, "2027-03-28T00:00:00"},
+		{"2027-03-29T01:30:00+02:00", 24 * time.Hour, "2027-03-29T00:00:00"}, // the same day in UTC
+		{"2027-01-01T12:00:55Z", time.Minute, "2027-01-01T12:01:00"},
+		{"2027-01-01T12:01:40Z", time.Minute, "2027-01-01T12:01:00"},
+		{"2027-01-10T12:00:00Z", 168 * time.Hour, "2027-01-04T00:00:00"},
+	} {
+		now, err := time.Parse(time.RFC3339, tt.now)
+		if got := periodKey(now, tt.period); err != nil || got != tt.start+"_"+tt.period.String() {
+			t.Errorf("%+v: got %s, %v", tt, got, err)
+		}
+	}
+}
+
+func TestCheckpointOfCMD(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.expect(t, 64, "", "checkpoint", "load")
+	w.expect(t, 0, "", "lock", "x", "--", binary, "checkpoint", "load")
+	w.expect(t, 0, "", "run", "x", "--once", "--", "sh", "-c", `printf 41 | "$0" checkpoint save`, binary)
+	w.expect(t, 64, "", "lock", "x", "--", binary, "checkpoint", "save", strings.Repeat("x", 701))
+	w.expect(t, 0, "41", "lock", "x", "--", binary, "checkpoint", "load")
+	_, old, _ := w.run("lock", "x", "--", "printenv", checkpointVar)
+	w.expect(t, 76, "", "lock", "x", "--", "env", checkpointVar+"="+strings.TrimSpace(old), binary, "checkpoint", "save", "stale")
+}
+
+// TestScheduleResumesAfterDeployment: the next leader repeats the tick, from the checkpoint.
+func TestScheduleResumesAfterDeployment(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	args := []string{"schedule", "x", "--rate", "24h", "--attempts", "3", "--backoff", "1ms", "--", "sh", "-c",
+		`trap 'exit 0' TERM; at=$("$0" checkpoint load); "$0" checkpoint save half
+		echo "$SIMBA_TICK"; echo "$SIMBA_ATTEMPT:$at"; while :; do sleep 0.1; done`, binary}
+	first := w.start(args...)
+	tick := first.line()
+	if _, err := time.Parse(time.RFC3339, tick); err != nil {
+		t.Error(err)
+	}
+	first.expectLine("1:")
+	first.signal(syscall.SIGTERM)
+	first.expectExit(143)
+	second := w.start(args...)
+	second.expectLine(tick)
+	second.expectLine("2:half")
+}
+
+func TestScheduleGivesUpAfterTimeouts(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	p := w.start("schedule", "x", "--rate", "24h", "--attempts", "2", "--backoff", "1ms", "--run-timeout", "50ms", "--", "sleep", "600")
+	w.waitFor("it gives up", func() bool { return strings.Contains(p.stderr.String(), "giving up") })
+	if stderr := p.stderr.String(); strings.Count(stderr, "took longer than 50ms") != 2 {
+		t.Errorf("stderr: %q", stderr)
+	}
+}
