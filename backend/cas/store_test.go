@@ -20,6 +20,7 @@ import (
 type countingKV struct {
 	cas.KV
 	reads, writes atomic.Int64
+	listed        atomic.Int64 // records in the answers of List
 }
 
 func (k *countingKV) Get(ctx context.Context, key string) (cas.Entry, error) {
@@ -29,7 +30,9 @@ func (k *countingKV) Get(ctx context.Context, key string) (cas.Entry, error) {
 
 func (k *countingKV) List(ctx context.Context, prefix string) ([]cas.Entry, error) {
 	k.reads.Add(1)
-	return k.KV.List(ctx, prefix)
+	entries, err := k.KV.List(ctx, prefix)
+	k.listed.Add(int64(len(entries)))
+	return entries, err
 }
 
 func (k *countingKV) Put(ctx context.Context, key string, value []byte, version string) (string, error) {

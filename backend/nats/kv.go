@@ -45,6 +45,9 @@ var (
 // Get implements [cas.KV].
 func (b *bucket) Get(ctx context.Context, key string) (cas.Entry, error) {
 	message, err := b.last(ctx, b.subject(key))
+	if key == "store/format" && errors.Is(err, jetstream.ErrStreamNotFound) {
+		err = nil // a new session reads this first, and then creates the bucket again
+	}
 	if err != nil || !isRecord(message) {
 		return cas.Entry{Key: key}, err
 	}
@@ -53,13 +56,12 @@ func (b *bucket) Get(ctx context.Context, key string) (cas.Entry, error) {
 
 func (b *bucket) subject(key string) string { return b.subjects + toBucket.Replace(key) }
 
-// last asks the leader for the last message of a subject. It returns nil if there is none, even if
-// the servers have lost the whole bucket.
+// last asks the leader for the last message of a subject. It returns nil if there is none.
 func (b *bucket) last(ctx context.Context, subject string) (*jetstream.RawStreamMsg, error) {
 	message, err := call(ctx, b.link, func(ctx context.Context) (*jetstream.RawStreamMsg, error) {
 		return b.stream.GetLastMsgForSubject(ctx, subject)
 	})
-	if errors.Is(err, jetstream.ErrMsgNotFound) || errors.Is(err, jetstream.ErrStreamNotFound) {
+	if errors.Is(err, jetstream.ErrMsgNotFound) {
 		return nil, nil
 	}
 	return message, err

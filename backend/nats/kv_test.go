@@ -135,3 +135,34 @@ func BenchmarkRenewMany(b *testing.B) {
 		return store
 	})
 }
+
+func TestAge(t *testing.T) {
+	b, sent := openTestBucket(t, false), time.Now()
+	version, err := b.Put(t.Context(), "session/A", []byte("{}"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(100 * time.Millisecond)
+	if age, err := b.Age(t.Context(), "session/A", version); err != nil || age < 50*time.Millisecond || age > time.Since(sent) {
+		t.Errorf("the age is %v, %v after %v", age, err, time.Since(sent))
+	}
+	if age, err := b.Age(t.Context(), "session/A", "99"); age != 0 || err != nil {
+		t.Errorf("a different version has the age %v, %v", age, err)
+	}
+}
+
+func TestLongListNeedsFewRequests(t *testing.T) {
+	b, names := openTestBucket(t, false), drivertest.Names(1100)
+	for _, name := range names {
+		if _, err := b.Put(t.Context(), "lease/"+name, []byte("{}"), ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	drivertest.Eventually(t, "a list uses a consumer", func() bool { // a slow server makes it read each key
+		before := b.conn.Stats().OutMsgs
+		if entries, err := b.List(t.Context(), "lease/"); err != nil || len(entries) != len(names) {
+			t.Fatalf("got %d records, %v", len(entries), err)
+		}
+		return b.conn.Stats().OutMsgs-before < 20
+	})
+}

@@ -122,7 +122,8 @@ func call[T any](ctx context.Context, l *link, request func(context.Context) (T,
 			l.probe()
 		case errors.Is(err, nats.ErrConnectionClosed):
 			return answer, fmt.Errorf("%w; a connection for New needs the options MaxReconnects(-1) and IgnoreAuthErrorAbort()", err)
-		case !errors.Is(err, errNoLeader) && !errors.Is(err, nats.ErrReconnectBufExceeded):
+		case errors.Is(err, errNoLeader), errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrDisconnected):
+		default:
 			return answer, err
 		}
 		if denial := l.denial(before); denial != nil {

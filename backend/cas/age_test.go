@@ -1,0 +1,115 @@
+package cas_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/drivertest"
+)
+
+// machine starts processes in virtual time.
+type machine struct {
+	t    *testing.T
+	kv   cas.KV
+	skew time.Duration // of its wall clock
+}
+
+const jobLease = 15 * time.Second
+
+// start starts a process, without Migrate.
+func (m machine) start() *driver {
+	d := &driver{Store: cas.New(m.kv), t: m.t}
+	m.t.Cleanup(func() { d.Close() })
+	d.SetClocks(actor.NewGoClock(), func() uint64 { return uint64(time.Now().Add(m.skew).UnixMicro()) })
+	d.open(jobLease)
+	return d
+}
+
+// try runs a process that tries a name once and exits.
+func (m machine) try(name string) (won bool) {
+	d := m.start()
+	defer d.Close()
+	defer d.CloseSession(m.t.Context(), d.session)
+	return len(d.acquire(name)) == 1
+}
+
+// expectWait checks that short-lived processes get a name after a lease and the tolerance.
+func (m machine) expectWait(name string) {
+	m.t.Helper()
+	began := time.Now()
+	for !m.try(name) && time.Since(began) < time.Minute {
+		time.Sleep(time.Second)
+	}
+	if took := time.Since(began); took != jobLease+6*time.Second {
+		m.t.Errorf("with a skew of %v, the tries ended after %v, want 21s", m.skew, took)
+	}
+}
+
+func TestShortLivedProcesses(t *testing.T) {
+	for _, skew := range []time.Duration{0, time.Hour, -time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			kv := cas.NewMemory()
+			m := machine{t, kv, skew}
+			m.expectWait("job") // the store is new
+			dead := machine{t, kv, 0}.start()
+			dead.acquire("job", "never-used-again")
+			dead.Close()
+			m.expectWait("job")
+			if n := kv.Len(); n != 2 {
+				t.Errorf("%d records are left, want only the state and the format", n)
+			}
+		})
+	}
+}
+
+// jumpingKV has a clock that can jump ahead.
+type jumpingKV struct {
+	cas.KV
+	jump atomic.Int64
+}
+
+func (k *jumpingKV) Age(context.Context, string, string) (time.Duration, error) {
+	return time.Duration(k.jump.Load()), nil
+}
+
+func TestClockOfTheStoreJumps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := &jumpingKV{KV: cas.NewMemory()}
+		open(t, kv)
+		m := machine{t, kv, 0}
+		owner, standby := m.start(), machine{t, kv, time.Hour}.start()
+		owner.acquire("job")
+		standby.acquire("job")
+		owner.renew(0)
+		standby.renew(0)
+		standby.acquire("job")
+		synctest.Wait()
+		kv.jump.Store(int64(time.Hour))
+		if len(standby.acquire("job")) > 0 {
+			t.Error("a process that has seen a renewal took a valid lease")
+		}
+		if m.try("job") {
+			t.Error("a new process with a correct clock took a valid lease")
+		}
+	})
+}
+
+func TestInspectionWithoutSessionOnlyReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := cas.NewMemory()
+		viewer := drivertest.NewClient(t, open(t, kv))
+		dead := machine{t, kv, 0}.start()
+		dead.acquire("job")
+		dead.Close()
+		records, held := kv.Len(), viewer.Holder("job").Held
+		time.Sleep(jobLease + 6*time.Second)
+		if h := viewer.Holder("job"); !held || h.Held || kv.Len() != records {
+			t.Errorf("held at first: %t, then %+v; %d of %d records are left", held, h, kv.Len(), records)
+		}
+	})
+}

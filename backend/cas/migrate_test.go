@@ -1,0 +1,91 @@
+package cas_test
+
+import (
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/drivertest"
+)
+
+// overwrite writes a record as a different program would.
+func overwrite(t *testing.T, kv cas.KV, key, value string) {
+	t.Helper()
+	e, err := kv.Get(t.Context(), key)
+	if err == nil {
+		_, err = kv.Put(t.Context(), key, []byte(value), e.Version)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestDataOfFormat1(t *testing.T) {
+	kv := cas.NewMemory()
+	overwrite(t, kv, "store/state", `{"token_floor":8000000000000000}`)
+	overwrite(t, kv, "session/OLD", `{"label":"old","lease_ns":3600000000000,"renewals":7}`)
+	overwrite(t, kv, "lease/held", `{"token":5,"session":"OLD"}`)
+	store := cas.New(kv)
+	defer store.Close()
+	c := drivertest.NewClient(t, store)
+	for _, want := range []backend.Status{backend.Warning, backend.OK} {
+		session := c.OpenSession(time.Minute)
+		if o := c.TryAcquire(session, "held"); o.Holder.Label != "old" || c.MustAcquire(session, string(want)) <= 8e15 {
+			t.Errorf("the old lease or the floor is lost: %+v", o)
+		}
+		if got := drivertest.Statuses(t, store); got["format"] != want || got["max_lease"] != backend.Warning {
+			t.Errorf("got %v, want the format %s, and a warning about mixed leases", got, want)
+		}
+		var migrations sync.WaitGroup
+		for range 4 {
+			migrations.Go(func() {
+				if err := store.Migrate(c.Ctx); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		migrations.Wait()
+	}
+}
+
+// The format changes while the store is open.
+func TestLaterFormats(t *testing.T) {
+	for record, want := range map[string]struct {
+		open, migrate error
+		replaced      bool
+	}{
+		`{"format":9,"oldest_client":2,"more":1}`: {},
+		`{"format":9,"oldest_client":3}`:          {open: backend.ErrVersion, migrate: backend.ErrVersion},
+		`{"format":`:                              {open: backend.ErrVersion, replaced: true},
+	} {
+		kv := cas.NewMemory()
+		d := openDriver(t, kv, time.Hour)
+		overwrite(t, kv, "store/format", record)
+		_, opened := d.Open(t.Context(), time.Hour, "")
+		migrated := d.Migrate(t.Context())
+		e, _ := kv.Get(t.Context(), "store/format")
+		if !errors.Is(opened, want.open) || !errors.Is(migrated, want.migrate) || want.replaced != (string(e.Value) != record) {
+			t.Errorf("%s: Open returned %v and Migrate %v, and left %s; want %+v", record, opened, migrated, e.Value, want)
+		}
+	}
+}
+
+// A client of format 1 with many leases notices the loss of one only in every eighth renewal.
+func TestTakeFromFormat1(t *testing.T) {
+	kv := cas.NewMemory()
+	overwrite(t, kv, "session/OLD", `{"lease_ns":3600000000000,"renewals":7}`)
+	names := drivertest.Names(257)
+	for _, name := range names {
+		overwrite(t, kv, "lease/"+name, `{"token":5,"session":"OLD"}`)
+	}
+	d := openDriver(t, kv, time.Hour)
+	for i, want := range []time.Duration{5 * time.Hour, time.Hour} {
+		taken, remaining, err := d.Take(t.Context(), d.session, backend.Holder{Name: names[i], Session: "OLD", Token: 5})
+		if !taken || remaining != want || err != nil {
+			t.Errorf("Take returned %t, %v, %v; want %v", taken, remaining, err, want)
+		}
+	}
+}
