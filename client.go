@@ -56,6 +56,7 @@ type Client struct {
 
 	mu        sync.Mutex
 	resources map[resource]struct{}
+	services  services          // the elections and groups among them
 	locks     map[string]*Locks // the latest lock of each name that was acquired
 }
 

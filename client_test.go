@@ -762,3 +762,15 @@ func TestCloseCallsOnRevoked(t *testing.T) {
 		}
 	})
 }
+
+func TestOptionsBeyondTheLimits(t *testing.T) {
+	for want, option := range map[string]simba.Option{
+		"at least 1ms": simba.WithRenewInterval(5),
+		"ten years":    simba.WithLease(70 * 365 * 24 * time.Hour),
+		"1 to 256":     simba.WithLabel(strings.Repeat("\xff\n", 1<<20)),
+	} {
+		if err := simba.CheckOptions(option); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 1000 {
+			t.Errorf("got %.1100v, want a short error with %q", err, want)
+		}
+	}
+}

@@ -21,6 +21,9 @@ func (c *Client) register(r resource) error {
 		return ErrClosed
 	}
 	c.resources[r] = struct{}{}
+	if name, again := c.services.add(r); again {
+		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, nameUsedTwice{name}})
+	}
 	return nil
 }
 
@@ -32,6 +35,7 @@ func (c *Client) unregister(r resource) {
 		return
 	}
 	delete(c.resources, r)
+	c.services.remove(r)
 	if l, ok := r.(*Locks); ok {
 		l.removeFromIndex()
 	}

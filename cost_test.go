@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/observe"
@@ -254,4 +255,77 @@ func BenchmarkIdleCandidates(b *testing.B) {
 		b.ReportMetric(time.Since(begin).Seconds(), "s/close")
 		runtime.KeepAlive(names)
 	}
+}
+
+// exchangingStore is a faultyStore that also counts exchanges.
+type exchangingStore struct {
+	*faultyStore
+	shared *memory.Store
+}
+
+func (s exchangingStore) Behavior() actor.Behavior { return backend.ServeExchanger(s) }
+
+func (s exchangingStore) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) (out []backend.Outcome, err error) {
+	err = s.call(ctx, "exchange", func() error { out, err = s.shared.Exchange(ctx, session, release, names, mode); return err })
+	return out, err
+}
+
+// R70: goroutines that take turns at a name need one call for each turn.
+func TestTurnTakesOneCall(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		store := exchangingStore{newFaultyStore(env.store), env.store}
+		c := must(env.open(t.Context(), store))
+		defer c.Close(t.Context())
+		for range 100 {
+			go c.WithLock(t.Context(), "hot", func(context.Context, *simba.Term) error { time.Sleep(time.Millisecond); return nil })
+		}
+		time.Sleep(time.Second)
+		if got := [3]int{store.count(opAcquire), store.count("exchange"), store.count(opRelease)}; got != [3]int{1, 99, 1} {
+			t.Errorf("acquisitions, exchanges and releases: %v, want 1, 99 and 1", got)
+		}
+	})
+}
+
+// R71: a renewal overtakes the messages of callers, here 10 s of work for the session's goroutine.
+func TestBacklogDoesNotDelayRenewals(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := must(env.open(t.Context(), slowInspections{env.store}, simba.WithLease(3*time.Second)))
+		defer c.Close(t.Context())
+		l := must(c.Lock(t.Context(), "unrelated"))
+		for range 1000 {
+			go c.Holders(t.Context(), "n")
+		}
+		time.Sleep(11 * time.Second)
+		if err := l.EnsureValid(0); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// slowInspections is a store whose actor needs 10 ms for each inspection.
+type slowInspections struct{ simba.Store }
+
+func (s slowInspections) Behavior() actor.Behavior {
+	inner := s.Store.Behavior()
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		if _, ok := msg.(*backend.InspectRequest); ok {
+			time.Sleep(10 * time.Millisecond)
+		}
+		inner.Receive(ctx, msg)
+	})
+}
+
+func TestSnapshotsWithoutLocksIgnoreThem(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		must(p.Elect("election", simba.Listener{}))
+		must(p.LockAll(t.Context(), "a", "b"))
+		time.Sleep(time.Second)
+		if s := p.SessionSnapshot(); s.Leases != 3 || s.State != simba.StateLive || s.Elections != nil || s.Locks != nil {
+			t.Errorf("SessionSnapshot: %+v", s)
+		}
+		if s := p.SnapshotWithoutLocks(); s.Leases != 3 || len(s.Elections) != 1 || s.Locks != nil {
+			t.Errorf("SnapshotWithoutLocks: %+v", s)
+		}
+	})
 }

@@ -80,6 +80,7 @@ type Election struct {
 	ref      actor.Ref
 	view     atomic.Pointer[election.Snapshot]
 	done     chan struct{}
+	oneRun   bool      // it belongs to a call of Lead
 	schedule *Schedule // nil unless a schedule runs in the terms
 }
 
@@ -210,7 +211,7 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
-	e := &Election{client: c, name: name, done: make(chan struct{})}
+	e := &Election{client: c, name: name, oneRun: cfg.onResult != nil, done: make(chan struct{})}
 	hostConfig := task.HostConfig{
 		Name: name, Listener: cfg.listener.engine(), Values: cfg.values, OnResult: cfg.onResult,
 		Executor: task.Executor(c.executor), Callers: c.callers, Running: &c.running,
@@ -220,7 +221,13 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 		cfg.task = e.schedule.withTick(cfg.task, cfg.plan.RunTimeout)
 	}
 	if cfg.task != nil {
-		hostConfig.Task = func(ctx context.Context, t *term.Term) error { return cfg.task(ctx, (*Term)(t)) }
+		hostConfig.Task = func(ctx context.Context, t *term.Term) error {
+			err := cfg.task(ctx, (*Term)(t))
+			if !e.oneRun && cfg.plan == nil && isFailure(ctx, err) { // Lead returns the error, and a schedule logs it
+				c.events.logs.put(queuedEvent{time.Now(), &cfg.about, taskFailed{name, t.Token(), err}})
+			}
+			return err
+		}
 	}
 	cfg.about.Kind = cmp.Or(cfg.about.Kind, observe.KindElection)
 	sink := c.events.sink(cfg.about)

@@ -328,3 +328,42 @@ func TestErrorTexts(t *testing.T) {
 		}
 	}
 }
+
+func TestFailingTaskIsLoggedOncePerMinute(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var log logBuffer
+		p := env.start(simba.WithLogger(log.logger(slog.LevelWarn)))
+		must(p.Run("fails", func(context.Context, *simba.Term) error { return context.Canceled }))
+		must(p.Share("group", 4, func(context.Context, int, *simba.Term) error { return errUnavailable }))
+		must(p.Run("healthy", func(ctx context.Context, _ *simba.Term) error { <-ctx.Done(); return ctx.Err() }))
+		p.Lead(t.Context(), "returned", func(context.Context, *simba.Term) error { return errUnavailable })
+		time.Sleep(110 * time.Second)
+		p.Close(t.Context())
+		for text, want := range map[string]int{"name=fails": 2, `a task failed" name=group:`: 2, "suppressed=": 2, "healthy": 0, "returned": 0} {
+			if got := strings.Count(log.String(), text); got != want {
+				t.Errorf("%d lines with %q, want %d:\n%s", got, text, want, &log)
+			}
+		}
+	})
+}
+
+func TestSecondUseOfANameIsLogged(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var log logBuffer
+		p := env.start(simba.WithLogger(log.logger(slog.LevelWarn)))
+		for range 2 {
+			must(p.Run("run", noTask))
+			must(p.Elect("elect", simba.Listener{}))
+			must(p.Schedule("schedule", simba.Every(time.Hour), noTask))
+			must(p.Share("share", 2, func(context.Context, int, *simba.Term) error { return nil }))
+			must(p.Run("in-turn", noTask)).Stop(t.Context())
+			go p.Lead(t.Context(), "lead", func(ctx context.Context, _ *simba.Term) error { <-ctx.Done(); return nil })
+		}
+		time.Sleep(time.Millisecond)
+		for name, want := range map[string]int{"run": 1, "elect": 1, "schedule": 1, "share": 1, "in-turn": 0, "lead": 0} {
+			if got := strings.Count(log.String(), "name="+name+"\n"); got != want {
+				t.Errorf("%d warnings about %s, want %d:\n%s", got, name, want, &log)
+			}
+		}
+	})
+}

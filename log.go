@@ -13,9 +13,10 @@ import (
 // eventLog logs the events that an operator wants to read. Its methods run on the goroutine of a [receiver], except
 // for wants.
 type eventLog struct {
-	enabled func(context.Context, slog.Level) bool // of the user's logger
-	handler *eventHandler
-	log     *slog.Logger // logs to handler
+	enabled  func(context.Context, slog.Level) bool // of the user's logger
+	handler  *eventHandler
+	log      *slog.Logger // logs to handler
+	warnings warningLimiter
 }
 
 // eventHandler gives the lines about an event the time of the event, and says to which group it belongs.
@@ -83,6 +84,10 @@ func (l *eventLog) event(r observe.Record) {
 		l.engineFailed(e.Err)
 	case observe.Dropped:
 		l.log.Warn("simba: the log was too slow, and lines are missing", "events", e.Count)
+	case taskFailed:
+		l.taskFailed(r, e)
+	case nameUsedTwice:
+		l.nameUsedTwice(r, e)
 	case receiverPanicked:
 		l.log.Error("simba: the function for events panicked", "event", e.event, "panic", e.value)
 	default:

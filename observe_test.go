@@ -323,3 +323,39 @@ func TestSnapshotAsJSON(t *testing.T) {
 type panickingError struct{}
 
 func (panickingError) Error() string { panic("no text") }
+
+func TestObserveSeesHandoverToStandby(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		l := must(env.start().Lock(t.Context(), "n"))
+		must(env.start(simba.WithLabel("standby")).Elect("n", simba.Listener{}))
+		observations := startObserving(t.Context(), env.start(), "n")
+		<-observations
+		time.Sleep(interval / 7)
+		begin := time.Now()
+		l.Release(t.Context())
+		if o := <-observations; o.holder.Label != "standby" || o.at != begin {
+			t.Errorf("Observe yielded %+v, %v after the handover", o, o.at.Sub(begin))
+		}
+	})
+}
+
+func TestObserversShareCalls(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		for i := range 1200 {
+			name := fmt.Sprint("n", i%600)
+			go func() {
+				for h := range p.Observe(t.Context(), name) {
+					if h.Name != name {
+						t.Errorf("the observer of %s received %+v", name, h)
+					}
+				}
+			}()
+			time.Sleep(50 * time.Microsecond)
+		}
+		time.Sleep(2 * interval)
+		if n := p.store.count(opInspect); n > 150 {
+			t.Errorf("%d calls in two intervals, want at most 150", n)
+		}
+	})
+}

@@ -49,11 +49,11 @@ type options struct {
 }
 
 // WithLease sets for how long the store keeps the session without a renewal. So it is how long other
-// clients wait after this one has crashed. The default is [DefaultLease].
+// clients wait after this one has crashed. The default is [DefaultLease], the limit ten years.
 func WithLease(d time.Duration) Option { return func(o *options) { o.lease = d } }
 
 // WithRenewInterval sets the time between renewals, by default a third of the lease. It must be at
-// most half of the lease, and less than the local validity, which is the lease less drift and margin. If
+// least 1 ms, at most half of the lease, and less than the local validity, which is the lease less drift and margin. If
 // two renewals do not fit into the local validity, the client renews after each third of it instead.
 func WithRenewInterval(d time.Duration) Option { return func(o *options) { o.renew = &d } }
 
@@ -104,6 +104,12 @@ func WithClock(c actor.Clock) Option { return func(o *options) { o.clock = c } }
 
 // maxLabel is the maximum length of a label, in bytes.
 const maxLabel = 256
+
+// Limits far beyond any working use. They catch a missing unit, and a unit that was applied twice.
+const (
+	minRenewInterval = time.Millisecond
+	maxLease         = 10 * 365 * 24 * time.Hour
+)
 
 // CheckOptions checks options before a program opens its store. It returns the error that [Open] would
 // return for them: nil, or a [*ParamsError] that lists every broken rule.
@@ -188,12 +194,16 @@ func (o *options) validate(p session.Params) []error {
 			broken = append(broken, fmt.Errorf(format, args...))
 		}
 	}
+	if len(broken) == 0 {
+		require(p.Lease <= maxLease, "the lease is %v; it must be at most ten years", p.Lease)
+		require(p.RenewInterval >= minRenewInterval, "the renew interval is %v; it must be at least %v (is a unit such as time.Second missing?)", p.RenewInterval, minRenewInterval)
+	}
 	n := len(o.label)
 	require(0 < n && n <= maxLabel, "the label has %d bytes; it must have 1 to %d", n, maxLabel)
-	require(utf8.ValidString(o.label), "the label %q is not UTF-8", o.label)
+	require(utf8.ValidString(o.label), "the label %.64q is not UTF-8", o.label)
 	if i := strings.IndexFunc(o.label, unprintable); i >= 0 {
 		r, _ := utf8.DecodeRuneInString(o.label[i:])
-		require(false, "the label %q contains %q, which is not printable", o.label, r)
+		require(false, "the label %.64q contains %q, which is not printable", o.label, r)
 	}
 	require(o.logger != nil, "the logger is nil; to log nothing, use one with slog.DiscardHandler")
 	require(len(o.events) == 0 || o.events[0] != nil, "the function for events is nil; leave the option out")

@@ -70,6 +70,15 @@ type Snapshot struct {
 // Snapshot returns the client's state. It never waits. The session and each election are read one
 // after the other, so they may be of slightly different moments.
 func (c *Client) Snapshot() Snapshot {
+	s := c.SnapshotWithoutLocks()
+	s.Locks = c.lockSnapshots()
+	slices.SortFunc(s.Locks, func(a, b LockSnapshot) int { return cmp.Compare(a.Name, b.Name) })
+	return s
+}
+
+// SessionSnapshot is like [Client.Snapshot], but leaves all lists empty. It takes constant time, as
+// a health check should.
+func (c *Client) SessionSnapshot() Snapshot {
 	s := Snapshot{Label: c.label, Lease: c.params.Lease, TokensAreTimes: c.tokensAreTimes}
 	if v := c.view.Load(); v != nil {
 		s.Session, s.State, s.Interval, s.Leases, s.LastErr = v.Session, SessionState(v.State), v.RenewInterval, v.Leases, v.LastErr
@@ -77,7 +86,15 @@ func (c *Client) Snapshot() Snapshot {
 			s.Remaining = v.Deadline.Remaining()
 		}
 	}
-	for _, r := range c.currentResources() {
+	s.Store, s.Dropped = c.storeName, c.events.dropped()
+	return s
+}
+
+// SnapshotWithoutLocks is like [Client.Snapshot], but leaves Locks empty. Its cost does not depend on
+// the number of locks and of calls that wait for them.
+func (c *Client) SnapshotWithoutLocks() Snapshot {
+	s := c.SessionSnapshot()
+	for _, r := range c.currentServices() {
 		switch r := r.(type) {
 		case *Election:
 			s.Elections = append(s.Elections, r.Snapshot())
@@ -88,12 +105,9 @@ func (c *Client) Snapshot() Snapshot {
 			s.Groups = append(s.Groups, r.Snapshot())
 		}
 	}
-	s.Locks = c.lockSnapshots()
-	s.Store, s.Dropped = c.storeName, c.events.dropped()
 	slices.SortFunc(s.Elections, func(a, b ElectionSnapshot) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Groups, func(a, b GroupSnapshot) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Schedules, func(a, b ScheduleSnapshot) int { return cmp.Compare(a.Name, b.Name) })
-	slices.SortFunc(s.Locks, func(a, b LockSnapshot) int { return cmp.Compare(a.Name, b.Name) })
 	return s
 }
 

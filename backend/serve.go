@@ -148,6 +148,9 @@ func (s *server) note(ctx actor.Context, m *NoteRequest) {
 		if !held {
 			note = Note{}
 		}
+		if err == nil && len(note.Text) > MaxNote {
+			err = fmt.Errorf("the note of %q has %d bytes; want at most %d", m.Lease.Name, len(note.Text), MaxNote)
+		}
 		return noteResult{note, held}, err
 	}, func(r noteResult, err error) actor.Message {
 		return &NoteAnswer{ID: m.ID, Err: err, Held: r.held, Note: r.note}
@@ -206,6 +209,8 @@ func checkOutcomes(names []string, outcomes []Outcome) error {
 			return fmt.Errorf("the driver returned the outcome of %q where it should return that of %q", o.Name, names[i])
 		case o.Won && o.Token == 0:
 			return fmt.Errorf("the driver returned the token 0 for %q", o.Name)
+		case o.Won && o.Token > MaxToken:
+			return fmt.Errorf("the driver returned the token %d for %q; want at most %d", o.Token, o.Name, uint64(MaxToken))
 		case o.Won && o.Queued:
 			return fmt.Errorf("the driver returned that the session owns %q and waits for it", o.Name)
 		}

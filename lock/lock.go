@@ -44,7 +44,7 @@ type HeldError struct{ Holder backend.Holder }
 // Error names the lease and its holder, and says when the lease expires if the holder does not
 // renew it, rounded to a tenth of a second.
 func (e *HeldError) Error() string {
-	return fmt.Sprintf("simba: lease %q is held by %q and expires in %v unless renewed",
+	return fmt.Sprintf("simba: lease %q is held by %.256q and expires in %v unless renewed",
 		e.Holder.Name, e.Holder.Label, e.Holder.Remaining.Round(100*time.Millisecond))
 }
 

@@ -14,7 +14,9 @@ import (
 // because a restart would not mend that, and would stop work that does not need the store.
 //
 // After a pause of the process it may fail once, so let the process be restarted after several failures in a row.
-func Live(c *simba.Client) http.Handler { return probe(func() error { return alive(c.Snapshot()) }) }
+func Live(c *simba.Client) http.Handler {
+	return probe(func() error { return alive(c.SessionSnapshot()) })
+}
 
 // Ready returns the probe for readiness. It succeeds if the client has a session at the store, so that it can hold leases;
 // it need not lead. A single failed renewal does not end the session.
@@ -23,7 +25,7 @@ func Live(c *simba.Client) http.Handler { return probe(func() error { return ali
 // a process that also answers requests for which it needs no lease: a load balancer would send them nowhere.
 func Ready(c *simba.Client) http.Handler {
 	return probe(func() error {
-		s := c.Snapshot()
+		s := c.SessionSnapshot()
 		if err := alive(s); err != nil {
 			return err
 		}

@@ -60,6 +60,8 @@ type faultyStore struct {
 	checkEnded chan struct{} // closed when the check has ended
 	mu         sync.Mutex    // for the faults' own state
 
+	acquiresFirst bool // in Exchange
+
 	open         func(ctx context.Context, lease time.Duration, label string) (backend.Grant, error)
 	renew        func(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error)
 	acquire      func(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error)
@@ -144,5 +146,5 @@ func (d *faultyStore) currentToken(name string) uint64 {
 const shortPatience = 300 * time.Millisecond
 
 func faults() []fault {
-	return slices.Concat(sessionFaults(), leaseFaults(), queueFaults(), inspectFaults(), callFaults(), watchFaults(), restartFaults(), noteFaults(), takeFaults())
+	return slices.Concat(sessionFaults(), leaseFaults(), queueFaults(), inspectFaults(), callFaults(), watchFaults(), restartFaults(), noteFaults(), takeFaults(), busyFaults())
 }

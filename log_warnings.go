@@ -1,0 +1,91 @@
+package simba
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"time"
+
+	"github.com/simba-go/simba/observe"
+)
+
+// Events for the log only.
+type (
+	// taskFailed says that a task of Run or Share has returned an error.
+	taskFailed struct {
+		name  string
+		token uint64
+		err   error
+	}
+	// nameUsedTwice says that the client already has an election or a group of this name.
+	nameUsedTwice struct{ serviceName }
+)
+
+// isFailure reports whether err is more than a task's answer to the end of its context.
+func isFailure(ctx context.Context, err error) bool {
+	failed := err != nil
+	if failed && ctx.Err() != nil {
+		// The methods of the user's errors may panic.
+		recoverPanic(func() { failed = !errors.Is(err, ctx.Err()) && !errors.Is(err, context.Cause(ctx)) })
+	}
+	return failed
+}
+
+func (l *eventLog) taskFailed(r observe.Record, e taskFailed) {
+	l.warnLimited(r.Time, warning{"simba: a task failed", cmp.Or(r.Group, e.name)}, "name", e.name, "token", e.token, "err", e.err)
+}
+
+func (l *eventLog) nameUsedTwice(r observe.Record, e nameUsedTwice) {
+	msg := "simba: this client already has an election or schedule of this name; the second one waits until the first has stopped"
+	if e.group {
+		msg = "simba: this client already shares this group; call Share once for each group"
+	}
+	l.warnLimited(r.Time, warning{msg, e.name}, "name", e.name)
+}
+
+// warnLimited logs w at most once per warningInterval, with the number of lines left out before.
+func (l *eventLog) warnLimited(now time.Time, w warning, args ...any) {
+	suppressed, ok := l.warnings.allow(now, w)
+	if suppressed > 0 {
+		args = append(args, "suppressed", suppressed)
+	}
+	if ok {
+		l.log.Warn(w.message, args...)
+	}
+}
+
+const warningInterval = time.Minute
+
+// warning is a message about an election or a group.
+type warning struct{ message, name string }
+
+// warningLimiter remembers the recent warnings. Its zero value is ready to use.
+type warningLimiter struct {
+	recent  map[warning]*recentWarning
+	sweepAt time.Time
+}
+
+type recentWarning struct {
+	loggedAt   time.Time
+	suppressed int
+}
+
+func (l *warningLimiter) allow(now time.Time, w warning) (suppressed int, ok bool) {
+	if r := l.recent[w]; r != nil {
+		if now.Sub(r.loggedAt) < warningInterval {
+			r.suppressed++
+			return 0, false
+		}
+		suppressed = r.suppressed
+	}
+	if l.recent == nil {
+		l.recent = make(map[warning]*recentWarning)
+	}
+	if now.After(l.sweepAt) {
+		l.sweepAt = now.Add(warningInterval)
+		maps.DeleteFunc(l.recent, func(_ warning, r *recentWarning) bool { return now.Sub(r.loggedAt) > 2*warningInterval })
+	}
+	l.recent[w] = &recentWarning{loggedAt: now}
+	return suppressed, true
+}

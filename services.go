@@ -1,0 +1,74 @@
+package simba
+
+import (
+	"maps"
+	"slices"
+)
+
+// services are the elections and groups of a client. The client's mutex guards them.
+type services struct {
+	all    map[resource]serviceName
+	uses   map[serviceName]int
+	latest map[serviceName]resource
+}
+
+// serviceName is zero for the election of Lead, whose calls are meant to take turns.
+type serviceName struct {
+	name  string
+	group bool
+}
+
+// add adds r if it is an election or a group, and reports whether another one has its name.
+func (s *services) add(r resource) (name serviceName, again bool) {
+	switch r := r.(type) {
+	case *Election:
+		if !r.oneRun {
+			name.name = r.name
+		}
+	case *Group:
+		name = serviceName{r.name, true}
+	default:
+		return name, false
+	}
+	if s.all == nil {
+		s.latest = make(map[serviceName]resource)
+		s.all, s.uses = make(map[resource]serviceName), make(map[serviceName]int)
+	}
+	s.all[r] = name
+	others := s.uses[name]
+	if last := s.latest[name]; hasStopped(last) {
+		others-- // Stop and Leave return a moment before remove is called
+	}
+	s.uses[name]++
+	s.latest[name] = r
+	return name, name.name != "" && others > 0
+}
+
+func hasStopped(r resource) bool {
+	switch r := r.(type) {
+	case *Election:
+		return Status(r.view.Load().Status) == StatusStopped
+	case *Group:
+		return GroupState(r.view.Load().State) == GroupLeft
+	}
+	return false
+}
+
+func (s *services) remove(r resource) {
+	if name, ok := s.all[r]; ok {
+		delete(s.all, r)
+		if s.latest[name] == r {
+			delete(s.latest, name)
+		}
+		if s.uses[name]--; s.uses[name] == 0 {
+			delete(s.uses, name)
+		}
+	}
+}
+
+// currentServices returns the elections and groups.
+func (c *Client) currentServices() []resource {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Keys(c.services.all))
+}
