@@ -5,6 +5,7 @@ package actor
 import (
 	"context"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"time"
 )
@@ -206,6 +207,8 @@ func (p *process) Random(n int64) int64 {
 	}
 	return rand.Int64N(n)
 }
+
+func (p *process) yield() { runtime.Gosched() }
 
 func (p *process) Spawn(name string, b Behavior) Ref {
 	return p.system.spawn(name, b, p)

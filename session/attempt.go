@@ -54,6 +54,7 @@ func (n *nameTable) sendAttempt(ctx actor.Context, owners []*owner) {
 	a.timer = ctx.After(c.Timeout, acquireTimeout{c.ID})
 	n.attempts[c.ID] = a
 	n.pendingAttempts++
+	n.batching.callSent(c.ID)
 	ctx.Send(n.Store, &backend.AcquireRequest{Call: c, Session: n.id, Names: names, Mode: a.mode})
 }
 
@@ -213,6 +214,7 @@ func (n *nameTable) startTerms(ctx actor.Context, o *owner, outcomes []backend.O
 	n.endCandidacy(ctx, o)
 	n.publishLeases()
 	ctx.Send(o.ref, won)
+	n.expectCaller()
 }
 
 // withheldError returns a [*backend.WithheldError] if an attempt did not win only because the store

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"time"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 )
@@ -9,6 +11,55 @@ import (
 type batching struct {
 	exchanges bool // the store is of this kind; see [backend.OpenAnswer]
 	successor bool // a name that the next flush releases has a new owner, which is about to contend
+
+	call     uint64      // the ID of the last attempt or release, until it has ended or is slow; see holdBack
+	held     bool        // the last flush was held back
+	timer    actor.Timer // for holdOver; nil if none runs
+	expected uint64      // how many releases and attempts are due if the callers that were just answered come back
+}
+
+// maxHold bounds the time for which a slow call keeps others back: at most twice as long.
+const maxHold = 3 * time.Millisecond
+
+type holdOver struct{ call uint64 }
+
+// waitingWork returns how many releases and attempts wait for a call.
+func (n *nameTable) waitingWork() int {
+	return len(n.releases.queue) + len(n.due) + len(n.queues.unwanted)
+}
+
+// holdBack reports whether releases and attempts wait for the answer to the last call. A call costs
+// the store many times as much as a name, so one large call is faster than several small ones (R70).
+func (n *nameTable) holdBack(ctx actor.Context) bool {
+	b := &n.batching
+	b.held = false
+	if work := n.waitingWork(); !b.exchanges || b.call == 0 || work == 0 || work >= backend.MaxBatch {
+		return false
+	}
+	b.held = true
+	if b.timer == nil {
+		b.timer = ctx.After(maxHold, holdOver{b.call})
+	}
+	return true
+}
+
+// endHold is called when a call has been answered, or has kept others back for long enough.
+func (n *nameTable) endHold(ctx actor.Context, call uint64) {
+	if n.batching.call == call {
+		n.batching.call = 0
+	}
+	if n.batching.held {
+		n.scheduleFlush(ctx)
+	}
+}
+
+// callSent is called after each attempt and release.
+func (b *batching) callSent(id uint64) { b.call, b.expected = id, 0 }
+
+// expectCaller is called when a caller is sent its lease, or the confirmation of its release. In a
+// busy service it comes back within microseconds.
+func (n *nameTable) expectCaller() {
+	n.batching.expected = max(n.batching.expected, uint64(n.waitingWork())) + 1
 }
 
 // nextBatch removes the owners of the next call from due, and returns them: up to MaxBatch owners
@@ -72,13 +123,33 @@ func (n *nameTable) expectSuccessor(name string) {
 	}
 }
 
-// postponeFlush reports whether it has moved the flush to the end of the mailbox. A successor needs
-// two such rounds: one to receive [Done], and one for its [Contend] to arrive.
+// A flush is postponed in rounds: each moves it to the end of the mailbox.
+const (
+	successorRounds = 2 // for the messages Done and Contend
+	callerRounds    = 4 // for those two, and the caller's request and Join before them
+	maxYields       = 8
+)
+
+// postponeFlush reports whether it has put the flush off, without a timer, for work that is about to
+// arrive. It waits for expected callers only as long as some keep coming.
 func (n *nameTable) postponeFlush(ctx actor.Context, m flushNow) bool {
-	if n.batching.successor && m.postponed < 2 {
-		ctx.After(0, flushNow{m.postponed + 1})
-		return true
+	b, work := &n.batching, n.waitingWork()
+	switch {
+	case !b.exchanges:
+		return false
+	case m.rounds > 0:
+		if m.rounds == callerRounds { // the locks have passed their answers on by now
+			actor.Yield(ctx)
+		}
+		m.rounds--
+	case b.call == 0 && uint64(work) < min(b.expected, backend.MaxBatch) && work > m.work && m.yields < maxYields:
+		m = flushNow{rounds: callerRounds, yields: m.yields + 1, work: work}
+	case b.successor && !m.last:
+		m = flushNow{rounds: successorRounds - 1, yields: maxYields, last: true}
+	default:
+		b.successor = false
+		return false
 	}
-	n.batching.successor = false
-	return false
+	ctx.After(0, m)
+	return true
 }

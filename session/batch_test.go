@@ -51,3 +51,19 @@ func TestOpenGivesUpOnAnInvalidConfiguration(t *testing.T) {
 	err, _ := reply.Answer.(error)
 	check(t, "the answer is ErrURL", errors.Is(err, backend.ErrURL), true)
 }
+
+// R70: attempts wait for the pending call and then share one, but a call that hangs hardly delays them.
+func TestPendingCallHoldsOthersBackBriefly(t *testing.T) {
+	h := newExchangingHarness(t)
+	for _, name := range []string{"a", "b", "c"} {
+		h.join(name).contend(1)
+	}
+	first := takeRequest[*backend.AcquireRequest](h)
+	wantNone[*backend.AcquireRequest](h)
+	h.answerAttempt(first, 7)
+	check(t, "names in the second call", len(takeRequest[*backend.AcquireRequest](h).Names), 2)
+	h.join("d").contend(1)
+	wantNone[*backend.AcquireRequest](h)
+	h.RunFor(6 * time.Millisecond)
+	check(t, "name in the third call", takeRequest[*backend.AcquireRequest](h).Names[0], "d")
+}

@@ -56,7 +56,12 @@ func (o *owner) mode() backend.Mode {
 type (
 	retryNow      struct{}
 	queueCheckNow struct{}
-	flushNow      struct{ postponed int } // see postponeFlush
+	flushNow      struct { // see postponeFlush
+		rounds int // that are left
+		yields int // so far
+		work   int // that was waiting at the last yield
+		last   bool
+	}
 )
 
 func (n *nameTable) contend(ctx actor.Context, m Contend) {
@@ -122,6 +127,9 @@ func (n *nameTable) scheduleFlush(ctx actor.Context) {
 func (n *nameTable) flush(ctx actor.Context) {
 	n.flushing = false
 	n.flushWatches(ctx)
+	if n.holdBack(ctx) {
+		return
+	}
 	n.flushReleases(ctx)
 	n.leaveQueues()
 	n.flushAttempts(ctx)

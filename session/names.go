@@ -109,8 +109,10 @@ func (n *nameTable) receive(ctx actor.Context, msg actor.Message) (expired bool)
 	case Unwatch:
 		n.unwatch(ctx, m.Name, m.Watcher)
 	case *backend.AcquireAnswer:
+		defer n.endHold(ctx, m.ID) // last, so that the flush follows the messages to the owners
 		return n.acquireAnswered(ctx, m)
 	case *backend.ReleaseAnswer:
+		defer n.endHold(ctx, m.ID)
 		return n.releaseAnswered(ctx, m)
 	case *backend.Freed:
 		n.namesFreed(ctx, m.Names)
@@ -134,6 +136,9 @@ func (n *nameTable) timer(ctx actor.Context, msg actor.Message) {
 		if !n.postponeFlush(ctx, m) {
 			n.flush(ctx)
 		}
+	case holdOver:
+		n.batching.timer = nil
+		n.endHold(ctx, m.call)
 	case lingerOver:
 		n.endLinger(ctx)
 	case acquireTimeout:

@@ -109,6 +109,7 @@ func (n *nameTable) flushReleases(ctx actor.Context) {
 	owners := n.pairedOwners(ctx, n.releases.sent)
 	c := n.newCall(ctx, n.interval)
 	n.releases.call = pendingCall{id: c.ID, sentAt: ctx.Now(), timeout: ctx.After(c.Timeout, releaseTimeout{c.ID})}
+	n.batching.callSent(c.ID)
 	ctx.Send(n.Store, &backend.ReleaseRequest{Call: c, Session: n.id, Leases: n.releases.sent, Paired: len(owners) > 0})
 	if len(owners) > 0 {
 		n.sendAttempt(ctx, owners)
@@ -178,6 +179,8 @@ func (n *nameTable) confirmRelease(ctx actor.Context, l backend.Lease) {
 	p.notifyOwner(ctx)
 	if o := n.owners[l.Name]; o != nil {
 		n.enqueue(ctx, o)
+	} else {
+		n.expectCaller()
 	}
 }
 

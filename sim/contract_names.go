@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -76,6 +77,9 @@ type attemptPart struct {
 // maxAttempts is the number of attempts that a session may have under way.
 const maxAttempts = 4
 
+// maxHold is for how long a call may keep others back at a store with exchanges (R70).
+const maxHold = 3 * time.Millisecond
+
 // touch returns the state of a name, and marks it as changed.
 func (c *namesContract) touch(name string) *nameState {
 	n := c.names[name]
@@ -140,7 +144,7 @@ func (c *namesContract) check(s *step) {
 	if v != nil {
 		wantShown(s, "Leases", v.Leases, len(c.held))
 	}
-	if len(c.changed) > 0 && !s.actor.hasTimer(0) {
+	if len(c.changed) > 0 && !s.actor.hasTimer(0) && !(c.exchanges && s.actor.hasTimer(maxHold)) {
 		c.changed = slices.DeleteFunc(c.changed, func(n *nameState) bool {
 			n.changed = !c.checkName(s, n)
 			return !n.changed
