@@ -1,28 +1,29 @@
 // Package child runs a user's command so that it cannot outlive the process that started it.
 //
-// The command and everything it starts form one process group, which is stopped and killed as a whole. [Process.Wait]
-// returns when all of it is gone, so no work of the command continues after that.
+// [Process.Wait] returns when the command and all that it has started are gone. The exception is a
+// daemon: if the command exits normally, processes that have left its process group live on.
 //
 // # When this process dies, whatever kills it
 //
-//   - Linux and macOS: a guard process, which is this executable started again (see [RunGuard]), leads the command's
-//     process group. It kills the group as soon as a pipe from this process closes.
-//   - Linux, in addition: the kernel kills the command itself (not what it started), even when the guard was killed first.
-//   - Windows: the command runs in a job object that the system kills when its last handle, ours, closes.
+//   - Linux and macOS: the command is the child of a guard process, which is this executable started
+//     again (see [RunGuard]). The guard kills the command's processes as soon as a socket from this
+//     process closes. It runs as lease-guard, so that killing processes by our name does not hit it.
+//   - Linux: the guard is a subreaper, so it finds all descendants, in any group or session. If the
+//     guard is killed, the kernel kills the command itself, and this process stops the rest.
+//   - macOS: only the command and its process group are found.
+//   - Windows: the command runs in a job object that the system kills when our handle closes.
 //
-// The limits: on Linux and macOS a process that leaves the group (setsid, setpgid: daemons, the jobs of an interactive
-// shell) is not killed with it. The command itself is an exception: [Process.Stop] signals it, and on Linux the kernel
-// kills it, also outside the group. A command that runs as another user (sudo) may refuse our signals. A guard that is
-// killed together with this process (kill -9 of both) protects no longer. It runs under the name lease-guard, so that
-// killing processes by our name does not hit it.
+// A process of a different user (sudo) may refuse our signals. There is no cgroup for the command:
+// runtimes that read the limits of their own cgroup would miss those of the container.
 //
 // # The terminal
 //
-// If the command's stdin is our controlling terminal and we are in its foreground, the command becomes the foreground
-// group, like a job of a shell. Otherwise its first read from the terminal would stop it for ever. So ^C reaches the
-// command and not us (see [Exit.Interrupted]), and ^Z suspends both the command and us. If we are in the background, a
-// read would stop the command as well, so it gets an empty stdin instead. The same applies to a second command that is
-// started while another one has the terminal.
+// If the command's stdin is our controlling terminal and we are in its foreground, the command becomes
+// the foreground group, like a job of a shell. So ^C reaches the command and not us (see
+// [Exit.Interrupted]), and ^Z suspends both. If we are in the background, it gets an empty stdin.
+//
+// In a pipeline, other processes of our group need the terminal too. On Linux the command then joins
+// our group, as it does whenever it could use the terminal without becoming the foreground group.
 package child
 
 import (
@@ -71,7 +72,6 @@ func (c *Config) validate() error {
 
 // A Process is a started command with everything it started in its group. It is safe for concurrent use.
 type Process struct {
-	cmd       *exec.Cmd
 	group     *group
 	grace     time.Duration
 	remaining func() time.Duration
@@ -105,7 +105,7 @@ func Start(ctx context.Context, cfg Config) (*Process, error) {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = or(cfg.Stdin, os.Stdin), or(cfg.Stdout, os.Stdout), or(cfg.Stderr, os.Stderr)
 
 	p := &Process{
-		cmd: cmd, grace: cfg.Grace, remaining: cfg.Remaining,
+		grace: cfg.Grace, remaining: cfg.Remaining,
 		stop: make(chan struct{}), kill: make(chan struct{}), done: make(chan struct{}),
 	}
 	var err error
@@ -132,7 +132,7 @@ func or(f, standard *os.File) *os.File {
 }
 
 // PID returns the process id of the command itself.
-func (p *Process) PID() int { return p.cmd.Process.Pid }
+func (p *Process) PID() int { return p.group.commandPID() }
 
 // Done is closed when the command and its whole group are gone.
 func (p *Process) Done() <-chan struct{} { return p.done }
@@ -160,8 +160,8 @@ func (p *Process) Stop(ctx context.Context) {
 	}
 }
 
-// Kill kills the command itself, as a crash would. What it leaves behind in its group is stopped as by Stop.
-func (p *Process) Kill() { _ = p.cmd.Process.Kill() } // fails only if it has ended
+// Kill kills the command itself, as a crash would. What it leaves behind is stopped as by Stop.
+func (p *Process) Kill() { p.group.killCommand() }
 
 func (p *Process) killNow() { p.killOnce.Do(func() { close(p.kill) }) }
 
@@ -174,14 +174,19 @@ func (p *Process) supervise() {
 	}
 	select {
 	case <-p.group.exited:
+		if p.group.exit().normal() {
+			p.group.spareDaemons()
+		}
 	case <-p.stop:
 	case <-p.kill:
 	case <-p.group.gone:
-		if p.group.expired {
-			p.killNow() // the guard has killed the group, but the command may have left it
-		} else {
-			p.err = ErrGuardLost
-		}
+	}
+	switch {
+	case !isClosed(p.group.gone):
+	case p.group.expired:
+		p.killNow()
+	default:
+		p.err = ErrGuardLost
 	}
 	p.group.terminate()
 	if !p.waitUntilGone(time.After(p.grace), p.kill) {
@@ -209,7 +214,7 @@ func (p *Process) waitUntilGone(limit <-chan time.Time, kill <-chan struct{}) bo
 		return false
 	}
 	// The system does not report the end of processes that are not our children, so poll.
-	for pause := time.Millisecond; len(p.group.members()) > 0; pause = min(2*pause, 100*time.Millisecond) {
+	for pause := time.Millisecond; !p.group.empty(); pause = min(2*pause, 100*time.Millisecond) {
 		select {
 		case <-time.After(pause):
 		case <-limit:
@@ -246,9 +251,11 @@ func (p *Process) survivors() []int {
 	return pids
 }
 
-func (p *Process) reaped() bool {
+func (p *Process) reaped() bool { return isClosed(p.group.exited) }
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-p.group.exited:
+	case <-c:
 		return true
 	default:
 		return false
@@ -259,7 +266,7 @@ func (p *Process) result() Exit {
 	if !p.reaped() {
 		return Exit{Code: 128 + killSignal, Signal: killSignal}
 	}
-	e := exitOf(p.cmd.ProcessState)
+	e := p.group.exit()
 	e.Interrupted = p.group.foreground() && (e.Code == 128+interruptSignal || e.Code == 128+quitSignal)
 	return e
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"os/exec"
 	"syscall"
 )
@@ -14,6 +13,7 @@ const (
 	interruptSignal = 2
 	quitSignal      = 3
 	killSignal      = 9
+	maxSignal       = 64
 )
 
 // Exit codes of shells for a command that could not be started.
@@ -37,11 +37,14 @@ type Exit struct {
 	Interrupted bool
 }
 
-func exitOf(state *os.ProcessState) Exit {
-	if ws, ok := state.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
+// normal reports whether no signal has ended the command, nor the program whose code a shell passed on.
+func (e Exit) normal() bool { return e.Code <= 128 || e.Code > 128+maxSignal }
+
+func exitOf(ws syscall.WaitStatus) Exit {
+	if ws.Signaled() {
 		return Exit{Code: 128 + int(ws.Signal()), Signal: ws.Signal()}
 	}
-	return Exit{Code: state.ExitCode()}
+	return Exit{Code: ws.ExitStatus()}
 }
 
 // A StartError reports that a command could not be started. It unwraps to the cause.

@@ -7,144 +7,161 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"os"
 	"os/exec"
-	"runtime"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 )
 
-// A group is the process group of a command, with its guard as leader.
+// A group is a command with its guard and its descendants.
 //
-// The group's id is the guard's process id. The system does not reuse it before the guard is reaped, which close does last. So a
-// signal to the group never reaches an unrelated process, even if the guard has ended.
+// The guard leads a process group, whose id the system does not reuse before the guard is reaped,
+// which close does last. So a signal to that group never reaches an unrelated process.
 type group struct {
-	id      int
+	id      int // of the guard and its process group
+	pgid    int // the command's process group: id, or ours if the two share the terminal
+	pid     int // of the command
 	guard   *exec.Cmd
-	control *os.File // pipe to the guard, which reads deadlines from it and kills the group when it closes
-	cmd     *exec.Cmd
-	exited  chan struct{} // closed when the command itself has been reaped
-	gone    chan struct{} // closed when the guard is gone
-	expired bool          // the guard has ended because the deadline had passed; set before gone is closed
-	tty     *terminal     // nil unless the command has the terminal
+	control *os.File  // socket to the guard, which kills the command's processes when it closes
+	tty     *terminal // nil unless the command has the terminal
+
+	stops     chan struct{}      // receives a value when the command has been stopped
+	exited    chan struct{}      // closed when the command itself has ended, or the guard
+	status    syscall.WaitStatus // of the command; set before exited is closed
+	childless chan struct{}      // closed when the guard has no descendant left
+	gone      chan struct{}      // closed when the guard is gone
+	expired   bool               // the guard has ended because the deadline had passed; set before gone is closed
+
+	// Only Process.supervise uses these.
+	sparing bool // processes outside the process group live on
+	killing bool
 }
 
-// startGroup starts a guard, then cmd inside the guard's group.
-//
-// There is no moment at which this process can die and leave the command behind. The command's process is created with a copy of
-// our end of the control pipe. The copy closes when the process executes the command's program, which is after it has joined the
-// group. So the pipe cannot close for the guard before the group is complete.
+// guards has the process ids of the guards that close has yet to reap.
+var guards sync.Map
+
+// spared has the process ids of the daemons that commands have left behind.
+var spared sync.Map
+
+// startGroup starts a guard, which starts cmd.
 func startGroup(ctx context.Context, cmd *exec.Cmd, remaining func() time.Duration) (*group, error) {
-	g := &group{cmd: cmd, exited: make(chan struct{}), gone: make(chan struct{})}
-	if err := g.startGuard(ctx); err != nil {
+	g := &group{
+		stops:  make(chan struct{}, 1),
+		exited: make(chan struct{}), childless: make(chan struct{}), gone: make(chan struct{}),
+	}
+	reports, err := g.startGuard()
+	if err != nil {
+		return nil, fmt.Errorf("simba: cannot start the guard of the command: %w", err)
+	}
+	err = g.startCommand(ctx, cmd, remaining, reports)
+	go g.readGuard(reports)
+	if err != nil {
+		if errors.Is(err, ErrGuardLost) {
+			<-g.gone
+			g.kill() // the command may have started
+		}
+		g.close(Exit{})
 		return nil, err
 	}
-	if remaining != nil && g.sendDeadline(remaining) <= 0 {
-		g.close(Exit{})
-		return nil, errors.New("simba: no time left to run the command in")
-	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: g.id}
-	dieWithParent(cmd.SysProcAttr)
-	switch tty, background := terminalOf(cmd.Stdin.(*os.File), g.id); {
-	case background:
-		cmd.Stdin = nil
-	case tty != nil:
-		g.tty = tty
-		cmd.SysProcAttr.Foreground, cmd.SysProcAttr.Ctty = true, tty.fd
-	}
-	if err := g.startCommand(); err != nil {
-		g.close(Exit{})
-		return nil, startError(cmd.Args[0], err)
-	}
 	if g.tty != nil {
-		g.tty.give(g.commandStopped)
+		g.tty.give(g.commandStopped, g.stops)
 	}
 	return g, nil
 }
 
-// startCommand starts the command on a thread that exists until the command is gone. On Linux the parent-death signal is sent
-// when the thread that created the command ends, and Go may end any thread that is not locked to a goroutine. (Package syscall
-// handles a parent that dies before the signal is set up: it ends the child.)
-func (g *group) startCommand() error {
-	started := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		err := g.cmd.Start()
-		started <- err
-		if err != nil {
-			return
-		}
-		_ = g.cmd.Wait() // how it ended is in ProcessState
-		close(g.exited)
-	}()
-	return <-started
-}
-
-// startGuard starts the guard and waits until it is ready.
-func (g *group) startGuard(ctx context.Context) error {
-	guardEnd, control, err := os.Pipe()
+func (g *group) startGuard() (reports *os.File, err error) {
+	guardEnd, control, err := controlSockets()
 	if err != nil {
-		return fmt.Errorf("simba: cannot start the guard of the command: %w", err)
+		return nil, err
 	}
 	defer guardEnd.Close()
-	answers, out, err := os.Pipe()
+	reports, out, err := os.Pipe()
 	if err != nil {
 		control.Close()
-		return fmt.Errorf("simba: cannot start the guard of the command: %w", err)
+		return nil, err
 	}
 	defer out.Close()
-
 	g.guard = &exec.Cmd{
 		Path: ownExecutable(), Args: []string{guardName, guardArg, strconv.Itoa(os.Getpid())},
-		Dir: "/", Stdin: guardEnd, Stdout: out, Stderr: out,
-		SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
+		Stdin: guardEnd, Stdout: out, SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
 	}
 	if err := g.guard.Start(); err != nil {
 		control.Close()
-		answers.Close()
-		return fmt.Errorf("simba: cannot start the guard of the command: %w", err)
+		reports.Close()
+		return nil, err
 	}
-	g.id, g.control = g.guard.Process.Pid, control
-	out.Close() // an open copy would keep answers from reaching its end
-
-	if err := awaitReady(ctx, answers); err != nil {
-		answers.Close()
-		close(g.gone)
-		g.close(Exit{})
-		return err
-	}
-	go g.readGuard(answers)
-	return nil
+	g.id, g.pgid, g.control = g.guard.Process.Pid, g.guard.Process.Pid, control
+	guards.Store(g.id, nil)
+	return reports, nil
 }
 
-// awaitReady waits for the guard's first message.
-func awaitReady(ctx context.Context, answers *os.File) error {
-	unblock := context.AfterFunc(ctx, func() { answers.SetReadDeadline(time.Unix(1, 0)) })
-	defer unblock()
-	var first [1]byte
-	_, err := io.ReadFull(answers, first[:])
-	switch {
-	case ctx.Err() != nil:
+// startCommand waits until the guard is ready, and lets it start the command.
+func (g *group) startCommand(ctx context.Context, cmd *exec.Cmd, remaining func() time.Duration, reports *os.File) error {
+	unblock := context.AfterFunc(ctx, func() { reports.SetReadDeadline(time.Unix(1, 0)) })
+	_, err := readReport(reports)
+	if !unblock() {
 		return fmt.Errorf("simba: starting the guard of the command was interrupted: %w", context.Cause(ctx))
-	case err != nil:
-		return fmt.Errorf("simba: the guard of the command ended before it was ready: %w", err)
-	case first[0] != guardReady:
-		output, _ := io.ReadAll(io.LimitReader(answers, 500))
-		return fmt.Errorf("simba: the guard of the command did not become ready; its output: %s%s", first[:], output)
 	}
+	if err != nil {
+		return fmt.Errorf("simba: the guard of the command ended before it was ready: %w", err)
+	}
+	streams := [3]*os.File{cmd.Stdin.(*os.File), cmd.Stdout.(*os.File), cmd.Stderr.(*os.File)}
+	if background := g.chooseTerminal(streams); background {
+		if streams[0], err = os.Open(os.DevNull); err != nil {
+			return err
+		}
+		defer streams[0].Close()
+	}
+	deadline := int64(math.MaxInt64)
+	if remaining != nil {
+		now, left := sleepAwareNow(), remaining()
+		if left <= 0 {
+			return errors.New("simba: no time left to run the command in")
+		}
+		deadline = now + int64(left)
+	}
+	l := launch{Path: cmd.Path, Args: cmd.Args, Env: cmd.Environ(), Group: g.pgid, Foreground: g.tty != nil}
+	if err := l.send(g.control, streams, deadline); err != nil {
+		return fmt.Errorf("simba: cannot pass the command to its guard: %w", err)
+	}
+	r, err := readReport(reports)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrGuardLost, err)
+	case r.Kind == commandFailed:
+		return startError(cmd.Args[0], syscall.Errno(r.Value))
+	}
+	g.pid = int(r.Value)
 	return nil
 }
 
-// readGuard waits until the guard has ended, and records whether the deadline had passed.
-func (g *group) readGuard(answers *os.File) {
-	defer close(g.gone)
-	defer answers.Close()
-	last := make([]byte, 1)
-	n, _ := answers.Read(last)
-	g.expired = n == 1 && last[0] == guardExpired
+// readGuard handles the reports of the guard until it has ended.
+func (g *group) readGuard(reports *os.File) {
+	defer reports.Close()
+	for r, err := readReport(reports); err == nil; r, err = readReport(reports) {
+		switch r.Kind {
+		case commandStopped:
+			select {
+			case g.stops <- struct{}{}:
+			default:
+			}
+		case commandExited:
+			g.status = syscall.WaitStatus(r.Value)
+			close(g.exited)
+		case noChildLeft:
+			close(g.childless)
+		case deadlinePassed:
+			g.expired = true
+		}
+	}
+	close(g.gone)
+	if !isClosed(g.exited) {
+		g.status = syscall.WaitStatus(syscall.SIGKILL)
+		close(g.exited)
+	}
 }
 
 // sendDeadline calls remaining, sends the resulting deadline to the guard, and returns the remaining time.
@@ -160,38 +177,13 @@ func (g *group) sendDeadline(remaining func() time.Duration) time.Duration {
 	return left
 }
 
-// terminate sends SIGTERM to the group. SIGCONT lets stopped processes handle it.
-func (g *group) terminate() {
-	g.signal(syscall.SIGTERM)
-	g.signal(syscall.SIGCONT)
-}
+func (g *group) commandPID() int { return g.pid }
 
-func (g *group) kill() { g.signal(syscall.SIGKILL) }
-
-func (g *group) signal(sig syscall.Signal) {
-	_ = syscall.Kill(-g.id, sig) // fails only if we may not signal any process of the group
-	// The command may have left the group, like an interactive shell. It must not get the signal twice: many programs end at once
-	// after a second SIGTERM.
-	pid := g.cmd.Process.Pid
-	if pgid, err := syscall.Getpgid(pid); err == nil && pgid != g.id {
-		_ = g.cmd.Process.Signal(sig) // package os does not signal a pid that was reaped
-	}
-}
-
-// members returns the processes of the group except the guard.
-func (g *group) members() []int {
-	var pids []int
-	for _, p := range groupProcs(g.id) {
-		if p.pid != g.id {
-			pids = append(pids, p.pid)
-		}
-	}
-	return pids
-}
+func (g *group) exit() Exit { return exitOf(g.status) }
 
 func (g *group) commandStopped() bool {
-	for _, p := range groupProcs(g.id) {
-		if p.pid == g.cmd.Process.Pid {
+	for _, p := range groupProcs(g.pgid) {
+		if p.pid == g.pid {
 			return p.stopped
 		}
 	}
@@ -200,13 +192,19 @@ func (g *group) commandStopped() bool {
 
 func (g *group) foreground() bool { return g.tty != nil }
 
-// close kills the rest of the group, the guard last, and releases its resources.
+// close kills the rest of the guard's process group, and releases its resources.
 func (g *group) close(exit Exit) {
 	if g.tty != nil {
 		g.tty.takeBack(exit.Signal != 0)
+	}
+	if g.sparing {
+		for _, p := range g.procs(true) {
+			spared.Store(p.pid, nil)
+		}
 	}
 	_ = syscall.Kill(-g.id, syscall.SIGKILL)
 	g.control.Close()
 	<-g.gone
 	_ = g.guard.Wait()
+	guards.Delete(g.id)
 }

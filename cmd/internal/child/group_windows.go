@@ -135,6 +135,17 @@ func (g *group) members() []int {
 	return pids
 }
 
+func (g *group) empty() bool { return len(g.members()) == 0 }
+
+// spareDaemons does nothing, since no process can leave the job.
+func (g *group) spareDaemons() {}
+
+func (g *group) commandPID() int { return g.cmd.Process.Pid }
+
+func (g *group) killCommand() { _ = g.cmd.Process.Kill() } // fails only if it has ended
+
+func (g *group) exit() Exit { return exitOf(g.cmd.ProcessState.Sys().(syscall.WaitStatus)) }
+
 func (g *group) foreground() bool { return false }
 
 func (g *group) close(Exit) {

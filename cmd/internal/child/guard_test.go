@@ -76,7 +76,7 @@ func TestGuardRefusesForeignGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, err := exec.Command(exe, guardArg, "1").CombinedOutput()
-	if code := exitOf(err.(*exec.ExitError).ProcessState).Code; code != guardMisuse || !strings.Contains(string(out), guardArg) {
+	if code := err.(*exec.ExitError).ExitCode(); code != guardMisuse || !strings.Contains(string(out), guardArg) {
 		t.Errorf("exit %d: %s", code, out)
 	}
 }

@@ -4,9 +4,11 @@ package child
 
 import (
 	"encoding/binary"
+	"errors"
 	"math"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -17,33 +19,91 @@ const (
 	guardName = "lease-guard" // as shown by ps
 	guardArg  = "__guard-process-group-for"
 
-	guardReady   = 'R' // the messages of the guard
-	guardExpired = 'X'
-
 	guardMisuse = 64
 )
 
 // RunGuard makes this process the guard of a command's process group if it was started as one, and then never returns. Programs
 // that use [Start] must call it first in main, and tests first in TestMain.
 //
-// The guard leads the group and ignores the signals that the terminal and [Process.Stop] send to it. When the control pipe from
-// the process that started it closes, or the deadline passes, it kills the group and itself.
+// The guard starts the command, and ignores the signals that the terminal and [Process.Stop] send to
+// their group. When the control socket closes or the deadline passes, it kills the command's
+// processes and itself.
 func RunGuard() {
 	if len(os.Args) != 3 || os.Args[1] != guardArg {
 		return
 	}
-	if syscall.Getpgrp() != os.Getpid() {
-		os.Stderr.WriteString("simba: " + guardArg + " is an internal argument of simba\n")
-		os.Exit(guardMisuse) // this group contains unrelated processes
-	}
-	signal.Ignore()
 	renameSelf(guardName)
-	os.Stdout.Write([]byte{guardReady})
-	if waitForDeadline(int(os.Stdin.Fd())) {
-		os.Stdout.Write([]byte{guardExpired})
+	report{Kind: guardReady}.send()
+	l, streams, err := receiveLaunch()
+	if err != nil || syscall.Getpgrp() != os.Getpid() { // or the group contains unrelated processes
+		os.Stderr.WriteString("simba: " + guardArg + " is an internal argument of simba\n")
+		os.Exit(guardMisuse)
+	}
+	pid, err := l.start(streams)
+	if err != nil {
+		errno := syscall.EINVAL
+		errors.As(err, &errno)
+		report{commandFailed, uint32(errno)}.send()
+		waitForDeadline(syscall.Stdin) // the group may have the terminal, until it is taken back
+		os.Exit(1)
+	}
+	report{commandStarted, uint32(pid)}.send()
+	childless := make(chan struct{})
+	go reapChildren(pid, l.Group, childless)
+	if waitForDeadline(syscall.Stdin) {
+		report{Kind: deadlinePassed}.send()
+	}
+	for end := time.Now().Add(killTimeout); !isClosed(childless) && time.Now().Before(end); time.Sleep(time.Millisecond) {
+		killDescendants(os.Getpid(), pid)
 	}
 	for {
 		_ = syscall.Kill(0, syscall.SIGKILL) // the group, which includes this process
+	}
+}
+
+// start starts the command as a child of the guard.
+func (l launch) start(streams []uintptr) (pid int, err error) {
+	// The guard catches signals and does not ignore them, because the command would inherit that. It
+	// must inherit those that the user has ignored, as with nohup.
+	discarded := make(chan os.Signal, 1)
+	for sig := syscall.SIGHUP; sig < 32; sig++ {
+		if !signal.Ignored(sig) {
+			signal.Notify(discarded, sig)
+		}
+	}
+	adoptOrphans()
+	runtime.LockOSThread() // forever: the parent-death signal is sent when this thread ends
+	attr := &syscall.SysProcAttr{Setpgid: true, Pgid: l.Group, Foreground: l.Foreground, Ctty: int(streams[0])}
+	dieWithParent(attr)
+	pid, err = syscall.ForkExec(l.Path, l.Args, &syscall.ProcAttr{Env: l.Env, Files: streams, Sys: attr})
+	for _, fd := range streams {
+		syscall.Close(int(fd))
+	}
+	return pid, err
+}
+
+// reapChildren reaps the command and all adopted processes, and then closes childless.
+func reapChildren(command, group int, childless chan<- struct{}) {
+	defer close(childless)
+	for {
+		var status syscall.WaitStatus
+		switch pid, err := syscall.Wait4(-1, &status, syscall.WUNTRACED, nil); {
+		case err == syscall.EINTR:
+		case err != nil:
+			report{Kind: noChildLeft}.send()
+			return
+		case pid != command:
+		case status.Exited() || status.Signaled():
+			report{commandExited, uint32(status)}.send()
+			command = 0 // the id may be used again
+		default:
+			report{Kind: commandStopped}.send()
+			// No shell could continue the group of the session's leader. The system would ignore ^Z
+			// there, if the command's parent were not outside the group.
+			if session, _ := unix.Getsid(0); group == session && group > 1 && status.StopSignal() == syscall.SIGTSTP {
+				_ = syscall.Kill(-group, syscall.SIGCONT)
+			}
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package child
 
 import (
 	"os"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -38,9 +39,24 @@ func sleepAwareNow() int64 {
 	return ts.Nano()
 }
 
-type proc struct {
-	pid     int
-	stopped bool
+// findsDescendants returns false: macOS has no subreaper, so it knows only the process group.
+func findsDescendants() bool { return false }
+
+func adoptOrphans() {}
+
+// descendants returns the guard's group without the guard, and the command even if it has left it.
+func descendants(guard, command int) []proc {
+	procs := findStrays(guard)
+	info, err := unix.SysctlKinfoProc("kern.proc.pid", command)
+	if err == nil && int(info.Eproc.Ppid) == guard && int(info.Eproc.Pgid) != guard {
+		procs = append(procs, proc{pid: command, parent: guard, pgid: int(info.Eproc.Pgid)})
+	}
+	return procs
+}
+
+// findStrays returns the processes of a command whose guard has ended.
+func findStrays(guard int) []proc {
+	return slices.DeleteFunc(groupProcs(guard), func(p proc) bool { return p.pid == guard })
 }
 
 // groupProcs lists the processes of a group, without zombies.
@@ -52,7 +68,7 @@ func groupProcs(pgid int) []proc {
 	var procs []proc
 	for _, info := range infos {
 		if info.Proc.P_stat != stateZombie {
-			procs = append(procs, proc{pid: int(info.Proc.P_pid), stopped: info.Proc.P_stat == stateStopped})
+			procs = append(procs, proc{pid: int(info.Proc.P_pid), pgid: pgid, stopped: info.Proc.P_stat == stateStopped})
 		}
 	}
 	return procs

@@ -1,10 +1,10 @@
 package child
 
 import (
-	"bytes"
 	"os"
-	"strconv"
+	"os/signal"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,7 +14,7 @@ const (
 	setModes = unix.TCSETS
 )
 
-// dieWithParent makes the kernel kill the new process when the thread that creates it ends: see startCommand.
+// dieWithParent makes the kernel kill the new process when the thread that creates it ends: see launch.start.
 func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
 
 // ownExecutable returns a path to the program that is running, even if its file has been replaced since.
@@ -32,40 +32,33 @@ func sleepAwareNow() int64 {
 	return ts.Nano()
 }
 
-type proc struct {
-	pid     int
-	stopped bool
-}
+// adoptOrphans makes this process the parent of all descendants whose own parent ends.
+func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) } // Linux 3.4 and later
 
-// groupProcs lists the processes of a group, without zombies. No system call does that, so it reads /proc. It can miss a process
-// that is just being started; the next call finds it, and killing the group reaches it too.
-func groupProcs(pgid int) []proc {
-	dir, err := os.Open("/proc")
-	if err != nil {
-		return nil
+// adopting says that AdoptOrphans was called.
+var adopting bool
+
+// AdoptOrphans makes this process adopt what a killed guard leaves behind, so that it can be stopped.
+// It also reaps all orphans, which the first process of a container must do. Call it before [Start].
+func AdoptOrphans() {
+	adopting = true
+	adoptOrphans()
+	for _, p := range descendants(os.Getpid(), 0) { // as after: sidecar & exec simba
+		spared.Store(p.pid, nil)
 	}
-	defer dir.Close()
-	names, _ := dir.Readdirnames(-1)
-	var procs []proc
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil {
-			continue
+	ended := make(chan os.Signal, 1)
+	signal.Notify(ended, syscall.SIGCHLD)
+	go func() {
+		for ; ; <-ended {
+			children := childFinder()(os.Getpid())
+			// A store's client may have started a program, and must find its status.
+			time.Sleep(200 * time.Millisecond)
+			for _, p := range children {
+				if _, isGuard := guards.Load(p.pid); p.zombie && !isGuard {
+					_, _ = syscall.Wait4(p.pid, nil, syscall.WNOHANG, nil)
+					spared.Delete(p.pid)
+				}
+			}
 		}
-		stat, err := os.ReadFile("/proc/" + name + "/stat")
-		if err != nil {
-			continue // it ended
-		}
-		// The format is: pid (name) state parent group ... The name may contain parentheses and spaces.
-		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-		if len(fields) < 3 || string(fields[2]) != strconv.Itoa(pgid) {
-			continue
-		}
-		switch state := fields[0][0]; state {
-		case 'Z', 'X':
-		default:
-			procs = append(procs, proc{pid: pid, stopped: state == 'T'})
-		}
-	}
-	return procs
+	}()
 }

@@ -211,8 +211,8 @@ func TestGuardLost(t *testing.T) {
 	}
 	out.readToEnd()
 	exit, err := p.Wait()
-	if !errors.Is(err, ErrGuardLost) || exit.Code != 3 {
-		t.Errorf("got %+v, %v, want an orderly end and ErrGuardLost", exit, err)
+	if !errors.Is(err, ErrGuardLost) || exit.Signal != syscall.SIGKILL {
+		t.Errorf("got %+v, %v, want SIGKILL and ErrGuardLost", exit, err)
 	}
 }
 

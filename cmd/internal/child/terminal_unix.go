@@ -22,6 +22,33 @@ type terminal struct {
 	jobs  sync.WaitGroup
 }
 
+// chooseTerminal decides how the command uses the terminal: it takes the foreground, or joins our
+// process group, or neither. See terminalOf for background.
+func (g *group) chooseTerminal(streams [3]*os.File) (background bool) {
+	g.tty, background = terminalOf(streams[0], g.id)
+	alone := g.tty != nil && !isPipe(streams[1]) && !isPipe(streams[2])
+	// Our group has no id if its leader is outside our PID namespace.
+	if findsDescendants() && !alone && streams[0] == os.Stdin && syscall.Getpgrp() > 0 && hasTerminal() {
+		g.tty, g.pgid = nil, syscall.Getpgrp()
+	}
+	return background
+}
+
+// isPipe also accepts sockets, with which ksh makes pipelines.
+func isPipe(f *os.File) bool {
+	info, err := f.Stat()
+	return err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
+}
+
+// hasTerminal reports whether this process has a controlling terminal.
+func hasTerminal() bool {
+	f, err := os.OpenFile("/dev/tty", os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err == nil {
+		f.Close()
+	}
+	return err == nil
+}
+
 // terminalOf returns the terminal that a command with this stdin should get, if any. background means that stdin is our
 // controlling terminal but we are in its background.
 func terminalOf(stdin *os.File, group int) (t *terminal, background bool) {
@@ -42,11 +69,11 @@ func foregroundOf(fd int) (pgid int, err error) {
 }
 
 // give is called when the command has got the foreground.
-func (t *terminal) give(stopped func() bool) {
+func (t *terminal) give(stopped func() bool, stops <-chan struct{}) {
 	// We are in the background now. Ignore SIGTTOU, so that neither writing our log (stty tostop) nor taking the terminal back stops
 	// us. Do this after the start of the command, which would inherit it.
 	signal.Ignore(syscall.SIGTTOU)
-	t.jobs.Go(func() { t.followStops(stopped) })
+	t.jobs.Go(func() { t.followStops(stopped, stops) })
 }
 
 // takeBack puts our own group into the foreground again. If the command was killed (broken), it also restores the modes of the
@@ -75,10 +102,7 @@ func (t *terminal) move(from, to int) bool {
 
 // followStops suspends us when the terminal suspends the command. The shell waits for us and does not see the command, so if only
 // the command were stopped, the terminal would be blocked.
-func (t *terminal) followStops(stopped func() bool) {
-	children := make(chan os.Signal, 1)
-	signal.Notify(children, syscall.SIGCHLD)
-	defer signal.Stop(children)
+func (t *terminal) followStops(stopped func() bool, stops <-chan struct{}) {
 	for {
 		if stopped() {
 			t.suspend()
@@ -86,7 +110,7 @@ func (t *terminal) followStops(stopped func() bool) {
 		select {
 		case <-t.end:
 			return
-		case <-children:
+		case <-stops:
 		}
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -24,8 +26,9 @@ type cmdRunner struct {
 
 func newCmdRunner(cmd []string, grace time.Duration, s *signals, c *connection) *cmdRunner {
 	r := &cmdRunner{cmd: cmd, grace: grace, signals: s}
-	r.renewInterval = func() time.Duration { return c.Snapshot().Interval }
-	subscribe(make(chan os.Signal, 1)) // discards signals that arrive while CMD is not running
+	r.renewInterval = func() time.Duration { return c.SessionSnapshot().Interval }
+	subscribe(make(chan os.Signal, 1))                      // discards signals that arrive while CMD is not running
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed log must not end simba while it holds a lease
 	return r
 }
 
@@ -34,6 +37,18 @@ func subscribe(c chan os.Signal) {
 	if len(forwardedSignals) > 0 { // without signals, Notify would subscribe to all
 		signal.Notify(c, forwardedSignals...)
 	}
+}
+
+// withoutTaskFailures drops the library's warning about a failed task. logOutcome reports the same
+// failure, and what follows from it.
+type withoutTaskFailures struct{ slog.Handler }
+
+// Handle implements [slog.Handler].
+func (h withoutTaskFailures) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == "simba: a task failed" {
+		return nil
+	}
+	return h.Handler.Handle(ctx, r)
 }
 
 // outcome says how CMD has ended.
@@ -99,6 +114,7 @@ func environment(t *simba.Term) []string {
 		"SIMBA_NAME=" + t.Name(),
 		fmt.Sprintf("SIMBA_TOKEN=%d", t.Token()),
 		"SIMBA_SESSION=" + t.Session(),
+		fmt.Sprintf("SIMBA_PID=%d", os.Getpid()),
 	}
 }
 

@@ -62,7 +62,7 @@ func (g *globalFlags) storeURL() (string, error) {
 // options returns the flags that the user has set. The library has defaults for the others, some of which
 // depend on the lease.
 func (g *globalFlags) options() []simba.Option {
-	opts := []simba.Option{simba.WithLease(g.lease), simba.WithLogger(g.logger())}
+	opts := []simba.Option{simba.WithLease(g.lease), simba.WithLogger(slog.New(withoutTaskFailures{g.logger().Handler()}))}
 	set := func(flag string, o simba.Option) {
 		if g.flags.Changed(flag) {
 			opts = append(opts, o)

@@ -16,6 +16,7 @@ type MetricsHandler func(*simba.Client) (http.Handler, error)
 // If metrics is not nil, --http serves them as well.
 func Main(metrics MetricsHandler) {
 	child.RunGuard()
+	child.AdoptOrphans()
 	app := &app{args: os.Args[1:], signals: handleSignals(), metrics: metrics}
 	os.Exit(report(os.Stderr, app.root().ExecuteContext(app.signals.stopRequested)))
 }

@@ -63,6 +63,7 @@ func (a *app) root() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	root.PersistentPreRun = a.warnOfLongGrace
 	root.SetArgs(a.args)
 	root.Flags().SortFlags = false
 	cobra.EnableCommandSorting = false // global in cobra

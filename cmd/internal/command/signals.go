@@ -27,7 +27,7 @@ func handleSignals() *signals {
 	stopRequested, stop := context.WithCancelCause(context.Background())
 	killRequested, kill := context.WithCancelCause(context.Background())
 	received := make(chan os.Signal, 3)
-	for _, sig := range []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP} {
+	for _, sig := range []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
 		// nohup ignores SIGHUP, and a shell ignores SIGINT for background jobs. Both stay ignored.
 		if !signal.Ignored(sig) {
 			signal.Notify(received, sig)

@@ -15,7 +15,7 @@ func TestSignalsStopCommand(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, command := range []string{"lock", "run"} {
-		for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
+		for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT} {
 			p := w.start(command, "x", "--", "sh", "-c", exitsOnTerm)
 			p.beginToken()
 			p.signal(sig)
@@ -162,5 +162,17 @@ func TestCommandDiesWithSimba(t *testing.T) {
 		p.beginToken()
 		p.signal(syscall.SIGKILL)
 		p.readRest() // returns when all processes that hold the pipe are gone
+	}
+}
+
+func TestLongGraceIsReported(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	for flags, lease := range map[string]string{"--drift=0.01": "31s", "--renew-interval=1s": "22s"} {
+		code, _, stderr := w.run("run", "x", "--grace", "20s", flags, "--", "true")
+		if code != 0 || !strings.Contains(stderr, "--grace 20s; use --lease "+lease) {
+			t.Errorf("%s: exit code %d, stderr %q; want advice to use a lease of %s", flags, code, stderr, lease)
+		}
+		w.mustRun("lock", "x", "--grace", "20s", "--lease", lease, flags, "--", "true")
 	}
 }

@@ -1,0 +1,118 @@
+package child
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// The functions of this file read /proc. They can miss a process that is just being started or
+// adopted; the next call finds it.
+
+// findsDescendants reports whether /proc belongs to our PID namespace. If not, its ids are
+// meaningless here, and only the command's process group can be signalled.
+var findsDescendants = sync.OnceValue(func() bool {
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid())
+})
+
+// readProcs returns those of the processes with these ids that exist.
+func readProcs(ids []string) (procs []proc) {
+	for _, id := range ids {
+		pid, err := strconv.Atoi(id)
+		if err != nil || !findsDescendants() {
+			continue
+		}
+		// The format is: pid (name) state parent group ... The name may contain parentheses and spaces.
+		stat, _ := os.ReadFile("/proc/" + id + "/stat")
+		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+		if len(fields) < 3 {
+			continue // it ended
+		}
+		p := proc{pid: pid, stopped: fields[0] == "T", zombie: fields[0] == "Z" || fields[0] == "X"}
+		p.parent, _ = strconv.Atoi(fields[1])
+		p.pgid, _ = strconv.Atoi(fields[2])
+		p.nested = bytes.Contains(stat, []byte("("+guardName+")"))
+		procs = append(procs, p)
+	}
+	return procs
+}
+
+func namesIn(folder string) []string {
+	dir, err := os.Open(folder)
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(-1)
+	return names
+}
+
+// groupProcs lists the processes of a group, without zombies.
+func groupProcs(pgid int) []proc {
+	return slices.DeleteFunc(readProcs(namesIn("/proc")), func(p proc) bool { return p.pgid != pgid || p.zombie })
+}
+
+// childFinder returns a function that lists the children of a process. It reads all processes only
+// if the kernel has no lists of children.
+func childFinder() func(pid int) []proc {
+	if _, err := os.Stat("/proc/thread-self/children"); err != nil {
+		return childrenAmong(readProcs(namesIn("/proc")))
+	}
+	return func(pid int) (children []proc) {
+		tasks := "/proc/" + strconv.Itoa(pid) + "/task/"
+		for _, task := range namesIn(tasks) {
+			ids, _ := os.ReadFile(tasks + task + "/children")
+			children = append(children, readProcs(strings.Fields(string(ids)))...)
+		}
+		return children
+	}
+}
+
+func childrenAmong(procs []proc) func(pid int) []proc {
+	byParent := make(map[int][]proc)
+	for _, p := range procs {
+		byParent[p.parent] = append(byParent[p.parent], p)
+	}
+	return func(pid int) []proc { return byParent[pid] }
+}
+
+// descendants returns all processes below the guard, parents first.
+func descendants(guard, _ int) []proc {
+	children := childFinder()
+	return withDescendants(children(guard), children)
+}
+
+func withDescendants(next []proc, children func(pid int) []proc) (all []proc) {
+	seen := make(map[int]bool)
+	for ; len(next) > 0; next = next[1:] {
+		if p := next[0]; !seen[p.pid] {
+			seen[p.pid] = true
+			all = append(all, p)
+			for _, child := range children(p.pid) {
+				child.nested = child.nested || p.nested
+				next = append(next, child)
+			}
+		}
+	}
+	return all
+}
+
+// findStrays returns the processes of a command whose guard has ended: those in the guard's group,
+// the orphans that this process has adopted since, and their descendants.
+func findStrays(guard int) []proc {
+	all := readProcs(namesIn("/proc"))
+	var strays []proc
+	for _, p := range all {
+		_, isGuard := guards.Load(p.pid)
+		_, isSpared := spared.Load(p.pid)
+		orphan := adopting && p.parent == os.Getpid() && !isSpared
+		if !isGuard && (p.pgid == guard || p.parent == guard || orphan) {
+			strays = append(strays, p)
+		}
+	}
+	return withDescendants(strays, childrenAmong(all))
+}
