@@ -35,7 +35,9 @@ func (c *Client) unregister(r resource) {
 		return
 	}
 	delete(c.resources, r)
-	c.services.remove(r)
+	if name, last := c.services.remove(r); last {
+		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, nameUnused{name}})
+	}
 	if l, ok := r.(*Locks); ok {
 		l.removeFromIndex()
 	}

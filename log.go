@@ -36,7 +36,7 @@ func (h *eventHandler) Handle(ctx context.Context, r slog.Record) error {
 
 func newEventLog(logger *slog.Logger) *eventLog {
 	h := &eventHandler{Handler: logger.Handler()}
-	return &eventLog{enabled: logger.Enabled, handler: h, log: slog.New(h)}
+	return &eventLog{enabled: logger.Enabled, handler: h, log: slog.New(h), warnings: make(warningLimiter)}
 }
 
 // wants reports whether there is a line for an event. The actors call it, so that frequent events cost them little.
@@ -86,6 +86,8 @@ func (l *eventLog) event(r observe.Record) {
 		l.log.Warn("simba: the log was too slow, and lines are missing", "events", e.Count)
 	case taskFailed:
 		l.taskFailed(r, e)
+	case nameUnused:
+		delete(l.warnings, e.name)
 	case nameUsedTwice:
 		l.nameUsedTwice(r, e)
 	case receiverPanicked:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"time"
 
 	"github.com/simba-go/simba/observe"
@@ -20,6 +19,8 @@ type (
 	}
 	// nameUsedTwice says that the client already has an election or a group of this name.
 	nameUsedTwice struct{ serviceName }
+	// nameUnused says that the last election or group of this name has ended.
+	nameUnused struct{ serviceName }
 )
 
 // isFailure reports whether err is more than a task's answer to the end of its context.
@@ -60,32 +61,25 @@ const warningInterval = time.Minute
 // warning is a message about an election or a group.
 type warning struct{ message, name string }
 
-// warningLimiter remembers the recent warnings. Its zero value is ready to use.
-type warningLimiter struct {
-	recent  map[warning]*recentWarning
-	sweepAt time.Time
-}
+// warningLimiter has the last warnings about the names that are in use, by name and message.
+type warningLimiter map[string]map[string]*recentWarning
 
 type recentWarning struct {
 	loggedAt   time.Time
 	suppressed int
 }
 
-func (l *warningLimiter) allow(now time.Time, w warning) (suppressed int, ok bool) {
-	if r := l.recent[w]; r != nil {
+func (l warningLimiter) allow(now time.Time, w warning) (suppressed int, ok bool) {
+	if r := l[w.name][w.message]; r != nil {
 		if now.Sub(r.loggedAt) < warningInterval {
 			r.suppressed++
 			return 0, false
 		}
 		suppressed = r.suppressed
 	}
-	if l.recent == nil {
-		l.recent = make(map[warning]*recentWarning)
+	if l[w.name] == nil {
+		l[w.name] = make(map[string]*recentWarning)
 	}
-	if now.After(l.sweepAt) {
-		l.sweepAt = now.Add(warningInterval)
-		maps.DeleteFunc(l.recent, func(_ warning, r *recentWarning) bool { return now.Sub(r.loggedAt) > 2*warningInterval })
-	}
-	l.recent[w] = &recentWarning{loggedAt: now}
+	l[w.name][w.message] = &recentWarning{loggedAt: now}
 	return suppressed, true
 }

@@ -54,16 +54,21 @@ func hasStopped(r resource) bool {
 	return false
 }
 
-func (s *services) remove(r resource) {
-	if name, ok := s.all[r]; ok {
-		delete(s.all, r)
-		if s.latest[name] == r {
-			delete(s.latest, name)
-		}
-		if s.uses[name]--; s.uses[name] == 0 {
-			delete(s.uses, name)
-		}
+// remove removes r, and reports whether it was the last one of its name.
+func (s *services) remove(r resource) (name serviceName, last bool) {
+	name, ok := s.all[r]
+	if !ok {
+		return name, false
 	}
+	delete(s.all, r)
+	if s.latest[name] == r {
+		delete(s.latest, name)
+	}
+	if s.uses[name]--; s.uses[name] > 0 {
+		return name, false
+	}
+	delete(s.uses, name)
+	return name, name.name != ""
 }
 
 // currentServices returns the elections and groups.
