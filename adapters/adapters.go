@@ -63,38 +63,70 @@ func leads(e *simba.Election) bool {
 type Locker struct {
 	// Client acquires the locks. Each replica needs a client of its own.
 	Client *simba.Client
-	// Hold is the minimum time for which a job's lock is held. It must be longer than the clocks of the replicas
-	// differ, and shorter than the time between two runs of a job. The scheduler's Shutdown waits for it, but closing
-	// the client frees the locks at once: so close the client last.
+	// Hold is the time after the start of a run in which no replica runs the job again. It must be
+	// longer than the clocks of the replicas differ, and shorter than the time between two runs. With
+	// [gocron.LimitModeWait], add the longest time that a job waits for its turn.
 	Hold time.Duration
 }
 
-// Lock tries once to lock the name of a job. If another replica holds the lock, the error is a [*simba.HeldError].
+// Lock tries once to lock the name of a job. If another replica runs the job, or has started it
+// within Hold, the error is a [*simba.HeldError].
 func (l Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	lock, err := l.Client.TryLock(ctx, leaseName(job))
 	if err != nil {
 		return nil, err
 	}
-	return heldLock{lock, time.After(l.Hold)}, nil
+	now := time.Now()
+	held := heldLock{Lock: lock, until: now.Add(l.Hold)}
+	if l.Hold <= 0 {
+		return held, nil
+	}
+	// The checkpoint has the last start, so that Hold outlasts the client that ran the job.
+	if last, err := lock.LoadCheckpoint(ctx); err == nil {
+		if at, err := time.Parse(time.RFC3339Nano, string(last)); err == nil && now.Sub(at).Abs() < l.Hold {
+			_ = lock.Release(ctx) // it continues in the background
+			return nil, &simba.HeldError{Holder: simba.Holder{Name: lock.Name(), Held: true, Label: "the last run", Remaining: l.Hold - now.Sub(at)}}
+		}
+		held.recorded = lock.SaveCheckpoint(ctx, now.UTC().AppendFormat(nil, time.RFC3339Nano)) == nil
+	}
+	if err := lock.EnsureValid(0); err != nil {
+		return nil, err
+	}
+	return held, nil
 }
 
 // leaseName returns "gocron:" and the job's name, in which a colon and two hex digits replace each character that names of
 // leases cannot have. By default gocron names a job after its function, with slashes and parentheses.
+// If the result is too long, it uses [simba.NameFor].
 func leaseName(job string) string {
-	return "gocron:" + strings.NewReplacer("%", ":", "+", ":20", "~", ":7E").Replace(url.QueryEscape(job))
+	name := "gocron:" + strings.NewReplacer("%", ":", "+", ":20", "~", ":7E").Replace(url.QueryEscape(job))
+	if simba.CheckName(name) != nil {
+		return simba.NameFor("gocron-job:" + job) // a different prefix, so that no escaped name is the same
+	}
+	return name
 }
 
 // heldLock is a lock that is not released before the minimum time has passed.
 type heldLock struct {
 	*simba.Lock
-	passed <-chan time.Time
+	until    time.Time
+	recorded bool // the checkpoint has the start of this run
 }
 
-// Unlock waits until the minimum time has passed or the term has ended, and releases the lock. It waits even if ctx is
-// done, because the scheduler may cancel ctx when it shuts down, and other replicas may still have to skip the job.
+// Unlock releases the lock when the minimum time has passed. It does not wait for that, because a
+// scheduler with a limit would delay its other jobs until their locks on other replicas are free.
+// It waits only if the scheduler is shutting down and the start of the run could not be recorded.
 func (l heldLock) Unlock(ctx context.Context) error {
+	if !time.Now().Before(l.until) || !l.recorded && ctx.Err() != nil {
+		return l.releaseLater(ctx)
+	}
+	go l.releaseLater(context.WithoutCancel(ctx)) // ends at the latest when the client closes
+	return nil
+}
+
+func (l heldLock) releaseLater(ctx context.Context) error {
 	select {
-	case <-l.passed:
+	case <-time.After(time.Until(l.until)):
 	case <-l.Done():
 	}
 	return l.Release(ctx)

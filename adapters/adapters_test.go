@@ -3,6 +3,8 @@ package adapters_test
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -72,22 +74,60 @@ func TestLockerHoldsForAMinimumTime(t *testing.T) {
 	}
 }
 
-// A replica that stops right after a run keeps the lock, so the other replica skips the job.
-func TestShutdownWaitsForTheMinimumTime(t *testing.T) {
+// A replica stops right after a run. The other one, which is a second behind, still skips the job.
+func TestHoldOutlastsTheReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		open := cluster(t)
-		client := open()
-		defer client.Close(context.Background())
+		first, second := open(), open()
+		defer second.Close(context.Background())
 		ran := make(chan struct{})
-		locker := adapters.Locker{Client: client, Hold: 5 * time.Second}
-		scheduler := startScheduler(t, gocron.WithDistributedLocker(locker), func() { close(ran) })
+		stopping := startScheduler(t, gocron.WithDistributedLocker(adapters.Locker{Client: first, Hold: 5 * time.Second}), func() { close(ran) })
+		time.Sleep(time.Second)
+		var runs atomic.Int32
+		defer startScheduler(t, gocron.WithDistributedLocker(adapters.Locker{Client: second, Hold: 5 * time.Second}), func() { runs.Add(1) }).Shutdown()
 		<-ran
-		began := time.Now()
-		if err := scheduler.Shutdown(); err != nil {
+		if err := errors.Join(stopping.Shutdown(), first.Close(t.Context())); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took != 5*time.Second {
-			t.Errorf("Shutdown took %v, want 5s", took)
+		time.Sleep(90 * time.Second)
+		if got := runs.Load(); got != 1 {
+			t.Errorf("the second replica ran the job %d times, want only for the next minute", got)
+		}
+	})
+}
+
+// Two replicas run one job at a time, in opposite orders.
+func TestEachJobRunsOnceWithALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		jobs := []string{"a", "b", "c", "d", strings.Repeat("отчёт ", 9), strings.Repeat("报告", 20), strings.Repeat("x", 200), strings.Repeat("x", 201)}
+		open, due, ran := cluster(t), time.Now().Add(time.Minute), make(chan string, 2*len(jobs))
+		for range 2 {
+			client := open()
+			defer client.Close(context.Background())
+			scheduler, err := gocron.NewScheduler(gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait),
+				gocron.WithDistributedLocker(adapters.Locker{Client: client, Hold: 5 * time.Second}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer scheduler.Shutdown()
+			slices.Reverse(jobs)
+			for i, job := range jobs {
+				at := gocron.OneTimeJobStartDateTime(due.Add(time.Duration(i) * time.Millisecond))
+				if _, err := scheduler.NewJob(gocron.OneTimeJob(at), gocron.NewTask(func() { ran <- job }), gocron.WithName(job)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			scheduler.Start()
+		}
+		time.Sleep(3 * time.Minute)
+		runs := make(map[string]int)
+		for len(ran) > 0 {
+			runs[<-ran]++
+		}
+		for _, job := range jobs {
+			if runs[job] != 1 {
+				t.Errorf("%q ran %d times, want once", job, runs[job])
+			}
 		}
 	})
 }
