@@ -29,7 +29,7 @@ func LockPrefixes(prefixes ...string) Option { return func(m *meter) { m.lockPre
 // Register measures a client until it is closed. The error is [simba.ErrClosed], or one of the meter provider.
 func Register(c *simba.Client, options ...Option) error {
 	m := &meter{
-		client: c, provider: otel.GetMeterProvider(), system: systemName(c.Snapshot().Store),
+		client: c, provider: otel.GetMeterProvider(), system: systemName(c.SessionSnapshot().Store),
 		series: make(map[seriesKey]metric.MeasurementOption), handovers: make(map[termKey]handover),
 	}
 	for _, o := range options {
@@ -58,6 +58,7 @@ type meter struct {
 	provider     metric.MeterProvider
 	lockPrefixes []string
 	system       string
+	names        nameBudget
 	instruments
 	gauges    metric.Registration
 	series    map[seriesKey]metric.MeasurementOption
@@ -136,7 +137,7 @@ func (m *meter) recordLease(r observe.Record) {
 // label returns the name under which an event counts. There are few of them.
 func (m *meter) label(r observe.Record) string {
 	if r.Kind != observe.KindLock {
-		return cmp.Or(r.Group, r.Name)
+		return m.names.label(cmp.Or(r.Group, r.Name))
 	}
 	label := ""
 	for _, p := range m.lockPrefixes {
@@ -174,18 +175,29 @@ func errorType(err error) string {
 
 // observe reports the current state, when the metrics are read. It never waits for the client.
 func (m *meter) observe(_ context.Context, o metric.Observer) error {
-	s := m.client.Snapshot()
+	s := m.client.SnapshotWithoutLocks()
 	o.ObserveInt64(m.sessionLive, boolean(s.State == simba.StateLive))
 	o.ObserveFloat64(m.sessionTimeLeft, s.Remaining.Seconds())
 	o.ObserveInt64(m.leases, int64(s.Leases))
 	o.ObserveInt64(m.eventsDropped, int64(s.Dropped))
+	m.names.setRunning(s)
+	// Several elections or groups of the client may have the same name, and so the same series.
+	leads := make(map[string]bool)
 	for _, e := range s.Elections {
-		o.ObserveInt64(m.masterStatus, boolean(e.Remaining > 0), metric.WithAttributes(attribute.String("name", e.Name)))
+		leads[e.Name] = leads[e.Name] || e.Remaining > 0
 	}
+	for name, yes := range leads {
+		o.ObserveInt64(m.masterStatus, boolean(yes), metric.WithAttributes(attribute.String("name", name)))
+	}
+	members, owned := make(map[string]int), make(map[string]int)
 	for _, g := range s.Groups {
-		name := metric.WithAttributes(attribute.String("simba.name", g.Name))
-		o.ObserveInt64(m.groupMembers, int64(g.Members), name)
-		o.ObserveInt64(m.groupPartitions, int64(len(g.Owned)), name)
+		members[g.Name] = max(members[g.Name], g.Members)
+		owned[g.Name] += len(g.Owned)
+	}
+	for group := range members {
+		name := metric.WithAttributes(attribute.String("simba.name", group))
+		o.ObserveInt64(m.groupMembers, int64(members[group]), name)
+		o.ObserveInt64(m.groupPartitions, int64(owned[group]), name)
 	}
 	return nil
 }
