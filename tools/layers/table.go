@@ -83,6 +83,8 @@ var layers = []layer{
 	{pkg: "simbatest", project: ". actor backend backend/memory fence group internal/statemodel observe sim sim/timeline", outside: "pgregory.net/rapid"},
 	{pkg: "status", project: ". backend internal/redact group observe", tests: "actor simbatest"},
 	{pkg: "processes_test", tests: ". actor backend backend/postgres backend/redis backend/sqlite fence fence/fencefile internal/proxy internal/servers", drivers: "github.com/jackc/pgx/v5"},
+	{pkg: "examples/once", project: ". backend/sqlite"},
+	{pkg: "examples/resume", project: ". backend/sqlite"},
 	{pkg: "examples/orders", project: ". backend/sqlite"},
 	{pkg: "examples/schedule", project: ". observe backend/sqlite"},
 	{pkg: "examples/share", project: ". backend/sqlite"},

@@ -131,7 +131,12 @@ func (f *scheduleFlags) when() (when simba.When, opts []simba.ScheduleOption, er
 		when = simba.Cron(f.cron, f.zone)
 	}
 	opts = []simba.ScheduleOption{simba.InitialDelay(time.Duration(f.delay)), simba.Jitter(time.Duration(f.jitter))}
-	opts = append(opts, simba.RunTimeout(time.Duration(f.runTimeout)), simba.StartWithin(time.Duration(f.startWithin)))
+	if given("run-timeout") {
+		opts = append(opts, simba.RunTimeout(time.Duration(f.runTimeout)))
+	}
+	if given("start-within") {
+		opts = append(opts, simba.StartWithin(time.Duration(f.startWithin)))
+	}
 	if given("attempts") {
 		opts = append(opts, simba.Retry(f.attempts, time.Duration(f.backoff)))
 	}

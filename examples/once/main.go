@@ -1,0 +1,37 @@
+// Once settles a billing batch in one process, however many replicas you start in the same folder.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/sqlite"
+)
+
+func main() {
+	if err := run(context.Background(), "2027-01"); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, batch string) error {
+	store, err := sqlite.Open(ctx, "leases.db") // or PostgreSQL, Redis, Kubernetes, ...
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	client, err := simba.Open(ctx, store)
+	if err != nil {
+		return err
+	}
+	defer client.Close(ctx)
+
+	// One replica settles the batch. The others wait, and take over if it fails or dies.
+	_, err = client.Once(ctx, "billing", batch, func(ctx context.Context, t *simba.Term) error {
+		fmt.Println("settling batch", batch)
+		return nil
+	})
+	return err
+}

@@ -1,0 +1,47 @@
+package job
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// TestStoredFormat pins what other versions of Simba must find. SHA-256 of "abc" is ba7816bf…15ad.
+func TestStoredFormat(t *testing.T) {
+	bucket, _ := fingerprintOf("abc").Apply("")
+	checkpoint, _ := Save{"abc"}.Apply("")
+	for got, want := range map[string]string{
+		bucket: "once ungWv48Bz-pBQUDe", checkpoint: "checkpoint YWJj",
+		BucketName("job", "abc"): "job:simba.once.173", KeyName("job", "abc"): "job:simba.key.ba7816bf8f01cfea414140de",
+		RunsName("job"): "job:simba.runs", CheckpointName("job"): "job:simba.checkpoint",
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	long := strings.Repeat("n", backend.MaxName-1)
+	if a, b := KeyName(long+"a", "k"), KeyName(long+"b", "k"); a == b || backend.CheckName(a) != nil {
+		t.Errorf("long names have the leases %q and %q", a, b)
+	}
+}
+
+// FuzzNotes: whatever a note has, an edit leaves it alone, or writes one that fits and reads back.
+func FuzzNotes(f *testing.F) {
+	for _, text := range []string{"", "tick 1", "checkpoint ?", "once x", "once " + strings.Repeat("x", 992)} {
+		f.Add(text, "value")
+	}
+	f.Fuzz(func(t *testing.T, old, value string) {
+		if got, ok := parseCheckpoint(old); ok && len(got) > MaxCheckpoint {
+			t.Errorf("a checkpoint has %d bytes", len(got))
+		}
+		if text, write := fingerprintOf(value).Apply(old); write && (len(text) > backend.MaxNote || !ListsKey(text, value)) {
+			t.Errorf("the bucket is %q", text)
+		}
+		want := Value(value[:min(len(value), MaxCheckpoint)])
+		text, _ := Save{want}.Apply(old)
+		if got, ok := parseCheckpoint(text); !ok || got != want || len(text) > backend.MaxNote {
+			t.Errorf("the checkpoint is %q", text)
+		}
+	})
+}
