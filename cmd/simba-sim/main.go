@@ -11,7 +11,7 @@ import (
 	"runtime/debug"
 	"syscall"
 
-	"github.com/simba-go/simba/cmd/simba-sim/internal/experiment"
+	"github.com/simba-go/simba/sim/experiment"
 )
 
 // Exit codes.

@@ -281,18 +281,6 @@ func wantError(t *testing.T, want string, args ...string) {
 	}
 }
 
-// TestUnusedDecision: replay ignores a decision that the simulation does not ask for.
-func TestUnusedDecision(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "harmless.json")
-	ds := sim.Decisions{{Label: "no such choice", Number: 3, Value: 7}}
-	if err := newTrace("", nil, ds, nil).write(file); err != nil {
-		t.Fatal(err)
-	}
-	if out := must(t, "replay", file); !strings.Contains(out, "No invariant was violated.") {
-		t.Errorf("replay prints\n%s", out)
-	}
-}
-
 func TestWriteAndReadTrace(t *testing.T) {
 	folder := t.TempDir()
 	seed := uint64(1<<64 - 1)

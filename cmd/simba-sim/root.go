@@ -4,8 +4,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-
-	"github.com/simba-go/simba/cmd/simba-sim/internal/experiment"
 )
 
 const rootHelp = `simba-sim runs Simba's own session, election and lock in a deterministic simulation: on
@@ -32,7 +30,7 @@ func root() *cobra.Command {
 		SilenceUsage:  true,
 	}
 	cobra.EnableCommandSorting = false // a global setting of cobra
-	cmd.AddCommand(runCommand(), sweepCommand(), replayCommand(), shrinkCommand(), reportCommand(), withFormerFlags(experiment.Command()))
+	cmd.AddCommand(runCommand(), sweepCommand(), replayCommand(), shrinkCommand(), reportCommand(), withFormerFlags(experimentCommand()))
 	return cmd
 }
 

@@ -84,6 +84,9 @@ func replayCommand() *cobra.Command {
 				return err
 			}
 			s := simulate(scenario, t.Decisions.Chooser(), true)
+			if err := t.checkApplied(args[0], s); err != nil {
+				return err
+			}
 			if err := o.print(cmd.OutOrStdout(), s, &t, "go run ./cmd/simba-sim replay "+args[0]); err != nil {
 				return err
 			}

@@ -30,6 +30,9 @@ the message arrives, the process does not pause.`,
 				return err
 			}
 			first := simulate(scenario, t.Decisions.Chooser(), false)
+			if err := t.checkApplied(args[0], first); err != nil {
+				return err
+			}
 			if first.err == nil {
 				return fmt.Errorf("the simulation of %s does not fail, so there is nothing to shrink", args[0])
 			}

@@ -48,7 +48,7 @@ func simulate(s *scenario.Scenario, c sim.Chooser, keepEntries bool) *simulation
 func findScenario(name string) (*scenario.Scenario, error) {
 	s := scenario.Find(name)
 	if s == nil && name != "" {
-		return nil, fmt.Errorf("unknown scenario %q: want one of %s", name, strings.Join(scenarioNames(), ", "))
+		return nil, fmt.Errorf("unknown scenario %.40q: want one of %s", name, strings.Join(scenarioNames(), ", "))
 	}
 	return s, nil
 }

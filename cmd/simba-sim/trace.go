@@ -7,6 +7,9 @@ import (
 	"os"
 	"strings"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/scenario"
 )
@@ -61,6 +64,22 @@ func (t trace) write(path string) error {
 	return writeFile(path, []byte(b.String()), "trace")
 }
 
+// checkApplied returns an error if the simulation has not made a decision of the trace, so that it is
+// not the simulation that the trace describes.
+func (t *trace) checkApplied(path string, s *simulation) error {
+	made := make(map[sim.Decision]bool, len(s.decisions))
+	for _, d := range s.decisions {
+		made[d] = true
+	}
+	for i, d := range t.Decisions {
+		if !made[d] {
+			return fmt.Errorf("%s does not apply: the simulation has no choice for decision %d, %.200s, with the value %d; "+
+				"the trace was edited, or comes from a different version", path, i+1, describe(d), d.Value)
+		}
+	}
+	return nil
+}
+
 // title is the heading of the simulation's page.
 func (t *trace) title() string {
 	switch {
@@ -87,16 +106,25 @@ func readTrace(path string) (trace, error) {
 	if err != nil {
 		return trace{}, fmt.Errorf("cannot read the trace: %w", err)
 	}
+	return parseTrace(path, data)
+}
+
+// parseTrace accepts UTF-8 and, with a byte order mark, the UTF-16 that Windows programs write.
+func parseTrace(path string, data []byte) (trace, error) {
+	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if err != nil {
+		return trace{}, fmt.Errorf("%s is not text: %w", path, err)
+	}
 	var t trace
 	if err := json.Unmarshal(data, &t); err != nil {
-		return trace{}, fmt.Errorf("%s is not a trace: %w; `simba-sim sweep` and `simba-sim run --out` write traces", path, err)
+		return trace{}, fmt.Errorf("%s is not a trace: %.200w; `simba-sim sweep` and `simba-sim run --out` write traces", path, err)
 	}
 	if t.Format != traceFormat {
-		return trace{}, fmt.Errorf("%s has the format %q, want %q", path, t.Format, traceFormat)
+		return trace{}, fmt.Errorf("%s has the format %.40q, want %q", path, t.Format, traceFormat)
 	}
 	for i, d := range t.Decisions {
 		if d.Label == "" || d.Number < 1 || d.Value < 1 {
-			return trace{}, fmt.Errorf("%s: decision %d is %+v: want a label, and a number and a value above zero", path, i+1, d)
+			return trace{}, fmt.Errorf("%s: decision %d is %.200s: want a label, and a number and a value above zero", path, i+1, fmt.Sprintf("%+v", d))
 		}
 	}
 	return t, nil

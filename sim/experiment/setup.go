@@ -4,6 +4,7 @@
 package experiment
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/simba-go/simba/sim"
 )
 
-// Setup has the parameters of a simulation.
+// Setup has the parameters of a simulation. Zero for Renew, Jitter or Backoff means the client's default.
 type Setup struct {
 	Lease   time.Duration // of all clients; the session's other parameters derive from it
 	Bound   float64       // the drift that clients allow for
@@ -24,21 +25,57 @@ type Setup struct {
 	Every   time.Duration // mean time between two faults; from half of it to one and a half
 	Faults  int           // in each simulation
 
-	faults []fault // which take turns; nil for all
+	Renew   time.Duration // the renew interval
+	Margin  time.Duration // by which the local deadline comes earlier
+	Jitter  time.Duration // of attempts
+	Backoff time.Duration // the shortest one
+	Resend  time.Duration // after which a renewal is sent again; zero for never
+
+	faults []fault            // which take turns; nil for all
+	steps  func(*Trial)       // takes the place of faults
+	varied map[string]float64 // the values of the axes
 }
 
-// defaults are the values of the parameters that an experiment does not vary.
-func defaults() Setup {
+// Defaults returns the values of the parameters that an experiment does not vary.
+func Defaults() Setup {
 	return Setup{
 		Lease: 10 * time.Second, Bound: 0.01, Drift: 0.01, Latency: 5 * time.Millisecond, Pause: 5 * time.Second, Nodes: 3,
-		Every: time.Minute, Faults: 12,
+		Every: time.Minute, Faults: 12, Margin: session.Defaults(time.Second).Margin,
 	}
 }
 
 func (s *Setup) params() session.Params {
 	p := session.Defaults(s.Lease)
-	p.Drift = s.Bound
+	p.Drift, p.Margin, p.ResendAfter = s.Bound, s.Margin, s.Resend
+	p.RenewInterval = cmp.Or(s.Renew, p.RenewInterval)
+	p.RetryJitter = cmp.Or(s.Jitter, p.RenewInterval/2)
+	p.MinBackoff = cmp.Or(s.Backoff, min(p.MinBackoff, p.RenewInterval))
 	return p
+}
+
+// Set sets one of [Parameters] to a value such as "2s", "5%" or "3".
+func (s *Setup) Set(parameter, text string) error {
+	p, err := findParameter(parameter)
+	if err != nil {
+		return err
+	}
+	x, err := p.unit.parse(text)
+	if err != nil {
+		return fmt.Errorf("want %s", p.unit.want)
+	}
+	p.set(s, x)
+	return nil
+}
+
+// Get returns the value of one of [Parameters] as Set accepts it, and nothing for another name.
+func (s *Setup) Get(parameter string) string { return s.texts()[parameter] }
+
+func (s *Setup) texts() map[string]string {
+	all := make(map[string]string)
+	for _, p := range parameters {
+		all[p.name] = p.unit.format(p.get(s))
+	}
+	return all
 }
 
 // Outside reports whether the clocks break the assumptions of leases, so that two terms may
@@ -55,8 +92,8 @@ const (
 	maxTime    = 24 * time.Hour
 )
 
-// validate returns an error for the first invalid value.
-func (s *Setup) validate() error {
+// Validate returns an error for the first invalid value.
+func (s *Setup) Validate() error {
 	for _, rule := range []struct {
 		ok   bool
 		flag string
@@ -75,7 +112,7 @@ func (s *Setup) validate() error {
 		{s.Faults >= 1 && s.Faults <= maxFaults, "faults", s.Faults, fmt.Sprintf("from 1 to %d", maxFaults)},
 	} {
 		if !rule.ok {
-			return fmt.Errorf("--%s is %v, want %s", rule.flag, rule.is, rule.want)
+			return fmt.Errorf("%s is %v, want %s", rule.flag, rule.is, rule.want)
 		}
 	}
 	return s.params().Validate()

@@ -23,6 +23,7 @@ type measure struct {
 	StaleRefused       uint64
 	StaleAccepted      uint64
 	Failovers          []time.Duration // from a leader's crash to the next valid term
+	Samples            []sample        // of Trial.Record
 }
 
 // add adds another measure.
@@ -44,6 +45,7 @@ func (m *measure) add(o *measure) {
 	m.StaleRefused += o.StaleRefused
 	m.StaleAccepted += o.StaleAccepted
 	m.Failovers = append(m.Failovers, o.Failovers...)
+	m.Samples = append(m.Samples, o.Samples...)
 }
 
 // Point is what was measured for one value. Times are in seconds.
@@ -74,6 +76,9 @@ type Point struct {
 	Writes             int     `json:"writes"`              // sent to both resources
 	StaleRefused       uint64  `json:"stale_refused"`       // by the resource that checks tokens
 	StaleAccepted      uint64  `json:"stale_accepted"`      // by the one without a check
+
+	By      string             `json:"by,omitempty"`      // the value of the second parameter
+	Metrics map[string]float64 `json:"metrics,omitempty"` // the means of [Trial.Record]
 }
 
 // point computes shares, means and percentiles.
@@ -81,7 +86,7 @@ func (m *measure) point() Point {
 	hours := m.Time.Hours()
 	slices.Sort(m.Failovers)
 	return Point{
-		Simulations: m.Simulations, Hours: hours,
+		Simulations: m.Simulations, Hours: hours, Metrics: means(m.Samples),
 		Failovers:   len(m.Failovers),
 		FailoverP50: quantile(m.Failovers, 0.5), FailoverP99: quantile(m.Failovers, 0.99), FailoverMax: quantile(m.Failovers, 1),
 		Leaderless: ratio(m.Leaderless.Seconds(), m.Time.Seconds()),

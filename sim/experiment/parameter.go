@@ -1,7 +1,6 @@
 package experiment
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -76,7 +75,7 @@ func parseCount(s string) (float64, error) {
 
 func formatShare(x float64) string { return strconv.FormatFloat(x*100, 'g', 6, 64) + "%" }
 
-// parameters are in the order of the experiments. The last two experiments break an
+// parameters are in the order of the experiments. Drift and jump break an
 // assumption of leases.
 var parameters = []*parameter{
 	{
@@ -130,6 +129,38 @@ var parameters = []*parameter{
 		get:    func(s *Setup) float64 { return s.Jump.Seconds() },
 		charts: []chart{overlaps, overlap, stale, needless}, faults: []fault{(*simulation).jump}, mark: atLease,
 	},
+	timing("renew", "the renew interval, or 0 for a third of the lease", "500ms 1s 2s 3s 4s", func(s *Setup) *time.Duration { return &s.Renew }),
+	timing("margin", "the margin of the local deadline", "0s 50ms 200ms 500ms 1s", func(s *Setup) *time.Duration { return &s.Margin }),
+	timing("jitter", "the jitter of attempts, or 0 for half a renew interval", "10ms 500ms 2s 5s", func(s *Setup) *time.Duration { return &s.Jitter }),
+	timing("backoff", "the minimum back-off, or 0 for 100ms", "10ms 100ms 300ms 600ms", func(s *Setup) *time.Duration { return &s.Backoff }),
+	timing("resend", "the time until a renewal is sent again, or 0 for never", "0s 200ms 400ms 800ms 1.6s", func(s *Setup) *time.Duration { return &s.Resend }),
+	timing("every", "mean time between two faults", "20s 40s 1m 2m", func(s *Setup) *time.Duration { return &s.Every }),
+	{
+		name: "bound", about: "the drift that clients allow for", title: "Allowed drift", axis: "allowed drift [%]",
+		values: []string{"0%", "1%", "2%", "5%", "10%"}, unit: share,
+		set:    func(s *Setup, x float64) { s.Bound = x },
+		get:    func(s *Setup) float64 { return s.Bound },
+		charts: []chart{overlaps, leaderless, needless, stale},
+	},
+	{
+		name: "faults", about: "the number of faults in each simulation", title: "Number of faults", axis: "faults",
+		values: []string{"3", "6", "12"}, unit: count,
+		set:    func(s *Setup, x float64) { s.Faults = int(x) },
+		get:    func(s *Setup) float64 { return float64(s.Faults) },
+		charts: []chart{failover, leaderless, needless, calls},
+	},
+}
+
+// timing returns the parameter for a duration. values are separated by spaces.
+func timing(name, about, values string, field func(*Setup) *time.Duration) *parameter {
+	title, _, _ := strings.Cut(about, ",")
+	return &parameter{
+		name: name, about: about, title: strings.ToUpper(title[:1]) + title[1:], axis: name + " [s]",
+		values: strings.Fields(values), unit: seconds,
+		set:    func(s *Setup, x float64) { *field(s) = duration(x) },
+		get:    func(s *Setup) float64 { return field(s).Seconds() },
+		charts: []chart{failover, leaderless, needless, calls},
+	}
 }
 
 func atLease(s *Setup) (float64, string) { return s.Lease.Seconds(), "the lease" }
@@ -150,32 +181,19 @@ func findParameter(name string) (*parameter, error) {
 	return parameters[i], nil
 }
 
-// value is one of the values that a sweep tries.
-type value struct {
-	text  string
-	x     float64
-	setup Setup
+// Parameter describes a field of [Setup] that an experiment can vary.
+type Parameter struct {
+	Name  string // such as "lease"
+	About string // a few words
+	Type  string // "duration", "share" or "n"
 }
 
-// sweepValues returns the setups of a sweep, sorted by their values.
-func (p *parameter) sweepValues(base Setup, texts []string) ([]value, error) {
-	var all []value
-	for _, text := range texts {
-		x, err := p.unit.parse(text)
-		if err != nil {
-			return nil, fmt.Errorf("--values has %q, want %s", text, p.unit.want)
-		}
-		if p.log && x == 0 {
-			return nil, fmt.Errorf("--values has %q, want values above zero: the axis is logarithmic", text)
-		}
-		s := base
-		s.faults = p.faults
-		p.set(&s, x)
-		if err := s.validate(); err != nil {
-			return nil, fmt.Errorf("%s=%s: %w", p.name, text, err)
-		}
-		all = append(all, value{text, x, s})
+// Parameters returns all built-in parameters.
+func Parameters() []Parameter {
+	types := map[string]string{seconds.want: "duration", share.want: "share", count.want: "n"}
+	all := make([]Parameter, len(parameters))
+	for i, p := range parameters {
+		all[i] = Parameter{p.name, p.about, types[p.unit.want]}
 	}
-	slices.SortFunc(all, func(a, b value) int { return cmp.Compare(a.x, b.x) })
-	return all, nil
+	return all
 }

@@ -28,20 +28,38 @@ type fault func(s *simulation, leader *sim.Client)
 var allFaults = []fault{(*simulation).crash, (*simulation).cut, (*simulation).pause}
 
 // run runs the simulation of a seed and returns what it has measured.
-func run(setup Setup, seed uint64) (measure, error) {
+func run(setup Setup, seed uint64) (measure, error) { return newSimulation(setup, seed).run() }
+
+func newSimulation(setup Setup, seed uint64) *simulation {
 	s := &simulation{Cluster: setup.cluster(sim.Random(seed)), setup: setup}
 	s.terms = newTermTracker(s)
-	for i := range setup.Nodes {
+	return s
+}
+
+func (s *simulation) run() (measure, error) {
+	for i := range s.setup.Nodes {
 		s.addNode(fmt.Sprint("node-", i))
 	}
 	s.RunUntil(s.electionLimit(), s.HasLeader(job))
 	s.terms.begin()
 	s.OnSend(s.count)
-	faults := setup.faults
+	if s.setup.steps != nil {
+		s.setup.steps(&Trial{s.Cluster, s})
+	} else {
+		s.injectFaults()
+	}
+	s.terms.end()
+	s.measure.StaleRefused = s.Monitor.Occurred[sim.StaleRefused]
+	s.measure.StaleAccepted = s.Monitor.Occurred[sim.StaleAccepted]
+	return s.measure, s.Err()
+}
+
+func (s *simulation) injectFaults() {
+	faults := s.setup.faults
 	if faults == nil {
 		faults = allFaults
 	}
-	for i := 0; i < setup.Faults && s.Err() == nil; i++ {
+	for i := 0; i < s.setup.Faults && s.Err() == nil; i++ {
 		s.runWithoutFaults()
 		if s.RunUntil(s.electionLimit(), s.HasLeader(job)) {
 			s.measure.Faults++
@@ -49,10 +67,6 @@ func run(setup Setup, seed uint64) (measure, error) {
 		}
 	}
 	s.runWithoutFaults()
-	s.terms.end()
-	s.measure.StaleRefused = s.Monitor.Occurred[sim.StaleRefused]
-	s.measure.StaleAccepted = s.Monitor.Occurred[sim.StaleAccepted]
-	return s.measure, s.Err()
 }
 
 // addNode adds a client whose clock is either faster or slower than the store's.
@@ -144,7 +158,9 @@ func (s *simulation) count(_, _ actor.Ref, msg actor.Message) {
 	case sim.Write:
 		s.measure.Writes++
 	case *backend.AcquireAnswer:
-		s.checkTokens(msg.Outcomes)
+		if s.setup.steps == nil { // a scenario may use other names and servers
+			s.checkTokens(msg.Outcomes)
+		}
 	}
 }
 

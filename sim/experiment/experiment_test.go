@@ -2,15 +2,11 @@ package experiment
 
 import (
 	"bytes"
-	"context"
-	"encoding/csv"
-	"encoding/json"
 	"encoding/xml"
 	"errors"
 	"html"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +18,7 @@ import (
 // TestTermTracker compares the computed times with those of a test that reads all terms
 // every millisecond, in a simulation with two leaders at once.
 func TestTermTracker(t *testing.T) {
-	s := defaults()
+	s := Defaults()
 	s.Lease, s.Drift, s.Faults, s.Every = 2*time.Second, 0.2, 4, 5*time.Second
 	s.faults = []fault{(*simulation).cut, (*simulation).crash}
 	var leaderless, overlap time.Duration
@@ -75,18 +71,9 @@ func TestTermTracker(t *testing.T) {
 // runSweep runs a small experiment.
 func runSweep(t *testing.T, name string, seeds int, texts ...string) *Result {
 	t.Helper()
-	p, err := findParameter(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := defaults()
+	b := Defaults()
 	b.Every = 20 * time.Second
-	values, err := p.sweepValues(b, texts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &sweep{parameter: p, base: b, values: values, seeds: seeds, from: 1, progress: func(int, int) {}}
-	r, err := s.run(t.Context())
+	r, err := Experiment{Setup: b, X: Axis{name, texts}, Seeds: seeds, From: 1}.Run(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,8 +110,8 @@ func TestDrift(t *testing.T) {
 		}
 	}
 	p := r.Points[2]
-	local := defaults().Lease.Seconds()*(1-0.01) - 0.05
-	if want := local/(1-0.2) - defaults().Lease.Seconds(); p.Overlap < want-0.1 || p.Overlap > want+0.1 {
+	local := Defaults().Lease.Seconds()*(1-0.01) - 0.05
+	if want := local/(1-0.2) - Defaults().Lease.Seconds(); p.Overlap < want-0.1 || p.Overlap > want+0.1 {
 		t.Errorf("two lead for %vs at once, want about %vs", p.Overlap, want)
 	}
 	if !p.Outside || p.Overlaps == 0 || p.OverlapSimulations == 0 || p.StaleAccepted == 0 || p.StaleRefused == 0 {
@@ -149,22 +136,18 @@ func TestJump(t *testing.T) {
 // granted a lease, and the next holder's answer arrives first. So the term with the smaller
 // token begins later. The resource that checks tokens refuses its writes all the same.
 func TestSmallerTokenBeginsLater(t *testing.T) {
-	p, err := findParameter("jump")
+	g, err := Experiment{Setup: Defaults(), X: Axis{"jump", []string{"9s"}}, Seeds: 1}.grid()
 	if err != nil {
 		t.Fatal(err)
 	}
-	values, err := p.sweepValues(defaults(), []string{"9s"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if m, err := run(values[0].setup, 43); err != nil || m.Overlaps == 0 {
+	if m, err := run(g.cells[0].setup, 43); err != nil || m.Overlaps == 0 {
 		t.Errorf("%d overlaps, error %v; want some, and no error", m.Overlaps, err)
 	}
 }
 
 // TestBackendTokensGrow: a smaller token is a violation, even where clocks jump.
 func TestBackendTokensGrow(t *testing.T) {
-	s := defaults()
+	s := Defaults()
 	s.Jump = time.Second
 	w := &simulation{Cluster: s.cluster(sim.Random(1)), setup: s}
 	w.checkTokens([]backend.Outcome{{Won: true, Token: 2}, {Token: 1}, {Won: true, Token: 2}})
@@ -197,88 +180,12 @@ func TestLoss(t *testing.T) {
 
 // TestViolation: a violation ends an experiment, and the error names its seed.
 func TestViolation(t *testing.T) {
-	p := *parameters[0]
-	p.faults = []fault{func(s *simulation, _ *sim.Client) { s.Violate(sim.OneValidTerm, "for a test") }}
-	values, err := p.sweepValues(defaults(), []string{"10s"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &sweep{parameter: &p, base: defaults(), values: values, seeds: 2, from: 7, progress: func(int, int) {}}
-	_, err = s.run(t.Context())
+	violate := func(t *Trial) { t.Violate(sim.OneValidTerm, "for a test") }
+	_, err := Experiment{Setup: Defaults(), X: Axis{"lease", []string{"10s"}}, Seeds: 2, From: 7, Steps: violate}.Run(t.Context())
 	var f *Failure
 	var v *sim.Violation
 	if !errors.As(err, &f) || !errors.As(err, &v) || f.Seed != 7 || !strings.HasPrefix(err.Error(), "experiment lease, value 10s, seed 7: ") {
 		t.Errorf("got %v, want a failure with its seed and violation", err)
-	}
-}
-
-// call calls the command.
-func call(ctx context.Context, args ...string) (out, progress string, err error) {
-	var o, p bytes.Buffer
-	cmd := Command()
-	cmd.SilenceUsage, cmd.SilenceErrors = true, true
-	cmd.SetArgs(args)
-	cmd.SetOut(&o)
-	cmd.SetErr(&p)
-	err = cmd.ExecuteContext(ctx)
-	return o.String(), p.String(), err
-}
-
-// TestCommand: the same seeds give the same result, as a table, as JSON, as CSV and as a
-// figure.
-func TestCommand(t *testing.T) {
-	folder := filepath.Join(t.TempDir(), "new")
-	args := []string{"drift", "--values", "20%,0%", "--seeds", "3", "--every", "20s", "--from", "5"}
-	table, _, err := call(t.Context(), append(args, "--out", folder)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"3 simulations for each value", "* 20%", "* outside the assumptions", "no leader", "stale refused", "figures: " + folder} {
-		if !strings.Contains(table, want) {
-			t.Errorf("%q is missing in\n%s", want, table)
-		}
-	}
-	if strings.Contains(table, "failover") {
-		t.Errorf("the table has failovers, and there was no crash:\n%s", table)
-	}
-	text, _, err := call(t.Context(), append(args, "--json")...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, _, err := call(t.Context(), append(args, "--json")...)
-	if err != nil || again != text {
-		t.Errorf("the same seeds give another result (%v):\n%s\n%s", err, text, again)
-	}
-	var results []Result
-	if err := json.Unmarshal([]byte(text), &results); err != nil || len(results) != 1 || len(results[0].Points) != 2 || results[0].Seed != 5 {
-		t.Fatalf("the JSON is %v: %s", err, text)
-	}
-	checkCSV(t, filepath.Join(folder, "drift.csv"), results[0].Points)
-	figure, err := os.ReadFile(filepath.Join(folder, "drift.svg"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	checkFigure(t, figure, "Clock drift", "drift of the clocks [%]")
-}
-
-func checkCSV(t *testing.T, path string, points []Point) {
-	t.Helper()
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	rows, err := csv.NewReader(f).ReadAll()
-	if err != nil || len(rows) != 1+len(points) {
-		t.Fatalf("%d rows, %v; want a head and %d", len(rows), err, len(points))
-	}
-	if head := strings.Join(rows[0], ","); !strings.HasPrefix(head, "value,x,outside,simulations,hours,failovers,failover_p50,") {
-		t.Errorf("the head is %s", head)
-	}
-	for i, p := range points {
-		if rows[i+1][0] != p.Value {
-			t.Errorf("row %d has the value %q, want %q", i, rows[i+1][0], p.Value)
-		}
 	}
 }
 
@@ -304,20 +211,15 @@ func checkFigure(t *testing.T, figure []byte, texts ...string) {
 
 // TestEveryParameter runs a small experiment with each parameter.
 func TestEveryParameter(t *testing.T) {
-	o := &options{base: defaults(), seeds: 1}
-	o.base.Lease, o.base.Faults, o.base.Every = 2*time.Second, 3, 10*time.Second
-	sweeps, err := o.sweeps(nil, io.Discard)
-	if err != nil || len(sweeps) != len(parameters) {
-		t.Fatalf("%d experiments, %v; want %d", len(sweeps), err, len(parameters))
-	}
-	for i, s := range sweeps {
-		r, err := s.run(t.Context())
+	base := Defaults()
+	base.Faults, base.Every = 3, 10*time.Second
+	for _, p := range parameters {
+		r, err := Experiment{Setup: base, X: Axis{Parameter: p.name}, Seeds: 1}.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		var table bytes.Buffer
-		r.print(&table)
-		p := parameters[i]
+		r.Print(&table)
 		if !strings.HasPrefix(table.String(), p.name+": "+p.about) || !strings.Contains(table.String(), p.values[0]) {
 			t.Errorf("the table of %s is:\n%s", p.name, &table)
 		}
@@ -336,7 +238,7 @@ func TestRoundTicks(t *testing.T) {
 
 // TestDocumented: docs/experiments.md has a row for each experiment.
 func TestDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/experiments.md")
+	page, err := os.ReadFile("../../docs/experiments.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -344,55 +246,5 @@ func TestDocumented(t *testing.T) {
 		if !bytes.Contains(page, []byte("| `"+name+"` |")) {
 			t.Errorf("%q has no row in docs/experiments.md", name)
 		}
-	}
-}
-
-// TestInvalidArguments: an error names the value, and what the command wants.
-func TestInvalidArguments(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel() // so that an argument that is taken for valid does not start an experiment
-	for _, tt := range []struct {
-		args string
-		want string
-	}{
-		{"leas", `unknown experiment "leas": want one of lease, latency, loss, pause, nodes, drift, jump`},
-		{"--lease 10", `"10" for "--lease" flag: want a duration, such as 1.5s or 20ms`},
-		{"--lease 1ms", `--lease is 1ms, want from 100ms to 24h`},
-		{"--lease 100ms --bound 20%", `a lease of 100ms with drift 0.2 and margin 50ms can be relied on for `},
-		{"--drift x", `"x" for "--drift" flag: want a share, such as 1% or 0.01`},
-		{"--drift 95%", `--drift is 95%, want from 0% to 90%`},
-		{"--bound 50%", `--bound is 50%, want from 0% to below 50%`},
-		{"--loss 1", `--loss is 100%, want from 0% to 90%`},
-		{"--latency -1s", `--latency is -1s, want from 0s to 1m`},
-		{"--pause 25h", `--pause is 25h, want from 0s to 24h`},
-		{"--nodes 1", `--nodes is 1, want from 2 to 50`},
-		{"--nodes 1.5", `"1.5" for "--nodes" flag: want a whole number`},
-		{"--every 0s", `--every is 0s, want above 0s, and at most 24h`},
-		{"--faults 0", `--faults is 0, want from 1 to 1000`},
-		{"--seeds 0", `--seeds is 0, want 1 or more`},
-		{"--values 1s", `--values with 0 parameters, want one of lease, `},
-		{"lease nodes --values 1s", `--values with 2 parameters, want one of lease, `},
-		{"lease --values 1s,x", `--values has "x", want a duration, such as 1.5s or 20ms`},
-		{"latency --values 0s", `--values has "0s", want values above zero: the axis is logarithmic`},
-		{"nodes --values 99", `nodes=99: --nodes is 99, want from 2 to 50`},
-		{"lease --out " + file, `--out: mkdir `},
-	} {
-		out, _, err := call(ended, strings.Fields(tt.args)...)
-		if err == nil || !strings.Contains(err.Error(), tt.want) || out != "" {
-			t.Errorf("%s: got %v and %q on stdout, want %s", tt.args, err, out, tt.want)
-		}
-	}
-}
-
-// TestInterrupt: an experiment ends with its context.
-func TestInterrupt(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, _, err := call(ctx, "lease"); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 }

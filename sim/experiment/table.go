@@ -1,13 +1,8 @@
 package experiment
 
 import (
-	"bytes"
-	"encoding/csv"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
-	"reflect"
 	"strings"
 	"text/tabwriter"
 )
@@ -43,6 +38,12 @@ func unlessZero(n int, format string, x any) string {
 
 // columns returns the columns that are not empty.
 func (r *Result) columns() (used []column) {
+	if r.By != "" {
+		used = append(used, column{r.By, func(p *Point) string { return p.By }})
+	}
+	for _, name := range r.metrics() {
+		used = append(used, column{name, func(p *Point) string { return p.metric(name, "%.4g", "-") }})
+	}
 	for _, c := range allColumns {
 		for i := range r.Points {
 			if c.cell(&r.Points[i]) != "-" {
@@ -64,8 +65,8 @@ func formatSeconds(seconds float64) string {
 	return fmt.Sprintf("%.2fs", seconds)
 }
 
-// print writes the table.
-func (r *Result) print(w io.Writer) {
+// Print writes the table.
+func (r *Result) Print(w io.Writer) {
 	p := &r.Points[0]
 	hours := 0.0
 	for i := range r.Points {
@@ -95,45 +96,4 @@ func (r *Result) print(w io.Writer) {
 		fmt.Fprintln(w, "* outside the assumptions of leases: two leaders at once are expected. The resource that checks tokens accepted no stale write.")
 	}
 	fmt.Fprintln(w)
-}
-
-// write writes the CSV file and the figure into a folder.
-func (r *Result) write(folder string) error {
-	var table bytes.Buffer
-	if err := r.csv(&table); err != nil {
-		return err
-	}
-	path := filepath.Join(folder, r.Kind)
-	if err := os.WriteFile(path+".csv", table.Bytes(), 0o666); err != nil {
-		return fmt.Errorf("--out: %w", err)
-	}
-	if err := os.WriteFile(path+".svg", []byte(r.figure()), 0o666); err != nil {
-		return fmt.Errorf("--out: %w", err)
-	}
-	return nil
-}
-
-// csv writes all fields of the points, with their names in JSON.
-func (r *Result) csv(w io.Writer) error {
-	c := csv.NewWriter(w)
-	t := reflect.TypeFor[Point]()
-	var head []string
-	for i := range t.NumField() {
-		head = append(head, t.Field(i).Tag.Get("json"))
-	}
-	if err := c.Write(head); err != nil {
-		return err
-	}
-	for i := range r.Points {
-		var row []string
-		v := reflect.ValueOf(r.Points[i])
-		for j := range v.NumField() {
-			row = append(row, fmt.Sprint(v.Field(j)))
-		}
-		if err := c.Write(row); err != nil {
-			return err
-		}
-	}
-	c.Flush()
-	return c.Error()
 }

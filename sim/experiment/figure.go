@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -51,16 +52,23 @@ const figureHead = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1000 72
 	.c0 { stroke: #0072b2; marker: url(#m0) }
 	.c1 { stroke: #e69f00; marker: url(#m1) }
 	.c2 { stroke: #d55e00; marker: url(#m2) }
+	.c3 { stroke: #009e73; marker: url(#m3) }
+	.c4 { stroke: #cc79a7; marker: url(#m4) }
+	.c5 { stroke: #000; marker: url(#m5) }
 </style>
 <marker id="m0" viewBox="-5 -5 10 10" markerWidth="4" markerHeight="4"><circle r="4" fill="#0072b2"/></marker>
 <marker id="m1" viewBox="-5 -5 10 10" markerWidth="4" markerHeight="4"><path d="M-4-4h8v8h-8z" fill="#e69f00"/></marker>
 <marker id="m2" viewBox="-5 -5 10 10" markerWidth="4" markerHeight="4"><path d="M0-5l5 9h-10z" fill="#d55e00"/></marker>
+<marker id="m3" viewBox="-5 -5 10 10" markerWidth="4" markerHeight="4"><path d="M0-5l5 5-5 5-5-5z" fill="#009e73"/></marker>
+<marker id="m4" viewBox="-5 -5 10 10" markerWidth="4" markerHeight="4"><path d="M0 5l5-9h-10z" fill="#cc79a7"/></marker>
+<marker id="m5" viewBox="-5 -5 10 10" markerWidth="4" markerHeight="4"><path d="M5 0l-9 5v-10z" fill="#000"/></marker>
 <rect width="100%" height="100%" fill="#fff"/>
 `
 
 // symbols are the markers in the legend.
 var symbols = []string{
 	`<tspan fill="#0072b2">●</tspan>`, `<tspan fill="#e69f00">■</tspan>`, `<tspan fill="#d55e00">▲</tspan>`,
+	`<tspan fill="#009e73">◆</tspan>`, `<tspan fill="#cc79a7">▼</tspan>`, `<tspan fill="#000">►</tspan>`,
 }
 
 // figure returns the four charts of an experiment as an SVG image.
@@ -68,8 +76,9 @@ func (r *Result) figure() string {
 	var b strings.Builder
 	b.WriteString(figureHead)
 	fmt.Fprintf(&b, "<text x=\"500\" y=\"32\" text-anchor=\"middle\" font-size=\"20\">%s</text>\n", html.EscapeString(r.parameter.title))
-	text(&b, 500, 54, "middle", fmt.Sprintf("%d simulations for each value; seed %d; %s", r.Points[0].Simulations, r.Seed, r.others()))
-	for i, c := range r.parameter.charts {
+	text(&b, 500, 54, "middle", fmt.Sprintf("%d simulations for each value; seed %d; %s", r.Points[0].Simulations, r.Seed, "Simba "+r.Version))
+	text(&b, 500, 706, "middle", r.others())
+	for i, c := range r.charts() {
 		fmt.Fprintf(&b, "<g transform=\"translate(%d %d)\">\n", 70+i%2*490, 120+i/2*310)
 		r.draw(&b, c)
 		b.WriteString("</g>\n")
@@ -78,15 +87,55 @@ func (r *Result) figure() string {
 	return b.String()
 }
 
-// others lists the values that do not vary.
-func (r *Result) others() string {
-	var all string
-	for _, p := range parameters {
-		if p != r.parameter && p.name != "jump" {
-			all += p.name + " " + p.unit.format(p.get(&r.base)) + ", "
+// noValue is the value of a line at a point that does not belong to it.
+const noValue = -1
+
+// charts returns the four charts of the figure, those of the user's metrics first.
+func (r *Result) charts() (all []chart) {
+	for _, name := range r.metrics() {
+		all = append(all, chart{name, "mean", []line{{"", func(p *Point) float64 {
+			if mean, ok := p.Metrics[name]; ok {
+				return mean
+			}
+			return noValue
+		}}}})
+	}
+	all = append(all, r.parameter.charts...)[:4]
+	if r.By != "" {
+		for i := range all {
+			all[i] = r.split(all[i])
 		}
 	}
-	return fmt.Sprintf("%sbound %s, a fault every %s", all, formatShare(r.base.Bound), formatDuration(r.base.Every))
+	return all
+}
+
+// split returns a chart with the first line of c, once for each value of the second parameter.
+func (r *Result) split(c chart) chart {
+	first := c.lines[0]
+	if c.lines = nil; first.name != "" {
+		c.title += ", " + first.name
+	}
+	for _, of := range slices.CompactFunc(slices.Clone(r.Points), func(a, b Point) bool { return a.By == b.By }) {
+		c.lines = append(c.lines, line{of.By, func(p *Point) float64 {
+			if p.By != of.By {
+				return noValue
+			}
+			return first.y(p)
+		}})
+	}
+	c.lines[0].name = r.By + " " + c.lines[0].name
+	return c
+}
+
+// others lists the values that do not vary, except zeros.
+func (r *Result) others() string {
+	var all []string
+	for _, p := range parameters {
+		if text, ok := r.Parameters[p.name]; ok && p.get(&r.base) != 0 {
+			all = append(all, p.name+" "+text)
+		}
+	}
+	return strings.Join(all, ", ")
 }
 
 // draw draws a chart. The origin is the upper left corner of its plotting area.
@@ -121,16 +170,17 @@ func (r *Result) draw(b *strings.Builder, c chart) {
 			legend = "┆ " + name
 		}
 	}
-	for i := len(c.lines) - 1; i >= 0; i-- { // the first line on top
-		l := c.lines[i]
+	for i, l := range slices.Backward(c.lines) { // the first line on top
 		fmt.Fprintf(b, `<polyline class="c%d" points="`, i)
 		for j := range r.Points {
 			p := &r.Points[j]
-			fmt.Fprintf(b, "%.1f,%.1f ", x(p.X*r.parameter.unit.scale), y(l.y(p)))
+			if v := l.y(p); v != noValue {
+				fmt.Fprintf(b, "%.1f,%.1f ", x(p.X*r.parameter.unit.scale), y(v))
+			}
 		}
 		b.WriteString("\"/>\n")
 		if l.name != "" {
-			legend = symbols[i] + " " + l.name + "   " + legend
+			legend = symbols[i] + " " + html.EscapeString(l.name) + "   " + legend
 		}
 	}
 	fmt.Fprintf(b, `<text y="-28" font-size="15">%s <tspan font-size="13" fill="#666">[%s]</tspan></text>`, html.EscapeString(c.title), c.unit)
@@ -143,6 +193,8 @@ func (r *Result) xAxis() (x func(float64) float64, ticks []float64) {
 	for i := range r.Points {
 		values[i] = r.Points[i].X * r.parameter.unit.scale
 	}
+	slices.Sort(values)
+	values = slices.Compact(values)
 	low, high := values[0], values[len(values)-1]
 	if r.parameter.log {
 		return func(v float64) float64 { return plotWidth * math.Log(v/low) / max(math.Log(high/low), 1e-9) }, values
