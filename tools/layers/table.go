@@ -76,6 +76,7 @@ var layers = []layer{
 	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule internal/job"},
 	{pkg: "sim/scenario", project: "actor backend session sim term"},
 	{pkg: "sim/timeline", project: "sim", tests: "sim/scenario internal/servers"},
+	{pkg: "sim/experiment", project: "actor backend observe session sim sim/timeline term", outside: "golang.org/x/sync"},
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
 	{pkg: "docs", tests: "session election lock group schedule sim internal/job"},
@@ -85,6 +86,7 @@ var layers = []layer{
 	{pkg: "processes_test", tests: ". actor backend backend/postgres backend/redis backend/sqlite fence fence/fencefile internal/proxy internal/servers", drivers: "github.com/jackc/pgx/v5"},
 	{pkg: "examples/once", project: ". backend/sqlite"},
 	{pkg: "examples/resume", project: ". backend/sqlite"},
+	{pkg: "examples/messagestore", project: "actor backend"},
 	{pkg: "examples/orders", project: ". backend/sqlite"},
 	{pkg: "examples/schedule", project: ". observe backend/sqlite"},
 	{pkg: "examples/share", project: ". backend/sqlite"},
@@ -102,9 +104,7 @@ var layers = []layer{
 	{pkg: "cmd/internal/command", project: ". group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/tty internal/redact status",
 		outside: "github.com/spf13/cobra github.com/spf13/pflag", tests: "backend/sqlite internal/servers", drivers: "github.com/redis/go-redis/v9 golang.org/x/sys"},
 	{pkg: "cmd/simba", project: "cmd/internal/command"},
-	{pkg: "cmd/simba-sim/internal/experiment", project: "actor backend observe session sim term",
-		outside: "github.com/spf13/cobra github.com/spf13/pflag"},
-	{pkg: "cmd/simba-sim", project: "sim sim/scenario sim/swarm cmd/simba-sim/internal/experiment sim/timeline", outside: "github.com/spf13/cobra"},
+	{pkg: "cmd/simba-sim", project: "sim sim/scenario sim/swarm sim/experiment sim/timeline", outside: "golang.org/x/text github.com/spf13/cobra"},
 }
 
 // Every test may import these as well.
