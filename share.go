@@ -106,6 +106,7 @@ func (c *Client) Share(name string, partitions int, fn PartitionFunc, opts ...Sh
 		c.system.Stop(g.ref)
 		return nil, err
 	}
+	c.warnAboutCron(name, cfg.run.plan)
 	return g, nil
 }
 

@@ -19,6 +19,9 @@ type instruments struct {
 	sessionLive, leases, masterStatus, groupMembers, groupPartitions metric.Int64ObservableGauge
 	sessionTimeLeft                                                  metric.Float64ObservableGauge
 	eventsDropped                                                    metric.Int64ObservableCounter
+
+	runsInterrupted, ticksAbandoned        metric.Int64Counter
+	lastSuccess, lastFailure, nextRun, due metric.Int64ObservableGauge
 }
 
 // The boundaries of histograms, in seconds.
@@ -60,6 +63,8 @@ func (m *meter) create() error {
 	counter(&m.taskFailures, "simba.task.failures", "{failure}", "Tasks and callbacks that returned an error or panicked.")
 	counter(&m.taskOverruns, "simba.task.overruns", "{task}", "Tasks that still ran after their term had ended.")
 	counter(&m.ticksSkipped, "simba.schedule.ticks.skipped", "{tick}", "Ticks without a run of their own.")
+	counter(&m.runsInterrupted, "simba.schedule.runs.interrupted", "{run}", "Runs of earlier terms that were cancelled or have died.")
+	counter(&m.ticksAbandoned, "simba.schedule.ticks.abandoned", "{tick}", "Ticks that were given up: after the last attempt, or because it was too late to start.")
 	counter(&m.engineFailures, "simba.engine.failures", "{failure}", "Bugs of the library or of a store.")
 
 	gauge(&m.sessionLive, "simba.session.live", "{session}", "1 if the last renewal of the session succeeded, otherwise 0.")
@@ -67,6 +72,10 @@ func (m *meter) create() error {
 	gauge(&m.masterStatus, "leader_election_master_status", "", "1 if this process leads the election, otherwise 0.")
 	gauge(&m.groupMembers, "simba.group.members", "{member}", "Members of the group, as far as this process knows.")
 	gauge(&m.groupPartitions, "simba.group.partitions", "{partition}", "Partitions of the group that this process owns.")
+	gauge(&m.lastSuccess, "simba.schedule.last_success.timestamp", "s", "When the last successful run of a schedule ended, or 0.")
+	gauge(&m.lastFailure, "simba.schedule.last_failure.timestamp", "s", "When the last run of a schedule failed, or 0.")
+	gauge(&m.nextRun, "simba.schedule.next_run.timestamp", "s", "When the next run of a schedule is due; 0 during a run.")
+	gauge(&m.due, "simba.schedule.due.timestamp", "s", "The first tick since the last success; 0 if the schedule cannot find it.")
 	var err error
 	m.sessionTimeLeft, err = meter.Float64ObservableGauge("simba.session.time_left", metric.WithUnit("s"), metric.WithDescription("Time until all leases of the process end, unless a renewal succeeds."))
 	broken, gauges = append(broken, err), append(gauges, m.sessionTimeLeft)

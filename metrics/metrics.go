@@ -129,6 +129,12 @@ func (m *meter) recordLease(r observe.Record) {
 		m.taskOverruns.Add(background, 1, m.with(nameKeys, kind, name))
 	case observe.RunEnded:
 		m.runDuration.Record(background, e.Took.Seconds(), m.with(runKeys, name, errorType(e.Err)))
+	case observe.RunInterrupted:
+		m.runsInterrupted.Add(background, 1, m.with(runKeys, name))
+	case observe.TickAbandoned:
+		m.ticksAbandoned.Add(background, 1, m.with(runKeys, name, "attempts"))
+	case observe.TickMissed:
+		m.ticksAbandoned.Add(background, 1, m.with(runKeys, name, "late"))
 	case observe.TicksSkipped:
 		m.ticksSkipped.Add(background, int64(e.Ticks), m.with(runKeys, name))
 	}
@@ -181,6 +187,7 @@ func (m *meter) observe(_ context.Context, o metric.Observer) error {
 	o.ObserveInt64(m.leases, int64(s.Leases))
 	o.ObserveInt64(m.eventsDropped, int64(s.Dropped))
 	m.names.setRunning(s)
+	m.observeSchedules(o, s.Schedules)
 	// Several elections or groups of the client may have the same name, and so the same series.
 	leads := make(map[string]bool)
 	for _, e := range s.Elections {

@@ -59,6 +59,9 @@ func (s *schedule) finish(ctx actor.Context, err error) {
 	case cancelled && s.recorder.note != nil:
 		s.leaveTerm(ctx) // the next leader finds a run without a result, and reports it
 		return
+	case !s.term.Valid() && s.recorder.note != nil:
+		s.machine.Apply(ctx, Return) // the same, but the election has yet to cancel the task
+		return
 	default:
 		r.Running, r.Failure, r.Error = false, s.wallNow(ctx), fmt.Sprintf("%.300v", err)
 		s.planRetry(ctx, s.retryPause())

@@ -168,6 +168,14 @@ func describe(r observe.Record) (event, bool) {
 		}
 	case observe.TicksSkipped:
 		return set(neutral, fmt.Sprintf("one run makes up for %d skipped ticks", v.Ticks), nil)
+	case observe.RunInterrupted:
+		return set(warning, "a run of an earlier term was interrupted", nil)
+	case observe.TickAbandoned:
+		return set(bad, fmt.Sprintf("a tick was given up after attempt %d", v.Attempts), nil)
+	case observe.TickMissed:
+		return set(warning, "a tick was dropped, because it was too late to start", nil)
+	case observe.ScheduleStalled:
+		return set(bad, "the schedule has no next tick", nil)
 	case observe.TickAhead:
 		return set(warning, "the last tick is in the future: check the clocks of all machines", nil)
 	case observe.NoteFailed:

@@ -102,7 +102,7 @@ func TestPage(t *testing.T) {
 			"Session valid 12.3 s left Renewals succeed, one every 5 s.", "Leads 4 of 5 Partitions 8 Locks 2",
 			"invoices This process 2 h 9 min since 00:00:00",
 			"ledger-export billing-2 42 s since 02:09:00 lost: the lease was removed at the store 02:09:0",
-			"exchange-rates 2 of 130 runs failed rates.example answers 503 Service Unavailable This process ran 42 s ago for 340 ms 02:09:00 runs in 17 s 02:10:00",
+			"exchange-rates 2 of 130 runs failed rates.example answers 503 Service Unavailable This process ran 42 s ago for 340 ms 02:09:00 runs in 17 s 02:10:00 succeeded 42 s ago failed 49 min 42 s ago",
 			"nightly-report This process runs in 50 min 17 s 03:00:00",
 			"Group orders 16 partitions, 2 members.", "This process 8", "billing-2 8",
 			"refund-4711 42 s", "01:20:00 exchange-rates a run has failed 2 times rates.example answers 503")

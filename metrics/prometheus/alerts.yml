@@ -62,6 +62,21 @@ groups:
         annotations:
           summary: "{{ $value }} runs of {{ $labels.simba_name }} have failed within an hour."
 
+      # Raise the limit for jobs that take longer than an hour, including their retries.
+      - alert: SimbaScheduleOverdue
+        expr: time() - max by (simba_name) (simba_schedule_due_timestamp_seconds) > 3600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.simba_name }} has not succeeded within an hour of its tick."
+
+      - alert: SimbaTickAbandoned
+        expr: sum by (simba_name) (simba_schedule_ticks_abandoned_total - (simba_schedule_ticks_abandoned_total offset 1h or simba_schedule_ticks_abandoned_total * 0)) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.simba_name }} has given up {{ $value }} ticks within an hour."
+
       - alert: SimbaEventsDropped
         expr: increase(simba_events_dropped_total[10m]) > 0
         for: 0m

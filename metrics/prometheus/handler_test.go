@@ -98,6 +98,10 @@ func scenario(t *testing.T) (text string) {
 		must(err)
 		_, err = c.Schedule("report", simba.Rate(time.Second), func(context.Context, *simba.Term) error { time.Sleep(5 * time.Second); panic("no paper") })
 		must(err)
+		_, err = c.Schedule("export", simba.Rate(time.Hour), func(ctx context.Context, _ *simba.Term) error { <-ctx.Done(); return ctx.Err() }, simba.Retry(1, time.Second))
+		must(err)
+		_, err = c.Schedule("backup", simba.Rate(time.Hour), func(context.Context, *simba.Term) error { return nil }, simba.Durable())
+		must(err)
 		_, err = c.Share("shards", 3, func(ctx context.Context, _ int, _ *simba.Term) error { <-ctx.Done(); return nil })
 		must(err)
 		for _, name := range []string{"order-1", "order-2", "order-old-1", "mail"} {
@@ -137,6 +141,12 @@ func TestMetrics(t *testing.T) {
 		`simba_session_ended_total{simba_reason="DEADLINE_PASSED"} 1`,
 		`simba_group_members{simba_name="shards"} 1`,
 		`simba_group_partitions{simba_name="shards"} 3`,
+		`simba_schedule_runs_interrupted_total{simba_name="export"} 1`,
+		`simba_schedule_ticks_abandoned_total{error_type="attempts",simba_name="export"} 1`,
+		`simba_schedule_last_success_timestamp_seconds{simba_name="export"} 0`,
+		`simba_schedule_due_timestamp_seconds{simba_name="export"} 9.466848e+08`, // the start of virtual time
+		`simba_schedule_last_success_timestamp_seconds{simba_name="backup"} 9.466848e+08`,
+		`simba_schedule_due_timestamp_seconds{simba_name="backup"} 9.466884e+08`,
 		`simba_session_live 1`,
 		`simba_engine_failures_total 0`,
 		`simba_events_dropped_total 0`,

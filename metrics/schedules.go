@@ -1,0 +1,28 @@
+package metrics
+
+import (
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/simba-go/simba"
+)
+
+// observeSchedules reports the times of the schedules that this process leads. Those of the others
+// would be out of date.
+func (m *meter) observeSchedules(o metric.Observer, schedules []simba.ScheduleSnapshot) {
+	for _, s := range schedules {
+		if s.Token == 0 {
+			continue
+		}
+		name := metric.WithAttributes(attribute.String("simba.name", s.Name))
+		o.ObserveInt64(m.lastSuccess, timestamp(s.LastSuccess), name)
+		o.ObserveInt64(m.lastFailure, timestamp(s.LastFailure), name)
+		o.ObserveInt64(m.nextRun, timestamp(s.Next), name)
+		o.ObserveInt64(m.due, timestamp(s.Due), name)
+	}
+}
+
+// timestamp returns seconds since 1970, and 0 for the zero time.
+func timestamp(t time.Time) int64 { return max(t.Unix(), 0) }
