@@ -215,7 +215,7 @@ func (p *Plan) lastTick(tick, now Moment) Moment {
 // repeats no tick, and waits until the clock has passed the last one.
 //
 // A cron line that names hours means a time of day, which must not come twice. Other plans mean a
-// frequency: they skip at most three ticks, or the ticks of one minute (ADR 27).
+// frequency: they skip at most three ticks, or the ticks of one minute (ADR 14).
 func (p *Plan) aheadLimit(last Moment) Moment {
 	if p.when.kind == cron && !p.calendar.hourly {
 		return maxAheadLimit
