@@ -31,6 +31,8 @@ type Lock struct {
 	name   string
 	reads  atomic.Uint64              // number of calls of Get
 	lead   atomic.Pointer[leadership] // nil if the elector does not lead
+	// elected says that the elector believes it leads. After a pause of the process, that outlasts lead.
+	elected atomic.Bool
 }
 
 var _ resourcelock.Interface = (*Lock)(nil)
@@ -118,6 +120,8 @@ func (l *Lock) Update(ctx context.Context, record resourcelock.LeaderElectionRec
 	switch {
 	case record.HolderIdentity == "":
 		return l.release(ctx, lead)
+	case lead == nil && l.elected.Load():
+		return fmt.Errorf("simba: the term of %q has ended, and the elector must stop before it leads again", l.name)
 	case lead == nil:
 		return l.acquire(ctx, record)
 	}
@@ -169,8 +173,16 @@ func leaseDuration(record resourcelock.LeaderElectionRecord) time.Duration {
 	return time.Duration(max(record.LeaseDurationSeconds, 1)) * time.Second
 }
 
-// RecordEvent does nothing: client-go logs the same events.
-func (l *Lock) RecordEvent(string) {}
+// RecordEvent learns from the elector when it starts and stops leading. A type that wraps a Lock
+// must pass these calls on.
+func (l *Lock) RecordEvent(event string) {
+	switch event {
+	case "became leader":
+		l.elected.Store(true)
+	case "stopped leading":
+		l.elected.Store(false)
+	}
+}
 
 // Identity returns the label of the client.
 func (l *Lock) Identity() string { return l.client.Snapshot().Label }

@@ -303,6 +303,38 @@ func TestLostTerm(t *testing.T) {
 	})
 }
 
+// pausedLock stops its elector once, as a pause of the process does.
+type pausedLock struct {
+	resourcelock.Interface
+	pause atomic.Bool
+}
+
+func (l *pausedLock) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	err := l.Interface.Update(ctx, record)
+	if l.pause.Swap(false) {
+		time.Sleep(2 * lease)
+	}
+	return err
+}
+
+// The term ends between two renewals of the elector, which has seen no failure. It must stop, because
+// its work has ended with the term.
+func TestPausedElector(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, paused := newCluster(t), &pausedLock{}
+		a := c.start("a", func(config *leaderelection.LeaderElectionConfig) { paused.Interface, config.Lock = config.Lock, paused })
+		defer func() { a.close() }()
+		c.awaitLeader("a")
+		paused.pause.Store(true)
+		time.Sleep(3 * lease)
+		if leader, _ := c.leader(); leader != "" || a.lock.Term() != nil {
+			t.Fatalf("the leader is %q, with the term %v; want none", leader, a.lock.Term())
+		}
+		a.run()
+		c.awaitLeader("a")
+	})
+}
+
 // Two clients have the same label. The second one does not take the lease of the first one for its own.
 func TestSameLabel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
