@@ -6,10 +6,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/simba-go/simba/backend/cas"
 )
@@ -95,36 +93,6 @@ func (b *bucket) checkDeletion(ctx context.Context, key string) error {
 		return err
 	}
 	return b.checkRefused(ctx, key, e.Version, "If-Match for an object that does not exist")
-}
-
-// racers is the number of writes that checkAtomic sends at the same time.
-const racers = 8
-
-// checkAtomic lets writes race to create the object, and then to replace it. A server that checks
-// a condition and writes in two steps lets several of them win.
-func (b *bucket) checkAtomic(ctx context.Context, key string) error {
-	etag := ""
-	for range 2 {
-		won := make(chan string, racers)
-		var running sync.WaitGroup
-		for range racers {
-			running.Go(func() {
-				// Any error loses the race: servers also answer 409, 429 or 503 to concurrent writes.
-				if written, err := b.write(ctx, key, uniqueValue(), etag, func(o *s3.Options) { o.Retryer = aws.NopRetryer{} }); err == nil {
-					won <- written
-				}
-			})
-		}
-		running.Wait()
-		if len(won) > 1 {
-			return fmt.Errorf("%w: the server does not check conditions atomically: it accepted %d of %d concurrent writes with the same condition, "+
-				"so two processes could own a lease; upgrade the server, or use a different store", ErrURL, len(won), racers)
-		}
-		if len(won) == 1 {
-			etag = <-won
-		}
-	}
-	return ctx.Err()
 }
 
 // uniqueValue returns a value whose ETag differs from all others.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -53,6 +54,36 @@ func TestConditionsAreNotAtomic(t *testing.T) {
 		if _, err := s3.Open(drivertest.Context(t), url); !errors.Is(err, s3.ErrURL) || !strings.Contains(err.Error(), "atomically") {
 			t.Errorf("%s: got %v, want the server refused", condition, err)
 		}
+	}
+}
+
+// The server keeps the losers of a race waiting. Such writes have left objects at earlier checks.
+func TestSlowLosersOfRace(t *testing.T) {
+	server, creations := newServer(), atomic.Int64{}
+	stale, recent := "simba/check/"+strings.Repeat("A", 26)+".json", "simba/check/"+strings.Repeat("B", 26)+".json"
+	ages := map[string]time.Duration{stale: time.Hour, recent: 0, "simba/check/lease/a.json": time.Hour}
+	list := ""
+	for key, age := range ages {
+		server.objects["/test/"+key] = []byte("{}")
+		list += fmt.Sprintf("<Contents><Key>%s</Key><LastModified>%s</LastModified></Contents>", key, time.Now().Add(-age).UTC().Format(time.RFC3339))
+	}
+	server.refuse = func(w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.Query().Has("list-type"):
+			fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", list)
+		case r.Header.Get("If-None-Match") != "" && creations.Add(1) > 3: // two before the race, and its winner
+			io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		default:
+			return false
+		}
+		return true
+	}
+	openKV(t, server)
+	server.mu.Lock()
+	defer server.mu.Unlock()
+	if len(server.objects) != 2 || server.objects["/test/"+stale] != nil {
+		t.Errorf("the objects are %q, want only the stale one removed", server.objects)
 	}
 }
 
