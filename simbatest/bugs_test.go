@@ -223,28 +223,21 @@ func repeatedPayment(bug bool) Spec {
 	}
 }
 
-// wrongToken uses the token of the first partition that the process has won for all of them.
+// wrongToken fences all partitions of a process with the term of the first one that it has won.
 func wrongToken(bug bool) Spec {
-	var kv KV[time.Time]
+	var kv KV[int]
 	return Spec{
 		Start: func(_ context.Context, p *Process) error {
-			var first atomic.Uint64
+			var first atomic.Pointer[simba.Term]
 			_, err := p.Share("orders", 3, func(ctx context.Context, _ int, t *simba.Term) error {
-				token := t.Token()
-				if first.CompareAndSwap(0, token); bug {
-					token = first.Load()
+				fence := t
+				if first.CompareAndSwap(nil, t); bug {
+					fence = first.Load()
 				}
-				return repeat(ctx, func() error { return kv.Fenced(p, t.Name(), token).Put(t.Name(), time.Now().UTC()) })
+				return repeat(ctx, func() error { return increment(kv.Fenced(p, fence.Name(), fence.Token()), t.Name()) })
 			})
 			return err
 		},
-		Eventually: func() error {
-			for _, partition := range []string{"orders:0", "orders:1", "orders:2"} {
-				if time.Since(kv.Value(partition)) > 5*time.Second {
-					return fmt.Errorf("%s is not served", partition)
-				}
-			}
-			return nil
-		},
+		Always: counts(&kv, "orders:0", "orders:1", "orders:2"),
 	}
 }
