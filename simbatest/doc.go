@@ -25,6 +25,5 @@
 //		})
 //	}
 //
-// docs/testing.md has examples for tasks, schedules, locks and groups, and says which fault to use for
-// which question.
+// docs/testing.md explains both, and their limits.
 package simbatest
