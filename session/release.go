@@ -141,8 +141,9 @@ func (n *nameTable) releaseAnswered(ctx actor.Context, m *backend.ReleaseAnswer)
 func (n *nameTable) releaseSucceeded(ctx actor.Context) {
 	n.releases.failures = 0
 	n.ownLeasesChanged()
+	now := ctx.Now()
 	for _, l := range n.releases.sent {
-		n.confirmRelease(ctx, l)
+		n.confirmRelease(ctx, l, now)
 	}
 	n.releases.sent = nil
 	n.pruneReleasedTokens(ctx)
@@ -169,13 +170,13 @@ func (n *nameTable) retryReleases(ctx actor.Context) {
 
 // confirmRelease completes the release of one lease, and lets an owner that waits for the name try
 // again.
-func (n *nameTable) confirmRelease(ctx actor.Context, l backend.Lease) {
+func (n *nameTable) confirmRelease(ctx actor.Context, l backend.Lease, now actor.Instant) {
 	p := n.releases.pending[l]
 	delete(n.releases.pending, l)
 	if n.releases.perName[l.Name]--; n.releases.perName[l.Name] == 0 {
 		delete(n.releases.perName, l.Name)
 	}
-	n.releases.confirmed = append(n.releases.confirmed, confirmedRelease{lease: l, lastCallID: n.lastCallID, at: ctx.Now()})
+	n.releases.confirmed = append(n.releases.confirmed, confirmedRelease{lease: l, lastCallID: n.lastCallID, at: now})
 	p.notifyOwner(ctx)
 	if o := n.owners[l.Name]; o != nil {
 		n.enqueue(ctx, o)

@@ -138,8 +138,25 @@ func (c *pendingCall) forget() {
 func (s *session) Receive(ctx actor.Context, msg actor.Message) {
 	// If the deadline has passed, end the session first. An answer that arrives too late must not
 	// renew it or start a term (R10, R28).
-	s.checkDeadline(ctx)
+	if !s.checkCanWait(msg) {
+		s.checkDeadline(ctx)
+	}
 	s.handle(ctx, msg)
+}
+
+// checkCanWait reports whether msg only adds work for a flush that is already in the mailbox, and
+// that will check the deadline. Reading the clock takes a system call, which costs more than msg.
+func (s *session) checkCanWait(msg actor.Message) bool {
+	switch m := msg.(type) {
+	case Contend, Release, Leave:
+		return s.names.flushing
+	case *actor.Request:
+		_, join := m.Message.(Join)
+		return join && s.names.flushing
+	case flushNow:
+		return m.rounds > 0 && s.names.batching.exchanges
+	}
+	return false
 }
 
 func (s *session) checkDeadline(ctx actor.Context) {

@@ -57,9 +57,17 @@ func (c *sessionContract) check(s *step) {
 			}
 		}
 	}
-	if c.id != "" && s.now >= c.deadline {
+	if c.id != "" && s.now >= c.deadline && !onlyCollects(s) {
 		s.violate(RenewsInTime, "keeps session %s %v after its deadline", short(c.id), s.now.Sub(c.deadline))
 	}
+}
+
+// onlyCollects reports whether a step has neither come from the store nor called it, and is followed
+// by another one without delay. The check of the deadline may wait for that one.
+func onlyCollects(s *step) bool {
+	id, _ := resultOf(s.received)
+	return id == 0 && s.actor.hasTimer(0) && len(s.events) == 0 && !sends[session.Won](s) &&
+		!sends[*backend.AcquireRequest](s) && !sends[*backend.ReleaseRequest](s) && !sends[*backend.RenewRequest](s)
 }
 
 // followState derives the state from the events, and checks their order.
