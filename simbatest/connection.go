@@ -80,3 +80,9 @@ func (p *Process) passes(msg actor.Message, fromStore bool) bool {
 	c := p.condition
 	return !c.disconnected && !c.paused && !c.crashed && !(fromStore && c.losesAnswers)
 }
+
+// TokensAreTimes implements [backend.TokenClock].
+func (c connection) TokensAreTimes() bool {
+	clock, ok := c.process.cluster.store.(backend.TokenClock)
+	return ok && clock.TokensAreTimes()
+}
