@@ -106,7 +106,10 @@ func (c *cluster) openByOneNode(t *testing.T) {
 		session := s.mustOpen(waitLimit)
 		s.mustRelease(session, "name", s.mustAcquire(session, "name"))
 	}
-	expectError(t, tryOpen(t, "redis://"+c.nodes[0].Addr+"/1"), "SELECT is not allowed in cluster mode")
+	// A cluster of Valkey 9 can have several databases, but has one by default.
+	if err := tryOpen(t, "redis://"+c.nodes[0].Addr+"/1"); !strings.Contains(err.Error(), "DB index is out of range") {
+		expectError(t, err, "SELECT is not allowed in cluster mode")
+	}
 }
 
 // New accepts a ClusterClient, and returns ErrCluster for a client of one node.
