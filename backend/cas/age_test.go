@@ -113,3 +113,25 @@ func TestInspectionWithoutSessionOnlyReads(t *testing.T) {
 		}
 	})
 }
+
+// sweptKV deletes a record just before its age is read, as the sweep of any process may.
+type sweptKV struct{ *cas.Memory }
+
+func (k sweptKV) Age(ctx context.Context, key, version string) (time.Duration, error) {
+	k.Delete(ctx, key, version)
+	return k.Memory.Age(ctx, key, version)
+}
+
+func TestDeadOwnerIsSweptDuringTry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := cas.NewMemory()
+		open(t, kv)
+		d := machine{t, sweptKV{kv}, 0}.start()
+		synctest.Wait()
+		overwrite(t, kv, "session/DEAD", `{"lease_ns":1000000000,"renewals":7}`)
+		overwrite(t, kv, "lease/job", `{"token":5,"session":"DEAD"}`)
+		if len(d.acquire("job")) != 1 {
+			t.Error("the name is held by a session that has ended")
+		}
+	})
+}

@@ -67,7 +67,7 @@ type Notifier interface {
 // a process must run for a whole lease before it gets a name whose owner has died.
 type Ager interface {
 	// Age returns how long the record has had this version at least: the difference between two
-	// times of the server's clock. It returns 0 if the record has a different version, or if the
-	// age is not known. It must not use the clock of the client.
+	// times of the server's clock. It returns 0 if the age is not known, and [ErrChanged] if the
+	// record is gone or has a different version. It must not use the clock of the client.
 	Age(ctx context.Context, key, version string) (time.Duration, error)
 }

@@ -78,10 +78,13 @@ func (m *Memory) Delete(ctx context.Context, key, version string) error {
 func (m *Memory) Age(ctx context.Context, key, version string) (time.Duration, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if written, ok := m.written[key]; ok && m.records[key].Version == version {
-		return time.Since(written), ctx.Err()
+	if err := m.check(ctx, key, version); err != nil {
+		return 0, err
 	}
-	return 0, ctx.Err()
+	if written, ok := m.written[key]; ok {
+		return time.Since(written), nil
+	}
+	return 0, nil
 }
 
 // check returns an error unless the record has this version.

@@ -68,7 +68,10 @@ func (s *Store) judge(ctx context.Context, e Entry) (*liveSession, error) {
 		return nil, err
 	}
 	live.remaining = s.observe(id, live.sessionRecord)
-	if live.remaining <= 0 || s.abandoned(ctx, id, e.Version, live.sessionRecord) {
+	if live.remaining <= 0 {
+		return nil, nil
+	}
+	if expired, _ := s.abandoned(ctx, id, e.Version, live.sessionRecord); expired {
 		return nil, nil
 	}
 	return live, nil
@@ -99,8 +102,14 @@ func (s *Store) lookOrEnd(ctx context.Context, id string, end bool) (*liveSessio
 			err = decode(e, &record)
 		}
 		if err == nil {
-			if remaining := s.observe(id, record); remaining > 0 && !end && !s.abandoned(ctx, id, e.Version, record) {
-				return &liveSession{record, e.Version, remaining}, nil
+			if remaining := s.observe(id, record); remaining > 0 && !end {
+				expired, changed := s.abandoned(ctx, id, e.Version, record)
+				if changed { // renewed, or ended by a sweep
+					continue
+				}
+				if !expired {
+					return &liveSession{record, e.Version, remaining}, nil
+				}
 			}
 			err = s.kv.Delete(ctx, key, e.Version)
 		}

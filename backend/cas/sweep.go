@@ -104,11 +104,11 @@ func (s *Store) endExpired(ctx context.Context) (alive map[string]bool, longest 
 		e := sessions[i]
 		id := e.Key[len(sessionPrefix):]
 		switch live, err := s.judge(ctx, e); {
-		case live != nil:
+		case live != nil && !s.hasEnded(id):
 			mu.Lock()
 			defer mu.Unlock()
 			alive[id], longest = true, max(longest, live.Lease)
-		case err == nil:
+		case live == nil && err == nil:
 			if err := s.kv.Delete(ctx, e.Key, e.Version); err == nil {
 				s.recordEnd(id)
 			} else if !errors.Is(err, ErrChanged) { // renewed, or ended by another client

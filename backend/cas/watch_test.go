@@ -10,6 +10,26 @@ import (
 	"github.com/simba-go/simba/backend/cas"
 )
 
+func TestObserverHearsOfHandover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := cas.NewMemory()
+		owner, standby := openDriver(t, kv, time.Hour), openDriver(t, kv, time.Hour)
+		leases := owner.acquire("a")
+		standby.acquire("a")
+		set := backend.NewNameSet()
+		set.Update([]string{"a"}, nil)
+		set.Observe("a")
+		var reported atomic.Bool
+		go open(t, kv).Watch(t.Context(), set, func(...string) { reported.Store(true) })
+		synctest.Wait()
+		reported.Store(false)
+		owner.release(leases...)
+		if synctest.Wait(); !reported.Load() {
+			t.Error("the handover was not reported immediately")
+		}
+	})
+}
+
 // Notifications from before a loss of data stay silent, like those of NATS. The next session learns of a release without a poll.
 func TestWatchAfterLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

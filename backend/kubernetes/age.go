@@ -15,7 +15,7 @@ var _ cas.Ager = (*records)(nil)
 func (r *records) Age(ctx context.Context, key, wanted string) (time.Duration, error) {
 	response, err := r.api.send(ctx, "get", objectName(key), nil, nil)
 	if isMissing(err) {
-		return 0, nil
+		return 0, cas.ErrChanged
 	}
 	if err != nil {
 		return 0, err
@@ -29,6 +29,9 @@ func (r *records) Age(ctx context.Context, key, wanted string) (time.Duration, e
 	if err := decodeAnswer(response, &object); err != nil {
 		return 0, err
 	}
+	if version(object.Metadata.metadata) != wanted {
+		return 0, cas.ErrChanged
+	}
 	var written time.Time
 	for _, manager := range object.Metadata.ManagedFields {
 		if manager.Time.After(written) {
@@ -36,7 +39,7 @@ func (r *records) Age(ctx context.Context, key, wanted string) (time.Duration, e
 		}
 	}
 	now, err := http.ParseTime(response.Header.Get("Date"))
-	if err != nil || written.IsZero() || version(object.Metadata.metadata) != wanted {
+	if err != nil || written.IsZero() {
 		return 0, nil
 	}
 	return max(now.Sub(written.Add(time.Second)), 0), nil

@@ -46,8 +46,8 @@ func TestAge(t *testing.T) {
 		time.Sleep(200 * time.Millisecond)
 		return age(first) >= time.Second
 	})
-	if got := age("other"); got != 0 {
-		t.Errorf("a different version has the age %v", got)
+	if _, err := kv.(cas.Ager).Age(t.Context(), "session/A", "other"); !errors.Is(err, cas.ErrChanged) {
+		t.Errorf("a different version: got %v", err)
 	}
 	sent := time.Now()
 	if got := age(mustPut(t, kv, "session/A", `{"renewals":2}`, first)); got > time.Since(sent) {

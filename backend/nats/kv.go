@@ -101,7 +101,7 @@ func (b *bucket) Age(ctx context.Context, key, version string) (time.Duration, e
 	}
 	message, err := b.last(ctx, b.subject(key))
 	if err != nil || !isRecord(message) || b.entryOf(message).Version != version {
-		return 0, err
+		return 0, cmp.Or(err, cas.ErrChanged)
 	}
 	return max(info.TimeStamp.Sub(message.Time), 0), nil
 }

@@ -2,6 +2,7 @@ package nats
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -146,7 +147,7 @@ func TestAge(t *testing.T) {
 	if age, err := b.Age(t.Context(), "session/A", version); err != nil || age < 50*time.Millisecond || age > time.Since(sent) {
 		t.Errorf("the age is %v, %v after %v", age, err, time.Since(sent))
 	}
-	if age, err := b.Age(t.Context(), "session/A", "99"); age != 0 || err != nil {
+	if age, err := b.Age(t.Context(), "session/A", "99"); !errors.Is(err, cas.ErrChanged) {
 		t.Errorf("a different version has the age %v, %v", age, err)
 	}
 }

@@ -176,15 +176,18 @@ func (b *bucket) List(ctx context.Context, prefix string) ([]cas.Entry, error) {
 func (b *bucket) Age(ctx context.Context, key, version string) (time.Duration, error) {
 	output, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.name, Key: b.object(key)})
 	if errorCode(err) == "NoSuchKey" {
-		return 0, nil
+		return 0, cas.ErrChanged
 	}
 	if err != nil {
 		return 0, explainDenial(err)
 	}
 	defer output.Body.Close()
+	if aws.ToString(output.ETag) != version {
+		return 0, cas.ErrChanged
+	}
 	now, ok := middleware.GetServerTime(output.ResultMetadata)
 	written := aws.ToTime(output.LastModified)
-	if !ok || written.Unix() <= 0 || aws.ToString(output.ETag) != version {
+	if !ok || written.Unix() <= 0 {
 		return 0, nil
 	}
 	return max(now.Sub(written.Add(time.Second)), 0), nil

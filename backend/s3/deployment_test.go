@@ -145,7 +145,7 @@ func TestAgeAndSettingsFromHeaders(t *testing.T) {
 	}
 	kv := openKV(t, server)
 	for version, want := range map[string]time.Duration{mustPut(t, kv, "store/state", "{}", ""): 59 * time.Second, "other": 0} {
-		if age, err := kv.(cas.Ager).Age(t.Context(), "store/state", version); age != want || err != nil {
+		if age, err := kv.(cas.Ager).Age(t.Context(), "store/state", version); age != want || errors.Is(err, cas.ErrChanged) != (want == 0) {
 			t.Errorf("version %s has the age %v, %v; want %v", version, age, err, want)
 		}
 	}
