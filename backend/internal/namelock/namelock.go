@@ -1,5 +1,5 @@
 // Package namelock lets the calls of a session take turns for each name. A driver needs this if a call takes several requests: otherwise one
-// call could delete the lease that another one has just won (ADR 47).
+// call could delete the lease that another one has just won (ADR 5).
 package namelock
 
 import (
