@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/mysql"
+	"github.com/simba-go/simba/backend/postgres"
+	"github.com/simba-go/simba/observe"
+)
+
+// TestUpgrade also compiles this file into the chaos command of the last release. It may use only
+// what exists in both versions, and takes over in init because it cannot change that release's main.
+
+const (
+	upgradeWorkerCommand  = "upgrade-worker"
+	upgradeInstallCommand = "upgrade-install"
+
+	upgradeLease      = 3 * time.Second
+	upgradeInterval   = 400 * time.Millisecond // of the schedule
+	upgradePartitions = 4
+)
+
+func init() {
+	var err error
+	switch args := os.Args[1:]; {
+	case len(args) == 3 && args[0] == upgradeInstallCommand:
+		err = installForUpgrade(context.Background(), args[1], args[2])
+	case len(args) == 5 && args[0] == upgradeWorkerCommand:
+		err = workDuringUpgrade(args[1], args[2], args[3], args[4])
+	default:
+		return
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+// installForUpgrade prepares an empty store.
+func installForUpgrade(ctx context.Context, name, url string) error {
+	switch name {
+	case "sqlite":
+		return os.MkdirAll(filepath.Dir(url), 0o700)
+	case "postgres":
+		conn, err := pgx.Connect(ctx, url)
+		if err != nil {
+			return err
+		}
+		return errors.Join(postgres.Migrate(ctx, conn, postgres.Options{}), conn.Close(ctx))
+	case "mysql":
+		config, err := mysql.ParseURL(url)
+		if err != nil {
+			return err
+		}
+		return mysql.Migrate(ctx, config)
+	}
+	return migrate(ctx, name, url)
+}
+
+// workDuringUpgrade adds a durable schedule and a group to the elections and locks of a worker. It
+// appends the tick of each run to a file that all workers share.
+func workDuringUpgrade(storeName, url, journalPath, ticksPath string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	j, err := openJournal(journalPath)
+	if err != nil {
+		return err
+	}
+	ticks, err := os.OpenFile(ticksPath, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	defer ticks.Close()
+	store, closeStore, err := openStore(ctx, storeName, url)
+	if err != nil {
+		return err
+	}
+	lease := upgradeLease
+	if storeName == "zookeeper" { // grants less than half of it
+		lease *= 3
+	}
+	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	client, err := simba.Open(ctx, store, simba.WithLease(lease), simba.WithLogger(logger), simba.WithEvents(func(r observe.Record) {
+		if run, ok := r.Event.(observe.RunStarted); ok {
+			fmt.Fprintln(ticks, run.Tick)
+		}
+	}))
+	if err != nil {
+		return err
+	}
+	group, err := client.Share("group", upgradePartitions, func(ctx context.Context, _ int, t *simba.Term) error {
+		return j.hold(ctx, t, time.Hour)
+	})
+	if err := errors.Join(err, scheduleInTurn(ctx, client, j)); err != nil {
+		return err
+	}
+	go func() { // the log does not say why a member cannot join
+		for range time.Tick(lease) {
+			if err := group.Snapshot().LastErr; err != nil {
+				fmt.Fprintln(os.Stderr, "group:", err)
+			}
+		}
+	}()
+	w := &worker{client: client, journal: j, lease: upgradeLease / 4} // short terms, many handovers
+	return errors.Join(w.run(ctx), closeStore())
+}
+
+// scheduleInTurn starts a schedule that steps down after each run, so that every process has to
+// continue from the note of another one.
+func scheduleInTurn(ctx context.Context, client *simba.Client, j *journal) error {
+	ran := make(chan struct{}, 1)
+	var recorded uint64
+	s, err := client.Schedule("schedule", simba.Rate(upgradeInterval), func(ctx context.Context, t *simba.Term) (err error) {
+		if t.Token() != recorded { // the journal has one line for each term
+			recorded, err = t.Token(), j.hold(ctx, t, maxHold)
+		}
+		select {
+		case ran <- struct{}{}:
+		default:
+		}
+		return err
+	}, simba.Durable())
+	if err != nil {
+		return err
+	}
+	go func() {
+		for range ran { // until the process ends
+			s.StepDown(ctx, upgradeLease/2)
+		}
+	}()
+	return nil
+}
