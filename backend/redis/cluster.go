@@ -39,6 +39,7 @@ func slotOf(namespace string) int {
 // askCluster returns an askFunc for the master of a slot.
 func askCluster(slot int) askFunc {
 	return func(ctx context.Context, c *goredis.Client) (master string, others []string, err error) {
+		//lint:ignore SA1019 Redis 6.2 has no CLUSTER SHARDS, and existing ACLs allow only this command.
 		slots, err := c.ClusterSlots(ctx).Result()
 		if err != nil {
 			return "", nil, err
