@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -66,28 +67,55 @@ func TestReadOnlyUser(t *testing.T) {
 	}
 }
 
-// limitedConn fails the test if a request has more than maxOperations paths below root.
-type limitedConn struct {
+// tappedConn shows each request to a function.
+type tappedConn struct {
 	net.Conn
-	t    *testing.T
-	root string
+	tap func(request []byte)
 }
 
-func (c limitedConn) Write(request []byte) (int, error) {
-	if n := bytes.Count(request, []byte(c.root)); n > maxOperations {
-		c.t.Errorf("a transaction has %d operations", n)
-	}
+func (c tappedConn) Write(request []byte) (int, error) {
+	c.tap(request)
 	return c.Conn.Write(request)
+}
+
+// openTapped opens a store that reports the number of operations in each of its requests.
+func openTapped(t *testing.T, report func(operations int)) *store {
+	root := newNamespace()
+	return openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: root, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return tappedConn{conn, func(request []byte) { report(bytes.Count(request, []byte(root))) }}, err
+	}})
+}
+
+// A member that joins a group inspects a thousand seats, most of which are vacant.
+func TestInspectSkipsVacantNames(t *testing.T) {
+	t.Parallel()
+	var operations atomic.Int64
+	s := openTapped(t, func(n int) { operations.Add(int64(n)) })
+	names := make([]string, backend.MaxBatch)
+	for i := range names {
+		names[i] = fmt.Sprint("seat", i)
+	}
+	token := s.mustAcquire(s.mustOpen(time.Minute).Session, names[7])
+	s.awaitBackground()
+	operations.Store(0)
+	holders, err := s.Inspect(s.ctx, names)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if holders[7].Token != token || holders[8] != (backend.Holder{Name: names[8]}) || operations.Load() > 10 {
+		t.Errorf("got %+v with %d operations", holders[7:9], operations.Load())
+	}
 }
 
 // Handovers need the most operations for each name.
 func TestTransactionsAreLimited(t *testing.T) {
 	t.Parallel()
-	root := newNamespace()
-	s := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: root, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		return limitedConn{conn, t, root}, err
-	}})
+	s := openTapped(t, func(n int) {
+		if n > maxOperations {
+			t.Errorf("a transaction has %d operations", n)
+		}
+	})
 	var names, sessions []string
 	for i := range maxTogether {
 		names = append(names, fmt.Sprint("n", i))

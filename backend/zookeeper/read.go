@@ -184,13 +184,48 @@ func (s *Store) inspectNames(ctx context.Context, names []string) ([]nameState, 
 	if err != nil {
 		return nil, err
 	}
+	v := s.view(r.client, root.tokenBase())
+	if len(names) > maxParallel {
+		return v.readSparse(ctx, names)
+	}
 	if len(names) == 0 {
 		if names, err = childNodes(ctx, r.client, s.tree.leases()); err != nil {
 			return nil, err
 		}
 		slices.Sort(names)
 	}
-	return s.view(r.client, root.tokenBase()).readNames(ctx, names)
+	return v.readNames(ctx, names)
+}
+
+// listedPerRead is how many names a list may have for each read that it can save.
+const listedPerRead = 20
+
+// readSparse does what readNames does, for many names of which few may exist, such as the seats of a
+// group. Unless the namespace has far more names, it lists them, and reads only those that exist.
+func (v view) readSparse(ctx context.Context, names []string) ([]nameState, error) {
+	parent, err := exists(ctx, v.client, v.store.tree.leases())
+	if err != nil {
+		return nil, err
+	}
+	if parent != nil && int(parent.NumChildren) > listedPerRead*len(names) {
+		return v.readNames(ctx, names)
+	}
+	existing, err := childNodes(ctx, v.client, v.store.tree.leases())
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(existing)
+	states := vacantStates(names)
+	err = parallel(len(names), func(i int) (err error) {
+		if _, found := slices.BinarySearch(existing, names[i]); found {
+			states[i], err = v.readName(ctx, names[i])
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return states, v.findHolders(ctx, states)
 }
 
 // vacantStates returns the state of names that have no node.
