@@ -60,7 +60,7 @@ type Watcher interface {
 	// the set later (see [NameSet.Joined]). The set may become empty in the meantime.
 	//
 	// For a name that is [NameSet.Observed], Watch should also report that its lease has passed
-	// directly to a different session, and report it when it joins the set, whoever holds it.
+	// directly to a different session, and report it when it joins the set, even if it is held.
 	//
 	// vacated never blocks, does not keep its arguments, and is safe for concurrent use.
 	Watch(ctx context.Context, set *NameSet, vacated func(names ...string)) error
