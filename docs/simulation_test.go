@@ -12,13 +12,13 @@ import (
 // TestInvariantsAreDocumented: the page about the simulator lists what it checks, in
 // the words of its checkers.
 func TestInvariantsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("simulation.md")
+	page, err := os.ReadFile("invariants.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, i := range sim.Invariants() {
 		if row := fmt.Sprintf("| %d | %s | %s |", i.Number, i.Name, i.Description); !strings.Contains(string(page), row) {
-			t.Errorf("simulation.md has no row %q", row)
+			t.Errorf("invariants.md has no row %q", row)
 		}
 	}
 }
