@@ -52,7 +52,7 @@ var shellSituations = []struct {
 	{"pager", `$LOCK sh -c 'echo; ./await answered' | { read a; ./ask; }`, true, []string{"asking", "yes\n", "answer yes"}},
 	{"prompt in the background", `set -b; $LOCK ./ask &`, true, []string{"Stopped", "fg\nyes\n", "answer yes"}},
 	{"^Z in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x1a", "Stopped", "fg\nyes\n", "answer yes"}},
-	{"^C in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x03", "prompt>", "$LOCK echo free$((1+1))\n", "free2"}},
+	{"^C in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x03", "prompt>", "\n$LOCK echo free$((1+1))\n", "free2"}}, // bash may drop a key after ^C
 }
 
 func TestShellSituationsAsUnderFlock(t *testing.T) {
