@@ -16,6 +16,7 @@ var libraries = map[string]string{
 	"container/list": "",
 	"context":        "Background CancelCauseFunc CancelFunc Canceled Cause Context WithCancel WithCancelCause WithValue WithoutCancel",
 	"crypto/sha256":  "",
+	"encoding/hex":   "",
 	"encoding/json":  "",
 	"errors":         "",
 	"fmt":            "Append Appendf Appendln Errorf Fprint Fprintf Fprintln Sprint Sprintf Sprintln Stringer",

@@ -152,8 +152,8 @@ func TestShareKills(t *testing.T) {
 	if code := p.wait(); code != 143 && code != 130 { // the signals may arrive in any order
 		t.Errorf("the exit code is %d", code)
 	}
-	if p.readRest() != "" || p.stderr.String() != "" {
-		t.Errorf("stderr: %q", p.stderr)
+	if p.readRest() != "" || strings.Contains(p.stderr.String(), "\n") || !strings.Contains(p.stderr.String(), "--grace 1h") {
+		t.Errorf("stderr: %q, want only the warning about the grace period", p.stderr)
 	}
 	if got := w.status(fmt.Sprintf("g:%d", moved[0])); got.Held && got.Holder != "other" {
 		t.Errorf("after the end, a partition is held: %+v", got)
