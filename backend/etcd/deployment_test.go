@@ -275,3 +275,19 @@ func FuzzValues(f *testing.F) {
 		check(next.Offset <= maxOffset && (clock.state().revision == 0 || next.Offset >= stored.Offset), err)
 	})
 }
+
+func TestObserverHearsOfHandover(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	owner := s.OpenSession(maxLease)
+	token := s.MustAcquire(owner, "a")
+	must(s.Acquire(s.Ctx, s.OpenSession(maxLease), []string{"a"}, backend.EachOrQueue))
+	set := backend.NewNameSet()
+	set.Update([]string{"a"}, nil)
+	set.Observe("a")
+	var reports atomic.Int64
+	go s.Watch(t.Context(), set, func(...string) { reports.Add(1) })
+	drivertest.Eventually(t, "the name is reported when it joins the set", func() bool { return reports.Load() == 1 })
+	s.MustRelease(owner, "a", token)
+	drivertest.Eventually(t, "the handover is reported", func() bool { return reports.Load() == 2 })
+}

@@ -56,7 +56,8 @@ func (b *bucket) race(ctx context.Context, key, etag string) (winners []string, 
 	for range racers {
 		if written := <-results; written != "" {
 			winners = append(winners, written)
-			defer time.AfterFunc(max(time.Since(began), raceGrace), cancel).Stop()
+			timer := time.AfterFunc(max(time.Since(began), raceGrace), cancel)
+			defer timer.Stop()
 		}
 	}
 	return winners, ctx.Err() != nil
