@@ -4,7 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"math"
+	"path/filepath"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -773,4 +778,95 @@ func TestOptionsBeyondTheLimits(t *testing.T) {
 			t.Errorf("got %.1100v, want a short error with %q", err, want)
 		}
 	}
+}
+
+// aliases are the exported types that belong to other packages. go doc and pkg.go.dev do not show the fields of an
+// alias, so its comment must name them. A type with methods that users call is better defined in package simba, like
+// [simba.Term].
+var aliases = map[string]reflect.Type{
+	"Reason":                reflect.TypeFor[simba.Reason](),
+	"ScheduleField":         reflect.TypeFor[simba.ScheduleField](),
+	"ScheduleError":         reflect.TypeFor[simba.ScheduleError](),
+	"WithheldError":         reflect.TypeFor[simba.WithheldError](),
+	"EndedError":            reflect.TypeFor[simba.EndedError](),
+	"InsufficientTimeError": reflect.TypeFor[simba.InsufficientTimeError](),
+	"NameError":             reflect.TypeFor[simba.NameError](),
+	"ParamsError":           reflect.TypeFor[simba.ParamsError](),
+	"StoppedError":          reflect.TypeFor[simba.StoppedError](),
+	"CooldownError":         reflect.TypeFor[simba.CooldownError](),
+	"GroupSizeError":        reflect.TypeFor[simba.GroupSizeError](),
+	"PanicError":            reflect.TypeFor[simba.PanicError](),
+	"Event":                 reflect.TypeFor[simba.Event](),
+	"ShortError":            reflect.TypeFor[simba.ShortError](),
+	"InUseError":            reflect.TypeFor[simba.InUseError](),
+}
+
+func TestCommentsOfAliasesNameTheFields(t *testing.T) {
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range parsed.Decls {
+			types, ok := decl.(*ast.GenDecl)
+			if !ok || types.Tok != token.TYPE {
+				continue
+			}
+			for _, spec := range types.Specs {
+				spec := spec.(*ast.TypeSpec)
+				if !spec.Assign.IsValid() || !spec.Name.IsExported() {
+					continue
+				}
+				alias, ok := aliases[spec.Name.Name]
+				if !ok {
+					t.Errorf("%s is an alias; define a type with methods instead, or add it to the table", spec.Name)
+					continue
+				}
+				checkFields(t, alias, spec.Doc.Text()+types.Doc.Text())
+			}
+		}
+	}
+}
+
+func checkFields(t *testing.T, alias reflect.Type, comment string) {
+	t.Helper()
+	if alias.Kind() != reflect.Struct {
+		return
+	}
+	for _, field := range reflect.VisibleFields(alias) {
+		if field.IsExported() && !strings.Contains(comment, field.Name) {
+			t.Errorf("the comment of %v does not name the field %s", alias, field.Name)
+		}
+	}
+}
+
+func ExampleNameFor() {
+	fmt.Println(simba.NameFor("nightly-report"))
+	fmt.Println(simba.NameFor("user:ada@example.com"))
+	fmt.Println(simba.NameFor("每日报告"))
+	// Output:
+	// nightly-report
+	// user:ada_example.com--ad20d63c4f4011754f898c7abaf82ec3
+	// _--f7e9a9b20388c9c02f3e7dacaa4ab185
+}
+
+func FuzzNameForIsValidAndDistinct(f *testing.F) {
+	for _, text := range []string{"", ".", "..", "a", "a b", "/var/x", "\xff", strings.Repeat("x", 128), strings.Repeat("é-", 500)} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		name := simba.NameFor(text)
+		if err := simba.CheckName(name); err != nil {
+			t.Fatal(err)
+		}
+		for _, other := range []string{name, text + " ", text + "x", strings.ReplaceAll(text, " ", "_")} {
+			if other != text && simba.NameFor(other) == name {
+				t.Errorf("%q and %q have the same name %q", text, other, name)
+			}
+		}
+	})
 }

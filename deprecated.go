@@ -24,12 +24,12 @@ const (
 // Deprecated: Use [observe.Event].
 type Event = observe.Event
 
-// ShortError is a former name.
+// ShortError is a former name. It has the fields Name, Token, Remaining and Least.
 //
 // Deprecated: Use [InsufficientTimeError].
 type ShortError = InsufficientTimeError
 
-// InUseError says that another lock or election of this client uses the name.
+// InUseError says that another lock or election of this client uses the lease Name.
 //
 // Deprecated: Use [HeldError] and its field ThisClient.
 type InUseError = session.InUseError

@@ -29,6 +29,9 @@ func (c *cluster) replace(p *process) {
 // TestHandovers: if all leaders step down or stop regularly, no work begins before the previous work has ended, and no
 // write is refused.
 func TestHandovers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	const handovers = 200
 	// The lease is long, so that none expires on a busy machine. The test does not wait for an expiry.
 	c := newCluster(t, 4, time.Minute)
@@ -87,6 +90,9 @@ func (c *cluster) suspend(w writer, p *process) (refused bool) {
 // write may be refused in a valid term, work that ends in time must end before the next work begins, and a leader that
 // continues too late must be refused.
 func TestKilledAndSuspended(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	const each = 12
 	c := newCluster(t, 4, time.Second)
 	began := time.Now()

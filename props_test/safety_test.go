@@ -20,6 +20,9 @@ var (
 // invariant. With the default number of seeds or more, it also fails if a situation has not
 // occurred.
 func TestSafety(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	s := swarm.Sweep{From: *from, Seeds: *seeds, Twice: *twice}
 	found, err := s.Run(t.Context(), nil)
 	if err != nil && !errors.Is(err, context.Canceled) {

@@ -39,6 +39,9 @@ func countCalls(c *sim.Cluster, cl *sim.Client) *callCounts {
 // TestTenThousandElections: the number of renewals does not depend on the number of leases,
 // and the number of attempts only on the number of batches.
 func TestTenThousandElections(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	const (
 		elections = 10_000
 		chunks    = elections / backend.MaxBatch

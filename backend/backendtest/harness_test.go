@@ -97,6 +97,9 @@ func newHealthyStore(m *memory.Model) (*memory.Store, *clock) {
 
 // Each fault is found by all checks in its foundBy, each check finds a fault, and no check fails for a store without one.
 func TestEachCheckFindsItsFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("under -short, rapid tries too few cases to find each fault")
+	}
 	found := make(map[string]bool)
 	for _, f := range faults() {
 		t.Run(f.name, func(t *testing.T) {

@@ -65,6 +65,9 @@ func TestConformanceInVirtualTime(t *testing.T) {
 
 // Two stores share a KV, like two processes. The second KV cannot notify.
 func TestConformanceInRealTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	for name, kvOf := range map[string]func(*cas.Memory) cas.KV{
 		"with notifications":    func(kv *cas.Memory) cas.KV { return kv },
 		"without notifications": func(kv *cas.Memory) cas.KV { return struct{ cas.KV }{kv} },

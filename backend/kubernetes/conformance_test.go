@@ -24,6 +24,9 @@ func openStore(tb testing.TB, options kubernetes.Options) *kubernetes.Store {
 }
 
 func TestConformance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	backendtest.Run(t, backendtest.Config{
 		OneByOne: true,
 		Lease:    500 * time.Millisecond,

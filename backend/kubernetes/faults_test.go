@@ -17,6 +17,9 @@ import (
 
 // Connections are cut and stalled, and lose answers.
 func TestNetworkFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	options := startServer(t).newNamespace(t)
 	scheme, address, _ := strings.Cut(options.Server, "://")
 	var networks []*proxy.Proxy
@@ -35,6 +38,9 @@ func TestNetworkFaults(t *testing.T) {
 
 // The server is stopped in the middle of requests, and starts again with its objects.
 func TestServerRestarts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	server, stop, start := startOwnServer(t)
 	options := server.newNamespace(t)
 	drivertest.Contend(t, func(int) backend.Driver { return openStore(t, options) }, func() {
@@ -49,12 +55,18 @@ func TestServerRestarts(t *testing.T) {
 
 // Two processes acquire and release many leases at a time.
 func TestStress(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	options := startServer(t).newNamespace(t)
 	drivertest.StressBatches(t, openStore(t, options), openStore(t, options))
 }
 
 // The server refuses some requests, and says when to send them again.
 func TestThrottling(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	server := newAPIServer()
 	var requests atomic.Int64

@@ -60,6 +60,9 @@ func TestConformsInVirtualTime(t *testing.T) {
 }
 
 func TestConformsInRealTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	// In real time, the comparison with the model covers less than in virtual time, so fewer runs are enough.
 	defer flag.Set("rapid.checks", flag.Lookup("rapid.checks").Value.String())
 	if err := flag.Set("rapid.checks", "10"); err != nil {

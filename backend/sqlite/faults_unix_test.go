@@ -24,6 +24,9 @@ import (
 // that they share, no two of them rely on the lease at the same time, and tokens rise. After the faults, each process wins
 // again.
 func TestKilledAndStoppedProcesses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	const lease = 500 * time.Millisecond
 	dir := t.TempDir()
 	path, log := filepath.Join(dir, "leases.db"), filepath.Join(dir, "log")

@@ -84,6 +84,9 @@ var (
 
 // TestPlantedBug: a sweep finds the bug, and the commands that it prints work on its trace.
 func TestPlantedBug(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	p := buildBuggyCommand(t)
 	out, errs := p.run(exitFailed, "sweep", "--seeds", "200", "--workers", "2")
 	if !strings.Contains(errs, `invariant 2 "deadline before expiry"`) || strings.Contains(out, "No invariant was violated") {

@@ -20,6 +20,9 @@ func TestMain(m *testing.M) {
 
 // TestDeploy runs the deployment, which fails if the partitions are not balanced after each step.
 func TestDeploy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	svg := filepath.Join(t.TempDir(), "deployment.svg")
 	var out strings.Builder
 	err := deploy(&out, svg)

@@ -217,6 +217,9 @@ func TestGuardLost(t *testing.T) {
 }
 
 func TestTimeUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	const answer = 4 * time.Second
 	var over atomic.Bool

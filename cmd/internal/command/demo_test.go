@@ -31,6 +31,9 @@ func (w *testEnv) demoFolders() []string {
 }
 
 func TestDemo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	p := w.start("demo")
@@ -93,6 +96,9 @@ func TestDemoDetectsEndedProcess(t *testing.T) {
 
 // TestDemoDetectsMissingTakeover freezes all nodes, so that none can take over.
 func TestDemoDetectsMissingTakeover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	p := w.start("demo", "--lease", "1s")
@@ -106,6 +112,9 @@ func TestDemoDetectsMissingTakeover(t *testing.T) {
 
 // The nodes end with the demo, however that ends.
 func TestDemoLeavesNoProcesses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
 		w := newTestEnv(t)

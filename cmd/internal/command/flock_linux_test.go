@@ -56,6 +56,9 @@ var shellSituations = []struct {
 }
 
 func TestShellSituationsAsUnderFlock(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short, and needs more than Go")
+	}
 	t.Parallel()
 	for _, s := range shellSituations {
 		lease := "10m" // so that a lease that is not released fails the test

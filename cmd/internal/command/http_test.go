@@ -180,6 +180,9 @@ func startBrowser(t *testing.T, w *testEnv, url string) {
 // TestPageInBrowser: the page of a process that waits shows how it becomes the leader, and then that the process has gone. The page
 // updates itself, below the path of a proxy.
 func TestPageInBrowser(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	first := w.start("run", "x", "--id", "first", "--", "sh", "-c", exitsOnTerm)

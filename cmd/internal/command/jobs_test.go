@@ -18,6 +18,9 @@ func (w *testEnv) expect(t *testing.T, wantCode int, wantOutput string, args ...
 }
 
 func TestOnceRunsUntilSuccess(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expect(t, 9, "", "once", "x", "--key", "a b", "--", "sh", "-c", "exit 9")

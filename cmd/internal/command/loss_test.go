@@ -16,6 +16,9 @@ import (
 
 // TestTermLost: the store reports that the lease is lost.
 func TestTermLost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	for what, lose := range map[string]func(*sqlite.Store, holderJSON) error{
 		"TAKEN_OVER": func(s *sqlite.Store, h holderJSON) error {
 			return s.Release(t.Context(), h.Session, []backend.Lease{{Name: h.Name, Token: h.Token}})
@@ -58,6 +61,9 @@ func TestTermLostIgnoresTerm(t *testing.T) {
 
 // TestNotRenewed: renewals fail. CMD gets SIGTERM while no other process can have the lease.
 func TestNotRenewed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	p := w.start("lock", "x", "--lease", shortLease, "--", "sh", "-c", exitsOnTerm)
@@ -77,6 +83,9 @@ func TestNotRenewed(t *testing.T) {
 // TestFrozen: a frozen simba cannot stop its CMD, but the guard kills CMD before another process begins. When simba continues, it
 // reports the loss.
 func TestFrozen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	// All processes append to one file, so that no clock is needed to order their entries.

@@ -60,6 +60,9 @@ func TestRunStepsDownOnFailure(t *testing.T) {
 
 // TestRunPolicies checks what simba does after CMD has ended, with success and with failure.
 func TestRunPolicies(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	for _, code := range []string{"0", "9"} {
 		script := `echo "begin $SIMBA_TOKEN"; exit ` + code
@@ -146,6 +149,9 @@ func TestRunHandsOver(t *testing.T) {
 }
 
 func TestRunTakesOverAfterKill(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	first := w.start("run", "x", "--lease", shortLease, "--", "sh", "-c", writesJournal)
@@ -166,6 +172,9 @@ func TestRunTakesOverAfterKill(t *testing.T) {
 
 // TestRunContendsAgainAfterFreeze: a leader that was frozen for longer than its lease has lost CMD, and contends again.
 func TestRunContendsAgainAfterFreeze(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	first := w.start("run", "x", "--lease", shortLease, "--", "sh", "-c", writesJournal)
@@ -189,6 +198,9 @@ func TestRunContendsAgainAfterFreeze(t *testing.T) {
 
 // TestRunContinuesAfterStoreFailure: while the store is unavailable, simba stops CMD in time, and runs it again afterwards.
 func TestRunContinuesAfterStoreFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	p := w.start("run", "x", "--lease", shortLease, "--", "sh", "-c", `trap "echo asked; exit 0" TERM; echo "begin $SIMBA_TOKEN"; while :; do read line; done`)

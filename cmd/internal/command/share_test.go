@@ -40,6 +40,9 @@ func (p *process) expectPartitions(n int, format string) (partitions []int) {
 
 // TestShare: two processes share four partitions. One of them gets those of the other when that leaves or is killed.
 func TestShare(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	all := []int{0, 1, 2, 3}
@@ -98,6 +101,9 @@ func (w *testEnv) checkGroupStatus(ofSecond int) {
 
 // TestWatchGroup: simba watch shows how many partitions each member owns, and with --json the owner of each partition.
 func TestWatchGroup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	first := w.share("first", 4, reportsPartition)
@@ -140,6 +146,9 @@ func TestWatchGroup(t *testing.T) {
 
 // TestShareKills: a second signal kills all CMDs at once, and the other member gets their partitions.
 func TestShareKills(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	other := w.share("other", 4, reportsPartition)
@@ -167,6 +176,9 @@ func TestShareKills(t *testing.T) {
 
 // TestShareSize: a process with another number of partitions is refused, or waits.
 func TestShareSize(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	first := w.share("first", 2, reportsPartition)
@@ -189,6 +201,9 @@ func TestShareSize(t *testing.T) {
 
 // TestSharePolicies checks what simba does after CMD has ended.
 func TestSharePolicies(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	const script = `echo "begin $SIMBA_TOKEN"; exit `
 	for _, c := range []struct {

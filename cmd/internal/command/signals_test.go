@@ -116,6 +116,9 @@ func TestGraceEnds(t *testing.T) {
 // TestGraceEndsWithTheTerm: however long the grace, CMD is killed before another process can have the lease. simba keeps renewing
 // the lease meanwhile.
 func TestGraceEndsWithTheTerm(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	w := newTestEnv(t)
 	for _, command := range []string{"lock", "run"} {

@@ -172,6 +172,9 @@ func TestLeaderFails(t *testing.T) {
 
 // TestFrozen: the system accepts connections for a frozen process, which does not answer. It does not delay a request to the leader.
 func TestFrozen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	t.Parallel()
 	dir := newFolder(t)
 	leader := &fakeLeader{session: "A", token: 7}
