@@ -154,7 +154,7 @@ func TestStoryAndTimeline(t *testing.T) {
 	if r.story == nil || r.story.faults != 1 {
 		t.Fatalf("want a story with one fault: %s", got)
 	}
-	for _, want := range []string{`wins "seat" with token 2`, "FAULT 1: is paused", "update tickets -> 2", "Always is violated: the seat", "go test -run '^TestStoryAndTimeline$' -rapid.seed="} {
+	for _, want := range []string{`wins "seat" with token 2`, "FAULT 1: is paused", `its term of "seat" expires`, "update tickets -> 2", "Always is violated: the seat", "go test -run '^TestStoryAndTimeline$' -rapid.seed="} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in:\n%s", want, got)
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/simba-go/simba/sim"
 )
 
 // runStep waits for the moment of a step, and injects its fault. If the effect for which it waits
@@ -19,7 +21,7 @@ func (t *trial) runStep(s step) {
 		t.waiting = nil
 	}
 	targets := slices.DeleteFunc(slices.Clone(t.instances), func(in *instance) bool { return in.dead })
-	leaders := slices.DeleteFunc(slices.Clone(targets), func(in *instance) bool { return in.terms == 0 })
+	leaders := slices.DeleteFunc(slices.Clone(targets), func(in *instance) bool { return len(in.terms) == 0 })
 	if s.moment != atAnyProcess && len(leaders) > 0 {
 		targets = leaders
 	}
@@ -60,6 +62,7 @@ func (t *trial) inject(s step, in *instance, where string) {
 	case Pause:
 		begin("paused", fmt.Sprintf("is paused for %v", length))
 		in.node.actors.closed, in.node.effects.closed = true, true
+		t.tellExpiry(in, length)
 		t.after(length, nil, func() { t.resume(in, ended) })
 	case Disconnect:
 		begin("cut", fmt.Sprintf("is cut off from the store for %v", length))
@@ -90,6 +93,20 @@ func (t *trial) tellFault(in *instance, state, text string) {
 	if !t.failed() {
 		t.story.faults++
 		t.tell(in, state, fmt.Sprintf("FAULT %d: %s", t.story.faults, text))
+	}
+}
+
+// tellExpiry adds the deadline of a paused process to the story, because its client cannot report it.
+func (t *trial) tellExpiry(in *instance, pause time.Duration) {
+	if len(in.terms) == 0 {
+		return
+	}
+	if left := in.SessionSnapshot().Remaining; left < pause {
+		t.after(left, nil, func() {
+			for _, l := range in.terms {
+				t.record(in, sim.Entry{Kind: sim.KindTerm, State: "ended", Name: l.Name, Token: l.Token, Text: fmt.Sprintf("its term of %q expires", l.Name)})
+			}
+		})
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/statemodel"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/sim"
@@ -22,10 +23,10 @@ type instance struct {
 	cancel  context.CancelFunc // of the context of Start
 	killed  chan struct{}
 	dead    bool
-	exited  bool   // its client has closed, and Start has returned
-	onDeath func() // of a deployment, or nil
-	terms   int
-	effects int // under way
+	exited  bool            // its client has closed, and Start has returned
+	onDeath func()          // of a deployment, or nil
+	terms   []backend.Lease // whose end the client has not reported
+	effects int             // under way
 	faults  map[Fault]bool
 	models  map[actor.Ref]*statemodel.Follower
 }
@@ -146,10 +147,10 @@ func (t *trial) onEvent(in *instance, r observe.Record) {
 	var err error
 	switch e := r.Event.(type) {
 	case observe.Elected:
-		in.terms++
+		in.terms = append(in.terms, backend.Lease{Name: r.Name, Token: r.Token})
 		record(sim.KindTerm, "begun", "wins %q with token %d", r.Name, r.Token)
 	case observe.Revoked:
-		in.terms--
+		in.terms = slices.DeleteFunc(in.terms, func(l backend.Lease) bool { return l.Name == r.Name })
 		record(sim.KindTerm, "ended", "ends its term of %q (%v)", r.Name, e.Reason)
 	case observe.TaskStarted:
 		record(sim.KindTask, "running", "the task starts")
