@@ -108,15 +108,18 @@ func unfencedWrite(bug bool) Spec {
 	}
 }
 
-// heartbeats is a service whose resource cannot fence. After a pause, an old leader may still send
-// the heartbeat that was under way and the one that became due, but no more.
-func heartbeats(run func(ctx context.Context, beat func() error) error) Spec {
+// heartbeats is a service whose resource cannot fence. An old leader must stop within two
+// heartbeats. The corrected service also checks its term, because a context ends late after a pause.
+func heartbeats(bug bool, run func(ctx context.Context, beat func() error) error) Spec {
 	var newest uint64
 	stale := make(map[uint64]int)
 	var violation error
 	return Spec{
 		Start: leader(func(ctx context.Context, p *Process, t *simba.Term) error {
 			return run(ctx, func() error {
+				if !bug && !t.Valid() {
+					return errors.New("the term has ended")
+				}
 				return p.Effect(fmt.Sprint("heartbeat of term ", t.Token()), func() error {
 					if newest = max(newest, t.Token()); t.Token() < newest {
 						stale[t.Token()]++
@@ -133,7 +136,7 @@ func heartbeats(run func(ctx context.Context, beat func() error) error) Spec {
 }
 
 func ignoredContext(bug bool) Spec {
-	return heartbeats(func(ctx context.Context, beat func() error) error {
+	return heartbeats(bug, func(ctx context.Context, beat func() error) error {
 		if bug {
 			ctx = context.Background()
 		}
@@ -142,7 +145,7 @@ func ignoredContext(bug bool) Spec {
 }
 
 func strayGoroutine(bug bool) Spec {
-	return heartbeats(func(ctx context.Context, beat func() error) error {
+	return heartbeats(bug, func(ctx context.Context, beat func() error) error {
 		background, stop := context.WithCancel(context.Background())
 		go func() { defer stop(); repeat(background, beat) }()
 		if <-ctx.Done(); !bug {
