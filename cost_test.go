@@ -293,7 +293,7 @@ func TestBacklogDoesNotDelayRenewals(t *testing.T) {
 		defer c.Close(t.Context())
 		l := must(c.Lock(t.Context(), "unrelated"))
 		for range 1000 {
-			go c.Holders(t.Context(), "n")
+			go c.Holders(t.Context()) // without names, so that they share no call
 		}
 		time.Sleep(11 * time.Second)
 		if err := l.EnsureValid(0); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -34,7 +35,7 @@ func (c *Client) Holders(ctx context.Context, names ...string) ([]Holder, error)
 	if len(names) > backend.MaxBatch {
 		return nil, fmt.Errorf("simba: cannot look up %d names at once; want at most %d", len(names), backend.MaxBatch)
 	}
-	return c.inspect(ctx, session.Inspect{Names: names})
+	return c.inspect(ctx, session.Inspect{Names: slices.Clone(names)}) // the session may read them after ctx is done
 }
 
 // inspect sends the session a request that it answers with holders.

@@ -359,3 +359,23 @@ func TestObserversShareCalls(t *testing.T) {
 		}
 	})
 }
+
+func TestConcurrentHoldersShareCalls(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		must(p.Lock(t.Context(), "held"))
+		p.store.inject(delayReply(time.Second), opInspect)
+		for i := range 1500 {
+			go func() {
+				name := fmt.Sprint("n", i)
+				if h, err := p.Holders(t.Context(), name, "held"); err != nil || h[0].Name != name || !h[1].Held {
+					t.Errorf("Holders of %s: %+v, %v", name, h, err)
+				}
+			}()
+		}
+		time.Sleep(2 * time.Second)
+		if n := p.store.count(opInspect); n != 66 {
+			t.Errorf("%d calls, want 64 single ones and 2 batches", n)
+		}
+	})
+}

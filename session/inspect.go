@@ -15,11 +15,18 @@ type inspection struct {
 	polls   []poll // in place of replyTo
 }
 
+// maxInspections is the number of pending calls from which further requests share calls, like polls.
+const maxInspections = 64
+
 type inspectTimeout struct{ id uint64 }
 
 func (s *session) inspect(ctx actor.Context, m Inspect, replyTo actor.Ref) {
 	if s.machine.State() == Closed {
 		ctx.Send(replyTo, &ClosedError{})
+		return
+	}
+	if len(s.inspections) >= maxInspections && len(m.Names) > 0 {
+		s.shareCall(ctx, m.Names, replyTo)
 		return
 	}
 	s.sendInspection(ctx, m.Names, inspection{replyTo: replyTo})
@@ -52,21 +59,25 @@ func (s *session) refuseInspections(ctx actor.Context) {
 	s.polls.waiting = nil
 }
 
-// answer passes an answer on. Each poll receives only the holder of its name.
+// answer passes an answer on. Each poll receives only the holders of its names.
 func (i inspection) answer(ctx actor.Context, answer actor.Message) {
 	if i.replyTo != nil {
 		ctx.Send(i.replyTo, answer)
 	}
 	for _, p := range i.polls {
 		own := answer
-		if a, ok := answer.(*backend.InspectAnswer); ok && p.index < len(a.Holders) {
-			own = &backend.InspectAnswer{ID: a.ID, Err: a.Err, Holders: a.Holders[p.index : p.index+1]}
+		if a, ok := answer.(*backend.InspectAnswer); ok && len(a.Holders) > slices.Max(p.indexes) {
+			holders := make([]backend.Holder, len(p.indexes))
+			for k, index := range p.indexes {
+				holders[k] = a.Holders[index]
+			}
+			own = &backend.InspectAnswer{ID: a.ID, Err: a.Err, Holders: holders}
 		}
 		ctx.Send(p.replyTo, own)
 	}
 }
 
-// In each pollWindow, the first promptPolls are sent immediately, and the rest together at its end.
+// In each pollWindow, the first promptPolls are sent immediately, and the rest together a window later.
 const (
 	pollWindow  = 20 * time.Millisecond
 	promptPolls = 4
@@ -80,9 +91,9 @@ type polls struct {
 }
 
 type poll struct {
-	name    string
+	names   []string
 	replyTo actor.Ref
-	index   int // of name in the call
+	indexes []int // of the names in the call
 }
 
 type pollsDue struct{}
@@ -96,23 +107,32 @@ func (s *session) poll(ctx actor.Context, m Poll, replyTo actor.Ref) {
 		s.inspect(ctx, Inspect{Names: []string{m.Name}}, replyTo)
 		return
 	}
-	if len(p.waiting) == 0 {
-		ctx.After(p.windowEnd.Sub(now), pollsDue{})
+	s.shareCall(ctx, []string{m.Name}, replyTo)
+}
+
+func (s *session) shareCall(ctx actor.Context, names []string, replyTo actor.Ref) {
+	if len(s.polls.waiting) == 0 {
+		ctx.After(pollWindow, pollsDue{})
 	}
-	p.waiting = append(p.waiting, poll{name: m.Name, replyTo: replyTo})
+	s.polls.waiting = append(s.polls.waiting, poll{names: names, replyTo: replyTo})
 }
 
 // sendPolls asks for the names of all waiting polls, with no name twice in a call.
 func (s *session) sendPolls(ctx actor.Context) {
-	for batch := range slices.Chunk(s.polls.waiting, backend.MaxBatch) {
+	for rest := s.polls.waiting; len(rest) > 0; {
+		var batch []poll
 		var names []string
 		indexes := make(map[string]int)
-		for i, p := range batch {
-			if _, ok := indexes[p.name]; !ok {
-				indexes[p.name] = len(names)
-				names = append(names, p.name)
+		for ; len(rest) > 0 && (batch == nil || len(names)+len(rest[0].names) <= backend.MaxBatch); rest = rest[1:] {
+			p := rest[0]
+			for _, name := range p.names {
+				if _, ok := indexes[name]; !ok {
+					indexes[name] = len(names)
+					names = append(names, name)
+				}
+				p.indexes = append(p.indexes, indexes[name])
 			}
-			batch[i].index = indexes[p.name]
+			batch = append(batch, p)
 		}
 		s.sendInspection(ctx, names, inspection{polls: batch})
 	}

@@ -46,6 +46,11 @@ func leading(ctx context.Context, hold func(), start func(ran func()) (stop func
 }
 
 var operations = map[string]operation{
+	// Baseline shows how the cost of the goroutines themselves grows.
+	"Baseline": func(_ context.Context, _ *simba.Client, _ string, hold func()) error {
+		hold()
+		return nil
+	},
 	"Lock": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
 		return holding(ctx, hold)(c.Lock(ctx, name))
 	},

@@ -24,7 +24,8 @@ var shellHelpers = map[string]string{
 }
 
 // shellSituations must have the same outcome under flock(1) and simba lock. The dialogue alternates
-// between output to wait for and keys to type.
+// between output to wait for and keys to type. Keys after ^C and ^Z begin with spaces, because a
+// read that the signal interrupts may still take one.
 var shellSituations = []struct {
 	name, line string
 	terminal   bool // the line is typed into an interactive shell
@@ -46,13 +47,13 @@ var shellSituations = []struct {
 	{"SIGQUIT, SIGTERM ignored", `./interrupt QUIT sh -c 'trap "" TERM; setsid ./work; :'`, false, []string{"overlap 0"}},
 	{"script killed", `$LOCK sh -c 'setsid ./work & ./await log; kill -9 $$'; ./next`, false, []string{"overlap 0"}},
 	{"parent of the script killed", `$LOCK sh -c 'setsid ./work & ./await log; kill -9 $PPID; wait'; ./next`, false, []string{"overlap 0"}},
-	{"prompt", `$LOCK ./ask`, true, []string{"asking", "yes\n", "answer yes"}},
-	{"prompt with piped input", `echo data | $LOCK ./ask`, true, []string{"asking", "yes\n", "answer yes"}},
-	{"prompt with piped output", `$LOCK ./ask | cat`, true, []string{"asking", "yes\n", "answer yes"}},
-	{"pager", `$LOCK sh -c 'echo; ./await answered' | { read a; ./ask; }`, true, []string{"asking", "yes\n", "answer yes"}},
-	{"prompt in the background", `set -b; $LOCK ./ask &`, true, []string{"Stopped", "fg\nyes\n", "answer yes"}},
-	{"^Z in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x1a", "Stopped", "fg\nyes\n", "answer yes"}},
-	{"^C in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x03", "prompt>", "\n$LOCK echo free$((1+1))\n", "free2"}}, // bash may drop a key after ^C
+	{"prompt", `$LOCK ./ask`, true, []string{"asking", "agreed\n", "answer agreed"}},
+	{"prompt with piped input", `echo data | $LOCK ./ask`, true, []string{"asking", "agreed\n", "answer agreed"}},
+	{"prompt with piped output", `$LOCK ./ask | cat`, true, []string{"asking", "agreed\n", "answer agreed"}},
+	{"pager", `$LOCK sh -c 'echo; ./await answered' | { read a; ./ask; }`, true, []string{"asking", "agreed\n", "answer agreed"}},
+	{"prompt in the background", `set -b; $LOCK ./ask &`, true, []string{"Stopped", "   fg\nagreed\n", "answer agreed"}},
+	{"^Z in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x1a", "Stopped", "   fg\nagreed\n", "answer agreed"}},
+	{"^C in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x03", "prompt>", "   $LOCK echo free$((1+1))\n", "free2"}},
 }
 
 func TestShellSituationsAsUnderFlock(t *testing.T) {
