@@ -18,10 +18,10 @@ import (
 
 // URL is a parsed URL.
 type URL struct {
-	User, Password string   // unescaped
-	Hosts          []string // as written; see [Addresses]
-	Path           string   // as written, with its first slash; empty if there is none
-	Parameters     Parameters
+	User, Password string     // unescaped
+	Hosts          []string   // as written; see [Addresses]
+	Path           string     // as written, with its first slash; empty if there is none
+	Parameters     Parameters // only known ones
 }
 
 // Parse parses a URL with the scheme of form, an example for errors, such as
