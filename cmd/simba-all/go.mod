@@ -2,14 +2,6 @@ module github.com/simba-go/simba/cmd/simba-all
 
 go 1.26.0
 
-replace (
-	github.com/simba-go/simba => ../..
-	github.com/simba-go/simba/backend/etcd => ../../backend/etcd
-	github.com/simba-go/simba/backend/nats => ../../backend/nats
-	github.com/simba-go/simba/backend/s3 => ../../backend/s3
-	github.com/simba-go/simba/metrics => ../../metrics
-)
-
 require (
 	github.com/nats-io/nats-server/v2 v2.15.3
 	github.com/simba-go/simba v0.0.0-00010101000000-000000000000

@@ -4,7 +4,6 @@ package stores
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	neturl "net/url"
@@ -98,13 +97,10 @@ func (l Location) Script() (string, error) {
 	return "", nil
 }
 
-// explain adds the remedy to the errors of common mistakes.
+// explain adds the remedy to the error of a common mistake.
 func (l Location) explain(err error) error {
 	if name := namespaceInPath(l.URL); name != "" && errors.Is(err, redis.ErrURL) {
 		return fmt.Errorf("%w; for the namespace %s, write ?namespace=%s instead of /%s", err, name, name, name)
-	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("%w; the server's CA is not trusted: docs/backends/%s.md says how to name its certificate", err, l.Kind)
 	}
 	return err
 }
