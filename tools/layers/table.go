@@ -39,11 +39,11 @@ var layers = []layer{
 	{pkg: "backend/internal/hosturl", project: "backend/internal/maxlease"},
 	{pkg: "backend/internal/pollwatch", project: "backend"},
 	{pkg: "backend/internal/drivertest", project: "backend internal/proxy internal/ratio"},
+	{pkg: "backend/internal/sqlstore", project: "backend backend/internal/pollwatch"},
 	{pkg: "backend/sqlite", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore backend/registry", outside: "modernc.org/sqlite golang.org/x/sys", tests: "backend/internal/drivertest"},
 
 	{pkg: "backend/cas", project: "actor backend backend/internal/namelock backend/internal/pollwatch backend/internal/backoff backend/internal/lifetime backend/internal/dataformat backend/internal/maxlease",
 		outside: "golang.org/x/sync", tests: ". term backend/internal/drivertest"},
-	{pkg: "backend/internal/sqlstore", project: "backend backend/internal/pollwatch"},
 	{pkg: "internal/servers", outside: "github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql"},
 	{pkg: "internal/servers/install", project: "internal/servers"},
 	{pkg: "backend/kubernetes", project: "backend backend/cas backend/internal/hosturl backend/internal/maxlease backend/registry", tests: "backend/internal/drivertest internal/proxy internal/servers"},

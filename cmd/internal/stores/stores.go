@@ -30,7 +30,7 @@ func init() { logging.Disable() }
 // Location is a store that the user has chosen. Errors of its methods do not show the password.
 type Location struct {
 	Kind string // the usual scheme, such as "postgres"
-	URL  string
+	URL  string // may hold a password
 }
 
 // Parse checks the scheme of a URL. Its errors match [backend.ErrURL].
