@@ -27,7 +27,7 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-var size = flag.Int("n", 5000, "the smaller size")
+var size = flag.Int("size", 5000, "the smaller size")
 
 // env is a store under measurement.
 type env struct {
