@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/task"
 )
@@ -53,6 +54,7 @@ type Client struct {
 	closed    chan struct{} // closed when the client has closed
 
 	spreader actor.Ref // of all groups
+	desk     actor.Ref // of all semaphores and read-write locks
 
 	mu        sync.Mutex
 	resources map[resource]struct{}
@@ -123,6 +125,8 @@ func (c *Client) start(store Store, o *options) {
 		})
 	})
 	c.spreader = c.system.SpawnOn(c.session, "spreader", group.NewSpreader())
+	spawn := func(name string, b actor.Behavior) actor.Ref { return c.system.SpawnOn(c.session, name, b) }
+	c.desk = spawn("desk", permit.New(permit.Config{Session: c.session, Store: c.store, Params: c.params, Sink: c.lockSink, Spawn: spawn}))
 	c.running.Go(c.watchSleep)
 }
 

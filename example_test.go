@@ -430,6 +430,60 @@ func ExampleClient_WithLock() {
 	// <nil>
 }
 
+// At most two exports run at the same time, in all processes together.
+func ExampleClient_Semaphore() {
+	ctx := context.Background()
+	client, err := simba.Open(ctx, memory.New())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	exports := client.Semaphore("exports", 2)
+	for range 3 {
+		permit, err := exports.TryAcquire(ctx) // Acquire would wait
+		if err != nil {
+			fmt.Println("busy:", errors.Is(err, simba.ErrNotAcquired))
+			break
+		}
+		defer permit.Release(ctx)
+		fmt.Println("slot", permit.Slot())
+	}
+	// Output:
+	// slot 0
+	// slot 1
+	// busy: true
+}
+
+// A migration cannot begin while a report reads.
+func ExampleClient_RWLock() {
+	ctx := context.Background()
+	client, err := simba.Open(ctx, memory.New())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	schema := client.RWLock("schema")
+	report, err := schema.RLock(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, err = schema.TryLock(ctx)
+	fmt.Println("busy:", errors.Is(err, simba.ErrNotAcquired))
+	report.Release(ctx)
+
+	err = schema.WithLock(ctx, func(ctx context.Context, t *simba.Term) error {
+		fmt.Println("migrating", t.Name()) // pass t.Token() to the database
+		return nil
+	})
+	fmt.Println(err)
+	// Output:
+	// busy: true
+	// migrating schema
+	// <nil>
+}
+
 // Observe yields each holder of a name, without contending for it.
 func ExampleClient_Observe() {
 	ctx := context.Background()

@@ -149,11 +149,16 @@ func (c *Client) LockAll(ctx context.Context, names ...string) (*Locks, error) {
 // If the term ended before fn returned, the error matches [*EndedError] as well as what fn returned. A
 // panic of fn passes on to the caller, after the release. WithLock waits for the release for one renew
 // interval at most; after that the release continues in the background.
-func (c *Client) WithLock(ctx context.Context, name string, fn TaskFunc) (err error) {
+func (c *Client) WithLock(ctx context.Context, name string, fn TaskFunc) error {
+	return c.runLocked(ctx, name, fn, func() (*Lock, error) { return c.Lock(ctx, name) })
+}
+
+// runLocked runs fn under the lock that acquire returns.
+func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquire func() (*Lock, error)) error {
 	if fn == nil {
 		return fmt.Errorf("simba: the function to run under the lock %q is nil", name)
 	}
-	l, err := c.Lock(ctx, name)
+	l, err := acquire()
 	if err != nil {
 		return err
 	}

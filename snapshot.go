@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/session"
 )
 
@@ -141,20 +142,29 @@ type LockSnapshot struct {
 	Name      string        // the name of the lease
 	Token     uint64        // token of the term
 	Remaining time.Duration // time until the deadline of the term
+	// Kind is "permit", "read" or "write" for a semaphore or read-write lock, and otherwise empty. Each
+	// has one entry, with its own Name and the greatest Token.
+	Kind  string
+	Count int // callers of this client that hold it, if it has a Kind
 }
 
 // lockSnapshots returns the locks whose terms are valid. It takes the client's mutex once for all of them, because calls that
 // lock and release names wait for it.
 func (c *Client) lockSnapshots() []LockSnapshot {
 	var terms []*Term
+	var tickets []*Locks
 	c.mu.Lock()
 	for r := range c.resources {
 		if l, ok := r.(*Locks); ok {
+			if _, ok := l.ref.(*permit.Ticket); ok && l.terms != nil {
+				tickets = append(tickets, l)
+				continue
+			}
 			terms = append(terms, l.terms...)
 		}
 	}
 	c.mu.Unlock()
-	var valid []LockSnapshot
+	valid := ticketSnapshots(tickets)
 	for _, t := range terms {
 		if left := t.Remaining(); left > 0 {
 			valid = append(valid, LockSnapshot{Name: t.Name(), Token: t.Token(), Remaining: left})

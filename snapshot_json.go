@@ -155,5 +155,7 @@ func (s LockSnapshot) MarshalJSON() ([]byte, error) {
 		Name  string `json:"name"`
 		Token uint64 `json:"token"`
 		jsonRemaining
-	}{s.Name, s.Token, newJSONRemaining(s.Remaining)})
+		Kind  string `json:"kind,omitempty"`
+		Count int    `json:"count,omitempty"`
+	}{s.Name, s.Token, newJSONRemaining(s.Remaining), s.Kind, s.Count})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/tables"
 	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
 )
@@ -37,6 +38,7 @@ func TestStateMachines(t *testing.T) {
 	section("Election", "A client has one election for each name that it contends for. The election has a term in the states LEADER and "+
 		"STEPPING_DOWN.\nDuring a voluntary handover, it waits in STEPPING_DOWN for the task to return.", election.Table.Mermaid())
 	section("Lock", "A lock takes one term of a name, or one term of each of several names together. OVER is final.", lock.Table.Mermaid())
+	section("Semaphore and read-write lock", "A client takes one turn at a time for each name. From CHECKING on, it holds the lease of the queue.", permit.Table.Mermaid())
 	section("Schedule", "A schedule runs a function repeatedly while its election leads. For the election, the schedule is a task, which "+
 		"has returned when the schedule is IDLE.", schedule.Table.Mermaid())
 	section("Once", "A call of Once holds the lease of its key from RECHECKING to RECORDING.", job.Table.Mermaid())

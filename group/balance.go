@@ -39,6 +39,7 @@ func (g *group) wanted(ctx actor.Context, v View) (mine []int) {
 	g.track(ctx.Now(), v, target)
 	extra := make([]bool, g.Partitions)
 	g.coverForSilent(ctx, working, extra)
+	g.keepUsualShare(working, extra)
 	g.takeLeftovers(ctx, v, target, extra)
 	for p, session := range target {
 		if session == g.me() || extra[p] {

@@ -126,6 +126,18 @@ func (g *group) withoutFailing(ctx actor.Context, v View) View {
 	return v
 }
 
+// keepUsualShare adds to wanted the partitions that the member would keep if none were resting. The
+// shares grow when one rests, but they may be rounded differently.
+func (g *group) keepUsualShare(v View, wanted []bool) {
+	if v.Legacy || !slices.ContainsFunc(g.peers, g.isFull) {
+		return
+	}
+	v.Full = nil
+	for _, p := range partitionsOf(Assign(v), g.me()) {
+		wanted[p] = wanted[p] || v.Owners[p].Session == g.me()
+	}
+}
+
 // takeLeftovers adds to wanted some of the partitions that no healthy member takes: the member's
 // usual share of them, and as many again that have not failed here, because the member whose share
 // they are may be unable to run them.

@@ -18,23 +18,17 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/sqlite"
+	"github.com/simba-go/simba/examples/share/internal/demo"
 )
-
-const partitions = 24
-
-// pathVariable is the environment variable with the path of the leases.
-const pathVariable = "SIMBA_EXAMPLE_SHARE"
 
 func main() {
 	svg := flag.String("svg", "", "draw the deployment into this `FILE`")
@@ -43,13 +37,13 @@ func main() {
 	if flag.NArg() > 1 {
 		err = fmt.Errorf("too many arguments: want one letter, or none for a rolling deployment, got %q", flag.Args())
 	} else if letter := flag.Arg(0); letter != "" {
-		path := os.Getenv(pathVariable)
+		path := os.Getenv(demo.PathVariable)
 		if path == "" {
 			path = filepath.Join(os.TempDir(), "simba-example-share.db")
 		}
 		err = join(letter, path)
 	} else {
-		err = deploy(os.Stdout, *svg)
+		err = demo.Deploy(os.Stdout, *svg, open)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -66,7 +60,7 @@ func join(letter, path string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeClient()) }()
-	group, err := client.Share("example", partitions, work)
+	group, err := client.Share("example", demo.Partitions, work)
 	if err != nil {
 		return err
 	}
@@ -74,18 +68,8 @@ func join(letter, path string) (err error) {
 		<-ctx.Done()
 		group.Leave(context.Background()) // hands over the partitions
 	}()
-	fmt.Printf("The owner of each of the %d partitions; a dot is a partition without an owner. ^C ends this process.\n\n", partitions)
-	t := table{client: client, out: os.Stdout}
-	for {
-		select {
-		case <-group.Done():
-			return group.Err()
-		case <-time.After(50 * time.Millisecond):
-			if err := t.update(); err != nil {
-				return err
-			}
-		}
-	}
+	fmt.Printf("The owner of each of the %d partitions; a dot is a partition without an owner. ^C ends this process.\n\n", demo.Partitions)
+	return errors.Join(demo.Watch(client, os.Stdout, group.Done()), group.Err())
 }
 
 // work is the task of each partition. A real one would handle the orders, tenants or queues of its partition, and pass
@@ -108,40 +92,3 @@ func open(ctx context.Context, letter, path string) (client *simba.Client, close
 	}
 	return client, func() error { return errors.Join(client.Close(context.Background()), store.Close()) }, nil
 }
-
-// table shows the owners of the partitions.
-type table struct {
-	client *simba.Client
-	out    io.Writer
-	rows   []row
-}
-
-// row has the owners of the partitions from one change to the next.
-type row struct {
-	at     time.Time
-	owners string // a letter for each partition, or a dot if it is free
-}
-
-// update adds a row if the owners have changed.
-func (t *table) update() error {
-	var names []string
-	for p := range partitions {
-		names = append(names, fmt.Sprintf("example:%d", p))
-	}
-	holders, err := t.client.Holders(context.Background(), names...)
-	if err != nil {
-		return err
-	}
-	var owners strings.Builder
-	for _, h := range holders {
-		owners.WriteString((h.Label + ".")[:1])
-	}
-	if len(t.rows) > 0 && t.last().owners == owners.String() {
-		return nil
-	}
-	t.rows = append(t.rows, row{time.Now(), owners.String()})
-	_, err = fmt.Fprintf(t.out, "%5.1fs  %s\n", t.last().at.Sub(t.rows[0].at).Seconds(), owners.String())
-	return err
-}
-
-func (t *table) last() row { return t.rows[len(t.rows)-1] }

@@ -8,10 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/simba-go/simba/examples/share/internal/demo"
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv(pathVariable) != "" {
+	if os.Getenv(demo.PathVariable) != "" {
 		main()
 		os.Exit(0)
 	}
@@ -25,7 +27,7 @@ func TestDeploy(t *testing.T) {
 	}
 	svg := filepath.Join(t.TempDir(), "deployment.svg")
 	var out strings.Builder
-	err := deploy(&out, svg)
+	err := demo.Deploy(&out, svg, open)
 	t.Log(out.String())
 	if err != nil {
 		t.Fatal(err)
@@ -36,16 +38,5 @@ func TestDeploy(t *testing.T) {
 	}
 	if err := xml.Unmarshal(figure, new(struct{})); err != nil {
 		t.Errorf("the figure is not valid: %v", err)
-	}
-}
-
-// A partition that is free for a moment has moved once, and only if another process gets it.
-func TestMoves(t *testing.T) {
-	d := &deployment{}
-	for _, owners := range []string{"..a", "aba", ".ba", "aa.", "aab"} {
-		d.rows = append(d.rows, row{owners: owners + strings.Repeat(".", partitions-len(owners))})
-	}
-	if got := d.moves(); got != 2 {
-		t.Errorf("%d moves, want 2", got)
 	}
 }

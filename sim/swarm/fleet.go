@@ -158,7 +158,7 @@ func (s *Simulation) checkAtRest() bool {
 	fair := func() bool {
 		for i, cl := range s.Clients {
 			v, n := cl.Group.Snapshot(), len(s.working(cl))
-			if v.Members != len(s.Clients) || v.Health != group.Healthy || n != len(v.Partitions) || math.Abs(float64(n)-shares[i]) > almostOne {
+			if v.Health != group.Healthy || n != len(v.Partitions) || math.Abs(float64(n)-shares[i]) > almostOne {
 				return false
 			}
 		}

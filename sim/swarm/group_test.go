@@ -16,9 +16,6 @@ func runRare(t *testing.T, fixed map[string]int64) {
 		random := sim.Random(seed)
 		chooser := sim.ChooserFunc(func(label string, n int64) int64 {
 			drawn := random.Choose(label, n)
-			if label == "many names" {
-				return n - 1
-			}
 			if v, ok := fixed[label]; ok {
 				return v
 			}
@@ -30,5 +27,6 @@ func runRare(t *testing.T, fixed map[string]int64) {
 	}
 }
 
-func TestGroups(t *testing.T) { runRare(t, map[string]int64{"crowd": 2}) }
-func TestFleets(t *testing.T) { runRare(t, map[string]int64{"crowd": 0, "fleet": 1}) }
+func TestGroups(t *testing.T)  { runRare(t, map[string]int64{"many names": 31, "crowd": 2}) }
+func TestFleets(t *testing.T)  { runRare(t, map[string]int64{"many names": 29}) }
+func TestPermits(t *testing.T) { runRare(t, map[string]int64{"many names": 30}) }

@@ -22,6 +22,10 @@ func (s *Simulation) recoverAndCheck() {
 		s.checkNoUnusedLeases, s.checkDroppedRenewal, s.checkCallRate, s.checkEachClientCanLead, s.checkCooldown, s.checkLikeNew, s.checkClose,
 	}
 	switch {
+	case s.permits != nil:
+		checks = []func(){
+			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder, s.checkPlainLock, s.checkLikeNew, s.checkClose,
+		}
 	case s.fleet != nil:
 		checks = []func(){
 			s.restartEndlessTasks, s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkFleet, s.checkNoUnusedLeases, s.checkClose,

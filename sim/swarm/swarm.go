@@ -39,6 +39,7 @@ type Simulation struct {
 	jobs          *jobs           // nil unless the clients use Once, checkpoints and retries
 	crowd         *crowd          // nil in a simulation of elections
 	fleet         *fleet          // nil unless the members of the group differ
+	permits       *permits        // nil unless the clients use a semaphore or read-write lock
 	partitions    int             // of the group that the clients share; 0 in a simulation without a group
 }
 
@@ -97,15 +98,16 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	s.OnArrive(s.triggerHook(true))
 	s.OnDeliver(s.triggerHook(false))
 	s.names = []string{"a", "b"}
-	if s.OneIn("many names", 32) {
+	switch s.Choose("many names", 32) { // the rare kinds of simulations
+	case 29:
+		s.drawFleet()
+	case 30:
+		s.drawPermits()
+	case 31:
 		for i := range 20 {
 			s.names = append(s.names, fmt.Sprint("n", i))
 		}
 		switch s.Choose("crowd", 4) {
-		case 0:
-			if s.yes("fleet") {
-				s.drawFleet()
-			}
 		case 1, 3:
 			s.crowd = &crowd{manyNames: s.yes("new names")}
 		case 2:
@@ -225,6 +227,8 @@ func (s *Simulation) drawClients() {
 	switch {
 	case s.crowd != nil:
 		count += int(s.Choose("more clients", maxCrowd-2))
+	case s.permits != nil:
+		count += int(s.Choose("more clients", 3))
 	case s.fleet != nil:
 		count = 2 + int(s.Choose("members", maxFleet-1))
 	case s.partitions > 0:
@@ -289,6 +293,7 @@ func (s *Simulation) Run() error {
 	for range actions {
 		s.NextPhase()
 		s.useLocks()
+		s.usePermits()
 		s.useKeys()
 		s.RunFor(s.drawDuration("phase length", 1500*time.Millisecond))
 		if s.Err() != nil {

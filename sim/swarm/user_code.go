@@ -14,7 +14,7 @@ var errTask = errors.New("the task failed")
 
 // electAll starts an election of each name. Some of them step down after their task has returned.
 func (s *Simulation) electAll(cl *sim.Client) {
-	if s.crowd != nil {
+	if s.crowd != nil || s.permits != nil {
 		return
 	}
 	if s.partitions > 0 {

@@ -18,15 +18,26 @@ With 0 simba tries once. If it does not get the lease in time, it exits with 75
 without running CMD. If the lease is lost while CMD runs, it exits with 76,
 whatever CMD exits with.
 
+With --limit N, up to N commands run at the same time, and each finds its slot,
+0 to N-1, in SIMBA_SLOT. While any of them runs, a different N is refused,
+unless --change-limit is set.
+
+With --shared, CMD runs together with others that use --shared, but never with
+one that uses --exclusive. All are served in the order in which they came.
+
 ` + stopHelp
 
 const lockExamples = `  simba lock deploy --timeout 1m -- ./deploy.sh
-  simba lock backup --timeout 0 -- ./backup.sh || echo "another backup runs"`
+  simba lock backup --timeout 0 -- ./backup.sh || echo "another backup runs"
+  simba lock exports --limit 3 -- ./export.sh
+  simba lock schema --shared -- ./report.sh
+  simba lock schema --exclusive -- ./migrate.sh`
 
 type lockFlags struct {
 	grace   nonNegative
 	timeout nonNegative
 	bounded bool // the user has set --timeout
+	permitFlags
 }
 
 func (a *app) lockCommand() *cobra.Command {
@@ -44,8 +55,12 @@ func (a *app) lockCommand() *cobra.Command {
 	cmd.Flags().SortFlags = false
 	cmd.Flags().Var(&f.timeout, "timeout", "how long to wait for the lease, 0 to try once (default no limit)")
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
+	f.permitFlags.add(cmd)
 	cmd.RunE = runE(func(ctx context.Context, args []string) error {
 		f.bounded = cmd.Flags().Changed("timeout")
+		if err := f.check(args[0]); err != nil {
+			return err
+		}
 		return a.lock(ctx, args[0], args[1:], f)
 	})
 	return cmd
@@ -78,14 +93,14 @@ func (a *app) runLocked(ctx context.Context, c *connection, r *cmdRunner, name s
 	defer cancel(nil)
 	stop := context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })
 	defer stop()
-	return r.run(working, lock.Term).error()
+	return r.run(working, lock.Term, f.environment(lock.Term)...).error()
 }
 
 func (a *app) acquire(ctx context.Context, c *connection, name string, f *lockFlags) (*simba.Lock, error) {
 	timeout := time.Duration(f.timeout.duration)
 	switch {
 	case f.bounded && timeout == 0:
-		return c.TryLock(ctx, name)
+		return f.take(ctx, c.Client, name, true)
 	case f.bounded:
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %v", timeout))
@@ -94,5 +109,5 @@ func (a *app) acquire(ctx context.Context, c *connection, name string, f *lockFl
 	waiting, done := context.WithCancel(ctx)
 	defer done()
 	a.reportHolders(waiting, c, name)
-	return c.Lock(ctx, name)
+	return f.take(ctx, c.Client, name, false)
 }

@@ -18,7 +18,8 @@ holder has got the lease, by the clock of the store; not all stores know it.
 REMAINING is how long the holder keeps the lease if it does not renew it.
 
 A group of simba share has one line, which says how many partitions each member
-owns. simba status GROUP:3 shows the holder of partition 3.
+owns. simba status GROUP:3 shows the holder of partition 3. A semaphore or
+read-write lock has one line too, with its holders and the first waiter.
 
 --json prints an array of objects with the fields name, held, holder, token,
 session, since and remaining_ms. For a lease that is free, held is false and the
@@ -58,7 +59,7 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 	}
 	holders, err := queryHolders(ctx, c, names)
 	all := holders
-	if err == nil && !asJSON && slices.ContainsFunc(holders, isFree) { // a name may be that of a group
+	if err == nil && !asJSON && len(names) > 0 { // a name may be that of a group, a semaphore or a read-write lock
 		all, err = queryHolders(ctx, c, nil)
 	}
 	if err := errors.Join(err, c.disconnect(a.signals)); err != nil {
@@ -68,18 +69,24 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 		return c.scheme.writeArray(os.Stdout, holders)
 	}
 	groups, leases := findGroups(all)
+	permits, leases := findPermits(leases)
 	if len(names) > 0 {
 		groups = slices.DeleteFunc(groups, func(g *groupStatus) bool { return !slices.Contains(names, g.name) })
+		permits = slices.DeleteFunc(permits, func(p *permitStatus) bool { return !slices.Contains(names, p.name) })
 		leases = slices.DeleteFunc(holders, func(h simba.Holder) bool {
-			return isFree(h) && slices.ContainsFunc(groups, func(g *groupStatus) bool { return g.name == h.Name })
+			return isFree(h) && slices.ContainsFunc(groups, func(g *groupStatus) bool { return g.name == h.Name }) ||
+				slices.ContainsFunc(permits, func(p *permitStatus) bool { return p.name == h.Name && (isFree(h) || p.claim(h)) })
 		})
 	}
-	if len(groups) == 0 && len(leases) == 0 {
+	if len(groups)+len(permits)+len(leases) == 0 {
 		_, err := fmt.Println("No lease is held.")
 		return err
 	}
 	if len(leases) > 0 {
 		err = c.scheme.writeTable(os.Stdout, leases)
+	}
+	if len(permits) > 0 {
+		err = errors.Join(err, writePermits(os.Stdout, permits))
 	}
 	if len(groups) > 0 {
 		err = errors.Join(err, writeGroups(os.Stdout, groups))

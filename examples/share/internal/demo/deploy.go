@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/simba-go/simba"
 )
 
 // deployment replaces the members of a group one by one.
@@ -27,8 +29,8 @@ type step struct {
 	what string
 }
 
-// deploy runs a deployment, and draws it if svg is not empty.
-func deploy(out io.Writer, svg string) (err error) {
+// Deploy runs a deployment, and draws it if svg is not empty. open opens the client that watches it.
+func Deploy(out io.Writer, svg string, open func(ctx context.Context, label, path string) (*simba.Client, func() error, error)) (err error) {
 	dir, err := os.MkdirTemp("", "simba-share-")
 	if err != nil {
 		return err
@@ -41,12 +43,12 @@ func deploy(out io.Writer, svg string) (err error) {
 	}
 	defer func() { err = errors.Join(err, closeClient()) }()
 	d.table = table{client: client, out: out}
-	fmt.Fprintf(out, "A rolling deployment. Each column is one of %d partitions, and shows the process that owns it, or a dot.\n\n", partitions)
+	fmt.Fprintf(out, "A rolling deployment. Each column is one of %d partitions, and shows the process that owns it, or a dot.\n\n", Partitions)
 	defer d.killAll()
 	if err := d.run(); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "All three processes were replaced. That needs %d moves of partitions, and there were %d.\n", partitions, d.moves())
+	fmt.Fprintf(out, "All three processes were replaced. That needs %d moves of partitions, and there were %d.\n", Partitions, d.moves())
 	if svg != "" {
 		return os.WriteFile(svg, []byte(d.figure()), 0o644)
 	}
@@ -81,7 +83,7 @@ func (d *deployment) begin(what string) {
 // start starts a process.
 func (d *deployment) start(letter string) error {
 	cmd := exec.Command(os.Args[0], letter)
-	cmd.Env = append(os.Environ(), pathVariable+"="+d.path)
+	cmd.Env = append(os.Environ(), PathVariable+"="+d.path)
 	cmd.Stderr = os.Stderr
 	d.members[letter] = cmd
 	return cmd.Start()
@@ -113,7 +115,7 @@ func (d *deployment) balance() error {
 		}
 		balanced := true
 		for letter := range d.members {
-			balanced = balanced && strings.Count(d.last().owners, letter) == partitions/len(d.members)
+			balanced = balanced && strings.Count(d.last().owners, letter) == Partitions/len(d.members)
 		}
 		if balanced {
 			time.Sleep(time.Second / 2) // keeps the steps apart in the figure
@@ -125,7 +127,7 @@ func (d *deployment) balance() error {
 
 // moves counts how often a partition got another owner.
 func (d *deployment) moves() (n int) {
-	for p := range partitions {
+	for p := range Partitions {
 		owner := byte('.')
 		for _, r := range d.rows {
 			if next := r.owners[p]; next != '.' && next != owner {

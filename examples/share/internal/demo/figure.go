@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"fmt"
@@ -24,7 +24,7 @@ func (d *deployment) figure() string {
 	x := func(t time.Time) float64 { return left + width*t.Sub(begin).Seconds()/end.Sub(begin).Seconds() }
 	var b strings.Builder
 	b.WriteString(figureHead)
-	for p := range partitions {
+	for p := range Partitions {
 		y := top + p*height
 		fmt.Fprintf(&b, "<text x=\"%d\" y=\"%d\" text-anchor=\"end\" class=\"letter\">%d</text>\n", left-6, y+10, p)
 		for i := 0; i < len(d.rows); {
@@ -42,7 +42,7 @@ func (d *deployment) figure() string {
 			}
 		}
 	}
-	bottom := top + partitions*height
+	bottom := top + Partitions*height
 	for _, s := range d.steps {
 		fmt.Fprintf(&b, `<path class="step" d="M%.1f %dV%d"/>`, x(s.at), top-10, bottom)
 		fmt.Fprintf(&b, "<text x=\"%.1f\" y=\"%d\">%s</text>\n", x(s.at), top-18, s.what)

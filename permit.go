@@ -1,0 +1,172 @@
+package simba
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/permit"
+)
+
+// LimitError means that the permits of a semaphore are held under a different limit. Its fields are
+// the Name of the semaphore, and the two numbers: Mine, and the Limit in force.
+type LimitError = permit.LimitError
+
+// ReadersError means that 500 clients hold the read lock of Name, and no more can.
+type ReadersError = permit.ReadersError
+
+// Semaphore lets a limited number of callers, in any processes, hold a permit at the same time. All
+// methods are safe for concurrent use.
+type Semaphore struct {
+	client  *Client
+	request permit.Request
+}
+
+// Semaphore returns the semaphore with this name, of up to 115 characters, and a limit from 1 to 500.
+// It does not call the store: the methods report invalid arguments.
+//
+// While no permit is held, the next caller sets the limit. Otherwise a caller with a different limit
+// gets a [*LimitError]; see [Semaphore.ChangingLimit].
+func (c *Client) Semaphore(name string, limit int) *Semaphore {
+	return &Semaphore{c, permit.Request{Name: name, Kind: permit.Slot, Limit: limit}}
+}
+
+// ChangingLimit returns the same semaphore for callers that put their limit in force, instead of
+// failing. A caller that lowers the limit waits until the slots beyond it are free.
+func (s *Semaphore) ChangingLimit() *Semaphore {
+	changing := *s
+	changing.request.Change = true
+	return &changing
+}
+
+// Permit is the lock of one slot of a semaphore. Its token can be compared only with those of the
+// same slot.
+type Permit struct{ *Lock }
+
+// Slot returns the number of the slot, from 0 to the limit minus 1.
+func (p *Permit) Slot() int { return slotOf(p.Term) }
+
+func slotOf(t *Term) int {
+	l, _ := permit.ParseName(t.Name())
+	return l.Slot
+}
+
+func asPermit(l *Lock, err error) (*Permit, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &Permit{l}, nil
+}
+
+// Acquire waits for a permit, like [Client.Lock]. Waiting clients take turns in the order in which
+// they came, and each serves its own callers in order.
+func (s *Semaphore) Acquire(ctx context.Context) (*Permit, error) {
+	return asPermit(s.client.request(ctx, s.request, lock.Acquire{}))
+}
+
+// TryAcquire returns a [*HeldError] instead of waiting for a holder, like [Client.TryLock].
+func (s *Semaphore) TryAcquire(ctx context.Context) (*Permit, error) {
+	return asPermit(s.client.request(ctx, s.request, lock.Acquire{Once: true}))
+}
+
+// WithPermit runs fn while holding a permit, like [Client.WithLock].
+func (s *Semaphore) WithPermit(ctx context.Context, fn func(ctx context.Context, slot int, t *Term) error) error {
+	var task TaskFunc
+	if fn != nil {
+		task = func(ctx context.Context, t *Term) error { return fn(ctx, slotOf(t), t) }
+	}
+	return s.client.withRequest(ctx, s.request, task)
+}
+
+// RWLock is held by one writer, or by any number of readers in up to 500 clients. Readers that come
+// after a waiting writer wait behind it. So, as with [sync.RWMutex], a reader must not wait for the
+// same lock again, for reading or for writing. All methods are safe for concurrent use.
+type RWLock struct {
+	client      *Client
+	read, write permit.Request
+}
+
+// RWLock returns the read-write lock with this name, of up to 115 characters. It does not call the
+// store: the methods report an invalid name.
+func (c *Client) RWLock(name string) *RWLock {
+	return &RWLock{c, permit.Request{Name: name, Kind: permit.Read}, permit.Request{Name: name, Kind: permit.Write}}
+}
+
+// Lock waits for the write lock, like [Client.Lock]. Its token is greater than those of all earlier
+// writers and plain locks of the name.
+func (l *RWLock) Lock(ctx context.Context) (*Lock, error) {
+	return l.client.request(ctx, l.write, lock.Acquire{})
+}
+
+// TryLock returns a [*HeldError] instead of waiting for a holder, like [Client.TryLock].
+func (l *RWLock) TryLock(ctx context.Context) (*Lock, error) {
+	return l.client.request(ctx, l.write, lock.Acquire{Once: true})
+}
+
+// WithLock runs fn while holding the write lock, like [Client.WithLock].
+func (l *RWLock) WithLock(ctx context.Context, fn TaskFunc) error {
+	return l.client.withRequest(ctx, l.write, fn)
+}
+
+// RLock waits for a read lock, like [Client.Lock]; the error may also match a [*ReadersError]. The
+// readers of a client share one lease, whose token is of no use for fencing.
+func (l *RWLock) RLock(ctx context.Context) (*Lock, error) {
+	return l.client.request(ctx, l.read, lock.Acquire{})
+}
+
+// TryRLock returns a [*HeldError] if a writer holds the lock or waits for it, like [Client.TryLock].
+func (l *RWLock) TryRLock(ctx context.Context) (*Lock, error) {
+	return l.client.request(ctx, l.read, lock.Acquire{Once: true})
+}
+
+// WithRLock runs fn while holding a read lock, like [Client.WithLock].
+func (l *RWLock) WithRLock(ctx context.Context, fn TaskFunc) error {
+	return l.client.withRequest(ctx, l.read, fn)
+}
+
+func (c *Client) withRequest(ctx context.Context, r permit.Request, fn TaskFunc) error {
+	return c.runLocked(ctx, r.Name, fn, func() (*Lock, error) { return c.request(ctx, r, lock.Acquire{}) })
+}
+
+// request waits until the client's desk has granted r.
+func (c *Client) request(ctx context.Context, r permit.Request, how lock.Acquire) (*Lock, error) {
+	if err := joinErrors(r.Check(), c.checkMayWait()); err != nil {
+		return nil, err
+	}
+	l := &Locks{client: c, names: []string{r.Name}}
+	if ctx.Err() != nil {
+		return nil, &NotAcquiredError{Names: l.names, Cause: contextError(ctx)}
+	}
+	if how.Once {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, c.params.RenewInterval, errNoAnswer)
+		defer cancel()
+	}
+	l.ref = permit.NewTicket(c.desk, r, func() { c.unregister(l) })
+	if err := c.register(l); err != nil {
+		return nil, err
+	}
+	answer, err := c.ask(ctx, l.ref, how)
+	if err != nil {
+		return nil, c.notAcquired(ctx, l, err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l.terms = []*Term{(*Term)(answer.(lock.Acquired).Terms[0])}
+	return firstLock(l, nil)
+}
+
+// ticketSnapshots returns one entry for each semaphore and read-write lock that is held.
+func ticketSnapshots(granted []*Locks) []LockSnapshot {
+	byName := make(map[LockSnapshot]LockSnapshot)
+	for _, l := range granted {
+		key := LockSnapshot{Name: l.names[0], Kind: string(l.ref.(*permit.Ticket).Kind)}
+		if t, s := l.terms[0], cmp.Or(byName[key], key); t.Valid() {
+			s.Token, s.Remaining, s.Count = max(s.Token, t.Token()), t.Remaining(), s.Count+1
+			byName[key] = s
+		}
+	}
+	return slices.Collect(maps.Values(byName))
+}

@@ -1,0 +1,209 @@
+package permit
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/session"
+	"github.com/simba-go/simba/term"
+)
+
+// look is the state of a line that reads who holds the name, the queue and the slots.
+type look struct {
+	call     uint64 // the id of the call under way, or 0
+	again    bool   // something has changed during that call
+	timer    actor.Timer
+	pause    time.Duration // the last one between two looks in this state
+	watched  []backend.Holder
+	stranger sighting // holds the name without a slot: a plain lock or a writer
+	head     sighting // holds the queue
+}
+
+// timeUp is the message of a line's timer.
+type timeUp struct{}
+
+// sighting is a holder, and for how long looks have found it. Slots, queue and name change hands in
+// separate steps, so a single look proves little.
+type sighting struct {
+	backend.Holder
+	first, last actor.Instant
+}
+
+func (s *sighting) update(now actor.Instant, h backend.Holder) {
+	if h.Token != s.Token {
+		s.first = now
+	}
+	s.Holder, s.last = h, now
+}
+
+func (s *sighting) lasted(d time.Duration) bool { return s.Held && s.last.Sub(s.first) >= d }
+
+func isHeld(h backend.Holder) bool { return h.Held }
+func isFree(h backend.Holder) bool { return !h.Held }
+
+// fewSlots is how many slots a look reads at first, besides as many as the client holds.
+const fewSlots = 16
+
+// unguarded reports whether callers hold slots while another client has the name.
+func (l *line) unguarded() bool { return len(l.held) > 0 && l.anchor.term == nil }
+
+// turnNeedsLook reports whether a look could admit or refuse a waiter.
+func (l *line) turnNeedsLook() bool {
+	switch l.machine.State() {
+	case Queueing:
+		return l.tries.Len() > 0 && l.queue.contended
+	case Taking:
+		return l.tries.Len() > 0 && (l.anchor.contended || l.anchor.inUse) || l.anchor.contended && l.slot != nil && l.slot.term != nil
+	}
+	return l.machine.State() == Searching
+}
+
+// span returns how many slots can be in use, as far as the line knows.
+func (l *line) span() int {
+	if l.machine.State() > Checking {
+		return cmp.Or(l.limit.inForce, MaxSlots)
+	}
+	return MaxSlots
+}
+
+// needsAllSlots reports whether the turn waits until slots are free, and not for one free slot.
+func (l *line) needsAllSlots() bool {
+	return l.machine.State() == Searching && (l.first().Kind == Write || l.first().Limit != l.limit.inForce)
+}
+
+// lookNow reads the holders, if the line needs them.
+func (l *line) lookNow(ctx actor.Context) {
+	switch {
+	case l.look.call != 0:
+		l.look.again = true
+	case l.needsAllSlots():
+		l.inspect(ctx, l.span())
+	case l.turnNeedsLook() || l.unguarded() && l.look.timer == nil:
+		l.inspect(ctx, min(l.span(), fewSlots+len(l.held)))
+	}
+}
+
+func (l *line) inspect(ctx actor.Context, slots int) {
+	names := []string{l.name, l.prefix + queueWord}
+	for i := range slots {
+		names = append(names, l.prefix+strconv.Itoa(i))
+	}
+	l.stopTimer()
+	l.look.call, l.look.again = l.newID(), false
+	ctx.Send(l.Session, actor.NewRequest(session.Inspect{Names: names}, address{ctx.Self(), l.prefix, l.look.call}))
+}
+
+func (l *line) inspected(ctx actor.Context, m *backend.InspectAnswer) {
+	if l.look.call = 0; m.Err != nil {
+		l.look.pause = max(l.look.pause, l.Params.MinBackoff)
+		l.refuse(ctx, &l.tries, m.Err)
+		return
+	}
+	stranger, slots := m.Holders[0], slices.Clone(m.Holders[2:])
+	for i, h := range slots {
+		if h.Session == stranger.Session && (l.anchor == nil || !l.anchor.inUse || l.anchor.term != nil) {
+			stranger = backend.Holder{}
+		}
+		slots[i].Held = h.Held || l.held[h.Name] != nil // even if the store has lost it
+	}
+	state := l.machine.State()
+	needsFree := state == Searching || state == Queueing && l.tries.Len() > 0
+	if len(slots) < l.span() && (stranger.Held || needsFree && !slices.ContainsFunc(slots, isFree)) {
+		l.inspect(ctx, l.span())
+		return
+	}
+	l.look.stranger.update(ctx.Now(), stranger)
+	l.look.head.update(ctx.Now(), m.Holders[1])
+	switch {
+	case l.unguarded() && l.look.stranger.lasted(l.Params.RenewInterval/2):
+		l.revokeAll(ctx, term.TakenOver) // R68
+	case state == Searching:
+		l.searched(ctx, slots)
+	case l.look.stranger.lasted(l.Params.MinBackoff):
+		l.refuse(ctx, &l.tries, &lock.HeldError{Holder: stranger})
+	case state == Queueing:
+		l.refuseBlockedTries(ctx, slots)
+	case state == Taking && l.anchor.contended && !stranger.Held:
+		l.admit(ctx)
+	}
+	if l.look.again && l.look.call == 0 && l.turnNeedsLook() {
+		l.lookNow(ctx)
+	}
+}
+
+// refuseBlockedTries is called while another client has its turn. That takes a moment if there is
+// room, so a caller that tries once waits for it, unless there is none.
+func (l *line) refuseBlockedTries(ctx actor.Context, slots []backend.Holder) {
+	if l.look.head.lasted(l.Params.RenewInterval / 4) {
+		l.refuse(ctx, &l.tries, &lock.HeldError{Holder: l.look.head.Holder})
+	}
+	used, free := slices.IndexFunc(slots, isHeld), slices.IndexFunc(slots, isFree)
+	for e := l.tries.Front(); e != nil && used >= 0; {
+		t := e.Value.(*Ticket)
+		if e = e.Next(); t.Kind == Write || t.Kind == Slot && (free < 0 || free >= t.Limit) {
+			l.end(ctx, t, &lock.HeldError{Holder: slots[used]})
+		}
+	}
+}
+
+// waitFor looks again when one of the slots is released, or expires.
+func (l *line) waitFor(ctx actor.Context, slots []backend.Holder) {
+	if l.refuse(ctx, &l.tries, &lock.HeldError{Holder: slots[0]}); l.machine.State() != Searching {
+		return
+	}
+	l.watch(ctx, slots)
+	wait := l.Params.RenewInterval / 2 // notifications may be lost
+	for _, h := range slots {
+		wait = min(wait, max(h.Remaining, l.Params.MinBackoff))
+	}
+	l.setTimer(ctx, wait)
+}
+
+// watch replaces the slots about which the session notifies the line.
+func (l *line) watch(ctx actor.Context, slots []backend.Holder) {
+	if slices.EqualFunc(slots, l.look.watched, func(a, b backend.Holder) bool { return a.Name == b.Name }) {
+		return
+	}
+	watcher := address{desk: ctx.Self(), prefix: l.prefix}
+	for _, h := range l.look.watched {
+		ctx.Send(l.Session, session.Unwatch{Name: h.Name, Watcher: watcher})
+	}
+	for _, h := range slots {
+		ctx.Send(l.Session, session.Watch{Name: h.Name, Watcher: watcher})
+	}
+	l.look.watched = slots
+}
+
+// scheduleLook makes sure that a line that needs a look gets one.
+func (l *line) scheduleLook(ctx actor.Context) {
+	switch {
+	case l.look.call != 0 || l.look.timer != nil:
+	case l.turnNeedsLook():
+		l.setTimer(ctx, l.nextPause())
+	case l.unguarded():
+		l.setTimer(ctx, l.Params.RenewInterval/2)
+	}
+}
+
+// nextPause begins short, because a turn mostly waits for a call of another client.
+func (l *line) nextPause() time.Duration {
+	l.look.pause = min(max(2*l.look.pause, time.Millisecond), l.Params.RenewInterval/2)
+	return l.look.pause
+}
+
+func (l *line) setTimer(ctx actor.Context, d time.Duration) {
+	l.stopTimer()
+	l.look.timer = ctx.After(d, envelope{prefix: l.prefix, msg: timeUp{}})
+}
+
+func (l *line) stopTimer() {
+	if l.look.timer != nil {
+		l.look.timer.Stop()
+		l.look.timer = nil
+	}
+}

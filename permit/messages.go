@@ -1,0 +1,98 @@
+package permit
+
+import (
+	"container/list"
+	"fmt"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/term"
+)
+
+// Kind says what a caller asks for.
+type Kind string
+
+// The kinds.
+const (
+	Slot  Kind = "permit" // a permit of a semaphore
+	Read  Kind = "read"   // a read lock
+	Write Kind = "write"  // a write lock
+)
+
+// Request describes what a caller asks for.
+type Request struct {
+	Name  string // of the semaphore or read-write lock
+	Kind  Kind   // Slot, Read or Write
+	Limit int    // of a semaphore: 1 to [MaxSlots]
+	// Change makes Limit the limit in force, even while permits are held under a different one.
+	Change bool
+}
+
+// Ticket is the address of one request at a desk. It answers [lock.Acquire], [lock.Release] and
+// [lock.Abandon] like the actor of a lock with one name. Acquire may also fail with a [*LimitError]
+// or a [*ReadersError].
+type Ticket struct {
+	Request
+	desk  actor.Ref
+	onEnd func()
+
+	// Only the desk uses these.
+	place     *list.Element // in line.waiters, or in lease.users once it is granted
+	tryPlace  *list.Element // in line.tries, or nil
+	caller    actor.Ref     // of Acquire, until it is answered
+	lease     *lease        // nil unless the ticket is granted
+	term      *term.Term
+	ended     bool
+	releasing int // leases whose release the store has not confirmed
+	releasers []actor.Ref
+}
+
+// NewTicket returns a ticket for a request that has passed [Request.Check]. The desk calls onEnd,
+// which must not block, when the ticket neither waits for a lease nor holds one any more.
+func NewTicket(desk actor.Ref, r Request, onEnd func()) *Ticket {
+	return &Ticket{Request: r, desk: desk, onEnd: onEnd}
+}
+
+// Tell passes an [actor.Request] on to the desk.
+func (t *Ticket) Tell(msg actor.Message) {
+	if r, ok := msg.(*actor.Request); ok {
+		t.desk.Tell(actor.NewRequest(call{t, r.Message}, r.ReplyTo()))
+	}
+}
+
+// String implements [actor.Ref].
+func (t *Ticket) String() string { return string(t.Kind) + " " + t.Name }
+
+// call is a request to a ticket.
+type call struct {
+	ticket actor.Ref
+	msg    actor.Message
+}
+
+// LimitError means that the permits of a semaphore are held under a different limit. It matches
+// [lock.ErrNotAcquired].
+type LimitError struct {
+	Name  string // of the semaphore
+	Mine  int    // the limit of this caller
+	Limit int    // the limit in force
+}
+
+// Error names both limits.
+func (e *LimitError) Error() string {
+	return fmt.Sprintf("simba: semaphore %q has the limit %d, and this caller wants %d", e.Name, e.Limit, e.Mine)
+}
+
+// Is makes the error match [lock.ErrNotAcquired].
+func (e *LimitError) Is(target error) bool { return target == lock.ErrNotAcquired }
+
+// ReadersError means that [MaxSlots] clients hold the read lock of Name already. It matches
+// [lock.ErrNotAcquired].
+type ReadersError struct{ Name string }
+
+// Error names the lock and the limit.
+func (e *ReadersError) Error() string {
+	return fmt.Sprintf("simba: %d processes hold the read lock %q, and no more can", MaxSlots, e.Name)
+}
+
+// Is makes the error match [lock.ErrNotAcquired].
+func (e *ReadersError) Is(target error) bool { return target == lock.ErrNotAcquired }

@@ -1,0 +1,60 @@
+package permit
+
+import "github.com/simba-go/simba/actor"
+
+// State is the state of a client's turn at one semaphore or read-write lock. From Checking on, the
+// client holds the lease of the queue.
+type State uint8
+
+const (
+	// Idle means that no caller waits. Callers may hold permits or read locks.
+	Idle State = iota
+	// Queueing means that the client waits for the lease of the queue.
+	Queueing
+	// Checking means that it reads or writes the limit of a semaphore.
+	Checking
+	// Searching means that it waits for a free slot, or until slots that are in its way are free.
+	Searching
+	// Taking means that it acquires the slot, and makes sure that no plain lock holds the name.
+	Taking
+	// Writing means that a caller holds the write lock.
+	Writing
+)
+
+// String returns the state's name in diagrams and errors.
+func (s State) String() string {
+	return actor.NameOf([]string{"IDLE", "QUEUEING", "CHECKING", "SEARCHING", "TAKING", "WRITING"}, uint8(s), "State")
+}
+
+// Event moves a turn from one state to another.
+type Event uint8
+
+const (
+	// Arrive means that a caller waits.
+	Arrive Event = iota
+	// Check means that the limit is unknown, or may be changed.
+	Check
+	// Search means that the turn needs the holders of the slots.
+	Search
+	// Take means that there is room for the caller.
+	Take
+	// WriterAdmitted means that a writer has its term.
+	WriterAdmitted
+	// TurnOver means that the caller was served or has given up, or that a lease of the turn is lost.
+	TurnOver
+)
+
+// String returns the event's name in diagrams and errors.
+func (e Event) String() string {
+	return actor.NameOf([]string{"arrive", "check", "search", "take", "writer admitted", "turn over"}, uint8(e), "Event")
+}
+
+// Table is the state machine of a turn.
+var Table = actor.NewTable("permit", Idle,
+	actor.Row[State, Event]{From: []State{Idle}, On: Arrive, To: Queueing},
+	actor.Row[State, Event]{From: []State{Queueing, Searching}, On: Check, To: Checking},
+	actor.Row[State, Event]{From: []State{Queueing, Checking, Taking}, On: Search, To: Searching},
+	actor.Row[State, Event]{From: []State{Queueing, Searching}, On: Take, To: Taking},
+	actor.Row[State, Event]{From: []State{Taking}, On: WriterAdmitted, To: Writing},
+	actor.Row[State, Event]{From: []State{Queueing, Checking, Searching, Taking, Writing}, On: TurnOver, To: Idle},
+)

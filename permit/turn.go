@@ -1,0 +1,220 @@
+package permit
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/session"
+	"github.com/simba-go/simba/term"
+)
+
+// limit is the limit of a semaphore, which the note of its queue has.
+type limit struct {
+	inForce int          // 0 if the note is not valid
+	version uint64       // of the note
+	offer   backend.Note // what the turn writes
+}
+
+const limitPrefix = "limit "
+
+func (l *line) handle(ctx actor.Context, e envelope) {
+	if s := l.leases[e.id]; s != nil {
+		l.leaseChanged(ctx, s, e)
+		return
+	}
+	switch m := e.msg.(type) {
+	case *backend.Freed:
+		l.lookNow(ctx)
+	case timeUp:
+		if l.look.timer = nil; l.machine.State() == Checking {
+			l.writeLimit(ctx)
+		}
+		l.lookNow(ctx)
+	case *backend.InspectAnswer:
+		if e.id == l.look.call {
+			l.inspected(ctx, m)
+		}
+	}
+}
+
+// advance is the last part of each step. It begins the next turn, or removes a line that is over.
+func (l *line) advance(ctx actor.Context) {
+	switch state := l.machine.State(); {
+	case state == Idle && l.waiters.Len() > 0:
+		l.apply(ctx, Arrive)
+		l.queue = l.acquire(ctx, l.prefix+queueWord)
+	case state == Writing:
+		l.refuse(ctx, &l.tries, &session.InUseError{Name: l.name})
+	case len(l.leases) == 0:
+		l.stopTimer()
+		delete(l.lines, l.prefix)
+	}
+	l.scheduleLook(ctx)
+}
+
+// apply changes the state. Answers to earlier calls have no effect from then on: only what a turn
+// has read while it held the queue may admit a caller.
+func (l *line) apply(ctx actor.Context, e Event) {
+	l.machine.Apply(ctx, e)
+	delete(l.noteCalls, l.look.call)
+	l.look.call, l.look.pause = 0, 0
+	l.stopTimer()
+	l.watch(ctx, nil)
+}
+
+// endTurn lets the next client have its turn.
+func (l *line) endTurn(ctx actor.Context, by *Ticket) {
+	l.apply(ctx, TurnOver)
+	l.dropSlot(ctx, by)
+	l.release(ctx, l.queue, by)
+	l.queue = nil
+}
+
+func (l *line) dropSlot(ctx actor.Context, by *Ticket) {
+	slot := l.slot
+	l.slot = nil
+	l.releaseIfUnused(ctx, slot, by)
+}
+
+// progress continues the turn after an attempt for one of its leases.
+func (l *line) progress(ctx actor.Context) {
+	switch state := l.machine.State(); {
+	case state == Queueing && l.queue.term != nil:
+		l.begin(ctx)
+	case state == Taking && l.anchor.valid():
+		l.admit(ctx)
+	default:
+		l.lookNow(ctx)
+	}
+}
+
+// begin starts the turn of the first waiter, when the client has won the queue.
+func (l *line) begin(ctx actor.Context) {
+	switch t := l.first(); {
+	case t.Kind == Slot:
+		l.checkLimit(ctx, 1) // the store keeps the note that it has, so this writes only the first one
+	case t.Kind == Read && len(l.held) > 0:
+		for _, shared := range l.held { //deterministic:ignore the readers of a client have one lease
+			l.take(ctx, shared)
+			break
+		}
+	default:
+		l.search(ctx)
+	}
+}
+
+// checkLimit offers the caller's limit as the note with this version, and reads the one in force.
+func (l *line) checkLimit(ctx actor.Context, version uint64) {
+	l.apply(ctx, Check)
+	l.limit.offer = backend.Note{Version: version, Text: limitPrefix + strconv.Itoa(l.first().Limit)}
+	l.writeLimit(ctx)
+}
+
+func (l *line) writeLimit(ctx actor.Context) {
+	delete(l.noteCalls, l.look.call)
+	l.look.call = l.newID()
+	t := l.queue.term
+	ctx.Send(l.Store, &backend.NoteRequest{
+		Call:    backend.Call{ID: l.look.call, ReplyTo: ctx.Self(), Timeout: l.Params.RenewInterval},
+		Session: t.Session(), Lease: backend.Lease{Name: t.Name(), Token: t.Token()}, Note: l.limit.offer,
+	})
+	l.noteCalls[l.look.call] = l
+	l.setTimer(ctx, l.Params.RenewInterval)
+}
+
+func (l *line) limitRead(ctx actor.Context, m *backend.NoteAnswer) {
+	switch {
+	case errors.Is(m.Err, backend.ErrNoNotes):
+		l.refuse(ctx, &l.waiters, m.Err)
+	case m.Err != nil:
+		l.setTimer(ctx, max(l.nextPause(), l.Params.MinBackoff))
+		l.refuse(ctx, &l.tries, m.Err)
+	case !m.Held:
+		l.endTurn(ctx, nil)
+	default:
+		n, _ := strconv.Atoi(strings.TrimPrefix(m.Note.Text, limitPrefix))
+		l.limit.inForce, l.limit.version = min(max(n, 0), MaxSlots), m.Note.Version
+		l.search(ctx)
+	}
+}
+
+func (l *line) search(ctx actor.Context) {
+	l.apply(ctx, Search)
+	l.dropSlot(ctx, nil)
+	l.lookNow(ctx)
+}
+
+// searched continues with the holders of the slots. No other client takes one meanwhile (R65).
+func (l *line) searched(ctx actor.Context, slots []backend.Holder) {
+	t := l.first()
+	changes := t.Kind == Slot && t.Limit != l.limit.inForce
+	if changes && t.Change {
+		slots = slots[min(t.Limit, len(slots)):] // the other permits remain valid under the new limit
+	}
+	used, free := slices.IndexFunc(slots, isHeld), slices.IndexFunc(slots, isFree)
+	switch {
+	case changes && used < 0:
+		l.checkLimit(ctx, l.limit.version+1)
+	case changes && !t.Change:
+		l.end(ctx, t, &LimitError{Name: t.Name, Mine: t.Limit, Limit: l.limit.inForce})
+	case changes, t.Kind == Write && used >= 0:
+		l.waitFor(ctx, slots[used:used+1])
+	case t.Kind == Write:
+		l.take(ctx, nil)
+	case free >= 0:
+		l.take(ctx, l.acquire(ctx, slots[free].Name))
+	case t.Kind == Read:
+		l.end(ctx, t, &ReadersError{Name: t.Name})
+	default:
+		l.waitFor(ctx, slots)
+	}
+}
+
+// take contends for the name itself, together with slot. A writer has no slot.
+func (l *line) take(ctx actor.Context, slot *lease) {
+	l.apply(ctx, Take)
+	if l.slot = slot; l.anchor == nil {
+		l.anchor = l.acquire(ctx, l.name)
+	}
+	l.progress(ctx)
+}
+
+// admit serves the first waiter, and with a reader also the readers directly behind it. The queue
+// must still be valid: otherwise the next client may have read the slots before this one was taken.
+func (l *line) admit(ctx actor.Context) {
+	s, kind := l.slot, l.first().Kind
+	if kind == Write {
+		s = l.anchor
+	}
+	if !s.valid() || !l.queue.valid() {
+		return
+	}
+	if !s.announced {
+		s.announced, l.held[s.name] = true, s
+		l.Sink(observe.Elected{Name: s.name, Token: s.term.Token()})
+	}
+	l.grant(ctx, s)
+	for kind == Read && l.waiters.Len() > 0 && l.first().Kind == Read {
+		l.grant(ctx, s)
+	}
+	if l.why = nil; kind == Write {
+		l.apply(ctx, WriterAdmitted)
+		return
+	}
+	l.endTurn(ctx, nil)
+}
+
+func (l *line) grant(ctx actor.Context, s *lease) {
+	t := l.first()
+	if t.lease, t.term = s, s.term; t.Kind == Read {
+		t.term = term.Fork(s.term) // each reader ends its own
+	}
+	l.answer(ctx, t, lock.Acquired{Terms: []*term.Term{t.term}})
+	t.place = s.users.PushBack(t)
+}

@@ -1,0 +1,61 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/term"
+)
+
+// Permit makes the client acquire a permit of a semaphore, a read lock or a write lock. If once is
+// set, it does not wait for a holder.
+func (c *Client) Permit(once bool, r permit.Request) *Lock {
+	if c.desk == nil {
+		c.desk = c.Spawn("desk", permit.New(permit.Config{
+			Session: c.Session, Store: &c.cluster.storeAddress, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn,
+		}))
+	}
+	l := &Lock{Acquired: &Reply{}, names: []string{r.Name}, ref: permit.NewTicket(c.desk, r, func() {})}
+	ask(l.ref, lock.Acquire{Once: once}, func(answer actor.Message) {
+		if a, ok := answer.(lock.Acquired); ok {
+			c.cluster.Monitor.onPermit(c, r, a.Terms[0])
+		}
+		l.Acquired.Tell(answer)
+	})
+	return l
+}
+
+// heldPermit is a term that a desk has given to a caller.
+type heldPermit struct {
+	permit.Request
+	term  *term.Term
+	lease *termRecord // readers share one
+}
+
+// onPermit checks a new term against the others of its semaphore or read-write lock. Like invariant
+// 1, it leaves out terms whose leases the store has lost or ended early.
+func (m *Monitor) onPermit(c *Client, r permit.Request, t *term.Term) {
+	void := func(p heldPermit) bool {
+		return p.lease.processEnded || p.lease.mayOverlap || m.store.expiresEarly(p.term.Session()) ||
+			!p.lease.node.Now().Before(term.ExpiresAt(p.term))
+	}
+	next := heldPermit{r, t, m.nodeRecord(c.Node).term(t.Name(), t.Token())}
+	if m.permits = slices.DeleteFunc(m.permits, void); void(next) {
+		return
+	}
+	valid := 1
+	for _, other := range m.permits {
+		switch {
+		case other.Name != r.Name:
+		case r.Kind == permit.Slot:
+			if valid++; valid > r.Limit || other.term.Name() == t.Name() {
+				m.violateOn(c.Node, WithinLimit, "%s is permit %d of %d, beside %s", describeTerm(t), valid, r.Limit, describeTerm(other.term))
+			}
+		case r.Kind == permit.Write || other.Kind == permit.Write:
+			m.violateOn(c.Node, WriterAlone, "gets the %s lock of %q while %s has a valid %s lock", r.Kind, r.Name, other.lease.node, other.Kind)
+		}
+	}
+	m.permits = append(m.permits, next)
+}

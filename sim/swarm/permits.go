@@ -1,0 +1,155 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/sim"
+	"github.com/simba-go/simba/term"
+)
+
+// permits is the state of a simulation in which the clients use a semaphore or a read-write lock.
+type permits struct {
+	limit int // of most callers; 0 for a read-write lock
+	calls []clientLock
+}
+
+const permitName = "p"
+
+func (s *Simulation) drawPermits() {
+	s.permits, s.names = &permits{}, []string{permitName, permitName + ":reader.0", permitName + ":reader.1"}
+	if s.yes("semaphore") {
+		s.permits.limit = 1 + int(s.Choose("limit", 4))
+		s.names = []string{permitName, permitName + ":slot.0", permitName + ":slot.1"}
+	}
+}
+
+// sharedRequest returns the request for a permit or a read lock.
+func (s *Simulation) sharedRequest() permit.Request {
+	if s.permits.limit > 0 {
+		return permit.Request{Name: permitName, Kind: permit.Slot, Limit: s.permits.limit}
+	}
+	return permit.Request{Name: permitName, Kind: permit.Read}
+}
+
+func (s *Simulation) drawRequest() permit.Request {
+	r := s.sharedRequest()
+	switch {
+	case r.Kind == permit.Read && s.OneIn("writer", 3):
+		r.Kind = permit.Write
+	case r.Kind == permit.Slot && !s.recovering && s.OneIn("another limit", 5):
+		r.Limit, r.Change = 1+int(s.Choose("limit", 5)), s.yes("changes the limit")
+	}
+	return r
+}
+
+// usePermits starts some callers. They release twice, and some give up while they wait.
+func (s *Simulation) usePermits() {
+	if s.permits == nil {
+		return
+	}
+	for _, cl := range s.Clients {
+		if cl.Elections == nil || cl.Closing() || s.yes("no caller") {
+			continue
+		}
+		l := cl.Permit(s.OneIn("tries once", 4), s.drawRequest())
+		s.permits.calls = append(s.permits.calls, clientLock{l, cl, cl.Generation()})
+		held := s.upTo("time held", lease/2)
+		l.Acquired.Then(func(actor.Message) {
+			s.In(held, func() { l.Release() })
+			s.In(2*held, func() { l.Release() })
+		})
+		if s.OneIn("gives up", 4) {
+			s.In(s.upTo("patience", lease/4), func() { l.Abandon() })
+		}
+	}
+}
+
+// checkPermitsServed checks that each caller gets its answer, and that no lease is left after that.
+func (s *Simulation) checkPermitsServed() {
+	limit := time.Duration(4+len(s.permits.calls)) * lease
+	for _, c := range s.permits.calls {
+		if !s.within(limit, func() bool { return c.Acquired.Done() || c.generation != c.client.Generation() }, sim.WaitersServed,
+			"a caller on %v still waits %v after the last fault", c.client, limit) {
+			return
+		}
+	}
+	s.RunFor(maxMessageDelay + 2*lease)
+	if held := s.StoreData().Inspect(s.Store.Now(), nil); len(held) > 0 && s.Err() == nil {
+		s.Violate(sim.NoUnusedLease, "%s holds %q after all callers have released", held[0].Label, held[0].Name)
+	}
+}
+
+// checkPermitOrder compares the clients with a plain queue, while callers come and go one at a time.
+func (s *Simulation) checkPermitOrder() {
+	type caller struct {
+		*sim.Lock
+		client *sim.Client
+		writes bool
+	}
+	if s.noQueues {
+		return
+	}
+	var holders, waiters []caller
+	fits := func(c caller) bool {
+		if s.permits.limit > 0 {
+			return len(holders) < s.permits.limit
+		}
+		return len(holders) == 0 || !c.writes && !holders[0].writes
+	}
+	pause := 50 * time.Millisecond
+	if !s.storeNotifies {
+		pause = time.Duration(len(s.Clients)+1) * lease
+	}
+	for step := 0; s.Err() == nil && (step < 12 || len(holders) > 0); step++ {
+		cl := s.Clients[s.Choose("client", int64(len(s.Clients)))]
+		// A client has one place in the store's queue, which a writer keeps.
+		queued := func(c caller) bool { return c.client == cl && (c.writes || !c.Acquired.Done()) }
+		if step < 12 && !slices.ContainsFunc(slices.Concat(holders, waiters), queued) {
+			r := s.drawRequest()
+			waiters = append(waiters, caller{cl.Permit(false, r), cl, r.Kind == permit.Write})
+		} else {
+			i := int(s.Choose("holder", int64(len(holders))))
+			holders[i].Release()
+			holders = slices.Delete(holders, i, i+1)
+		}
+		for ; len(waiters) > 0 && fits(waiters[0]); waiters = waiters[1:] {
+			holders = append(holders, waiters[0])
+		}
+		s.RunFor(pause)
+		for i, c := range slices.Concat(holders, waiters) {
+			if holds(c.Lock) != (i < len(holders)) && s.Err() == nil {
+				s.Violate(sim.WaitersServed, "the first %d callers should hold, but for caller %d on %v that is %v", len(holders), i+1, c.client, holds(c.Lock))
+			}
+		}
+	}
+}
+
+func holds(l *sim.Lock) bool { return l.Terms() != nil && l.Terms()[0].Reason() == term.None }
+
+// checkPlainLock puts a plain lock of the name between callers, and releases them in order.
+func (s *Simulation) checkPlainLock() {
+	r := s.sharedRequest()
+	r.Limit *= 2
+	first := s.Clients[0].Permit(false, r)
+	s.RunFor(lease)
+	plain := s.Clients[1].Lock(false, permitName)
+	s.RunFor(lease)
+	second := s.Clients[2].Permit(false, r)
+	want := func(holder, other *sim.Lock, what string) {
+		if s.RunFor(2 * lease); s.Err() == nil && (!holds(holder) || holds(other)) && !s.noQueues {
+			s.Violate(sim.PlainLockExcludes, "%s: one side should hold (%v), and the other should not (%v)", what, holds(holder), holds(other))
+		}
+	}
+	want(first, plain, "a plain lock comes second")
+	first.Release()
+	want(plain, second, "a plain lock gets the name before a later holder")
+	third := s.Clients[s.Choose("client", 3)].Permit(false, r)
+	want(plain, third, "a plain lock comes first")
+	plain.Release()
+	want(third, plain, "a plain lock is released")
+	second.Release()
+	third.Release()
+}
