@@ -60,6 +60,15 @@ var operations = map[string]operation{
 	"LockAll": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
 		return holding(ctx, hold)(c.LockAll(ctx, name, name+".b"))
 	},
+	"Semaphore": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
+		return holding(ctx, hold)(c.Semaphore(name, 1).Acquire(ctx))
+	},
+	"ReadLock": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
+		return holding(ctx, hold)(c.RWLock(name).RLock(ctx))
+	},
+	"WriteLock": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
+		return holding(ctx, hold)(c.RWLock(name).Lock(ctx))
+	},
 	"WithLock": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
 		return c.WithLock(ctx, name, asTask(hold))
 	},
@@ -121,4 +130,4 @@ var operations = map[string]operation{
 }
 
 // waiting are the operations whose calls for one name wait for the first one.
-var waiting = []string{"Lock", "LockAll", "Lead", "Once"}
+var waiting = []string{"Lock", "LockAll", "Lead", "Once", "Semaphore", "WriteLock"}
