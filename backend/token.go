@@ -1,3 +1,5 @@
+//deterministic:ignore only the command and the status page turn tokens into times
+
 package backend
 
 import "time"

@@ -159,7 +159,7 @@ type seatEnded struct{}
 // seatSink returns the sink for the lock of a member's seats. It passes on no events about flags.
 func seatSink(sink observe.Sink, member actor.Ref) observe.Sink {
 	return func(e observe.Event) {
-		name, _ := observe.About(e)
+		name, _ := observe.About(e) //deterministic:ignore it only reads fields of the event
 		if l, _ := ParseName(name); l.Role == RoleSeat {
 			sink(e)
 		}
@@ -177,12 +177,18 @@ func (g *group) refuse(ctx actor.Context, err error) {
 	g.leave(ctx)
 }
 
+// failuresToWarn is the number of retries after which a member reports that it cannot join.
+const failuresToWarn = 5
+
 // joinFailed tries again after a back-off.
 func (g *group) joinFailed(ctx actor.Context, err error) {
 	if g.machine.State() != Joining {
 		return
 	}
 	g.snapshot.LastErr = err
+	if _, resizing := errors.AsType[*SizeError](err); g.joining.failures == failuresToWarn && !resizing {
+		g.Sink(observe.GroupBlocked{Name: joinName(g.Name), Err: fmt.Errorf("simba: this process cannot join the group %q: %w", g.Name, err)})
+	}
 	g.stopJoining(ctx)
 	g.release(ctx, &g.seat)
 	delay := g.Params.Pause(g.joining.failures)

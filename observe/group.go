@@ -1,7 +1,8 @@
 package observe
 
 // GroupBlocked says that partitions of a group do not run because the lease Name has a holder that
-// does not act as a member, such as a plain lock. Err names the holder.
+// does not act as a member, such as a plain lock. Err names the holder. It is also emitted if this
+// process keeps failing to join, with the last error.
 type GroupBlocked struct {
 	Name string
 	Err  error

@@ -80,7 +80,7 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 	}
 	p.checkRunOptions(addProblem)
 	if len(problems) == 0 {
-		p.id = p.identify() //deterministic:ignore a hash of the times
+		p.id = p.identify()
 		return p, nil
 	}
 	errs := make([]error, len(problems))

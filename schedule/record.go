@@ -1,5 +1,3 @@
-//deterministic:ignore this file encodes a struct without maps as JSON
-
 package schedule
 
 import (

@@ -35,10 +35,10 @@ type Config struct {
 	View *atomic.Pointer[Snapshot]
 	// Progress is like View. The host can read the tick of its run there. It may be nil.
 	Progress *atomic.Pointer[Progress]
-	// Session locks the lease that has the [Record] of a durable plan, and LockSink receives the
-	// events of that lock. If Session is nil, the next leader learns only the last tick.
+	// Session locks the lease that has the [Record] of a durable plan. If it is nil, the
+	// next leader learns only the last tick.
 	Session  actor.Ref
-	LockSink observe.Sink
+	LockSink observe.Sink // receives the events of that lock
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.

@@ -18,6 +18,7 @@ type watches struct {
 	atStore     map[string]bool                // names in the store's watch list for this client, and whether they are observed
 	changed     map[string]struct{}            // names whose subscribers have changed since the last flush
 	session     string                         // in the last WatchRequest
+	lingerTimer bool                           // lingerOver is on its way
 	lingering   map[string]struct{}            // names that have lost their last subscriber; see watchLinger
 }
 
@@ -82,7 +83,10 @@ func (n *nameTable) flushWatches(ctx actor.Context) {
 	n.sendWatches(ctx, n.batching.exchanges && n.id != "")
 }
 
-func (n *nameTable) endLinger(ctx actor.Context) { n.sendWatches(ctx, false) }
+func (n *nameTable) endLinger(ctx actor.Context) {
+	n.watches.lingerTimer = false
+	n.sendWatches(ctx, false)
+}
 
 // sendWatches implements flushWatches. With linger, it puts off the removal of names.
 func (n *nameTable) sendWatches(ctx actor.Context, linger bool) {
@@ -111,7 +115,8 @@ func (n *nameTable) sendWatches(ctx actor.Context, linger bool) {
 			m.Add = append(m.Add, name)
 			n.watches.atStore[name] = observed
 		case !wanted && watched && linger && !wasObserved:
-			if len(n.watches.lingering) == 0 {
+			if !n.watches.lingerTimer {
+				n.watches.lingerTimer = true
 				ctx.After(watchLinger, lingerOver{})
 			}
 			n.watches.lingering[name] = struct{}{}

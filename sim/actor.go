@@ -90,7 +90,7 @@ func (a *simActor) Report(err error)   { a.node.world.OnReport(a, err) }
 
 // ObserveTransition reports a transition that the independent model does not make.
 func (a *simActor) ObserveTransition(t actor.Transition) {
-	if err := a.model.Follow(t); err != nil {
+	if err := a.model.Follow(t); err != nil { //deterministic:ignore its result depends on the transitions alone
 		a.Report(err)
 	}
 }

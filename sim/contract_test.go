@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
@@ -82,7 +83,12 @@ func useAllActors(t *testing.T, c *sim.Cluster) {
 		cl.Share("orders", 2, func(string) sim.UserCode { return sim.UserCode{Task: sim.RunUntilCancelled} })
 		cl.Lock(true, "x")
 	}
-	c.RunFor(5 * time.Second)
+	c.RunFor(time.Second)
+	c.Net.DropNext(c.Clients[0].Node, c.Store, func(msg actor.Message) bool { // an outage stops the run record first
+		r, ok := msg.(*backend.NoteRequest)
+		return ok && r.Lease.Name == "report"
+	})
+	c.RunFor(4 * time.Second)
 	c.StopStore()
 	c.RunFor(5 * time.Second)
 	c.StartStore()

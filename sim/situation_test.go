@@ -167,7 +167,7 @@ func TestSituationsOccur(t *testing.T) {
 			e, _ := h.lead(scheduledCode(t, true, 0))
 			h.RunFor(500 * time.Millisecond)
 			h.Net.Faults.Delay = sim.Constant(10 * time.Millisecond)
-			h.RunFor(505 * time.Millisecond) // while the store notes the second tick
+			h.RunFor(525 * time.Millisecond) // while the store notes the second tick, after its run record
 			e.StepDown(0)
 			h.RunFor(100 * time.Millisecond)
 		}, []sim.Situation{sim.LateNote}},

@@ -1,3 +1,5 @@
+//deterministic:ignore it forwards to code that runs on goroutines
+
 package task
 
 import "context"

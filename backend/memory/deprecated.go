@@ -1,3 +1,5 @@
+//deterministic:ignore it forwards to the store of a real process
+
 package memory
 
 import (

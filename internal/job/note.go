@@ -14,10 +14,10 @@ import (
 
 // Env has the parts of a client that the actors of this package use. All fields are required.
 type Env struct {
-	Session, Store actor.Ref
+	Session, Store actor.Ref     // the actors of the client
 	Timeout        time.Duration // of one call to the store, and the longest back-off
-	MinBackoff     time.Duration
-	Sink           observe.Sink // receives the events of the locks that protect notes
+	MinBackoff     time.Duration // the first pause after a failure
+	Sink           observe.Sink  // receives the events of the locks that protect notes
 }
 
 // NoteConfig configures the actor of one note.
@@ -57,7 +57,7 @@ type (
 	}
 	// Result has the Text that the store has confirmed. If Err is set, a write may have happened.
 	Result struct {
-		ID   uint64
+		ID   uint64 // of the request
 		Text string
 		Err  error
 	}

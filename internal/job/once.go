@@ -14,7 +14,7 @@ import (
 // OnceConfig configures one call of Once. All fields are required.
 type OnceConfig struct {
 	Env
-	Name, Key string
+	Name, Key string       // the arguments of Once
 	Caller    actor.Ref    // receives at most one [Run], and then one [Finished]
 	KeySink   observe.Sink // receives the events of the key's lock
 	// Patience is how long the call tries to record a success. It should exceed a lease, because a

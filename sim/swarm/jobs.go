@@ -69,7 +69,7 @@ func (s *Simulation) drawJobs() {
 func (s *Simulation) onRunRecord(to actor.Ref, msg actor.Message) {
 	var r schedule.Record
 	result, ok := msg.(job.Result)
-	if !ok || !strings.HasSuffix(to.String(), "schedule "+retriedName) || json.Unmarshal([]byte(result.Text), &r) != nil { //deterministic:ignore it decodes a struct
+	if !ok || !strings.HasSuffix(to.String(), "schedule "+retriedName) || json.Unmarshal([]byte(result.Text), &r) != nil {
 		return
 	}
 	w := s.jobs.tick(r.Tick)

@@ -84,3 +84,17 @@ func (g *groupStatus) String() string {
 	}
 	return strings.Join(members, ", ")
 }
+
+// withoutMemberFlags removes the leases GROUP:N.WORD, which a script could take for partitions.
+func withoutMemberFlags(holders []simba.Holder) []simba.Holder {
+	hasMembers := make(map[string]bool)
+	for _, h := range holders {
+		if l, ok := group.ParseName(h.Name); ok && l.Role == group.RoleSeat {
+			hasMembers[l.Group] = true
+		}
+	}
+	return slices.DeleteFunc(holders, func(h simba.Holder) bool {
+		l, ok := group.ParseName(h.Name)
+		return ok && hasMembers[l.Group] && strings.Contains(h.Name[len(l.Group):], ".")
+	})
+}

@@ -66,6 +66,9 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 		return signalOr(ctx, toUnavailable(err))
 	}
 	if asJSON {
+		if len(names) == 0 {
+			holders = withoutMemberFlags(holders)
+		}
 		return c.scheme.writeArray(os.Stdout, holders)
 	}
 	groups, leases := findGroups(all)
