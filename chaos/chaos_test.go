@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/chaos/deployment"
+	"github.com/simba-go/simba/internal/servers"
 )
 
 func TestMain(m *testing.M) {
@@ -15,22 +17,23 @@ func TestMain(m *testing.M) {
 		runWorker(os.Args[2:])
 		return
 	}
-	os.Exit(m.Run())
+	removeCertificate, err := deployment.Trust()
+	if err != nil {
+		panic(err)
+	}
+	defer removeCertificate()
+	m.Run()
 }
 
 // Redis and SQLite have one round of all faults. The others only start, and all names are acquired and released.
 func TestChaos(t *testing.T) {
+	servers.SkipIfShort(t)
 	duration := map[string]time.Duration{"redis": time.Second, "sqlite": time.Second}
 	for name := range stores {
-		if name == "kubernetes" { // takes a quarter of an hour to build
-			continue
-		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := config{out: t.Output(), time: duration[name], only: regexp.MustCompile(""), lease: 2 * time.Second, processes: 3, patience: 2 * time.Minute}
-			if err := run(t.Context(), c, name); err != nil {
-				t.Fatal(err)
-			}
+			servers.Check(t, run(t.Context(), c, name))
 		})
 	}
 }

@@ -3,13 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"io"
-	"log"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/go-zookeeper/zk"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -105,30 +102,5 @@ func deleteEtcdKey(ctx context.Context, addr, key string) error {
 	}
 	defer client.Close()
 	_, err = client.Delete(ctx, key)
-	return err
-}
-
-// deleteZooKeeperTree does what deleteall does in zkCli.sh.
-func deleteZooKeeperTree(ctx context.Context, addr, path string) error {
-	conn, _, err := zk.Connect([]string{addr}, time.Minute, zk.WithLogger(log.New(io.Discard, "", 0)))
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, conn.Close)()
-	return deleteNodes(conn, path)
-}
-
-func deleteNodes(conn *zk.Conn, path string) error {
-	children, _, err := conn.Children(path)
-	for _, child := range children {
-		err = errors.Join(err, deleteNodes(conn, path+"/"+child))
-	}
-	if err == nil {
-		err = conn.Delete(path, -1)
-	}
-	if errors.Is(err, zk.ErrNoNode) { // the node of a session that has just expired
-		return nil
-	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 type fault struct {
 	name   string
 	server bool // the store needs a server
+	data   bool // the store needs data that can be replaced
 	inject func(ctx context.Context, r *runner) error
 }
 
@@ -71,8 +72,8 @@ var faults = []fault{
 		r.sleep(ctx)
 		return r.store.server.Start(ctx)
 	}},
-	{name: "older data restored", inject: restoreOlderData},
-	{name: "all data lost", inject: loseAllData},
+	{name: "older data restored", data: true, inject: restoreOlderData},
+	{name: "all data lost", data: true, inject: loseAllData},
 }
 
 // replace ends a random process, and starts a new one.
@@ -96,8 +97,8 @@ func (r *runner) sleep(ctx context.Context) {
 
 // faults returns the faults that the store can have, and whose names match a pattern, in a random order.
 func (s *store) faults(pattern *regexp.Regexp) []fault {
-	chosen := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
-		return f.server && s.server == nil || !pattern.MatchString(f.name)
+	chosen := slices.DeleteFunc(slices.Concat(faults, s.failovers), func(f fault) bool {
+		return f.server && s.server == nil || f.data && s.data == nil || !pattern.MatchString(f.name)
 	})
 	rand.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
 	return chosen

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -21,14 +20,15 @@ type config struct {
 	only      *regexp.Regexp // matches the names of the faults to inject
 	lease     time.Duration
 	processes int
+	rest      time.Duration // the longest pause of a worker between two locks of a name
 	patience  time.Duration // how long the processes may take to recover from a fault
 }
 
 // run tests one store. It returns an error if a rule was broken, and leaves the journals in that case.
 func run(ctx context.Context, c config, storeName string) (err error) {
-	open, ok := stores[storeName]
+	open, ok := findStore(storeName)
 	if !ok {
-		return fmt.Errorf("unknown store: want one of %s", strings.Join(slices.Sorted(maps.Keys(stores)), ", "))
+		return fmt.Errorf("unknown store: want one of %s", storeNames())
 	}
 	fmt.Fprintf(c.out, "%s: starting the store, and %d processes that compete for %d names\n", storeName, c.processes, len(electionNames)+len(lockNames))
 	s, err := open(ctx)

@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -21,6 +23,7 @@ import (
 	"github.com/simba-go/simba/backend/s3"
 	"github.com/simba-go/simba/backend/sqlite"
 	"github.com/simba-go/simba/backend/zookeeper"
+	"github.com/simba-go/simba/chaos/deployment"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -31,6 +34,8 @@ type store struct {
 	server server // nil without a server
 	data   storage
 	stop   func() error
+
+	failovers []fault // of a replicated store, which has neither server nor data
 
 	prepare  func(context.Context) error // lets the new store grant leases at once; may be nil
 	restored recovery                    // after older data were restored
@@ -88,7 +93,7 @@ func startPostgres(context.Context) (*store, error) {
 }
 
 func startMySQL(context.Context) (*store, error) {
-	s, err := onServer(servers.MariaDB("--innodb-flush-log-at-trx-commit=2"))
+	s, err := onServer(servers.MariaDBOrMySQL("--innodb-flush-log-at-trx-commit=2"))
 	if err != nil {
 		return nil, err
 	}
@@ -109,12 +114,12 @@ func startZooKeeper(context.Context) (*store, error) {
 		return nil, err
 	}
 	s.prepare = func(ctx context.Context) error { return migrate(ctx, "zookeeper", s.url) }
-	s.restored.repair = func(ctx context.Context) error { return deleteZooKeeperTree(ctx, s.addr, "/simba") }
+	s.restored.repair = func(ctx context.Context) error { return deployment.DeleteZooKeeperTree(ctx, s.addr, "/simba") }
 	return s, nil
 }
 
 func startEtcd(context.Context) (*store, error) {
-	program, err := servers.Build("../backend/etcd/testserver", "testserver")
+	program, err := servers.Build(deployment.EtcdModule, "testserver")
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +197,7 @@ func onServer(server *servers.Server, err error) (*store, error) {
 
 // openStore opens the store in a worker. It tries again until the server is available.
 func openStore(ctx context.Context, name, url string) (simba.Store, func() error, error) {
-	switch name {
+	switch kind, _, _ := strings.Cut(name, "-"); kind {
 	case "sqlite":
 		return opened(sqlite.Open(ctx, url))
 	case "redis":
@@ -208,10 +213,11 @@ func openStore(ctx context.Context, name, url string) (simba.Store, func() error
 	case "nats":
 		return retry(ctx, url, nats.Open)
 	case "kubernetes":
-		return opened(kubernetes.New(kubernetes.Options{Namespace: "chaos", Server: url, Client: &http.Client{Transport: newAdministrator()}}))
+		// The server runs on this machine, with a new certificate.
+		transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 32}
+		return opened(kubernetes.New(kubernetes.Options{Namespace: "chaos", Server: url, Client: &http.Client{Transport: deployment.Bearer{Transport: transport, Token: "admin"}}}))
 	case "s3":
-		os.Setenv("AWS_ACCESS_KEY_ID", "chaos") // the server accepts all keys
-		os.Setenv("AWS_SECRET_ACCESS_KEY", "chaos")
+		deployment.IsolateAWS()
 		return retry(ctx, url, s3.Open)
 	}
 	return nil, nil, errors.New("unknown store " + name)

@@ -22,6 +22,8 @@ const (
 	workerCommand = "worker"
 	// workerVariable is set for workers, so that a test binary can be one.
 	workerVariable = "SIMBA_CHAOS_WORKER"
+	// restVariable has the value of the flag -rest.
+	restVariable = "SIMBA_CHAOS_REST"
 )
 
 // maxHold is the longest time for which a worker holds a lock.
@@ -121,7 +123,7 @@ func (w *worker) elect(ctx context.Context, name string) error {
 
 // lock locks a name again and again, and sometimes the next one with it. One call in five gives up soon, and so leaves the queue.
 func (w *worker) lock(ctx context.Context, i int) error {
-	for ctx.Err() == nil {
+	for ; ctx.Err() == nil; rest(ctx) {
 		names, patience := []string{lockNames[i]}, time.Hour
 		if rand.N(5) == 0 {
 			names = append(names, lockNames[(i+1)%len(lockNames)])
@@ -152,6 +154,16 @@ func (w *worker) lock(ctx context.Context, i int) error {
 		cancel()
 	}
 	return nil
+}
+
+// rest pauses for up to the time of the flag -rest.
+func rest(ctx context.Context) {
+	if limit, _ := time.ParseDuration(os.Getenv(restVariable)); limit > 0 {
+		select {
+		case <-ctx.Done():
+		case <-time.After(rand.N(limit)):
+		}
+	}
 }
 
 // isLoss reports whether err only says that the term has ended early.

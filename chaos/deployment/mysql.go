@@ -1,0 +1,182 @@
+package deployment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	driver "github.com/go-sql-driver/mysql"
+
+	"github.com/simba-go/simba/backend/mysql"
+	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/servers"
+)
+
+// mySQLServers is one server of MySQL or MariaDB, or MySQL with a semi-synchronous replica.
+type mySQLServers struct {
+	*Deployment
+	admins  []database
+	current int          // the primary
+	front   *proxy.Proxy // leads new connections to the primary, like the DNS name of a provider
+}
+
+func startMySQL(ctx context.Context, d *Deployment, nodes int) (err error) {
+	m := &mySQLServers{Deployment: d}
+	d.Spare, d.open, d.create = 1000, byURL(mysql.Open), m.createDatabase
+	d.Refuse, d.KillCalls, d.Backup, d.OpenOwn = m.refuse, m.killCalls, m.backup, m.openOwn
+	d.Records = func(ctx context.Context) (int, error) { return m.admin().countRows(ctx, namespaceTables) }
+	d.leads = func(ctx context.Context, i int) error { return m.admins[i].holds(ctx, "SELECT NOT @@read_only") }
+	for range nodes {
+		if err := m.startNode(nodes > 1); err != nil {
+			return err
+		}
+	}
+	if m.front, err = proxy.New(d.nodes[0].Addr); err != nil {
+		return err
+	}
+	d.onStop(m.front.Close)
+	err = m.admin().exec(ctx, "SET GLOBAL read_only = OFF",
+		"CREATE USER app IDENTIFIED BY '"+Password+"', reader IDENTIFIED BY '"+Password+"' REQUIRE SSL")
+	if err != nil {
+		return err
+	}
+	d.OpenReader = d.opener(m.url("reader", namespace))
+	if d.URL, err = d.create(ctx, namespace); err != nil || nodes == 1 {
+		return err
+	}
+	d.lack("all scenarios use one address, which moves to the new primary", OneAddress)
+	d.promote, d.rebuild = m.promoteOther, m.rejoin
+	d.handOver = func(ctx context.Context, i int) error { return m.admins[i].exec(ctx, "SET GLOBAL read_only = ON") }
+	d.replicated = func(ctx context.Context, i int) error {
+		executed, err := m.admins[i].column(ctx, "SELECT @@gtid_executed")
+		if err != nil {
+			return err
+		}
+		return m.admins[1-i].holds(ctx, "SELECT WAIT_FOR_EXECUTED_GTID_SET('"+executed[0]+"', 5) = 0")
+	}
+	return d.repair(ctx, 1)
+}
+
+func (m *mySQLServers) startNode(replicated bool) error {
+	start := servers.MariaDBOrMySQL
+	args := []string{"--innodb-flush-log-at-trx-commit=2", "--ssl-cert=" + certificate.File, "--ssl-key=" + certificate.KeyFile}
+	if replicated {
+		start = servers.MySQL
+		args = append(args, fmt.Sprint("--server-id=", len(m.nodes)+1), "--log-bin=binlog", "--relay-log=relay",
+			"--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--read-only", "--skip-replica-start",
+			"--plugin-load=semisync_source.so;semisync_replica.so;mysql_clone.so",
+			"--rpl-semi-sync-replica-enabled", "--rpl-semi-sync-source-timeout=3600000") // never asynchronous
+	}
+	if err := m.add(start(args...)); err != nil {
+		return err
+	}
+	db, err := m.connect("mysql", m.nodes[len(m.admins)].URL+"?multiStatements=true")
+	m.admins = append(m.admins, db)
+	return err
+}
+
+func (m *mySQLServers) admin() database { return m.admins[m.current] }
+
+func (m *mySQLServers) url(user, name string) string {
+	return fmt.Sprintf("mysql://%s:%s@%s/%s?tls=true", user, Password, m.front.Addr, name)
+}
+
+func (m *mySQLServers) createDatabase(ctx context.Context, name string) (string, error) {
+	err := m.admin().exec(ctx, fmt.Sprintf(`CREATE DATABASE IF NOT EXISTS %[1]s;
+		GRANT SELECT, INSERT, UPDATE, DELETE, EXECUTE ON %[1]s.* TO app;
+		GRANT SELECT, EXECUTE ON %[1]s.* TO reader`, name))
+	if err == nil {
+		_, err = migrated(ctx, mysql.MigrateURL, "mysql://root@"+m.front.Addr+"/"+name)
+	}
+	return m.url("app", name), err
+}
+
+// openOwn uses the settings that programs with an ORM often have.
+func (m *mySQLServers) openOwn(ctx context.Context) (Store, error) {
+	config, err := driver.ParseDSN(fmt.Sprintf("app:%s@tcp(%s)/%s?tls=true&parseTime=true&loc=Local&charset=utf8mb4&clientFoundRows=true",
+		Password, m.front.Addr, namespace))
+	if err != nil {
+		return nil, err
+	}
+	return mysql.New(ctx, config)
+}
+
+func (m *mySQLServers) promoteOther(ctx context.Context, failed int) error {
+	m.current = 1 - failed
+	err := m.admin().exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = OFF", "STOP REPLICA IO_THREAD",
+		"SELECT WAIT_FOR_EXECUTED_GTID_SET(received_transaction_set) FROM performance_schema.replication_connection_status",
+		"STOP REPLICA", "RESET REPLICA ALL", "SET GLOBAL read_only = OFF")
+	m.front.Redirect(m.nodes[m.current].Addr)
+	return err
+}
+
+// rejoin makes a node a replica. A primary that has failed may have commits that its successor lacks,
+// so its data are replaced first.
+func (m *mySQLServers) rejoin(ctx context.Context, i int) error {
+	if m.admins[i].holds(ctx, "SELECT @@read_only") != nil {
+		if err := m.clonePrimary(ctx, i); err != nil {
+			return err
+		}
+	}
+	err := m.admins[i].exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = OFF", "STOP REPLICA", "RESET REPLICA ALL",
+		fmt.Sprintf("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = %d, SOURCE_USER = 'root', "+
+			"SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1", m.nodes[m.current].Port()), "START REPLICA")
+	if err != nil {
+		return err
+	}
+	return m.admin().exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = ON")
+}
+
+func (m *mySQLServers) clonePrimary(ctx context.Context, i int) error {
+	data := m.nodes[i].Path("data")
+	return restartAll(ctx, m.nodes[i:i+1], func(int) error {
+		return errors.Join(os.RemoveAll(data), m.admin().exec(ctx, "CLONE LOCAL DATA DIRECTORY '"+data+"'"))
+	})
+}
+
+// kill ends the CONNECTION or the QUERY of each thread of the user "app" that meets a condition.
+func (m *mySQLServers) kill(ctx context.Context, what, condition string) (killed int, err error) {
+	ids, err := m.admin().column(ctx, "SELECT id FROM information_schema.processlist WHERE user = 'app' AND "+condition)
+	for _, id := range ids {
+		if m.admin().exec(ctx, "KILL "+what+" "+id) == nil { // the thread may have ended
+			killed++
+		}
+	}
+	return killed, err
+}
+
+func (m *mySQLServers) refuse(ctx context.Context, refuse bool) error {
+	err := m.admin().exec(ctx, "ALTER USER app IDENTIFIED BY '"+appPassword(refuse)+"'")
+	if err == nil && refuse {
+		_, err = m.kill(ctx, "CONNECTION", "TRUE")
+	}
+	return err
+}
+
+func (m *mySQLServers) killCalls(ctx context.Context) (int, error) {
+	return m.admin().whileLocked(ctx, namespace+".simba_lease", func() (int, error) { return m.kill(ctx, "QUERY", "command <> 'Sleep'") })
+}
+
+// backup uses mysqldump, which leaves out procedures by default. A migration must bring them back.
+func (m *mySQLServers) backup(ctx context.Context) (Restore, error) {
+	node := m.nodes[m.current]
+	err := node.RunTool(ctx, filepath.Join(servers.MySQLClientPackage.Dir(), "bin", "mysqldump"), "--no-defaults",
+		"--host=127.0.0.1", fmt.Sprint("--port=", node.Port()), "--user=root", "--result-file=backup.sql",
+		"--set-gtid-purged=OFF", "--column-statistics=0", "--single-transaction", "--databases", namespace)
+	if err != nil {
+		return nil, err
+	}
+	dump, err := os.ReadFile(node.Path("backup.sql"))
+	return func(ctx context.Context, lease time.Duration) error {
+		return m.withoutClients(ctx, lease, func() error {
+			if err := m.admin().exec(ctx, "DROP DATABASE "+namespace, string(dump)); err != nil {
+				return err
+			}
+			_, err := m.createDatabase(ctx, namespace)
+			return err
+		})
+	}, err
+}

@@ -1,0 +1,182 @@
+package deployment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/simba-go/simba/backend/postgres"
+	"github.com/simba-go/simba/internal/servers"
+)
+
+// postgresServers is a server behind PgBouncer, or a primary with a synchronous standby.
+type postgresServers struct {
+	*Deployment
+	admins  []database
+	current int    // the primary
+	hosts   string // for clients
+}
+
+const postgresAccess = `host all postgres 127.0.0.1/32 trust
+host replication postgres 127.0.0.1/32 trust
+hostssl all all 127.0.0.1/32 scram-sha-256
+`
+
+func startPostgres(ctx context.Context, d *Deployment, nodes int) error {
+	p := &postgresServers{Deployment: d}
+	d.Spare, d.open = 4000, byURL(postgres.Open)
+	d.Refuse, d.KillCalls, d.Backup, d.OpenOwn = p.refuse, p.killCalls, p.backup, p.openOwn
+	d.Records = func(ctx context.Context) (int, error) { return p.admin().countRows(ctx, namespaceTables) }
+	d.leads = func(ctx context.Context, i int) error {
+		return p.admins[i].holds(ctx, "SELECT NOT pg_is_in_recovery()")
+	}
+	d.create = p.createSchema
+	if err := p.startNodes(ctx, nodes); err != nil {
+		return err
+	}
+	front := p.startPooler
+	if nodes > 1 {
+		front = p.startStandby
+	}
+	err := front(ctx)
+	if err == nil {
+		d.URL, err = d.create(ctx, namespace)
+	}
+	d.OpenReader = d.opener(p.url("reader") + "&simba_schema=" + namespace)
+	return err
+}
+
+// startNodes starts servers with settings that Simba must override or tolerate.
+func (p *postgresServers) startNodes(ctx context.Context, n int) error {
+	for i := range n {
+		err := p.add(servers.Postgres("--ssl=on", "--ssl_cert_file="+certificate.File, "--ssl_key_file="+certificate.KeyFile,
+			"--synchronous_commit=local", "--default_transaction_isolation=serializable", "--wal_level=logical", "--wal_keep_size=64"))
+		if err != nil {
+			return err
+		}
+		db, err := p.connect("pgx", p.nodes[i].URL+"&default_transaction_isolation=read%20committed")
+		if err != nil {
+			return err
+		}
+		p.admins = append(p.admins, db)
+	}
+	if err := os.WriteFile(p.nodes[0].Path("data/pg_hba.conf"), []byte(postgresAccess), 0o600); err != nil {
+		return err
+	}
+	return p.admin().exec(ctx, "SELECT pg_reload_conf()", "CREATE PUBLICATION changes FOR ALL TABLES",
+		"CREATE USER app PASSWORD '"+Password+"'", "CREATE USER reader PASSWORD '"+Password+"'")
+}
+
+func (p *postgresServers) startPooler(context.Context) error {
+	node := p.nodes[0]
+	users := fmt.Appendf(nil, "\"postgres\" \"\"\n\"app\" %q\n\"reader\" %[1]q\n", Password)
+	if err := os.WriteFile(node.Path("users"), users, 0o644); err != nil {
+		return err
+	}
+	pooler, err := servers.PgBouncer(node,
+		"auth_type = hba", "auth_hba_file = "+node.Path("data/pg_hba.conf"), "auth_file = "+node.Path("users"),
+		"client_tls_sslmode = allow", "client_tls_cert_file = "+certificate.File, "client_tls_key_file = "+certificate.KeyFile,
+		"server_tls_sslmode = require", "[databases]", fmt.Sprint("postgres = host=127.0.0.1 port=", node.Port()))
+	if err == nil {
+		p.onStop(pooler.Stop)
+		p.hosts = pooler.Addr
+	}
+	return err
+}
+
+func (p *postgresServers) startStandby(ctx context.Context) error {
+	p.lack("a PostgreSQL server neither forwards writes nor names the other servers", OneAddress)
+	p.hosts = strings.Join(p.addresses(), ",")
+	p.promote, p.rebuild, p.handOver = p.promoteOther, p.copyPrimary, p.shutDown
+	p.replicated = func(ctx context.Context, i int) error {
+		return p.admins[i].holds(ctx, "SELECT sync_state = 'sync' AND flush_lsn >= pg_current_wal_flush_lsn() FROM pg_stat_replication")
+	}
+	return p.repair(ctx, 1)
+}
+
+func (p *postgresServers) admin() database { return p.admins[p.current] }
+
+func (p *postgresServers) url(user string) string {
+	return fmt.Sprintf("postgres://%s:%s@%s/postgres?sslmode=verify-full", user, Password, p.hosts)
+}
+
+func (p *postgresServers) createSchema(ctx context.Context, name string) (string, error) {
+	if _, err := migrated(ctx, postgres.MigrateURL, p.url("postgres")+"&simba_schema="+name); err != nil {
+		return "", err
+	}
+	return p.url("app") + "&simba_schema=" + name, p.admin().exec(ctx, fmt.Sprintf(`
+		GRANT USAGE ON SCHEMA %[1]s TO app, reader;
+		GRANT SELECT ON ALL TABLES IN SCHEMA %[1]s TO app, reader;
+		GRANT INSERT, UPDATE, DELETE ON %[1]s.session, %[1]s.lease, %[1]s.note, %[1]s.forgotten TO app`, name))
+}
+
+// openOwn configures the pool as the manual says.
+func (p *postgresServers) openOwn(ctx context.Context) (Store, error) {
+	settings := "&default_query_exec_mode=exec"
+	if len(p.nodes) > 1 {
+		settings = "&target_session_attrs=read-write&default_transaction_isolation=read%20committed"
+	}
+	pool, err := pgxpool.New(context.WithoutCancel(ctx), p.url("app")+"&connect_timeout=2&pool_ping_timeout=1s"+settings)
+	if err != nil {
+		return nil, err
+	}
+	p.onStop(func() error { pool.Close(); return nil })
+	return postgres.New(ctx, pool, postgres.Options{Schema: namespace})
+}
+
+// shutDown ends a server after it has sent all of its log to the standby.
+func (p *postgresServers) shutDown(ctx context.Context, i int) error {
+	if err := syscall.Kill(p.nodes[i].Pid(), syscall.SIGINT); err != nil {
+		return err
+	}
+	return await(ctx, "the server has ended", func(context.Context) error { return expect(!p.nodes[i].Running(), "it runs", nil) })
+}
+
+func (p *postgresServers) promoteOther(ctx context.Context, failed int) error {
+	p.current = 1 - failed
+	return p.admin().exec(ctx, "ALTER SYSTEM RESET synchronous_standby_names", "SELECT pg_reload_conf()",
+		"SELECT pg_promote() WHERE pg_is_in_recovery()")
+}
+
+func (p *postgresServers) copyPrimary(ctx context.Context, failed int) error {
+	node := p.nodes[failed]
+	err := restartAll(ctx, []*servers.Server{node}, func(int) error {
+		return errors.Join(os.RemoveAll(node.Path("data")),
+			node.RunTool(ctx, "pg_basebackup", "-d", p.nodes[p.current].URL, "-D", "data", "-R", "--checkpoint=fast", "--no-sync"))
+	})
+	if err != nil {
+		return err
+	}
+	return p.admin().exec(ctx, "ALTER SYSTEM SET synchronous_standby_names = '*'", "SELECT pg_reload_conf()")
+}
+
+func (p *postgresServers) refuse(ctx context.Context, refuse bool) error {
+	err := p.admin().exec(ctx, "ALTER USER app PASSWORD '"+appPassword(refuse)+"'")
+	if err != nil || !refuse {
+		return err
+	}
+	return p.admin().exec(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'")
+}
+
+func (p *postgresServers) killCalls(ctx context.Context) (int, error) {
+	return p.admin().whileLocked(ctx, namespace+".lease", func() (int, error) {
+		killed, err := p.admin().column(ctx, "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND state = 'active'")
+		return len(killed), err
+	})
+}
+
+func (p *postgresServers) backup(ctx context.Context) (Restore, error) {
+	node := p.nodes[p.current]
+	return func(ctx context.Context, lease time.Duration) error {
+		return p.withoutClients(ctx, lease, func() error {
+			return node.RunTool(ctx, "psql", "-d", node.URL, "-v", "ON_ERROR_STOP=1", "-c", "DROP SCHEMA "+namespace+" CASCADE", "-f", "backup.sql")
+		})
+	}, node.RunTool(ctx, "pg_dump", "-d", node.URL, "-n", namespace, "-f", "backup.sql")
+}

@@ -1,0 +1,151 @@
+package deployment
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/simba-go/simba/backend/redis"
+	"github.com/simba-go/simba/internal/servers"
+)
+
+// redisServers is a deployment of Redis or Valkey.
+type redisServers struct {
+	*Deployment
+	sentinels int // the first nodes
+}
+
+const (
+	redisReads  = "+evalsha +eval +time +info +zscore +zrangebyscore +zrandmember +hget +hmget +hgetall +hscan +exists +subscribe +unsubscribe +ping +cluster|slots"
+	redisWrites = "+zadd +zrem +zpopmin +hset +hsetnx +hdel +unlink +publish"
+	redisScope  = "~{" + namespace + "}:* &{" + namespace + "}:* ~{test*}:* &{test*}:*"
+	redisData   = "dir data\nsave \"\"\nrepl-diskless-sync-delay 0\n" +
+		"user app on >" + Password + " " + redisScope + " " + redisReads + " " + redisWrites + "\n" +
+		"user reader on >" + Password + " " + redisScope + " " + redisReads + "\n"
+)
+
+func startRedis(ctx context.Context, d *Deployment, _ int) error {
+	r := &redisServers{Deployment: d}
+	if err := r.startNode(redisData); err != nil {
+		return err
+	}
+	return r.finish(ctx, d.addresses())
+}
+
+func (r *redisServers) startNode(config string, args ...string) error {
+	logging.Disable()
+	port, err := servers.FreePort()
+	if err != nil {
+		return err
+	}
+	config += fmt.Sprintf("bind 127.0.0.1\nport 0\ntls-port %d\ntls-cert-file %s\ntls-ca-cert-file %[2]s\ntls-key-file %s\n"+
+		"tls-auth-clients no\ntls-replication yes\n", port, certificate.File, certificate.KeyFile)
+	return r.add(servers.Custom{
+		Program: "redis-server", Port: port, Files: map[string]string{"redis.conf": config}, Args: append([]string{"redis.conf"}, args...),
+	}.Start())
+}
+
+// finish completes a deployment whose clients connect to the addresses.
+func (r *redisServers) finish(ctx context.Context, addresses []string) (err error) {
+	r.Withholds = func(lease time.Duration, _ bool) time.Duration { return lease }
+	r.open, r.OpenReader = byURL(redis.Open), r.opener(r.url("reader", namespace, addresses))
+	r.Refuse, r.KillCalls, r.Backup, r.Records = r.refuse, r.killConnections, r.backup, r.records
+	r.create = func(ctx context.Context, name string) (string, error) {
+		return migrated(ctx, redis.MigrateURL, r.url("app", name, addresses))
+	}
+	r.OpenOwn = func(ctx context.Context) (Store, error) {
+		options := &goredis.UniversalOptions{Addrs: addresses, Username: "app", Password: Password, TLSConfig: &tls.Config{}}
+		if r.sentinels > 0 {
+			options.MasterName = masterName
+		}
+		client := goredis.NewUniversalClient(options)
+		r.onStop(client.Close)
+		return redis.New(ctx, client, redis.Options{Namespace: namespace})
+	}
+	if r.leads == nil {
+		r.leads = r.writable
+	}
+	if err := r.Settle(ctx); err != nil {
+		return err
+	}
+	r.URL, err = r.create(ctx, namespace)
+	return err
+}
+
+func (r *redisServers) url(user, name string, addresses []string) string {
+	url := fmt.Sprintf("rediss://%s:%s@%s?namespace=%s", user, Password, addresses[0], name)
+	if r.sentinels > 0 {
+		url = fmt.Sprintf("rediss://%s?master_name=%s&username=%s&password=%s&namespace=%s", addresses[0], masterName, user, Password, name)
+	}
+	return strings.Join(append([]string{url}, addresses[1:]...), "&addr=")
+}
+
+// do sends a command to a node as its administrator.
+func (r *redisServers) do(ctx context.Context, node int, command ...any) *goredis.Cmd {
+	client := goredis.NewClient(&goredis.Options{
+		Addr: r.nodes[node].Addr, TLSConfig: &tls.Config{}, Protocol: 2, MaxRetries: -1, ContextTimeoutEnabled: true, DisableIdentity: true,
+	})
+	defer client.Close()
+	return client.Do(ctx, command...)
+}
+
+// says returns nil if the answer to a command contains want.
+func (r *redisServers) says(ctx context.Context, node int, want string, command ...any) error {
+	answer, err := r.do(ctx, node, command...).Result()
+	return expect(strings.Contains(fmt.Sprint(answer), want), fmt.Sprintf("%v at node %d lacks %q: %v", command, node, want, answer), err)
+}
+
+func (r *redisServers) writable(ctx context.Context, node int) error {
+	return r.do(ctx, node, "SET", "{"+namespace+"}-probe", "").Err()
+}
+
+// onAll sends a command to all nodes with data, and adds up the answers that are numbers.
+func (r *redisServers) onAll(ctx context.Context, command ...any) (sum int, err error) {
+	for i := r.sentinels; i < len(r.nodes); i++ {
+		answer, failed := r.do(ctx, i, command...).Result()
+		n, _ := answer.(int64)
+		sum, err = sum+int(n), errors.Join(err, failed)
+	}
+	return sum, err
+}
+
+func (r *redisServers) killConnections(ctx context.Context) (int, error) {
+	return r.onAll(ctx, "CLIENT", "KILL", "USER", "app")
+}
+
+func (r *redisServers) refuse(ctx context.Context, refuse bool) error {
+	_, err := r.onAll(ctx, "ACL", "SETUSER", "app", "resetpass", ">"+appPassword(refuse))
+	if err == nil && refuse {
+		_, err = r.killConnections(ctx)
+	}
+	return err
+}
+
+func (r *redisServers) records(ctx context.Context) (int, error) {
+	const count = `return #redis.call('KEYS', ARGV[1]) + redis.call('HLEN', KEYS[1]) + redis.call('ZCARD', KEYS[2])`
+	const prefix = "{" + namespace + "}:"
+	primary, err := r.primary(ctx, none)
+	if err != nil {
+		return 0, err
+	}
+	return r.do(ctx, primary, "EVAL", count, 2, prefix+"leases", prefix+"sessions", prefix+"*").Int()
+}
+
+func (r *redisServers) backup(ctx context.Context) (Restore, error) {
+	nodes := r.nodes[r.sentinels:]
+	_, err := r.onAll(ctx, "SAVE")
+	for _, node := range nodes {
+		err = errors.Join(err, os.Rename(node.Path("data/dump.rdb"), node.Path("backup")))
+	}
+	return func(ctx context.Context, _ time.Duration) error {
+		err := restartAll(ctx, nodes, func(i int) error { return os.Rename(nodes[i].Path("backup"), nodes[i].Path("data/dump.rdb")) })
+		return errors.Join(err, r.Settle(ctx))
+	}, err
+}

@@ -1,0 +1,142 @@
+package deployment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/simba-go/simba/backend/zookeeper"
+	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/servers"
+)
+
+// ensemble is an ensemble of ZooKeeper.
+type ensemble struct {
+	*Deployment
+	firewalls []*proxy.Proxy // keep clients away after a restore
+	hosts     []string       // their addresses
+}
+
+func startZooKeeper(ctx context.Context, d *Deployment, n int) (err error) {
+	e := &ensemble{Deployment: d}
+	if err := e.startNodes(n); err != nil {
+		return err
+	}
+	url := func(name string, hosts ...string) string {
+		return fmt.Sprintf("zookeeper://app:%s@%s/%s?tls=true", Password, strings.Join(hosts, ","), name)
+	}
+	d.lack("ZooKeeper has no command for it", Switchover, KillCalls)
+	d.lack("ZooKeeper has no accounts: each node admits only the user and password that created it", Reader, Passwords)
+	d.lack("each session needs a connection of its own", OwnClient)
+	d.Withholds = func(_ time.Duration, restored bool) time.Duration {
+		if restored {
+			return 17 * time.Second
+		}
+		return 0
+	}
+	d.open, d.Backup = byURL(zookeeper.Open), e.backup
+	d.oneAddress = func(primary int) string { return url(namespace, e.hosts[(primary+1)%n]) }
+	d.leads = func(ctx context.Context, i int) error { return e.reports(ctx, i, "zk_server_state\tleader") }
+	d.replicated = func(ctx context.Context, i int) error {
+		return e.reports(ctx, i, fmt.Sprint("zk_synced_followers\t", n-1))
+	}
+	d.create = func(ctx context.Context, name string) (string, error) {
+		return migrated(ctx, zookeeper.MigrateURL, url(name, e.hosts...))
+	}
+	d.Records = func(ctx context.Context) (count int, err error) {
+		err = walkZooKeeper(ctx, d.nodes[0].Addr, "/"+namespace, func(*zk.Conn, string) error { count++; return nil })
+		return count, err
+	}
+	d.URL, err = d.create(ctx, namespace)
+	return err
+}
+
+func (e *ensemble) startNodes(n int) error {
+	key, err := os.ReadFile(certificate.KeyFile)
+	public, failed := os.ReadFile(certificate.File)
+	keyStore := certificate.KeyFile + ".store.pem"
+	if err := errors.Join(err, failed, os.WriteFile(keyStore, append(key, public...), 0o600)); err != nil {
+		return err
+	}
+	members, err := servers.NewEnsemble(n, nil, "maxSessionTimeout=600000", "initLimit=80", "preAllocSize=1024",
+		"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory", "client.portUnification=true",
+		"ssl.keyStore.location="+keyStore, "ssl.trustStore.location="+certificate.File, "ssl.clientAuth=none")
+	if err != nil {
+		return err
+	}
+	e.nodes = members.Servers
+	e.onStop(members.Stop)
+	for _, node := range e.nodes {
+		firewall, err := proxy.New(node.Addr)
+		if err != nil {
+			return err
+		}
+		e.onStop(firewall.Close)
+		e.firewalls, e.hosts = append(e.firewalls, firewall), append(e.hosts, firewall.Addr)
+	}
+	return nil
+}
+
+func (e *ensemble) reports(ctx context.Context, i int, line string) error {
+	answer, err := e.nodes[i].FourLetters(ctx, "mntr")
+	return expect(strings.Contains(answer, line), "it does not report "+line, err)
+}
+
+// backup copies the snapshots and transaction logs of the running servers.
+func (e *ensemble) backup(context.Context) (Restore, error) {
+	var copies []func() error
+	for _, node := range e.nodes {
+		restore, err := node.Save()
+		if err != nil {
+			return nil, err
+		}
+		copies = append(copies, restore)
+	}
+	return func(ctx context.Context, _ time.Duration) error {
+		for _, firewall := range e.firewalls {
+			firewall.Stall()
+			defer firewall.Pass()
+		}
+		if err := restartAll(ctx, e.nodes, func(i int) error { return copies[i]() }); err != nil {
+			return err
+		}
+		return DeleteZooKeeperTree(ctx, e.nodes[0].Addr, "/"+namespace)
+	}, nil
+}
+
+// DeleteZooKeeperTree does what deleteall does in zkCli.sh.
+func DeleteZooKeeperTree(ctx context.Context, addr, path string) error {
+	return walkZooKeeper(ctx, addr, path, func(conn *zk.Conn, path string) error { return conn.Delete(path, -1) })
+}
+
+// walkZooKeeper visits each node of a tree after its children.
+func walkZooKeeper(ctx context.Context, addr, root string, visit func(conn *zk.Conn, path string) error) error {
+	conn, _, err := zk.Connect([]string{addr}, time.Minute, zk.WithLogger(log.New(io.Discard, "", 0)))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, conn.Close)()
+	var walk func(path string) error
+	walk = func(path string) error {
+		children, _, err := conn.Children(path)
+		for _, child := range children {
+			err = errors.Join(err, walk(path+"/"+child))
+		}
+		if err == nil {
+			err = visit(conn, path)
+		}
+		if errors.Is(err, zk.ErrNoNode) { // the node of a session that has just expired
+			return nil
+		}
+		return err
+	}
+	return errors.Join(conn.AddAuth("digest", []byte("app:"+Password)), walk(root))
+}

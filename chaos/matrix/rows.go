@@ -1,0 +1,72 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/simba-go/simba/internal/servers"
+)
+
+// row is a topology with versions of its servers.
+type row struct {
+	name     string
+	topology string
+	packages packages // without them, the servers are Debian's or are built from Go modules
+	own      []string // the arguments of go test for the store's own tests, if the row runs them
+	unsafe   bool     // the store must refuse the server
+}
+
+type packages = []servers.Package
+
+func mySQL(version servers.Package) packages {
+	return packages{"mysql-server=" + version, servers.MySQLClientPackage}
+}
+
+var valkey, redis = packages{"valkey-server=9.1"}, packages{"redis-server=8.8"}
+
+// rows begins with those that take longest.
+var rows = []row{
+	{name: "seaweedfs-4.18", topology: "s3-seaweedfs", packages: packages{servers.SeaweedFSPackage}},
+	{name: "nats-cluster", topology: "nats-cluster"},
+	{name: "valkey-9.1-sentinel", topology: "redis-sentinel", packages: valkey},
+	{name: "redis-8.8-sentinel", topology: "redis-sentinel", packages: redis},
+	{name: "zookeeper-ensemble", topology: "zookeeper-ensemble"},
+	{name: "valkey-9.1-cluster", topology: "redis-cluster", packages: valkey},
+	{name: "mysql-8.4-semisync", topology: "mysql-semisync", packages: mySQL("8.4")},
+	{name: "etcd-cluster", topology: "etcd-cluster"},
+	{name: "kubernetes-1.34", topology: "kubernetes", packages: packages{servers.KubernetesPackage, servers.KubeEtcdPackage},
+		own: []string{"./backend/kubernetes", "-kube-apiserver"}},
+	{name: "postgres-18-standby", topology: "postgres-standby", packages: packages{"postgresql=18"}},
+	{name: "postgres-pgbouncer", topology: "postgres-pgbouncer"},
+	{name: "mysql-9.6", topology: "mysql", packages: mySQL("9.6"), own: []string{"./backend/mysql"}},
+	{name: "mysql-8.0", topology: "mysql", packages: mySQL("8.0")},
+	{name: "mariadb", topology: "mysql", packages: packages{servers.MySQLClientPackage}},
+	{name: "valkey-9.1", topology: "redis", packages: valkey},
+	{name: "redis-8.8", topology: "redis", packages: redis},
+	{name: "redis", topology: "redis"},
+	{name: "sqlite", topology: "sqlite"},
+	{name: "seaweedfs-4.09", topology: "s3-seaweedfs", packages: packages{"seaweedfs=4.09"}, unsafe: true},
+}
+
+// suite is a column of the table.
+type suite string
+
+const (
+	scenarios   suite = "scenarios"
+	conformance suite = "conformance"
+	ownTests    suite = "own-tests"
+	refusal     suite = "refusal"
+)
+
+var suites = []suite{scenarios, conformance, ownTests, refusal}
+
+// command returns the command that runs a suite, or nil if the row does not have it. tests is the
+// test binary of the module.
+func (r row) command(s suite, tests string) []string {
+	switch {
+	case r.unsafe != (s == refusal), s == ownTests && r.own == nil:
+		return nil
+	case s == ownTests:
+		return slices.Concat([]string{"go", "-C", "..", "test", "-v", "-vet=off", "-count=1", "-skip=^TestConformance$"}, r.own)
+	}
+	return []string{tests, "-test.v", "-test.timeout=20m", "-test.run=(?i)^Test" + string(s) + "$", "-topology=" + r.topology}
+}

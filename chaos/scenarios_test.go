@@ -1,0 +1,266 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/chaos/deployment"
+)
+
+type needs = []deployment.Ability
+
+// All scenarios use TLS and the privileges that the store's manual lists.
+var scenarios = []struct {
+	name  string
+	needs needs
+	run   func(s *stage)
+}{
+	{"LeastPrivileges", nil, leastPrivileges},
+	{"ReadOnlyUser", needs{deployment.Reader}, readOnlyUser},
+	{"ShortLivedClients", nil, shortLivedClients},
+	{"CallsKilled", needs{deployment.KillCalls}, callsKilled},
+	{"CredentialsRefused", needs{deployment.Passwords}, credentialsRefused},
+	{"PrimaryKilled", needs{deployment.Server}, func(s *stage) { s.newPrimary(s.d.Open, killPrimary) }},
+	{"Switchover", needs{deployment.Switchover}, func(s *stage) { s.newPrimary(s.d.Open, switchOver) }},
+	{"OneAddress", needs{deployment.OneAddress}, func(s *stage) { s.newPrimary(s.d.OpenOneAddress, killPrimary) }},
+	{"OwnClient", needs{deployment.OwnClient}, ownClient},
+	{"PrimarySilent", needs{deployment.Replicas}, func(s *stage) { s.newPrimary(s.d.Open, silencePrimary) }},
+	{"OtherNodeSilent", needs{deployment.Replicas}, func(s *stage) { s.begin(s.d.Open); s.survive(silenceOther, 0) }},
+	{"BackupRestored", nil, backupRestored},
+	{"ManyNames", nil, manyNames},
+	{"AllNodesSilent", needs{deployment.Server}, allNodesSilent},
+}
+
+func TestScenarios(t *testing.T) {
+	d, err := tryDeployment(t)
+	must(t, err)
+	for _, scenario := range scenarios {
+		t.Run(scenario.name, func(t *testing.T) {
+			for _, ability := range scenario.needs {
+				if reason, lacks := d.Lacks[ability]; lacks {
+					t.Skip("does not apply: " + reason)
+				}
+			}
+			scenario.run(newStage(t, d))
+		})
+	}
+}
+
+func (s *stage) has(ability deployment.Ability) bool { return s.d.Lacks[ability] == "" }
+
+func (s *stage) newPrimary(open deployment.Opener, faults ...deployment.Fault) {
+	s.begin(open)
+	for _, fault := range faults {
+		s.survive(fault, s.d.Withholds(stageLease, false))
+	}
+}
+
+func ownClient(s *stage) {
+	if s.has(deployment.Switchover) {
+		s.newPrimary(s.d.OpenOwn, switchOver, killPrimary)
+	} else {
+		s.newPrimary(s.d.OpenOwn, killPrimary)
+	}
+}
+
+// openDriver opens a store until the scenario ends.
+func (s *stage) openDriver(open deployment.Opener) deployment.Store {
+	s.Helper()
+	store, err := open(s.Context())
+	must(s, err)
+	s.Cleanup(func() { store.Close() })
+	return store
+}
+
+// acquire opens a session that wins the names.
+func (s *stage) acquire(store backend.Driver, lease time.Duration, names ...string) (session string, leases []backend.Lease) {
+	s.Helper()
+	grant, err := store.Open(s.Context(), lease, "scenario")
+	must(s, err)
+	outcomes, err := store.Acquire(s.Context(), grant.Session, names, backend.Each)
+	must(s, err)
+	for _, o := range outcomes {
+		if !o.Won {
+			s.Fatalf("a free name was not won: %+v", o)
+		}
+		leases = append(leases, backend.Lease{Name: o.Name, Token: o.Token})
+	}
+	return grant.Session, leases
+}
+
+// Elections, locks, notes and doctor's checks work.
+func leastPrivileges(s *stage) {
+	s.begin(s.d.Open)
+	store := s.openDriver(s.d.Open)
+	session, leases := s.acquire(store, stageLease, "noted")
+	kept, held, err := store.(backend.NoteStore).PutNote(s.Context(), session, leases[0], backend.Note{Version: 7})
+	if err != nil || !held || kept.Version != 7 {
+		s.Errorf("PutNote returned %+v, %t, %v", kept, held, err)
+	}
+	must(s, store.CloseSession(s.Context(), session))
+	if doctor, ok := store.(backend.Diagnoser); ok {
+		findings, err := doctor.Diagnose(s.Context())
+		must(s, err)
+		s.Logf("doctor: %+v", findings)
+	}
+}
+
+// A user who cannot write sees the leader, as simba status does, and cannot contend.
+func readOnlyUser(s *stage) {
+	s.begin(s.d.Open)
+	store := s.openDriver(s.d.OpenReader)
+	for _, names := range [][]string{nil, {leaderName}} {
+		holders, err := store.Inspect(s.Context(), names)
+		if err != nil || len(holders) == 0 || holders[0].Name != leaderName || !holders[0].Held {
+			s.Errorf("Inspect(%q) returned %+v, %v; want the leader", names, holders, err)
+		}
+	}
+	if err := s.failToConnect(s.d.OpenReader); !errors.Is(err, backend.ErrPermission) {
+		s.Errorf("a client of this user got %v, want ErrPermission", err)
+	}
+}
+
+// failToConnect returns the error of a new client, which must fail by its deadline.
+func (s *stage) failToConnect(open deployment.Opener) error {
+	s.Helper()
+	begun := time.Now()
+	_, disconnect, err := s.connect(open, stageLease)
+	switch took := time.Since(begun); {
+	case err == nil:
+		disconnect()
+		s.Error("a new client has opened a session")
+	case strings.Contains(err.Error(), deployment.Password):
+		s.Errorf("the error shows the password: %v", err)
+	case took > stageLease+*slack:
+		s.Errorf("opening took %v with a deadline of %v: %v", took, stageLease, err)
+	}
+	return err
+}
+
+// Some processes crash. After that, no process lives as long as a lease, as with cron.
+func shortLivedClients(s *stage) {
+	const crashes = maxGrowth + 10
+	store := s.openDriver(s.d.Open)
+	for i := range crashes {
+		s.acquire(store, stageLease, fmt.Sprint("crashed-", i))
+	}
+	s.records += min(s.d.Spare, crashes) // for the names; the sessions must go
+	grant, crashed := s.crash(store, "job")
+	for won := false; !won || s.countRecords() > s.records+maxGrowth; time.Sleep(stageLease / 8) {
+		token := s.tryOnce("job")
+		switch took := time.Since(grant.sent); {
+		case token != 0 && (took < grant.Remaining || token <= crashed):
+			s.Fatalf("got token %d only %v after token %d was granted for %v", token, took, crashed, grant.Remaining)
+		case token != 0 && !won:
+			won = true
+			s.Logf("a later process got the name after %v", took.Round(100*time.Millisecond))
+		case !won && took > 3*stageLease+*slack:
+			s.Fatalf("the name is still held %v after the crash", took)
+		case took > stagePatience:
+			s.Fatalf("the records of crashed processes are left after %v", took)
+		}
+	}
+}
+
+// lastRenewal is what a process relied on when it crashed.
+type lastRenewal struct {
+	backend.Renewal
+	sent time.Time
+}
+
+// crash acquires a name and closes the store, which leaves its sessions to expire.
+func (s *stage) crash(store deployment.Store, name string) (last lastRenewal, token uint64) {
+	session, leases := s.acquire(store, stageLease, name)
+	sent := time.Now()
+	renewal, err := store.Renew(s.Context(), session, 0, true)
+	must(s, errors.Join(err, store.Close()))
+	return lastRenewal{renewal, sent}, leases[0].Token
+}
+
+// tryOnce does what simba lock --timeout 0s does. It returns 0 if the name is held.
+func (s *stage) tryOnce(name string) (token uint64) {
+	client, disconnect, err := s.connect(s.d.Open, stagePatience)
+	must(s, err)
+	defer disconnect()
+	lock, err := client.TryLock(s.Context(), name)
+	if errors.As(err, new(*simba.HeldError)) || errors.As(err, new(*simba.NotAcquiredError)) {
+		return 0
+	}
+	must(s, err)
+	return lock.Term().Token()
+}
+
+func callsKilled(s *stage) {
+	s.begin(s.d.Open)
+	ctx, cancel := context.WithTimeout(s.Context(), stagePatience)
+	defer cancel()
+	for hits := 0; hits < 4; time.Sleep(200 * time.Millisecond) {
+		killed, err := s.d.KillCalls(ctx)
+		must(s, err)
+		hits += min(killed, 1)
+	}
+	must(s, s.recovered(0))
+}
+
+// The refusal lasts long enough for sessions to expire, and for client libraries to give up.
+func credentialsRefused(s *stage) {
+	s.begin(s.d.Open)
+	must(s, s.d.Refuse(s.Context(), true))
+	over := time.After(2 * stageLease)
+	time.Sleep(time.Second) // servers cache their decisions
+	s.Log("a new client gets:", s.failToConnect(s.d.Open))
+	<-over
+	must(s, s.d.Refuse(s.Context(), false))
+	must(s, s.recovered(0))
+}
+
+func allNodesSilent(s *stage) {
+	s.begin(s.d.Open)
+	must(s, s.d.WhileSilent(s.Context(), func() error {
+		over := time.After(stageLease * 3 / 2)
+		s.Log("a new client gets:", s.failToConnect(s.d.Open))
+		<-over
+		return nil
+	}))
+	must(s, s.recovered(0))
+}
+
+// The backup has a leader who has left since, and lacks the sessions of the clients that run.
+func backupRestored(s *stage) {
+	s.begin(s.d.Open)
+	restore, err := s.d.Backup(s.Context())
+	must(s, err)
+	s.closeClients()
+	s.begin(s.d.Open)
+	if !s.has(deployment.Server) {
+		s.closeClients() // no process may have the file open
+	}
+	must(s, restore(s.Context(), stageLease))
+	if !s.has(deployment.Server) {
+		must(s, s.join(s.d.Open))
+	}
+	must(s, s.recovered(s.d.Withholds(stageLease, true)))
+}
+
+// Names that are used once, in batches, leave no more records than the manual allows.
+func manyNames(s *stage) {
+	s.begin(s.d.Open)
+	store := s.openDriver(s.d.Open)
+	batch := min(500, max(maxGrowth, s.d.Spare))
+	for used := 0; used < 4*max(batch, s.d.Spare); {
+		names := make([]string, batch)
+		for i := range names {
+			used++
+			names[i] = fmt.Sprint("once-", used)
+		}
+		session, leases := s.acquire(store, 3*stageLease, names...)
+		must(s, errors.Join(store.Release(s.Context(), session, leases), store.CloseSession(s.Context(), session)))
+	}
+	s.records += s.d.Spare
+}
