@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/simba-go/simba/internal/servers"
 )
 
 // TestMeasurements runs the measurements with small numbers, on a store without a server and on one with a server.
@@ -28,9 +30,7 @@ func TestMeasurements(t *testing.T) {
 	for store, want := range tests {
 		t.Run(store, func(t *testing.T) {
 			results, err := measureStore(t.Context(), c, store, slices.Sorted(maps.Keys(want)))
-			if err != nil {
-				t.Fatal(err)
-			}
+			servers.Check(t, err)
 			var table strings.Builder
 			printTable(&table, results)
 			t.Log(table.String())

@@ -36,7 +36,7 @@ func TestConformance(t *testing.T) {
 	must(t, err)
 	must(t, flag.Set("rapid.checks", "5")) // the store's own tests compare it with the model at length
 	backendtest.Run(t, backendtest.Config{
-		OneByOne: d.OneByOne, Lease: time.Second, Patience: 2 * time.Minute,
+		Notifies: true, OneByOne: d.OneByOne, Lease: time.Second, Patience: 2 * time.Minute,
 		Open: func(tb testing.TB) backendtest.Store {
 			open, err := d.NewNamespace(t.Context())
 			must(tb, err)

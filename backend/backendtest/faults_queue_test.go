@@ -10,7 +10,7 @@ import (
 func queueFaults() []fault {
 	return []fault{{
 		name:    "forgets who waits",
-		foundBy: []string{"QueueKeepsTheOrder", "QueueSkipsEndedSessions", "QueueSurvivesExpiry", "WatchReportsHandovers", modelCheck},
+		foundBy: []string{"QueueKeepsTheOrder", "QueueSkipsEndedSessions", "QueueSurvivesExpiry", "QueueIsJoinedAfterExpiry", "WatchReportsHandovers", modelCheck},
 		inject: func(d *faultyStore) {
 			d.acquire = func(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
 				if mode != backend.EachOrQueue {

@@ -90,7 +90,12 @@ func queueCanBeLeft(s *suite) {
 }
 
 // If the owner of a name expires, the first waiting session gets the lease as soon as any session asks for it.
-func queueSurvivesExpiry(s *suite) {
+func queueSurvivesExpiry(s *suite) { askAfterExpiry(s, backend.Each) }
+
+// The same holds if the session that asks joins the queue, whose length then stays the same.
+func queueIsJoinedAfterExpiry(s *suite) { askAfterExpiry(s, backend.EachOrQueue) }
+
+func askAfterExpiry(s *suite, mode backend.Mode) {
 	owner, tokens := s.openExpiring("a", "b")
 	c := s.clients(3)
 	switch {
@@ -110,10 +115,14 @@ func queueSurvivesExpiry(s *suite) {
 		}
 	}
 	owner.expire(vacant)
-	c[0].expectOwner(c[2].lose("a"), "a", s.holder("a").Token)
+	c[0].expectOwner(c[2].acquire(mode, "a")[0].Holder, "a", s.holder("a").Token)
 	token := c[0].expectHandover("a", tokens[0])
 	c[0].free("a", token)
-	c[1].expectHandover("a", token)
+	token = c[1].expectHandover("a", token)
+	if mode == backend.EachOrQueue {
+		c[1].free("a", token)
+		c[2].expectHandover("a", token)
+	}
 }
 
 // Watch reports a name to the client whose session got it, and not to the other clients that wait.

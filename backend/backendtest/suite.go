@@ -39,6 +39,9 @@ type Config struct {
 	// OneByOne says that the store cannot acquire several names in one step. Two sessions that want several names may
 	// then wait for each other, until one of them gives way.
 	OneByOne bool
+	// Notifies makes notifications mandatory. Otherwise the suite skips their checks for a driver that
+	// is no [backend.Watcher], and for an actor that ignores [backend.WatchRequest].
+	Notifies bool
 }
 
 // Store is the driver to test, with functions by which the suite controls its store. All fields except Driver may be
@@ -119,6 +122,7 @@ func checks() []check {
 		{"QueueSkipsEndedSessions", queueSkipsEndedSessions},
 		{"QueueCanBeLeft", queueCanBeLeft},
 		{"QueueSurvivesExpiry", queueSurvivesExpiry},
+		{"QueueIsJoinedAfterExpiry", queueIsJoinedAfterExpiry},
 		{"QueueUnderContention", queueUnderContention},
 		{"QueuesAreJoinedTogether", queuesAreJoinedTogether},
 		{"LeavingKeepsAWin", leavingKeepsAWin},

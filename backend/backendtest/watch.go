@@ -28,9 +28,33 @@ func (s *suite) watch(names ...string) *runningWatch {
 func (s *suite) watchWith(driver backend.Driver, names ...string) *runningWatch {
 	s.Helper()
 	watcher, ok := driver.(backend.Watcher)
-	if !ok {
+	_, isActor := driver.(*actorDriver)
+	switch {
+	case !ok && s.config.Notifies:
+		s.Fatal("the driver does not implement backend.Watcher")
+	case !ok:
 		s.Skip("the driver does not implement backend.Watcher")
+	case isActor && !s.config.Notifies && !s.notifies(watcher):
+		s.Skip("the actor ignores WatchRequest; set Config.Notifies if it should not")
 	}
+	return s.startWatch(watcher, names...)
+}
+
+// notifies reports whether an actor sends any notification about a name that is free, acquired and
+// released. A WatchRequest has no answer, so only silence shows that the actor ignores it.
+func (s *suite) notifies(watcher backend.Watcher) bool {
+	const name, silence = "watched", 2 * time.Second
+	w, c := s.startWatch(watcher, name), s.open()
+	defer w.end()
+	defer c.close()
+	for end := time.Now().Add(min(silence, s.config.Patience)); w.count(name) == 0 && time.Now().Before(end); {
+		c.free(name, c.win(name))
+		time.Sleep(10 * pollInterval)
+	}
+	return w.count(name) > 0
+}
+
+func (s *suite) startWatch(watcher backend.Watcher, names ...string) *runningWatch {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &runningWatch{
 		suite: s, set: backend.NewNameSet(), cancel: cancel,

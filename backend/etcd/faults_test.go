@@ -56,52 +56,6 @@ func (s *store) deleteKeys(prefix string) {
 	}
 }
 
-// The connection breaks after any number of bytes of the answer to an acquisition or a release. The next renewal lists the leases that the session holds,
-// and these can be released.
-func TestLostAnswers(t *testing.T) {
-	t.Parallel()
-	s, p := openBehindProxy(t)
-	watcher := openStore(t, Options{Namespace: strings.TrimSuffix(s.keys.prefix, "/")}, sharedServer.For(t).Addr)
-	session := s.OpenSession(time.Minute)
-	names := []string{"a", "b", "c"}
-	lost, adopted := 0, 0
-	for after := 0; after <= 200; after += 10 {
-		p.CutAnswers(after)
-		ctx, cancel := context.WithTimeout(s.Ctx, 200*time.Millisecond)
-		outcomes, err := s.Acquire(ctx, session, names, backend.Mode(after/10%3))
-		cancel()
-		p.Pass()
-		leases := s.MustRenew(session).Leases
-		switch {
-		case errors.Is(err, backend.ErrExpired):
-			t.Fatalf("the session should be alive: %v", err)
-		case err == nil && len(leases) != len(outcomes):
-			t.Fatalf("after %d bytes, %d names were acquired, but the renewal lists %v", after, len(outcomes), leases)
-		case err != nil:
-			lost++
-			adopted += len(leases) / len(names)
-		}
-		for _, l := range leases {
-			if h := watcher.Holder(l.Name); h.Session != session || h.Token != l.Token {
-				t.Fatalf("the renewal lists %+v, but the holder is %+v", l, h)
-			}
-		}
-		p.CutAnswers(after)
-		ctx, cancel = context.WithTimeout(s.Ctx, 200*time.Millisecond)
-		s.Release(ctx, session, leases) // may fail
-		cancel()
-		p.Pass()
-		drivertest.Eventually(t, "the session has released its leases", func() bool { // a request without an answer may be executed late
-			left := s.MustRenew(session).Leases
-			for _, l := range left {
-				s.MustRelease(session, l.Name, l.Token)
-			}
-			return len(left) == 0 && !slices.ContainsFunc(names, func(name string) bool { return watcher.Holder(name).Held })
-		})
-	}
-	t.Logf("of %d acquisitions without an answer, the server had executed %d", lost, adopted)
-}
-
 // If the connection breaks during an acquisition, as in a restart of the server, the session acquires the name over the next connection.
 func TestAcquireAfterLostConnection(t *testing.T) {
 	t.Parallel()
@@ -118,49 +72,6 @@ func TestAcquireAfterLostConnection(t *testing.T) {
 			t.Errorf("acquired with token %d, but the holder is %+v", token, h)
 		}
 	}
-}
-
-// If the server does not answer, calls return when their contexts are done.
-func TestSilentServer(t *testing.T) {
-	t.Parallel()
-	s, p := openBehindProxy(t)
-	session := s.OpenSession(time.Minute)
-	token := s.MustAcquire(session, "a")
-	p.Stall()
-	ctx, cancel := context.WithTimeout(s.Ctx, 300*time.Millisecond)
-	defer cancel()
-	client := &drivertest.Client{Driver: s.Store, TB: t, Ctx: ctx}
-	errs := client.CallAll(session, backend.Lease{Name: "a", Token: token})
-	_, errs["New"] = New(ctx, []string{p.Addr}, Options{})
-	for name, err := range errs {
-		if !errors.Is(err, ErrConnection) || !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, backend.ErrExpired) {
-			t.Errorf("%s: got %v", name, err)
-		}
-	}
-	p.Pass()
-	if leases := s.MustRenew(session).Leases; len(leases) > 1 {
-		t.Errorf("the session owns %v", leases)
-	}
-}
-
-// Calls after Close fail, and the session expires.
-func TestClosedStore(t *testing.T) {
-	t.Parallel()
-	s := testStore(t)
-	other := openStore(t, Options{Namespace: strings.TrimSuffix(s.keys.prefix, "/")}, s.endpoints...)
-	session := s.OpenSession(time.Second)
-	token := s.MustAcquire(session, "a")
-	for range 2 {
-		if err := s.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for name, err := range s.CallAll(session, backend.Lease{Name: "a", Token: token}) {
-		if !errors.Is(err, ErrClosed) {
-			t.Errorf("%s: got %v", name, err)
-		}
-	}
-	drivertest.Eventually(t, "the session expires", func() bool { return !other.Holder("a").Held })
 }
 
 // An operator deletes keys.
@@ -268,70 +179,6 @@ func TestNoKeysAreLeft(t *testing.T) {
 	if h := s.Holder("kept"); h.Session != kept {
 		t.Errorf("the holder is %+v", h)
 	}
-}
-
-// After a lost connection, the watch reports names that were released meanwhile, and names that the session got from their queues.
-func TestWatchAfterLostConnection(t *testing.T) {
-	t.Parallel()
-	s, p := openBehindProxy(t)
-	other := openStore(t, Options{Namespace: strings.TrimSuffix(s.keys.prefix, "/")}, sharedServer.For(t).Addr)
-	owner, waiting := other.OpenSession(time.Minute), s.OpenSession(time.Minute)
-	free, queued := other.MustAcquire(owner, "free"), other.MustAcquire(owner, "queued")
-	if _, err := s.Acquire(s.Ctx, waiting, []string{"queued"}, backend.EachOrQueue); err != nil {
-		t.Fatal(err)
-	}
-	set := backend.NewNameSet()
-	set.SetSession(waiting)
-	set.Update([]string{"free", "queued", "never held"}, nil)
-	reported := make(chan string, 100)
-	ctx, cancel := context.WithCancel(s.Ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for ctx.Err() == nil { // as [backend.Serve] does
-			s.Watch(ctx, set, func(names ...string) {
-				for _, name := range names {
-					reported <- name
-				}
-			})
-		}
-	}()
-	defer func() { cancel(); <-ended }()
-	expect := func(want string) {
-		t.Helper()
-		for limit := time.After(waitLimit); ; {
-			select {
-			case name := <-reported:
-				if name == want {
-					return
-				}
-			case <-limit:
-				t.Fatalf("the watch did not report %q", want)
-			}
-		}
-	}
-	expect("never held")
-	p.Stall()
-	other.MustRelease(owner, "free", free)
-	other.MustRelease(owner, "queued", queued)
-	p.Cut()
-	p.Pass()
-	expect("free")
-	if o := s.TryAcquire(waiting, "queued"); !o.Won {
-		t.Errorf("got %+v", o)
-	}
-}
-
-// Sessions contend for a lease while connections break, stall, and lose answers.
-func TestNetworkFaults(t *testing.T) {
-	t.Parallel()
-	namespace := newNamespace()
-	var proxies []*proxy.Proxy
-	drivertest.Contend(t, func(int) backend.Driver {
-		p := newProxy(t, sharedServer.For(t).Addr)
-		proxies = append(proxies, p)
-		return openStore(t, Options{Namespace: namespace}, p.Addr).Store
-	}, func() { drivertest.InjectNetworkFaults(proxies) })
 }
 
 func TestStressBatches(t *testing.T) {

@@ -3,38 +3,15 @@ package kubernetes_test
 import (
 	"math/rand/v2"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/proxy"
 )
 
 // The tests with contending processes do not run in parallel: the server is in this process, and they keep all processors busy.
-
-// Connections are cut and stalled, and lose answers.
-func TestNetworkFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short")
-	}
-	options := startServer(t).newNamespace(t)
-	scheme, address, _ := strings.Cut(options.Server, "://")
-	var networks []*proxy.Proxy
-	drivertest.Contend(t, func(int) backend.Driver {
-		p, err := proxy.New(address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { p.Close() })
-		networks = append(networks, p)
-		options := options
-		options.Server = scheme + "://" + p.Addr
-		return openStore(t, options)
-	}, func() { drivertest.InjectNetworkFaults(networks) })
-}
 
 // The server is stopped in the middle of requests, and starts again with its objects.
 func TestServerRestarts(t *testing.T) {

@@ -60,7 +60,8 @@ func TestStoreConformsInRealTime(t *testing.T) {
 // Two clients share a store, each through its own actor.
 func TestServedStoreConforms(t *testing.T) {
 	backendtest.Run(t, backendtest.Config{
-		Lease: 100 * time.Millisecond,
+		Notifies: true,
+		Lease:    100 * time.Millisecond,
 		Open: func(tb testing.TB) backendtest.Store {
 			store := memory.New()
 			peer := func(tb testing.TB) backend.Driver { return backendtest.FromActor(tb, store.Behavior()) }
@@ -70,7 +71,7 @@ func TestServedStoreConforms(t *testing.T) {
 }
 
 func TestActorConforms(t *testing.T) {
-	backendtest.Run(t, backendtest.Config{Open: func(tb testing.TB) backendtest.Store {
+	backendtest.Run(t, backendtest.Config{Notifies: true, Open: func(tb testing.TB) backendtest.Store {
 		clock := &clock{}
 		behavior := memory.NewActor(memory.NewModel(memory.Config{Wall: wall}))
 		return backendtest.Store{

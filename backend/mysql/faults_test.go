@@ -202,17 +202,6 @@ func TestConnectionsAreSilent(t *testing.T) {
 	}
 }
 
-func TestNetworkFails(t *testing.T) {
-	t.Parallel()
-	db := server.For(t)
-	url := newDatabase(t, db)
-	networks := make([]*proxy.Proxy, drivertest.Contenders)
-	contend(t, func(i int) string {
-		networks[i] = newProxy(t, db)
-		return throughProxy(url, db, networks[i])
-	}, func() { drivertest.InjectNetworkFaults(networks) })
-}
-
 // Sessions that acquire overlapping batches in different orders do not cause deadlocks or lock timeouts.
 func TestStressBatches(t *testing.T) {
 	url := newDatabase(t, server.For(t))

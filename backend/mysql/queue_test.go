@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -11,15 +10,6 @@ import (
 	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
-// queue puts a session into the queue of a name that another session owns.
-func (s *store) queue(session, name string) {
-	s.TB.Helper()
-	outcomes, err := s.Acquire(s.Ctx, session, []string{name}, backend.EachOrQueue)
-	if err != nil || !outcomes[0].Queued {
-		s.TB.Fatalf("the session is not in the queue: %+v, %v", outcomes, err)
-	}
-}
-
 // Waiting sessions get the lease in the order in which they came. The number of statements for each of them does not
 // depend on how many wait.
 func TestQueueOfManySessions(t *testing.T) {
@@ -27,26 +17,15 @@ func TestQueueOfManySessions(t *testing.T) {
 	statements := func() int64 {
 		return conn.QueryNumber("SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'questions'")
 	}
-	owner := s.OpenSession(time.Hour)
-	token := s.MustAcquire(owner, "name")
-	waiting := make([]string, 200)
-	for i := range waiting {
-		waiting[i] = s.OpenSession(time.Hour)
-		s.queue(waiting[i], "name")
-	}
+	const waiting = 200
+	serve := s.LineUp(waiting)
 	before := statements()
-	for i, next := range waiting {
-		s.MustRelease(owner, "name", token)
-		o := s.TryAcquire(next, "name")
-		if !o.Won || o.Token <= token {
-			t.Fatalf("session %d of the queue asked after the release of token %d, and got %+v", i, token, o)
-		}
-		owner, token = next, o.Token
+	serve()
+	if n := statements() - before; n > 5*waiting {
+		t.Errorf("%d sessions needed %d statements", waiting, n)
 	}
-	if n := statements() - before; n > 5*int64(len(waiting)) {
-		t.Errorf("%d sessions needed %d statements", len(waiting), n)
-	}
-	s.MustRelease(owner, "name", token)
+	last := s.Holder("name")
+	s.MustRelease(last.Session, "name", last.Token)
 	if n := conn.QueryNumber("SELECT COUNT(*) FROM simba_queue"); n != 0 {
 		t.Errorf("%d rows are left in the queue", n)
 	}
@@ -59,7 +38,7 @@ func TestNextInQueueHasDied(t *testing.T) {
 	owner, expired, deleted, alive := s.OpenSession(time.Hour), s.OpenSession(time.Hour), s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 	token := s.MustAcquire(owner, "name")
 	for _, session := range []string{expired, deleted, alive} {
-		s.queue(session, "name")
+		s.MustQueue(session, "name")
 	}
 	conn.MustExec("UPDATE simba_session SET expires_at = 1 WHERE id = ?", expired)
 	conn.MustExec("DELETE FROM simba_session WHERE id = ?", deleted)
@@ -79,8 +58,8 @@ func TestEndedSessionsLeaveTheQueue(t *testing.T) {
 	owner, closed, expired := s.OpenSession(time.Hour), s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 	for _, name := range names {
 		s.MustAcquire(owner, name)
-		s.queue(closed, name)
-		s.queue(expired, name)
+		s.MustQueue(closed, name)
+		s.MustQueue(expired, name)
 	}
 	if err := s.CloseSession(s.Ctx, closed); err != nil {
 		t.Fatal(err)
@@ -94,50 +73,13 @@ func TestEndedSessionsLeaveTheQueue(t *testing.T) {
 	}
 }
 
-// A process loses its connections while it waits, and gets the lease meanwhile. Its watch reports that over a new
-// connection, perhaps after an error.
-func TestWaitingProcessLosesItsConnections(t *testing.T) {
-	db := server.For(t)
-	url := newDatabase(t, db)
-	p := newProxy(t, db)
-	s, remote := openStore(t, url), openStore(t, throughProxy(url, db, p))
-	owner, waiting := s.OpenSession(time.Hour), remote.OpenSession(time.Hour)
-	token := s.MustAcquire(owner, "name")
-	remote.queue(waiting, "name")
-	set := backend.NewNameSet()
-	set.SetSession(waiting)
-	set.Update([]string{"name"}, nil)
-	ctx, cancel := context.WithCancel(s.Ctx)
-	defer cancel()
-	reported, ended := make(chan string, 100), make(chan struct{})
-	go func() {
-		defer close(ended)
-		for ctx.Err() == nil {
-			remote.Watch(ctx, set, func(names ...string) { reported <- names[0] })
-		}
-	}()
-	p.Cut()
-	s.MustRelease(owner, "name", token)
-	p.Cut()
-	select {
-	case <-reported:
-	case <-ctx.Done():
-		t.Fatal("the watch did not report the lease")
-	}
-	if remote.MustAcquire(waiting, "name") <= token {
-		t.Error("R19: the token did not increase")
-	}
-	cancel()
-	<-ended
-}
-
 // A server starts again with older data, in which a session waits for a lease that it has had in the meantime. It gets
 // the lease again, with a new token.
 func TestOlderDataWithAQueue(t *testing.T) {
 	s, conn := newTestStore(t)
 	owner, waiting := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 	first := s.MustAcquire(owner, "name")
-	s.queue(waiting, "name")
+	s.MustQueue(waiting, "name")
 	tables := []string{"simba_lease", "simba_queue", "simba_floor"}
 	for _, table := range tables {
 		conn.MustExec("CREATE TABLE saved_" + table + " AS SELECT * FROM " + table)

@@ -15,25 +15,8 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/servers"
 )
-
-// Connections are cut and stalled, and lose answers.
-func TestNetworkFaults(t *testing.T) {
-	t.Parallel()
-	s := startServer(t, t.TempDir(), -1)
-	bucket := newBucket("")
-	var networks []*proxy.Proxy
-	drivertest.Contend(t, func(int) backend.Driver {
-		p, err := proxy.New(s.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { p.Close() })
-		networks = append(networks, p)
-		return openStore(t, strings.Replace(bucket, "//", "//"+p.Addr, 1))
-	}, func() { drivertest.InjectNetworkFaults(networks) })
-}
 
 // The only server is stopped and starts again with its data.
 func TestServerRestarts(t *testing.T) {
@@ -97,6 +80,7 @@ type process struct {
 }
 
 func startProcess(t *testing.T) *process {
+	servers.SkipIfShort(t)
 	port := freePort(t)
 	p := &process{t: t, url: newBucket(fmt.Sprintf("127.0.0.1:%d", port))}
 	p.env = []string{fmt.Sprintf("%s=%d", serverPort, port), serverFolder + "=" + t.TempDir()}
@@ -153,6 +137,7 @@ type cluster struct {
 }
 
 func startCluster(t *testing.T) *cluster {
+	servers.SkipIfShort(t)
 	const size = 3
 	c := &cluster{t: t, servers: make([]*server.Server, size)}
 	var routes []string

@@ -10,7 +10,6 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/proxy"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -35,17 +34,6 @@ func TestServerIsKilled(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestNetworkFails(t *testing.T) {
-	t.Parallel()
-	db := server.For(t)
-	_, options := newSchema(t, db)
-	networks := make([]*proxy.Proxy, drivertest.Contenders)
-	contend(t, func(i int) string {
-		networks[i] = newProxy(t, db)
-		return throughProxy(networks[i], options)
-	}, func() { drivertest.InjectNetworkFaults(networks) })
 }
 
 // Sessions that acquire overlapping batches in different orders do not cause deadlocks or lock timeouts.
@@ -207,9 +195,4 @@ func TestClose(t *testing.T) {
 	}
 	lock.MustExec("ROLLBACK")
 	drivertest.Eventually(t, "no connection is left", func() bool { return conn.QueryNumber(connections) == 0 })
-	for name, err := range s.CallAll(session, backend.Lease{Name: "name", Token: 1}) {
-		if !errors.Is(err, ErrClosed) {
-			t.Errorf("%s after Close: got the error %v, want ErrClosed", name, err)
-		}
-	}
 }

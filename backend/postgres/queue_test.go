@@ -3,23 +3,12 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 )
-
-// queue puts a session into the queue of a name.
-func (s *store) queue(session, name string) {
-	s.TB.Helper()
-	outcomes, err := s.Acquire(s.Ctx, session, []string{name}, backend.EachOrQueue)
-	if err != nil || !outcomes[0].Queued {
-		s.TB.Fatalf("a session that waits for %q got %+v, %v; want a place in the queue", name, outcomes, err)
-	}
-}
 
 // watchAs starts a Watch for the client of a session, until the store is closed. The channel receives each reported name.
 func (s *store) watchAs(session string, names ...string) (reported <-chan string, ended <-chan error) {
@@ -55,22 +44,7 @@ func TestQueueOfManySessions(t *testing.T) {
 	db := server.For(t)
 	url, options := newSchema(t, db)
 	s := openStore(t, url+"&track_functions=all")
-	sessions := make([]string, waiting+1)
-	for i := range sessions {
-		sessions[i] = s.OpenSession(time.Hour)
-	}
-	token := s.MustAcquire(sessions[0], "name")
-	for _, session := range sessions[1:] {
-		s.queue(session, "name")
-	}
-	for i, session := range sessions[1:] {
-		s.MustRelease(sessions[i], "name", token)
-		next := s.MustAcquire(session, "name") // fails if another session is the owner
-		if next <= token {
-			t.Fatalf("R19: the token %d follows %d", next, token)
-		}
-		token = next
-	}
+	s.LineUp(waiting)()
 	if err := s.Close(); err != nil { // the server updates its statistics when a connection ends
 		t.Fatal(err)
 	}
@@ -85,61 +59,14 @@ func TestQueueOfManySessions(t *testing.T) {
 	}
 }
 
-// The process of the first waiting session has died. It gets the lease, and does not release it. When its session has expired,
-// the next session gets the lease as soon as any client asks again.
-func TestNextWaiterHasDied(t *testing.T) {
-	t.Parallel()
-	s, _, _ := newTestStore(t)
-	owner, dead, next, last := s.OpenSession(time.Hour), s.OpenSession(3*time.Second), s.OpenSession(time.Hour), s.OpenSession(time.Hour)
-	token := s.MustAcquire(owner, "name")
-	for _, session := range []string{dead, next, last} {
-		s.queue(session, "name")
-	}
-	reported, _ := s.watchAs(next, "name", "free")
-	wantReport(t, reported, "free")
-	s.MustRelease(owner, "name", token)
-	drivertest.Eventually(t, "the next session gets the lease", func() bool {
-		s.queue(last, "name")
-		return s.Holder("name").Session == next
-	})
-	wantReport(t, reported, "name")
-	s.MustAcquire(next, "name")
-}
-
-// A client that waits loses its connections. The lease passes to it meanwhile, and its next Watch reports that.
-func TestWaiterLosesItsConnection(t *testing.T) {
-	t.Parallel()
-	db := server.For(t)
-	url, options := newSchema(t, db)
-	network := newProxy(t, db)
-	s, remote := openStore(t, url), openStore(t, throughProxy(network, options))
-	owner, waiting := s.OpenSession(time.Hour), remote.OpenSession(time.Hour)
-	token := s.MustAcquire(owner, "name")
-	remote.queue(waiting, "name")
-	reported, ended := remote.watchAs(waiting, "name", "free")
-	wantReport(t, reported, "free")
-	network.Stall()
-	network.Cut()
-	if err := <-ended; err == nil {
-		t.Fatal("Watch returned without an error")
-	}
-	s.MustRelease(owner, "name", token)
-	network.Pass()
-	reported, _ = remote.watchAs(waiting, "name")
-	wantReport(t, reported, "name")
-	if next := remote.MustAcquire(waiting, "name"); next <= token {
-		t.Errorf("R19: the token %d follows %d", next, token)
-	}
-}
-
 // The tables are restored from a backup while sessions wait. The queue of the backup is served, without sessions that have
 // ended, and tokens are above those that were lost.
 func TestRestoredQueue(t *testing.T) {
 	s, conn, schema := newTestStore(t)
 	owner, ended, next := s.OpenSession(time.Hour), s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 	first := s.MustAcquire(owner, "name")
-	s.queue(ended, "name")
-	s.queue(next, "name")
+	s.MustQueue(ended, "name")
+	s.MustQueue(next, "name")
 	for _, table := range []string{"lease", "session"} {
 		conn.MustExec(fmt.Sprintf("CREATE TABLE %[1]s.%[2]s_backup AS SELECT * FROM %[1]s.%[2]s", schema, table))
 	}
@@ -161,50 +88,13 @@ func TestRestoredQueue(t *testing.T) {
 	}
 }
 
-// Sessions wait for a lease, and release it or end when they have got it. Each waiting session gets the lease without asking
-// again, also if it begins to wait while the owner releases the lease or ends.
-func TestNoWaiterIsMissed(t *testing.T) {
-	t.Parallel()
-	s, _, _ := newTestStore(t)
-	var wg sync.WaitGroup
-	for range 6 {
-		wg.Go(func() {
-			for range 30 {
-				grant, err := s.Open(s.Ctx, time.Hour, "")
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				outcomes, err := s.Acquire(s.Ctx, grant.Session, []string{"name"}, backend.EachOrQueue)
-				for err == nil && !outcomes[0].Won {
-					var holders []backend.Holder
-					if holders, err = s.Inspect(s.Ctx, []string{"name"}); err == nil {
-						outcomes[0].Won, outcomes[0].Token = holders[0].Session == grant.Session, holders[0].Token
-					}
-				}
-				if err == nil && rand.N(2) == 0 {
-					err = s.Release(s.Ctx, grant.Session, []backend.Lease{{Name: "name", Token: outcomes[0].Token}})
-				}
-				if err == nil {
-					err = s.CloseSession(s.Ctx, grant.Session)
-				}
-				if err != nil {
-					t.Error(err)
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-}
-
 // The owner of a name stays the same while many clients begin to wait, and end. The queue does not grow.
 func TestQueueForgetsEndedSessions(t *testing.T) {
 	s, conn, schema := newTestStore(t)
 	s.MustAcquire(s.OpenSession(time.Hour), "name")
 	for range 300 {
 		session := s.OpenSession(time.Hour)
-		s.queue(session, "name")
+		s.MustQueue(session, "name")
 		if err := s.CloseSession(s.Ctx, session); err != nil {
 			t.Fatal(err)
 		}
@@ -255,7 +145,7 @@ func TestNextOwnerWaitsForTheDisk(t *testing.T) {
 	owner, next := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 	for range 20 {
 		token := s.MustAcquire(owner, "name")
-		s.queue(next, "name")
+		s.MustQueue(next, "name")
 		s.MustRelease(owner, "name", token)
 		var released string
 		if err := conn.QueryRow(s.Ctx, "SELECT pg_current_wal_insert_lsn()::text").Scan(&released); err != nil {

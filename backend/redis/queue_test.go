@@ -81,47 +81,6 @@ func TestQueueOfManySessions(t *testing.T) {
 	}
 }
 
-// If the process of the next session has died, the lease passes to it, and to the session after it when it has expired.
-func TestQueueWithDeadProcess(t *testing.T) {
-	s := testStore(t)
-	const lease = time.Second
-	owner, next := s.mustOpen(waitLimit), s.mustOpen(waitLimit)
-	var token uint64
-	eventually(t, "the session of a dead process gets the lease", func() bool {
-		token = s.mustAcquire(owner, "name")
-		dead := s.mustOpen(lease)
-		outcomes, err := s.Acquire(s.ctx, dead, []string{"name"}, backend.EachOrQueue)
-		s.mustRelease(owner, "name", token)
-		return err == nil && outcomes[0].Queued && s.holder("name").Session == dead // it may have expired on a slow machine
-	})
-	s.mustQueue(next, "name")
-	s.watchQueue(next, "name").awaitVacant("name")
-	if won := s.mustAcquire(next, "name"); won <= token {
-		t.Errorf("R19: token %d came after %d", won, token)
-	}
-}
-
-// A session that gets a lease while its client has no connection learns of it when the client has connected again.
-func TestQueueAfterLostConnection(t *testing.T) {
-	server, ns := shared.For(t), newNamespace()
-	s, p := openBehindProxy(t, server, ns)
-	other := openGranting(t, server, ns) // connects without the proxy
-	for i := range 5 {
-		name := fmt.Sprint("name-", i)
-		owner, next := other.mustOpen(waitLimit), other.mustOpen(waitLimit)
-		token := other.mustAcquire(owner, name)
-		other.mustQueue(next, name)
-		w := s.watchQueue(next, name, "free")
-		w.awaitVacant("free") // the watch has inspected both names
-		p.Cut()
-		other.mustRelease(owner, name, token)
-		w.awaitVacant(name)
-		if h := other.holder(name); h.Session != next {
-			t.Errorf("the holder is %+v", h)
-		}
-	}
-}
-
 // After a restart with old data, a lease does not pass to a session in the queue before the server grants leases again: the session may
 // have had the lease already, and another one may rely on it now.
 func TestQueueAfterOldData(t *testing.T) {

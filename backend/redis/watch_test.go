@@ -137,22 +137,6 @@ func (s *store) keepWatching(names ...string) *testWatch {
 	return w
 }
 
-// After a lost connection, the watch reports names that were released meanwhile.
-func TestWatchAfterLostConnection(t *testing.T) {
-	server, ns := shared.For(t), newNamespace()
-	s, p := openBehindProxy(t, server, ns)
-	other := openGranting(t, server, ns) // connects without the proxy
-	for range 5 {
-		session := other.mustOpen(waitLimit)
-		token := other.mustAcquire(session, "name")
-		w := s.keepWatching("name", "free")
-		w.awaitVacant("free") // the watch has inspected both names
-		p.Cut()
-		other.mustRelease(session, "name", token)
-		w.awaitVacant("name")
-	}
-}
-
 // Watch returns an error if the server stops answering without closing the connection.
 func TestWatchSilentServer(t *testing.T) {
 	s, p := openBehindProxy(t, shared.For(t), newNamespace())

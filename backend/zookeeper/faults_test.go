@@ -41,63 +41,6 @@ func (s *store) timeoutContext(d time.Duration) context.Context {
 	return ctx
 }
 
-// The connection breaks after any number of bytes of the answer to an acquisition or a release. The next renewal lists the leases
-// that the session holds, and these can be released.
-func TestLostAnswers(t *testing.T) {
-	t.Parallel()
-	s, p := openBehindProxy(t)
-	watcher := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: s.tree.root})
-	session := s.mustOpen(time.Minute).Session
-	names := []string{"a", "b", "c"}
-	lost, adopted := 0, 0
-	for after := 0; after <= 400; after += 25 {
-		p.CutAnswers(after)
-		outcomes, err := s.Acquire(s.timeoutContext(300*time.Millisecond), session, names, backend.Mode(after%3))
-		p.Pass()
-		if errors.Is(err, backend.ErrExpired) {
-			t.Fatalf("the session should be alive: %v", err)
-		}
-		listed := s.renewUntilAnswered(session, 0, true)
-		leases := listed.Leases
-		switch {
-		case err == nil && len(leases) != len(outcomes):
-			t.Fatalf("after %d bytes, %d names were acquired, but the renewal lists %v", after, len(outcomes), leases)
-		case err != nil:
-			lost++
-			adopted += len(leases) / len(names)
-		}
-		for _, l := range leases {
-			if h := watcher.holder(l.Name); h.Session != session || h.Token != l.Token {
-				t.Fatalf("the renewal lists %+v, but the holder is %+v", l, h)
-			}
-		}
-		p.CutAnswers(after % 100)
-		s.Release(s.timeoutContext(500*time.Millisecond), session, leases) // may fail
-		p.Pass()
-		left := leases // unless the next renewal returns a list
-		if r := s.renewUntilAnswered(session, listed.Revision, false); r.Complete {
-			left = r.Leases
-		}
-		for _, name := range names {
-			if held := slices.ContainsFunc(left, func(l backend.Lease) bool { return l.Name == name }); watcher.holder(name).Held != held {
-				t.Fatalf("after a release without an answer, %q is held by %+v, but the renewal lists %v", name, watcher.holder(name), left)
-			}
-		}
-		if err := s.Release(s.ctx, session, left); err != nil {
-			t.Fatal(err)
-		}
-		for _, name := range names {
-			if h := watcher.holder(name); h.Held {
-				t.Fatalf("after the release, the holder is %+v", h)
-			}
-		}
-	}
-	t.Logf("of %d acquisitions without an answer, the servers had executed %d", lost, adopted)
-	if lost == 0 || adopted == 0 {
-		t.Error("the test is broken: the servers had executed none of the acquisitions without an answer")
-	}
-}
-
 // If the connection of a session breaks during an acquisition, as in a restart of the servers, the session acquires the name over
 // the next connection.
 func TestAcquireAfterLostConnection(t *testing.T) {
@@ -142,45 +85,6 @@ func TestNewReturnsAtDeadline(t *testing.T) {
 			return time.Since(begin) < limit+500*time.Millisecond
 		})
 	}
-}
-
-// If a server accepts connections but does not answer, calls return when their contexts are done.
-func TestSilentServer(t *testing.T) {
-	t.Parallel()
-	s, p := openBehindProxy(t)
-	session := s.mustOpen(time.Minute).Session
-	token := s.mustAcquire(session, "a")
-	const limit = 300 * time.Millisecond
-	calls := map[string]func(ctx context.Context) error{
-		"Open":  func(ctx context.Context) error { _, err := s.Open(ctx, time.Minute, ""); return err },
-		"Renew": func(ctx context.Context) error { _, err := s.Renew(ctx, session, 0, true); return err },
-		"Acquire": func(ctx context.Context) error {
-			_, err := s.Acquire(ctx, session, []string{"b"}, backend.Each)
-			return err
-		},
-		"Release": func(ctx context.Context) error {
-			return s.Release(ctx, session, []backend.Lease{{Name: "a", Token: token}})
-		},
-		"Close":   func(ctx context.Context) error { return s.CloseSession(ctx, session) },
-		"Inspect": func(ctx context.Context) error { _, err := s.Inspect(ctx, nil); return err },
-		"New": func(ctx context.Context) error {
-			_, err := New(ctx, []string{p.Addr}, Options{Namespace: s.tree.root})
-			return err
-		},
-	}
-	p.Stall()
-	for name, call := range calls {
-		begin := time.Now()
-		err := call(s.timeoutContext(limit))
-		if took := time.Since(begin); took > waitLimit/2 {
-			t.Errorf("%s returned only after %v", name, took)
-		}
-		if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, backend.ErrExpired) {
-			t.Errorf("%s: got %v", name, err)
-		}
-	}
-	p.Pass()
-	s.CloseSession(s.ctx, session)
 }
 
 // If a server does not answer a renewal in time, the session moves to another server.
@@ -403,8 +307,8 @@ func TestCloseSessionDeletesNodes(t *testing.T) {
 	}
 }
 
-// Close closes all connections, but does not end open sessions, because their clients may still rely on them.
-func TestCloseKeepsSessions(t *testing.T) {
+// Close closes all connections, those of open sessions included.
+func TestCloseEndsConnections(t *testing.T) {
 	t.Parallel()
 	p := newProxy(t, sharedServer.For(t).Addr)
 	var open atomic.Int64
@@ -418,7 +322,6 @@ func TestCloseKeepsSessions(t *testing.T) {
 	}
 	namespace := newNamespace()
 	s := openStore(t, []string{p.Addr}, Options{Namespace: namespace, Dial: dial})
-	other := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: namespace})
 	session, closed := s.mustOpen(15*time.Second).Session, s.mustOpen(15*time.Second).Session
 	s.mustAcquire(session, "a")
 	if err := s.CloseSession(s.ctx, closed); err != nil {
@@ -430,19 +333,6 @@ func TestCloseKeepsSessions(t *testing.T) {
 	if n := open.Load(); n != 0 {
 		t.Errorf("after Close, %d connections are open", n)
 	}
-	if h := other.holder("a"); h.Session != session {
-		t.Errorf("after Close, the holder is %+v", h)
-	}
-	if _, err := s.Renew(s.ctx, session, 0, false); !errors.Is(err, ErrClosed) {
-		t.Errorf("got %v", err)
-	}
-	if _, err := s.Open(s.ctx, time.Second, ""); !errors.Is(err, ErrClosed) {
-		t.Errorf("got %v", err)
-	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
-	eventually(t, "the session expires", func() bool { return !other.holder("a").Held })
 }
 
 // countedConn decrements open when it is closed.
@@ -457,52 +347,6 @@ func (c *countedConn) Close() error {
 		c.open.Add(-1)
 	}
 	return c.Conn.Close()
-}
-
-// After a lost connection, the watch reports names that were released meanwhile.
-func TestWatchAfterLostConnection(t *testing.T) {
-	t.Parallel()
-	s, p := openBehindProxy(t)
-	other := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: s.tree.root})
-	session := other.mustOpen(time.Minute).Session
-	tokens := map[string]uint64{"a": other.mustAcquire(session, "a"), "b": other.mustAcquire(session, "b")}
-	reported := make(chan string, 100)
-	set := backend.NewNameSet()
-	set.Update([]string{"a", "b", "never held"}, nil)
-	ctx, cancel := context.WithCancel(s.ctx)
-	ended := make(chan error, 1)
-	go func() {
-		ended <- s.Watch(ctx, set, func(names ...string) {
-			for _, name := range names {
-				reported <- name
-			}
-		})
-	}()
-	awaitVacant := func(want string) {
-		t.Helper()
-		for {
-			select {
-			case name := <-reported:
-				if name == want {
-					return
-				}
-			case <-time.After(waitLimit):
-				t.Fatalf("the watch did not report %q", want)
-			}
-		}
-	}
-	awaitVacant("never held") // the watch has read all names
-	p.Stall()
-	other.mustRelease(session, "a", tokens["a"]) // the event is lost
-	p.Cut()
-	p.Pass()
-	awaitVacant("a")
-	other.mustRelease(session, "b", tokens["b"])
-	awaitVacant("b")
-	cancel()
-	if err := <-ended; err != nil {
-		t.Errorf("Watch returned %v", err)
-	}
 }
 
 // A path has one watch at the server, even if several callers watch it, and read it many times.

@@ -33,7 +33,7 @@ func startZooKeeper(ctx context.Context, d *Deployment, n int) (err error) {
 		return fmt.Sprintf("zookeeper://app:%s@%s/%s?tls=true", Password, strings.Join(hosts, ","), name)
 	}
 	d.lack("ZooKeeper has no command for it", Switchover, KillCalls)
-	d.lack("ZooKeeper has no accounts: each node admits only the user and password that created it", Reader, Passwords)
+	d.lack("ZooKeeper has no accounts: each node lists the passwords that it admits", Passwords)
 	d.lack("each session needs a connection of its own", OwnClient)
 	d.Withholds = func(_ time.Duration, restored bool) time.Duration {
 		if restored {
@@ -55,7 +55,12 @@ func startZooKeeper(ctx context.Context, d *Deployment, n int) (err error) {
 		return count, err
 	}
 	d.URL, err = d.create(ctx, namespace)
-	return err
+	if err != nil {
+		return err
+	}
+	d.OpenReader = d.opener(strings.Replace(d.URL, "//app:", "//reader:", 1))
+	access := append(zk.DigestACL(zk.PermAll, "app", Password), zk.DigestACL(zk.PermRead, "reader", Password)...)
+	return walkZooKeeper(ctx, d.nodes[0].Addr, "/"+namespace, func(conn *zk.Conn, path string) error { return failure(conn.SetACL(path, access, -1)) })
 }
 
 func (e *ensemble) startNodes(n int) error {

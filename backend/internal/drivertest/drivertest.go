@@ -166,14 +166,36 @@ func (c *Client) StartAcquire(ctx context.Context, session string, names ...stri
 // CallAll calls each method once, and returns the errors by the names of the methods.
 func (c *Client) CallAll(session string, lease backend.Lease) map[string]error {
 	errs := make(map[string]error)
-	_, errs["Open"] = c.Driver.Open(c.Ctx, time.Hour, "")
-	_, errs["Renew"] = c.Driver.Renew(c.Ctx, session, 0, true)
-	_, errs["Acquire"] = c.Driver.Acquire(c.Ctx, session, []string{"other"}, backend.Each)
-	_, errs["Inspect"] = c.Driver.Inspect(c.Ctx, []string{lease.Name})
-	_, _, errs["PutNote"] = c.Driver.(backend.NoteStore).PutNote(c.Ctx, session, lease, backend.Note{Version: 1})
-	errs["Release"] = c.Driver.Release(c.Ctx, session, []backend.Lease{lease})
-	errs["CloseSession"] = c.Driver.CloseSession(c.Ctx, session)
+	for _, call := range c.calls(session, lease) {
+		errs[call.name] = call.run(c.Ctx)
+	}
 	return errs
+}
+
+// call is a call of a driver, without its result.
+type call struct {
+	name string
+	run  func(context.Context) error
+}
+
+func (c *Client) calls(session string, lease backend.Lease) []call {
+	d := c.Driver
+	return []call{
+		{"Open", func(ctx context.Context) error { _, err := d.Open(ctx, time.Hour, ""); return err }},
+		{"Renew", func(ctx context.Context) error { _, err := d.Renew(ctx, session, 0, true); return err }},
+		{"Acquire", func(ctx context.Context) error {
+			_, err := d.Acquire(ctx, session, []string{"other"}, backend.Each)
+			return err
+		}},
+		{"Inspect", func(ctx context.Context) error { _, err := d.Inspect(ctx, []string{lease.Name}); return err }},
+		{"Inspect of all names", func(ctx context.Context) error { _, err := d.Inspect(ctx, nil); return err }},
+		{"PutNote", func(ctx context.Context) error {
+			_, _, err := d.(backend.NoteStore).PutNote(ctx, session, lease, backend.Note{Version: 1})
+			return err
+		}},
+		{"Release", func(ctx context.Context) error { return d.Release(ctx, session, []backend.Lease{lease}) }},
+		{"CloseSession", func(ctx context.Context) error { return d.CloseSession(ctx, session) }},
+	}
 }
 
 // Watch is a running call of [backend.Watcher].

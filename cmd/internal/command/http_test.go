@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/simba-go/simba/internal/servers"
 )
 
 // pageURL waits until simba serves the status page, and returns its URL.
@@ -154,6 +156,10 @@ setInterval(() => {
 // startBrowser opens a URL in Chromium without a window, until the test ends.
 func startBrowser(t *testing.T, w *testEnv, url string) {
 	t.Helper()
+	servers.SkipIfShort(t)
+	if _, err := exec.LookPath("chromium"); err != nil {
+		servers.Check(t, fmt.Errorf("%w; on Debian: apt-get install chromium", servers.ErrMissing))
+	}
 	folder, err := os.MkdirTemp("", "simba-browser-")
 	if err != nil {
 		t.Fatal(err)
@@ -168,7 +174,7 @@ func startBrowser(t *testing.T, w *testEnv, url string) {
 	cmd := exec.Command("chromium", args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v; this test needs Chromium (Debian: chromium)", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)

@@ -1,0 +1,30 @@
+package sqlite
+
+import (
+	"context"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/backend/internal/drivertest"
+)
+
+func TestShared(t *testing.T) {
+	drivertest.RunShared(t, func(t *testing.T) drivertest.Subject {
+		var ahead atomic.Int64 // years
+		path, env := filepath.Join(t.TempDir(), "leases.db"), systemEnvironment()
+		env.wall = func() time.Time { return time.Now().AddDate(int(ahead.Load()), 0, 0) }
+		return drivertest.Subject{
+			ErrClosed: ErrClosed, Sweep: 100,
+			Open: func(context.Context, string) (drivertest.Store, error) {
+				return openStore(t, path, env), nil
+			},
+			ClockAhead: func(_ string, use func() uint64) uint64 {
+				ahead.Store(1)
+				defer ahead.Store(0)
+				return use()
+			},
+		}
+	})
+}
