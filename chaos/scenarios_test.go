@@ -146,6 +146,7 @@ func (s *stage) failToConnect(open deployment.Opener) error {
 // Some processes crash. After that, no process lives as long as a lease, as with cron.
 func shortLivedClients(s *stage) {
 	const crashes = maxGrowth + 10
+	const margin = 8 * time.Second // stores without expiry allow for steps and rounding of the clock
 	store := s.openDriver(s.d.Open)
 	for i := range crashes {
 		s.acquire(store, stageLease, fmt.Sprint("crashed-", i))
@@ -160,7 +161,7 @@ func shortLivedClients(s *stage) {
 		case token != 0 && !won:
 			won = true
 			s.Logf("a later process got the name after %v", took.Round(100*time.Millisecond))
-		case !won && took > 3*stageLease+*slack:
+		case !won && took > stageLease+margin+*slack:
 			s.Fatalf("the name is still held %v after the crash", took)
 		case took > stagePatience:
 			s.Fatalf("the records of crashed processes are left after %v", took)
@@ -193,7 +194,7 @@ func (s *stage) tryOnce(name string) (token uint64) {
 		return 0
 	}
 	must(s, err)
-	return lock.Term().Token()
+	return lock.Token()
 }
 
 func callsKilled(s *stage) {
