@@ -76,13 +76,10 @@ func (r *acquireResult) scan(_ int, row sqlstore.Row) error {
 	switch {
 	case o.Won:
 		o.Token = token
-	case holder == nil:
+	case holder == nil || label == nil:
 		o.Holder = backend.Holder{Name: o.Name}
 	default:
-		o.Holder = backend.Holder{
-			Name: o.Name, Held: true, Session: *holder, Label: *label,
-			Token: token, Remaining: time.Duration(remaining) * time.Microsecond,
-		}
+		o.Holder = sqlstore.Holder(o.Name, *holder, *label, token, remaining)
 	}
 	r.outcomes[r.index[o.Name]] = o
 	return nil
@@ -151,7 +148,7 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 			var l pollwatch.Lease
 			var remaining, heldFor int64
 			err := row.Scan(&l.Name, &l.Token, &l.Session, &remaining, &l.Place, &heldFor)
-			l.Remaining, l.HeldFor = time.Duration(remaining)*time.Microsecond, time.Duration(heldFor)*time.Microsecond
+			l.Remaining, l.HeldFor = sqlstore.Microseconds(remaining), sqlstore.Microseconds(heldFor)
 			leases = append(leases, l)
 			if l.Session != "" && l.Session == session {
 				s.handovers.Store(l.Name, nil)

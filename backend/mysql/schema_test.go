@@ -127,7 +127,7 @@ func TestPrivileges(t *testing.T) {
 	database := s.database[strings.LastIndex(s.database, "/")+1:]
 	as := func(user string) string { return "mysql://" + user + "@" + server.For(t).Addr + "/" + database }
 	for _, user := range []string{"app", "reader", "stranger"} {
-		a.MustExec("CREATE OR REPLACE USER " + user)
+		a.MustExec("CREATE USER IF NOT EXISTS " + user)
 	}
 	a.MustExec("GRANT SELECT, INSERT, UPDATE, DELETE, EXECUTE ON " + database + ".* TO app")
 	a.MustExec("GRANT SELECT, EXECUTE ON " + database + ".* TO reader")
@@ -158,7 +158,7 @@ func TestPrivileges(t *testing.T) {
 	if err := Migrate(drivertest.Context(t), config); !errors.Is(err, ErrPrivilege) {
 		t.Errorf("Migrate without privileges: got the error %v", err)
 	}
-	a.MustExec("CREATE OR REPLACE USER maker")
+	a.MustExec("CREATE USER IF NOT EXISTS maker")
 	a.MustExec("GRANT CREATE, ALTER, CREATE ROUTINE, ALTER ROUTINE, SELECT, INSERT, DELETE ON " + database + ".* TO maker")
 	mustMigrate(t, as("maker"))
 	if app.MustAcquire(app.OpenSession(time.Hour), "name") <= token {
@@ -181,7 +181,7 @@ func TestUnsuitableServers(t *testing.T) {
 	shared := server.For(t)
 	url := newDatabase(t, shared)
 	a := connect(t, url)
-	a.MustExec("CREATE OR REPLACE USER plain")
+	a.MustExec("CREATE USER IF NOT EXISTS plain")
 	a.MustExec("GRANT ALL ON *.* TO plain")
 	a.MustExec("REVOKE READ ONLY ADMIN, SUPER ON *.* FROM plain")
 	url = strings.Replace(url, "root@", "plain@", 1)

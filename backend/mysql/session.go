@@ -167,7 +167,7 @@ func (s *Store) Renew(ctx context.Context, session string, known uint64, full bo
 	if r.Revision == 0 {
 		return backend.Renewal{}, backend.ErrExpired // R2
 	}
-	r.Remaining = time.Duration(remaining) * time.Microsecond
+	r.Remaining = sqlstore.Microseconds(remaining)
 	r.Complete = full || known != r.Revision
 	return r, nil
 }

@@ -40,5 +40,5 @@ func (s *Store) Take(ctx context.Context, session string, from backend.Holder) (
 	case !taken:
 		return false, 0, nil
 	}
-	return true, time.Duration(max(0, micros)) * time.Microsecond, nil
+	return true, sqlstore.Microseconds(micros), nil
 }

@@ -2,10 +2,8 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
@@ -18,21 +16,37 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 			return []backend.Outcome{{Name: names[0], Won: true, Token: token}}, err
 		}
 	}
+	// lease_exchange locks and so writes each row. A client that only waits for names must not do that.
+	if len(names) > 1 && !s.onlyWaiting.Load() {
+		if outcomes, done, err := s.tryExchange(ctx, s.grantPool(), session, nil, names, mode); done {
+			s.onlyWaiting.Store(!slices.ContainsFunc(outcomes, isWon))
+			return outcomes, err
+		}
+	}
+	outcomes, err := s.acquire(ctx, session, names, mode)
+	if len(names) > 1 {
+		s.onlyWaiting.Store(!slices.ContainsFunc(outcomes, isWon))
+	}
+	return outcomes, err
+}
+
+func isWon(o backend.Outcome) bool { return o.Won }
+
+// acquire handles every state of the leases.
+func (s *Store) acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
 	sorted := append([]string{}, names...) // not nil, which would be NULL
 	slices.Sort(sorted)                    // the functions lock leases in this order
 	for {
-		var result acquireResult
-		err := s.call(ctx, s.grantPool(), result.scan, "lease_acquire($1, $2, $3, $4)",
+		result, _, err := s.callAcquire(ctx, s.grantPool(), "lease_acquire($1, $2, $3, $4)",
 			session, sorted, mode == backend.AllOrNone, mode == backend.EachOrQueue)
 		switch {
 		case err != nil:
 			return nil, err
 		case result.session == "expired":
 			return nil, backend.ErrExpired
-		case result.session == "":
-			return nil, s.wrapErr(errors.New("the result of the acquisition is incomplete"))
 		case result.session == "alive" && len(result.expired)+len(result.vacant) == 0:
-			return result.inOrder(names), nil
+			outcomes, err := result.inOrder(names)
+			return outcomes, s.wrapErr(err)
 		}
 		if len(result.expired) > 0 {
 			if err := s.call(ctx, s.mainPool, ignoreRow, "session_check($1)", result.expired); err != nil {
@@ -45,56 +59,6 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 			}
 		}
 	}
-}
-
-// acquireResult reads the result of the function lease_acquire. Its zero value is ready for use.
-type acquireResult struct {
-	outcomes []backend.Outcome // in the order of names
-	expired  []string          // sessions that have probably expired
-	vacant   []string          // names without an owner that sessions wait for
-	session  string            // the state in the last row
-}
-
-func (r *acquireResult) scan(row sqlstore.Row) error {
-	var name, holder, label *string
-	var state string
-	var token, remaining *int64
-	if err := row.Scan(&name, &state, &token, &holder, &label, &remaining); err != nil {
-		return err
-	}
-	if name == nil {
-		r.session = state
-		return nil
-	}
-	o := backend.Outcome{Name: *name}
-	switch state {
-	case "won":
-		o.Won, o.Token = true, uint64(*token)
-	case "held", "queued":
-		o.Queued = state == "queued"
-		o.Holder = backend.Holder{
-			Name: *name, Held: true, Session: *holder, Label: *label,
-			Token: uint64(*token), Remaining: time.Duration(*remaining) * time.Microsecond,
-		}
-	case "free":
-		o.Holder.Name = *name
-	case "expired":
-		r.expired = append(r.expired, *holder)
-	case "vacant":
-		r.vacant = append(r.vacant, *name)
-	}
-	r.outcomes = append(r.outcomes, o)
-	return nil
-}
-
-// inOrder returns the outcomes in the order of names.
-func (r *acquireResult) inOrder(names []string) []backend.Outcome {
-	outcomes := make([]backend.Outcome, len(names))
-	for i, name := range names {
-		at, _ := slices.BinarySearchFunc(r.outcomes, name, func(o backend.Outcome, name string) int { return strings.Compare(o.Name, name) })
-		outcomes[i] = r.outcomes[at]
-	}
-	return outcomes
 }
 
 // passOn gives leases that have no owner to the first waiting sessions. The names are sorted.
@@ -119,6 +83,16 @@ func withoutOwner(names []string, owners []*string) (free []string) {
 
 // Release implements [backend.Driver].
 func (s *Store) Release(ctx context.Context, session string, leases []backend.Lease) error {
+	if len(leases) > 1 && !s.synchronous.Load() { // a release must not wait for a standby
+		if _, done, err := s.tryExchange(ctx, s.releasePool, session, leases, nil, backend.Each); done {
+			return err
+		}
+	}
+	return s.release(ctx, session, leases)
+}
+
+// release handles every state of the leases.
+func (s *Store) release(ctx context.Context, session string, leases []backend.Lease) error {
 	unsure := false // an earlier statement may have released the leases
 	if len(leases) == 1 {
 		released, repeated, err := s.tryReleaseAgain(ctx, session, leases[0])

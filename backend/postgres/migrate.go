@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -57,10 +58,18 @@ var errNotUpgraded = errors.New("the tables are usable, but were not upgraded; r
 
 func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool) (backend.Migration, error) {
 	var plan sqlstore.Plan
-	err := pgx.BeginFunc(ctx, db, func(tx pgx.Tx) (err error) {
+	attempt := func(tx pgx.Tx) (err error) {
 		plan, err = migrate(ctx, tx, o, dryRun)
 		return err
-	})
+	}
+	err := pgx.BeginFunc(ctx, db, attempt)
+	for delay := 20 * time.Millisecond; delay < time.Second && errors.Is(explain(err), ErrLocked); delay += delay / 2 {
+		select {
+		case <-time.After(delay):
+			err = pgx.BeginFunc(ctx, db, attempt)
+		case <-ctx.Done():
+		}
+	}
 	switch {
 	case errors.Is(err, errNotUpgraded):
 		o.logger().Warn("simba: postgres: "+err.Error(), "schema", o.schema())
@@ -72,9 +81,9 @@ func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool)
 
 // beginMigration waits for other migrations in the database; the key is "SIMB" in ASCII. With READ
 // COMMITTED, the transaction then sees what they have created. While it waits for a table, for
-// example behind pg_dump, all clients wait behind it; so that wait is short.
+// example behind pg_dump, all clients wait behind it; so that wait is short, and is repeated.
 const beginMigration = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = pg_catalog;
-	SELECT pg_advisory_xact_lock(x'53494d42'::bigint); SET LOCAL lock_timeout = '1500ms'`
+	SELECT pg_advisory_xact_lock(x'53494d42'::bigint); SET LOCAL lock_timeout = '200ms'`
 
 // migrate prepares no statements, because there may be a pooler between client and server.
 func migrate(ctx context.Context, tx pgx.Tx, o Options, dryRun bool) (sqlstore.Plan, error) {

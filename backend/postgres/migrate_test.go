@@ -106,6 +106,7 @@ func TestMigrateRevision0(t *testing.T) {
 
 // A migration that cannot finish changes nothing, and the next one repairs everything.
 func TestMigrationRepairs(t *testing.T) {
+	t.Parallel()
 	url, o := newSchema(t, server.For(t))
 	conn := connect(t, server.For(t))
 	conn.MustExec(o.expand(`DROP TABLE {{schema}}.note; DELETE FROM {{schema}}.forgotten; DROP FUNCTION {{schema}}.session_check;

@@ -15,7 +15,8 @@ import (
 // release would make all releases queue. Names that are released while it sends are sent together in
 // the next transaction.
 type notifier struct {
-	send func(ctx context.Context, payloads []string) error
+	send  func(ctx context.Context, payloads []string) error
+	delay time.Duration // see batchDelay
 
 	mu      sync.Mutex
 	pending map[string]struct{} // the names to send
@@ -33,7 +34,7 @@ const batchDelay = 20 * time.Millisecond
 const notifyTimeout = time.Second
 
 func newNotifier(send func(ctx context.Context, payloads []string) error) *notifier {
-	return &notifier{send: send, pending: make(map[string]struct{})}
+	return &notifier{send: send, delay: batchDelay, pending: make(map[string]struct{})}
 }
 
 // notify reports that names have become free. It does not block.
@@ -58,13 +59,13 @@ func (n *notifier) add(names []string, all bool) {
 	n.all = n.all || all
 	if !n.running {
 		n.running, n.ended = true, make(chan struct{})
-		go n.run()
+		go n.run(n.ended)
 	}
 }
 
 // run sends the pending names until there are none.
-func (n *notifier) run() {
-	defer close(n.ended)
+func (n *notifier) run(ended chan struct{}) {
+	defer close(ended)
 	for {
 		payloads := n.take()
 		if payloads == nil {
@@ -74,7 +75,7 @@ func (n *notifier) run() {
 		_ = n.send(ctx, payloads) // a lost notification only costs time: candidates retry anyway
 		cancel()
 		if !n.isClosed() {
-			time.Sleep(batchDelay)
+			time.Sleep(n.delay)
 		}
 	}
 }
@@ -155,6 +156,9 @@ func (s *Store) sendNotify(ctx context.Context, payloads []string) error {
 
 // channel returns the name of the channel for notifications about free names.
 func (o Options) channel() string { return "simba_freed_" + o.schema() }
+
+// observerChannel returns the name of the channel for the names of leases that have passed to waiting sessions.
+func (o Options) observerChannel() string { return "simba_passed_" + o.schema() }
 
 // sessionChannel returns the name of the channel for notifications about the leases that a session has got from queues.
 func sessionChannel(session string) string { return "simba_" + session }

@@ -21,14 +21,18 @@ var (
 	tablesSQL string
 	//go:embed schema/functions.sql
 	functionsSQL string
+	//go:embed schema/tracking.sql
+	trackingSQL string
+	//go:embed schema/exchange.sql
+	exchangeSQL string
 )
 
 // expand puts the schema into SQL.
 func (o Options) expand(sql string) string {
-	return strings.ReplaceAll(sql, "{{schema}}", o.quotedSchema())
+	return strings.NewReplacer("{{schema}}", o.quotedSchema(), "{{observers}}", o.observerChannel()).Replace(sql)
 }
 
-// function is a function of functions.sql.
+// function is a function of the schema.
 type function struct {
 	sqlstore.Object
 	code string // its settings and its body, as readCatalog returns them
@@ -40,7 +44,7 @@ var (
 )
 
 func (o Options) functions() (functions []function) {
-	for _, m := range functionPattern.FindAllStringSubmatch(o.expand(functionsSQL), -1) {
+	for _, m := range functionPattern.FindAllStringSubmatch(o.expand(functionsSQL+trackingSQL+exchangeSQL), -1) {
 		code := strings.Join(settingPattern.FindAllString(m[2], -1), " ") + m[3]
 		functions = append(functions, function{sqlstore.Object{Name: "function " + m[1], SQL: m[0]}, code})
 	}

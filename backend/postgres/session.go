@@ -76,35 +76,9 @@ func validText(s string) string {
 	return strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\x00", "\uFFFD")
 }
 
-// Renew implements [backend.Driver].
-func (s *Store) Renew(ctx context.Context, session string, known uint64, full bool) (renewal backend.Renewal, err error) {
-	alive := false
-	err = s.call(ctx, s.renewPool, func(row sqlstore.Row) error {
-		alive = true
-		var remaining, revision int64
-		var names []string
-		var tokens []int64
-		if err := row.Scan(&remaining, &revision, &renewal.Complete, &names, &tokens); err != nil {
-			return err
-		}
-		renewal.Remaining = time.Duration(remaining) * time.Microsecond
-		renewal.Revision = uint64(revision)
-		for i, name := range names {
-			renewal.Leases = append(renewal.Leases, backend.Lease{Name: name, Token: uint64(tokens[i])})
-		}
-		return nil
-	}, "session_renew($1, $2, $3)", session, int64(known), full)
-	switch {
-	case err != nil:
-		return backend.Renewal{}, err
-	case !alive:
-		return backend.Renewal{}, backend.ErrExpired // R2
-	}
-	return renewal, nil
-}
-
 // CloseSession implements [backend.Driver].
 func (s *Store) CloseSession(ctx context.Context, session string) error {
+	s.tracker.forget(session)
 	var names, queued []string
 	repeated, err := s.query(ctx, s.releasePool, func(row sqlstore.Row) error { return row.Scan(&names, &queued) },
 		s.statement("session_close($1)"), session)

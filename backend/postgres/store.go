@@ -45,8 +45,12 @@ type Store struct {
 	uncontended                uncontended // for acquireAgain and releaseAgain
 	acquireAgain, releaseAgain string      // the statements, with the schema
 
-	listener *listener // receives notifications
-	notifier *notifier // sends notifications
+	tracker     tracker     // for the renewals of large sessions
+	onlyWaiting atomic.Bool // the last attempt for several names has won none
+
+	listener  *listener // receives notifications
+	notifier  *notifier // reports free names
+	handovers *notifier // reports the handovers of lease_exchange
 
 	closing sync.Once
 }
@@ -93,6 +97,8 @@ func newStore(ctx context.Context, config *pgxpool.Config, options Options, call
 	s.releaseAgain = strings.ReplaceAll(releaseAgain, "SCHEMA", options.quotedSchema())
 	s.listener = newListener(config, options)
 	s.notifier = newNotifier(s.sendNotify)
+	s.handovers = newNotifier(s.sendHandovers)
+	s.handovers.delay = 0
 	if err := s.connect(ctx, config, callerPool); err != nil {
 		return nil, errors.Join(s.wrapErr(err), s.Close())
 	}
@@ -138,13 +144,19 @@ func withMaxConns(config *pgxpool.Config, conns int32) *pgxpool.Config {
 func (s *Store) TokensAreTimes() bool { return true }
 
 // Behavior implements [backend.Store].
-func (s *Store) Behavior() actor.Behavior { return backend.Serve(s) }
+func (s *Store) Behavior() actor.Behavior {
+	if !s.mainPool.own { // a release must not wait for a connection of the caller's pool
+		return backend.Serve(s)
+	}
+	return backend.ServeExchanger(s)
+}
 
 // Close closes the connections. Calls that are running fail with [ErrClosed]. Sessions that are open
 // stay open until they expire. Close first sends the notifications about the last releases, which takes
-// at most a second.
+// at most a few seconds.
 func (s *Store) Close() error {
 	s.closing.Do(func() {
+		s.handovers.close()
 		s.notifier.close()
 		s.end(ErrClosed)
 		s.renewPool.close()

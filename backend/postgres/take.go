@@ -46,7 +46,8 @@ func (s *Store) Take(ctx context.Context, session string, from backend.Holder) (
 	case !taken:
 		return false, 0, nil
 	}
+	s.notifier.notify([]string{from.Name}) // for observers
 	var micros int64
 	_, err = s.query(ctx, s.grantPool(), func(row sqlstore.Row) error { return row.Scan(&micros) }, withSchema(loseLease), from.Session)
-	return err == nil, time.Duration(max(0, micros)) * time.Microsecond, err
+	return err == nil, sqlstore.Microseconds(micros), err
 }

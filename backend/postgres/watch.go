@@ -4,12 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/simba-go/simba/backend"
@@ -81,18 +79,6 @@ func newListener(config *pgxpool.Config, o Options) *listener {
 // errNotDelivered means that the connection does not receive notifications.
 var errNotDelivered = errors.New("the connection does not receive notifications")
 
-// notifyConn is a connection that receives notifications for one client.
-type notifyConn struct {
-	*listener
-	conn    *pgx.Conn
-	set     *backend.NameSet
-	session string             // the connection listens to the channel of this session, unless it is empty
-	cancel  context.CancelFunc // ends run
-	ended   chan struct{}      // closed when run returns
-	freed   chan []string      // the names in each notification; nil for all names
-	failed  chan error         // the error that has ended run
-}
-
 // listen connects, and tests that notifications arrive: a pooler may accept LISTEN, and then use the
 // server's connection for another client.
 func (l *listener) listen(ctx context.Context, s *Store, set *backend.NameSet) (*notifyConn, error) {
@@ -107,11 +93,8 @@ func (l *listener) listen(ctx context.Context, s *Store, set *backend.NameSet) (
 		return nil, err
 	}
 	c := &notifyConn{listener: l, conn: conn, set: set, ended: make(chan struct{}), freed: make(chan []string), failed: make(chan error, 1)}
-	if err = c.listenTo(ctx, l.options.channel()); err == nil {
+	if err = c.subscribe(ctx, subscription{session: set.Session()}); err == nil {
 		err = l.verifyDelivery(ctx, s, conn)
-	}
-	if err == nil {
-		err = c.followSession(ctx)
 	}
 	if err != nil {
 		closeConn(conn)
@@ -121,43 +104,6 @@ func (l *listener) listen(ctx context.Context, s *Store, set *backend.NameSet) (
 	c.cancel = cancel
 	go c.run(lifetime, s)
 	return c, nil
-}
-
-func (c *notifyConn) listenTo(ctx context.Context, channel string) error {
-	_, err := c.conn.Exec(ctx, "LISTEN "+pgx.Identifier{channel}.Sanitize())
-	return err
-}
-
-// followSession listens to the channel of the client's current session.
-func (c *notifyConn) followSession(ctx context.Context) error {
-	old := c.session
-	c.session = c.set.Session()
-	if old != "" {
-		if _, err := c.conn.Exec(ctx, "UNLISTEN "+pgx.Identifier{sessionChannel(old)}.Sanitize()); err != nil {
-			return err
-		}
-	}
-	if c.session == "" {
-		return nil
-	}
-	return c.listenTo(ctx, sessionChannel(c.session))
-}
-
-// awaitSession returns when the client has another session, or ctx is done.
-func (c *notifyConn) awaitSession(ctx context.Context, session string) {
-	var serial uint64
-	var changed <-chan struct{}
-	for {
-		_, serial, changed = c.set.Joined(serial)
-		if c.set.Session() != session {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // connectTo runs the hook that a pool would run, and connects.
@@ -203,67 +149,6 @@ func (l *listener) warnOnce(database string) {
 		l.options.logger().Warn("simba: postgres: notifications do not arrive, so releases are noticed by polling twice a second; "+
 			"if there is a pooler, set Direct, or simba_direct in the URL, to the URL of the server itself", "database", database)
 	})
-}
-
-// run receives notifications until ctx is done.
-func (c *notifyConn) run(ctx context.Context, s *Store) {
-	defer close(c.ended)
-	for {
-		names, err := c.receiveNames(ctx)
-		if err != nil {
-			c.failed <- s.wrapErr(err)
-			return
-		}
-		select {
-		case c.freed <- names:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// receiveNames returns the names in the next notification, or nil for all names.
-func (c *notifyConn) receiveNames(ctx context.Context) ([]string, error) {
-	for {
-		if c.set.Session() != c.session {
-			return nil, c.followSession(ctx) // the new session may already have got any of the names
-		}
-		n, err := c.receive(ctx)
-		switch {
-		case err != nil:
-			return nil, err
-		case n == nil:
-		case n.Channel != c.options.channel():
-			return []string{n.Payload}, nil
-		case !strings.HasPrefix(n.Payload, testPrefix):
-			return unpackNames(n.Payload), nil
-		}
-	}
-}
-
-// receive returns the next notification. If the client's session changes, it returns nil. If no notification arrives
-// within pingAfter, it pings the server, and returns nil if the server answers.
-func (c *notifyConn) receive(ctx context.Context) (*pgconn.Notification, error) {
-	waitCtx, cancel := context.WithTimeout(ctx, c.pingAfter)
-	defer cancel()
-	go func(session string) {
-		c.awaitSession(waitCtx, session)
-		cancel()
-	}(c.session)
-	n, err := c.conn.WaitForNotification(waitCtx)
-	interrupted := waitCtx.Err() != nil && ctx.Err() == nil
-	if err == nil || !interrupted {
-		return n, err
-	}
-	pingCtx, cancelPing := context.WithTimeout(ctx, c.pingTimeout)
-	defer cancelPing()
-	return nil, c.conn.Ping(pingCtx)
-}
-
-func (c *notifyConn) close() {
-	c.cancel()
-	<-c.ended
-	closeConn(c.conn)
 }
 
 // closeConn closes a connection. It waits for the server, but at most for cancelDelay.

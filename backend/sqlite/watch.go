@@ -122,6 +122,9 @@ func (w *watch) update(now actor.Instant, changed bool, handovers map[string]han
 			won = append(won, name)
 			w.places[name] = places{}
 		case passed:
+			if w.set.Observed(name) {
+				won = append(won, name)
+			}
 			w.places[name] = places{own: p.own, first: h.first}
 			if p.own == h.first && (w.expires == 0 || h.expires < w.expires) {
 				w.expires = h.expires

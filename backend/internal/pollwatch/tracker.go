@@ -34,9 +34,7 @@ type state struct {
 // namesToPoll returns all names, or only those that were not polled since they joined the set. joined are
 // the names that have joined since the last call. The tracker forgets names that are not in names.
 func (t *tracker) namesToPoll(names, joined []string, all bool) (poll []string) {
-	for _, name := range joined {
-		delete(t.last, name)
-	}
+	t.forget(joined)
 	before := t.last
 	t.last = make(map[string]state, len(names))
 	for _, name := range names {
@@ -49,6 +47,23 @@ func (t *tracker) namesToPoll(names, joined []string, all bool) (poll []string) 
 		}
 	}
 	return poll
+}
+
+// forget makes the next poll of names count as their first.
+func (t *tracker) forget(names []string) {
+	for _, name := range names {
+		delete(t.last, name)
+	}
+}
+
+// passedOn returns the observed names that are held with a different token than at the last update.
+func (t *tracker) passedOn(leases []Lease, observed func(name string) bool) (names []string) {
+	for _, l := range leases {
+		if l.Session != "" && t.last[l.Name] != (state{true, l.Token}) && observed(l.Name) {
+			names = append(names, l.Name)
+		}
+	}
+	return names
 }
 
 // update stores the result of a poll, and returns the names that have become free since the last poll. A

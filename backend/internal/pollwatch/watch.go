@@ -58,21 +58,28 @@ func (w *watch) run(ctx context.Context) error {
 		// Joined comes first: a name that joins between these two calls is then polled now and in the next
 		// round. In the other order it would be missed.
 		joined, now, changed := w.set.Joined(serial)
-		names, _ := w.set.Names()
 		serial = now
-		if poll := w.tracker.namesToPoll(names, joined, all); len(poll) > 0 {
+		poll := joined
+		w.tracker.forget(joined)
+		// Looking at all names is rare enough that the cost of a change does not depend on their number.
+		if all || len(w.tracker.last) > 2*w.set.Len() {
+			names, _ := w.set.Names()
+			poll = w.tracker.namesToPoll(names, joined, all)
+		}
+		if len(poll) > 0 {
 			if err := w.poll(ctx, poll, all); err != nil {
 				return err
 			}
 		}
 		var err error
-		if all, err = w.wait(ctx, len(names) > 0, changed); err != nil {
+		if all, err = w.wait(ctx, w.set.Len() > 0, changed); err != nil {
 			return err
 		}
 	}
 }
 
 // poll reads the names, and reports those that have become free or that the client's session has got.
+// It reports an observed name whenever it has a new owner.
 func (w *watch) poll(ctx context.Context, names []string, all bool) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
@@ -94,7 +101,8 @@ func (w *watch) poll(ctx context.Context, names []string, all bool) error {
 			w.pollAt(now.Add(max(l.Remaining, minInterval)))
 		}
 	}
-	if freed := w.tracker.update(leases); len(freed) > 0 {
+	passed := w.tracker.passedOn(leases, w.set.Observed)
+	if freed := append(w.tracker.update(leases), passed...); len(freed) > 0 {
 		w.vacated(freed...)
 	}
 	if w.source.Interval > 0 {

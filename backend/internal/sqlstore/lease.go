@@ -2,6 +2,8 @@ package sqlstore
 
 import (
 	"context"
+	"database/sql"
+	"math"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -10,20 +12,28 @@ import (
 
 // lease is the state of a name in the database.
 type lease struct {
-	name           string
-	token          uint64  // the last fencing token of the name
-	session, label *string // nil if no session holds the lease
-	remaining      int64   // microseconds
+	name      string
+	token     uint64  // the last fencing token of the name
+	session   *string // nil if no session holds the lease
+	label     sql.NullString
+	remaining int64 // microseconds
 }
 
 func (l lease) holder() backend.Holder {
 	if l.session == nil {
 		return backend.Holder{Name: l.name}
 	}
-	return backend.Holder{
-		Name: l.name, Held: true, Session: *l.session, Label: *l.label,
-		Token: l.token, Remaining: time.Duration(l.remaining) * time.Microsecond,
-	}
+	return Holder(l.name, *l.session, l.label.String, l.token, l.remaining)
+}
+
+// Holder describes the owner of a lease. remaining is in microseconds.
+func Holder(name, session, label string, token uint64, remaining int64) backend.Holder {
+	return backend.Holder{Name: name, Held: true, Session: session, Label: label, Token: token, Remaining: Microseconds(remaining)}
+}
+
+// Microseconds converts a stored time span. One that is negative or too long becomes the nearest valid one.
+func Microseconds(n int64) time.Duration {
+	return time.Duration(min(max(n, 0), math.MaxInt64/1000)) * time.Microsecond
 }
 
 // ReadFunc queries leases and calls scan for each row of the result. With names, the result has a row for

@@ -160,19 +160,10 @@ BEGIN
 	RETURN coalesce(alive, false);
 END $$;
 
--- session_add records that a session has got leases, and returns whether it is alive. p_names has the names that its row may
--- not list yet.
+-- session_add records that a session has taken leases from their owner, and returns whether it is alive.
 CREATE OR REPLACE FUNCTION {{schema}}.session_add(p_id text, p_names text[]) RETURNS boolean LANGUAGE plpgsql AS $$
-DECLARE
-	listed text[];
 BEGIN
-	UPDATE {{schema}}.session SET revision = revision + 1,
-		names = CASE WHEN names @> p_names THEN names
-			WHEN cardinality(names) + cardinality(p_names) <= 256 THEN names || p_names END -- NULL stays NULL
-	WHERE id = p_id RETURNING names INTO listed;
-	IF cardinality(listed) > 16 AND random() * cardinality(listed) < 4 THEN -- the average cost does not depend on the number of names
-		PERFORM {{schema}}.session_prune(p_id, listed);
-	END IF;
+	PERFORM {{schema}}.session_change(p_id, p_names, NULL, NULL, false); -- the next renewal counts the leases
 	RETURN {{schema}}.session_alive(p_id);
 END $$;
 
@@ -185,7 +176,7 @@ BEGIN
 		SELECT f.name FROM {{schema}}.lease f WHERE f.name = ANY (p_names) AND f.session = p_id AND f.free
 		FOR NO KEY UPDATE SKIP LOCKED
 	) f WHERE l.name = f.name;
-	UPDATE {{schema}}.session SET names = ARRAY(
+	UPDATE {{schema}}.session SET held = NULL, names = ARRAY(
 		SELECT l.name FROM {{schema}}.lease l WHERE l.name = ANY (p_names) AND l.session = p_id)
 	WHERE id = p_id;
 END $$;
@@ -214,7 +205,8 @@ END $$;
 --   free     the lease is free, but the session cannot get all names
 --   expired  the owner has probably expired; the caller calls session_check and tries again
 --   vacant   no session owns the lease, but some wait for it; the caller calls lease_pass_on and tries again
--- The last row has no name. Its state is alive or expired, or again if the caller must try again.
+-- The last row has no name. Its state is alive or expired, or again if the caller must try again. Its token is the number of
+-- the answer, or NULL; see session_track.
 --
 -- The function locks a lease of another session only to change its queue.
 CREATE OR REPLACE FUNCTION {{schema}}.lease_acquire(p_session text, p_names text[], p_all boolean, p_queue boolean)
@@ -226,6 +218,8 @@ DECLARE
 	may_take boolean := true;
 	added    text[];       -- names that the session has acquired, and did not own last
 	owners   text[];       -- owners of the names that the session waits for
+	held     integer := 0; -- with tokens, the change of the session's leases; see session_change
+	tokens   numeric := 0;
 	created  integer := 0; -- how many rows were added to the table of leases
 	v_name   text;
 	r        record;
@@ -254,7 +248,7 @@ BEGIN
 				UPDATE {{schema}}.lease l SET free = false, token = greatest(l.token + 1, clock)
 				WHERE l.name = v_name AND l.session = p_session AND l.free AND l.queue IS NULL RETURNING l.token INTO token;
 				IF FOUND THEN
-					state := 'won';
+					state := 'won'; held := held + 1; tokens := tokens + token;
 					EXIT;
 				END IF;
 			END IF;
@@ -298,7 +292,7 @@ BEGIN
 				CASE WHEN l.token = 0 THEN (SELECT f.token + 1 FROM {{schema}}.forgotten f) END)
 			WHERE l.name = v_name AND l.token = coalesce(r.token, 0) AND l.queue IS NULL RETURNING l.token INTO token;
 			IF FOUND THEN
-				state := 'won';
+				state := 'won'; held := held + 1; tokens := tokens + token;
 				added := added || v_name;
 				EXIT;
 			END IF;
@@ -312,7 +306,7 @@ BEGIN
 	IF random() * 500 < created THEN -- so two rows are checked for each new one
 		PERFORM {{schema}}.lease_forget(greatest(1000, 2 * created));
 	END IF;
-	name := NULL; state := 'alive';
+	name := NULL; state := 'alive'; token := NULL;
 	-- Together with the session itself, which is updated below: session_check may be deleting that one and an owner.
 	IF owners IS NOT NULL AND NOT {{schema}}.session_lock(owners || p_session) THEN
 		state := 'again'; -- an owner has closed its session, and may not have seen this session in the queue
@@ -320,7 +314,8 @@ BEGIN
 	-- If the session has ended, the leases that it has acquired in this call are free.
 	SELECT s.expires_at > clock_timestamp() AS alive, s.names IS NULL AS has_many INTO r FROM {{schema}}.session s WHERE s.id = p_session;
 	IF added IS NOT NULL OR r.has_many THEN
-		r.alive := {{schema}}.session_add(p_session, added);
+		token := {{schema}}.session_change(p_session, added, held, tokens, true);
+		r.alive := {{schema}}.session_alive(p_session);
 	ELSIF NOT r.alive THEN
 		r.alive := {{schema}}.session_alive(p_session);
 	END IF;
@@ -345,6 +340,13 @@ BEGIN
 		USING HINT = 'The clock of the server is, or was, far in the future.';
 END $$;
 
+-- queue_prune returns a queue without the sessions that have ended.
+CREATE OR REPLACE FUNCTION {{schema}}.queue_prune(p_queue text[]) RETURNS text[] LANGUAGE plpgsql AS $$
+BEGIN
+	RETURN (SELECT array_agg(q.id ORDER BY q.place) FROM unnest(p_queue) WITH ORDINALITY q(id, place)
+		WHERE EXISTS (SELECT FROM {{schema}}.session s WHERE s.id = q.id AND s.expires_at > clock_timestamp()));
+END $$;
+
 -- lease_wait puts a session into the queue of a lease, or removes it. It returns false, and changes nothing, if p_owner does
 -- not own the lease any more.
 CREATE OR REPLACE FUNCTION {{schema}}.lease_wait(p_name text, p_owner text, p_session text, p_waits boolean) RETURNS boolean LANGUAGE plpgsql AS $$
@@ -357,11 +359,8 @@ BEGIN
 	IF NOT FOUND THEN
 		RETURN false;
 	END IF;
-	IF p_waits AND waiting > 16 AND random() * waiting < 4 THEN -- remove sessions that have ended; see session_add
-		UPDATE {{schema}}.lease SET queue = (
-			SELECT array_agg(q.id ORDER BY q.place) FROM unnest(queue) WITH ORDINALITY q(id, place)
-			WHERE EXISTS (SELECT FROM {{schema}}.session s WHERE s.id = q.id AND s.expires_at > clock_timestamp()))
-		WHERE name = p_name;
+	IF p_waits AND waiting > 16 AND random() * waiting < 4 THEN -- see session_change
+		UPDATE {{schema}}.lease SET queue = {{schema}}.queue_prune(queue) WHERE name = p_name;
 	END IF;
 	RETURN true;
 END $$;
@@ -373,6 +372,7 @@ LANGUAGE plpgsql SET search_path = pg_catalog SET enable_seqscan = off SET jit =
 #variable_conflict use_column
 DECLARE
 	r        record;
+	tokens   numeric := 0;
 	pass_on  boolean := false;
 	has_many boolean := false; -- the session has more than 256 names
 BEGIN
@@ -383,7 +383,7 @@ BEGIN
 		WHERE l.name = p_names[i] AND l.session = p_session AND l.token = p_tokens[i] AND NOT l.free AND s.id = p_session
 		RETURNING l.queue IS NOT NULL AS has_queue, s.names IS NULL AS has_many INTO r;
 		IF FOUND THEN
-			names := names || p_names[i];
+			names := names || p_names[i]; tokens := tokens + p_tokens[i];
 			pass_on := pass_on OR r.has_queue;
 			has_many := r.has_many;
 		END IF;
@@ -393,12 +393,12 @@ BEGIN
 		owners := {{schema}}.lease_pass_on(names, p_session);
 	END IF;
 	IF has_many THEN
-		UPDATE {{schema}}.session s SET revision = s.revision + 1 WHERE s.id = p_session;
+		PERFORM {{schema}}.session_change(p_session, NULL, -cardinality(names), -tokens, false);
 	END IF;
 END $$;
 
 -- lease_pass_on gives each vacant lease to the first session in its queue that is alive. It returns the new owner for each
--- name, or NULL if there is none. It notifies only the clients of the new owners. It also locks the session p_session, which
+-- name, or NULL if there is none. It notifies only the new owners and observers. It also locks the session p_session, which
 -- the caller may change next; it may be NULL.
 --
 -- It does not wait for the disk, because the server commits transactions that notify one at a time. The new owner relies on
@@ -412,6 +412,7 @@ DECLARE
 	place   integer; -- in the queue
 	owner   text;
 	token   bigint;
+	tokens  bigint[];
 BEGIN
 	PERFORM set_config('synchronous_commit', 'off', true);
 	FOR i IN 1 .. cardinality(p_names) LOOP
@@ -431,15 +432,16 @@ BEGIN
 		IF token >= 9007199254740992 THEN
 			PERFORM {{schema}}.token_too_large(p_names[i], token);
 		END IF;
-		owners[i] := owner;
+		owners[i] := owner; tokens[i] := token;
 	END LOOP;
 	PERFORM FROM {{schema}}.session s WHERE s.id = ANY (owners || p_session) ORDER BY s.id FOR NO KEY UPDATE;
 	FOR i IN 1 .. cardinality(p_names) LOOP
-		IF owners[i] IS NOT NULL AND NOT {{schema}}.session_add(owners[i], p_names[i:i]) THEN
+		IF owners[i] IS NOT NULL AND NOT {{schema}}.session_alive(owners[i]) THEN
 			owners[i] := NULL; -- it has ended meanwhile, so the lease is vacant again
 		END IF;
 		IF owners[i] IS NOT NULL THEN
-			PERFORM pg_notify('simba_' || owners[i], p_names[i]);
+			PERFORM {{schema}}.session_change(owners[i], p_names[i:i], 1, tokens[i], false),
+				pg_notify('simba_' || owners[i], p_names[i]), pg_notify('{{observers}}', p_names[i]);
 		END IF;
 	END LOOP;
 	RETURN owners;

@@ -21,6 +21,16 @@ CREATE TABLE {{schema}}.session (
 	names      text[] COLLATE "C" DEFAULT '{}'            -- of its leases; NULL if there are more than 256
 ) WITH (fillfactor = 10);
 
+-- object: column session.held
+-- For large sessions; see tracking.sql. held and token_sum are NULL until a renewal has counted the leases.
+ALTER TABLE {{schema}}.session ADD COLUMN held integer;
+
+-- object: column session.token_sum
+ALTER TABLE {{schema}}.session ADD COLUMN token_sum numeric;
+
+-- object: column session.answers
+ALTER TABLE {{schema}}.session ADD COLUMN answers bigint NOT NULL DEFAULT 0;
+
 -- object: table lease
 CREATE TABLE {{schema}}.lease (
 	name    text COLLATE "C" PRIMARY KEY,

@@ -1,0 +1,83 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+// acquireResult is the result of the functions lease_acquire and lease_exchange.
+type acquireResult struct {
+	outcomes map[string]backend.Outcome
+	expired  []string // sessions that have probably expired
+	vacant   []string // names without an owner that sessions wait for
+	freed    []string // names that were released and have no owner
+	passed   []string // leases that were released and have a new owner; see sendHandovers
+	session  string   // the state in the last row
+	answer   int64    // the number in the last row; see tracker
+
+	row struct {
+		name, state, holder, label pgtype.Text
+		token, remaining           pgtype.Int8
+	}
+}
+
+var errIncomplete = errors.New("the result of the acquisition is incomplete")
+
+// callAcquire calls one of the two functions. repeated has the same meaning as in query.
+func (s *Store) callAcquire(ctx context.Context, p *pool, function, session string, args ...any) (r *acquireResult, repeated bool, err error) {
+	r = &acquireResult{outcomes: make(map[string]backend.Outcome)}
+	seen := s.tracker.lastAnswer(session)
+	repeated, err = s.query(ctx, p, r.scan, s.statement(function), append([]any{session}, args...)...)
+	if err == nil && r.session == "" {
+		err = s.wrapErr(errIncomplete)
+	}
+	s.tracker.answered(session, seen, r.answer)
+	return r, repeated, err
+}
+
+func (r *acquireResult) scan(row sqlstore.Row) error {
+	c := &r.row
+	if err := row.Scan(&c.name, &c.state, &c.token, &c.holder, &c.label, &c.remaining); err != nil {
+		return err
+	}
+	name, state, token := c.name.String, c.state.String, uint64(c.token.Int64)
+	if !c.name.Valid {
+		r.session, r.answer = state, c.token.Int64
+		return nil
+	}
+	switch state {
+	case "won":
+		r.outcomes[name] = backend.Outcome{Name: name, Won: true, Token: token}
+	case "held", "queued":
+		holder := sqlstore.Holder(name, c.holder.String, c.label.String, token, c.remaining.Int64)
+		r.outcomes[name] = backend.Outcome{Name: name, Holder: holder, Queued: state == "queued"}
+	case "free":
+		r.outcomes[name] = backend.Outcome{Name: name, Holder: backend.Holder{Name: name}}
+	case "expired":
+		r.expired = append(r.expired, c.holder.String)
+	case "vacant":
+		r.vacant = append(r.vacant, name)
+	case "freed":
+		r.freed = append(r.freed, name)
+	case "passed":
+		r.passed = append(r.passed, fmt.Sprint(c.holder.String, " ", name, " ", token))
+	}
+	return nil
+}
+
+// inOrder returns the outcomes in the order of names.
+func (r *acquireResult) inOrder(names []string) ([]backend.Outcome, error) {
+	outcomes := make([]backend.Outcome, len(names))
+	for i, name := range names {
+		if outcomes[i] = r.outcomes[name]; outcomes[i].Name == "" {
+			return nil, errIncomplete
+		}
+	}
+	return outcomes, nil
+}

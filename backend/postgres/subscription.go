@@ -1,0 +1,153 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// subscription says what a connection listens to, besides the channel for free names.
+type subscription struct {
+	session   string // the channel of this session, unless it is empty
+	observing bool   // the channel for observers
+}
+
+// notifyConn is a connection that receives notifications for one client.
+type notifyConn struct {
+	*listener
+	conn    *pgx.Conn
+	set     *backend.NameSet
+	current subscription
+	granted map[string]bool    // names whose next notification repeats one that had the token
+	cancel  context.CancelFunc // ends run
+	ended   chan struct{}      // closed when run returns
+	freed   chan []string      // the names in each notification; nil for all names
+	failed  chan error         // the error that has ended run
+}
+
+// subscribe replaces the subscription in one transaction, so that no notification is lost.
+func (c *notifyConn) subscribe(ctx context.Context, s subscription) error {
+	channels := []string{c.options.channel()}
+	if s.session != "" {
+		channels = append(channels, sessionChannel(s.session))
+	}
+	if s.observing {
+		channels = append(channels, c.options.observerChannel())
+	}
+	sql := "UNLISTEN *"
+	for _, channel := range channels {
+		sql += "; LISTEN " + pgx.Identifier{channel}.Sanitize()
+	}
+	c.current, c.granted = s, make(map[string]bool)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	return c.conn.PgConn().Exec(ctx, sql).Close()
+}
+
+// run receives notifications until ctx is done.
+func (c *notifyConn) run(ctx context.Context, s *Store) {
+	defer close(c.ended)
+	for {
+		next, err := c.receiveUntilChange(ctx)
+		if err == nil {
+			err = c.subscribe(ctx, next)
+		}
+		if err != nil {
+			c.failed <- s.wrapErr(err)
+			return
+		}
+		c.report(ctx, nil) // anything may have happened before the new subscription
+	}
+}
+
+func (c *notifyConn) report(ctx context.Context, names []string) {
+	select {
+	case c.freed <- names:
+	case <-ctx.Done():
+	}
+}
+
+// receiveUntilChange reports notifications until the client needs a different subscription.
+func (c *notifyConn) receiveUntilChange(ctx context.Context) (next subscription, err error) {
+	unchanged, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		next = c.awaitChange(unchanged)
+		cancel()
+	})
+	for err == nil && unchanged.Err() == nil {
+		var n *pgconn.Notification
+		if n, err = c.receive(ctx, unchanged); n != nil {
+			c.handle(ctx, n)
+		}
+	}
+	cancel()
+	wg.Wait()
+	return next, err
+}
+
+// awaitChange returns when the client needs a different subscription, or ctx is done.
+func (c *notifyConn) awaitChange(ctx context.Context) subscription {
+	for serial := uint64(0); ; {
+		joined, latest, changed := c.set.Joined(serial)
+		serial = latest
+		next := subscription{c.set.Session(), c.current.observing || slices.ContainsFunc(joined, c.set.Observed)}
+		if next != c.current {
+			return next
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return next
+		}
+	}
+}
+
+// receive returns the next notification, or nil if until is done first. If none arrives within
+// pingAfter, it pings the server, and returns nil if the server answers.
+func (c *notifyConn) receive(ctx, until context.Context) (*pgconn.Notification, error) {
+	waitCtx, cancel := context.WithTimeout(until, c.pingAfter)
+	defer cancel()
+	n, err := c.conn.WaitForNotification(waitCtx)
+	switch {
+	case err == nil || waitCtx.Err() == nil:
+		return n, err
+	case until.Err() != nil:
+		return nil, nil
+	}
+	pingCtx, cancelPing := context.WithTimeout(ctx, c.pingTimeout)
+	defer cancelPing()
+	return nil, c.conn.Ping(pingCtx)
+}
+
+func (c *notifyConn) handle(ctx context.Context, n *pgconn.Notification) {
+	var names []string
+	switch {
+	case strings.HasPrefix(n.Payload, testPrefix):
+	case n.Channel == c.options.channel():
+		c.report(ctx, unpackNames(n.Payload))
+	case n.Channel == c.options.observerChannel():
+		names = slices.DeleteFunc(unpackNames(n.Payload), func(name string) bool { return !c.set.Observed(name) })
+	case c.granted[n.Payload]:
+		delete(c.granted, n.Payload)
+	case strings.Contains(n.Payload, " "):
+		c.receiveHandovers(n.Payload)
+	default:
+		names = []string{n.Payload}
+	}
+	if len(names) > 0 {
+		c.report(ctx, names)
+	}
+}
+
+func (c *notifyConn) close() {
+	c.cancel()
+	<-c.ended
+	closeConn(c.conn)
+}
