@@ -25,35 +25,35 @@ const releaseAgain = `UPDATE SCHEMA.lease l SET free = true FROM SCHEMA.session 
 	WHERE l.name = $2 AND l.session = $1 AND l.token = $3 AND NOT l.free AND l.queue IS NULL AND s.id = $1 AND s.names IS NOT NULL
 	RETURNING set_config('synchronous_commit', 'off', true)`
 
-// uncontended remembers leases that this store has released while no session waited for them. It is a hint: if it is wrong,
-// a call costs one more statement. It is safe for concurrent use.
-type uncontended struct {
+// hints is a set of names, each for one session. It only chooses between statements that have the same
+// effect, so it may forget names. It is safe for concurrent use.
+type hints struct {
 	mu       sync.Mutex
-	sessions map[string]string // name to the session that released it
+	sessions map[string]string // by name
 }
 
-// maxUncontended limits the memory for names that are used only once.
-const maxUncontended = 1000
+// maxHints limits the memory for names that are used only once.
+const maxHints = 20_000
 
-func (u *uncontended) has(session, name string) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.sessions[name] == session
+func (h *hints) has(session, name string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.sessions[name] == session
 }
 
-func (u *uncontended) add(session, name string) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.sessions == nil || len(u.sessions) >= maxUncontended {
-		u.sessions = make(map[string]string)
+func (h *hints) add(session, name string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.sessions == nil || len(h.sessions) >= maxHints {
+		h.sessions = make(map[string]string)
 	}
-	u.sessions[name] = session
+	h.sessions[name] = session
 }
 
-func (u *uncontended) remove(name string) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	delete(u.sessions, name)
+func (h *hints) remove(name string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.sessions, name)
 }
 
 // tryAcquireAgain returns the token, or 0 if the function lease_acquire must be called.

@@ -17,20 +17,14 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 		}
 	}
 	// lease_exchange locks and so writes each row. A client that only waits for names must not do that.
-	if len(names) > 1 && !s.onlyWaiting.Load() {
+	mayChange := slices.ContainsFunc(names, func(name string) bool { return !s.contended.has(session, name) })
+	if mayChange && len(names) > 1 {
 		if outcomes, done, err := s.tryExchange(ctx, s.grantPool(), session, nil, names, mode); done {
-			s.onlyWaiting.Store(!slices.ContainsFunc(outcomes, isWon))
 			return outcomes, err
 		}
 	}
-	outcomes, err := s.acquire(ctx, session, names, mode)
-	if len(names) > 1 {
-		s.onlyWaiting.Store(!slices.ContainsFunc(outcomes, isWon))
-	}
-	return outcomes, err
+	return s.acquire(ctx, session, names, mode)
 }
-
-func isWon(o backend.Outcome) bool { return o.Won }
 
 // acquire handles every state of the leases.
 func (s *Store) acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {

@@ -38,6 +38,13 @@ func (s *Store) callAcquire(ctx context.Context, p *pool, function, session stri
 		err = s.wrapErr(errIncomplete)
 	}
 	s.tracker.answered(session, seen, r.answer)
+	for name, o := range r.outcomes {
+		if o.Holder.Held {
+			s.contended.add(session, name)
+		} else {
+			s.contended.remove(name)
+		}
+	}
 	return r, repeated, err
 }
 

@@ -42,11 +42,12 @@ type Store struct {
 	revision    atomic.Int64 // of the schema
 	synchronous atomic.Bool  // commits wait for a standby
 
-	uncontended                uncontended // for acquireAgain and releaseAgain
-	acquireAgain, releaseAgain string      // the statements, with the schema
+	uncontended hints // leases that a session has released while no other one waited
+	contended   hints // leases that a session found held at its last attempt
 
-	tracker     tracker     // for the renewals of large sessions
-	onlyWaiting atomic.Bool // the last attempt for several names has won none
+	acquireAgain, releaseAgain string // the statements, with the schema
+
+	tracker tracker // for the renewals of large sessions
 
 	listener  *listener // receives notifications
 	notifier  *notifier // reports free names
