@@ -173,3 +173,12 @@ func (s *store) wantIdle() {
 		return s.mainPool.Stats().InUse == 0 && s.renewPool.Stats().InUse == 0
 	})
 }
+
+// globalStatus returns a counter of the server.
+func (c *testConn) globalStatus(name string) (n int64) {
+	c.tb.Helper()
+	if err := c.QueryRowContext(drivertest.Context(c.tb), "SHOW GLOBAL STATUS LIKE ?", name).Scan(&name, &n); err != nil {
+		c.tb.Fatal(err)
+	}
+	return n
+}

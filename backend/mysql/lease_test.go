@@ -41,7 +41,7 @@ func TestPlansUseIndexes(t *testing.T) {
 	s.MustAcquireMany(session, leases)
 	conn.MustExec("ANALYZE TABLE simba_lease")
 	reads := func() int64 {
-		return conn.QueryNumber("SELECT SUM(variable_value) FROM information_schema.global_status WHERE variable_name IN ('handler_read_rnd_next', 'handler_read_next')")
+		return conn.globalStatus("Handler_read_rnd_next") + conn.globalStatus("Handler_read_next")
 	}
 	for name, call := range map[string]func(){
 		"Acquire": func() { s.TryAcquire(session, "orders:7") },

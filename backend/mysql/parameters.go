@@ -27,7 +27,7 @@ func parseWithParameters(name, query string) (*mysql.Config, error) {
 	var rest []string
 	login := make(map[string]string)
 	for pair := range strings.SplitSeq(query, "&") {
-		rawKey, rawValue, _ := strings.Cut(pair, "=")
+		rawKey, rawValue, hasValue := strings.Cut(pair, "=")
 		key, keyErr := url.QueryUnescape(rawKey)
 		value, valueErr := url.QueryUnescape(rawValue)
 		switch {
@@ -35,10 +35,10 @@ func parseWithParameters(name, query string) (*mysql.Config, error) {
 			return nil, fmt.Errorf("the parameter %.40q is not percent-encoded; write %%25 for %%", rawKey)
 		case key == "user" || key == "password":
 			login[key] = value
-		case tlsInValue.MatchString(rawValue):
+		case tlsInValue.MatchString(pair):
 			return nil, fmt.Errorf("a parameter about TLS is part of the value of %.40q; separate parameters with &, and %s", key, tlsSpelling)
 		case sqlstore.AboutTLS(key):
-			if !demand.add(key, value) {
+			if !hasValue || !demand.add(key, value) {
 				return nil, unsupportedTLS(key)
 			}
 		case !slices.Contains(ignoredParameters, sqlstore.Fold(key)):
@@ -50,6 +50,9 @@ func parseWithParameters(name, query string) (*mysql.Config, error) {
 		rest = append(rest, "tls="+url.QueryEscape(mode))
 	}
 	config, err := mysql.ParseDSN(name + "?" + strings.Join(rest, "&"))
+	if err != nil && demand.registered != "" {
+		return nil, fmt.Errorf("%w; %s", err, tlsSpelling)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 func TestQueueOfManySessions(t *testing.T) {
 	s, conn := newTestStore(t)
 	statements := func() int64 {
-		return conn.QueryNumber("SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'questions'")
+		return conn.globalStatus("Questions")
 	}
 	const waiting = 200
 	serve := s.LineUp(waiting)

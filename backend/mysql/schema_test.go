@@ -182,8 +182,7 @@ func TestUnsuitableServers(t *testing.T) {
 	url := newDatabase(t, shared)
 	a := connect(t, url)
 	a.MustExec("CREATE USER IF NOT EXISTS plain")
-	a.MustExec("GRANT ALL ON *.* TO plain")
-	a.MustExec("REVOKE READ ONLY ADMIN, SUPER ON *.* FROM plain")
+	a.MustExec("GRANT ALL ON * TO plain")
 	url = strings.Replace(url, "root@", "plain@", 1)
 	s := openStore(t, url)
 	session := s.OpenSession(time.Hour)
@@ -247,7 +246,8 @@ func TestURL(t *testing.T) {
 
 // The store does not depend on the server's defaults.
 func TestUnusualServerDefaults(t *testing.T) {
-	db, err := startMariaDB("--completion-type=CHAIN", "--autocommit=0", "--innodb-force-primary-key=ON", "--init-connect=SET sql_safe_updates=1")
+	db, err := startMariaDB("--completion-type=CHAIN", "--autocommit=0",
+		"--loose-innodb-force-primary-key=ON", "--loose-sql-require-primary-key=ON", "--init-connect=SET sql_safe_updates=1")
 	servers.Check(t, err)
 	defer db.Stop()
 	root := connect(t, "mysql://root@"+db.Addr+"/simba")

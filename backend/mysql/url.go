@@ -82,7 +82,7 @@ func parseDSN(text string) (*mysql.Config, error) {
 	before := text[:max(0, strings.LastIndexByte(text, '/'))]
 	database, query, _ := strings.Cut(text[len(before):], "?")
 	config, err := mysql.ParseDSN(before + database)
-	if err != nil {
+	if err != nil || tlsInValue.MatchString(database) {
 		return nil, errors.New("invalid URL; " + forms)
 	}
 	// Without a host, the driver would connect to the local server.

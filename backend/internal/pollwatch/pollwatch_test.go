@@ -279,3 +279,20 @@ func TestWatchFails(t *testing.T) {
 		}
 	})
 }
+
+// A handover is reported only for an observed name, and only once.
+func TestObservedHandover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, second := Lease{Session: "a", Token: 1, Remaining: time.Hour}, Lease{Session: "b", Token: 2, Remaining: time.Hour}
+		s := &fakeStore{leases: map[string]Lease{"observed": first, "wanted": first}}
+		set, reported, stop := startWatch(t, Source{Read: s.read, Interval: time.Second}, "observed", "wanted")
+		defer stop()
+		expect(t, "at the start", reported())
+		set.Observe("observed")
+		expect(t, "when it is observed", reported(), "observed")
+		s.set("observed", second)
+		s.set("wanted", second)
+		time.Sleep(time.Minute)
+		expect(t, "after the handovers", reported(), "observed")
+	})
+}

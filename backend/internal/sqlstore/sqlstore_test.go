@@ -1,0 +1,26 @@
+package sqlstore
+
+import (
+	"math"
+	"testing"
+	"time"
+)
+
+func TestMicrosecondsAreBounded(t *testing.T) {
+	for stored, want := range map[int64]time.Duration{-1: 0, 1000: time.Millisecond, math.MaxInt64: math.MaxInt64 / 1000 * 1000} {
+		if got := Microseconds(stored); got != want {
+			t.Errorf("Microseconds(%d) = %v, want %v", stored, got, want)
+		}
+	}
+}
+
+// A comment that is not Simba's means revision 0.
+func TestParseFormat(t *testing.T) {
+	for comment, want := range map[string]Format{
+		Format{3, 7, 2}.Comment(): {3, 7, 2}, "": {Version: 3}, "owned by team A": {Version: 3}, "Simba revision 7": {Version: 3},
+	} {
+		if got := ParseFormat(3, comment); got != want {
+			t.Errorf("%q: got %+v, want %+v", comment, got, want)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package postgres
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+// providerParameters says for parameters of providers and ORMs whether ParseURL accepts them. All
+// demand encryption.
+var providerParameters = map[string]bool{
+	"sslmode=require&channel_binding=require":                         true,
+	"sslmode=require&pgbouncer=true&connection_limit=1&schema=public": true,
+	"sslmode=require&supa=base-pooler.x":                              true,
+	"sslmode=verify-full&serverVersion=16&charset=utf8":               true,
+	"ssl=true&currentSchema=app&keepalives=1&gssencmode=disable":      true,
+
+	"sslmode=no-verify": false, "sslMode=require": false, "ssl-mode=REQUIRED": false, "ssl=1": false, "ssl=require": false,
+	"sslaccept=strict": false, "requiressl=1": false, "tls=true": false, "gssencmode=require": false,
+	"schema=public?sslmode=require": false,
+}
+
+func TestProviderURLs(t *testing.T) {
+	for parameters, accepted := range providerParameters {
+		config, _, err := ParseURL("postgres://app@127.0.0.1/shop?" + parameters)
+		switch {
+		case accepted != (err == nil):
+			t.Errorf("%s: got the error %v", parameters, err)
+		case err != nil && (!errors.Is(err, backend.ErrURL) || !contains(err, "sslmode=verify-full") && !strings.Contains(parameters, "?")):
+			t.Errorf("%s: got %v, want ErrURL with the spelling that works", parameters, err)
+		case err == nil && (config.ConnConfig.TLSConfig == nil || len(config.ConnConfig.Fallbacks)+len(config.ConnConfig.RuntimeParams) > 0):
+			t.Errorf("%s: TLS is optional, or the server gets the settings %v", parameters, config.ConnConfig.RuntimeParams)
+		}
+	}
+}
+
+func FuzzParseURL(f *testing.F) {
+	for parameters := range providerParameters {
+		f.Add("127.0.0.1/shop?" + parameters)
+	}
+	f.Add("[::1]:1,127.0.0.1/shop?simba_schema=a&simba_direct=host%3D127.0.0.1")
+	f.Add("127.0.0.1/shop?simba_schema=" + strings.Repeat("x", 2000))
+	f.Fuzz(func(t *testing.T, rest string) {
+		const password = "Tq7-made-up"
+		config, _, err := ParseURL("postgres://app:" + password + "@" + rest)
+		if err != nil {
+			if !errors.Is(err, backend.ErrURL) || len([]rune(err.Error())) > 600 || contains(err, password) && !strings.Contains(rest, password) {
+				t.Fatalf("got %v, want a short ErrURL without the password", err)
+			}
+			return
+		}
+		for name := range config.ConnConfig.RuntimeParams {
+			if sqlstore.Fold(name) == "sslmode" {
+				t.Errorf("%s would be sent to the server", name)
+			}
+		}
+	})
+}
