@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -59,7 +60,7 @@ func (r *runner) start() error {
 		}
 		url = strings.Replace(url, r.store.addr, p.proxy.Addr, 1)
 	}
-	p.cmd = exec.Command(os.Args[0], workerCommand, r.name, url, p.journal, r.lease.String())
+	p.cmd = exec.Command(os.Args[0], cmp.Or(r.command, workerCommand), r.name, url, p.journal, r.lease.String())
 	p.cmd.Env = append(os.Environ(), workerVariable+"=1", restVariable+"="+r.rest.String())
 	p.cmd.Stderr = &p.stderr
 	if err := p.cmd.Start(); err != nil {

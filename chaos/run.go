@@ -65,6 +65,7 @@ func run(ctx context.Context, c config, storeName string) (err error) {
 // runner is the state of a run.
 type runner struct {
 	config
+	command   string // of the workers, if it is not workerCommand
 	name      string
 	store     *store
 	dir       string // of the journals

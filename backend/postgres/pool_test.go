@@ -274,7 +274,7 @@ func TestConnectError(t *testing.T) {
 	for url, want := range map[string]string{
 		"postgres://app:cr-et@127.0.0.1:1/app":                                      "127.0.0.1:1/app: connection refused",
 		"postgres://app:cr-et@127.0.0.1:1,127.0.0.1:2/app":                          "127.0.0.1:1/app: connection refused (127.0.0.1:1); connection refused (127.0.0.1:2)",
-		"postgres://ghost:cr-et@" + db.Addr + "/app":                                db.Addr + `/app: FATAL: role "ghost" does not exist`,
+		"postgres://ghost:cr-et@" + db.Addr + "/app":                                db.Addr + `/app: the server has refused the login (FATAL: role "ghost" does not exist`,
 		"postgres://app:cr-et@simba.invalid/app":                                    "simba.invalid:5432/app: ",
 		"postgres://app:cr-et@" + silent.Addr().String() + "/app?connect_timeout=1": silent.Addr().String() + "/app: no answer",
 	} {

@@ -36,7 +36,7 @@ func TestListenerIsKilled(t *testing.T) {
 	token := s.MustAcquire(session, "name")
 	w := s.StartWatch("name", "free")
 	w.Expect("free")
-	connect(t, db).MustExec("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'LISTEN \"" + s.options.channel() + "\"'")
+	connect(t, db).MustExec("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'UNLISTEN *; LISTEN \"" + s.options.channel() + "\"'")
 	if err := w.Wait(); err == nil {
 		t.Fatal("Watch returned without an error")
 	}

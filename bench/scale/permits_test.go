@@ -1,0 +1,75 @@
+//go:build unix
+
+package scale
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+)
+
+// countedStore counts the requests for names. Two that share a round trip count as two.
+type countedStore struct {
+	simba.Store
+	requests *atomic.Int64
+}
+
+func (s countedStore) Behavior() actor.Behavior {
+	inner := s.Store.Behavior()
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		switch msg.(type) {
+		case *backend.AcquireRequest, *backend.ReleaseRequest, *backend.InspectRequest, *backend.NoteRequest:
+			s.requests.Add(1)
+		}
+		inner.Receive(ctx, msg)
+	})
+}
+
+// BenchmarkPermits lets waiters in up to 50 clients share 8 permits on Redis, for 50 ms each time.
+func BenchmarkPermits(b *testing.B) {
+	const limit, work = 8, 50 * time.Millisecond
+	var requests, busy atomic.Int64
+	e := onRedis(b)
+	e.store = countedStore{e.store, &requests}
+	hold := func(context.Context, int, *simba.Term) error {
+		begun := time.Now()
+		time.Sleep(work)
+		busy.Add(int64(time.Since(begun)))
+		return nil
+	}
+	for _, waiters := range []int{1, 10, 100, 1000} {
+		b.Run(fmt.Sprint(waiters), func(b *testing.B) {
+			semaphores, name, rounds := make([]*simba.Semaphore, min(waiters, 50)), newName(), min(50, 1000/waiters)
+			for i := range semaphores {
+				c := e.open(b)
+				defer c.Close(b.Context())
+				semaphores[i] = c.Semaphore(name, limit)
+			}
+			requests.Store(0)
+			busy.Store(0)
+			for b.Loop() {
+				var all sync.WaitGroup
+				for i := range waiters {
+					all.Go(func() {
+						for range rounds {
+							if err := semaphores[i%len(semaphores)].WithPermit(b.Context(), hold); err != nil {
+								b.Error(err)
+							}
+						}
+					})
+				}
+				all.Wait()
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(float64(requests.Load())/float64(b.N*waiters*rounds), "calls/permit")
+			b.ReportMetric(100*float64(busy.Load())/float64(b.Elapsed())/float64(min(limit, waiters)), "%busy")
+		})
+	}
+}

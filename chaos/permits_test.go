@@ -1,0 +1,175 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"regexp"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/servers"
+)
+
+var permitTime = flag.Duration("permits.time", 0, "run TestPermits on all nine stores, with faults for this long")
+
+const (
+	permitCommand = "permit-worker"
+	permitLimit   = 2
+)
+
+// TestPermits lets three processes use a semaphore and a read-write lock. With -permits.time it
+// injects all faults that keep the data; otherwise it kills one process.
+func TestPermits(t *testing.T) {
+	servers.SkipIfShort(t)
+	names, only := []string{"redis", "postgres", "nats"}, "process killed"
+	if *permitTime > 0 {
+		names, only = append(names, "sqlite", "mysql", "zookeeper", "etcd", "kubernetes", "s3"), "process|connections|answers|server"
+	}
+	for _, name := range names {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, err := stores[name](t.Context())
+			servers.Check(t, err)
+			r := &runner{config: config{lease: 4 * time.Second, processes: 3}, command: permitCommand, name: name, store: s, dir: t.TempDir()}
+			defer func() { must(t, errors.Join(r.endAll((*process).kill), s.stop())) }()
+			if s.prepare != nil {
+				must(t, s.prepare(t.Context()))
+			}
+			must(t, r.startAll())
+			awaitPermits(t, r, "the start")
+			for begun, first := time.Now(), true; first || time.Since(begun) < *permitTime; first = false {
+				for _, f := range s.faults(regexp.MustCompile(only)) {
+					must(t, f.inject(t.Context(), r))
+					awaitPermits(t, r, f.name)
+				}
+			}
+			var all []holding
+			for i := range r.started {
+				all = append(all, readHoldings(t, fmt.Sprint(r.dir, "/", i+1))...)
+			}
+			must(t, checkHoldings(all))
+			t.Logf("%d permits, read locks and write locks", len(all))
+		})
+	}
+}
+
+// holding is a time in which a term was certainly valid.
+type holding struct {
+	kind        string
+	first, last actor.Instant
+}
+
+func readHoldings(t *testing.T, path string) (all []holding) {
+	data, err := os.ReadFile(path)
+	must(t, err)
+	for _, line := range regexp.MustCompile(`.*\n`).FindAll(data, -1) {
+		var h holding
+		_, err := fmt.Sscan(string(line), &h.kind, &h.first, &h.last)
+		must(t, err)
+		all = append(all, h)
+	}
+	return all
+}
+
+// awaitPermits waits until each process has been served in each way.
+func awaitPermits(t *testing.T, r *runner, after string) {
+	since, end := actor.SystemClock{}.Now(), time.Now().Add(3*time.Minute)
+	for _, p := range r.processes {
+		for _, kind := range []string{"permit", "read", "write"} {
+			for !slices.ContainsFunc(readHoldings(t, p.journal), func(h holding) bool { return h.kind == kind && h.first > since }) {
+				if p.hasEnded() || time.Now().After(end) {
+					t.Fatalf("%s: %v gets no %s:\n%s", after, p, kind, p.stderr.String())
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+		}
+	}
+}
+
+func checkHoldings(all []holding) error {
+	slices.SortFunc(all, func(a, b holding) int { return cmp.Compare(a.first, b.first) })
+	var valid []holding
+	for _, h := range all {
+		valid = append(slices.DeleteFunc(valid, func(v holding) bool { return v.last < h.first }), h)
+		n := make(map[string]int)
+		for _, v := range valid {
+			n[v.kind]++
+		}
+		if n["permit"] > permitLimit || n["write"] > 0 && n["write"]+n["read"] > 1 {
+			return fmt.Errorf("valid at the same time: %v", valid)
+		}
+	}
+	return nil
+}
+
+func TestCheckHoldings(t *testing.T) {
+	for _, all := range [][]holding{
+		{{"permit", 1, 9}, {"permit", 2, 9}, {"permit", 3, 4}}, {{"read", 1, 3}, {"write", 2, 4}}, {{"write", 1, 3}, {"write", 2, 4}},
+	} {
+		if checkHoldings(all) == nil || checkHoldings(all[1:]) != nil {
+			t.Errorf("%v: want an error, but none without the first", all)
+		}
+	}
+}
+
+// usePermits is a worker. Its arguments are those of runWorker.
+func usePermits(args []string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	lease, invalid := time.ParseDuration(args[3])
+	journal, err := os.OpenFile(args[2], os.O_WRONLY|os.O_APPEND, 0)
+	if err := errors.Join(invalid, err); err != nil {
+		return err
+	}
+	defer journal.Close()
+	store, closeStore, err := openStore(ctx, args[0], args[1])
+	if err != nil {
+		return err
+	}
+	defer closeStore()
+	client, err := simba.Open(ctx, store, simba.WithLease(lease))
+	if err != nil {
+		return err
+	}
+	hold := func(kind string) simba.TaskFunc {
+		return func(_ context.Context, t *simba.Term) error {
+			first := actor.SystemClock{}.Now()
+			time.Sleep(rand.N(300 * time.Millisecond))
+			if last := (actor.SystemClock{}).Now(); t.Valid() {
+				fmt.Fprintln(journal, kind, first, last)
+			}
+			return nil
+		}
+	}
+	rw, semaphore := client.RWLock("schema"), client.Semaphore("exports", permitLimit)
+	var users sync.WaitGroup
+	for _, use := range []func() error{
+		func() error {
+			return errors.Join(rw.WithRLock(ctx, hold("read")), rw.WithRLock(ctx, hold("read")), rw.WithLock(ctx, hold("write")))
+		},
+		func() error {
+			return semaphore.WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error { return hold("permit")(ctx, t) })
+		},
+	} {
+		users.Go(func() {
+			for parent := os.Getppid(); ctx.Err() == nil && os.Getppid() == parent; {
+				if err := use(); err != nil {
+					fmt.Fprintln(os.Stderr, err)
+				}
+			}
+		})
+	}
+	users.Wait()
+	return client.Close(context.Background())
+}
