@@ -99,7 +99,8 @@ type Renewal struct {
 	//
 	//   - when the session loses a lease in any other way, such as by [Taker],
 	//   - when the store may have lost writes: after a restart, a failover or a restore,
-	//   - within eight renewals after an operator has deleted or changed a lease by hand.
+	//   - within eight renewals after an operator has deleted a lease by hand, and eventually after
+	//     one has overwritten it.
 	//
 	// A session with more than [SmallSession] leases then asks for the list only after a call with
 	// an unknown outcome, or if Count contradicts what it knows.

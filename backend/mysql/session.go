@@ -122,7 +122,7 @@ func scanAll(ctx context.Context, conn *sql.Conn, scan scanFunc, query string, a
 		for rows.Next() {
 			answered = true
 			if err := scan(result, rows); err != nil {
-				return true, err
+				return !errors.Is(err, ErrReadOnly), err // that row was a refusal
 			}
 		}
 		if !rows.NextResultSet() {
