@@ -359,7 +359,7 @@ func (c *programClient) contend(key, name string) {
 		h, err = c.Elect(name, l)
 	case 1:
 		u.countsRuns = false
-		h, err = c.Schedule(name, simba.Rate(time.Duration(1+c.roll(key, int(10*time.Second)))), u.task)
+		h, err = c.Schedule(name, simba.Rate(100*time.Microsecond+time.Duration(c.roll(key, int(10*time.Second)))), u.task)
 	case 2:
 		h, err = c.Run(name, u.task, simba.OnReturn(simba.Policy(c.roll(key, 4))), simba.OnFailure(simba.Policy(c.roll(key, 4))))
 	default:

@@ -28,12 +28,12 @@ type When schedule.When
 func (w When) String() string { return schedule.When(w).String() }
 
 // Every is a fixed delay: each run begins an interval after the end of the previous one. The first
-// run begins with the term. The interval is at least 1ms, or time.Nanosecond for no pause.
+// run begins with the term. The interval is at least 100µs.
 func Every(interval time.Duration) When { return When(schedule.Every(interval)) }
 
 // Rate is a fixed rate: ticks come an interval apart, however long a run takes. One run makes up for
 // all ticks that pass during a run, and later ticks keep to the rhythm. The first tick comes when
-// the term begins. The interval is at least 1ms.
+// the term begins. The interval is at least 100µs.
 func Rate(interval time.Duration) When { return When(schedule.Rate(interval)) }
 
 // Cron follows a cron line by the wall clock of a time zone of the tz database, such as

@@ -398,8 +398,8 @@ func TestScheduleErrors(t *testing.T) {
 			{simba.When{}, noTask, nil, []simba.ScheduleField{simba.FieldWhen}},
 			{simba.Every(0), noTask, nil, []simba.ScheduleField{simba.FieldInterval}},
 			{simba.Cron("0 3 * *", "Mars/Olympus"), noTask, nil, []simba.ScheduleField{simba.FieldCron, simba.FieldZone}},
-			{simba.Every(1), nil, nil, []simba.ScheduleField{simba.FieldFunction}},
-			{simba.Every(1), noTask, []simba.ScheduleOption{nil}, []simba.ScheduleField{simba.FieldOption}},
+			{simba.Every(time.Second), nil, nil, []simba.ScheduleField{simba.FieldFunction}},
+			{simba.Every(time.Second), noTask, []simba.ScheduleOption{nil}, []simba.ScheduleField{simba.FieldOption}},
 			{simba.Rate(-1), nil, []simba.ScheduleOption{simba.InitialDelay(-1), simba.Jitter(-1)},
 				[]simba.ScheduleField{simba.FieldInterval, simba.FieldDelay, simba.FieldJitter, simba.FieldFunction}},
 		} {
@@ -412,7 +412,7 @@ func TestScheduleErrors(t *testing.T) {
 			}
 		}
 		var name *simba.NameError
-		if _, err := p.Schedule("a b", simba.Every(1), noTask); !errors.As(err, &name) {
+		if _, err := p.Schedule("a b", simba.Every(time.Second), noTask); !errors.As(err, &name) {
 			t.Errorf("the error is %v", err)
 		}
 		if s := p.Snapshot(); len(s.Schedules) != 0 {

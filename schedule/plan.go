@@ -37,8 +37,9 @@ type Options struct {
 const maxDelay = 100 * 365 * 24 * time.Hour
 
 const (
-	// minInterval is the shortest interval, back-off and timeout. A smaller value lacks its unit.
-	minInterval = time.Millisecond
+	// minInterval is the shortest interval, back-off and timeout. A smaller value lacks its unit:
+	// even the seconds of a day are less.
+	minInterval = 100 * time.Microsecond
 	maxAttempts = 1_000_000
 )
 
@@ -53,7 +54,7 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 	case every, rate:
 		if w.interval <= 0 {
 			addProblem(FieldInterval, "invalid value %v: want more than zero", w.interval)
-		} else if w.interval < minInterval && w != Every(time.Nanosecond) { // which means no pause
+		} else if w.interval < minInterval {
 			addProblem(FieldInterval, "invalid value %v: want at least %v; is the unit missing?", w.interval, minInterval)
 		}
 	case cron:
