@@ -13,7 +13,7 @@
 //	client, err := simba.Open(ctx, store)
 //	defer client.Close(ctx)
 //
-//	err = client.Lead(ctx, "billing", func(ctx context.Context, t *simba.Term) error {
+//	ran, err := client.Once(ctx, "billing", batch, func(ctx context.Context, t *simba.Term) error {
 //		return ledger.Settle(ctx, batch, t.Token())
 //	})
 //
@@ -27,6 +27,7 @@
 //   - [Client.Elect] calls a [Listener] when this process starts and stops leading.
 //   - [Client.Lock], [Client.TryLock], [Client.LockAll] and [Client.WithLock] are for critical
 //     sections.
+//   - [Client.Semaphore] and [Client.RWLock] admit several holders at the same time.
 //   - [Client.Observe] and [Client.Holders] tell who holds a name, without contending for it.
 //
 // # What a term promises

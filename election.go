@@ -316,8 +316,8 @@ func (e *Election) Done() <-chan struct{} { return e.done }
 
 // Stop ends the election. If there is a term, it hands the term over: it cancels the context of
 // OnElected and the task, waits until they have returned, but at most for as long as the term would
-// have lasted, ends the term, frees the lease, and runs OnRevoked. Stop returns nil when all of that
-// is done, also if it was done before.
+// have lasted, and ends the term. It then requests the release of the lease, and starts OnRevoked
+// without waiting for the answer. Stop returns nil when both are done, even if they were done before.
 //
 // ctx bounds the wait as in [Client.Close]. If the wait ends first, the error matches the cause of
 // ctx, and the handover continues. From within a callback or a task Stop starts the handover and

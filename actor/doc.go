@@ -3,10 +3,10 @@
 // thread in the simulator, unchanged. Start with [Behavior] and [Context].
 //
 // An actor owns its state and communicates by messages only. Its [Behavior] is a step function:
-// Receive handles one message and returns soon. It never blocks, and never reads a clock, a random
-// source or a socket itself. It gets all of that from its [Context]: the time, timers, sending,
-// spawning, randomness, and [Context.Go] for work that blocks. This rule is what lets the same
-// behaviour run in two runtimes:
+// Receive handles one message and returns soon. It does not wait for input or output, and never reads
+// a clock, a random source or a socket itself. It gets all of that from its [Context]: the time,
+// timers, sending, spawning, randomness, and [Context.Go] for work that blocks. This rule is what
+// lets the same behaviour run in two runtimes:
 //
 //   - [System] gives each actor an unbounded mailbox, and a goroutine that also does the actor's blocking work.
 //   - A simulator implements [Context] with a virtual clock and a heap of events.
