@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/spf13/cobra"
 )
@@ -75,7 +76,7 @@ func (a *app) connectToRun(ctx context.Context, cmd []string) (*connection, erro
 	if err != nil {
 		return nil, err
 	}
-	if c.scheme.private {
+	if c.location.Private() {
 		a.global.logger().Warn("simba: the store memory: is private to this process, so other processes can run CMD at the same time; use sqlite:PATH")
 	}
 	return c, nil
@@ -95,7 +96,7 @@ func (a *app) reportHolders(ctx context.Context, c *connection, name string) {
 func printHolders(ctx context.Context, w io.Writer, c *connection, name string) {
 	for h, err := range c.Observe(ctx, name) {
 		if err == nil && h.Held && h.Session != c.Snapshot().Session {
-			fmt.Fprintf(w, "simba: waiting for %q, held by %s (token %d)\n", name, printable(h.Label), h.Token)
+			fmt.Fprintf(w, "simba: waiting for %q, held by %s (token %d)\n", name, listing.Printable(h.Label), h.Token)
 		}
 	}
 }

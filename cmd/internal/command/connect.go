@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/redact"
 )
@@ -21,17 +22,10 @@ var errConnectTimeout = fmt.Errorf("timed out after %v", connectTimeout)
 // connection is an open client and its store.
 type connection struct {
 	*simba.Client
-	scheme     Scheme
+	format     listing.Format
 	store      simba.Store
 	location   stores.Location
 	closeStore func() error
-}
-
-// Scheme describes the kind of an open store.
-type Scheme struct {
-	name           string // the part of the URL before the colon
-	private        bool   // no other process can see the store
-	tokensAreTimes bool   // see backend.TokenClock
 }
 
 // errPrivate is the error of commands that need a store that other processes can see.
@@ -115,8 +109,8 @@ func (a *app) open(ctx context.Context, l stores.Location, how access) (*connect
 	if err != nil {
 		return nil, signalOr(ctx, redact.Error(errors.Join(err, store.Close()), l.URL))
 	}
-	s := Scheme{name: l.Kind, private: l.Private(), tokensAreTimes: backend.TokensAreTimes(store)}
-	return &connection{Client: client, scheme: s, store: store, location: l, closeStore: store.Close}, nil
+	format := listing.Format{TokensAreTimes: backend.TokensAreTimes(store)}
+	return &connection{Client: client, format: format, store: store, location: l, closeStore: store.Close}, nil
 }
 
 // toUnavailable gives an error of a store the exit code 69, or 64 for an invalid URL, unless it has one already.

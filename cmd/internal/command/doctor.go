@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/doctor"
+	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/spf13/cobra"
@@ -84,7 +85,7 @@ func (a *app) examineStore(ctx context.Context, l stores.Location, r *doctor.Rep
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	r.OK("connection", "opened in %s", short(time.Since(begun)))
+	r.OK("connection", "opened in %s", human.Duration(time.Since(begun)))
 	driver, ok := store.(backend.Driver)
 	if !ok {
 		return fmt.Errorf("the store %T cannot be checked", store)

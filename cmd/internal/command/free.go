@@ -11,6 +11,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/human"
+	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/spf13/cobra"
@@ -73,7 +75,7 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 	defer func() { err = errors.Join(err, c.disconnect(a.signals)) }()
 	store, ok := c.store.(takingStore)
 	if !ok {
-		return usagef("%s: this store cannot take a lease away from its holder; end the holder's process instead, or see docs/backends/%s.md", c.scheme.name, c.scheme.name)
+		return usagef("%s: this store cannot take a lease away from its holder; end the holder's process instead, or see docs/backends/%s.md", c.location.Kind, c.location.Kind)
 	}
 	holders, err := queryHolders(ctx, c, []string{name})
 	if err != nil {
@@ -84,10 +86,10 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 		return notHeld(ctx, c, name, "holds")
 	}
 	if h.Label == freeLabel && !f.now { // this one would only keep the lease for longer
-		return &exitError{exitNotLeading, fmt.Errorf("another simba free has taken %q away and will free it; if that one has ended, the lease expires in %v", name, short(h.Remaining))}
+		return &exitError{exitNotLeading, fmt.Errorf("another simba free has taken %q away and will free it; if that one has ended, the lease expires in %v", name, human.Duration(h.Remaining))}
 	}
 	if !f.yes {
-		fmt.Fprint(os.Stderr, freeWarning(h, c.scheme.grantedAt(h), f.now))
+		fmt.Fprint(os.Stderr, freeWarning(h, c.format.GrantedAt(h), f.now))
 		if ok, err := confirm(ctx, "Free the lease?"); err != nil || !ok {
 			return err
 		}
@@ -100,9 +102,9 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 
 // freeWarning says what simba free will do.
 func freeWarning(h simba.Holder, since time.Time, now bool) string {
-	holder, held := printable(h.Label), ""
+	holder, held := listing.Printable(h.Label), ""
 	if !since.IsZero() {
-		held = ", since " + formatTime(since)
+		held = ", since " + listing.Time(since)
 	}
 	next := fmt.Sprintf(`- %s learns of it from its next renewal, and stops its work. If it is frozen
   or cut off, it relies on the lease until its deadline, which is one lease after
@@ -114,7 +116,7 @@ func freeWarning(h simba.Holder, since time.Time, now bool) string {
 		next = fmt.Sprintf(`- The first process that waits gets the lease at once.
 - If %s is alive, BOTH LEAD until its next renewal. If it is frozen or cut off,
   it relies on the lease for another %v. Use --now only if it has ended.
-`, holder, short(h.Remaining))
+`, holder, human.Duration(h.Remaining))
 	}
 	return fmt.Sprintf(`%q is held by %s with token %d%s.
 
@@ -183,24 +185,24 @@ func (a *app) takeAway(ctx context.Context, l stores.Location, store takingStore
 	})
 	switch {
 	case err != nil: // it may have been taken
-		return fail(fmt.Errorf("%w; if simba free holds the lease now, it expires in %v", err, short(grant.Remaining)))
+		return fail(fmt.Errorf("%w; if simba free holds the lease now, it expires in %v", err, human.Duration(grant.Remaining)))
 	case !taken:
-		return errors.Join(&exitError{exitNotLeading, fmt.Errorf("%s does not hold %q any more; nothing was changed", printable(h.Label), h.Name)}, closeSession())
+		return errors.Join(&exitError{exitNotLeading, fmt.Errorf("%s does not hold %q any more; nothing was changed", listing.Printable(h.Label), h.Name)}, closeSession())
 	}
 	if !now {
 		p := a.global.params()
 		wait := remaining + time.Duration(p.Drift*float64(remaining)) + p.Margin
-		fmt.Fprintf(os.Stderr, "simba: %s has lost the lease; waiting for %v, because it may not know yet\n", printable(h.Label), short(wait))
+		fmt.Fprintf(os.Stderr, "simba: %s has lost the lease; waiting for %v, because it may not know yet\n", listing.Printable(h.Label), human.Duration(wait))
 		err := keepSession(ctx, store, grant, wait)
 		if errors.Is(err, backend.ErrExpired) { // for example because the store was restarted without its data
 			return fail(fmt.Errorf("%w; simba free does not hold the lease any more, and another process may lead already", err))
 		}
 		if err != nil {
-			return fail(fmt.Errorf("%w; simba free holds the lease until it expires, in at most %v", err, short(grant.Remaining)))
+			return fail(fmt.Errorf("%w; simba free holds the lease until it expires, in at most %v", err, human.Duration(grant.Remaining)))
 		}
 	}
 	if err := closeSession(); err != nil {
-		return fail(fmt.Errorf("%w; the lease is free in at most %v", err, short(grant.Remaining)))
+		return fail(fmt.Errorf("%w; the lease is free in at most %v", err, human.Duration(grant.Remaining)))
 	}
 	return nil
 }
@@ -235,8 +237,8 @@ func reportFreed(ctx context.Context, c *connection, last simba.Holder) error {
 	}
 	next := "No process waits for it."
 	if h := holders[0]; h.Held {
-		next = fmt.Sprintf("%s holds it now, with token %d.", printable(h.Label), h.Token)
+		next = fmt.Sprintf("%s holds it now, with token %d.", listing.Printable(h.Label), h.Token)
 	}
-	_, err = fmt.Printf("%s has lost %q (token %d). %s\n", printable(last.Label), last.Name, last.Token, next)
+	_, err = fmt.Printf("%s has lost %q (token %d). %s\n", listing.Printable(last.Label), last.Name, last.Token, next)
 	return err
 }

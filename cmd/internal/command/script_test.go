@@ -56,3 +56,14 @@ func (w *testEnv) store() *sqlite.Store {
 	w.t.Cleanup(func() { s.Close() })
 	return s
 }
+
+// holderJSON is what a script expects of simba status --json.
+type holderJSON struct {
+	Name        string `json:"name"`
+	Held        bool   `json:"held"`
+	Holder      string `json:"holder"`
+	Token       uint64 `json:"token"`
+	Session     string `json:"session"`
+	Since       string `json:"since"`
+	RemainingMS int64  `json:"remaining_ms"`
+}

@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 
@@ -66,38 +65,10 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 		return signalOr(ctx, toUnavailable(err))
 	}
 	if asJSON {
-		if len(names) == 0 {
-			holders = withoutMemberFlags(holders)
-		}
-		return c.scheme.writeArray(os.Stdout, holders)
+		return c.format.WriteStatusJSON(os.Stdout, names, holders)
 	}
-	groups, leases := findGroups(all)
-	permits, leases := findPermits(leases)
-	if len(names) > 0 {
-		groups = slices.DeleteFunc(groups, func(g *groupStatus) bool { return !slices.Contains(names, g.name) })
-		permits = slices.DeleteFunc(permits, func(p *permitStatus) bool { return !slices.Contains(names, p.name) })
-		leases = slices.DeleteFunc(holders, func(h simba.Holder) bool {
-			return isFree(h) && slices.ContainsFunc(groups, func(g *groupStatus) bool { return g.name == h.Name }) ||
-				slices.ContainsFunc(permits, func(p *permitStatus) bool { return p.name == h.Name && (isFree(h) || p.claim(h)) })
-		})
-	}
-	if len(groups)+len(permits)+len(leases) == 0 {
-		_, err := fmt.Println("No lease is held.")
-		return err
-	}
-	if len(leases) > 0 {
-		err = c.scheme.writeTable(os.Stdout, leases)
-	}
-	if len(permits) > 0 {
-		err = errors.Join(err, writePermits(os.Stdout, permits))
-	}
-	if len(groups) > 0 {
-		err = errors.Join(err, writeGroups(os.Stdout, groups))
-	}
-	return err
+	return c.format.WriteStatus(os.Stdout, names, holders, all)
 }
-
-func isFree(h simba.Holder) bool { return !h.Held }
 
 // queryHolders returns the holders of names, or of all leases that are held if there are no names.
 func queryHolders(ctx context.Context, c *connection, names []string) ([]simba.Holder, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/group"
 	"github.com/spf13/cobra"
 )
@@ -64,7 +65,7 @@ func (a *app) stepDown(ctx context.Context, name string, cooldown time.Duration,
 	if cooldown > 0 {
 		again = "after " + cooldown.String()
 	}
-	_, err = fmt.Printf("%s has stepped down from %q (token %d) and contends again %s.\n", printable(h.Label), name, token, again)
+	_, err = fmt.Printf("%s has stepped down from %q (token %d) and contends again %s.\n", listing.Printable(h.Label), name, token, again)
 	return err
 }
 
@@ -104,7 +105,7 @@ func notHeld(ctx context.Context, c *connection, name, verb string) error {
 // stepDownError adds the holder to an error of control.StepDown.
 func stepDownError(err error, h simba.Holder) error {
 	var noResponse *control.NoResponseError
-	holder := fmt.Sprintf("%q is held by %s (session %s)", h.Name, printable(h.Label), h.Session)
+	holder := fmt.Sprintf("%q is held by %s (session %s)", h.Name, listing.Printable(h.Label), h.Session)
 	switch {
 	case errors.Is(err, control.ErrNotLeading):
 		return &exitError{exitNotLeading, fmt.Errorf("%s, which is not a simba run, simba schedule or simba share of your user on this machine; if it runs on another machine, run simba stepdown there; end simba lock with SIGTERM; a Go program must call Election.StepDown itself; simba free takes the lease away from each of them", holder)}

@@ -94,7 +94,7 @@ func (a *app) listenForStepDown(c *connection, f stepDowner) (disconnect func())
 
 // listen accepts requests of simba stepdown until the caller calls stop.
 func (a *app) listen(c *connection, name string, l control.Leader) (stop func()) {
-	if c.scheme.private { // simba stepdown cannot find out who leads
+	if c.location.Private() { // simba stepdown cannot find out who leads
 		return func() {}
 	}
 	listener, err := control.Listen(control.Folder(), name, l)

@@ -2,12 +2,12 @@ package command
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"os"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/spf13/cobra"
 )
 
@@ -63,14 +63,15 @@ func (a *app) watch(ctx context.Context, name string, asJSON bool) (err error) {
 	case g != nil:
 		return a.watchGroup(ctx, c, name, asJSON)
 	case asJSON:
-		return a.observe(ctx, c, name, c.scheme.writeEvent, func(time.Time) {})
+		write := func(at time.Time, h simba.Holder) error { return c.format.WriteEvent(os.Stdout, at, h) }
+		return a.observe(ctx, c, name, write, func(time.Time) {})
 	}
-	h := newHistory(os.Stdout, c.scheme)
-	if err := h.writeHeader(); err != nil {
+	h := listing.NewHistory(os.Stdout, c.format)
+	if err := h.WriteHeader(); err != nil {
 		return err
 	}
-	err = a.observe(ctx, c, name, h.add, h.interrupt)
-	return errors.Join(err, h.writeSummary(time.Now()))
+	err = a.observe(ctx, c, name, h.Add, h.Interrupt)
+	return errors.Join(err, h.WriteSummary(time.Now()))
 }
 
 // observe calls changed for each change of the holder, and failed when the store does not answer, until ctx is done.
@@ -93,12 +94,4 @@ func (a *app) observe(ctx context.Context, c *connection, name string, changed f
 
 func (a *app) logReadError(name string, err error) {
 	a.global.logger().Warn("simba: reading from the store failed; retrying", "name", name, "err", err)
-}
-
-// writeEvent writes a holder as a JSON object on one line.
-func (s Scheme) writeEvent(at time.Time, h simba.Holder) error {
-	return json.NewEncoder(os.Stdout).Encode(struct {
-		Time string `json:"time"`
-		holderJSON
-	}{at.UTC().Format(timeJSON), s.toJSON(h)})
 }

@@ -3,36 +3,20 @@ package command
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
+	"os"
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/cmd/internal/listing"
 )
 
 // groupOf returns the group with this name, or nil if there is none or a process holds a lease with the name.
-func groupOf(ctx context.Context, c *connection, name string) (*groupStatus, error) {
+func groupOf(ctx context.Context, c *connection, name string) (*listing.Group, error) {
 	holders, err := queryHolders(ctx, c, nil)
 	if err != nil {
 		return nil, err
 	}
-	return findGroup(holders, name), nil
-}
-
-func findGroup(holders []simba.Holder, name string) *groupStatus {
-	groups, others := findGroups(holders)
-	for _, h := range others {
-		if h.Name == name {
-			return nil
-		}
-	}
-	for _, g := range groups {
-		if g.name == name {
-			return g
-		}
-	}
-	return nil
+	return listing.FindGroup(holders, name), nil
 }
 
 // watchGroup reads the owners of all partitions again and again, and writes each change, until ctx is done.
@@ -51,18 +35,18 @@ func (a *app) watchGroup(ctx context.Context, c *connection, name string, asJSON
 			a.logReadError(name, err)
 		case err != nil:
 		case asJSON:
-			err = c.scheme.writeMoves(name, owners, holders)
+			err = c.format.WriteMoves(os.Stdout, name, owners, holders)
 			if err != nil {
 				return err
 			}
 		default:
-			g := findGroup(holders, name)
+			g := listing.FindGroup(holders, name)
 			if g == nil {
-				g = &groupStatus{name: name}
+				g = &listing.Group{}
 			}
 			if members := g.String(); members != last {
 				last = members
-				if _, err := fmt.Printf("%-12s  %-5d  %s\n", time.Now().Format("15:04:05.000"), g.owned, members); err != nil {
+				if _, err := fmt.Printf("%-12s  %-5d  %s\n", time.Now().Format("15:04:05.000"), g.Owned(), members); err != nil {
 					return err
 				}
 			}
@@ -74,32 +58,4 @@ func (a *app) watchGroup(ctx context.Context, c *connection, name string, asJSON
 		case <-time.After(interval):
 		}
 	}
-}
-
-// writeMoves writes the partitions whose owners have changed, and updates owners.
-func (s Scheme) writeMoves(groupName string, owners map[string]simba.Holder, holders []simba.Holder) error {
-	now := time.Now()
-	held := make(map[string]bool)
-	for _, h := range holders {
-		if l, ok := group.ParseName(h.Name); !ok || l.Group != groupName || l.Role != group.RolePartition {
-			continue
-		}
-		held[h.Name] = true
-		if last := owners[h.Name]; last.Session == h.Session && last.Token == h.Token {
-			continue
-		}
-		owners[h.Name] = h
-		if err := s.writeEvent(now, h); err != nil {
-			return err
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(owners)) {
-		if owners[name].Held && !held[name] {
-			owners[name] = simba.Holder{Name: name}
-			if err := s.writeEvent(now, owners[name]); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package command
+package listing
 
 import (
 	"fmt"
@@ -17,7 +17,7 @@ func TestHistory(t *testing.T) {
 		return simba.Holder{Held: true, Label: label, Session: label, Token: uint64(at(since).UnixMicro())}
 	}
 	var out strings.Builder
-	h := newHistory(&out, Scheme{tokensAreTimes: true})
+	h := NewHistory(&out, Format{TokensAreTimes: true})
 	for _, step := range []struct {
 		at     float64
 		holder simba.Holder
@@ -27,16 +27,16 @@ func TestHistory(t *testing.T) {
 		{12.5, held("b", 12.5)},
 		{20, held("a", 18.5)}, // simba watch has noticed it late
 	} {
-		if err := h.add(at(step.at), step.holder); err != nil {
+		if err := h.Add(at(step.at), step.holder); err != nil {
 			t.Fatal(err)
 		}
 	}
-	h.interrupt(at(25))
-	h.interrupt(at(26))
-	h.add(at(27), held("a", 18.5))
-	h.interrupt(at(30))
-	h.add(at(40), held("b", 39))
-	if err := h.writeSummary(at(50)); err != nil {
+	h.Interrupt(at(25))
+	h.Interrupt(at(26))
+	h.Add(at(27), held("a", 18.5))
+	h.Interrupt(at(30))
+	h.Add(at(40), held("b", 39))
+	if err := h.WriteSummary(at(50)); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder

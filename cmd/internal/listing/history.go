@@ -1,4 +1,4 @@
-package command
+package listing
 
 import (
 	"cmp"
@@ -13,10 +13,10 @@ import (
 	"github.com/simba-go/simba/cmd/internal/human"
 )
 
-// history writes the holders of one lease as simba watch sees them, and remembers how long each had it.
-type history struct {
+// History writes the holders of one lease as simba watch sees them, and remembers how long each had it.
+type History struct {
 	w       io.Writer
-	scheme  Scheme
+	format  Format
 	begun   time.Time // when the first holder was seen
 	current simba.Holder
 	since   time.Time // the beginning of current; zero before the first holder
@@ -32,27 +32,29 @@ type heldTime struct {
 
 const vacant = "(vacant)"
 
-func newHistory(w io.Writer, s Scheme) *history {
-	return &history{w: w, scheme: s, seen: make(map[string]*heldTime)}
+// NewHistory returns an empty history that writes to w.
+func NewHistory(w io.Writer, s Format) *History {
+	return &History{w: w, format: s, seen: make(map[string]*heldTime)}
 }
 
 func holderName(h simba.Holder) string {
 	if !h.Held {
 		return vacant
 	}
-	return printable(h.Label)
+	return Printable(h.Label)
 }
 
-func (h *history) writeHeader() error { return h.writeRow("TIME", "HOLDER", "TOKEN", "BEFORE") }
+// WriteHeader writes the titles of the columns.
+func (h *History) WriteHeader() error { return h.writeRow("TIME", "HOLDER", "TOKEN", "BEFORE") }
 
 // writeRow writes a line with columns of fixed width, because later lines are not known yet.
-func (h *history) writeRow(columns ...any) error {
+func (h *History) writeRow(columns ...any) error {
 	_, err := fmt.Fprintf(h.w, "%-12s  %-24s  %-16v  %s\n", columns...)
 	return err
 }
 
-// add writes a line for the holder that the store has returned at a time.
-func (h *history) add(at time.Time, next simba.Holder) error {
+// Add writes a line for the holder that the store has returned at a time.
+func (h *History) Add(at time.Time, next simba.Holder) error {
 	token := any("-")
 	if next.Held {
 		token = next.Token
@@ -61,14 +63,14 @@ func (h *history) add(at time.Time, next simba.Holder) error {
 }
 
 // change makes next the current holder, and describes what was before.
-func (h *history) change(at time.Time, next simba.Holder) (before string) {
-	granted, failing := h.scheme.grantedAt(next), h.failing
+func (h *History) change(at time.Time, next simba.Holder) (before string) {
+	granted, failing := h.format.GrantedAt(next), h.failing
 	h.failing = time.Time{}
 	switch {
 	case h.since.IsZero():
 		h.begun, before = at, "-"
 		if !granted.IsZero() && granted.Before(at) {
-			h.begun, before = granted, "held since "+formatTime(granted)
+			h.begun, before = granted, "held since "+Time(granted)
 		}
 		h.current, h.since = next, h.begun
 		return before
@@ -80,7 +82,7 @@ func (h *history) change(at time.Time, next simba.Holder) (before string) {
 		h.end(failing.Sub(h.since)) // it is not known what followed
 	default:
 		lasted := at.Sub(h.since)
-		if last := h.scheme.grantedAt(h.current); !last.IsZero() && !granted.IsZero() {
+		if last := h.format.GrantedAt(h.current); !last.IsZero() && !granted.IsZero() {
 			lasted = granted.Sub(last) // exact, because simba watch notices a new holder later
 		}
 		before = "free for " + short(lasted)
@@ -93,15 +95,15 @@ func (h *history) change(at time.Time, next simba.Holder) (before string) {
 	return before
 }
 
-// interrupt notes that the store does not answer.
-func (h *history) interrupt(at time.Time) {
+// Interrupt notes that the store does not answer.
+func (h *History) Interrupt(at time.Time) {
 	if h.failing.IsZero() {
 		h.failing = at
 	}
 }
 
 // end adds how long the current holder had the lease.
-func (h *history) end(lasted time.Duration) {
+func (h *History) end(lasted time.Duration) {
 	name := holderName(h.current)
 	t := h.seen[name]
 	if t == nil {
@@ -113,8 +115,8 @@ func (h *history) end(lasted time.Duration) {
 	t.longest = max(t.longest, lasted)
 }
 
-// writeSummary writes a table of what was seen, if there was a change.
-func (h *history) writeSummary(at time.Time) error {
+// WriteSummary writes a table of what was seen, if there was a change.
+func (h *History) WriteSummary(at time.Time) error {
 	if len(h.seen) == 0 {
 		return nil
 	}

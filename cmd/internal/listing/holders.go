@@ -1,4 +1,5 @@
-package command
+// Package listing shows the holders of leases as tables and as JSON, for simba status and simba watch.
+package listing
 
 import (
 	"encoding/json"
@@ -13,6 +14,11 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
+// Format writes the holders of one store.
+type Format struct {
+	TokensAreTimes bool // see [backend.TokenClock]
+}
+
 // holderJSON is the JSON form of a holder. If the lease is free, only the name is set.
 type holderJSON struct {
 	Name        string `json:"name"`
@@ -24,21 +30,21 @@ type holderJSON struct {
 	RemainingMS int64  `json:"remaining_ms"`
 }
 
-// grantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
+// GrantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
 // store's tokens do not say.
-func (s Scheme) grantedAt(h simba.Holder) time.Time {
-	if !h.Held || !s.tokensAreTimes {
+func (s Format) GrantedAt(h simba.Holder) time.Time {
+	if !h.Held || !s.TokensAreTimes {
 		return time.Time{}
 	}
 	return backend.GrantedAt(h.Token, time.Now())
 }
 
-func (s Scheme) toJSON(h simba.Holder) holderJSON {
+func (s Format) toJSON(h simba.Holder) holderJSON {
 	o := holderJSON{
 		Name: h.Name, Held: h.Held, Holder: h.Label, Token: h.Token, Session: h.Session,
 		RemainingMS: h.Remaining.Milliseconds(),
 	}
-	if t := s.grantedAt(h); !t.IsZero() {
+	if t := s.GrantedAt(h); !t.IsZero() {
 		o.Since = t.UTC().Format(timeJSON)
 	}
 	return o
@@ -47,8 +53,8 @@ func (s Scheme) toJSON(h simba.Holder) holderJSON {
 // timeJSON is RFC 3339 with milliseconds.
 const timeJSON = "2006-01-02T15:04:05.000Z07:00"
 
-// formatTime returns a time without the date if that is today.
-func formatTime(t time.Time) string {
+// Time returns a time without the date if that is today.
+func Time(t time.Time) string {
 	if t.IsZero() {
 		return "-"
 	}
@@ -59,7 +65,7 @@ func formatTime(t time.Time) string {
 }
 
 // writeArray writes holders as an indented JSON array.
-func (s Scheme) writeArray(w io.Writer, holders []simba.Holder) error {
+func (s Format) writeArray(w io.Writer, holders []simba.Holder) error {
 	array := make([]holderJSON, len(holders))
 	for i, h := range holders {
 		array[i] = s.toJSON(h)
@@ -69,8 +75,16 @@ func (s Scheme) writeArray(w io.Writer, holders []simba.Holder) error {
 	return e.Encode(array)
 }
 
+// WriteEvent writes a holder as a JSON object on one line.
+func (s Format) WriteEvent(w io.Writer, at time.Time, h simba.Holder) error {
+	return json.NewEncoder(w).Encode(struct {
+		Time string `json:"time"`
+		holderJSON
+	}{at.UTC().Format(timeJSON), s.toJSON(h)})
+}
+
 // writeTable writes holders as a table for people.
-func (s Scheme) writeTable(w io.Writer, holders []simba.Holder) error {
+func (s Format) writeTable(w io.Writer, holders []simba.Holder) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NAME\tHOLDER\tTOKEN\tSINCE\tREMAINING")
 	for _, h := range holders {
@@ -78,14 +92,14 @@ func (s Scheme) writeTable(w io.Writer, holders []simba.Holder) error {
 			fmt.Fprintln(t, h.Name+"\t(vacant)\t-\t-\t-")
 			continue
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%v\n", h.Name, printable(h.Label), h.Token, formatTime(s.grantedAt(h)), h.Remaining.Round(100*time.Millisecond))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%v\n", h.Name, Printable(h.Label), h.Token, Time(s.GrantedAt(h)), h.Remaining.Round(100*time.Millisecond))
 	}
 	return t.Flush()
 }
 
-// printable replaces control characters in a label. Any client can choose its label, which could otherwise control the
+// Printable replaces control characters in a label. Any client can choose its label, which could otherwise control the
 // terminal.
-func printable(label string) string {
+func Printable(label string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r

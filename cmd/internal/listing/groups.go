@@ -1,19 +1,21 @@
-package command
+package listing
 
 import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/group"
 )
 
-// groupStatus says how many partitions of a group each member owns.
-type groupStatus struct {
+// Group says how many partitions of a group each member owns.
+type Group struct {
 	name    string
 	owned   int // partitions that have an owner
 	members []*memberStatus
@@ -26,11 +28,11 @@ type memberStatus struct {
 
 // findGroups separates the leases of groups from the others. A group is one that has members. Package group lists the
 // names of its leases.
-func findGroups(holders []simba.Holder) (groups []*groupStatus, others []simba.Holder) {
-	byName := make(map[string]*groupStatus)
+func findGroups(holders []simba.Holder) (groups []*Group, others []simba.Holder) {
+	byName := make(map[string]*Group)
 	for _, h := range holders {
 		if l, ok := group.ParseName(h.Name); ok && l.Role == group.RoleSeat && byName[l.Group] == nil {
-			byName[l.Group] = &groupStatus{name: l.Group}
+			byName[l.Group] = &Group{name: l.Group}
 			groups = append(groups, byName[l.Group])
 		}
 	}
@@ -47,24 +49,43 @@ func findGroups(holders []simba.Holder) (groups []*groupStatus, others []simba.H
 			g.member(h)
 		}
 	}
-	slices.SortFunc(groups, func(a, b *groupStatus) int { return cmp.Compare(a.name, b.name) })
+	slices.SortFunc(groups, func(a, b *Group) int { return cmp.Compare(a.name, b.name) })
 	return groups, others
 }
 
+// FindGroup returns the group with this name, or nil if there is none or a lease has the name.
+func FindGroup(holders []simba.Holder, name string) *Group {
+	groups, others := findGroups(holders)
+	for _, h := range others {
+		if h.Name == name {
+			return nil
+		}
+	}
+	for _, g := range groups {
+		if g.name == name {
+			return g
+		}
+	}
+	return nil
+}
+
+// Owned returns the number of partitions that have an owner.
+func (g *Group) Owned() int { return g.owned }
+
 // member returns the member that holds a lease of the group.
-func (g *groupStatus) member(h simba.Holder) *memberStatus {
+func (g *Group) member(h simba.Holder) *memberStatus {
 	for _, m := range g.members {
 		if m.session == h.Session {
 			return m
 		}
 	}
-	m := &memberStatus{session: h.Session, label: printable(h.Label)}
+	m := &memberStatus{session: h.Session, label: Printable(h.Label)}
 	g.members = append(g.members, m)
 	return m
 }
 
 // writeGroups writes a line for each group.
-func writeGroups(w io.Writer, groups []*groupStatus) error {
+func writeGroups(w io.Writer, groups []*Group) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "GROUP\tOWNED\tPARTITIONS OF EACH MEMBER")
 	for _, g := range groups {
@@ -74,7 +95,7 @@ func writeGroups(w io.Writer, groups []*groupStatus) error {
 }
 
 // String lists the members with the number of their partitions.
-func (g *groupStatus) String() string {
+func (g *Group) String() string {
 	slices.SortFunc(g.members, func(a, b *memberStatus) int {
 		return cmp.Or(cmp.Compare(a.label, b.label), cmp.Compare(a.session, b.session))
 	})
@@ -97,4 +118,32 @@ func withoutMemberFlags(holders []simba.Holder) []simba.Holder {
 		l, ok := group.ParseName(h.Name)
 		return ok && hasMembers[l.Group] && strings.Contains(h.Name[len(l.Group):], ".")
 	})
+}
+
+// WriteMoves writes the partitions whose owners have changed, and updates owners.
+func (s Format) WriteMoves(w io.Writer, groupName string, owners map[string]simba.Holder, holders []simba.Holder) error {
+	now := time.Now()
+	held := make(map[string]bool)
+	for _, h := range holders {
+		if l, ok := group.ParseName(h.Name); !ok || l.Group != groupName || l.Role != group.RolePartition {
+			continue
+		}
+		held[h.Name] = true
+		if last := owners[h.Name]; last.Session == h.Session && last.Token == h.Token {
+			continue
+		}
+		owners[h.Name] = h
+		if err := s.WriteEvent(w, now, h); err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(owners)) {
+		if owners[name].Held && !held[name] {
+			owners[name] = simba.Holder{Name: name}
+			if err := s.WriteEvent(w, now, owners[name]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
