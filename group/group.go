@@ -270,7 +270,9 @@ func (g *group) lockAnswered(ctx actor.Context, m lockAnswer) {
 		g.closed = true
 		g.leave(ctx)
 	case *lock.HeldError:
-		g.blockedBy(answer.Holder)
+		if g.joining.failures >= failuresToWarn { // a member that leaves may free its flags after its seat
+			g.blockedBy(answer.Holder)
+		}
 		g.joinFailed(ctx, answer)
 	case error:
 		g.joinFailed(ctx, answer)

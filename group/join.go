@@ -186,7 +186,7 @@ func (g *group) joinFailed(ctx actor.Context, err error) {
 		return
 	}
 	g.snapshot.LastErr = err
-	if _, resizing := errors.AsType[*SizeError](err); g.joining.failures == failuresToWarn && !resizing {
+	if _, resizing := errors.AsType[*SizeError](err); g.joining.failures == failuresToWarn && !resizing && g.snapshot.Blocked == nil {
 		g.Sink(observe.GroupBlocked{Name: joinName(g.Name), Err: fmt.Errorf("simba: this process cannot join the group %q: %w", g.Name, err)})
 	}
 	g.stopJoining(ctx)
