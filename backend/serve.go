@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strings"
 
 	"github.com/simba-go/simba/actor"
 )
@@ -198,12 +199,21 @@ func recoverPanic[T any](ctx context.Context, where string, work func(context.Co
 	return work(ctx)
 }
 
-// checkOutcomes returns an error unless there is a valid outcome for each name, in order.
+// shortenLabel cuts a label that no client would have written. An error would hide the holder.
+func shortenLabel(h *Holder) {
+	const maxLabel = 1024
+	if len(h.Label) > maxLabel {
+		h.Label = strings.ToValidUTF8(h.Label[:maxLabel-len("...")], "") + "..."
+	}
+}
+
+// checkOutcomes returns an error unless there is a valid outcome for each name, in order. It shortens labels.
 func checkOutcomes(names []string, outcomes []Outcome) error {
 	if len(outcomes) != len(names) {
 		return fmt.Errorf("the driver returned %d outcomes for %d names", len(outcomes), len(names))
 	}
 	for i, o := range outcomes {
+		shortenLabel(&outcomes[i].Holder)
 		switch {
 		case o.Name != names[i]:
 			return fmt.Errorf("the driver returned the outcome of %q where it should return that of %q", o.Name, names[i])
@@ -218,8 +228,11 @@ func checkOutcomes(names []string, outcomes []Outcome) error {
 	return nil
 }
 
-// checkHolders returns an error unless there is a holder for each name, in order.
+// checkHolders returns an error unless there is a holder for each name, in order. It shortens labels.
 func checkHolders(names []string, holders []Holder) error {
+	for i := range holders {
+		shortenLabel(&holders[i])
+	}
 	if len(names) == 0 {
 		return nil
 	}

@@ -295,6 +295,24 @@ func TestServeRefusesBrokenResults(t *testing.T) {
 	}
 }
 
+func TestServeShortensLabels(t *testing.T) {
+	holder := func(name string) backend.Holder {
+		return backend.Holder{Name: name, Held: true, Label: strings.Repeat("é", 1<<20)}
+	}
+	results := map[string]any{
+		"acquire": []backend.Outcome{{Name: "a", Holder: holder("a")}, {Name: "b"}},
+		"inspect": []backend.Holder{holder("a"), holder("b")},
+	}
+	for _, r := range requests() {
+		if result, ok := results[r.kind]; ok {
+			_, got, err := r.ask(t, time.Minute, func(context.Context, string, ...any) (any, error) { return result, nil })
+			if text := fmt.Sprint(got); err != nil || len(text) > 3000 || !strings.Contains(text, "éé...") {
+				t.Errorf("%s: got %.100q of %d bytes, %v", r.kind, text, len(text), err)
+			}
+		}
+	}
+}
+
 // A renewal may omit the list only if the client knows the revision and did not ask for the full list, or if the driver says with revision 0
 // that the list takes too long.
 func TestServeAcceptsAMissingListOnlyForAKnownRevision(t *testing.T) {
