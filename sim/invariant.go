@@ -15,7 +15,7 @@ type Invariant struct {
 // The invariants. The monitor checks numbers 1 to 21, 29, 30, 34, 39 and 42 to 51 after each step, and 32
 // when a call returns. Package swarm checks the others after all faults have ended.
 var (
-	OneValidTerm          = Invariant{1, "one valid term", "At most one term of a name is valid at once, while clock rates stay within the drift."}
+	OneValidTerm          = Invariant{1, "one valid term", "At most one term of a name is valid at a time, while clock rates stay within the drift."}
 	DeadlineBeforeExpiry  = Invariant{2, "deadline before expiry", "A session's local deadline comes before its expiry at the store."}
 	TokensIncrease        = Invariant{3, "tokens increase", "The tokens of a name strictly increase over its terms, are above zero, and are fixed within a term."}
 	NeverValidAgain       = Invariant{4, "never valid again", "A term's validity never goes from false to true."}
@@ -81,7 +81,7 @@ var (
 	NoIdleProcess       = Invariant{63, "no idle process", "Processes that share several small groups run equal numbers of their partitions, within one."}
 	BlockerNamed        = Invariant{64, "blockers are named", "If a plain lock keeps partitions from running, a member names its holder."}
 	WithinLimit         = Invariant{65, "within the limit", "A semaphore never has more valid permits than its limit, and no slot has two."}
-	WriterAlone         = Invariant{66, "a writer is alone", "A valid write lock has no other valid read or write lock beside it."}
+	WriterAlone         = Invariant{66, "a writer is alone", "A valid write lock has no other valid read or write lock at the same time."}
 	WaitersServed       = Invariant{67, "waiters are served", "Once all faults have ended, each waiter for a permit, read lock or write lock is served, in order, and as soon as there is room."}
 	PlainLockExcludes   = Invariant{68, "plain locks exclude", "A plain lock and the permits or read locks of its name wait for each other, or those terms end within a lease."}
 )
