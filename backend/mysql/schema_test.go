@@ -113,7 +113,7 @@ func TestMissingTables(t *testing.T) {
 		token := s.MustAcquire(session, "name")
 		a.MustExec(drop)
 		for name, err := range s.CallAll(session, backend.Lease{Name: "name", Token: token}) {
-			if want := !strings.Contains(unaffected, name); want != errors.Is(err, ErrNoSchema) {
+			if want := !strings.Contains(unaffected, strings.Fields(name)[0]); want != errors.Is(err, ErrNoSchema) {
 				t.Errorf("%s: %s: got %v", drop, name, err)
 			}
 		}
@@ -138,7 +138,7 @@ func TestPrivileges(t *testing.T) {
 	session := app.OpenSession(time.Hour)
 	token := app.MustAcquire(session, "name")
 	for name, err := range reader.CallAll(session, backend.Lease{Name: "name", Token: token}) {
-		if want := name != "Inspect"; want != errors.Is(err, ErrPrivilege) {
+		if want := !strings.HasPrefix(name, "Inspect"); want != errors.Is(err, ErrPrivilege) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
@@ -190,7 +190,7 @@ func TestUnsuitableServers(t *testing.T) {
 	t.Cleanup(func() { a.MustExec("SET GLOBAL read_only = 0") })
 	a.MustExec("SET GLOBAL read_only = 1")
 	for name, err := range s.CallAll(session, backend.Lease{Name: "name", Token: token}) {
-		if want := name != "Inspect"; want != errors.Is(err, ErrReadOnly) {
+		if want := !strings.HasPrefix(name, "Inspect"); want != errors.Is(err, ErrReadOnly) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

@@ -118,7 +118,7 @@ func TestMissingTables(t *testing.T) {
 		token := s.MustAcquire(session, "name")
 		connect(t, db).MustExec(fmt.Sprintf(drop, options.Schema))
 		for name, err := range s.CallAll(session, backend.Lease{Name: "name", Token: token}) {
-			if strings.Contains(drop, "guard") && (name == "Inspect" || name == "Release" || name == "CloseSession") {
+			if strings.Contains(drop, "guard") && (strings.HasPrefix(name, "Inspect") || name == "Release" || name == "CloseSession") {
 				continue // these calls do not use the function guard
 			}
 			if !errors.Is(err, ErrNoSchema) {
@@ -153,7 +153,7 @@ func TestPrivileges(t *testing.T) {
 	s.MustRenew(session)
 	reader := openStore(t, as("reader"))
 	for name, err := range reader.CallAll(session, backend.Lease{Name: "name", Token: token}) {
-		if name == "Inspect" {
+		if strings.HasPrefix(name, "Inspect") {
 			if err != nil {
 				t.Error(err)
 			}
