@@ -52,11 +52,11 @@ func explain(err error) error {
 	case strings.HasPrefix(message, versionCode):
 		return fmt.Errorf("%w: %s", ErrVersion, message[len(versionCode):])
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("%w; name the file of the CA in the parameter ca", err)
+		return fmt.Errorf("%w; name the file of the CA in the parameter ca, or add skip_verify=true to encrypt without verifying", err)
 	case strings.Contains(message, echoedArgs):
 		before, _, _ := strings.Cut(message, echoedArgs)
 		return redactedError(before)
-	case strings.HasPrefix(message, "READONLY"):
+	case strings.HasPrefix(message, "READONLY"), strings.Contains(message, "-READONLY "): // the latter in Redis 6.2
 		return fmt.Errorf("%w (%w)", ErrReplica, err)
 	case strings.Contains(message, "WRONGPASS"), strings.Contains(message, "NOAUTH"), strings.Contains(message, "unauthenticated"):
 		return fmt.Errorf("%w (%w)", ErrLogin, err)

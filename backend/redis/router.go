@@ -67,7 +67,7 @@ const (
 	maxRedirects = 3
 )
 
-// do calls f with the master. It repeats the call only at a different server, and only if the call
+// do calls f with the master. It repeats the call only over new connections, and only if the call
 // had no effect. extends says that the answer extends the deadline of a session.
 func (r *router) do(ctx context.Context, extends bool, f func(*node) error) error {
 	n, err := r.master(ctx, extends)
@@ -77,14 +77,17 @@ func (r *router) do(ctx context.Context, extends bool, f func(*node) error) erro
 	for redirects := 0; ; redirects++ {
 		err := f(n)
 		r.failed.Store(err != nil)
-		if err == nil || r.locator == nil || redirects == maxRedirects {
+		if err == nil || redirects == maxRedirects {
 			return err
 		}
-		if addr, moved := goredis.IsMovedError(err); moved && r.redirects {
+		switch addr, moved := goredis.IsMovedError(err); {
+		case moved && r.redirects:
 			r.switchTo(reachableAddr(addr, n.addr))
-		} else if hadNoEffect(err) {
+		case r.locator != nil && hadNoEffect(err):
 			r.master(ctx, false)
-		} else {
+		case goredis.IsReadOnlyError(err) && redirects == 0: // after a switchover, the address leads to the new master
+			r.replaceIf(n.addr, func(current *node) bool { return current == n })
+		default:
 			return err
 		}
 		next := r.current.Load()
@@ -99,7 +102,7 @@ func (r *router) do(ctx context.Context, extends bool, f func(*node) error) erro
 func hadNoEffect(err error) bool {
 	var failed *net.OpError
 	return errors.As(err, &failed) && failed.Op == "dial" || errors.Is(err, goredis.ErrClosed) ||
-		goredis.HasErrorPrefix(err, "READONLY") || goredis.HasErrorPrefix(err, "CLUSTERDOWN")
+		goredis.IsReadOnlyError(err) || goredis.HasErrorPrefix(err, "CLUSTERDOWN")
 }
 
 // master returns the master. It looks the master up after a failure, and behind Sentinel before
@@ -158,11 +161,17 @@ func (r *router) startLookup() *lookup {
 	return l
 }
 
-// switchTo makes addr the master. It ends the calls and subscriptions at the previous one.
+// switchTo makes addr the master.
 func (r *router) switchTo(addr string) {
+	r.replaceIf(addr, func(current *node) bool { return current == nil || current.addr != addr })
+}
+
+// replaceIf replaces a node that is stale by new connections to addr. It ends the calls and
+// subscriptions at that node.
+func (r *router) replaceIf(addr string, stale func(current *node) bool) {
 	var previous *node
 	r.mu.Lock()
-	if n := r.current.Load(); r.lifetime.Err() == nil && (n == nil || n.addr != addr) {
+	if r.lifetime.Err() == nil && stale(r.current.Load()) {
 		previous = r.current.Swap(&node{addr, r.connect(addr, 0), r.connect(addr, renewalConns)})
 	}
 	r.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/simba-go/simba/internal/proxy"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -75,6 +76,25 @@ func TestClusterMasterDies(t *testing.T) {
 		eventually(t, "the node serves its slots", func() bool { return strings.Contains(admin.ClusterInfo(s.ctx).Val(), "cluster_state:ok") })
 	}
 	s.mustRenew(s.mustOpen(time.Minute))
+}
+
+// The old master becomes a replica and keeps its connections, and the address leads to the new one,
+// like the endpoint of a hosted service. The next call of each kind goes there.
+func TestSwitchoverBehindOneAddress(t *testing.T) {
+	old, next, ns := startServer(t), shared.For(t), newNamespace()
+	front, err := proxy.New(old.Addr)
+	servers.Check(t, err)
+	t.Cleanup(func() { front.Close() })
+	s := openStore(t, "redis://"+front.Addr+"?namespace="+ns)
+	session := s.mustOpen(waitLimit)
+	s.mustRenew(session)
+	host, port, _ := net.SplitHostPort(silentAddr(t))
+	if err := rawClient(t, old).Do(s.ctx, "REPLICAOF", host, port).Err(); err != nil {
+		t.Fatal(err)
+	}
+	front.Redirect(next.Addr)
+	s.expectExpired(session) // the new master does not know it
+	s.mustOpen(waitLimit)
 }
 
 func TestReachableAddr(t *testing.T) {
