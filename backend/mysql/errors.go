@@ -36,7 +36,7 @@ var errToken = errors.New("the next token would be too large: the clock of the s
 var (
 	errLogin    = backend.NewError(backend.ErrPermission, "the server has refused the login")
 	errNeedsTLS = errors.New("the server requires TLS; " + tlsSpelling)
-	errVariable = errors.New("a parameter of the URL is unknown to the driver and the server; remove it")
+	errVariable = backend.NewError(backend.ErrURL, "a parameter of the URL is unknown to the driver and the server; remove it")
 )
 
 // errorsByNumber maps the error numbers of the server to the errors of this package.

@@ -35,7 +35,7 @@ func parseWithParameters(name, query string) (*mysql.Config, error) {
 			return nil, fmt.Errorf("the parameter %.40q is not percent-encoded; write %%25 for %%", rawKey)
 		case key == "user" || key == "password":
 			login[key] = value
-		case tlsInValue.MatchString(pair):
+		case sqlstore.HidesTLS(pair):
 			return nil, fmt.Errorf("a parameter about TLS is part of the value of %.40q; separate parameters with &, and %s", key, tlsSpelling)
 		case sqlstore.AboutTLS(key):
 			if !hasValue || !demand.add(key, value) {

@@ -2,8 +2,10 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -145,6 +147,15 @@ func TestTLS(t *testing.T) {
 			t.Errorf("%s: got the error %v, want one that names the cause and the remedy", parameters, err)
 		}
 	}
+	config, err := ParseURL(url + "?ssl-ca=" + other.File)
+	if err := errors.Join(err, os.Rename(own.File, other.File)); err != nil {
+		t.Fatal(err)
+	}
+	s, err := New(drivertest.Context(t), config)
+	if err != nil {
+		t.Fatalf("after the CA was replaced: %v", err)
+	}
+	s.Close()
 }
 
 func TestDiagnoseReplication(t *testing.T) {

@@ -2,12 +2,12 @@ package mysql
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -47,9 +47,6 @@ var tlsLevels = map[string]map[string]tlsLevel{
 	"sslverifycert":           {"false": tlsDisabled, "true": tlsVerifyCA},
 	"sslverifyidentity":       {"false": tlsDisabled, "true": tlsVerifyIdentity},
 }
-
-// tlsInValue matches the value of a parameter to which one about TLS was appended with the wrong separator.
-var tlsInValue = regexp.MustCompile(`(?i)[?;&][\w-]*(ssl|tls)[\w-]*=`)
 
 const tlsSpelling = "write tls=true, with ssl-ca=FILE for a private CA, or tls=skip-verify to encrypt without verifying"
 
@@ -93,7 +90,7 @@ func (d *tlsDemand) driverMode() string {
 }
 
 // apply adds what driverMode cannot express to the configuration that the driver has made of it.
-func (d *tlsDemand) apply(c *mysql.Config) (err error) {
+func (d *tlsDemand) apply(c *mysql.Config) error {
 	if d.registered != "" && (d.foreign || d.level > tlsDisabled) {
 		return errors.New("tls=NAME cannot be combined with other parameters about TLS")
 	}
@@ -104,21 +101,35 @@ func (d *tlsDemand) apply(c *mysql.Config) (err error) {
 	if d.cert != "" && d.key == "" && d.ca == "" { // Prisma's name for the CA
 		d.ca, d.cert, d.level = d.cert, "", max(d.level, tlsVerifyCA)
 	}
+	if d.ca+d.cert+d.key == "" {
+		return nil
+	}
+	// Each connection reads the files again, because certificates are replaced while programs run.
+	return errors.Join(d.load(c.TLS), c.Apply(mysql.BeforeConnect(func(_ context.Context, c *mysql.Config) error {
+		if c.TLS == nil { // the program has removed it
+			return nil
+		}
+		return d.load(c.TLS)
+	})))
+}
+
+// load reads the files into config.
+func (d *tlsDemand) load(config *tls.Config) (err error) {
 	if d.cert != "" || d.key != "" {
 		pair, err := tls.LoadX509KeyPair(d.cert, d.key)
 		if err != nil {
 			return fmt.Errorf("ssl-cert and ssl-key: %w; %s", err, tlsSpelling)
 		}
-		c.TLS.Certificates = []tls.Certificate{pair}
+		config.Certificates = []tls.Certificate{pair}
 	}
 	if d.ca == "" || d.ca == "system" { // public CAs sign for everyone, so the host name is checked too
 		return nil
 	}
-	if c.TLS.RootCAs, err = readCAs(d.ca); err != nil {
+	if config.RootCAs, err = readCAs(d.ca); err != nil {
 		return fmt.Errorf("the file of CAs: %w; %s", err, tlsSpelling)
 	}
 	if d.level == tlsVerifyCA {
-		c.TLS.InsecureSkipVerify, c.TLS.VerifyConnection = true, verifyChain(c.TLS.RootCAs)
+		config.InsecureSkipVerify, config.VerifyConnection = true, verifyChain(config.RootCAs)
 	}
 	return nil
 }

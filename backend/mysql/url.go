@@ -53,7 +53,7 @@ func parseURL(text string) (*mysql.Config, error) {
 	case strings.ContainsAny(rest, "@#") || strings.Contains(database, "/"):
 		// For url.Parse, a slash in a password ends the host, and the rest of the password is in the path.
 		return nil, errors.New("the URL has an unescaped @, / or #; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40, %2F and %23 for these characters in a password, a name or a parameter")
-	case tlsInValue.MatchString(database):
+	case sqlstore.HidesTLS(database):
 		return nil, errors.New("the parameters must follow a ?; " + tlsSpelling)
 	case u.Hostname() == "":
 		return nil, errors.New("the URL names no host; write mysql://USER:PASSWORD@HOST:PORT/DATABASE")
@@ -82,7 +82,7 @@ func parseDSN(text string) (*mysql.Config, error) {
 	before := text[:max(0, strings.LastIndexByte(text, '/'))]
 	database, query, _ := strings.Cut(text[len(before):], "?")
 	config, err := mysql.ParseDSN(before + database)
-	if err != nil || tlsInValue.MatchString(database) {
+	if err != nil || sqlstore.HidesTLS(database) {
 		return nil, errors.New("invalid URL; " + forms)
 	}
 	// Without a host, the driver would connect to the local server.

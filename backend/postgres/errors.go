@@ -32,7 +32,10 @@ var (
 	ErrLocked = errors.New("not done, because another transaction keeps a row locked; look for it in pg_stat_activity and pg_locks")
 )
 
-var errLogin = backend.NewError(backend.ErrPermission, "the server has refused the login")
+var (
+	errLogin   = backend.NewError(backend.ErrPermission, "the server has refused the login")
+	errSetting = backend.NewError(backend.ErrURL, "a parameter of the URL is unknown to the driver and the server; remove it")
+)
 
 // errorsBySQLState maps the codes of the server to the errors of this package.
 var errorsBySQLState = map[string]error{
@@ -78,6 +81,9 @@ func explain(err error) error {
 	known := errorsBySQLState[e.Code]
 	if isPooler(e) && strings.Contains(e.Message, "authentication failed") { // PgBouncer has one code for all errors
 		known = errLogin
+	}
+	if e.Code == "42704" && errors.As(err, new(*connectError)) { // undefined_object
+		known = errSetting
 	}
 	if known != nil && !errors.Is(err, known) {
 		err = fmt.Errorf("%w (%w)", known, err)

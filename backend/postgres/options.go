@@ -199,6 +199,8 @@ func checkURL(text string) error {
 	case strings.Contains(parts.path, "@"):
 		// With a / in the password, the rest of the password and the host look like the path.
 		return errors.New("there is an @ after the first / of the URL: in the user and the password, write %2F for /, %23 for # and %40 for @")
+	case sqlstore.HidesTLS(parts.hosts + parts.path):
+		return errors.New("the parameters must follow a ?; " + tlsSpelling)
 	case hasHost && parameters.Has("host"), hasPort && parameters.Has("port"):
 		return errors.New("the URL has a host or a port both before the database and in a parameter, and the first one would be ignored")
 	case !hasHost && !parameters.Has("host") && strings.Count(parts.path, "/") > 1:

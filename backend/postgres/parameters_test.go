@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
@@ -34,6 +35,22 @@ func TestProviderURLs(t *testing.T) {
 		case err == nil && (config.ConnConfig.TLSConfig == nil || len(config.ConnConfig.Fallbacks)+len(config.ConnConfig.RuntimeParams) > 0):
 			t.Errorf("%s: TLS is optional, or the server gets the settings %v", parameters, config.ConnConfig.RuntimeParams)
 		}
+	}
+}
+
+func TestTLSAfterWrongSeparator(t *testing.T) {
+	for _, rest := range []string{"/shop&sslmode=require", "/shop;ssl=true", "/shop#sslmode=require", "&sslmode=require"} {
+		if _, _, err := ParseURL("postgres://app@127.0.0.1" + rest); !errors.Is(err, backend.ErrURL) || !contains(err, "must follow a ?") {
+			t.Errorf("%s: got the error %v", rest, err)
+		}
+	}
+}
+
+// The server refuses a parameter of a client that Simba does not know.
+func TestUnknownParameter(t *testing.T) {
+	_, err := Open(drivertest.Context(t), server.For(t).URL+"&targetServerType=primary")
+	if !errors.Is(err, backend.ErrURL) || !contains(err, "targetServerType") || !contains(err, "remove it") {
+		t.Errorf("got the error %v, want ErrURL with the cause and the remedy", err)
 	}
 }
 

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -107,5 +108,16 @@ func TestTLS(t *testing.T) {
 	if _, err := Open(drivertest.Context(t), url); !contains(err, "unknown authority") || !contains(err, "sslrootcert=") {
 		t.Errorf("got the error %v, want one that names the cause and the remedy", err)
 	}
-	openStore(t, url+"&sslrootcert="+certificate.File).wantWorking()
+	s := openStore(t, url+"&sslrootcert="+certificate.File)
+	s.wantWorking()
+
+	// New connections trust the CA that is in the file by then.
+	other, err := servers.NewCertificate()
+	servers.Check(t, err)
+	t.Cleanup(func() { other.Remove() })
+	servers.Check(t, os.Rename(other.File, certificate.File))
+	s.renewPool.Reset()
+	if _, err := s.Renew(s.Ctx, "session", 0, true); !contains(err, "unknown authority") {
+		t.Errorf("after the CA was replaced: got the error %v", err)
+	}
 }

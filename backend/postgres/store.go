@@ -73,6 +73,7 @@ func Open(ctx context.Context, url string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.BeforeConnect = rereadCertificates(url)
 	return newStore(ctx, config, options, nil)
 }
 

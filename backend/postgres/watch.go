@@ -69,7 +69,7 @@ func newListener(config *pgxpool.Config, o Options) *listener {
 	if o.Direct != "" {
 		l.config, _ = pgx.ParseConfig(o.Direct) // options.check has parsed it before
 		_ = adoptParameters(l.config)
-		l.beforeConnect = useFirstHost(nil) // the caller's hook belongs to the main URL
+		l.beforeConnect = useFirstHost(rereadCertificates(o.Direct)) // the caller's hook belongs to the main URL
 	}
 	setDefaults(l.config, nil)
 	l.config.DefaultQueryExecMode = pgx.QueryExecModeExec

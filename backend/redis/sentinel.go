@@ -16,7 +16,7 @@ func sentinelOptions(o goredis.FailoverOptions) (server, sentinel goredis.Option
 	c := goredis.NewFailoverClient(&o) // only converts the options, and never connects
 	defer c.Close()
 	server = *c.Options()
-	server.Dialer, server.PushNotificationProcessor, server.MinIdleConns = nil, nil, idle
+	server.Dialer, server.PushNotificationProcessor, server.MinIdleConns = o.Dialer, nil, idle
 	sentinel = server
 	sentinel.Username, sentinel.Password, sentinel.DB = o.SentinelUsername, o.SentinelPassword, 0
 	return server, sentinel

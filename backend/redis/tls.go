@@ -1,19 +1,22 @@
 package redis
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/simba-go/simba/backend/internal/hosturl"
 )
 
+// tlsInValue matches a query in which a parameter about TLS follows a second question mark.
+var tlsInValue = regexp.MustCompile(`(?i)\?\w*(ssl|tls)\w*=`)
+
 // splitTLS removes the parameters for TLS from u, including the spellings of other clients. It
 // returns nil for a URL without TLS. A parameter that it does not know stays, and is refused later.
-func splitTLS(u *url.URL) (*tls.Config, error) {
+func splitTLS(u *url.URL) (*tlsSource, error) {
 	p := tlsParameters{values: u.Query()}
 	on := p.flag(u.Scheme == "rediss", "tls", "ssl")
 	before := len(p.values)
@@ -44,12 +47,9 @@ func splitTLS(u *url.URL) (*tls.Config, error) {
 	case u.Scheme == "unix":
 		return nil, errors.New("a Unix socket has no TLS")
 	}
-	config, err := files.Load()
-	if err != nil {
-		return nil, err
-	}
-	config.ServerName, config.InsecureSkipVerify = u.Hostname(), insecure
-	return config, nil
+	source := &tlsSource{files: files, host: u.Hostname(), insecure: insecure}
+	_, err := source.load()
+	return source, err
 }
 
 // tlsParameters reads parameters that have several names. It keeps the last error.

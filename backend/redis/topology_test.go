@@ -27,6 +27,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/backendtest"
+	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/internal/proxy"
 	"github.com/simba-go/simba/internal/servers"
 )
@@ -453,6 +454,22 @@ func TestTLS(t *testing.T) {
 	openStore(t, url+"&ca="+cert).mustOpen(waitLimit)
 	s := openStore(t, url+"&skip_verify=true")
 	s.mustRenew(s.mustOpen(waitLimit))
+
+	// A node may have a certificate for its own name, and the CA may be replaced.
+	otherCA, _, _ := newCertificate(t)
+	dial := (&tlsSource{files: hosturl.TLSFiles{CA: otherCA}, host: "first.invalid"}).dialer(0)
+	_, err = dial(t.Context(), "tcp", addr)
+	expectError(t, err, "unknown authority")
+	if err := errors.Join(os.Remove(otherCA), os.Link(cert, otherCA)); err != nil {
+		t.Fatal(err)
+	}
+	conn, err := dial(t.Context(), "tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
+	_, err = dial(t.Context(), "tcp", "localhost:"+strconv.Itoa(port))
+	expectError(t, err, "x509", "localhost")
 
 	client := goredis.NewClient(&goredis.Options{Addr: addr, TLSConfig: &tls.Config{RootCAs: pool}})
 	defer client.Close()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -15,11 +16,18 @@ import (
 // maxURL is the greatest length of a URL in bytes. It leaves room for an access token as a password.
 const maxURL = 32 << 10
 
+// hostList matches a URL with several hosts, or with options after the host as in .NET.
+var hostList = regexp.MustCompile(`^\w+://([^/?#]*@)?[^/?#@]*,[^/?#@]*($|/[^@]*$|\?[^@]*$)`)
+
 // parseURL parses a URL. With asCluster, it reads the URL of a single server as that of a cluster node. Errors contain no part of the
 // URL that could be a password.
 func parseURL(raw string, asCluster bool) (clientConfig, error) {
 	if len(raw) > maxURL {
 		return clientConfig{}, fmt.Errorf("simba: redis: %w: it has %d bytes, want at most %d", ErrURL, len(raw), maxURL)
+	}
+	if hostList.MatchString(raw) {
+		return clientConfig{}, fmt.Errorf("simba: redis: %w: a comma follows the host; write redis://HOST:PORT?addr=HOST:PORT "+
+			"for several nodes, rediss:// for TLS, and %%2C for a comma in a password", ErrURL)
 	}
 	config, err := parseConfig(raw, asCluster)
 	if err != nil && maybeUnescaped(raw) {
@@ -52,25 +60,29 @@ func parseConfig(raw string, asCluster bool) (clientConfig, error) {
 	switch q := u.Query(); {
 	case q.Has("master_name"):
 		if config.sentinel, err = goredis.ParseFailoverURL(u.String()); err == nil {
-			config.sentinel.TLSConfig = secure
+			config.sentinel.Dialer = secure.dialer(config.sentinel.DialTimeout)
 			config.addr = config.sentinel.MasterName + " behind " + strings.Join(config.sentinel.SentinelAddrs, ",")
 		}
 	case asCluster || q.Has("addr"):
 		if database := strings.Trim(u.Path, "/"); database != "" && database != "0" {
 			err = fmt.Errorf("invalid database %q: a cluster has only the database 0", database)
 		} else if config.cluster, err = goredis.ParseClusterURL(u.String()); err == nil {
-			config.cluster.TLSConfig = secure
+			config.cluster.Dialer = secure.dialer(config.cluster.DialTimeout)
 			config.addr = strings.Join(config.cluster.Addrs, ",")
 		}
 	default:
 		if config.single, err = goredis.ParseURL(u.String()); err == nil {
-			config.single.TLSConfig = secure
+			config.single.Dialer = secure.dialer(config.single.DialTimeout)
 			config.addr = addrWithDB(config.single.Addr, config.single.DB)
 		}
 	}
 	if err != nil {
 		// The error of go-redis quotes only a parameter or the path, so it contains no password.
-		return clientConfig{}, fmt.Errorf("simba: redis: %w: %.200s", ErrURL, strings.TrimPrefix(err.Error(), "redis: "))
+		text := strings.TrimPrefix(err.Error(), "redis: ")
+		if strings.HasPrefix(text, "unexpected option") {
+			return clientConfig{}, fmt.Errorf("simba: redis: %w: %.200s; remove it, or see docs/backends/redis.md for its spelling", ErrURL, text)
+		}
+		return clientConfig{}, fmt.Errorf("simba: redis: %w: %.200s", ErrURL, text)
 	}
 	return config, nil
 }
@@ -104,7 +116,7 @@ func splitURL(raw string) (*url.URL, Options, error) {
 	var options Options
 	// go-redis would skip what it cannot parse, which may be a demand for TLS.
 	q, err := url.ParseQuery(u.RawQuery)
-	if err != nil || strings.ContainsAny(u.Fragment, "=@") {
+	if err != nil || strings.ContainsAny(u.Fragment, "=@") || tlsInValue.MatchString(u.RawQuery) {
 		return nil, Options{}, fmt.Errorf("simba: redis: %w: invalid parameters: want NAME=VALUE, separated by &; the characters ; # and %% must be escaped", ErrURL)
 	}
 	if q.Has(maxlease.Parameter) {

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"crypto/tls"
 	"errors"
 	"strings"
 	"testing"
@@ -9,14 +8,21 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
-func (config clientConfig) tls() *tls.Config {
+// protection returns "refused", "plain", "unverified" or "verified".
+func protection(url string) string {
+	config, err := parseURL(url, false)
 	switch {
-	case config.sentinel != nil:
-		return config.sentinel.TLSConfig
-	case config.cluster != nil:
-		return config.cluster.TLSConfig
+	case errors.Is(err, backend.ErrURL):
+		return "refused"
+	case config.sentinel != nil && config.sentinel.Dialer == nil, config.cluster != nil && config.cluster.Dialer == nil,
+		config.single != nil && config.single.Dialer == nil:
+		return "plain"
 	}
-	return config.single.TLSConfig
+	u, _, _ := splitURL(url)
+	if source, _ := splitTLS(u); source.insecure {
+		return "unverified"
+	}
+	return "verified"
 }
 
 var providerURLs = map[string]string{
@@ -31,6 +37,11 @@ var providerURLs = map[string]string{
 	"redis://h?ssl_cert_reqs=required":       "refused",
 	"redis://h?sslmode=require":              "refused",
 	"redis://h?ssl=true;abortConnect=false":  "refused",
+	"redis://h?client_name=a?ssl=true":       "refused",
+	"redis://h?family=0?tls=true":            "refused",
+	"redis://:p@h:6380,ssl=True/0?":          "refused",
+	"redis://h1,h2:6379?":                    "refused",
+	"redis://u:p,q@h?":                       "plain",
 	"redis://h?tls":                          "refused",
 	"redis://h?tls=false&tls=true":           "refused",
 	"redis://h?client_name=a#b&tls=true":     "refused",
@@ -42,16 +53,7 @@ var providerURLs = map[string]string{
 func TestProviderURLs(t *testing.T) {
 	for url, want := range providerURLs {
 		for _, topology := range []string{"", "&addr=h2:1", "&master_name=m"} {
-			got := "verified"
-			switch config, err := parseURL(url+topology, false); {
-			case errors.Is(err, backend.ErrURL):
-				got = "refused"
-			case config.tls() == nil:
-				got = "plain"
-			case config.tls().InsecureSkipVerify:
-				got = "unverified"
-			}
-			if got != want {
+			if got := protection(url + topology); got != want {
 				t.Errorf("%s: %s, want %s", url+topology, got, want)
 			}
 		}
@@ -64,11 +66,11 @@ func FuzzURL(f *testing.F) {
 	}
 	f.Add("redis://h?" + strings.Repeat("x", 10_000))
 	f.Fuzz(func(t *testing.T, url string) {
-		config, err := parseURL(url, false)
+		_, err := parseURL(url, false)
 		if err != nil && (!errors.Is(err, backend.ErrURL) || len(err.Error()) > 2500) {
 			t.Fatalf("got %v", err)
 		}
-		if err == nil && (strings.HasPrefix(url, "rediss:") || strings.HasSuffix(url, "&tls=true") && strings.Contains(url, "?")) && config.tls() == nil {
+		if err == nil && (strings.HasPrefix(url, "rediss:") || strings.HasSuffix(url, "&tls=true") && strings.Contains(url, "?")) && protection(url) == "plain" {
 			t.Fatal("TLS was dropped")
 		}
 	})

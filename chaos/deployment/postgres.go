@@ -121,7 +121,7 @@ func (p *postgresServers) createSchema(ctx context.Context, name string) (string
 func (p *postgresServers) openOwn(ctx context.Context) (Store, error) {
 	settings := "&default_query_exec_mode=exec"
 	if len(p.nodes) > 1 {
-		settings = "&target_session_attrs=read-write&default_transaction_isolation=read%20committed"
+		settings = "&target_session_attrs=read-write"
 	}
 	pool, err := pgxpool.New(context.WithoutCancel(ctx), p.url("app")+"&connect_timeout=2&pool_ping_timeout=1s"+settings)
 	if err != nil {

@@ -23,8 +23,8 @@ type redisServers struct {
 }
 
 const (
-	redisReads  = "+evalsha +eval +time +info +zscore +zrangebyscore +zrandmember +hget +hmget +hgetall +hscan +exists +subscribe +unsubscribe +ping +cluster|slots"
-	redisWrites = "+zadd +zrem +zpopmin +hset +hsetnx +hdel +unlink +publish"
+	redisReads  = "+evalsha +eval +time +info +zscore +hget +hmget +hscan +subscribe +unsubscribe +ping +cluster|slots"
+	redisWrites = "+zadd +zrem +zrangebyscore +zpopmin +zrandmember +hset +hsetnx +hdel +hgetall +hlen +exists +unlink +publish"
 	redisScope  = "~{" + namespace + "}:* &{" + namespace + "}:* ~{test*}:* &{test*}:*"
 	redisData   = "dir data\nsave \"\"\nrepl-diskless-sync-delay 0\n" +
 		"user app on >" + Password + " " + redisScope + " " + redisReads + " " + redisWrites + "\n" +

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/simba-go/simba/backend"
@@ -40,6 +41,12 @@ func AboutTLS(name string) bool {
 	return strings.Contains(name, "ssl") || strings.Contains(name, "tls") ||
 		strings.Contains(name, "certificate") || name == "encrypt"
 }
+
+var tlsInValue = regexp.MustCompile(`(?i)[?;&#][\w-]*(ssl|tls)[\w-]*=`)
+
+// HidesTLS reports whether a parameter about TLS was appended with the wrong separator to a part of
+// a URL, such as the database or the value of a different parameter.
+func HidesTLS(part string) bool { return tlsInValue.MatchString(part) }
 
 // ExplainTLS adds the remedy to the error about a server's certificate. caParameter is the URL
 // parameter for the file of trusted CAs.
