@@ -41,6 +41,14 @@ import (
 // are blocked in the kernel, or that we may not kill, take longer than an instant.
 const killTimeout = 5 * time.Second
 
+// interruptTime is how long a command may handle a ^C that has also reached this process, before it
+// gets SIGTERM.
+const interruptTime = 2 * time.Second
+
+// detachTime is how long a daemon may take to leave the process group of a command that has exited,
+// as after: setsid daemon &
+const detachTime = 500 * time.Millisecond
+
 // minUpdateInterval is the shortest time between two calls of Config.Remaining.
 const minUpdateInterval = 10 * time.Millisecond
 
@@ -172,14 +180,24 @@ func (p *Process) supervise() {
 	if p.remaining != nil {
 		updating.Go(p.updateDeadline)
 	}
+	normal := false
 	select {
 	case <-p.group.exited:
-		if p.group.exit().normal() {
-			p.group.spareDaemons()
-		}
+		normal = p.group.exit().normal() && !p.group.interruptedAlone()
 	case <-p.stop:
 	case <-p.kill:
 	case <-p.group.gone:
+	}
+	graceOver := time.After(p.grace)
+	if p.group.interruptedWithUs() {
+		select { // SIGTERM would cut short the command's handler of ^C
+		case <-p.group.exited:
+		case <-p.kill:
+		case <-time.After(min(p.grace/2, interruptTime)):
+		}
+	} else if normal {
+		p.group.spareDaemons()
+		p.waitUntilGone(time.After(min(p.grace/2, detachTime)), p.kill)
 	}
 	switch {
 	case !isClosed(p.group.gone):
@@ -189,7 +207,7 @@ func (p *Process) supervise() {
 		p.err = ErrGuardLost
 	}
 	p.group.terminate()
-	if !p.waitUntilGone(time.After(p.grace), p.kill) {
+	if !p.waitUntilGone(graceOver, p.kill) {
 		p.group.kill()
 		if !p.waitUntilGone(time.After(killTimeout), nil) {
 			p.err = errors.Join(p.err, &SurvivorError{PIDs: p.survivors()})

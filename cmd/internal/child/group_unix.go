@@ -35,6 +35,9 @@ type group struct {
 	gone      chan struct{}      // closed when the guard is gone
 	expired   bool               // the guard has ended because the deadline had passed; set before gone is closed
 
+	interrupted   bool        // the guard's process group has received ^C or ^\; set before exited is closed
+	ownInterrupts func() bool // see watchInterrupts; nil unless the command is in our process group
+
 	// Only Process.supervise uses these.
 	sparing bool // processes outside the process group live on
 	killing bool
@@ -63,6 +66,7 @@ func startGroup(ctx context.Context, cmd *exec.Cmd, remaining func() time.Durati
 			<-g.gone
 			g.kill() // the command may have started
 		}
+		g.interruptedWithUs() // ends the watch
 		g.close(Exit{})
 		return nil, err
 	}
@@ -148,6 +152,8 @@ func (g *group) readGuard(reports *os.File) {
 			case g.stops <- struct{}{}:
 			default:
 			}
+		case groupInterrupted:
+			g.interrupted = true
 		case commandExited:
 			g.status = syscall.WaitStatus(r.Value)
 			close(g.exited)
@@ -196,6 +202,7 @@ func (g *group) foreground() bool { return g.tty != nil }
 func (g *group) close(exit Exit) {
 	if g.tty != nil {
 		g.tty.takeBack(exit.Signal != 0)
+		missedInterrupt.Store(exit.Interrupted && g.interrupted)
 	}
 	if g.sparing {
 		for _, p := range g.procs(true) {

@@ -152,3 +152,9 @@ func (g *group) close(Exit) {
 	g.kill()
 	windows.CloseHandle(g.job)
 }
+
+func (g *group) interruptedWithUs() bool { return false }
+func (g *group) interruptedAlone() bool  { return false }
+
+// PassInterruptOn does nothing, because ^C reaches all processes of a console.
+func PassInterruptOn(bool) {}

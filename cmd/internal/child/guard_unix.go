@@ -39,6 +39,7 @@ func RunGuard() {
 		os.Stderr.WriteString("simba: " + guardArg + " is an internal argument of simba\n")
 		os.Exit(guardMisuse)
 	}
+	interrupted := watchInterrupts()
 	pid, err := l.start(streams)
 	if err != nil {
 		errno := syscall.EINVAL
@@ -49,7 +50,7 @@ func RunGuard() {
 	}
 	report{commandStarted, uint32(pid)}.send()
 	childless := make(chan struct{})
-	go reapChildren(pid, l.Group, childless)
+	go reapChildren(pid, l.Group, interrupted, childless)
 	if waitForDeadline(syscall.Stdin) {
 		report{Kind: deadlinePassed}.send()
 	}
@@ -83,7 +84,7 @@ func (l launch) start(streams []uintptr) (pid int, err error) {
 }
 
 // reapChildren reaps the command and all adopted processes, and then closes childless.
-func reapChildren(command, group int, childless chan<- struct{}) {
+func reapChildren(command, group int, interrupted func() bool, childless chan<- struct{}) {
 	defer close(childless)
 	for {
 		var status syscall.WaitStatus
@@ -94,6 +95,9 @@ func reapChildren(command, group int, childless chan<- struct{}) {
 			return
 		case pid != command:
 		case status.Exited() || status.Signaled():
+			if interrupted() {
+				report{Kind: groupInterrupted}.send()
+			}
 			report{commandExited, uint32(status)}.send()
 			command = 0 // the id may be used again
 		default:

@@ -42,6 +42,7 @@ const (
 	commandExited             // with the wait status
 	noChildLeft
 	deadlinePassed
+	groupInterrupted // by ^C or ^\; precedes commandExited
 )
 
 func (r report) send() { _ = binary.Write(os.Stdout, binary.NativeEndian, r) } // the reader may have died

@@ -26,12 +26,29 @@ type terminal struct {
 // process group, or neither. See terminalOf for background.
 func (g *group) chooseTerminal(streams [3]*os.File) (background bool) {
 	g.tty, background = terminalOf(streams[0], g.id)
-	alone := g.tty != nil && !isPipe(streams[1]) && !isPipe(streams[2])
+	alone := g.tty != nil && !isPipe(streams[1]) && !isPipe(streams[2]) && !hasPeers()
 	// Our group has no id if its leader is outside our PID namespace.
 	if findsDescendants() && !alone && streams[0] == os.Stdin && syscall.Getpgrp() > 0 && hasTerminal() {
-		g.tty, g.pgid = nil, syscall.Getpgrp()
+		g.tty, g.pgid, g.ownInterrupts = nil, syscall.Getpgrp(), watchInterrupts()
 	}
 	return background
+}
+
+// hasPeers reports whether our process group has processes other than this one, its ancestors and
+// its children. The rest of a pipeline is among them, even if our output does not go there.
+func hasPeers() bool {
+	parents := make(map[int]int)
+	for _, p := range groupProcs(syscall.Getpgrp()) {
+		if p.parent != os.Getpid() {
+			parents[p.pid] = p.parent
+		}
+	}
+	for pid := os.Getpid(); pid != 0; {
+		parent := parents[pid]
+		delete(parents, pid)
+		pid = parent
+	}
+	return len(parents) > 0
 }
 
 // isPipe also accepts sockets, with which ksh makes pipelines.

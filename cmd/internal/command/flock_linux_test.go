@@ -39,6 +39,7 @@ var shellSituations = []struct {
 	{"arguments that are not text", `$LOCK printf '%s|' "$(printf '\377')" '' | od -An -tx1`, false, []string{"ff 7c 7c"}},
 	{"ignored signal", `trap '' HUP; $LOCK sh -c 'kill -HUP $$; echo alive'`, false, []string{"alive"}},
 	{"daemon", `$LOCK sh -c 'setsid sh -c ": >up; ./await go; echo alive" & ./await up'; : >go`, false, []string{"alive"}},
+	{"slow daemon", `$LOCK sh -c '(sleep 0.02; exec setsid sh -c "./await go; echo alive") &'; : >go`, false, []string{"alive"}},
 	{"background job", `$LOCK sh -c './work & ./await log'; ./next`, false, []string{"overlap 0"}},
 	{"SIGTERM, timeout in a script", `./interrupt TERM sh -c 'timeout 1h ./work; :'`, false, []string{"overlap 0"}},
 	{"SIGKILL, timeout", `./interrupt KILL timeout 1h ./work`, false, []string{"overlap 0"}},
@@ -51,9 +52,17 @@ var shellSituations = []struct {
 	{"prompt with piped input", `echo data | $LOCK ./ask`, true, []string{"asking", "agreed\n", "answer agreed"}},
 	{"prompt with piped output", `$LOCK ./ask | cat`, true, []string{"asking", "agreed\n", "answer agreed"}},
 	{"pager", `$LOCK sh -c 'echo; ./await answered' | { read a; ./ask; }`, true, []string{"asking", "agreed\n", "answer agreed"}},
+	{"pager without our output", `$LOCK sh -c ': >up; ./await answered' >out | { ./await up; ./ask; }`, true, []string{"asking", "agreed\n", "answer agreed"}},
 	{"prompt in the background", `set -b; $LOCK ./ask &`, true, []string{"Stopped", "   fg\nagreed\n", "answer agreed"}},
 	{"^Z in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x1a", "Stopped", "   fg\nagreed\n", "answer agreed"}},
 	{"^C in a pipeline", `echo data | $LOCK ./ask`, true, []string{"asking", "\x03", "prompt>", "   $LOCK echo free$((1+1))\n", "free2"}},
+	{"^C with a handler", `$LOCK sh -c 'trap "exit 1" INT; setsid ./work & ./await log; ./ask'`, true, []string{"asking", "\x03", "prompt>", "   ./next\n", "overlap 0"}},
+	{"^C with a handler, in a pipeline", `: | $LOCK sh -c 'trap "exit 1" INT; setsid ./work & ./await log; ./ask'`, true, []string{"asking", "\x03", "prompt>", "   ./next\n", "overlap 0"}},
+	{"^C with a slow handler, in a pipeline", `: | $LOCK sh -c 'trap "sleep 0.1 && : >clean; exit" INT; ./ask'`, true, []string{"asking", "\x03", "prompt>", "   ./await clean; echo clean$((1+1))\n", "clean2"}},
+	{"^C ends a loop", `for i in 1 2; do $LOCK ./ask; done`, true, []string{"asking", "\x03", "prompt>"}},
+	{"^C ends a script", `bash -c '$LOCK ./ask; ./ask; :'`, true, []string{"asking", "\x03", "prompt>"}},
+	{"^C in a pipeline ends a script", `bash -c ': | $LOCK ./ask; ./ask; :'`, true, []string{"asking", "\x03", "prompt>"}},
+	{"exit code 130 ends no script", `bash -c '$LOCK sh -c "exit 130"; echo code $?'`, true, []string{"code 130"}},
 }
 
 func TestShellSituationsAsUnderFlock(t *testing.T) {
@@ -62,13 +71,17 @@ func TestShellSituationsAsUnderFlock(t *testing.T) {
 	}
 	t.Parallel()
 	for _, s := range shellSituations {
+		grace := "200ms"
+		if strings.Contains(s.name, "slow") {
+			grace = "1m"
+		}
 		lease := "10m" // so that a lease that is not released fails the test
 		if strings.HasPrefix(s.name, "SIGKILL") {
 			lease = shortLease
 		}
 		for tool, env := range map[string][]string{
 			"flock": {"LOCK=flock lockfile", "STEPS=8"}, // it waits for the work, where simba ends it
-			"simba": {"LOCK=" + binary + " lock x --grace 200ms --lease " + lease + " --", "STEPS=1000"},
+			"simba": {"LOCK=" + binary + " lock x --grace " + grace + " --lease " + lease + " --", "STEPS=1000"},
 		} {
 			t.Run(s.name+"/"+tool, func(t *testing.T) {
 				t.Parallel()
@@ -77,7 +90,7 @@ func TestShellSituationsAsUnderFlock(t *testing.T) {
 				w.writeScripts(shellHelpers)
 				var p *process
 				if s.terminal {
-					p = w.startCommand(exec.Command("script", "-qc", "PS1='prompt>' exec bash --norc --noediting -i", "/dev/null"))
+					p = w.startCommand(exec.Command("env", "--default-signal", "script", "-qc", "PS1='prompt>' exec bash --norc --noediting -i", "/dev/null"))
 					p.awaitText("prompt>")
 					p.writeLine(s.line)
 				} else {

@@ -18,5 +18,9 @@ func Main(metrics MetricsHandler) {
 	child.RunGuard()
 	child.AdoptOrphans()
 	app := &app{args: os.Args[1:], signals: handleSignals(), metrics: metrics}
-	os.Exit(report(os.Stderr, app.root().ExecuteContext(app.signals.stopRequested)))
+	code := report(os.Stderr, app.root().ExecuteContext(app.signals.stopRequested))
+	if code == newSignalError(os.Interrupt).code() {
+		child.PassInterruptOn(app.signals.stopRequested.Err() != nil)
+	}
+	os.Exit(code)
 }

@@ -198,6 +198,9 @@ func (p *process) wait() int {
 	case <-time.After(testTimeout):
 		p.t.Fatalf("%q does not end; stderr: %s", p.cmd.Args[1:], p.stderr)
 	}
+	if status := p.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() && status.Signal() == syscall.SIGINT {
+		return 130 // the tests run at a terminal; see child.PassInterruptOn
+	}
 	return p.cmd.ProcessState.ExitCode()
 }
 
