@@ -89,9 +89,18 @@ func report(w io.Writer, err error) int {
 	exit := &exitError{exitUsage, err}
 	errors.As(err, &exit)
 	if exit.err != nil {
-		fmt.Fprintln(w, "simba: "+oneLine(exit.err))
+		fmt.Fprintln(w, "simba: "+shortened(oneLine(exit.err)))
 	}
 	return exit.code
+}
+
+// shortened leaves out the middle of a long message, which may quote any argument.
+func shortened(text string) string {
+	const most = 2000
+	if len(text) <= most {
+		return text
+	}
+	return strings.ToValidUTF8(text[:most/2]+" ... "+text[len(text)-most/2:], "")
 }
 
 func oneLine(err error) string {

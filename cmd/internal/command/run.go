@@ -38,7 +38,7 @@ const runExamples = `  simba run indexer -- ./indexer
 // stopHelp is the part of the help that simba run, lock, schedule and share have in common.
 const stopHelp = `simba stops CMD and all processes that CMD has started with SIGTERM, and kills
 them after --grace:
-  - when simba gets SIGTERM, SIGINT or SIGHUP (a second signal kills at once)
+  - when simba gets SIGTERM, SIGINT, SIGHUP or SIGQUIT (a second one kills)
   - when simba stepdown tells it to step down (run and schedule)
   - when renewals of the lease fail
   - when the store reports that the lease is lost

@@ -1,11 +1,14 @@
 package command
 
 import (
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/simba-go/simba/backend/sqlite"
+	"github.com/spf13/pflag"
 )
 
 // runInProcess runs simba within this process, and returns its exit code and its message.
@@ -199,6 +202,15 @@ func TestUsageErrorExitCodes(t *testing.T) {
 	}
 }
 
+func TestLongArgumentHasShortError(t *testing.T) {
+	long := strings.Repeat("x", 100_000)
+	for _, args := range [][]string{{long}, {"status", "--" + long}, {"status", "--lease", long}, {"lock", "x", "--", long}} {
+		if code, message := runInProcess(t, args...); code == 0 || len(message) > 2100 {
+			t.Errorf("%.20q: exit code %d, and a message of %d bytes", args, code, len(message))
+		}
+	}
+}
+
 // TestErrorsShowNoPassword: the URL of a store may hold a password, also if the URL is malformed.
 func TestErrorsShowNoPassword(t *testing.T) {
 	for _, url := range []string{
@@ -214,6 +226,31 @@ func TestErrorsShowNoPassword(t *testing.T) {
 				t.Errorf("%q: exit code %d, %q", args, code, message)
 			}
 		}
+	}
+}
+
+func TestReferenceHasEachCommandAndFlag(t *testing.T) {
+	var pages string
+	for _, page := range []string{"cli.md", "cli-operators.md"} {
+		text, err := os.ReadFile(filepath.Join("../../../docs", page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages += string(text)
+	}
+	root := new(app).root()
+	for _, cmd := range append(root.Commands(), root) {
+		if cmd.Hidden {
+			continue
+		}
+		if !strings.Contains(pages, cmd.CommandPath()) {
+			t.Errorf("the reference lacks %s", cmd.CommandPath())
+		}
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden && !regexp.MustCompile("--"+f.Name+"[ `]").MatchString(pages) {
+				t.Errorf("the reference lacks %s --%s", cmd.CommandPath(), f.Name)
+			}
+		})
 	}
 }
 
