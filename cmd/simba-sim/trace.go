@@ -122,6 +122,9 @@ func parseTrace(path string, data []byte) (trace, error) {
 	if t.Format != traceFormat {
 		return trace{}, fmt.Errorf("%s has the format %.40q, want %q", path, t.Format, traceFormat)
 	}
+	if t.Decisions == nil {
+		return trace{}, fmt.Errorf(`%s has no list "decisions"; a simulation without faults has an empty one`, path)
+	}
 	for i, d := range t.Decisions {
 		if d.Label == "" || d.Number < 1 || d.Value < 1 {
 			return trace{}, fmt.Errorf("%s: decision %d is %.200s: want a label, and a number and a value above zero", path, i+1, fmt.Sprintf("%+v", d))

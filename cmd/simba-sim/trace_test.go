@@ -46,6 +46,9 @@ func TestEditedTraces(t *testing.T) {
 			t.Errorf("a wrong %s gives the error %v, and %d bytes of output", field, err, len(out))
 		}
 	}
+	if _, err := replay(strings.Replace(clean, `"decisions"`, `"decision"`, 1)); err == nil || exitCode(err) != exitUsage {
+		t.Errorf("a trace without its list of decisions gives the error %v", err)
+	}
 }
 
 func FuzzTrace(f *testing.F) {
