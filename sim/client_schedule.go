@@ -31,8 +31,8 @@ func (c *Client) addSchedule(name string, code UserCode, host actor.Ref) actor.R
 	return ref
 }
 
-// wallClock returns the machine's wall clock. Those of two machines differ by up to 20
-// seconds, to check that a leader whose clock is behind does not repeat a tick.
+// wallClock returns the machine's wall clock. Each is less than 20 seconds off, so two differ by less
+// than 40, to check that a leader whose clock is behind does not repeat a tick.
 func (c *Client) wallClock() schedule.Moment {
 	now := schedule.Moment(c.world.now)
 	return wallEpoch + now + (schedule.Moment(c.Now())-now)%schedule.Moment(20*time.Second)

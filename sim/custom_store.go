@@ -93,7 +93,7 @@ func (s *customStore) Receive(ctx actor.Context, msg actor.Message) {
 func (s *customStore) handle(ctx actor.Context, msg actor.Message) {
 	sent := s.ask(ctx, msg)
 	if _, isCall := msg.(storeCall); isCall && len(sent) == 0 {
-		s.cluster.Fail(fmt.Errorf("sim: the custom store has not answered a %T while it handled it", msg))
+		s.cluster.Fail(fmt.Errorf("sim: the custom store has not answered a %T while it handled it; the simulator needs an answer by ctx.Send, without a timer", msg))
 	}
 	switch r := msg.(type) {
 	case *backend.AcquireRequest:

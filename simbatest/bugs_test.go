@@ -21,6 +21,7 @@ var services = map[string]func(bug bool) Spec{
 	"goroutine outlives term":    strayGoroutine,
 	"retry is not idempotent":    repeatedPayment,
 	"token of wrong partition":   wrongToken,
+	"token of newest partition":  newestToken,
 }
 
 // leader returns a function for Spec.Start that runs task while the process leads.
@@ -242,5 +243,32 @@ func wrongToken(bug bool) Spec {
 			return err
 		},
 		Always: counts(&kv, "orders:0", "orders:1", "orders:2"),
+	}
+}
+
+// newestToken keeps the token in one variable for all partitions. That would do no harm if later
+// terms of any name had greater tokens.
+func newestToken(bug bool) Spec {
+	var kv KV[int]
+	return Spec{
+		Start: func(_ context.Context, p *Process) error {
+			var newest atomic.Uint64
+			_, err := p.Share("orders", 3, func(ctx context.Context, _ int, t *simba.Term) error {
+				token := t.Token
+				if newest.Store(t.Token()); bug {
+					token = newest.Load
+				}
+				return repeat(ctx, func() error { return kv.Fenced(p, t.Name(), token()).Put(t.Name(), int(time.Now().Unix())) })
+			})
+			return err
+		},
+		Eventually: func() error {
+			for _, name := range []string{"orders:0", "orders:1", "orders:2"} {
+				if int(time.Now().Unix())-kv.Value(name) > 5 {
+					return fmt.Errorf("%s makes no progress", name)
+				}
+			}
+			return nil
+		},
 	}
 }

@@ -1,6 +1,7 @@
 package simbatest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,8 +37,8 @@ type Spec struct {
 	Options []simba.Option
 	// Store is a new, empty store that uses no network. The default is one in memory.
 	Store simba.Store
-	// Period is the longest time between two effects of the service, such as the interval of its
-	// schedule. Faults are about that far apart. The default is two lease durations.
+	// Period is the longest time between two effects of the service. Faults are about that far apart.
+	// The default is two lease durations, or the interval of a Schedule, up to 40 lease durations.
 	Period time.Duration
 	// Timeout is the time for Eventually. The default is 20 lease durations, and at least 3 periods.
 	Timeout time.Duration
@@ -74,11 +74,15 @@ func check(t *testing.T, setup func(*rapid.T) Spec) *report {
 		if r.fatal = err; err != nil {
 			return
 		}
+		r.rareSchedule = cmp.Or(r.rareSchedule, s.rareSchedule)
 		if r.effects += s.effects; s.failure != "" {
 			r.story = s
 			rt.FailNow()
 		}
 	})
+	if r.rareSchedule != "" {
+		t.Logf("simbatest: the runs of the schedule %q are too rare to meet faults; set Spec.Period, and use a longer lease", r.rareSchedule)
+	}
 	return r
 }
 
@@ -88,7 +92,7 @@ func runCase(t *testing.T, rt *rapid.T, setup func(*rapid.T) Spec, cases *search
 		s        *story
 		err      = errors.New("a property or a fake has ended the test; return an error instead")
 		panicked any
-		steps    atomic.Uint64
+		watchdog watchdog
 		done     = make(chan struct{})
 	)
 	go func() {
@@ -100,18 +104,19 @@ func runCase(t *testing.T, rt *rapid.T, setup func(*rapid.T) Spec, cases *search
 				if e, ok := panicked.(runtime.Error); ok {
 					panicked, err = nil, fmt.Errorf("panic: %w\n%s", e, debug.Stack())
 				}
-				steps.Add(1) // publishes the results, even if goroutines are left in the bubble
+				watchdog.steps.Add(1) // publishes the results, even if goroutines are left in the bubble
 			}()
+			watchdog.enter()
 			spec := setup(rt)
 			if invalid := spec.complete(); invalid != nil {
 				err = invalid
 				return
 			}
-			s, err = cases.run(rt, spec, &steps), nil
+			s, err = cases.run(rt, spec, &watchdog.steps), nil
 		})
 	}()
-	if !awaitCase(done, &steps) {
-		return nil, errStuck
+	if stuck := watchdog.await(done); stuck != nil {
+		return nil, stuck
 	}
 	if panicked != nil {
 		panic(panicked)
@@ -125,28 +130,6 @@ func ignoreLeakedGoroutines() {
 	if v := recover(); v != nil && !strings.HasPrefix(fmt.Sprint(v), "deadlock:") {
 		panic(v)
 	}
-}
-
-var errStuck = errors.New("virtual time cannot pass: a goroutine spins, waits for the network, or waits for " +
-	"a sync.Mutex that another one holds during an effect or a sleep; use a channel in place of such a mutex")
-
-// awaitCase waits for done. It returns false after 20 s of real time without a step. It counts ticks,
-// so that a stall of the whole machine does not count.
-func awaitCase(done <-chan struct{}, steps *atomic.Uint64) bool {
-	ticker := time.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
-	for last, idle := uint64(0), 0; idle < 200; idle++ {
-		select {
-		case <-done:
-			steps.Load()
-			return true
-		case <-ticker.C:
-			if now := steps.Load(); now != last {
-				last, idle = now, 0
-			}
-		}
-	}
-	return false
 }
 
 // complete checks the fields, and sets the default of Faults.

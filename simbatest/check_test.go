@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -98,6 +99,31 @@ func busyService(bool) Spec {
 	}
 }
 
+// twinService has partitions whose tickers have the same interval, and whose effects look alike.
+func twinService(bool) Spec {
+	return Spec{
+		Start: func(_ context.Context, p *Process) error {
+			_, err := p.Share("orders", 6, func(ctx context.Context, _ int, t *simba.Term) error {
+				for ticks := time.Tick(7 * time.Second); ; {
+					select {
+					case <-ticks:
+					case <-ctx.Done():
+						return nil
+					}
+					if err := p.Effect("poll", func() error { return nil }); err != nil {
+						return err
+					}
+					if err := t.SaveCheckpoint(ctx, []byte("offset")); err != nil {
+						return err
+					}
+				}
+			})
+			return err
+		},
+		Always: func() error { return nil },
+	}
+}
+
 func TestSameSeedSameHistory(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	runs := 4
@@ -105,7 +131,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 		runs = 100
 	}
 	plans := rapid.Custom(func(t *rapid.T) plan { return drawPlan(t, Spec{Faults: allFaults}) })
-	for i, service := range []func(bool) Spec{unfencedWrite, checkThenAct, wrongToken, busyService} {
+	for i, service := range []func(bool) Spec{unfencedWrite, checkThenAct, wrongToken, busyService, twinService} {
 		for seed := range 5 {
 			var first *story
 			for run := range runs {
@@ -142,6 +168,81 @@ func TestCheckExplainsWrongTests(t *testing.T) {
 		if got := find(t, 1, func() Spec { return spec }).problem(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestCheckNamesAContendedMutex(t *testing.T) {
+	got := check(t, func(*rapid.T) Spec {
+		var mu sync.Mutex
+		return Spec{Always: func() error { return nil }, Start: func(_ context.Context, p *Process) error {
+			mu.Lock()
+			defer mu.Unlock()
+			return p.Effect("write", func() error { return nil })
+		}}
+	}).problem()
+	if !strings.Contains(got, "waits for a mutex") || !strings.Contains(got, "check_test.go:") {
+		t.Errorf("want the cause and its place, got %s", got)
+	}
+}
+
+// Without a Period, faults still meet the runs of a schedule whose interval is many leases.
+func TestCheckWaitsForASchedule(t *testing.T) {
+	setRapid(t, "shrinktime", time.Nanosecond)
+	r := find(t, 1, func() Spec {
+		var kv KV[int]
+		return Spec{Always: counts(&kv, "n"), Start: func(_ context.Context, p *Process) error {
+			_, err := p.Schedule("report", simba.Cron("*/3 * * * *", "UTC"), func(context.Context, *simba.Term) error {
+				return increment(kv.Unfenced(p), "n")
+			})
+			return err
+		}}
+	})
+	if got := r.problem(); !strings.Contains(got, "Always is violated") {
+		t.Errorf("got %q, want a violation", got)
+	}
+}
+
+// A property may fail through rapid's T, and a fake may draw from it.
+func TestCheckWithRapidsMethods(t *testing.T) {
+	setRapid(t, "shrinktime", time.Nanosecond)
+	setRapid(t, "nofailfile", true)
+	for want, fail := range map[string]func(*rapid.T){
+		"the test fails: too large": func(t *rapid.T) { t.Fatal("too large") },
+		"has reported an error":     func(t *rapid.T) { t.Error("too large") },
+	} {
+		got := check(t, func(t *rapid.T) Spec {
+			sum := 0
+			return Spec{
+				Start: func(_ context.Context, p *Process) error {
+					return p.Effect("add", func() error { sum += rapid.IntRange(0, 100).Draw(t, "amount"); return nil })
+				},
+				Always: func() error {
+					if sum > 10 {
+						fail(t)
+					}
+					return nil
+				},
+			}
+		}).problem()
+		if !strings.Contains(got, want) || strings.Contains(got, "did not repeat") {
+			t.Errorf("want %q in a story that repeats, got %s", want, got)
+		}
+	}
+}
+
+func TestStoryShowsCheckpoints(t *testing.T) {
+	setRapid(t, "shrinktime", time.Nanosecond)
+	got := find(t, 1, func() Spec {
+		return Spec{
+			Start: leader(func(ctx context.Context, _ *Process, t *simba.Term) error {
+				return t.SaveCheckpoint(ctx, []byte("41"))
+			}),
+			Faults:     []Fault{Drift},
+			Eventually: func() error { return errors.New("nothing is done") },
+		}
+	}).problem()
+	if want := `saves the checkpoint "41" of "job"`; !strings.Contains(got, want) {
+		t.Errorf("%q is missing in:\n%s", want, got)
 	}
 }
 

@@ -1,10 +1,13 @@
 package simbatest
 
 import (
+	"fmt"
 	"reflect"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/sim"
 )
 
 // connection is the store as one process sees it. It passes messages on between the client and the
@@ -38,6 +41,9 @@ func (p *Process) withReturnPath(request actor.Message) actor.Message {
 	copied.Elem().Set(original)
 	replyTo := copied.Elem().FieldByName("ReplyTo").Addr().Interface().(*actor.Ref)
 	*replyTo = returnPath{*replyTo, p}
+	if r, ok := request.(*backend.NoteRequest); ok && p.trial != nil && job.IsCheckpoint(r.Note.Text) {
+		*replyTo = checkpointPath{*replyTo, p, r}
+	}
 	return copied.Interface()
 }
 
@@ -52,6 +58,26 @@ func (r returnPath) Tell(msg actor.Message) {
 	if r.process.passes(msg, true) {
 		r.process.transmit(func() { r.Ref.Tell(msg) })
 	}
+}
+
+// checkpointPath is the return path of a request that saves a checkpoint. It adds the save to the story.
+type checkpointPath struct {
+	actor.Ref
+	process *Process
+	request *backend.NoteRequest
+}
+
+// Tell implements [actor.Ref].
+func (c checkpointPath) Tell(msg actor.Message) {
+	if a, ok := msg.(*backend.NoteAnswer); ok && a.Held && a.Note == c.request.Note {
+		value, _ := job.ParseCheckpoint(a.Note.Text)
+		text := fmt.Sprintf("saves the checkpoint %.40q of %q", value, c.request.Lease.Name)
+		t := c.process.trial
+		c.process.node.submit(submission{source: fromNetwork, event: &event{run: func() {
+			t.record(t.instanceOf(c.process), sim.Entry{Kind: sim.KindWrite, Name: "checkpoints", State: "accepted", Text: text})
+		}}})
+	}
+	c.Ref.Tell(msg)
 }
 
 // transmit calls arrive when a message has crossed the network, which takes time only in [Check].

@@ -44,6 +44,7 @@ func (p *Process) Go(f func()) {
 	p.node.call(func() {
 		go func() {
 			defer p.trial.reportPanic(p)
+			p.node.submit(submission{source: fromGoroutine, goroutine: goroutineID(), startsCode: true, event: &event{run: func() {}}})
 			f()
 		}()
 	})

@@ -11,11 +11,11 @@ import (
 // runStep waits for the moment of a step, and injects its fault. If the effect for which it waits
 // does not come, the fault hits a leader.
 func (t *trial) runStep(s step) {
-	t.runFor(time.Duration(s.periods * float64(t.spec.Period)))
+	t.runFor(time.Duration(s.periods * float64(t.period())))
 	if s.moment == beforeEffect || s.moment == afterEffect {
 		t.waiting = new(s)
 		// The lease covers a takeover after the previous fault.
-		if t.runUntil(t.spec.Period+t.lease, func() bool { return t.waiting == nil || t.failed() }) {
+		if t.runForPeriod(t.lease, func() bool { return t.waiting == nil || t.failed() }) {
 			return
 		}
 		t.waiting = nil
@@ -39,6 +39,9 @@ func (t *trial) inject(s step, in *instance, where string) {
 	in.faults[s.fault] = true
 	t.active++
 	length := time.Duration(s.leases * float64(t.lease))
+	if period := t.period(); period > 2*t.lease && s.leases >= 2 && (s.fault == Pause || s.fault == Disconnect) {
+		length += period.Round(time.Second) // so that the next leader has an effect meanwhile
+	}
 	begin := func(state, text string) { t.tellFault(in, state, text+where) }
 	ended := func() { in.faults[s.fault] = false; t.active-- }
 	endWith := func(undo func()) { t.after(length, nil, func() { undo(); ended() }) }
@@ -104,7 +107,7 @@ func (t *trial) tellExpiry(in *instance, pause time.Duration) {
 	if left := in.SessionSnapshot().Remaining; left < pause {
 		t.after(left, nil, func() {
 			for _, l := range in.terms {
-				t.record(in, sim.Entry{Kind: sim.KindTerm, State: "ended", Name: l.Name, Token: l.Token, Text: fmt.Sprintf("its term of %q expires", l.Name)})
+				t.record(in, sim.Entry{Kind: sim.KindTerm, State: "ended", Name: l.Name, Token: l.Token, Text: "its term of " + leaseName(l.Name) + " expires"})
 			}
 		})
 	}

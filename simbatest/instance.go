@@ -23,10 +23,11 @@ type instance struct {
 	cancel  context.CancelFunc // of the context of Start
 	killed  chan struct{}
 	dead    bool
-	exited  bool            // its client has closed, and Start has returned
-	onDeath func()          // of a deployment, or nil
-	terms   []backend.Lease // whose end the client has not reported
-	effects int             // under way
+	exited  bool                 // its client has closed, and Start has returned
+	onDeath func()               // of a deployment, or nil
+	terms   []backend.Lease      // whose end the client has not reported
+	effects int                  // under way
+	lastRun map[string]time.Time // when the last run of each schedule began, or else its term
 	faults  map[Fault]bool
 	models  map[actor.Ref]*statemodel.Follower
 }
@@ -37,7 +38,7 @@ func (t *trial) startProcess(name string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	in := &instance{
 		Process: &Process{cluster: t.cluster, name: name, trial: t, node: newNode(t.scheduler, len(t.instances)+1, t.plan.seed)},
-		cancel:  cancel, killed: make(chan struct{}),
+		cancel:  cancel, killed: make(chan struct{}), lastRun: make(map[string]time.Time),
 		faults: make(map[Fault]bool), models: make(map[actor.Ref]*statemodel.Follower),
 	}
 	in.node.onTransition = func(tr actor.Transition) { t.onTransition(in, tr) }
@@ -66,7 +67,7 @@ func (t *trial) serve(ctx context.Context, in *instance, store simba.Store) {
 	}()
 	defer t.reportPanic(in.Process)
 	err = in.Subscribe(func(r observe.Record) {
-		in.node.submit(submission{source: fromEvents, event: &event{run: func() { t.onEvent(in, r) }}})
+		in.node.submit(submission{source: fromEvents, startsCode: startsCode(r.Event), event: &event{run: func() { t.onEvent(in, r) }}})
 	})
 	if err != nil {
 		return
@@ -76,13 +77,22 @@ func (t *trial) serve(ctx context.Context, in *instance, store simba.Store) {
 	}
 }
 
+// startsCode reports whether the user's code begins to run with an event.
+func startsCode(e observe.Event) bool {
+	switch e.(type) {
+	case observe.Elected, observe.TaskStarted, observe.RunStarted:
+		return true
+	}
+	return false
+}
+
 // reportPanic fails the case if the calling goroutine of p panics. It must be deferred.
 func (t *trial) reportPanic(p *Process) {
 	if v := recover(); v != nil {
 		stack := debug.Stack()
 		p.node.call(func() {
 			if !t.instanceOf(p).dead {
-				t.fail("process %s panics: %v\n%s", p.name, v, stack)
+				t.onPanic("process "+p.name+" panics", v, stack)
 			}
 		})
 	}
@@ -144,28 +154,35 @@ func (t *trial) onEvent(in *instance, r observe.Record) {
 	record := func(kind sim.Kind, state, format string, args ...any) {
 		t.record(in, sim.Entry{Kind: kind, Name: r.Name, Token: r.Token, State: state, Text: fmt.Sprintf(format, args...)})
 	}
+	if r.Kind == observe.KindSeat {
+		return // only the partitions matter to the user
+	} else if r.Kind == observe.KindSchedule && startsCode(r.Event) {
+		in.lastRun[r.Name] = r.Time
+	}
 	var err error
 	switch e := r.Event.(type) {
 	case observe.Elected:
 		in.terms = append(in.terms, backend.Lease{Name: r.Name, Token: r.Token})
-		record(sim.KindTerm, "begun", "wins %q with token %d", r.Name, r.Token)
+		record(sim.KindTerm, "begun", "wins %s with token %d", leaseName(r.Name), r.Token)
 	case observe.Revoked:
 		in.terms = slices.DeleteFunc(in.terms, func(l backend.Lease) bool { return l.Name == r.Name })
-		record(sim.KindTerm, "ended", "ends its term of %q (%v)", r.Name, e.Reason)
+		record(sim.KindTerm, "ended", "ends its term of %s (%v)", leaseName(r.Name), e.Reason)
 	case observe.TaskStarted:
-		record(sim.KindTask, "running", "the task starts")
+		record(sim.KindTask, "running", "its task of %q starts", r.Name)
 	case observe.TaskEnded:
 		err = e.Err
-		record(sim.KindTask, "exited", "the task returns %v", err)
+		record(sim.KindTask, "exited", "its task of %q returns %s", r.Name, outcome(err))
 	case observe.RunEnded:
-		err = e.Err
+		if err = e.Err; err != nil {
+			record(sim.KindCallback, "failed", "its run of %q returns %s", r.Name, outcome(err))
+		}
 	case observe.CallbackFailed:
 		err = e.Err
 	case observe.EngineFailed:
 		t.fail("a bug in Simba or in the store: %v", e.Err)
 	}
 	if p, ok := errors.AsType[*simba.PanicError](err); ok && !in.dead {
-		t.fail("process %s panics: %v\n%s", in.name, p.Value, p.Stack)
+		t.onPanic("process "+in.name+" panics", p.Value, p.Stack)
 	}
 }
 

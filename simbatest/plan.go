@@ -2,13 +2,15 @@ package simbatest
 
 import (
 	"cmp"
+	"hash/crc32"
 	"math/bits"
 	"slices"
 
 	"pgregory.net/rapid"
 )
 
-// Fault is a kind of fault that [Check] injects. Each lasts for 0.1 to 3 lease durations.
+// Fault is a kind of fault that [Check] injects. Each lasts for 0.1 to 3 lease durations. If
+// [Spec.Period] is longer than two, a long pause or disconnection lasts for one period more.
 type Fault string
 
 const (
@@ -34,6 +36,17 @@ type plan struct {
 	processes int
 	steps     []step
 	seed      uint64 // of latencies, jitter and ids
+	// unrelatedTokens gives each name its own range of tokens. With one counter for all names, the
+	// token of a wrong name would often work by chance.
+	unrelatedTokens bool
+}
+
+// tokenOffset is the start of the range of a name's tokens.
+func (p plan) tokenOffset(name string) uint64 {
+	if !p.unrelatedTokens {
+		return 0
+	}
+	return (uint64(crc32.ChecksumIEEE([]byte(name))) >> (p.seed % 16)) % 97 * 1000
 }
 
 // step is one fault, and its moment after the previous one.
@@ -88,6 +101,7 @@ func drawPlan(t *rapid.T, spec Spec) plan {
 	})
 	return rapid.Custom(func(t *rapid.T) plan {
 		p := plan{processes: cmp.Or(spec.Processes, pick(t, []int{2, 3})), seed: drawBits(t, 8)}
+		p.unrelatedTokens = rapid.Bool().Draw(t, "unrelated tokens")
 		p.steps = rapid.SliceOfN(steps, 0, maxSteps).Draw(t, "steps")
 		if rapid.Bool().Draw(t, "opening") && len(p.steps) > 0 { // see opening
 			first := &p.steps[0]

@@ -20,6 +20,8 @@ type report struct {
 	story   *story // of the last case that has failed, which is the smallest
 	effects int    // of all cases
 	fatal   error
+
+	rareSchedule string // of any case
 }
 
 func (r *report) Errorf(format string, args ...any) { r.verdict = fmt.Sprintf(format, args...) }

@@ -22,6 +22,7 @@ type scheduler struct {
 	queue  eventQueue
 	serial uint64
 	ranks  map[actor.Ref]int // the order in which actors have started
+	met    map[uint64]int    // the order in which goroutines have first submitted something
 	steps  *atomic.Uint64    // for the watchdog
 
 	mu        sync.Mutex
@@ -59,16 +60,17 @@ const (
 // submission is an event from another goroutine, with all that decides its place among the others.
 type submission struct {
 	*event
-	delay     time.Duration
-	node      int
-	source    source
-	receiver  actor.Ref // for fromSpawn and fromCaller
-	label     string
-	goroutine uint64 // the last resort: goroutines of one parent usually have ascending ids
+	delay      time.Duration
+	node       int
+	source     source
+	receiver   actor.Ref // for fromSpawn and fromCaller
+	label      string
+	goroutine  uint64 // its id; the last resort, because only those of one parent usually ascend
+	startsCode bool   // a function of the user has just started
 }
 
 func newScheduler(steps *atomic.Uint64) *scheduler {
-	return &scheduler{start: time.Now(), ranks: make(map[actor.Ref]int), steps: steps, wake: make(chan struct{}, 1)}
+	return &scheduler{start: time.Now(), ranks: make(map[actor.Ref]int), met: make(map[uint64]int), steps: steps, wake: make(chan struct{}, 1)}
 }
 
 func (s *scheduler) now() time.Duration { return time.Since(s.start) }
@@ -108,7 +110,11 @@ func (s *scheduler) runUntil(limit time.Duration, done func() bool) bool {
 	for {
 		synctest.Wait()
 		s.steps.Add(1)
-		s.admit()
+		if s.admit() {
+			// Each function starts at its own instant, so that equal timers of two never fire together.
+			time.Sleep(time.Nanosecond)
+			continue
+		}
 		if done() {
 			return true
 		}
@@ -146,13 +152,14 @@ func (s *scheduler) next() *event {
 }
 
 // admit moves the submissions to the queue, in an order that Go's scheduler does not influence.
-func (s *scheduler) admit() {
+// It reports whether one of them says that a function of the user has started.
+func (s *scheduler) admit() (started bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	order := func(a, b submission) int {
 		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.source, b.source),
 			cmp.Compare(s.ranks[a.receiver], s.ranks[b.receiver]), cmp.Compare(a.label, b.label),
-			cmp.Compare(a.goroutine, b.goroutine))
+			cmp.Compare(s.met[a.goroutine], s.met[b.goroutine]), cmp.Compare(a.goroutine, b.goroutine))
 	}
 	slices.SortStableFunc(s.submitted, order)
 	for _, sub := range s.submitted {
@@ -163,12 +170,16 @@ func (s *scheduler) admit() {
 	slices.SortStableFunc(s.submitted, order) // again, for the messages to the new actors
 	for _, sub := range s.submitted {
 		s.push(sub.delay, sub.event)
+		if started = started || sub.startsCode; sub.goroutine != 0 && s.met[sub.goroutine] == 0 {
+			s.met[sub.goroutine] = len(s.met) + 1
+		}
 	}
 	s.submitted = s.submitted[:0]
 	select {
 	case <-s.wake:
 	default:
 	}
+	return started
 }
 
 // goroutineID returns the id of the calling goroutine, or 0 if its stack trace has an unknown form.

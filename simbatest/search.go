@@ -1,6 +1,7 @@
 package simbatest
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -23,6 +24,7 @@ func newSearch() *search {
 // that has only ever passed does not run again, which at worst leaves the failing case larger.
 func (s *search) run(rt *rapid.T, spec Spec, steps *atomic.Uint64) *story {
 	p := drawPlan(rt, spec)
+	spec.Always = orErrorf(rt, spec.Always)
 	shrinking := len(s.passed) > 0
 	if !shrinking && s.skip(p) {
 		rt.SkipNow()
@@ -33,10 +35,26 @@ func (s *search) run(rt *rapid.T, spec Spec, steps *atomic.Uint64) *story {
 		return &story{}
 	}
 	result := runTrial(spec, p, steps)
+	if result.discard != nil {
+		panic(result.discard)
+	}
 	if failed := result.failure != ""; failed || shrinking && !known {
 		s.passed[key] = !failed
 	}
 	return result
+}
+
+// orErrorf returns a property that also fails after a call of rt.Errorf. always may be nil.
+func orErrorf(rt *rapid.T, always func() error) func() error {
+	return func() (err error) {
+		if always != nil {
+			err = always()
+		}
+		if err == nil && rt.Failed() {
+			err = errors.New("the test has reported an error")
+		}
+		return err
+	}
 }
 
 // skip reports whether to draw again, in the hope of a new opening. Work that happens once has a few

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,12 +22,15 @@ type story struct {
 	effects int
 	failure string        // empty if the case has passed
 	length  time.Duration // until the failure
+
+	rareSchedule string // the name of one whose interval is beyond the default period
+	discard      any    // the panic with which rapid has given the case up
 }
 
 // String tells the faults, the first and last terms between them, and the effects next to those.
 func (s *story) String() string {
 	entries := slices.DeleteFunc(slices.Clone(s.entries), func(e sim.Entry) bool {
-		return e.Kind == sim.KindSession || e.Kind == sim.KindTask
+		return e.Kind == sim.KindSession || e.Kind == sim.KindTask && e.State == "running"
 	})
 	var b strings.Builder
 	shown, omitted := worthTelling(entries), 0
@@ -43,6 +47,22 @@ func (s *story) String() string {
 	}
 	fmt.Fprintf(&b, "%8.3fs %s\n", s.length.Seconds(), s.failure)
 	return b.String()
+}
+
+// leaseName returns the name of a lease as the story has it.
+func leaseName(name string) string {
+	if job, key, ok := strings.Cut(name, ":simba.key."); ok {
+		return fmt.Sprintf("the key %.4s of %q", key, job)
+	}
+	return strconv.Quote(name)
+}
+
+// outcome returns the result of a task as the story has it.
+func outcome(err error) string {
+	if err == nil {
+		return "nil"
+	}
+	return fmt.Sprintf("the error %.80q", err.Error())
 }
 
 // worthTelling selects entries for a short story. The last one is always among them.

@@ -19,6 +19,8 @@ type trial struct {
 	cluster *Cluster
 	lease   time.Duration
 
+	longestGap time.Duration // between two runs of a schedule; see [trial.period]
+
 	instances   []*instance    // all that have started
 	waiting     *step          // the step that waits for an effect, or nil
 	effectKinds []string       // in the order of their first occurrence
@@ -32,7 +34,7 @@ type trial struct {
 func runTrial(spec Spec, p plan, steps *atomic.Uint64) *story {
 	t := &trial{scheduler: newScheduler(steps), spec: spec, plan: p}
 	if spec.Store == nil {
-		spec.Store = SharedActor(memory.NewActor(memory.NewModel(memory.Config{})))
+		spec.Store = SharedActor(memory.NewActor(memory.NewModel(memory.Config{TokenOffset: p.tokenOffset})))
 	}
 	store := newNode(t.scheduler, 0, p.seed)
 	t.cluster = &Cluster{server: newServer(spec.Store, store, func(err error) {
@@ -55,12 +57,7 @@ func (t *trial) startAll() {
 		t.startProcess(string(rune('a' + i)))
 	}
 	t.runFor(0)
-	if t.lease = t.instances[0].lease; t.spec.Period == 0 {
-		t.spec.Period = 2 * t.lease
-	}
-	if t.spec.Timeout == 0 {
-		t.spec.Timeout = max(20*t.lease, 3*t.spec.Period)
-	}
+	t.lease = t.instances[0].lease
 }
 
 func (t *trial) failed() bool { return t.story.failure != "" }
@@ -77,13 +74,28 @@ func (t *trial) fail(format string, args ...any) {
 func (t *trial) protect(f func() error) error {
 	defer func() {
 		if v := recover(); v != nil {
-			t.fail("panic: %v\n%s", v, debug.Stack())
+			t.onPanic("panic", v, debug.Stack())
 		}
 	}()
-	if f == nil {
+	if f == nil || t.failed() {
 		return nil
 	}
 	return f()
+}
+
+// onPanic fails the case. The methods of a *rapid.T also end a case with a panic.
+func (t *trial) onPanic(what string, v any, stack []byte) {
+	switch fmt.Sprintf("%T", v) {
+	case "rapid.stopTest":
+		t.fail("the test fails: %v", v)
+	case "rapid.invalidData": // from Skip, or from a draw while rapid shrinks
+		if !t.failed() && !t.ended {
+			t.story.discard = v
+		}
+		t.fail("the case is discarded")
+	default:
+		t.fail("%s: %v\n%s", what, v, stack)
+	}
 }
 
 func (t *trial) checkAlways() {
@@ -100,14 +112,19 @@ func (t *trial) awaitEndOfFaults() {
 // the property Eventually.
 func (t *trial) settle() {
 	t.awaitEndOfFaults()
-	deadline := t.now() + t.spec.Timeout
-	t.runFor(min(max(t.spec.Period, 2*t.lease), t.spec.Timeout))
+	start := t.now()
+	if t.spec.Period == 0 && t.spec.Timeout == 0 {
+		t.runForPeriod(0, t.failed)
+	} else {
+		t.runFor(min(max(t.period(), 2*t.lease), t.timeout()))
+	}
 	t.checkAlways()
+	timeout := t.timeout()
 	var err error
 	checked := -1 // the number of effects at the last check
 	holds := func() bool { err, checked = t.protect(t.spec.Eventually), t.story.effects; return err == nil }
-	if !t.runUntil(deadline-t.now(), func() bool { return t.failed() || checked != t.story.effects && holds() }) && !holds() {
-		t.fail("Eventually is still violated after %v without faults: %v", t.spec.Timeout, err)
+	if !t.runUntil(start+timeout-t.now(), func() bool { return t.failed() || checked != t.story.effects && holds() }) && !holds() {
+		t.fail("Eventually is still violated after %v without faults: %v", timeout.Round(time.Millisecond), err)
 	}
 }
 
@@ -117,9 +134,9 @@ func (t *trial) shutDown() {
 	for _, in := range t.instances {
 		t.kill(in)
 	}
-	t.runUntil(t.spec.Timeout, func() bool {
+	t.runUntil(t.timeout(), func() bool {
 		return !slices.ContainsFunc(t.instances, func(in *instance) bool { return !in.exited })
 	})
 	go t.cluster.system.Shutdown(context.Background())
-	t.runUntil(t.spec.Period, func() bool { return false })
+	t.runUntil(t.period(), func() bool { return false })
 }

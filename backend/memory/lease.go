@@ -62,6 +62,9 @@ func (m *Model) assign(now actor.Instant, s *session, name string) (token uint64
 		m.lastToken = max(m.lastToken, m.config.Wall(now))
 	}
 	r.token, r.owner = m.lastToken, s
+	if m.config.TokenOffset != nil {
+		r.token += m.config.TokenOffset(name)
+	}
 	s.leases[name] = r.token
 	s.ownChange(name, r.token)
 	return r.token

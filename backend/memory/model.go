@@ -25,6 +25,9 @@ type Config struct {
 	// is never below it, so tokens keep rising even after all data were lost. If Wall is nil, tokens count
 	// from 1.
 	Wall func(now actor.Instant) uint64
+	// TokenOffset returns a constant that is added to all tokens of a name, so that those of different
+	// names have no useful order, as on some real stores. It may be nil.
+	TokenOffset func(name string) uint64
 }
 
 // Model is the reference state machine. It has no clock: each method receives the time. If that goes back, sessions live

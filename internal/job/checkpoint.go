@@ -40,7 +40,8 @@ func (s Save) Apply(old string) (string, bool) {
 	return checkpointPrefix + base64.StdEncoding.EncodeToString([]byte(s.Value)), !hasOtherUse(old)
 }
 
-func parseCheckpoint(text string) (Value, bool) {
+// ParseCheckpoint returns the checkpoint in the text of a note, and whether that is valid.
+func ParseCheckpoint(text string) (Value, bool) {
 	value, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(text, checkpointPrefix))
 	return Value(value), err == nil && !hasOtherUse(text) && len(value) <= MaxCheckpoint
 }
@@ -102,7 +103,7 @@ func (c *checkpoint) noteAnswered(ctx actor.Context, m Result) {
 		return
 	}
 	r := c.queue[0]
-	switch value, ok := parseCheckpoint(m.Text); {
+	switch value, ok := ParseCheckpoint(m.Text); {
 	case m.Err != nil:
 		ctx.Send(r.ReplyTo(), c.explain(r, m.Err))
 	case !ok:

@@ -32,7 +32,7 @@ func FuzzNotes(f *testing.F) {
 		f.Add(text, "value")
 	}
 	f.Fuzz(func(t *testing.T, old, value string) {
-		if got, ok := parseCheckpoint(old); ok && len(got) > MaxCheckpoint {
+		if got, ok := ParseCheckpoint(old); ok && len(got) > MaxCheckpoint {
 			t.Errorf("a checkpoint has %d bytes", len(got))
 		}
 		if text, write := fingerprintOf(value).Apply(old); write && (len(text) > backend.MaxNote || !ListsKey(text, value)) {
@@ -40,7 +40,7 @@ func FuzzNotes(f *testing.F) {
 		}
 		want := Value(value[:min(len(value), MaxCheckpoint)])
 		text, _ := Save{want}.Apply(old)
-		if got, ok := parseCheckpoint(text); !ok || got != want || len(text) > backend.MaxNote {
+		if got, ok := ParseCheckpoint(text); !ok || got != want || len(text) > backend.MaxNote {
 			t.Errorf("the checkpoint is %q", text)
 		}
 	})

@@ -82,7 +82,7 @@ var layers = []layer{
 
 	{pkg: "docs", tests: "permit session election lock group schedule sim internal/job"},
 	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job permit"},
-	{pkg: "simbatest", project: ". actor backend backend/memory fence group internal/statemodel observe sim sim/timeline", outside: "pgregory.net/rapid"},
+	{pkg: "simbatest", project: ". actor backend backend/memory fence group internal/job internal/statemodel observe sim sim/timeline", outside: "pgregory.net/rapid"},
 	{pkg: "status", project: ". backend internal/redact group observe", tests: "actor simbatest"},
 	{pkg: "processes_test", tests: ". actor backend backend/postgres backend/redis backend/sqlite fence fence/fencefile internal/proxy internal/servers", drivers: "github.com/jackc/pgx/v5"},
 	{pkg: "examples/once", project: ". backend/sqlite"},
