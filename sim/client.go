@@ -100,6 +100,14 @@ func (c *Client) Crash() {
 	c.Elections, c.Group = nil, nil
 }
 
+// Connected reports whether the process and the store both run, and no cut separates them.
+func (c *Client) Connected() bool {
+	store, cuts := c.cluster.Store, c.cluster.Net.cuts
+	storeIsDown := len(store.actors) == 0 || c.cluster.custom != nil && c.cluster.custom.down
+	return !c.Paused() && !c.Asleep() && !store.Paused() && !store.Asleep() && !storeIsDown &&
+		cuts[link{c.Node, store}] == 0 && cuts[link{store, c.Node}] == 0
+}
+
 // Resume ends a pause of the process.
 func (c *Client) Resume() {
 	m := c.cluster.Monitor

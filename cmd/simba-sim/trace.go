@@ -73,7 +73,7 @@ func (t *trace) checkApplied(path string, s *simulation) error {
 	}
 	for i, d := range t.Decisions {
 		if !made[d] {
-			return fmt.Errorf("%s does not apply: the simulation has no choice for decision %d, %.200s, with the value %d; "+
+			return fmt.Errorf("%s does not apply: the simulation has no choice for decision %d, %.200q, with the value %d; "+
 				"the trace was edited, or comes from a different version", path, i+1, describe(d), d.Value)
 		}
 	}

@@ -70,7 +70,7 @@ func (e Experiment) Run(ctx context.Context) (*Result, error) {
 	}
 	r := &Result{
 		Kind: e.X.Parameter, By: e.By.Parameter, Seed: e.From, Version: version(),
-		Parameters: e.Setup.texts(), parameter: g.x, base: e.Setup,
+		Parameters: e.Setup.recorded(e.Steps != nil), parameter: g.x, base: e.Setup,
 	}
 	delete(r.Parameters, r.Kind)
 	delete(r.Parameters, r.By)
@@ -138,7 +138,7 @@ func (e Experiment) Timeline(w io.Writer, x, by string, seed uint64) error {
 	}
 	c := g.cells[0]
 	page := timeline.Run{Title: fmt.Sprintf("%s=%s, seed %d", e.X.Parameter, e.describe(c), seed), About: "Simba " + version()}
-	texts := c.setup.texts()
+	texts := c.setup.recorded(e.Steps != nil)
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		page.Params = append(page.Params, timeline.Param{Name: name, Value: texts[name]})
 	}

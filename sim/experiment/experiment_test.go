@@ -248,3 +248,26 @@ func TestDocumented(t *testing.T) {
 		}
 	}
 }
+
+// A term that a scenario's own fault has ended was not lost without need.
+func TestFaultsOfAScenarioAreNotNeedless(t *testing.T) {
+	const long = 15 * time.Second
+	for name, fault := range map[string]func(*Trial, *sim.Client){
+		"pause":  func(t *Trial, c *sim.Client) { c.Pause(); t.RunFor(long); c.Resume() },
+		"sleep":  func(t *Trial, c *sim.Client) { c.Suspend(); t.RunFor(long); c.Wake() },
+		"cut":    func(t *Trial, c *sim.Client) { t.Net.CutOneWay(t.Store, c.Node); t.RunFor(long); t.Net.ClearFaults() },
+		"outage": func(t *Trial, _ *sim.Client) { t.StopStore(); t.RunFor(long); t.StartStore() },
+	} {
+		r, err := Experiment{Setup: Defaults(), X: Axis{"lease", []string{"10s"}}, Seeds: 2, Steps: func(t *Trial) {
+			fault(t, t.Leader(Job))
+			t.RunFor(time.Minute)
+			t.Record("terms", float64(t.Monitor.Occurred[sim.TermBegun]))
+		}}.Run(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p := r.Points[0]; p.Metrics["terms"] != 2 || p.Needless != 0 || r.Parameters["pause"] != "" {
+			t.Errorf("%s: %v terms, %d needless losses, parameters %v; want 2, 0, and none of the built-in faults", name, p.Metrics["terms"], p.Needless, r.Parameters)
+		}
+	}
+}

@@ -72,7 +72,7 @@ func (e Experiment) resolve(a Axis) (*parameter, []value, error) {
 		if e.Steps == nil || a.Parameter == "" || len(a.Values) == 0 {
 			return nil, nil, err
 		}
-		p = customParameter(a.Parameter)
+		p = customParameter(a.Parameter, a.Values[0])
 	}
 	if len(a.Values) == 0 {
 		a.Values = p.values
@@ -89,8 +89,13 @@ func (e Experiment) resolve(a Axis) (*parameter, []value, error) {
 	return p, values, nil
 }
 
-// customParameter returns a parameter that only the user's scenario reads.
-func customParameter(name string) *parameter {
+// customParameter returns a parameter that only the user's scenario reads. example is one of
+// its values.
+func customParameter(name, example string) *parameter {
+	axis := name
+	if _, err := parseShare(example); err != nil {
+		axis += " [s]"
+	}
 	parse := func(text string) (float64, error) {
 		if x, err := parseShare(text); err == nil {
 			return x, nil
@@ -98,7 +103,7 @@ func customParameter(name string) *parameter {
 		return parseSeconds(text)
 	}
 	return &parameter{
-		name: name, about: "a parameter of the scenario", title: name, axis: name,
+		name: name, about: "a parameter of the scenario", title: name, axis: axis,
 		unit: unit{parse, number, 1, "a number, a share or a duration, not below zero"},
 		set:  func(*Setup, float64) {}, charts: []chart{leaderless, needless, calls, failover},
 	}

@@ -70,6 +70,18 @@ func (s *Setup) Set(parameter, text string) error {
 // Get returns the value of one of [Parameters] as Set accepts it, and nothing for another name.
 func (s *Setup) Get(parameter string) string { return s.texts()[parameter] }
 
+// recorded returns the parameters for a result or a timeline. Those of the built-in faults have no
+// effect on a scenario.
+func (s *Setup) recorded(scenario bool) map[string]string {
+	all := s.texts()
+	if scenario {
+		for _, name := range []string{"every", "faults", "pause", "jump"} {
+			delete(all, name)
+		}
+	}
+	return all
+}
+
 func (s *Setup) texts() map[string]string {
 	all := make(map[string]string)
 	for _, p := range parameters {

@@ -65,6 +65,9 @@ func (t *termTracker) look() {
 	t.last = now
 	for _, c := range t.clients {
 		c.look(now)
+		if t.simulation.setup.steps != nil && !c.Connected() { // a scenario does not call disturb
+			c.undisturbedSince = now
+		}
 	}
 	after := t.valid(now)
 	if t.measuring && after > 1 && before <= 1 {

@@ -24,6 +24,28 @@ func TestResendKeepsAllInvariants(t *testing.T) {
 	if f := sweepWith(t, swarm.Config{Resend: true}); f != nil {
 		t.Errorf("seed %d: %v", f.Seed, f.Err)
 	}
+	type call struct {
+		from actor.Ref
+		id   uint64
+	}
+	copies := 0
+	for seed := range uint64(10) {
+		s, sent := swarm.Config{Resend: true}.New(sim.Random(seed), nil), make(map[call]bool)
+		s.OnSend(func(from, _ actor.Ref, msg actor.Message) {
+			if r, ok := msg.(*backend.RenewRequest); ok {
+				if sent[call{from, r.ID}] {
+					copies++
+				}
+				sent[call{from, r.ID}] = true
+			}
+		})
+		if err := s.Run(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if copies == 0 {
+		t.Error("no renewal was sent again, so the sweep says nothing about that")
+	}
 }
 
 // storeWith returns the reference store as a custom one, which calls before for each message.
