@@ -22,6 +22,7 @@ var services = map[string]func(bug bool) Spec{
 	"retry is not idempotent":    repeatedPayment,
 	"token of wrong partition":   wrongToken,
 	"token of newest partition":  newestToken,
+	"unknown outcome is undone":  undoneAfterUnknown,
 }
 
 // leader returns a function for Spec.Start that runs task while the process leads.
@@ -267,6 +268,33 @@ func newestToken(bug bool) Spec {
 				if int(time.Now().Unix())-kv.Value(name) > 5 {
 					return fmt.Errorf("%s makes no progress", name)
 				}
+			}
+			return nil
+		},
+	}
+}
+
+// undoneAfterUnknown takes an error of SaveCheckpoint to mean that nothing was saved.
+func undoneAfterUnknown(bug bool) Spec {
+	var kv KV[bool]
+	return Spec{
+		Start: leader(func(ctx context.Context, p *Process, t *simba.Term) error {
+			if done, err := t.LoadCheckpoint(ctx); err != nil || done != nil {
+				return err
+			}
+			db := kv.Fenced(p, t.Name(), t.Token())
+			if err := db.Put("published", true); err != nil {
+				return err
+			}
+			err := t.SaveCheckpoint(ctx, []byte("done"))
+			if err != nil && bug {
+				return errors.Join(err, db.Put("published", false))
+			}
+			return err
+		}),
+		Eventually: func() error {
+			if !kv.Value("published") {
+				return errors.New("the report is not published")
 			}
 			return nil
 		},

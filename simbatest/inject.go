@@ -33,6 +33,9 @@ func (t *trial) runStep(s step) {
 // inject begins a fault, unless the process has one of that kind, and plans its end. where
 // continues the sentence that tells of it.
 func (t *trial) inject(s step, in *instance, where string) {
+	if s.fault == LostAnswer { // it has not met an effect
+		s.fault, s.variant = Disconnect, true
+	}
 	if in.faults[s.fault] {
 		return
 	}
@@ -68,11 +71,13 @@ func (t *trial) inject(s step, in *instance, where string) {
 		t.tellExpiry(in, length)
 		t.after(length, nil, func() { t.resume(in, ended) })
 	case Disconnect:
-		begin("cut", fmt.Sprintf("is cut off from the store for %v", length))
-		cut(func(c *condition, on bool) { c.disconnected = on })
-	case LostAnswer:
-		begin("cut", fmt.Sprintf("gets no answers from the store for %v", length))
-		cut(func(c *condition, on bool) { c.losesAnswers = on })
+		if !s.variant {
+			begin("cut", fmt.Sprintf("is cut off from the store for %v", length))
+			cut(func(c *condition, on bool) { c.disconnected = on })
+		} else {
+			begin("cut", fmt.Sprintf("gets no answers from the store for %v", length))
+			cut(func(c *condition, on bool) { c.losesAnswers = on })
+		}
 	case Deploy:
 		begin("deployed", "is told to shut down for a deployment")
 		in.onDeath = func() { endWith(func() { t.restart(in) }) }

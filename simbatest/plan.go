@@ -18,7 +18,7 @@ const (
 	Crash Fault = "crash"
 	// Pause stops the client of a process, and blocks its effects, as SIGSTOP does.
 	Pause Fault = "pause"
-	// Disconnect cuts a process off from the store, but not from its resources.
+	// Disconnect cuts a process off from the store, or only from its answers, but not from its resources.
 	Disconnect Fault = "disconnect"
 	// LostAnswer makes effects return [ErrLostAnswer], or drops the store's answers to a process.
 	LostAnswer Fault = "lost answer"
@@ -59,6 +59,7 @@ type step struct {
 	kind    int // if above zero, it selects one kind of effect, so that frequent ones do not hide it
 	// variant makes a drifting clock fast. It makes a lost answer the first of a series, in which
 	// one effect of each kind loses its answer. It makes the next step wait for the end of a pause.
+	// It lets the requests of a disconnected process reach the store.
 	variant bool
 }
 

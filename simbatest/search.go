@@ -81,7 +81,8 @@ func opening(p plan) (first step, ok bool) {
 		return step{}, false
 	}
 	s := p.steps[0]
-	interrupts := s.fault == Crash || s.fault == LostAnswer || s.fault == Pause && s.leases > 1
+	interrupts := s.fault == Crash || s.fault == LostAnswer || s.fault == Pause && s.leases > 1 ||
+		s.fault == Disconnect && s.variant && s.leases > 1 && s.moment == afterEffect
 	first = step{fault: s.fault, moment: s.moment, skip: s.skip, variant: s.variant && s.fault == Pause}
 	return first, interrupts && s.moment <= afterEffect && s.periods == 0 && s.kind == 0
 }
