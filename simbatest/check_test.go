@@ -42,11 +42,11 @@ func find(t *testing.T, seed int, spec func() Spec) *report {
 }
 
 func TestCheckFindsTypicalBugs(t *testing.T) {
-	seeds, shrinkTime := 1, time.Nanosecond // TestStoryAndTimeline shrinks one bug in any case
-	if *thorough {
-		seeds, shrinkTime = 10, time.Hour
+	seeds := 10 // and as much time for shrinking as a user has
+	if !*thorough {
+		seeds = 1
+		setRapid(t, "shrinktime", time.Nanosecond) // TestStoryAndTimeline shrinks one bug in any case
 	}
-	setRapid(t, "shrinktime", shrinkTime)
 	for name, service := range services {
 		t.Run(name, func(t *testing.T) {
 			var faults []int
@@ -71,7 +71,9 @@ func TestCheckFindsTypicalBugs(t *testing.T) {
 }
 
 func TestCheckPassesCorrectedServices(t *testing.T) {
-	setRapid(t, "checks", map[bool]int{false: 20, true: 10_000}[*thorough])
+	if checks := flag.Lookup("rapid.checks"); checks.Value.String() == checks.DefValue {
+		setRapid(t, "checks", map[bool]int{false: 20, true: 10_000}[*thorough])
+	}
 	for name, service := range services {
 		t.Run(name, func(t *testing.T) { Check(t, func(*rapid.T) Spec { return service(false) }) })
 	}
