@@ -102,6 +102,9 @@ func (s *customStore) handle(ctx actor.Context, msg actor.Message) {
 		s.readData(ctx, "")
 	}
 	for _, r := range sent {
+		if a, ok := r.Message.(*backend.NoteAnswer); ok && errors.Is(a.Err, backend.ErrNoNotes) {
+			s.cluster.Fail(fmt.Errorf("sim: the simulation uses a feature that needs notes: %w", a.Err))
+		}
 		ctx.Send(r.To, r.Message)
 	}
 }

@@ -81,3 +81,19 @@ func TestCustomStoreThatReleasesAnyLease(t *testing.T) {
 		t.Errorf("got %v, want a violation of %q", f.Err, sim.ReleaseOwnLease.Name)
 	}
 }
+
+func TestCustomStoreWithoutNotes(t *testing.T) {
+	f := sweepWith(t, swarm.Config{Store: func() sim.CustomStore {
+		store := memory.NewActor(memory.NewModel(memory.Config{}))
+		return sim.CustomStore{Actor: actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+			if r, ok := msg.(*backend.NoteRequest); ok {
+				ctx.Send(r.ReplyTo, &backend.NoteAnswer{ID: r.ID, Err: backend.ErrNoNotes})
+			} else {
+				store.Receive(ctx, msg)
+			}
+		})}
+	}})
+	if f == nil || !errors.Is(f.Err, backend.ErrNoNotes) {
+		t.Errorf("got %v, want a failure that names the cause", f)
+	}
+}
