@@ -2,6 +2,7 @@ package cas_test
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -132,6 +133,64 @@ func TestDeadOwnerIsSweptDuringTry(t *testing.T) {
 		overwrite(t, kv, "lease/job", `{"token":5,"session":"DEAD"}`)
 		if len(d.acquire("job")) != 1 {
 			t.Error("the name is held by a session that has ended")
+		}
+	})
+}
+
+// The owner is a client of format 1, so its record does not show that it is recent.
+func TestClockOfTheStoreJumpsBesideFormat1(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := &jumpingKV{KV: cas.NewMemory()}
+		open(t, kv)
+		m := machine{t, kv, 0}
+		kv.jump.Store(int64(time.Hour))
+		overwrite(t, kv, "lease/job", `{"token":5,"session":"OLD"}`)
+		for renewals := range 10 {
+			overwrite(t, kv, "session/OLD", fmt.Sprintf(`{"lease_ns":%d,"renewals":%d}`, jobLease, renewals+1))
+			time.Sleep(jobLease / 3)
+			if m.try("job") {
+				t.Fatal("a new process took a valid lease")
+			}
+		}
+		time.Sleep(jobLease)
+		if !m.try("job") {
+			t.Error("the name is still held after its owner has died")
+		}
+	})
+}
+
+func TestClockOfTheStoreJumpsWhileFormat1Withholds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := &jumpingKV{KV: cas.NewMemory()}
+		kv.jump.Store(int64(time.Hour))
+		overwrite(t, kv, "store/state", `{"new":true}`)
+		m := machine{t, kv, 0}
+		early := m.try("job")
+		time.Sleep(jobLease)
+		if late := m.try("job"); early || !late {
+			t.Errorf("granted immediately: %t, and after a lease: %t", early, late)
+		}
+	})
+}
+
+// A process that rarely tries a name has not watched its owner in between.
+func TestRareTriesOfOneProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := cas.NewMemory()
+		open(t, kv)
+		owner, other := machine{t, kv, 0}.start(), machine{t, kv, 0}.start()
+		synctest.Wait()
+		other.open(24 * time.Hour)
+		owner.acquire("job")
+		other.acquire("job")
+		for range 10 {
+			time.Sleep(jobLease / 3)
+			owner.renew(0)
+		}
+		owner.Close()
+		time.Sleep(30 * time.Minute)
+		if len(other.acquire("job")) != 1 {
+			t.Error("the name is held long after its owner has died")
 		}
 	})
 }

@@ -24,7 +24,7 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	}
 	var leases []time.Duration
 	for _, e := range sessions {
-		live, err := s.judge(ctx, e)
+		live, err := s.judge(ctx, e, false)
 		if err != nil {
 			return nil, err
 		}

@@ -18,6 +18,13 @@ func (m *Memory) Clone() *Memory {
 	return c
 }
 
+// Restore replaces the records by those of a copy.
+func (m *Memory) Restore(backup *Memory) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.records = maps.Clone(backup.records)
+}
+
 // Len returns the number of records.
 func (m *Memory) Len() int {
 	m.mu.Lock()

@@ -13,7 +13,7 @@ import (
 type observation struct {
 	renewals uint64
 	since    actor.Instant
-	renewed  bool // the store has also seen an earlier renewal
+	renewed  bool // the store has also seen an earlier renewal, less than two leases before
 }
 
 // maxSeen limits the number of observations. When there are more, all begin again: sessions then expire later.
@@ -33,7 +33,8 @@ func (s *Store) observe(id string, record sessionRecord) (remaining time.Duratio
 		if len(s.seen) >= maxSeen {
 			clear(s.seen)
 		}
-		last = observation{record.Renewals, now, known}
+		watched := known && now.Sub(last.since)/2 < record.Lease
+		last = observation{record.Renewals, now, watched}
 		s.seen[id] = last
 	}
 	return record.Lease - now.Sub(last.since)
@@ -58,11 +59,12 @@ func (s *Store) peek(ctx context.Context, id string) (*liveSession, error) {
 		return nil, err
 	}
 	e.Key = sessionPrefix + id
-	return s.judge(ctx, e)
+	return s.judge(ctx, e, false)
 }
 
-// judge returns the session of a record that was just read, or nil if it has expired.
-func (s *Store) judge(ctx context.Context, e Entry) (*liveSession, error) {
+// judge returns the session of a record that was just read, or nil if it has expired. Unless mayEnd
+// is set, it only reads, and nil is no reason to end the session.
+func (s *Store) judge(ctx context.Context, e Entry, mayEnd bool) (*liveSession, error) {
 	id, live := e.Key[len(sessionPrefix):], &liveSession{version: e.Version}
 	if err := decode(e, &live.sessionRecord); err != nil {
 		return nil, err
@@ -71,7 +73,7 @@ func (s *Store) judge(ctx context.Context, e Entry) (*liveSession, error) {
 	if live.remaining <= 0 {
 		return nil, nil
 	}
-	if expired, _ := s.abandoned(ctx, id, e.Version, live.sessionRecord); expired {
+	if expired, _ := s.abandoned(ctx, id, e.Version, live.sessionRecord, mayEnd); expired {
 		return nil, nil
 	}
 	return live, nil
@@ -103,7 +105,7 @@ func (s *Store) lookOrEnd(ctx context.Context, id string, end bool) (*liveSessio
 		}
 		if err == nil {
 			if remaining := s.observe(id, record); remaining > 0 && !end {
-				expired, changed := s.abandoned(ctx, id, e.Version, record)
+				expired, changed := s.abandoned(ctx, id, e.Version, record, true)
 				if changed { // renewed, or ended by a sweep
 					continue
 				}

@@ -33,15 +33,23 @@ func (sess *session) recordOwned(state nameState) {
 	}
 	sess.leases[state.name] = state
 	delete(sess.free, state.name)
+	delete(sess.released, state.name)
 	delete(sess.possible, state.name)
 }
 
-// recordReleased records that the session has released a name.
+// maxRechecked limits the released names that the next renewal reads.
+const maxRechecked = 16
+
+// recordReleased records that the session has released a name. The next renewal reads some of these
+// names: if the store has lost the release but no renewal, the session would hold the name forever.
 func (sess *session) recordReleased(name string) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.dropLease(name)
 	delete(sess.possible, name)
+	if len(sess.released) < maxRechecked {
+		sess.released[name] = true
+	}
 }
 
 // recordLost records that a read showed no lease of the session. If the session was known to own the name, the read may be out of
@@ -79,6 +87,12 @@ func (sess *session) dropLease(name string) {
 func (sess *session) list(ctx context.Context, known uint64, full bool) (backend.Renewal, error) {
 	sess.mu.Lock()
 	revision := sess.revision
+	for name := range sess.released {
+		if _, possible := sess.possible[name]; !possible {
+			sess.possible[name] = actor.MinInstant
+		}
+	}
+	clear(sess.released)
 	sess.mu.Unlock()
 	gained, err := sess.checkPossible(ctx)
 	if err != nil || !full && known == revision && len(gained) == 0 {

@@ -25,7 +25,7 @@ type sessionRecord struct {
 	Label    string        `json:"label"`
 	Lease    time.Duration `json:"lease_ns"`
 	Renewals uint64        `json:"renewals"`             // each renewal changes it
-	Written  uint64        `json:"written_us,omitempty"` // the client's wall clock; see olderThan
+	Written  uint64        `json:"written_us,omitempty"` // the client's wall clock; see overdue
 	Format   int           `json:"format,omitempty"`     // that the client knows; 0 for format 1
 	Alerts   uint64        `json:"alerts,omitempty"`     // since the last renewal; see Take
 }
@@ -55,7 +55,7 @@ type stateRecord struct {
 	Floor uint64 `json:"token_floor"`
 	// New says that the store has granted no lease yet, because it may have replaced another one; see Migrate.
 	New bool `json:"new,omitempty"`
-	// Written is the wall clock of the client that found the store empty; see olderThan.
+	// Written is the wall clock of the client that found the store empty; see overdue.
 	Written uint64 `json:"written_us,omitempty"`
 }
 

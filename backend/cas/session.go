@@ -41,7 +41,8 @@ type session struct {
 	// possible has the names that the session may own without knowing it, because the outcome of a call is unknown, or
 	// because it is in their queues. A name is checked in each renewal, at least until the given time.
 	possible map[string]actor.Instant
-	revision uint64 // of leases
+	released map[string]bool // since the last renewal; see recordReleased
+	revision uint64          // of leases
 }
 
 // Open implements [backend.Driver].
@@ -61,6 +62,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	sess := &session{
 		store: s, id: rand.Text(), label: label, lease: lease, renewing: make(chan struct{}, 1), revision: newRevision(),
 		leases: make(map[string]nameState), free: make(map[string]nameState), possible: make(map[string]actor.Instant),
+		released: make(map[string]bool),
 	}
 	err := sess.renew(ctx)
 	if err != nil {

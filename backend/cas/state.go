@@ -47,7 +47,7 @@ func (sess *session) beginWithholding(ctx context.Context) error {
 		return err
 	}
 	wait := cmp.Or(s.maxLease, max(sess.lease, minWithheld))
-	if older, _ := s.olderThan(ctx, Entry{Key: stateKey, Version: version}, state.Written, wait); older {
+	if s.waitedEnough(ctx, state, version, wait) {
 		return sess.endWithholding(ctx)
 	}
 	sess.grantsAt = s.clock.Now().Add(wait)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -443,6 +444,26 @@ func TestVersionsRepeatAfterLoss(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The store loses a release, but no renewal. The next renewal lists the lease, so the client
+// releases it again.
+func TestLostRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := cas.NewMemory()
+		d := openDriver(t, kv, time.Hour)
+		held := d.acquire("a")
+		known, backup := d.renew(0), kv.Clone()
+		d.release(held...)
+		kv.Restore(backup)
+		if r := d.renew(known.Revision); !slices.Equal(r.Leases, held) {
+			t.Fatalf("the renewal lists %v, want %v", r.Leases, held)
+		}
+		d.release(held...)
+		if len(openDriver(t, kv, time.Hour).acquire("a")) != 1 {
+			t.Error("the name is still held")
+		}
+	})
 }
 
 func TestStress(t *testing.T) {

@@ -103,7 +103,7 @@ func (s *Store) endExpired(ctx context.Context) (alive map[string]bool, longest 
 	err = parallel(len(sessions), func(i int) error {
 		e := sessions[i]
 		id := e.Key[len(sessionPrefix):]
-		switch live, err := s.judge(ctx, e); {
+		switch live, err := s.judge(ctx, e, true); {
 		case live != nil && !s.hasEnded(id):
 			mu.Lock()
 			defer mu.Unlock()
