@@ -29,7 +29,10 @@ func newDialer(o Options) dialer {
 		if err != nil || o.TLS == nil {
 			return conn, err
 		}
-		config := o.TLS.Clone()
+		config, _ := o.tlsFiles.Load() // the files may have been rotated
+		if config == nil {             // there are none, or they are being replaced
+			config = o.TLS.Clone()
+		}
 		if config.ServerName == "" {
 			config.ServerName, _, _ = net.SplitHostPort(address)
 		}

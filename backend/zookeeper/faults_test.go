@@ -92,10 +92,10 @@ func TestRenewalMovesToAnotherServer(t *testing.T) {
 	t.Parallel()
 	p := newProxy(t, sharedServer.For(t).Addr)
 	direct := sharedServer.For(t).Addr
-	var dials atomic.Int64
+	var silent atomic.Bool
 	stalled := func(ctx context.Context, network, _ string) (net.Conn, error) {
 		address := direct
-		if dials.Add(1) <= 2 { // the store's, and the session's first
+		if !silent.Load() {
 			address = p.Addr
 		}
 		return (&net.Dialer{}).DialContext(ctx, network, address)
@@ -103,6 +103,7 @@ func TestRenewalMovesToAnotherServer(t *testing.T) {
 	s := openStore(t, []string{"one.invalid", "two.invalid"}, Options{Namespace: newNamespace(), Dial: stalled})
 	grant := s.mustOpen(20 * time.Second)
 	s.mustAcquire(grant.Session, "a")
+	silent.Store(true)
 	p.Stall()
 	if _, err := s.Renew(s.timeoutContext(grant.Remaining/3), grant.Session, 0, true); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("got %v", err)

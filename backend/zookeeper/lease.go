@@ -11,6 +11,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // maxOperations is the maximum number of operations in one transaction. An acquisition of all names or none can have more, because it
@@ -98,8 +99,8 @@ func (a *attempt) run(names []string) error {
 			return err
 		}
 	}
-	for len(rest) > 0 {
-		if rest, err = a.readAndEnter(rest); err != nil {
+	for retries := 0; len(rest) > 0; retries = backoff.Wait(a.ctx, retries) {
+		if rest, err = a.readAndEnter(rest); err != nil || len(rest) == 0 {
 			return err
 		}
 	}

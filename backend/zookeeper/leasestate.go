@@ -94,6 +94,25 @@ func (sess *session) dropUnused(name string, state *leaseState) {
 	}
 }
 
+// maxLeft limits the names that a session reads again on a new connection.
+const maxLeft = 256
+
+// forgetName deletes the state of a name whose entry is gone. A restored backup may bring the entry
+// back, and it would hold the name forever, so takeUncertain reads such names again.
+func (sess *session) forgetName(name string) {
+	delete(sess.leases, name)
+	if sess.left == nil {
+		sess.left = make(map[string]bool)
+	}
+	for other := range sess.left {
+		if sess.left[name] || len(sess.left) < maxLeft {
+			break
+		}
+		delete(sess.left, other)
+	}
+	sess.left[name] = true
+}
+
 // recordRelease records a release. known is false if its outcome is unknown.
 func (sess *session) recordRelease(leases []backend.Lease, known bool) {
 	var released []string
@@ -108,7 +127,7 @@ func (sess *session) recordRelease(leases []backend.Lease, known bool) {
 			state.unknown = true
 			continue
 		}
-		delete(sess.leases, l.Name)
+		sess.forgetName(l.Name)
 		released = append(released, l.Name)
 	}
 	sess.mu.Unlock()
@@ -161,6 +180,9 @@ func (sess *session) learn(before leaseState, read nameState) {
 	if state.token != before.token {
 		sess.revision++
 	}
+	if state.entry == "" && before.entry != "" {
+		sess.forgetName(read.name)
+	}
 	sess.dropUnused(read.name, state)
 }
 
@@ -193,6 +215,13 @@ func (sess *session) takeUncertain(conn *conn) (names []string) {
 	defer sess.mu.Unlock()
 	newConn := conn != sess.markedConn
 	sess.markedConn = conn
+	if newConn {
+		for name := range sess.left {
+			if sess.leases[name] == nil {
+				sess.leases[name] = &leaseState{unknown: true}
+			}
+		}
+	}
 	for name, state := range sess.leases {
 		if newConn && state.entry != "" && state.entry != firstEntry(sess.id) {
 			state.ahead = ""

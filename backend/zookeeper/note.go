@@ -9,6 +9,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // noteData is the content of a note's node, as JSON.
@@ -46,7 +47,7 @@ func (sess *session) putNote(ctx context.Context, lease backend.Lease, note back
 	if len(mine) == 0 {
 		return kept, false, sess.checkAlive(ctx)
 	}
-	for {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		// Earlier owners wrote their notes before this session acquired the lease, so this server has them. No other session can
 		// write the note now.
 		stored, err := sess.readNote(ctx, lease.Name)

@@ -187,7 +187,7 @@ func (sess *session) recordLeft(names []string, known bool) {
 		case !known:
 			state.pending, state.unknown = false, true
 		default:
-			delete(sess.leases, name)
+			sess.forgetName(name)
 		}
 	}
 	sess.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-// The server is restarted with older data, which have a session but not its latest lease. The next renewal returns the old list,
-// even if it asks only for changes.
+// The server is restarted with older data, which have a session but not its latest lease and release. The next renewal returns
+// the old list, even if it asks only for changes.
 func TestRestartWithOlderData(t *testing.T) {
 	t.Parallel()
 	data, saved := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "saved")
@@ -22,6 +22,7 @@ func TestRestartWithOlderData(t *testing.T) {
 	s := openStore(t, []string{server.Addr}, Options{Namespace: newNamespace()})
 	session := s.mustOpen(time.Minute).Session
 	kept := backend.Lease{Name: "kept", Token: s.mustAcquire(session, "kept")}
+	released := backend.Lease{Name: "released", Token: s.mustAcquire(session, "released")}
 	restart := func(change func() error) {
 		t.Helper()
 		server.Kill()
@@ -34,6 +35,7 @@ func TestRestartWithOlderData(t *testing.T) {
 	}
 	restart(func() error { return os.CopyFS(saved, os.DirFS(data)) })
 	s.mustAcquire(session, "lost")
+	s.mustRelease(session, released.Name, released.Token)
 	known := s.mustRenew(session)
 	if len(known.Leases) != 2 {
 		t.Fatalf("the renewal lists %v", known.Leases)
@@ -52,7 +54,7 @@ func TestRestartWithOlderData(t *testing.T) {
 		other.mustRenew(next)
 	}
 	r := s.renewUntilAnswered(session, known.Revision, false)
-	if !r.Complete || !slices.Equal(r.Leases, []backend.Lease{kept}) {
-		t.Errorf("the renewal returned %+v; another session owns the lost lease", r)
+	if !r.Complete || len(r.Leases) != 2 || !slices.Contains(r.Leases, kept) || !slices.Contains(r.Leases, released) {
+		t.Errorf("the renewal returned %+v; want the leases of the backup", r)
 	}
 }

@@ -39,6 +39,7 @@ type session struct {
 	expiryTimer *time.Timer   // calls the method expire at expiresAt
 	bound       expiryBound
 	leases      map[string]*leaseState // the names that the session owns, may own or waits for
+	left        map[string]bool        // names of which it has had entries; see forgetName
 	revision    uint64
 	lastList    leaseList        // the last list in an answer to a renewal
 	markedConn  *conn            // the connection for which takeUncertain has marked names

@@ -75,6 +75,8 @@ type Options struct {
 	// longer leases, and a namespace that it had to create withholds grants for this long instead of
 	// 17 seconds. Give every client the same value. The default is 0: no limit.
 	MaxLease time.Duration
+
+	tlsFiles *hosturl.TLSFiles // from which TLS was loaded, if the options come from a URL
 }
 
 // Open opens a namespace of the ensemble at a URL:

@@ -6,9 +6,11 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -115,6 +117,19 @@ func TestTLS(t *testing.T) {
 	}
 	s.mustAcquire(session, "a")
 	s.mustRenew(session)
+
+	// A new connection reads the files again.
+	rotated := newIssuer(t).path("ca-cert.pem")
+	_, options, err := parseURL(strings.Replace(url, i.path("ca-cert.pem"), rotated, 1))
+	if err := errors.Join(err, os.Remove(rotated), os.Link(i.path("ca-cert.pem"), rotated)); err != nil {
+		t.Fatal(err)
+	}
+	conn, err := newDialer(options)(ctx, secure.String())
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		t.Errorf("after a rotation of the CA: %v", err)
+	} else if err == nil {
+		conn.Close()
+	}
 
 	for url, want := range map[string]string{
 		url: "", // the server closes the connection without a reason

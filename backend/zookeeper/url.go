@@ -18,9 +18,9 @@ func parseURL(url string) (servers []string, options Options, err error) {
 		return nil, options, err
 	}
 	options = Options{Namespace: u.Path, User: u.User, Password: u.Password}
-	files, err := u.Parameters.TLS()
+	options.tlsFiles, err = u.Parameters.TLS()
 	if err == nil {
-		options.TLS, err = files.Load()
+		options.TLS, err = options.tlsFiles.Load()
 	}
 	if err == nil {
 		options.MaxLease, err = u.Parameters.MaxLease()
