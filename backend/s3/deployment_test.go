@@ -57,6 +57,21 @@ func TestConditionsAreNotAtomic(t *testing.T) {
 	}
 }
 
+// A race without a winner shows nothing about the server.
+func TestRaceWithoutWinner(t *testing.T) {
+	var creations atomic.Int64
+	url := serve(t, newServer(), func(w http.ResponseWriter, r *http.Request) bool {
+		fails := r.Header.Get("If-None-Match") != "" && creations.Add(1) > 2 // two come before the race
+		if fails {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		return fails
+	})
+	if _, err := s3.Open(drivertest.Context(t), url); err == nil || errors.Is(err, s3.ErrURL) {
+		t.Errorf("got %v, want an error that allows another attempt", err)
+	}
+}
+
 // The server keeps the losers of a race waiting. Such writes have left objects at earlier checks.
 func TestSlowLosersOfRace(t *testing.T) {
 	server, creations := newServer(), atomic.Int64{}

@@ -25,9 +25,13 @@ const (
 // checkAtomic lets writes race to create the object, and then to replace it. A server that checks
 // a condition and writes in two steps lets several of them win.
 func (b *bucket) checkAtomic(ctx context.Context, key string) error {
-	winners, abandoned := b.race(ctx, key, "")
-	if len(winners) <= 1 {
-		winners, _ = b.race(ctx, key, cmp.Or(winners...))
+	created, abandoned := b.race(ctx, key, "")
+	winners := created
+	if len(created) <= 1 {
+		winners, _ = b.race(ctx, key, cmp.Or(created...))
+	}
+	if len(created)+len(winners) == 0 && ctx.Err() == nil {
+		return fmt.Errorf("all %d concurrent writes failed twice, so it is unknown whether the server checks conditions atomically; try again", racers)
 	}
 	if len(winners) > 1 {
 		return fmt.Errorf("%w: the server does not check conditions atomically: it accepted %d of %d concurrent writes with the same condition, "+
