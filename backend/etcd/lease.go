@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // Acquire implements [backend.Driver].
@@ -84,7 +85,7 @@ func (a *attempt) run(names []string) error {
 
 func (a *attempt) acquire(names []string) error {
 	a.owners = make(map[string]entry)
-	for rest := names; len(rest) > 0; {
+	for rest, retries := names, 0; ; retries = backoff.Wait(a.ctx, retries) {
 		free, held, err := a.recall(rest)
 		if err != nil {
 			return err
@@ -103,9 +104,10 @@ func (a *attempt) acquire(names []string) error {
 		if a.mode == backend.AllOrNone && len(again) < len(held) {
 			a.refused = true
 		}
-		rest = append(free, again...)
+		if rest = append(free, again...); len(rest) == 0 {
+			return nil
+		}
 	}
-	return nil
 }
 
 func (a *attempt) setWon(name string, own entry) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -44,10 +45,13 @@ func connect(ctx context.Context, url string) (*nats.Conn, Options, error) {
 			err = fmt.Errorf("%w: %w", errDenied, err)
 		}
 		if e, ok := errors.AsType[net.Error](err); !ok || !e.Timeout() || ctx.Err() != nil || attempt == maxTimeouts {
-			return nil, options, fmt.Errorf("simba: nats: connecting: %w", err)
+			return nil, options, fmt.Errorf("simba: nats: connecting to %s: %w", userInfo.ReplaceAllString(servers, "//"), err)
 		}
 	}
 }
+
+// userInfo matches the credentials in the result of parseServers.
+var userInfo = regexp.MustCompile(`//[^,]*@`)
 
 // dial is [nats.Connect] with a context. A connection that succeeds too late is closed.
 func dial(ctx context.Context, servers string, settings []nats.Option) (*nats.Conn, error) {

@@ -34,8 +34,8 @@ func TestInvalidURLs(t *testing.T) {
 
 func TestUnreachableServer(t *testing.T) {
 	_, err := nats.Open(drivertest.Context(t), "nats://user:secret@127.0.0.1:1")
-	if err == nil || strings.Contains(err.Error(), "secret") {
-		t.Errorf("Open returned %v, want an error without the password", err)
+	if err == nil || !strings.Contains(err.Error(), "nats://127.0.0.1:1") || strings.Contains(err.Error(), "secret") {
+		t.Errorf("Open returned %v, want an error with the address and without the password", err)
 	}
 }
 
