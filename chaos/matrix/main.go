@@ -155,6 +155,9 @@ func (j *job) run(ctx context.Context, tests, dir string) error {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), chosen, "CI=true", "TMPDIR="+data)
 	cmd.Stdout, cmd.Stderr = log, log
+	// Linux divides the processors among sessions, so a busy row then cannot starve the others.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	started := time.Now()
 	exit := cmd.Run()
 	output, err := os.ReadFile(log.Name())
