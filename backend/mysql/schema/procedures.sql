@@ -239,6 +239,7 @@ acquire: BEGIN
 		SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 1205, MESSAGE_TEXT = 'simba: the call waited too long for locks';
 	END IF;
 	COMMIT;
+	SET v_begun = {{now}}; -- otherwise a slow server would never have time left to sweep
 	WHILE RAND() < v_new / 50 AND {{now}} < v_begun + {{timeout}} / 2 DO
 		CALL simba_sweep();
 		SET v_new = v_new - 50;
