@@ -84,12 +84,33 @@ func (s *Store) sweep(ctx context.Context, before map[string]string) (versions m
 		if state.Session == "" && recent && before[state.name] != state.version {
 			continue
 		}
-		if next, _, err := s.resolve(ctx, state.leaseRecord); err == nil && next.Session == "" {
-			unused = append(unused, state)
-		}
+		unused = append(unused, state)
 	}
 	slices.SortFunc(unused, func(a, b nameState) int { return cmp.Compare(a.Token, b.Token) }) // the oldest first
-	return versions, longest, s.deleteFree(ctx, unused)
+	return versions, longest, s.deleteVacant(ctx, unused)
+}
+
+// deleteVacant deletes the records of those names that no live session owns or waits for. It works in
+// growing batches, so that a process that ends within a second still deletes some.
+func (s *Store) deleteVacant(ctx context.Context, names []nameState) error {
+	for size := maxParallel; len(names) > 0; size *= 2 {
+		batch := names[:min(size, len(names))]
+		names = names[len(batch):]
+		var mu sync.Mutex
+		var vacant []nameState
+		_ = parallel(len(batch), func(i int) error {
+			if next, _, err := s.resolve(ctx, batch[i].leaseRecord); err == nil && next.Session == "" {
+				mu.Lock()
+				defer mu.Unlock()
+				vacant = append(vacant, batch[i])
+			}
+			return nil
+		})
+		if err := s.deleteFree(ctx, vacant); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // endExpired ends the sessions that have expired. It returns the others, and the longest of their leases.
