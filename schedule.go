@@ -116,7 +116,7 @@ func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = tr
 // A run that stops early must return an error, such as ctx.Err(). A crash between the work and its
 // record repeats the tick, so use [Tick.Time] as the work's idempotency key.
 func Retry(attempts int, backoff time.Duration) ScheduleOption {
-	return func(o *scheduleOptions) { o.Durable, o.Attempts, o.Backoff = true, attempts, backoff }
+	return func(o *scheduleOptions) { o.Durable, o.Retry, o.Attempts, o.Backoff = true, true, attempts, backoff }
 }
 
 // RunTimeout cancels the context of a run after d. The next run still waits until it has returned.

@@ -113,6 +113,14 @@ func TestRetryOnEachLeader(t *testing.T) {
 	})
 }
 
+// Values from an empty configuration must not turn retries off silently.
+func TestRetryWithoutValuesIsRefused(t *testing.T) {
+	err := simba.CheckSchedule(nightly, simba.Retry(0, 0))
+	if e, ok := errors.AsType[*simba.ScheduleError](err); !ok || e.Field != simba.FieldAttempts {
+		t.Errorf("got %v, want an error about the attempts", err)
+	}
+}
+
 func TestGivingUp(t *testing.T) {
 	withLeaders(t, func(l *leaders) {
 		l.deploy(6*minute, simba.Rate(2*minute), hangs, simba.Retry(2, 3*minute), simba.RunTimeout(minute))

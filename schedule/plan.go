@@ -23,6 +23,8 @@ type Options struct {
 	Jitter time.Duration
 	// Durable says that the store keeps the last tick for the next leader.
 	Durable bool
+	// Retry says that Attempts and Backoff were given, so they are checked even if both are zero.
+	Retry bool
 	// Attempts is the limit of runs for one tick; 0 means that no tick is repeated. It needs Durable.
 	Attempts int
 	// Backoff is the pause before the second attempt. It doubles with each attempt, five times.
@@ -102,7 +104,7 @@ func (p *Plan) checkRunOptions(addProblem func(f Field, format string, args ...a
 			addProblem(f, "invalid value %v: want %v to %.0fh", d, minInterval, maxDelay.Hours())
 		}
 	}
-	if p.Attempts != 0 || p.Backoff != 0 {
+	if p.Retry || p.Attempts != 0 || p.Backoff != 0 {
 		if p.Attempts < 1 || p.Attempts > maxAttempts {
 			addProblem(FieldAttempts, "invalid value %d: want 1 to %d", p.Attempts, maxAttempts)
 		}
