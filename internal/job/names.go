@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"strconv"
+	"strings"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -26,6 +27,17 @@ func BucketName(name, key string) string {
 // KeyName returns the lease that the caller holds while it works on key. It has no note, so the
 // store forgets it afterwards.
 func KeyName(name, key string) string { return derive(name, "key."+hexDigest(key)) }
+
+// IsKeyName reports whether lease is the [KeyName] of name and some key.
+func IsKeyName(lease, name string) bool {
+	const infix = ":simba.key."
+	i := strings.LastIndex(lease, infix)
+	if i < 0 {
+		return false
+	}
+	hash, _, _ := strings.Cut(lease[i+len(infix):], ".")
+	return len(hash) == len(hexDigest("")) && lease == derive(name, "key."+hash)
+}
 
 // derive returns a valid name for a role of name. A hash replaces the end of a long name.
 func derive(name, role string) string {

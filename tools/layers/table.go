@@ -99,7 +99,7 @@ var layers = []layer{
 	{pkg: "cmd/internal/relay"},
 	{pkg: "cmd/internal/tty", outside: "golang.org/x/sys golang.org/x/term"},
 	{pkg: "cmd/internal/human"},
-	{pkg: "cmd/internal/listing", project: ". backend group permit cmd/internal/human"},
+	{pkg: "cmd/internal/listing", project: ". backend group permit internal/job cmd/internal/human"},
 	{pkg: "cmd/internal/stores", project: ". actor backend backend/registry internal/redact backend/kubernetes backend/mysql backend/postgres backend/redis backend/sqlite backend/zookeeper",
 		outside: "github.com/redis/go-redis/v9"},
 	{pkg: "cmd/internal/doctor", project: "backend session cmd/internal/human"},

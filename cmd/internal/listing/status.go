@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/job"
 )
 
 // WriteStatusJSON writes the holders of names, or without names those of all leases, as an array.
@@ -25,7 +27,7 @@ func (s Format) WriteStatus(w io.Writer, names []string, holders, all []simba.Ho
 	if len(names) > 0 {
 		groups = slices.DeleteFunc(groups, func(g *Group) bool { return !slices.Contains(names, g.name) })
 		permits = slices.DeleteFunc(permits, func(p *permitStatus) bool { return !slices.Contains(names, p.name) })
-		leases = slices.DeleteFunc(holders, func(h simba.Holder) bool {
+		leases = slices.DeleteFunc(withRunningKeys(holders, leases), func(h simba.Holder) bool {
 			return isFree(h) && slices.ContainsFunc(groups, func(g *Group) bool { return g.name == h.Name }) ||
 				slices.ContainsFunc(permits, func(p *permitStatus) bool { return p.name == h.Name && (isFree(h) || p.claim(h)) })
 		})
@@ -44,6 +46,20 @@ func (s Format) WriteStatus(w io.Writer, names []string, holders, all []simba.Ho
 		err = errors.Join(err, writeGroups(w, groups))
 	}
 	return err
+}
+
+// withRunningKeys adds the leases under which simba once runs keys of the holders' names. They
+// replace a name that is free.
+func withRunningKeys(holders, all []simba.Holder) (found []simba.Holder) {
+	running := slices.DeleteFunc(slices.Clone(all), func(h simba.Holder) bool { return !strings.Contains(h.Name, ":simba.key.") })
+	for _, h := range holders {
+		keys := slices.DeleteFunc(slices.Clone(running), func(key simba.Holder) bool { return !job.IsKeyName(key.Name, h.Name) })
+		if h.Held || len(keys) == 0 {
+			found = append(found, h)
+		}
+		found = append(found, keys...)
+	}
+	return found
 }
 
 func isFree(h simba.Holder) bool { return !h.Held }
