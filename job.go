@@ -2,11 +2,13 @@ package simba
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/task"
 	"github.com/simba-go/simba/term"
 )
@@ -28,6 +30,8 @@ var (
 // LoadCheckpoint returns the value that a holder of the term's name has saved last, or nil if there
 // is none. It is never older than the last one for which [Term.SaveCheckpoint] has returned nil.
 // The error is an [*EndedError] if the term has ended. ctx bounds the wait as in SaveCheckpoint.
+//
+// A read lock has no checkpoint: both calls return an error that matches [errors.ErrUnsupported].
 func (t *Term) LoadCheckpoint(ctx context.Context) ([]byte, error) {
 	value, err := t.askCheckpoint(ctx, job.Load{})
 	if value == "" {
@@ -57,6 +61,9 @@ func (t *Term) askCheckpoint(ctx context.Context, request actor.Message) (job.Va
 	c, ok := term.Client(t.engine()).(*Client)
 	if !ok {
 		return "", fmt.Errorf("simba: the term of %q has no checkpoint, because no client has won it", t.Name())
+	}
+	if l, ok := permit.ParseName(t.Name()); ok && l.Kind == permit.Read {
+		return "", fmt.Errorf("simba: a read lock of %q has no checkpoint; use the write lock: %w", l.Name, errors.ErrUnsupported)
 	}
 	if err := joinErrors(c.checkMayWait(), t.EnsureValid(0)); err != nil {
 		return "", err

@@ -50,6 +50,7 @@ type desk struct {
 type line struct {
 	*desk
 	name, prefix string
+	semaphore    bool // and not a read-write lock
 	machine      actor.Machine[State, Event]
 	waiters      list.List // of *Ticket; the turn is that of the first
 	tries        list.List // those of them that must not wait for a holder
@@ -62,6 +63,7 @@ type line struct {
 	anchor *lease            // of the name itself, or nil
 	limit  limit
 	look   look
+	guard  guard
 }
 
 // envelope is a message for a line, about the lease or the call with this id.
@@ -111,7 +113,7 @@ func (d *desk) request(ctx actor.Context, t *Ticket, msg actor.Message, caller a
 	l := d.lines[t.prefix()]
 	if l == nil {
 		l = &line{
-			desk: d, name: t.Name, prefix: t.prefix(), machine: actor.NewMachine(Table),
+			desk: d, name: t.Name, prefix: t.prefix(), semaphore: t.Kind == Slot, machine: actor.NewMachine(Table),
 			leases: make(map[uint64]*lease), held: make(map[string]*lease),
 		}
 		d.lines[l.prefix] = l

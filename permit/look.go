@@ -20,6 +20,8 @@ type look struct {
 	timer    actor.Timer
 	pause    time.Duration // the last one between two looks in this state
 	watched  []backend.Holder
+	reach    int      // the number of slots up to the last one that was held
+	suspect  uint64   // the token of a holder of the name that had none of the slots of a short look
 	stranger sighting // holds the name without a slot: a plain lock or a writer
 	head     sighting // holds the queue
 }
@@ -32,25 +34,28 @@ type timeUp struct{}
 type sighting struct {
 	backend.Holder
 	first, last actor.Instant
+	expiry      actor.Instant // of the holder's session, as the first look has found it
 }
 
 func (s *sighting) update(now actor.Instant, h backend.Holder) {
 	if h.Token != s.Token {
-		s.first = now
+		s.first, s.expiry = now, now.Add(h.Remaining)
 	}
 	s.Holder, s.last = h, now
 }
 
 func (s *sighting) lasted(d time.Duration) bool { return s.Held && s.last.Sub(s.first) >= d }
 
+// renewed reports whether the holder's session has been extended by at least d since the first look.
+func (s *sighting) renewed(d time.Duration) bool {
+	return s.Held && s.last.Add(s.Remaining).Sub(s.expiry) >= d
+}
+
 func isHeld(h backend.Holder) bool { return h.Held }
 func isFree(h backend.Holder) bool { return !h.Held }
 
-// fewSlots is how many slots a look reads at first, besides as many as the client holds.
+// fewSlots is how many slots a look reads beyond those that it expects to be held.
 const fewSlots = 16
-
-// unguarded reports whether callers hold slots while another client has the name.
-func (l *line) unguarded() bool { return len(l.held) > 0 && l.anchor.term == nil }
 
 // turnNeedsLook reports whether a look could admit or refuse a waiter.
 func (l *line) turnNeedsLook() bool {
@@ -71,9 +76,17 @@ func (l *line) span() int {
 	return MaxSlots
 }
 
+// holderSpan returns how many slots a look must read to prove that a client has none.
+func (l *line) holderSpan() int {
+	if l.semaphore {
+		return l.span()
+	}
+	return MaxSlots // a reader knows only a lower bound of the limit
+}
+
 // needsAllSlots reports whether the turn waits until slots are free, and not for one free slot.
 func (l *line) needsAllSlots() bool {
-	return l.machine.State() == Searching && (l.first().Kind == Write || l.first().Limit != l.limit.inForce)
+	return l.machine.State() == Searching && (l.first().Kind == Write || l.semaphore && l.first().Limit != l.limit.inForce)
 }
 
 // lookNow reads the holders, if the line needs them.
@@ -83,8 +96,8 @@ func (l *line) lookNow(ctx actor.Context) {
 		l.look.again = true
 	case l.needsAllSlots():
 		l.inspect(ctx, l.span())
-	case l.turnNeedsLook() || l.unguarded() && l.look.timer == nil:
-		l.inspect(ctx, min(l.span(), fewSlots+len(l.held)))
+	case l.turnNeedsLook() || l.guard.due:
+		l.inspect(ctx, min(l.span(), fewSlots+l.look.reach))
 	}
 }
 
@@ -101,29 +114,34 @@ func (l *line) inspect(ctx actor.Context, slots int) {
 func (l *line) inspected(ctx actor.Context, m *backend.InspectAnswer) {
 	if l.look.call = 0; m.Err != nil {
 		l.look.pause = max(l.look.pause, l.Params.MinBackoff)
+		l.guardLater(ctx, l.Params.RenewInterval/2)
 		l.refuse(ctx, &l.tries, m.Err)
 		return
 	}
-	stranger, slots := m.Holders[0], slices.Clone(m.Holders[2:])
-	for i, h := range slots {
-		if h.Session == stranger.Session && (l.anchor == nil || !l.anchor.inUse || l.anchor.term != nil) {
-			stranger = backend.Holder{}
-		}
-		slots[i].Held = h.Held || l.held[h.Name] != nil // even if the store has lost it
-	}
+	stranger, slots := l.readHolders(m.Holders)
 	state := l.machine.State()
 	needsFree := state == Searching || state == Queueing && l.tries.Len() > 0
-	if len(slots) < l.span() && (stranger.Held || needsFree && !slices.ContainsFunc(slots, isFree)) {
+	writer := !l.semaphore && len(l.held) == 0 && state == Queueing && stranger.Session == m.Holders[1].Session
+	unproven := stranger.Held && !writer && len(slots) < l.holderSpan()
+	switch {
+	case needsFree && len(slots) < l.span() && !slices.ContainsFunc(slots, isFree):
 		l.inspect(ctx, l.span())
 		return
+	case unproven && stranger.Token == l.look.suspect: // most suspects are only about to release the name
+		l.inspect(ctx, l.holderSpan())
+		return
+	case unproven:
+		l.look.suspect, l.look.stranger = stranger.Token, sighting{}
+	default:
+		l.look.stranger.update(ctx.Now(), stranger)
 	}
-	l.look.stranger.update(ctx.Now(), stranger)
 	l.look.head.update(ctx.Now(), m.Holders[1])
+	l.guardLooked(ctx, slots, unproven)
 	switch {
-	case l.unguarded() && l.look.stranger.lasted(l.Params.RenewInterval/2):
+	case l.displaced():
 		l.revokeAll(ctx, term.TakenOver) // R68
 	case state == Searching:
-		l.searched(ctx, slots)
+		l.searched(ctx, slots[:min(len(slots), l.span())])
 	case l.look.stranger.lasted(l.Params.MinBackoff):
 		l.refuse(ctx, &l.tries, &lock.HeldError{Holder: stranger})
 	case state == Queueing:
@@ -134,6 +152,21 @@ func (l *line) inspected(ctx actor.Context, m *backend.InspectAnswer) {
 	if l.look.again && l.look.call == 0 && l.turnNeedsLook() {
 		l.lookNow(ctx)
 	}
+}
+
+// readHolders returns the holder of the name, unless it has one of the slots, and those of the slots.
+func (l *line) readHolders(holders []backend.Holder) (stranger backend.Holder, slots []backend.Holder) {
+	stranger, slots = holders[0], slices.Clone(holders[2:])
+	l.look.reach = 0
+	for i, h := range slots {
+		if h.Session == stranger.Session && (l.anchor == nil || !l.anchor.inUse || l.anchor.term != nil) {
+			stranger = backend.Holder{}
+		}
+		if h.Held || l.held[h.Name] != nil { // even if the store has lost it
+			slots[i].Held, l.look.reach = true, i+1
+		}
+	}
+	return stranger, slots
 }
 
 // refuseBlockedTries is called while another client has its turn. That takes a moment if there is
@@ -182,11 +215,11 @@ func (l *line) watch(ctx actor.Context, slots []backend.Holder) {
 // scheduleLook makes sure that a line that needs a look gets one.
 func (l *line) scheduleLook(ctx actor.Context) {
 	switch {
-	case l.look.call != 0 || l.look.timer != nil:
-	case l.turnNeedsLook():
+	case l.look.call != 0:
+	case l.guard.due:
+		l.lookNow(ctx)
+	case l.look.timer == nil && l.turnNeedsLook():
 		l.setTimer(ctx, l.nextPause())
-	case l.unguarded():
-		l.setTimer(ctx, l.Params.RenewInterval/2)
 	}
 }
 

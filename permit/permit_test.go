@@ -54,7 +54,13 @@ func withCluster(t *testing.T, test func(t *testing.T, c *cluster)) {
 func waiting[T any](t *testing.T, acquire func(context.Context) (T, error)) <-chan T {
 	t.Helper()
 	result := make(chan T, 1)
-	go func() { result <- must(acquire(bg)) }()
+	go func() {
+		v, err := acquire(bg)
+		if err != nil {
+			t.Error(err)
+		}
+		result <- v
+	}()
 	if time.Sleep(time.Second); len(result) > 0 {
 		t.Fatal("the call does not wait")
 	}

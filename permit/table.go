@@ -11,7 +11,7 @@ const (
 	Idle State = iota
 	// Queueing means that the client waits for the lease of the queue.
 	Queueing
-	// Checking means that it reads or writes the limit of a semaphore.
+	// Checking means that it reads or writes the limit.
 	Checking
 	// Searching means that it waits for a free slot, or until slots that are in its way are free.
 	Searching

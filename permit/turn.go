@@ -14,14 +14,19 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
-// limit is the limit of a semaphore, which the note of its queue has.
+// limit is the number of slots, which the note of the queue has. A read-write lock begins with
+// firstReaders and no note. Its readers raise the limit, so that a writer need not read all slots.
 type limit struct {
 	inForce int          // 0 if the note is not valid
 	version uint64       // of the note
 	offer   backend.Note // what the turn writes
 }
 
-const limitPrefix = "limit "
+// The stored format of a limit.
+const (
+	limitPrefix  = "limit "
+	firstReaders = 16
+)
 
 func (l *line) handle(ctx actor.Context, e envelope) {
 	if s := l.leases[e.id]; s != nil {
@@ -30,7 +35,13 @@ func (l *line) handle(ctx actor.Context, e envelope) {
 	}
 	switch m := e.msg.(type) {
 	case *backend.Freed:
-		l.lookNow(ctx)
+		if m.Names[0] == l.name {
+			l.nameMoved(ctx)
+		} else {
+			l.lookNow(ctx)
+		}
+	case guardTimeUp:
+		l.guardTimeUp(ctx)
 	case timeUp:
 		if l.look.timer = nil; l.machine.State() == Checking {
 			l.writeLimit(ctx)
@@ -55,6 +66,7 @@ func (l *line) advance(ctx actor.Context) {
 		l.stopTimer()
 		delete(l.lines, l.prefix)
 	}
+	l.updateGuard(ctx)
 	l.scheduleLook(ctx)
 }
 
@@ -98,21 +110,26 @@ func (l *line) progress(ctx actor.Context) {
 func (l *line) begin(ctx actor.Context) {
 	switch t := l.first(); {
 	case t.Kind == Slot:
-		l.checkLimit(ctx, 1) // the store keeps the note that it has, so this writes only the first one
-	case t.Kind == Read && len(l.held) > 0:
+		l.checkLimit(ctx, 1, t.Limit) // the store keeps the note that it has, so this writes only the first one
+	case t.Kind == Write:
+		l.checkLimit(ctx, 0, 0) // version 0 only reads
+	case len(l.held) > 0:
 		for _, shared := range l.held { //deterministic:ignore the readers of a client have one lease
 			l.take(ctx, shared)
 			break
 		}
 	default:
+		l.limit = limit{inForce: firstReaders} // at least
 		l.search(ctx)
 	}
 }
 
-// checkLimit offers the caller's limit as the note with this version, and reads the one in force.
-func (l *line) checkLimit(ctx actor.Context, version uint64) {
+// checkLimit offers a limit as the note with this version, and reads the one in force.
+func (l *line) checkLimit(ctx actor.Context, version uint64, n int) {
 	l.apply(ctx, Check)
-	l.limit.offer = backend.Note{Version: version, Text: limitPrefix + strconv.Itoa(l.first().Limit)}
+	if l.limit.offer = (backend.Note{}); version > 0 {
+		l.limit.offer = backend.Note{Version: version, Text: limitPrefix + strconv.Itoa(n)}
+	}
 	l.writeLimit(ctx)
 }
 
@@ -130,16 +147,25 @@ func (l *line) writeLimit(ctx actor.Context) {
 
 func (l *line) limitRead(ctx actor.Context, m *backend.NoteAnswer) {
 	switch {
-	case errors.Is(m.Err, backend.ErrNoNotes):
+	case errors.Is(m.Err, backend.ErrNoNotes) && l.semaphore:
 		l.refuse(ctx, &l.waiters, m.Err)
+	case errors.Is(m.Err, backend.ErrNoNotes):
+		l.limit.inForce = MaxSlots
+		l.search(ctx)
 	case m.Err != nil:
 		l.setTimer(ctx, max(l.nextPause(), l.Params.MinBackoff))
 		l.refuse(ctx, &l.tries, m.Err)
 	case !m.Held:
 		l.endTurn(ctx, nil)
+	case m.Note.Version == 0 && !l.semaphore:
+		l.limit = limit{inForce: firstReaders}
+		l.search(ctx)
 	default:
 		n, _ := strconv.Atoi(strings.TrimPrefix(m.Note.Text, limitPrefix))
 		l.limit.inForce, l.limit.version = min(max(n, 0), MaxSlots), m.Note.Version
+		if !l.semaphore && n < firstReaders {
+			l.limit.inForce = MaxSlots // an invalid note must not hide a reader
+		}
 		l.search(ctx)
 	}
 }
@@ -160,7 +186,7 @@ func (l *line) searched(ctx actor.Context, slots []backend.Holder) {
 	used, free := slices.IndexFunc(slots, isHeld), slices.IndexFunc(slots, isFree)
 	switch {
 	case changes && used < 0:
-		l.checkLimit(ctx, l.limit.version+1)
+		l.checkLimit(ctx, l.limit.version+1, t.Limit)
 	case changes && !t.Change:
 		l.end(ctx, t, &LimitError{Name: t.Name, Mine: t.Limit, Limit: l.limit.inForce})
 	case changes, t.Kind == Write && used >= 0:
@@ -169,6 +195,8 @@ func (l *line) searched(ctx actor.Context, slots []backend.Holder) {
 		l.take(ctx, nil)
 	case free >= 0:
 		l.take(ctx, l.acquire(ctx, slots[free].Name))
+	case t.Kind == Read && l.span() < MaxSlots:
+		l.checkLimit(ctx, l.limit.version+1, min(2*l.span(), MaxSlots))
 	case t.Kind == Read:
 		l.end(ctx, t, &ReadersError{Name: t.Name})
 	default:

@@ -359,11 +359,11 @@ func (c *namesContract) onSent(s *step, sent sentMessage) {
 			}
 		}
 	case *backend.WatchRequest:
-		for _, name := range m.Add {
-			c.touch(name).watched = true
-		}
 		for _, name := range m.Remove {
 			c.touch(name).watched = false
+		}
+		for _, name := range m.Add {
+			c.touch(name).watched = true
 		}
 	case *backend.RenewRequest:
 		for i := range c.held {

@@ -73,3 +73,19 @@ func BenchmarkPermits(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkReadLock counts the calls for an uncontended read lock with its release, on Redis.
+func BenchmarkReadLock(b *testing.B) {
+	var requests atomic.Int64
+	e := onRedis(b)
+	e.store = countedStore{e.store, &requests}
+	c := e.open(b)
+	defer c.Close(b.Context())
+	l := c.RWLock(newName())
+	for b.Loop() {
+		if err := l.WithRLock(b.Context(), func(context.Context, *simba.Term) error { return nil }); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(requests.Load())/float64(b.N), "calls/op")
+}

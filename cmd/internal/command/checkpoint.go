@@ -55,6 +55,9 @@ func serveCheckpoint(t *simba.Term) (env string, stop func()) {
 		}
 		if err != nil {
 			a.Code, a.Error = asStoreError(err).code, err.Error()
+			if errors.Is(err, errors.ErrUnsupported) { // under a read lock
+				a.Code = exitUsage
+			}
 		}
 		return a
 	})

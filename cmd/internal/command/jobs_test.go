@@ -68,6 +68,7 @@ func TestCheckpointOfCMD(t *testing.T) {
 	w.expect(t, 0, "", "run", "x", "--once", "--", "sh", "-c", `printf 41 | "$0" checkpoint save`, binary)
 	w.expect(t, 64, "", "lock", "x", "--", binary, "checkpoint", "save", strings.Repeat("x", 701))
 	w.expect(t, 0, "41", "lock", "x", "--", binary, "checkpoint", "load")
+	w.expect(t, 64, "", "lock", "x", "--shared", "--", binary, "checkpoint", "load")
 	_, old, _ := w.run("lock", "x", "--", "printenv", checkpointVar)
 	w.expect(t, 76, "", "lock", "x", "--", "env", checkpointVar+"="+strings.TrimSpace(old), binary, "checkpoint", "save", "stale")
 }
