@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -82,6 +84,7 @@ func newPool(ctx context.Context, config *pgxpool.Config) (*pool, error) {
 	// This configuration has no handler that cancels calls: PgBouncer 1.18 crashes if a request to cancel
 	// arrives when the call ends. So pgx closes the connection of a call whose context ends.
 	poolerConfig := config.Copy()
+	poolerConfig.BeforeConnect = withoutCancelRequests(config.BeforeConnect)
 	setDefaults(poolerConfig.ConnConfig, nil)
 	if poolerConfig.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement {
 		poolerConfig.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec
@@ -91,6 +94,31 @@ func newPool(ctx context.Context, config *pgxpool.Config) (*pool, error) {
 		p.hasTimeouts = false
 	}
 	return p, err
+}
+
+// withoutCancelRequests returns a hook that calls before, and keeps pgx from sending a request to cancel
+// when it closes a connection. pgx would open a second connection for that.
+func withoutCancelRequests(before beforeConnect) beforeConnect {
+	return func(ctx context.Context, c *pgx.ConnConfig) error {
+		if err := before(ctx, c); err != nil {
+			return err
+		}
+		var connected atomic.Bool
+		dial, after := c.DialFunc, c.AfterConnect
+		c.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if connected.Load() {
+				return nil, errors.ErrUnsupported
+			}
+			return dial(ctx, network, addr)
+		}
+		c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+			if connected.Store(true); after == nil {
+				return nil
+			}
+			return after(ctx, conn)
+		}
+		return nil
+	}
 }
 
 // setDefaults adds settings, and defaults for what the caller has not configured.
@@ -118,25 +146,23 @@ func isPooler(err error) bool {
 
 // openPool opens a pool, and returns errNotApplied if its connections do not have the settings in config.
 func openPool(ctx context.Context, config *pgxpool.Config) (*pool, error) {
-	p, err := pgxpool.NewWithConfig(ctx, config)
+	opened, err := pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return nil, err
 	}
-	if want, ok := config.ConnConfig.RuntimeParams["statement_timeout"]; ok {
-		var got string
-		// pg_settings has the value in milliseconds; SHOW would choose a unit.
-		err = p.QueryRow(ctx, "SELECT setting FROM pg_settings WHERE name = 'statement_timeout'").Scan(&got)
-		if err == nil && got != want {
-			err = errNotApplied
-		}
-	} else {
-		err = p.Ping(ctx)
+	p := &pool{Pool: opened, own: true, hasTimeouts: true}
+	var got string
+	// pg_settings has the value in milliseconds; SHOW would choose a unit.
+	err = p.query(ctx, false, func(row sqlstore.Row) error { return row.Scan(&got) },
+		"SELECT setting FROM pg_settings WHERE name = 'statement_timeout'", pgx.QueryExecModeExec)
+	if want, ok := config.ConnConfig.RuntimeParams["statement_timeout"]; err == nil && ok && got != want {
+		err = errNotApplied
 	}
 	if err != nil {
 		p.Close()
 		return nil, shortConnectError(err)
 	}
-	return &pool{Pool: p, own: true, hasTimeouts: true}, nil
+	return p, nil
 }
 
 // close closes the pool unless it is the caller's.

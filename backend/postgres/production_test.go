@@ -1,9 +1,13 @@
 package postgres
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -68,6 +72,47 @@ func TestPublicationAndSerializableDefault(t *testing.T) {
 		}
 	}
 	conn.MustExec("SELECT simba.lease_forget(10)")
+}
+
+// The pooler answers, and its server does not. Open returns while that lasts, and sends the pooler no
+// request to cancel, which would crash PgBouncer 1.18.
+func TestSilentServerBehindPooler(t *testing.T) {
+	t.Parallel()
+	url, _ := newSchema(t, server.For(t))
+	url = strings.Replace(url, server.For(t).Addr, pooler.For(t).Addr, 1)
+	config, o, _ := ParseURL(url)
+	ctx, cancel := context.WithCancel(drivertest.Context(t))
+	var silent, dials atomic.Int32
+	unblock := make(chan struct{})
+	config.ConnConfig.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dials.Add(silent.Load())
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		return silentConn{conn, func() { silent.Store(1); cancel() }, unblock}, err
+	}
+	_, err := newStore(ctx, config, o, nil)
+	wantError(t, err, context.Canceled)
+	unblock <- struct{}{} // pgx ends the connection after its request to cancel
+	if dials.Load() > 0 {
+		t.Error("the store has asked the pooler to cancel the call")
+	}
+}
+
+// silentConn drops the first query, and calls dropped. To end, it must receive from unblock.
+type silentConn struct {
+	net.Conn
+	dropped func()
+	unblock chan struct{}
+}
+
+func (c silentConn) Write(p []byte) (int, error) {
+	switch {
+	case bytes.Contains(p, []byte("pg_settings")):
+		c.dropped()
+		return len(p), nil
+	case p[0] == 'X': // Terminate
+		<-c.unblock
+	}
+	return c.Conn.Write(p)
 }
 
 func TestSweepReachesSmallIDs(t *testing.T) {

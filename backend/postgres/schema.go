@@ -91,8 +91,9 @@ func (s *Store) checkFormat(ctx context.Context, ping bool) error {
 // its own settings, because such a role may inspect leases.
 func (p *pool) checkWritable(ctx context.Context) error {
 	var readOnly bool
-	err := p.QueryRow(ctx, `SELECT current_setting('transaction_read_only')::bool AND (pg_is_in_recovery() OR
-		(SELECT source NOT IN ('user', 'database user') FROM pg_settings WHERE name = 'default_transaction_read_only'))`).Scan(&readOnly)
+	scan := func(row sqlstore.Row) error { return row.Scan(&readOnly) }
+	err := p.query(ctx, false, scan, `SELECT current_setting('transaction_read_only')::bool AND (pg_is_in_recovery() OR
+		(SELECT source NOT IN ('user', 'database user') FROM pg_settings WHERE name = 'default_transaction_read_only'))`)
 	if err == nil && readOnly {
 		err = ErrReadOnly
 	}
