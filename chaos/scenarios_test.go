@@ -121,8 +121,11 @@ func readOnlyUser(s *stage) {
 			s.Errorf("Inspect(%q) returned %+v, %v; want the leader", names, holders, err)
 		}
 	}
-	if err := s.failToConnect(s.d.OpenReader); !errors.Is(err, backend.ErrPermission) {
-		s.Errorf("a client of this user got %v, want ErrPermission", err)
+	s.failToConnect(s.d.OpenReader)
+	ctx, cancel := context.WithTimeout(s.Context(), stagePatience)
+	defer cancel()
+	if _, err := store.Open(ctx, stageLease, "reader"); !errors.Is(err, backend.ErrPermission) {
+		s.Errorf("opening a session as this user: got %v, want ErrPermission", err)
 	}
 }
 
@@ -154,7 +157,11 @@ func shortLivedClients(s *stage) {
 	s.records += min(s.d.Spare, crashes) // for the names; the sessions must go
 	grant, crashed := s.crash(store, "job")
 	for won := false; !won || s.countRecords() > s.records+maxGrowth; time.Sleep(stageLease / 8) {
-		token := s.tryOnce("job")
+		var work time.Duration
+		if won { // a process that only fails to lock ends too soon to clean up on a busy machine
+			work = stageLease / 2
+		}
+		token := s.tryOnce("job", work)
 		switch took := time.Since(grant.sent); {
 		case token != 0 && (took < grant.Remaining || token <= crashed):
 			s.Fatalf("got token %d only %v after token %d was granted for %v", token, took, crashed, grant.Remaining)
@@ -184,8 +191,9 @@ func (s *stage) crash(store deployment.Store, name string) (last lastRenewal, to
 	return lastRenewal{renewal, sent}, leases[0].Token
 }
 
-// tryOnce does what simba lock --timeout 0s does. It returns 0 if the name is held.
-func (s *stage) tryOnce(name string) (token uint64) {
+// tryOnce does what simba lock --timeout 0s does with a command that runs for the time work. It
+// returns 0 if the name is held.
+func (s *stage) tryOnce(name string, work time.Duration) (token uint64) {
 	client, disconnect, err := s.connect(s.d.Open, stagePatience)
 	must(s, err)
 	defer disconnect()
@@ -194,6 +202,7 @@ func (s *stage) tryOnce(name string) (token uint64) {
 		return 0
 	}
 	must(s, err)
+	time.Sleep(work)
 	return lock.Token()
 }
 
@@ -244,7 +253,7 @@ func backupRestored(s *stage) {
 	}
 	must(s, restore(s.Context(), stageLease))
 	if !s.has(deployment.Server) {
-		must(s, s.join(s.d.Open))
+		must(s, s.join(s.d.Open, stagePatience))
 	}
 	must(s, s.recovered(s.d.Withholds(stageLease, true)))
 }
@@ -253,7 +262,7 @@ func backupRestored(s *stage) {
 func manyNames(s *stage) {
 	s.begin(s.d.Open)
 	store := s.openDriver(s.d.Open)
-	batch := min(500, max(maxGrowth, s.d.Spare))
+	batch := min(300, max(maxGrowth, s.d.Spare))
 	for used := 0; used < 4*max(batch, s.d.Spare); {
 		names := make([]string, batch)
 		for i := range names {

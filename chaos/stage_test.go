@@ -94,8 +94,8 @@ func (s *stage) connect(open deployment.Opener, limit time.Duration) (client *si
 }
 
 // join starts a client that contends for both names.
-func (s *stage) join(open deployment.Opener) error {
-	client, disconnect, err := s.connect(open, 2*stageLease+*slack)
+func (s *stage) join(open deployment.Opener, limit time.Duration) error {
+	client, disconnect, err := s.connect(open, limit)
 	if err != nil {
 		return fmt.Errorf("a new client: %w", err)
 	}
@@ -144,7 +144,7 @@ func (s *stage) closeClients() {
 func (s *stage) begin(open deployment.Opener) {
 	s.Helper()
 	for range 3 {
-		must(s, s.join(open))
+		must(s, s.join(open, stagePatience))
 	}
 	_, err := s.awaitTerm("a first leader", s.journals, func(t term) bool { return t.name == leaderName })
 	must(s, errors.Join(err, s.awaitTurns()))
@@ -196,7 +196,7 @@ func (s *stage) awaitTerm(what string, journals []string, wanted func(term) bool
 func (s *stage) recovered(withheld time.Duration) error {
 	since, survivors := now(), s.journals
 	s.Log("the store serves again at", time.Now().Format("15:04:05.000"))
-	joined := s.join(s.d.Open)
+	joined := s.join(s.d.Open, 2*stageLease+*slack)
 	turn, err := s.awaitTerm("a turn after the fault", survivors, turnAfter(since))
 	if err != nil {
 		return errors.Join(joined, err)

@@ -2,15 +2,18 @@ package deployment
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"os"
 	"strings"
 	"time"
 
 	"github.com/go-zookeeper/zk"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/simba-go/simba/backend/zookeeper"
 	"github.com/simba-go/simba/internal/proxy"
@@ -45,7 +48,7 @@ func startZooKeeper(ctx context.Context, d *Deployment, n int) (err error) {
 	d.oneAddress = func(primary int) string { return url(namespace, e.hosts[(primary+1)%n]) }
 	d.leads = func(ctx context.Context, i int) error { return e.reports(ctx, i, "zk_server_state\tleader") }
 	d.replicated = func(ctx context.Context, i int) error {
-		return e.reports(ctx, i, fmt.Sprint("zk_synced_followers\t", n-1))
+		return errors.Join(e.reports(ctx, i, fmt.Sprint("zk_synced_followers\t", n-1)), e.acceptTLS(ctx))
 	}
 	d.create = func(ctx context.Context, name string) (string, error) {
 		return migrated(ctx, zookeeper.MigrateURL, url(name, e.hosts...))
@@ -53,6 +56,9 @@ func startZooKeeper(ctx context.Context, d *Deployment, n int) (err error) {
 	d.Records = func(ctx context.Context) (count int, err error) {
 		err = walkZooKeeper(ctx, d.nodes[0].Addr, "/"+namespace, func(*zk.Conn, string) error { count++; return nil })
 		return count, err
+	}
+	if err := d.Settle(ctx); err != nil {
+		return err
 	}
 	d.URL, err = d.create(ctx, namespace)
 	if err != nil {
@@ -94,6 +100,23 @@ func (e *ensemble) reports(ctx context.Context, i int, line string) error {
 	return expect(strings.Contains(answer, line), "it does not report "+line, err)
 }
 
+// acceptTLS returns nil if each server completes a handshake quickly. Its first ones take seconds,
+// while Java loads the code.
+func (e *ensemble) acceptTLS(ctx context.Context) error {
+	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: 500 * time.Millisecond}}
+	var dials errgroup.Group
+	for _, node := range e.nodes {
+		dials.Go(func() error {
+			conn, err := dialer.DialContext(ctx, "tcp", node.Addr)
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
+	}
+	return dials.Wait()
+}
+
 // backup copies the snapshots and transaction logs of the running servers.
 func (e *ensemble) backup(context.Context) (Restore, error) {
 	var copies []func() error
@@ -108,11 +131,12 @@ func (e *ensemble) backup(context.Context) (Restore, error) {
 		for _, firewall := range e.firewalls {
 			firewall.Stall()
 			defer firewall.Pass()
+			defer firewall.Cut() // the connections that clients have given up
 		}
 		if err := restartAll(ctx, e.nodes, func(i int) error { return copies[i]() }); err != nil {
 			return err
 		}
-		return DeleteZooKeeperTree(ctx, e.nodes[0].Addr, "/"+namespace)
+		return errors.Join(e.Settle(ctx), DeleteZooKeeperTree(ctx, e.nodes[0].Addr, "/"+namespace))
 	}, nil
 }
 
