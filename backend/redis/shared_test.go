@@ -22,10 +22,11 @@ func TestShared(t *testing.T) {
 				return s.Store, admin.HSet(ctx, s.key("leases"), "#granting", "master_replid:former").Err()
 			},
 			ClockAhead: func(_ string, use func() uint64) uint64 {
-				if err := admin.HSet(s.ctx, s.key("leases"), "#last", 2*use()).Err(); err != nil {
+				token := 2 * use()
+				if err := admin.HSet(s.ctx, s.key("leases"), "#last", token).Err(); err != nil {
 					t.Fatal(err)
 				}
-				return use()
+				return max(token, use())
 			},
 		}
 	})
