@@ -22,17 +22,17 @@ func TestRequests(t *testing.T) {
 		defer server.mu.Unlock()
 		return server.requests["get"] + server.requests["POST"] + server.requests["PUT"] + server.requests["DELETE"]
 	}
-	before := count()
-	token := client.MustAcquire(session, "job")
-	client.MustRelease(session, "job", token)
-	if got := count() - before; got != 2 {
-		t.Errorf("an acquisition and a release are %d requests; want 2", got)
-	}
-	before = count()
-	client.MustRenew(session)
-	if got := count() - before; got != 1 {
-		t.Errorf("a renewal is %d requests; want 1", got)
-	}
+	// The first attempts may also count requests of the sweep that a new session starts.
+	drivertest.Eventually(t, "an acquisition and a release are 2 requests", func() bool {
+		before := count()
+		client.MustRelease(session, "job", client.MustAcquire(session, "job"))
+		return count()-before == 2
+	})
+	drivertest.Eventually(t, "a renewal is 1 request", func() bool {
+		before := count()
+		client.MustRenew(session)
+		return count()-before == 1
+	})
 }
 
 // Compares an acquisition and a release with two updates of an object by the client for the API alone.
