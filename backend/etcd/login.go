@@ -16,6 +16,9 @@ const (
 	// loginPause is the shortest time between two logins. Each costs a member a password hash and a
 	// write to its disk.
 	loginPause = time.Second
+	// maxSilence is how long no request with a token must be answered before the token is replaced.
+	// Logins after single timeouts would add to the load of a cluster that is only slow.
+	maxSilence = 3 * time.Second
 )
 
 // login keeps the authentication token of a store. The library can do that too, but it logs in for
@@ -35,6 +38,9 @@ type authToken struct {
 	text    string          // empty if the cluster has no authentication
 	current context.Context // ends when the token is replaced
 	replace context.CancelFunc
+
+	created  time.Time
+	answered atomic.Int64 // the time of the last answer, as a duration since created
 }
 
 // loginAttempt is one login. Its other fields are set before done is closed.
@@ -64,7 +70,9 @@ func (l *login) do(ctx context.Context, request func() error) error {
 	token := l.token.Load()
 	if token != nil {
 		err := request()
-		if unanswered(err) {
+		if age := time.Since(token.created); err == nil {
+			token.answered.Store(int64(age))
+		} else if unanswered(err) && age-time.Duration(token.answered.Load()) >= maxSilence {
 			// A token has the index of its login in the raft log, and a member waits for that
 			// index. After a restore, the log begins again.
 			l.refresh(token)
@@ -118,7 +126,7 @@ func (l *login) refresh(old *authToken) *loginAttempt {
 		if attempt.err, attempt.ended = err, time.Now(); err != nil {
 			return
 		}
-		token := &authToken{text: text}
+		token := &authToken{text: text, created: attempt.ended}
 		token.current, token.replace = context.WithCancel(context.Background())
 		if old := l.token.Swap(token); old != nil {
 			old.replace()
