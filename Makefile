@@ -4,15 +4,12 @@
 # schedulers, and large clients and test servers stay out of the go.mod that users get. adapters/clientgo is not among the modules here, because the
 # libraries of Kubernetes take minutes to build: make clientgo checks it.
 MODULES := $(patsubst %/,%,$(dir $(wildcard ./go.mod ./*/go.mod ./backend/*/go.mod ./cmd/*/go.mod)))
-SYSTEMS := linux darwin windows
+OTHER_SYSTEMS = $(filter-out $(shell go env GOOS),linux darwin windows)
 
 BENCH ?= .
 COUNT ?= 6
 STORE ?= redis
 MINUTES ?= 1
-
-# Sets the system $$os. Programs for another system are only checked, so they are compiled without optimization, which takes half the time.
-on_system = GOOS=$$os GOFLAGS="$$(go env GOFLAGS) $$([ $$os = $$(go env GOHOSTOS) ] || echo "'-gcflags=all=-N -l -dwarf=false'")"
 
 each = @code=0; for module in $(MODULES); do echo "$@: $$module"; (set -e; cd $$module; $(1)); [ $$? = 0 ] || code=1; done; exit $$code
 
@@ -69,8 +66,9 @@ gofmt: ## the formatting
 	@echo "$@: ."
 	@gofmt -d .
 
-vet: ## go vet, tests included; the main module, which has all code for single systems, for each that Simba supports
-	$(call each,for os in $$(case $$module in (.) echo $(SYSTEMS);; (*) go env GOOS;; esac); do $(on_system) go vet ./...; done)
+vet: bin ## go vet, tests included; the main module, which has all code for single systems, for each that Simba supports
+	$(call each,go vet ./...)
+	@bin/crossvet $(OTHER_SYSTEMS)
 
 staticcheck: bin ## staticcheck
 	$(call each,"$(CURDIR)/bin/staticcheck" ./...)
@@ -83,11 +81,16 @@ layers: bin ## packages import only lower layers, and the core imports no driver
 	@echo "$@: ."
 	@bin/layers .
 
-# All packages that the simulator runs, and task, which runs user code in production.
+# All packages that the simulator runs, and task, which runs user code in production. For other systems, only the packages with
+# files for single systems are checked, and their dependencies are compiled without optimization.
 deterministic: bin ## the simulated code uses no clock, random source or map order (tools/deterministic)
 	@echo "$@: ."
 	@set -e; packages=$$(go list -deps ./sim/swarm ./task | grep "^$$(go list -m)"); \
-		for os in $(SYSTEMS); do $(on_system) go vet -vettool="$(CURDIR)/bin/deterministic" $$packages; done
+		go vet -vettool="$(CURDIR)/bin/deterministic" $$packages; \
+		packages=$$(go list -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' $$packages); \
+		for os in $(OTHER_SYSTEMS); do \
+			GOOS=$$os go vet -gcflags='all=-N -l -dwarf=false' -vettool="$(CURDIR)/bin/deterministic" $$packages; \
+		done
 
 documented: bin ## every exported name and every package has a comment
 	@echo "$@: $(MODULES)"

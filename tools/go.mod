@@ -4,6 +4,7 @@ go 1.26.0
 
 tool (
 	github.com/simba-go/simba/tools/compat
+	github.com/simba-go/simba/tools/crossvet
 	github.com/simba-go/simba/tools/deterministic
 	github.com/simba-go/simba/tools/documented
 	github.com/simba-go/simba/tools/layers

@@ -27,13 +27,22 @@ func NewLoader() *Loader { return &Loader{fset: token.NewFileSet()} }
 // Load returns the packages of the module in dir, as they are on Linux. env and flags are for the go
 // command.
 func (l *Loader) Load(dir string, env []string, flags ...string) ([]*packages.Package, error) {
+	return l.load(dir, append(slices.Clone(env), "GOOS=linux"), flags, false)
+}
+
+// LoadWithTests returns the packages of the module in dir and their tests, as they are on a system.
+func (l *Loader) LoadWithTests(dir, goos string) ([]*packages.Package, error) {
+	return l.load(dir, []string{"GOOS=" + goos}, nil, true)
+}
+
+func (l *Loader) load(dir string, env, flags []string, tests bool) ([]*packages.Package, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
 	loaded, err := packages.Load(&packages.Config{
-		Mode: packages.LoadAllSyntax, Dir: dir, Fset: l.fset, BuildFlags: flags,
-		Env: slices.Concat(os.Environ(), env, []string{"GOOS=linux", "CGO_ENABLED=0"}),
+		Mode: packages.LoadAllSyntax | packages.NeedModule, Dir: dir, Fset: l.fset, BuildFlags: flags, Tests: tests,
+		Env: slices.Concat(os.Environ(), env, []string{"CGO_ENABLED=0"}),
 		ParseFile: func(_ *token.FileSet, name string, src []byte) (*ast.File, error) {
 			if strings.HasPrefix(name, dir+string(filepath.Separator)) {
 				return parser.ParseFile(l.fset, name, src, parser.SkipObjectResolution)
@@ -41,6 +50,8 @@ func (l *Loader) Load(dir string, env []string, flags ...string) ([]*packages.Pa
 			return l.parseDeclarations(name, src)
 		},
 	}, "./...")
+	// The main packages of tests are generated, so they lack their function bodies too.
+	loaded = slices.DeleteFunc(loaded, func(p *packages.Package) bool { return strings.HasSuffix(p.ID, ".test") })
 	for _, p := range loaded {
 		if len(p.Errors) > 0 {
 			return nil, fmt.Errorf("loading %s: %w", p.PkgPath, p.Errors[0])
