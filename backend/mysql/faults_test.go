@@ -108,7 +108,9 @@ func (c *testConn) killOthers() {
 		}
 		ids = append(ids, id)
 	}
-	rows.Close()
+	if err := rows.Err(); err != nil {
+		c.tb.Fatal(err)
+	}
 	for _, id := range ids {
 		// The server returns an error if the connection has ended meanwhile.
 		c.ExecContext(drivertest.Context(c.tb), "KILL ?", id)

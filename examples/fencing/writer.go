@@ -66,7 +66,7 @@ func write(label, dir string) error {
 	}
 	for input.Scan() {
 	}
-	return nil
+	return input.Err()
 }
 
 // writeBoth writes the row without a guard, and then the fenced one.
