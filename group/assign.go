@@ -20,7 +20,7 @@ type View struct {
 
 	// Limits has the largest number of partitions of each member that has a limit.
 	Limits map[string]int
-	// Trial has the full members that accept one more partition.
+	// Trial has the full members that accept a partition if they have none.
 	Trial map[string]bool
 	// Claims maps a member whose share should be rounded down to the one that takes the partition.
 	Claims map[string]string
@@ -97,7 +97,7 @@ func (v View) most(session string, owned int) int {
 	case !v.Full[session]:
 		return most
 	case v.Trial[session]:
-		return min(most, owned+1)
+		return min(most, max(owned, 1))
 	}
 	return min(most, owned)
 }

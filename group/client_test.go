@@ -24,6 +24,7 @@ type worker struct {
 	t       *testing.T
 	running atomic.Int64
 	fails   func(partition int) bool // may be nil
+	failIn  time.Duration
 }
 
 // withWorkers runs a test in virtual time, with real clients.
@@ -41,6 +42,10 @@ func withWorkers(t *testing.T, test func(t *testing.T, start func(...simba.Optio
 func (w *worker) share(name string, partitions int, opts ...simba.ShareOption) *simba.Group {
 	g, err := w.Share(name, partitions, func(ctx context.Context, p int, _ *simba.Term) error {
 		if w.fails != nil && w.fails(p) {
+			select {
+			case <-time.After(w.failIn):
+			case <-ctx.Done():
+			}
 			return errBroken
 		}
 		w.running.Add(1)
@@ -145,6 +150,22 @@ func TestFailingMemberIsRelievedAndTriedAgain(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		wantShares(t, "[6 6]", healthy, broken)
 	})
+}
+
+// A task often fails only after a timeout, such as that of a TCP connection.
+func TestMemberThatFailsSlowlyIsRelieved(t *testing.T) {
+	for _, failIn := range []time.Duration{20 * time.Second, 127 * time.Second} {
+		withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+			healthy, broken := start(), start()
+			broken.fails, broken.failIn = func(int) bool { return true }, failIn
+			healthy.share("g", 12)
+			broken.share("g", 12)
+			time.Sleep(4 * failIn)
+			if n := fewest(10*time.Minute, healthy); n < 11 {
+				t.Errorf("with failures after %v, only %d of 12 partitions ran, but a trial needs one", failIn, n)
+			}
+		})
+	}
 }
 
 func TestCrashLoopLeavesHealthyMembersAlone(t *testing.T) {

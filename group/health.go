@@ -17,7 +17,7 @@ const (
 	// Resting means that a task keeps failing. The member keeps the partitions that run, and leaves
 	// the rest to healthy members, if there are any.
 	Resting
-	// OnTrial means that the member accepts one more partition at a time.
+	// OnTrial means that the member accepts a partition if it has none.
 	OnTrial
 )
 
@@ -31,25 +31,28 @@ const (
 	failuresToRest = 3
 
 	// Durations, in leases.
-	failureMemory = 4
-	shortestRest  = 2
-	longestRest   = 32
-	trialLength   = 2
+	failureMemory  = 4
+	slowestFailure = 16 // a task that has run longer before it failed has worked
+	shortestRest   = 2
+	longestRest    = 32
+	trialLength    = 2
 )
 
 // health has the failures behind the [Health] in the member's snapshot.
 type health struct {
 	failures map[int]failures // by partition
 	rest     time.Duration    // the length of the last rest
+	lasted   time.Duration    // how long the last failing task ran
 	until    actor.Instant    // the end of the last rest or trial
 	trial    actor.Ref        // the lock of the flag, or nil
 }
 
 // failures are the recent failures of one partition in this process.
 type failures struct {
-	count       int
-	first, last actor.Instant
-	recovered   actor.Instant // if it does not fail again by then, the task works
+	count     int
+	first     actor.Instant
+	forgotten actor.Instant // if it does not fail again by then, the count starts anew
+	recovered actor.Instant // if it does not fail again by then, the task works
 }
 
 func (g *group) taskFailed(ctx actor.Context, m taskFailed) {
@@ -62,7 +65,10 @@ func (g *group) taskFailed(ctx actor.Context, m taskFailed) {
 	if f.count == 0 {
 		f.first = now
 	}
-	f.count, f.last = f.count+1, now
+	if h.lasted = m.lasted; m.lasted > slowestFailure*g.Params.Lease {
+		h.lasted = 0
+	}
+	f.count, f.forgotten = f.count+1, now.Add(h.lasted+failureMemory*g.Params.Lease)
 	if g.snapshot.Health == OnTrial || f.count >= failuresToRest && now.Sub(f.first) >= g.Params.RenewInterval {
 		f.recovered = now.Add(m.lasted + 2*g.Params.RenewInterval)
 		g.rest(ctx)
@@ -88,13 +94,13 @@ func (g *group) rest(ctx actor.Context) {
 func (g *group) recuperate(ctx actor.Context, owned []int) {
 	h, now := &g.health, ctx.Now()
 	maps.DeleteFunc(h.failures, func(_ int, f failures) bool { //deterministic:ignore the order does not matter
-		return now.Sub(f.last) > failureMemory*g.Params.Lease
+		return now > f.forgotten
 	})
 	works := func(p int) bool { return h.failures[p].count == 0 }
 	switch {
 	case now < h.until:
 	case g.snapshot.Health == Resting && !slices.ContainsFunc(owned, works):
-		g.snapshot.Health, h.until = OnTrial, now.Add(trialLength*g.Params.Lease)
+		g.snapshot.Health, h.until = OnTrial, now.Add(h.lasted+trialLength*g.Params.Lease)
 	default:
 		g.snapshot.Health = Healthy
 	}

@@ -41,7 +41,7 @@ func (s *Simulation) drawFleet() {
 	names := []string{"g", "g:member:a", "g:7", "g:join", "g:0.v2", ":", strings.Repeat("g", 117)}
 	s.fleet = &fleet{
 		name: names[s.Choose("name of the group", int64(len(names)))], members: make(map[*sim.Client]*fleetMember),
-		failIn: []time.Duration{time.Millisecond, lease / 2}[s.Choose("time until a task fails", 2)],
+		failIn: []time.Duration{time.Millisecond, lease / 2, 5 * lease}[s.Choose("time until a task fails", 3)],
 	}
 	s.partitions = 1 + int(s.Choose("partitions", 24))
 	s.names = nil
@@ -148,7 +148,7 @@ func (s *Simulation) checkRunning(clients []*sim.Client) bool {
 	if s.fleet.poisoned != "" {
 		runnable--
 	}
-	return s.eventually(3*maxShareTime, func() bool { return len(s.working(clients...)) == min(room, runnable) },
+	return s.eventually(3*maxShareTime+4*s.fleet.failIn, func() bool { return len(s.working(clients...)) == min(room, runnable) },
 		sim.PartitionsRun, "a partition that could run does not")
 }
 
@@ -165,7 +165,7 @@ func (s *Simulation) checkAtRest() bool {
 		return true
 	}
 	s.RunFor(2 * lease) // until the sessions of crashed processes have expired
-	if !s.checkRunning(s.Clients) || !s.eventually(maxRecovery, fair, sim.SharesFollowWeights, fmt.Sprintf("the shares are not %.1f", shares)) {
+	if !s.checkRunning(s.Clients) || !s.eventually(maxRecovery+2*s.fleet.failIn, fair, sim.SharesFollowWeights, fmt.Sprintf("the shares are not %.1f", shares)) {
 		return false
 	}
 	s.RunFor(lease)
