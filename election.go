@@ -138,17 +138,17 @@ func (cfg *electionConfig) apply(name string, opts []RunOption) error {
 	var broken []error
 	for i, opt := range opts {
 		if opt == nil {
-			broken = append(broken, fmt.Errorf("simba: option %d of %d for the task of %q is nil; leave it out", i+1, len(opts), name))
+			broken = append(broken, fmt.Errorf("simba: option %d of %d for the task of %.128q is nil; leave it out", i+1, len(opts), name))
 			continue
 		}
 		opt(cfg)
 	}
 	if cfg.task == nil {
-		broken = append(broken, fmt.Errorf("simba: the task of %q is nil; without a task, use Elect", name))
+		broken = append(broken, fmt.Errorf("simba: the task of %.128q is nil; without a task, use Elect", name))
 	}
 	for _, p := range []Policy{cfg.afterReturn, cfg.afterFailure} {
 		if p > Stop {
-			broken = append(broken, fmt.Errorf("simba: unknown policy %v for the task of %q; want Hold, Restart, StepDown or Stop", p, name))
+			broken = append(broken, fmt.Errorf("simba: unknown policy %v for the task of %.128q; want Hold, Restart, StepDown or Stop", p, name))
 		}
 	}
 	return joinErrors(broken...)
@@ -172,7 +172,7 @@ func (cfg *electionConfig) apply(name string, opts []RunOption) error {
 // Other errors are a [*NameError] and [ErrInline].
 func (c *Client) Lead(ctx context.Context, name string, fn TaskFunc) error {
 	if fn == nil {
-		return fmt.Errorf("simba: the function to run as leader of %q is nil", name)
+		return fmt.Errorf("simba: the function to run as leader of %.128q is nil", name)
 	}
 	if err := c.checkMayWait(); err != nil {
 		return err

@@ -163,11 +163,14 @@ func joinErrors(errs ...error) error {
 	return errors.Join(errs...)
 }
 
-// checkNames returns an error that lists all invalid names.
+// checkNames returns an error that lists the first few invalid names.
 func checkNames(names []string) error {
+	const mostListed = 5
 	var invalid []error
 	for _, name := range names {
-		invalid = append(invalid, CheckName(name))
+		if err := CheckName(name); err != nil && len(invalid) < mostListed {
+			invalid = append(invalid, err)
+		}
 	}
 	return joinErrors(invalid...)
 }

@@ -156,7 +156,7 @@ func (c *Client) WithLock(ctx context.Context, name string, fn TaskFunc) error {
 // runLocked runs fn under the lock that acquire returns.
 func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquire func() (*Lock, error)) error {
 	if fn == nil {
-		return fmt.Errorf("simba: the function to run under the lock %q is nil", name)
+		return fmt.Errorf("simba: the function to run under the lock %.128q is nil", name)
 	}
 	l, err := acquire()
 	if err != nil {

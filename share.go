@@ -89,7 +89,7 @@ func (c *Client) Share(name string, partitions int, fn PartitionFunc, opts ...Sh
 	cfg := shareConfig{run: electionConfig{afterReturn: Hold, afterFailure: StepDown}, weight: 1}
 	for i, opt := range opts {
 		if opt == nil {
-			return nil, fmt.Errorf("simba: option %d of %d for the group %q is nil; leave it out", i+1, len(opts), name)
+			return nil, fmt.Errorf("simba: option %d of %d for the group %.128q is nil; leave it out", i+1, len(opts), name)
 		}
 		opt.applyShare(&cfg)
 	}
@@ -115,7 +115,7 @@ func (cfg *shareConfig) check(c *Client, name string, partitions int, fn Partiti
 	broken := []error{group.CheckName(name)}
 	require := func(ok bool, format string, args ...any) {
 		if !ok {
-			broken = append(broken, fmt.Errorf("simba: group %q: "+format, append([]any{name}, args...)...))
+			broken = append(broken, fmt.Errorf("simba: group %.128q: "+format, append([]any{name}, args...)...))
 		}
 	}
 	require(partitions >= 1 && partitions <= group.MaxPartitions, "%d partitions; want 1 to %d", partitions, group.MaxPartitions)
