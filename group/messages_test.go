@@ -45,3 +45,24 @@ func TestParseName(t *testing.T) {
 		}
 	}
 }
+
+// FuzzParseName: no two groups share the name of a lease, whatever they are called.
+func FuzzParseName(f *testing.F) {
+	for _, name := range []string{"g", ":", "g:member:1", "g:0.max3", "g:join", "g:+1"} {
+		f.Add(name, uint16(7))
+	}
+	f.Fuzz(func(t *testing.T, name string, number uint16) {
+		if l, ok := group.ParseName(name); ok && l.Role == group.RolePartition && group.PartitionName(l.Group, l.Number) != name {
+			t.Errorf("ParseName(%q) = %+v", name, l)
+		}
+		if group.CheckName(name) != nil {
+			return
+		}
+		n := int(number) % group.MaxPartitions
+		for _, format := range []string{"%s:%d", "%s:member:%d", "%s:full:%d", "%s:%d.v2"} {
+			if l, ok := group.ParseName(fmt.Sprintf(format, name, n)); !ok || l.Group != name || l.Number != n {
+				t.Errorf("%q is read as %+v, %v", fmt.Sprintf(format, name, n), l, ok)
+			}
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -38,6 +39,9 @@ func (e *redactedError) Unwrap() error { return e.err }
 // userInfo matches the user and the password of a URL: what is between the slashes and the last @ before the host.
 var userInfo = regexp.MustCompile(`^[^:/?#]+:(?://)?([^/?#]*)@`)
 
+// unescapedPassword matches a password even if it contains / ? or #, which end the host of a valid URL.
+var unescapedPassword = regexp.MustCompile(`(?s)^[^:/?#]+://[^:/?#]*:(.*)@`)
+
 // parameter matches parameters whose names suggest a secret, in the query of a URL or in the key=value notation of a driver.
 var parameter = regexp.MustCompile(`(?i)[a-z_-]*(?:pass|pwd|secret|token|key)[a-z_-]*=('[^']*'|[^&\s;]+)`)
 
@@ -61,12 +65,16 @@ func secretsOf(rawURL string) []string {
 		}
 		found = append(found, password)
 	}
+	if m := unescapedPassword.FindStringSubmatch(rawURL); m != nil {
+		found = append(found, m[1])
+	}
 	for _, m := range parameter.FindAllStringSubmatch(rawURL, -1) {
 		found = append(found, m[1])
 	}
 	var secrets []string
 	for _, s := range found {
-		secrets = append(secrets, s)
+		quoted := strconv.Quote(s)
+		secrets = append(secrets, s, quoted[1:len(quoted)-1])
 		for _, unescape := range []func(string) (string, error){url.PathUnescape, url.QueryUnescape} {
 			if plain, err := unescape(s); err == nil {
 				secrets = append(secrets, plain, url.QueryEscape(plain), url.UserPassword("", plain).String()[1:])
