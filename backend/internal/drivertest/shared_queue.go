@@ -53,28 +53,37 @@ func (s *shared) shortSession(c *Client, name string) {
 }
 
 // The lease passes to a session whose process has died. When that has expired, the next session is
-// notified and gets the lease, whether or not a later one asks first.
+// notified and gets the lease, whether or not a later one asks first. A newcomer that finds the
+// expired owner gets its place in the queue.
 func nextWaiterHasDied(s *shared) {
 	c := s.connect(s.Addr)
 	owner, next, last := c.OpenSession(longLease), c.OpenSession(longLease), c.OpenSession(longLease)
-	tokens := map[string]uint64{"asked": c.MustAcquire(owner, "asked"), "quiet": c.MustAcquire(owner, "quiet")}
-	for name := range tokens {
+	tokens := make(map[string]uint64)
+	for _, name := range []string{"asked", "quiet", "newcomer"} {
+		tokens[name] = c.MustAcquire(owner, name)
 		s.shortSession(c, name)
 		c.MustQueue(next, name)
 	}
 	c.MustRelease(owner, "quiet", tokens["quiet"])
-	await := s.keepWatching(c, next, "asked", "quiet")
+	c.MustRelease(owner, "newcomer", tokens["newcomer"])
+	await := s.keepWatching(c, next, "asked", "quiet", "newcomer")
 	c.MustRelease(owner, "asked", tokens["asked"])
 	Eventually(s, "the next session gets the lease", func() bool {
 		time.Sleep(50 * time.Millisecond)
 		c.MustQueue(last, "asked")
 		return c.Holder("asked").Session == next
 	})
+	await("newcomer")
+	c.MustQueue(last, "newcomer")
 	for name, token := range tokens {
 		await(name)
-		if won := c.MustAcquire(next, name); won <= token {
-			s.Errorf("R19: token %d came after %d", won, token)
+		if tokens[name] = c.MustAcquire(next, name); tokens[name] <= token {
+			s.Errorf("R19: token %d came after %d", tokens[name], token)
 		}
+	}
+	c.MustRelease(next, "newcomer", tokens["newcomer"])
+	if h := c.Holder("newcomer"); h.Session != last {
+		s.Errorf("the holder is %+v, want the session that came after the expiry", h)
 	}
 }
 
