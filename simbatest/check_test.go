@@ -291,3 +291,28 @@ func TestEffectsInACluster(t *testing.T) {
 		})
 	})
 }
+
+// The longest plans shrink as quickly as others, so a slow service also gets a short story in time.
+func TestLongestPlanShrinksQuickly(t *testing.T) {
+	setRapid(t, "nofailfile", true)
+	setRapid(t, "seed", 1)
+	setRapid(t, "checks", 1000)
+	setRapid(t, "shrinktime", time.Hour)
+	var needed []step // for the failure: one from the middle of the first longest plan
+	longFailures := 0
+	rapid.Check(&report{TB: t}, func(rt *rapid.T) {
+		steps := drawPlan(rt, Spec{Faults: allFaults}).steps
+		if needed == nil && len(steps) == maxSteps {
+			needed = steps[6:7]
+		}
+		if needed != nil && slices.Contains(steps, needed[0]) {
+			if len(steps) > 6 {
+				longFailures++
+			}
+			rt.FailNow()
+		}
+	})
+	if needed == nil || longFailures > 100 {
+		t.Errorf("rapid has run %d plans with more than 6 steps, want 1 to 100", longFailures)
+	}
+}

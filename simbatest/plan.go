@@ -103,7 +103,9 @@ func drawPlan(t *rapid.T, spec Spec) plan {
 	return rapid.Custom(func(t *rapid.T) plan {
 		p := plan{processes: cmp.Or(spec.Processes, pick(t, []int{2, 3})), seed: drawBits(t, 8)}
 		p.unrelatedTokens = rapid.Bool().Draw(t, "unrelated tokens")
-		p.steps = rapid.SliceOfN(steps, 0, maxSteps).Draw(t, "steps")
+		// rapid cannot remove an element from a slice that has the greatest length of a SliceOfN.
+		p.steps = rapid.SliceOf(steps).Draw(t, "steps")
+		p.steps = p.steps[:min(len(p.steps), maxSteps)]
 		if rapid.Bool().Draw(t, "opening") && len(p.steps) > 0 { // see opening
 			first := &p.steps[0]
 			first.leases, first.periods, first.moment, first.kind = lengths[0], 0, first.moment%atLeader, 0
