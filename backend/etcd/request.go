@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -59,7 +60,11 @@ func (s *Store) send(ctx context.Context, f func(ctx context.Context) error) err
 	}
 	ctx, cancel := s.attemptContext(ctx)
 	defer cancel()
-	return f(localDeadline{ctx})
+	err := f(localDeadline{ctx})
+	if err != nil && len(s.endpoints) > 1 && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		s.restartWatches()
+	}
+	return err
 }
 
 // localDeadline is a context whose deadline gRPC does not send to the member, which saves a header and a timer for each request. gRPC still

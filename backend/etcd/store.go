@@ -45,6 +45,7 @@ type Store struct {
 
 	mu       sync.Mutex
 	sessions map[string]*session
+	watches  map[*watch]context.CancelFunc // nil until the first one; see restartWatches
 }
 
 var (

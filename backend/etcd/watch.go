@@ -57,7 +57,7 @@ type event struct {
 	err      error
 }
 
-func (s *Store) watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
+func (s *Store) watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) (err error) {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	w := &watch{store: s, set: set, vacated: vacated, names: make(map[string]*watchedName), events: make(chan event)}
 	// A stream keeps the token with which it began, so each watch has its own, and ends with it.
@@ -80,6 +80,20 @@ func (s *Store) watch(ctx context.Context, set *backend.NameSet, vacated func(na
 	if err != nil {
 		return err
 	}
+	s.mu.Lock()
+	if s.watches == nil {
+		s.watches = make(map[*watch]context.CancelFunc)
+	}
+	s.watches[w] = cancel
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.watches[w] == nil { // the error is caused by restartWatches
+			err = nil
+		}
+		delete(s.watches, w)
+	}()
 	w.start(ctx, "", s.keys.sessions(), from, clientv3.WithPrefix())
 	for serial := uint64(0); ; {
 		joined, latest, updated := set.Joined(serial)
@@ -104,6 +118,17 @@ func (s *Store) watch(ctx context.Context, set *backend.NameSet, vacated func(na
 			}
 		}
 	}
+}
+
+// restartWatches makes each watch open a new stream. The old one may lead to a silent member, which
+// gRPC notices only after more than ten seconds.
+func (s *Store) restartWatches() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, cancel := range s.watches {
+		cancel()
+	}
+	clear(s.watches)
 }
 
 // revision returns the next revision of the store.
