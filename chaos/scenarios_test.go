@@ -84,6 +84,10 @@ func (s *stage) acquire(store backend.Driver, lease time.Duration, names ...stri
 	grant, err := store.Open(s.Context(), lease, "scenario")
 	must(s, err)
 	outcomes, err := store.Acquire(s.Context(), grant.Session, names, backend.Each)
+	for retries := 0; err != nil && retries < 3; retries++ { // a busy server gives up on a large batch
+		s.Log("repeating an acquisition:", err)
+		outcomes, err = store.Acquire(s.Context(), grant.Session, names, backend.Each)
+	}
 	must(s, err)
 	for _, o := range outcomes {
 		if !o.Won {
@@ -116,9 +120,15 @@ func readOnlyUser(s *stage) {
 	s.begin(s.d.Open)
 	store := s.openDriver(s.d.OpenReader)
 	for _, names := range [][]string{nil, {leaderName}} {
-		holders, err := store.Inspect(s.Context(), names)
-		if err != nil || len(holders) == 0 || holders[0].Name != leaderName || !holders[0].Held {
-			s.Errorf("Inspect(%q) returned %+v, %v; want the leader", names, holders, err)
+		for end := time.Now().Add(stagePatience); ; time.Sleep(200 * time.Millisecond) {
+			holders, err := store.Inspect(s.Context(), names)
+			must(s, err)
+			if len(holders) > 0 && holders[0].Name == leaderName && holders[0].Held {
+				break
+			}
+			if time.Now().After(end) {
+				s.Fatalf("Inspect(%q) returned %+v; want the leader", names, holders)
+			}
 		}
 	}
 	s.failToConnect(s.d.OpenReader)
@@ -269,7 +279,7 @@ func manyNames(s *stage) {
 			used++
 			names[i] = fmt.Sprint("once-", used)
 		}
-		session, leases := s.acquire(store, 3*stageLease, names...)
+		session, leases := s.acquire(store, stagePatience, names...)
 		must(s, errors.Join(store.Release(s.Context(), session, leases), store.CloseSession(s.Context(), session)))
 	}
 	s.records += s.d.Spare

@@ -84,10 +84,14 @@ func (p *postgresServers) startPooler(context.Context) error {
 		"auth_type = hba", "auth_hba_file = "+node.Path("data/pg_hba.conf"), "auth_file = "+node.Path("users"),
 		"client_tls_sslmode = allow", "client_tls_cert_file = "+certificate.File, "client_tls_key_file = "+certificate.KeyFile,
 		"server_tls_sslmode = require", "[databases]", fmt.Sprint("postgres = host=127.0.0.1 port=", node.Port()))
-	if err == nil {
-		p.onStop(pooler.Stop)
-		p.hosts = pooler.Addr
+	if err != nil {
+		return err
 	}
+	p.onStop(pooler.Stop)
+	p.hosts = pooler.Addr
+	// After the server has failed, the pooler refuses a user until it has logged in again.
+	app, err := p.connect("pgx", p.url("app")+"&default_query_exec_mode=exec")
+	p.leads = func(ctx context.Context, _ int) error { return app.holds(ctx, "SELECT true") }
 	return err
 }
 
@@ -160,7 +164,7 @@ func (p *postgresServers) copyPrimary(ctx context.Context, failed int) error {
 func (p *postgresServers) refuse(ctx context.Context, refuse bool) error {
 	err := p.admin().exec(ctx, "ALTER USER app PASSWORD '"+appPassword(refuse)+"'")
 	if err != nil || !refuse {
-		return err
+		return errors.Join(err, p.Settle(ctx))
 	}
 	return p.admin().exec(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'")
 }
