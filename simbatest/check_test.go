@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -173,17 +174,25 @@ func TestCheckExplainsWrongTests(t *testing.T) {
 	}
 }
 
+// The stuck case never ends, so it runs in a child process.
 func TestCheckNamesAContendedMutex(t *testing.T) {
-	got := check(t, func(*rapid.T) Spec {
-		var mu sync.Mutex
-		return Spec{Always: func() error { return nil }, Start: func(_ context.Context, p *Process) error {
-			mu.Lock()
-			defer mu.Unlock()
-			return p.Effect("write", func() error { return nil })
-		}}
-	}).problem()
-	if !strings.Contains(got, "waits for a mutex") || !strings.Contains(got, "check_test.go:") {
-		t.Errorf("want the cause and its place, got %s", got)
+	const child = "SIMBATEST_STUCK_CHILD"
+	if os.Getenv(child) != "" {
+		Check(t, func(*rapid.T) Spec {
+			var mu sync.Mutex
+			return Spec{Always: func() error { return nil }, Start: func(_ context.Context, p *Process) error {
+				mu.Lock()
+				defer mu.Unlock()
+				return p.Effect("write", func() error { return nil })
+			}}
+		})
+		return
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), child+"=1")
+	out, err := cmd.CombinedOutput()
+	if got := string(out); err == nil || !strings.Contains(got, "waits for a mutex") || !strings.Contains(got, "simbatest/check_test.go:") {
+		t.Errorf("want a failure with the cause and its place, got %v:\n%s", err, got)
 	}
 }
 
