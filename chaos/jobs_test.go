@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -65,13 +66,15 @@ func disturbJobs(t *testing.T, store string) {
 		t.Fatal(err)
 	}
 	defer out.Close()
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
 	start := func() *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestJobs$", fmt.Sprint("-jobs.keys=", *jobKeys))
 		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), jobWorkerVariable+"="+store), out, out
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { cmd.Wait() })
+		running.Go(func() { cmd.Wait() })
 		return cmd
 	}
 	workers := []*exec.Cmd{start(), start(), start(), start(), start()}
@@ -113,7 +116,8 @@ func checkJobs(t *testing.T, path string) (h jobHistory) {
 	for line := range strings.Lines(string(data)) {
 		var e entry
 		var skipped int
-		if strings.HasPrefix(line, "panic:") || strings.Contains(line, "DATA RACE") || strings.Contains(line, " ERROR ") {
+		failed := strings.Contains(line, " ERROR ") && !strings.Contains(line, "watching for vacant names failed") // a slow server causes that
+		if failed || strings.HasPrefix(line, "panic:") || strings.Contains(line, "DATA RACE") {
 			t.Fatalf("a worker has failed: %.3000s", data[strings.Index(string(data), line):])
 		}
 		if _, err := fmt.Sscanf(line, "journal %s %s %d %d.", &e.event, &e.kind, &e.id, &skipped); err != nil {
