@@ -102,7 +102,7 @@ func (l *line) guardLooked(ctx actor.Context, slots []backend.Holder, unproven b
 	switch {
 	case unproven:
 		l.guardLater(ctx, l.Params.MinBackoff)
-	case l.outsider():
+	case l.outsider() && !l.look.stranger.lasted(g.patience):
 		l.guardLater(ctx, max(0, l.look.stranger.first.Add(g.patience).Sub(ctx.Now())))
 	case g.watching && !g.hurried:
 		l.guardLater(ctx, longest) // notifications may be lost
