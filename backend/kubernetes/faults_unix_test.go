@@ -25,7 +25,7 @@ func TestSuspendedServer(t *testing.T) {
 			if err := server.Pause(); err != nil {
 				t.Error(err)
 			}
-			time.Sleep(rand.N(3 * time.Second))
+			time.Sleep(rand.N(2 * drivertest.ContendLease))
 			if err := server.Resume(); err != nil {
 				t.Error(err)
 			}

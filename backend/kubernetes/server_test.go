@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -24,6 +25,9 @@ var sharedServer = servers.Share(servers.KubeAPIServer)
 
 func TestMain(m *testing.M) {
 	drivertest.RunInParallel()
+	if flag.Parse(); *kubeAPIServer {
+		drivertest.ContendLease = 3 * time.Second
+	}
 	goleak.VerifyTestMain(servers.StopAfter(m, sharedServer))
 }
 

@@ -16,17 +16,20 @@ import (
 // Contenders is the number of contenders in [Contend].
 const Contenders = 6
 
+// ContendLease is the lease of these contenders. A call may take a quarter of it, so the TestMain of
+// a slow server raises it.
+var ContendLease = time.Second
+
 // Contend lets contenders compete for one lease, each with its own driver, while inject causes faults
 // of the server or the network. At most one contender may hold a valid lease at a time, and tokens must
 // increase. After the faults, each contender must acquire the lease once more.
 func Contend(t *testing.T, open func(i int) backend.Driver, inject func()) {
-	const lease = time.Second
 	var history History
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var running sync.WaitGroup
 	for i := range Contenders {
-		c := &Contender{Driver: open(i), ID: i, Lease: lease, History: &history}
+		c := &Contender{Driver: open(i), ID: i, Lease: ContendLease, History: &history}
 		running.Go(func() { c.Run(ctx) })
 	}
 	Eventually(t, "a contender acquires the lease", func() bool { return history.Len() > 0 })
