@@ -8,12 +8,17 @@ import (
 	"testing/synctest"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/simbatest"
+	"github.com/simba-go/simba/backend/memory"
 )
 
 func TestHugeArgumentHasShortError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, ctx, huge := simbatest.New(t).Start("a"), t.Context(), strings.Repeat("x ", 1<<19)
+		ctx, huge := t.Context(), strings.Repeat("x ", 1<<19)
+		c, err := simba.Open(ctx, memory.New())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close(ctx)
 		task := func(context.Context, *simba.Term) error { return nil }
 		errOf := func(_ any, err error) error { return err }
 		for call, err := range map[string]error{
