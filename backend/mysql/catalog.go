@@ -63,7 +63,8 @@ func readCatalog(ctx context.Context, conn *sql.Conn) (*catalog, error) {
 	}{
 		{"SELECT VERSION()", []any{&a}, nil, func() { c.mariaDB = strings.Contains(a, "MariaDB") }},
 		{selectObjects, []any{&a}, nil, func() { c.objects[a] = true }},
-		{selectBodies, []any{&a, &b}, nil, func() { c.bodies[a] = b }},
+		// If a GRANT follows a body with a label, MySQL stores the semicolon between them too.
+		{selectBodies, []any{&a, &b}, nil, func() { c.bodies[a] = strings.TrimSuffix(b, ";") }},
 		{"SELECT version, " + selectComment + " FROM simba_version", []any{&n, &a}, ErrNoSchema, func() { c.format = sqlstore.ParseFormat(n, a) }},
 		{"SELECT id FROM simba_floor", []any{&n}, ErrNoSchema, func() { c.objects["row of simba_floor"] = true }},
 		{selectTableGrants, []any{&a, &b}, ErrPrivilege, func() { c.tableGrants = append(c.tableGrants, [2]string{a, b}) }},

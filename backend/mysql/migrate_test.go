@@ -25,8 +25,8 @@ func oldDatabase(t *testing.T, script string) (url string, conn *testConn) {
 	url = emptyDatabase(t, server.For(t))
 	conn = connect(t, url)
 	conn.MustExec("SET time_zone = '+00:00'")
-	if script == version1 { // only MariaDB accepts this clause in its sweep
-		script = strings.Replace(script, " FOR UPDATE SKIP LOCKED", "", 1)
+	if script == version1 { // only MariaDB accepts these clauses after JSON_TABLE
+		script = strings.NewReplacer(" FOR UPDATE SKIP LOCKED", "", "n.name FOR UPDATE", "n.name").Replace(script)
 	}
 	mustRunScript(t, conn, script)
 	return url, conn
