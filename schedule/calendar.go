@@ -14,8 +14,9 @@ import (
 type calendar struct {
 	expression
 	zone *time.Location
-	// hourly says that the line has ticks in each hour of the day. Such a line means a frequency,
-	// and other lines mean a time of day; see [Plan.aheadLimit].
+	// hourly says that the line has ticks in each hour of the day. Such a line means a frequency
+	// and follows real time, also when an hour comes twice. Other lines mean a time of day, which
+	// comes once a day.
 	hourly bool
 }
 
@@ -48,34 +49,7 @@ func newCalendar(line, zone string) (*calendar, []*Error) {
 		return nil, problems
 	}
 	const allHours = 1<<24 - 1
-	c := &calendar{expression: e, zone: loc, hourly: e.hours == allHours || e.every != 0}
-	switch {
-	case c.hourly == c.realTime || !c.meetsClockChange():
-	case c.realTime:
-		c.warn("when the clocks change, skipped times do not run and repeated times run twice, as in cron(8), because the minute or hour starts with *; with a range such as 0-23/2 they run once")
-	default:
-		c.warn("when the clocks change, skipped and repeated times run once, as in cron(8), because neither the minute nor the hour starts with *")
-	}
-	return c, nil
-}
-
-// meetsClockChange reports whether the zone's rule for daylight saving time skips or repeats an hour
-// that has ticks.
-func (c *calendar) meetsClockChange() bool {
-	const anyFutureYear = 2035
-	at := time.Date(anyFutureYear, 1, 1, 0, 0, 0, 0, c.zone)
-	for range 2 {
-		_, end := zoneBounds(at)
-		if end.IsZero() {
-			break
-		}
-		before, after := utcOffset(at), utcOffset(end)
-		if before != after && c.hours.has(localAsUTC(end, min(before, after)).Hour()) {
-			return true
-		}
-		at = end
-	}
-	return false
+	return &calendar{expression: e, zone: loc, hourly: e.hours == allHours || e.every != 0}, nil
 }
 
 // loadZone loads a time zone that is the same on all machines.
@@ -131,7 +105,7 @@ func (e *expression) matchesDay(day int, weekday time.Weekday) bool {
 //     moment of the jump replaces them all.
 //   - If it is set back, some local times come twice. Only the first time has ticks.
 //
-// Neither applies to a line that follows real time.
+// Hourly lines follow real time in both cases.
 func (c *calendar) next(after Moment) (Moment, bool) {
 	if every := Moment(c.every); every != 0 {
 		tick := after + every - (after%every+every)%every
@@ -156,7 +130,7 @@ func (c *calendar) next(after Moment) (Moment, bool) {
 		}
 		end = end.In(c.zone)
 		nextOffset := utcOffset(end)
-		if !c.realTime && local.Before(localAsUTC(end, nextOffset)) { // the clock jumps over this time
+		if !c.hourly && local.Before(localAsUTC(end, nextOffset)) { // the clock jumps over this time
 			return Moment(end.UnixNano()), true
 		}
 		from = c.skipRepeated(localAsUTC(end, nextOffset).Add(-1), end, offset)
@@ -179,9 +153,9 @@ func zoneBounds(t time.Time) (start, end time.Time) {
 
 // skipRepeated returns the local time after which a period may have ticks: from, or a later time if the clock
 // was set back at the start of the period. The local times that come for the second time are skipped then,
-// unless the line follows real time. oldOffset is the offset of the period before.
+// except for hourly lines. oldOffset is the offset of the period before.
 func (c *calendar) skipRepeated(from, start time.Time, oldOffset time.Duration) time.Time {
-	if shown := localAsUTC(start, oldOffset).Add(-1); !c.realTime && from.Before(shown) {
+	if shown := localAsUTC(start, oldOffset).Add(-1); !c.hourly && from.Before(shown) {
 		return shown
 	}
 	return from

@@ -19,7 +19,6 @@ type expression struct {
 	minutes, hours, days, months, weekdays valueSet
 
 	eitherDay bool          // a date needs to match only one of days and weekdays
-	realTime  bool          // skipped local times have no ticks, and repeated ones have them twice
 	every     time.Duration // the interval of @every; the sets are then empty
 	zoneName  string        // from a CRON_TZ= prefix
 	warnings  []string      // how the parts on which dialects disagree were read
@@ -122,7 +121,6 @@ func (e *expression) parseFields(fields []string) error {
 		}
 	}
 	e.combineDays(fields[2], fields[4])
-	e.realTime = isWildcard(fields[0][:1]) || isWildcard(fields[1][:1]) // as in cron(8)
 	return nil
 }
 

@@ -57,7 +57,7 @@ func (p *Plan) identify() string {
 	h := fnv.New64a()
 	fmt.Fprintln(h, p.when.interval)
 	if c := p.calendar; c != nil {
-		fmt.Fprintln(h, c.minutes, c.hours, c.days, c.months, c.weekdays, c.eitherDay, c.realTime, c.every, c.zoneName)
+		fmt.Fprintln(h, c.minutes, c.hours, c.days, c.months, c.weekdays, c.eitherDay, c.every, c.zoneName)
 	}
 	return fmt.Sprintf("%016x", h.Sum64())
 }

@@ -38,8 +38,8 @@ and doubles five times. CMD finds the time for which it runs in SIMBA_TICK, and
 the number of the attempt in SIMBA_ATTEMPT.
 
 When clocks go forward, a time in the gap runs right after the gap. When they
-go back, a time that occurs twice runs the first time only. As in cron(8), a
-LINE whose minute or hour starts with * follows elapsed time instead.
+go back, a time that occurs twice runs the first time only. A LINE that runs in
+every hour of the day follows elapsed time instead.
 
 ` + stopHelp
 
