@@ -46,6 +46,7 @@ type Client struct {
 	callers         *task.CallerTracker
 	running         sync.WaitGroup // goroutines that run the user's code, and watchSleep
 	checkpoints     sync.Map       // from *Term to actor.Ref; see checkpointActor
+	checkpointTurns chan struct{}  // has a value for each load or save that may begin
 
 	closing   context.Context // done once Close was called, with ErrClosed as its cause
 	close     func()          // cancels closing
@@ -107,6 +108,8 @@ func newClient(o *options, params session.Params) *Client {
 		closed:    make(chan struct{}),
 		resources: make(map[resource]struct{}),
 		locks:     make(map[string]*Locks),
+
+		checkpointTurns: newCheckpointTurns(),
 	}
 }
 

@@ -329,3 +329,40 @@ func TestSnapshotsWithoutLocksIgnoreThem(t *testing.T) {
 		}
 	})
 }
+
+// pooledStore has one connection for notes, and needs 10 ms for each.
+type pooledStore struct {
+	*memory.Store
+	connection chan struct{}
+}
+
+func (s pooledStore) Behavior() actor.Behavior { return backend.Serve(s) }
+
+func (s pooledStore) PutNote(ctx context.Context, session string, l backend.Lease, n backend.Note) (backend.Note, bool, error) {
+	select {
+	case s.connection <- struct{}{}:
+	case <-ctx.Done():
+		return backend.Note{}, false, ctx.Err()
+	}
+	time.Sleep(10 * time.Millisecond)
+	<-s.connection
+	return s.Store.PutNote(ctx, session, l, n)
+}
+
+// The store needs ten times the timeout of a call for the whole burst.
+func TestBurstOfCheckpointsIsSaved(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := must(env.open(t.Context(), pooledStore{env.store, make(chan struct{}, 1)}, simba.WithLease(3*time.Second)))
+		defer c.Close(t.Context())
+		save := func(ctx context.Context, t *simba.Term) error { return t.SaveCheckpoint(ctx, []byte("1")) }
+		results := make([]<-chan error, 1000)
+		for i := range results {
+			results[i] = async(func() error { return c.WithLock(t.Context(), fmt.Sprint("name-", i), save) })
+		}
+		for _, result := range results {
+			if err := <-result; err != nil && !t.Failed() {
+				t.Error(err)
+			}
+		}
+	})
+}

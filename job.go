@@ -48,7 +48,7 @@ func (t *Term) LoadCheckpoint(ctx context.Context) ([]byte, error) {
 // error matches [ErrUnknownOutcome], and it is safe to save again.
 //
 // ctx bounds the wait as in [Client.Close], so a task can save its position in a handover with a
-// context that is already cancelled.
+// context that is already cancelled. A client has 64 loads and saves under way, and others wait.
 func (t *Term) SaveCheckpoint(ctx context.Context, value []byte) error {
 	if len(value) > MaxCheckpoint {
 		return fmt.Errorf("%w, but the value for %q has %d", ErrCheckpointSize, t.Name(), len(value))
@@ -68,6 +68,13 @@ func (t *Term) askCheckpoint(ctx context.Context, request actor.Message) (job.Va
 	if err := joinErrors(c.checkMayWait(), t.EnsureValid(0)); err != nil {
 		return "", err
 	}
+	if _, ok := await(ctx, c.checkpointTurns, c.params.RenewInterval); !ok {
+		return "", contextError(ctx)
+	}
+	defer func() { c.checkpointTurns <- struct{}{} }()
+	if err := t.EnsureValid(0); err != nil {
+		return "", err
+	}
 	reply := make(firstReply, 1)
 	c.checkpointActor(t).Tell(actor.NewRequest(request, reply))
 	answer, _ := await(ctx, reply, c.params.RenewInterval)
@@ -83,6 +90,16 @@ func (t *Term) askCheckpoint(ctx context.Context, request actor.Message) (job.Va
 		return "", contextError(ctx)
 	}
 	return "", job.SaveUnknown(t.Name(), contextError(ctx))
+}
+
+// newCheckpointTurns limits the loads and saves that a client has under way. Without a limit, the
+// calls of a burst would wait for a connection until they all time out.
+func newCheckpointTurns() chan struct{} {
+	turns := make(chan struct{}, 64)
+	for range cap(turns) {
+		turns <- struct{}{}
+	}
+	return turns
 }
 
 // checkpointActor returns the actor for the checkpoint of a term. It starts with the first use, so
