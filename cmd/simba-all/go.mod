@@ -4,11 +4,11 @@ go 1.26.0
 
 require (
 	github.com/nats-io/nats-server/v2 v2.15.3
-	github.com/simba-go/simba v0.0.0-00010101000000-000000000000
-	github.com/simba-go/simba/backend/etcd v0.0.0-00010101000000-000000000000
-	github.com/simba-go/simba/backend/nats v0.0.0-00010101000000-000000000000
-	github.com/simba-go/simba/backend/s3 v0.0.0-00010101000000-000000000000
-	github.com/simba-go/simba/metrics v0.0.0-00010101000000-000000000000
+	github.com/simba-go/simba v0.0.0-20261225195756-851a34b50218
+	github.com/simba-go/simba/backend/etcd v0.0.0-20261225195756-851a34b50218
+	github.com/simba-go/simba/backend/nats v0.0.0-20261225195756-851a34b50218
+	github.com/simba-go/simba/backend/s3 v0.0.0-20261225195756-851a34b50218
+	github.com/simba-go/simba/metrics v0.0.0-20261225195756-851a34b50218
 )
 
 require (
@@ -88,6 +88,7 @@ require (
 	golang.org/x/net v0.62.0 // indirect
 	golang.org/x/sync v0.24.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/term v0.47.0 // indirect
 	golang.org/x/text v0.43.0 // indirect
 	golang.org/x/time v0.16.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20260803160001-6ac0973c030d // indirect
