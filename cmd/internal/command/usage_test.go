@@ -129,7 +129,7 @@ func TestUsageErrors(t *testing.T) {
 		{"status --store redis://u:tiger%zz@h", 64, `redis: invalid Redis URL; in the user and the password, ...`},
 		{"lock x --store redis://127.0.0.1:1?max_lease=5s -- true", 64, `--lease 15s is longer than max_lease=5s ...`},
 		{"status --store redis://h/one", 64, `redis: invalid Redis URL: invalid database number: "one"; for the namespace one, write ?namespace=one instead of /one`},
-		{"status --store redis://h?colour=red", 64, `redis: invalid Redis URL: unexpected option: colour`},
+		{"status --store redis://h?colour=red", 64, `redis: invalid Redis URL: unexpected option: colour; remove it, or see docs/backends/redis.md for its spelling`},
 		{"status --store redis://h?namespace=a/b", 64, `redis: invalid namespace: want 1 to 128 characters of A-Z a-z 0-9 . _ : -; got "a/b": it contains '/'`},
 		{"status --store redis://u:tiger@127.0.0.1:1", 69, `redis: 127.0.0.1:1: dial tcp 127.0.0.1:1: connect: connection refused`},
 		{"status --store memory:", 64, `the store memory: exists in this process only; use sqlite:PATH`},
