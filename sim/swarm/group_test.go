@@ -8,11 +8,15 @@ import (
 	"github.com/simba-go/simba/sim/swarm"
 )
 
-var rareSeeds = flag.Uint64("rare-seeds", 20, "the number of simulations of each kind that is rare in a sweep")
+var rareSeeds = flag.Uint64("rare-seeds", 30, "the number of simulations of each kind that is rare in a sweep")
 
 // runRare runs simulations in which the choices with some labels are fixed.
 func runRare(t *testing.T, fixed map[string]int64) {
-	for seed := range *rareSeeds {
+	seeds := *rareSeeds
+	if testing.Short() {
+		seeds = min(seeds, 3)
+	}
+	for seed := range seeds {
 		random := sim.Random(seed)
 		chooser := sim.ChooserFunc(func(label string, n int64) int64 {
 			drawn := random.Choose(label, n)
