@@ -35,8 +35,8 @@ type group struct {
 	gone      chan struct{}      // closed when the guard is gone
 	expired   bool               // the guard has ended because the deadline had passed; set before gone is closed
 
-	interrupted   bool        // the guard's process group has received ^C or ^\; set before exited is closed
-	ownInterrupts func() bool // see watchInterrupts; nil unless the command is in our process group
+	interrupted   bool            // the guard's process group has received ^C or ^\; set before exited is closed
+	ownInterrupts func(bool) bool // see watchInterrupts; nil unless the command is in our process group
 
 	// Only Process.supervise uses these.
 	sparing bool // processes outside the process group live on

@@ -84,7 +84,7 @@ func (l launch) start(streams []uintptr) (pid int, err error) {
 }
 
 // reapChildren reaps the command and all adopted processes, and then closes childless.
-func reapChildren(command, group int, interrupted func() bool, childless chan<- struct{}) {
+func reapChildren(command, group int, interrupted func(bool) bool, childless chan<- struct{}) {
 	defer close(childless)
 	for {
 		var status syscall.WaitStatus
@@ -95,7 +95,7 @@ func reapChildren(command, group int, interrupted func() bool, childless chan<- 
 			return
 		case pid != command:
 		case status.Exited() || status.Signaled():
-			if interrupted() {
+			if interrupted(status.ExitStatus() != 0) {
 				report{Kind: groupInterrupted}.send()
 			}
 			report{commandExited, uint32(status)}.send()

@@ -12,16 +12,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// signalDelay is how much later than the command this process may notice a signal to both. On a busy
+// machine, one thread can reap the command while the thread with the signal waits for a processor.
+const signalDelay = 300 * time.Millisecond
+
 // watchInterrupts returns a function that ends the watch, and reports whether this process has
-// received the signal of ^C or ^\ meanwhile.
-func watchInterrupts() (seen func() bool) {
+// received the signal of ^C or ^\ meanwhile. With expected, it waits for one that is on its way.
+func watchInterrupts() (seen func(expected bool) bool) {
 	received := make(chan os.Signal, 1)
 	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGQUIT} {
 		if !signal.Ignored(sig) {
 			signal.Notify(received, sig)
 		}
 	}
-	return func() bool {
+	return func(expected bool) bool {
+		if expected && hasTerminal() {
+			select {
+			case <-received:
+				signal.Stop(received)
+				return true
+			case <-time.After(signalDelay):
+			}
+		}
 		signal.Stop(received) // waits for a signal that is being delivered
 		return len(received) > 0
 	}
@@ -29,7 +41,9 @@ func watchInterrupts() (seen func() bool) {
 
 // interruptedWithUs reports whether the command is in our process group, and ^C or ^\ may have
 // reached both. Call it once.
-func (g *group) interruptedWithUs() bool { return g.ownInterrupts != nil && g.ownInterrupts() }
+func (g *group) interruptedWithUs() bool {
+	return g.ownInterrupts != nil && g.ownInterrupts(isClosed(g.exited) && g.interrupted)
+}
 
 // interruptedAlone reports whether the command has failed after ^C or ^\ had reached its own
 // process group. Call it after the command has exited.
