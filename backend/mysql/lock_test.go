@@ -184,3 +184,33 @@ func TestKilledCall(t *testing.T) {
 		return lock.QueryNumber("SELECT COUNT(*) FROM information_schema.innodb_trx") == 0
 	})
 }
+
+// The server undoes a batch twice because of a deadlock, each time after it has sent the first outcome.
+func TestDeadlockedBatchIsRepeated(t *testing.T) {
+	s, lock := newTestStore(t)
+	session := s.OpenSession(time.Hour)
+	names := []string{"a", "b", "c"}
+	for _, name := range names {
+		s.MustRelease(session, name, s.MustAcquire(session, name))
+	}
+	lock.MustExec("BEGIN")
+	for i := range 30 { // the server undoes the transaction that has written less
+		lock.MustExec("INSERT INTO simba_note (name, version, note) VALUES (?, 1, '')", strconv.Itoa(i))
+	}
+	lock.MustExec("SELECT * FROM simba_lease WHERE name = 'c' FOR UPDATE")
+	done := s.StartAcquire(s.Ctx, session, names...)
+	for _, name := range []string{"b", "a"} {
+		drivertest.Eventually(t, "the call waits or has ended", func() bool { return len(done) > 0 || lock.lockWaits() > 0 })
+		lock.MustExec("SELECT * FROM simba_lease WHERE name = ? FOR UPDATE", name)
+	}
+	lock.MustExec("ROLLBACK")
+	r := <-done
+	if r.Err != nil || len(drivertest.Won(r.Outcomes)) != len(names) {
+		t.Fatalf("the call returned %+v", r)
+	}
+	for _, o := range r.Outcomes {
+		if h := s.Holder(o.Name); h.Session != session || h.Token != o.Token {
+			t.Errorf("the call returned %+v, but the store has %+v", o, h)
+		}
+	}
+}

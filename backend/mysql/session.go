@@ -63,6 +63,9 @@ func (s *Store) exec(ctx context.Context, stmt *statement, args ...any) (changed
 	return changed, id, err
 }
 
+// maxDeadlocks is how often a call is repeated after a deadlock.
+const maxDeadlocks = 8
+
 // call makes one call over a connection of the pool. If the connection ends before an answer comes, call makes the call
 // once more over a new connection: a restart of the server or of a proxy ends all connections at once. The server may
 // carry out both. It also repeats a call that the server has undone because of a deadlock: InnoDB locks more rows than a statement changes, so
@@ -76,7 +79,15 @@ func (s *Store) call(ctx context.Context, db *sql.DB, once func(ctx context.Cont
 	}
 	answered, err := once(ctx)
 	s.closeIdleAfter(ctx, db, err)
-	if !answered && (hasEnded(err) || isDeadlock(err) || isDemoted(err)) && ctx.Err() == nil {
+	if !answered && (hasEnded(err) || isDemoted(err)) && ctx.Err() == nil {
+		answered, err = once(ctx)
+		s.closeIdleAfter(ctx, db, err)
+	}
+	// Only simba_acquire sends rows before it has all its locks, and the last row of a name counts.
+	for range maxDeadlocks {
+		if !isDeadlock(err) || ctx.Err() != nil {
+			break
+		}
 		answered, err = once(ctx)
 		s.closeIdleAfter(ctx, db, err)
 	}
