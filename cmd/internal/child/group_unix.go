@@ -144,7 +144,6 @@ func (g *group) startCommand(ctx context.Context, cmd *exec.Cmd, remaining func(
 
 // readGuard handles the reports of the guard until it has ended.
 func (g *group) readGuard(reports *os.File) {
-	defer reports.Close()
 	for r, err := readReport(reports); err == nil; r, err = readReport(reports) {
 		switch r.Kind {
 		case commandStopped:
@@ -163,6 +162,7 @@ func (g *group) readGuard(reports *os.File) {
 			g.expired = true
 		}
 	}
+	reports.Close()
 	close(g.gone)
 	if !isClosed(g.exited) {
 		g.status = syscall.WaitStatus(syscall.SIGKILL)
