@@ -9,9 +9,12 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
+	"os/exec"
 	"runtime/debug"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -27,7 +30,10 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-var size = flag.Int("size", 5000, "the smaller size")
+var (
+	size   = flag.Int("size", 5000, "the smaller size")
+	sample = flag.Int("sample", 0, "only print the cost at this size, as for a profile")
+)
 
 // env is a store under measurement.
 type env struct {
@@ -99,6 +105,26 @@ func compare(b *testing.B, limit float64, cost func(n int) float64) {
 	b.ReportMetric(limit, "target")
 }
 
+// compareFresh is like compare, but takes each sample in a new process, with a new store. What earlier
+// samples leave on the heap would spare the smaller size all garbage collections.
+func compareFresh(b *testing.B, limit float64, cost func(n int) float64) {
+	const prefix = "CPU seconds: "
+	if *sample > 0 {
+		cost(100) // or the smaller size would include much that is done only once
+		fmt.Println(prefix, cost(*sample))
+		return
+	}
+	compare(b, limit, func(n int) (seconds float64) {
+		only := "^" + strings.ReplaceAll(b.Name(), "/", "$/^") + "$"
+		out, err := exec.Command(os.Args[0], "-test.run=^$", "-test.benchtime=1x", "-test.bench="+only, fmt.Sprint("-sample=", n)).CombinedOutput()
+		_, figure, _ := strings.Cut(string(out), prefix)
+		if _, missing := fmt.Sscan(figure, &seconds); err != nil || missing != nil {
+			b.Fatalf("%v\n%s", err, out)
+		}
+		return seconds
+	})
+}
+
 var lastName atomic.Int64
 
 func newName() string { return fmt.Sprint("name-", lastName.Add(1)) }
@@ -145,7 +171,7 @@ func BenchmarkConcurrent(b *testing.B) {
 	onEachStore(b, func(b *testing.B, e env) {
 		for _, op := range slices.Sorted(maps.Keys(operations)) {
 			b.Run(op, func(b *testing.B) {
-				compare(b, 13, func(n int) float64 {
+				compareFresh(b, 13, func(n int) float64 {
 					c := e.open(b)
 					defer c.Close(b.Context())
 					if op == "Share" {
@@ -164,7 +190,7 @@ func BenchmarkWaiters(b *testing.B) {
 		for _, op := range waiting {
 			for _, how := range []string{"served", "cancelled", "closed"} {
 				b.Run(op+"/"+how, func(b *testing.B) {
-					compare(b, 13, func(n int) float64 { return e.waiters(b, operations[op], how, n) })
+					compareFresh(b, 13, func(n int) float64 { return e.waiters(b, operations[op], how, n) })
 				})
 			}
 		}
