@@ -39,6 +39,7 @@ var (
 type env struct {
 	store simba.Store
 	info  func(section, field string) float64 // of the server; 0 in memory
+	other func(*testing.B) env                // returns a new store of the same kind
 }
 
 func check(tb testing.TB, err error) {
@@ -48,7 +49,9 @@ func check(tb testing.TB, err error) {
 	}
 }
 
-func inMemory() env { return env{memory.New(), func(string, string) float64 { return 0 }} }
+func inMemory() env {
+	return env{memory.New(), func(string, string) float64 { return 0 }, func(*testing.B) env { return inMemory() }}
+}
 
 func onRedis(b *testing.B) env {
 	server, err := servers.Redis()
@@ -65,7 +68,7 @@ func onRedis(b *testing.B) env {
 			b.Error(err)
 		}
 		return v
-	}}
+	}, onRedis}
 }
 
 func onEachStore(b *testing.B, f func(*testing.B, env)) {
@@ -215,12 +218,13 @@ func (e env) waiters(tb testing.TB, op operation, how string, n int) float64 {
 }
 
 // BenchmarkBeside measures single calls in a client that has N locks, N waiters and N elections.
+// Each size has its own store.
 func BenchmarkBeside(b *testing.B) {
 	onEachStore(b, func(b *testing.B, e env) {
 		ctx, cancel := context.WithCancel(b.Context())
-		clients := make(map[int]*simba.Client)
+		clients, stores := make(map[int]*simba.Client), map[int]env{*size: e, 10 * *size: e.other(b)}
 		for _, n := range []int{*size, 10 * *size} {
-			c := e.open(b)
+			c := stores[n].open(b)
 			defer c.Close(b.Context())
 			defer start(b, c, operations["Lock"], n, newName)()
 			defer start(b, c, operations["Elect"], n, newName)()
@@ -229,13 +233,13 @@ func BenchmarkBeside(b *testing.B) {
 		}
 		defer cancel()
 		for _, op := range slices.Sorted(maps.Keys(operations)) {
-			calls := 200
+			calls := 500
 			if op == "Share" {
 				calls = 1 // it waits a second for other members
 			}
 			b.Run(op, func(b *testing.B) {
 				compare(b, 1.5, func(n int) float64 {
-					return e.cpu(func() {
+					return stores[n].cpu(func() {
 						for range calls {
 							check(b, operations[op](ctx, clients[n], newName(), func() {}))
 						}
