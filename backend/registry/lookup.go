@@ -18,6 +18,12 @@ var packages = map[string]string{
 	"valkey": "redis", "valkeys": "redis",
 }
 
+// spellings maps the schemes that other libraries use to those of Simba.
+var spellings = map[string]string{
+	"mariadb": "mysql", "mysql2": "mysql", "trilogy": "mysql", "pgsql": "postgres", "psql": "postgres", "postgis": "postgres",
+	"pgx": "postgres", "pgx5": "postgres", "sqlite3": "sqlite", "zk": "zookeeper", "k8s": "kubernetes",
+}
+
 // NotImportedError means that the program does not import the package of a store. It matches
 // [backend.ErrURL].
 type NotImportedError struct {
@@ -57,8 +63,14 @@ func Lookup(url string) (Scheme, error) {
 		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; for a SQLite file, write sqlite:%s", name, strings.TrimPrefix(rest, "//"))
 	case packages[name] != "":
 		return Scheme{}, &NotImportedError{name, "github.com/simba-go/simba/backend/" + packages[name]}
-	case kind == "mariadb":
-		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; write mysql instead", name)
+	case spellings[kind] != "":
+		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; write %s instead", name, spellings[kind])
+	case strings.Contains(name, "sentinel"):
+		scheme := "redis"
+		if strings.HasPrefix(name, "rediss") || strings.HasPrefix(name, "valkeys") {
+			scheme = "rediss"
+		}
+		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; write %s://SENTINEL:PORT?master_name=NAME", name, scheme)
 	case name == "jdbc":
 		return Scheme{}, invalidURL("the URL of the store is for JDBC; remove jdbc: from its beginning")
 	case packages[kind] == "postgres" || kind == "mysql" || kind == "sqlite": // SQLAlchemy adds its driver

@@ -26,14 +26,22 @@ func init() { registry.Register(careless) }
 
 func TestInvalidURLs(t *testing.T) {
 	for url, want := range map[string]string{
-		"":                                  "want one of careless://HOST, memory:, sqlite:PATH",
-		"password=tiger dbname=a.db":        "has no scheme",
-		"Careless://u:tiger@host":           "u:xxxxx@host",
-		"careless:u:tiger@host":             "write careless://HOST",
-		"tls://u:tiger@host":                "backend/nats",
-		"postgresql+psycopg://u:tiger@host": "write postgresql instead",
-		"jdbc:mysql://host?password=tiger":  "remove jdbc:",
-		"sqlite:":                           "the path is missing",
+		"":                                   "want one of careless://HOST, memory:, sqlite:PATH",
+		"password=tiger dbname=a.db":         "has no scheme",
+		"Careless://u:tiger@host":            "u:xxxxx@host",
+		"careless:u:tiger@host":              "write careless://HOST",
+		"tls://u:tiger@host":                 "backend/nats",
+		"postgresql+psycopg://u:tiger@host":  "write postgresql instead",
+		"jdbc:mysql://host?password=tiger":   "remove jdbc:",
+		"mysql2://u:tiger@host":              "write mysql instead",
+		"mariadb+pymysql://u:tiger@host":     "write mysql instead",
+		"postgis://u:tiger@host":             "write postgres instead",
+		"sqlite3:///app.db":                  "write sqlite instead",
+		"zk://host":                          "write zookeeper instead",
+		"redis+sentinel://:tiger@host/main":  "write redis://SENTINEL:PORT?master_name=NAME",
+		"rediss+sentinel://:tiger@host/main": "write rediss://SENTINEL:PORT?master_name=NAME",
+		"redis-sentinel://:tiger@host#main":  "write redis://SENTINEL:PORT?master_name=NAME",
+		"sqlite:":                            "the path is missing",
 	} {
 		store, openErr := registry.Open(t.Context(), url)
 		_, migrateErr := registry.Migrate(t.Context(), url, backend.MigrateOptions{})
