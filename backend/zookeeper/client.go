@@ -49,7 +49,7 @@ const maxTimeout = math.MaxInt32 * time.Millisecond
 func (s *Store) newClient(timeout time.Duration, singleConn bool, onEvent func(zk.Event)) (*client, error) {
 	timeout = min(max(timeout, time.Millisecond), maxTimeout)
 	cl := &client{
-		connManager:   newConnManager(s.servers, s.dial, s.clock, timeout, singleConn),
+		connManager:   newConnManager(s.servers, s.delays, s.dial, s.clock, timeout, singleConn),
 		authenticated: make(chan struct{}), done: make(chan struct{}), hasCredentials: s.acl.auth != nil,
 	}
 	var err error

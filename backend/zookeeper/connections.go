@@ -66,8 +66,9 @@ func dialAnyAddress(lookup func(ctx context.Context, host string) ([]string, err
 }
 
 // The time that a server has to answer a new connection. It begins with minHandshakeTimeout, so that the session can try another
-// server before its leases end. It doubles after each round in which all servers failed, in case they are only slow. Its maximum is
-// the session timeout divided by handshakeLimitDivisor, but at least minHandshakeLimit and at most maxHandshakeLimit.
+// server before its leases end. It doubles after each round in which all servers failed, in case they are only slow, and is at least
+// twice the server's delay in [serverDelays]. Its maximum is the session timeout divided by handshakeLimitDivisor, but at least
+// minHandshakeLimit and at most maxHandshakeLimit.
 const (
 	minHandshakeTimeout   = 250 * time.Millisecond
 	handshakeLimitDivisor = 8
@@ -91,6 +92,7 @@ const (
 // names only once.
 type connManager struct {
 	servers        []string
+	delays         *serverDelays
 	dialServer     dialer
 	clock          actor.Clock
 	singleConn     bool          // end when the first connection is lost
@@ -107,17 +109,17 @@ type connManager struct {
 	reason      error           // given to end
 	changed     chan struct{}   // closed when conn changes
 	watches     bool            // the client has set a watch, and has no credentials; see conn.awaitWatches
-	next        int             // index in servers
+	tried       []string        // the servers of this round, which begins with that of the last connection
 	failures    int             // failed connections in a row
 	lastFailure error           // the error of the last failed connection
 	untrusted   map[string]bool // servers whose certificates were refused
 }
 
-func newConnManager(servers []string, dialServer dialer, clock actor.Clock, timeout time.Duration, singleConn bool) *connManager {
+func newConnManager(servers []string, delays *serverDelays, dialServer dialer, clock actor.Clock, timeout time.Duration, singleConn bool) *connManager {
 	m := &connManager{
-		servers: servers, dialServer: dialServer, clock: clock, singleConn: singleConn,
+		servers: servers, delays: delays, dialServer: dialServer, clock: clock, singleConn: singleConn,
 		handshakeLimit: min(max(timeout/handshakeLimitDivisor, minHandshakeLimit), maxHandshakeLimit),
-		changed:        make(chan struct{}), next: rand.N(len(servers)), untrusted: make(map[string]bool),
+		changed:        make(chan struct{}), untrusted: make(map[string]bool),
 	}
 	m.lifetime, m.cancel = context.WithCancel(context.Background())
 	return m
@@ -134,8 +136,13 @@ func (m *connManager) Len() int { return len(m.servers) }
 func (m *connManager) Next() (server string, allTried bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.next = (m.next + 1) % len(m.servers)
-	return m.servers[m.next], m.reason != nil
+	servers := m.delays.quickestFirst(m.servers)
+	next := slices.IndexFunc(servers, func(server string) bool { return !slices.Contains(m.tried, server) })
+	if next < 0 {
+		next, m.tried = 0, nil
+	}
+	m.tried = append(m.tried, servers[next])
+	return servers[next], m.reason != nil
 }
 
 // Connected implements [zk.HostProvider].
@@ -148,7 +155,8 @@ func (m *connManager) dial(_, address string, _ time.Duration) (net.Conn, error)
 		return nil, err
 	}
 	m.closeLatest()
-	c := &conn{manager: m, deadline: time.Now().Add(m.handshakeTimeout(rounds))}
+	c := &conn{manager: m, address: address, dialed: time.Now()}
+	c.deadline = c.dialed.Add(m.handshakeTimeout(address, rounds))
 	m.mu.Lock()
 	if m.watches {
 		c.watchesSent = make(chan struct{})
@@ -158,11 +166,11 @@ func (m *connManager) dial(_, address string, _ time.Duration) (net.Conn, error)
 	defer cancel()
 	var err error
 	if c.Conn, err = m.dialServer(ctx, address); err != nil {
+		m.recordSilence(c)
 		m.recordFailure(fmt.Errorf("%s: %w", address, err))
 		m.checkTrust(address, err)
 		return nil, err
 	}
-	c.address = address
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.reason != nil {
@@ -184,8 +192,16 @@ func (m *connManager) closeLatest() {
 }
 
 // handshakeTimeout returns how long a server may take to answer a new connection, after a number of failed rounds.
-func (m *connManager) handshakeTimeout(rounds int) time.Duration {
-	return min(minHandshakeTimeout<<rounds, m.handshakeLimit)
+func (m *connManager) handshakeTimeout(server string, rounds int) time.Duration {
+	return min(max(minHandshakeTimeout<<rounds, 2*m.delays.of(server)), m.handshakeLimit)
+}
+
+// recordSilence records the wait for a connection that has failed, unless the server has refused it. A server does that during
+// an election, and is then worth another try.
+func (m *connManager) recordSilence(c *conn) {
+	if now := time.Now(); !now.Before(c.deadline) || m.lifetime.Err() != nil {
+		m.delays.silent(c.address, now.Sub(c.dialed))
+	}
 }
 
 // failedRounds returns how many times in a row all servers have failed, up to 10.
@@ -263,7 +279,8 @@ func (m *connManager) handshakeDone(c *conn, answer []byte) {
 	defer m.mu.Unlock()
 	c.timeout = timeout
 	m.pending, m.conn, m.hasSession = nil, c, true
-	m.failures, m.lastFailure = 0, nil
+	m.failures, m.lastFailure, m.tried = 0, nil, []string{c.address}
+	m.delays.answered(c.address, time.Since(c.dialed))
 	m.signalChange()
 }
 
@@ -273,6 +290,7 @@ func (m *connManager) connClosed(c *conn) {
 	switch c {
 	case m.pending:
 		m.pending = nil
+		m.recordSilence(c)
 		m.failures++
 		m.lastFailure = fmt.Errorf("%s accepted the connection but did not answer; it may not be part of a working ensemble", c.address)
 		if c.notZooKeeper {
@@ -363,6 +381,7 @@ type conn struct {
 	net.Conn
 	manager  *connManager
 	address  string
+	dialed   time.Time
 	deadline time.Time // for the handshake
 
 	requested    bool          // the request of the handshake was sent

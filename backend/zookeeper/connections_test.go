@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -58,7 +59,7 @@ func newTestManager(t *testing.T, once bool, answer *[]byte) *connManager {
 		}()
 		return client, nil
 	}
-	m := newConnManager([]string{"server:1"}, dial, actor.SystemClock{}, time.Second, once)
+	m := newConnManager([]string{"server:1"}, newServerDelays(), dial, actor.SystemClock{}, time.Second, once)
 	t.Cleanup(func() { m.end(ErrClosed) })
 	return m
 }
@@ -194,18 +195,18 @@ func TestOtherProtocol(t *testing.T) {
 func TestHandshakeTimeoutByRound(t *testing.T) {
 	const timeout = 15 * time.Second
 	servers := []string{"a:1", "b:1", "c:1"}
-	m := newConnManager(servers, nil, actor.SystemClock{}, timeout, false)
+	m := newConnManager(servers, newServerDelays(), nil, actor.SystemClock{}, timeout, false)
 	defer m.end(ErrClosed)
-	if silent := time.Duration(len(servers)-1) * m.handshakeTimeout(m.failedRounds()); silent > maxGrant(timeout)/6 {
+	if silent := time.Duration(len(servers)-1) * m.handshakeTimeout("a:1", m.failedRounds()); silent > maxGrant(timeout)/6 {
 		t.Errorf("two servers without an answer take %v; want at most a sixth of the grant %v", silent, maxGrant(timeout))
 	}
 	for range servers {
 		m.recordFailure(errors.New("slow"))
 	}
-	if first, second := m.handshakeTimeout(0), m.handshakeTimeout(m.failedRounds()); second != 2*first {
+	if first, second := m.handshakeTimeout("a:1", 0), m.handshakeTimeout("a:1", m.failedRounds()); second != 2*first {
 		t.Errorf("after a failed round, a server has %v to answer; before, it had %v", second, first)
 	}
-	if last := m.handshakeTimeout(10); last != timeout/handshakeLimitDivisor {
+	if last := m.handshakeTimeout("a:1", 10); last != timeout/handshakeLimitDivisor {
 		t.Errorf("the longest handshake timeout is %v", last)
 	}
 }
@@ -222,4 +223,76 @@ func TestFirstAddressIsSilent(t *testing.T) {
 	dial := dialAnyAddress(func(context.Context, string) ([]string, error) { return []string{"127.0.0.2", "127.0.0.1"}, nil })
 	s := openStore(t, []string{"zookeeper.example:" + port}, Options{Namespace: newNamespace(), Dial: dial})
 	s.mustAcquire(s.mustOpen(time.Minute).Session, "a")
+}
+
+// newEnsembleManagers returns a function that creates the connManagers of one store. Each server answers a handshake after its
+// delay, and refuses the connection if it has none. Use it in a bubble of synctest.
+func newEnsembleManagers(servers []string, delays map[string]time.Duration) func() *connManager {
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		delay, runs := delays[address]
+		if !runs {
+			return nil, errors.New("refused")
+		}
+		client, server := net.Pipe()
+		go func() {
+			defer server.Close()
+			server.Read(make([]byte, 1024))
+			defer time.AfterFunc(delay, func() { server.Write(handshake(true, 4*time.Second, 7)) }).Stop()
+			io.Copy(io.Discard, server)
+		}()
+		return client, nil
+	}
+	shared := newServerDelays()
+	return func() *connManager {
+		return newConnManager(servers, shared, dial, actor.SystemClock{}, 4*time.Second, false)
+	}
+}
+
+// tryToOpen connects as the library does, for up to limit. It returns the servers that it has tried.
+func tryToOpen(m *connManager, limit time.Duration) (tried []string, opened bool) {
+	defer time.AfterFunc(limit, func() { m.end(ErrClosed) }).Stop()
+	for !opened && m.endReason() == nil {
+		server, _ := m.Next()
+		tried = append(tried, server)
+		if c, err := m.dial("", server, 0); err == nil {
+			c.SetReadDeadline(time.Time{})
+			c.Write(handshake(false, time.Second, 0))
+			_, err := io.ReadFull(c, make([]byte, responseSize))
+			opened = err == nil
+			c.Close()
+		}
+	}
+	return tried, opened
+}
+
+// New sessions do not return to a silent server, even if the wait for it was cut short.
+func TestSilentServerIsAvoided(t *testing.T) {
+	for _, limit := range []time.Duration{time.Second, minHandshakeTimeout * 3 / 4} {
+		synctest.Test(t, func(t *testing.T) {
+			newManager := newEnsembleManagers([]string{"a:1", "b:1", "c:1"}, map[string]time.Duration{"a:1": time.Hour, "b:1": 0, "c:1": 0})
+			tries := make(map[string]int)
+			for range 200 {
+				tried, _ := tryToOpen(newManager(), limit)
+				for _, server := range tried {
+					tries[server]++
+				}
+			}
+			if tries["a:1"] > 2 || tries["b:1"] == 0 || tries["c:1"] == 0 {
+				t.Errorf("with %v for each session, the tries were %v; want the silent a:1 at most twice, and both others", limit, tries)
+			}
+		})
+	}
+}
+
+// Sessions open although the only working server needs longer for a handshake than a first try allows.
+func TestSlowServerGetsMoreTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newManager := newEnsembleManagers([]string{"a:1", "b:1", "c:1"}, map[string]time.Duration{"a:1": time.Hour, "b:1": 600 * time.Millisecond})
+		const learning = 3
+		for i := range 20 {
+			if tried, opened := tryToOpen(newManager(), 4*time.Second/3); !opened && i >= learning {
+				t.Fatalf("attempt %d has failed after trying %v", i, tried)
+			}
+		}
+	})
 }

@@ -395,7 +395,8 @@ func (sess *session) renewOnce(ctx context.Context, conn *conn, names []string) 
 		_, at, err := transact(c, operations)
 		return at, err
 	})
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) && sess.store.clock.Now().Sub(sent) > conn.timeout/slowRenewalDivisor {
+	if waited := sess.store.clock.Now().Sub(sent); errors.Is(ctx.Err(), context.DeadlineExceeded) && waited > conn.timeout/slowRenewalDivisor {
+		sess.store.delays.silent(conn.address, waited)
 		conn.Close() // the library connects to another server
 	}
 	if errors.Is(err, zk.ErrNoNode) {

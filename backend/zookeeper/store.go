@@ -30,6 +30,7 @@ import (
 // A call returns soon after its context is done. The servers may still execute it after that.
 type Store struct {
 	servers  []string // host:port
+	delays   *serverDelays
 	tree     tree
 	acl      acl
 	dial     dialer
@@ -144,7 +145,7 @@ func newStore(servers []string, options Options) (*Store, error) {
 	return &Store{
 		servers: addresses, tree: tree{root}, acl: acl, dial: newDialer(options), clock: actor.SystemClock{}, lastNumber: lastNumber,
 		sessions: make(map[string]*session), listeners: make(map[*eventPaths]bool),
-		maxLease: options.MaxLease, lifetime: lifetime.New(),
+		delays: newServerDelays(), maxLease: options.MaxLease, lifetime: lifetime.New(),
 	}, nil
 }
 
