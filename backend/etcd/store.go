@@ -156,6 +156,7 @@ func newStore(endpoints []string, options Options) (*Store, error) {
 		return nil, fmt.Errorf("%w: %w", ErrURL, err)
 	}
 	dial := []grpc.DialOption{grpc.WithConnectParams(reconnect), grpc.WithStaticConnWindowSize(window), grpc.WithStaticStreamWindowSize(window)}
+	dial = append(dial, useOneMember...)
 	s := &Store{
 		endpoints: addresses, keys: keys, clock: actor.SystemClock{}, maxLease: options.MaxLease,
 		life: lifetime.New(), sessions: make(map[string]*session),
