@@ -92,6 +92,7 @@ func (s *Store) read(ctx context.Context, gets ...clientv3.Op) (answers []*pb.Ra
 		}
 		header = resp.Header
 		s.revision.Store(header.Revision)
+		s.term.Store(header.RaftTerm)
 		for _, r := range resp.Responses {
 			answers = append(answers, r.GetResponseRange())
 		}

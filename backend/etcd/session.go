@@ -32,9 +32,12 @@ const maxLease = 5 * time.Minute
 type session struct {
 	store     *Store
 	id        string
-	etcd      clientv3.LeaseID
 	lease     time.Duration // how long the session lives at least without a renewal
 	namespace int64         // clockData.Created when the session was opened
+
+	etcd      atomic.Pointer[etcdLease]
+	replacing chan struct{} // has a value while replaceEtcdLease runs
+	replaced  atomic.Bool   // the key may have another etcd lease than at first
 
 	fence    atomic.Int64  // the revision at which the session's key was written
 	seen     atomic.Int64  // the highest revision of the store in an answer
@@ -87,18 +90,12 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 func (s *Store) openSession(ctx context.Context, lease time.Duration, label string) (*session, error) {
 	sess := &session{
 		store: s, id: rand.Text(), changed: make(chan struct{}, 1), // R3: 128 random bits
-		renewed: s.clock.Now(), names: make(map[string]*nameState), unsettled: make(map[string]bool), version: 1,
+		replacing: make(chan struct{}, 1), renewed: s.clock.Now(), names: make(map[string]*nameState), unsettled: make(map[string]bool), version: 1,
 	}
-	err := s.repeat(ctx, func() error { // a lease whose answer was lost expires
-		return s.once(ctx, func(ctx context.Context) error {
-			granted, err := s.client.Grant(ctx, int64((lease+time.Second-1)/time.Second))
-			if err == nil {
-				sess.etcd, sess.lease = granted.ID, min(lease, time.Duration(granted.TTL)*time.Second)
-			}
-			return err
-		})
-	})
+	granted, err := s.grant(ctx, lease, s.term.Load())
 	if err == nil {
+		sess.etcd.Store(granted)
+		sess.lease = min(lease, granted.ttl)
 		// The cluster may have lost its data since the last read. If it loses them after this one, it loses the etcd lease too.
 		err = s.readClock(ctx)
 	}
@@ -112,7 +109,7 @@ func (s *Store) openSession(ctx context.Context, lease time.Duration, label stri
 	key := s.keys.session(sess.id)
 	create := step{
 		when:      []clientv3.Cmp{unchanged(key, 0)},
-		then:      []clientv3.Op{clientv3.OpPut(key, string(data), clientv3.WithLease(sess.etcd))},
+		then:      []clientv3.Op{clientv3.OpPut(key, string(data), clientv3.WithLease(granted.id))},
 		otherwise: []clientv3.Op{clientv3.OpGet(key)},
 	}
 	return sess, s.repeat(ctx, func() error {
@@ -196,6 +193,9 @@ func (s *Store) findSession(ctx context.Context, id string) (*session, error) {
 	if err := s.revoke(ctx, clientv3.LeaseID(answers[0].Kvs[0].Lease)); err != nil {
 		return nil, err
 	}
+	if err := s.deleteAll(ctx, []string{s.keys.session(id)}); err != nil { // it may have got another etcd lease meanwhile
+		return nil, err
+	}
 	return nil, backend.ErrExpired
 }
 
@@ -261,17 +261,9 @@ func (sess *session) settle(ctx context.Context) error {
 	if len(unclear) == 0 {
 		return nil
 	}
-	s := sess.store
-	results, revision, err := s.transact(ctx, sess, func(clockData) []step {
-		return []step{{then: []clientv3.Op{clientv3.OpPut(s.keys.session(sess.id), "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease())}}}
-	})
-	if err != nil {
+	if err := sess.writeKey(ctx, clientv3.WithIgnoreLease()); err != nil {
 		return err
 	}
-	if !results[0].done {
-		return errors.New("the cluster has refused to write the key of the session")
-	}
-	raise(&sess.fence, revision)
 	if _, err := sess.readNames(ctx, slices.Collect(maps.Keys(unclear))); err != nil {
 		return err
 	}
@@ -291,8 +283,8 @@ func (s *Store) Renew(ctx context.Context, session string, known uint64, full bo
 
 func (sess *session) renew(ctx context.Context, known uint64, full bool) (backend.Renewal, error) {
 	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
-		sent := sess.store.clock.Now()
-		term, err := sess.keepAlive(ctx)
+		sent, lease := sess.store.clock.Now(), sess.etcd.Load()
+		term, err := sess.keepAlive(ctx, lease.id)
 		if err == nil {
 			err = sess.settle(ctx)
 		}
@@ -308,14 +300,19 @@ func (sess *session) renew(ctx context.Context, known uint64, full bool) (backen
 		}
 		// A member that was the leader before can renew etcd leases without effect. The read is answered only if a majority of the members is in
 		// the same term, so there was no later leader when the lease was renewed.
-		if header.RaftTerm == term {
+		if header.RaftTerm == term && term == lease.term {
 			return sess.listLeases(sent, known, full), nil
+		}
+		if header.RaftTerm != lease.term {
+			if err := sess.replaceEtcdLease(ctx, lease, header.RaftTerm); err != nil {
+				return backend.Renewal{}, err
+			}
 		}
 	}
 }
 
 // keepAlive renews the etcd lease. It returns the term of the member that has answered.
-func (sess *session) keepAlive(ctx context.Context) (term uint64, err error) {
+func (sess *session) keepAlive(ctx context.Context, id clientv3.LeaseID) (term uint64, err error) {
 	s := sess.store
 	var resp *pb.LeaseKeepAliveResponse
 	err = s.repeat(ctx, func() error {
@@ -327,7 +324,7 @@ func (sess *session) keepAlive(ctx context.Context) (term uint64, err error) {
 			if err != nil {
 				return err
 			}
-			if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(sess.etcd)}); err != nil && !errors.Is(err, io.EOF) { // Recv has the cause of EOF
+			if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}); err != nil && !errors.Is(err, io.EOF) { // Recv has the cause of EOF
 				return err
 			}
 			resp, err = stream.Recv()
@@ -379,8 +376,13 @@ func (s *Store) CloseSession(ctx context.Context, session string) error {
 // close ends the session and deletes its entries, so that its leases pass to the next sessions in their queues. If there are many entries, it deletes them
 // in the background; until then, the first session that asks for a name deletes them.
 func (sess *session) close(ctx context.Context) error {
-	if err := sess.store.revoke(ctx, sess.etcd); err != nil {
+	if err := sess.store.revoke(ctx, sess.etcd.Load().id); err != nil {
 		return err
+	}
+	if sess.replaced.Load() { // the outcome of a replacement may be unknown
+		if err := sess.store.deleteAll(ctx, []string{sess.store.keys.session(sess.id)}); err != nil {
+			return err
+		}
 	}
 	sess.forget()
 	names := sess.allNames(false)

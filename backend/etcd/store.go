@@ -38,6 +38,7 @@ type Store struct {
 	clock     actor.Clock
 	tokens    tokenClock
 	revision  atomic.Int64  // of the last answer
+	term      atomic.Uint64 // the raft term of the last read
 	maxLease  time.Duration // see Options
 	login     *login        // nil without a password
 	tls       *handshaker   // nil without TLS
