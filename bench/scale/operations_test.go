@@ -100,7 +100,7 @@ var operations = map[string]operation{
 		})
 	},
 	"Once": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
-		_, err := c.Once(ctx, name, time.Now().String(), asTask(hold))
+		_, err := c.Once(ctx, name, "key", asTask(hold))
 		return err
 	},
 	"Checkpoint": func(ctx context.Context, c *simba.Client, name string, hold func()) error {

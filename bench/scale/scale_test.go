@@ -82,12 +82,27 @@ func (e env) open(tb testing.TB, opts ...simba.Option) *simba.Client {
 	return c
 }
 
+func ownCPU() time.Duration {
+	var u syscall.Rusage
+	syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// awaitIdle returns when this process uses less than a tenth of a processor.
+func awaitIdle() {
+	const window = 50 * time.Millisecond
+	for {
+		before := ownCPU()
+		if time.Sleep(window); ownCPU()-before < window/10 {
+			return
+		}
+	}
+}
+
 // cpu returns the seconds of CPU time that this process and the server use during f.
 func (e env) cpu(f func()) float64 {
 	now := func() float64 {
-		var u syscall.Rusage
-		syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-		return float64(u.Utime.Nano()+u.Stime.Nano())/1e9 + e.info("CPU", "used_cpu_user") + e.info("CPU", "used_cpu_sys")
+		return ownCPU().Seconds() + e.info("CPU", "used_cpu_user") + e.info("CPU", "used_cpu_sys")
 	}
 	debug.FreeOSMemory() // or only the larger size would pay for new pages
 	before := now()
@@ -165,7 +180,7 @@ func crowd(ctx context.Context, tb testing.TB, c *simba.Client, op operation, n 
 		})
 	}
 	begun.Wait()
-	time.Sleep(time.Duration(n) * 10 * time.Microsecond) // until they have reached the session
+	awaitIdle() // all of them wait
 	return func() { release(); done.Wait() }
 }
 
