@@ -44,7 +44,7 @@ func parseURL(text string) (*mysql.Config, error) {
 	u, err := url.Parse(text)
 	if err != nil {
 		// The error of url.Parse quotes the URL, including the password.
-		return nil, errors.New("invalid URL; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40 for an @ in a password")
+		return nil, errors.New("invalid URL; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40, %2F, %23, %3F and %25 for @, /, #, ? and % in a password")
 	}
 	addr := u.Host
 	_, rest, _ := strings.Cut(text[len(scheme):], "/")

@@ -42,8 +42,14 @@ func (s *Store) wrapErr(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("simba: redis: %s: %w", s.addr, explain(err))
+	if err = explain(err); errors.Is(err, ErrLogin) && strings.Contains(s.addr, behindSentinel) {
+		err = fmt.Errorf("%w; credentials before the @ are for Sentinel, and the parameters username and password are for the servers", err)
+	}
+	return fmt.Errorf("simba: redis: %s: %w", s.addr, err)
 }
+
+// behindSentinel separates the name of the master from the Sentinels in Store.addr.
+const behindSentinel = " behind "
 
 // explain makes an error of the server match the error of this package that describes it.
 func explain(err error) error {

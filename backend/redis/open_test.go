@@ -10,6 +10,8 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/simba-go/simba/internal/servers"
 )
 
 // tryOpen expects Open to fail within 2 s, and returns the error. The error must not contain the password.
@@ -83,6 +85,9 @@ func TestRefusedServers(t *testing.T) {
 	replica := startServer(t, "--replicaof", "127.0.0.1", "1")
 	plain := startServer(t)
 	unknown := startServer(t, "--rename-command", "AUTH", "", "--rename-command", "HELLO", "")
+	sentinel, err := servers.RedisSentinel(locked)
+	servers.Check(t, err)
+	defer sentinel.Stop()
 	for name, c := range map[string]struct {
 		url      string
 		want     error
@@ -92,6 +97,7 @@ func TestRefusedServers(t *testing.T) {
 		"silent":         {"redis://u:" + secret + "@" + listener.Addr().String(), context.DeadlineExceeded, "deadline exceeded"},
 		"no password":    {locked.URL, ErrLogin, "wrong or missing"},
 		"wrong password": {"redis://:" + secret + "@" + locked.Addr, ErrLogin, "WRONGPASS"},
+		"Sentinel login": {"redis://" + sentinel.Addr + "?master_name=mymaster", ErrLogin, "parameters username and password"},
 		"no AUTH":        {"redis://user:" + secret + "@" + unknown.Addr, nil, "unknown command"},
 		"wrong user":     {"redis://unknown:" + secret + "@" + locked.Addr, ErrLogin, "WRONGPASS"},
 		"wrong database": {"redis://" + shared.For(t).Addr + "/99", nil, "DB index is out of range"},

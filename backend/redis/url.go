@@ -61,7 +61,7 @@ func parseConfig(raw string, asCluster bool) (clientConfig, error) {
 	case q.Has("master_name"):
 		if config.sentinel, err = goredis.ParseFailoverURL(u.String()); err == nil {
 			config.sentinel.Dialer = secure.dialer(config.sentinel.DialTimeout)
-			config.addr = config.sentinel.MasterName + " behind " + strings.Join(config.sentinel.SentinelAddrs, ",")
+			config.addr = config.sentinel.MasterName + behindSentinel + strings.Join(config.sentinel.SentinelAddrs, ",")
 		}
 	case asCluster || q.Has("addr"):
 		if database := strings.Trim(u.Path, "/"); database != "" && database != "0" {
