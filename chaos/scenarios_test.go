@@ -56,7 +56,6 @@ func (s *stage) has(ability deployment.Ability) bool { return s.d.Lacks[ability]
 
 func (s *stage) newPrimary(open deployment.Opener, faults ...deployment.Fault) {
 	s.begin(open)
-	s.prolonged = s.d.Prolongs(stageLease)
 	for _, fault := range faults {
 		s.survive(fault, s.d.Withholds(stageLease, false))
 	}

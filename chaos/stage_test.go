@@ -39,8 +39,6 @@ type stage struct {
 	journals []string // of the clients that run
 	leave    []func()
 	records  int // before the scenario
-	// prolonged is how long the servers withhold the name of a leader whose term has ended during the fault.
-	prolonged time.Duration
 }
 
 // newStage returns a stage that checks exclusion, tokens and growth when the test ends.
@@ -207,9 +205,6 @@ func (s *stage) recovered(withheld time.Duration) error {
 	leader, err := s.awaitTerm("a leader after the fault", s.journals, func(t term) bool {
 		return t.name == leaderName && (t.first > since || t.last > since.Add(stageLease))
 	})
-	if leader > since {
-		withheld += s.prolonged
-	}
 	took, target := max(turn, leader).Sub(since).Round(100*time.Millisecond), stageLease+withheld
 	s.Logf("a leader after %v, target %v", took, target) // the command matrix reads this line
 	if took > target+*slack {

@@ -66,8 +66,6 @@ type Deployment struct {
 	OneByOne bool
 	// Withholds returns for how long the store grants nothing on a new primary, or after a restore.
 	Withholds func(lease time.Duration, restored bool) time.Duration
-	// Prolongs returns for how long a new primary keeps the sessions that clients have given up, if it starts their timers again.
-	Prolongs func(lease time.Duration) time.Duration
 
 	// OpenReader opens the store as a user who cannot write ([Reader]).
 	OpenReader Opener
@@ -139,7 +137,6 @@ func Start(ctx context.Context, name string) (*Deployment, error) {
 		return nil, fmt.Errorf("unknown topology %q: want one of %s", name, strings.Join(slices.Sorted(maps.Keys(topologies)), ", "))
 	}
 	d := &Deployment{Lacks: make(map[Ability]string), Withholds: func(time.Duration, bool) time.Duration { return 0 }}
-	d.Prolongs = func(time.Duration) time.Duration { return 0 }
 	if t.nodes == 1 {
 		d.lack("there is only one server", Replicas, Switchover, OneAddress)
 	}

@@ -48,8 +48,6 @@ func startEtcd(ctx context.Context, d *Deployment, n int) error {
 		}
 		return 0
 	}
-	// A new leader adds the election timeout, and looks for expired leases twice a second.
-	d.Prolongs = func(lease time.Duration) time.Duration { return lease + time.Second + time.Second/2 }
 	d.open, d.OpenReader = byURL(etcd.Open), d.opener(etcdURL("reader", namespace, e.clientPorts...))
 	d.Refuse, d.Backup, d.Records = e.refuse, e.backup, e.records
 	d.leads, d.replicated, d.handOver = e.isLeader, e.allServe, e.moveLeader

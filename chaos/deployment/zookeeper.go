@@ -44,7 +44,6 @@ func startZooKeeper(ctx context.Context, d *Deployment, n int) (err error) {
 		}
 		return 0
 	}
-	d.Prolongs = func(lease time.Duration) time.Duration { return lease + 250*time.Millisecond } // up to the next tick
 	d.open, d.Backup = byURL(zookeeper.Open), e.backup
 	d.oneAddress = func(primary int) string { return url(namespace, e.hosts[(primary+1)%n]) }
 	d.leads = func(ctx context.Context, i int) error { return e.reports(ctx, i, "zk_server_state\tleader") }
