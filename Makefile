@@ -36,7 +36,7 @@ matrix: ## run conformance and the deployment scenarios on real servers: ROWS=re
 	@go -C chaos run ./matrix -rows "$(ROWS)"
 
 upgrade: ## run the last release and this code together, through a migration and a rollback: STORES=regexp
-	go -C chaos test -count=1 -v -timeout 30m -run '^TestUpgrade$$/$(STORES)' . -upgrade-phase 5s
+	go -C chaos test -count=1 -v -timeout 30m -run '^TestUpgrade$$/($(STORES))' . -upgrade-phase 5s
 
 release: bin ## make the nested modules require the current commit, and print the tags: VERSION=v0.3.0
 	@bin/versions set $(VERSION)
