@@ -83,7 +83,7 @@ func (s *Store) call(ctx context.Context, db *sql.DB, once func(ctx context.Cont
 		answered, err = once(ctx)
 		s.closeIdleAfter(ctx, db, err)
 	}
-	// Only simba_acquire sends rows before it has all its locks, and the last row of a name counts.
+	// simba_acquire can deadlock after it has sent rows. The rows of the repeated call replace them.
 	for range maxDeadlocks {
 		if !isDeadlock(err) || ctx.Err() != nil {
 			break

@@ -104,7 +104,7 @@ func TestShellSituationsAsUnderFlock(t *testing.T) {
 					}
 				}
 				if s.terminal {
-					p.writeLine("   exit")
+					p.writeLine("   exit") // after ^C, the shell may drop the first key
 				}
 				p.readRest()
 			})
