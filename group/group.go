@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/notecall"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -68,6 +69,7 @@ func New(c Config) actor.Behavior {
 		health: health{failures: make(map[int]failures)},
 	}
 	g.Weight = max(g.Weight, 1)
+	g.joining.calls = notecall.Client{Store: c.Store, Timeout: c.Params.RenewInterval}
 	g.publish()
 	return actor.AbortOnPanic(g)
 }
@@ -155,10 +157,8 @@ func (g *group) handle(ctx actor.Context, msg actor.Message) {
 		g.claimFrom(ctx, m.session)
 	case lockAnswer:
 		g.lockAnswered(ctx, m)
-	case *backend.NoteAnswer:
-		g.noteAnswered(ctx, m)
-	case noteTimeout:
-		g.noteAnswered(ctx, &backend.NoteAnswer{ID: m.id, Err: errNoAnswer})
+	case *backend.NoteAnswer, notecall.Timeout:
+		g.noteAnswered(ctx, msg)
 	case lookAnswer:
 		g.inspected(ctx, m)
 	case *backend.Freed:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/notecall"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
@@ -19,7 +20,7 @@ import (
 type joining struct {
 	gate     actor.Ref  // the lock of the join name; nil if the member is not joining
 	term     *term.Term // of that lock
-	callID   uint64     // of the last call to the store; never used again, because answers may be late
+	calls    notecall.Client
 	note     backend.Note
 	written  bool // the last call has written the note
 	failures int
@@ -33,12 +34,7 @@ const maxSeats = 1000
 // sizePrefix begins the note with the number of partitions.
 const sizePrefix = "partitions "
 
-type noteTimeout struct{ id uint64 }
-
-var (
-	errNoAnswer = errors.New("simba: the store did not answer in time")
-	errGateLost = errors.New("simba: the session ended while the process joined the group")
-)
+var errGateLost = errors.New("simba: the session ended while the process joined the group")
 
 // join starts to take seats.
 func (g *group) join(ctx actor.Context) {
@@ -56,6 +52,7 @@ func (g *group) join(ctx actor.Context) {
 func (g *group) stopJoining(ctx actor.Context) {
 	g.release(ctx, &g.joining.gate)
 	g.joining.term = nil
+	g.joining.calls.Cancel()
 	g.abandonLook()
 }
 
@@ -81,23 +78,15 @@ func (g *group) acquired(ctx actor.Context, terms []*term.Term) {
 
 // callNote writes the note of the join name, or reads it if note has no version.
 func (g *group) callNote(ctx actor.Context, note backend.Note) {
-	g.joining.callID++
 	g.joining.written = note.Version > 0
-	t := g.joining.term
-	ctx.Send(g.Store, &backend.NoteRequest{
-		Call:    backend.Call{ID: g.joining.callID, ReplyTo: ctx.Self(), Timeout: g.Params.RenewInterval},
-		Session: t.Session(), Lease: backend.Lease{Name: t.Name(), Token: t.Token()}, Note: note,
-	})
-	ctx.After(g.Params.RenewInterval, noteTimeout{g.joining.callID})
+	g.joining.calls.Send(ctx, g.joining.term, note)
 }
 
 // noteAnswered continues with the seats, which show whether the group has members.
-func (g *group) noteAnswered(ctx actor.Context, m *backend.NoteAnswer) {
-	if m.ID != g.joining.callID || g.joining.term == nil {
-		return // a late answer
-	}
-	g.joining.callID++ // ignore the timeout
+func (g *group) noteAnswered(ctx actor.Context, msg actor.Message) {
+	m := g.joining.calls.Take(msg)
 	switch {
+	case m == nil: // a late answer
 	case errors.Is(m.Err, backend.ErrNoNotes):
 		g.refuse(ctx, m.Err)
 	case m.Err != nil:

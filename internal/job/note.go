@@ -7,9 +7,9 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/notecall"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
 )
 
@@ -69,19 +69,16 @@ type (
 	// Close ends an actor of this package, after the release of its leases.
 	Close struct{}
 
-	callTimeout struct{}
-	retryCall   struct{}
-	checkGuard  struct{}
+	leaseTimeout struct{}
+	retryCall    struct{}
+	checkGuard   struct{}
 )
 
 var (
-	errNoAnswer = errors.New("simba: the store did not answer in time")
+	errNoAnswer = notecall.ErrNoAnswer
 	errWaiting  = errors.New("simba: still waiting for the lease")
 	errNotHeld  = errors.New("simba: the store does not list this client as the holder")
 )
-
-// maxVersion is the greatest version of a note; see [backend.Note].
-const maxVersion = 1<<53 - 1
 
 // NewNote returns an actor that reads and changes one note.
 //
@@ -90,6 +87,7 @@ const maxVersion = 1<<53 - 1
 // its edit has seen, however late it arrives. The first write assumes that the note is Known.
 func NewNote(c NoteConfig) actor.Behavior {
 	n := &note{NoteConfig: c, known: c.Known}
+	n.calls = notecall.Client{Store: c.Store, Timeout: c.Timeout, MinBackoff: c.MinBackoff, Paced: c.Paced}
 	if c.Guard != nil && c.Guard.Name() == c.Name {
 		n.term = c.Guard
 	}
@@ -104,35 +102,30 @@ type note struct {
 	closing bool
 	unsure  bool // the call for CheckGuard has not succeeded yet
 
-	update   *Update              // nil if there is none
-	call     *backend.NoteRequest // under way, or nil
-	lastID   uint64
-	timer    actor.Timer // the timeout or the back-off of update
-	failures int         // of update
+	update *Update // nil if there is none
+	calls  notecall.Client
+	sent   backend.Note // with the last call
+	timer  actor.Timer  // runs while update waits for the lease
 }
 
 // Receive handles one message.
 func (n *note) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case Update:
-		n.update, n.failures = &m, 0
+		n.update = &m
+		n.calls.Reset()
 		n.attempt(ctx)
 	case retryCall:
 		n.attempt(ctx)
 	case lock.Acquired:
-		if n.term, n.unsure = m.Terms[0], n.CheckGuard; n.update != nil {
+		n.term, n.unsure = m.Terms[0], n.CheckGuard
+		if n.update != nil {
 			n.attempt(ctx)
 		}
-	case *backend.NoteAnswer:
-		if n.call != nil && m.ID == n.call.ID {
-			n.answered(ctx, m)
-		}
-	case callTimeout:
-		if n.call != nil {
-			n.fail(ctx, errNoAnswer)
-		} else {
-			n.fail(ctx, fmt.Errorf("%w %q", errWaiting, n.Name))
-		}
+	case *backend.NoteAnswer, notecall.Timeout:
+		n.answered(ctx, n.calls.Take(msg))
+	case leaseTimeout:
+		n.fail(ctx, fmt.Errorf("%w %q", errWaiting, n.Name))
 	case actor.Started, checkGuard:
 		n.watchGuard(ctx)
 	case actor.Exited:
@@ -165,13 +158,12 @@ func (n *note) attempt(ctx actor.Context) {
 		n.finish(ctx, Result{Err: n.Guard.EnsureValid(0)})
 		return
 	}
-	if n.term == nil || !n.Paced {
-		n.timer = ctx.After(n.Timeout, callTimeout{})
-	}
-	switch {
-	case n.term != nil:
+	if n.term != nil {
 		n.callStore(ctx)
-	case n.lock == nil:
+		return
+	}
+	n.timer = ctx.After(n.Timeout, leaseTimeout{})
+	if n.lock == nil {
 		n.lock = acquire(ctx, n.Session, n.Name, n.Sink)
 	}
 }
@@ -181,15 +173,11 @@ func (n *note) callStore(ctx actor.Context) {
 	if n.unsure {
 		t = n.Guard
 	}
-	n.lastID++
-	n.call = &backend.NoteRequest{
-		Call:    backend.Call{ID: n.lastID, ReplyTo: ctx.Self(), Timeout: n.Timeout},
-		Session: t.Session(), Lease: backend.Lease{Name: t.Name(), Token: t.Token()},
-	}
+	n.sent = backend.Note{}
 	if text, write := n.edit(); write {
-		n.call.Note = backend.Note{Version: n.known.Version + 1, Text: text}
+		n.sent = backend.Note{Version: n.known.Version + 1, Text: text}
 	}
-	ctx.Send(n.Store, n.call)
+	n.calls.Send(ctx, t, n.sent)
 }
 
 func (n *note) edit() (text string, write bool) {
@@ -200,7 +188,8 @@ func (n *note) edit() (text string, write bool) {
 }
 
 func (n *note) answered(ctx actor.Context, m *backend.NoteAnswer) {
-	switch sent := n.call.Note; {
+	switch sent := n.sent; {
+	case m == nil: // a late answer
 	case errors.Is(m.Err, backend.ErrNoNotes):
 		n.finish(ctx, Result{Err: m.Err})
 	case m.Err != nil:
@@ -210,7 +199,7 @@ func (n *note) answered(ctx actor.Context, m *backend.NoteAnswer) {
 	case n.unsure:
 		n.unsure = false
 		n.attempt(ctx)
-	case m.Note.Version >= maxVersion, m.Note.Version < sent.Version, len(m.Note.Text) > backend.MaxNote:
+	case m.Note.Version >= notecall.MaxVersion, m.Note.Version < sent.Version, len(m.Note.Text) > backend.MaxNote:
 		n.fail(ctx, fmt.Errorf("simba: the note of %q has version %d and %d bytes: want a version from %d to 2^53-2 and at most %d bytes",
 			n.Name, m.Note.Version, len(m.Note.Text), sent.Version, backend.MaxNote))
 	default:
@@ -235,8 +224,7 @@ func (n *note) fail(ctx actor.Context, err error) {
 	}
 	n.endAttempt()
 	ctx.Send(n.ReplyTo, Result{ID: n.update.ID, Err: err})
-	n.timer = ctx.After(Backoff(n.MinBackoff, n.Timeout, n.failures), retryCall{})
-	n.failures++
+	n.calls.RetryLater(ctx, retryCall{})
 }
 
 func (n *note) finish(ctx actor.Context, r Result) {
@@ -249,12 +237,13 @@ func (n *note) endAttempt() {
 	if n.timer != nil {
 		n.timer.Stop()
 	}
-	n.call, n.timer = nil, nil
+	n.timer = nil
+	n.calls.Cancel()
 }
 
 // Backoff returns least, doubled for each failure, up to most.
 func Backoff(least, most time.Duration, failures int) time.Duration {
-	return session.Params{MinBackoff: least, RenewInterval: most}.Pause(failures)
+	return notecall.Backoff(least, most, failures)
 }
 
 // acquire starts a lock, which sends [lock.Acquired] when it has won, and [actor.Exited] at its end.

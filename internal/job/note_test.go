@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/notecall"
 )
 
 // suffix is an edit that appends itself, unless the text ends with it.
@@ -32,10 +33,10 @@ func TestNoteIsComparedAndSwapped(t *testing.T) {
 	s.stall("put").stall("release n").send(Update{7, nil}, Close{}).resume("put").want("get n; release n")
 	s.resume("release n").want("exit")
 
-	s = newStage(t).set("n", maxVersion-2, strings.Repeat("x", backend.MaxNote)).note(NoteConfig{})
+	s = newStage(t).set("n", notecall.MaxVersion-2, strings.Repeat("x", backend.MaxNote)).note(NoteConfig{})
 	s.send(Update{1, Replace("a")}).want("lock n; put n v1 a; put n v9007199254740990 a; Result{ID:1 Text:a Version:9007199254740990 Replaced:xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx}")
 	s = newStage(t).note(NoteConfig{Known: backend.Note{Version: 2}})
-	s.set("n", maxVersion, "").send(Update{}).want(`lock n; get n; Result{Err:simba: the note of "n" has version 9007199254740991 and 0 bytes: want a version from 0 to 2^53-2 and at most 1000 bytes}`)
+	s.set("n", notecall.MaxVersion, "").send(Update{}).want(`lock n; get n; Result{Err:simba: the note of "n" has version 9007199254740991 and 0 bytes: want a version from 0 to 2^53-2 and at most 1000 bytes}`)
 	s.set("n", 2, strings.Repeat("x", backend.MaxNote+1)).send(Update{}).want(`get n; Result{Err:simba: the note of "n" has version 2 and 1001 bytes: want a version from 0 to 2^53-2 and at most 1000 bytes}`)
 	s.stall("put").send(Update{Edit: Replace("a")}, &backend.NoteAnswer{ID: 3, Held: true}).want(`put n v3 a; Result{Err:simba: the note of "n" has version 0 and 0 bytes: want a version from 3 to 2^53-2 and at most 1000 bytes}`)
 }

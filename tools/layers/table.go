@@ -64,14 +64,15 @@ var layers = []layer{
 	{pkg: "backend/redis", project: "actor backend backend/internal/hosturl backend/internal/maxlease backend/registry", outside: "github.com/redis/go-redis/v9", tests: "backend/internal/drivertest internal/servers internal/proxy"},
 
 	{pkg: "session", core: true, project: "actor term observe backend"},
+	{pkg: "internal/notecall", core: true, project: "actor term backend session"},
 	{pkg: "election", core: true, project: "actor term observe backend session"},
 	{pkg: "lock", core: true, project: "actor term observe backend session"},
-	{pkg: "group", core: true, project: "actor term observe backend session election lock", tests: ". simbatest"},
+	{pkg: "group", core: true, project: "actor term observe backend session election lock internal/notecall", tests: ". simbatest"},
 	{pkg: "permit", core: true, project: "actor term observe backend session lock", tests: ". simbatest"},
 	{pkg: "task", core: true, project: "actor term observe backend session election"},
-	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/redact/hide", tests: ". simbatest"},
+	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/notecall internal/redact/hide", tests: ". simbatest"},
 	{pkg: "internal/access", core: true, project: "actor internal/job"},
-	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job", tests: ". session simbatest"},
+	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/notecall", tests: ". session simbatest"},
 
 	{pkg: "fence", core: true},
 	{pkg: "fence/internal/statement", project: "fence"},
