@@ -4,11 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/redact/hide"
 )
 
@@ -27,6 +25,12 @@ type Control struct {
 	Confirmed Confirmation `json:"confirmed,omitzero"` // by the last leader that was paused
 	StepDown  StepDown     `json:"stepdown,omitzero"`  // the last such request
 	Runs      []Request    `json:"runs,omitempty"`     // the oldest first
+
+	// Resumed is when an operator has ended the last pause, or 0. v0.4 drops the field.
+	Resumed int64 `json:"resumed,omitempty"`
+	// Skip is the time of the last resume that has skipped the missed runs, or 0. Ticks and retries
+	// of ticks that were due by then get no run. v0.4 ignores the field, and drops it.
+	Skip int64 `json:"skip,omitempty"`
 }
 
 // Pause keeps runs from starting. The zero value is no pause.
@@ -53,6 +57,8 @@ type Confirmation struct {
 	Group uint64 `json:"group,omitempty"` // the id of the group's pause, or 0
 	// Stopping says that the leader is about to hand over, because its task still runs.
 	Stopping bool `json:"stopping,omitempty"`
+	// Skips says that the leader is a schedule that obeys [Control.Skip].
+	Skips bool `json:"skips,omitempty"`
 }
 
 // StepDown asks the leader with Token to hand over. Before Until, it also applies to later leaders.
@@ -66,107 +72,12 @@ type StepDown struct {
 
 func (s StepDown) appliesTo(token uint64, now int64) bool { return s.Token == token || now < s.Until }
 
-// Request asks a schedule for one run.
-type Request struct {
-	ID    uint64       `json:"id"`    // random, and above zero
-	By    string       `json:"by"`    // the operator
-	Tick  int64        `json:"tick"`  // in nanoseconds
-	State RequestState `json:"state"` // only leaders change it
-
-	Attempt   int    `json:"attempt,omitempty"`   // number of attempts that may have begun
-	Handovers int    `json:"handovers,omitempty"` // those of them that do not count towards the limit
-	Token     uint64 `json:"token,omitempty"`     // of the leader, while the request is started
-	Adopted   bool   `json:"adopted,omitempty"`   // an earlier leader has started the attempt
-
-	Ended int64  `json:"ended,omitempty"` // when the last attempt with a result ended, if known
-	Code  int    `json:"code,omitempty"`  // its exit code, if it was a command
-	Error string `json:"error,omitempty"` // the start of its error
-}
-
-// RequestState says how far a [Request] has come.
-type RequestState string
-
-// The states of a request. An operator can withdraw only a new one.
-const (
-	RequestNew       RequestState = "new"
-	RequestAccepted  RequestState = "accepted" // it waits for an attempt
-	RequestStarted   RequestState = "started"
-	RequestSucceeded RequestState = "succeeded"
-	RequestFailed    RequestState = "failed"
-	RequestRefused   RequestState = "refused" // the leader is not a schedule
-)
-
-// IsOpen reports whether the request has no result yet.
-func (r Request) IsOpen() bool {
-	return r.State == RequestNew || r.State == RequestAccepted || r.State == RequestStarted
-}
-
-// Find returns the request with an id, or nil.
-func (c *Control) Find(id uint64) *Request {
-	if i := slices.IndexFunc(c.Runs, func(r Request) bool { return r.ID == id }); i >= 0 {
-		return &c.Runs[i]
-	}
-	return nil
-}
-
-// FirstOpen returns the oldest request without a result, or nil.
-func (c *Control) FirstOpen() *Request {
-	if i := slices.IndexFunc(c.Runs, Request.IsOpen); i >= 0 {
-		return &c.Runs[i]
-	}
-	return nil
-}
-
 // ParseControl returns the control in the text of a note. An invalid text has no requests.
 func ParseControl(text string) (c Control) {
 	if json.Unmarshal([]byte(text), &c) != nil {
 		return Control{}
 	}
 	return c
-}
-
-// answerSize is the room that operators leave for a confirmation and the fields of a started run.
-const answerSize = 240
-
-// HasRoom reports whether the answers of leaders still fit into the note.
-func (c Control) HasRoom() bool {
-	c.Confirmed, c.Runs = Confirmation{}, slices.DeleteFunc(slices.Clone(c.Runs), func(r Request) bool { return !r.IsOpen() })
-	for i := range c.Runs {
-		c.Runs[i].Error = ""
-	}
-	return len(encode(c)) <= backend.MaxNote-answerSize
-}
-
-// text returns the control as a note. To make it fit, it drops old results and shortens errors.
-func (c Control) text() string {
-	if c.Pause == (Pause{}) && c.Confirmed == (Confirmation{}) && c.StepDown == (StepDown{}) && len(c.Runs) == 0 {
-		return ""
-	}
-	const keptResults = 2 // an operator may still wait for the one before the last
-	for {
-		text := encode(c)
-		var results []int
-		longest := -1
-		for i, r := range c.Runs {
-			if !r.IsOpen() {
-				results = append(results, i)
-			}
-			if r.Error != "" && (longest < 0 || len(r.Error) > len(c.Runs[longest].Error)) {
-				longest = i
-			}
-		}
-		switch {
-		case len(text) <= backend.MaxNote:
-			return text
-		case longest >= 0 && len(results) <= keptResults:
-			c.Runs[longest].Error = halve(c.Runs[longest].Error)
-		case len(results) > 0:
-			c.Runs = slices.Delete(c.Runs, results[0], results[0]+1)
-		default:
-			c.Runs = c.Runs[:max(0, len(c.Runs)-1)] // only after an edit by hand
-			c.Name, c.Pause.By, c.Pause.Reason, c.StepDown.By = halve(c.Name), halve(c.Pause.By), halve(c.Pause.Reason), halve(c.StepDown.By)
-		}
-	}
 }
 
 func halve(text string) string { return strings.ToValidUTF8(text[:len(text)/2], "") }

@@ -3,9 +3,11 @@ package job
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -25,7 +27,7 @@ func TestControlIsShortenedToFitItsNote(t *testing.T) {
 		{[]Request{run(1, RequestFailed, 0, 500), run(2, RequestFailed, 0, 450)}, " 1:250 2:450"},
 		{[]Request{run(1, RequestNew, 0, 0), run(2, RequestFailed, 0, 300), run(3, RequestFailed, 0, 300), run(4, RequestRefused, 0, 300)}, " 1:0 3:300 4:300"},
 		{[]Request{run(1, RequestSucceeded, 500, 0), run(2, RequestAccepted, 500, 0)}, " 2:0"},
-		{[]Request{run(1, RequestNew, 500, 0), run(2, RequestNew, 500, 0)}, " 1:0"},
+		{[]Request{run(1, RequestNew, 500, 0), run(2, RequestNew, 500, 0)}, " 1:0 2:0"},
 	} {
 		text, _ := Change(func(c *Control) { c.Runs = test.runs }).Apply("")
 		got := ""
@@ -36,23 +38,57 @@ func TestControlIsShortenedToFitItsNote(t *testing.T) {
 			t.Errorf("got%s in %d bytes, want%s", got, len(text), test.want)
 		}
 	}
-	long, half := strings.Repeat("é", 201), strings.Repeat("é", 100)
-	c := Control{Name: long, Pause: Pause{By: long, Reason: long}, StepDown: StepDown{By: long}}
-	if got, want := c.text(), encode(Control{Name: half, Pause: Pause{By: half, Reason: half}, StepDown: StepDown{By: half}}); got != want {
-		t.Errorf("got %s, want %s", got, want)
+	byHand := Control{Name: strings.Repeat("é", 600), Runs: slices.Repeat([]Request{{State: RequestNew}}, 50)}
+	if text := byHand.text(); len(text) > backend.MaxNote {
+		t.Errorf("the note has %d bytes", len(text))
 	}
 }
 
-func TestOperatorsLeaveRoomForAnswers(t *testing.T) {
-	open := Request{ID: 1, State: RequestNew}
-	open.By = strings.Repeat("b", backend.MaxNote-answerSize-len(encode(Control{Runs: []Request{open}})))
-	open.Error = "does not count"
-	c := Control{Confirmed: Confirmation{Token: 1}, Runs: []Request{{ID: 2, State: RequestFailed}, open}}
-	if !c.HasRoom() || c.Runs[1] != open || c.FirstOpen() != &c.Runs[1] || c.Find(2) != &c.Runs[0] || c.Find(3) != nil {
-		t.Errorf("want room in an unchanged control: %+v", c)
+// With a full queue and the longest texts, a pause, a step-down and all answers fit without a change.
+func TestPauseAndAnswersFitBesideAFullQueue(t *testing.T) {
+	const now, token = 1798254000000, math.MaxInt64
+	label := strings.Repeat(`"`, 48)
+	for name, want := range map[string]int{"": 8, strings.Repeat("n", backend.MaxName): 6} {
+		c := Control{Name: name, Skip: now}
+		for id := range uint64(20) {
+			c.Enqueue(Request{ID: MaxID - id, By: label, Tick: now * 1e6, State: RequestNew})
+		}
+		c.Pause = Pause{ID: MaxID, By: label, Reason: strings.Repeat("障", 150), Since: now, Until: now}
+		c.StepDown = StepDown{Token: token, By: label, Cooldown: time.Hour}
+		c.MakeRoom()
+		for i := range c.Runs {
+			c.Runs[i].State = RequestAccepted
+		}
+		c.Confirmed, c.StepDown.Obeyed = Confirmation{Token: token, Own: MaxID, Group: MaxID, Skips: true}, token
+		r := c.FirstOpen()
+		r.Attempt, r.Handovers, r.Token, r.Adopted, r.Ended, r.Code = 100, 10, token, true, now, 255
+		r.Began = now / 1000
+		if size := len(encode(c)); size > backend.MaxNote || len(c.Runs) != want {
+			t.Errorf("got %d requests in %d bytes, want %d", len(c.Runs), size, want)
+		}
 	}
-	if c.Runs[1].By += "b"; c.HasRoom() {
-		t.Error("one more byte has room")
+}
+
+func TestCancelledRequestIsNotRetried(t *testing.T) {
+	for result, want := range map[RequestState]string{
+		RequestAccepted:  `{"id":1,"by":"","tick":5,"state":"failed","attempt":2,"code":-1,"error":"cancelled"}`,
+		RequestFailed:    `{"id":1,"by":"","tick":5,"state":"failed","attempt":2,"code":-1,"error":"cancelled"}`,
+		RequestSucceeded: `{"id":1,"by":"","tick":5,"state":"succeeded","attempt":2}`,
+	} {
+		attempt := Request{ID: 1, By: "ann", Tick: 5, State: RequestStarted, Attempt: 2, Token: 7}
+		c := Control{Runs: []Request{attempt}}
+		r := &c.Runs[0]
+		r.Cancel()
+		attempt.State = result
+		c.Settle(attempt, 6)
+		if !r.IsCancelled() || r.IsOpen() || r.Token != 0 || !r.RunsUnder(7) || r.RunsUnder(0) {
+			t.Errorf("the cancelled request is %+v", r)
+		}
+		c.Settle(attempt, 7)
+		r.Cancel()
+		if got := encode(r); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }
 

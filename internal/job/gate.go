@@ -32,8 +32,9 @@ type (
 		ID      uint64 // is repeated in the answer
 		ReplyTo actor.Ref
 		Term    *term.Term
-		Paused  bool // no run may start
-		Run     bool // the control may have an open request
+		Paused  bool  // no run may start
+		Run     bool  // the control may have an open request
+		Skip    int64 // the later [Control.Skip] of the name and its group
 	}
 	// Obeyed answers the [Orders] with this ID.
 	Obeyed struct{ ID uint64 }
@@ -206,7 +207,7 @@ func (g *Gate) mustStepDown() bool { return g.own.StepDown.appliesTo(g.term.Toke
 func (g *Gate) pausesAt(now int64) Confirmation {
 	c := Confirmation{Own: g.own.Pause.At(now).ID, Group: g.group.Pause.At(now).ID}
 	if c != (Confirmation{}) && g.HasTask {
-		c.Token = g.term.Token()
+		c.Token, c.Skips = g.term.Token(), g.Scheduled
 		return c
 	}
 	return Confirmation{}
@@ -242,10 +243,13 @@ func (g *Gate) applyPauses(ctx actor.Context) {
 	case was && !g.isPaused():
 		g.Events(observe.JobResumed{Name: g.Name, Token: g.term.Token()})
 	}
-	if run := g.own.FirstOpen() != nil; g.Scheduled && (run || was || g.isPaused()) {
+	run, skip := g.own.FirstOpen() != nil, max(g.own.Skip, g.group.Skip)
+	if g.Scheduled && (run || was || g.isPaused() || skip != 0) {
 		g.lastID++
 		g.awaited = g.lastID
-		ctx.Send(g.host, Orders{ID: g.lastID, ReplyTo: ctx.Self(), Term: g.term, Paused: g.isPaused(), Run: run})
+		ctx.Send(g.host, Orders{
+			ID: g.lastID, ReplyTo: ctx.Self(), Term: g.term, Paused: g.isPaused(), Run: run, Skip: skip,
+		})
 	}
 }
 

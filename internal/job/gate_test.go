@@ -184,7 +184,7 @@ func TestGateConfirmsAfterTheScheduleHasObeyed(t *testing.T) {
 	g.lead(1).control("job", "").want("listen control #1; TaskStarted{Token:1}; StartTask{Term:job#1}")
 	g.control("job", paused).send(Obeyed{9}).want("JobPaused{Name:job Token:1 By:ann Reason:why}; Orders{ID:1 Term:job#1 Paused:true}")
 	g.send(Obeyed{1})
-	g.quiet().want(`confirm {"pause":{"id":4,"by":"ann","reason":"why","since":0},"confirmed":{"token":1,"own":4}}`)
+	g.quiet().want(`confirm {"pause":{"id":4,"by":"ann","reason":"why","since":0},"confirmed":{"token":1,"own":4,"skips":true}}`)
 	g.control("job", "").send(Obeyed{2})
 	g.quiet().want("JobResumed{Name:job Token:1}; Orders{ID:2 Term:job#1}")
 	g.control("job", `{"runs":[{"id":1,"state":"failed"},{"id":2,"state":"new"}]}`).send(Obeyed{3})
