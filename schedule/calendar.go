@@ -28,7 +28,7 @@ const searchYears = 41
 func newCalendar(line, zone string) (*calendar, []*Error) {
 	var problems []*Error
 	e, err := parse(line)
-	if err == nil && e.every == 0 && e.nextLocal(time.Unix(0, 0).UTC()).IsZero() {
+	if err == nil && !e.anyZone && e.nextLocal(time.Unix(0, 0).UTC()).IsZero() {
 		err = fmt.Errorf("%s never runs: the month has no such day", quote(line))
 	}
 	if err != nil {
@@ -37,7 +37,7 @@ func newCalendar(line, zone string) (*calendar, []*Error) {
 	if e.zoneName != "" && zone != "" && e.zoneName != zone {
 		e.warn("the time zone %s in the expression overrides %s", quote(e.zoneName), quote(zone))
 	}
-	if e.every != 0 {
+	if e.anyZone {
 		zone = cmp.Or(zone, "UTC")
 	}
 	e.zoneName = cmp.Or(e.zoneName, zone)
@@ -115,6 +115,9 @@ func (e *expression) matchesDay(t time.Time) bool {
 //
 // Hourly lines follow real time in both cases.
 func (c *calendar) next(after Moment) (Moment, bool) {
+	if c.never {
+		return 0, false
+	}
 	if every := Moment(c.every); every != 0 {
 		tick := after + every - (after%every+every)%every
 		return tick, tick > after

@@ -7,12 +7,15 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/simba-go/simba/internal/durations"
 )
 
 // maxExpression is the limit of a cron expression, in bytes.
 const maxExpression = 1024
 
-const cronFormat = `want minute, hour, day of month, month and day of week, such as "0 3 * * *", or one of @hourly, @daily, @weekly, @monthly, @yearly and "@every 90m"`
+const cronFormat = `want minute, hour, day of month, month and day of week, such as "0 3 * * *", ` +
+	`or one of @hourly, @daily, @weekly, @monthly, @yearly, @never and "@every 90m"`
 
 // expression is a parsed cron expression.
 type expression struct {
@@ -21,6 +24,8 @@ type expression struct {
 	relative  []relativeDay // further days and weekdays, sorted
 	eitherDay bool          // a date needs to match only one of days and weekdays
 	every     time.Duration // the interval of @every; the sets are then empty
+	never     bool          // @never, which has no ticks; the sets are then empty
+	anyZone   bool          // the ticks do not depend on a time zone
 	zoneName  string        // from a CRON_TZ= prefix
 	warnings  []string      // how the parts on which dialects disagree were read
 }
@@ -51,7 +56,7 @@ var shorthands = map[string]string{
 	"@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
 }
 
-// parse reads a cron expression. After an error, only zoneName of the result is meaningful.
+// parse reads a cron expression. After an error, only zoneName and anyZone are meaningful.
 func parse(line string) (e expression, err error) {
 	if len(line) > maxExpression {
 		return e, fmt.Errorf("%s has %d bytes: want at most %d", quote(line), len(line), maxExpression)
@@ -67,7 +72,10 @@ func parse(line string) (e expression, err error) {
 	}
 	switch first := strings.ToLower(fields[0]); {
 	case first == "@every":
+		e.anyZone = true
 		err = e.parseInterval(strings.Join(fields[1:], " "))
+	case first == "@never" && len(fields) == 1:
+		e.never, e.anyZone = true, true
 	case first == "@reboot":
 		err = errors.New("a cluster has no boot time: use Run or Once")
 	case len(fields) == 1 && shorthands[first] != "":
@@ -104,8 +112,9 @@ func checkLists(fields []string) error {
 }
 
 func (e *expression) parseInterval(text string) (err error) {
-	if e.every, err = time.ParseDuration(text); err != nil || e.every < minInterval || e.every > maxDelay {
-		return fmt.Errorf("want an interval from %v to %.0fh, such as 90m", minInterval, maxDelay.Hours())
+	e.every, err = durations.Parse(text)
+	if err != nil || e.every < minInterval || e.every > maxDelay {
+		return fmt.Errorf("want an interval from %v to %.0fh, such as 90m or 1d", minInterval, maxDelay.Hours())
 	}
 	e.warn("ticks are the multiples of %v since 1970 UTC, and do not count from the start of the process", e.every)
 	return nil
@@ -113,6 +122,7 @@ func (e *expression) parseInterval(text string) (err error) {
 
 func (e *expression) parseFields(fields []string) error {
 	for i, set := range []*valueSet{&e.minutes, &e.hours, &e.days, &e.months, &e.weekdays} {
+		earlier := len(e.relative)
 		for item := range strings.SplitSeq(fields[i], ",") {
 			if day, ok, err := e.parseRelative(cronFields[i], item); err != nil { //deterministic:ignore it reads no clock
 				return err
@@ -125,6 +135,9 @@ func (e *expression) parseFields(fields []string) error {
 				return err
 			}
 			*set |= values
+		}
+		if *set != 0 && len(e.relative) > earlier {
+			e.warnOfMixedList(cronFields[i], fields[i])
 		}
 	}
 	slices.SortFunc(e.relative, relativeDay.compare) //deterministic:ignore it reads no clock
@@ -141,6 +154,10 @@ func (e *expression) combineDays(days, weekdays string) {
 		return isWildcard(strings.TrimSuffix(item, "/1"))
 	})
 	switch {
+	case e.eitherDay && len(e.relative) > 0:
+		e.warn("a date must match the day of month %s OR the day of week %s, so each adds its own days; "+
+			"Quartz refuses this; the last working day of a month is LW, and the first is 1W, with * as the day of week",
+			quote(days), quote(weekdays))
 	case e.eitherDay == eitherElsewhere:
 	case e.eitherDay:
 		e.warn("a date must match the day of month OR the day of week, as in cron(8), because neither field starts with *; Kubernetes requires both")

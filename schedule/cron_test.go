@@ -48,7 +48,18 @@ func TestDialects(t *testing.T) {
 		{"0 0 * * 7L", "UTC", "Jan 31 00:00, Feb 28 00:00", "means a Sunday"},
 		{"0 0 * * 5#3", "UTC", "Jan 15 00:00, Feb 19 00:00", "means a Friday"},
 		{"0 0 * * thu#1,FRI#5", "UTC", "Jan 7 00:00, Jan 29 00:00, Feb 4 00:00, Mar 4 00:00", ""},
-		{"0 0 L * MON#1", "UTC", "Jan 4 00:00, Jan 31 00:00, Feb 1 00:00", ""},
+		{"0 0 L * MON#1", "UTC", "Jan 4 00:00, Jan 31 00:00, Feb 1 00:00", " OR "},
+		{"0 3 L * MON-FRI", "UTC", "Jan 1 03:00, Jan 4 03:00", `"L" OR the day of week "MON-FRI"`},
+		{"0 3 1W * MON-FRI", "UTC", "Jan 1 03:00, Jan 4 03:00", " OR "},
+		{"0 3 1-7 * FRIL", "UTC", "Jan 1 03:00, Jan 2 03:00", " OR "},
+		{"0 3 * * MON#1,3", "UTC", "Jan 4 03:00, Jan 6 03:00, Jan 13 03:00", `"3" means each Wednesday`},
+		{"0 3 * * wed,FRIL", "UTC", "Jan 6 03:00, Jan 13 03:00", `"WED" means each Wednesday`},
+		{"0 3 * * MON-WED,FRI#1", "UTC", "Jan 1 03:00, Jan 4 03:00", "those days of each week"},
+		{"0 3 2,15W * *", "UTC", "Jan 2 03:00, Jan 15 03:00", `"2" means that day of each month`},
+		{"0 3 L-1,2 * *", "UTC", "Jan 2 03:00, Jan 30 03:00", `"2" means that day of each month`},
+		{"0 3 L,15 * *", "UTC", "Jan 15 03:00, Jan 31 03:00", ""},
+		{"@every 1d", "", "Jan 2 00:00, Jan 3 00:00", "multiples of 24h"},
+		{"@every 1w", "", "Jan 7 00:00, Jan 14 00:00", "multiples of 168h"},
 		{"0 0 L * *", "Asia/Tokyo", "Jan 30 15:00, Feb 27 15:00", ""},
 		{"0 23-1 * * *", "UTC", "Jan 1 01:00, Jan 1 23:00, Jan 2 00:00", ""},
 		{"5/30 * * * *", "UTC", "Jan 1 00:05, Jan 1 00:35, Jan 1 01:05", ""},
@@ -91,6 +102,22 @@ func TestRelativeDaysIdentifyThePlan(t *testing.T) {
 	}
 }
 
+func TestNeverHasNoTicks(t *testing.T) {
+	p, err := NewPlan("job", Cron("@never", ""), Options{Durable: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if tick, ok := p.Next(0); ok || len(p.Warnings()) > 0 {
+		t.Errorf("got the tick %d and the warnings %q", tick, p.Warnings())
+	}
+}
+
+func TestInvalidIntervalDoesNotAskForAZone(t *testing.T) {
+	if _, err := NewPlan("job", Cron("@every 1y", ""), Options{}); err == nil || strings.Contains(err.Error(), "zone") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestMissingZoneDatabase(t *testing.T) {
 	_, err := loadZone("Europe/Berlin", func(string) (*time.Location, error) { return nil, fs.ErrNotExist })
 	if err == nil || !strings.Contains(err.Error(), `import _ "time/tzdata"`) || strings.Contains(err.Error(), "such as") {
@@ -118,6 +145,9 @@ func FuzzCron(f *testing.F) {
 			if len(err.Error()) > 1500 {
 				t.Errorf("the error is too long: %v", err)
 			}
+			return
+		}
+		if p.calendar.never {
 			return
 		}
 		const now = Moment(1_800_000_123 * time.Second)

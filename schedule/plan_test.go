@@ -18,7 +18,7 @@ func TestProblems(t *testing.T) {
 		day      = `: want 1 to 31, L, L-1 to L-30, LW, or 1W to 31W`
 		place    = `; L and W belong in the day of month, L and # in the day of week`
 		hashed   = `; H and ~ are not supported: choose a value, and spread the runs with jitter`
-		interval = `: want an interval from 100µs to 876000h, such as 90m`
+		interval = `: want an interval from 100µs to 876000h, such as 90m or 1d`
 	)
 	for line, want := range map[string]string{
 		"60 * * * *":       `: invalid minute "60": want 0 to 59`,

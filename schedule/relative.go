@@ -92,6 +92,36 @@ func (e *expression) parseRelative(f cronField, item string) (d relativeDay, ok 
 	return d, ok, err
 }
 
+// warnOfMixedList warns about a valid list of relative and plain items, in which an L, W or # may
+// seem to apply to a plain item as well.
+func (e *expression) warnOfMixedList(f cronField, list string) {
+	var plain string // the last such item
+	var afterOffset, misleads bool
+	for item := range strings.SplitSeq(strings.ToUpper(list), ",") {
+		switch {
+		case f.name == "day of week" && strings.ContainsAny(item, "L#"):
+			misleads = true
+		case f.name == "day of month" && strings.ContainsAny(item, "LW"):
+			afterOffset = afterOffset || strings.HasPrefix(item, "L-")
+			misleads = misleads || item[0] != 'L' && plain != ""
+		default:
+			plain, misleads = item, misleads || afterOffset
+		}
+	}
+	if !misleads {
+		return
+	}
+	meaning, example := "that day of each month", "1W,15W or L-1,L-2"
+	if f.name == "day of week" {
+		meaning, example = "those days of each week", "MON#1,MON#3"
+		if day, err := f.parseValue(plain); err == nil {
+			meaning = "each " + time.Weekday(day%7).String()
+		}
+	}
+	e.warn("in %s, %s means %s, because L, W and # apply to one item of a list; to apply them to each, write %s",
+		quote(list), quote(plain), meaning, example)
+}
+
 func parseRelativeDate(text string) (d relativeDay, ok bool) {
 	switch {
 	case text == "l":

@@ -44,7 +44,8 @@ func Rate(interval time.Duration) When { return When{kind: rate, interval: inter
 
 // Cron starts runs at the times of a cron line in a time zone, such as "Europe/Berlin" or "UTC". The
 // line has five fields (minute, hour, day of month, month, day of week), or is one of @hourly,
-// @daily, @weekly, @monthly, @yearly and "@every DURATION". A prefix CRON_TZ=ZONE overrides zone.
+// @daily, @weekly, @monthly, @yearly and "@every DURATION". "@never" has no ticks, for a job that
+// runs only when an operator requests it. A prefix CRON_TZ=ZONE overrides zone.
 func Cron(line, zone string) When { return When{kind: cron, line: line, zone: zone} }
 
 // String returns the value as Go code, for example Every(30s).

@@ -72,7 +72,7 @@ var layers = []layer{
 	{pkg: "task", core: true, project: "actor term observe backend session election"},
 	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/notecall internal/redact/hide", tests: ". simbatest"},
 	{pkg: "internal/access", core: true, project: "actor internal/job"},
-	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/notecall", tests: ". session simbatest"},
+	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/durations internal/notecall", tests: ". session simbatest"},
 
 	{pkg: "fence", core: true},
 	{pkg: "fence/internal/statement", project: "fence"},
