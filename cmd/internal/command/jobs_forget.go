@@ -1,0 +1,63 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/simba-go/simba/cmd/internal/tty"
+	"github.com/simba-go/simba/schedule/jobs"
+	"github.com/spf13/cobra"
+)
+
+const jobsForgetHelp = `Remove all that the job or group NAME has left in the store: ticks, results,
+checkpoints, pauses and completed keys. With --key, let one key of simba once
+run again; for --per, "simba jobs NAME" shows the last key. The command refuses
+while a process has the job or runs the key.`
+
+// jobsForget has the flags of simba jobs forget.
+type jobsForget struct {
+	*jobsCommands
+	key string
+	yes bool
+}
+
+func (c *jobsCommands) forgetCommand() *cobra.Command {
+	j := &jobsForget{jobsCommands: c}
+	cmd := j.command("forget NAME", "Remove a deleted job, or a completed key", jobsForgetHelp,
+		"  simba jobs forget billing --key 2027-01\n  simba jobs forget old-report --yes", oneName, j.run)
+	cmd.Flags().StringVar(&j.key, "key", "", "forget only this `KEY`")
+	cmd.Flags().BoolVar(&j.yes, "yes", false, "do not ask for a confirmation")
+	return cmd
+}
+
+func (j *jobsForget) run(ctx context.Context, args []string) error {
+	if !j.yes && !tty.IsTerminal(os.Stdin) {
+		return usagef("simba jobs forget asks for a confirmation, but the input is not a terminal; add --yes")
+	}
+	result := struct {
+		Name    string `json:"name"`
+		Key     string `json:"key"`
+		Removed int    `json:"removed"`
+	}{Name: args[0], Key: j.key}
+	what := fmt.Sprintf("%q with its ticks, results, checkpoints, pauses and completed keys", result.Name)
+	if j.given("key") {
+		what = fmt.Sprintf("the key %.64q of %q", j.key, result.Name)
+	}
+	return j.operate(ctx, func(op *jobs.Operator) (err error) {
+		if !j.yes {
+			if ok, err := confirm(ctx, "Forget "+what+"? Its work can then run again."); err != nil || !ok {
+				return err
+			}
+		}
+		if j.given("key") {
+			result.Removed, err = 1, op.ForgetKey(ctx, result.Name, j.key)
+		} else {
+			result.Removed, err = op.Forget(ctx, result.Name)
+		}
+		if err != nil {
+			return err
+		}
+		return printResult(j.asJSON, result, "The store has forgotten %s.", what)
+	})
+}

@@ -1,0 +1,65 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
+	"github.com/spf13/cobra"
+)
+
+const jobsPauseHelp = `Keep the runs of NAME from starting, on all processes and across restarts. NAME
+is a schedule, a task of simba run, a group, a partition or a name of simba once.
+
+A scheduled run that is under way goes on; simba stepdown stops it. After the
+pause, one run makes up for the ticks in between. A task without a schedule is
+stopped. simba once exits with 75, unless its key is complete.
+
+The command returns when each leader has confirmed the pause.`
+
+// jobsPause has the flags of simba jobs pause.
+type jobsPause struct {
+	*jobsCommands
+	length duration
+	reason string
+}
+
+func (c *jobsCommands) pauseCommand() *cobra.Command {
+	j := &jobsPause{jobsCommands: c}
+	cmd := j.command("pause NAME", "Keep runs from starting", jobsPauseHelp, "  simba jobs pause report --for 2h --reason 'database repair'", oneName, j.run)
+	cmd.Flags().Var(&j.length, "for", "end the pause after this time (default no limit)")
+	cmd.Flags().StringVar(&j.reason, "reason", "", "`TEXT` that simba jobs shows")
+	return cmd
+}
+
+func (j *jobsPause) run(ctx context.Context, args []string) error {
+	if j.given("for") && j.length <= 0 {
+		return usagef("--for: want more than zero")
+	}
+	name := args[0]
+	return j.operate(ctx, func(op *jobs.Operator) error {
+		found, err := op.List(ctx, name)
+		unknown := errors.Is(err, jobs.ErrNotFound)
+		if err != nil && !unknown {
+			return err
+		}
+		p, err := op.Pause(ctx, name, jobs.PauseOptions{For: time.Duration(j.length), Reason: j.reason})
+		switch {
+		case err != nil:
+			return err
+		case unknown:
+			fmt.Fprintf(os.Stderr, "simba: the store has no other record of %q, and no process leads it; check the name\n", name)
+		case found[0].Kind == jobs.KindOnce:
+			fmt.Fprintln(os.Stderr, "simba: callers with an older release do not obey a pause")
+		case found[0].Running:
+			fmt.Fprintf(os.Stderr, "simba: a run that is under way goes on; simba stepdown %s stops it\n", name)
+		}
+		return printResult(j.asJSON, struct {
+			Name string `json:"name"`
+			jobs.Pause
+		}{name, p}, "%q is %v.", name, p)
+	})
+}

@@ -1,0 +1,68 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
+	"github.com/spf13/cobra"
+)
+
+const jobsRunHelp = `Make the leader of the schedule or scheduled partition NAME run it now, or after
+the current run. The run has the attempts and the timeout of the schedule, does
+not move the times of --rate or --cron, and happens once even if the leader
+changes.
+
+The command returns when the leader has accepted the request. Otherwise it
+withdraws the request. Interrupting --wait does not stop the run.`
+
+// jobsRun has the flags of simba jobs run.
+type jobsRun struct {
+	*jobsCommands
+	tick string
+	wait bool
+}
+
+func (c *jobsCommands) runCommand() *cobra.Command {
+	j := &jobsRun{jobsCommands: c}
+	cmd := j.command("run NAME", "Run a schedule now", jobsRunHelp, "  simba jobs run report --tick last --wait", oneName, j.run)
+	cmd.Flags().StringVar(&j.tick, "tick", "", "the `TIME` that the run is for, such as 2027-01-31T03:00:00Z, or last for the last tick (default now)")
+	cmd.Flags().BoolVar(&j.wait, "wait", false, "wait for the result of the run")
+	return cmd
+}
+
+func (j *jobsRun) run(ctx context.Context, args []string) error {
+	name, opts := args[0], jobs.RunOptions{Wait: j.wait}
+	if j.given("tick") && j.tick != "last" {
+		var err error
+		if opts.Tick, err = time.Parse(time.RFC3339Nano, j.tick); err != nil || opts.Tick.IsZero() {
+			return usagef("--tick: invalid time %.64q: want last, or a time with its zone, such as 2027-01-31T03:00:00Z", j.tick)
+		}
+	}
+	return j.operate(ctx, func(op *jobs.Operator) error {
+		if j.tick == "last" {
+			found, err := op.List(ctx, name)
+			if err != nil {
+				return err
+			}
+			if opts.Tick = found[0].Tick; opts.Tick.IsZero() {
+				return usagef("--tick last: the store has no tick of %q; give a time", name)
+			}
+		}
+		r, err := op.Run(ctx, name, opts)
+		tick := r.Tick.Format(time.RFC3339Nano)
+		switch {
+		case errors.Is(err, jobs.ErrRunFailed):
+			if j.asJSON {
+				err = errors.Join(err, printResult(true, r, ""))
+			}
+			return &exitError{max(r.ExitCode, exitJobFailed), err}
+		case err != nil:
+			return err
+		case j.wait:
+			return printResult(j.asJSON, r, "The run of %q for %s has succeeded.", name, tick)
+		}
+		return printResult(j.asJSON, r, "The leader of %q has accepted a run for %s.", name, tick)
+	})
+}
