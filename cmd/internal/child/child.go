@@ -58,6 +58,12 @@ type Config struct {
 	Args []string
 	// Env is added to this process's environment, as "NAME=value". The last value of a name counts.
 	Env []string
+	// OwnEnv means that Env is the whole environment.
+	OwnEnv bool
+	// Dir is the command's folder. Empty means that of this process.
+	Dir string
+	// User, unless nil, is the account that runs the command. It needs root, and fails on Windows.
+	User *User
 	// Stdin, Stdout and Stderr are handed to the command as they are. Nil means this process's own.
 	Stdin, Stdout, Stderr *os.File
 	// Grace is how long the group may take to end after SIGTERM, before it is killed. Zero kills it at once.
@@ -71,6 +77,12 @@ type Config struct {
 	Settle time.Duration
 	// Will is the argument for the function of [OnDeath]. If it is empty, this guard does not call it.
 	Will []byte
+}
+
+// A User is an account of the system, with all its groups.
+type User struct {
+	UID, GID uint32
+	Groups   []uint32
 }
 
 func (c *Config) validate() error {
@@ -116,7 +128,13 @@ func Start(ctx context.Context, cfg Config) (*Process, error) {
 		return nil, err
 	}
 	cmd := exec.Command(cfg.Args[0], cfg.Args[1:]...)
-	cmd.Env = append(os.Environ(), cfg.Env...)
+	cmd.Dir, cmd.Env = cfg.Dir, append(os.Environ(), cfg.Env...)
+	if cfg.OwnEnv {
+		cmd.Env = append([]string{}, cfg.Env...) // nil would inherit
+	}
+	if err := RunAs(cmd, cfg.User); err != nil {
+		return nil, err
+	}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = or(cfg.Stdin, os.Stdin), or(cfg.Stdout, os.Stdout), or(cfg.Stderr, os.Stderr)
 
 	p := &Process{

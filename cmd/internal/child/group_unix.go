@@ -132,6 +132,10 @@ func (g *group) startCommand(ctx context.Context, cmd *exec.Cmd, remaining func(
 	}
 	l := launch{Path: cmd.Path, Args: cmd.Args, Env: cmd.Environ(), Group: g.pgid, Foreground: g.tty != nil}
 	l.Parent, l.Will, l.count = os.Getpid(), will, sharedCount()
+	l.Dir = cmd.Dir
+	if cmd.SysProcAttr != nil {
+		l.User = cmd.SysProcAttr.Credential
+	}
 	if err := l.send(g.control, streams, deadline); err != nil {
 		return fmt.Errorf("simba: cannot pass the command to its guard: %w", err)
 	}

@@ -87,8 +87,9 @@ func (l launch) start(streams []uintptr) (pid int, err error) {
 	adoptOrphans()
 	runtime.LockOSThread() // forever: the parent-death signal is sent when this thread ends
 	attr := &syscall.SysProcAttr{Setpgid: true, Pgid: l.Group, Foreground: l.Foreground, Ctty: int(streams[0])}
+	attr.Credential = l.User
 	dieWithParent(attr)
-	pid, err = syscall.ForkExec(l.Path, l.Args, &syscall.ProcAttr{Env: l.Env, Files: streams, Sys: attr})
+	pid, err = syscall.ForkExec(l.Path, l.Args, &syscall.ProcAttr{Dir: l.Dir, Env: l.Env, Files: streams, Sys: attr})
 	for _, fd := range streams {
 		syscall.Close(int(fd))
 	}

@@ -27,6 +27,9 @@ type launch struct {
 	Parent     int    // the process that has started the guard
 	Will       []byte // see OnDeath
 
+	Dir  string
+	User *syscall.Credential // nil for that of the guard
+
 	count groupCount // sent as a descriptor after the streams, if there is one
 }
 

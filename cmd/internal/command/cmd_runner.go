@@ -32,6 +32,9 @@ type cmdRunner struct {
 	// spread before the end of CMD until settle after it, instead of for doubt.
 	drains bool
 	spread time.Duration // see signalSpread
+
+	prepare      func(*child.Config) // unless nil, it makes the last changes before CMD starts
+	keepsSignals bool                // CMD does not get forwardedSignals
 }
 
 const (
@@ -83,16 +86,22 @@ func (r *cmdRunner) run(ctx context.Context, t *simba.Term, env ...string) outco
 	// A second signal kills CMD also during a drain, or while a partition waits for its next owner.
 	defer context.AfterFunc(r.signals.killRequested, func() { cancel(r.stopCause()) })()
 	forward := make(chan os.Signal, 8)
-	subscribe(forward)
+	if !r.keepsSignals {
+		subscribe(forward)
+	}
 	defer signal.Stop(forward)
 	limit := &runLimit{term: t, grace: r.grace}
 	socket, closeSocket := serveCheckpoint(t)
 	defer closeSocket()
 	env = append(env, socket)
-	p, err := child.Start(ctx, child.Config{
+	config := child.Config{
 		Args: r.cmd, Env: append(environment(t), env...), Stdin: r.stdin, Grace: r.grace, Remaining: limit.remaining, Settle: r.settle,
 		Will: r.will(t),
-	})
+	}
+	if r.prepare != nil {
+		r.prepare(&config)
+	}
+	p, err := child.Start(ctx, config)
 	if err != nil {
 		lost := limit.lost()
 		return outcome{err: signalOr(r.signals.stopRequested, err), lost: lost, handover: lost == nil && ctx.Err() != nil, cause: context.Cause(ctx)}
