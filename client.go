@@ -52,13 +52,12 @@ type Client struct {
 	checkpoints     sync.Map       // from *Term to actor.Ref; see checkpointActor
 	liveness        *liveness.File // nil without WithFastTakeover
 
-	closing   context.Context // done once Close was called, with ErrClosed as its cause
-	close     func()          // cancels closing
-	closeOnce sync.Once
-	drain     time.Duration // the longest drainTime of the resources when Close was called
-	stopped   chan struct{} // closed when Close has stopped waiting for handovers
-	drained   chan struct{} // closed when the client is closing and no resource is left
-	closed    chan struct{} // closed when the client has closed
+	closeOnce  sync.Once
+	firstPhase time.Duration // how long the second phase of Close waits for the first; set by closeOnce
+	closing    milestone     // Close was called: the client serves only its own functions
+	drained    milestone     // the longest Drain has passed since then
+	stopped    milestone     // Close has stopped waiting for functions: the client serves no caller
+	closed     chan struct{} // closed when the client has closed
 
 	members  members   // of all groups
 	spreader actor.Ref // of all groups
@@ -70,7 +69,8 @@ type Client struct {
 	summarized atomic.Bool // the summarizer has received one
 
 	mu        sync.Mutex
-	resources map[resource]struct{}
+	resources map[resource]caller
+	stopping  stopBatch
 	services  services                // the elections and groups among them
 	keys      map[nameAndKey]*keyTurn // for which calls of Once are under way
 	locks     map[string]*Locks       // the latest lock of each name that was acquired
@@ -110,7 +110,6 @@ func Open(ctx context.Context, store Store, opts ...Option) (*Client, error) {
 }
 
 func newClient(o *options, params session.Params) *Client {
-	closing, cancel := context.WithCancelCause(context.Background())
 	events := newEvents(o)
 	return &Client{
 		params:    params,
@@ -120,12 +119,11 @@ func newClient(o *options, params session.Params) *Client {
 		executor:  o.executor,
 		openedAt:  time.Now(),
 		callers:   task.NewCallerTracker(),
-		closing:   closing,
-		close:     func() { cancel(ErrClosed) },
-		stopped:   make(chan struct{}),
-		drained:   make(chan struct{}),
+		closing:   newMilestone(),
+		drained:   newMilestone(),
+		stopped:   newMilestone(),
 		closed:    make(chan struct{}),
-		resources: make(map[resource]struct{}),
+		resources: make(map[resource]caller),
 		locks:     make(map[string]*Locks),
 		keys:      make(map[nameAndKey]*keyTurn),
 
@@ -184,7 +182,7 @@ func packageName(store Store) string {
 }
 
 func (c *Client) awaitOpen(ctx context.Context) error {
-	_, err := c.askSession(ctx, session.AwaitOpen{})
+	_, err := c.askAdmitted(ctx, c.session, session.AwaitOpen{})
 	if err == nil {
 		return nil
 	}
@@ -207,20 +205,27 @@ func (c *Client) ask(ctx context.Context, to actor.Ref, msg actor.Message) (acto
 	return answer, errorOf(answer)
 }
 
-// askSession sends a request to the session that may take a while. It returns [ErrClosed] as soon as the
-// client is closing.
-func (c *Client) askSession(ctx context.Context, msg actor.Message) (actor.Message, error) {
-	if c.closing.Err() != nil {
+// askAdmitted is ask for a request that may take a while. It returns [ErrClosed] as soon as the client
+// does not serve the caller any more.
+func (c *Client) askAdmitted(ctx context.Context, to actor.Ref, msg actor.Message) (actor.Message, error) {
+	if _, ok := c.admission(ctx); !ok {
 		return nil, ErrClosed
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(c.closing, func() { cancel(ErrClosed) })()
-	answer, err := c.ask(ctx, c.session, msg)
-	if err != nil && c.closing.Err() != nil {
-		return nil, ErrClosed // not the error of ctx, which the caller has not cancelled
+	if ctx.Err() != nil {
+		return nil, contextError(ctx)
 	}
-	return answer, err
+	var err error
+	answer, ok := actor.AskAndWait(to, msg, func(answers <-chan actor.Message) (answer actor.Message, ok bool) {
+		answer, err = receive(ctx, c, answers)
+		return answer, err == nil
+	})
+	switch {
+	case ok:
+		return answer, errorOf(answer)
+	case err == ErrClosed:
+		return nil, err
+	}
+	return nil, contextError(ctx)
 }
 
 // askToEnd asks an actor to release or stop something, and waits as [await] does. If the wait

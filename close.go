@@ -11,131 +11,116 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// resource is an election or a lock. Close ends all of them.
-type resource interface {
-	// requestStop starts the end of the resource and does not wait for it.
-	requestStop()
-}
-
-// drainer is a resource whose work may go on after requestStop. Close keeps the session for it.
-type drainer interface {
-	// drainTime returns the longest time from requestStop to the cancellation of the work. The caller
-	// may hold c.mu.
-	drainTime() time.Duration
-}
-
-// register adds r to those that Close ends. It fails once the client is closing.
-func (c *Client) register(r resource) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closing.Err() != nil {
-		return ErrClosed
-	}
-	c.resources[r] = struct{}{}
-	if name, again := c.services.add(r); again {
-		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, nameUsedTwice{name}})
-	}
-	return nil
-}
-
-// unregister removes r when it has ended. It has no effect if r was never registered.
-func (c *Client) unregister(r resource) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, ok := c.resources[r]; !ok {
-		return
-	}
-	delete(c.resources, r)
-	if name, last := c.services.remove(r); last {
-		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, nameUnused{name}})
-	}
-	if l, ok := r.(*Locks); ok {
-		l.removeFromIndex()
-	}
-	c.signalIfDrained()
-}
-
-// signalIfDrained closes c.drained if the client is closing and has no resources. The caller holds
-// c.mu, and calls it after each change of one of the two.
-func (c *Client) signalIfDrained() {
-	if c.closing.Err() != nil && len(c.resources) == 0 {
-		close(c.drained)
-	}
-}
-
-// currentResources returns a copy of the set of resources.
-func (c *Client) currentResources() []resource {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	all := make([]resource, 0, len(c.resources))
-	for r := range c.resources {
-		all = append(all, r)
-	}
-	return all
-}
-
-// Close stops all elections and schedules like [Election.Stop]. It cancels the context of every
-// function that [Client.WithLock] runs and waits until the function has returned, and releases all
-// other locks at once. Then it closes the session, which frees all leases that are left. Calls that
-// wait for a lock, and all later calls, fail with [ErrClosed].
+// Close hands over the client's work, and frees all its leases. It has two phases:
+//
+//  1. Elections and schedules stop as with [Election.Stop], groups leave, and calls of
+//     [Client.OnceWith] that have a Drain begin it.
+//  2. When these have ended, or one renew interval after the longest [Drain], the other functions are
+//     cancelled, such as those of [Client.WithLock]. When all functions have returned, the remaining
+//     locks are released and the session is closed.
+//
+// Until a function has returned, it keeps full use of the client: its locks and permits stay valid, and
+// it may make new calls, from any goroutine that has its context. It cannot start an election, a
+// schedule or a group. All other calls fail with [ErrClosed] from the start, including those that wait.
 //
 // Close returns nil when all of that is done, all callbacks and tasks have returned, and the logger and
-// the functions for events have got all events. It waits for a task that ignores its context, but the
-// lease of that task ends after one lease duration at most. It does not wait for a logger or a function for
-// events that has not returned for 5 seconds.
+// the functions for events have received all events. It waits for a function that ignores its cancelled
+// context, but closes the session after one lease duration. It does not wait for a logger or a function
+// for events that has not returned for 5 seconds.
 //
 // ctx bounds the wait and not the work. Its deadline is kept. If ctx is cancelled, before or during
-// the call, Close still waits for up to one renew interval plus the longest [Drain], so that a deferred
-// Close frees all leases even when SIGTERM has cancelled ctx. If that is not enough, Close returns an error that
-// matches the cause of ctx, and the work continues; call Close again to wait for it. From within a
-// callback, a task or a function of WithLock, Close starts the work and returns nil.
+// the call, Close still waits for the longest [Drain], plus one renew interval for each phase that has
+// work, so that a deferred Close frees all leases even when SIGTERM has cancelled ctx. If that is not
+// enough, Close returns an error that matches the cause of ctx, and the work continues; call Close again
+// to wait for it. From within a callback, a task or a function under a lock, Close starts the work and
+// returns nil.
 func (c *Client) Close(ctx context.Context) error {
 	c.startClosing()
 	if c.callers.InCallback(ctx) {
 		return nil
 	}
-	if _, ok := await(ctx, c.closed, c.drain+c.params.RenewInterval); !ok {
+	if _, ok := await(ctx, c.closed, c.firstPhase+c.params.RenewInterval); !ok {
 		return inProgress(ctx, "closing the client")
 	}
 	return nil
 }
 
+// startClosing refuses the callers outside of functions, fixes the times of Close, and starts its work.
 func (c *Client) startClosing() {
 	c.closeOnce.Do(func() {
 		c.mu.Lock()
-		c.close()
-		for r := range c.resources {
-			if d, ok := r.(drainer); ok {
-				c.drain = max(c.drain, d.drainTime())
+		defer c.mu.Unlock()
+		c.closing.reach()
+		var drain time.Duration
+		var first, second bool // the phase has work
+		for r, from := range c.resources {
+			drain = max(drain, drainTimeOf(r))
+			if handsOverFirst(r, from) {
+				first = true
+			} else if isOutermostWork(r, from) {
+				second = true
 			}
 		}
-		c.signalIfDrained()
-		c.mu.Unlock()
-		go c.shutDown()
+		c.firstPhase = drain
+		if first && second {
+			c.firstPhase += c.params.RenewInterval
+		}
+		go c.shutDown(drain)
 	})
 }
 
-// shutDown stops all resources, closes the session, and ends the actors.
-func (c *Client) shutDown() {
+func drainTimeOf(r resource) time.Duration {
+	if d, ok := r.(drainer); ok {
+		return d.drainTime()
+	}
+	return 0
+}
+
+// handsOverFirst reports whether r belongs to the first phase of Close.
+func handsOverFirst(r resource, from caller) bool {
+	switch r.(type) {
+	case *Locks:
+		return false
+	case *onceCall:
+		return drainTimeOf(r) > 0 && !from.isInside()
+	}
+	return !from.isInside()
+}
+
+// isOutermostWork reports whether r runs the user's code or waits for a lease, and no function is
+// responsible for its end. The caller holds c.mu.
+func isOutermostWork(r resource, from caller) bool {
+	if l, ok := r.(*Locks); ok && l.isHeldWithoutFunction() {
+		return false
+	}
+	return !from.isInside()
+}
+
+// shutDown stops all resources, closes the session, and ends the actors. No function drains for longer
+// than drain, even if it starts later.
+func (c *Client) shutDown(drain time.Duration) {
 	defer close(c.closed)
-	for _, r := range c.currentResources() {
-		r.requestStop()
-	}
-	// One lease duration after the drain, every handover has ended. What is left are tasks that ignore
-	// their contexts and callbacks that do not return.
-	timer := time.NewTimer(c.drain + max(c.params.Lease, c.SessionSnapshot().Granted))
-	select {
-	case <-c.drained:
-	case <-timer.C:
-	}
-	timer.Stop()
-	close(c.stopped)
+	defer time.AfterFunc(drain, c.drained.reach).Stop()
+	// One lease duration after the first phase, every handover has ended. What is left are tasks that
+	// ignore their contexts and callbacks that do not return.
+	limit := c.firstPhase + max(c.params.Lease, c.SessionSnapshot().Granted)
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+
+	c.handOver(ctx)
+	c.endFunctions(ctx)
+	c.mu.Lock() // no resource registers after this
+	c.stopped.reach()
+	c.mu.Unlock()
+	ended, _ := c.stopResources(func(resource, caller) bool { return true })
+	waitFor(ctx, ended)
+
 	c.flushSummaries()
 	// If the store does not answer, the session gives up when it would have expired anyway.
 	if _, err := c.ask(context.Background(), c.session, session.Close{}); err == nil {
 		// The actors of elections must run until they have called OnRevoked for each OnElected. After a
 		// panic of the session's actor (err is not nil) some would wait for its answers for ever.
-		<-c.drained
+		<-ended
 	}
 	c.system.Shutdown(context.Background())
 	c.running.Wait() // the actors have ended, so no new goroutine can start
@@ -143,6 +128,44 @@ func (c *Client) shutDown() {
 		c.liveness.Close()
 	}
 	c.events.close()
+}
+
+// handOver is the first phase of Close.
+func (c *Client) handOver(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.firstPhase)
+	defer cancel()
+	ended, _ := c.stopResources(handsOverFirst)
+	waitFor(ctx, ended)
+}
+
+// endFunctions cancels the outermost functions, and waits until all have returned. A function may leave
+// calls behind on other goroutines, which are the outermost ones of the next round.
+func (c *Client) endFunctions(ctx context.Context) {
+	for ctx.Err() == nil {
+		ended, count := c.stopResources(isOutermostWork)
+		if count == 0 {
+			return
+		}
+		waitFor(ctx, ended)
+	}
+}
+
+func waitFor(ctx context.Context, done <-chan struct{}) {
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// milestone is a point in the course of Close. It is a context that is done from then on.
+type milestone struct {
+	context.Context
+	reach context.CancelFunc
+}
+
+func newMilestone() milestone {
+	ctx, cancel := context.WithCancel(context.Background())
+	return milestone{ctx, cancel}
 }
 
 // discard closes a client whose Open has failed. It waits for up to a tenth of a second, so that a
@@ -167,7 +190,7 @@ func (c *Client) watchSleep() {
 	lastClock, lastAwake := clock.Now(), time.Now()
 	for {
 		select {
-		case <-c.stopped:
+		case <-c.stopped.Done():
 			return
 		case <-ticker.C:
 			now, awake := clock.Now(), time.Now()

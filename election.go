@@ -42,13 +42,21 @@ type Listener struct {
 }
 
 // engine returns the same callbacks as the type that the engine uses.
-func (l Listener) engine() task.Listener {
+func (l Listener) engine(c *Client) task.Listener {
 	var inner task.Listener
 	if l.OnElected != nil {
-		inner.OnElected = func(ctx context.Context, t *term.Term) { l.OnElected(ctx, (*Term)(t)) }
+		inner.OnElected = func(ctx context.Context, t *term.Term) {
+			f := c.newFunction(ctx, nil)
+			defer f.end()
+			l.OnElected(f, (*Term)(t))
+		}
 	}
 	if l.OnRevoked != nil {
-		inner.OnRevoked = func(ctx context.Context, t *term.Term, reason Reason) { l.OnRevoked(ctx, (*Term)(t), reason) }
+		inner.OnRevoked = func(ctx context.Context, t *term.Term, reason Reason) {
+			f := c.newFunction(ctx, nil)
+			defer f.end()
+			l.OnRevoked(f, (*Term)(t), reason)
+		}
 	}
 	return inner
 }
@@ -90,6 +98,7 @@ type electionConfig struct {
 	listener     Listener
 	task         TaskFunc                  // nil if there is none
 	values       context.Context           // its values are visible to the callbacks and the task; may be nil
+	caller       caller                    // of Lead
 	gate         *group.Gate               // for an election of a group; otherwise nil
 	slot         *atomic.Pointer[Election] // shows an election of a group before its task can start
 	onResult     func(error)               // receives the result of a task that returned during its term; may be nil
@@ -183,7 +192,7 @@ func (c *Client) Lead(ctx context.Context, name string, fn TaskFunc) error {
 	}
 	var result atomic.Pointer[error] // nil until fn has returned during its term
 	e, err := c.elect(name, electionConfig{
-		task: fn, values: ctx, onResult: func(err error) { result.Store(&err) },
+		task: fn, values: ctx, caller: c.callerOf(ctx), onResult: func(err error) { result.Store(&err) },
 		afterReturn: Stop, afterFailure: Stop,
 	})
 	if err != nil {
@@ -214,7 +223,7 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	}
 	e := &Election{client: c, name: name, oneRun: cfg.onResult != nil, done: make(chan struct{})}
 	hostConfig := task.HostConfig{
-		Name: name, Listener: cfg.listener.engine(), Values: cfg.values, OnResult: cfg.onResult,
+		Name: name, Listener: cfg.listener.engine(c), Values: cfg.values, OnResult: cfg.onResult,
 		Executor: task.Executor(c.executor), Callers: c.callers, Running: &c.running,
 	}
 	if cfg.plan != nil {
@@ -224,7 +233,9 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	}
 	if cfg.task != nil {
 		hostConfig.Task = func(ctx context.Context, t *term.Term) error {
-			err := cfg.task(ctx, (*Term)(t))
+			f := c.newFunction(ctx, nil)
+			defer f.end()
+			err := cfg.task(f, (*Term)(t))
 			if !e.oneRun && cfg.plan == nil && isFailure(ctx, err) { // Lead returns the error, and a schedule logs it
 				c.events.logs.put(queuedEvent{time.Now(), &cfg.about, taskFailed{name, t.Token(), err}})
 			}
@@ -260,7 +271,7 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	e.ref = c.system.Spawn("election "+name, behavior)
 	if cfg.gate != nil { // a group stops its elections when the client closes
 		cfg.slot.Store(e)
-	} else if err := c.register(e); err != nil {
+	} else if err := c.registerFor(cfg.caller, e); err != nil {
 		c.system.Stop(e.ref)
 		return nil, err
 	}

@@ -310,8 +310,9 @@ func TestActorThatPanicsIsUnregistered(t *testing.T) {
 			c.register(r)
 			c.system.Spawn("faulty", behavior).Tell(struct{}{})
 		}
-		if synctest.Wait(); len(c.currentResources()) > 0 {
-			t.Errorf("the client still has %v", c.currentResources())
+		synctest.Wait()
+		if len(c.resources) > 0 {
+			t.Errorf("the client still has %v", c.resources)
 			clear(c.resources)
 		}
 	})

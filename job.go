@@ -153,7 +153,9 @@ type OnceOptions struct {
 	// keep keys, the error matches [backend.ErrNoExtendedNotes], and nothing runs.
 	Keep time.Duration
 	// Drain is how long a running function keeps its context and its lease after ctx was cancelled or
-	// the client has begun to close. A deadline of ctx and a lost term still end it immediately.
+	// the client has begun to close. A deadline of ctx and a lost term still end it immediately, also the
+	// term of a lock or permit under which the call is made. Within a run that drains, it begins when
+	// that run is cancelled, but [Client.Close] grants only the longest Drain that was in use at its start.
 	Drain time.Duration
 }
 
@@ -182,9 +184,14 @@ func (c *Client) OnceWith(ctx context.Context, name, key string, options OnceOpt
 		return OnceResult{}, fmt.Errorf("simba: invalid time %v to drain %q: want 0 to ten years", options.Drain, name)
 	}
 	call := &onceCall{client: c, nameAndKey: nameAndKey{name, key}, options: options, replies: make(firstReply, 2)}
+	from := c.quickCallerOf(ctx)
+	if options.Drain > 0 { // Close must not start the drain of a call within a function
+		from = c.callerOf(ctx)
+	}
+	call.callerCtx = ctx
 	ctx, call.cancel = context.WithCancelCause(ctx)
 	defer call.cancel(nil)
-	if err := c.register(call); err != nil {
+	if err := c.registerFor(from, call); err != nil {
 		return OnceResult{}, err
 	}
 	defer c.unregister(call)
@@ -209,10 +216,11 @@ type keyTurn struct {
 type onceCall struct {
 	client *Client
 	nameAndKey
-	options OnceOptions
-	cancel  context.CancelCauseFunc
-	ref     actor.Ref
-	replies firstReply // has room for both messages of the actor
+	options   OnceOptions
+	callerCtx context.Context         // as it was passed
+	cancel    context.CancelCauseFunc // of the context that is derived from it
+	ref       actor.Ref
+	replies   firstReply // has room for both messages of the actor
 }
 
 // requestStop implements resource.
@@ -245,13 +253,20 @@ func (o *onceCall) takeTurn(ctx context.Context, fn TaskFunc) (result OnceResult
 			<-turn.busy
 		}
 	}()
-	select {
-	case turn.busy <- struct{}{}:
-		hasTurn = true
-	case <-turn.complete:
-		return turn.result, nil
-	case <-ctx.Done():
-		return result, o.notStarted(ctx)
+	for !hasTurn {
+		recheck, ok := c.admission(ctx)
+		if !ok {
+			return result, o.notStarted(ctx)
+		}
+		select {
+		case turn.busy <- struct{}{}:
+			hasTurn = true
+		case <-turn.complete:
+			return turn.result, nil
+		case <-ctx.Done():
+			return result, o.notStarted(ctx)
+		case <-recheck:
+		}
 	}
 	result, err = o.ask(ctx, fn)
 	complete = err == nil
@@ -268,10 +283,8 @@ func (o *onceCall) ask(ctx context.Context, fn TaskFunc) (OnceResult, error) {
 		Env: c.jobEnv(), Name: o.name, Key: o.key, Keep: o.options.Keep, Caller: o.replies, KeySink: c.lockSink, Patience: 2 * c.params.Lease,
 		Wall: wallNanos,
 	}))
-	var reply actor.Message
-	select {
-	case reply = <-o.replies:
-	case <-ctx.Done():
+	reply, err := receive(ctx, c, o.replies)
+	if err != nil {
 		o.ref.Tell(job.GiveUp{Err: o.notStarted(ctx)})
 		reply = <-o.replies
 	}
@@ -295,10 +308,18 @@ func onceResult(ran bool, f job.Finished) (OnceResult, error) {
 	return result, f.Err
 }
 
+// isWanted reports whether the function may still start.
+func (o *onceCall) isWanted(ctx context.Context) bool {
+	_, admitted := o.client.admission(ctx)
+	return admitted && ctx.Err() == nil
+}
+
+// notStarted returns the error of a call that is not wanted any more. A function that hands over gets
+// the error of its own context, which it can return as the answer to that.
 func (o *onceCall) notStarted(ctx context.Context) error {
-	cause := contextError(ctx)
-	if o.client.closing.Err() != nil {
-		cause = ErrClosed
+	cause := ErrClosed
+	if _, admitted := o.client.admission(ctx); admitted && o.callerCtx.Err() != nil {
+		cause = contextError(o.callerCtx)
 	}
 	return &NotAcquiredError{Names: []string{o.name}, Cause: cause, Last: o.client.view.Load().LastErr}
 }
@@ -316,7 +337,7 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceRe
 			o.client.summarize(ctx, o.name, err)
 		}
 	}()
-	if ctx.Err() != nil {
+	if !o.isWanted(ctx) {
 		return result, o.notStarted(ctx)
 	}
 	if !t.Valid() {
@@ -334,30 +355,54 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceRe
 	}
 	defer context.AfterFunc(t.Context(), func() { cancel(context.Cause(t.Context())) })()
 	result.Ran = true
-	// Close does not wait for fn when fn calls it.
-	return result, o.client.callers.Call(ctx, func(ctx context.Context) error { return fn(ctx, t) })
+	return result, o.client.callLocked(ctx, t, fn)
 }
 
-// draining returns a context that has the deadline of ctx, and follows its cancellation after Drain.
+// draining returns a context that has the deadline of ctx, and follows its cancellation after Drain, or
+// when Close ends all drains. It ends immediately with a term under which the caller runs.
 func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, context.CancelCauseFunc) {
 	drained, stop := context.WithoutCancel(ctx), context.CancelFunc(func() {})
 	if deadline, ok := ctx.Deadline(); ok {
 		drained, stop = context.WithDeadline(drained, deadline)
 	}
 	drained, cancel := context.WithCancelCause(drained)
-	unwatch := context.AfterFunc(ctx, func() {
+	for f := o.client.functionOf(ctx); f != nil; f = f.outer() {
+		if f.lock == nil {
+			continue
+		}
+		afterFuncUntil(f.lock.Context(), drained, func() {
+			if !f.returned.Load() {
+				cancel(context.Cause(f.lock.Context()))
+			}
+		})
+	}
+	afterFuncUntil(ctx, drained, func() {
 		if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
 			return // drained ends at the same time, so there is no drain to report
 		}
-		o.client.lockSink(observe.RunDraining{Name: o.name, Token: t.Token(), Limit: o.options.Drain})
-		timer := time.AfterFunc(o.options.Drain, func() { cancel(context.Cause(ctx)) })
-		context.AfterFunc(drained, func() { timer.Stop() })
+		cause := context.Cause(ctx)
+		if _, lost := cause.(*EndedError); !lost {
+			o.client.lockSink(observe.RunDraining{Name: o.name, Token: t.Token(), Limit: o.options.Drain})
+			limit, stop := context.WithTimeout(o.client.drained, o.options.Drain)
+			defer stop()
+			waitFor(limit, drained.Done())
+		}
+		cancel(cause)
 	})
 	return drained, func(cause error) {
 		cancel(cause)
-		unwatch()
 		stop()
 	}
+}
+
+// afterFuncUntil calls f on a new goroutine when ctx is done, unless until is done first.
+func afterFuncUntil(ctx, until context.Context, f func()) {
+	unwatch := context.AfterFunc(ctx, func() {
+		if until.Err() == nil {
+			f()
+		}
+	})
+	context.AfterFunc(until, func() { unwatch() })
 }
 
 // hideUnknown keeps the error of a failed run from matching [ErrUnknownOutcome], which as the result

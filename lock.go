@@ -107,6 +107,10 @@ func (l *Locks) requestStop() {
 	l.requestRelease()
 }
 
+// isHeldWithoutFunction reports whether l was acquired, and is the user's to release. The caller holds
+// the client's mutex.
+func (l *Locks) isHeldWithoutFunction() bool { return len(l.terms) > 0 && l.cancelFunc == nil }
+
 // abandonEnded abandons the latest locks of the names if all of their terms have ended. TryLock needs this:
 // a term is invalid as soon as its deadline has passed, but the lock's actor learns of that a little later,
 // and keeps the names of the lock until then.
@@ -182,8 +186,9 @@ func (c *Client) LockAll(ctx context.Context, names ...string) (*Locks, error) {
 
 // WithLock waits for name like [Client.Lock], runs fn while holding the lock, releases it, and returns
 // what fn returned. fn's context has the values of ctx and ends with ctx or with the term, whichever
-// comes first. It also ends when the client is closed, with [ErrHandover] as its cause: then the term
-// stays valid until fn has returned, for t.Remaining() at most.
+// comes first. [Client.Close] also ends it, with [ErrHandover] as its cause: then the term stays
+// valid until fn has returned, for t.Remaining() at most. If the call comes from another function of the
+// client, such as a run that drains, Close leaves it to that function.
 //
 // If the term ended before fn returned, the error matches [*EndedError] as well as what fn returned. A
 // panic of fn passes on to the caller, after the release. WithLock waits for the release for one renew
@@ -209,23 +214,30 @@ func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquir
 		defer cancel()
 		l.Release(ctx)
 	}()
-	if err := c.registerFunc(l.locks, cancel); err != nil {
+	if err := c.registerFunc(c.quickCallerOf(ctx), l.locks, cancel); err != nil {
 		return err
 	}
 	defer c.running.Done()
 	ended := l.Context()
 	defer context.AfterFunc(ended, func() { cancel(context.Cause(ended)) })()
-	// Close does not wait for fn when fn calls it.
-	err = c.callers.Call(fnCtx, func(ctx context.Context) error { return fn(ctx, l.Term) })
+	err = c.callLocked(fnCtx, l.Term, fn)
 	return joinErrors(err, l.EnsureValid(0))
+}
+
+// callLocked calls fn as a function of the client, which runs under the lock t. Close serves its calls,
+// and does not wait for it when it calls Close.
+func (c *Client) callLocked(ctx context.Context, t *Term, fn TaskFunc) error {
+	f := c.newFunction(ctx, t)
+	defer f.end()
+	return c.callers.Call(f, func(ctx context.Context) error { return fn(ctx, t) })
 }
 
 // registerFunc makes Close cancel the function that runs under l and wait for it, instead of releasing
 // l at once. The caller calls c.running.Done when the function has returned.
-func (c *Client) registerFunc(l *Locks, cancel context.CancelCauseFunc) error {
+func (c *Client) registerFunc(from caller, l *Locks, cancel context.CancelCauseFunc) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closing.Err() != nil {
+	if !c.admits(from) {
 		return ErrClosed
 	}
 	l.cancelFunc = cancel
@@ -250,11 +262,11 @@ func (c *Client) acquire(ctx context.Context, how lock.Acquire, l *Locks) (*Lock
 	}
 	l.behavior = lock.New(lock.Config{Names: names, Session: c.session, Sink: c.lockSink, Quiet: c.locksAreQuiet})
 	l.ref = c.system.SpawnOn(c.session, "lock", (*lockActor)(l))
-	if err := c.register(l); err != nil {
+	if err := c.registerFor(c.quickCallerOf(ctx), l); err != nil {
 		c.system.Stop(l.ref)
 		return nil, err
 	}
-	answer, err := c.ask(ctx, l.ref, how)
+	answer, err := c.askAdmitted(ctx, l.ref, how)
 	if err != nil {
 		return nil, c.notAcquired(ctx, l, err)
 	}
@@ -282,6 +294,7 @@ func (l *Locks) removeFromIndex() {
 // notAcquired abandons the lock and returns the error for the caller.
 func (c *Client) notAcquired(ctx context.Context, l *Locks, err error) error {
 	if err == ErrClosed {
+		l.requestRelease()
 		c.unregister(l) // the lock's actor may never have started
 		return err
 	}

@@ -43,7 +43,7 @@ func (c *Client) inspect(ctx context.Context, request actor.Message) ([]Holder, 
 	if err := c.checkMayWait(); err != nil {
 		return nil, err
 	}
-	answer, err := c.askSession(ctx, request)
+	answer, err := c.askAdmitted(ctx, c.session, request)
 	switch {
 	case err == ErrClosed:
 		return nil, err
@@ -131,12 +131,7 @@ func (o *observer) wait(ctx context.Context, freed firstReply) {
 		delay /= 2
 	}
 	// All observers of the client wake at multiples of their delays, so that they share calls.
-	timer := time.NewTimer(delay - time.Since(o.client.openedAt)%delay)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-o.client.closing.Done():
-	case <-timer.C:
-	case <-freed:
-	}
+	ctx, cancel := context.WithTimeout(ctx, delay-time.Since(o.client.openedAt)%delay)
+	defer cancel()
+	_, _ = receive(ctx, o.client, freed) // the next poll reports an error
 }

@@ -146,10 +146,10 @@ func (c *Client) request(ctx context.Context, r permit.Request, how lock.Acquire
 		defer cancel()
 	}
 	l.ref = permit.NewTicket(c.desk, r, func() { c.unregister(l) })
-	if err := c.register(l); err != nil {
+	if err := c.registerFor(c.quickCallerOf(ctx), l); err != nil {
 		return nil, err
 	}
-	answer, err := c.ask(ctx, l.ref, how)
+	answer, err := c.askAdmitted(ctx, l.ref, how)
 	if err != nil {
 		return nil, c.notAcquired(ctx, l, err)
 	}

@@ -139,8 +139,8 @@ func RetryWithin(d time.Duration) ScheduleOption {
 // The usual handover follows. A lost term still cancels the run immediately. The default is zero.
 // A run that returns [ErrHandover] during the drain counts as stopped by the handover.
 //
-// These calls wait d longer if their context is cancelled; see [Client.Close]. Close does not keep the
-// client's locks for the run, and refuses new ones. If the run uses them, call Stop before Close.
+// These calls wait d longer if their context is cancelled; see [Client.Close]. Meanwhile the run
+// keeps its locks and permits, and may make new calls of the client.
 func Drain(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Drain = d } }
 
 // RunTimeout cancels the context of a run after d. The next run still waits until it has returned; if

@@ -726,13 +726,15 @@ func TestContextEndsAtTheTurn(t *testing.T) {
 	})
 }
 
-// releasingError releases a lock when its text is read. The client reads the text of a cause when it has stopped
+// releasingError releases a lock when it is matched. The client matches a cause when it has stopped
 // waiting for the session, and before it tells the session.
 type releasingError struct{ lock *simba.Lock }
 
-func (e *releasingError) Error() string {
+func (e *releasingError) Error() string { return "released" }
+
+func (e *releasingError) Is(error) bool {
 	e.lock.Release(context.Background())
-	return "cancelled"
+	return false
 }
 
 // A lock whose lease was lost gives way to the next one.
