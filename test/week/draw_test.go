@@ -1,0 +1,85 @@
+package week_test
+
+import (
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// drawWeek draws a few incidents. The events of an incident come within three minutes, so that they
+// meet each other, and most incidents meet the nightly report.
+func drawWeek(t *rapid.T) week {
+	w := week{
+		Seed:  rapid.Uint64().Draw(t, "seed"),
+		Lease: oneOf(t, "lease", time.Minute, time.Minute, time.Minute, 15*time.Second),
+		Drain: oneOf(t, "drain", 10*time.Minute, 10*time.Minute, 3*time.Second, 0),
+	}
+	incident := rapid.Custom(func(t *rapid.T) []event {
+		at := time.Duration(rapid.IntRange(0, 6).Draw(t, "day")) * day
+		if oneOf(t, "at night", true, true, false) {
+			at += reportHour - 30*time.Second
+		} else {
+			at += between(t, "time", 0, 23*time.Hour)
+		}
+		return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) event {
+			return drawEvent(t, at+between(t, "offset", 0, 3*time.Minute), w.Lease)
+		}), 1, 5).Draw(t, "events")
+	})
+	for _, events := range rapid.SliceOfN(incident, 1, 6).Draw(t, "incidents") {
+		w.Events = append(w.Events, filter(events, isReady)...)
+	}
+	return w
+}
+
+func drawEvent(t *rapid.T, at, lease time.Duration) event {
+	machine := func() int { return oneOf(t, "machine", 0, 1, 2, everyMachine) }
+	length := func() time.Duration {
+		return between(t, "length", time.Second, oneOf(t, "longest", 3*time.Minute, 2*day))
+	}
+	switch oneOf(t, "kind", "deployment", "deployment", "crash", "outage", "slow", "defect", "defect",
+		"pause", "rerun", "stepdown", "rewind", "forget") {
+	case "deployment":
+		gap := between(t, "gap", 0, 45*time.Second)
+		return deployment{at, gap, oneOf(t, "first", 0, 1, 2), rapid.Bool().Draw(t, "surge")}
+	case "crash":
+		return crash{at, between(t, "down", 0, 2*lease), machine()}
+	case "outage":
+		return outage{at, between(t, "down", 0, 3*lease), machine(), oneOf(t, "fault", refuses, hangs, losesAnswers), 0}
+	case "slow":
+		return outage{at, between(t, "slow", 0, 3*lease), machine(), isSlow, between(t, "latency", 0, lease/2)}
+	case "defect":
+		return defect{at, length(), machine()}
+	case "pause":
+		return pause{at, length(), oneOf(t, "job", "report", "report", "orders", "outbox", "webhooks")}
+	case "rerun":
+		return rerun{at, oneOf(t, "days back", 1, 2, 3)}
+	case "stepdown":
+		return stepDown{at, oneOf(t, "job", "report", "report", "outbox", "orders:0")}
+	case "rewind":
+		return rewind{at, oneOf(t, "queue", queueNames...), oneOf(t, "messages", 1, 2, 3)}
+	}
+	return forget{at, rapid.Bool().Draw(t, "all")}
+}
+
+// oneOf draws one of the values with equal chances, and shrinks to the first.
+func oneOf[T any](t *rapid.T, label string, values ...T) T {
+	return values[evenly(t, label, int64(len(values)))]
+}
+
+// between draws whole milliseconds with equal chances.
+func between(t *rapid.T, label string, least, most time.Duration) time.Duration {
+	return least + time.Duration(evenly(t, label, (most-least).Milliseconds()+1))*time.Millisecond
+}
+
+// evenly draws a number below n. The integers of rapid prefer small values, but its booleans are fair.
+func evenly(t *rapid.T, label string, n int64) int64 {
+	return rapid.Custom(func(t *rapid.T) (v int64) {
+		limit := int64(1)
+		for ; limit < 16*n; limit *= 2 {
+			if v *= 2; rapid.Bool().Draw(t, "bit") {
+				v++
+			}
+		}
+		return v * n / limit
+	}).Draw(t, label)
+}

@@ -1,0 +1,217 @@
+package week_test
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The judge knows the ledger, and what Simba tells its user. It knows nothing of sessions, notes or
+// states of actors. Callers hold w.mu, except for that of judgeAtRest.
+
+// judgeAtRest is called when nothing has happened for a while, so all that was due must be done.
+func (w *world) judgeAtRest() {
+	w.do(func() {
+		w.judgeDueWork()
+		w.judgeSilence()
+	})
+}
+
+// Rule 1: all work that was due gets done, unless the job itself failed in each attempt or an
+// operator prevented it.
+
+func (w *world) judgeDueWork() {
+	for queue, length := range w.queues {
+		for offset := range length {
+			w.expectDone(message(queue, offset))
+		}
+	}
+	for _, p := range w.webhooks {
+		w.expectDone(p)
+	}
+	// One run makes up for all nights of a pause, so only the last night is due.
+	if night := time.Now().Add(-reportHour).Truncate(day).Add(reportHour); night.After(w.start) {
+		w.expectReport(night)
+	}
+	for _, tick := range w.operator.accepted {
+		w.expectReport(tick)
+	}
+}
+
+func (w *world) expectDone(p piece) {
+	if w.done[p] == nil && !w.operator.mayBePaused(p.job) {
+		w.fail("lost work: %v is not done", p)
+	}
+}
+
+func (w *world) expectReport(tick time.Time) {
+	if w.done[tickPiece("report", tick)] == nil {
+		w.expectTick("report", tick)
+		return
+	}
+	for customer := range customers {
+		for item := range itemsPerCustomer {
+			w.expectDone(invoice(tick, customer, item))
+		}
+	}
+}
+
+// expectTick expects that the work of a tick is done, or that it has failed in each attempt.
+func (w *world) expectTick(job string, tick time.Time) {
+	if w.failedAttempts(job, tick) < attempts {
+		w.expectDone(tickPiece(job, tick))
+	}
+}
+
+// failedAttempts counts the attempts that have failed by themselves, or that trouble has ended. Simba
+// cannot know whether a job has killed its process, so it must count those too.
+func (w *world) failedAttempts(job string, tick time.Time) int {
+	failed := make(map[int]bool)
+	for _, r := range w.runsOf(job, tick) {
+		if r.failedByItself() || r.err != nil && w.hadTrouble(r.began.Add(-w.Lease), r.ended.Add(w.Lease)) {
+			failed[r.tick.Attempt] = true
+		}
+	}
+	for _, a := range w.alarms { // trouble can end an attempt before its function is called
+		if a.attr("name") == job && a.isAbout(tick) && strings.Contains(a.text, "interrupted") {
+			failed[int(a.attrs["attempt"].Int64())] = true
+		}
+	}
+	return len(failed)
+}
+
+func (w *world) judgeStart(r *run) {
+	if w.operator.isPaused(r.job) {
+		w.fail("broken pause: %s has started a run of %s", r.by.label, r.job)
+	}
+	earlier := w.runsOf(r.job, r.tick.Time)
+	if len(earlier) == 0 {
+		return
+	}
+	last := earlier[len(earlier)-1]
+	if last.failedByItself() && last.by == r.by && w.othersWaited(r.by, last.began) {
+		w.fail("retry in place: %s repeats its own failed attempt, although other processes wait", r.by.label)
+	}
+}
+
+// othersWaited reports whether a process other than r has been able to take over since a time.
+func (w *world) othersWaited(r *replica, since time.Time) bool {
+	return !w.hadTrouble(since.Add(-w.settleTime()), time.Now()) && !w.operator.steppedDown.After(since) &&
+		slices.ContainsFunc(w.replicas, func(other *replica) bool {
+			return other != r && other.running.Err() == nil && other.service != nil && other.started.Before(since)
+		})
+}
+
+// Rule 2: work is repeated only after a crash or an unknown outcome, and never overlaps.
+
+func (w *world) judgeOverlap(e *effort) {
+	for _, other := range w.efforts {
+		for _, name := range e.held {
+			if slices.Contains(other.held, name) {
+				w.fail("overlap: %s and %s both work under %q", e.by.label, other.by.label, name)
+			}
+		}
+	}
+	if slices.Contains(queueNames, e.job) && w.operator.isPaused(e.job) {
+		w.fail("broken pause: %s has begun %v", e.by.label, e.piece)
+	}
+}
+
+func (w *world) judgeRepetition(e *effort) {
+	switch last := w.done[e.piece]; {
+	case last == nil, last.released, slices.Contains(w.releasing, e.piece):
+	case e.job == "webhooks" && time.Since(last.at) > keepWebhooks:
+	case last.confirmed:
+		w.fail("repeated work: %v was confirmed, and %s has done it again", e.piece, e.by.label)
+	case !w.wasHit(last.by, last.at.Add(-w.Lease), last.at.Add(w.Lease)):
+		w.fail("repeated work: %s has done %v again, without a crash or an unknown outcome", e.by.label, e.piece)
+	}
+}
+
+// wasHit reports whether the machine of r has had trouble between two times.
+func (w *world) wasHit(r *replica, from, to time.Time) bool {
+	return slices.ContainsFunc(w.troubles, func(t *trouble) bool {
+		return (t.machine == everyMachine || t.machine == r.machine) && t.overlaps(from, to)
+	})
+}
+
+// Rule 3: deployments and operators cause no failure, warning or alert. Real trouble causes one.
+
+func (w *world) judgeAlarm(a alarm) {
+	if !w.hasCause(a) {
+		w.fail("false alarm of %s: %v", a.process, a)
+	}
+}
+
+func (w *world) hasCause(a alarm) bool {
+	isRecovery := strings.HasSuffix(a.text, " again")
+	switch {
+	case w.hadTrouble(a.at.Add(-w.settleTime()), a.at):
+		return true
+	case isRecovery:
+		return slices.ContainsFunc(w.alarms, func(earlier alarm) bool { return earlier.process == a.process })
+	case a.attr("holder") != "": // a lock that is wanted again long after its holder has lost it
+		return slices.ContainsFunc(w.replicas, func(r *replica) bool {
+			return r.label == a.attr("holder") && w.wasHit(r, r.started, a.at)
+		})
+	}
+	return slices.ContainsFunc(w.runs, func(r *run) bool {
+		return r.job == a.attr("name") && r.failedByItself() && a.at.Sub(r.ended) < w.settleTime()
+	})
+}
+
+// judgeError judges the error of a call that began at a time.
+func (w *world) judgeError(call string, err error, began time.Time) {
+	if !w.hadTrouble(began.Add(-w.settleTime()), time.Now()) {
+		w.fail("needless failure of %s: %v", call, err)
+	}
+}
+
+func (w *world) judgeExit(r *replica, terminated time.Time) {
+	w.tell(r.label, "exits")
+	grace := w.Drain + w.Lease // as the manual recommends
+	if took := time.Since(terminated); took > grace && !w.hadTrouble(terminated.Add(-w.Lease), time.Now()) {
+		w.fail("slow exit: %s has needed %v, and its supervisor waits for %v", r.label, took, grace)
+	}
+}
+
+// judgeSilence expects an alarm for each run that has failed or crashed.
+func (w *world) judgeSilence() {
+	for _, r := range w.runs {
+		if !r.failedByItself() && r.err != errCrashed || w.operator.mayBePaused(r.job) {
+			continue
+		}
+		if !w.hasAlarm(func(a alarm) bool { return a.attr("name") == r.job && !a.at.Before(r.ended) }) {
+			w.fail("silence: no warning says that attempt %d of %v has ended with: %v",
+				r.tick.Attempt, tickPiece(r.job, r.tick.Time), r.err)
+		}
+	}
+}
+
+// judgeOutage expects a warning from each process that has been without the store for a lease.
+func (w *world) judgeOutage(o outage, began time.Time) {
+	if o.Fault == isSlow || o.For <= w.Lease || w.overlapsOther(began) {
+		return
+	}
+	for _, r := range w.replicas {
+		isHit := (o.Machine == everyMachine || o.Machine == r.machine) && r.running.Err() == nil && r.started.Before(began)
+		if isHit && !w.hasAlarm(func(a alarm) bool { return a.process == r.label && !a.at.Before(began) }) {
+			w.fail("silence: %s has been without the store for %v, and has not warned", r.label, o.For)
+		}
+	}
+}
+
+// overlapsOther reports whether there has been more than one trouble since a time.
+func (w *world) overlapsOther(since time.Time) bool {
+	return len(filter(w.troubles, func(t *trouble) bool { return t.overlaps(since, time.Now()) })) > 1
+}
+
+func (w *world) hasAlarm(matches func(alarm) bool) bool {
+	return slices.ContainsFunc(w.alarms, matches)
+}
+
+func (a alarm) isAbout(tick time.Time) bool {
+	v := a.attrs["tick"]
+	return v.Kind() == slog.KindTime && v.Time().Equal(tick)
+}

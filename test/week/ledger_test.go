@@ -1,0 +1,161 @@
+package week_test
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+// ledger is what has really happened in a week. The methods of [world] in this file write it, and
+// their callers hold w.mu.
+type ledger struct {
+	efforts   []*effort         // work in progress
+	done      map[piece]*effect // the last one of each piece
+	runs      []*run
+	webhooks  []piece // that were sent
+	releasing []piece // that a command in progress allows to be done again
+	troubles  []*trouble
+	alarms    []alarm
+	story     []line
+	failures  []string // the rules that were broken
+}
+
+func newLedger() ledger { return ledger{done: make(map[piece]*effect)} }
+
+// effort is work on a piece.
+type effort struct {
+	piece
+	by   *replica
+	held []string
+}
+
+// effect is a piece of work that was done.
+type effect struct {
+	at        time.Time
+	by        *replica
+	confirmed bool // Simba has said that it is recorded
+	released  bool // an operator has allowed it to be done again
+}
+
+// run is a call of a scheduled function.
+type run struct {
+	job          string
+	tick         simba.Tick
+	by           *replica
+	began, ended time.Time
+	err          error
+}
+
+// trouble is a crash, or a fault of the store.
+type trouble struct {
+	from, to time.Time // to is zero while it lasts
+	machine  int       // or everyMachine
+}
+
+func (w *world) beginEffort(r *replica, p piece, held []string) *effort {
+	e := &effort{p, r, append(held, p.String())}
+	w.tell(r.label, "begins %v", p)
+	w.judgeOverlap(e)
+	w.efforts = append(w.efforts, e)
+	return e
+}
+
+// endEffort applies the effect of e, unless err is set or a defect makes it fail.
+func (w *world) endEffort(e *effort, err error) error {
+	w.efforts = slices.DeleteFunc(w.efforts, func(other *effort) bool { return other == e })
+	for _, d := range w.defects {
+		if err == nil && d.hits(e) {
+			err = &workError{d.text()}
+		}
+	}
+	if err != nil {
+		w.tell(e.by.label, "has not done %v: %v", e.piece, err)
+		return err
+	}
+	w.tell(e.by.label, "has done %v", e.piece)
+	w.judgeRepetition(e)
+	w.done[e.piece] = &effect{at: time.Now(), by: e.by}
+	return nil
+}
+
+func (w *world) confirm(p piece) {
+	if w.done[p] == nil {
+		w.fail("lost work: Simba says that %v is complete, but it was never done", p)
+		return
+	}
+	w.done[p].confirmed = true
+}
+
+func (w *world) beginRun(r *replica, job string, tick simba.Tick) *run {
+	run := &run{job: job, tick: tick, by: r, began: time.Now()}
+	w.tell(r.label, "begins attempt %d of %v", tick.Attempt, tickPiece(job, tick.Time))
+	w.judgeStart(run)
+	w.runs = append(w.runs, run)
+	return run
+}
+
+func (w *world) endRun(run *run, err error) {
+	run.ended, run.err = time.Now(), err
+	w.tell(run.by.label, "ends attempt %d of %v: %v", run.tick.Attempt, tickPiece(run.job, run.tick.Time), err)
+}
+
+// crashReplica ends a process, and all that it was doing.
+func (w *world) crashReplica(r *replica) {
+	w.tell(r.label, "CRASHES")
+	r.kill()
+	w.troubles = append(w.troubles, &trouble{time.Now(), time.Now(), r.machine})
+	w.efforts = slices.DeleteFunc(w.efforts, func(e *effort) bool { return e.by == r })
+	for _, run := range w.openRuns() {
+		if run.by == r {
+			run.ended, run.err = time.Now(), errCrashed
+		}
+	}
+}
+
+func (l *ledger) openRuns() []*run {
+	return filter(l.runs, func(r *run) bool { return r.ended.IsZero() })
+}
+
+func (l *ledger) runsOf(job string, tick time.Time) []*run {
+	return filter(l.runs, func(r *run) bool { return r.job == job && r.tick.Time.Equal(tick) })
+}
+
+// hadTrouble reports whether there was a crash or a fault of the store between two times.
+func (l *ledger) hadTrouble(from, to time.Time) bool {
+	return slices.ContainsFunc(l.troubles, func(t *trouble) bool { return t.overlaps(from, to) })
+}
+
+func (t *trouble) overlaps(from, to time.Time) bool {
+	return !t.from.After(to) && (t.to.IsZero() || !t.to.Before(from))
+}
+
+// workError is a failure of the work itself.
+type workError struct{ text string }
+
+func (e *workError) Error() string { return e.text }
+
+func (r *run) failedByItself() bool {
+	_, ok := errors.AsType[*workError](r.err)
+	return ok
+}
+
+// line is a line of the story. It is formatted only if the week fails.
+type line struct {
+	at     time.Time
+	who    string
+	format string
+	args   []any
+}
+
+func stamp(t time.Time) string { return t.UTC().Format("Mon 2 15:04:05.000") }
+
+func filter[T any](all []T, keep func(T) bool) (kept []T) {
+	for _, v := range all {
+		if keep(v) {
+			kept = append(kept, v)
+		}
+	}
+	return kept
+}

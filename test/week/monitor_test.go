@@ -1,0 +1,94 @@
+package week_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/simba-go/simba/observe"
+)
+
+// alarm is a warning or an error in the log, or an event that an alert rule counts.
+type alarm struct {
+	at      time.Time
+	process string
+	level   slog.Level
+	text    string
+	attrs   map[string]slog.Value
+}
+
+func (a alarm) String() string { return fmt.Sprintf("%v %s %v", a.level, a.text, a.attrs) }
+
+// attr returns the text of an attribute, or "".
+func (a alarm) attr(key string) string {
+	if v, ok := a.attrs[key]; ok {
+		return v.String()
+	}
+	return ""
+}
+
+// monitor takes the log and the events of one process.
+type monitor struct {
+	w       *world
+	process string
+	alive   context.Context
+}
+
+func (m *monitor) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
+func (m *monitor) WithAttrs([]slog.Attr) slog.Handler               { return m }
+func (m *monitor) WithGroup(string) slog.Handler                    { return m }
+
+func (m *monitor) Handle(_ context.Context, r slog.Record) error {
+	if r.Level >= slog.LevelInfo {
+		attrs := make(map[string]slog.Value)
+		for a := range r.Attrs {
+			attrs[a.Key] = a.Value
+		}
+		m.report(alarm{r.Time, m.process, r.Level, r.Message, attrs})
+	}
+	return nil
+}
+
+// count takes the events from which package metrics computes the counters of its alert rules. That
+// package is a separate module, which this one cannot import.
+func (m *monitor) count(r observe.Record) {
+	alert := ""
+	switch e := r.Event.(type) {
+	case observe.RunEnded:
+		if e.Err != nil && !e.Stopped {
+			alert = "SimbaRunsFail"
+		}
+	case observe.TaskEnded:
+		if e.Err != nil {
+			alert = "SimbaTaskKeepsFailing"
+		}
+	case observe.Revoked:
+		if !e.Reason.Voluntary() {
+			alert = "SimbaTermsLost"
+		}
+	case observe.TickAbandoned, observe.TickMissed, observe.TickLost:
+		alert = "SimbaTickAbandoned"
+	case observe.CallFailed, observe.RequestsFailed, observe.NoteFailed:
+		alert = "SimbaStoreCallsFail"
+	case observe.TaskOverrunning:
+		alert = "SimbaTaskOverran"
+	}
+	if alert != "" {
+		attrs := map[string]slog.Value{"name": slog.StringValue(r.Name), "event": slog.AnyValue(r.Event)}
+		m.report(alarm{r.Time, m.process, slog.LevelWarn, alert, attrs})
+	}
+}
+
+func (m *monitor) report(a alarm) {
+	m.w.do(func() {
+		if m.alive.Err() != nil {
+			return
+		}
+		m.w.tell(m.process, "%v", a)
+		if a.level >= slog.LevelWarn {
+			m.w.judgeAlarm(a)
+			m.w.alarms = append(m.w.alarms, a)
+		}
+	})
+}

@@ -1,0 +1,173 @@
+package week_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+const machines = 3
+
+// replica is a process of the service.
+type replica struct {
+	w       *world
+	machine int
+	label   string
+	started time.Time
+
+	running   context.Context // ends with SIGTERM or a crash
+	terminate func()
+	alive     context.Context // ends with a crash
+	kill      func()
+	ready     chan struct{} // closed when the service has started, or never will
+	exited    chan struct{}
+
+	service *service // nil until it is ready; guarded by w.mu
+}
+
+var errCrashed = errors.New("the process has crashed")
+
+// startReplica starts a process on a machine. The caller holds w.mu.
+func (w *world) startReplica(machine int) *replica {
+	r := &replica{w: w, machine: machine, started: time.Now(), ready: make(chan struct{}), exited: make(chan struct{})}
+	r.label = fmt.Sprintf("web-%d:%d", machine, len(w.replicas))
+	r.alive, r.kill = context.WithCancel(context.Background())
+	r.running, r.terminate = context.WithCancel(r.alive)
+	w.replicas = append(w.replicas, r)
+	w.tell(r.label, "starts")
+	w.goroutines.Go(r.main)
+	return r
+}
+
+// main is the function main of the process. Go cannot kill goroutines, so it also closes the client
+// after a crash. The store, the log and the ledger ignore the process by then.
+func (r *replica) main() {
+	defer close(r.exited)
+	store, disconnect := r.w.connect(r.machine, r.alive)
+	defer disconnect()
+	client, err := simba.Open(r.running, store, r.w.options(r.label, r.alive)...)
+	if err == nil {
+		defer client.Close(context.Background())
+		s := &service{replica: r, client: client, drain: r.w.Drain}
+		err = s.start()
+		r.w.do(func() { r.service = s })
+	}
+	if err != nil && r.running.Err() == nil {
+		r.w.do(func() { r.w.fail("%s cannot start: %v", r.label, err) })
+	}
+	close(r.ready)
+	<-r.running.Done()
+}
+
+// stop sends SIGTERM, and waits for the end of the process.
+func (r *replica) stop() {
+	began := time.Now()
+	r.w.do(func() { r.w.tell(r.label, "gets SIGTERM") })
+	r.terminate()
+	select {
+	case <-r.exited:
+		r.w.do(func() { r.w.judgeExit(r, began) })
+	case <-r.alive.Done():
+	}
+}
+
+// replicaOn returns the process of a machine that has not been told to end, or nil. The caller
+// holds w.mu.
+func (w *world) replicaOn(machine int) *replica {
+	i := slices.IndexFunc(w.replicas, func(r *replica) bool { return r.machine == machine && r.running.Err() == nil })
+	if i < 0 {
+		return nil
+	}
+	return w.replicas[i]
+}
+
+// supervise starts a process on a machine that has none, and waits until it is ready.
+func (w *world) supervise(machine int) {
+	var r *replica
+	w.do(func() {
+		if r = w.replicaOn(machine); r == nil {
+			r = w.startReplica(machine)
+		}
+	})
+	<-r.ready
+}
+
+// work does a piece of work, which has its effect after d unless ctx ends before. held names the
+// leases that keep other work away.
+func (r *replica) work(ctx context.Context, p piece, d time.Duration, held ...string) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	var e *effort
+	r.do(func() { e = r.w.beginEffort(r, p, held) })
+	if e == nil {
+		return errCrashed
+	}
+	var err error
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-r.alive.Done():
+	}
+	if !r.do(func() { err = r.w.endEffort(e, err) }) {
+		return errCrashed
+	}
+	return err
+}
+
+// recorded returns a scheduled function that does the same as fn, and enters its runs in the ledger.
+func (r *replica) recorded(job string, fn simba.TaskFunc) simba.TaskFunc {
+	return func(ctx context.Context, t *simba.Term) error {
+		var run *run
+		if !r.do(func() { run = r.w.beginRun(r, job, simba.TickOf(ctx)) }) {
+			return errCrashed
+		}
+		err := fn(ctx, t)
+		r.do(func() { r.w.endRun(run, err) })
+		return err
+	}
+}
+
+// confirm notes that Simba has said that the piece is done and recorded.
+func (r *replica) confirm(p piece) { r.do(func() { r.w.confirm(p) }) }
+
+// receive waits for a message of a queue.
+func (r *replica) receive(ctx context.Context, queue string, offset int) (piece, error) {
+	for {
+		var length int
+		var grown chan struct{}
+		r.w.do(func() { length, grown = r.w.queues[queue], r.w.queuesGrown })
+		if offset < length {
+			return message(queue, offset), nil
+		}
+		select {
+		case <-grown:
+		case <-ctx.Done():
+			return piece{}, ctx.Err()
+		}
+	}
+}
+
+// do calls f with w.mu held, unless the process has crashed.
+func (r *replica) do(f func()) (alive bool) {
+	r.w.do(func() {
+		if alive = r.alive.Err() == nil; alive {
+			f()
+		}
+	})
+	return alive
+}
+
+func (r *replica) hasExited() bool {
+	select {
+	case <-r.exited:
+		return true
+	default:
+		return false
+	}
+}

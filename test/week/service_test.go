@@ -1,0 +1,143 @@
+package week_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+// The service is written as the manual recommends. It reaches the outside through its replica: see
+// [replica.work] and [replica.recorded].
+
+const (
+	customers        = 3
+	itemsPerCustomer = 2
+	partitions       = 4
+	attempts         = 3
+	backoff          = 15 * time.Second
+	reportHour       = 3 * time.Hour
+)
+
+// service is the program of one replica.
+type service struct {
+	*replica
+	client *simba.Client
+	drain  time.Duration
+}
+
+// start starts all that runs until the client is closed.
+func (s *service) start() error {
+	_, errReport := s.client.Schedule("report", simba.Cron("0 3 * * *", "UTC"), s.recorded("report", s.report),
+		simba.Retry(attempts, backoff), simba.Drain(s.drain))
+	_, errOrders := s.client.Share("orders", partitions, func(ctx context.Context, _ int, t *simba.Term) error {
+		return s.consume(ctx, t)
+	})
+	_, errOutbox := s.client.Run("outbox", s.consume)
+	return errors.Join(errReport, errOrders, errOutbox)
+}
+
+// report writes the invoices of all customers, and then sends a mail. A retry continues with the
+// customer at which the last attempt has stopped.
+func (s *service) report(ctx context.Context, t *simba.Term) error {
+	tick := simba.TickOf(ctx).Time
+	saved, err := t.LoadCheckpoint(ctx)
+	if err != nil {
+		return err
+	}
+	var savedTick int64
+	var next int
+	if fmt.Sscan(string(saved), &savedTick, &next); savedTick != tick.UnixMilli() {
+		next = 0
+	}
+	for customer := next; customer < customers; customer++ {
+		err := s.client.WithLock(ctx, customerLock(customer), func(ctx context.Context, _ *simba.Term) error {
+			return s.writeInvoices(ctx, tick, customer)
+		})
+		if err != nil {
+			return err
+		}
+		if err := t.SaveCheckpoint(ctx, fmt.Append(nil, tick.UnixMilli(), customer+1)); err != nil {
+			return err
+		}
+	}
+	return s.work(ctx, tickPiece("report", tick), 5*time.Second, "report")
+}
+
+func (s *service) writeInvoices(ctx context.Context, tick time.Time, customer int) error {
+	options := simba.OnceOptions{Keep: 30 * day, Drain: s.drain}
+	for item := range itemsPerCustomer {
+		p := invoice(tick, customer, item)
+		_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, _ *simba.Term) error {
+			return s.useWarehouse(ctx, p, "report", customerLock(customer))
+		})
+		if err != nil {
+			return err
+		}
+		s.confirm(p)
+	}
+	return nil
+}
+
+// handleWebhook books a payment. Its sender repeats it until the result is nil, and sometimes after.
+func (s *service) handleWebhook(ctx context.Context, p piece, customer int) error {
+	options := simba.OnceOptions{Keep: keepWebhooks, Drain: s.drain}
+	_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, _ *simba.Term) error {
+		return s.client.WithLock(ctx, customerLock(customer), func(ctx context.Context, _ *simba.Term) error {
+			return s.useWarehouse(ctx, p, customerLock(customer))
+		})
+	})
+	if err == nil {
+		s.confirm(p)
+	}
+	return err
+}
+
+const keepWebhooks = 3 * day
+
+// useWarehouse does a piece of work in a database that allows two connections.
+func (s *service) useWarehouse(ctx context.Context, p piece, held ...string) error {
+	return s.client.Semaphore("warehouse", 2).WithPermit(ctx, func(ctx context.Context, slot int, _ *simba.Term) error {
+		return s.work(ctx, p, 8*time.Second, append(held, fmt.Sprint("warehouse slot ", slot))...)
+	})
+}
+
+// consume handles the messages of the queue that has the name of the term.
+func (s *service) consume(ctx context.Context, t *simba.Term) error {
+	saved, err := t.LoadCheckpoint(ctx)
+	if err != nil {
+		return err
+	}
+	offset, _ := strconv.Atoi(string(saved)) // empty at first
+	for ; ; offset++ {
+		p, err := s.receive(ctx, t.Name(), offset)
+		if err != nil {
+			return err
+		}
+		if err := s.work(ctx, p, 4*time.Second, t.Name()); err != nil {
+			return err
+		}
+		if err := t.SaveCheckpoint(ctx, []byte(strconv.Itoa(offset+1))); err != nil {
+			return err
+		}
+		s.confirm(p)
+	}
+}
+
+func customerLock(customer int) string { return fmt.Sprint("customer-", customer) }
+
+// piece is a piece of work that should be done once.
+type piece struct{ job, key string }
+
+func (p piece) String() string { return p.job + " " + p.key }
+
+func tickPiece(job string, tick time.Time) piece { return piece{job, stamp(tick)} }
+
+func invoice(tick time.Time, customer, item int) piece {
+	return piece{"invoices", fmt.Sprintf("%s/%d/%d", tick.UTC().Format(time.DateOnly), customer, item)}
+}
+
+func message(queue string, offset int) piece { return piece{queue, strconv.Itoa(offset)} }

@@ -1,0 +1,95 @@
+// Package week_test lets a service that combines the features of Simba live for a week in virtual
+// time, and asks the user's questions: was the work done, once, and was I told the truth?
+//
+//	service_test.go                    the service, written with the public API
+//	events_test.go, operator_test.go   what happens to it; draw_test.go draws that
+//	judge*_test.go                     the rules
+//
+// The other files are the machines, the network and the clock. See docs/simulation.md.
+package week_test
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"pgregory.net/rapid"
+)
+
+var (
+	skipIdle   = flag.Bool("skip-idle", true, "skip the renewals and polls of idle hours")
+	wholeStory = flag.Bool("whole-story", false, "after a failure, print the whole week instead of its end")
+)
+
+func TestMain(m *testing.M) {
+	// With one thread a week is three times as fast, and nearly always takes the same course.
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(800)
+	for name, value := range map[string]string{"rapid.seed": "1", "rapid.checks": "20", "rapid.nofailfile": "true"} {
+		if err := flag.Set(name, value); err != nil {
+			panic(err)
+		}
+	}
+	os.Exit(m.Run())
+}
+
+// TestWeek runs drawn weeks. They are the same in each run, unless -rapid.seed is given; 0 is random.
+func TestWeek(t *testing.T) {
+	onEachStore(t, func(t *testing.T, store string) {
+		rapid.Check(t, func(rt *rapid.T) {
+			plan := rapid.Custom(drawWeek).Draw(rt, "week")
+			if l := liveInBubble(t, plan, store); len(l.failures) > 0 {
+				rt.Log(verdict{l})
+				rt.Fatal(l.brokenRule())
+			}
+		})
+	})
+}
+
+func onEachStore(t *testing.T, test func(t *testing.T, store string)) {
+	for _, store := range slices.Sorted(maps.Keys(stores)) {
+		t.Run(store, func(t *testing.T) { test(t, store) })
+	}
+}
+
+func liveInBubble(t *testing.T, plan week, store string) (l *ledger) {
+	synctest.Test(t, func(*testing.T) { l = live(plan, stores[store]) })
+	return l
+}
+
+// brokenRule returns the first words of the first failure, which stay the same while rapid shrinks.
+func (l *ledger) brokenRule() string {
+	return strings.Join(strings.Fields(l.failures[0])[:2], " ")
+}
+
+// verdict prints the first failure, and the story that has led to it.
+type verdict struct{ *ledger }
+
+func (v verdict) String() string {
+	story := v.story
+	if first := slices.IndexFunc(story, func(l line) bool { return l.who == "JUDGE" }); !*wholeStory {
+		story = story[max(0, first-80):min(first+5, len(story))]
+	}
+	var b strings.Builder
+	for _, line := range story {
+		fmt.Fprintf(&b, "\n%s %-9s %s", stamp(line.at), line.who, fmt.Sprintf(line.format, line.args...))
+	}
+	return b.String() + "\nverdict: " + v.failures[0]
+}
+
+// GoString returns the week as Go code.
+func (w week) GoString() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "week{Seed: %d, Lease: %d, Drain: %d, Events: []event{\n", w.Seed, w.Lease, w.Drain)
+	for _, e := range w.Events {
+		fmt.Fprintf(&b, "\t%s,\n", strings.TrimPrefix(fmt.Sprintf("%#v", e), "week_test."))
+	}
+	return b.String() + "}}"
+}

@@ -1,0 +1,187 @@
+package week_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+const day = 24 * time.Hour
+
+// world is one week in progress.
+type world struct {
+	week
+	start      time.Time // Monday at midnight
+	clock      *leaseClock
+	store      store
+	agenda     []action
+	goroutines sync.WaitGroup
+	deploying  chan struct{} // has an element during a deployment
+	operator   *operator
+
+	mu sync.Mutex // guards the rest
+	ledger
+	replicas    []*replica // all that were started
+	outages     []*outage  // the current ones
+	defects     []*defect  // the current ones
+	queues      map[string]int
+	queuesGrown chan struct{}
+	busy        int       // number of actions that have not returned
+	lastNews    time.Time // when something last happened
+	over        bool
+}
+
+// action is something that happens at a time of the week.
+type action struct {
+	at time.Duration
+	do func()
+}
+
+// live lets a week pass, and returns its ledger. It must be called in a synctest bubble.
+func live(plan week, newStore func(*leaseClock) store) *ledger {
+	time.Sleep(2 * day) // a bubble begins on a Saturday
+	w := &world{
+		week: plan, start: time.Now(), clock: newLeaseClock(plan.Seed), deploying: make(chan struct{}, 1),
+		ledger: newLedger(), queues: make(map[string]int), queuesGrown: make(chan struct{}),
+	}
+	w.store = newStore(w.clock)
+	w.operator = newOperator(w)
+	for machine := range machines {
+		w.at(0, func() { w.supervise(machine) })
+	}
+	for night := range 7 {
+		w.trafficAround(time.Duration(night)*day + reportHour)
+	}
+	for _, e := range plan.Events {
+		e.plan(w)
+	}
+	slices.SortStableFunc(w.agenda, func(a, b action) int { return cmp.Compare(a.at, b.at) })
+	for _, a := range w.agenda {
+		if !w.passTime(w.start.Add(a.at)) {
+			break
+		}
+		w.begin(a.do)
+	}
+	w.passTime(w.start.Add(7*day + time.Hour))
+	w.shutDown()
+	return &w.ledger
+}
+
+// at puts an action on the agenda. The world is not at rest until do has returned.
+func (w *world) at(at time.Duration, do func()) { w.agenda = append(w.agenda, action{at, do}) }
+
+func (w *world) begin(do func()) {
+	w.do(func() { w.busy++ })
+	w.goroutines.Go(func() {
+		do()
+		w.do(func() { w.busy, w.lastNews = w.busy-1, time.Now() })
+	})
+}
+
+// passTime waits until t, and lets the judge look meanwhile. It reports whether all is well.
+func (w *world) passTime(t time.Time) bool {
+	const (
+		step     = 20 * time.Second
+		warmUp   = 35 * time.Second // schedules read the wall clock every 30 seconds
+		restless = 3 * time.Hour
+	)
+	for began := time.Now(); time.Now().Before(t) && !w.hasFailed(); {
+		if w.isAtRest() && time.Until(t) > 2*warmUp {
+			w.judgeAtRest()
+			if began = t; *skipIdle {
+				w.clock.skipTo(t.Add(-warmUp))
+			}
+			time.Sleep(time.Until(t))
+			break
+		}
+		time.Sleep(min(step, time.Until(t)))
+		if time.Since(began) > restless {
+			w.do(func() { w.fail("the service has not come to rest for %v", restless) })
+		}
+	}
+	return !w.hasFailed()
+}
+
+// settleTime is the time in which Simba must react to anything: a takeover, and then a back-off.
+func (w *world) settleTime() time.Duration { return w.Lease*3/2 + 2*backoff + 10*time.Second }
+
+func (w *world) isAtRest() (yes bool) {
+	w.do(func() {
+		yes = w.busy == 0 && len(w.efforts) == 0 && len(w.openRuns()) == 0 && time.Since(w.lastNews) >= w.settleTime()
+	})
+	return yes
+}
+
+func (w *world) hasFailed() (yes bool) {
+	w.do(func() { yes = len(w.failures) > 0 })
+	return yes
+}
+
+// shutDown ends all processes.
+func (w *world) shutDown() {
+	w.do(func() { w.over, w.outages = true, nil })
+	for idle := false; !idle; time.Sleep(time.Minute) {
+		w.do(func() {
+			for _, r := range w.replicas {
+				r.terminate()
+			}
+			idle = w.busy == 0
+		})
+	}
+	w.goroutines.Wait()
+	w.operator.disconnect()
+}
+
+// connect returns the store as a process on a machine sees it, as long as it is alive.
+func (w *world) connect(machine int, alive context.Context) (simba.Store, func()) {
+	return w.store(&link{clock: w.clock, fault: func() (storeFault, time.Duration) {
+		if alive.Err() != nil {
+			return refuses, 0
+		}
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for _, o := range w.outages {
+			if o.Machine == everyMachine || o.Machine == machine {
+				return o.Fault, o.Latency
+			}
+		}
+		return "", 0
+	}})
+}
+
+// options returns the options of a client.
+func (w *world) options(label string, alive context.Context) []simba.Option {
+	monitor := &monitor{w: w, process: label, alive: alive}
+	return []simba.Option{
+		simba.WithLabel(label), simba.WithLease(w.Lease), simba.WithClock(w.clock),
+		simba.WithLogger(slog.New(monitor)), simba.WithEvents(monitor.count),
+	}
+}
+
+// do calls f with w.mu held.
+func (w *world) do(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+// tell adds a line to the story of the week. The caller holds w.mu.
+func (w *world) tell(who, format string, args ...any) {
+	w.lastNews = time.Now()
+	w.story = append(w.story, line{time.Now(), who, format, args})
+}
+
+// fail records that a rule is broken. The caller holds w.mu.
+func (w *world) fail(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if !w.over && !isKnown(text) {
+		w.failures = append(w.failures, text)
+		w.tell("JUDGE", "%s", text)
+	}
+}
