@@ -71,7 +71,7 @@ func (e *election) onElectedReturned(ctx actor.Context, err error) {
 	case e.machine.State() == SteppingDown:
 		e.endTerm(ctx)
 	case err != nil:
-		e.stepDown(ctx, e.restartDelay(err, ctx.Now().Sub(e.task.startedAt)))
+		e.stepDown(ctx, StepDown{Cooldown: e.restartDelay(err, ctx.Now().Sub(e.task.startedAt))})
 	case !e.HasTask:
 		e.task.failures = 0
 	default:
@@ -106,7 +106,7 @@ func (e *election) callbackRefused(ctx actor.Context, m CallbackRefused) {
 	e.callbacks.refused = m.Term
 	e.nextCallback(ctx)
 	if e.machine.Allows(StepDownAsked) {
-		e.stepDown(ctx, e.Params.Lease)
+		e.stepDown(ctx, StepDown{Cooldown: e.Params.Lease})
 	}
 	if e.machine.State() == SteppingDown {
 		e.endTerm(ctx) // the handover waited for OnElected

@@ -142,9 +142,9 @@ func (e *election) request(ctx actor.Context, r *actor.Request) {
 	switch m := r.Message.(type) {
 	case Stop:
 		e.addWaiter(r.ReplyTo())
-		e.stop(ctx)
+		e.stop(ctx, m)
 	case StepDown:
-		e.requestStepDown(ctx, m.Cooldown, r.ReplyTo())
+		e.requestStepDown(ctx, m, r.ReplyTo())
 	}
 }
 

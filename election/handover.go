@@ -2,7 +2,6 @@ package election
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/observe"
@@ -16,6 +15,7 @@ type handover struct {
 	stop   bool // the election stops afterwards
 	// drainUntil is when the task is cancelled, while it drains; otherwise zero.
 	drainUntil actor.Instant
+	unlimited  bool // the task drains, and no request has limited that yet
 }
 
 // waiter is a caller of Stop or StepDown. It is answered when the term has ended, the lease is
@@ -26,8 +26,11 @@ type waiter struct {
 	callbacks uint64     // the waiter needs callbacks.done to reach this number
 }
 
+// draining reports whether the task works on although the handover has begun.
+func (h handover) draining() bool { return h.unlimited || h.drainUntil != 0 }
+
 // stop starts the handover of the term, if there is one, after which the election is stopped.
-func (e *election) stop(ctx actor.Context) {
+func (e *election) stop(ctx actor.Context, m Stop) {
 	was := e.machine.State()
 	if !e.machine.Apply(ctx, StopAsked) {
 		return
@@ -37,29 +40,32 @@ func (e *election) stop(ctx actor.Context) {
 		e.withdraw(ctx)
 		e.coolUntil = 0
 	case Leader:
-		e.startHandover(ctx, term.Stopped, true)
+		e.startHandover(ctx, handover{reason: term.Stopped, stop: true, unlimited: m.Finish})
 	case SteppingDown:
 		e.handover.stop = true
+		if e.handover.unlimited && !m.Finish {
+			e.limitDrain(ctx)
+		}
 	}
 }
 
 // requestStepDown handles the request of a caller. Policies call stepDown directly.
-func (e *election) requestStepDown(ctx actor.Context, cooldown time.Duration, replyTo actor.Ref) {
+func (e *election) requestStepDown(ctx actor.Context, m StepDown, replyTo actor.Ref) {
 	switch {
-	case cooldown < 0:
-		e.sendLater(replyTo, &CooldownError{Cooldown: cooldown})
+	case m.Cooldown < 0:
+		e.sendLater(replyTo, &CooldownError{Cooldown: m.Cooldown})
 	case !e.machine.Allows(StepDownAsked):
 		e.sendLater(replyTo, &StoppedError{Name: e.Name})
 	default:
 		e.addWaiter(replyTo)
-		e.stepDown(ctx, cooldown)
+		e.stepDown(ctx, m)
 	}
 }
 
 // stepDown starts or extends the cooldown, and starts the handover of the term, if there is one.
-func (e *election) stepDown(ctx actor.Context, cooldown time.Duration) {
-	if cooldown > 0 {
-		e.coolUntil = max(e.coolUntil, ctx.Now().Add(cooldown))
+func (e *election) stepDown(ctx actor.Context, m StepDown) {
+	if m.Cooldown > 0 {
+		e.coolUntil = max(e.coolUntil, ctx.Now().Add(m.Cooldown))
 	}
 	was := e.machine.State()
 	if !e.machine.Apply(ctx, StepDownAsked) {
@@ -67,7 +73,9 @@ func (e *election) stepDown(ctx actor.Context, cooldown time.Duration) {
 	}
 	switch {
 	case was == Leader:
-		e.startHandover(ctx, term.SteppedDown, false)
+		e.startHandover(ctx, handover{reason: term.SteppedDown, unlimited: m.Finish})
+	case was == SteppingDown && e.handover.unlimited && !m.Finish:
+		e.limitDrain(ctx)
 	case was == Candidate && ctx.Now() < e.coolUntil:
 		e.withdraw(ctx)
 	}
@@ -75,14 +83,27 @@ func (e *election) stepDown(ctx actor.Context, cooldown time.Duration) {
 
 // startHandover lets the task drain, if it may, and otherwise revokes the term. During a drain,
 // renewals extend the term as usual.
-func (e *election) startHandover(ctx actor.Context, reason term.Reason, stop bool) {
-	e.handover = handover{reason: reason, stop: stop}
-	if e.Drain == 0 || e.task.term != e.term {
+func (e *election) startHandover(ctx actor.Context, h handover) {
+	e.handover = h
+	mayDrain := e.Drain > 0 || h.unlimited
+	if !mayDrain || e.task.term != e.term {
+		e.revoke(ctx)
+		return
+	}
+	e.sendLater(e.Host, DrainTask{Term: e.term, Reason: h.reason, Unlimited: h.unlimited})
+	if !h.unlimited {
+		e.limitDrain(ctx)
+	}
+}
+
+// limitDrain gives a task that drains the time of [Config.Drain], counted from now.
+func (e *election) limitDrain(ctx actor.Context) {
+	e.handover.unlimited = false
+	if e.Drain == 0 {
 		e.revoke(ctx)
 		return
 	}
 	e.handover.drainUntil = ctx.Now().Add(e.Drain)
-	e.sendLater(e.Host, DrainTask{Term: e.term, Reason: reason})
 	ctx.After(e.Drain, drainTimeout{e.term})
 }
 
@@ -104,7 +125,7 @@ func (e *election) drainTimedOut(ctx actor.Context, m drainTimeout) {
 // context would keep the lease as long as renewals go on.
 func (e *election) revoke(ctx actor.Context) {
 	reason := e.handover.reason
-	e.handover.drainUntil = 0
+	e.handover.drainUntil, e.handover.unlimited = 0, false
 	now := ctx.Now() // read before Remaining, so that D0 is never after the deadline
 	left := e.term.Remaining()
 	term.CapDeadline(e.term, now.Add(left))

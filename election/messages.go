@@ -12,11 +12,18 @@ import (
 type (
 	// Stop hands the term over and ends the election. The answer is [session.Done], after
 	// the last callback has returned and the lease is free.
-	Stop struct{}
+	Stop struct {
+		// Finish lets the task drain without a time limit, until a request without Finish
+		// starts the limit of [Config.Drain]. The host must handle [DrainTask].
+		Finish bool
+	}
 	// StepDown hands the term over. The election contends again after Cooldown, counted
 	// from now. The answer is [session.Done] as for Stop, a [*CooldownError] or a
 	// [*StoppedError].
-	StepDown struct{ Cooldown time.Duration }
+	StepDown struct {
+		Cooldown time.Duration
+		Finish   bool // as in Stop
+	}
 )
 
 // Start makes the election contend. The session must have reserved the name for it; see [session.Join].
@@ -45,8 +52,9 @@ type (
 	// DrainTask says that a handover is about to begin. The task finishes its current work, with its
 	// context intact, and starts no more. TaskExited follows when it has returned.
 	DrainTask struct {
-		Term   *term.Term
-		Reason term.Reason // why the term ends
+		Term      *term.Term
+		Reason    term.Reason // why the term ends
+		Unlimited bool        // the request had Finish
 	}
 	// CancelTask cancels the context of OnElected and the task, because the term is being
 	// handed over or has ended. It has no answer: CallbackDone and TaskExited follow when

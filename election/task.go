@@ -56,7 +56,7 @@ func (e *election) taskExited(ctx actor.Context, m TaskExited) {
 		e.lastErr = m.Err
 	}
 	switch {
-	case e.machine.State() == SteppingDown && e.handover.drainUntil != 0:
+	case e.machine.State() == SteppingDown && e.handover.draining():
 		e.revoke(ctx)
 	case e.machine.State() == SteppingDown:
 		e.endTerm(ctx)
@@ -76,9 +76,9 @@ func (e *election) applyPolicy(ctx actor.Context, m TaskExited, lasted time.Dura
 	case PolicyRestart:
 		ctx.After(e.restartDelay(m.Err, lasted), restartTask{m.Term})
 	case PolicyStepDown:
-		e.stepDown(ctx, e.restartDelay(m.Err, lasted))
+		e.stepDown(ctx, StepDown{Cooldown: e.restartDelay(m.Err, lasted)})
 	case PolicyStop:
-		e.stop(ctx)
+		e.stop(ctx, Stop{})
 	}
 }
 

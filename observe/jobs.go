@@ -36,7 +36,8 @@ type (
 		Token uint64
 		Tick  int64
 	}
-	// RunDraining says that a handover waits for the current run, for up to Limit.
+	// RunDraining says that a handover waits for the current run, for up to Limit. Zero means no
+	// limit: a set of schedules moves, edits or removes the job.
 	RunDraining struct {
 		Name  string
 		Token uint64

@@ -51,7 +51,7 @@ func (s *schedule) handleRequests(ctx actor.Context, msg actor.Message) bool {
 			s.controlAnswered(ctx, m.Result)
 		}
 	case election.DrainTask:
-		return s.handleRequests(ctx, election.CancelTask(m))
+		return s.handleRequests(ctx, election.CancelTask{Term: m.Term, Reason: m.Reason})
 	case election.CancelTask:
 		if q.amend == nil || m.Term != s.term {
 			return false

@@ -221,7 +221,7 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 // drain lets the current run finish. Without a run, it is the same as a cancellation.
 func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
 	if !s.running {
-		s.cancel(ctx, election.CancelTask(m))
+		s.cancel(ctx, election.CancelTask{Term: m.Term, Reason: m.Reason})
 	} else if s.machine.Apply(ctx, Drain) {
 		s.Sink(observe.RunDraining{Name: s.Name, Token: s.term.Token(), Limit: s.Plan.Drain})
 	}
