@@ -114,6 +114,8 @@ func (l *eventLog) event(r observe.Record) {
 		l.log.Warn("simba: the log was too slow, and lines are missing", "events", e.Count)
 	case taskFailed:
 		l.taskFailed(r, e)
+	case setEvent:
+		e.logTo(l, r.Time)
 	case slowTakeover:
 		l.log.Warn("simba: WithFastTakeover does not work here, so after a crash the leases have to expire", "err", e.err)
 	case deadSessionClosed:

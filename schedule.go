@@ -177,6 +177,12 @@ func CheckSchedule(when When, opts ...ScheduleOption) error {
 }
 
 func newPlan(name string, when When, opts []ScheduleOption) (*schedule.Plan, error) {
+	o, optionsErr := applyScheduleOptions(name, opts)
+	plan, err := schedule.NewPlan(name, schedule.When(when), o)
+	return plan, joinErrors(optionsErr, err)
+}
+
+func applyScheduleOptions(name string, opts []ScheduleOption) (scheduleOptions, error) {
 	var o scheduleOptions
 	var broken []error
 	for i, opt := range opts {
@@ -188,8 +194,15 @@ func newPlan(name string, when When, opts []ScheduleOption) (*schedule.Plan, err
 		}
 		opt(&o)
 	}
-	plan, err := schedule.NewPlan(name, schedule.When(when), o)
-	return plan, joinErrors(append(broken, err)...)
+	return o, joinErrors(broken...)
+}
+
+func checkScheduleFunc(name string, fn TaskFunc) error {
+	if fn != nil {
+		return nil
+	}
+	const problem = "it is nil; want one that returns when its context is done"
+	return &ScheduleError{Name: name, Field: FieldFunction, Problem: problem}
 }
 
 // Schedule contends for name and runs fn again and again while leading. Runs never overlap: one run
@@ -205,9 +218,7 @@ func newPlan(name string, when When, opts []ScheduleOption) (*schedule.Plan, err
 // [*ScheduleError] for each field that is wrong.
 func (c *Client) Schedule(name string, when When, fn TaskFunc, opts ...ScheduleOption) (*Schedule, error) {
 	plan, err := newPlan(name, when, opts)
-	if fn == nil {
-		err = joinErrors(err, &ScheduleError{Name: name, Field: FieldFunction, Problem: "it is nil; want one that returns when its context is done"})
-	}
+	err = joinErrors(err, checkScheduleFunc(name, fn))
 	if plan != nil && plan.Durable && !c.storeKeepsNotes() {
 		err = joinErrors(err, &ScheduleError{
 			Name: name, Field: FieldDurable, Problem: "this store cannot keep notes; leave Durable out, or use another store",
@@ -216,6 +227,11 @@ func (c *Client) Schedule(name string, when When, fn TaskFunc, opts ...ScheduleO
 	if err != nil {
 		return nil, err
 	}
+	return c.startSchedule(name, plan, fn)
+}
+
+// startSchedule starts the election of a schedule whose arguments are valid.
+func (c *Client) startSchedule(name string, plan *schedule.Plan, fn TaskFunc) (*Schedule, error) {
 	e, err := c.elect(name, electionConfig{
 		task: fn, plan: plan, afterReturn: Hold, afterFailure: Hold, about: observe.Record{Kind: observe.KindSchedule},
 	})

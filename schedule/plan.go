@@ -37,6 +37,8 @@ type Options struct {
 	RetryWithin time.Duration
 	// Drain is how long a run may go on before a handover cancels it; see [election.Config.Drain].
 	Drain time.Duration
+	// Set is the name of the set that the schedule belongs to, or empty. The record keeps it.
+	Set string
 }
 
 // maxDelay is the limit of Delay and Jitter, a hundred years, so that no moment overflows.

@@ -22,6 +22,12 @@ func CheckpointName(name string) string { return derive(name, "checkpoint") }
 // PeriodName returns the lease whose checkpoint has the last run of simba once --per for name.
 func PeriodName(name string) string { return derive(name, "period") }
 
+// InSet returns the name of the job for an entry of a set of schedules.
+func InSet(set, entry string) string { return set + "." + entry }
+
+// SeatName returns the lease with a number, from 0, of those that the processes of a set hold.
+func SeatName(set string, seat int) string { return derive(set, "seat."+strconv.Itoa(seat)) }
+
 // BucketName returns the lease whose note lists key when it is complete.
 func BucketName(name, key string) string {
 	_, bucket, _ := locate(name, key)

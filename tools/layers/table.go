@@ -101,6 +101,7 @@ var layers = []layer{
 	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory observe schedule/jobs"},
 	{pkg: "examples/once", project: ". backend/sqlite"},
 	{pkg: "examples/ledger", project: ". backend/sqlite", outside: "modernc.org/sqlite"},
+	{pkg: "examples/customers", project: ". backend/sqlite", outside: "modernc.org/sqlite"},
 	{pkg: "examples/resume", project: ". backend/sqlite"},
 	{pkg: "examples/messagestore", project: "actor backend"},
 	{pkg: "examples/orders", project: ". backend/sqlite"},

@@ -1,0 +1,102 @@
+// Customers sends each customer a report, at the times in a SQL table. Start several replicas in the
+// same folder, and change the table while they run:
+//
+//	sqlite3 customers.db "INSERT INTO report VALUES ('initech', '@every 3s', 'UTC')"
+package main
+
+import (
+	"context"
+	"database/sql"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+	_ "time/tzdata"
+
+	_ "modernc.org/sqlite"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/sqlite"
+)
+
+const schema = `CREATE TABLE IF NOT EXISTS report AS
+	SELECT 'acme' AS customer, '@every 2s' AS cron, 'UTC' AS zone
+	UNION SELECT 'globex', '0 8 * * MON', 'Europe/Berlin'`
+
+func main() {
+	reload := flag.Duration("reload", 5*time.Second, "how often to read the table")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, *reload); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, reload time.Duration) error {
+	db, err := sql.Open("sqlite", "customers.db?_pragma=busy_timeout(60000)")
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	if _, err := db.ExecContext(ctx, schema); err != nil {
+		return err
+	}
+	store, err := sqlite.Open(ctx, "leases.db")
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	client, err := simba.Open(ctx, store)
+	if err != nil {
+		return err
+	}
+	defer client.Close(ctx)
+
+	reports, err := client.ScheduleSet("reports")
+	if err != nil {
+		return err
+	}
+	for {
+		// After a failed read, keep the old list: an empty one would remove all jobs.
+		if entries, err := readEntries(ctx, db); err != nil {
+			log.Print(err)
+		} else {
+			_ = reports.Update(entries) // the client logs each invalid entry, and runs the others
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(reload):
+		}
+	}
+}
+
+// readEntries returns one entry for each row of the table.
+func readEntries(ctx context.Context, db *sql.DB) ([]simba.ScheduleEntry, error) {
+	rows, err := db.QueryContext(ctx, "SELECT customer, cron, zone FROM report")
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var entries []simba.ScheduleEntry
+	for rows.Next() {
+		var customer, cron, zone string
+		if err := rows.Scan(&customer, &cron, &zone); err != nil {
+			return nil, err
+		}
+		entries = append(entries, simba.ScheduleEntry{
+			Name:    customer,
+			When:    simba.Cron(cron, zone),
+			Options: []simba.ScheduleOption{simba.Retry(3, time.Minute), simba.Drain(20 * time.Second)},
+			Func: func(ctx context.Context, _ *simba.Term) error {
+				fmt.Println("report for", customer, "of", simba.TickOf(ctx).Time.Format(time.TimeOnly))
+				return nil
+			},
+		})
+	}
+	return entries, rows.Err()
+}

@@ -1,0 +1,50 @@
+package simba_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/memory"
+)
+
+// Each replica gives the whole list, and gives it again when it changes.
+func ExampleClient_ScheduleSet() {
+	ctx := context.Background()
+	client, err := simba.Open(ctx, memory.New())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	sent := make(chan string, 2)
+	reportFor := func(customer string) simba.ScheduleEntry {
+		return simba.ScheduleEntry{
+			Name: customer,
+			When: simba.Rate(24 * time.Hour),
+			Func: func(_ context.Context, t *simba.Term) error {
+				sent <- t.Name()
+				return nil
+			},
+		}
+	}
+	reports, err := client.ScheduleSet("reports")
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := reports.Update([]simba.ScheduleEntry{reportFor("acme")}); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(<-sent)
+
+	// The entry of acme is unchanged, so it does not run again today.
+	if err := reports.Update([]simba.ScheduleEntry{reportFor("acme"), reportFor("globex")}); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(<-sent)
+	// Output:
+	// reports.acme
+	// reports.globex
+}
