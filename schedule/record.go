@@ -4,13 +4,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
+	"strings"
+	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 )
 
-// Record says how the runs of a schedule have ended. A durable schedule keeps it as JSON in the note
-// of a second lease, because older versions accept nothing but a tick in the note of its own name.
-// A moment is zero if there is none.
+// Record says how the runs of a schedule have ended. It is a stored format: JSON in the note of a
+// second lease, because older versions accept nothing but a tick in the note of the schedule's name.
+// A moment is zero if there is none. Older versions drop the optional fields when they write.
 type Record struct {
 	Plan string `json:"plan"` // identifies the times from which Next follows
 	Next Moment `json:"next"` // the first tick whose run has not begun
@@ -28,18 +31,73 @@ type Record struct {
 	Unfinished Moment `json:"unfinished"` // the first tick since the last success
 	Success    Moment `json:"success"`    // when the last successful run ended
 	Failure    Moment `json:"failure"`    // when the last failure was noticed
-	Error      string `json:"error"`      // the start of that failure's text
+	Error      string `json:"error"`      // that failure's text, shortened to fit
+
+	FailedBy   string `json:"failed_by,omitempty"`   // the label of the process of that failure
+	FailedTick Moment `json:"failed_tick,omitempty"` // the tick of that failure
+	By         string `json:"by,omitempty"`          // the label of the process of the last run
+
+	Job    string `json:"name,omitempty"`   // its name, only if that of the lease does not show it
+	When   string `json:"when,omitempty"`   // the cron expression, or "every 30s" or "rate 30s"
+	Zone   string `json:"zone,omitempty"`   // of the cron expression
+	Writer uint64 `json:"writer,omitempty"` // the token of the leader that has written the record
+	// Slack is how far Next may be in the past while all is well: the jitter, the initial delay, and
+	// the time by which the record may be behind.
+	Slack time.Duration `json:"slack,omitempty"`
+
+	// Volatile says that the schedule is not durable. The record then only informs operators, and no
+	// leader may repeat or skip a tick because of it. Its moments are still those of the wall clock.
+	Volatile bool `json:"volatile,omitempty"`
+
+	Set     string `json:"set,omitempty"`     // the set of schedules that has the job, if any
+	Retired Moment `json:"retired,omitempty"` // when that set removed the job; no further run is due
 }
 
-// text returns the record as a note.
-func (r Record) text() string {
-	for {
-		data, _ := json.Marshal(r) // cannot fail for numbers and strings
-		if len(data) <= backend.MaxNote {
-			return string(data)
-		}
-		r.Error = r.Error[:len(r.Error)/2]
+// Retire is the edit of a [Record] with which a set marks a job that it has removed. It leaves the
+// jobs of other sets alone. Programs do not use it.
+type Retire struct {
+	Set string // the name of the set
+	Now Moment // by the wall clock
+}
+
+// Apply returns the new text of the note, and whether it has changed.
+func (e Retire) Apply(old string) (string, bool) {
+	r, ok := ParseRecord(old)
+	if !ok || r.Set != e.Set || r.Retired != 0 {
+		return old, false
 	}
+	r.Retired = e.Now
+	return r.text(), true
+}
+
+// Limits of the texts in a [Record], in bytes. They leave room for an error.
+const (
+	maxWhen = 120
+	maxZone = 48
+)
+
+// describe sets the fields that tell operators which schedule the leader with token runs.
+func (r *Record) describe(name string, p *Plan, token uint64) {
+	r.Job, r.Writer = job.HiddenName(name, job.RunsName(name)), token
+	r.Volatile, r.Retired, r.Slack = !p.Durable, 0, p.Jitter+p.Delay
+	r.When, r.Zone = fmt.Sprintf("%s %v", strings.ToLower(p.when.kind.String()), p.when.interval), ""
+	if p.calendar != nil {
+		r.When, r.Zone = strings.Join(strings.Fields(p.when.line), " "), p.calendar.zoneName
+	}
+}
+
+// text returns the record as a note. To make it fit, it shortens the error, and then the rest.
+func (r Record) text() string {
+	r.By, r.FailedBy = job.ShortLabel(r.By), job.ShortLabel(r.FailedBy)
+	r.When, r.Zone = job.Shorten(r.When, maxWhen), job.Shorten(r.Zone, maxZone)
+	return job.EncodeWithin(backend.MaxNote, &r, &r.Error, &r.When, &r.Zone, &r.By, &r.FailedBy, &r.Job)
+}
+
+// ParseRecord returns the record in the text of a note, and whether there is a valid one.
+// Programs use package jobs instead.
+func ParseRecord(text string) (Record, bool) {
+	r, valid := parseRecord(text)
+	return r, valid && text != ""
 }
 
 // parseRecord returns the record in a note, or an empty one and false if the note is invalid.

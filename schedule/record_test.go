@@ -3,6 +3,7 @@ package schedule
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -19,8 +20,43 @@ func FuzzRecord(f *testing.F) {
 		}
 		want.Error = failure
 		got, ok := parseRecord(want.text())
-		if got.Error = failure; !ok || got != want || len(want.text()) > backend.MaxNote {
+		got.Error, got.When, got.Zone = want.Error, want.When, want.Zone // these may be shortened
+		got.Job, got.By, got.FailedBy = want.Job, want.By, want.FailedBy
+		if !ok || got != want || len(want.text()) > backend.MaxNote {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})
+}
+
+func TestRecordDescribesItsSchedule(t *testing.T) {
+	for when, want := range map[When]Record{
+		Cron("0  3 * * *", "Europe/Berlin"): {When: "0 3 * * *", Zone: "Europe/Berlin"},
+		Every(time.Minute):                  {When: "every 1m0s"},
+		Rate(time.Hour):                     {When: "rate 1h0m0s"},
+	} {
+		plan, err := NewPlan("report", when, Options{Jitter: time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := Record{Retired: 1}
+		r.describe("report", plan, 7)
+		want.Writer, want.Volatile, want.Slack = 7, true, time.Second
+		if got, ok := ParseRecord(r.text()); !ok || got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestSetRetiresOnlyItsOwnJobs(t *testing.T) {
+	own := Record{Set: "customers", Success: 1}
+	retired, _ := Retire{"customers", 5}.Apply(own.text())
+	own.Retired = 5
+	if got, _ := ParseRecord(retired); got != own {
+		t.Errorf("got %+v, want %+v", got, own)
+	}
+	for _, text := range []string{"", "x", retired, Record{}.text(), Record{Set: "other"}.text()} {
+		if _, changed := (Retire{"customers", 6}).Apply(text); changed {
+			t.Errorf("%q was changed", text)
+		}
+	}
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/simba-go/simba/internal/redact/hide"
 )
 
 // RequestsName is the lease whose note changes before each request of an operator. Its text is the
@@ -102,9 +100,6 @@ func (change Change) Apply(old string) (string, bool) {
 	text := c.text()
 	return text, text != before
 }
-
-// ErrorText returns the start of an error's text, without secrets, for a note.
-func ErrorText(err error) string { return fmt.Sprintf("%.300s", hide.ErrorText(err)) }
 
 // ExitCode returns the exit code of a command that has failed with err, or 0.
 func ExitCode(err error) (code int) {

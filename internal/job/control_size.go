@@ -121,7 +121,7 @@ func (c *Control) shortenResults() bool {
 	}
 	switch {
 	case longest >= 0 && len(results) <= keptResults:
-		c.Runs[longest].Error = halve(c.Runs[longest].Error)
+		c.Runs[longest].Error = Shorten(c.Runs[longest].Error, len(c.Runs[longest].Error)/2)
 	case len(results) > 0:
 		c.Runs = slices.Delete(c.Runs, results[0], results[0]+1)
 	default:

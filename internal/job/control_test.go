@@ -94,7 +94,7 @@ func TestCancelledRequestIsNotRetried(t *testing.T) {
 
 type exitError int
 
-func (e exitError) Error() string { return strings.Repeat("é", 301) }
+func (e exitError) Error() string { return strings.Repeat("é", MaxError) }
 func (e exitError) ExitCode() int { return int(e) }
 
 func TestTextsOfNotesAndErrors(t *testing.T) {
@@ -111,7 +111,7 @@ func TestTextsOfNotesAndErrors(t *testing.T) {
 		{apply(Change(func(c *Control) { c.Confirmed.Token = 1 }), ""), `{"confirmed":{"token":1}} true` + "\n"},
 		{line(Pause{ID: 1, Until: 5}.At(4).ID, Pause{ID: 1, Until: 5}.At(5).ID, Pause{ID: 1}.At(5).ID, Pause{By: "ann"}.At(0) == Pause{}), "1 0 1 true\n"},
 		{line(ExitCode(exitError(-1)), ExitCode(fmt.Errorf("%w", exitError(1))), ExitCode(exitError(255)), ExitCode(exitError(256)), ExitCode(errDown), ExitCode((*exitError)(nil))), "0 1 255 0 0 0\n"},
-		{ErrorText(exitError(1)), strings.Repeat("é", 300)},
+		{ErrorText(exitError(1)), strings.Repeat("é", 115) + " ... " + strings.Repeat("é", 232)},
 		{(&PausedError{"job", Pause{By: "ann", Reason: "why"}}).Error(), `simba: "job" was paused by "ann" ("why"); simba jobs resume ends the pause`},
 		{line(errors.Is(&PausedError{}, ErrPaused), addsAgain, addsToOther, otherIsCheckpoint), "true false false false\n"},
 		{line(WithoutKey(two, "b"), WithoutKey(two, "c") == two, WithoutKey(two[:21], "abc") == "", WithoutKey("tick 1", "b")), "once ungWv48Bz-pBQUDe true true tick 1\n"},

@@ -15,6 +15,7 @@ func TestStoredFormat(t *testing.T) {
 		bucket: "once ungWv48Bz-pBQUDe", checkpoint: "checkpoint YWJj",
 		BucketName("job", "abc"): "job:simba.once.173", KeyName("job", "abc"): "job:simba.key.ba7816bf8f01cfea414140de",
 		Completion{AtMilli: 1798254000000, By: "web-1 a"}.Text(): "done 1798254000000 web-1 a",
+		TickText(5): "tick 5", SizeText(8): "partitions 8", JoinName("job"): "job:join",
 		RunsName("job"): "job:simba.runs", CheckpointName("job"): "job:simba.checkpoint",
 	} {
 		if got != want {

@@ -137,14 +137,14 @@ func TestCheckpointAnswersInOrder(t *testing.T) {
 func TestSummariesAreMergedAndPaced(t *testing.T) {
 	s := newStage(t)
 	s.start(NewSummarizer(s.Env)).ask(Flush{}).want("Flush{}")
-	s.send(Summary{"job", 5, 0, ""}, Summary{"job", 0, 7, "new"}, Summary{"job", 4, 6, "old"}).wait(2 * time.Second).want(`+1s lock summary; put summary v1 {"name":"job","success":5,"failure":7,"error":"new"}; release summary`)
-	s.fail("put", errDown).send(Summary{"job", 8, 0, ""}).wait(4 * time.Second).want(`+4s lock summary; put summary v1 {"name":"job","success":8}; release summary`)
-	s.fail("put", nil).send(Summary{"job", 0, 7, "same"}).wait(time.Minute).want(`+5s lock summary; put summary v1 {"name":"job","success":8,"failure":7,"error":"same"}; put summary v2 {"name":"job","success":8,"failure":7,"error":"same"}; release summary`)
-	s.stall("release summary").send(Summary{"job", 1, 0, ""}).ask(Flush{}).want(`lock summary; put summary v1 {"name":"job","success":1}; release summary`)
+	s.send(Summary{Name: "job", Success: 5}, Summary{Name: "job", Failure: 7, Error: "new"}, Summary{Name: "job", Success: 4, Failure: 6, Error: "old"}).wait(2 * time.Second).want(`+1s lock summary; put summary v1 {"name":"job","success":5,"failure":7,"error":"new"}; release summary`)
+	s.fail("put", errDown).send(Summary{Name: "job", Success: 8}).wait(4 * time.Second).want(`+4s lock summary; put summary v1 {"name":"job","success":8}; release summary`)
+	s.fail("put", nil).send(Summary{Name: "job", Failure: 7, Error: "same"}).wait(time.Minute).want(`+5s lock summary; put summary v1 {"name":"job","success":8,"failure":7,"error":"same"}; put summary v2 {"name":"job","success":8,"failure":7,"error":"same"}; release summary`)
+	s.stall("release summary").send(Summary{Name: "job", Success: 1}).ask(Flush{}).want(`lock summary; put summary v1 {"name":"job","success":1}; release summary`)
 	s.resume("release summary").wait(time.Minute).want("Flush{}")
-	s.fail("put", backend.ErrNoNotes).send(Summary{"job", 9, 0, ""}).wait(time.Minute).want(`+1s lock summary; put summary v1 {"name":"job","success":9}; release summary`)
+	s.fail("put", backend.ErrNoNotes).send(Summary{Name: "job", Success: 9}).wait(time.Minute).want(`+1s lock summary; put summary v1 {"name":"job","success":9}; release summary`)
 	for range 6 {
-		s.send(Summary{"job", 9, 0, ""}).wait(600 * time.Millisecond)
+		s.send(Summary{Name: "job", Success: 9}).wait(600 * time.Millisecond)
 	}
 	s.wait(time.Minute).want(`+1s lock summary; put summary v1 {"name":"job","success":9}; release summary; +5s lock summary; put summary v1 {"name":"job","success":9}; release summary`)
 
@@ -158,7 +158,7 @@ func TestSummariesAreMergedAndPaced(t *testing.T) {
 	s.resume("put")
 	for i := range 40 {
 		text := s.notes[SummaryName(fmt.Sprint(i))].Text
-		if got, ok := ParseSummary(text); !ok || len(text) > backend.MaxNote || got.Error != strings.Repeat("é", backend.MaxNote/4) {
+		if got, ok := ParseSummary(text); !ok || len(text) > backend.MaxNote || len(got.Error) < backend.MaxNote/2 {
 			t.Fatalf("summary %d is %s", i, text)
 		}
 	}

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
@@ -9,11 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/backend"
 )
-
-// SummaryName returns the lease whose note has the [Summary] of a name of Once.
-func SummaryName(name string) string { return derive(name, "summary") }
 
 // BucketNames returns all values of [BucketName] for a name.
 func BucketNames(name string) []string {
@@ -39,42 +34,6 @@ func WithoutKey(text, key string) string {
 		return ""
 	}
 	return bucketPrefix + rest
-}
-
-// Summary has the last results of a name of Once, for operators. It is a stored format. Times are
-// milliseconds since 1970. Sent to the actor from [NewSummarizer], it adds a result.
-type Summary struct {
-	Name    string `json:"name"`              // the argument of Once
-	Success int64  `json:"success,omitempty"` // when a key last succeeded, or 0
-	Failure int64  `json:"failure,omitempty"` // when a run last failed, or 0
-	Error   string `json:"error,omitempty"`   // the start of its error
-}
-
-// ParseSummary returns the summary in the text of a note, and whether there is one.
-func ParseSummary(text string) (s Summary, ok bool) {
-	if json.Unmarshal([]byte(text), &s) != nil {
-		return Summary{}, false
-	}
-	return s, true
-}
-
-// with returns s with the results of next, unless they are older.
-func (s Summary) with(next Summary) Summary {
-	s.Name, s.Success = next.Name, max(s.Success, next.Success)
-	if next.Failure >= s.Failure {
-		s.Failure, s.Error = next.Failure, next.Error
-	}
-	return s
-}
-
-// Apply implements [Edit].
-func (s Summary) Apply(old string) (string, bool) {
-	stored, _ := ParseSummary(old)
-	s = stored.with(s)
-	for len(encode(s)) > backend.MaxNote {
-		s.Error = halve(s.Error)
-	}
-	return encode(s), encode(s) != old
 }
 
 // Flush, sent as an [actor.Request], makes a summarizer write what it has. The answer comes when

@@ -1,0 +1,23 @@
+package job
+
+import (
+	"strconv"
+	"strings"
+)
+
+const sizePrefix = "partitions "
+
+// JoinName returns the lease that a process holds while it joins a group. Its note is a [SizeText].
+func JoinName(group string) string { return group + ":join" }
+
+// SizeText returns the note with a group's number of partitions, a stored format.
+func SizeText(partitions int) string { return sizePrefix + strconv.Itoa(partitions) }
+
+// ParseSize returns the number of partitions in the text of a note, or 0 if it has none up to limit.
+func ParseSize(text string, limit int) int {
+	size, _ := strconv.Atoi(strings.TrimPrefix(text, sizePrefix))
+	if size < 0 || size > limit {
+		return 0
+	}
+	return size
+}

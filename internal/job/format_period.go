@@ -1,0 +1,52 @@
+package job
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+// PeriodRun is the last run of simba once --per that has begun for a name. It is a stored format:
+// JSON in the checkpoint of [PeriodName], because the record of a key has no time.
+type PeriodRun struct {
+	Key  string    `json:"key"`            // see [PeriodKey]
+	At   time.Time `json:"at"`             // in the zone of the periods
+	By   string    `json:"by"`             // the label of the process
+	Zone string    `json:"zone,omitempty"` // the name of that zone; older versions omit it
+}
+
+const periodLayout = "2006-01-02T15:04:05"
+
+// PeriodKey returns the key of a period. The clock of start shows the local time for a period of
+// more than an hour, and otherwise UTC.
+func PeriodKey(start time.Time, length time.Duration) string {
+	return start.Format(periodLayout) + "_" + length.String()
+}
+
+// ParsePeriodRun returns the run in the text of a note, and whether there is one.
+func ParsePeriodRun(text string) (r PeriodRun, ok bool) {
+	value, _ := ParseCheckpoint(text)
+	if json.Unmarshal([]byte(value), &r) != nil {
+		return PeriodRun{}, false
+	}
+	return r, true
+}
+
+// Period returns the start and the length of the run's period, or zeros if the key is invalid. If
+// the clocks have changed between the start and the run, start is wrong by that much.
+func (r PeriodRun) Period() (start time.Time, length time.Duration) {
+	clock, duration, _ := strings.Cut(r.Key, "_")
+	length, err := time.ParseDuration(duration)
+	if err != nil || length <= 0 {
+		return time.Time{}, 0
+	}
+	offset := 0
+	if length > time.Hour {
+		_, offset = r.At.Zone()
+	}
+	start, err = time.ParseInLocation(periodLayout, clock, time.FixedZone("", offset))
+	if err != nil {
+		return time.Time{}, 0
+	}
+	return start.UTC(), length
+}

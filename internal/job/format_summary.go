@@ -1,0 +1,83 @@
+package job
+
+import (
+	"encoding/json"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// SummaryName returns the lease whose note has the [Summary] of a name.
+func SummaryName(name string) string { return derive(name, "summary") }
+
+// Summary has the last results of a name of Once, or of the task of a partition, for operators. It is
+// a stored format. Times are milliseconds since 1970. Older versions keep only the first four fields.
+// Sent to the actor from [NewSummarizer], it adds a result.
+type Summary struct {
+	Name    string `json:"name"`              // the argument of Once, or the partition
+	Success int64  `json:"success,omitempty"` // when a key last succeeded, or 0
+	Failure int64  `json:"failure,omitempty"` // when a run last failed, or 0
+	Error   string `json:"error,omitempty"`   // its error, shortened to fit
+
+	FailedBy  string `json:"failed_by,omitempty"`  // the label of the process of that failure
+	FailedKey string `json:"failed_key,omitempty"` // the key of that failure, shortened to fit
+	// FailedLast decides between a success and a failure in the same millisecond.
+	FailedLast bool `json:"failed_last,omitempty"`
+
+	// Token is that of the last term with a result, for a partition. It is 0 for Once.
+	Token uint64 `json:"token,omitempty"`
+	// Expires is when the last kept key of the name expires. It is 0 if some key has no end.
+	Expires int64 `json:"expires,omitempty"`
+}
+
+// maxFailedKey is the size of [Summary.FailedKey], in bytes.
+const maxFailedKey = 100
+
+// ParseSummary returns the summary in the text of a note, and whether there is one.
+func ParseSummary(text string) (s Summary, ok bool) {
+	if json.Unmarshal([]byte(text), &s) != nil {
+		return Summary{}, false
+	}
+	return s, true
+}
+
+// IsFailing reports whether the last result is a failure.
+func (s Summary) IsFailing() bool {
+	return s.Failure > s.Success || s.Failure == s.Success && s.FailedLast
+}
+
+// IsObsolete reports whether the name has neither a kept key nor an unresolved failure at now.
+func (s Summary) IsObsolete(now int64) bool {
+	return s.Expires != 0 && now >= s.Expires && !s.IsFailing()
+}
+
+// with returns s with the results of next, unless they are older.
+func (s Summary) with(next Summary) Summary {
+	failing := s.IsFailing()
+	if max(next.Success, next.Failure) >= max(s.Success, s.Failure) {
+		failing = next.IsFailing()
+	}
+	switch {
+	case next.Success == 0: // a failure completes no key
+	case s.Success == 0:
+		s.Expires = next.Expires
+	case s.Expires == 0 || next.Expires == 0:
+		s.Expires = 0
+	default:
+		s.Expires = max(s.Expires, next.Expires)
+	}
+	s.Name, s.Success, s.Token = next.Name, max(s.Success, next.Success), max(s.Token, next.Token)
+	if next.Failure >= s.Failure {
+		s.Failure, s.Error = next.Failure, next.Error
+		s.FailedBy, s.FailedKey = ShortLabel(next.FailedBy), Shorten(next.FailedKey, maxFailedKey)
+	}
+	s.FailedLast = failing && s.Failure == s.Success
+	return s
+}
+
+// Apply implements [Edit].
+func (s Summary) Apply(old string) (string, bool) {
+	stored, _ := ParseSummary(old)
+	s = stored.with(s)
+	text := EncodeWithin(backend.MaxNote, &s, &s.Error, &s.FailedKey, &s.FailedBy)
+	return text, text != old
+}
