@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/taskgate"
 	"github.com/simba-go/simba/term"
 )
 
@@ -48,13 +49,11 @@ func (h *host) Tell(msg actor.Message) {
 type Gate struct {
 	member    actor.Ref
 	partition int
-	host      actor.Ref
 	election  actor.Behavior
+	tasks     taskgate.Gate
 
-	seat      string              // the session in which the member has a seat, or empty
-	open      *term.Term          // the last term whose task has started; it may start again
-	cancelled *term.Term          // the last term whose task was cancelled
-	waiting   *election.StartTask // nil if no task waits
+	seat      string     // the session in which the member has a seat, or empty
+	open      *term.Term // the last term whose task has started; it may start again
 	startedAt actor.Instant
 }
 
@@ -67,33 +66,14 @@ type taskFailed struct {
 
 // Host returns the host for the election's configuration. It passes messages on to host.
 func (g *Gate) Host(host actor.Ref) actor.Ref {
-	g.host = host
-	return gateHost{g}
+	g.tasks.Host = host
+	return &g.tasks
 }
 
 // Around returns the behaviour of the actor, given that of the election.
 func (g *Gate) Around(election actor.Behavior) actor.Behavior {
 	g.election = election
 	return actor.BehaviorFunc(g.receive)
-}
-
-// gateHost receives the election's requests to its host, during a step of the election.
-type gateHost struct{ *Gate }
-
-func (g gateHost) String() string { return g.host.String() }
-
-// Tell implements [actor.Ref].
-func (g gateHost) Tell(msg actor.Message) {
-	switch m := msg.(type) {
-	case election.StartTask:
-		g.waiting = &m
-		return
-	case election.DrainTask:
-		g.cancelled = m.Term // a task that still waits has nothing to finish
-	case election.CancelTask:
-		g.cancelled = m.Term
-	}
-	g.host.Tell(msg)
 }
 
 func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
@@ -107,7 +87,7 @@ func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
 	case Seated:
 		g.seat = m.Session
 	case election.TaskExited:
-		if m.Err != nil && !m.Late && m.Term != g.cancelled {
+		if m.Err != nil && !m.Late && !g.tasks.Cancelled() {
 			ctx.Send(g.member, taskFailed{g.partition, m.Err, ctx.Now().Sub(g.startedAt)})
 		}
 	case election.CallbackDone:
@@ -116,19 +96,15 @@ func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
 		}
 	}
 	g.election.Receive(ctx, msg)
-	g.admit(ctx)
+	g.tasks.Admit(ctx, seated{g})
 	_, ended = msg.(actor.Stopping)
 }
 
-// admit starts the task that waits, if it may start, or reports its end if it was cancelled.
-func (g *Gate) admit(ctx actor.Context) {
-	switch w := g.waiting; {
-	case w == nil:
-	case w.Term == g.cancelled:
-		g.waiting = nil
-		ctx.Send(w.ReplyTo, election.TaskExited{Term: w.Term, Late: !w.Term.Valid()})
-	case w.Term == g.open || w.Term.Session() == g.seat:
-		g.waiting, g.open, g.startedAt = nil, w.Term, ctx.Now()
-		g.host.Tell(*w)
-	}
-}
+// seated is the gate's [taskgate.Condition].
+type seated struct{ *Gate }
+
+// Admits implements [taskgate.Condition].
+func (g seated) Admits(t *term.Term) bool { return t == g.open || t.Session() == g.seat }
+
+// Starting implements [taskgate.Condition].
+func (g seated) Starting(ctx actor.Context, t *term.Term) { g.open, g.startedAt = t, ctx.Now() }

@@ -84,10 +84,10 @@ func TestGateHoldsBackTasksAndReportsFailures(t *testing.T) {
 	step(h, Seated{"b"}, "host StartTask")
 	drained, lost := won("c"), won("c")
 	step(e, drained, "")
-	step(e, election.DrainTask{Term: drained.Term}, "host DrainTask, election TaskExited late=false")
+	step(e, election.DrainTask{Term: drained.Term}, "election TaskExited late=false")
 	step(e, lost, "")
 	term.End(lost.Term, term.SessionExpired)
-	step(e, election.CancelTask{Term: lost.Term}, "host CancelTask, election TaskExited late=true")
+	step(e, election.CancelTask{Term: lost.Term}, "election TaskExited late=true")
 	step(h, Seated{"c"}, "")
 
 	step(e, won("d"), "")

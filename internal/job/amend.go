@@ -1,10 +1,6 @@
 package job
 
-import (
-	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/lock"
-	"github.com/simba-go/simba/term"
-)
+import "github.com/simba-go/simba/actor"
 
 // Amended is the [Result] of an actor from [NewAmend] or [NewRequest].
 type Amended struct {
@@ -40,105 +36,4 @@ func (a *amend) Receive(ctx actor.Context, msg actor.Message) {
 	case actor.Exited:
 		ctx.Stop()
 	}
-}
-
-// NewRequest returns an actor that changes the control of name for an operator. It sends one
-// [Amended] when it has released its leases. After an error, the change may have happened. [Close]
-// ends it early.
-//
-// It holds [RequestsName] throughout, and names the control there first. Listeners read that
-// control until the next request, so they see the change even if the operator dies after it.
-func NewRequest(env Env, name string, change Change, replyTo actor.Ref) actor.Behavior {
-	return &request{Env: env, name: name, change: change, replyTo: replyTo, result: Result{Err: errNoAnswer}}
-}
-
-type request struct {
-	Env
-	name      string
-	change    Change
-	replyTo   actor.Ref
-	lock      actor.Ref  // of RequestsName, or nil
-	term      *term.Term // of lock, once it has won
-	step      actor.Ref  // the write that is under way, or nil
-	announced bool
-	closing   bool
-	failures  int
-	result    Result
-}
-
-// maxRequestFailures is the number of failed calls after which an operator gets the error.
-const maxRequestFailures = 5
-
-// Receive handles one message.
-func (r *request) Receive(ctx actor.Context, msg actor.Message) {
-	switch m := msg.(type) {
-	case actor.Started:
-		r.lock = acquire(ctx, r.Session, RequestsName, r.Sink)
-	case lock.Acquired:
-		if r.term = m.Terms[0]; !r.closing {
-			r.write(ctx, RequestsName, Replace(ControlName(r.name)))
-		}
-	case Amended:
-		r.written(ctx, m.Result)
-	case Close:
-		r.close(ctx)
-	case actor.Exited:
-		r.exited(ctx, m.Ref)
-	}
-}
-
-func (r *request) write(ctx actor.Context, name string, edit Edit) {
-	c := NoteConfig{Env: r.Env, Name: name, Guard: r.term, Retry: true, ReplyTo: ctx.Self()}
-	r.step = ctx.Spawn("amend "+name, NewAmend(c, edit))
-}
-
-func (r *request) written(ctx actor.Context, m Result) {
-	switch {
-	case m.Err != nil:
-		r.result = m
-		if r.failures++; r.failures == maxRequestFailures {
-			r.close(ctx)
-		}
-	case r.announced:
-		r.result = m
-	default:
-		r.announced = true
-	}
-}
-
-func (r *request) exited(ctx actor.Context, ref actor.Ref) {
-	if ref == r.lock {
-		r.lock = nil
-		r.close(ctx)
-	} else if r.step = nil; r.announced && r.change != nil && !r.closing {
-		name, change := r.name, r.change
-		r.change = nil
-		r.write(ctx, ControlName(name), Change(func(c *Control) {
-			c.Name = hiddenName(name, ControlName(name))
-			change(c)
-		}))
-	} else {
-		r.close(ctx)
-	}
-	if r.lock == nil && r.step == nil {
-		ctx.Send(r.replyTo, Amended{r.result, ctx.Self()})
-		ctx.Stop()
-	}
-}
-
-// close releases the control before RequestsName, so that no late write follows the next request.
-func (r *request) close(ctx actor.Context) {
-	if r.closing = true; r.step != nil {
-		ctx.Send(r.step, Close{})
-	} else {
-		release(ctx, r.lock)
-	}
-}
-
-// hiddenName returns name if a hash has replaced its end in the derived name, and otherwise "".
-func hiddenName(name, derived string) string {
-	if len(derived) > len(name) && derived[:len(name)+1] == name+":" {
-		return ""
-	}
-	return name
 }

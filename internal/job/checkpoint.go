@@ -14,9 +14,6 @@ import (
 // MaxCheckpoint is the largest size of a checkpoint, in bytes. In base64 it fits into a note.
 const MaxCheckpoint = 700
 
-// ErrUnknown means that the store has not confirmed a write, which may still have happened.
-var ErrUnknown = errors.New("simba: the outcome is unknown")
-
 // Requests to a checkpoint's actor, each sent as an [actor.Request]. It handles them in order, and
 // answers with a [Value] or an error.
 type (
@@ -51,6 +48,9 @@ func ParseCheckpoint(text string) (Value, bool) {
 // a durable schedule, it is the note of [CheckpointName].
 func NewCheckpoint(env Env, t *term.Term) actor.Behavior { return &checkpoint{env: env, term: t} }
 
+// checkpoint is the actor from [NewCheckpoint].
+//
+// Invariant: only the first request of queue is under way, so saves take effect in their order.
 type checkpoint struct {
 	env     Env
 	term    *term.Term
@@ -66,7 +66,8 @@ func (c *checkpoint) Receive(ctx actor.Context, msg actor.Message) {
 	case actor.Started:
 		c.open(ctx, c.term.Name())
 	case *actor.Request:
-		if c.queue = append(c.queue, m); len(c.queue) == 1 {
+		c.queue = append(c.queue, m)
+		if len(c.queue) == 1 {
 			c.begin(ctx)
 		}
 	case Result:
@@ -87,7 +88,8 @@ func (c *checkpoint) Receive(ctx actor.Context, msg actor.Message) {
 
 func (c *checkpoint) open(ctx actor.Context, name string) {
 	c.name = name
-	c.note = ctx.Spawn("note "+name, NewNote(NoteConfig{Env: c.env, Name: name, Guard: c.term, CheckGuard: true, ReplyTo: ctx.Self()}))
+	config := NoteConfig{Env: c.env, Name: name, Guard: c.term, CheckGuard: true, ReplyTo: ctx.Self()}
+	c.note = ctx.Spawn("note "+name, NewNote(config))
 }
 
 func (c *checkpoint) begin(ctx actor.Context) {
@@ -111,7 +113,8 @@ func (c *checkpoint) noteAnswered(ctx actor.Context, m Result) {
 	default:
 		ctx.Send(r.ReplyTo(), value)
 	}
-	if c.queue = c.queue[1:]; len(c.queue) > 0 {
+	c.queue = c.queue[1:]
+	if len(c.queue) > 0 {
 		c.begin(ctx)
 	}
 }
@@ -135,10 +138,4 @@ func (c *checkpoint) explain(r *actor.Request, err error) error {
 // SaveUnknown returns the error of a save that the store has not confirmed.
 func SaveUnknown(name string, cause error) error {
 	return fmt.Errorf("%w: saving the checkpoint of %q: %w", ErrUnknown, name, cause)
-}
-
-// isFinal reports whether no retry follows the error of a [Result].
-func isFinal(err error) bool {
-	_, ended := err.(*term.EndedError)
-	return ended || errors.Is(err, backend.ErrNoNotes)
 }

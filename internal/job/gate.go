@@ -2,12 +2,12 @@ package job
 
 import (
 	"cmp"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/taskgate"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -45,39 +45,35 @@ type (
 // Gate is the part of an election's actor that obeys operators. It holds back the task of a term
 // until it has read the control, so a pause outlasts every leader. A paused leader keeps its lease.
 // Use each method once, to build the actor.
+//
+// Invariant: the gate confirms only what is already true. It writes no confirmation while the
+// schedule has not answered its [Orders], and steps down only after the confirmation.
 type Gate struct {
 	GateConfig
-	host     actor.Ref
-	election actor.Behavior
-	lastID   uint64        // of Orders
-	started  observe.Event // the TaskStarted of a task that has not begun, or nil
+	election   actor.Behavior
+	tasks      taskgate.Gate
+	started    observe.Event // the TaskStarted of a task that has not begun, or nil
+	lastOrders uint64        // the ID of the last Orders
 	gateTerm
 }
 
 // gateTerm is the state of a gate during one term.
 type gateTerm struct {
-	term       *term.Term // nil between terms
-	own, group *Control   // nil until they were read
-	pauses     Confirmation
-	confirmed  Confirmation // the value at the store
-	changed    bool         // the controls have not been looked at since
-	unanswered bool         // own has a request that this leader has not confirmed
-	awaited    uint64       // the Orders that the schedule has not answered, or 0
-	amend      actor.Ref    // writes the confirmation, or nil
-	amending   Confirmation // the value that amend writes
-	failures   int          // of amend
-	timer      actor.Timer  // for the end of a pause, or nil
-	leaving    bool         // the gate has asked the election to step down
-
-	waiting   *election.StartTask // nil if no task waits
-	cancelled bool
-	running   bool
+	term      *term.Term // nil between terms
+	controls  controls
+	confirmer confirmer
+	pauses    Confirmation // those that the gate obeys
+	changed   bool         // the controls or the pauses have changed since the gate has acted on them
+	awaited   uint64       // the Orders that the schedule has not answered, or 0
+	timer     actor.Timer  // for the end of a pause, or nil
+	running   bool         // the task has started, and has not exited
+	leaving   bool         // the gate has asked the election to step down
 }
 
 // Host returns the host for the election's configuration. It passes messages on to host.
 func (g *Gate) Host(host actor.Ref) actor.Ref {
-	g.host = host
-	return gateHost{g}
+	g.tasks.Host = host
+	return &g.tasks
 }
 
 // Sink returns the sink for the election's configuration. A task that is held back has no events.
@@ -101,26 +97,6 @@ func (g *Gate) Sink() observe.Sink {
 func (g *Gate) Around(election actor.Behavior) actor.Behavior {
 	g.election = election
 	return actor.BehaviorFunc(g.receive)
-}
-
-// gateHost receives the election's requests to its host, during a step of the election.
-type gateHost struct{ *Gate }
-
-func (g gateHost) String() string { return g.host.String() }
-
-// Tell implements [actor.Ref].
-func (g gateHost) Tell(msg actor.Message) {
-	switch m := msg.(type) {
-	case election.StartTask:
-		g.waiting, g.cancelled = &m, false
-		return
-	case election.CancelTask, election.DrainTask:
-		if g.waiting != nil {
-			g.cancelled = true
-			return
-		}
-	}
-	g.host.Tell(msg)
 }
 
 func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
@@ -148,27 +124,41 @@ func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
 		g.election.Receive(ctx, msg)
 	}
 	g.setTerm(ctx, g.View.Load().Term)
-	if g.isInformed() && !g.leaving {
+	if g.controls.areRead() && !g.leaving {
 		g.obey(ctx)
 	}
-	g.admit(ctx)
+	g.tasks.Admit(ctx, notPaused{g})
 }
 
-func (g *Gate) now() int64 { return g.Wall() / int64(time.Millisecond) }
+// notPaused is the gate's [taskgate.Condition].
+type notPaused struct{ *Gate }
 
-func (g *Gate) isInformed() bool { return g.own != nil && g.group != nil }
+// Admits lets a paused schedule start, because its [Orders] keep it from running anything.
+func (g notPaused) Admits(t *term.Term) bool {
+	if !g.controls.areRead() || g.leaving || g.mustStepDown() {
+		return false
+	}
+	return t.Valid() && (g.Scheduled || !g.isPaused())
+}
+
+// Starting emits the event that [Gate.Sink] has held back.
+func (g notPaused) Starting(actor.Context, *term.Term) {
+	if g.started != nil {
+		g.Events(g.started)
+	}
+	g.started, g.running = nil, true
+}
+
+// now returns the milliseconds since 1970.
+func (g *Gate) now() int64 { return g.Wall() / int64(time.Millisecond) }
 
 // setTerm listens to the controls during a term.
 func (g *Gate) setTerm(ctx actor.Context, t *term.Term) {
 	if t == g.term {
 		return
 	}
-	controls := []string{ControlName(g.Name)}
-	next := gateTerm{term: t, group: &Control{}, waiting: g.waiting, cancelled: g.cancelled}
-	if g.Group != "" {
-		controls, next.group = append(controls, ControlName(g.Group)), nil
-	}
-	for _, control := range controls {
+	next := newControls(g.Name, g.Group)
+	for _, control := range next.names {
 		if g.term != nil {
 			ctx.Send(g.Listener, unlisten{control, g.term, ctx.Self()})
 		}
@@ -176,41 +166,39 @@ func (g *Gate) setTerm(ctx actor.Context, t *term.Term) {
 			ctx.Send(g.Listener, listen{control, t, ctx.Self()})
 		}
 	}
-	if g.amend != nil {
-		ctx.Send(g.amend, Close{})
-	}
+	g.confirmer.close(ctx)
 	if g.timer != nil {
 		g.timer.Stop()
 	}
-	g.gateTerm = next
+	g.gateTerm = gateTerm{term: t, controls: next}
 }
 
 func (g *Gate) controlRead(m controlRead) {
 	if m.term != g.term {
 		return
 	}
+	g.changed = true
 	c := ParseControl(m.text)
-	if g.changed = true; m.control != ControlName(g.Name) {
-		g.group = &c
+	if m.control != ControlName(g.Name) {
+		g.controls.group = &c
 		return
 	}
-	if g.own == nil {
-		g.confirmed = c.Confirmed
+	if g.controls.own == nil {
+		g.confirmer.stored = c.Confirmed
 	}
-	g.own = &c
-	g.unanswered = g.mustStepDown() || slices.ContainsFunc(c.Runs, func(r Request) bool { return r.State == RequestNew })
+	g.controls.own = &c
+	g.confirmer.unanswered = g.mustStepDown() || g.controls.hasNewRequest()
 }
 
-func (g *Gate) mustStepDown() bool { return g.own.StepDown.appliesTo(g.term.Token(), g.now()) }
+func (g *Gate) mustStepDown() bool { return g.controls.own.StepDown.appliesTo(g.term.Token(), g.now()) }
 
 // pausesAt returns the pauses that are in force. Callbacks cannot be paused.
 func (g *Gate) pausesAt(now int64) Confirmation {
-	c := Confirmation{Own: g.own.Pause.At(now).ID, Group: g.group.Pause.At(now).ID}
-	if c != (Confirmation{}) && g.HasTask {
-		c.Token, c.Skips = g.term.Token(), g.Scheduled
-		return c
+	own, group := g.controls.pausesAt(now)
+	if !g.HasTask || own.ID == 0 && group.ID == 0 {
+		return Confirmation{}
 	}
-	return Confirmation{}
+	return Confirmation{Token: g.term.Token(), Own: own.ID, Group: group.ID, Skips: g.Scheduled}
 }
 
 func (g *Gate) isPaused() bool { return g.pauses.Token != 0 }
@@ -221,77 +209,77 @@ func (g *Gate) obey(ctx actor.Context) {
 		g.changed = false
 		g.applyPauses(ctx)
 	}
-	if g.timer == nil && g.isPaused() && (g.own.Pause.Until != 0 || g.group.Pause.Until != 0) {
+	if g.timer == nil && g.isPaused() && g.controls.haveTimedPause() {
 		g.timer = ctx.After(min(g.Timeout, time.Second), checkPause{})
 	}
 	pauses := g.pauses
-	switch pauses.Stopping = g.isPaused() && g.running && !g.Scheduled; {
-	case g.amend != nil, g.awaited != 0:
-	case g.unanswered, pauses != g.confirmed:
+	pauses.Stopping = g.isPaused() && g.running && !g.Scheduled
+	switch {
+	case g.confirmer.isWriting(), g.awaited != 0:
+	case g.confirmer.mustWrite(pauses):
 		g.confirm(ctx, pauses)
 	case pauses.Stopping:
 		g.stepDown(ctx, 0) // the next term holds the task back
 	}
 }
 
+// applyPauses reports the start or the end of a pause, and gives a schedule its orders.
 func (g *Gate) applyPauses(ctx actor.Context) {
-	now, was := g.now(), g.isPaused()
+	now, wasPaused := g.now(), g.isPaused()
 	g.pauses = g.pausesAt(now)
-	switch p := cmp.Or(g.own.Pause.At(now), g.group.Pause.At(now)); {
-	case g.isPaused() && !was:
+	switch {
+	case g.isPaused() && !wasPaused:
+		p := cmp.Or(g.controls.pausesAt(now))
 		g.Events(observe.JobPaused{Name: g.Name, Token: g.term.Token(), By: p.By, Reason: p.Reason})
-	case was && !g.isPaused():
+	case wasPaused && !g.isPaused():
 		g.Events(observe.JobResumed{Name: g.Name, Token: g.term.Token()})
 	}
-	run, skip := g.own.FirstOpen() != nil, max(g.own.Skip, g.group.Skip)
-	if g.Scheduled && (run || was || g.isPaused() || skip != 0) {
-		g.lastID++
-		g.awaited = g.lastID
-		ctx.Send(g.host, Orders{
-			ID: g.lastID, ReplyTo: ctx.Self(), Term: g.term, Paused: g.isPaused(), Run: run, Skip: skip,
-		})
+	orders := Orders{
+		ReplyTo: ctx.Self(), Term: g.term,
+		Paused: g.isPaused(), Run: g.controls.hasOpenRequest(), Skip: g.controls.skip(),
+	}
+	if g.Scheduled && (wasPaused || orders.Paused || orders.Run || orders.Skip != 0) {
+		g.lastOrders++
+		orders.ID, g.awaited = g.lastOrders, g.lastOrders
+		ctx.Send(g.tasks.Host, orders)
 	}
 }
 
 func (g *Gate) confirm(ctx actor.Context, pauses Confirmation) {
-	token, now, answer := g.term.Token(), g.now(), RequestRefused
+	a := leaderAnswer{token: g.term.Token(), now: g.now(), pauses: pauses, runs: RequestRefused}
 	if g.Scheduled {
-		answer = RequestAccepted
+		a.runs = RequestAccepted
 	}
-	name := ControlName(g.Name)
-	c := NoteConfig{Env: g.Env, Name: name, Guard: g.term, CheckGuard: true, Retry: true, ReplyTo: ctx.Self()}
-	g.unanswered, g.amending, g.failures = false, pauses, 0
-	g.amend = ctx.Spawn("amend "+name, NewAmend(c, Change(func(c *Control) {
-		if c.Confirmed = pauses; c.StepDown.appliesTo(token, now) {
-			c.StepDown.Obeyed = token
-		}
-		for i := range c.Runs {
-			if c.Runs[i].State == RequestNew {
-				c.Runs[i].State = answer
-			}
-		}
-	})))
+	g.confirmer.write(ctx, NoteConfig{Env: g.Env, Name: ControlName(g.Name), Guard: g.term}, a)
 }
 
 // amended steps down only after the confirmation, because the operator may withdraw until then.
 func (g *Gate) amended(ctx actor.Context, m Amended) {
-	switch {
-	case m.From != g.amend:
-	case m.Err != nil:
-		if g.failures++; g.failures == failuresToReport {
+	if m.From != g.confirmer.amend {
+		return
+	}
+	if m.Err != nil {
+		g.confirmer.failures++
+		if g.confirmer.failures == failuresToReport {
 			g.Events(observe.RequestsFailed{Name: g.Name, Token: g.term.Token(), Err: m.Err})
 		}
-	default:
-		g.amend, g.confirmed = nil, g.amending
-		s := ParseControl(m.Text).StepDown
-		if g.own.StepDown = s; s.Obeyed == g.term.Token() {
-			if s.Until != 0 { // the operator wants the lease, and may have no queue to wait in
-				s.Cooldown = g.Timeout
-			}
-			g.Events(observe.StepDownRequested{Name: g.Name, Token: s.Obeyed, By: s.By, Cooldown: s.Cooldown})
-			g.stepDown(ctx, max(s.Cooldown, 0))
-		}
+		return
 	}
+	g.confirmer.written()
+	request := ParseControl(m.Text).StepDown
+	g.controls.own.StepDown = request
+	if request.Obeyed == g.term.Token() {
+		g.obeyStepDown(ctx, request)
+	}
+}
+
+func (g *Gate) obeyStepDown(ctx actor.Context, request StepDown) {
+	cooldown := request.Cooldown
+	if request.Until != 0 { // the operator wants the lease, and may have no queue to wait in
+		cooldown = g.Timeout
+	}
+	g.Events(observe.StepDownRequested{Name: g.Name, Token: request.Obeyed, By: request.By, Cooldown: cooldown})
+	g.stepDown(ctx, max(cooldown, 0))
 }
 
 func (g *Gate) stepDown(ctx actor.Context, cooldown time.Duration) {
@@ -303,20 +291,3 @@ type ignoreReply struct{}
 
 func (ignoreReply) Tell(actor.Message) {}
 func (ignoreReply) String() string     { return "ignored reply" }
-
-// admit starts the task that waits, if it may start, or reports its end if it was cancelled.
-func (g *Gate) admit(ctx actor.Context) {
-	switch w := g.waiting; {
-	case w == nil:
-	case g.cancelled:
-		g.waiting = nil
-		ctx.Send(w.ReplyTo, election.TaskExited{Term: w.Term, Late: !w.Term.Valid()})
-	case !g.isInformed(), g.leaving, g.mustStepDown(), g.isPaused() && !g.Scheduled, !w.Term.Valid():
-	default:
-		if g.started != nil {
-			g.Events(g.started)
-		}
-		g.waiting, g.started, g.running = nil, nil, true
-		g.host.Tell(*w)
-	}
-}

@@ -1,6 +1,3 @@
-// Package job records the progress of work in notes: the checkpoint of a name ([NewCheckpoint]) and
-// the keys that are complete ([NewOnce]). Both are actors on top of [NewNote], which schedules use
-// as well. ADR 51 has the design.
 package job
 
 import (
@@ -37,7 +34,9 @@ func BucketName(name, key string) string {
 // locate returns the [KeyName] and the [BucketName] of a key, and its fingerprint.
 func locate(name, key string) (keyName, bucketName string, f fingerprint) {
 	sum := digest(key)
-	return derive(name, "key."+hex.EncodeToString(sum[:12])), derive(name, "once."+strconv.Itoa(int(sum[sha256.Size-1])%Buckets)), fingerprintIn(sum)
+	keyName = derive(name, "key."+hex.EncodeToString(sum[:12]))
+	bucketName = derive(name, "once."+strconv.Itoa(int(sum[sha256.Size-1])%Buckets))
+	return keyName, bucketName, fingerprintIn(sum)
 }
 
 // KeyName returns the lease that the caller holds while it works on key. Its note is the

@@ -3,24 +3,13 @@ package job
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/notecall"
 	"github.com/simba-go/simba/lock"
-	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
-
-// Env has the parts of a client that the actors of this package use. All fields are required.
-type Env struct {
-	Session, Store actor.Ref     // the actors of the client
-	Timeout        time.Duration // of one call to the store, and the longest back-off
-	MinBackoff     time.Duration // the first pause after a failure
-	Sink           observe.Sink  // receives the events of the locks that protect notes
-	Paced          bool          // Store is a batcher, which has the timeouts of the calls; see [NewBatcher]
-}
 
 // NoteConfig configures the actor of one note.
 type NoteConfig struct {
@@ -66,18 +55,10 @@ type (
 		Replaced string // the text before, if this update has written
 		Err      error
 	}
-	// Close ends an actor of this package, after the release of its leases.
-	Close struct{}
 
 	leaseTimeout struct{}
 	retryCall    struct{}
 	checkGuard   struct{}
-)
-
-var (
-	errNoAnswer = notecall.ErrNoAnswer
-	errWaiting  = errors.New("simba: still waiting for the lease")
-	errNotHeld  = errors.New("simba: the store does not list this client as the holder")
 )
 
 // NewNote returns an actor that reads and changes one note.
@@ -94,6 +75,9 @@ func NewNote(c NoteConfig) actor.Behavior {
 	return n
 }
 
+// note is the actor from [NewNote].
+//
+// Invariant: known is a note that the store has shown, and each write has the version after it.
 type note struct {
 	NoteConfig
 	lock    actor.Ref  // nil if the actor has none
@@ -239,27 +223,4 @@ func (n *note) endAttempt() {
 	}
 	n.timer = nil
 	n.calls.Cancel()
-}
-
-// Backoff returns least, doubled for each failure, up to most.
-func Backoff(least, most time.Duration, failures int) time.Duration {
-	return notecall.Backoff(least, most, failures)
-}
-
-// acquire starts a lock, which sends [lock.Acquired] when it has won, and [actor.Exited] at its end.
-func acquire(ctx actor.Context, session actor.Ref, name string, sink observe.Sink) actor.Ref {
-	return startLock(ctx, lock.Config{Names: []string{name}, Session: session, Sink: sink})
-}
-
-func startLock(ctx actor.Context, c lock.Config) actor.Ref {
-	ref := ctx.Spawn("lock "+c.Names[0], lock.New(c))
-	ctx.Send(ref, actor.NewRequest(lock.Acquire{}, ctx.Self()))
-	return ref
-}
-
-// release ends a lock, unless it is nil.
-func release(ctx actor.Context, ref actor.Ref) {
-	if ref != nil {
-		ctx.Send(ref, actor.NewRequest(lock.Release{}, ctx.Self()))
-	}
 }

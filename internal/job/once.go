@@ -2,7 +2,6 @@ package job
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -50,9 +49,6 @@ type (
 	releaseTimeout struct{}
 )
 
-// maxReadFailures is the number of failed reads in a row after which a call returns the error.
-const maxReadFailures = 8
-
 var errAborted = errors.New("simba: the client has stopped")
 
 // NewOnce returns the actor of one call of Once. Env.Store must be a batcher.
@@ -61,33 +57,25 @@ var errAborted = errors.New("simba: the client has stopped")
 // success is written before that lease is released, or not at all. So the next holder of the key
 // sees every success that the store will ever record (R56).
 func NewOnce(c OnceConfig) actor.Behavior {
-	keyName, bucketName, f := locate(c.Name, c.Key)
-	return actor.AbortOnPanic(&once{OnceConfig: c, names: []string{keyName, bucketName, ControlName(c.Name)}, fingerprint: f, machine: actor.NewMachine(Table)})
+	return actor.AbortOnPanic(&once{OnceConfig: c, notes: newKeyNotes(c.Name, c.Key), machine: actor.NewMachine(Table)})
 }
 
-// The places in once.names and once.notes.
-const (
-	ofKey = iota
-	ofBucket
-	ofControl // only in names, and only read under the key's lease
-)
-
+// once is the actor from [NewOnce].
+//
+// Invariant: it sends [Finished] exactly once, when it stops. It stops when it is Over and its
+// children have released their leases, or have had a Timeout for that.
 type once struct {
 	OnceConfig
-	names       []string
-	notes       [2]backend.Note // from the last read
-	control     string          // from that read
-	fingerprint fingerprint
-	machine     actor.Machine[State, Event]
-	basic       bool       // the store has no extended notes, so a read locks the bucket; a migration may change that
-	lock        actor.Ref  // of the key, or nil
-	term        *term.Term // of lock, once it has won
-	bucket      actor.Ref  // the actor of the bucket's note during an update, or nil
-	writer      actor.Ref  // a bucket's actor whose write may still arrive, or nil
-	callID      uint64     // of the last read or update
-	failures    int        // of that call
-	children    int        // actors that may still hold a lease
-	result      Finished   // Err is the last failure while Recording
+	machine  actor.Machine[State, Event]
+	notes    keyNotes
+	bucket   bucketAccess
+	basic    bool       // a read locks the bucket, because the store has no extended notes
+	lock     actor.Ref  // of the key, or nil
+	term     *term.Term // of lock, once it has won
+	callID   uint64     // of the last read or update
+	failures int        // of that call
+	children int        // actors that may still hold a lease
+	result   Finished   // Err is the last failure while Recording
 }
 
 // Receive handles one message.
@@ -105,7 +93,7 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 			o.readAnswered(ctx, m)
 		}
 	case Result:
-		if m.ID == o.callID && o.bucket != nil {
+		if m.ID == o.callID && o.bucket.open != nil {
 			o.bucketAnswered(ctx, m)
 		}
 	case lock.Acquired:
@@ -145,138 +133,19 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 	}
 }
 
-// read asks whether the key is complete.
-func (o *once) read(ctx actor.Context) {
-	o.failures = 0
-	o.sendRead(ctx)
-}
-
-func (o *once) sendRead(ctx actor.Context) {
-	names := o.names
-	if o.machine.State() != Rechecking {
-		names = names[:ofControl]
-	}
-	o.callID++
-	ctx.Send(o.Store, &backend.ReadNotesRequest{Call: backend.Call{ID: o.callID, ReplyTo: ctx.Self(), Timeout: o.Timeout}, Names: names})
-}
-
-func (o *once) readAnswered(ctx actor.Context, m *backend.ReadNotesAnswer) {
-	missing := errors.Is(m.Err, backend.ErrNoExtendedNotes)
-	switch {
-	case m.Err == nil:
-		o.notesRead(ctx, m.Entries)
-	case missing && o.Keep == 0:
-		o.basic = true
-		o.openBucket(ctx, nil)
-	case missing && o.machine.State() != Recording:
-		o.end(ctx, fmt.Errorf("simba: cannot keep the keys of %q for a time: %w", o.Name, m.Err))
-	default:
-		ctx.After(Backoff(o.MinBackoff, o.Timeout, o.failures), retryRead{o.callID})
-		o.failed(ctx, m.Err)
-	}
-}
-
-func (o *once) notesRead(ctx actor.Context, entries []backend.NoteEntry) {
-	if len(entries) > ofControl {
-		o.control = entries[ofControl].Note.Text
-	}
-	o.decide(ctx, entries[ofKey].Note, entries[ofBucket].Note)
-}
-
-// pause returns the pause of the name that is in force, if any.
-func (o *once) pause() Pause {
-	if o.control == "" {
-		return Pause{}
-	}
-	return ParseControl(o.control).Pause.At(o.Wall() / int64(time.Millisecond))
-}
-
-// decide continues after a read of both notes, or after a write of the bucket.
-func (o *once) decide(ctx actor.Context, key, bucket backend.Note) {
-	o.notes = [2]backend.Note{key, bucket}
-	record, kept := ParseCompletion(key.Text)
-	listed, valid := o.fingerprint.find(bucket.Text)
-	switch state, pause := o.machine.State(), o.pause(); {
-	case kept, listed:
-		o.result.Record = record
-		o.end(ctx, nil)
-	case state == Recording:
-		o.end(ctx, o.notRecorded(errNotHeld))
-	case !valid:
-		o.end(ctx, fmt.Errorf("simba: the note of %q is not a list of keys: %.40q", o.names[ofBucket], bucket.Text))
-	case state == Checking:
-		o.lockKey(ctx, Open)
-	case pause.ID != 0:
-		o.end(ctx, &PausedError{Name: o.Name, Pause: pause})
-	case o.term.Valid(): // otherwise the lock is about to exit
-		o.machine.Apply(ctx, Open)
-		if o.Keep > 0 {
-			ctx.Send(o.Store, WillExpire{o.Keep})
-		}
-		ctx.Send(o.Caller, Run{o.term})
-	}
-}
-
-// failed handles a failed call that is about to be repeated, unless the error is final.
-func (o *once) failed(ctx actor.Context, err error) {
-	_, lost := err.(*term.EndedError)
-	switch {
-	case o.machine.State() == Recording:
-		o.failures++
-		if o.result.Err = err; isFinal(err) {
-			o.end(ctx, o.notRecorded(err))
-		}
-	case lost, errors.Is(err, errWaiting):
-	default:
-		if o.failures++; isFinal(err) || o.failures == maxReadFailures {
-			o.end(ctx, fmt.Errorf("simba: reading the completed keys of %q: %w", o.Name, err))
-		}
-	}
-}
-
-// openBucket locks the bucket for one update.
-func (o *once) openBucket(ctx actor.Context, edit Edit) {
-	name := o.names[ofBucket]
-	o.bucket = ctx.Spawn("note "+name, NewNote(NoteConfig{
-		Env: o.Env, Name: name, Guard: o.term, Known: o.notes[ofBucket], Retry: true, ReplyTo: ctx.Self(),
-	}))
-	o.children++
-	o.callID++
-	ctx.Send(o.bucket, Update{ID: o.callID, Edit: edit})
-}
-
-func (o *once) closeBucket(ctx actor.Context) {
-	if o.bucket != nil {
-		ctx.Send(o.bucket, Close{})
-		o.bucket = nil
-	}
-}
-
-func (o *once) bucketAnswered(ctx actor.Context, m Result) {
-	if m.Err != nil {
-		o.failed(ctx, m.Err)
-		return
-	}
-	o.closeBucket(ctx)
-	o.writer = nil
-	if isFull(m.Replaced) {
-		o.KeySink(observe.KeyForgotten{Name: o.Name})
-	}
-	o.decide(ctx, backend.Note{}, backend.Note{Version: m.Version, Text: m.Text})
-}
-
 func (o *once) lockKey(ctx actor.Context, event Event) {
 	o.machine.Apply(ctx, event)
-	c := lock.Config{Names: o.names[:1], Session: o.Session, Sink: o.KeySink}
+	c := lock.Config{Names: o.notes.names[:1], Session: o.Session, Sink: o.KeySink}
 	if !o.basic {
-		c.Notes = o.names
+		c.Notes = o.notes.names
 	}
 	o.lock = startLock(ctx, c)
 	o.children++
 }
 
 func (o *once) won(ctx actor.Context, m lock.Acquired) {
-	if o.term = m.Terms[0]; m.Notes == nil {
+	o.term = m.Terms[0]
+	if m.Notes == nil {
 		o.read(ctx)
 		return
 	}
@@ -285,8 +154,8 @@ func (o *once) won(ctx actor.Context, m lock.Acquired) {
 
 func (o *once) childExited(ctx actor.Context, m actor.Exited) {
 	o.children--
-	if m.Ref == o.writer && o.machine.State() == Over {
-		o.writer = nil
+	if m.Ref == o.bucket.writer && o.machine.State() == Over {
+		o.bucket.writer = nil
 		release(ctx, o.lock)
 	}
 	if m.Ref != o.lock {
@@ -297,7 +166,7 @@ func (o *once) childExited(ctx actor.Context, m actor.Exited) {
 	case Waiting:
 		o.end(ctx, errAborted)
 	case Rechecking:
-		o.closeBucket(ctx)
+		o.bucket.close(ctx)
 		o.callID++ // the read under way is outdated
 		o.lockKey(ctx, Lose)
 	case Recording:
@@ -307,49 +176,17 @@ func (o *once) childExited(ctx actor.Context, m actor.Exited) {
 	}
 }
 
-func (o *once) returned(ctx actor.Context, m Returned) {
-	if ended := o.term.EnsureValid(0); ended != nil {
-		m.Err = errors.Join(m.Err, ended)
-	}
-	if m.Err != nil {
-		o.end(ctx, m.Err)
-		return
-	}
-	o.machine.Apply(ctx, Succeed)
-	o.result.Err = errNoAnswer
-	ctx.After(o.Patience, recordTimeout{})
-	if o.Keep == 0 {
-		o.openBucket(ctx, o.fingerprint)
-		o.writer = o.bucket
-		return
-	}
-	write := &backend.NoteWrite{
-		Lease:    backend.Lease{Name: o.term.Name(), Token: o.term.Token()},
-		Note:     backend.Note{Version: o.notes[ofKey].Version + 1, Text: m.Record.Text()},
-		Lifetime: o.Keep,
-	}
-	if m.Checkpointed {
-		write.Note.Version += checkpointVersions
-	}
-	o.result.Record = m.Record
-	ctx.Send(o.lock, actor.NewRequest(lock.Release{Note: write}, ctx.Self()))
-}
-
-func (o *once) notRecorded(cause error) error {
-	return fmt.Errorf("%w: the work for key %.64q of %q has succeeded, but may run again, because its record was not confirmed: %w",
-		ErrUnknown, o.Key, o.Name, cause)
-}
-
 // end releases the leases. The caller gets the result after that, because it may exit immediately.
 // If a write of the bucket may still arrive, the key's release waits for that of the bucket.
 func (o *once) end(ctx actor.Context, err error) {
 	released := o.Keep > 0 && o.machine.State() == Recording
 	o.machine.Apply(ctx, End)
-	if o.result.Err = err; err != nil {
+	o.result.Err = err
+	if err != nil {
 		o.result.Record = Completion{}
 	}
-	o.closeBucket(ctx)
-	if o.writer == nil && !released {
+	o.bucket.close(ctx)
+	if o.bucket.writer == nil && !released {
 		release(ctx, o.lock)
 	}
 	if o.children > 0 && !(released && err == nil) {
@@ -359,7 +196,7 @@ func (o *once) end(ctx actor.Context, err error) {
 
 // Abort answers the caller when the actor ends, for whatever reason.
 func (o *once) Abort(ctx actor.Context) {
-	o.writer = nil
+	o.bucket.writer = nil
 	switch o.machine.State() {
 	case Over:
 	case Recording:

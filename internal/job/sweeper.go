@@ -19,35 +19,30 @@ const (
 )
 
 // sweeper is the part of the batcher that removes notes that are gone.
+//
+// Invariant: exactly one timer runs, for the next sweep or for the timeout of the one under way.
 type sweeper struct {
-	timer     actor.Timer // for the next sweep, or the timeout of call
-	call      uint64      // under way, or 0
-	writes    int         // since the last sweep began
-	busyUntil actor.Instant
+	BatcherConfig
+	timer     actor.Timer
+	lastID    uint64
+	call      uint64        // the ID of the sweep that is under way, or 0
+	writes    int           // since the last sweep began
+	busyUntil actor.Instant // when the last note of this client is gone and swept; zero if it had none
 }
 
 type sweepDue struct{}
 
-func (b *batcher) sweep(ctx actor.Context, msg actor.Message) {
-	s := &b.sweeper
+func (s *sweeper) receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
 		s.timer = ctx.After(idleSweep, sweepDue{})
 	case WillExpire:
-		// The first sweep begins immediately, because a process may complete one key and exit.
-		now := ctx.Now()
-		idle := s.busyUntil == 0 || now >= s.busyUntil
-		if until := now.Add(m.Lifetime + busySweep); idle || until > s.busyUntil {
-			s.busyUntil = until
-		}
-		if s.writes++; s.call == 0 && (idle || s.writes >= backend.MaxBatch) {
-			b.beginSweep(ctx)
-		}
+		s.willExpire(ctx, m.Lifetime)
 	case sweepDue:
-		if s.call != 0 || !b.Extended() {
+		if s.call != 0 || !s.Extended() {
 			s.plan(ctx, false)
 		} else {
-			b.beginSweep(ctx)
+			s.begin(ctx)
 		}
 	case *backend.SweepNotesAnswer:
 		if m.ID == s.call {
@@ -56,11 +51,26 @@ func (b *batcher) sweep(ctx actor.Context, msg actor.Message) {
 	}
 }
 
-func (b *batcher) beginSweep(ctx actor.Context) {
-	s, c := &b.sweeper, b.newCall(ctx)
+// willExpire begins the first sweep immediately, because a process may complete one key and exit.
+func (s *sweeper) willExpire(ctx actor.Context, lifetime time.Duration) {
+	now := ctx.Now()
+	idle := !s.isBusy(now)
+	if until := now.Add(lifetime + busySweep); idle || until > s.busyUntil {
+		s.busyUntil = until
+	}
+	s.writes++
+	if s.call == 0 && (idle || s.writes >= backend.MaxBatch) {
+		s.begin(ctx)
+	}
+}
+
+func (s *sweeper) isBusy(now actor.Instant) bool { return s.busyUntil != 0 && now < s.busyUntil }
+
+func (s *sweeper) begin(ctx actor.Context) {
+	s.lastID++
 	s.timer.Stop()
-	s.call, s.writes, s.timer = c.ID, 0, ctx.After(c.Timeout, sweepDue{})
-	ctx.Send(b.Store, &backend.SweepNotesRequest{Call: c})
+	s.call, s.writes, s.timer = s.lastID, 0, ctx.After(s.Timeout, sweepDue{})
+	ctx.Send(s.Store, &backend.SweepNotesRequest{Call: backend.Call{ID: s.call, ReplyTo: ctx.Self(), Timeout: s.Timeout}})
 }
 
 func (s *sweeper) plan(ctx actor.Context, more bool) {
@@ -68,7 +78,7 @@ func (s *sweeper) plan(ctx actor.Context, more bool) {
 	switch {
 	case more:
 		pause = moreSweep
-	case s.busyUntil != 0 && ctx.Now() < s.busyUntil:
+	case s.isBusy(ctx.Now()):
 		pause = busySweep
 	}
 	s.timer.Stop()

@@ -1,0 +1,63 @@
+package job
+
+import (
+	"errors"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/notecall"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/term"
+)
+
+// Env has the parts of a client that the actors of this package use. All fields are required.
+type Env struct {
+	Session, Store actor.Ref     // the actors of the client
+	Timeout        time.Duration // of one call to the store, and the longest back-off
+	MinBackoff     time.Duration // the first pause after a failure
+	Sink           observe.Sink  // receives the events of the locks that protect notes
+	Paced          bool          // Store is a batcher, which has the timeouts of the calls; see [NewBatcher]
+}
+
+// Close ends an actor of this package, after the release of its leases.
+type Close struct{}
+
+// ErrUnknown means that the store has not confirmed a write, which may still have happened.
+var ErrUnknown = errors.New("simba: the outcome is unknown")
+
+var (
+	errNoAnswer = notecall.ErrNoAnswer
+	errWaiting  = errors.New("simba: still waiting for the lease")
+	errNotHeld  = errors.New("simba: the store does not list this client as the holder")
+)
+
+// isFinal reports whether no retry follows the error of a [Result].
+func isFinal(err error) bool {
+	_, ended := err.(*term.EndedError)
+	return ended || errors.Is(err, backend.ErrNoNotes)
+}
+
+// Backoff returns least, doubled for each failure, up to most.
+func Backoff(least, most time.Duration, failures int) time.Duration {
+	return notecall.Backoff(least, most, failures)
+}
+
+// acquire starts a lock, which sends [lock.Acquired] when it has won, and [actor.Exited] at its end.
+func acquire(ctx actor.Context, session actor.Ref, name string, sink observe.Sink) actor.Ref {
+	return startLock(ctx, lock.Config{Names: []string{name}, Session: session, Sink: sink})
+}
+
+func startLock(ctx actor.Context, c lock.Config) actor.Ref {
+	ref := ctx.Spawn("lock "+c.Names[0], lock.New(c))
+	ctx.Send(ref, actor.NewRequest(lock.Acquire{}, ctx.Self()))
+	return ref
+}
+
+// release ends a lock, unless it is nil.
+func release(ctx actor.Context, ref actor.Ref) {
+	if ref != nil {
+		ctx.Send(ref, actor.NewRequest(lock.Release{}, ctx.Self()))
+	}
+}

@@ -1,0 +1,95 @@
+package job
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/term"
+)
+
+// maxReadFailures is the number of failed reads in a row after which a call returns the error.
+const maxReadFailures = 8
+
+// read asks whether the key is complete.
+func (o *once) read(ctx actor.Context) {
+	o.failures = 0
+	o.sendRead(ctx)
+}
+
+func (o *once) sendRead(ctx actor.Context) {
+	names := o.notes.names
+	if o.machine.State() != Rechecking {
+		names = names[:ofControl]
+	}
+	o.callID++
+	call := backend.Call{ID: o.callID, ReplyTo: ctx.Self(), Timeout: o.Timeout}
+	ctx.Send(o.Store, &backend.ReadNotesRequest{Call: call, Names: names})
+}
+
+func (o *once) readAnswered(ctx actor.Context, m *backend.ReadNotesAnswer) {
+	missing := errors.Is(m.Err, backend.ErrNoExtendedNotes)
+	switch {
+	case m.Err == nil:
+		o.notesRead(ctx, m.Entries)
+	case missing && o.Keep == 0:
+		o.basic = true
+		o.openBucket(ctx, nil)
+	case missing && o.machine.State() != Recording:
+		o.end(ctx, fmt.Errorf("simba: cannot keep the keys of %q for a time: %w", o.Name, m.Err))
+	default:
+		ctx.After(Backoff(o.MinBackoff, o.Timeout, o.failures), retryRead{o.callID})
+		o.failed(ctx, m.Err)
+	}
+}
+
+func (o *once) notesRead(ctx actor.Context, entries []backend.NoteEntry) {
+	o.notes.set(entries)
+	o.decide(ctx)
+}
+
+// decide continues after a read of both notes, or after a write of the bucket.
+func (o *once) decide(ctx actor.Context) {
+	record, kept := ParseCompletion(o.notes.key.Text)
+	listed, valid := o.notes.fingerprint.find(o.notes.bucket.Text)
+	switch state, pause := o.machine.State(), o.notes.pause(o.Wall); {
+	case kept, listed:
+		o.result.Record = record
+		o.end(ctx, nil)
+	case state == Recording:
+		o.end(ctx, o.notRecorded(errNotHeld))
+	case !valid:
+		name, text := o.notes.names[ofBucket], o.notes.bucket.Text
+		o.end(ctx, fmt.Errorf("simba: the note of %q is not a list of keys: %.40q", name, text))
+	case state == Checking:
+		o.lockKey(ctx, Open)
+	case pause.ID != 0:
+		o.end(ctx, &PausedError{Name: o.Name, Pause: pause})
+	case o.term.Valid(): // otherwise the lock is about to exit
+		o.machine.Apply(ctx, Open)
+		if o.Keep > 0 {
+			ctx.Send(o.Store, WillExpire{o.Keep})
+		}
+		ctx.Send(o.Caller, Run{o.term})
+	}
+}
+
+// failed handles a failed call that is about to be repeated, unless the error is final.
+func (o *once) failed(ctx actor.Context, err error) {
+	_, lost := err.(*term.EndedError)
+	switch {
+	case o.machine.State() == Recording:
+		o.failures++
+		o.result.Err = err
+		if isFinal(err) {
+			o.end(ctx, o.notRecorded(err))
+		}
+	case lost, errors.Is(err, errWaiting):
+	default:
+		o.failures++
+		if isFinal(err) || o.failures == maxReadFailures {
+			o.end(ctx, fmt.Errorf("simba: reading the completed keys of %q: %w", o.Name, err))
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package job
+
+import (
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/term"
+)
+
+// NewRequest returns an actor that changes the control of name for an operator. It sends one
+// [Amended] when it has released its leases. After an error, the change may have happened. [Close]
+// ends it early.
+//
+// It holds [RequestsName] throughout, and names the control there first. Listeners read that
+// control until the next request, so they see the change even if the operator dies after it.
+func NewRequest(env Env, name string, change Change, replyTo actor.Ref) actor.Behavior {
+	return &request{Env: env, name: name, change: change, replyTo: replyTo, result: Result{Err: errNoAnswer}}
+}
+
+// request is the actor from [NewRequest].
+//
+// Invariant: at most one step is under way, and lock is released only after that step has exited.
+type request struct {
+	Env
+	name      string
+	change    Change
+	replyTo   actor.Ref
+	lock      actor.Ref  // of RequestsName, or nil
+	term      *term.Term // of lock, once it has won
+	step      actor.Ref  // the write that is under way, or nil
+	announced bool
+	closing   bool
+	failures  int
+	result    Result
+}
+
+// maxRequestFailures is the number of failed calls after which an operator gets the error.
+const maxRequestFailures = 5
+
+// Receive handles one message.
+func (r *request) Receive(ctx actor.Context, msg actor.Message) {
+	switch m := msg.(type) {
+	case actor.Started:
+		r.lock = acquire(ctx, r.Session, RequestsName, r.Sink)
+	case lock.Acquired:
+		r.term = m.Terms[0]
+		if !r.closing {
+			r.write(ctx, RequestsName, Replace(ControlName(r.name)))
+		}
+	case Amended:
+		r.written(ctx, m.Result)
+	case Close:
+		r.close(ctx)
+	case actor.Exited:
+		r.exited(ctx, m.Ref)
+	}
+}
+
+func (r *request) write(ctx actor.Context, name string, edit Edit) {
+	c := NoteConfig{Env: r.Env, Name: name, Guard: r.term, Retry: true, ReplyTo: ctx.Self()}
+	r.step = ctx.Spawn("amend "+name, NewAmend(c, edit))
+}
+
+func (r *request) written(ctx actor.Context, m Result) {
+	switch {
+	case m.Err != nil:
+		r.result = m
+		r.failures++
+		if r.failures == maxRequestFailures {
+			r.close(ctx)
+		}
+	case r.announced:
+		r.result = m
+	default:
+		r.announced = true
+	}
+}
+
+func (r *request) exited(ctx actor.Context, ref actor.Ref) {
+	if ref == r.lock {
+		r.lock = nil
+		r.close(ctx)
+	} else {
+		r.step = nil
+		r.nextStep(ctx)
+	}
+	if r.lock == nil && r.step == nil {
+		ctx.Send(r.replyTo, Amended{r.result, ctx.Self()})
+		ctx.Stop()
+	}
+}
+
+// nextStep changes the control after its announcement, and otherwise ends the request.
+func (r *request) nextStep(ctx actor.Context) {
+	if !r.announced || r.change == nil || r.closing {
+		r.close(ctx)
+		return
+	}
+	name, change := r.name, r.change
+	r.change = nil
+	r.write(ctx, ControlName(name), Change(func(c *Control) {
+		c.Name = hiddenName(name, ControlName(name))
+		change(c)
+	}))
+}
+
+// close releases the control before RequestsName, so that no late write follows the next request.
+func (r *request) close(ctx actor.Context) {
+	r.closing = true
+	if r.step != nil {
+		ctx.Send(r.step, Close{})
+	} else {
+		release(ctx, r.lock)
+	}
+}
+
+// hiddenName returns name if a hash has replaced its end in the derived name, and otherwise "".
+func hiddenName(name, derived string) string {
+	if len(derived) > len(name) && derived[:len(name)+1] == name+":" {
+		return ""
+	}
+	return name
+}
