@@ -1,17 +1,21 @@
 package week_test
 
 import (
+	"slices"
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/simba-go/simba"
 )
 
 // drawWeek draws a few incidents. The events of an incident come within three minutes, so that they
 // meet each other, and most incidents meet the nightly report.
 func drawWeek(t *rapid.T) week {
+	// The default lease makes a week four times as expensive.
 	w := week{
 		Seed:  rapid.Uint64().Draw(t, "seed"),
-		Lease: oneOf(t, "lease", time.Minute, time.Minute, time.Minute, 15*time.Second),
+		Lease: oneOf(t, "lease", append(slices.Repeat([]time.Duration{2 * time.Minute}, 7), simba.DefaultLease)...),
 		Drain: oneOf(t, "drain", 10*time.Minute, 10*time.Minute, 3*time.Second, 0),
 	}
 	incident := rapid.Custom(func(t *rapid.T) []event {
@@ -26,7 +30,7 @@ func drawWeek(t *rapid.T) week {
 		}), 1, 5).Draw(t, "events")
 	})
 	for _, events := range rapid.SliceOfN(incident, 1, 6).Draw(t, "incidents") {
-		w.Events = append(w.Events, filter(events, isReady)...)
+		w.Events = append(w.Events, events...)
 	}
 	return w
 }

@@ -81,7 +81,10 @@ func (c crash) hit(w *world, machine int) {
 	})
 	time.Sleep(c.For)
 	w.supervise(machine)
-	w.do(func() { w.troubles = append(w.troubles, &trouble{w.start.Add(c.At), time.Now(), machine}) })
+	w.do(func() {
+		w.troubles = append(w.troubles, &trouble{w.start.Add(c.At), time.Now(), machine})
+		w.stayAwake(w.settleTime())
+	})
 }
 
 // outage is a fault of the store, as one machine or all see it.
@@ -104,6 +107,7 @@ func (o outage) plan(w *world) {
 			w.tell("store", "works again")
 			w.outages = slices.DeleteFunc(w.outages, func(other *outage) bool { return other == &o })
 			t.to = time.Now().Add(o.Latency)
+			w.stayAwake(w.settleTime())
 			w.judgeOutage(o, t.from)
 		})
 	})

@@ -14,9 +14,3 @@ var known = regexp.MustCompile(func() string {
 }())
 
 func isKnown(failure string) bool { return known.MatchString(failure) }
-
-// isReady leaves out deployments until Close has two phases, unless WEEK_KNOWN is set.
-func isReady(e event) bool {
-	_, deploys := e.(deployment)
-	return !deploys || os.Getenv("WEEK_KNOWN") != ""
-}

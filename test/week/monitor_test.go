@@ -87,6 +87,7 @@ func (m *monitor) report(a alarm) {
 		}
 		m.w.tell(m.process, "%v", a)
 		if a.level >= slog.LevelWarn {
+			m.w.stayAwake(4*backoff + m.w.renewInterval())
 			m.w.judgeAlarm(a)
 			m.w.alarms = append(m.w.alarms, a)
 		}

@@ -45,7 +45,7 @@ func (w *world) sendWebhook(p piece) {
 			if over || s != nil && s.handleWebhook(context.Background(), p, number%customers) == nil && s.alive.Err() == nil {
 				return
 			}
-			w.clock.sleep(2 * backoff)
+			w.clock.sleep(w.renewInterval() / 2)
 		}
 	})
 }

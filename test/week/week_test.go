@@ -32,12 +32,25 @@ func TestMain(m *testing.M) {
 	// With one thread a week is three times as fast, and nearly always takes the same course.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(800)
+	enlargeNewStacks()
 	for name, value := range map[string]string{"rapid.seed": "1", "rapid.checks": "20", "rapid.nofailfile": "true"} {
 		if err := flag.Set(name, value); err != nil {
 			panic(err)
 		}
 	}
 	os.Exit(m.Run())
+}
+
+// enlargeNewStacks saves the third of the time in which short goroutines grow their stacks. The
+// runtime gives a new goroutine the average size of all stacks.
+func enlargeNewStacks() {
+	for range 100 {
+		go func() {
+			var frame [16 << 10]byte
+			<-make(chan struct{})
+			runtime.KeepAlive(&frame)
+		}()
+	}
 }
 
 // TestWeek runs drawn weeks. They are the same in each run, unless -rapid.seed is given; 0 is random.

@@ -33,7 +33,7 @@ type world struct {
 	queues      map[string]int
 	queuesGrown chan struct{}
 	busy        int       // number of actions that have not returned
-	lastNews    time.Time // when something last happened
+	restsAt     time.Time // when all that has happened has had its consequences
 	over        bool
 }
 
@@ -80,7 +80,7 @@ func (w *world) begin(do func()) {
 	w.do(func() { w.busy++ })
 	w.goroutines.Go(func() {
 		do()
-		w.do(func() { w.busy, w.lastNews = w.busy-1, time.Now() })
+		w.do(func() { w.busy--; w.stayAwake(w.renewInterval()) })
 	})
 }
 
@@ -111,9 +111,18 @@ func (w *world) passTime(t time.Time) bool {
 // settleTime is the time in which Simba must react to anything: a takeover, and then a back-off.
 func (w *world) settleTime() time.Duration { return w.Lease*3/2 + 2*backoff + 10*time.Second }
 
+func (w *world) renewInterval() time.Duration { return w.Lease / 3 }
+
+// stayAwake prevents a rest for d. The caller holds w.mu.
+func (w *world) stayAwake(d time.Duration) {
+	if t := time.Now().Add(d); t.After(w.restsAt) {
+		w.restsAt = t
+	}
+}
+
 func (w *world) isAtRest() (yes bool) {
 	w.do(func() {
-		yes = w.busy == 0 && len(w.efforts) == 0 && len(w.openRuns()) == 0 && time.Since(w.lastNews) >= w.settleTime()
+		yes = w.busy == 0 && len(w.efforts) == 0 && len(w.openRuns()) == 0 && time.Now().After(w.restsAt)
 	})
 	return yes
 }
@@ -173,7 +182,7 @@ func (w *world) do(f func()) {
 
 // tell adds a line to the story of the week. The caller holds w.mu.
 func (w *world) tell(who, format string, args ...any) {
-	w.lastNews = time.Now()
+	w.stayAwake(w.renewInterval() + time.Second)
 	w.story = append(w.story, line{time.Now(), who, format, args})
 }
 
