@@ -1,16 +1,13 @@
 package simba
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/session"
 )
 
 // services are the elections and groups of a client. The client's mutex guards them.
@@ -117,33 +114,12 @@ func (c *Client) operatorGate(e *Election, cfg *electionConfig, sink observe.Sin
 	}}
 }
 
+// jobEnv returns the parts of the client that the actors of package job use.
+func (c *Client) jobEnv() job.Env {
+	return job.Env{
+		Session: c.session, Store: c.notes, Paced: true,
+		Timeout: c.params.RenewInterval, MinBackoff: c.params.MinBackoff, Sink: observe.Discard,
+	}
+}
+
 func wallNanos() int64 { return time.Now().UnixNano() }
-
-// summarize lets operators see the result of a run of Once. It does not wait for the store. A run
-// that has only answered the cancellation of ctx has no result.
-func (c *Client) summarize(ctx context.Context, name string, err error) {
-	s := job.Summary{Name: name}
-	switch now := time.Now().UnixMilli(); {
-	case !c.view.Load().ExtendedNotes:
-		return
-	case err == nil:
-		s.Success = now
-	case isFailure(ctx, err) || ctx.Err() == context.DeadlineExceeded:
-		s.Failure, s.Error = now, job.ErrorText(err)
-	default:
-		return
-	}
-	c.summarized.Store(true)
-	c.summarizer.Tell(s)
-}
-
-// flushSummaries writes the last results of Once before the session closes. It does not wait long
-// for a store that fails.
-func (c *Client) flushSummaries() {
-	if !c.summarized.Load() || c.view.Load().State != session.Live {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), min(c.params.RenewInterval/2, 2*time.Second))
-	defer cancel()
-	_, _ = actor.Ask(ctx, c.summarizer, job.Flush{})
-}

@@ -1,0 +1,93 @@
+package simba
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// MaxKey is the largest size of a key of [Client.Once], in bytes.
+const MaxKey = 4096
+
+// ErrUnknownOutcome means that the store has not confirmed a write, which may still have happened.
+var ErrUnknownOutcome = job.ErrUnknown
+
+// Once runs fn unless a caller in any process has completed key, and records a success at the
+// store. A nil error means that the key is complete; ran says whether this call has run fn. Callers
+// with the same name and key wait for each other, and different keys run in parallel. A key is any
+// text of 1 to [MaxKey] bytes.
+//
+// Once remembers a limited number of keys. To remember each key for a time, use [Client.OnceWith].
+// The keys of a name are hashed into 256 buckets, and each keeps its newest 62 keys. A key is
+// therefore remembered while the next 5,000 keys complete, except with a probability below 1e-13.
+// A forgotten key runs again, so the client warns when it drops one.
+//
+// If fn fails or panics, its caller gets the error or the panic, and the key stays open for the
+// next caller. fn's context ends as in [Client.WithLock]. If fn stops early, it must return an error.
+//
+// A crash between the work and its record runs fn again, so use key as the work's idempotency key.
+// The same holds if the error matches [*EndedError] (the term ended before fn returned) or
+// [ErrUnknownOutcome] (fn has succeeded, but the record was not confirmed within two leases, for
+// which Once tries even if ctx is done). The error of a failed fn never matches ErrUnknownOutcome.
+//
+// If ctx ends or the client closes before fn starts, the error is a [*NotAcquiredError] with that
+// cause. Other errors are those of the store, a [*NameError], [ErrClosed] and [ErrInline].
+func (c *Client) Once(ctx context.Context, name, key string, fn TaskFunc) (ran bool, err error) {
+	result, err := c.OnceWith(ctx, name, key, OnceOptions{}, fn)
+	return result.Ran, err
+}
+
+// OnceOptions are the options of [Client.OnceWith]. With the zero value, it is [Client.Once].
+type OnceOptions struct {
+	// Keep is how long the store remembers the key after its success, however many others complete:
+	// from 1 ms to ten years. After that, the key runs again if it is asked for. If the store cannot
+	// keep keys, the error matches [backend.ErrNoExtendedNotes], and nothing runs.
+	Keep time.Duration
+	// Drain is how long a running function keeps its context and its lease after ctx was cancelled or
+	// the client has begun to close. A deadline of ctx and a lost term still end it immediately, also the
+	// term of a lock or permit under which the call is made. Within a run that drains, it begins when
+	// that run is cancelled, but [Client.Close] grants only the longest Drain that was in use at its start.
+	Drain time.Duration
+}
+
+// OnceResult says what [Client.OnceWith] has found or done.
+type OnceResult struct {
+	Ran bool // this call has run the function
+	// At is when the key was completed, by the wall clock of that process. It is zero after an error,
+	// and for a key that was completed without Keep.
+	At time.Time
+	By string // the label of that process's client, cut to 200 bytes, if At is set
+}
+
+// OnceWith is [Client.Once] with options. Each of the two sees the keys that the other has completed.
+// Processes of v0.3 do not see kept keys.
+func (c *Client) OnceWith(ctx context.Context, name, key string, options OnceOptions, fn TaskFunc) (OnceResult, error) {
+	switch err := joinErrors(CheckName(name), c.checkMayWait()); {
+	case err != nil:
+		return OnceResult{}, err
+	case key == "" || len(key) > MaxKey:
+		return OnceResult{}, fmt.Errorf("simba: the key for %q has %d bytes; want 1 to %d", name, len(key), MaxKey)
+	case fn == nil:
+		return OnceResult{}, fmt.Errorf("simba: the function to run once for %q is nil", name)
+	case options.Keep != 0 && (options.Keep < job.MinKeep || options.Keep > backend.MaxNoteLifetime):
+		return OnceResult{}, fmt.Errorf("simba: invalid time %v to keep the keys of %q: want 1ms to ten years", options.Keep, name)
+	case options.Drain < 0 || options.Drain > backend.MaxNoteLifetime:
+		return OnceResult{}, fmt.Errorf("simba: invalid time %v to drain %q: want 0 to ten years", options.Drain, name)
+	}
+	call := &onceCall{client: c, nameAndKey: nameAndKey{name, key}, options: options, replies: make(firstReply, 2)}
+	from := c.quickCallerOf(ctx)
+	if options.Drain > 0 { // Close must not start the drain of a call within a function
+		from = c.callerOf(ctx)
+	}
+	call.callerCtx = ctx
+	ctx, call.cancel = context.WithCancelCause(ctx)
+	defer call.cancel(nil)
+	if err := c.registerFor(from, call); err != nil {
+		return OnceResult{}, err
+	}
+	defer c.unregister(call)
+	return call.takeTurn(ctx, fn)
+}

@@ -1,0 +1,55 @@
+package simba
+
+import (
+	"context"
+	"time"
+
+	"github.com/simba-go/simba/observe"
+)
+
+// draining returns a context that has the deadline of ctx, and follows its cancellation after Drain, or
+// when Close ends all drains. It ends immediately with a term under which the caller runs.
+func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, context.CancelCauseFunc) {
+	drained, stop := context.WithoutCancel(ctx), context.CancelFunc(func() {})
+	if deadline, ok := ctx.Deadline(); ok {
+		drained, stop = context.WithDeadline(drained, deadline)
+	}
+	drained, cancel := context.WithCancelCause(drained)
+	for f := o.client.functionOf(ctx); f != nil; f = f.outer() {
+		if f.lock == nil {
+			continue
+		}
+		afterFuncUntil(f.lock.Context(), drained, func() {
+			if !f.returned.Load() {
+				cancel(context.Cause(f.lock.Context()))
+			}
+		})
+	}
+	afterFuncUntil(ctx, drained, func() {
+		if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+			return // drained ends at the same time, so there is no drain to report
+		}
+		cause := context.Cause(ctx)
+		if _, lost := cause.(*EndedError); !lost {
+			o.client.lockSink(observe.RunDraining{Name: o.name, Token: t.Token(), Limit: o.options.Drain})
+			limit, stop := context.WithTimeout(o.client.drained, o.options.Drain)
+			defer stop()
+			waitFor(limit, drained.Done())
+		}
+		cancel(cause)
+	})
+	return drained, func(cause error) {
+		cancel(cause)
+		stop()
+	}
+}
+
+// afterFuncUntil calls f on a new goroutine when ctx is done, unless until is done first.
+func afterFuncUntil(ctx, until context.Context, f func()) {
+	unwatch := context.AfterFunc(ctx, func() {
+		if until.Err() == nil {
+			f()
+		}
+	})
+	context.AfterFunc(until, func() { unwatch() })
+}
