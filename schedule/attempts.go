@@ -2,125 +2,187 @@ package schedule
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 )
 
-// maxDoublings limits the back-off to 32 times [Options.Backoff].
-const maxDoublings = 5
-
-// begin starts an attempt for a tick. A durable schedule first writes the record, and then the
-// tick: the next leader knows from the tick whether the recorded run can have begun.
-func (s *schedule) begin(ctx actor.Context, tick Moment, attempt, skipped int) {
-	if s.Plan.Durable && !s.term.Valid() {
-		return // the election is about to cancel the task
-	}
-	r := &s.record
-	if s.previous = *r; attempt == 1 {
-		r.Handovers = 0
-	}
-	r.Tick, r.Attempt, r.Skipped, r.Running, r.RetryAt = tick, attempt, skipped, true, 0
-	if r.Unfinished == 0 {
-		r.Unfinished = max(tick, 1)
-	}
-	if !s.Plan.Durable {
-		s.run(ctx)
-		return
-	}
-	s.machine.Apply(ctx, Note)
-	s.notes.tick = s.notes.kept // a retry writes it again, so that the store checks the lease
-	if attempt == 1 {
-		s.notes.tick = tick
-		s.planAfter(tick)
-	}
-	s.saveRecord(ctx, beginning)
+// attempts keeps the [Record] in memory, and takes a tick through its attempts.
+//
+// Invariant: the record is about one tick, which is running, waits for a retry, or is over. Later
+// ticks wait until it is over.
+type attempts struct {
+	*env
+	record    Record
+	previous  Record        // the record before the last beginRetry
+	notBefore actor.Instant // the end of the back-off, by the actor's clock
 }
 
-// revertRetry restores the record if a handover begins after a retry was sent to the store and before
-// its run, so that the attempt is not used up. The note of the tick is the same for all attempts.
-func (s *schedule) revertRetry(ctx actor.Context) {
-	s.notes.reset()
-	s.record = s.previous
-	s.saveRecord(ctx, ending)
-}
+func (a *attempts) beginTerm() { a.notBefore = 0 }
 
-// tooLate reports whether a run that starts after a pause would miss a limit, where 0 means none.
-func (s *schedule) tooLate(ctx actor.Context, pause, limit time.Duration) bool {
-	return limit != 0 && time.Duration(s.wallNow(ctx)-s.record.Tick) > limit+s.Plan.Jitter-pause
-}
-
-// dropIfLate gives up a tick if it is too late to start its next attempt.
-func (s *schedule) dropIfLate(ctx actor.Context) bool {
-	switch r := &s.record; {
-	case r.Attempt == 1 && s.tooLate(ctx, 0, s.Plan.StartWithin):
-		late := time.Duration(s.wallNow(ctx) - r.Tick)
-		s.Sink(observe.TickMissed{Name: s.Name, Token: s.term.Token(), Late: late})
-		r.Running, r.Failure, r.Error = false, s.wallNow(ctx), fmt.Sprintf("the tick was missed by %v", late.Round(time.Millisecond))
-	case r.Attempt > 1 && s.tooLate(ctx, 0, s.Plan.RetryWithin):
-		r.Running, r.Attempt = false, r.Attempt-1
-		s.abandon(ctx, true)
-	default:
-		return false
+// load replaces the record by that of the last leader.
+func (a *attempts) load(ctx actor.Context, note string) {
+	record, ok := parseRecord(note)
+	if !ok {
+		const format = "simba: replacing the note %s of %q: it is not a run record"
+		ctx.Report(fmt.Errorf(format, quote(note), job.RunsName(a.Name)))
 	}
-	s.machine.Apply(ctx, Finish)
-	s.saveRecord(ctx, ending)
-	return true
+	a.record = record
 }
 
-// finish records the result of a run.
-func (s *schedule) finish(ctx actor.Context, m election.TaskExited) {
-	r, err := &s.record, m.Err
-	switch leaving := s.machine.State() == Leaving; {
-	case err == nil:
-		r.Running, r.Success, r.Unfinished = false, s.wallNow(ctx), 0
-	case s.stopped && s.Plan.Attempts > 1 && s.term.Valid():
-		// Any error counts as the effect of the cancellation: a killed child process, for example,
-		// does not report the error of the context. The next leader repeats the tick without a pause.
-		r.Running, r.Handovers, r.RetryAt = false, r.Handovers+1, s.wallNow(ctx)
-	case leaving && (s.stopped || !s.term.Valid()) && s.recorder.note != nil:
-		s.leaveTerm(ctx) // the next leader finds a run without a result, and reports it
-		return
-	case !s.term.Valid() && s.recorder.note != nil:
-		s.machine.Apply(ctx, Return) // the same, but the election has yet to cancel the task
-		return
-	case m.Stopped:
+// forgetUnwritten takes back an attempt whose tick was not written, or was reverted. last is the
+// tick at the store.
+func (a *attempts) forgetUnwritten(last Moment) {
+	if r := &a.record; r.Running && last < r.Tick {
+		r.Running, r.Next = false, r.Tick
+	}
+}
+
+// resume reports a run that the last leader has left without a result, and plans the next attempt of
+// an unfinished tick. last is the tick at the store.
+func (a *attempts) resume(ctx actor.Context, last Moment) {
+	r, maxPause := &a.record, unlimited
+	switch {
+	case r.Running:
 		r.Running = false
+		a.recordFailure(ctx, "the run was interrupted: it was cancelled, or its process died")
+		a.Sink(observe.RunInterrupted{Name: a.Name, Token: a.term.Token(), Tick: int64(r.Tick), Attempt: r.Attempt})
+	case a.hasRetry():
+		maxPause = max(0, time.Duration(r.RetryAt-a.wallNow(ctx)))
 	default:
-		r.Running, r.Failure, r.Error = false, s.wallNow(ctx), job.ErrorText(err)
-		s.planRetry(ctx, s.retryPause())
+		return
 	}
-	s.saveRecord(ctx, ending)
+	next := a.decide(ctx, maxPause)
+	if !isCurrent(*r, last) && next.step != moveOn {
+		next = decision{step: giveUp}
+	}
+	a.follow(ctx, next)
 }
 
-// retryPause returns the back-off after the last attempt.
-func (s *schedule) retryPause() time.Duration {
-	return job.Backoff(s.Plan.Backoff, maxDelay, min(max(s.record.Attempt-s.record.Handovers-1, 0), maxDoublings))
+// isCurrent is false if a process that keeps no record has begun the tick last, after those of r.
+func isCurrent(r Record, last Moment) bool { return last < r.Next }
+
+// planAfter puts the tick that follows a moment into the record.
+func (a *attempts) planAfter(m Moment) {
+	next, ok := a.Plan.Next(m)
+	if !ok {
+		next = math.MaxInt64
+	}
+	a.record.Plan, a.record.Next = a.Plan.id, next
 }
 
-// planRetry decides what follows an attempt without success. Later ticks wait for a retry.
-func (s *schedule) planRetry(ctx actor.Context, pause time.Duration) {
-	r := &s.record
-	switch r.RetryAt = 0; {
-	case s.Plan.Attempts == 0:
-	case r.Attempt-r.Handovers >= s.Plan.Attempts, r.Attempt == maxAttempts, s.Plan.Attempts == 1:
-		s.abandon(ctx, false)
-	case s.tooLate(ctx, pause, s.Plan.RetryWithin):
-		s.abandon(ctx, true)
-	default:
-		r.RetryAt, s.ticks.notBefore = s.wallNow(ctx)+Moment(pause), ctx.Now().Add(pause)
-		s.Sink(observe.RetryPlanned{Name: s.Name, Token: s.term.Token(), Tick: int64(r.Tick), Attempt: r.Attempt + 1, In: pause})
+func (a *attempts) hasRetry() bool { return a.record.RetryAt != 0 }
+
+// beginFirst marks the first attempt for a tick as running.
+func (a *attempts) beginFirst(due dueTick) {
+	r := &a.record
+	r.Tick, r.Skipped, r.Attempt, r.Handovers = due.tick, due.skipped, 0, 0
+	a.beginAttempt()
+}
+
+// beginRetry marks the next attempt for the same tick as running.
+func (a *attempts) beginRetry() {
+	a.previous = a.record
+	a.beginAttempt()
+}
+
+func (a *attempts) beginAttempt() {
+	r := &a.record
+	r.Attempt, r.Running, r.RetryAt = r.Attempt+1, true, 0
+	if r.Unfinished == 0 {
+		r.Unfinished = max(r.Tick, 1)
 	}
 }
 
-// abandon gives up the tick of the record.
-func (s *schedule) abandon(ctx actor.Context, tooLate bool) {
-	r := &s.record
-	if r.Failure < r.Tick { // handovers have stopped all attempts
-		r.Failure, r.Error = s.wallNow(ctx), "the tick was given up after a handover had stopped its run"
+// undoRetry takes back beginRetry, so that the attempt is not used up.
+func (a *attempts) undoRetry() { a.record = a.previous }
+
+// age returns the time since the tick of the record.
+func (a *attempts) age(ctx actor.Context) time.Duration {
+	return time.Duration(a.wallNow(ctx) - a.record.Tick)
+}
+
+// isLate reports whether it is too late to start the attempt that is marked as running.
+func (a *attempts) isLate(ctx actor.Context) bool {
+	limit := a.Plan.RetryWithin
+	if a.record.Attempt == 1 {
+		limit = a.Plan.StartWithin
 	}
-	s.Sink(observe.TickAbandoned{Name: s.Name, Token: s.term.Token(), Tick: int64(r.Tick), Attempts: r.Attempt, TooLate: tooLate})
+	return a.Plan.timeLeft(limit, a.age(ctx)) < 0
+}
+
+// drop gives up the tick, because its attempt is late.
+func (a *attempts) drop(ctx actor.Context) {
+	r := &a.record
+	r.Running = false
+	if r.Attempt > 1 {
+		r.Attempt--
+		a.follow(ctx, decision{step: giveUpLate})
+		return
+	}
+	late := a.age(ctx)
+	a.Sink(observe.TickMissed{Name: a.Name, Token: a.term.Token(), Late: late})
+	a.recordFailure(ctx, fmt.Sprintf("the tick was missed by %v", late.Round(time.Millisecond)))
+}
+
+func (a *attempts) succeeded(ctx actor.Context) {
+	r := &a.record
+	r.Running, r.Success, r.Unfinished = false, a.wallNow(ctx), 0
+}
+
+// stopped ends an attempt that a handover has stopped. The next leader repeats it without a pause.
+func (a *attempts) stopped(ctx actor.Context) {
+	r := &a.record
+	r.Running, r.Handovers, r.RetryAt = false, r.Handovers+1, a.wallNow(ctx)
+}
+
+func (a *attempts) endWithoutResult() { a.record.Running = false }
+
+func (a *attempts) failed(ctx actor.Context, err error) {
+	a.record.Running = false
+	a.recordFailure(ctx, job.ErrorText(err))
+	a.follow(ctx, a.decide(ctx, unlimited))
+}
+
+// recordFailure replaces the last failure, which need not be that of a tick.
+func (a *attempts) recordFailure(ctx actor.Context, text string) {
+	a.record.Failure, a.record.Error = a.wallNow(ctx), text
+}
+
+// requestSucceeded records the success of a requested run. It replaces the retry of the same tick.
+func (a *attempts) requestSucceeded(ctx actor.Context, tick Moment) {
+	r := &a.record
+	r.Success = a.wallNow(ctx)
+	if a.hasRetry() && r.Tick == tick {
+		r.RetryAt, a.notBefore = 0, 0
+	}
+	if !a.hasRetry() {
+		r.Unfinished = 0
+	}
+}
+
+// decide returns what follows the last attempt, which has had no success.
+func (a *attempts) decide(ctx actor.Context, maxPause time.Duration) decision {
+	return followUp(a.Plan.Options, setback{
+		attempt:   a.record.Attempt,
+		handovers: a.record.Handovers,
+		timeLeft:  a.Plan.timeLeft(a.Plan.RetryWithin, a.age(ctx)),
+		maxPause:  maxPause,
+	})
+}
+
+// follow puts a decision into the record, and announces it.
+func (a *attempts) follow(ctx actor.Context, d decision) {
+	r := &a.record
+	r.RetryAt = 0
+	switch {
+	case d.step == retry:
+		r.RetryAt, a.notBefore = a.wallNow(ctx)+Moment(d.pause), ctx.Now().Add(d.pause)
+	case d.step != moveOn && r.Failure < r.Tick: // handovers have stopped all attempts
+		a.recordFailure(ctx, "the tick was given up after a handover had stopped its run")
+	}
+	a.announce(d, r.Tick, r.Attempt)
 }

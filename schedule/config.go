@@ -1,0 +1,70 @@
+package schedule
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/observe"
+)
+
+// Config configures a schedule.
+type Config struct {
+	Name string    // of the lease
+	Plan *Plan     // when to run the function
+	Host actor.Ref // runs the function
+	// Wall reads the wall clock, for plans that need it. It is called on another
+	// goroutine.
+	Wall func() Moment
+	// Store keeps the notes of durable plans. A call fails after Timeout. It is repeated after a
+	// back-off, which begins with MinBackoff and doubles up to Timeout.
+	Store               actor.Ref
+	Timeout, MinBackoff time.Duration // above zero
+	Paced               bool          // Store answers each request, also after a timeout, so a request may wait for its turn
+	Sink                observe.Sink  // receives the events
+	// View receives a snapshot after each change.
+	View *atomic.Pointer[Snapshot]
+	// Progress is like View. The host can read the tick of its run there. It may be nil.
+	Progress *atomic.Pointer[Progress]
+	// Session locks the lease that has the [Record] of a durable plan. If it is nil, the
+	// next leader learns only the last tick.
+	Session  actor.Ref
+	LockSink observe.Sink // receives the events of that lock
+}
+
+// Progress is what a schedule knows about its runs, including those of earlier leaders.
+type Progress struct {
+	Record
+	Stalled bool // the schedule finds no next tick
+	// Monotonic says that the moments of the record are values of [actor.Instant], because the plan
+	// does not follow the wall clock.
+	Monotonic bool
+	Paused    bool // an operator has paused the schedule, and this client leads
+	// RequestedTick and RequestedAttempt describe the current run if an operator has requested it,
+	// and are zero otherwise. That tick is always a moment of the wall clock.
+	RequestedTick    Moment
+	RequestedAttempt int // from 1
+}
+
+// Snapshot is the state of a schedule at one moment. It is immutable.
+type Snapshot struct {
+	State   State         // a state of [Table]
+	Next    actor.Instant // when the next run is due; zero if that is not known
+	Last    actor.Instant // when the last run began; zero if there was none
+	Took    time.Duration // duration of the last run that has returned
+	Runs    int           // runs that have begun
+	Failed  int           // runs that have failed
+	Skipped int           // ticks without a run of their own, because a later tick's run replaced it
+	LastErr error         // of the last run or note that failed
+}
+
+// ErrAborted is the result of the task of a schedule that has ended because of a bug in Simba.
+var ErrAborted = &AbortedError{}
+
+// AbortedError says that a schedule has ended because of a bug in Simba.
+type AbortedError struct{}
+
+// Error returns a constant text.
+func (*AbortedError) Error() string {
+	return "simba: the schedule was aborted by a bug in Simba"
+}

@@ -1,0 +1,28 @@
+package schedule
+
+import "time"
+
+// edit says how a schedule continues after its times were changed.
+type edit struct {
+	from Moment // ticks of the new times count from this moment
+	owed bool   // from is a tick of the old times that has had no run
+}
+
+// findEdit reports whether the last leader had different times than this cron expression. r and last
+// are its record and its last tick. The new ticks count from the start of the term, or from a tick of
+// the old times that was missed.
+func (p *Plan) findEdit(r Record, last, termStart Moment) (e edit, edited bool) {
+	switch {
+	case p.when.kind != cron:
+		return edit{}, false
+	case !isCurrent(r, last):
+		// Only the last tick is known. The note from before the first tick is not a whole minute.
+		tick, _ := p.Next(last - 1)
+		return edit{from: termStart}, last%Moment(time.Minute) == 0 && tick != last
+	case r.Plan == p.id:
+		return edit{}, false
+	case r.Next <= termStart:
+		return edit{from: r.Next, owed: true}, true
+	}
+	return edit{from: termStart}, true
+}

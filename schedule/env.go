@@ -1,0 +1,75 @@
+package schedule
+
+import (
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/term"
+)
+
+// env is what the parts of a schedule share.
+type env struct {
+	Config
+	term       *term.Term // nil while the schedule is idle
+	wallOffset Moment     // the wall clock minus the actor's clock, at the last reading
+	snapshot   Snapshot   // is published at the end of each step
+	outbox     []outgoing
+}
+
+// outgoing is a message that is sent after the snapshot was published, because the receiver may
+// read the snapshot.
+type outgoing struct {
+	to  actor.Ref
+	msg actor.Message
+}
+
+// sendLater sends msg at the end of this step, after the snapshot was published.
+func (e *env) sendLater(to actor.Ref, msg actor.Message) {
+	e.outbox = append(e.outbox, outgoing{to, msg})
+}
+
+func (e *env) flushOutbox(ctx actor.Context) {
+	for _, m := range e.outbox {
+		ctx.Send(m.to, m.msg)
+	}
+	e.outbox = nil
+}
+
+// wallNow estimates the wall clock from its last reading. A plan that never reads it gets the
+// actor's clock; see [Progress.Monotonic].
+func (e *env) wallNow(ctx actor.Context) Moment {
+	return max(e.wallOffset+Moment(ctx.Now()), 1) // zero means "never" in the record
+}
+
+// reportNoteFailure reports a failed call for the tick or the record.
+func (e *env) reportNoteFailure(err error) {
+	e.snapshot.LastErr = err
+	e.Sink(observe.NoteFailed{Name: e.Name, Token: e.term.Token(), Err: err})
+}
+
+// noteConfig configures an actor that works on the note of name, and retries until the term ends.
+func (e *env) noteConfig(ctx actor.Context, name string) job.NoteConfig {
+	return job.NoteConfig{
+		Env: job.Env{
+			Session: e.Session, Store: e.Store, Sink: e.LockSink,
+			Timeout: e.Timeout, MinBackoff: e.MinBackoff, Paced: e.Paced,
+		},
+		Name: name, Guard: e.term, CheckGuard: true, Retry: true, ReplyTo: ctx.Self(),
+	}
+}
+
+// closeNote ends the actor of a note, if there is one.
+func closeNote(ctx actor.Context, ref *actor.Ref) {
+	if *ref != nil {
+		ctx.Send(*ref, job.Close{})
+		*ref = nil
+	}
+}
+
+// stopTimer stops a timer, if there is one.
+func stopTimer(timer *actor.Timer) {
+	if *timer != nil {
+		(*timer).Stop()
+		*timer = nil
+	}
+}

@@ -1,0 +1,99 @@
+package schedule
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/observe"
+)
+
+// runner makes the host run the function, and keeps the snapshot's figures about runs.
+//
+// Invariant: running is set from the StartTask that it sends until the host's TaskExited, and no
+// second run starts in that time.
+type runner struct {
+	*env
+	running bool
+	stopped bool        // a handover has cancelled the run, before its timeout
+	overdue actor.Timer // reports the run if it ignores its timeout; nil if there is none
+}
+
+// runEnd says how a run has ended.
+type runEnd struct {
+	err error
+	// stopped says that a handover has stopped the run. Any error then counts as the effect of that: a
+	// killed child process, for example, does not report the error of the context.
+	stopped bool
+	obeyed  bool // err is only the run's answer to a handover
+}
+
+// runOverdue is the timer that reports a run which has not returned after its timeout.
+type runOverdue struct{}
+
+// maxOverduePause is the longest time between two reports of the same run.
+const maxOverduePause = time.Hour
+
+// startTick starts the attempt of a record.
+func (r *runner) startTick(ctx actor.Context, record Record) {
+	if record.Skipped > 0 && record.Attempt == 1 {
+		r.snapshot.Skipped += record.Skipped
+		r.Sink(observe.TicksSkipped{Name: r.Name, Token: r.term.Token(), Ticks: record.Skipped})
+	}
+	if r.Plan.Durable {
+		r.start(ctx, record.Tick)
+	} else {
+		r.start(ctx, 0)
+	}
+}
+
+// start starts a run. noted is the tick in the schedule's note, or zero.
+func (r *runner) start(ctx actor.Context, noted Moment) {
+	r.running, r.stopped = true, false
+	if r.Plan.RunTimeout > 0 {
+		// The host cancels the run at its timeout. It has as long to return as a call of the store has.
+		r.overdue = ctx.After(r.Plan.RunTimeout+r.Timeout, runOverdue{})
+	}
+	r.snapshot.Next, r.snapshot.Last = 0, ctx.Now()
+	r.snapshot.Runs++
+	r.Sink(observe.RunStarted{Name: r.Name, Token: r.term.Token(), Tick: int64(noted)})
+	r.sendLater(r.Host, election.StartTask{ReplyTo: ctx.Self(), Term: r.term})
+}
+
+// cancel cancels the run. was is the schedule's state before m. The first cancellation decides
+// whether the run counts as stopped.
+func (r *runner) cancel(ctx actor.Context, m election.CancelTask, was State) {
+	if was != Leaving {
+		timedOut := r.Plan.RunTimeout > 0 && r.elapsed(ctx) >= r.Plan.RunTimeout
+		r.stopped = m.Reason.Voluntary() && !timedOut
+	}
+	r.sendLater(r.Host, m)
+}
+
+// exited reports the end of the run. was is the schedule's state before m.
+func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) runEnd {
+	obeyed := m.Stopped && was != Running // without a handover, it is an error like any other
+	r.running = false
+	stopTimer(&r.overdue)
+	r.snapshot.Took = r.elapsed(ctx)
+	if m.Err != nil && !obeyed {
+		r.snapshot.Failed++
+		r.snapshot.LastErr = m.Err
+	}
+	r.Sink(observe.RunEnded{Name: r.Name, Token: r.term.Token(), Took: r.snapshot.Took, Err: m.Err, Stopped: obeyed})
+	return runEnd{err: m.Err, stopped: r.stopped || obeyed && was == Draining, obeyed: obeyed}
+}
+
+func (r *runner) elapsed(ctx actor.Context) time.Duration { return ctx.Now().Sub(r.snapshot.Last) }
+
+// reportOverdue reports a run that ignores its timeout, and returns the error for that. The schedule
+// keeps its lease, because the run of another leader would overlap with this one.
+func (r *runner) reportOverdue(ctx actor.Context) error {
+	const format = "simba: the run ignores its timeout of %v, and keeps later runs from starting"
+	took := r.elapsed(ctx)
+	r.snapshot.LastErr = fmt.Errorf(format, r.Plan.RunTimeout)
+	r.Sink(observe.RunOverdue{Name: r.Name, Token: r.term.Token(), Took: took})
+	r.overdue = ctx.After(min(took, maxOverduePause), runOverdue{})
+	return r.snapshot.LastErr
+}

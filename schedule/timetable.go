@@ -1,0 +1,190 @@
+package schedule
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/observe"
+)
+
+// timetable says when the next tick is due, and waits for it. Ticks of Every and Rate are instants of
+// the actor's clock, which includes suspended time and never jumps. Ticks of Cron and of durable
+// schedules are moments of the wall clock.
+//
+// Invariant: only the timer or clock reading of the current generation counts, so the schedule waits
+// for at most one. Each tick is taken once.
+type timetable struct {
+	*env
+	generation uint64
+	termStart  actor.Instant
+	jitter     time.Duration // delay of the next run after its tick
+
+	at actor.Instant // the next tick by the actor's clock
+
+	// The other fields are about the wall clock.
+	delayEnd      actor.Instant // a durable schedule takes no tick before it
+	fresh         bool          // no earlier tick is known
+	after         Moment        // ticks up to this moment need no run any more
+	owed          Moment        // a missed tick from before an edit of the times, or zero
+	jitterFor     Moment        // the tick for which jitter was drawn
+	aheadReported bool          // an event has said that the last tick is in the future
+	stalled       bool          // an event has said that there is no next tick
+}
+
+// dueTick is a tick that needs a run now.
+type dueTick struct {
+	tick    Moment
+	skipped int // earlier ticks that the run makes up for
+}
+
+// tickTimer checks the next tick. It is never stopped: a timer of an earlier generation is ignored.
+type tickTimer struct{ generation uint64 }
+
+// maxSleep is the longest time between two checks. Timers do not count suspended time, and the
+// wall clock may be set; the next check notices both.
+const maxSleep = 30 * time.Second
+
+// usesWallClock reports whether ticks are moments of the wall clock. That includes a durable rate,
+// because leaders on several machines share no other clock.
+func (p *Plan) usesWallClock() bool { return p.when.kind == cron || p.Durable }
+
+// beginTerm forgets the ticks of earlier terms, because other leaders may have come in between.
+func (t *timetable) beginTerm(ctx actor.Context) {
+	*t = timetable{env: t.env, generation: t.generation, termStart: ctx.Now(), fresh: true, jitterFor: math.MinInt64}
+	if t.Plan.Durable {
+		t.delayEnd = t.termStart.Add(t.Plan.Delay)
+	} else {
+		t.setTick(ctx, t.termStart.Add(t.Plan.Delay))
+	}
+}
+
+// forgetTimers makes the schedule ignore the timer or clock reading that is under way.
+func (t *timetable) forgetTimers() { t.generation++ }
+
+func (t *timetable) isCurrent(generation uint64) bool { return generation == t.generation }
+
+// checkLater checks again when the next tick is due, or earlier.
+func (t *timetable) checkLater(ctx actor.Context, left time.Duration) {
+	t.snapshot.Next = ctx.Now().Add(left)
+	ctx.After(min(left, maxSleep), tickTimer{t.generation})
+}
+
+func (t *timetable) drawJitter(ctx actor.Context) time.Duration {
+	if t.Plan.Jitter == 0 {
+		return 0
+	}
+	return time.Duration(ctx.Random(int64(t.Plan.Jitter)))
+}
+
+// setTick sets the next tick by the actor's clock.
+func (t *timetable) setTick(ctx actor.Context, at actor.Instant) {
+	t.at, t.jitter = at, t.drawJitter(ctx)
+}
+
+// runEnded sets the next tick of Every.
+func (t *timetable) runEnded(ctx actor.Context) {
+	if t.Plan.when.kind == every {
+		t.setTick(ctx, ctx.Now().Add(t.Plan.when.interval))
+	}
+}
+
+// takeByOwnClock takes the tick of Every or Rate if it is due, and otherwise waits.
+func (t *timetable) takeByOwnClock(ctx actor.Context) (due dueTick, ok bool) {
+	now := ctx.Now()
+	if start := t.at.Add(t.jitter); now.Before(start) {
+		t.checkLater(ctx, start.Sub(now))
+		return dueTick{}, false
+	}
+	if t.Plan.when.kind == every {
+		return dueTick{tick: Moment(t.at)}, true
+	}
+	interval := t.Plan.when.interval
+	passed := now.Sub(t.at) / interval
+	last := t.at.Add(passed * interval)
+	t.setTick(ctx, last.Add(interval))
+	return dueTick{Moment(last), int(passed)}, true
+}
+
+// readWallClock reads the wall clock and finds the next tick, on another goroutine. The answer is a
+// [clockReading]. Before notBefore and during the initial delay, it only waits.
+func (t *timetable) readWallClock(ctx actor.Context, notBefore actor.Instant) {
+	now, start := ctx.Now(), max(notBefore, t.delayEnd)
+	if now.Before(start) {
+		t.checkLater(ctx, start.Sub(now))
+		return
+	}
+	generation, after, fresh := t.generation, t.after, t.fresh
+	wall, plan := t.Wall, t.Plan
+	ctx.Go(func(context.Context) actor.Message {
+		reading := plan.nextTicks(wall(), after, fresh)
+		reading.generation = generation
+		return reading
+	})
+}
+
+// readAgainLater waits for the longest time, after a reading that was of no use.
+func (t *timetable) readAgainLater(ctx actor.Context) {
+	t.forgetTimers()
+	ctx.After(maxSleep, tickTimer{t.generation})
+}
+
+// clockTolerance is a difference between the wall clocks of machines that is not reported.
+const clockTolerance = time.Second
+
+// accept takes in a reading of the wall clock. It emits an event if the last tick lies in the future:
+// the schedule then waits for that moment, or ignores the tick and may repeat runs. Readings in a row
+// that find this have one event.
+func (t *timetable) accept(ctx actor.Context, m clockReading) {
+	t.wallOffset = m.now - Moment(ctx.Now())
+	isAhead := m.ahead > clockTolerance
+	if isAhead && !t.aheadReported {
+		t.Sink(observe.TickAhead{Name: t.Name, Token: t.term.Token(), Ahead: m.ahead, Ignored: m.ignored})
+	}
+	t.aheadReported = isAhead
+	t.continueAfter(m.after)
+}
+
+// continueAfter says that ticks up to last need no run.
+func (t *timetable) continueAfter(last Moment) { t.after, t.fresh = last, false }
+
+// stall reports that there is no next tick, and checks again later: the wall clock may be wrong.
+func (t *timetable) stall(ctx actor.Context) {
+	if !t.stalled {
+		t.Sink(observe.ScheduleStalled{Name: t.Name, Token: t.term.Token()})
+	}
+	t.stalled, t.snapshot.Next = true, 0
+	ctx.After(maxSleep, tickTimer{t.generation})
+}
+
+// takeByWallClock takes the last tick of a reading if it is due, and otherwise waits.
+func (t *timetable) takeByWallClock(ctx actor.Context, m clockReading) (due dueTick, ok bool) {
+	t.stalled = false
+	if t.owed != 0 && m.tick > m.now {
+		m.tick, m.last = t.owed, t.owed
+	}
+	if m.tick != t.jitterFor {
+		t.jitterFor, t.jitter = m.tick, t.drawJitter(ctx)
+	}
+	if left := time.Duration(m.tick-m.now) + t.jitter; left > 0 {
+		t.checkLater(ctx, left)
+		return dueTick{}, false
+	}
+	t.after, t.owed = m.last, 0
+	return dueTick{m.last, m.missed}, true
+}
+
+// termStartByWall returns the start of the term as a moment of the wall clock.
+func (t *timetable) termStartByWall(ctx actor.Context) Moment {
+	return t.wallNow(ctx) - Moment(ctx.Now().Sub(t.termStart))
+}
+
+// applyEdit keeps the tick that an edit owes. It reports whether the note of the last tick must
+// move forward, because ticks before the edit would count otherwise.
+func (t *timetable) applyEdit(e edit, m clockReading) (mustSkip bool) {
+	if e.owed {
+		t.owed = e.from
+	}
+	return m.tick < e.from || t.owed != 0 && t.after < e.from-1
+}
