@@ -118,7 +118,7 @@ func (s *Simulation) checkNotPaused(cl *sim.Client, name string, token uint64) {
 	case c.Pause.ID == 0:
 	case c.Pause.ID == s.operators.pausedAt[termOf{name, token}]:
 		s.Violate(sim.PauseHolds, "%s starts a run of %q in a term that began during its pause", cl, name)
-	case c.Confirmed == job.Confirmation{Token: token, Own: c.Pause.ID}:
+	case c.Confirmed == job.Confirmation{Token: token, Own: c.Pause.ID, Skips: name == scheduledName}:
 		s.Violate(sim.PauseHolds, "%s starts a run of %q after it has confirmed its pause", cl, name)
 	}
 }
@@ -197,7 +197,8 @@ func (s *Simulation) obeysPause(name string, starts int) bool {
 	}
 	e := leader.Elections[name]
 	if c.Pause.ID != 0 {
-		return c.Confirmed == job.Confirmation{Token: e.Term().Token(), Own: c.Pause.ID} && !e.RunsUntilCancelled()
+		want := job.Confirmation{Token: e.Term().Token(), Own: c.Pause.ID, Skips: name == scheduledName}
+		return c.Confirmed == want && !e.RunsUntilCancelled()
 	}
 	return c.Confirmed == job.Confirmation{} && (s.operators.starts[name] > starts || e.RunsUntilCancelled())
 }
