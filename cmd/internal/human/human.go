@@ -1,4 +1,4 @@
-// Package human formats values for people.
+// Package human formats values for people, and reads what they type.
 package human
 
 import "time"
