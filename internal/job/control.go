@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/simba-go/simba/internal/redact/hide"
 )
 
 // RequestsName is the lease whose note changes before each request of an operator. Its text is the
@@ -124,7 +126,7 @@ var ErrPaused = errors.New("simba: the job is paused")
 func (e *PausedError) Error() string {
 	text := fmt.Sprintf("simba: %q was paused by %q", e.Name, e.Pause.By)
 	if e.Pause.Reason != "" {
-		text += fmt.Sprintf(" (%q)", e.Pause.Reason)
+		text += " (" + hide.Quote(e.Pause.Reason) + ")"
 	}
 	return text + "; simba jobs resume ends the pause"
 }

@@ -73,9 +73,9 @@ func TestCancelledRequestIsNotRetried(t *testing.T) {
 	for result, want := range map[RequestState]string{
 		RequestAccepted:  `{"id":1,"by":"","tick":5,"state":"failed","attempt":2,"code":-1,"error":"cancelled"}`,
 		RequestFailed:    `{"id":1,"by":"","tick":5,"state":"failed","attempt":2,"code":-1,"error":"cancelled"}`,
-		RequestSucceeded: `{"id":1,"by":"","tick":5,"state":"succeeded","attempt":2}`,
+		RequestSucceeded: `{"id":1,"by":"","tick":5,"state":"succeeded","attempt":2,"at":9}`,
 	} {
-		attempt := Request{ID: 1, By: "ann", Tick: 5, State: RequestStarted, Attempt: 2, Token: 7}
+		attempt := Request{ID: 1, By: "ann", Tick: 5, State: RequestStarted, Attempt: 2, Token: 7, Began: 9}
 		c := Control{Runs: []Request{attempt}}
 		r := &c.Runs[0]
 		r.Cancel()

@@ -108,6 +108,47 @@ func ExampleOperator_Resume() {
 	// true <nil>
 }
 
+func ExampleOperator_ResumeWith() {
+	client, operator := service()
+	defer client.Close(ctx)
+	nightly(client)
+	must(operator.Pause(ctx, "report", jobs.PauseOptions{}))
+
+	r, err := operator.ResumeWith(ctx, "report", jobs.ResumeOptions{SkipMissed: true})
+	fmt.Println(r.Missed, r.Next.Format("January 2"), err)
+	// Output: none February 29 <nil>
+}
+
+func ExampleOperator_Cancel() {
+	client, operator := service()
+	defer client.Close(ctx)
+	started := make(chan struct{})
+	must(client.Schedule("report", simba.Rate(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+		close(started)
+		<-ctx.Done() // a long run, behind which the request waits
+		return nil
+	}))
+	<-started
+	request := must(operator.Run(ctx, "report", jobs.RunOptions{}))
+
+	cancelled, err := operator.Cancel(ctx, "report", jobs.CancelOptions{ID: request.ID})
+	fmt.Println(cancelled[0].State, err)
+	// Output: cancelled <nil>
+}
+
+func ExampleOperator_ForgetWith() {
+	client, operator := service()
+	nightly(client)
+	client.Close(ctx)
+
+	must(operator.ForgetWith(ctx, "report", jobs.ForgetOptions{Progress: func(p jobs.ForgetProgress) {
+		if p.Freeing {
+			fmt.Println("freeing the space")
+		}
+	}}))
+	// Output: freeing the space
+}
+
 func ExampleOperator_Forget() {
 	client, operator := service()
 	nightly(client)

@@ -39,6 +39,8 @@ func (s refusingStore) Behavior() actor.Behavior {
 			to, answer = r.ReplyTo, &backend.ReadNotesAnswer{ID: r.ID, Err: errRefused}
 		case *backend.ListNotesRequest:
 			to, answer = r.ReplyTo, &backend.ListNotesAnswer{ID: r.ID, Err: errRefused}
+		case *backend.SweepNotesRequest:
+			to, answer = r.ReplyTo, &backend.SweepNotesAnswer{ID: r.ID, Err: errRefused}
 		case *backend.WriteNotesRequest:
 			to, answer = r.ReplyTo, &backend.WriteNotesAnswer{ID: r.ID, Err: errRefused}
 		}
@@ -93,6 +95,10 @@ func operatorCalls() map[string]operatorCall {
 		"Resume": {func(f *fleet, p *process) { schedule(f, p); must(f.Pause(ctx, "report", jobs.PauseOptions{})) },
 			func(ctx context.Context, o *jobs.Operator) error { return errOf(o.Resume(ctx, "report")) },
 			func(f *fleet, p *process) bool { return !paused(f, p) }, false},
+		"Cancel": {func(f *fleet, p *process) { f.hourly(p, takes(time.Hour)); f.request(1); f.request(2) },
+			func(ctx context.Context, o *jobs.Operator) error {
+				return errOf(o.Cancel(ctx, "report", jobs.CancelOptions{}))
+			}, func(f *fleet, _ *process) bool { return must(f.List(ctx, "report"))[0].Requests == 0 }, true},
 		"StepDown": {schedule, func(ctx context.Context, o *jobs.Operator) error {
 			return errOf(o.StepDown(ctx, "report", time.Hour))
 		}, func(f *fleet, _ *process) bool { return must(f.List(ctx, "report"))[0].Leader == "" }, false},
@@ -283,24 +289,6 @@ func TestPauseAsText(t *testing.T) {
 			t.Errorf("got %q, want %q", p, want)
 		}
 	}
-}
-
-// A request has room for the start of a label. A pause that finds no room changes nothing.
-func TestRequestsFillTheirNote(t *testing.T) {
-	inFleet(t, func(t *testing.T, f *fleet) {
-		f.hourly(f.start("a"), takes(time.Hour))
-		long := jobs.New(f.store, options("x"+strings.Repeat("é", 40))...)
-		for range 10 {
-			long.Run(ctx, "report", jobs.RunOptions{}) // the last ones find no room
-		}
-		wantError(t, errOf(long.Pause(ctx, "report", jobs.PauseOptions{Reason: strings.Repeat("r", jobs.MaxReason)})), jobs.ErrBusy)
-		if j := f.wantState("report", jobs.Running); j.Pause != (jobs.Pause{}) || j.Requests < 3 {
-			t.Errorf("%+v", j)
-		}
-		if by := must(long.Pause(ctx, "other", jobs.PauseOptions{})).By; by != "x"+strings.Repeat("é", 23) {
-			t.Errorf("the operator is %q", by)
-		}
-	})
 }
 
 func TestValuesAtTheirLimits(t *testing.T) {

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,60 +11,55 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/job"
 )
 
+// ForgetOptions are the options of [Operator.ForgetWith].
+type ForgetOptions struct {
+	// Progress is called after each step, on the caller's goroutine. It may be nil.
+	Progress func(ForgetProgress)
+}
+
+// ForgetProgress says how far [Operator.ForgetWith] has come.
+type ForgetProgress struct {
+	Removed int  // notes so far
+	Freeing bool // all notes are removed, and the store frees their space
+}
+
 // Forget removes all that a job has left in the store: its ticks, results, checkpoint, pause,
 // requests and completed keys, and those of its partitions if it is a group. It returns the number of
-// removed notes. If the job comes back, it starts as a new one, and its keys run again.
+// removed notes, when the store has freed their space. If the job comes back, it starts as a new
+// one, and its keys run again.
 //
 // The error matches [ErrBusy] if a process leads the job, is a member of the group or runs a key,
 // and [ErrNotFound] if there is nothing to remove. After a different error, call it again.
 func (o *Operator) Forget(ctx context.Context, name string) (removed int, err error) {
+	return o.ForgetWith(ctx, name, ForgetOptions{})
+}
+
+// ForgetWith is like [Operator.Forget], with options.
+func (o *Operator) ForgetWith(ctx context.Context, name string, opts ForgetOptions) (removed int, err error) {
+	report := func(freeing bool) {
+		if opts.Progress != nil {
+			opts.Progress(ForgetProgress{Removed: removed, Freeing: freeing})
+		}
+	}
 	err = o.write(ctx, name, func(s *session) error {
-		n, err := s.notes(ctx, joinName(name))
-		if err != nil {
-			return err
-		}
-		owner := newOwner(name, n.partitions(name) > 0)
-		holders, err := s.inspect(ctx)
-		if err != nil {
-			return err
-		}
-		if i := slices.IndexFunc(holders, func(h backend.Holder) bool { return owner.uses(h.Name) }); i >= 0 {
-			return inUse(name, holders[i].Label)
-		}
-		// These two keep a process from starting meanwhile. Their notes go last, so a second call finds the rest.
-		first := []string{name}
-		if owner.isGroup {
-			first = append(first, joinName(name))
-		}
-		locks, err := s.lockAll(ctx, name, first...)
-		if err != nil {
-			return err
-		}
-		err = s.list(ctx, name, false, func(entries []backend.NoteEntry) error {
-			var leases []string
-			for _, e := range entries {
-				if owner.has(e) && !slices.Contains(first, e.Name) {
-					leases = append(leases, e.Name)
-				}
-			}
-			count, err := s.deleteNotes(ctx, name, leases)
+		err := s.deleteJob(ctx, name, func(count int) {
 			removed += count
-			return err
+			report(false)
 		})
-		if err != nil {
-			return err
+		if err != nil && removed > 0 {
+			return fmt.Errorf("%w; %d notes are already removed, so forget the job again", err, removed)
 		}
-		count, err := s.rewrite(ctx, locks, func(lease, text string) string {
-			if owner.has(backend.NoteEntry{Name: lease, Note: backend.Note{Text: text}}) {
-				return ""
+		// This also frees what an interrupted call has left, so it comes before ErrNotFound.
+		for more := err == nil; more; {
+			report(true)
+			if more, err = s.sweep(ctx); err != nil {
+				return fmt.Errorf("simba: %q is forgotten, but its space is not free yet: %w", name, err)
 			}
-			return text
-		})
-		if removed += count; err == nil && removed == 0 {
+		}
+		if err == nil && removed == 0 {
 			return errorf(ErrNotFound, "the store has nothing of a job %q", name)
 		}
 		return err
@@ -71,8 +67,74 @@ func (o *Operator) Forget(ctx context.Context, name string) (removed int, err er
 	return removed, err
 }
 
+// deleteJob deletes the notes of a job, and calls deleted with the number of each batch.
+func (s *session) deleteJob(ctx context.Context, name string, deleted func(count int)) error {
+	n, err := s.notes(ctx, joinName(name))
+	if err != nil {
+		return err
+	}
+	owner := newOwner(name, n.partitions(name) > 0)
+	holders, err := s.inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(holders, func(h backend.Holder) bool { return owner.uses(h.Name) }); i >= 0 {
+		return inUse(name, holders[i].Label)
+	}
+	// These two keep a process from starting meanwhile. Their notes go last, so a second call finds
+	// the rest.
+	first := []string{name}
+	if owner.isGroup {
+		first = append(first, joinName(name))
+	}
+	locks, err := s.lockAll(ctx, name, first...)
+	if err != nil {
+		return err
+	}
+	deleteOwned := func(locks *simba.Locks) error {
+		count, err := s.rewrite(ctx, locks, func(n notes, lease string) string {
+			if owner.has(backend.NoteEntry{Name: lease, Note: n[lease]}) {
+				return ""
+			}
+			return n[lease].Text
+		})
+		deleted(count)
+		return cmp.Or(err, release(ctx, locks))
+	}
+	err = s.list(ctx, name, false, func(entries []backend.NoteEntry) error {
+		const batchSize = 200 // some stores make several calls for each name
+		var leases []string
+		for _, e := range entries {
+			if owner.has(e) && !slices.Contains(first, e.Name) {
+				leases = append(leases, e.Name)
+			}
+		}
+		for batch := range slices.Chunk(leases, batchSize) {
+			locks, err := s.lockAll(ctx, name, batch...)
+			if err == nil {
+				err = deleteOwned(locks)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return deleteOwned(locks)
+}
+
+// sweep frees the space of some deleted notes whose leases are free.
+func (r reader) sweep(ctx context.Context) (more bool, err error) {
+	a, err := call(ctx, r, func(c backend.Call) actor.Message { return &backend.SweepNotesRequest{Call: c} },
+		func(a *backend.SweepNotesAnswer) error { return a.Err })
+	return err == nil && a.More, err
+}
+
 // ForgetKey lets a completed key of Once run again. The error matches [ErrBusy] while a caller runs
-// the key, and [ErrNotFound] if it is not complete.
+// the key, and [ErrNotFound] if it is not complete. Such a key keeps its checkpoint.
 func (o *Operator) ForgetKey(ctx context.Context, name, key string) error {
 	if key == "" || len(key) > simba.MaxKey {
 		return errorf(ErrInvalid, "the key for %q has %d bytes; want 1 to %d", name, len(key), simba.MaxKey)
@@ -90,12 +152,18 @@ func (o *Operator) ForgetKey(ctx context.Context, name, key string) error {
 		if err != nil {
 			return err
 		}
-		count, err := s.rewrite(ctx, locks, func(lease, text string) string {
-			if lease == bucket {
+		count, err := s.rewrite(ctx, locks, func(n notes, lease string) string {
+			switch text := n[lease].Text; {
+			case lease == bucket:
 				return job.WithoutKey(text, key)
+			case job.IsCheckpoint(text) && !job.ListsKey(n[bucket].Text, key):
+				return text
 			}
 			return ""
 		})
+		if count > 0 && release(ctx, locks) == nil {
+			_, _ = s.sweep(ctx) // the key is forgotten even if this fails
+		}
 		if err == nil && count == 0 {
 			hint := ""
 			n, _ := s.notes(ctx, job.PeriodName(name)) // it only serves the message
@@ -112,72 +180,38 @@ func inUse(name, holder string) error {
 	return errorf(ErrBusy, "%q is in use by %q; stop all processes that have the job first", name, holder)
 }
 
-// owner tells which leases belong to a job.
-type owner struct {
-	name    string
-	isGroup bool
-	derived map[string]bool // the names of its notes, except for keys and partitions
-}
+var errSlow = errors.New("the store did not answer in time")
 
-func newOwner(name string, isGroup bool) owner {
-	o := owner{name, isGroup, map[string]bool{job.SummaryName(name): true, job.PeriodName(name): true}}
-	for _, lease := range append(job.BucketNames(name), scheduleNotes(name)...) {
-		o.derived[lease] = true
-	}
-	if isGroup {
-		o.derived[joinName(name)] = true
-		for p := range group.MaxPartitions { // the group may have been larger
-			for _, lease := range scheduleNotes(group.PartitionName(name, p)) {
-				o.derived[lease] = true
-			}
-		}
-	}
-	return o
-}
-
-func scheduleNotes(name string) []string {
-	return []string{job.RunsName(name), job.CheckpointName(name), job.ControlName(name)}
-}
-
-// uses reports whether the holder of a lease has the job.
-func (o owner) uses(lease string) bool {
-	l, ok := group.ParseName(lease)
-	return lease == o.name || job.IsKeyName(lease, o.name) || o.isGroup && ok && l.Group == o.name
-}
-
-// has reports whether a note belongs to the job. That of its name may be the limit of a semaphore.
-func (o owner) has(e backend.NoteEntry) bool {
-	isProgress := job.IsCheckpoint(e.Note.Text) || strings.HasPrefix(e.Note.Text, "tick ")
-	return o.derived[e.Name] || job.IsKeyName(e.Name, o.name) || isProgress && o.uses(e.Name)
-}
-
-// lockAll locks leases of a job that no process should hold for long.
+// lockAll locks leases of a job that no process should hold for long. Its error matches [ErrBusy]
+// only if the store shows such a process, because scripts take that to mean that the job is in use.
 func (s *session) lockAll(ctx context.Context, name string, leases ...string) (*simba.Locks, error) {
-	errSlow := errorf(ErrBusy, "a process has begun to use %q, or the store is slow", name)
-	ctx, cancel := context.WithTimeoutCause(ctx, 3*callTimeout, errSlow)
+	waiting, cancel := context.WithTimeoutCause(ctx, 3*callTimeout, errSlow)
 	defer cancel()
-	return s.client.LockAll(ctx, leases...)
-}
-
-func (s *session) deleteNotes(ctx context.Context, name string, leases []string) (removed int, err error) {
-	const batchSize = 200 // some stores make several calls for each name
-	for batch := range slices.Chunk(leases, batchSize) {
-		locks, err := s.lockAll(ctx, name, batch...)
-		if err != nil {
-			return removed, err
-		}
-		count, err := s.rewrite(ctx, locks, func(_, _ string) string { return "" })
-		removed += count
-		if err := errors.Join(err, locks.Release(ctx)); err != nil {
-			return removed, err
+	locks, err := s.client.LockAll(waiting, leases...)
+	failed, ok := errors.AsType[*simba.NotAcquiredError](err)
+	if !ok || ctx.Err() != nil {
+		return locks, err
+	}
+	holders, err := s.inspect(ctx, leases...)
+	for _, h := range holders {
+		if h.Held && h.Session != s.client.Snapshot().Session {
+			return nil, inUse(name, h.Label)
 		}
 	}
-	return removed, nil
+	err = cmp.Or(err, failed.Last, failed.Cause)
+	return nil, errorf(err, "cannot lock %q: %s", leases[0], strings.TrimPrefix(err.Error(), "simba: "))
+}
+
+// release releases locks, but does not wait for a store that is down.
+func release(ctx context.Context, locks *simba.Locks) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, errSlow)
+	defer cancel()
+	return locks.Release(ctx)
 }
 
 // rewrite replaces the notes of locks by the results of edit, deletes those that become empty, and
 // returns how many have changed.
-func (s *session) rewrite(ctx context.Context, locks *simba.Locks, edit func(lease, text string) string) (int, error) {
+func (s *session) rewrite(ctx context.Context, locks *simba.Locks, edit func(notes, string) string) (int, error) {
 	terms := locks.Terms()
 	names := make([]string, len(terms))
 	for i, t := range terms {
@@ -190,7 +224,7 @@ func (s *session) rewrite(ctx context.Context, locks *simba.Locks, edit func(lea
 	var writes []backend.NoteWrite
 	for _, t := range terms {
 		old := n[t.Name()]
-		if text := edit(t.Name(), old.Text); text != old.Text {
+		if text := edit(n, t.Name()); text != old.Text {
 			lease := backend.Lease{Name: t.Name(), Token: t.Token()}
 			writes = append(writes, backend.NoteWrite{Lease: lease, Note: backend.Note{Version: old.Version + 1, Text: text}, Delete: text == ""})
 		}

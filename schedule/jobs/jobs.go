@@ -1,6 +1,6 @@
 // Package jobs lets an operator see and control the jobs of all processes that share a store: list
-// them, run one now, pause, resume or forget it, rewind its checkpoint, or make its leader step down.
-// The commands simba jobs, simba checkpoint and simba stepdown use it.
+// them, run one now, cancel such a run, pause, resume or forget a job, rewind its checkpoint, or make
+// its leader step down. The commands simba jobs, simba checkpoint and simba stepdown use it.
 //
 // All calls work through the store, which must have [backend.ExtendedNoteStore]. A leader notices a
 // request within its renew interval, and confirms it. A leader that does not, such as one of an
@@ -116,7 +116,10 @@ func (s *session) by() string {
 // change changes the control of name, tells its leader, and returns the new control.
 func (s *session) change(ctx context.Context, name string, change job.Change) (job.Control, error) {
 	done := make(reply, 1)
-	ref := s.parts.System.Spawn("request "+name, job.NewRequest(s.parts.Env, name, change, done))
+	ref := s.parts.System.Spawn("request "+name, job.NewRequest(s.parts.Env, name, func(c *job.Control) {
+		change(c)
+		c.MakeRoom()
+	}, done))
 	var err error
 	select {
 	case answer := <-done:
@@ -147,7 +150,7 @@ const (
 )
 
 // newID returns the id of a request, which is exact as a number of JSON.
-func newID() uint64 { return 1 + rand.Uint64N(1<<48) }
+func newID() uint64 { return 1 + rand.Uint64N(job.MaxID) }
 
 // errorf returns an error that matches kind, without its text.
 func errorf(kind error, format string, args ...any) error {

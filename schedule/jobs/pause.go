@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -12,10 +11,10 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/redact"
+	"github.com/simba-go/simba/internal/redact/hide"
 )
 
-// MaxReason is the largest size of the reason for a pause, in bytes.
+// MaxReason is the greatest length of the reason for a pause, in characters.
 const MaxReason = 150
 
 // Pause says who has paused a job, and why. The zero value is no pause.
@@ -31,16 +30,21 @@ type Pause struct {
 
 // PauseOptions are the options of [Operator.Pause].
 type PauseOptions struct {
-	For    time.Duration // ends the pause by itself, by the wall clocks; zero means no limit
-	Reason string        // one line of up to [MaxReason] bytes; URLs in it are hidden
+	For time.Duration // ends the pause by itself, by the wall clocks; zero means no limit
+	// Reason is one line of up to [MaxReason] characters. Passwords and URLs in it are hidden, except
+	// for links with http or https. If requested runs leave too little room, its end is cut off.
+	Reason string
 }
 
 func (p PauseOptions) check() error {
 	switch {
 	case p.For < 0:
 		return errorf(ErrInvalid, "invalid length %v of a pause: want more than zero", p.For)
-	case len(p.Reason) > MaxReason, !utf8.ValidString(p.Reason), strings.ContainsFunc(p.Reason, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return errorf(ErrInvalid, "invalid reason of %d bytes: want one line of up to %d bytes of printable text", len(p.Reason), MaxReason)
+	case utf8.RuneCountInString(p.Reason) > MaxReason:
+		return errorf(ErrInvalid, "invalid reason of %d characters: want up to %d",
+			utf8.RuneCountInString(p.Reason), MaxReason)
+	case !utf8.ValidString(p.Reason), strings.ContainsFunc(p.Reason, unicode.IsControl):
+		return errorf(ErrInvalid, "invalid reason: want one line of UTF-8 without control characters")
 	}
 	return nil
 }
@@ -50,8 +54,9 @@ func (p PauseOptions) check() error {
 // need not exist yet. A second pause replaces the first.
 //
 // A scheduled run that is under way goes on. After the pause, one run makes up for the ticks in
-// between. A task without a schedule is handed over, and the next leader keeps the lease without
-// starting it. Once returns an error that matches [simba.ErrPaused], unless its key is complete.
+// between, unless [ResumeOptions.SkipMissed] is set. A task without a schedule is handed over, and
+// the next leader keeps the lease without starting it. Once returns an error that matches
+// [simba.ErrPaused], unless its key is complete.
 //
 // Pause returns when each leader has confirmed it. After a [*NotConfirmedError] the pause stays
 // stored, for later leaders.
@@ -60,29 +65,25 @@ func (o *Operator) Pause(ctx context.Context, name string, opts PauseOptions) (p
 		return Pause{}, err
 	}
 	err = o.write(ctx, name, func(s *session) error {
-		n, isOnce, err := s.discover(ctx, name)
+		n, err := s.jobNotes(ctx, name)
+		if err != nil {
+			return err
+		}
+		unannounced, err := s.hasKeysWithoutSummary(ctx, n, name)
 		if err != nil {
 			return err
 		}
 		now := time.Now()
-		p := job.Pause{ID: newID(), By: s.by(), Reason: redact.Text(opts.Reason), Since: now.UnixMilli()}
+		p := job.Pause{ID: newID(), By: s.by(), Reason: hide.ExceptLinks(opts.Reason), Since: now.UnixMilli()}
 		if opts.For > 0 {
 			p.Until = now.Add(opts.For).UnixMilli()
 		}
-		c, err := s.change(ctx, name, func(c *job.Control) {
-			before := c.Pause
-			if c.Pause = p; !c.HasRoom() {
-				c.Pause = before
-			}
-		})
+		c, err := s.change(ctx, name, func(c *job.Control) { c.Pause, c.Resumed = p, 0 })
 		if err != nil {
 			return err
 		}
-		if c.Pause.ID != p.ID {
-			return errorf(ErrBusy, "the requests for %q leave no room for this pause; shorten the reason", name)
-		}
-		pause = pauseOf(p)
-		if err = s.awaitPause(ctx, name, n.leases(name), p); err == nil && isOnce[name] && n[job.SummaryName(name)].Text == "" {
+		pause = pauseOf(c.Pause)
+		if err = s.awaitPause(ctx, name, n.leases(name), p.ID); err == nil && unannounced {
 			err = s.awaitSummary(ctx, name)
 		}
 		if pause.Confirmed = err == nil; err != nil {
@@ -93,20 +94,34 @@ func (o *Operator) Pause(ctx context.Context, name string, opts PauseOptions) (p
 	return pause, err
 }
 
-// awaitPause waits until the leaders of leases have confirmed the pause of name.
-func (s *session) awaitPause(ctx context.Context, name string, leases []string, p job.Pause) error {
+// hasKeysWithoutSummary reports whether name has only keys of Once, and so far no caller that obeys.
+func (r reader) hasKeysWithoutSummary(ctx context.Context, n notes, name string) (bool, error) {
+	if n[job.SummaryName(name)].Text != "" || n[job.RunsName(name)].Text != "" {
+		return false, nil
+	}
+	buckets, err := r.notes(ctx, job.BucketNames(name)...)
+	for _, bucket := range buckets {
+		if bucket.Text != "" {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// awaitPause waits until the leaders of leases have confirmed the pause of name that has an id.
+func (s *session) awaitPause(ctx context.Context, name string, leases []string, id uint64) error {
 	waits := make(map[string]*patience)
 	for _, lease := range leases {
 		waits[lease] = &patience{}
 	}
 	names := func() []string { return slices.Compact(append([]string{name}, leases...)) }
 	return s.poll(ctx, names, func(n notes, holders map[string]backend.Holder) (_ bool, err error) {
-		if n.control(name).Pause.ID != p.ID {
+		if n.control(name).Pause.ID != id {
 			return false, errorf(ErrBusy, "a different operator has changed the pause of %q meanwhile", name)
 		}
 		leases = slices.DeleteFunc(leases, func(lease string) bool {
 			h, c := holders[lease], n.control(lease).Confirmed
-			if obeys(h, c, p.ID) {
+			if obeys(h, c, id) {
 				waits[lease].saw(h)
 				return !c.Stopping
 			}
@@ -140,43 +155,6 @@ func obeys(h backend.Holder, c job.Confirmation, id uint64) bool {
 	return h.Held && c.Token == h.Token && (c.Own == id || c.Group == id)
 }
 
-// Resume ends the pause of name, and waits until the leaders that obey it have confirmed that. It
-// reports whether there was a pause. A partition cannot resume while its group is paused, and
-// resuming a group does not end the pause of a single partition.
-func (o *Operator) Resume(ctx context.Context, name string) (wasPaused bool, err error) {
-	err = o.write(ctx, name, func(s *session) error {
-		n, err := s.jobNotes(ctx, name)
-		if err != nil {
-			return err
-		}
-		now, p := time.Now().UnixMilli(), n.control(name).Pause
-		if g := n.groupOf(name); g != "" && n.control(g).Pause.At(now).ID != 0 {
-			return errorf(ErrInvalid, "the group of %q is paused; resume %q first", name, g)
-		}
-		if wasPaused = p.At(now).ID != 0; p.ID == 0 {
-			return nil
-		}
-		if _, err := s.change(ctx, name, func(c *job.Control) { c.Pause = job.Pause{} }); err != nil {
-			return err
-		}
-		leases, waits := n.leases(name), make(map[string]*patience)
-		for _, lease := range leases {
-			waits[lease] = &patience{}
-		}
-		return s.poll(ctx, func() []string { return leases }, func(n notes, holders map[string]backend.Holder) (_ bool, err error) {
-			leases = slices.DeleteFunc(leases, func(lease string) bool {
-				paused := obeys(holders[lease], n.control(lease).Confirmed, p.ID)
-				if paused && err == nil {
-					err = waits[lease].check(holders[lease])
-				}
-				return !paused
-			})
-			return len(leases) == 0, err
-		})
-	})
-	return wasPaused, err
-}
-
 func pauseOf(p job.Pause) Pause {
 	return Pause{By: p.By, Reason: p.Reason, Since: fromMilli(p.Since), Until: fromMilli(p.Until)}
 }
@@ -198,7 +176,7 @@ func (n notes) pause(name string, h backend.Holder, now time.Time) Pause {
 
 // String says who has paused the job, until when, and why.
 func (p Pause) String() string {
-	text := "paused by " + strconv.Quote(p.By)
+	text := "paused by " + hide.Quote(p.By)
 	if p.Group != "" {
 		text = "its group is " + text
 	}
@@ -206,7 +184,7 @@ func (p Pause) String() string {
 		text += " until " + p.Until.Local().Format("2006-01-02 15:04:05 MST")
 	}
 	if p.Reason != "" {
-		text += ": " + strconv.Quote(p.Reason)
+		text += ": " + hide.Quote(p.Reason)
 	}
 	if !p.Confirmed {
 		text += " (the leader has not confirmed it)"

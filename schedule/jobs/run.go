@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/redact/hide"
 )
 
 // RunOptions are the options of [Operator.Run].
@@ -26,12 +27,25 @@ type Request struct {
 	Name string    `json:"name"` // of the job
 	ID   uint64    `json:"id"`   // as in the leader's event RunRequested
 	Tick time.Time `json:"tick"` // the time that the run is for
-	// State is "accepted" (it waits for an attempt), "started", "succeeded" or "failed".
+	// State is "accepted" (it waits for an attempt), "started", "succeeded", "failed" or "cancelled".
 	State    string `json:"state"`
 	Attempt  int    `json:"attempt"`   // the number of attempts so far
 	Error    string `json:"error"`     // the start of the last attempt's error
 	ExitCode int    `json:"exit_code"` // of that attempt, if its error has a method ExitCode; otherwise 0
+	// Running says, in a result of [Operator.Cancel], that an attempt was under way and goes on.
+	Running bool `json:"running,omitempty"`
 }
+
+func requestOf(name string, r job.Request) Request {
+	request := Request{Name: name, ID: r.ID, Tick: time.Unix(0, r.Tick).UTC(), State: "cancelled", Attempt: r.Attempt}
+	if !r.IsCancelled() { // older releases store errors as they are
+		request.State, request.Error, request.ExitCode = string(r.State), hide.Text(r.Error), r.Code
+	}
+	return request
+}
+
+// ErrCancelled means that an operator has cancelled a requested run.
+var ErrCancelled = errors.New("simba: the requested run was cancelled")
 
 // ErrRunFailed means that a requested run has used up its attempts.
 var ErrRunFailed = errors.New("simba: the requested run has failed")
@@ -42,9 +56,10 @@ var ErrRunFailed = errors.New("simba: the requested run has failed")
 // As with a tick, a crash during the run uses up an attempt.
 //
 // Run returns when the leader has accepted the request, or with Wait when the run has a result; a
-// failure then matches [ErrRunFailed]. An accepted request stays if ctx ends. One that was not
-// accepted is withdrawn, unless the error matches [simba.ErrUnknownOutcome]. Other errors match
-// [ErrNoLeader], [ErrBusy], [ErrInvalid] or [simba.ErrPaused], or are a [*NotConfirmedError].
+// failure then matches [ErrRunFailed]. An accepted request stays if ctx ends, until
+// [Operator.Cancel]. One that was not accepted is withdrawn, unless the error matches
+// [simba.ErrUnknownOutcome]. Other errors match [ErrCancelled], [ErrNoLeader], [ErrBusy],
+// [ErrInvalid] or [simba.ErrPaused], or are a [*NotConfirmedError].
 func (o *Operator) Run(ctx context.Context, name string, opts RunOptions) (request Request, err error) {
 	switch now := time.Now(); {
 	case opts.Tick.IsZero():
@@ -61,15 +76,17 @@ func (o *Operator) Run(ctx context.Context, name string, opts RunOptions) (reque
 		if err == nil && opts.Wait {
 			err = s.awaitResult(ctx, name, &r)
 		}
-		switch r.State {
-		case job.RequestNew:
+		switch {
+		case r.State == job.RequestNew:
 			return err
-		case job.RequestRefused:
+		case r.State == job.RequestRefused:
 			return errorf(ErrInvalid, "the leader of %q does not run it on a schedule; step it down to start its task again", name)
-		case job.RequestFailed:
-			err = errorf(ErrRunFailed, "the requested run of %q has failed: %s", name, r.Error)
+		case r.IsCancelled():
+			err = errorf(ErrCancelled, "an operator has cancelled the requested run of %q", name)
+		case r.State == job.RequestFailed:
+			err = errorf(ErrRunFailed, "the requested run of %q has failed: %s", name, hide.Controls(hide.Text(r.Error)))
 		}
-		request = Request{name, r.ID, opts.Tick.UTC(), string(r.State), r.Attempt, r.Error, r.Code}
+		request = requestOf(name, r)
 		return err
 	})
 	return request, err
@@ -88,15 +105,9 @@ func (s *session) addRequest(ctx context.Context, name string, r job.Request) er
 	if _, err := s.leader(ctx, n, name); err != nil {
 		return err
 	}
-	c, err := s.change(ctx, name, func(c *job.Control) {
-		if before := c.Runs; c.Find(r.ID) == nil {
-			if c.Runs = append(c.Runs, r); !c.HasRoom() {
-				c.Runs = before
-			}
-		}
-	})
+	c, err := s.change(ctx, name, func(c *job.Control) { c.Enqueue(r) })
 	if err == nil && c.Find(r.ID) == nil {
-		return errorf(ErrBusy, "too many requested runs of %q are waiting; try again when one has ended", name)
+		return errorf(ErrBusy, "too many requested runs of %q are waiting; cancel one, or try again later", name)
 	}
 	return err
 }
@@ -142,8 +153,11 @@ func (s *session) awaitAcceptance(ctx context.Context, name string, r *job.Reque
 func (s *session) awaitResult(ctx context.Context, name string, r *job.Request) error {
 	var p patience
 	err := s.poll(ctx, only(name), func(n notes, holders map[string]backend.Holder) (bool, error) {
-		if err := follow(name, n.control(name), r); err != nil || !r.IsOpen() {
+		if err := follow(name, n.control(name), r); err != nil {
 			return true, err
+		}
+		if !r.IsOpen() { // the last attempt of a cancelled request may still succeed
+			return !r.RunsUnder(holders[name].Token), nil
 		}
 		if h := holders[name]; h.Held {
 			p.saw(h)

@@ -196,6 +196,15 @@ func (s *script) call(o *jobs.Operator, verb, name, arg string) (any, error) {
 		return o.Pause(s.ctx, name, jobs.PauseOptions{For: d, Reason: map[bool]string{true: arg}[d == 0]})
 	case "Resume":
 		return o.Resume(s.ctx, name)
+	case "Skip":
+		return o.ResumeWith(s.ctx, name, jobs.ResumeOptions{SkipMissed: true})
+	case "Cancel":
+		cancelled, err := o.Cancel(s.ctx, name, jobs.CancelOptions{})
+		var shown []string
+		for _, r := range cancelled {
+			shown = append(shown, show(reflect.ValueOf(r)))
+		}
+		return shown, err
 	case "StepDown":
 		return o.StepDown(s.ctx, name, d)
 	case "Load":

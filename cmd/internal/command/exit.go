@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/redact"
+	"github.com/simba-go/simba/internal/redact/hide"
 )
 
 // Exit codes of simba itself. All but the last are those of sysexits.h.
@@ -105,9 +106,10 @@ func shortened(text string) string {
 	return strings.ToValidUTF8(text[:most/2]+" ... "+text[len(text)-most/2:], "")
 }
 
+// oneLine returns the text of err for a terminal: on one line, and without control characters.
 func oneLine(err error) string {
 	text := strings.TrimPrefix(err.Error(), "simba: ")
-	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), "; ")
+	return hide.Controls(strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), "; "))
 }
 
 // signalOr returns the signal that has cancelled ctx, or err if it was not cancelled by a signal.

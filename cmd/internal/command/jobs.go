@@ -50,9 +50,9 @@ type jobsCommands struct {
 
 func (a *app) jobsCommand() *cobra.Command {
 	j := &jobsCommands{app: a}
-	list := j.command("jobs [NAME...]", "Show, run, pause or forget jobs", jobsHelp, "  simba jobs\n  simba jobs report --json", namesOnly, j.list)
+	list := j.command("jobs [NAME...]", "Show, run, cancel, pause or forget jobs", jobsHelp, "  simba jobs\n  simba jobs report --json", namesOnly, j.list)
 	list.GroupID = groupControl
-	list.AddCommand(j.runCommand(), j.pauseCommand(), j.resumeCommand(), j.forgetCommand())
+	list.AddCommand(j.runCommand(), j.cancelCommand(), j.pauseCommand(), j.resumeCommand(), j.forgetCommand())
 	return list
 }
 

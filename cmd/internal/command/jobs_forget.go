@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -12,8 +13,11 @@ import (
 
 const jobsForgetHelp = `Remove all that the job or group NAME has left in the store: ticks, results,
 checkpoints, pauses and completed keys. With --key, let one key of simba once
-run again; for --per, "simba jobs NAME" shows the last key. The command refuses
-while a process has the job or runs the key.`
+run again; for --per, "simba jobs NAME" shows the last key. A key that is not
+complete keeps its checkpoint.
+
+The command refuses while a process has the job or runs the key. It returns when
+the store has freed the space. After an interruption, run it again.`
 
 // jobsForget has the flags of simba jobs forget.
 type jobsForget struct {
@@ -53,11 +57,28 @@ func (j *jobsForget) run(ctx context.Context, args []string) error {
 		if j.given("key") {
 			result.Removed, err = 1, op.ForgetKey(ctx, result.Name, j.key)
 		} else {
-			result.Removed, err = op.Forget(ctx, result.Name)
+			result.Removed, err = op.ForgetWith(ctx, result.Name, jobs.ForgetOptions{Progress: forgetProgress()})
 		}
 		if err != nil {
 			return err
 		}
 		return printResult(j.asJSON, result, "The store has forgotten %s.", what)
 	})
+}
+
+// forgetProgress returns a function that prints the progress of long work, every few seconds.
+func forgetProgress() func(jobs.ForgetProgress) {
+	const interval = 2 * time.Second
+	last := time.Now()
+	return func(p jobs.ForgetProgress) {
+		if time.Since(last) < interval {
+			return
+		}
+		last = time.Now()
+		if p.Freeing {
+			fmt.Fprintf(os.Stderr, "simba: %d records are removed; freeing their space\n", p.Removed)
+		} else {
+			fmt.Fprintf(os.Stderr, "simba: %d records are removed so far\n", p.Removed)
+		}
+	}
 }

@@ -15,8 +15,9 @@ const jobsPauseHelp = `Keep the runs of NAME from starting, on all processes and
 is a schedule, a task of simba run, a group, a partition or a name of simba once.
 
 A scheduled run that is under way goes on; simba stepdown stops it. After the
-pause, one run makes up for the ticks in between. A task without a schedule is
-stopped. simba once exits with 75, unless its key is complete.
+pause, one run makes up for the ticks in between, unless you resume with
+--skip-missed. A task without a schedule is stopped. simba once exits with 75,
+unless its key is complete.
 
 The command returns when each leader has confirmed the pause.`
 
@@ -31,7 +32,7 @@ func (c *jobsCommands) pauseCommand() *cobra.Command {
 	j := &jobsPause{jobsCommands: c}
 	cmd := j.command("pause NAME", "Keep runs from starting", jobsPauseHelp, "  simba jobs pause report --for 2h --reason 'database repair'", oneName, j.run)
 	cmd.Flags().Var(&j.length, "for", "end the pause after this time (default no limit)")
-	cmd.Flags().StringVar(&j.reason, "reason", "", "`TEXT` that simba jobs shows")
+	cmd.Flags().StringVar(&j.reason, "reason", "", "`TEXT` of up to 150 characters that simba jobs shows")
 	return cmd
 }
 
@@ -56,6 +57,9 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 			fmt.Fprintln(os.Stderr, "simba: callers with an older release do not obey a pause")
 		case found[0].Running:
 			fmt.Fprintf(os.Stderr, "simba: a run that is under way goes on; simba stepdown %s stops it\n", name)
+		}
+		if p.Reason != j.reason {
+			fmt.Fprintln(os.Stderr, "simba: the reason was changed, to hide a possible secret or to fit its note")
 		}
 		return printResult(j.asJSON, struct {
 			Name string `json:"name"`

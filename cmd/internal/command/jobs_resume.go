@@ -2,35 +2,73 @@ package command
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"time"
 
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
 
+const jobsResumeHelp = `End the pause of NAME, and say whether a run will follow. One run makes up for
+the ticks that have passed in the pause, even outside of the job's times. With
+--skip-missed, the job waits for its next tick. If a leader cannot skip runs,
+the command exits with 68, and the job stays paused.
+
+Requested runs follow in both cases; simba jobs cancel removes them.`
+
 // jobsResume has the flags of simba jobs resume.
 type jobsResume struct {
 	*jobsCommands
+	options jobs.ResumeOptions
 }
 
 func (c *jobsCommands) resumeCommand() *cobra.Command {
 	j := &jobsResume{jobsCommands: c}
-	cmd := j.command("resume NAME", "End a pause", "", "  simba jobs resume report", oneName, j.run)
+	cmd := j.command("resume NAME", "End a pause", jobsResumeHelp,
+		"  simba jobs resume report\n  simba jobs resume report --skip-missed", oneName, j.run)
+	cmd.Flags().BoolVar(&j.options.SkipMissed, "skip-missed", false,
+		"drop the ticks and retries that were due in the pause")
 	return cmd
 }
 
 func (j *jobsResume) run(ctx context.Context, args []string) error {
+	name := args[0]
 	return j.operate(ctx, func(op *jobs.Operator) error {
-		wasPaused, err := op.Resume(ctx, args[0])
+		r, err := op.ResumeWith(ctx, name, j.options)
 		if err != nil {
 			return err
 		}
 		text := "%q was not paused."
-		if wasPaused {
+		if r.WasPaused {
 			text = "%q is resumed."
 		}
-		return printResult(j.asJSON, struct {
-			Name      string `json:"name"`
-			WasPaused bool   `json:"was_paused"`
-		}{args[0], wasPaused}, text, args[0])
+		err = printResult(j.asJSON, struct {
+			Name string `json:"name"`
+			jobs.Resumption
+		}{name, r}, text, name)
+		if !j.asJSON {
+			printWhatFollows(name, r)
+		}
+		return err
 	})
+}
+
+// printWhatFollows says on standard error which runs follow the end of a pause.
+func printWhatFollows(name string, r jobs.Resumption) {
+	say := func(format string, args ...any) { fmt.Fprintf(os.Stderr, "simba: "+format+"\n", args...) }
+	next := r.Next.Local().Format(time.DateTime + " MST")
+	switch {
+	case r.Missed == jobs.MissedRuns:
+		say("a run follows now, unless it is too late for the job's limits: one was due at %s", next)
+	case r.Missed == jobs.MissedSkipped:
+		say("the missed runs are skipped; the job waits for its next tick")
+	case r.Missed == jobs.MissedUnknown:
+		say("if the job has a schedule and a tick has passed in the pause, a run follows now")
+	case !r.Next.IsZero():
+		say("no run was missed; the next one is due at %s", next)
+	}
+	if r.Requests > 0 {
+		say("requested runs that follow: %d; simba jobs cancel %s cancels them", r.Requests, name)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -15,7 +16,11 @@ not move the times of --rate or --cron, and happens once even if the leader
 changes.
 
 The command returns when the leader has accepted the request. Otherwise it
-withdraws the request. Interrupting --wait does not stop the run.`
+withdraws the request. Interrupting --wait does not stop the run; simba jobs
+cancel keeps it from starting. A cancelled run gives the exit code 1.
+
+--tick takes a time as ISO 8601, date, psql or simba jobs print it. Without a
+zone it is a local time, and without a date it is today.`
 
 // jobsRun has the flags of simba jobs run.
 type jobsRun struct {
@@ -36,8 +41,8 @@ func (j *jobsRun) run(ctx context.Context, args []string) error {
 	name, opts := args[0], jobs.RunOptions{Wait: j.wait}
 	if j.given("tick") && j.tick != "last" {
 		var err error
-		if opts.Tick, err = time.Parse(time.RFC3339Nano, j.tick); err != nil || opts.Tick.IsZero() {
-			return usagef("--tick: invalid time %.64q: want last, or a time with its zone, such as 2027-01-31T03:00:00Z", j.tick)
+		if opts.Tick, err = parseTick(j.tick); err != nil {
+			return err
 		}
 	}
 	return j.operate(ctx, func(op *jobs.Operator) error {
@@ -53,7 +58,7 @@ func (j *jobsRun) run(ctx context.Context, args []string) error {
 		r, err := op.Run(ctx, name, opts)
 		tick := r.Tick.Format(time.RFC3339Nano)
 		switch {
-		case errors.Is(err, jobs.ErrRunFailed):
+		case errors.Is(err, jobs.ErrRunFailed), errors.Is(err, jobs.ErrCancelled):
 			if j.asJSON {
 				err = errors.Join(err, printResult(true, r, ""))
 			}
@@ -65,4 +70,16 @@ func (j *jobsRun) run(ctx context.Context, args []string) error {
 		}
 		return printResult(j.asJSON, r, "The leader of %q has accepted a run for %s.", name, tick)
 	})
+}
+
+// parseTick reads the value of --tick.
+func parseTick(text string) (time.Time, error) {
+	tick, err := human.ParseTime(text, time.Now())
+	if err == nil && tick.Unix() <= 0 {
+		err = errors.New("want a time after 1970")
+	}
+	if err != nil {
+		return tick, usagef("--tick: invalid time %.64q: %v", text, err)
+	}
+	return tick, nil
 }

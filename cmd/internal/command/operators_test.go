@@ -62,9 +62,9 @@ func TestJobsCommands(t *testing.T) {
 		e.fail("ReadNotes", errBoom)
 		e.expect("jobs resume report", 69, "! simba: …boom")
 		e.fail("", nil)
-		e.expect("jobs resume report", 0, `"report" is resumed.`)
+		e.expect("jobs resume report", 0, `"report" is resumed.`, "! simba: no run was missed; the next one is due at 2000-01-0…")
 		e.expect("jobs resume report", 0, `"report" was not paused.`)
-		e.expect("jobs resume report --json", 0, object(`"name": "report"`, `"was_paused": false`))
+		e.expect("jobs resume report --json", 0, object(`"name": "report"`, `"was_paused": false`, `"requests": 0`))
 		e.expect("jobs run report --wait", 0, `The run of "report" for 2000-01-01T00:00:… has succeeded.`)
 		const failure, fails = `! simba: the requested run of "report" has failed: exit code 7`, "jobs run report --wait --tick 1999-06-01T03:00:00Z"
 		e.expect(fails, 7, failure)
@@ -77,7 +77,7 @@ func TestJobsCommands(t *testing.T) {
 		}
 		os.Stdout = stdout
 		for _, tick := range []string{"today", "0001-01-01T00:00:00Z", ""} {
-			e.expect("jobs run report --tick="+tick, 64, `! simba: --tick: invalid time "`+tick+`": want last, …`)
+			e.expect("jobs run report --tick="+tick, 64, `! simba: --tick: invalid time "`+tick+`": want a …`)
 		}
 		e.expect("jobs run mailer --tick last", 64, `! simba: --tick last: the store has no tick of "mailer"; give a time`)
 		e.expect("jobs run x --tick last", 66, `! simba: the store has no job "x"; …`)
@@ -356,9 +356,6 @@ func TestOperatorsReportFailures(t *testing.T) {
 					}
 					return nil
 				})
-				if code == 75 && strings.Contains(out, "or the store is slow") { // forget cannot tell why it gets no lock
-					code = 69
-				}
 				reported := code == 69 && matches(out, "! simba: …") && kind != "signal" || code == 143 && kind == "signal"
 				if !reported && (code != 0 || out != usual) {
 					t.Errorf("%s, %s at call %d: got %d and\n%s\nthe usual output is\n%s", line, kind, at, code, out, usual)

@@ -1,0 +1,69 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
+	"github.com/spf13/cobra"
+)
+
+const jobsCancelHelp = `Cancel the runs of NAME that simba jobs run has requested: those that wait for
+their turn, for a retry or for the end of a pause. NAME is a schedule, a
+partition or a group. The command needs no leader.
+
+An attempt that is under way goes on, and is not repeated; simba stepdown stops
+it. To drop the ticks of a pause, use simba jobs resume --skip-missed.`
+
+// jobsCancel has the flags of simba jobs cancel.
+type jobsCancel struct {
+	*jobsCommands
+	tick    string
+	request uint64
+}
+
+func (c *jobsCommands) cancelCommand() *cobra.Command {
+	j := &jobsCancel{jobsCommands: c}
+	cmd := j.command("cancel NAME", "Cancel requested runs", jobsCancelHelp,
+		"  simba jobs cancel report\n  simba jobs cancel report --tick 2027-01-31T03:00:00Z", oneName, j.run)
+	cmd.Flags().StringVar(&j.tick, "tick", "", "cancel only the runs for this `TIME`")
+	cmd.Flags().Uint64Var(&j.request, "request", 0, "cancel only the run with this `ID`, from simba jobs run --json")
+	return cmd
+}
+
+func (j *jobsCancel) run(ctx context.Context, args []string) (err error) {
+	name, opts := args[0], jobs.CancelOptions{ID: j.request}
+	if j.given("request") && j.request == 0 {
+		return usagef("--request: want more than zero")
+	}
+	if j.given("tick") {
+		if opts.Tick, err = parseTick(j.tick); err != nil {
+			return err
+		}
+	}
+	return j.operate(ctx, func(op *jobs.Operator) error {
+		cancelled, err := op.Cancel(ctx, name, opts)
+		if err != nil && len(cancelled) == 0 {
+			return err
+		}
+		text := describeCancelled(name, cancelled)
+		return errors.Join(err, printResult(j.asJSON, append([]jobs.Request{}, cancelled...), "%s", text))
+	})
+}
+
+func describeCancelled(name string, cancelled []jobs.Request) string {
+	if len(cancelled) == 0 {
+		return fmt.Sprintf("%q has no requested runs to cancel.", name)
+	}
+	lines := make([]string, len(cancelled))
+	for i, r := range cancelled {
+		lines[i] = fmt.Sprintf("The run of %q for %s is cancelled.", r.Name, r.Tick.Format(time.RFC3339Nano))
+		if r.Running {
+			lines[i] += fmt.Sprintf(" Its attempt goes on; simba stepdown %s stops it.", r.Name)
+		}
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,199 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// ResumeOptions are the options of [Operator.ResumeWith].
+type ResumeOptions struct {
+	// SkipMissed drops the ticks that have passed and the retries of ticks that have become due, so
+	// that the job waits for its next tick. It does not affect requested runs; see [Operator.Cancel].
+	SkipMissed bool
+}
+
+// Resumption says what follows the end of a pause. For a group, it sums up the partitions.
+type Resumption struct {
+	WasPaused bool      `json:"was_paused"`       // if not, the other fields are zero
+	Missed    Missed    `json:"missed,omitempty"` // what becomes of the ticks of the pause
+	Next      time.Time `json:"next,omitzero"`    // the earliest [Job.Next] before the pause ended
+	Requests  int       `json:"requests"`         // requested runs that have waited, and now follow
+}
+
+// Missed says what becomes of the ticks and retries that were due during a pause.
+type Missed string
+
+// The values of [Missed].
+const (
+	MissedNone    Missed = "none"    // none was due
+	MissedRuns    Missed = "runs"    // one run makes up for them, unless StartWithin or RetryWithin drops it
+	MissedSkipped Missed = "skipped" // they get no run
+	MissedUnknown Missed = "unknown" // the store has no record of the job's ticks, if it has any
+)
+
+// Resume ends the pause of name, and waits until the leaders that obey it have confirmed that. It
+// reports whether there was a pause. A partition cannot resume while its group is paused, and
+// resuming a group does not end the pause of a single partition.
+func (o *Operator) Resume(ctx context.Context, name string) (wasPaused bool, err error) {
+	r, err := o.ResumeWith(ctx, name, ResumeOptions{})
+	return r.WasPaused, err
+}
+
+// ResumeWith is like [Operator.Resume], but has options, and says whether a run will follow.
+//
+// With SkipMissed, the job stays paused if a leader cannot skip runs, because it has no schedule or
+// runs v0.4; the error is then a [*NotConfirmedError]. If no process leads, the next leader skips
+// the runs, unless it runs v0.4.
+func (o *Operator) ResumeWith(ctx context.Context, name string, opts ResumeOptions) (r Resumption, err error) {
+	err = o.write(ctx, name, func(s *session) error {
+		n, err := s.jobNotes(ctx, name)
+		if err != nil {
+			return err
+		}
+		now, p := time.Now().UnixMilli(), n.control(name).Pause
+		if g := n.groupOf(name); g != "" && n.control(g).Pause.At(now).ID != 0 {
+			return errorf(ErrInvalid, "the group of %q is paused; resume %q first", name, g)
+		}
+		if p.ID == 0 {
+			return nil
+		}
+		leases := n.leases(name)
+		r.WasPaused = p.At(now).ID != 0
+		skip := opts.SkipMissed && r.WasPaused
+		if skip {
+			if p.ID, err = s.checkSkipping(ctx, name, leases, p.ID); err != nil {
+				return fmt.Errorf("%w; the job stays paused", err)
+			}
+		}
+		ended := p.Until
+		if r.WasPaused {
+			if err := s.foresee(ctx, leases, skip, &r); err != nil {
+				return err
+			}
+			ended = time.Now().UnixMilli()
+		}
+		_, err = s.change(ctx, name, func(c *job.Control) {
+			c.Pause = job.Pause{}
+			if n.hasRecords(name) { // a mistyped name leaves no note
+				c.Resumed = ended
+			}
+			if skip {
+				c.Skip = ended
+			}
+		})
+		if err != nil {
+			return err
+		}
+		return s.awaitResume(ctx, leases, p.ID)
+	})
+	return r, err
+}
+
+// checkSkipping returns an error unless each leader has confirmed the pause with an id as one that
+// can skip runs. It returns the id that the pause has afterwards.
+func (s *session) checkSkipping(ctx context.Context, name string, leases []string, id uint64) (uint64, error) {
+	h, err := s.leaderThatCannotSkip(ctx, leases, id)
+	if err != nil || !h.Held {
+		return id, err
+	}
+	// An operator of v0.4 may have rewritten the confirmation. A new id makes each leader repeat it.
+	renewed := newID()
+	_, err = s.change(ctx, name, func(c *job.Control) {
+		if c.Pause.ID == id {
+			c.Pause.ID = renewed
+		}
+	})
+	if err == nil {
+		err = s.awaitPause(ctx, name, slices.Clone(leases), renewed)
+	}
+	if err == nil {
+		h, err = s.leaderThatCannotSkip(ctx, leases, renewed)
+	}
+	if err == nil && h.Held {
+		err = errorf(&NotConfirmedError{Name: h.Name, Leader: h.Label},
+			"%q is held by %q, which cannot skip missed runs: it runs an older release, or a task without a schedule",
+			h.Name, h.Label)
+	}
+	return renewed, err
+}
+
+// leaderThatCannotSkip returns such a holder of one of leases, or one that is not held.
+func (r reader) leaderThatCannotSkip(ctx context.Context, leases []string, id uint64) (backend.Holder, error) {
+	n, holders, err := r.controls(ctx, leases)
+	for _, lease := range leases {
+		if h, c := holders[lease], n.control(lease).Confirmed; h.Held && !(obeys(h, c, id) && c.Skips) {
+			return h, nil
+		}
+	}
+	return backend.Holder{}, err
+}
+
+// foresee adds to result what follows when the pause of the first lease ends.
+func (r reader) foresee(ctx context.Context, leases []string, skip bool, result *Resumption) error {
+	n, err := r.jobNotes(ctx, leases...)
+	if err != nil {
+		return err
+	}
+	all, err := r.describe(ctx, n, leases)
+	if err != nil {
+		return err
+	}
+	now, unknown := time.Now(), false
+	for i, j := range all {
+		if i > 0 && j.Pause.Group == "" { // the partition's own pause goes on
+			continue
+		}
+		for _, request := range n.control(j.Name).Runs {
+			if underWay := j.Running && request.State == job.RequestStarted; request.IsOpen() && !underWay {
+				result.Requests++
+			}
+		}
+		switch {
+		case j.Next.IsZero():
+			unknown = unknown || j.Leader != "" && n[job.RunsName(j.Name)].Text == ""
+		case result.Next.IsZero(), j.Next.Before(result.Next):
+			result.Next = j.Next
+		}
+	}
+	switch due := !result.Next.IsZero() && !result.Next.After(now); {
+	case skip && (due || unknown):
+		result.Missed = MissedSkipped
+	case due:
+		result.Missed = MissedRuns
+	case unknown:
+		result.Missed = MissedUnknown
+	default:
+		result.Missed = MissedNone
+	}
+	return nil
+}
+
+// awaitResume waits until no leader of leases obeys the pause with an id any more.
+func (s *session) awaitResume(ctx context.Context, leases []string, id uint64) error {
+	waits := make(map[string]*patience)
+	for _, lease := range leases {
+		waits[lease] = &patience{}
+	}
+	names := func() []string { return leases }
+	return s.poll(ctx, names, func(n notes, holders map[string]backend.Holder) (_ bool, err error) {
+		leases = slices.DeleteFunc(leases, func(lease string) bool {
+			paused := obeys(holders[lease], n.control(lease).Confirmed, id)
+			if paused && err == nil {
+				err = waits[lease].check(holders[lease])
+			}
+			return !paused
+		})
+		return len(leases) == 0, err
+	})
+}
+
+// hasRecords reports whether the notes from jobNotes show more of a job than its control.
+func (n notes) hasRecords(name string) bool {
+	leases := []string{name, job.RunsName(name), job.SummaryName(name), job.PeriodName(name)}
+	return n.partitions(name) > 0 || slices.ContainsFunc(leases, func(lease string) bool { return n[lease].Text != "" })
+}
