@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/assembly"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
@@ -243,32 +244,23 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 		}
 	}
 	cfg.about.Kind = cmp.Or(cfg.about.Kind, observe.KindElection)
-	sink := c.events.sink(cfg.about)
-	var host actor.Ref = task.NewHost(hostConfig)
+	parts := assembly.Election{
+		Config: election.Config{
+			Name: name, Session: c.session, Host: task.NewHost(hostConfig),
+			HasCallbacks: cfg.listener.OnElected != nil || cfg.listener.OnRevoked != nil,
+			HasTask:      cfg.task != nil,
+			AfterReturn:  election.Policy(cfg.afterReturn), AfterFailure: election.Policy(cfg.afterFailure),
+			Params: c.params, Sink: c.events.sink(cfg.about), View: &e.view,
+		},
+		Env: c.jobEnv(), Group: cfg.about.Group, GroupGate: cfg.gate,
+	}
 	if cfg.plan != nil {
-		host = e.schedule.start(cfg.plan, host, sink)
+		parts.Schedule = e.schedule.part(cfg.plan)
 	}
-	operators := c.operatorGate(e, &cfg, sink)
-	if operators != nil {
-		host, sink = operators.Host(host), operators.Sink()
+	if !e.oneRun { // the caller of Lead decides when it ends
+		parts.Operators = &assembly.Operators{Listener: c.listener, Wall: wallNanos}
 	}
-	if cfg.gate != nil {
-		host = cfg.gate.Host(host)
-	}
-	var behavior actor.Behavior = onExit{e.ended, election.New(election.Config{
-		Name: name, Session: c.session, Host: host,
-		HasCallbacks: cfg.listener.OnElected != nil || cfg.listener.OnRevoked != nil,
-		HasTask:      cfg.task != nil,
-		AfterReturn:  election.Policy(cfg.afterReturn), AfterFailure: election.Policy(cfg.afterFailure),
-		Drain: e.drain, Params: c.params, Sink: sink, View: &e.view,
-	})}
-	if cfg.gate != nil {
-		behavior = cfg.gate.Around(behavior)
-	}
-	if operators != nil {
-		behavior = operators.Around(behavior)
-	}
-	e.ref = c.system.Spawn("election "+name, behavior)
+	e.ref = c.system.Spawn("election "+name, onExit{e.ended, parts.Behavior()})
 	if cfg.gate != nil { // a group stops its elections when the client closes
 		cfg.slot.Store(e)
 	} else if err := c.registerFor(cfg.caller, e); err != nil {

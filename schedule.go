@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/assembly"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 )
@@ -288,16 +289,15 @@ func (s *Schedule) wallTime(i actor.Instant) time.Time {
 	return time.Now().Add(i.Sub(s.election.client.system.Clock().Now())).Round(time.Millisecond)
 }
 
-// start spawns the schedule's actor. It stands between the election and its host: it makes the host
-// run the task at each tick instead of once.
-func (s *Schedule) start(plan *schedule.Plan, host actor.Ref, sink observe.Sink) actor.Ref {
-	c := s.election.client
-	s.ref = c.system.Spawn("schedule "+s.Name(), schedule.New(schedule.Config{
-		Name: s.Name(), Plan: plan, Host: host, Wall: schedule.WallClock, Sink: sink, View: &s.view,
-		Store: c.notes, Paced: true, Timeout: c.params.RenewInterval, MinBackoff: c.params.MinBackoff,
-		Progress: &s.progress, Session: c.session, LockSink: observe.Discard,
-	}))
-	return s.ref
+// part returns the schedule as a part of its election.
+func (s *Schedule) part(plan *schedule.Plan) *assembly.Schedule {
+	return &assembly.Schedule{
+		Plan: plan, Wall: schedule.WallClock, View: &s.view, Progress: &s.progress,
+		Spawn: func(name string, behavior actor.Behavior) actor.Ref {
+			s.ref = s.election.client.system.Spawn(name, behavior)
+			return s.ref
+		},
+	}
 }
 
 // Name returns the name for which the schedule contends.

@@ -102,18 +102,6 @@ func (c *Client) startOperatorActors() {
 	c.listener = c.system.Spawn("listener", job.NewListener(env))
 }
 
-// operatorGate returns the gate through which operators pause an election and make it step down.
-// It is nil for Lead, whose caller decides when it ends.
-func (c *Client) operatorGate(e *Election, cfg *electionConfig, sink observe.Sink) *job.Gate {
-	if e.oneRun {
-		return nil
-	}
-	return &job.Gate{GateConfig: job.GateConfig{
-		Env: c.jobEnv(), Name: e.name, Group: cfg.about.Group, Listener: c.listener, View: &e.view, Events: sink,
-		Wall: wallNanos, HasTask: cfg.task != nil, Scheduled: cfg.plan != nil,
-	}}
-}
-
 // jobEnv returns the parts of the client that the actors of package job use.
 func (c *Client) jobEnv() job.Env {
 	return job.Env{

@@ -8,6 +8,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/assembly"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -180,33 +181,33 @@ type Election struct {
 
 // Elect makes the client contend for name, as soon as none of its earlier elections and
 // locks uses that name.
-func (c *Client) Elect(name string, code UserCode) *Election { return c.elect(name, code, nil) }
+func (c *Client) Elect(name string, code UserCode) *Election { return c.elect(name, code, "", nil) }
 
-// elect starts an election, which is that of a partition if it has a gate.
-func (c *Client) elect(name string, code UserCode, gate *group.Gate) *Election {
+// elect starts an election, which is that of a partition if it has a group and its gate.
+func (c *Client) elect(name string, code UserCode, groupName string, gate *group.Gate) *Election {
 	e := &Election{name: name, client: c, partition: gate != nil}
 	e.host = NewFakeHost(c.cluster, name, code)
-	host := c.addSchedule(name, code, c.Spawn("host of "+name, e.host))
-	operators := c.operatorGate(e, code)
-	if operators != nil {
-		host = operators.Host(host)
+	parts := assembly.Election{
+		Config: election.Config{
+			Name: name, Session: c.Session, Host: c.Spawn("host of "+name, e.host),
+			HasCallbacks: code.Callback != nil, HasTask: code.Task != nil,
+			AfterReturn: code.AfterReturn, AfterFailure: code.AfterFailure,
+			Params: c.cluster.Params, Sink: c.sink, View: &e.view,
+		},
+		Env: c.directEnv(), Group: groupName, GroupGate: gate,
 	}
-	if gate != nil {
-		host = gate.Host(host)
+	obeys := code.Obeys || c.cluster.RealElections
+	if obeys || code.Plan != nil && c.cluster.BatchesTicks {
+		parts.Env = c.jobEnv()
 	}
-	behavior := election.New(election.Config{
-		Name: name, Session: c.Session, Host: host, HasCallbacks: code.Callback != nil, HasTask: code.Task != nil,
-		AfterReturn: code.AfterReturn, AfterFailure: code.AfterFailure,
-		Drain: code.drain(), Params: c.cluster.Params, Sink: c.sink, View: &e.view,
-	})
-	if gate != nil {
-		behavior = gate.Around(behavior)
+	if code.Plan != nil {
+		parts.Schedule = c.schedulePart(code.Plan)
 	}
-	if operators != nil {
-		behavior = operators.Around(behavior)
+	if obeys {
+		parts.Operators = c.operatorsPart()
 	}
-	e.ref = c.Spawn("election "+name, behavior)
-	withContracts(e.ref, &electionContract{election: e, before: e.view.Load()})
+	e.ref = c.Spawn("election "+name, parts.Behavior())
+	withContracts(e.ref, &electionContract{election: e, obeys: obeys, before: e.view.Load()})
 	c.Elections[name] = e
 	c.allElections = append(c.allElections, e)
 	c.cluster.Monitor.nodeRecord(c.Node).actorRecord(e.ref).election = e

@@ -10,6 +10,14 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
+// directEnv is jobEnv without the batcher.
+func (c *Client) directEnv() job.Env {
+	p := c.cluster.Params
+	return job.Env{
+		Session: c.Session, Store: &c.cluster.storeAddress, Timeout: p.RenewInterval, MinBackoff: p.MinBackoff, Sink: c.sink,
+	}
+}
+
 func (c *Client) jobEnv() job.Env {
 	p := c.cluster.Params
 	if c.batcher == nil {
@@ -17,7 +25,9 @@ func (c *Client) jobEnv() job.Env {
 			Store: &c.cluster.storeAddress, Timeout: p.RenewInterval, Extended: func() bool { v := c.Snapshot(); return v != nil && v.ExtendedNotes },
 		}))
 	}
-	return job.Env{Session: c.Session, Store: c.batcher, Paced: true, Timeout: p.RenewInterval, MinBackoff: p.MinBackoff, Sink: c.sink}
+	env := c.directEnv()
+	env.Store, env.Paced = c.batcher, true
+	return env
 }
 
 // Once runs a task unless key is complete, like Once of a real client. Of the [TaskRun], only

@@ -2,28 +2,26 @@ package sim
 
 import (
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/assembly"
 	"github.com/simba-go/simba/internal/job"
 )
 
 func (c *Client) wallNanos() int64 { return int64(c.wallClock()) }
 
-// operatorGate returns the gate of an election that obeys operators, or nil.
-func (c *Client) operatorGate(e *Election, code UserCode) *job.Gate {
-	if !code.Obeys {
-		return nil
-	}
+// operatorsPart returns the connection of an election to the requests of operators.
+func (c *Client) operatorsPart() *assembly.Operators {
 	if c.listener == nil {
 		c.listener = c.Spawn("listener", job.NewListener(c.jobEnv()))
 	}
-	return &job.Gate{GateConfig: job.GateConfig{
-		Env: c.jobEnv(), Name: e.name, Listener: c.listener, View: &e.view, Events: c.sink, Wall: c.wallNanos,
-		HasTask: code.Task != nil, Scheduled: code.Plan != nil,
-	}}
+	return &assembly.Operators{Listener: c.listener, Wall: c.wallNanos}
 }
+
+// Control has the requests of operators for one name; see [Client.Request].
+type Control = job.Control
 
 // Request changes the requests for name, as an operator does. The reply is an error unless the store
 // has confirmed that.
-func (c *Client) Request(name string, change func(*job.Control)) *Reply {
+func (c *Client) Request(name string, change func(*Control)) *Reply {
 	reply := &Reply{}
 	c.Spawn("operator of "+name, actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
 		switch m := msg.(type) {

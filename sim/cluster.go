@@ -26,8 +26,11 @@ type Cluster struct {
 	// BatchesTicks makes schedules write their notes through the client's batcher, as Once and
 	// checkpoints do. Set it before the first schedule starts.
 	BatchesTicks bool
-	Monitor      *Monitor
-	Clients      []*Client // in the order of their creation
+	// RealElections gives each election all parts that a real client gives it: it implies BatchesTicks
+	// and [UserCode.Obeys]. Set it before the first election starts.
+	RealElections bool
+	Monitor       *Monitor
+	Clients       []*Client // in the order of their creation
 
 	tokenLead         time.Duration // how far new tokens are ahead of the store's clock; see StoreWallClock
 	lostData          bool          // the store has lost data

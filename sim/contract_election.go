@@ -13,6 +13,7 @@ import (
 // electionContract checks that an election does what its user and its policies ask for, and nothing else.
 type electionContract struct {
 	election *Election
+	obeys    bool               // it has the gate for operators
 	before   *election.Snapshot // after the last step
 
 	started   bool
@@ -23,9 +24,10 @@ type electionContract struct {
 	coolUntil actor.Instant
 	lastErr   error
 
-	callback  bool       // a callback runs
-	working   *term.Term // the term whose OnElected or task runs
-	taskRuns  bool
+	callback  bool          // a callback runs
+	working   *term.Term    // the term whose OnElected or task runs
+	taskRuns  bool          // or a gate holds it back
+	announced bool          // an event has reported the start of the task
 	startedAt actor.Instant // of OnElected or the task
 	failures  int           // failed or short runs in a row
 	restart   *term.Term    // the term whose task must run again
@@ -41,6 +43,7 @@ func (c *electionContract) check(s *step) {
 		c.onSent(s, m.msg)
 	}
 	c.checkTaskStart(s, v)
+	c.checkAnnouncement(s)
 	c.checkHandover(s, v)
 	c.checkStatus(s, v)
 	wantShown(s, "Running", v.Running, c.taskRuns)
@@ -85,8 +88,12 @@ func (c *electionContract) onReceived(s *step) {
 			c.failures = 0
 		}
 	case election.TaskExited:
-		c.taskRuns, c.working = false, nil
-		s.wantEvent(observe.TaskEnded{Name: name, Token: m.Term.Token(), Err: m.Err})
+		if c.announced || !c.obeys {
+			s.wantEvent(observe.TaskEnded{Name: name, Token: m.Term.Token(), Err: m.Err})
+		} else if emits[observe.TaskEnded](s) {
+			s.violate(EventsTellHistory, "reports the end of a task that a gate has held back")
+		}
+		c.taskRuns, c.announced, c.working = false, false, nil
 		policy := code.AfterReturn
 		if m.Err != nil {
 			c.lastErr, policy = m.Err, code.AfterFailure
@@ -145,7 +152,22 @@ func (c *electionContract) onSent(s *step, msg actor.Message) {
 		}
 	case election.StartTask:
 		c.taskRuns, c.working, c.startedAt = true, m.Term, s.now
-		s.wantEvent(observe.TaskStarted{Name: m.Term.Name(), Token: m.Term.Token()})
+		if !c.obeys {
+			s.wantEvent(observe.TaskStarted{Name: m.Term.Name(), Token: m.Term.Token()})
+		}
+	}
+}
+
+// checkAnnouncement checks that the start of a task is reported once, and before the host runs it.
+func (c *electionContract) checkAnnouncement(s *step) {
+	switch reported := emits[observe.TaskStarted](s); {
+	case reported && (c.announced || !c.taskRuns):
+		s.violate(EventsTellHistory, "reports the start of a task that is not about to start")
+	case reported:
+		c.announced = true
+		s.wantEvent(observe.TaskStarted{Name: c.working.Name(), Token: c.working.Token()})
+	case c.taskRuns && !c.announced && c.election.host.taskTerm != nil:
+		s.violate(EventsTellHistory, "has not reported the start of the task that runs")
 	}
 }
 

@@ -135,6 +135,8 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	if s.drawOperators(); s.operators == nil {
 		s.drawJobs()
 	}
+	// The harmless choice is the election of Lead, without the gate for operators. Older traces have it.
+	s.RealElections = s.Choose("real elections", 8) > 0
 	if log != nil {
 		s.Cluster.Log(log)
 	}

@@ -74,6 +74,7 @@ var layers = []layer{
 	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest"},
 	{pkg: "internal/access", core: true, project: "actor internal/job"},
 	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/durations internal/notecall", tests: ". session simbatest"},
+	{pkg: "internal/assembly", core: true, project: "actor election group internal/job schedule"},
 
 	{pkg: "fence", core: true},
 	{pkg: "fence/internal/statement", project: "fence"},
@@ -85,7 +86,7 @@ var layers = []layer{
 	{pkg: "fence/fencehttp", project: "backend fence"},
 	{pkg: "fence/fencefile", project: "fence", outside: "github.com/gofrs/flock", drivers: "golang.org/x/sys"},
 
-	{pkg: "sim", core: true, project: "actor internal/statemodel term observe backend backend/memory session election lock group task schedule internal/job permit"},
+	{pkg: "sim", core: true, project: "actor internal/statemodel term observe backend backend/memory session election lock group task schedule internal/job permit internal/assembly"},
 	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule internal/job permit"},
 	{pkg: "sim/scenario", project: "actor backend session sim term"},
 	{pkg: "sim/timeline", project: "sim", tests: "sim/scenario internal/servers"},
@@ -93,7 +94,7 @@ var layers = []layer{
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
 	{pkg: "docs", tests: "permit session election lock group schedule sim internal/job"},
-	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job internal/access internal/liveness internal/redact/hide permit internal/durations internal/setting"},
+	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job internal/access internal/liveness internal/redact/hide permit internal/durations internal/setting internal/assembly"},
 	{pkg: "simbatest", project: ". actor backend backend/memory fence group internal/job internal/statemodel observe sim sim/timeline", outside: "pgregory.net/rapid"},
 	{pkg: "schedule/jobs", project: ". actor backend group schedule internal/access internal/job internal/redact internal/redact/hide"},
 	{pkg: "status", project: ". schedule/jobs backend internal/redact/hide group observe", tests: "actor simbatest"},

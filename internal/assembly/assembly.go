@@ -1,0 +1,81 @@
+// Package assembly puts an election together from its parts. Package simba and the simulator both use
+// it, so the simulator runs the elections that programs run.
+package assembly
+
+import (
+	"sync/atomic"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
+)
+
+// Election has the parts of an election. Its request to start the task passes the gate of the group,
+// the gate for operators and the schedule, in this order, before it reaches the host.
+type Election struct {
+	election.Config // its Host runs the user's code
+
+	Env       job.Env    // of the client; needed with a schedule or operators
+	Schedule  *Schedule  // nil to run the task once per term
+	Operators *Operators // nil if operators cannot pause the election or make it step down
+	Group     string     // the name of the group; empty unless the election is for a partition
+	GroupGate *group.Gate
+}
+
+// Schedule makes the host run the task at each tick. The fields are those of [schedule.Config].
+type Schedule struct {
+	Plan     *schedule.Plan
+	Wall     func() schedule.Moment
+	View     *atomic.Pointer[schedule.Snapshot]
+	Progress *atomic.Pointer[schedule.Progress]
+	// Spawn starts the schedule's actor. The caller stops it when the election has ended.
+	Spawn func(name string, behavior actor.Behavior) actor.Ref
+}
+
+// Operators connects an election to the requests of operators. The fields are those of [job.GateConfig].
+type Operators struct {
+	Listener actor.Ref
+	Wall     func() int64
+}
+
+// Behavior spawns the schedule, if there is one, and returns the behaviour of the election's actor.
+func (e Election) Behavior() actor.Behavior {
+	config := e.Config
+	if e.Schedule != nil {
+		config.Host, config.Drain = e.spawnSchedule(), e.Schedule.Plan.Drain
+	}
+	var operators *job.Gate
+	if e.Operators != nil {
+		operators = e.operatorGate()
+		config.Host, config.Sink = operators.Host(config.Host), operators.Sink()
+	}
+	if e.GroupGate != nil {
+		config.Host = e.GroupGate.Host(config.Host)
+	}
+	behavior := election.New(config)
+	if e.GroupGate != nil {
+		behavior = e.GroupGate.Around(behavior)
+	}
+	if operators != nil {
+		behavior = operators.Around(behavior)
+	}
+	return behavior
+}
+
+func (e Election) spawnSchedule() actor.Ref {
+	s := e.Schedule
+	return s.Spawn("schedule "+e.Name, schedule.New(schedule.Config{
+		Name: e.Name, Plan: s.Plan, Host: e.Host, Wall: s.Wall, Sink: e.Sink, View: s.View, Progress: s.Progress,
+		Store: e.Env.Store, Paced: e.Env.Paced, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
+		Session: e.Env.Session, LockSink: e.Env.Sink,
+	}))
+}
+
+func (e Election) operatorGate() *job.Gate {
+	return &job.Gate{GateConfig: job.GateConfig{
+		Env: e.Env, Name: e.Name, Group: e.Group, Listener: e.Operators.Listener, Wall: e.Operators.Wall,
+		View: e.View, Events: e.Sink, HasTask: e.HasTask, Scheduled: e.Schedule != nil,
+	}}
+}
