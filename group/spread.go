@@ -78,12 +78,21 @@ func (g *group) spread(ctx actor.Context, v View, owned map[string][]int) {
 	if !v.Legacy && g.Partitions < len(g.peers) {
 		report.shares = quota
 		if quota[g.me()] == 0 && g.rollCall.pause == 0 && g.snapshot.Health == Healthy {
+			usual := usualQuotas(v, owned)
 			report.donors = slices.DeleteFunc(roundedUp, func(m string) bool {
-				return v.Claims[m] != "" || len(owned[m]) < quota[m]
+				return v.Claims[m] != "" || len(owned[m]) < quota[m] || quota[m] > usual[m]
 			})
 		}
 	}
 	ctx.Send(g.Spreader, report)
+}
+
+// usualQuotas returns the quotas that the members would have if none were resting. What a member has
+// beyond that is only lent to it. A claim on it could outlast the rest, and take the member's own share.
+func usualQuotas(v View, owned map[string][]int) map[string]int {
+	v.Full = nil
+	quota, _ := quotas(v, owned)
+	return quota
 }
 
 // claimFrom acquires the flag "spare" of another member, which then hands over a partition.
