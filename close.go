@@ -2,12 +2,8 @@ package simba
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
-	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/liveness"
 	"github.com/simba-go/simba/session"
 )
 
@@ -175,84 +171,4 @@ func (c *Client) discard() {
 	ctx, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
 	c.Close(ctx)
-}
-
-// watchSleep makes the session check its deadline within a second after the machine has slept. The
-// session's own timer is late then, because timers do not count the time asleep. This matters to code
-// that waits for [Term.Done]. [Term.Valid] does not need it, because it reads the clock.
-func (c *Client) watchSleep() {
-	const period, tolerance = time.Second, 10 * time.Millisecond
-	ticker := time.NewTicker(period)
-	defer ticker.Stop()
-	clock := c.system.Clock()
-	// clock counts the time asleep, and time.Now does not. clock is always read first: if the machine
-	// falls asleep between the two readings, the next comparison shows it.
-	lastClock, lastAwake := clock.Now(), time.Now()
-	for {
-		select {
-		case <-c.stopped.Done():
-			return
-		case <-ticker.C:
-			now, awake := clock.Now(), time.Now()
-			if now.Sub(lastClock)-awake.Sub(lastAwake) > tolerance {
-				c.session.Tell(session.Check{})
-			}
-			lastClock, lastAwake = now, awake
-		}
-	}
-}
-
-// createLivenessFile creates the file of [WithFastTakeover], unless dir is empty.
-func (c *Client) createLivenessFile(dir string) (err error) {
-	if dir == "" {
-		return nil
-	}
-	c.liveness, err = liveness.Create(dir, c.params.Lease)
-	if errors.Is(err, errors.ErrUnsupported) {
-		c.warnOfSlowTakeover(err)
-	} else if err != nil {
-		return paramsError([]error{fmt.Errorf("WithFastTakeover needs a writable directory: %w", err)})
-	}
-	return nil
-}
-
-func (c *Client) warnOfSlowTakeover(err error) {
-	c.events.logs.put(queuedEvent{time.Now(), &aboutClient, slowTakeover{err}})
-}
-
-// watchDeaths closes the sessions of processes that have ended, now and until the client closes. ctx
-// bounds the first round.
-func (c *Client) watchDeaths(ctx context.Context) {
-	if c.liveness == nil {
-		return
-	}
-	w := &liveness.Watcher{
-		File: c.liveness, CloseSession: c.closeDeadSession, Failed: c.warnOfSlowTakeover,
-		Session: func() string { return c.view.Load().Session },
-	}
-	w.Check(ctx)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closing.Err() == nil { // a panic of the engine closes the client
-		c.running.Go(func() { w.Run(c.closing) })
-	}
-}
-
-// closeDeadSession closes the session of a different process, and reports whether the store has
-// confirmed it.
-func (c *Client) closeDeadSession(ctx context.Context, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.params.RenewInterval)
-	defer cancel()
-	reply := make(firstReply, 1)
-	c.store.Tell(&backend.CloseRequest{Call: backend.Call{ID: 1, ReplyTo: reply, Timeout: c.params.RenewInterval}, Session: id})
-	select {
-	case answer := <-reply:
-		if a, ok := answer.(*backend.CloseAnswer); !ok || a.Err != nil {
-			return false
-		}
-		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, deadSessionClosed{id}})
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/task"
@@ -29,6 +30,8 @@ var (
 	// ErrInline: a call that would have to wait was made from a callback that the executor runs on the
 	// engine's loop; see [InlineExecutor].
 	ErrInline = task.ErrInline
+	// ErrPaused: a run has not started, because an operator has paused its job.
+	ErrPaused = job.ErrPaused
 )
 
 // Errors to match with errors.As. Match a pointer to each, like *EndedError.
@@ -181,4 +184,14 @@ func quoteAll(names []string) string {
 		quoted[i] = fmt.Sprintf("%q", name)
 	}
 	return strings.Join(quoted, ", ")
+}
+
+// isFailure reports whether err is more than a task's answer to the end of its context.
+func isFailure(ctx context.Context, err error) bool {
+	failed := err != nil
+	if failed && ctx.Err() != nil {
+		// The methods of the user's errors may panic.
+		recoverPanic(func() { failed = !errors.Is(err, ctx.Err()) && !errors.Is(err, context.Cause(ctx)) })
+	}
+	return failed
 }

@@ -3,11 +3,6 @@ package simba
 import (
 	"maps"
 	"slices"
-	"time"
-
-	"github.com/simba-go/simba/internal/access"
-	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/observe"
 )
 
 // services are the elections and groups of a client. The client's mutex guards them.
@@ -82,32 +77,3 @@ func (c *Client) currentServices() []resource {
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Keys(c.services.all))
 }
-
-// ErrPaused means that a run has not started, because an operator has paused its job.
-var ErrPaused = job.ErrPaused
-
-func init() {
-	access.Client = func(client any) access.Parts {
-		c := client.(*Client)
-		return access.Parts{Env: c.jobEnv(), Store: c.store, System: c.system, Label: c.label, Closed: c.closed}
-	}
-}
-
-// startOperatorActors starts the actors through which operators see and control the jobs of a
-// client. They are idle until it leads something or runs a key.
-func (c *Client) startOperatorActors() {
-	env := c.jobEnv()
-	c.summarizer = c.system.Spawn("summarizer", job.NewSummarizer(env))
-	env.Sink = c.events.sink(aboutClient)
-	c.listener = c.system.Spawn("listener", job.NewListener(env))
-}
-
-// jobEnv returns the parts of the client that the actors of package job use.
-func (c *Client) jobEnv() job.Env {
-	return job.Env{
-		Session: c.session, Store: c.notes, Paced: true,
-		Timeout: c.params.RenewInterval, MinBackoff: c.params.MinBackoff, Sink: observe.Discard,
-	}
-}
-
-func wallNanos() int64 { return time.Now().UnixNano() }

@@ -1,0 +1,58 @@
+package simba
+
+import (
+	"errors"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/observe"
+)
+
+// Events for the log only.
+type (
+	// nameUsedTwice says that the client already has an election or a group of this name.
+	nameUsedTwice struct{ serviceName }
+	// nameUnused says that the last election or group of this name has ended.
+	nameUnused struct{ serviceName }
+	// slowTakeover says why WithFastTakeover does not work for this client.
+	slowTakeover struct{ err error }
+	// deadSessionClosed says that the client has closed the session of a process that has ended.
+	deadSessionClosed struct{ session string }
+)
+
+// clientEvent logs an event about the client itself, and about its use.
+func (l *eventLog) clientEvent(r observe.Record) {
+	switch e := r.Event.(type) {
+	case observe.EngineFailed:
+		l.engineFailed(e.Err)
+	case observe.Dropped:
+		l.log.Warn("simba: the log was too slow, and lines are missing", "events", e.Count)
+	case slowTakeover:
+		l.log.Warn("simba: WithFastTakeover does not work here, so after a crash the leases have to expire",
+			"err", e.err)
+	case deadSessionClosed:
+		l.log.Info("simba: closed the session of a process that has ended", "session", e.session)
+	case nameUnused:
+		delete(l.warnings, e.name)
+	case nameUsedTwice:
+		l.nameUsedTwice(r, e)
+	case receiverPanicked:
+		l.log.Error("simba: the function for events panicked", "event", e.event, "panic", e.value)
+	}
+}
+
+func (l *eventLog) nameUsedTwice(r observe.Record, e nameUsedTwice) {
+	msg := "simba: this client already has an election or schedule of this name; the second one waits until the first has stopped"
+	if e.group {
+		msg = "simba: this client already shares this group; call Share once for each group"
+	}
+	l.warnLimited(r.Time, warning{msg, e.name}, "name", e.name)
+}
+
+func (l *eventLog) engineFailed(err error) {
+	var p *actor.PanicError
+	if errors.As(err, &p) {
+		l.log.Error("simba: an actor of the engine panicked", "err", err, "stack", string(p.Stack))
+		return
+	}
+	l.log.Error("simba: the engine reports an error", "err", err)
+}

@@ -1,0 +1,100 @@
+package simba
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+
+	"github.com/simba-go/simba/observe"
+)
+
+// taskFailed says that a task of Run or Share has returned an error. It is an event for the log only.
+type taskFailed struct {
+	name  string
+	token uint64
+	err   error
+}
+
+// leaseEvent logs an event about an election, a lock, a group or a key.
+func (l *eventLog) leaseEvent(r observe.Record) {
+	switch e := r.Event.(type) {
+	case observe.Elected:
+		level, msg := slog.LevelInfo, "simba: elected"
+		switch r.Kind {
+		case observe.KindLock:
+			level, msg = slog.LevelDebug, "simba: locked"
+		case observe.KindSeat:
+			msg = "simba: joined the group"
+		}
+		l.log.Log(context.Background(), level, msg, "name", e.Name, "token", e.Token)
+	case observe.Revoked:
+		l.revoked(r.Kind, e)
+	case observe.HolderExpired:
+		l.warnLimited(r.Time, warning{"simba: took over a lease that was not released in time; its holder has probably died, or lost the store", clientWide},
+			"name", e.Name, "holder", e.Holder)
+	case observe.GroupBlocked:
+		l.warnings.begin(r.Time, blockedGroup(r))
+		l.log.Warn("simba: partitions of a group do not run", "name", e.Name, "err", e.Err)
+	case observe.GroupUnblocked:
+		if l.warnings.end(blockedGroup(r)) {
+			l.log.Warn("simba: the partitions of a group can run again")
+		}
+	case observe.HandoverTimedOut:
+		l.log.Warn("simba: OnElected or the task did not return before its term was over",
+			"name", e.Name, "token", e.Token)
+	case observe.CallbackFailed:
+		l.log.Error("simba: a callback panicked",
+			"name", e.Name, "token", e.Token, "err", e.Err, "stack", stackOf(e.Err))
+	case observe.CallbackRefused:
+		l.log.Warn("simba: the executor refused a callback", "name", e.Name, "token", e.Token, "err", e.Err)
+	case observe.TaskEnded:
+		l.taskEnded(e)
+	case taskFailed:
+		l.taskFailed(r, e)
+	case observe.TaskOverrunning:
+		l.log.Warn("simba: OnElected or a task still runs although its term has ended",
+			"name", e.Name, "token", e.Token)
+	case observe.KeyForgotten:
+		l.warnLimited(r.Time, warning{"simba: Once has forgotten an old key, which runs again if it is asked for; to remember keys for a time, use OnceWith and Keep, or simba once --keep", "keys of Once"},
+			"name", e.Name)
+	}
+}
+
+// revoked logs the end of a term, as a warning if this client did not want it.
+func (l *eventLog) revoked(kind observe.Kind, e observe.Revoked) {
+	level, msg := slog.LevelInfo, "simba: revoked"
+	switch kind {
+	case observe.KindLock:
+		level, msg = slog.LevelDebug, "simba: unlocked"
+	case observe.KindSeat:
+		msg = "simba: left the group"
+	}
+	if !e.Reason.Voluntary() {
+		level = slog.LevelWarn
+	}
+	l.log.Log(context.Background(), level, msg, "name", e.Name, "token", e.Token, "reason", e.Reason.String())
+}
+
+func (l *eventLog) taskEnded(e observe.TaskEnded) {
+	if stack := stackOf(e.Err); stack != "" {
+		l.log.Error("simba: a task panicked", "name", e.Name, "token", e.Token, "err", e.Err, "stack", stack)
+		return
+	}
+	l.log.Debug("simba: a task returned", "name", e.Name, "token", e.Token, "err", e.Err)
+}
+
+func (l *eventLog) taskFailed(r observe.Record, e taskFailed) {
+	l.warnLimited(r.Time, warning{"simba: a task failed", cmp.Or(r.Group, e.name)},
+		"name", e.name, "token", e.token, "err", e.err)
+}
+
+func blockedGroup(r observe.Record) warning { return warning{"blocked", r.Group} }
+
+// stackOf returns the stack of a panic of the user's code, or "" for other errors. It does not unwrap err,
+// because the methods of the user's errors may panic.
+func stackOf(err error) string {
+	if p, ok := err.(*PanicError); ok {
+		return string(p.Stack)
+	}
+	return ""
+}

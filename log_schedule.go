@@ -1,0 +1,92 @@
+package simba
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/simba-go/simba/observe"
+)
+
+// scheduleEvent logs an event about the runs and ticks of a schedule.
+func (l *eventLog) scheduleEvent(r observe.Record) {
+	at := func(tick int64) time.Time { return time.Unix(0, tick).UTC() }
+	switch e := r.Event.(type) {
+	case observe.RunEnded:
+		l.runEnded(e)
+	case observe.NoteFailed:
+		l.warnings.begin(r.Time, failingSchedule(r))
+		l.log.Warn("simba: a durable schedule cannot read or write its note at the store",
+			"name", e.Name, "token", e.Token, "err", e.Err)
+	case observe.TickAhead:
+		l.tickAhead(e)
+	case observe.TicksSkipped:
+		l.log.Info("simba: one run makes up for several ticks of a schedule",
+			"name", e.Name, "token", e.Token, "skipped", e.Ticks)
+	case observe.RunInterrupted:
+		l.log.Warn("simba: a run of a schedule was interrupted in an earlier term",
+			"name", e.Name, "token", e.Token, "tick", at(e.Tick), "attempt", e.Attempt)
+	case observe.RetryPlanned:
+		l.log.Info("simba: a tick of a schedule will run again",
+			"name", e.Name, "token", e.Token, "tick", at(e.Tick), "attempt", e.Attempt, "in", e.In)
+	case observe.TickAbandoned:
+		l.log.Error("simba: giving up on a tick of a schedule",
+			"name", e.Name, "token", e.Token, "tick", at(e.Tick), "attempts", e.Attempts, "too_late", e.TooLate)
+	case observe.TickLost:
+		l.log.Warn("simba: the term ended before a tick of a schedule could run here; only a durable schedule makes up for it",
+			"name", e.Name, "token", e.Token, "tick", at(e.Tick))
+	case observe.RunDraining:
+		l.log.Info("simba: the handover waits for a run to finish", "name", e.Name, "token", e.Token, "limit", e.Limit)
+	case observe.RunOverdue:
+		l.log.Error("simba: a run of a schedule ignores its timeout, and no other run starts until it returns",
+			"name", e.Name, "token", e.Token, "took", e.Took.Round(time.Millisecond))
+	case observe.TickMissed:
+		l.log.Warn("simba: a tick of a schedule is dropped, because it is too late to start",
+			"name", e.Name, "token", e.Token, "late", e.Late.Round(time.Millisecond))
+	case observe.ScheduleChanged:
+		l.log.Info("simba: the times of a durable schedule have changed, and apply to future ticks only",
+			"name", e.Name, "token", e.Token)
+	case observe.ScheduleStalled:
+		l.log.Error("simba: a schedule has no next tick and does not run; check its times and this machine's clock",
+			"name", e.Name, "token", e.Token)
+	case observe.CronAmbiguous:
+		l.log.Warn("simba: dialects of cron disagree about this expression",
+			"name", e.Name, "schedule", e.When, "reading", e.Reading)
+	case setEvent:
+		e.logTo(l, r.Time)
+	}
+}
+
+// runEnded logs the result of a run, at debug level if it succeeded like the one before.
+func (l *eventLog) runEnded(e observe.RunEnded) {
+	failing := failingSchedule(l.handler.about)
+	if e.Err != nil && !e.Stopped {
+		l.warnings.begin(l.handler.about.Time, failing)
+	}
+	switch stack := stackOf(e.Err); {
+	case stack != "":
+		l.log.Error("simba: a run of a schedule panicked",
+			"name", e.Name, "token", e.Token, "err", e.Err, "stack", stack)
+	case e.Stopped:
+		l.log.Warn("simba: a handover stopped a run of a schedule before it had finished",
+			"name", e.Name, "token", e.Token, "took", e.Took.Round(time.Millisecond))
+	case e.Err != nil:
+		l.log.Warn("simba: a run of a schedule failed", "name", e.Name, "token", e.Token, "err", e.Err)
+	case l.warnings.end(failing):
+		l.log.Warn("simba: runs of a schedule succeed again", "name", e.Name, "token", e.Token)
+	default:
+		l.log.Debug("simba: a run of a schedule returned", "name", e.Name, "token", e.Token, "took", e.Took)
+	}
+}
+
+// tickAhead warns that wall clocks differ, or that this machine's clock was set back.
+func (l *eventLog) tickAhead(e observe.TickAhead) {
+	msg := "simba: the last tick of a schedule is ahead of this machine's clock, and the schedule does not run until then; check the clocks of all machines"
+	if e.Ignored {
+		msg = "simba: the last tick of a schedule is too far ahead of this machine's clock and is ignored, so ticks may run again; check the clocks of all machines"
+	}
+	l.log.Warn(msg, "name", e.Name, "token", e.Token, "ahead", e.Ahead.Round(time.Second))
+}
+
+func failingSchedule(r observe.Record) warning {
+	return warning{"failing " + r.Name, cmp.Or(r.Group, r.Name)}
+}

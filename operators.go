@@ -1,0 +1,36 @@
+package simba
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+)
+
+// Package schedule/jobs works with a client through these parts, which are not exported.
+func init() {
+	access.Client = func(client any) access.Parts {
+		c := client.(*Client)
+		return access.Parts{Env: c.jobEnv(), Store: c.store, System: c.system, Label: c.label, Closed: c.closed}
+	}
+}
+
+// startOperatorActors starts the actors through which operators see and control the jobs of a
+// client. They are idle until it leads something or runs a key.
+func (c *Client) startOperatorActors() {
+	env := c.jobEnv()
+	c.summarizer = c.system.Spawn("summarizer", job.NewSummarizer(env))
+	env.Sink = c.events.sink(aboutClient)
+	c.listener = c.system.Spawn("listener", job.NewListener(env))
+}
+
+// jobEnv returns the parts of the client that the actors of package job use.
+func (c *Client) jobEnv() job.Env {
+	return job.Env{
+		Session: c.session, Store: c.notes, Paced: true,
+		Timeout: c.params.RenewInterval, MinBackoff: c.params.MinBackoff, Sink: observe.Discard,
+	}
+}
+
+func wallNanos() int64 { return time.Now().UnixNano() }
