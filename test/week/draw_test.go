@@ -41,7 +41,7 @@ func drawEvent(t *rapid.T, at, lease time.Duration) event {
 		return between(t, "length", time.Second, oneOf(t, "longest", 3*time.Minute, 2*day))
 	}
 	switch oneOf(t, "kind", "deployment", "deployment", "crash", "outage", "slow", "defect", "defect",
-		"pause", "rerun", "stepdown", "rewind", "forget") {
+		"pause", "rerun", "stepdown", "rewind", "forget", "export", "export", "poison") {
 	case "deployment":
 		gap := between(t, "gap", 0, 45*time.Second)
 		return deployment{at, gap, oneOf(t, "first", 0, 1, 2), rapid.Bool().Draw(t, "surge")}
@@ -54,7 +54,11 @@ func drawEvent(t *rapid.T, at, lease time.Duration) event {
 	case "defect":
 		return defect{at, length(), machine()}
 	case "pause":
-		return pause{at, length(), oneOf(t, "job", "report", "report", "orders", "outbox", "webhooks")}
+		return pause{at, length(), oneOf(t, "job", "report", "report", "orders", "outbox", "webhooks", "exports.0")}
+	case "export":
+		return exportTime{at, oneOf(t, "customer", 0, 0, 1), oneOf(t, "minute", 0, 1, 2, noExport)}
+	case "poison":
+		return poison{at, between(t, "length", 0, 2*lease), machine()}
 	case "rerun":
 		return rerun{at, oneOf(t, "days back", 1, 2, 3)}
 	case "stepdown":

@@ -122,28 +122,53 @@ type defect struct {
 }
 
 func (d defect) plan(w *world) {
-	w.at(d.At, func() {
-		w.do(func() {
-			w.tell("defect", "BEGINS: %+v", d)
-			w.defects = append(w.defects, &d)
-		})
-	})
-	w.at(min(d.At+d.For, 7*day), func() {
-		w.do(func() {
-			w.tell("defect", "ends")
-			w.defects = slices.DeleteFunc(w.defects, func(other *defect) bool { return other == &d })
-		})
-	})
-}
-
-func (d defect) hits(e *effort) bool {
-	isScheduled := e.job != "webhooks" && !slices.Contains(queueNames, e.job)
-	return isScheduled && (d.Machine == everyMachine || d.Machine == e.by.machine)
-}
-
-func (d defect) text() string {
+	c := &cause{d.Machine, "no space left on device", func(job string) bool {
+		return job != "webhooks" && !slices.Contains(queueNames, job)
+	}}
 	if d.Machine == everyMachine {
-		return "the warehouse is down"
+		c.text = "the warehouse is down"
 	}
-	return "no space left on device"
+	w.at(d.At, func() { w.addCause(c) })
+	w.at(min(d.At+d.For, 7*day), func() { w.removeCause(c) })
+}
+
+// poison makes the consumers of a machine fail, or those of all.
+type poison struct {
+	At, For time.Duration
+	Machine int
+}
+
+func (p poison) plan(w *world) {
+	c := &cause{p.Machine, "unknown type of message", func(job string) bool { return slices.Contains(queueNames, job) }}
+	w.at(p.At, func() {
+		w.addCause(c)
+		time.Sleep(p.For)
+		w.removeCause(c)
+	})
+	w.trafficAround(p.At)
+}
+
+// cause is a reason why work fails.
+type cause struct {
+	machine int
+	text    string
+	affects func(job string) bool
+}
+
+func (c *cause) hits(e *effort) bool {
+	return c.affects(e.job) && (c.machine == everyMachine || c.machine == e.by.machine)
+}
+
+func (w *world) addCause(c *cause) {
+	w.do(func() {
+		w.tell("defect", "BEGINS on machine %d: %s", c.machine, c.text)
+		w.causes = append(w.causes, c)
+	})
+}
+
+func (w *world) removeCause(c *cause) {
+	w.do(func() {
+		w.tell("defect", "ends on machine %d: %s", c.machine, c.text)
+		w.causes = slices.DeleteFunc(w.causes, func(other *cause) bool { return other == c })
+	})
 }

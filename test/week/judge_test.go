@@ -31,11 +31,40 @@ func (w *world) judgeDueWork() {
 		w.expectDone(p)
 	}
 	// One run makes up for all nights of a pause, so only the last night is due.
-	if night := time.Now().Add(-reportHour).Truncate(day).Add(reportHour); night.After(w.start) {
+	if night := lastTick(reportHour, time.Now()); night.After(w.start) {
 		w.expectReport(night)
+	}
+	for customer := range customers {
+		w.expectExport(w.exportHistory(customer))
 	}
 	for _, tick := range w.operator.accepted {
 		w.expectReport(tick)
+	}
+}
+
+// lastTick returns the last time of day that is not after t.
+func lastTick(timeOfDay time.Duration, t time.Time) time.Time {
+	return t.Add(-timeOfDay).Truncate(day).Add(timeOfDay)
+}
+
+// expectExport expects the last tick on which all replicas have agreed, or a later run in its place.
+func (w *world) expectExport(history []exportTime) {
+	until := time.Now()
+	for _, row := range slices.Backward(history) {
+		if row.Minute == noExport {
+			return
+		}
+		written, tick := w.start.Add(row.At), lastTick(row.timeOfDay(), until)
+		isKnown := tick.After(written.Add(tableLag+time.Second)) && !w.hadTrouble(written.Add(-w.settleTime()), written.Add(w.settleTime()))
+		if isKnown {
+			later := filter(w.runs, func(r *run) bool { return r.job == row.job() && r.tick.Time.After(tick) })
+			if len(later) > 0 && len(w.runsOf(row.job(), tick)) == 0 {
+				tick = later[0].tick.Time
+			}
+			w.expectTick(row.job(), tick)
+			return
+		}
+		until = written
 	}
 }
 
@@ -90,7 +119,7 @@ func (w *world) judgeStart(r *run) {
 		return
 	}
 	last := earlier[len(earlier)-1]
-	if last.failedByItself() && last.by == r.by && w.othersWaited(r.by, last.began) {
+	if last.failedByItself() && last.by == r.by && !w.wasRemoved(r.job, last.began) && w.othersWaited(r.by, last.began) {
 		w.fail("retry in place: %s repeats its own failed attempt, although other processes wait", r.by.label)
 	}
 }
@@ -156,8 +185,9 @@ func (w *world) hasCause(a alarm) bool {
 			return r.label == a.attr("holder") && w.wasHit(r, r.started, a.at)
 		})
 	}
-	return slices.ContainsFunc(w.runs, func(r *run) bool {
-		return r.job == a.attr("name") && r.failedByItself() && a.at.Sub(r.ended) < w.settleTime()
+	return slices.ContainsFunc(w.mishaps, func(m mishap) bool {
+		isAbout := m.job == a.attr("name") || m.job == "invoices" && a.attr("name") == "report"
+		return isAbout && a.at.Sub(m.at) < w.settleTime()
 	})
 }
 
@@ -176,10 +206,19 @@ func (w *world) judgeExit(r *replica, terminated time.Time) {
 	}
 }
 
-// judgeSilence expects an alarm for each run that has failed or crashed.
+// judgeSilence expects an alarm for each consumer that has failed, and for each run that has failed
+// or crashed.
 func (w *world) judgeSilence() {
+	for _, m := range w.mishaps {
+		if slices.Contains(queueNames, m.job) && m.by.alive.Err() == nil &&
+			!w.hasAlarm(func(a alarm) bool { return a.attr("name") == m.job && !a.at.Before(m.at) }) {
+			w.fail("silence: no warning says that %v has failed", m.piece)
+		}
+	}
 	for _, r := range w.runs {
-		if !r.failedByItself() && r.err != errCrashed || w.operator.mayBePaused(r.job) {
+		// The next leader reports a crash, if the schedule is durable and still wanted.
+		isReported := r.job != "cleanup" && !w.operator.mayBePaused(r.job) && !w.wasRemoved(r.job, r.began)
+		if !r.failedByItself() && (r.err != errCrashed || !isReported) {
 			continue
 		}
 		if !w.hasAlarm(func(a alarm) bool { return a.attr("name") == r.job && !a.at.Before(r.ended) }) {

@@ -13,6 +13,7 @@ import (
 type ledger struct {
 	efforts   []*effort         // work in progress
 	done      map[piece]*effect // the last one of each piece
+	mishaps []mishap
 	runs      []*run
 	webhooks  []piece // that were sent
 	releasing []piece // that a command in progress allows to be done again
@@ -37,6 +38,14 @@ type effect struct {
 	by        *replica
 	confirmed bool // Simba has said that it is recorded
 	released  bool // an operator has allowed it to be done again
+}
+
+// mishap is work that has failed by itself.
+type mishap struct {
+	piece
+	by   *replica
+	at   time.Time
+	text string
 }
 
 // run is a call of a scheduled function.
@@ -65,9 +74,10 @@ func (w *world) beginEffort(r *replica, p piece, held []string) *effort {
 // endEffort applies the effect of e, unless err is set or a defect makes it fail.
 func (w *world) endEffort(e *effort, err error) error {
 	w.efforts = slices.DeleteFunc(w.efforts, func(other *effort) bool { return other == e })
-	for _, d := range w.defects {
-		if err == nil && d.hits(e) {
-			err = &workError{d.text()}
+	for _, c := range w.causes {
+		if err == nil && c.hits(e) {
+			err = &workError{c.text}
+			w.mishaps = append(w.mishaps, mishap{e.piece, e.by, time.Now(), c.text})
 		}
 	}
 	if err != nil {

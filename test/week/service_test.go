@@ -37,7 +37,35 @@ func (s *service) start() error {
 		return s.consume(ctx, t)
 	})
 	_, errOutbox := s.client.Run("outbox", s.consume)
-	return errors.Join(errReport, errOrders, errOutbox)
+	_, errCleanup := s.client.Schedule("cleanup", simba.Cron("0 3 * * *", "UTC"), s.simpleJob("cleanup"),
+		simba.Drain(time.Minute))
+	return errors.Join(errReport, errOrders, errOutbox, errCleanup, s.scheduleExports())
+}
+
+// scheduleExports keeps a schedule for each row of a table.
+func (s *service) scheduleExports() error {
+	set, err := s.client.ScheduleSet("exports")
+	if err != nil {
+		return err
+	}
+	return s.followExportTimes(func(rows []exportTime) error {
+		var entries []simba.ScheduleEntry
+		for _, row := range rows {
+			entries = append(entries, simba.ScheduleEntry{
+				Name: strconv.Itoa(row.Customer), When: simba.Cron(fmt.Sprint(row.Minute, " 3 * * *"), "UTC"),
+				Func:    s.simpleJob(row.job()),
+				Options: []simba.ScheduleOption{simba.Retry(attempts, backoff), simba.Drain(s.drain)},
+			})
+		}
+		return set.Update(entries)
+	})
+}
+
+// simpleJob returns a scheduled function that has one piece of work for each tick.
+func (s *service) simpleJob(job string) simba.TaskFunc {
+	return s.recorded(job, func(ctx context.Context, _ *simba.Term) error {
+		return s.work(ctx, tickPiece(job, simba.TickOf(ctx).Time), 25*time.Second, job)
+	})
 }
 
 // report writes the invoices of all customers, and then sends a mail. A retry continues with the

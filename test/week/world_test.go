@@ -29,9 +29,11 @@ type world struct {
 	ledger
 	replicas    []*replica // all that were started
 	outages     []*outage  // the current ones
-	defects     []*defect  // the current ones
+	causes []*cause  // the current ones
 	queues      map[string]int
 	queuesGrown chan struct{}
+	exportTimes []exportTime // the edits so far
+	tableChanged chan struct{}
 	busy        int       // number of actions that have not returned
 	restsAt     time.Time // when all that has happened has had its consequences
 	over        bool
@@ -49,6 +51,7 @@ func live(plan week, newStore func(*leaseClock) store) *ledger {
 	w := &world{
 		week: plan, start: time.Now(), clock: newLeaseClock(plan.Seed), deploying: make(chan struct{}, 1),
 		ledger: newLedger(), queues: make(map[string]int), queuesGrown: make(chan struct{}),
+tableChanged: make(chan struct{}),
 	}
 	w.store = newStore(w.clock)
 	w.operator = newOperator(w)
