@@ -41,7 +41,7 @@ func drawEvent(t *rapid.T, at, lease time.Duration) event {
 		return between(t, "length", time.Second, oneOf(t, "longest", 3*time.Minute, 2*day))
 	}
 	switch oneOf(t, "kind", "deployment", "deployment", "crash", "outage", "slow", "defect", "defect",
-		"pause", "rerun", "stepdown", "rewind", "forget", "export", "export", "poison") {
+		"pause", "pause", "rerun", "rerun", "cancel", "stepdown", "rewind", "forget", "export", "export", "poison") {
 	case "deployment":
 		gap := between(t, "gap", 0, 45*time.Second)
 		return deployment{at, gap, oneOf(t, "first", 0, 1, 2), rapid.Bool().Draw(t, "surge")}
@@ -54,7 +54,12 @@ func drawEvent(t *rapid.T, at, lease time.Duration) event {
 	case "defect":
 		return defect{at, length(), machine()}
 	case "pause":
-		return pause{at, length(), oneOf(t, "job", "report", "report", "orders", "outbox", "webhooks", "exports.0")}
+		if rapid.Bool().Draw(t, "of a schedule") {
+			return pause{at, length(), oneOf(t, "job", "report", "report", "exports.0"), oneOf(t, "skip", false, false, true)}
+		}
+		return pause{at, length(), oneOf(t, "job", "orders", "outbox", "webhooks"), false}
+	case "cancel":
+		return cancellation{at}
 	case "export":
 		return exportTime{at, oneOf(t, "customer", 0, 0, 1), oneOf(t, "minute", 0, 1, 2, noExport)}
 	case "poison":

@@ -34,8 +34,10 @@ func (e exportTime) plan(w *world) {
 	}
 }
 
-func (e exportTime) job() string              { return exportJob(e.Customer) }
-func (e exportTime) timeOfDay() time.Duration { return reportHour + time.Duration(e.Minute)*time.Minute }
+func (e exportTime) job() string { return exportJob(e.Customer) }
+func (e exportTime) timeOfDay() time.Duration {
+	return reportHour + time.Duration(e.Minute)*time.Minute
+}
 
 func exportJob(customer int) string { return fmt.Sprint("exports.", customer) }
 
@@ -57,7 +59,7 @@ func (r *replica) readExportTimes() (rows []exportTime, changed <-chan struct{})
 	return slices.DeleteFunc(rows, func(e exportTime) bool { return e.Minute == noExport }), changed
 }
 
-// followExportTimes calls update with the table, now and some time after each change.
+// followExportTimes implements [outside].
 func (r *replica) followExportTimes(update func([]exportTime) error) error {
 	rows, changed := r.readExportTimes()
 	err := update(rows)

@@ -88,7 +88,8 @@ func (w *world) expectReport(tick time.Time) {
 
 // expectTick expects that the work of a tick is done, or that it has failed in each attempt.
 func (w *world) expectTick(job string, tick time.Time) {
-	if w.failedAttempts(job, tick) < attempts {
+	isSkipped := !slices.ContainsFunc(w.operator.accepted, tick.Equal) && tick.Before(w.operator.skipped[job])
+	if !isSkipped && w.failedAttempts(job, tick) < attempts {
 		w.expectDone(tickPiece(job, tick))
 	}
 }
@@ -113,6 +114,9 @@ func (w *world) failedAttempts(job string, tick time.Time) int {
 func (w *world) judgeStart(r *run) {
 	if w.operator.isPaused(r.job) {
 		w.fail("broken pause: %s has started a run of %s", r.by.label, r.job)
+	}
+	if at := w.operator.cancelled[r.tick.Time]; !at.IsZero() && time.Since(at) > time.Second && !w.hadTrouble(at, r.began) {
+		w.fail("broken cancellation: %s has started %v", r.by.label, tickPiece(r.job, r.tick.Time))
 	}
 	earlier := w.runsOf(r.job, r.tick.Time)
 	if len(earlier) == 0 {

@@ -13,7 +13,7 @@ import (
 type ledger struct {
 	efforts   []*effort         // work in progress
 	done      map[piece]*effect // the last one of each piece
-	mishaps []mishap
+	mishaps   []mishap
 	runs      []*run
 	webhooks  []piece // that were sent
 	releasing []piece // that a command in progress allows to be done again

@@ -22,6 +22,8 @@ type operator struct {
 
 	// Guarded by w.mu.
 	paused      map[string]bool // true if confirmed, false while the outcome is not known
+	skipped map[string]time.Time // until when the ticks of a job may have been skipped
+	cancelled map[time.Time]time.Time // when a request was cancelled, by its tick
 	reruns      int
 	steppedDown time.Time   // when a leader was last asked to
 	accepted    []time.Time // the ticks of the requested runs that the leader has accepted
@@ -33,6 +35,7 @@ func newOperator(w *world) *operator {
 	return &operator{
 		Operator: jobs.New(store, w.options("alice", context.Background())...),
 		w:        w, disconnect: disconnect, typing: make(chan struct{}, 1), paused: make(map[string]bool),
+skipped: make(map[string]time.Time), cancelled: make(map[time.Time]time.Time),
 	}
 }
 
@@ -72,6 +75,7 @@ func (o *operator) isPaused(job string) bool {
 type pause struct {
 	At, For time.Duration
 	Job     string
+	SkipMissed bool
 }
 
 func (p pause) plan(w *world) {
@@ -86,19 +90,24 @@ func (p pause) plan(w *world) {
 	})
 	w.trafficAround(p.At)
 	w.at(min(p.At+p.For, 7*day), func() {
-		for o.resume(p.Job) != nil && !w.hasFailed() {
+		for o.resume(p.Job, p.SkipMissed) != nil && !w.hasFailed() {
 			time.Sleep(backoff)
 		}
 	})
 }
 
-func (o *operator) resume(job string) error {
-	return o.command("resume "+job, func(ctx context.Context) error {
+func (o *operator) resume(job string, skip bool) error {
+	return o.command(fmt.Sprintf("resume %s --skip-missed=%v", job, skip), func(ctx context.Context) error {
 		o.w.do(func() { o.paused[job] = false })
-		_, err := o.Resume(ctx, job)
-		if err == nil {
-			o.w.do(func() { delete(o.paused, job) })
-		}
+		_, err := o.ResumeWith(ctx, job, jobs.ResumeOptions{SkipMissed: skip})
+		o.w.do(func() {
+			if skip {
+				o.skipped[job] = time.Now()
+			}
+			if err == nil {
+				delete(o.paused, job)
+			}
+		})
 		return err
 	})
 }
@@ -124,6 +133,27 @@ func (r rerun) plan(w *world) {
 		if err == nil {
 			w.do(func() { o.accepted = append(o.accepted, tick) })
 		}
+	})
+}
+
+// cancellation cancels all requested reports.
+type cancellation struct{ At time.Duration }
+
+func (c cancellation) plan(w *world) {
+	o := w.operator
+	w.at(c.At, func() {
+		o.command("cancel report", func(ctx context.Context) error {
+			requests, err := o.Cancel(ctx, "report", jobs.CancelOptions{})
+			w.do(func() {
+				for _, r := range requests {
+					o.cancelled[r.Tick.UTC()] = time.Now()
+				}
+				o.accepted = filter(o.accepted, func(tick time.Time) bool {
+					return err == nil && o.cancelled[tick.UTC()].IsZero()
+				})
+			})
+			return err
+		}, jobs.ErrNotFound)
 	})
 }
 

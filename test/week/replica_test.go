@@ -52,7 +52,7 @@ func (r *replica) main() {
 	client, err := simba.Open(r.running, store, r.w.options(r.label, r.alive)...)
 	if err == nil {
 		defer client.Close(context.Background())
-		s := &service{replica: r, client: client, drain: r.w.Drain}
+		s := &service{r, client, simba.Cron("0 3 * * *", "UTC"), backoff, r.w.Drain}
 		err = s.start()
 		r.w.do(func() { r.service = s })
 	}
@@ -96,8 +96,8 @@ func (w *world) supervise(machine int) {
 	<-r.ready
 }
 
-// work does a piece of work, which has its effect after d unless ctx ends before. held names the
-// leases that keep other work away.
+// The following methods implement [outside].
+
 func (r *replica) work(ctx context.Context, p piece, d time.Duration, held ...string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -120,7 +120,6 @@ func (r *replica) work(ctx context.Context, p piece, d time.Duration, held ...st
 	return err
 }
 
-// recorded returns a scheduled function that does the same as fn, and enters its runs in the ledger.
 func (r *replica) recorded(job string, fn simba.TaskFunc) simba.TaskFunc {
 	return func(ctx context.Context, t *simba.Term) error {
 		var run *run
@@ -133,10 +132,8 @@ func (r *replica) recorded(job string, fn simba.TaskFunc) simba.TaskFunc {
 	}
 }
 
-// confirm notes that Simba has said that the piece is done and recorded.
 func (r *replica) confirm(p piece) { r.do(func() { r.w.confirm(p) }) }
 
-// receive waits for a message of a queue.
 func (r *replica) receive(ctx context.Context, queue string, offset int) (piece, error) {
 	for {
 		var length int

@@ -10,34 +10,46 @@ import (
 	"github.com/simba-go/simba"
 )
 
-// The service is written as the manual recommends. It reaches the outside through its replica: see
-// [replica.work] and [replica.recorded].
-
 const (
 	customers        = 3
 	itemsPerCustomer = 2
 	partitions       = 4
 	attempts         = 3
-	backoff          = 15 * time.Second
-	reportHour       = 3 * time.Hour
+	keepWebhooks     = 3 * day
 )
 
-// service is the program of one replica.
+// service is the program of one replica, written as the manual recommends.
 type service struct {
-	*replica
-	client *simba.Client
-	drain  time.Duration
+	outside
+	client         *simba.Client
+	nightly        simba.When
+	backoff, drain time.Duration
+}
+
+// outside is all that the service uses besides Simba.
+type outside interface {
+	// work does a piece of work, which has its effect after d unless ctx ends before. held names the
+	// leases that keep other work away.
+	work(ctx context.Context, p piece, d time.Duration, held ...string) error
+	// confirm notes that Simba has said that the piece is done and recorded.
+	confirm(p piece)
+	// recorded returns a scheduled function that does the same as fn, and notes its runs.
+	recorded(job string, fn simba.TaskFunc) simba.TaskFunc
+	// receive waits for a message of a queue.
+	receive(ctx context.Context, queue string, offset int) (piece, error)
+	// followExportTimes calls update with a table, now and some time after each change.
+	followExportTimes(update func([]exportTime) error) error
 }
 
 // start starts all that runs until the client is closed.
 func (s *service) start() error {
-	_, errReport := s.client.Schedule("report", simba.Cron("0 3 * * *", "UTC"), s.recorded("report", s.report),
-		simba.Retry(attempts, backoff), simba.Drain(s.drain))
+	_, errReport := s.client.Schedule("report", s.nightly, s.recorded("report", s.report),
+		simba.Retry(attempts, s.backoff), simba.Drain(s.drain))
 	_, errOrders := s.client.Share("orders", partitions, func(ctx context.Context, _ int, t *simba.Term) error {
 		return s.consume(ctx, t)
 	})
 	_, errOutbox := s.client.Run("outbox", s.consume)
-	_, errCleanup := s.client.Schedule("cleanup", simba.Cron("0 3 * * *", "UTC"), s.simpleJob("cleanup"),
+	_, errCleanup := s.client.Schedule("cleanup", s.nightly, s.simpleJob("cleanup"),
 		simba.Drain(time.Minute))
 	return errors.Join(errReport, errOrders, errOutbox, errCleanup, s.scheduleExports())
 }
@@ -54,7 +66,7 @@ func (s *service) scheduleExports() error {
 			entries = append(entries, simba.ScheduleEntry{
 				Name: strconv.Itoa(row.Customer), When: simba.Cron(fmt.Sprint(row.Minute, " 3 * * *"), "UTC"),
 				Func:    s.simpleJob(row.job()),
-				Options: []simba.ScheduleOption{simba.Retry(attempts, backoff), simba.Drain(s.drain)},
+				Options: []simba.ScheduleOption{simba.Retry(attempts, s.backoff), simba.Drain(s.drain)},
 			})
 		}
 		return set.Update(entries)
@@ -123,8 +135,6 @@ func (s *service) handleWebhook(ctx context.Context, p piece, customer int) erro
 	}
 	return err
 }
-
-const keepWebhooks = 3 * day
 
 // useWarehouse does a piece of work in a database that allows two connections.
 func (s *service) useWarehouse(ctx context.Context, p piece, held ...string) error {

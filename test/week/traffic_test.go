@@ -3,7 +3,6 @@ package week_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -38,27 +37,24 @@ func (w *world) traffic() {
 func (w *world) sendWebhook(p piece) {
 	number, _ := strconv.Atoi(p.key[len("payment-"):])
 	w.goroutines.Go(func() {
-		for {
-			var s *service
-			var over bool
-			w.do(func() { s, over = w.anyService(), w.over })
-			if over || s != nil && s.handleWebhook(context.Background(), p, number%customers) == nil && s.alive.Err() == nil {
-				return
-			}
+		for !w.deliver(p, number%customers) {
 			w.clock.sleep(w.renewInterval() / 2)
 		}
 	})
 }
 
-// anyService is the load balancer. It returns nil if no replica is ready. The caller holds w.mu.
-func (w *world) anyService() *service {
-	ready := slices.DeleteFunc(slices.Clone(w.replicas), func(r *replica) bool {
-		return r.service == nil || r.running.Err() != nil
+// deliver passes a webhook to any replica that is ready, and reports whether the sender is done.
+func (w *world) deliver(p piece, customer int) (done bool) {
+	var ready []*replica
+	w.do(func() {
+		done = w.over
+		ready = filter(w.replicas, func(r *replica) bool { return r.service != nil && r.running.Err() == nil })
 	})
-	if len(ready) == 0 {
-		return nil
+	if done || len(ready) == 0 {
+		return done
 	}
-	return ready[w.random(len(ready))].service
+	r := ready[w.random(len(ready))]
+	return r.service.handleWebhook(context.Background(), p, customer) == nil && r.alive.Err() == nil
 }
 
 func (w *world) random(n int) int { return int(w.clock.Random(int64(n))) }

@@ -11,6 +11,7 @@ package week_test
 import (
 	"flag"
 	"fmt"
+	"log"
 	"maps"
 	"os"
 	"runtime"
@@ -29,6 +30,12 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if dir := os.Getenv(folderVariable); dir != "" {
+		if err := runProcess(dir, os.Args[1], os.Args[2]); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	// With one thread a week is three times as fast, and nearly always takes the same course.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(800)

@@ -12,7 +12,11 @@ import (
 	"github.com/simba-go/simba"
 )
 
-const day = 24 * time.Hour
+const (
+	day        = 24 * time.Hour
+	reportHour = 3 * time.Hour
+	backoff    = 15 * time.Second
+)
 
 // world is one week in progress.
 type world struct {
@@ -27,16 +31,16 @@ type world struct {
 
 	mu sync.Mutex // guards the rest
 	ledger
-	replicas    []*replica // all that were started
-	outages     []*outage  // the current ones
-	causes []*cause  // the current ones
-	queues      map[string]int
-	queuesGrown chan struct{}
-	exportTimes []exportTime // the edits so far
+	replicas     []*replica // all that were started
+	outages      []*outage  // the current ones
+	causes       []*cause   // the current ones
+	queues       map[string]int
+	queuesGrown  chan struct{}
+	exportTimes  []exportTime // the edits so far
 	tableChanged chan struct{}
-	busy        int       // number of actions that have not returned
-	restsAt     time.Time // when all that has happened has had its consequences
-	over        bool
+	busy         int       // number of actions that have not returned
+	restsAt      time.Time // when all that has happened has had its consequences
+	over         bool
 }
 
 // action is something that happens at a time of the week.
@@ -51,7 +55,7 @@ func live(plan week, newStore func(*leaseClock) store) *ledger {
 	w := &world{
 		week: plan, start: time.Now(), clock: newLeaseClock(plan.Seed), deploying: make(chan struct{}, 1),
 		ledger: newLedger(), queues: make(map[string]int), queuesGrown: make(chan struct{}),
-tableChanged: make(chan struct{}),
+		tableChanged: make(chan struct{}),
 	}
 	w.store = newStore(w.clock)
 	w.operator = newOperator(w)

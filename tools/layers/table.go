@@ -100,7 +100,7 @@ var layers = []layer{
 	{pkg: "status", project: ". schedule/jobs backend internal/redact/hide group observe", tests: "actor simbatest"},
 	{pkg: "test/api", tests: ". backend/cas schedule/jobs actor backend election group internal/job internal/liveness lock observe permit schedule session simbatest task term"},
 	{pkg: "test/processes", tests: ". actor backend backend/postgres backend/redis backend/registry backend/sqlite fence fence/fencefile internal/servers"},
-	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory observe schedule/jobs"},
+	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory backend/postgres backend/registry internal/servers observe schedule/jobs"},
 	{pkg: "examples/once", project: ". backend/sqlite"},
 	{pkg: "examples/ledger", project: ". backend/sqlite", outside: "modernc.org/sqlite"},
 	{pkg: "examples/customers", project: ". backend/sqlite", outside: "modernc.org/sqlite"},
