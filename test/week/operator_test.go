@@ -21,9 +21,9 @@ type operator struct {
 	typing     chan struct{} // has an element during a command
 
 	// Guarded by w.mu.
-	paused      map[string]bool // true if confirmed, false while the outcome is not known
-	skipped map[string]time.Time // until when the ticks of a job may have been skipped
-	cancelled map[time.Time]time.Time // when a request was cancelled, by its tick
+	paused      map[string]bool         // true if confirmed, false while the outcome is not known
+	skipped     map[string]time.Time    // until when the ticks of a job may have been skipped
+	cancelled   map[time.Time]time.Time // when a request was cancelled, by its tick
 	reruns      int
 	steppedDown time.Time   // when a leader was last asked to
 	accepted    []time.Time // the ticks of the requested runs that the leader has accepted
@@ -35,7 +35,7 @@ func newOperator(w *world) *operator {
 	return &operator{
 		Operator: jobs.New(store, w.options("alice", context.Background())...),
 		w:        w, disconnect: disconnect, typing: make(chan struct{}, 1), paused: make(map[string]bool),
-skipped: make(map[string]time.Time), cancelled: make(map[time.Time]time.Time),
+		skipped: make(map[string]time.Time), cancelled: make(map[time.Time]time.Time),
 	}
 }
 
@@ -73,8 +73,8 @@ func (o *operator) isPaused(job string) bool {
 
 // pause pauses a job, and resumes it later.
 type pause struct {
-	At, For time.Duration
-	Job     string
+	At, For    time.Duration
+	Job        string
 	SkipMissed bool
 }
 

@@ -24,6 +24,7 @@ import (
 
 // TestOnPostgreSQL runs the service in real processes. Each step waits for a condition.
 func TestOnPostgreSQL(t *testing.T) {
+	t.Parallel() // it mostly waits
 	f := newFleet(t)
 	const fourthInvoice = "/1/1"
 
