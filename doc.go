@@ -1,41 +1,121 @@
-// Package simba provides leases for Go programs: leader election, locks, tasks and schedules
-// that run only on the leader, and groups of processes that share partitions. The leases are kept
-// in a store that you already run.
+// Package simba makes sure that only one process at a time does a job. It provides work that runs
+// once, schedules, leader election, partition groups, locks and semaphores, on a store that you
+// already run. This page is a tour, in the order in which most programs need them.
 //
-// A [Client] is one process's handle on a store. It has one session, which it keeps alive with
-// one renewal per interval, and every lease of the process lives and ends with that session. The
-// store tells the client after how much time the session will expire. The client turns this
-// duration into a deadline on its own monotonic clock. The deadline passes before the store can
-// grant the lease to another client. Each time the client wins a name it gets a new [Term], with
-// a fencing token that is greater than all earlier ones of that name.
+// # Open a client
 //
-//	store, err := sqlite.Open(ctx, "leases.db")
+// Each process opens one [Client] on the store that all processes share. Each package under backend
+// has one kind of store.
+//
+//	store, err := postgres.Open(ctx, os.Getenv("DATABASE_URL"))
+//	defer store.Close()
 //	client, err := simba.Open(ctx, store)
 //	defer client.Close(ctx)
 //
-//	ran, err := client.Once(ctx, "billing", batch, func(ctx context.Context, t *simba.Term) error {
-//		return ledger.Settle(ctx, batch, t.Token())
+// Create the store's tables before the first start, with the command simba migrate or the function
+// Migrate of its package. [Client.Close] hands the work over to the other processes. Without it, they
+// wait until the leases have expired, by default for 15 seconds.
+//
+// # Do work once
+//
+// [Client.OnceWith] runs a function for a key until it has succeeded in one process. Other callers
+// wait, and take over if it fails or dies. The store remembers the key for the time Keep.
+//
+//	keep := simba.OnceOptions{Keep: 72 * time.Hour}
+//	result, err := client.OnceWith(ctx, "payments", event.ID, keep,
+//		func(ctx context.Context, t *simba.Term) error {
+//			return ledger.Book(ctx, event, t.Token())
+//		})
+//
+// A crash between the work and its record runs the work again, so use the key as its idempotency
+// key. The shorter [Client.Once] has no Keep, and forgets old keys when many others complete.
+//
+// Each function that Simba runs gets a context and a [Term]: the period in which this process holds
+// the lease. When the context ends, stop and return its error, because nil means that the work is
+// done. Pass that context to further calls of the client.
+//
+// # Run on a schedule
+//
+// Call [Client.Schedule] in every process. One of them leads, and runs the function at the times of
+// [Cron], [Rate] or [Every].
+//
+//	_, err = client.Schedule("report", simba.Cron("0 2 * * *", "Europe/Berlin"), sendReport,
+//		simba.Retry(3, time.Minute), simba.Drain(10*time.Minute))
+//
+// With [Durable], the next leader makes up for a missed tick. [Retry] also repeats a run that has
+// failed or died. [Drain] lets a run finish during a deployment, with its locks and its calls of Once.
+// [TickOf] tells a run which tick it is for. A long run can save its position with
+// [Term.SaveCheckpoint], and the next attempt continues from [Term.LoadCheckpoint].
+//
+// For a list of schedules that changes, such as one for each customer, use [Client.ScheduleSet].
+//
+// # Elect a leader
+//
+// [Client.Run] runs a function for as long as this process leads.
+//
+//	_, err = client.Run("outbox", func(ctx context.Context, t *simba.Term) error {
+//		return outbox.Relay(ctx)
 //	})
 //
-// # Which call to use
+// The other calls for elections are:
 //
-//   - [Client.Once] runs a function for a key until it has succeeded in one process.
-//   - [Client.Lead] runs a function in each process that calls it, one at a time, and returns its result.
-//   - [Client.Run] runs a function for as long as this process leads.
-//   - [Client.Schedule] runs a function again and again while this process leads.
 //   - [Client.Share] runs a function for each partition of a group, spread over all processes.
+//   - [Client.Lead] runs a function in each process that calls it, one at a time.
 //   - [Client.Elect] calls a [Listener] when this process starts and stops leading.
-//   - [Client.Lock], [Client.TryLock], [Client.LockAll] and [Client.WithLock] are for critical
-//     sections.
-//   - [Client.Semaphore] and [Client.RWLock] admit several holders at the same time.
 //   - [Client.Observe] and [Client.Holders] tell who holds a name, without contending for it.
 //
+// # Take a lock
+//
+// [Client.WithLock] waits for a name, runs a function, and releases the lock. The function's context
+// ends if the lock is lost.
+//
+//	err = client.WithLock(ctx, "customer-42", func(ctx context.Context, t *simba.Term) error {
+//		return accounts.Rebuild(ctx, 42, t.Token())
+//	})
+//
+// [Client.Lock], [Client.TryLock] and [Client.LockAll] return a lock that you release yourself.
+// [Client.Semaphore] and [Client.RWLock] admit several holders at the same time. To make a valid
+// name from any text, use [NameFor].
+//
+// # See and control jobs
+//
+// Package [github.com/simba-go/simba/schedule/jobs] and the command simba jobs list the jobs of all
+// processes, and pause, resume or rerun them. Package [github.com/simba-go/simba/status] serves a
+// status page, and the module [github.com/simba-go/simba/metrics] exports metrics. The client logs
+// failures; see [WithLogger].
+//
+// # Test your code
+//
+// Package [github.com/simba-go/simba/simbatest] runs your service in virtual time, with crashes,
+// pauses and a store that fails. For other tests, [github.com/simba-go/simba/backend/memory] is a
+// store that needs no server.
+//
+// # Errors to handle
+//
+// Most errors only need to be logged or returned. Test for these with [errors.Is], in this order,
+// because one error may match several:
+//
+//   - [ErrUnknownOutcome]: the function of Once has succeeded, or a checkpoint was sent, but the
+//     store has not confirmed the record. The work may run again.
+//   - [ErrPaused]: an operator has paused the job, so the function has not run.
+//   - [ErrClosed]: the client is closing. Leave the work to another process.
+//   - [ErrNotAcquired]: the function has not run, or the lock was not taken, because the name is
+//     held, the store has failed or the context has ended. Try again later.
+//
+// Use [errors.As] for [*EndedError]: the term ended before the function returned, so another process
+// may have worked at the same time.
+//
 // # What a term promises
+//
+// A client has one session, which it keeps alive with one renewal per interval. Every lease of the
+// process lives and ends with that session. The store says after how much time the session will
+// expire, and the client turns that into a deadline on its own monotonic clock.
 //
 // While [Term.Valid] reports true, no other process holds a valid term of that name, as long as
 // the rates of the two machines' clocks differ by at most the drift (see [WithDrift]).
 //
 // No lease covers these cases: the store's clock jumps, the store loses data, or the process is
-// paused after it has checked its term and before it acts. For these the protected resource must
-// refuse a smaller [Term.Token] after a larger one; package fence has guards that do so.
+// paused after it has checked its term and before it acts. For these, each term has a fencing token
+// that is greater than all earlier ones of its name. The protected resource must refuse a smaller
+// [Term.Token] after a larger one; package [github.com/simba-go/simba/fence] has guards that do so.
 package simba

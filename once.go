@@ -34,7 +34,8 @@ var ErrUnknownOutcome = job.ErrUnknown
 // which Once tries even if ctx is done). The error of a failed fn never matches ErrUnknownOutcome.
 //
 // If ctx ends or the client closes before fn starts, the error is a [*NotAcquiredError] with that
-// cause. Other errors are those of the store, a [*NameError], [ErrClosed] and [ErrInline].
+// cause. If an operator has paused the name, it is one too, and matches [ErrPaused]; test for that
+// first. Other errors are those of the store, a [*NameError], [ErrClosed] and [ErrInline].
 func (c *Client) Once(ctx context.Context, name, key string, fn TaskFunc) (ran bool, err error) {
 	result, err := c.OnceWith(ctx, name, key, OnceOptions{}, fn)
 	return result.Ran, err

@@ -76,9 +76,12 @@ type Group struct {
 }
 
 // Share joins the group name, whose members share its partitions, numbered from 0. Each partition belongs to one member
-// at most, which runs fn for it. The numbers of partitions of two members differ by at most one. When members
-// join or leave, only as many partitions move as necessary, and each is handed over: fn has returned in the old process
-// before it starts in the new one. After a crash, the partitions are free when the lease has expired.
+// at most, which runs fn for it. Each member gets a share in proportion to its [Weight], rounded up or
+// down, and at most its [MaxPartitions]. With the defaults, two shares differ by at most one.
+//
+// When members join or leave, only as many partitions move as necessary, and each is handed over: fn
+// has returned in the old process before it starts in the new one. After a crash, the partitions are
+// free when the lease has expired.
 //
 // Each partition is an election of the lease "name:0", "name:1" and so on, with the policies of [Client.Run]; the policy
 // [Stop] is not allowed. With the default policy for failures, a partition whose task keeps failing

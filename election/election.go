@@ -1,7 +1,8 @@
-// Package election contends for one name, again and again. An election is an actor:
-// it asks the session for terms, and the host to run the user's callbacks and task.
-// Package simba starts one for each Elect, Run, Lead and Schedule. Start reading at
-// [Table], the state machine, and election.Receive.
+// Package election is part of Simba's engine; programs use simba.Client.Run or Elect instead.
+//
+// It contends for one name, again and again. An election is an actor: it asks the session for
+// terms, and the host to run the user's callbacks and task. Package simba starts one for each
+// Elect, Run, Lead and Schedule. Start reading at [Table], the state machine, and election.Receive.
 package election
 
 import (

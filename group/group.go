@@ -1,5 +1,7 @@
-// Package group shares the partitions of a group among the processes that are alive. The root package starts one
-// actor for each group that a client joins.
+// Package group is part of Simba's engine; programs use simba.Client.Share instead.
+//
+// It shares the partitions of a group among the processes that are alive. The root package starts
+// one actor for each group that a client joins.
 //
 // Each partition is an ordinary lease, so at most one member owns it. A member also holds a lease that stands for
 // its seat. From the owners of seats and partitions, each member computes by itself who should own what; see

@@ -1,6 +1,8 @@
-// Package lock is the actor behind a lock: it acquires one term of a name, or one term of each of
-// several names together, and never contends again after that. The root package starts one actor
-// for each lock that a user takes; read the messages below and the table in table.go first.
+// Package lock is part of Simba's engine; programs use simba.Client.WithLock or Lock instead.
+//
+// It is the actor behind a lock: it acquires one term of a name, or one term of each of several
+// names together, and never contends again after that. The root package starts one actor for each
+// lock that a user takes; read the messages below and the table in table.go first.
 package lock
 
 import (

@@ -1,5 +1,7 @@
-// Package permit builds semaphores and read-write locks from ordinary leases (ADR 53). Each client
-// has one actor for all of them, its desk.
+// Package permit is part of Simba's engine; programs use simba.Client.Semaphore or RWLock instead.
+//
+// It builds semaphores and read-write locks from ordinary leases (ADR 53). Each client has one
+// actor for all of them, its desk.
 //
 // A permit is the lease of a slot, NAME:slot.0 and so on. The readers of a client share the lease
 // of a slot NAME:reader.0. Only the holder of the lease NAME:slot.queue or NAME:reader.queue takes a

@@ -1,8 +1,10 @@
 //deterministic:ignore this file runs user code on goroutines
 
-// Package task runs the user's code for elections: callbacks on an executor, and the task of a
-// term on a goroutine of its own. It is the only code between an election and the user that may
-// block. Start reading at [Host].
+// Package task is part of Simba's engine; programs use simba.Client.Run instead.
+//
+// It runs the user's code for elections: callbacks on an executor, and the task of a term on a
+// goroutine of its own. It is the only code between an election and the user that may block. Start
+// reading at [Host].
 package task
 
 import (

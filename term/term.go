@@ -1,7 +1,9 @@
-// Package term has the type [Term], with its fencing token, its validity and the reason for its
-// end. Sessions create and end terms; elections, locks and the user's code read them. Start with
-// Term, and with [Deadline], which a session shares with all of its terms: validity is computed
-// from the clock, without a goroutine or a lock.
+// Package term is part of Simba's engine; programs use simba.Term instead.
+//
+// It has the type [Term], with its fencing token, its validity and the reason for its end. Sessions
+// create and end terms; elections, locks and the user's code read them. Start with Term, and with
+// [Deadline], which a session shares with all of its terms: validity is computed from the clock,
+// without a goroutine or a lock.
 package term
 
 import (
