@@ -11,6 +11,7 @@ type function struct {
 	context.Context
 	client   *Client
 	lock     *Term // of the lock, permit or key under which it runs; nil in an election
+	retried  *Term // of the schedule, if it is a run with Retry; otherwise nil
 	returned atomic.Bool
 }
 

@@ -236,6 +236,9 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 		hostConfig.Task = func(ctx context.Context, t *term.Term) error {
 			f := c.newFunction(ctx, nil)
 			defer f.end()
+			if cfg.plan != nil && cfg.plan.Attempts > 1 {
+				f.retried = (*Term)(t)
+			}
 			err := cfg.task(f, (*Term)(t))
 			if !e.oneRun && cfg.plan == nil && isFailure(ctx, err) { // Lead returns the error, and a schedule logs it
 				c.events.logs.put(queuedEvent{time.Now(), &cfg.about, taskFailed{name, t.Token(), err}})

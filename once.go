@@ -48,9 +48,12 @@ type OnceOptions struct {
 	// keep keys, the error matches [backend.ErrNoExtendedNotes], and nothing runs.
 	Keep time.Duration
 	// Drain is how long a running function keeps its context and its lease after ctx was cancelled or
-	// the client has begun to close. A deadline of ctx and a lost term still end it immediately, also the
-	// term of a lock or permit under which the call is made. Within a run that drains, it begins when
-	// that run is cancelled, but [Client.Close] grants only the longest Drain that was in use at its start.
+	// the client has begun to close. A deadline of ctx ends it immediately, and so does the loss of its
+	// term, or of a lock or permit under which the call is made.
+	//
+	// Within another function of the client, the drain begins when that function is cancelled, and
+	// [Client.Close] grants only the longest Drain that was in use at its start. A run with [Retry] has
+	// to return within its term, which ends the drain after some seconds: give that schedule a [Drain].
 	Drain time.Duration
 }
 

@@ -31,8 +31,9 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 		}
 		cause := context.Cause(ctx)
 		if _, lost := cause.(*EndedError); !lost {
-			o.client.lockSink(observe.RunDraining{Name: o.name, Token: t.Token(), Limit: o.options.Drain})
-			limit, stop := context.WithTimeout(o.client.drained, o.options.Drain)
+			drain := o.timeToDrain(ctx)
+			o.client.lockSink(observe.RunDraining{Name: o.name, Token: t.Token(), Limit: drain})
+			limit, stop := context.WithTimeout(o.client.drained, drain)
 			defer stop()
 			waitFor(limit, drained.Done())
 		}
@@ -42,6 +43,19 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 		cancel(cause)
 		stop()
 	}
+}
+
+// timeToDrain returns the length of a drain that begins now. A run with Retry that a handover has
+// cancelled must return during its term, or it would count as interrupted and use up an attempt.
+func (o *onceCall) timeToDrain(ctx context.Context) time.Duration {
+	drain := o.options.Drain
+	for f := o.client.functionOf(ctx); f != nil; f = f.outer() {
+		if f.retried != nil && !f.returned.Load() && context.Cause(f) == ErrHandover {
+			left := f.retried.Remaining()
+			drain = min(drain, left-min(left, o.client.params.RenewInterval)/2)
+		}
+	}
+	return drain
 }
 
 // afterFuncUntil calls f on a new goroutine when ctx is done, unless until is done first.

@@ -315,3 +315,32 @@ func TestDrainEndsWithTheLockAroundIt(t *testing.T) {
 		})
 	}
 }
+
+// The run has no Drain, so its term ends soon after the handover has begun.
+func TestDrainOfOnceCostsARunNoAttempt(t *testing.T) {
+	for took, want := range map[time.Duration]error{interval: nil, time.Minute: context.Canceled} {
+		t.Run(took.String(), func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				c := env.openDirectly()
+				result := make(chan error, 1)
+				must(c.Schedule("job", simba.Rate(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+					err := onceWithDrain(time.Hour)(ctx, c, "item", func(ctx context.Context, _ *simba.Term) error {
+						return workFor(ctx, took)
+					})
+					result <- err
+					return err
+				}, simba.Retry(3, time.Minute)))
+				time.Sleep(time.Second)
+				c.Close(t.Context())
+				if err := <-result; !errors.Is(err, want) {
+					t.Errorf("Once returned %v, want %v", err, want)
+				}
+				next := must(env.openDirectly().Schedule("job", simba.Rate(time.Hour), noTask, simba.Retry(3, time.Minute)))
+				time.Sleep(time.Second)
+				if s := next.Snapshot(); s.Failure != "" || s.LastSuccess.IsZero() {
+					t.Errorf("want a success and no failure, got %+v", s)
+				}
+			})
+		})
+	}
+}
