@@ -190,11 +190,11 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.TaskEnded{Name: "n", Token: 7, Err: bad}, "DEBUG|a task returned|" + n + " err=bad"},
 		{observe.TaskEnded{Name: "n", Token: 7, Err: panicked}, "ERROR|a task panicked|" + n + oh},
 		{observe.TaskOverrunning{Name: "n", Token: 7}, "WARN|still runs|" + n},
-		{taskFailed{"n", 7, bad}, "WARN|a task failed|" + n + " err=bad"}, {taskFailed{"n", 7, bad}, ""},
+		{taskFailed{"n", 7, bad}, "WARN|a task failed|" + n + " err=bad event=task_failed"}, {taskFailed{"n", 7, bad}, ""},
 		{nameUsedTwice{serviceName{"n", false}}, "WARN|already has an election|name=n"},
 		{nameUsedTwice{serviceName{"n", true}}, "WARN|already shares|name=n"},
 		{nameUnused{serviceName{"n", false}}, ""},
-		{taskFailed{"n", 7, bad}, "WARN|a task failed|" + n + " err=bad"},
+		{taskFailed{"n", 7, bad}, "WARN|a task failed|" + n + " err=bad event=task_failed"},
 
 		{observe.RunEnded{Name: "n", Token: 7, Err: bad, Stopped: true, Took: odd}, "WARN|a handover stopped|" + n + " took=1.235s"},
 		{observe.RunEnded{Name: "n", Token: 7}, "DEBUG|returned|" + n + " took=0s"},

@@ -85,7 +85,7 @@ func (l *eventLog) taskEnded(e observe.TaskEnded) {
 
 func (l *eventLog) taskFailed(r observe.Record, e taskFailed) {
 	l.warnLimited(r.Time, warning{"simba: a task failed", cmp.Or(r.Group, e.name)},
-		"name", e.name, "token", e.token, "err", e.err)
+		"name", e.name, "token", e.token, "err", e.err, "event", "task_failed") // the command filters by event
 }
 
 func blockedGroup(r observe.Record) warning { return warning{"blocked", r.Group} }

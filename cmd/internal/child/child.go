@@ -1,7 +1,7 @@
 // Package child runs a user's command so that it cannot outlive the process that started it.
 //
-// [Process.Wait] returns when the command and all that it has started are gone. The exception is a
-// daemon: if the command exits normally, processes that have a session of their own live on.
+// [Process.Wait] returns when the command and all that it has started are gone. The exception:
+// if the command exits normally, processes that have left its group can live on; see [Descendants].
 //
 // # When this process dies, whatever kills it
 //
@@ -45,9 +45,12 @@ const killTimeout = 5 * time.Second
 // gets SIGTERM.
 const interruptTime = 2 * time.Second
 
-// detachTime is how long a daemon may take to leave the session of a command that has exited,
+// detachTime is how long a daemon may take to leave the process group of a command that has exited,
 // as after: setsid daemon &
 const detachTime = 500 * time.Millisecond
+
+// maxPollInterval is the longest time between two looks at the processes that are left.
+const maxPollInterval = 100 * time.Millisecond
 
 // minUpdateInterval is the shortest time between two calls of Config.Remaining.
 const minUpdateInterval = 10 * time.Millisecond
@@ -75,6 +78,8 @@ type Config struct {
 	// Settle is how long to wait for [Ending.Signal] after the command has exited with 0 or by SIGTERM. A
 	// signal to all processes reaches them one after the other, and the command may be the first.
 	Settle time.Duration
+	// Descendants says what happens to the processes that the command leaves behind.
+	Descendants Descendants
 	// Will is the argument for the function of [OnDeath]. If it is empty, this guard does not call it.
 	Will []byte
 }
@@ -101,6 +106,10 @@ type Process struct {
 	grace     time.Duration
 	settle    time.Duration
 	remaining func() time.Duration
+
+	descendants Descendants
+	awaited     chan struct{} // closed when the wait for the descendants is over; nil if there is none
+	cutShort    bool          // awaited descendants had to be stopped
 
 	stop     chan struct{} // closed to stop the group with the grace
 	stopOnce sync.Once
@@ -140,6 +149,10 @@ func Start(ctx context.Context, cfg Config) (*Process, error) {
 	p := &Process{
 		grace: cfg.Grace, settle: cfg.Settle, remaining: cfg.Remaining,
 		stop: make(chan struct{}), kill: make(chan struct{}), done: make(chan struct{}),
+	}
+	p.descendants = cfg.Descendants
+	if p.descendants.awaited() {
+		p.awaited = make(chan struct{})
 	}
 	var err error
 	sharedCount().add()
@@ -217,6 +230,10 @@ func (p *Process) supervise() {
 	}
 	byItself := p.reaped()
 	normal := byItself && p.group.exit().normal() && !p.group.interruptedAlone()
+	if p.awaited != nil {
+		p.cutShort = normal && !p.awaitDescendants()
+		close(p.awaited)
+	}
 	graceOver, settled := time.After(p.grace), time.After(p.settle)
 	if p.group.interruptedWithUs() {
 		select { // SIGTERM would cut short the command's handler of ^C
@@ -224,8 +241,8 @@ func (p *Process) supervise() {
 		case <-p.kill:
 		case <-time.After(min(p.grace/2, interruptTime)):
 		}
-	} else if normal {
-		p.group.spareDaemons()
+	} else if normal && p.awaited == nil {
+		p.group.spare(p.descendants)
 		p.waitUntilGone(time.After(min(p.grace/2, detachTime)), p.kill)
 	}
 	if byItself {
@@ -267,7 +284,7 @@ func (p *Process) waitUntilGone(limit <-chan time.Time, kill <-chan struct{}) bo
 		return false
 	}
 	// The system does not report the end of processes that are not our children, so poll.
-	for pause := time.Millisecond; !p.group.empty(); pause = min(2*pause, 100*time.Millisecond) {
+	for pause := time.Millisecond; !p.group.empty(); pause = min(2*pause, maxPollInterval) {
 		select {
 		case <-time.After(pause):
 		case <-limit:
@@ -320,6 +337,9 @@ func (p *Process) result() Exit {
 		return Exit{Code: 128 + killSignal, Signal: killSignal}
 	}
 	e := p.group.exit()
+	if p.cutShort && e.Code == 0 {
+		e.Code = 128 + termSignal
+	}
 	e.Interrupted = p.group.foreground() && (e.Code == 128+interruptSignal || e.Code == 128+quitSignal)
 	return e
 }

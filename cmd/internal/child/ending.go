@@ -14,12 +14,18 @@ type Ending struct {
 	Typed bool
 	// Leftovers is the number of processes that had to be stopped after the command had ended by itself.
 	Leftovers int
-	// Daemons is the number of processes that live on, in a session of their own. Only Linux finds them.
+	// Daemons is the number of processes that live on, outside the command's process group. Only Linux finds them.
 	Daemons int
 }
 
-// Exited is closed when the command itself has ended. Its group may still exist.
-func (p *Process) Exited() <-chan struct{} { return p.group.exited }
+// Exited is closed when the command itself has ended, and the descendants that are to be awaited.
+// Its group may still exist.
+func (p *Process) Exited() <-chan struct{} {
+	if p.awaited != nil {
+		return p.awaited
+	}
+	return p.group.exited
+}
 
 // Ending returns the circumstances of the command's end, once its whole group is gone.
 func (p *Process) Ending() Ending {
@@ -31,7 +37,7 @@ func (p *Process) Ending() Ending {
 // of this process, which the guard receives too.
 func (p *Process) examineEnding(settled <-chan time.Time) {
 	p.ending.Leftovers, p.ending.Daemons = len(p.group.members()), p.group.daemons()
-	if code := p.group.exit().Code; p.ending.Leftovers == 0 && (code == 0 || code == 128+termSignal) {
+	if code := p.group.exit().Code; !p.cutShort && (code == 0 || code == 128+termSignal) {
 		select {
 		case <-settled:
 		case <-p.group.signalled:

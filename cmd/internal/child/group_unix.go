@@ -42,7 +42,8 @@ type group struct {
 	outsideSignal syscall.Signal // that request; set before signalled is closed
 
 	// Only Process.supervise uses these.
-	sparing bool // processes outside our session live on
+	sparing bool // processes outside of reach live on
+	reach   scope
 	killing bool
 }
 

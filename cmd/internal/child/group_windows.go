@@ -143,8 +143,8 @@ func (g *group) members() []int {
 
 func (g *group) empty() bool { return len(g.members()) == 0 }
 
-// spareDaemons does nothing, since no process can leave the job.
-func (g *group) spareDaemons() {}
+// spare does nothing, since no process can leave the job.
+func (g *group) spare(Descendants) {}
 
 func (g *group) commandPID() int { return g.cmd.Process.Pid }
 

@@ -73,14 +73,16 @@ func signalGuard(t *testing.T, p *Process, sig syscall.Signal) {
 // TestWhichProcessesEnd: a daemon survives only a normal exit. A nested guard is not asked, but killed.
 func TestWhichProcessesEnd(t *testing.T) {
 	for how, want := range map[string]Ending{
-		"exit":      {Leftovers: 3, Daemons: 1},
+		"exit":      {Leftovers: 1, Daemons: 3},
+		"strict":    {Leftovers: 3, Daemons: 1},
 		"crash":     {Leftovers: 4},
 		"interrupt": {Leftovers: 4, Signal: syscall.SIGINT},
 		"stop":      {},
 	} {
 		t.Run(how, func(t *testing.T) {
 			in, input := newPipe(t)
-			p, out := start(t, Config{Grace: time.Hour, Stdin: in.f}, "trap '' USR1; "+workers("group", "session", "daemon", "nested")+"read line; exit 1")
+			cfg := Config{Grace: time.Hour, Stdin: in.f, Descendants: map[string]Descendants{"strict": StopSession}[how]}
+			p, out := start(t, cfg, "trap '' USR1; "+workers("group", "session", "daemon", "nested")+"read line; exit 1")
 			pids := out.ready(4)
 			p.Signal(syscall.SIGUSR1)
 			out.expectSignal("SIGUSR1", "group")
@@ -92,25 +94,51 @@ func TestWhichProcessesEnd(t *testing.T) {
 			case "interrupt":
 				signalGuard(t, p, syscall.SIGINT)
 				fallthrough
-			case "exit":
+			case "exit", "strict":
 				input.Close()
 			case "stop":
 				go p.Stop(context.Background())
 			}
-			out.expectSignal("SIGTERM", []string{"group", "session", "daemon"}[:3-want.Daemons]...)
+			out.expectSignal("SIGTERM", []string{"group", "session", "daemon"}[:max(3-want.Daemons, 1)]...)
 			syscall.Kill(pids["nested"], syscall.SIGUSR1)
 			out.expectSignal("SIGUSR1", "nested")
 			stopNow(p)
 			if wait(t, p); p.Ending() != want {
 				t.Errorf("got %+v, want %+v", p.Ending(), want)
 			}
-			if want.Daemons > 0 {
-				out.expectSpared("daemon", pids["daemon"])
+			for _, place := range []string{"daemon", "session", "nested"}[:want.Daemons] {
+				out.expectSpared(place, pids[place])
 			}
 			if rest := out.readToEnd(); rest != "" {
 				t.Errorf("further output: %q", rest)
 			}
 		})
+	}
+}
+
+func TestAwaitedDescendants(t *testing.T) {
+	for mode, awaited := range map[Descendants][]string{
+		AwaitSession: {"group", "session"},
+		AwaitAll:     {"group", "session", "daemon"},
+	} {
+		in, input := newPipe(t)
+		cfg := Config{Stdin: in.f, Descendants: mode}
+		p, out := start(t, cfg, workers("group", "session", "daemon")+"read line; exit 0")
+		pids := out.ready(3)
+		input.Close()
+		<-p.group.exited
+		for _, place := range awaited {
+			if isClosed(p.Exited()) {
+				t.Errorf("mode %d: the command has ended before its worker in %s", mode, place)
+			}
+			out.expectSpared(place, pids[place])
+		}
+		if exit := wait(t, p); exit.Code != 0 || p.Ending() != (Ending{Daemons: 3 - len(awaited)}) {
+			t.Errorf("mode %d: got %+v and %+v", mode, exit, p.Ending())
+		}
+		if mode == AwaitSession {
+			out.expectSpared("daemon", pids["daemon"])
+		}
 	}
 }
 

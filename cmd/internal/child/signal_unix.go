@@ -68,13 +68,18 @@ func (g *group) signal(sig syscall.Signal, s scope) {
 	}
 }
 
-// spareDaemons restricts terminate, kill, members and empty to our session.
-func (g *group) spareDaemons() { g.sparing = true }
+// spare restricts terminate, kill, members and empty to the processes that d stops or awaits.
+func (g *group) spare(d Descendants) {
+	g.sparing, g.reach = d != AwaitAll, inSession
+	if d == StopGroup {
+		g.reach = inGroup
+	}
+}
 
 // ending returns the scope of the processes that have to end.
 func (g *group) ending() scope {
 	if g.sparing {
-		return inSession
+		return g.reach
 	}
 	return anywhere
 }

@@ -29,12 +29,19 @@ func TestTimelines(t *testing.T) {
 		{"1s childless, 1s exit 0, 2s kill", "2s TERM, 2s done"},
 		{"0s signal 2, 1s childless, 1s exit 130", "1s TERM, 1s done with 130, signal 2"},
 		// After a normal exit, a daemon has half a second to detach.
-		{"1s exit 0, 4s childless", "1.5s TERM, 4.1s done, 1 left"},
+		{"1s exit 1, 4s childless", "1.5s TERM, 4.1s done with 1, 1 left"},
+		{"1s exit 0, 4s childless", "3s TERM, 4.1s done, 1 left"},
 		{"1s exit 128, 4s childless", "1.5s TERM, 4.1s done with 128, 1 left"},
 		{"1s exit 193, 4s childless", "1.5s TERM, 4.1s done with 193, 1 left"},
 		{"1s exit 192, 4s childless", "1s TERM, 4.1s done with 192, 1 left"},
-		{"0s ^C, 1s exit 0, 4s childless", "1.5s TERM, 4.1s done, 1 left"},
+		{"0s ^C, 1s exit 0, 4s childless", "3s TERM, 4.1s done, 1 left"},
 		{"0s ^C, 1s exit 1, 4s childless", "1s TERM, 4.1s done with 1, 1 left"},
+		// Awaited descendants have no limit, and their end is the end of the command.
+		{"0s await, 1s exit 1, 30s childless", "30.1s TERM, 30.1s done with 1"},
+		{"0s await, 1s exit 0, 30s childless", "32.1s TERM, 32.1s done"},
+		{"0s await, 1s exit 0, 20s stop, 21s childless", "20s TERM, 21.1s done with 143, 1 left"},
+		{"0s await, 1s exit 0, 20s signal 2, 21s childless", "20s TERM, 21.1s done with 143, signal 2, 1 left"},
+		{"0s await, 1s exit 137, 4s childless", "1s TERM, 4.1s done with 137, 1 left"},
 		// A command that has received ^C with us has two seconds to handle it.
 		{"0s shared, 1s stop, 4s childless, 4s exit 1", "3s TERM, 4s done with 1"},
 		{"0s shared, 1s stop, 2s childless, 2s exit 1", "2s TERM, 2s done with 1"},
@@ -106,6 +113,7 @@ func play(t *testing.T, script string) string {
 					"shared":    func() { g.ownInterrupts = func(bool) bool { return true } },
 					"stop":      func() { go p.Stop(context.Background()) },
 					"kill":      p.killNow,
+					"await":     func() { p.descendants, p.awaited = AwaitAll, make(chan struct{}) },
 				}[words[1]]()
 			}
 		}

@@ -24,6 +24,9 @@ type cmdRunner struct {
 	log           *slog.Logger
 	renewInterval func() time.Duration // the current one, which may be shorter than --renew-interval
 	storeURL      string               // for the guard; empty if it must not close the session
+	descendants   child.Descendants
+	recordStderr  bool                // a failure has the end of CMD's standard error
+	hidePassword  func(string) string // of the store
 
 	// A signal to several processes can end CMD before the others have it. So after the end of CMD,
 	// a signal to its guard counts for settle, and one to simba alone for doubt.
@@ -51,6 +54,7 @@ func (a *app) newCmdRunner(cmd []string, grace nonNegative, c *connection) *cmdR
 		cmd: cmd, grace: time.Duration(grace.duration), signals: a.signals, log: a.global.logger(),
 		settle: cmp.Or(a.settle, defaultSettle), doubt: defaultDoubt, spread: cmp.Or(a.spread, signalSpread),
 	}
+	r.descendants, r.recordStderr, r.hidePassword = a.descendants.mode(), a.recordStderr, c.location.Hide
 	if !a.global.awaitExpiry && !c.location.Private() {
 		r.storeURL = c.location.URL
 	}
@@ -73,7 +77,12 @@ type withoutTaskFailures struct{ slog.Handler }
 
 // Handle implements [slog.Handler].
 func (h withoutTaskFailures) Handle(ctx context.Context, r slog.Record) error {
-	if r.Message == "simba: a task failed" {
+	failure := false
+	r.Attrs(func(a slog.Attr) bool {
+		failure = a.Equal(slog.String("event", "task_failed"))
+		return !failure
+	})
+	if failure {
 		return nil
 	}
 	return h.Handler.Handle(ctx, r)
@@ -94,28 +103,31 @@ func (r *cmdRunner) run(ctx context.Context, t *simba.Term, env ...string) outco
 	socket, closeSocket := serveCheckpoint(t)
 	defer closeSocket()
 	env = append(env, socket)
+	stderr, tail, flushStderr := r.teeStderr()
 	config := child.Config{
 		Args: r.cmd, Env: append(environment(t), env...), Stdin: r.stdin, Grace: r.grace, Remaining: limit.remaining, Settle: r.settle,
-		Will: r.will(t),
+		Will: r.will(t), Stderr: stderr, Descendants: r.descendants,
 	}
 	if r.prepare != nil {
 		r.prepare(&config)
 	}
 	p, err := child.Start(ctx, config)
 	if err != nil {
+		flushStderr()
 		lost := limit.lost()
 		return outcome{err: signalOr(r.signals.stopRequested, err), lost: lost, handover: lost == nil && ctx.Err() != nil, cause: context.Cause(ctx)}
 	}
 	why, ended := r.supervise(ctx, p, limit, forward)
-	o := outcome{ending: p.Ending()}
+	o := outcome{ending: p.Ending(), strict: r.descendants == child.StopSession, stderr: tail}
 	o.exit, o.err = p.Wait()
+	flushStderr()
 	if o.ending.Leftovers > 0 && o.exit.Code == 0 {
 		r.log.Warn("simba: CMD has exited before its background processes, so simba has stopped them; "+
-			"end a script with wait, and start a daemon with setsid", "name", t.Name(), "processes", o.ending.Leftovers)
+			"to let them finish, end a script with wait, or use --wait-descendants", "name", t.Name(), "processes", o.ending.Leftovers)
 	}
 	if o.ending.Daemons > 0 {
-		r.log.Warn("simba: CMD has left processes in a session of their own, which run on without the lease; "+
-			"their result does not count", "name", t.Name(), "processes", o.ending.Daemons)
+		r.log.Warn("simba: CMD has left processes outside its process group, which run on without the lease; "+
+			"their result does not count (see --wait-descendants)", "name", t.Name(), "processes", o.ending.Daemons)
 	}
 	if why == endedByItself && r.drains && o.mayFollowSignal() && r.signals.stoppedAfter(ended.Add(-r.spread)) {
 		r.log.Warn("simba: CMD has ended within a second of the signal to simba, so it may have received it too, "+

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/relay"
 	"github.com/simba-go/simba/observe"
 )
@@ -102,12 +103,15 @@ func TestEndOfCommandAndSignals(t *testing.T) {
 		{"exit 0", "stopped doubts", "143", ""},
 		{"exit 0", "stopped waits", "0", ""},
 		{"exit 0", "doubts", "0", ""},
+		{"exit 0", "unhandled doubts", "143", ""},
+		{"exit 0", "unhandled drains doubts", "143", doubted},
 		{"exit 0", "stopped drains doubts", "143", doubted},
 		{"exit 9", "stopped drains doubts", "9", ""},
 		{"exit 0", "stopped drains doubts early", "0", ""},
 		{"exit 0", "drains", "0", ""},
 		{"exec sleep 600", "stopped drains killed", "143", ""},
-		{"sleep 600 & exit 0", "", "143 the work is unfinished, …", leftovers},
+		{"sleep 600 & exit 0", "", "0", leftovers},
+		{"sleep 600 & exit 0", "strict", "143 the work is unfinished, …", leftovers},
 		{"sleep 600 & exit 9", "", "9", ""},
 		{"exec sleep 600", "late", `76 the term of "x" with token … could not be renewed in time`, ""},
 		{"trap '' TERM; echo; exec sleep 600", "stopped drains cancels", "70 CMD was stopped: boom", ""},
@@ -138,6 +142,8 @@ func TestEndOfCommandAndSignals(t *testing.T) {
 			for word := range strings.FieldsSeq(c.set) {
 				map[string]func(){
 					"stopped":   run.stop,
+					"strict":    func() { r.descendants = child.StopSession },
+					"unhandled": func() { r.signals.arrived = func() bool { time.AfterFunc(50*time.Millisecond, run.stop); return true } },
 					"killed":    run.kill,
 					"doubts":    func() { r.doubt = time.Millisecond },
 					"drains":    func() { r.drains = true },

@@ -48,7 +48,8 @@ func TestMeaningOfOutcomes(t *testing.T) {
 		ends            bool   // simba run without --once
 	}{
 		{outcome{}, "0", "0", "0", true},
-		{outcome{ending: child.Ending{Leftovers: 1}}, "0", "0", left, true},
+		{outcome{ending: child.Ending{Leftovers: 1}}, "0", "0", "0", true},
+		{outcome{ending: child.Ending{Leftovers: 1}, strict: true}, "0", "0", left, true},
 		{outcome{exit: nine, ending: child.Ending{Leftovers: 1}}, "9", "9", "9", false},
 		{outcome{ending: term}, "0", "143 " + signalled + "(terminated)", "143 " + signalled + "(terminated)", false},
 		{outcome{exit: nine, ending: term}, "9", "9", "9", false},

@@ -25,10 +25,11 @@ const (
 // exitCodes is the last section of the help texts.
 const exitCodes = `Exit codes:
   64     the command line is wrong
+  66     simba jobs does not know the job or key
   68     no process holds NAME, or its leader has not confirmed a request
-  69     the store is unavailable, or withholds leases
+  69     the store is unavailable, or refuses or withholds leases
   70     simba itself failed
-  75     the lock was not acquired in time
+  75     CMD did not run: another process has the lock, or the job is paused
   76     the term was lost while CMD ran
   126    CMD cannot be executed
   127    CMD was not found

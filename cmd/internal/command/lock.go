@@ -55,6 +55,7 @@ func (a *app) lockCommand() *cobra.Command {
 	cmd.Flags().SortFlags = false
 	cmd.Flags().Var(&f.timeout, "timeout", "how long to wait for the lease, 0 to try once (default no limit)")
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
+	a.descendants.add(cmd)
 	f.permitFlags.add(cmd)
 	cmd.RunE = runE(func(ctx context.Context, args []string) error {
 		f.bounded = cmd.Flags().Changed("timeout")

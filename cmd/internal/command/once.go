@@ -17,7 +17,8 @@ import (
 const onceHelp = `Run CMD unless it has succeeded for this key, on any machine. Callers that come
 during a run wait for it. If the key is complete, simba exits with 0, or with
 --skipped-code, without running CMD. The key stays open for the next caller if
-CMD fails, is stopped, or leaves work in the background. Give exactly one of:
+CMD fails or is stopped. While an operator has paused NAME with simba jobs, an
+open key does not run, and simba exits with 75. Give exactly one of:
 
   --key KEY  any text, such as the id of a batch
   --per 24h  the current period, for the same crontab line on many machines
@@ -79,6 +80,8 @@ func (a *app) onceCommand() *cobra.Command {
 	cmd.Flags().IntVar(&f.skippedCode, "skipped-code", 0, "exit with `N` if the key was already complete")
 	cmd.Flags().Var(&f.drain, "drain", drainUsage)
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
+	a.descendants.add(cmd)
+	cmd.Flags().BoolVar(&a.recordStderr, "record-stderr", false, recordStderrUsage)
 	return cmd
 }
 

@@ -6,23 +6,25 @@ import (
 	"syscall"
 
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/output"
 )
 
 // outcome says how CMD has ended. Its methods decide what that means, for all commands.
 type outcome struct {
 	exit     child.Exit
 	ending   child.Ending
-	err      error // why CMD did not start, or could not be stopped properly
-	lost     error // why the term was lost, or would have been lost soon
-	handover bool  // CMD was stopped because of a signal to simba, simba stepdown or a time limit
-	cause    error // of the handover
+	err      error        // why CMD did not start, or could not be stopped properly
+	lost     error        // why the term was lost, or would have been lost soon
+	handover bool         // CMD was stopped because of a signal to simba, simba stepdown or a time limit
+	cause    error        // of the handover
+	strict   bool         // a run that leaves processes behind is unfinished
+	stderr   *output.Tail // nil unless a failure is recorded with it
 }
 
 // unfinished returns nil only if CMD has done its work. Many programs exit with 0 after SIGTERM, so
-// that code does not count if CMD or one of its processes was stopped. Only this decides what the
-// store records.
+// that code does not count if CMD was stopped. Only this decides what the store records.
 func (o outcome) unfinished() error {
-	if err := o.taskError(); err != nil || o.ending.Leftovers == 0 {
+	if err := o.taskError(); err != nil || !o.strict || o.ending.Leftovers == 0 {
 		return err
 	}
 	return &exitError{128 + int(syscall.SIGTERM), errors.New("the work is unfinished, because CMD has left processes behind")}
@@ -35,7 +37,7 @@ func (o outcome) taskError() error {
 		return fmt.Errorf("CMD was stopped: %w", o.cause)
 	}
 	if err := o.error(); err != nil || o.ending.Signal == 0 {
-		return err
+		return withStderr(err, o.stderr)
 	}
 	return &exitError{128 + int(o.ending.Signal), fmt.Errorf("the work is unfinished, because the processes of CMD have received a signal (%v)", o.ending.Signal)}
 }

@@ -49,9 +49,15 @@ func TestOutcomes(t *testing.T) {
 			"once": {false, 9, ""}, "schedule": {false, continues, failed}, "run": {false, continues, "exit code 9"}, "share": {false, continues, "exit code 9"},
 		}},
 		"leftovers": {"--grace 100ms", "sleep 600 & exit 0", "act", verdicts{
+			"once": {true, 0, leftovers}, "schedule": {true, continues, leftovers},
+		}},
+		"awaited descendants": {"--grace 0s --wait-descendants", "sleep 0.3 & setsid sleep 0.3 & exit 0", "act", success},
+		"service in its own group": {"", `timeout 600 sh -c ': >up; while kill -0 $SIMBA_PID; do sleep 0.1; done' >/dev/null 2>&1 & ` +
+			`until [ -e up ]; do sleep 0.02; done; exit 0`, "act", verdicts{"once": {true, 0, "run on without the lease"}}},
+		"strict, leftovers": {"--grace 100ms --strict-descendants", "sleep 600 & exit 0", "act", verdicts{
 			"once": {false, 143, leftovers}, "schedule": {false, continues, leftovers}, "run": {true, 0, leftovers}, "share": {true, continues, leftovers},
 		}},
-		"leftovers in a different group": {"--grace 100ms", `timeout 600 sh -c ': >up; exec sleep 600' & until [ -e up ]; do sleep 0.02; done; exit 0`, "act", verdicts{
+		"strict, leftovers in a different group": {"--grace 100ms --strict-descendants", `timeout 600 sh -c ': >up; exec sleep 600' & until [ -e up ]; do sleep 0.02; done; exit 0`, "act", verdicts{
 			"once": {false, 143, leftovers}, "schedule": {false, continues, leftovers},
 		}},
 		"daemon": {"", `setsid sh -c ': >up; while kill -0 $SIMBA_PID; do sleep 0.1; done' >/dev/null 2>&1 & until [ -e up ]; do sleep 0.02; done; exit 0`, "act", verdicts{

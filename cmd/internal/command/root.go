@@ -20,6 +20,10 @@ type app struct {
 	metrics MetricsHandler // nil if this command has no metrics
 	global  globalFlags
 
+	// Flags of the commands that run CMD.
+	descendants  descendantFlags
+	recordStderr bool
+
 	// Tests widen defaultSettle and signalSpread, so that a stalled process cannot miss them.
 	settle, spread time.Duration
 }

@@ -47,7 +47,9 @@ process can get the lease. In the last one, another process may have it
 already: use --grace 0s if they must be killed at once.
 
 If simba is killed, CMD is killed too. simba forwards SIGUSR1 and SIGUSR2 to
-CMD. When CMD exits, simba stops what it has left in the background, and warns.
+CMD. When CMD exits, its exit code decides. simba stops what is left in its
+process group, lets other processes live on, and warns of both. To change that,
+use --wait-descendants or --strict-descendants.
 
 CMD finds SIMBA_NAME, SIMBA_TOKEN and SIMBA_SESSION in its environment, and can
 keep its progress with simba checkpoint.`
@@ -79,6 +81,7 @@ func (a *app) runCommand() *cobra.Command {
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
+	a.descendants.add(cmd)
 	cmd.Flags().BoolVar(&f.once, "once", false, "exit with CMD's code when CMD ends, also if it failed")
 	cmd.Flags().Var(&f.policy, "policy", "what to do when CMD ends, with any code: hold, restart or stepdown")
 	cmd.Flags().Var(&f.http, "http", httpUsage)

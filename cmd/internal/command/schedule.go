@@ -83,6 +83,8 @@ func (a *app) scheduleCommand() *cobra.Command {
 		}),
 	}
 	f.register(cmd)
+	a.descendants.add(cmd)
+	cmd.Flags().BoolVar(&a.recordStderr, "record-stderr", false, recordStderrUsage)
 	return cmd
 }
 

@@ -16,9 +16,9 @@ import (
 const shareHelp = `Join the group NAME, whose members share N partitions, and run CMD for each
 partition that this process owns, all at the same time. Start the same command
 several times, on one or more machines: each partition has its CMD in one place
-only, and the numbers of partitions of two members differ by at most one. When
-a process joins or leaves, only as many partitions move as necessary, and each
-one moves when its CMD has ended.
+only. Each member gets a share in proportion to its --weight, up to its --max.
+When a process joins or leaves, only as many partitions move as necessary, and
+each one moves when its CMD has ended.
 
 CMD finds its partition, 0 to N-1, in SIMBA_PARTITION, and N in
 SIMBA_PARTITIONS. Its input is empty. Each partition has a lease: NAME:0,
@@ -77,6 +77,8 @@ func (a *app) shareCommand() *cobra.Command {
 	cmd.Flags().Var(&f.weight, "weight", "give this process the share of N members")
 	cmd.Flags().BoolVar(&f.awaitResize, "await-resize", false, "wait while other members use another number of partitions")
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
+	a.descendants.add(cmd)
+	cmd.Flags().BoolVar(&a.recordStderr, "record-stderr", false, recordStderrUsage)
 	cmd.Flags().Var(&f.policy, "policy", "what to do when CMD ends, with any code: hold, restart or stepdown")
 	cmd.Flags().Var(&f.http, "http", httpUsage)
 	if err := cmd.RegisterFlagCompletionFunc("policy", completePolicy); err != nil {

@@ -14,6 +14,9 @@ type signals struct {
 	stopRequested context.Context // done after the first signal, with a *signalError as its cause
 	killRequested context.Context // done after the second signal
 	stoppedAt     time.Time       // of the first signal; set before stopRequested is done
+	// arrived reports whether the first signal has reached this process, even if stopRequested is
+	// not done yet. It may be nil.
+	arrived func() bool
 }
 
 // signalError is the cause of a context that a signal has cancelled.
@@ -28,23 +31,36 @@ func (s *signalError) code() int { return 128 + int(s.signal) }
 func handleSignals() *signals {
 	stopRequested, stop := context.WithCancelCause(context.Background())
 	killRequested, kill := context.WithCancelCause(context.Background())
-	received := make(chan os.Signal, 3)
+	received, first := make(chan os.Signal, 3), make(chan os.Signal, 1)
 	for _, sig := range []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
 		// nohup ignores SIGHUP, and a shell ignores SIGINT for background jobs. Both stay ignored.
 		if !signal.Ignored(sig) {
 			signal.Notify(received, sig)
+			signal.Notify(first, sig)
 		}
 	}
 	s := &signals{stopRequested: stopRequested, killRequested: killRequested}
+	s.arrived = func() bool {
+		flushSignals()
+		return len(first) > 0
+	}
 	go func() {
 		next := withoutRepeats(received)
-		first := next()
+		sig := next()
 		s.stoppedAt = time.Now()
-		stop(newSignalError(first))
+		stop(newSignalError(sig))
 		kill(newSignalError(next()))
 		os.Exit(newSignalError(next()).code())
 	}()
 	return s
+}
+
+// flushSignals returns when the signals that were sent to this process are in their channels.
+func flushSignals() {
+	awaitSignalHandlers()
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGTERM)
+	signal.Stop(c) // waits until package signal has delivered all that the runtime has
 }
 
 // withoutRepeats returns a function that waits for the next signal. It counts SIGTERM and SIGHUP
@@ -71,12 +87,21 @@ func (s *signals) stopsWithin(d time.Duration) bool {
 	case <-s.stopRequested.Done():
 	case <-time.After(d):
 	}
+	return s.stopping()
+}
+
+// stopping reports whether simba has received a signal to end. No timer can decide that: after a
+// stall of this process, it expires before a signal from the time of the stall has been handled.
+func (s *signals) stopping() bool {
+	if s.stopRequested.Err() == nil && s.arrived != nil && s.arrived() {
+		<-s.stopRequested.Done()
+	}
 	return s.stopRequested.Err() != nil
 }
 
 // stoppedAfter reports whether simba has received its first signal to end after t.
 func (s *signals) stoppedAfter(t time.Time) bool {
-	return s.stopRequested.Err() != nil && s.stoppedAt.After(t)
+	return s.stopping() && s.stoppedAt.After(t)
 }
 
 func newSignalError(s os.Signal) *signalError { return &signalError{s.(syscall.Signal)} }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	neturl "net/url"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,17 @@ func Parse(url string) (Location, error) {
 
 // Private reports whether no other process can see the store.
 func (l Location) Private() bool { return l.Kind == "memory" }
+
+// Hide returns text without the password of the store.
+func (l Location) Hide(text string) string {
+	text = redact.Error(errors.New(text), l.URL).Error()
+	for _, name := range []string{"PGPASSWORD", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
+		if secret := os.Getenv(name); secret != "" {
+			text = strings.ReplaceAll(text, secret, "xxxxx")
+		}
+	}
+	return text
+}
 
 // LimitLease returns lease, or the parameter max_lease of the URL if that is shorter.
 func (l Location) LimitLease(lease time.Duration) time.Duration {

@@ -1,0 +1,42 @@
+package child
+
+import "time"
+
+// Descendants says what happens to the processes that a command leaves behind when it exits
+// normally. If it is stopped, or a signal ends it, all of them are stopped.
+type Descendants int
+
+const (
+	// StopGroup stops those in the command's process group. The others live on.
+	StopGroup Descendants = iota
+	// StopSession also stops those in other process groups. Daemons, which have a separate session, live on.
+	StopSession
+	// AwaitSession waits for the processes that StopSession would stop.
+	AwaitSession
+	// AwaitAll waits for daemons too.
+	AwaitAll
+)
+
+func (d Descendants) awaited() bool { return d == AwaitSession || d == AwaitAll }
+
+// awaitDescendants waits as Config.Descendants says, after a normal exit. It returns false if the
+// processes must be stopped before they have ended.
+func (p *Process) awaitDescendants() bool {
+	p.group.spare(p.descendants)
+	for pause := time.Millisecond; !p.group.empty(); pause = min(2*pause, maxPollInterval) {
+		select {
+		case <-time.After(pause):
+			continue
+		case <-p.stop:
+		case <-p.kill:
+		case <-p.group.gone:
+		case <-p.group.signalled:
+		}
+		if p.group.empty() {
+			break
+		}
+		p.group.spare(AwaitAll)
+		return false
+	}
+	return true
+}

@@ -1,0 +1,30 @@
+package command
+
+import (
+	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/spf13/cobra"
+)
+
+// descendantFlags say what happens to the processes that CMD leaves behind.
+type descendantFlags struct{ wait, strict bool }
+
+func (f *descendantFlags) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.wait, "wait-descendants", false,
+		"when CMD exits, keep the lease until all processes that it has started have ended")
+	cmd.Flags().BoolVar(&f.strict, "strict-descendants", false,
+		"when CMD exits, also stop its other process groups; for once and schedule, a run that leaves any has failed")
+	cmd.MarkFlagsMutuallyExclusive("wait-descendants", "strict-descendants")
+}
+
+func (f descendantFlags) mode() child.Descendants {
+	switch {
+	case f.wait:
+		return child.AwaitAll
+	case f.strict:
+		return child.StopSession
+	}
+	return child.StopGroup
+}
+
+// recordStderrUsage describes the flag --record-stderr.
+const recordStderrUsage = "if CMD fails, add the end of its standard error to the failure that simba jobs shows"

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package command
+
+// awaitSignalHandlers does nothing, because only Linux shows the signals that are on their way.
+func awaitSignalHandlers() {}
