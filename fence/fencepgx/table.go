@@ -17,9 +17,10 @@ import (
 type Table struct {
 	// Name is the name of the table, "simba_fence" if it is empty. Table puts it into statements as it is.
 	Name string
-	// IdleTimeout is how long the transaction may be idle after Advance before the server rolls it back
-	// and closes the connection, so that a frozen process does not block its successor. Zero means
-	// [fence.DefaultIdleTimeout], and a negative value means no limit. A shorter limit of the server stays.
+	// IdleTimeout is how long the transaction may be idle after Advance before a blocked writer with a
+	// higher token closes its connection, so that a frozen process does not block its successor. Without
+	// such a writer, it may be idle for any time. Zero means [fence.DefaultIdleTimeout], and a negative
+	// value means no limit. The successor needs the same role, or pg_signal_backend and pg_read_all_stats.
 	IdleTimeout time.Duration
 }
 
@@ -58,10 +59,14 @@ func (t Table) Do(ctx context.Context, db TxBeginner, name string, token uint64,
 	if err := t.Advance(ctx, tx, name, token); err != nil {
 		return err
 	}
-	if err := fn(tx); err != nil {
-		return err
+	begun := time.Now()
+	if err = fn(tx); err == nil {
+		err = statement.Committed(adapter{}, name, token, tx.Commit(ctx))
 	}
-	return statement.Committed(adapter{}, name, token, tx.Commit(ctx))
+	if err != nil && ctx.Err() == nil && statement.Terminated(err) {
+		return t.inner().ExplainIdle(err, time.Since(begun))
+	}
+	return err
 }
 
 // rollback rolls back even if ctx is done. If the server does not answer in time, pgx closes the

@@ -2,13 +2,14 @@ package fencesql_test
 
 import (
 	"database/sql"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba/fence/fencesql"
 )
 
-// The server ends the transaction of a frozen writer, so that its successor can write.
+// The transaction of a frozen writer is ended, so that its successor can write.
 func TestFrozenWriter(t *testing.T) {
 	forEachDatabase(t, func(t *testing.T, d testDB) {
 		if d.dialect == fencesql.SQLite {
@@ -24,8 +25,8 @@ func TestFrozenWriter(t *testing.T) {
 			_, err := tx.ExecContext(t.Context(), "UPDATE account SET balance = 110")
 			return err
 		})
-		if d.expect(t, 1, 120, 0); err == nil {
-			t.Error("the frozen writer got no error")
+		if d.expect(t, 1, 120, 0); err == nil || !strings.Contains(err.Error(), "IdleTimeout") {
+			t.Errorf("the frozen writer got %v, want an error that names IdleTimeout", err)
 		}
 	})
 }

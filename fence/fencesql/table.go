@@ -4,10 +4,12 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/fence"
 	"github.com/simba-go/simba/fence/internal/statement"
 )
 
@@ -19,10 +21,13 @@ type Table struct {
 	Dialect Dialect
 	// Name is the name of the table, "simba_fence" if it is empty. Table puts it into statements as it is.
 	Name string
-	// IdleTimeout is how long the transaction may be idle after Advance before the server rolls it back
-	// and closes the connection, so that a frozen process does not block its successor. Zero means
-	// [fence.DefaultIdleTimeout], and a negative value means no limit. A shorter limit of the server stays.
-	// With MySQL, only Do sets this limit, in whole seconds. SQLite has no server that could enforce it.
+	// IdleTimeout is how long the transaction may be idle after Advance before its connection is
+	// closed, so that a frozen process does not block its successor. Zero means
+	// [fence.DefaultIdleTimeout], and a negative value means no limit.
+	//
+	// With PostgreSQL, only a blocked writer with a higher token closes it. That writer needs the same
+	// role, or pg_signal_backend and pg_read_all_stats. With MySQL, the server closes it in any case,
+	// but only Do sets the limit, in whole seconds. SQLite has no server that could enforce it.
 	IdleTimeout time.Duration
 }
 
@@ -63,10 +68,18 @@ func (t Table) Do(ctx context.Context, db *sql.DB, name string, token uint64, fn
 	if err := t.Advance(ctx, tx, name, token); err != nil {
 		return err
 	}
-	if err := fn(tx); err != nil {
-		return err
+	begun := time.Now()
+	var disconnected bool
+	if err = fn(tx); err == nil {
+		err = statement.Committed(adapter{nil, t.Dialect}, name, token, tx.Commit())
+		disconnected = errors.Is(err, fence.ErrUnknown)
+	} else {
+		disconnected = tx.Rollback() != nil
 	}
-	return statement.Committed(adapter{nil, t.Dialect}, name, token, tx.Commit())
+	if disconnected && ctx.Err() == nil {
+		return t.inner().ExplainIdle(err, time.Since(begun))
+	}
+	return err
 }
 
 // begin begins a transaction. With MySQL it first limits the idle time of the connection. The caller

@@ -105,15 +105,13 @@ func (c Column) Update(ctx context.Context, s Store, token uint64, key any, set 
 	if err != nil {
 		return err
 	}
-	if limit := c.Dialect.limitIdle(c.IdleTimeout); limit != "" {
-		query += " AND " + limit
-	}
 	name := c.Name(key)
 	if err := begun(ctx, name, token); err != nil {
 		return err
 	}
+	succeeds := false // the row has a lower token, and an earlier try has not changed it
 	for try := range tries {
-		affected, err := s.Exec(ctx, query, all...)
+		affected, err := c.exec(ctx, s, guardedUpdate{query, all, int64(token)}, try == 0, succeeds)
 		if err != nil {
 			return failed(s.Refused(err), name, token, err)
 		}
@@ -131,9 +129,39 @@ func (c Column) Update(ctx context.Context, s Store, token uint64, key any, set 
 		case c.unchanged(try, highest, token):
 			return nil
 		}
-		// The row appeared since. Nothing was written, so writing it once more does no harm.
+		// The row is locked, or has appeared since. Nothing was written, so a further try does no harm.
+		succeeds = highest < int64(token)
 	}
 	return fmt.Errorf("fence: %q was not changed under the token %d: %w", name, token, errRestless)
+}
+
+// guardedUpdate is the result of [Column.Statement]. On PostgreSQL, args end with the token and the key.
+type guardedUpdate struct {
+	query string
+	args  []any
+	token int64
+}
+
+// exec runs the update once. On PostgreSQL the first try skips a locked row, so that a successor can
+// choose a wait that ends frozen transactions.
+func (c Column) exec(ctx context.Context, s Store, u guardedUpdate, first, succeeds bool) (int64, error) {
+	if c.Dialect != PostgreSQL {
+		return s.Exec(ctx, u.query, u.args...)
+	}
+	// One key serves all rows, because the server has room for only some thousand locks.
+	key := lockKey(unqualified(c.Table))
+	mark, id := c.Dialect.placeholder(len(u.args)-1), c.Dialect.placeholder(len(u.args))
+	with := func(condition string) string {
+		return u.query + " AND " + announce(fmt.Sprint(key), mark, c.IdleTimeout) + " AND " + condition
+	}
+	switch {
+	case first:
+		const free = "EXISTS (SELECT FROM %s WHERE %s = %s AND COALESCE(%s, 0) <= %s FOR NO KEY UPDATE SKIP LOCKED)"
+		return s.Exec(ctx, with(fmt.Sprintf(free, c.Table, c.Key, id, c.Token, mark)), u.args...)
+	case succeeds:
+		return successor{store: s, key: key, token: u.token}.exec(ctx, with, u.args...)
+	}
+	return s.Exec(ctx, with("TRUE"), u.args...)
 }
 
 // unchanged is for MySQL, which does not count a row that has all the values already (unless

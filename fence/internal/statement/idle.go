@@ -19,18 +19,21 @@ func idleLimit(timeout, unit time.Duration) int64 {
 	return int64((min(timeout, math.MaxInt32*time.Millisecond) + unit - 1) / unit)
 }
 
-// limitIdle returns a condition that is always true, and makes PostgreSQL end the transaction if the
-// client sends nothing, or reads nothing, for this long. A shorter limit of the server stays.
-func (d Dialect) limitIdle(timeout time.Duration) string {
-	limit := idleLimit(timeout, time.Millisecond)
-	if d != PostgreSQL || limit == 0 {
-		return ""
+// ExplainIdle names IdleTimeout in the error of a transaction that has lost its connection after this
+// much time, if the limit can be the cause.
+func (t Table) ExplainIdle(err error, took time.Duration) error {
+	limit := time.Duration(idleLimit(t.IdleTimeout, time.Millisecond)) * time.Millisecond
+	switch {
+	case err == nil, limit == 0, took < limit:
+		return err
+	case t.Dialect == MySQL:
+		return fmt.Errorf("%w; the server ends a guarded transaction after %v without a statement: "+
+			"if yours pauses longer, raise IdleTimeout", err, limit)
+	case t.Dialect == PostgreSQL:
+		return fmt.Errorf("%w; a writer with a higher token ends a guarded transaction "+
+			"after its IdleTimeout of %v without a statement", err, limit)
 	}
-	// A value is shown with a unit, such as 5s or 2min, except that of tcp_user_timeout.
-	return fmt.Sprintf(`(SELECT count(set_config(name, '%[1]d', true))
-FROM (VALUES ('idle_in_transaction_session_timeout', current_setting('idle_in_transaction_session_timeout', true)),
-	('tcp_user_timeout', current_setting('tcp_user_timeout', true) || 'ms')) s(name, value)
-WHERE value::interval NOT BETWEEN '1ms' AND '%[1]dms') >= 0`, limit)
+	return err
 }
 
 // LimitConnection returns the statements that make MySQL close an idle connection, and that undo

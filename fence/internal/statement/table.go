@@ -65,13 +65,14 @@ func (t Table) Create(ctx context.Context, s Store) error {
 }
 
 // upsert only goes up. The row stays locked until the transaction ends, also if it was not changed.
-func (t Table) upsert() string {
+// On PostgreSQL, condition is evaluated first.
+func (t Table) upsert(condition string) string {
 	if t.Dialect == MySQL {
 		return fmt.Sprintf("INSERT INTO %s (name, token) VALUES (?, ?) ON DUPLICATE KEY UPDATE token = GREATEST(token, ?)", t.name())
 	}
 	row := fmt.Sprintf("VALUES (%s, %s)", t.Dialect.placeholder(1), t.Dialect.placeholder(2))
-	if limit := t.Dialect.limitIdle(t.IdleTimeout); limit != "" {
-		row = "SELECT $1::text, $2::bigint WHERE " + limit
+	if t.Dialect == PostgreSQL {
+		row = "SELECT $1::text, $2::bigint WHERE " + condition
 	}
 	return fmt.Sprintf("INSERT INTO %s (name, token) %s ON CONFLICT (name) DO UPDATE SET token = excluded.token WHERE %s.token <= excluded.token",
 		t.name(), row, unqualified(t.name()))
@@ -85,11 +86,7 @@ func (t Table) Advance(ctx context.Context, s Store, name string, token uint64) 
 	if err := CheckToken(name, token); err != nil {
 		return err
 	}
-	args := []any{name, int64(token)}
-	if t.Dialect == MySQL {
-		args = append(args, int64(token))
-	}
-	affected, err := s.Exec(ctx, t.upsert(), args...)
+	affected, err := t.raise(ctx, s, name, int64(token))
 	if err != nil {
 		return t.broken(name, token, err)
 	}
@@ -97,6 +94,26 @@ func (t Table) Advance(ctx context.Context, s Store, name string, token uint64) 
 		return nil
 	}
 	return t.compare(ctx, s, name, token)
+}
+
+// raise stores the token unless a higher one is stored, and locks its row.
+func (t Table) raise(ctx context.Context, s Store, name string, token int64) (affected int64, err error) {
+	switch t.Dialect {
+	case MySQL:
+		return s.Exec(ctx, t.upsert(""), name, token, token)
+	case SQLite:
+		return s.Exec(ctx, t.upsert(""), name, token)
+	}
+	key := lockKey(unqualified(t.name()) + " " + name)
+	announced := "$3::int >= 0 AND " + announce("$3", "$2", t.IdleTimeout) // each argument must be used
+	// Usually the row exists and is free, so one statement is enough.
+	affected, err = s.Exec(ctx, fmt.Sprintf(`UPDATE %[1]s SET token = $2 WHERE name = $1 AND token <= $2 AND %[2]s
+AND EXISTS (SELECT FROM %[1]s WHERE name = $1 FOR NO KEY UPDATE SKIP LOCKED)`, t.name(), announced), name, token, key)
+	if err != nil || affected > 0 {
+		return affected, err
+	}
+	upsert := func(condition string) string { return t.upsert(condition + " AND " + announced) }
+	return successor{store: s, key: key, token: token, inTx: true}.exec(ctx, upsert, name, token, key)
 }
 
 // compare looks at a row that is there and locked. MySQL's count of rows does not tell a lower token from an
