@@ -9,6 +9,9 @@
 // White space and quotes around a URL are removed, and ~ in the path of a SQLite file is expanded. If
 // a file with the literal name exists, it stays in use, with a warning to slog.Default().
 //
+// The parameter password_file=PATH takes the password from a file with one line, as in
+// "redis://app@cache:6379?password_file=/run/secrets/redis". The file is read when the store is opened.
+//
 // The URL "memory:" always works. It opens a new store that no other process can see.
 package registry
 
@@ -22,6 +25,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/passwordfile"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/internal/setting"
 )
@@ -89,8 +93,7 @@ func Usages() []string {
 // Open opens the store at url. ctx bounds this call only. The error does not show the password, and
 // matches [backend.ErrURL] if the URL is invalid.
 func Open(ctx context.Context, url string) (Store, error) {
-	url = clean(url)
-	s, err := Lookup(url)
+	s, url, err := resolve(url)
 	if err != nil {
 		return nil, err
 	}
@@ -104,8 +107,7 @@ func Open(ctx context.Context, url string) (Store, error) {
 // Migrate prepares the store at url or brings it up to date, like simba migrate. Its errors are like
 // those of [Open].
 func Migrate(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
-	url = clean(url)
-	s, err := Lookup(url)
+	s, url, err := resolve(url)
 	if err != nil || s.Migrate == nil {
 		return backend.Migration{}, err
 	}
@@ -113,10 +115,15 @@ func Migrate(ctx context.Context, url string, options backend.MigrateOptions) (b
 	return m, redact.Error(err, url)
 }
 
-func clean(url string) string {
+// resolve returns the kind of store that a URL names, and the URL to give it.
+func resolve(url string) (Scheme, string, error) {
 	url, warning := setting.StoreURL(url)
 	if warning != "" {
 		slog.Warn(warning)
 	}
-	return url
+	s, err := Lookup(url)
+	if err == nil {
+		url, err = passwordfile.Resolve(s.Names[0], url)
+	}
+	return s, url, err
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -27,6 +30,7 @@ type connection struct {
 	store      simba.Store
 	location   stores.Location
 	closeStore func() error
+	outage     time.Duration // for which the store was unavailable at the start
 }
 
 // errPrivate is the error of commands that need a store that other processes can see.
@@ -40,13 +44,14 @@ const (
 	readOnly         // the store must exist, and the client has no session at the store
 )
 
-// connect opens the store that the user has chosen, and a client of it.
+// connect opens the store that the user has chosen, and a client of it. It outlasts a short
+// outage.
 func (a *app) connect(ctx context.Context) (*connection, error) {
 	l, err := a.selectedStore()
 	if err != nil {
 		return nil, err
 	}
-	return a.open(ctx, l, mayCreate)
+	return a.openPatiently(ctx, l)
 }
 
 // connectShared is like connect, but refuses a store that other processes cannot see.
@@ -100,6 +105,7 @@ func (a *app) open(ctx context.Context, l stores.Location, how access) (*connect
 	open := l.OpenExisting
 	if how == mayCreate {
 		open = l.Open
+		a.warnOfNewDefaultFile(l)
 	}
 	store, err := open(ctx)
 	if err != nil {
@@ -119,6 +125,19 @@ func (a *app) open(ctx context.Context, l stores.Location, how access) (*connect
 	}
 	format := listing.Format{TokensAreTimes: backend.TokensAreTimes(store)}
 	return &connection{Client: client, format: format, store: store, location: l, closeStore: store.Close}, nil
+}
+
+// warnOfNewDefaultFile warns if opening l will create the default file. cron reads no profile, so a
+// user may believe that SIMBA_STORE is set.
+func (a *app) warnOfNewDefaultFile(l stores.Location) {
+	if !a.global.usesDefaultFile {
+		return
+	}
+	path := strings.TrimPrefix(l.URL, "sqlite:")
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		a.global.logger().Warn("simba: no store is set, so simba creates a file that other machines and users do not see; "+
+			"each of them would run CMD too. To share leases, set "+storeVar+" or --store", "file", path)
+	}
 }
 
 // toUnavailable gives an error of a store the exit code 69, or 64 for an invalid URL, unless it has one already.

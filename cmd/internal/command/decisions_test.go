@@ -18,6 +18,7 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/pflag"
 )
@@ -85,7 +86,8 @@ func TestExitCodesOfErrors(t *testing.T) {
 		{&simba.NameError{}, "64"}, {&simba.ParamsError{}, "64"}, {&simba.WithheldError{}, "69"}, {&simba.EndedError{}, "76"},
 		{errors.Join(simba.ErrNotAcquired, &simba.WithheldError{}), "69"},
 		{errors.Join(errBoom, errBoom), "70 boom; boom"},
-		{asStoreError(errBoom), "69"}, {asStoreError(&exitError{70, errBoom}), "70"}, {asStoreError(simba.ErrNotAcquired), "75"},
+		{asStoreError(errBoom), "69"}, {asStoreError(&exitError{70, errBoom}), "70"}, {asStoreError(&simba.HeldError{}), "75"},
+		{&simba.NotAcquiredError{Cause: errBoom}, "69"}, {&simba.NotAcquiredError{Cause: simba.ErrPaused}, "75"},
 		{toUnavailable(errBoom), "69"}, {toUnavailable(backend.ErrURL), "64"}, {toUnavailable(&exitError{9, errBoom}), "9"},
 		{operator(errors.Join(simba.ErrUnknownOutcome, notConfirmed)), "69"}, {operator(&exitError{1, jobs.ErrBusy}), "1"},
 		{groupError(errBoom), "69 boom"}, {groupError(nil), "70 the process has left the group unexpectedly"},
@@ -142,7 +144,7 @@ func TestFlagValues(t *testing.T) {
 	}
 	for ago, want := range map[time.Duration]bool{5 * time.Minute: false, 5*time.Minute + time.Second: true} {
 		now := time.Unix(1e9, 0).UTC()
-		expectEqual(t, ago, periodRun{At: now.Add(-ago)}.isLongBefore(now, 10*time.Minute), want)
+		expectEqual(t, ago, isLongBefore(job.PeriodRun{At: now.Add(-ago)}, now, 10*time.Minute), want)
 	}
 }
 
@@ -249,11 +251,11 @@ func TestOutlineOfHelp(t *testing.T) {
 	for command, want := range map[string]string{
 		"": "simba COMMAND ...|Examples|Run a command|run lock schedule share once checkpoint|Inspect leases|status watch doctor|" +
 			"Control a leader|jobs stepdown free|More|demo migrate completion help|Flags of every command|" + common + " help version" + exits,
-		"run":         "simba run" + runs + "grace once policy http" + every + exits,
-		"lock":        "simba lock" + runs + "timeout grace limit change-limit shared exclusive" + every + exits,
-		"once":        "simba once" + runs + "key per tz period-start keep timeout skipped-code drain grace" + every + exits,
-		"schedule":    "simba schedule" + runs + "every rate cron tz delay jitter durable attempts backoff run-timeout start-within retry-within drain grace http" + every + exits,
-		"share":       "simba share NAME --partitions N [flags] -- CMD ARG...|Examples|Flags|partitions max weight await-resize grace policy http" + every + exits,
+		"run":         "simba run" + runs + "grace wait-descendants strict-descendants once policy http" + every + exits,
+		"lock":        "simba lock" + runs + "timeout skipped-code grace wait-descendants strict-descendants limit change-limit shared exclusive" + every + exits,
+		"once":        "simba once" + runs + "key per tz period-start keep timeout skipped-code drain grace wait-descendants strict-descendants record-stderr" + every + exits,
+		"schedule":    "simba schedule" + runs + "every rate cron tz delay jitter durable attempts backoff run-timeout start-within retry-within drain grace http wait-descendants strict-descendants record-stderr" + every + exits,
+		"share":       "simba share NAME --partitions N [flags] -- CMD ARG...|Examples|Flags|partitions max weight await-resize grace wait-descendants strict-descendants record-stderr policy http" + every + exits,
 		"jobs":        "simba jobs [NAME...] [flags]\n  simba jobs COMMAND ...|Examples|Commands|run cancel pause resume forget|Flags|help json|Flags of every command|" + common + "|Exit codes of simba jobs",
 		"jobs resume": "simba jobs resume NAME [flags]|Examples|Flags|help json skip-missed|Flags of every command|" + common + "|Exit codes of simba jobs",
 		"completion":  "simba completion COMMAND ...|Commands|bash zsh fish powershell|Flags|help|Flags of every command|" + common,

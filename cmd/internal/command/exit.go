@@ -18,7 +18,7 @@ const (
 	exitNotLeading  = 68 // no process leads the name, or the leader does not obey
 	exitUnavailable = 69 // the store cannot be used
 	exitSoftware    = 70 // simba itself failed
-	exitNotAcquired = 75 // the lock was not acquired in time
+	exitNotAcquired = 75 // another process has the lock, or the job is paused
 	exitTermLost    = 76 // the term was lost while CMD ran
 )
 
@@ -64,6 +64,7 @@ func toExitError(err error) *exitError {
 		params   *simba.ParamsError
 		open     *simba.OpenError
 		ended    *simba.EndedError
+		held     *simba.HeldError
 		withheld *simba.WithheldError
 	)
 	switch {
@@ -75,8 +76,10 @@ func toExitError(err error) *exitError {
 		return &exitError{exitUsage, err}
 	case errors.As(err, &open), errors.As(err, &withheld): // scripts take 75 to mean that another process does the work
 		return &exitError{exitUnavailable, err}
-	case errors.Is(err, simba.ErrNotAcquired):
+	case errors.As(err, &held), errors.Is(err, simba.ErrPaused):
 		return &exitError{exitNotAcquired, err}
+	case errors.Is(err, simba.ErrNotAcquired): // the store has refused the lease, or has not answered
+		return &exitError{exitUnavailable, err}
 	case errors.As(err, &ended):
 		return &exitError{exitTermLost, err}
 	}

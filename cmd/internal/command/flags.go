@@ -33,7 +33,8 @@ type globalFlags struct {
 	events   func(observe.Record) // nil if the command needs none
 	further  []simba.Option       // for each client; tests set a virtual clock
 
-	awaitExpiry bool
+	awaitExpiry     bool
+	usesDefaultFile bool // set by storeURL
 }
 
 func (g *globalFlags) register(flags *pflag.FlagSet) {
@@ -41,7 +42,8 @@ func (g *globalFlags) register(flags *pflag.FlagSet) {
 	g.flags = flags
 	flags.SortFlags = false
 	flags.StringVar(&g.store, "store", "",
-		"`URL` of the store: "+strings.Join(registry.Usages(), ", ")+"\n(default $"+storeVar+", or if that is unset, a SQLite file in your state folder)")
+		"`URL` of the store: "+strings.Join(registry.Usages(), ", ")+"\n(default $"+storeVar+", or if that is unset, a SQLite file in your state folder)"+
+			"\nThe parameter password_file=PATH reads the password from a file")
 	registerFormerFlags(flags)
 	flags.Var((*leaseDuration)(&g.lease), "lease", "how long a lease lasts after a crash of this process, at least "+minLease.String())
 	flags.Var((*duration)(&g.renew), "renew-interval", "time between renewals (default a third of the lease)")
@@ -89,6 +91,7 @@ func (g *globalFlags) storeURL() (string, error) {
 	if url := os.Getenv(storeVar); url != "" {
 		return url, nil
 	}
+	g.usesDefaultFile = true
 	path, err := stores.DefaultPath()
 	for _, name := range []string{storeVar, formerStoreVar} {
 		if _, set := os.LookupEnv(name); set && err == nil {

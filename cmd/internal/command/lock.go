@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,9 +15,13 @@ const lockHelp = `Wait for the lease NAME, run CMD once while holding it, releas
 exit with CMD's code.
 
 --timeout limits how long simba waits for the lease, not how long CMD runs.
-With 0 simba tries once. If it does not get the lease in time, it exits with 75
-without running CMD. If the lease is lost while CMD runs, it exits with 76,
-whatever CMD exits with.
+With 0 simba tries once. If another process still has the lease then, simba does
+not run CMD, and exits with 75, or silently with --skipped-code. If the store
+refuses the lease or does not answer, it exits with 69. If the lease is lost
+while CMD runs, it exits with 76, whatever CMD exits with.
+
+A pipe or a redirection after CMD runs without the lease, even if CMD does not.
+Put it into CMD: -- sh -c 'dump | gzip > FILE'.
 
 With --limit N, up to N commands run at the same time, and each finds its slot,
 0 to N-1, in SIMBA_SLOT. While any of them runs, a different N is refused,
@@ -28,15 +33,17 @@ one that uses --exclusive. All are served in the order in which they came.
 ` + stopHelp
 
 const lockExamples = `  simba lock deploy --timeout 1m -- ./deploy.sh
-  simba lock backup --timeout 0 -- ./backup.sh || echo "another backup runs"
+  simba lock backup --timeout 0 --skipped-code 0 -- ./backup.sh
   simba lock exports --limit 3 -- ./export.sh
   simba lock schema --shared -- ./report.sh
   simba lock schema --exclusive -- ./migrate.sh`
 
 type lockFlags struct {
-	grace   nonNegative
-	timeout nonNegative
-	bounded bool // the user has set --timeout
+	grace       nonNegative
+	timeout     nonNegative
+	bounded     bool // the user has set --timeout
+	skippedCode int
+	quiet       bool // the user has set --skipped-code
 	permitFlags
 }
 
@@ -54,11 +61,13 @@ func (a *app) lockCommand() *cobra.Command {
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().Var(&f.timeout, "timeout", "how long to wait for the lease, 0 to try once (default no limit)")
+	cmd.Flags().IntVar(&f.skippedCode, "skipped-code", exitNotAcquired,
+		"exit with `N`, and print nothing, if another process has the lease at the end of --timeout")
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
 	a.descendants.add(cmd)
 	f.permitFlags.add(cmd)
 	cmd.RunE = runE(func(ctx context.Context, args []string) error {
-		f.bounded = cmd.Flags().Changed("timeout")
+		f.bounded, f.quiet = cmd.Flags().Changed("timeout"), cmd.Flags().Changed("skipped-code")
 		if err := f.check(); err != nil {
 			return err
 		}
@@ -67,7 +76,15 @@ func (a *app) lockCommand() *cobra.Command {
 	return cmd
 }
 
+func (f *lockFlags) check() error {
+	if f.quiet && !f.bounded {
+		return usagef("--skipped-code needs --timeout; without it, simba waits until it has the lease")
+	}
+	return cmp.Or(checkSkippedCode(f.skippedCode), f.permitFlags.check())
+}
+
 func (a *app) lock(ctx context.Context, name string, cmd []string, f *lockFlags) error {
+	a.startTimeout = time.Duration(f.timeout.duration)
 	c, err := a.connectToRun(ctx, cmd)
 	if err != nil {
 		return err
@@ -87,6 +104,10 @@ func (a *app) runLocked(ctx context.Context, c *connection, r *cmdRunner, name s
 	if errors.As(err, &withheld) {
 		err = fmt.Errorf("%w; if no client has used this namespace before, run simba migrate", err)
 	}
+	if _, held := errors.AsType[*simba.HeldError](err); held && f.quiet {
+		a.global.logger().Info("simba: CMD does not run", "cause", oneLine(err))
+		err = &exitError{f.skippedCode, nil}
+	}
 	if err != nil {
 		return signalOr(ctx, err)
 	}
@@ -100,16 +121,21 @@ func (a *app) runLocked(ctx context.Context, c *connection, r *cmdRunner, name s
 
 func (a *app) acquire(ctx context.Context, c *connection, name string, f *lockFlags) (*simba.Lock, error) {
 	timeout := time.Duration(f.timeout.duration)
-	switch {
-	case f.bounded && timeout == 0:
+	if f.bounded && timeout == 0 {
 		return f.take(ctx, c.Client, name, true)
-	case f.bounded:
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %v", timeout))
-		defer cancel()
 	}
 	waiting, done := context.WithCancel(ctx)
 	defer done()
+	if f.bounded {
+		var cancel context.CancelFunc
+		waiting, cancel = context.WithTimeoutCause(waiting, c.leftOf(timeout), fmt.Errorf("timed out after %v", timeout))
+		defer cancel()
+	}
 	a.reportHolders(waiting, c, name)
-	return f.take(ctx, c.Client, name, false)
+	lock, err := f.take(waiting, c.Client, name, false)
+	if e, ok := errors.AsType[*simba.NotAcquiredError](err); ok && e.Last == nil && ctx.Err() == nil {
+		// The time was too short for an answer, and only an answer tells a holder from a failing store.
+		return f.take(ctx, c.Client, name, true)
+	}
+	return lock, err
 }

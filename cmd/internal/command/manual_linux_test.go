@@ -37,20 +37,28 @@ func TestCrontabOfTheManual(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.env = []string{"PATH=/usr/bin:/bin", "HOME=" + w.home} // as cron sets it
-	var ran []string
+	var commands []string
 	for line := range strings.Lines(w.manualBlock("crontab", `basename "$0"`, "backup", "sync-all")) {
 		if fields := strings.Fields(line); len(fields) == 1 {
 			w.env = append(w.env, fields[0])
 		} else if !strings.HasPrefix(line, "#") {
 			command, _, _ := strings.Cut(strings.Join(fields[5:], " "), "%") // cron passes the rest as input
-			p := w.startCommand(exec.Command("/bin/sh", "-c", command))
-			ran = append(ran, p.line()+p.stderr.String())
-			p.expectExit(0)
+			commands = append(commands, command)
 		}
 	}
-	if got := strings.Join(ran, " "); got != "backup sync-all" {
-		t.Errorf("got %q", got)
+	mails := func() string {
+		var all string
+		for _, command := range append(commands, "zcat backup.gz") {
+			p := w.startCommand(exec.Command("/bin/sh", "-c", command))
+			all += p.readRest()
+			p.expectExit(0)
+			all += p.stderr.String()
+		}
+		return all
 	}
+	expectEqual(t, "the first machine", mails(), "sync-all\nbackup\n")
+	w.start("lock", "sync", "--", "sh", "-c", exitsOnInput).beginToken()
+	expectEqual(t, "a machine that skips both jobs, and keeps the backup", mails(), "backup\n")
 }
 
 func TestUnitOfTheManual(t *testing.T) {

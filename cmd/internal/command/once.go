@@ -35,6 +35,9 @@ its idempotency key. simba exits with 69 or 76 if it cannot confirm the record.
 The last 5,000 keys of NAME are kept, for at least a year. With --keep, a key is
 kept for exactly that time, however many others complete.
 
+A pipe or a redirection after CMD also runs where simba skips CMD, and can empty
+its file. Put it into CMD: -- sh -c 'dump | gzip > FILE'.
+
 With --drain, CMD may finish after a signal while simba keeps the lease.
 ` + drainLimitHelp + `
 
@@ -76,7 +79,7 @@ func (a *app) onceCommand() *cobra.Command {
 	cmd.Flags().StringVar(&f.zone, "tz", "", "time `ZONE` of --per (default UTC)")
 	cmd.Flags().Var(&f.start, "period-start", "when a period starts, such as 20:30, 'Sat 20:30' or 15m")
 	cmd.Flags().Var(&f.keep, "keep", "how long the store remembers the key after its success")
-	cmd.Flags().Var(&f.timeout, "timeout", "how long to wait for other callers (default no limit)")
+	cmd.Flags().Var(&f.timeout, "timeout", "how long to wait for other callers (default no limit), and for a store that is down at the start (default 10s)")
 	cmd.Flags().IntVar(&f.skippedCode, "skipped-code", 0, "exit with `N` if the key was already complete")
 	cmd.Flags().Var(&f.drain, "drain", drainUsage)
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
@@ -93,8 +96,6 @@ func (f *onceFlags) check() (*time.Location, error) {
 		return nil, usagef("give exactly one of --key and --per")
 	case f.given("timeout") && f.timeout <= 0:
 		return nil, usagef("--timeout: want more than zero")
-	case f.skippedCode < 0 || f.skippedCode > 255:
-		return nil, usagef("--skipped-code: invalid value %d: want 0 to 255", f.skippedCode)
 	case f.given("key") && (f.given("tz") || f.given("period-start")):
 		return nil, usagef("--tz and --period-start apply to --per only")
 	case f.given("key") && (f.key == "" || len(f.key) > simba.MaxKey):
@@ -114,7 +115,7 @@ func (f *onceFlags) check() (*time.Location, error) {
 	if err != nil || zone == time.Local || f.zone == "localtime" {
 		return nil, usagef("--tz: invalid time zone %.64q: want a name such as Europe/Berlin or UTC", f.zone)
 	}
-	return zone, nil
+	return zone, checkSkippedCode(f.skippedCode)
 }
 
 // onceRunner is the state of one simba once.
@@ -123,8 +124,9 @@ type onceRunner struct {
 	*onceFlags
 	conn   *connection
 	name   string
-	called time.Time      // in the zone of the periods
-	saving sync.WaitGroup // the periodRun
+	called time.Time // in the zone of the periods
+	plain  plainPeriod
+	saving sync.WaitGroup // see saveStart
 }
 
 func (a *app) once(ctx context.Context, name string, cmd []string, f *onceFlags) error {
@@ -136,11 +138,15 @@ func (a *app) once(ctx context.Context, name string, cmd []string, f *onceFlags)
 	if f.per > 0 {
 		f.key = periodKey(now, time.Duration(f.per), f.start.offset)
 	}
+	a.startTimeout = time.Duration(f.timeout)
 	c, err := a.connectToRun(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	r := &onceRunner{cmdRunner: a.newCmdRunner(cmd, f.grace, c), onceFlags: f, conn: c, name: name, called: now}
+	if f.per > 0 {
+		r.plain = plainPeriodOf(now, time.Duration(f.per), f.start.offset)
+	}
 	r.doubt = r.settle // there is only one run, so a signal at its end is no coincidence
 	r.drains = f.drain.duration > 0
 	err = r.complete(ctx)
@@ -159,36 +165,54 @@ func (r *onceRunner) complete(ctx context.Context) error {
 	defer cancel(nil)
 	stopTimer := func() bool { return true }
 	if timeout := time.Duration(r.timeout); timeout > 0 {
-		stopTimer = time.AfterFunc(timeout, func() { cancel(fmt.Errorf("timed out after %v", timeout)) }).Stop
+		stopTimer = time.AfterFunc(r.conn.leftOf(timeout), func() { cancel(fmt.Errorf("timed out after %v", timeout)) }).Stop
 	}
 	progress := time.AfterFunc(2*time.Second, func() { r.logKey().Info("simba: waiting for another caller, or for the store") })
 	options := simba.OnceOptions{Keep: time.Duration(r.keep), Drain: time.Duration(r.drain.duration)}
-	result, err := r.conn.OnceWith(ctx, r.name, r.key, options, func(ctx context.Context, t *simba.Term) error {
-		stopTimer()
-		progress.Stop()
-		return r.runKey(ctx, t)
+	var result simba.OnceResult
+	var ranBefore bool // under the plain key
+	err := r.withPlainKey(ctx, func(plainComplete bool) (err error) {
+		result, err = r.conn.OnceWith(ctx, r.name, r.key, options, func(ctx context.Context, t *simba.Term) error {
+			stopTimer()
+			progress.Stop()
+			ranBefore = plainComplete && r.ranUnderPlainKey(ctx)
+			r.saveStart()
+			if ranBefore {
+				return nil
+			}
+			return r.runKey(ctx, t)
+		})
+		return err
 	})
 	progress.Stop()
 	switch {
 	case err != nil:
 		return asStoreError(err)
+	case ranBefore:
+		r.logKey().Warn("simba: a call with a different --period-start, or without it, has completed this period, "+
+			"so CMD does not run; give all machines the same flags", "completed_key", r.plain.key)
 	case result.Ran:
 		return nil
+	default:
+		r.logSkip(ctx, result)
 	}
-	r.logSkip(ctx, result)
 	return &exitError{r.skippedCode, nil}
 }
 
-// runKey runs CMD, and returns nil if the key is to be recorded.
-func (r *onceRunner) runKey(ctx context.Context, t *simba.Term) error {
+// saveStart saves in the background that the run of a period has begun.
+func (r *onceRunner) saveStart() {
 	if r.per > 0 {
 		r.saving.Go(func() {
-			run := periodRun{Key: r.key, At: r.called, By: r.conn.SessionSnapshot().Label}
-			if err := run.save(r.signals.stopRequested, r.conn, r.name); err != nil {
+			run := job.PeriodRun{Key: r.key, At: r.called, By: r.conn.SessionSnapshot().Label, Zone: r.zone}
+			if err := savePeriodRun(r.signals.stopRequested, r.conn, r.name, run); err != nil {
 				r.logKey().Info("simba: cannot save the time of this run", "err", err)
 			}
 		})
 	}
+}
+
+// runKey runs CMD, and returns nil if the key is to be recorded.
+func (r *onceRunner) runKey(ctx context.Context, t *simba.Term) error {
 	o := r.run(ctx, t, "SIMBA_KEY="+r.key)
 	if o.handover {
 		r.logKey().Warn("simba: CMD was stopped, so the key stays open")
@@ -213,7 +237,7 @@ func (r *onceRunner) logSkip(ctx context.Context, kept simba.OnceResult) {
 			log.Info("simba: cannot load the time of the last run", "err", err)
 		case last.Key == r.key:
 			log, by = log.With("started", last.At.Format(time.RFC3339)), cmp.Or(by, last.By)
-			if last.isLongBefore(r.called, time.Duration(r.per)) {
+			if isLongBefore(last, r.called, time.Duration(r.per)) {
 				level, text = slog.LevelWarn, text+"; an earlier run has taken this period (if it was late, see --period-start)"
 			}
 		}

@@ -60,13 +60,16 @@ func (p *periodStart) Type() string { return "TIME" }
 // Monday. Jobs start on the boundary of a period, so the key changes a little earlier, in the middle
 // of a minute, when cron starts nothing.
 func periodKey(now time.Time, period, offset time.Duration) string {
-	now = now.Add(min(30*time.Second, period/4))
+	now = now.Add(periodLead(period))
 	start := wallClock(now).Add(-offset).Truncate(period).Add(offset)
 	if period <= time.Hour { // in UTC, because the local time repeats when clocks go back
 		start = start.Add(now.Sub(wallClock(now)))
 	}
-	return start.Format("2006-01-02T15:04:05") + "_" + period.String()
+	return job.PeriodKey(start, period)
 }
+
+// periodLead returns how long before its start a period gets its key.
+func periodLead(period time.Duration) time.Duration { return min(30*time.Second, period/4) }
 
 // wallClock returns the moment at which clocks in UTC show the local time of t.
 func wallClock(t time.Time) time.Time {
@@ -74,25 +77,17 @@ func wallClock(t time.Time) time.Time {
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }
 
-// A periodRun is the last run of simba once --per that has begun for a name. It only serves a message:
-// the record of a key has no time, so this is kept in one checkpoint for all keys of the name.
-type periodRun struct {
-	Key string    `json:"key"`
-	At  time.Time `json:"at"` // in the zone of the periods
-	By  string    `json:"by"`
-}
-
-// periodRunTimeout limits by how much a periodRun delays the exit of simba.
+// periodRunTimeout limits by how much a [job.PeriodRun] delays the exit of simba.
 const periodRunTimeout = 3 * time.Second
 
-// withPeriodRun calls f with the term whose checkpoint has the periodRun of name.
+// withPeriodRun calls f with the term whose checkpoint has the [job.PeriodRun] of name.
 func withPeriodRun(ctx context.Context, c *connection, name string, f simba.TaskFunc) error {
 	ctx, cancel := context.WithTimeout(ctx, periodRunTimeout)
 	defer cancel()
 	return c.WithLock(ctx, job.PeriodName(name), f)
 }
 
-func (r periodRun) save(ctx context.Context, c *connection, name string) error {
+func savePeriodRun(ctx context.Context, c *connection, name string, r job.PeriodRun) error {
 	return withPeriodRun(ctx, c, name, func(ctx context.Context, t *simba.Term) error {
 		text, err := json.Marshal(r)
 		if err != nil {
@@ -103,7 +98,7 @@ func (r periodRun) save(ctx context.Context, c *connection, name string) error {
 }
 
 // loadPeriodRun returns the zero value if there is none.
-func loadPeriodRun(ctx context.Context, c *connection, name string) (r periodRun, err error) {
+func loadPeriodRun(ctx context.Context, c *connection, name string) (r job.PeriodRun, err error) {
 	err = withPeriodRun(ctx, c, name, func(ctx context.Context, t *simba.Term) error {
 		text, err := t.LoadCheckpoint(ctx)
 		if err != nil || len(text) == 0 {
@@ -116,6 +111,6 @@ func loadPeriodRun(ctx context.Context, c *connection, name string) (r periodRun
 
 // isLongBefore reports whether r is too early in its period to come from the same crontab line as a
 // call at now. Crontabs follow the local time.
-func (r periodRun) isLongBefore(now time.Time, period time.Duration) bool {
+func isLongBefore(r job.PeriodRun, now time.Time, period time.Duration) bool {
 	return wallClock(now).Sub(wallClock(r.At)) > min(period/2, time.Hour)
 }

@@ -23,6 +23,7 @@ type app struct {
 	// Flags of the commands that run CMD.
 	descendants  descendantFlags
 	recordStderr bool
+	startTimeout time.Duration // --timeout, if it also limits the wait for the store
 
 	// Tests widen defaultSettle and signalSpread, so that a stalled process cannot miss them.
 	settle, spread time.Duration
@@ -48,7 +49,7 @@ const rootExamples = `  simba demo
   simba run mailer -- ./mailer
   simba once nightly-report --per 24h -- ./report.sh
   simba lock deploy --timeout 1m -- ./deploy.sh
-  simba schedule report --cron '0 3 * * *' --tz Europe/Berlin -- ./report.sh
+  simba schedule report --cron '0 3 * * *' --tz UTC --durable -- ./report.sh
   simba share orders --partitions 16 -- ./worker.sh
   simba status --json
   simba jobs run report --wait

@@ -28,3 +28,10 @@ func (f descendantFlags) mode() child.Descendants {
 
 // recordStderrUsage describes the flag --record-stderr.
 const recordStderrUsage = "if CMD fails, add the end of its standard error to the failure that simba jobs shows"
+
+func checkSkippedCode(code int) error {
+	if code < 0 || code > 255 {
+		return usagef("--skipped-code: invalid value %d: want 0 to 255", code)
+	}
+	return nil
+}

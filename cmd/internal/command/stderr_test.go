@@ -9,20 +9,20 @@ import (
 
 func TestFailureHasTheEndOfStderr(t *testing.T) {
 	t.Parallel()
-	const script = `seq 1000 >&2; printf '\033[31msmtp: 451 busy\033[0m %s\n' "$PGPASSWORD" >&2; exit 3`
-	const recorded = "999 | 1000 | smtp: 451 busy xxxxx"
+	const script = `seq -s , 1000 >&2; printf '\033[31msmtp: 451 busy\033[0m %s\n' "$PGPASSWORD" >&2; exit 3`
+	const recorded = "999,1000 | smtp: 451 busy xxxxx"
 	w := newTestEnv(t)
 	w.env = append(w.env, "PGPASSWORD=hunter2")
 	code, _, stderr := w.run("once", "digest", "--key", "k", "--record-stderr", "--", "sh", "-c", script)
-	if code != 3 || !strings.HasPrefix(stderr, "1\n2\n") || !strings.HasSuffix(stderr, "busy\033[0m hunter2\n") {
+	if code != 3 || !strings.HasPrefix(stderr, "1,2,") || !strings.HasSuffix(stderr, "busy\033[0m hunter2") {
 		t.Errorf("got %d and the output %q, want it unchanged", code, stderr)
 	}
-	if out := w.mustRun("jobs", "digest", "--json"); !strings.Contains(out, recorded) {
+	if _, out, _ := w.run("jobs", "digest", "--json"); !strings.Contains(out, recorded) {
 		t.Errorf("got %s, want %q", out, recorded)
 	}
 
 	w.run("once", "private", "--key", "k", "--", "sh", "-c", script)
-	if out := w.mustRun("jobs", "private", "--json"); strings.Contains(out, "smtp") {
+	if _, out, _ := w.run("jobs", "private", "--json"); !strings.Contains(out, "exit code 3") || strings.Contains(out, "smtp") {
 		t.Errorf("without the flag: got %s", out)
 	}
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/job"
 )
 
 // runners are the commands that run CMD, with the warning of each if its store cannot be closed.
@@ -137,7 +138,7 @@ func TestOnceExplainsWhyItSkips(t *testing.T) {
 			must(c.OnceWith(ctx, name, today, simba.OnceOptions{Keep: keep}, func(context.Context, *simba.Term) error { return nil }))
 		}
 		save := func(name, key string) {
-			if err := (periodRun{key, time.Now().UTC(), "starter"}).save(ctx, &connection{Client: c}, name); err != nil {
+			if err := savePeriodRun(ctx, &connection{Client: c}, name, job.PeriodRun{Key: key, At: time.Now().UTC(), By: "starter"}); err != nil {
 				e.t.Fatal(err)
 			}
 		}
@@ -215,7 +216,10 @@ func (e *localEnv) vanishingCommand(delay time.Duration) string {
 }
 
 func TestOnceSavesTheStartOfAPeriod(t *testing.T) {
-	for flags, want := range map[string]periodRun{"--key k": {}, "--per 1d": {"2000-01-01T00:00:00_24h0m0s", time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC), "me"}} {
+	for flags, want := range map[string]job.PeriodRun{
+		"--key k":           {},
+		"--per 1d --tz UTC": {Key: "2000-01-01T00:00:00_24h0m0s", At: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC), By: "me", Zone: "UTC"},
+	} {
 		inVirtualTime(t, func(e *localEnv) {
 			if code, out := e.start("once x --id me --log-level info " + flags + " -- " + e.vanishingCommand(time.Second)).wait(); code != 127 || strings.Contains(out, "cannot save") {
 				e.t.Errorf("%s: got %d and %s", flags, code, out)

@@ -22,6 +22,7 @@ import (
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/backend/sqlite"
 	_ "github.com/simba-go/simba/backend/zookeeper"
+	"github.com/simba-go/simba/internal/passwordfile"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/internal/setting"
 )
@@ -39,12 +40,16 @@ type Location struct {
 	scheme registry.Scheme
 }
 
-// Parse cleans a URL and checks its scheme. Its errors match [backend.ErrURL].
+// Parse cleans a URL, checks its scheme, and reads its password_file.
+// Its errors match [backend.ErrURL].
 func Parse(url string) (Location, error) {
 	url, warning := setting.StoreURL(url)
 	s, err := registry.Lookup(url)
 	if missing, ok := errors.AsType[*registry.NotImportedError](err); ok {
 		err = backend.NewError(backend.ErrURL, fmt.Sprintf("this command does not support %s:// URLs; use simba-all, which is simba with more stores", missing.Scheme))
+	}
+	if err == nil {
+		url, err = passwordfile.Resolve(s.Names[0], url)
 	}
 	if err != nil {
 		return Location{}, err

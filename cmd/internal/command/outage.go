@@ -1,0 +1,67 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/stores"
+)
+
+// The pause between two attempts to open a store doubles from the first of these to the second.
+const (
+	minReconnectPause = 100 * time.Millisecond
+	maxReconnectPause = time.Second
+)
+
+// openPatiently is like open, but tries again during an outage: until a.startTimeout has passed, or
+// connectTimeout if that is zero.
+func (a *app) openPatiently(ctx context.Context, l stores.Location) (*connection, error) {
+	begun := time.Now()
+	deadline := begun.Add(cmp.Or(a.startTimeout, connectTimeout))
+	c, err := a.open(ctx, l, mayCreate)
+	for pause := minReconnectPause; isOutage(l, err); pause = min(2*pause, maxReconnectPause) {
+		left := time.Until(deadline)
+		if left <= 0 {
+			break
+		}
+		if pause == minReconnectPause {
+			a.global.logger().Warn("simba: the store is unavailable; trying again",
+				"for", left.Round(100*time.Millisecond), "err", oneLine(err))
+		}
+		select {
+		case <-ctx.Done():
+			return nil, signalOr(ctx, err)
+		case <-time.After(min(pause/2+rand.N(pause/2), left)): // cron starts all machines at the same time
+		}
+		outage, last := time.Since(begun), err
+		attempt, cancel := context.WithDeadline(ctx, deadline)
+		c, err = a.open(attempt, l, mayCreate)
+		cancel()
+		if err == nil {
+			c.outage = outage
+		} else if !time.Now().Before(deadline) {
+			return nil, signalOr(ctx, last) // the attempt that was cut short says less
+		}
+	}
+	return c, err
+}
+
+// isOutage reports whether a further attempt can succeed after this error of open.
+func isOutage(l stores.Location, err error) bool {
+	if _, stopped := errors.AsType[*signalError](err); err == nil || stopped {
+		return false
+	}
+	if open, ok := errors.AsType[*simba.OpenError](err); ok {
+		return open.Last == nil || l.IsOutage(open.Last)
+	}
+	return errors.Is(err, errConnectTimeout) || l.IsOutage(err)
+}
+
+// leftOf returns what an outage at the start has left of a --timeout. It leaves time for one attempt.
+func (c *connection) leftOf(timeout time.Duration) time.Duration {
+	return max(timeout-c.outage, min(timeout, time.Second))
+}

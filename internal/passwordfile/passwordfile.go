@@ -1,0 +1,84 @@
+// Package passwordfile implements the parameter password_file in the URLs of stores.
+package passwordfile
+
+import (
+	"errors"
+	"fmt"
+	neturl "net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/simba-go/simba/backend"
+)
+
+const parameter = "password_file"
+
+// otherCredentials says how the stores without a password get their credentials from a file.
+var otherCredentials = map[string]string{
+	"memory":     "it needs none",
+	"sqlite":     "the permissions of its file protect it",
+	"kubernetes": "it reads the token file of the pod's service account",
+	"s3":         "put its keys into the file that AWS_SHARED_CREDENTIALS_FILE names",
+}
+
+var errTwoPasswords = errors.New("the URL also has a password; remove one of them")
+
+// Resolve replaces the parameter password_file of a URL with the password in that file. kind is the
+// usual scheme of the store. Errors match [backend.ErrURL], and show no password.
+func Resolve(kind, url string) (string, error) {
+	address, query, _ := strings.Cut(url, "?")
+	parameters := strings.Split(query, "&")
+	i := index(parameters, parameter)
+	if i < 0 {
+		return url, nil
+	}
+	path := parameters[i][len(parameter+"="):]
+	url, err := resolve(kind, address, slices.Delete(parameters, i, i+1), path)
+	if err != nil {
+		return "", backend.NewError(backend.ErrURL, fmt.Sprintf("simba: %s: %v", parameter, err))
+	}
+	return url, nil
+}
+
+func resolve(kind, address string, parameters []string, escapedPath string) (string, error) {
+	if advice, ok := otherCredentials[kind]; ok {
+		return "", fmt.Errorf("the store %s has no password; %s", kind, advice)
+	}
+	path, err := neturl.PathUnescape(escapedPath)
+	if err != nil || path == "" || index(parameters, parameter) >= 0 {
+		return "", errors.New("want the path of one file, with %25 for % and %26 for &")
+	}
+	password, err := read(path)
+	if err != nil {
+		return "", err
+	}
+	password = strings.ReplaceAll(neturl.QueryEscape(password), "+", "%20")
+	// Behind Sentinel, the password before the @ is that of Sentinel.
+	behindSentinel := kind == "redis" && index(parameters, "master_name") >= 0
+	switch {
+	case index(parameters, "password") >= 0, !behindSentinel && hasPassword.MatchString(address):
+		return "", errTwoPasswords
+	case behindSentinel, kind == "postgres":
+		parameters = append(parameters, "password="+password)
+	case kind == "nats" && !strings.Contains(address, "@"): // a token
+		address = strings.ReplaceAll(address, "://", "://"+password+"@")
+	default:
+		address = user.ReplaceAllString(address, "://${1}:"+password+"@")
+	}
+	if len(parameters) == 0 {
+		return address, nil
+	}
+	return address + "?" + strings.Join(parameters, "&"), nil
+}
+
+var (
+	// user matches the beginning of each server of a URL, with its user if it has one.
+	user        = regexp.MustCompile(`://(?:([^/:]*):?@)?`)
+	hasPassword = regexp.MustCompile(`://[^/:]*:[^/]+@`)
+)
+
+// index returns the position of the parameter with this name, or -1.
+func index(parameters []string, name string) int {
+	return slices.IndexFunc(parameters, func(p string) bool { return strings.HasPrefix(p, name+"=") })
+}
