@@ -119,9 +119,12 @@ func (c *Control) shortenResults() bool {
 			longest = i
 		}
 	}
+	cancelled := slices.IndexFunc(c.Runs, func(r Request) bool { return r.IsCancelled() && r.Error != "" })
 	switch {
 	case longest >= 0 && len(results) <= keptResults:
 		c.Runs[longest].Error = Shorten(c.Runs[longest].Error, len(c.Runs[longest].Error)/2)
+	case cancelled >= 0: // only v0.4 shows this error, and an operator may wait for each of them
+		c.Runs[cancelled].Error = ""
 	case len(results) > 0:
 		c.Runs = slices.Delete(c.Runs, results[0], results[0]+1)
 	default:

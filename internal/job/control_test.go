@@ -66,6 +66,12 @@ func TestPauseAndAnswersFitBesideAFullQueue(t *testing.T) {
 		if size := len(encode(c)); size > backend.MaxNote || len(c.Runs) != want {
 			t.Errorf("got %d requests in %d bytes, want %d", len(c.Runs), size, want)
 		}
+		for i := range c.Runs {
+			c.Runs[i].Cancel()
+		}
+		if kept := ParseControl(c.text()).Runs; len(kept) != want {
+			t.Errorf("the note keeps %d of %d cancelled requests", len(kept), want)
+		}
 	}
 }
 

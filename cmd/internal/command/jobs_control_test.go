@@ -28,7 +28,7 @@ func TestJobsCancelAndResume(t *testing.T) {
 
 		e.start("jobs pause report").wait()
 		time.Sleep(time.Hour)
-		e.expect("jobs resume report", 0, `"report" is resumed.`, "! simba: a run follows now, …",
+		e.expect("jobs resume report", 0, `"report" is resumed.`, "! simba: a run follows, …",
 			"! simba: requested runs that follow: 2; simba jobs cancel report cancels them")
 		e.expect("jobs cancel report", 0, "…1999-01-01T00:00:00Z is cancelled.", "…1999-01-03T00:00:00Z is cancelled.")
 		e.start("jobs pause report").wait()

@@ -60,11 +60,11 @@ func printWhatFollows(name string, r jobs.Resumption) {
 	next := r.Next.Local().Format(time.DateTime + " MST")
 	switch {
 	case r.Missed == jobs.MissedRuns:
-		say("a run follows now, unless it is too late for the job's limits: one was due at %s", next)
+		say("a run follows, unless it is too late for the job's limits: one was due at %s", next)
 	case r.Missed == jobs.MissedSkipped:
 		say("the missed runs are skipped; the job waits for its next tick")
 	case r.Missed == jobs.MissedUnknown:
-		say("if the job has a schedule and a tick has passed in the pause, a run follows now")
+		say("if the job has a schedule and a tick has passed in the pause, a run follows")
 	case !r.Next.IsZero():
 		say("no run was missed; the next one is due at %s", next)
 	}
