@@ -107,7 +107,32 @@ func (o *operator) request(ctx context.Context, name string) error {
 	if time.Since(began) > o.lease && r.ID != 0 {
 		err = except(err, simba.ErrUnknownOutcome) // the last leader has left
 	}
+	if err == nil && !opts.Wait && o.roll(operatorKey, 2) == 0 {
+		return o.cancel(ctx, r, model)
+	}
 	return except(err, jobs.ErrRunFailed, jobs.ErrNoLeader, jobs.ErrBusy)
+}
+
+// cancel cancels a request. If it has had no attempt, it must never run.
+func (o *operator) cancel(ctx context.Context, r jobs.Request, model *tickModel) error {
+	opts := oneOf(&o.dice, operatorKey, jobs.CancelOptions{ID: r.ID}, jobs.CancelOptions{Tick: r.Tick})
+	cancelled, err := draw(o.calls.Cancel)(ctx, r.Name, drawFields(opts))
+	o.judge.locked(func() {
+		model.withdrawn = len(cancelled) > 0 && cancelled[0].Attempt == 0
+		if model.withdrawn && len(model.attempts) > 0 || len(cancelled) > 1 {
+			o.judge.violate(sim.RequestRunsOnce, "Cancel has returned %+v, and the runs are %+v", cancelled, *model)
+		}
+	})
+	return except(err, jobs.ErrNotFound)
+}
+
+// resume ends a pause. It skips only for Once, because the judge expects a run for each missed tick.
+func (o *operator) resume(ctx context.Context, name string) (wasPaused bool, err error) {
+	if o.roll(operatorKey, 2) == 0 {
+		return draw(o.calls.Resume)(ctx, name)
+	}
+	r, err := draw(o.calls.ResumeWith)(ctx, name, drawFields(jobs.ResumeOptions{SkipMissed: name == onceName}))
+	return r.WasPaused, err
 }
 
 func (o *operator) pauseOthers(ctx context.Context, name string) error {
@@ -130,14 +155,14 @@ func (o *operator) pauseJob(ctx context.Context, name string) error {
 	if err == nil {
 		o.judge.locked(func() { *m = pauseModel{time.Now(), pause.Since.Add(length - tolerance), time.Now().Add(length)} })
 	}
-	o.checkError(ctx, "Pause of "+name, except(err, jobs.ErrBusy))
+	o.checkError(ctx, "Pause of "+name, err)
 	o.sleep(operatorKey, o.lease)
 	if err == nil && length < time.Minute {
 		return nil
 	}
 	o.judge.locked(func() { m.until = time.Time{} })
 	ctx = context.Background()
-	was, resumeErr := draw(o.calls.Resume)(ctx, name)
+	was, resumeErr := o.resume(ctx, name)
 	if resumeErr == nil {
 		o.judge.locked(func() { m.perhaps = time.Now() })
 		if err == nil && !was {
@@ -225,5 +250,16 @@ func (o *operator) forgetKey(ctx context.Context, _ string) error {
 // forget removes the checkpoint of one of the names that are only locked and led.
 func (o *operator) forget(ctx context.Context, _ string) error {
 	name := oneOf(&o.dice, operatorKey, programNames...)
-	return except(o.saving(name, nil, func() error { return errorOnly(draw(o.calls.Forget)(ctx, name)) }), jobs.ErrBusy, jobs.ErrNotFound)
+	return except(o.saving(name, nil, func() error {
+		if o.roll(operatorKey, 2) == 0 {
+			return errorOnly(draw(o.calls.Forget)(ctx, name))
+		}
+		var last jobs.ForgetProgress
+		opts := jobs.ForgetOptions{Progress: func(p jobs.ForgetProgress) { last = p }}
+		removed, err := draw(o.calls.ForgetWith)(ctx, name, drawFields(opts))
+		if removed != last.Removed {
+			o.judge.violate(sim.TrueSnapshots, "ForgetWith has removed %d notes, and reported %+v", removed, last)
+		}
+		return err
+	}), jobs.ErrBusy, jobs.ErrNotFound)
 }
