@@ -38,6 +38,11 @@ type electionContract struct {
 
 func (c *electionContract) check(s *step) {
 	v := c.election.view.Load()
+	if c.obeys && v == c.before {
+		// The gate has handled the message alone. The election's own timers may be in the mailbox.
+		c.checkAnnouncement(s)
+		return
+	}
 	c.onReceived(s)
 	for _, m := range s.sent {
 		c.onSent(s, m.msg)
