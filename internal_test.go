@@ -196,6 +196,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{nameUnused{serviceName{"n", false}}, ""},
 		{taskFailed{"n", 7, bad}, "WARN|a task failed|" + n + " err=bad event=task_failed"},
 
+		{observe.RunEnded{Name: "n", Token: 7, Err: bad, Stopped: true, Repeats: true}, "INFO|will be repeated|" + n + " took=0s"},
 		{observe.RunEnded{Name: "n", Token: 7, Err: bad, Stopped: true, Took: odd}, "WARN|a handover stopped|" + n + " took=1.235s"},
 		{observe.RunEnded{Name: "n", Token: 7}, "DEBUG|returned|" + n + " took=0s"},
 		{observe.RunEnded{Name: "n", Token: 7, Err: bad}, "WARN|schedule failed|" + n + " err=bad"},
@@ -219,10 +220,10 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.ScheduleChanged{Name: "n", Token: 7}, "INFO|have changed|" + n},
 		{observe.ScheduleStalled{Name: "n", Token: 7}, "ERROR|no next tick|" + n},
 		{observe.CronAmbiguous{Name: "n", When: "w", Reading: "r"}, "WARN|dialects|name=n schedule=w reading=r"},
-		{observe.JobPaused{Name: "n", Token: 7, By: "a", Reason: "r"}, "WARN|has paused|" + n + " by=a reason=r"},
-		{observe.JobResumed{Name: "n", Token: 7}, "WARN|pause of the job has ended|" + n},
-		{observe.RunRequested{Name: "n", Token: 7, By: "a", Attempt: 2}, "WARN|starting a run|" + n + " by=a " + epoch + " attempt=2"},
-		{observe.StepDownRequested{Name: "n", Token: 7, By: "a", Cooldown: 1}, "WARN|stepping down|" + n + " by=a for=1ns"},
+		{observe.JobPaused{Name: "n", Token: 7, By: "a", Reason: "r"}, "INFO|has paused|" + n + " by=a reason=r"},
+		{observe.JobResumed{Name: "n", Token: 7}, "INFO|pause of the job has ended|" + n},
+		{observe.RunRequested{Name: "n", Token: 7, By: "a", Attempt: 2}, "INFO|starting a run|" + n + " by=a " + epoch + " attempt=2"},
+		{observe.StepDownRequested{Name: "n", Token: 7, By: "a", Cooldown: 1}, "INFO|stepping down|" + n + " by=a for=1ns"},
 		{observe.RequestsFailed{Name: "n", Err: bad}, "WARN|requests of operators|name=n err=bad"},
 		{observe.RequestsFailed{Name: "m", Err: bad}, "WARN|requests of operators|name=m err=bad"},
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/simba-go/simba/internal/notice"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -66,6 +67,9 @@ func (l *eventLog) runEnded(e observe.RunEnded) {
 	case stack != "":
 		l.log.Error("simba: a run of a schedule panicked",
 			"name", e.Name, "token", e.Token, "err", e.Err, "stack", stack)
+	case e.Stopped && e.Repeats:
+		notice.Log(l.log, "simba: a handover stopped a run of a schedule before it had finished; it will be repeated",
+			"name", e.Name, "token", e.Token, "took", e.Took.Round(time.Millisecond))
 	case e.Stopped:
 		l.log.Warn("simba: a handover stopped a run of a schedule before it had finished",
 			"name", e.Name, "token", e.Token, "took", e.Took.Round(time.Millisecond))

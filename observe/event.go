@@ -175,6 +175,8 @@ type (
 		// Stopped says that a handover has cancelled the run, and that Err is the error of its context.
 		// Such a run has neither succeeded nor failed.
 		Stopped bool
+		// Repeats says that the run was Stopped, and that its schedule has retries, so no work is lost.
+		Repeats bool
 	}
 	// TicksSkipped says that one run replaces several ticks that have passed.
 	TicksSkipped struct {

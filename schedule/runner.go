@@ -81,8 +81,12 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 		r.snapshot.Failed++
 		r.snapshot.LastErr = m.Err
 	}
-	r.Sink(observe.RunEnded{Name: r.Name, Token: r.term.Token(), Took: r.snapshot.Took, Err: m.Err, Stopped: obeyed})
-	return runEnd{err: m.Err, stopped: r.stopped || obeyed && was == Draining, obeyed: obeyed}
+	stopped := r.stopped || obeyed && was == Draining
+	r.Sink(observe.RunEnded{
+		Name: r.Name, Token: r.term.Token(), Took: r.snapshot.Took, Err: m.Err,
+		Stopped: obeyed, Repeats: obeyed && stopped && r.Plan.Attempts > 1,
+	})
+	return runEnd{err: m.Err, stopped: stopped, obeyed: obeyed}
 }
 
 func (r *runner) elapsed(ctx actor.Context) time.Duration { return ctx.Now().Sub(r.snapshot.Last) }

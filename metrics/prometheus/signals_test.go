@@ -346,7 +346,7 @@ var situations = []struct {
 		},
 	},
 	{
-		name: "a pause", warning: "has paused the job", recovery: "pause of the job has ended",
+		name: "a pause",
 		play: func(f *fleet) {
 			a := f.start("a")
 			f.must(a.Run("mailer", works))

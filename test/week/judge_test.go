@@ -184,6 +184,11 @@ func (w *world) hasCause(a alarm) bool {
 		return true
 	case isRecovery:
 		return slices.ContainsFunc(w.alarms, func(earlier alarm) bool { return earlier.process == a.process })
+	case a.attrs["tick"].Kind() == slog.KindTime && w.wasRemoved(a.attr("name"), a.attrs["tick"].Time()):
+		// A job that returns to the set reports what has hit its last run.
+		if tick := a.attrs["tick"].Time(); w.hadTrouble(tick, tick.Add(time.Hour)) {
+			return true
+		}
 	case a.attr("holder") != "": // a lock that is wanted again long after its holder has lost it
 		return slices.ContainsFunc(w.replicas, func(r *replica) bool {
 			return r.label == a.attr("holder") && w.wasHit(r, r.started, a.at)
@@ -204,7 +209,7 @@ func (w *world) judgeError(call string, err error, began time.Time) {
 
 func (w *world) judgeExit(r *replica, terminated time.Time) {
 	w.tell(r.label, "exits")
-	grace := w.Drain + w.Lease // as the manual recommends
+	grace := max(w.Drain, cleanupDrain) + w.Lease // as the manual recommends
 	if took := time.Since(terminated); took > grace && !w.hadTrouble(terminated.Add(-w.Lease), time.Now()) {
 		w.fail("slow exit: %s has needed %v, and its supervisor waits for %v", r.label, took, grace)
 	}

@@ -10,7 +10,7 @@ var known = regexp.MustCompile(func() string {
 	if text := os.Getenv("WEEK_KNOWN"); text != "" {
 		return text
 	}
-	return "retry in place|an operator|pause of the job has ended|a handover stopped"
+	return "retry in place"
 }())
 
 func isKnown(failure string) bool { return known.MatchString(failure) }

@@ -15,6 +15,7 @@ const (
 	itemsPerCustomer = 2
 	partitions       = 4
 	attempts         = 3
+	cleanupDrain     = time.Minute
 	keepWebhooks     = 3 * day
 )
 
@@ -50,7 +51,7 @@ func (s *service) start() error {
 	})
 	_, errOutbox := s.client.Run("outbox", s.consume)
 	_, errCleanup := s.client.Schedule("cleanup", s.nightly, s.simpleJob("cleanup"),
-		simba.Drain(time.Minute))
+		simba.Drain(cleanupDrain))
 	return errors.Join(errReport, errOrders, errOutbox, errCleanup, s.scheduleExports())
 }
 

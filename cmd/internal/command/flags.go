@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/durations"
+	"github.com/simba-go/simba/internal/notice"
 	"github.com/simba-go/simba/internal/setting"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -132,7 +133,7 @@ func (g *globalFlags) params() session.Params {
 }
 
 func (g *globalFlags) logger() *slog.Logger {
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: g.logLevel}))
+	return slog.New(notice.WithWarnings(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: g.logLevel})))
 }
 
 // duration is a flag value with a unit, up to d for days and w for weeks.

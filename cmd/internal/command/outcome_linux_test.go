@@ -31,12 +31,12 @@ type verdict struct {
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
 	const (
-		open, stopped, failed = "the key stays open", "a handover stopped a run", "a run of a schedule failed"
-		leftovers, signalled  = "before its background processes", "have received a signal"
+		open, failed         = "the key stays open", "a run of a schedule failed"
+		leftovers, signalled = "before its background processes", "have received a signal"
 	)
 	type verdicts = map[string]verdict
 	success := verdicts{"once": {true, 0, ""}, "schedule": {true, continues, ""}, "run": {true, 0, ""}, "share": {true, continues, ""}}
-	deployment := verdicts{"once": {false, 143, open}, "schedule": {false, 143, stopped}, "run": {false, 0, ""}, "share": {false, 0, ""}}
+	deployment := verdicts{"once": {false, 143, open}, "schedule": {false, 143, ""}, "run": {false, 0, ""}, "share": {false, 0, ""}}
 	for name, tt := range map[string]struct {
 		flags, action string
 		steps         string // who gets SIGTERM, or "act" for the action, or "free" to take the lease away
