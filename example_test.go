@@ -764,6 +764,36 @@ func ExampleClient_OnceWith() {
 	// ran: false completed by: web-1
 }
 
+// A client repeats its request after a timeout, and gets the answer to the first one.
+func ExampleClient_OnceValue() {
+	ctx := context.Background()
+	client, err := simba.Open(ctx, memory.New())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	sendMail := func(context.Context, *simba.Term) (string, error) {
+		fmt.Println("sending the mail")
+		return "mail-4711", nil
+	}
+	for range 2 {
+		result, err := client.OnceValue(ctx, "send", "request-1", simba.OnceOptions{Keep: 24 * time.Hour}, sendMail)
+		if _, inProgress := errors.AsType[*simba.HeldError](err); inProgress {
+			fmt.Println("409 Conflict") // ctx has ended while the first request still runs
+			continue
+		}
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println("ran:", result.Ran, "id:", result.Value)
+	}
+	// Output:
+	// sending the mail
+	// ran: true id: mail-4711
+	// ran: false id: mail-4711
+}
+
 // After a crash, the next process on this machine frees the leases without waiting for their expiry.
 func ExampleWithFastTakeover() {
 	ctx := context.Background()

@@ -34,8 +34,9 @@ var ErrUnknownOutcome = job.ErrUnknown
 // which Once tries even if ctx is done). The error of a failed fn never matches ErrUnknownOutcome.
 //
 // If ctx ends or the client closes before fn starts, the error is a [*NotAcquiredError] with that
-// cause. If an operator has paused the name, it is one too, and matches [ErrPaused]; test for that
-// first. Other errors are those of the store, a [*NameError], [ErrClosed] and [ErrInline].
+// cause. It also matches [*HeldError] if the key is in progress, in this process or in a different
+// one. If an operator has paused the name, it is a NotAcquiredError too, and matches [ErrPaused]; test
+// for that first. Other errors are those of the store, a [*NameError], [ErrClosed] and [ErrInline].
 func (c *Client) Once(ctx context.Context, name, key string, fn TaskFunc) (ran bool, err error) {
 	result, err := c.OnceWith(ctx, name, key, OnceOptions{}, fn)
 	return result.Ran, err
@@ -64,11 +65,23 @@ type OnceResult struct {
 	// and for a key that was completed without Keep.
 	At time.Time
 	By string // the label of that process's client, cut to 200 bytes, if At is set
+	// Value is the result of the run that has completed the key, if that was a run of [Client.OnceValue].
+	Value string
 }
 
 // OnceWith is [Client.Once] with options. Each of the two sees the keys that the other has completed.
 // Processes of v0.3 do not see kept keys.
 func (c *Client) OnceWith(ctx context.Context, name, key string, options OnceOptions, fn TaskFunc) (OnceResult, error) {
+	return c.newOnceCall(name, key, options).do(ctx, fn)
+}
+
+func (c *Client) newOnceCall(name, key string, options OnceOptions) *onceCall {
+	return &onceCall{client: c, nameAndKey: nameAndKey{name, key}, options: options, replies: make(firstReply, 2)}
+}
+
+// do checks the arguments, and makes the call known to Close while it lasts.
+func (o *onceCall) do(ctx context.Context, fn TaskFunc) (OnceResult, error) {
+	c, name, key, options := o.client, o.name, o.key, o.options
 	switch err := joinErrors(CheckName(name), c.checkMayWait()); {
 	case err != nil:
 		return OnceResult{}, err
@@ -81,17 +94,16 @@ func (c *Client) OnceWith(ctx context.Context, name, key string, options OnceOpt
 	case options.Drain < 0 || options.Drain > backend.MaxNoteLifetime:
 		return OnceResult{}, fmt.Errorf("simba: invalid time %v to drain %q: want 0 to ten years", options.Drain, name)
 	}
-	call := &onceCall{client: c, nameAndKey: nameAndKey{name, key}, options: options, replies: make(firstReply, 2)}
 	from := c.quickCallerOf(ctx)
 	if options.Drain > 0 { // Close must not start the drain of a call within a function
 		from = c.callerOf(ctx)
 	}
-	call.callerCtx = ctx
-	ctx, call.cancel = context.WithCancelCause(ctx)
-	defer call.cancel(nil)
-	if err := c.registerFor(from, call); err != nil {
+	o.callerCtx = ctx
+	ctx, o.cancel = context.WithCancelCause(ctx)
+	defer o.cancel(nil)
+	if err := c.registerFor(from, o); err != nil {
 		return OnceResult{}, err
 	}
-	defer c.unregister(call)
-	return call.takeTurn(ctx, fn)
+	defer c.unregister(o)
+	return o.takeTurn(ctx, fn)
 }

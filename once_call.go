@@ -22,6 +22,9 @@ type onceCall struct {
 	cancel    context.CancelCauseFunc // of the context that is derived from it
 	ref       actor.Ref
 	replies   firstReply // has room for both messages of the actor
+	turn      *keyTurn
+	outcome   job.Outcome    // of the function, for its record
+	record    job.Completion // of the key, if it is complete and kept
 }
 
 // requestStop implements resource.
@@ -48,11 +51,13 @@ func (o *onceCall) ask(ctx context.Context, fn TaskFunc) (OnceResult, error) {
 	if run, ok := reply.(job.Run); ok {
 		return o.run(ctx, (*Term)(run.Term), fn)
 	}
-	return onceResult(false, reply.(job.Finished))
+	return o.finished(false, reply.(job.Finished))
 }
 
-func onceResult(ran bool, f job.Finished) (OnceResult, error) {
-	result := OnceResult{Ran: ran, By: f.Record.By}
+// finished turns the last message of the actor into the result of the call.
+func (o *onceCall) finished(ran bool, f job.Finished) (OnceResult, error) {
+	o.record = f.Record
+	result := OnceResult{Ran: ran, By: f.Record.By, Value: f.Record.Outcome.Value}
 	if f.Record.AtMilli != 0 {
 		result.At = time.UnixMilli(f.Record.AtMilli)
 	}
@@ -73,7 +78,7 @@ func (o *onceCall) isWanted(ctx context.Context) bool {
 
 // notStarted returns the error of a call that is not wanted any more. A function that hands over gets
 // the error of its own context, which it can return as the answer to that.
-func (o *onceCall) notStarted(ctx context.Context) error {
+func (o *onceCall) notStarted(ctx context.Context) *NotAcquiredError {
 	cause := ErrClosed
 	if _, admitted := o.client.admission(ctx); admitted && o.callerCtx.Err() != nil {
 		cause = contextError(o.callerCtx)
@@ -83,15 +88,16 @@ func (o *onceCall) notStarted(ctx context.Context) error {
 
 // run runs fn, and waits until the actor has recorded the result and released the key.
 func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceResult, err error) {
+	o.turn.running.Store(t)
+	defer o.turn.running.Store(nil)
 	err = task.ErrGoexit // unless fn returns
 	defer func() {
 		_, checkpointed := o.client.checkpoints.Load(t)
-		o.ref.Tell(job.Returned{
-			Err: hideUnknown(err), Checkpointed: checkpointed, Record: job.Completion{AtMilli: time.Now().UnixMilli(), By: o.client.label},
-		})
-		result, err = onceResult(result.Ran, (<-o.replies).(job.Finished))
+		record := job.Completion{AtMilli: time.Now().UnixMilli(), By: o.client.label, Outcome: o.outcome}
+		o.ref.Tell(job.Returned{Err: hideUnknown(err), Checkpointed: checkpointed, Record: record})
+		result, err = o.finished(result.Ran, (<-o.replies).(job.Finished))
 		if result.Ran {
-			o.client.summarize(ctx, o.name, err)
+			o.summarize(ctx, err)
 		}
 	}()
 	if !o.isWanted(ctx) {

@@ -6,20 +6,25 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/redact/hide"
 	"github.com/simba-go/simba/session"
 )
 
 // summarize lets operators see the result of a run of Once. It does not wait for the store. A run
 // that has only answered the cancellation of ctx has no result.
-func (c *Client) summarize(ctx context.Context, name string, err error) {
-	s := job.Summary{Name: name}
-	switch now := time.Now().UnixMilli(); {
+func (o *onceCall) summarize(ctx context.Context, err error) {
+	c, s := o.client, job.Summary{Name: o.name}
+	switch now := time.Now(); {
 	case !c.view.Load().ExtendedNotes:
 		return
 	case err == nil:
-		s.Success = now
+		s.Success = now.UnixMilli()
+		if o.options.Keep > 0 {
+			s.Expires = now.Add(o.options.Keep).UnixMilli()
+		}
 	case isFailure(ctx, err) || ctx.Err() == context.DeadlineExceeded:
-		s.Failure, s.Error = now, job.ErrorText(err)
+		s.Failure, s.Error = now.UnixMilli(), job.ErrorText(err)
+		s.FailedBy, s.FailedKey = c.label, hide.Text(o.key)
 	default:
 		return
 	}

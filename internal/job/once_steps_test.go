@@ -15,7 +15,7 @@ var (
 	keyName, bucketName, _ = locate("job", "abc")
 
 	giveUp    = GiveUp{errors.New("gave up")}
-	succeeded = Returned{Record: Completion{5, "me"}}
+	succeeded = Returned{Record: Completion{AtMilli: 5, By: "me"}}
 )
 
 func (s *stage) once(keep time.Duration) *stage {
