@@ -61,3 +61,20 @@ func ListsKey(text, key string) bool {
 	found, _ := fingerprintOf(key).find(text)
 	return found
 }
+
+// WithoutKey returns the text of a bucket that does not list key, or "" if no key is left.
+func WithoutKey(text, key string) string {
+	if !ListsKey(text, key) {
+		return text
+	}
+	rest, unwanted := "", string(fingerprintOf(key))
+	for list := strings.TrimPrefix(text, bucketPrefix); list != ""; list = list[fingerprintSize:] {
+		if f := list[:fingerprintSize]; f != unwanted {
+			rest += f
+		}
+	}
+	if rest == "" {
+		return ""
+	}
+	return bucketPrefix + rest
+}

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -10,11 +11,15 @@ import (
 // TestStoredFormat pins what other versions of Simba must find. SHA-256 of "abc" is ba7816bf…15ad.
 func TestStoredFormat(t *testing.T) {
 	bucket, _ := fingerprintOf("abc").Apply("")
+	recentList, _ := announcement{7, "abc"}.Apply("")
 	checkpoint, _ := Save{"abc"}.Apply("")
 	for got, want := range map[string]string{
 		bucket: "once ungWv48Bz-pBQUDe", checkpoint: "checkpoint YWJj",
 		BucketName("job", "abc"): "job:simba.once.173", KeyName("job", "abc"): "job:simba.key.ba7816bf8f01cfea414140de",
 		Completion{AtMilli: 1798254000000, By: "web-1 a"}.Text(): "done 1798254000000 web-1 a",
+		Completion{5, "web-1", OutcomeOf("a b")}.Text():          "done 5:YSBi web-1",
+		Completion{5, "web-1", Outcome{Dropped: 701}}.Text():     "done 5:!701 web-1",
+		recentName: "simba.requests:simba.recent", recentList: "recent 7 ba7816bf",
 		TickText(5): "tick 5", SizeText(8): "partitions 8", JoinName("job"): "job:join",
 		RunsName("job"): "job:simba.runs", CheckpointName("job"): "job:simba.checkpoint",
 	} {
@@ -26,6 +31,37 @@ func TestStoredFormat(t *testing.T) {
 	if a, b := KeyName(long+"a", "k"), KeyName(long+"b", "k"); a == b || backend.CheckName(a) != nil {
 		t.Errorf("long names have the leases %q and %q", a, b)
 	}
+}
+
+// parseCompletionV04 is ParseCompletion of v0.4.
+func parseCompletionV04(text string) (c Completion, complete bool) {
+	rest, complete := strings.CutPrefix(text, "done ")
+	if !complete {
+		return c, false
+	}
+	at, by, _ := strings.Cut(rest, " ")
+	c.AtMilli, _ = strconv.ParseInt(at, 10, 64)
+	c.By = by
+	return c, true
+}
+
+// FuzzResults: a record with any result fits and reads back, and is complete for v0.4.
+func FuzzResults(f *testing.F) {
+	for _, size := range []int{0, 1, MaxResult, MaxResult + 1} {
+		f.Add(strings.Repeat(" ", size), "web-1 a:b")
+		f.Add(strings.Repeat("\xff", size), strings.Repeat("é", 500))
+	}
+	f.Fuzz(func(t *testing.T, value, label string) {
+		want := Completion{AtMilli: 1798254000000, By: label, Outcome: OutcomeOf(value)}
+		text := want.Text()
+		got, complete := ParseCompletion(text)
+		if !complete || got.AtMilli != want.AtMilli || got.Outcome != want.Outcome || len(text) > backend.MaxNote {
+			t.Errorf("the record %q reads as %+v", text, got)
+		}
+		if old, complete := parseCompletionV04(text); !complete || old != (Completion{By: got.By}) {
+			t.Errorf("v0.4 reads the record %q as %+v, %t", text, old, complete)
+		}
+	})
 }
 
 // FuzzNotes: whatever a note has, an edit leaves it alone, or writes one that fits and reads back.

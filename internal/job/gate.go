@@ -35,6 +35,9 @@ type (
 		Paused  bool  // no run may start
 		Run     bool  // the control may have an open request
 		Skip    int64 // the later [Control.Skip] of the name and its group
+		// Resumed is when the last pause of the name or its group has ended, in milliseconds since
+		// 1970, or 0.
+		Resumed int64
 	}
 	// Obeyed answers the [Orders] with this ID.
 	Obeyed struct{ ID uint64 }
@@ -68,6 +71,7 @@ type gateTerm struct {
 	timer     actor.Timer  // for the end of a pause, or nil
 	running   bool         // the task has started, and has not exited
 	leaving   bool         // the gate has asked the election to step down
+	obeyed    StepDown     // the last request of an operator for which it has done so
 }
 
 // Host returns the host for the election's configuration. It passes messages on to host.
@@ -124,7 +128,7 @@ func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
 		g.election.Receive(ctx, msg)
 	}
 	g.setTerm(ctx, g.View.Load().Term)
-	if g.controls.areRead() && !g.leaving {
+	if g.controls.areRead() {
 		g.obey(ctx)
 	}
 	g.tasks.Admit(ctx, notPaused{g})
@@ -203,7 +207,8 @@ func (g *Gate) pausesAt(now int64) Confirmation {
 
 func (g *Gate) isPaused() bool { return g.pauses.Token != 0 }
 
-// obey acts on the controls, and then confirms that to the operator.
+// obey acts on the controls, and then confirms that to the operator. It goes on after the gate has
+// asked for a handover, because a drain may take hours.
 func (g *Gate) obey(ctx actor.Context) {
 	if g.changed {
 		g.changed = false
@@ -213,12 +218,12 @@ func (g *Gate) obey(ctx actor.Context) {
 		g.timer = ctx.After(min(g.Timeout, time.Second), checkPause{})
 	}
 	pauses := g.pauses
-	pauses.Stopping = g.isPaused() && g.running && !g.Scheduled
+	pauses.Stopping = g.isPaused() && !g.Scheduled && (g.running || g.leaving)
 	switch {
 	case g.confirmer.isWriting(), g.awaited != 0:
 	case g.confirmer.mustWrite(pauses):
 		g.confirm(ctx, pauses)
-	case pauses.Stopping:
+	case pauses.Stopping && !g.leaving:
 		g.stepDown(ctx, 0) // the next term holds the task back
 	}
 }
@@ -237,8 +242,9 @@ func (g *Gate) applyPauses(ctx actor.Context) {
 	orders := Orders{
 		ReplyTo: ctx.Self(), Term: g.term,
 		Paused: g.isPaused(), Run: g.controls.hasOpenRequest(), Skip: g.controls.skip(),
+		Resumed: g.controls.resumed(now),
 	}
-	if g.Scheduled && (wasPaused || orders.Paused || orders.Run || orders.Skip != 0) {
+	if g.Scheduled && (wasPaused || orders.Paused || orders.Run || orders.Skip != 0 || orders.Resumed != 0) {
 		g.lastOrders++
 		orders.ID, g.awaited = g.lastOrders, g.lastOrders
 		ctx.Send(g.tasks.Host, orders)
@@ -268,7 +274,8 @@ func (g *Gate) amended(ctx actor.Context, m Amended) {
 	g.confirmer.written()
 	request := ParseControl(m.Text).StepDown
 	g.controls.own.StepDown = request
-	if request.Obeyed == g.term.Token() {
+	if request.Obeyed == g.term.Token() && request != g.obeyed {
+		g.obeyed = request
 		g.obeyStepDown(ctx, request)
 	}
 }

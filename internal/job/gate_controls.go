@@ -30,6 +30,17 @@ func (c *controls) haveTimedPause() bool { return c.own.Pause.Until != 0 || c.gr
 
 func (c *controls) skip() int64 { return max(c.own.Skip, c.group.Skip) }
 
+// resumed returns when the last pause has ended, by an operator or by its time, or 0.
+func (c *controls) resumed(now int64) (last int64) {
+	for _, control := range []*Control{c.own, c.group} {
+		last = max(last, control.Resumed)
+		if control.Pause.Until <= now {
+			last = max(last, control.Pause.Until)
+		}
+	}
+	return last
+}
+
 func (c *controls) hasOpenRequest() bool { return c.own.FirstOpen() != nil }
 
 // hasNewRequest reports whether a run was requested that no leader has accepted or refused.

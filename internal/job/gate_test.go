@@ -27,8 +27,8 @@ func TestListenerReadsWhatOperatorsAnnounce(t *testing.T) {
 	s.set("a", 2, "a2").wait(10 * time.Second).want("+5s read a simba.requests; a=a2; +5s read a simba.requests")
 	s.set("a", 3, "a3").set("b", 2, "b2").set(RequestsName, 2, "b").send(again).want("read a simba.requests; a=a3 (2 times); read a b simba.requests; b=b2")
 	s.set("b", 3, "b3").set(RequestsName, 3, "other").send(unlisten(again)).send(again).want("read a simba.requests; a=a3; read b simba.requests; b=b3")
-	s.set("c", 2, "c2").set(RequestsName, 5, "other").wait(10 * time.Second).want("+5s read simba.requests; read a b c simba.requests; c=c2; +5s read simba.requests")
-	s.send(unlisten(again), unlisten(b), unlisten(c)).set("a", 4, "a4").set(RequestsName, 7, "b").wait(5 * time.Second).want("+5s read simba.requests; read a simba.requests; a=a4")
+	s.set("c", 2, "c2").set(RequestsName, 5, "other").wait(10 * time.Second).want("+5s read simba.requests; read recent simba.requests; read a b c simba.requests; c=c2; +5s read simba.requests")
+	s.send(unlisten(again), unlisten(b), unlisten(c)).set("a", 4, "a4").set(RequestsName, 7, "b").wait(5 * time.Second).want("+5s read simba.requests; read recent simba.requests; read a simba.requests; a=a4")
 
 	// A term that begins during a read gets a later one. A client that leads nothing makes no calls.
 	s.stall("read").send(b).set("b", 4, "b4").send(listen{"b", again.term, s.caller}).want("read b simba.requests")
@@ -51,12 +51,24 @@ func TestListenerReportsLongFailures(t *testing.T) {
 	s.fail("read", errDown).wait(2600 * time.Millisecond).want("+2.6s read simba.requests")
 	s.send(listen{"c", nil, s.caller}).want("read c simba.requests")
 
-	// Tasks do not wait for a migration or a permission, and all controls are read after it.
+	// Tasks do not wait for a migration, and all controls are read after it.
 	s = newListenerStage(t).fail("read", backend.ErrNoExtendedNotes)
 	s.send(listen{"a", nil, s.caller}).wait(15 * time.Second).want("read a simba.requests; a=; +5s read simba.requests (3 times)")
 	s.fail("read", nil).wait(10 * time.Second).want("+5s read simba.requests; CallsResumed{Operation:requests}; read a simba.requests; a=a1; +5s read simba.requests")
-	s.fail("read", backend.ErrPermission).send(listen{"b", nil, s.caller}).wait(10 * time.Second).want("read b simba.requests; b=; +5s read simba.requests (2 times); RequestsFailed{Err:simba: the store has denied permission}")
-	s.fail("read", nil).set(RequestsName, 1, "c").wait(5 * time.Second).want("+5s read simba.requests; CallsResumed{Operation:requests}; read a b simba.requests; b=b1")
+}
+
+func TestListenerLocksAControlThatItMayNotRead(t *testing.T) {
+	s := newListenerStage(t).fail("read", backend.ErrPermission)
+	s.send(listen{"b", nil, s.caller}).want("read b simba.requests; lock b; get b; b=b1; release b")
+	s.wait(5*time.Second).skip().set("b", 2, "b2").fail("read", nil).wait(5 * time.Second)
+	s.want("+5s read simba.requests; CallsResumed{Operation:requests}; read b simba.requests; b=b2")
+}
+
+func TestListenerIgnoresALockedReadAfterAnOrdinaryOne(t *testing.T) {
+	s := newListenerStage(t).fail("read", backend.ErrPermission).stall("put")
+	s.send(listen{"b", nil, s.caller}).want("read b simba.requests; lock b; get b")
+	s.set("b", 2, "b2").fail("read", nil).wait(time.Second).skip()
+	s.set("b", 1, "b1").resume("put").want("")
 }
 
 // gateStage has a gate around an election that only does what the test says.
@@ -162,7 +174,7 @@ func TestGatePausesATask(t *testing.T) {
 	g.control("job", g.notes[ControlName("job")].Text).wait(time.Minute).want("")
 	g.control("job", `{"confirmed":{"token":1,"own":4}}`).quiet().want("JobResumed{Name:job Token:1}; TaskStarted{Token:1}; StartTask{Term:job#1}; confirm ")
 	g.control("job", paused).quiet().want(`JobPaused{Name:job Token:1 By:ann Reason:why}; confirm {"pause":{"id":4,"by":"ann","reason":"why","since":0},"confirmed":{"token":1,"own":4,"stopping":true}}; election: StepDown{}`)
-	g.control("job", "").want("")
+	g.control("job", "").quiet().want("JobResumed{Name:job Token:1}")
 	g.lead(2).control("job", `{"pause":{"id":4},"confirmed":{"token":2,"own":4}}`).want("unlisten control #1; listen control #2; JobPaused{Name:job Token:2}")
 	g.lead(3).control("job", "").send(election.TaskExited{}).skip()
 	g.control("job", paused).quiet().want(`JobPaused{Name:job Token:3 By:ann Reason:why}; confirm {"pause":{"id":4,"by":"ann","reason":"why","since":0},"confirmed":{"token":3,"own":4}}`)
@@ -194,7 +206,7 @@ func TestGateConfirmsAfterTheScheduleHasObeyed(t *testing.T) {
 	newGateStage(t, GateConfig{}).lead(1).control("job", `{"runs":[{"id":2,"state":"new"}]}`).quiet().want(`listen control #1; confirm {"runs":[{"id":2,"by":"","tick":0,"state":"refused"}]}`)
 
 	g = newGateStage(t, GateConfig{HasTask: true, Scheduled: true}).lead(1).control("job", `{"pause":{"id":6,"until":2500}}`)
-	if g.skip().wait(time.Minute).want("+3s JobResumed{Name:job Token:1}; Orders{ID:2 Term:job#1}"); len(g.mail) > 0 {
+	if g.skip().wait(time.Minute).want("+3s JobResumed{Name:job Token:1}; Orders{ID:2 Term:job#1 Resumed:2500}"); len(g.mail) > 0 {
 		t.Error("a timer runs after the pause")
 	}
 }

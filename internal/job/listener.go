@@ -42,10 +42,12 @@ func NewListener(env Env) actor.Behavior {
 // listener is the actor from [NewListener].
 //
 // Invariant: at most one call is under way. Each call also reads [RequestsName], as its last name.
+// A gate learns that its job has no pause only from the store, never from an error.
 type listener struct {
 	Env
 	subscribers   subscribers
 	announcements announcements
+	lockedReads   lockedReads
 	poll          actor.Timer // nil while nothing is listened to
 	pollDue       bool
 
@@ -79,13 +81,17 @@ func (l *listener) Receive(ctx actor.Context, msg actor.Message) {
 		if l.call != nil && m.ID == l.call.ID {
 			l.answered(ctx, m.Entries, m.Err)
 		}
+	case Amended:
+		l.lockedReads.answered(ctx, m)
 	}
 	if l.timer == nil && l.call == nil && l.mustRead() {
 		l.timer = ctx.After(0, readControls{}) // after the messages of terms that began at the same time
 	}
 }
 
-func (l *listener) mustRead() bool { return l.pollDue || l.subscribers.hasStale() }
+func (l *listener) mustRead() bool {
+	return l.pollDue || l.subscribers.hasStale() || l.announcements.haveGap()
+}
 
 func (l *listener) read(ctx actor.Context) {
 	if !l.mustRead() {
@@ -94,13 +100,13 @@ func (l *listener) read(ctx actor.Context) {
 	if l.pollDue {
 		l.subscribers.markStale(l.announcements.last.Text) // its operator may have written it since the last poll
 	}
-	var names []string
-	names, l.asked = l.subscribers.takeStale(backend.MaxBatch - 1)
-	l.pollDue = false
+	own := l.announcements.names()
+	names, asked := l.subscribers.takeStale(backend.MaxBatch - len(own))
+	l.asked, l.pollDue = asked, false
 	l.lastID++
 	l.call = &backend.ReadNotesRequest{
 		Call:  backend.Call{ID: l.lastID, ReplyTo: ctx.Self(), Timeout: l.Timeout},
-		Names: append(names, RequestsName),
+		Names: append(names, own...),
 	}
 	ctx.Send(l.Store, l.call)
 }
@@ -109,39 +115,50 @@ func (l *listener) answered(ctx actor.Context, entries []backend.NoteEntry, err 
 	names, asked := l.call.Names, l.asked
 	l.call, l.asked = nil, nil
 	if err != nil {
-		l.failed(ctx, names, asked, err)
+		l.failed(ctx, names[:len(asked)], asked, err)
 		return
 	}
 	if l.failures >= failuresToReport {
 		l.Sink(observe.CallsResumed{Operation: observe.ReadRequests})
 	}
 	l.failures = 0
+	l.lockedReads.cancel(ctx)
 	for i, subscriptions := range asked {
 		for _, s := range subscriptions {
 			s.serve(ctx, entries[i].Note)
 		}
 	}
-	l.announcements.follow(entries[len(asked)].Note, &l.subscribers)
+	l.announcements.follow(entries[len(asked):], &l.subscribers)
 }
 
-// failed plans the next call. Tasks do not wait for a store that needs a migration or a permission.
-func (l *listener) failed(ctx actor.Context, names []string, asked [][]*subscription, err error) {
-	absent := errors.Is(err, backend.ErrNoExtendedNotes)
+// failed plans the next call after a failed read of controls.
+func (l *listener) failed(ctx actor.Context, controls []string, asked [][]*subscription, err error) {
 	l.failures++
-	if l.failures >= failuresToReport && !absent {
-		l.Sink(observe.RequestsFailed{Err: err})
-	}
-	if absent || errors.Is(err, backend.ErrPermission) {
-		l.announcements.skipped = true
+	if errors.Is(err, backend.ErrNoExtendedNotes) {
+		// Operators need extended notes to pause a job, so this store has no pause.
+		l.announcements.skip()
 		for _, s := range slices.Concat(asked...) {
 			s.serve(ctx, s.note)
 		}
 		return
 	}
-	for _, name := range names {
-		l.subscribers.markStale(name)
+	if l.failures >= failuresToReport {
+		l.Sink(observe.RequestsFailed{Err: err})
 	}
-	if l.subscribers.hasStale() {
+	refused := errors.Is(err, backend.ErrPermission)
+	if refused {
+		l.announcements.skip()
+	}
+	for i, control := range controls {
+		switch {
+		case !refused:
+			l.subscribers.markStale(control)
+		case slices.ContainsFunc(asked[i], (*subscription).mayBeWaiting):
+			l.subscribers.markStale(control)
+			l.lockedReads.begin(ctx, l.Env, control, asked[i])
+		}
+	}
+	if l.subscribers.hasStale() || l.announcements.haveGap() {
 		l.timer = ctx.After(Backoff(l.MinBackoff, l.Timeout, l.failures-1), readControls{})
 	}
 }

@@ -3,26 +3,50 @@ package job
 import "github.com/simba-go/simba/backend"
 
 // announcements follows the note of [RequestsName], in which an operator names a control before it
-// changes that control.
+// changes that control. If several operators did so between two polls, the note of recentName has
+// the controls in between.
 //
 // Invariant: each control that was announced before last has been marked as stale after its
-// change. The control in last may still change, so each poll reads it.
+// change, or is in gap. The control in last may still change, so each poll reads it.
 type announcements struct {
 	last    backend.Note
-	skipped bool // gates were served without a read
+	gap     versions // the announcements whose controls are not known yet
+	skipped bool     // reads have failed, and their controls were not kept as stale
 }
 
-// follow marks the controls that may have changed, given the current note.
-func (a *announcements) follow(now backend.Note, s *subscribers) {
-	switch {
-	case a.skipped:
+// versions is a range of versions, with both ends. The zero value is empty.
+type versions struct{ first, last uint64 }
+
+func (a *announcements) haveGap() bool { return a.gap != versions{} }
+
+// names returns the notes that the next call must read for follow.
+func (a *announcements) names() []string {
+	if a.haveGap() {
+		return []string{recentName, RequestsName}
+	}
+	return []string{RequestsName}
+}
+
+// skip makes the next successful call mark all controls.
+func (a *announcements) skip() { a.gap, a.skipped = versions{}, true }
+
+// follow marks the controls that may have changed, given the notes of names.
+func (a *announcements) follow(entries []backend.NoteEntry, s *subscribers) {
+	if a.haveGap() {
+		s.markStaleIf(parseRecent(entries[0].Note.Text).announcedIn(a.gap))
+		a.gap = versions{}
+	}
+	now := entries[len(entries)-1].Note
+	switch missed := (versions{a.last.Version + 1, now.Version - 1}); {
+	case now == a.last && !a.skipped:
+	case a.skipped, now.Version <= a.last.Version, now.Version-a.last.Version > maxRecent:
 		s.markAllStale()
-	case now == a.last:
-	case now.Version == a.last.Version+1:
+	default:
 		s.markStale(a.last.Text)
 		s.markStale(now.Text)
-	default:
-		s.markAllStale()
+		if missed.first <= missed.last {
+			a.gap = missed
+		}
 	}
 	a.last, a.skipped = now, false
 }

@@ -32,6 +32,11 @@ func (s *subscription) serve(ctx actor.Context, note backend.Note) {
 	}
 }
 
+// mayBeWaiting reports whether the gate's task may be held back until the next read.
+func (s *subscription) mayBeWaiting() bool {
+	return !s.served || ParseControl(s.note.Text).Pause.ID != 0
+}
+
 func newSubscribers() subscribers {
 	return subscribers{byControl: make(map[string][]*subscription), stale: make(map[string]bool)}
 }
@@ -62,9 +67,14 @@ func (s *subscribers) markStale(control string) {
 	}
 }
 
-func (s *subscribers) markAllStale() {
+func (s *subscribers) markAllStale() { s.markStaleIf(func(string) bool { return true }) }
+
+// markStaleIf marks the controls for which changed is true. That function must have no effects.
+func (s *subscribers) markStaleIf(changed func(control string) bool) {
 	for control := range s.byControl { //deterministic:ignore the order does not change the set
-		s.stale[control] = true
+		if changed(control) {
+			s.stale[control] = true
+		}
 	}
 }
 

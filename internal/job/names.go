@@ -31,6 +31,15 @@ func BucketName(name, key string) string {
 	return bucket
 }
 
+// BucketNames returns all values of [BucketName] for a name.
+func BucketNames(name string) []string {
+	names := make([]string, Buckets)
+	for i := range names {
+		names[i] = derive(name, "once."+strconv.Itoa(i))
+	}
+	return names
+}
+
 // locate returns the [KeyName] and the [BucketName] of a key, and its fingerprint.
 func locate(name, key string) (keyName, bucketName string, f fingerprint) {
 	sum := digest(key)

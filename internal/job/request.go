@@ -21,17 +21,26 @@ func NewRequest(env Env, name string, change Change, replyTo actor.Ref) actor.Be
 // Invariant: at most one step is under way, and lock is released only after that step has exited.
 type request struct {
 	Env
-	name      string
-	change    Change
-	replyTo   actor.Ref
-	lock      actor.Ref  // of RequestsName, or nil
-	term      *term.Term // of lock, once it has won
-	step      actor.Ref  // the write that is under way, or nil
-	announced bool
-	closing   bool
-	failures  int
-	result    Result
+	name     string
+	change   Change
+	replyTo  actor.Ref
+	lock     actor.Ref  // of RequestsName, or nil
+	term     *term.Term // of lock, once it has won
+	step     actor.Ref  // the write that is under way, or nil
+	done     int        // the number of steps that the store has confirmed
+	begun    int        // the number of steps that have begun
+	version  uint64     // of the announcement
+	closing  bool
+	failures int
+	result   Result
 }
+
+// The steps of a request, in their order. Each writes one note.
+const (
+	announceStep = iota
+	recentStep
+	changeStep
+)
 
 // maxRequestFailures is the number of failed calls after which an operator gets the error.
 const maxRequestFailures = 5
@@ -44,7 +53,7 @@ func (r *request) Receive(ctx actor.Context, msg actor.Message) {
 	case lock.Acquired:
 		r.term = m.Terms[0]
 		if !r.closing {
-			r.write(ctx, RequestsName, Replace(ControlName(r.name)))
+			r.nextStep(ctx)
 		}
 	case Amended:
 		r.written(ctx, m.Result)
@@ -57,6 +66,7 @@ func (r *request) Receive(ctx actor.Context, msg actor.Message) {
 
 func (r *request) write(ctx actor.Context, name string, edit Edit) {
 	c := NoteConfig{Env: r.Env, Name: name, Guard: r.term, Retry: true, ReplyTo: ctx.Self()}
+	r.begun++
 	r.step = ctx.Spawn("amend "+name, NewAmend(c, edit))
 }
 
@@ -68,10 +78,12 @@ func (r *request) written(ctx actor.Context, m Result) {
 		if r.failures == maxRequestFailures {
 			r.close(ctx)
 		}
-	case r.announced:
-		r.result = m
+	case r.done == announceStep:
+		r.done, r.version = r.done+1, m.Version
+	case r.done == changeStep:
+		r.done, r.result = r.done+1, m
 	default:
-		r.announced = true
+		r.done++
 	}
 }
 
@@ -89,18 +101,22 @@ func (r *request) exited(ctx actor.Context, ref actor.Ref) {
 	}
 }
 
-// nextStep changes the control after its announcement, and otherwise ends the request.
+// nextStep begins the next write if the last one has succeeded, and otherwise ends the request.
 func (r *request) nextStep(ctx actor.Context) {
-	if !r.announced || r.change == nil || r.closing {
+	name, control, change := r.name, ControlName(r.name), r.change
+	switch {
+	case r.closing, r.done < r.begun, r.done > changeStep:
 		r.close(ctx)
-		return
+	case r.done == announceStep:
+		r.write(ctx, RequestsName, Replace(control))
+	case r.done == recentStep:
+		r.write(ctx, recentName, announcement{r.version, control})
+	default:
+		r.write(ctx, control, Change(func(c *Control) {
+			c.Name = hiddenName(name, control)
+			change(c)
+		}))
 	}
-	name, change := r.name, r.change
-	r.change = nil
-	r.write(ctx, ControlName(name), Change(func(c *Control) {
-		c.Name = hiddenName(name, ControlName(name))
-		change(c)
-	}))
 }
 
 // close releases the control before RequestsName, so that no late write follows the next request.

@@ -158,6 +158,7 @@ var shortNames = regexp.MustCompile(`job:simba\.(\w+)(?:\.\w+)?`)
 
 // short replaces the derived names of "job" with their roles, such as key, bucket and control.
 func short(text string) string {
+	text = strings.ReplaceAll(text, recentName, "recent")
 	return shortNames.ReplaceAllString(strings.ReplaceAll(text, ":simba.once.", ":simba.bucket."), "$1")
 }
 

@@ -114,7 +114,7 @@ func play(f *fleet, commands string) string {
 	both := maps.Clone(after)
 	maps.Copy(both, s.before)
 	for _, name := range slices.Sorted(maps.Keys(both)) {
-		if after[name] != s.before[name] && name != job.RequestsName {
+		if after[name] != s.before[name] && !strings.HasPrefix(name, job.RequestsName) {
 			result += fmt.Sprintf(" => %s=%s", name, after[name])
 		}
 	}

@@ -72,7 +72,7 @@ var layers = []layer{
 	{pkg: "group", core: true, project: "actor term observe backend session election lock internal/notecall internal/taskgate", tests: ". simbatest"},
 	{pkg: "permit", core: true, project: "actor term observe backend session lock", tests: ". simbatest"},
 	{pkg: "task", core: true, project: "actor term observe backend session election"},
-	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest"},
+	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest schedule/jobs"},
 	{pkg: "internal/notice", core: true},
 	{pkg: "internal/access", core: true, project: "actor internal/job"},
 	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/durations internal/notecall", tests: ". session simbatest"},

@@ -3,38 +3,10 @@ package job
 import (
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 )
-
-// BucketNames returns all values of [BucketName] for a name.
-func BucketNames(name string) []string {
-	names := make([]string, Buckets)
-	for i := range names {
-		names[i] = derive(name, "once."+strconv.Itoa(i))
-	}
-	return names
-}
-
-// WithoutKey returns the text of a bucket that does not list key, or "" if no key is left.
-func WithoutKey(text, key string) string {
-	if !ListsKey(text, key) {
-		return text
-	}
-	rest, unwanted := "", string(fingerprintOf(key))
-	for list := strings.TrimPrefix(text, bucketPrefix); list != ""; list = list[fingerprintSize:] {
-		if f := list[:fingerprintSize]; f != unwanted {
-			rest += f
-		}
-	}
-	if rest == "" {
-		return ""
-	}
-	return bucketPrefix + rest
-}
 
 // Flush, sent as an [actor.Request], makes a summarizer write what it has. The answer comes when
 // each write has succeeded or failed.
