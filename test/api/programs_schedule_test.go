@@ -15,7 +15,9 @@ import (
 
 // The names of the jobs that run on the plan of a program.
 const (
-	scheduleName = "report"
+	setName      = "daily"
+	entryName    = "report"
+	scheduleName = setName + "." + entryName // a plain schedule in some processes, in a set in others
 	batchName    = "batch" // a group
 )
 
@@ -151,6 +153,10 @@ func (c *programClient) schedule(key string) {
 		m.runGroup(draw(simba.OnSchedule)(when, opts...))
 		return
 	}
+	if plan.durable && c.roll(key+" set", 4) == 0 {
+		m.runSet(simba.ScheduleEntry{Name: entryName, When: when, Options: opts, Func: m.run})
+		return
+	}
 	s, err := draw(c.Schedule)(scheduleName, when, m.run, opts...)
 	if err != nil {
 		c.judge.expect(c, err, nil)
@@ -165,6 +171,21 @@ func (c *programClient) schedule(key string) {
 	m.awaitEnd(draw(s.Done)())
 	if got := draw(s.Snapshot)(); got.Running || got.Failed > got.Runs {
 		c.judge.violate(sim.TrueSnapshots, "%s: the schedule has ended with the snapshot %+v", c.id, got)
+	}
+}
+
+func (m *member) runSet(entry simba.ScheduleEntry) {
+	set, err := draw(m.ScheduleSet)(setName)
+	for updates := 0; err == nil && updates < 3; updates++ {
+		err = draw(set.Update)([]simba.ScheduleEntry{entry})
+		m.sleep(m.key, 15*time.Second)
+	}
+	if err != nil {
+		m.judge.expect(m.programClient, err, nil)
+	}
+	if set != nil {
+		m.handOver(draw(set.Name)()+"."+entryName, "Stop", draw(set.Stop))
+		m.awaitEnd(draw(set.Done)())
 	}
 }
 
