@@ -52,6 +52,10 @@ type NoteQuery struct {
 	Permanent bool
 	Cursor    string // empty for the first page, and otherwise [NotePage.Next]
 	Limit     int    // the wanted size of the page, from 1 to [MaxBatch]; a store may exceed it
+	// Fold, unless it is empty, lets a store save traffic; it may also ignore the field. Names that
+	// contain Fold, and are equal up to its first occurrence, form a series. The caller only needs to
+	// know that a series has a note: the store may omit its other notes, and replace the text by "+".
+	Fold string
 }
 
 // NotePage is a part of a list of notes, in no particular order. It omits notes with an empty text.

@@ -251,6 +251,28 @@ func notesAreListedByPrefix(s *suite) {
 			s.Fatalf("ListNotes(%+v) returned %v, want %v", q, got, want)
 		}
 	}
+	expectFolding(s, c)
+}
+
+// A folded list has a note of each series that has one, and all other notes unchanged.
+func expectFolding(s *suite, c *client) {
+	var writes []backend.NoteWrite
+	for _, l := range c.winAll("f.n.1", "f.n.2", "f.n.3", "f.n.4", "f.o", "ff.n.1", "fg.n.1") {
+		writes = append(writes, backend.NoteWrite{Lease: l, Note: note(1, l.Name)})
+	}
+	writes[0].Note.Text, writes[6].Note.Text = "", ""
+	c.write(writes...)
+	for _, limit := range []int{1, 2, 3, backend.MaxBatch} {
+		q := backend.NoteQuery{Prefix: "f", Permanent: true, Fold: ".n.", Limit: limit}
+		got, series := c.list(q), make(map[string]bool)
+		for name := range got {
+			start, _, _ := strings.Cut(name, q.Fold)
+			series[start] = true
+		}
+		if len(series) != 3 || !series["f"] || !series["ff"] || got["f.o"] != note(1, "f.o") {
+			s.Fatalf("ListNotes(%+v) returned %v, want f.o, ff.n.1, and some of f.n.2 to f.n.4", q, got)
+		}
+	}
 }
 
 // A note lives for its lifetime, and no late write revives it. A newer note has its own lifetime.

@@ -116,6 +116,10 @@ func (m *Model) ListNotes(now actor.Instant, q backend.NoteQuery) (page backend.
 		}
 	}
 	slices.Sort(names)
+	names = slices.CompactFunc(names, func(a, b string) bool {
+		series, _, found := strings.Cut(a, q.Fold)
+		return q.Fold != "" && found && strings.HasPrefix(b, series+q.Fold)
+	})
 	if limit := max(q.Limit, 1); len(names) > limit {
 		names = names[:limit]
 		page.Next = names[limit-1]

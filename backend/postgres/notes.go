@@ -88,6 +88,9 @@ func (s *Store) ListNotes(ctx context.Context, query backend.NoteQuery) (page ba
 		return page, err
 	}
 	limit, rows := min(max(query.Limit, 1), backend.MaxBatch), 0
+	if query.Permanent && query.Fold != "" {
+		return s.listFolded(ctx, query, limit)
+	}
 	err = s.call(ctx, s.mainPool, func(row sqlstore.Row) error {
 		e, err := scanNote(row)
 		if e.Note.Text != "" {
@@ -99,6 +102,41 @@ func (s *Store) ListNotes(ctx context.Context, query backend.NoteQuery) (page ba
 		return err
 	}, "note_list($1, $2, $3, $4)", validText(query.Prefix), query.Permanent, validText(query.Cursor), limit)
 	if err != nil {
+		return backend.NotePage{}, err
+	}
+	return page, nil
+}
+
+// foldedList reduces each series in a page of permanent notes to its first note. It keeps the last
+// row of a full page, which is the cursor.
+const foldedList = `SELECT name, version, CASE WHEN series IS NULL THEN note ELSE '+' END, place = $3::integer
+FROM (SELECT *, lag(series) OVER (ORDER BY place) AS previous
+	FROM (SELECT *, CASE WHEN strpos(name, $4) > 0 AND note <> '' THEN split_part(name, $4, 1) END AS series
+		FROM %s.note_list($1, true, $2, $3) WITH ORDINALITY AS n (name, version, note, remaining, place)
+	) AS named
+) AS compared
+WHERE series IS NULL OR series IS DISTINCT FROM previous OR place = $3::integer`
+
+// listFolded returns a page of permanent notes, as [backend.NoteQuery.Fold] allows.
+func (s *Store) listFolded(ctx context.Context, query backend.NoteQuery, limit int) (backend.NotePage, error) {
+	var page backend.NotePage
+	scan := func(row sqlstore.Row) error {
+		var name string
+		var version int64
+		var text []byte
+		var isCursor bool
+		err := row.Scan(&name, &version, &text, &isCursor)
+		if len(text) > 0 {
+			page.Entries = append(page.Entries, noteEntry(name, version, text, pgtype.Int8{}))
+		}
+		if isCursor {
+			page.Next = name
+		}
+		return err
+	}
+	sql := fmt.Sprintf(foldedList, s.options.quotedSchema())
+	prefix, cursor, fold := validText(query.Prefix), validText(query.Cursor), validText(query.Fold)
+	if _, err := s.query(ctx, s.mainPool, scan, sql, prefix, cursor, limit, fold); err != nil {
 		return backend.NotePage{}, err
 	}
 	return page, nil

@@ -94,7 +94,8 @@ func (s *Store) ListNotes(ctx context.Context, query backend.NoteQuery) (page ba
 	if query.Prefix != "" { // the server counts names before it compares them
 		count = backend.MaxBatch
 	}
-	answer, err := s.do(ctx, call{script: listNotesScript, notes: true, args: []any{key, cursor, globEscaper.Replace(query.Prefix) + "*", count}})
+	args := []any{key, cursor, globEscaper.Replace(query.Prefix) + "*", count, query.Fold}
+	answer, err := s.do(ctx, call{script: listNotesScript, notes: true, args: args})
 	if err != nil {
 		return page, err
 	}
