@@ -73,6 +73,8 @@ type Group struct {
 	view       atomic.Pointer[group.Snapshot]
 	done       chan struct{}
 	elections  []atomic.Pointer[Election] // the latest one of each partition
+
+	failedAfter atomic.Int64 // how long the last failing task ran, in nanoseconds
 }
 
 // Share joins the group name, whose members share its partitions, numbered from 0. Each partition belongs to one member
@@ -178,6 +180,9 @@ func (g *Group) elect(partition int, gate *group.Gate) actor.Ref {
 	cfg.gate, cfg.slot = gate, &g.elections[partition]
 	cfg.about = observe.Record{Kind: observe.KindPartition, Group: g.name, Partition: partition}
 	cfg.task = func(ctx context.Context, t *Term) error { return g.fn(ctx, partition, t) }
+	if cfg.plan == nil {
+		cfg.task = func(ctx context.Context, t *Term) error { return g.runTask(ctx, partition, t) }
+	}
 	e, err := g.client.elect(group.PartitionName(g.name, partition), cfg)
 	if err != nil {
 		panic(err) // Share has checked the name

@@ -52,6 +52,21 @@ func ExampleOperator_List() {
 	// Output: billing once failed true the bank is closed
 }
 
+func ExamplePoller() {
+	client, _ := service()
+	defer client.Close(ctx)
+	nightly(client)
+
+	poller := jobs.NewPoller(client)
+	for range 2 { // the second answer costs no call to the store
+		all, _, err := poller.Poll(ctx)
+		fmt.Println(all[0].Name, all[0].State, err)
+	}
+	// Output:
+	// report ok <nil>
+	// report ok <nil>
+}
+
 func ExampleAll() {
 	client, _ := service()
 	defer client.Close(ctx)

@@ -272,7 +272,7 @@ func TestListHasAllPages(t *testing.T) {
 		if len(all) != n {
 			t.Fatalf("the list has %d jobs, want %d", len(all), n)
 		}
-		if j := all[n-1]; j.Tick.Unix() != 1 || j.Leader != "an earlier release" || j.State != jobs.OK {
+		if j := all[n-1]; j.Tick.Unix() != 1 || j.Leader != "an earlier release" || j.State != jobs.Unknown {
 			t.Errorf("%+v", j)
 		}
 	})
@@ -299,7 +299,7 @@ func TestValuesAtTheirLimits(t *testing.T) {
 			t.Errorf("the checkpoint has %d bytes", len(got))
 		}
 		p := f.start("a")
-		f.hourly(p, quick)
+		f.hourly(p, quick, simba.Durable())
 		must(f.Run(ctx, "report", jobs.RunOptions{Tick: time.Now()}))
 		must(f.Run(ctx, "report", jobs.RunOptions{Tick: time.Unix(1, 0)}))
 		wantError(t, f.SaveCheckpoint(ctx, "report", []byte(value+"v")), simba.ErrCheckpointSize)

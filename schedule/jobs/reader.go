@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -68,9 +66,7 @@ func (n notes) control(name string) job.Control {
 
 // partitions returns the number of partitions of a group, or 0 if name is not a group.
 func (n notes) partitions(name string) int {
-	_, digits, _ := strings.Cut(n[joinName(name)].Text, " ")
-	size, _ := strconv.Atoi(digits)
-	return min(max(size, 0), group.MaxPartitions)
+	return job.ParseSize(n[joinName(name)].Text, group.MaxPartitions)
 }
 
 // groupOf returns the group of a partition, or "" for other names.
@@ -90,7 +86,7 @@ func (n notes) leases(name string) []string {
 	return names
 }
 
-func joinName(group string) string { return group + ":join" }
+func joinName(group string) string { return job.JoinName(group) }
 
 // notes reads the notes of leases. It ignores invalid names, such as that of a long name's group.
 func (r reader) notes(ctx context.Context, leases ...string) (notes, error) {
@@ -124,7 +120,12 @@ func (r reader) jobNotes(ctx context.Context, names ...string) (notes, error) {
 // list calls f with each page of the notes that may belong to name, or of all notes if it is empty.
 func (r reader) list(ctx context.Context, name string, permanent bool, f func([]backend.NoteEntry) error) error {
 	const kept = 60 // characters of a long name that all its derived names begin with
-	q := backend.NoteQuery{Prefix: name[:min(len(name), kept)], Permanent: permanent, Limit: backend.MaxBatch}
+	return r.pages(ctx, backend.NoteQuery{Prefix: name[:min(len(name), kept)], Permanent: permanent}, f)
+}
+
+// pages calls f with each page of the notes that q selects.
+func (r reader) pages(ctx context.Context, q backend.NoteQuery, f func([]backend.NoteEntry) error) error {
+	q.Limit = backend.MaxBatch
 	for {
 		a, err := call(ctx, r, func(c backend.Call) actor.Message { return &backend.ListNotesRequest{Call: c, Query: q} },
 			func(a *backend.ListNotesAnswer) error { return a.Err })

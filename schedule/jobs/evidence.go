@@ -1,0 +1,124 @@
+package jobs
+
+import (
+	"math"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
+)
+
+// evidence is all that the store has about one job. A pointer is nil if there is no such record.
+type evidence struct {
+	name   string
+	holder backend.Holder
+
+	tick    *schedule.Moment // the last one of a durable schedule that needs no run any more
+	record  *schedule.Record
+	summary *job.Summary
+	period  *job.PeriodRun
+	runner  backend.Holder // of the key of period
+	hasKeys bool           // Once has completed keys without a lifetime
+
+	control job.Control
+	pause   Pause     // the one in force, which may be that of the group
+	resumed time.Time // when the last pause of the job or its group ended
+	skip    time.Time // runs that were due by then were skipped by an operator
+
+	isPartition bool
+	isSurplus   bool  // the group has fewer partitions by now
+	partitions  []Job // of a group
+}
+
+// job returns the job of a name.
+func (n notes) job(name string, holders map[string]backend.Holder, now time.Time) Job {
+	e := n.evidence(name, holders, now)
+	for _, partition := range n.leases(name)[1:] {
+		e.partitions = append(e.partitions, derive(n.evidence(partition, holders, now), now))
+	}
+	return derive(e, now)
+}
+
+// markKeys notes that Once has completed keys of name. One entry stands for all its buckets.
+func (n notes) markKeys(name string) { n[job.BucketName(name, "")] = backend.Note{Text: "keys"} }
+
+// evidence parses the notes of a job, without those of its partitions.
+func (n notes) evidence(name string, holders map[string]backend.Holder, now time.Time) evidence {
+	e := evidence{name: name, holder: holders[name], control: n.control(name)}
+	e.pause = n.pause(name, e.holder, now)
+	e.hasKeys = n[job.BucketName(name, "")].Text != ""
+	e.addControl(e.control, now)
+	if tick, ok := job.ParseTick(n[name].Text); ok {
+		e.tick = new(schedule.Moment(tick))
+	}
+	if record, ok := schedule.ParseRecord(n[job.RunsName(name)].Text); ok {
+		e.record = &record
+	}
+	if period, ok := job.ParsePeriodRun(n[job.PeriodName(name)].Text); ok {
+		e.period, e.runner = &period, holders[job.KeyName(name, period.Key)]
+	}
+	summary, ok := job.ParseSummary(n[job.SummaryName(name)].Text)
+	if ok && (e.period != nil || !summary.IsObsolete(now.UnixMilli())) {
+		e.summary = &summary
+	}
+	if g := n.groupOf(name); g != "" {
+		lease, _ := group.ParseName(name)
+		e.isPartition, e.isSurplus = true, lease.Number >= n.partitions(g)
+		e.addControl(n.control(g), now)
+	}
+	return e
+}
+
+// addControl adds what operators have done to the job or to its group.
+func (e *evidence) addControl(c job.Control, now time.Time) {
+	e.resumed, e.skip = latest(e.resumed, fromMilli(c.Resumed)), latest(e.skip, fromMilli(c.Skip))
+	if end := fromMilli(c.Pause.Until); !end.After(now) {
+		e.resumed = latest(e.resumed, end)
+	}
+}
+
+// isSchedule reports whether a schedule has left its records, and no task has replaced it since.
+func (e evidence) isSchedule() bool {
+	if e.summary != nil && e.record != nil && e.summary.Token > e.record.Writer {
+		return false
+	}
+	return e.tick != nil || e.record != nil && e.record.Volatile
+}
+
+// hasOrphanedRun reports whether the record has a run without a result, whose process does not lead.
+// A record without a writer is from v0.4. A greater token is newer than the holder that was read.
+func (e evidence) hasOrphanedRun() bool {
+	r := e.record
+	return r != nil && r.Running && (!e.holder.Held || r.Writer != 0 && r.Writer < e.holder.Token)
+}
+
+// periodKey returns the key that simba once --per has saved for its last run, or "".
+func (n notes) periodKey(name string) string {
+	run, _ := job.ParsePeriodRun(n[job.PeriodName(name)].Text)
+	return run.Key
+}
+
+func latest(first time.Time, others ...time.Time) time.Time {
+	for _, t := range others {
+		if t.After(first) {
+			first = t
+		}
+	}
+	return first
+}
+
+func fromMoment(m schedule.Moment) time.Time {
+	if m <= 0 || m == math.MaxInt64 {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(m)).UTC()
+}
+
+func fromMilli(ms int64) time.Time {
+	if ms > math.MaxInt64/int64(time.Millisecond) {
+		return time.Time{}
+	}
+	return fromMoment(schedule.Moment(max(ms, 0) * int64(time.Millisecond)))
+}

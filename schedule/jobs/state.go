@@ -1,0 +1,170 @@
+package jobs
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/redact"
+)
+
+// verdict is a job with the findings from which its state follows. A text gives the reason for its
+// finding, and is empty if the finding does not apply.
+type verdict struct {
+	Job
+	removed  string
+	overdue  string
+	retrying bool
+	failed   bool   // the last result is a failure, and the record is current
+	doubt    string // why the records do not show that all is well
+}
+
+// derive returns a job with its state. It is the only rule for states, and depends on nothing but
+// its arguments.
+func derive(e evidence, now time.Time) Job {
+	v := verdict{Job: Job{Name: e.name, Kind: KindOther, Leader: e.holder.Label, Pause: e.pause}}
+	switch {
+	case e.isSchedule():
+		v.addSchedule(e, now)
+	case e.isPartition:
+		v.addRequests(e, false)
+		v.addTask(e, now)
+	case len(e.partitions) > 0:
+		v.addPartitions(e.partitions)
+	case e.summary != nil, e.period != nil, e.hasKeys:
+		v.addOnce(e, now)
+	default:
+		v.addRequests(e, false)
+		v.doubt = "it records no runs: it is a task or a lock, or runs an older release"
+	}
+	if e.isPartition {
+		v.Kind = KindPartition
+	}
+	if e.isSurplus && !e.holder.Held {
+		v.removed = "its group has fewer partitions by now"
+	}
+	v.State, v.Reason = v.state()
+	v.Error = redact.Text(v.Error) // older releases store errors as they are
+	return v.Job
+}
+
+// state returns the first state that applies, and its reason.
+func (v *verdict) state() (State, string) {
+	switch {
+	case v.removed != "":
+		return Removed, v.removed
+	case v.Pause.Confirmed:
+		return Paused, ""
+	case v.overdue != "":
+		return Overdue, v.overdue
+	case v.Running:
+		return Running, ""
+	case v.retrying:
+		return Retrying, ""
+	case v.failed:
+		return Failed, v.Reason
+	case v.doubt != "":
+		return Unknown, v.doubt
+	}
+	return OK, v.Reason
+}
+
+func (v *verdict) addSummary(s job.Summary) {
+	v.LastSuccess, v.LastFailure, v.failed = fromMilli(s.Success), fromMilli(s.Failure), s.IsFailing()
+	v.Error, v.FailedBy, v.FailedKey = s.Error, s.FailedBy, redact.Text(s.FailedKey)
+}
+
+// addOnce adds the results of a name of Once.
+func (v *verdict) addOnce(e evidence, now time.Time) {
+	v.Kind = KindOnce
+	if e.summary != nil {
+		v.addSummary(*e.summary)
+	}
+	if v.LastSuccess.IsZero() {
+		v.doubt = "its callers have recorded no result; they may run an older release"
+	}
+	if e.period != nil {
+		v.addPeriod(e, now)
+	}
+}
+
+// addPeriod adds the last run of simba once --per. The store does not know when in a period the
+// callers come, so a run is missed only when its whole period has passed.
+func (v *verdict) addPeriod(e evidence, now time.Time) {
+	run := e.period
+	v.PeriodKey = run.Key
+	start, length := run.Period()
+	if length == 0 {
+		return
+	}
+	v.When, v.Zone = "per "+length.String(), run.Zone
+	if e.runner.Held {
+		v.Running = true
+		return
+	}
+	result := latest(v.LastSuccess, v.LastFailure)
+	if run.At.Truncate(time.Millisecond).After(result) {
+		v.doubt = fmt.Sprintf("the last run, on %q, has no result: it was stopped, or its process died", run.By)
+	}
+	limit := latest(start.Add(length).Add(length), latest(result, e.resumed).Add(length).Add(length/4))
+	if _, offset := run.At.Zone(); length > time.Hour && (offset != 0 || cmp.Or(run.Zone, "UTC") != "UTC") {
+		limit = limit.Add(time.Hour) // the clocks may have gone back
+	}
+	if now.After(limit) {
+		missed := max(now.Sub(start)/length-1, 1)
+		v.overdue = fmt.Sprintf("periods without a run: %d", int64(missed))
+	}
+}
+
+// taskFailureLasts is how long the failure of a partition's task counts while a later owner has
+// recorded nothing. An owner of this release records a result sooner.
+const taskFailureLasts = 10 * time.Minute
+
+// addTask adds the results of a partition without a schedule.
+func (v *verdict) addTask(e evidence, now time.Time) {
+	var s job.Summary
+	if e.summary != nil {
+		s = *e.summary
+		v.addSummary(s)
+	}
+	switch {
+	case !e.holder.Held:
+		v.doubt = "no process owns it"
+	case s.Token != e.holder.Token:
+		v.doubt = "its owner has recorded no result: it has just begun, or runs an older release"
+		v.failed = v.failed && now.Sub(v.LastFailure) < taskFailureLasts
+	}
+}
+
+// addPartitions gives a group the worst state of its partitions, and their most relevant failure.
+func (v *verdict) addPartitions(partitions []Job) {
+	v.Kind = KindGroup
+	var failing, overdue, unknown int
+	var worst, doubtful Job
+	for _, p := range partitions {
+		switch {
+		case p.State == Overdue:
+			overdue++
+		case p.NeedsAttention():
+			failing++
+		case p.State == Unknown:
+			unknown, doubtful = unknown+1, p
+		}
+		if p.NeedsAttention() && p.LastFailure.After(p.LastSuccess) && !p.LastFailure.Before(worst.LastFailure) {
+			worst = p
+		}
+		v.When, v.Zone, v.Durable = cmp.Or(v.When, p.When), cmp.Or(v.Zone, p.Zone), v.Durable || p.Durable
+	}
+	v.LastFailure, v.Error = worst.LastFailure, worst.Error
+	v.FailedBy, v.FailedTick = worst.FailedBy, worst.FailedTick
+	share := func(count int, finding string) string {
+		if count == 0 {
+			return ""
+		}
+		return fmt.Sprintf("%d of %d partitions %s", count, len(partitions), finding)
+	}
+	v.overdue = share(overdue, "are overdue")
+	v.failed, v.Reason = failing > 0, share(failing, "have failed")
+	v.doubt = share(unknown, fmt.Sprintf("are unknown; %s: %s", doubtful.Name, doubtful.Reason))
+}

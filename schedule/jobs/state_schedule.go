@@ -1,0 +1,138 @@
+package jobs
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
+)
+
+// startGrace is how long a leader may take to record the start of a run that is due.
+const startGrace = time.Minute
+
+// addSchedule adds the record of a schedule, and its requested runs.
+func (v *verdict) addSchedule(e evidence, now time.Time) {
+	var r schedule.Record
+	if e.record != nil {
+		r = *e.record
+	}
+	v.Kind, v.Durable, v.When, v.Zone = KindSchedule, !r.Volatile, r.When, r.Zone
+	v.LastSuccess, v.LastFailure = fromMoment(r.Success), fromMoment(r.Failure)
+	v.Error, v.FailedBy, v.FailedTick = r.Error, r.FailedBy, fromMoment(r.FailedTick)
+	if r.Retired != 0 && !e.holder.Held {
+		v.Tick, v.removed = fromMoment(r.Tick), "the set "+r.Set+" does not have it any more"
+		return
+	}
+	if reason := whyOutdated(e, r); reason != "" {
+		if v.Durable {
+			v.Tick = fromMoment(*e.tick)
+		}
+		v.addRequests(e, false)
+		v.doubt = reason
+		return
+	}
+	v.Tick, v.Attempt, v.Next = fromMoment(r.Tick), r.Attempt, nextRun(r, e.skip)
+	interrupted := e.hasOrphanedRun()
+	v.Running, v.retrying = r.Running && !interrupted, fromMoment(r.RetryAt).After(e.skip)
+	v.addRequests(e, v.retrying || interrupted)
+
+	tied := r.Failure != 0 && v.LastFailure.Equal(v.LastSuccess) && r.Unfinished != 0
+	v.failed = v.LastFailure.After(v.LastSuccess) || tied
+	switch {
+	case interrupted && v.Durable:
+		v.failed, v.FailedBy, v.FailedTick = true, r.By, fromMoment(r.Tick)
+		v.Error = "the run was interrupted: it has no result, and its process does not lead"
+	case interrupted:
+		v.doubt = "its last run has no recorded result, and its process does not lead"
+	case v.LastSuccess.IsZero() && !v.Tick.IsZero():
+		v.doubt = "no run has had a result yet"
+	case v.LastSuccess.IsZero() && !v.failed:
+		v.Reason = "no run has been due yet"
+	}
+	v.checkNext(e, r, now)
+}
+
+// whyOutdated says why the record does not describe the last runs, or returns "" if it does.
+func whyOutdated(e evidence, r schedule.Record) string {
+	switch {
+	case r.Volatile && e.holder.Held && r.Writer < e.holder.Token:
+		return "its leader has recorded nothing: it has just begun, or runs an older release"
+	case !r.Volatile && (e.record == nil || r.Next != 0 && *e.tick >= r.Next):
+		return "its last tick has no record, as with an older release"
+	}
+	return ""
+}
+
+// checkNext finds a run that should have begun by now.
+func (v *verdict) checkNext(e evidence, r schedule.Record, now time.Time) {
+	if v.Next.IsZero() {
+		return
+	}
+	due := v.Next
+	if r.Volatile {
+		due = due.Add(r.Slack) // the record may be behind
+	}
+	if !e.holder.Held && due.Before(now) {
+		v.overdue = "a run is due, and no process leads"
+	}
+	// v0.4 records neither the times nor the slack, so its leader may just be waiting.
+	idleSince := latest(v.Next, v.LastSuccess, v.LastFailure, e.resumed)
+	if r.When != "" && now.After(idleSince.Add(r.Slack).Add(startGrace)) {
+		v.doubt = "a run is due, and its leader has not recorded a start"
+	}
+}
+
+// nextRun returns when the next retry or tick is due. An operator has skipped those up to skip,
+// which the record shows only if a process has led since.
+func nextRun(r schedule.Record, skip time.Time) time.Time {
+	if retry := fromMoment(r.RetryAt); retry.After(skip) {
+		return retry
+	}
+	next := fromMoment(r.Next)
+	if next.IsZero() || next.After(skip) {
+		return next
+	}
+	if _, interval, ok := strings.Cut(r.When, " "); ok && r.Zone == "" {
+		d, _ := time.ParseDuration(interval)
+		d = cmp.Or(d, time.Nanosecond)
+		return next.Add(skip.Sub(next).Truncate(d)).Add(d)
+	}
+	plan, err := schedule.NewPlan("", schedule.Cron(r.When, r.Zone), schedule.Options{})
+	if err != nil { // v0.4 records no expression
+		return time.Time{}
+	}
+	tick, _ := plan.Next(schedule.Moment(skip.UnixNano()))
+	return fromMoment(tick)
+}
+
+// addRequests adds the requested runs. A leader writes their results there before its record.
+// tickOpen says that the last tick still needs attention, so its attempt is the one to show.
+func (v *verdict) addRequests(e evidence, tickOpen bool) {
+	const sameResult = 100 * time.Millisecond // the record and the request each have a time for one result
+	hasTick := !v.Tick.IsZero()
+	for _, r := range e.control.Runs {
+		if r.IsOpen() {
+			v.Requests++
+		}
+		tick, ended := fromMoment(schedule.Moment(r.Tick)), fromMilli(r.Ended)
+		running := r.RunsUnder(e.holder.Token)
+		if running || !hasTick && !v.Running && r.Attempt > 0 && !r.IsCancelled() {
+			v.Tick, v.Attempt, v.Running = tick, r.Attempt, running
+		}
+		isNewest := r.Ended > 0 && ended.Add(sameResult).After(latest(v.LastSuccess, v.LastFailure))
+		if isNewest && r.Attempt > 0 && !v.Running && !tickOpen {
+			v.Attempt = r.Attempt
+		}
+		v.retrying = v.retrying || r.State == job.RequestAccepted && r.Attempt > 0
+		switch {
+		case r.State == job.RequestStarted && !running:
+			v.doubt = "a requested run has no result, and its process does not lead"
+		case r.State == job.RequestSucceeded && ended.After(v.LastSuccess):
+			v.LastSuccess = ended
+		case r.State != job.RequestSucceeded && ended.After(v.LastFailure):
+			v.LastFailure, v.Error, v.FailedBy, v.FailedTick = ended, r.Error, "", tick
+		}
+	}
+}

@@ -1,0 +1,233 @@
+package jobs_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// put writes a note, as a process of any release could. A value that is not a text becomes JSON.
+func (f *fleet) put(name string, value any) {
+	text, isText := value.(string)
+	if !isText {
+		text = string(must(json.Marshal(value)))
+	}
+	session := must(f.store.Open(ctx, time.Minute, "writer")).Session
+	defer f.store.CloseSession(ctx, session)
+	won := must(f.store.Acquire(ctx, session, []string{name}, backend.Each))[0]
+	version := must(f.store.ReadNotes(ctx, []string{name}))[0].Note.Version + 1
+	must(f.store.WriteNotes(ctx, session, []backend.NoteWrite{{
+		Lease: backend.Lease{Name: name, Token: won.Token},
+		Note:  backend.Note{Version: version, Text: text},
+	}}))
+}
+
+// in returns the moment after d.
+func in(d time.Duration) schedule.Moment { return schedule.Moment(time.Now().Add(d).UnixNano()) }
+
+// wantAttention checks which of all jobs need attention.
+func (f *fleet) wantAttention(want ...string) {
+	f.t.Helper()
+	var got []string
+	for _, j := range must(f.List(ctx)) {
+		if j.NeedsAttention() {
+			got = append(got, j.Name)
+		}
+	}
+	if strings.Join(got, " ") != strings.Join(want, " ") {
+		f.t.Errorf("%q need attention, want %q", got, want)
+	}
+}
+
+func TestGroupFailsWithItsPartitions(t *testing.T) {
+	for name, policy := range map[string]simba.Policy{"step down": simba.StepDown, "restart": simba.Restart} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				var repaired atomic.Bool
+				consume := func(ctx context.Context, _ int, _ *simba.Term) error {
+					if !repaired.Load() {
+						return errors.New("no such topic")
+					}
+					<-ctx.Done()
+					return errors.New("the connection was closed")
+				}
+				a := f.start("a")
+				must(a.Share("orders", 2, consume, simba.OnFailure(policy)))
+				for range 20 {
+					time.Sleep(time.Minute)
+					f.wantAttention("orders", "orders:0", "orders:1")
+				}
+				j := f.wantState("orders", jobs.Failed)
+				if j.Reason != "2 of 2 partitions have failed" || j.FailedBy != "a" || j.Error != "no such topic" {
+					t.Errorf("got %+v", j)
+				}
+
+				repaired.Store(true)
+				time.Sleep(10 * time.Minute)
+				f.wantState("orders", jobs.OK)
+
+				must(f.start("b").Share("orders", 2, consume, simba.OnFailure(policy)))
+				time.Sleep(time.Minute)
+				a.Close(ctx)
+				f.wantAttention() // a deployment is no failure
+				time.Sleep(time.Minute)
+				f.wantState("orders", jobs.OK)
+			})
+		})
+	}
+}
+
+func TestPanicOfAPartitionIsItsError(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		crash := func(context.Context, int, *simba.Term) error { panic("nil map") }
+		must(f.start("a").Share("orders", 1, crash, simba.OnFailure(simba.Hold)))
+		time.Sleep(time.Hour)
+		if j := f.wantState("orders:0", jobs.Failed); j.Error != "the task panicked: nil map" {
+			t.Errorf("got %+v", j)
+		}
+	})
+}
+
+func TestGroupWithoutResultsIsUnknown(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		must(f.start("old").Share("orders", 2, func(context.Context, int, *simba.Term) error { return nil }))
+		time.Sleep(time.Minute)
+		if j := f.wantState("orders", jobs.Unknown); !strings.Contains(j.Reason, "older release") {
+			t.Errorf("got %+v", j)
+		}
+	})
+}
+
+// beginPeriod writes the record of simba once --per 24h for today, in the format of v0.4.
+func (f *fleet) beginPeriod(name string) (key string) {
+	now := time.Now().UTC()
+	run := job.PeriodRun{Key: job.PeriodKey(now.Truncate(24*time.Hour), 24*time.Hour), At: now, By: "a"}
+	text, _ := job.Save{Value: job.Value(must(json.Marshal(run)))}.Apply("")
+	f.put(job.PeriodName(name), text)
+	return run.Key
+}
+
+func TestMissedPeriodIsOverdue(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		p := f.start("a")
+		time.Sleep(3 * time.Hour)
+		must(p.Once(ctx, "backup", f.beginPeriod("backup"), func(context.Context, *simba.Term) error {
+			f.wantState("backup", jobs.Running)
+			return nil
+		}))
+		p.Close(ctx)
+		time.Sleep(44 * time.Hour) // the callers may still come in the last hour of the next day
+		f.wantState("backup", jobs.OK)
+		time.Sleep(50 * time.Hour)
+		if j := f.wantState("backup", jobs.Overdue); j.Reason != "periods without a run: 3" || j.When != "per 24h0m0s" {
+			t.Errorf("got %+v", j)
+		}
+
+		must(f.Pause(ctx, "backup", jobs.PauseOptions{}))
+		time.Sleep(100 * time.Hour)
+		must(f.Resume(ctx, "backup"))
+		time.Sleep(24 * time.Hour)
+		f.wantAttention() // the periods of a pause are not missed
+		time.Sleep(24 * time.Hour)
+		f.wantAttention("backup")
+	})
+}
+
+func TestPeriodWithoutAResultIsUnknown(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.put(job.SummaryName("backup"), job.Summary{Name: "backup", Success: time.Now().UnixMilli()})
+		time.Sleep(24 * time.Hour)
+		f.beginPeriod("backup")
+		if j := f.wantState("backup", jobs.Unknown); !strings.Contains(j.Reason, `on "a", has no result`) {
+			t.Errorf("got %+v", j)
+		}
+	})
+}
+
+// A leader of v0.4 records only the requested runs of a schedule that is not durable.
+func TestRequestSaysNothingAboutLaterTicks(t *testing.T) {
+	for _, state := range []job.RequestState{job.RequestSucceeded, job.RequestFailed} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			request := job.Request{ID: 1, Tick: int64(in(0)), State: state, Attempt: 1, Ended: time.Now().UnixMilli()}
+			f.put(job.ControlName("cleanup"), job.Control{Runs: []job.Request{request}})
+			time.Sleep(6 * time.Hour)
+			f.wantState("cleanup", jobs.Unknown)
+			f.wantAttention()
+		})
+	}
+}
+
+func TestRecordOfAnEarlierLeaderIsNoEvidence(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		record := schedule.Record{Volatile: true, When: "every 1h", Tick: in(0), Success: in(0), Next: in(time.Hour)}
+		f.put(job.RunsName("cleanup"), record)
+		f.wantState("cleanup", jobs.OK)
+		must(f.start("old").Lock(ctx, "cleanup"))
+		f.wantState("cleanup", jobs.Unknown)
+	})
+}
+
+func TestLeaderThatStartsNoRunIsNotOK(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.put("report", job.TickText(int64(in(0))))
+		f.put(job.RunsName("report"), schedule.Record{
+			When: "rate 1h0m0s", Slack: time.Hour, Tick: in(0), Success: in(0), Next: in(time.Hour),
+		})
+		must(f.start("a").Lock(ctx, "report"))
+		time.Sleep(2 * time.Hour)
+		f.wantState("report", jobs.OK)
+		time.Sleep(2 * time.Minute)
+		f.wantState("report", jobs.Unknown)
+	})
+}
+
+func TestRemovedJobIsNeverOverdue(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.put("mail.7", job.TickText(int64(in(0))))
+		f.put(job.RunsName("mail.7"), schedule.Record{Set: "mail", Retired: in(0), Failure: in(0), Next: in(time.Hour)})
+		time.Sleep(48 * time.Hour)
+		if j, all := f.wantState("mail.7", jobs.Removed), must(f.List(ctx)); j.NeedsAttention() || len(all) > 0 {
+			t.Errorf("got %+v, and the list %+v", j, all)
+		}
+	})
+}
+
+// No process leads, so none can move the next tick in the record.
+func TestSkippedTicksAreNotOverdue(t *testing.T) {
+	for when, zone := range map[string]string{"0 * * * *": "UTC", "rate 1h0m0s": ""} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.put("report", job.TickText(int64(in(0))))
+			f.put(job.RunsName("report"), schedule.Record{When: when, Zone: zone, Success: in(0), Next: in(time.Hour)})
+			time.Sleep(150 * time.Minute)
+			f.put(job.ControlName("report"), job.Control{Skip: time.Now().UnixMilli()})
+			if j := f.wantState("report", jobs.OK); j.Next.Format("15:04") != "03:00" {
+				t.Errorf("%s: got %+v", when, j)
+			}
+			time.Sleep(31 * time.Minute)
+			f.wantState("report", jobs.Overdue)
+		})
+	}
+}
+
+// The run ends and its leader leaves between the two calls of a reader.
+func TestHandoverDuringAListIsNoFailure(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		p := f.start("a")
+		f.hourly(p, takes(time.Minute), simba.Durable(), simba.Drain(time.Hour))
+		time.Sleep(31*time.Minute - time.Second)
+		meter := &meter{Store: f.store, beforeInspect: func() { p.Close(ctx) }}
+		if j := must(jobs.New(meter).List(ctx))[0]; j.State != jobs.OK {
+			t.Errorf("got %+v", j)
+		}
+	})
+}
