@@ -120,7 +120,7 @@ var layers = []layer{
 	{pkg: "cmd/internal/output", project: "internal/redact"},
 	{pkg: "cmd/internal/tty", outside: "golang.org/x/sys golang.org/x/term"},
 	{pkg: "cmd/internal/human"},
-	{pkg: "cmd/internal/listing", project: ". schedule/jobs backend group permit internal/job cmd/internal/human"},
+	{pkg: "cmd/internal/listing", project: ". schedule/jobs backend group permit internal/job internal/redact/hide cmd/internal/human"},
 	{pkg: "cmd/internal/stores", project: ". actor backend backend/registry internal/passwordfile internal/redact backend/kubernetes backend/mysql backend/postgres backend/redis backend/sqlite backend/zookeeper internal/setting",
 		outside: "github.com/redis/go-redis/v9 github.com/go-sql-driver/mysql"},
 	{pkg: "cmd/internal/doctor", project: "backend session cmd/internal/human"},

@@ -10,18 +10,10 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
-
-const jobsHelp = `Show the durable schedules, their partitions, the names of simba once, and other
-jobs that are paused. With names, show those jobs or groups; a job with the
-name of a command below needs "simba jobs -- NAME".
-
-This only reads from the store, and works while all processes are down. A job
-is overdue if its next run is due and no process leads it.`
 
 const jobsExitCodes = `Exit codes of simba jobs:
   1      a job that is not paused is overdue, or its last result is a failure
@@ -46,11 +38,12 @@ type jobsCommands struct {
 	*app
 	asJSON bool
 	given  func(flag string) bool // of the command that runs
+	names  []string               // its arguments
 }
 
 func (a *app) jobsCommand() *cobra.Command {
 	j := &jobsCommands{app: a}
-	list := j.command("jobs [NAME...]", "Show, run, cancel, pause or forget jobs", jobsHelp, "  simba jobs\n  simba jobs report --json", namesOnly, j.list)
+	list := j.listCommand()
 	list.GroupID = groupControl
 	list.AddCommand(j.runCommand(), j.cancelCommand(), j.pauseCommand(), j.resumeCommand(), j.forgetCommand())
 	return list
@@ -63,10 +56,21 @@ func (j *jobsCommands) command(
 	cmd := &cobra.Command{
 		Use: use, Short: short, Long: long, Example: example, Args: args, RunE: runE(f),
 		Annotations: map[string]string{endOfHelp: jobsExitCodes}, ValidArgsFunction: cobra.NoFileCompletions,
-		PreRun: func(cmd *cobra.Command, _ []string) { j.given = cmd.Flags().Changed },
+		PreRun: func(cmd *cobra.Command, names []string) { j.given, j.names = cmd.Flags().Changed, names },
 	}
 	cmd.Flags().BoolVar(&j.asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// operate is like [app.operate], and suggests a job if the store does not know a name.
+func (j *jobsCommands) operate(ctx context.Context, f func(*jobs.Operator) error) error {
+	return j.app.operate(ctx, func(op *jobs.Operator) error {
+		err := f(op)
+		if errors.Is(err, jobs.ErrNotFound) || errors.Is(err, jobs.ErrNoLeader) {
+			return fmt.Errorf("%w%s", err, suggestJob(ctx, op, j.names))
+		}
+		return err
+	})
 }
 
 // operate calls f with an operator of the store, which must exist, and gives its error an exit code.
@@ -131,22 +135,4 @@ func printResult(asJSON bool, value any, format string, args ...any) (err error)
 	}
 	_, err = fmt.Printf(format+"\n", args...)
 	return err
-}
-
-func (j *jobsCommands) list(ctx context.Context, names []string) error {
-	return j.operate(ctx, func(op *jobs.Operator) error {
-		all, err := op.List(ctx, names...)
-		switch {
-		case err != nil:
-			return err
-		case j.asJSON:
-			err = printResult(true, append([]jobs.Job{}, all...), "")
-		default:
-			err = listing.WriteJobs(os.Stdout, all)
-		}
-		if err == nil && slices.ContainsFunc(all, jobs.Job.NeedsAttention) {
-			return &exitError{exitJobFailed, nil}
-		}
-		return err
-	})
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +53,8 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 		case err != nil:
 			return err
 		case unknown:
-			fmt.Fprintf(os.Stderr, "simba: the store has no other record of %q, and no process leads it; check the name\n", name)
+			hint := cmp.Or(suggestJob(ctx, op, args), "; check the name")
+			fmt.Fprintf(os.Stderr, "simba: the store has no other record of %q, and no process leads it%s\n", name, hint)
 		case found[0].Kind == jobs.KindOnce:
 			fmt.Fprintln(os.Stderr, "simba: callers with an older release do not obey a pause")
 		case found[0].Running:

@@ -69,7 +69,7 @@ func TestJobsCommands(t *testing.T) {
 		const failure, fails = `! simba: the requested run of "report" has failed: exit code 7`, "jobs run report --wait --tick 1999-06-01T03:00:00Z"
 		e.expect(fails, 7, failure)
 		e.expect(fails+" --json", 7, object(`"name": "report"`, `"id": …`, `"tick": "1999-06-01T03:00:00Z"`, `"state": "failed"`, `"attempt": 1`, `"error": "exit code 7"`, `"exit_code": 7`), failure)
-		e.expect("jobs report", 1, "NAME…", "report  schedule  failed…", "", "report: last failure: exit code 7")
+		e.expect("jobs report", 1, "NAME…", "report  schedule  failed…", "", "report: last failure…: exit code 7")
 		stdout := os.Stdout
 		os.Stdout = e.stdout
 		if _, out := e.start("jobs report").wait(); !matches(out, "! simba: write …") {

@@ -19,10 +19,11 @@ REMAINING is how long the holder keeps the lease if it does not renew it.
 A group of simba share has one line, which says how many partitions each member
 owns. simba status GROUP:3 shows the holder of partition 3. A semaphore or
 read-write lock has one line too, with its holders and the first waiter.
+The reserved names of a job, such as NAME:simba.runs, appear as that job.
 
 --json prints an array of objects with the fields name, held, holder, token,
 session, since and remaining_ms. For a lease that is free, held is false and the
-other fields are empty or 0. The leases of groups are all in the array.`
+other fields are empty or 0. The array has all leases of groups and jobs.`
 
 func (a *app) statusCommand() *cobra.Command {
 	var asJSON bool

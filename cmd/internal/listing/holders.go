@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/redact/hide"
 )
 
 // Format writes the holders of one store.
@@ -84,26 +83,20 @@ func (s Format) WriteEvent(w io.Writer, at time.Time, h simba.Holder) error {
 }
 
 // writeTable writes holders as a table for people.
-func (s Format) writeTable(w io.Writer, holders []simba.Holder) error {
+func (s Format) writeTable(w io.Writer, rows []row) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NAME\tHOLDER\tTOKEN\tSINCE\tREMAINING")
-	for _, h := range holders {
+	for _, h := range rows {
 		if !h.Held {
 			fmt.Fprintln(t, h.Name+"\t(vacant)\t-\t-\t-")
 			continue
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%v\n", h.Name, Printable(h.Label), h.Token, Time(s.GrantedAt(h)), h.Remaining.Round(100*time.Millisecond))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%v%s\n", h.Name, Printable(h.Label), h.Token,
+			Time(s.GrantedAt(h.Holder)), h.Remaining.Round(100*time.Millisecond), h.remark())
 	}
 	return t.Flush()
 }
 
 // Printable replaces control characters in a label. Any client can choose its label, which could otherwise control the
 // terminal.
-func Printable(label string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, label)
-}
+func Printable(label string) string { return hide.Controls(label) }

@@ -4,45 +4,109 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
-// WriteJobs writes a table of jobs, followed by their pauses, requests and last errors.
+// manyJobs is the number of jobs above which the output ends with a count.
+const manyJobs = 20
+
+// WriteJobs writes a table of jobs, followed by their failures, pauses and requests. Jobs that need
+// attention come first.
 func WriteJobs(w io.Writer, all []jobs.Job) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(w, "The store has no jobs.")
 		return err
 	}
+	troubled := NeedingAttention(all)
+	others := slices.DeleteFunc(slices.Clone(all), jobs.Job.NeedsAttention)
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NAME\tKIND\tSTATE\tLEADER\tSUCCESS\tFAILURE\tATTEMPT\tNEXT")
-	var details []string
-	for _, j := range all {
-		attempt := "-"
-		if j.Attempt > 0 {
-			attempt = strconv.Itoa(j.Attempt)
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", j.Name, j.Kind, j.State, cmp.Or(Printable(j.Leader), "-"),
-			Time(j.LastSuccess.Local()), Time(j.LastFailure.Local()), attempt, Time(j.Next.Local()))
-		if !j.Pause.Since.IsZero() {
-			details = append(details, fmt.Sprintf("%s: since %s, %v", j.Name, Time(j.Pause.Since.Local()), j.Pause))
-		}
-		if j.Requests > 0 {
-			details = append(details, fmt.Sprintf("%s: requested runs without a result: %d", j.Name, j.Requests))
-		}
-		if j.PeriodKey != "" {
-			details = append(details, fmt.Sprintf("%s: key of the last run with --per: %s", j.Name, Printable(j.PeriodKey)))
-		}
-		if j.Error != "" {
-			details = append(details, fmt.Sprintf("%s: last failure: %s", j.Name, Printable(j.Error)))
+	fmt.Fprintln(table, "NAME\tKIND\tSTATE\tLEADER\tSUCCESS\tFAILURE\tATTEMPT\tNEXT\tWHEN")
+	var lines []string
+	for _, j := range slices.Concat(troubled, others) {
+		fmt.Fprintln(table, strings.Join(cells(j), "\t"))
+		for _, detail := range details(j, len(all) <= manyJobs) {
+			lines = append(lines, j.Name+": "+detail)
 		}
 	}
-	if err := table.Flush(); err != nil || len(details) == 0 {
+	switch {
+	case len(all) <= manyJobs:
+	case len(troubled) == 0:
+		lines = append(lines, fmt.Sprintf("None of %d jobs needs attention.", len(all)))
+	case len(others) > 0:
+		const format = "Jobs that need attention: %d of %d. simba jobs --attention shows only these."
+		lines = append(lines, fmt.Sprintf(format, len(troubled), len(all)))
+	}
+	if err := table.Flush(); err != nil || len(lines) == 0 {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", strings.Join(details, "\n"))
+	_, err := fmt.Fprintf(w, "\n%s\n", strings.Join(lines, "\n"))
 	return err
+}
+
+// NeedingAttention returns the jobs that need attention, in the same order.
+func NeedingAttention(all []jobs.Job) []jobs.Job {
+	return slices.DeleteFunc(slices.Clone(all), func(j jobs.Job) bool { return !j.NeedsAttention() })
+}
+
+// cells returns a job's row of the table.
+func cells(j jobs.Job) []string {
+	attempt := "-"
+	if j.Attempt > 0 {
+		attempt = strconv.Itoa(j.Attempt)
+	}
+	when := j.When
+	if j.Zone != "" && !strings.Contains(when, j.Zone) {
+		when += " (" + j.Zone + ")"
+	}
+	return []string{
+		j.Name, string(j.Kind), string(j.State), cmp.Or(Printable(j.Leader), "-"),
+		Time(j.LastSuccess.Local()), Time(j.LastFailure.Local()), attempt, Time(j.Next.Local()),
+		cmp.Or(Printable(when), "-"),
+	}
+}
+
+// details returns what the table cannot say about a job. routine adds facts that need no action.
+func details(j jobs.Job, routine bool) (lines []string) {
+	if j.Reason != "" && j.State != jobs.OK {
+		lines = append(lines, string(j.State)+": "+Printable(j.Reason))
+	}
+	unresolved := j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess)
+	if unresolved && j.Error != "" && j.Kind != jobs.KindGroup { // a group has the error of a partition
+		lines = append(lines, failure(j))
+	}
+	if !j.Pause.Since.IsZero() {
+		lines = append(lines, fmt.Sprintf("since %s, %v", Time(j.Pause.Since.Local()), j.Pause))
+	}
+	if j.Requests > 0 {
+		lines = append(lines, fmt.Sprintf("requested runs without a result: %d", j.Requests))
+	}
+	if j.PeriodKey != "" && routine {
+		lines = append(lines, "key of the last run with --per: "+Printable(j.PeriodKey))
+	}
+	return lines
+}
+
+// failure says where and why a job has failed. It indents further lines of the error.
+func failure(j jobs.Job) string {
+	text := "last failure"
+	if j.FailedBy != "" {
+		text += " on " + Printable(j.FailedBy)
+	}
+	if j.FailedKey != "" {
+		text += ", key " + strconv.Quote(Printable(j.FailedKey))
+	}
+	if !j.FailedTick.IsZero() {
+		text += ", tick " + j.FailedTick.Format(time.RFC3339Nano)
+	}
+	lines := strings.Split(strings.TrimSpace(j.Error), "\n")
+	for i, line := range lines {
+		lines[i] = Printable(line)
+	}
+	return text + ": " + strings.Join(lines, "\n    ")
 }

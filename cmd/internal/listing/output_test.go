@@ -16,7 +16,6 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/permit"
-	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // leases takes words such as "orders:0=a", with the label and session of the holder, and "free=".
@@ -187,41 +186,6 @@ func TestWatchOfAGroupWritesEachMoveOnce(t *testing.T) {
 			}
 			wantOutput(t, want, func(w io.Writer) error { return Format{}.WriteMoves(w, "g", maps.Clone(owners), all) })
 			Format{}.WriteMoves(io.Discard, "g", owners, all)
-		}
-	})
-}
-
-func TestJobsTable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		day := func(day, hour int) time.Time { return time.Date(2027, 2, day, hour, 4, 5, 0, time.Local) }
-		time.Sleep(time.Until(day(2, 12)))
-		all := []jobs.Job{
-			{Name: "billing", Kind: jobs.KindOnce, State: jobs.Paused, Attempt: 1, Requests: 1, PeriodKey: "k\n", Pause: jobs.Pause{Since: day(2, 7), By: "alice", Confirmed: true}},
-			{Name: "report", Kind: jobs.KindSchedule, State: jobs.Failed, Leader: "web\a", LastSuccess: day(1, 3), LastFailure: day(2, 3), Attempt: 3, Next: day(3, 3), Error: "exit\t7"},
-			{Name: "x", Kind: jobs.KindOther, State: jobs.Overdue},
-		}
-		for want, shown := range map[string][]jobs.Job{
-			"The store has no jobs.\n": nil,
-			`
-NAME  KIND   STATE    LEADER  SUCCESS  FAILURE  ATTEMPT  NEXT
-x     other  overdue  -       -        -        -        -
-`: all[2:],
-			`
-NAME    KIND      STATE   LEADER  SUCCESS           FAILURE   ATTEMPT  NEXT
-report  schedule  failed  web�    2027-02-01 03:04  03:04:05  3        2027-02-03 03:04
-
-report: last failure: exit�7
-`: all[1:2],
-			`
-NAME     KIND  STATE   LEADER  SUCCESS  FAILURE  ATTEMPT  NEXT
-billing  once  paused  -       -        -        1        -
-
-billing: since 07:04:05, paused by "alice"
-billing: requested runs without a result: 1
-billing: key of the last run with --per: k�
-`: all[:1],
-		} {
-			wantOutput(t, want, func(w io.Writer) error { return WriteJobs(w, shown) })
 		}
 	})
 }

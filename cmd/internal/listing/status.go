@@ -32,12 +32,16 @@ func (s Format) WriteStatus(w io.Writer, names []string, holders, all []simba.Ho
 				slices.ContainsFunc(permits, func(p *permitStatus) bool { return p.name == h.Name && (isFree(h) || p.claim(h)) })
 		})
 	}
-	if len(groups)+len(permits)+len(leases) == 0 {
+	rows := rowsOf(leases)
+	if len(names) == 0 {
+		rows = foldReserved(leases, all)
+	}
+	if len(groups)+len(permits)+len(rows) == 0 {
 		_, err := fmt.Fprintln(w, "No lease is held.")
 		return err
 	}
-	if len(leases) > 0 {
-		err = s.writeTable(w, leases)
+	if len(rows) > 0 {
+		err = s.writeTable(w, rows)
 	}
 	if len(permits) > 0 {
 		err = errors.Join(err, writePermits(w, permits))

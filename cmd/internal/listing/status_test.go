@@ -21,3 +21,20 @@ func TestStatusOfNameShowsItsRunningKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusFoldsReservedNames(t *testing.T) {
+	long := strings.Repeat("n", 128)
+	all := leases(strings.Join([]string{
+		"report=a", "report:simba.runs=a", "report:simba.checkpoint=a", "report:simba.control=ann",
+		job.KeyName("billing", "1") + "=a", job.KeyName("billing", "2") + "=a", job.KeyName("billing", "3") + "=b",
+		long + "=a", job.RunsName(long) + "=a",
+	}, " "))
+	var out strings.Builder
+	err := Format{}.WriteStatus(&out, nil, all, all)
+	got := strings.Join(strings.Fields(strings.ReplaceAll(out.String(), "\n", " | ")), " ")
+	want := "NAME HOLDER TOKEN SINCE REMAINING | billing a 7 - 14.1s running keys: 2 | " +
+		"billing b 7 - 14.1s running keys: 1 | " + long + " a 7 - 14.1s | report a 7 - 14.1s | report ann 7 - 14.1s |"
+	if err != nil || got != want {
+		t.Errorf("got %v and\n%s\nwant\n%s", err, got, want)
+	}
+}

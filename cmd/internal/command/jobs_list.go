@@ -1,0 +1,106 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba/cmd/internal/listing"
+	"github.com/simba-go/simba/schedule/jobs"
+	"github.com/spf13/cobra"
+)
+
+const jobsHelp = `Show the schedules, their partitions, the names of simba once, and other jobs
+that have failed or are paused. Those that need attention come first. Below the
+table, each unresolved failure has its process, its tick or key, and its error.
+With names, show those jobs or groups; a job with the name of a command below
+needs "simba jobs -- NAME".
+
+This only reads from the store, and works while all processes are down. A job
+is overdue if its next run is due and no process leads it, or if a whole period
+of simba once --per had no run. It is unknown if the store has no current record
+of its runs; a line below the table says why.`
+
+const jobsExamples = `  simba jobs
+  simba jobs --attention
+  simba jobs report --json`
+
+func (j *jobsCommands) listCommand() *cobra.Command {
+	var attention bool
+	cmd := j.command("jobs [NAME...]", "Show, run, cancel, pause or forget jobs", jobsHelp, jobsExamples, namesOnly,
+		func(ctx context.Context, names []string) error { return j.list(ctx, names, attention) })
+	cmd.Flags().BoolVar(&attention, "attention", false, "show only jobs that have failed or are overdue")
+	return cmd
+}
+
+func (j *jobsCommands) list(ctx context.Context, names []string, onlyTroubled bool) error {
+	return j.operate(ctx, func(op *jobs.Operator) error {
+		all, err := op.List(ctx, names...)
+		if err != nil {
+			return err
+		}
+		shown, troubled := all, listing.NeedingAttention(all)
+		if onlyTroubled {
+			shown = troubled
+		}
+		switch {
+		case j.asJSON:
+			err = printResult(true, append([]jobs.Job{}, shown...), "")
+		case len(shown) == 0 && len(all) > 0:
+			_, err = fmt.Println("No job needs attention.")
+		default:
+			err = listing.WriteJobs(os.Stdout, shown)
+		}
+		if err == nil && len(troubled) > 0 {
+			return &exitError{exitJobFailed, nil}
+		}
+		return err
+	})
+}
+
+// suggestTimeout limits the search for similar names, which goes through all jobs.
+const suggestTimeout = 2 * time.Second
+
+// suggestJob returns "; did you mean ...?" if one of names is no job but similar to one, or else "".
+func suggestJob(ctx context.Context, op *jobs.Operator, names []string) string {
+	ctx, cancel := context.WithTimeout(ctx, suggestTimeout)
+	defer cancel()
+	all, _ := op.List(ctx) // it only serves a message
+	var known []string
+	for _, j := range all {
+		if j.Kind != jobs.KindOther { // a pause of a wrong name leaves such a job
+			known = append(known, j.Name)
+		}
+	}
+	for _, name := range names {
+		if near := nearestName(known, name); near != "" && !slices.Contains(known, name) {
+			return fmt.Sprintf("; did you mean %q?", near)
+		}
+	}
+	return ""
+}
+
+// nearestName returns the most similar of known: one with few changes, or else one that contains name.
+func nearestName(known []string, name string) (nearest string) {
+	const mostChanges, shortestPart = 2, 3
+	name = strings.ToLower(name)
+	best := mostChanges + 2
+	for _, candidate := range known {
+		lower := strings.ToLower(candidate)
+		changes := distance(lower, name)
+		switch {
+		case changes <= mostChanges && changes < len(name):
+		case len(name) >= shortestPart && strings.Contains(lower, name):
+			changes = mostChanges + 1
+		default:
+			continue
+		}
+		if changes < best {
+			best, nearest = changes, candidate
+		}
+	}
+	return nearest
+}

@@ -1,0 +1,72 @@
+package listing
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// A row is one line of the table of holders.
+type row struct {
+	simba.Holder
+	keys int // the number of keys of Once that the holder runs
+}
+
+// remark returns the text at the end of the row, or "".
+func (r row) remark() string {
+	if r.keys == 0 {
+		return ""
+	}
+	return "\trunning keys: " + strconv.Itoa(r.keys)
+}
+
+func rowsOf(holders []simba.Holder) []row {
+	rows := make([]row, len(holders))
+	for i, h := range holders {
+		rows[i].Holder = h
+	}
+	return rows
+}
+
+// foldReserved returns rows in which each process appears once for a job, under the name of that
+// job, whichever of its reserved names it holds. all has the leases that other tables show as well.
+func foldReserved(leases, all []simba.Holder) (rows []row) {
+	type place struct{ name, session string }
+	led := make(map[place]bool)
+	for _, h := range all {
+		for _, lease := range []string{job.RunsName(h.Name), job.CheckpointName(h.Name), job.ControlName(h.Name)} {
+			led[place{lease, h.Session}] = true
+		}
+	}
+	index := make(map[place]int)
+	for _, h := range leases {
+		if _, isReserved := job.Stem(h.Name); !isReserved {
+			index[place{h.Name, h.Session}] = len(rows)
+			rows = append(rows, row{Holder: h})
+		}
+	}
+	plain := len(rows)
+	for _, h := range leases {
+		name, isReserved := job.Stem(h.Name)
+		if !isReserved || led[place{h.Name, h.Session}] {
+			continue
+		}
+		i, found := index[place{name, h.Session}]
+		if !found {
+			i = len(rows)
+			index[place{name, h.Session}] = i
+			rows = append(rows, row{Holder: h})
+			rows[i].Name = name
+		}
+		if job.IsKeyName(h.Name, name) {
+			rows[i].keys++
+		}
+	}
+	if len(rows) > plain {
+		slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.Name, b.Name) })
+	}
+	return rows
+}
