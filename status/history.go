@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -261,6 +262,23 @@ func describeClient(set func(level, string, error) (event, bool), e observe.Even
 		return set(warning, fmt.Sprintf("%d events are missing here", v.Count), nil)
 	case observe.Closed:
 		return set(neutral, "the client has closed", nil)
+	}
+	return event{}, false
+}
+
+// describeRequest describes an event about the request of an operator.
+func describeRequest(set func(level, string, error) (event, bool), e observe.Event) (event, bool) {
+	switch v := e.(type) {
+	case observe.JobPaused:
+		return set(neutral, "paused by "+strconv.Quote(v.By), nil)
+	case observe.JobResumed:
+		return set(good, "the pause has ended", nil)
+	case observe.RunRequested:
+		return set(neutral, "a run was requested by "+strconv.Quote(v.By), nil)
+	case observe.StepDownRequested:
+		return set(neutral, "a handover was requested by "+strconv.Quote(v.By), nil)
+	case observe.RequestsFailed:
+		return set(warning, "the requests of operators cannot be read or confirmed", v.Err)
 	}
 	return event{}, false
 }

@@ -1,171 +1,146 @@
 package status
 
 import (
+	"cmp"
 	"context"
-	_ "embed" // for the table of jobs
 	"errors"
 	"slices"
-	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
-//go:embed jobs.html
-var jobsSource string
-
-// namesAge is how old the list of all jobs may be, and how long the store may take for it. Making it
-// goes through all notes without a lifetime.
-const namesAge = 30 * time.Second
+// pollTimeout is how long the store may take for the list of all jobs, and how old a list may be
+// that stands in for one that is late.
+const pollTimeout = 2 * time.Minute
 
 // jobList is what the store says about jobs.
 type jobList struct {
-	Rows  []jobs.Job `json:"rows"`
-	Total int        `json:"total"` // including those that are not listed
-	Error string     `json:"error"` // why the rows may be missing or out of date
+	Rows  []jobs.Job `json:"rows"`          // those that need attention first
+	Error string     `json:"error"`         // why the rows may be missing or out of date
+	Time  time.Time  `json:"time,omitzero"` // when the rows were read
+
+	// These count all jobs, whether they are listed or not.
+	Total     int `json:"total"`
+	Attention int `json:"attention"`
+	Unknown   int `json:"unknown"`
+	Paused    int `json:"paused"`
+
+	recorded map[string]bool // the jobs for which the store has a record of runs
 }
 
-// jobFacts asks the store about jobs, and keeps the answers. It asks only while the page is viewed.
+// jobFacts asks the store about jobs, and keeps the answer. It asks only while the page is viewed.
 type jobFacts struct {
-	client *simba.Client
+	poller *jobs.Poller
 
-	allMu    sync.Mutex
-	all      []jobs.Job // of the last list that succeeded
-	allErr   error
-	listedAt time.Time     // when the last list began
-	listed   chan struct{} // closed when it has ended
-
-	mu    sync.Mutex // also held during a call to the store
-	names []string   // of the last call
-	rows  []jobs.Job // of the last call that succeeded
-	tried time.Time
-	err   error
+	mu      sync.Mutex
+	last    jobList // with all rows; never changed, only replaced
+	err     error   // of the last poll
+	ended   time.Time
+	polling chan struct{} // closed when the current poll has ended; nil if there is none
 }
 
-// ask returns the jobs whose names contain query. The schedules of this process do not have to wait
-// for the next list.
-func (f *jobFacts) ask(query string, local []simba.ScheduleSnapshot) jobList {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), holdersTimeout, errNoAnswer)
-	defer cancel()
-	all, listErr := f.list(ctx)
-	if errors.Is(listErr, backend.ErrNoExtendedNotes) {
-		return jobList{Rows: []jobs.Job{}}
-	}
-	kinds := make(map[string]jobs.Kind, len(all))
-	var names []string
-	for _, j := range all {
-		names, kinds[j.Name] = append(names, j.Name), j.Kind
-	}
-	for _, s := range local {
-		if kinds[s.Name] == "" {
-			names = append(names, s.Name)
+func newJobFacts(c *simba.Client) *jobFacts { return &jobFacts{poller: jobs.NewPoller(c)} }
+
+// ask returns the first jobs whose names contain query. It waits only briefly for the store: a slow
+// poll goes on, for a later page.
+func (f *jobFacts) ask(query string) jobList {
+	late := false
+	if polled := f.start(); polled != nil {
+		select {
+		case <-polled:
+		case <-time.After(holdersTimeout / 2):
+			late = true
 		}
 	}
-	current, err := f.lookup(ctx, rows(names, query, func(name string) string { return name }))
-	list := jobList{Rows: []jobs.Job{}, Total: len(all), Error: errorText(errors.Join(err, listErr))}
-	for _, j := range current {
-		switch {
-		case j.Kind == jobs.KindOther && kinds[j.Name] == jobs.KindOnce:
-			j.Kind = jobs.KindOnce
-		case j.Kind == jobs.KindOther && j.Tick.IsZero() && j.Pause.Since.IsZero():
-			if kinds[j.Name] != "" {
-				list.Total--
-			}
-			continue
-		case kinds[j.Name] == "":
-			list.Total++
-		}
-		j.Leader, j.Error = printable(j.Leader), printable(j.Error)
-		list.Rows = append(list.Rows, j)
+	f.mu.Lock()
+	list, err := f.last, f.err
+	f.mu.Unlock()
+	switch {
+	case errors.Is(err, backend.ErrNoExtendedNotes):
+	case err != nil:
+		list.Error = errorText(err)
+	case late && time.Since(list.Time) > pollTimeout:
+		list.Error = "the store has not listed them yet"
+	}
+	list.Rows = rows(append([]jobs.Job{}, list.Rows...), query, func(j jobs.Job) string { return j.Name })
+	for i, j := range list.Rows {
+		list.Rows[i] = printableJob(j)
 	}
 	return list
 }
 
-// list returns the last list of all jobs. It starts a new one if that is old, and waits for it
-// briefly. A slow list goes on, for a later page.
-func (f *jobFacts) list(ctx context.Context) ([]jobs.Job, error) {
-	f.allMu.Lock()
-	if age := time.Since(f.listedAt); age > namesAge || f.allErr != nil && age > holdersAge && isClosed(f.listed) {
-		f.listedAt, f.listed = time.Now(), make(chan struct{})
-		go f.listAll(f.listed)
-	}
-	listed := f.listed
-	f.allMu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, holdersTimeout/2)
-	defer cancel()
-	select {
-	case <-listed:
-	case <-ctx.Done():
-	}
-	f.allMu.Lock()
-	defer f.allMu.Unlock()
-	return f.all, f.allErr
-}
-
-func isClosed(c chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
-func (f *jobFacts) listAll(done chan struct{}) {
-	defer close(done)
-	ctx, cancel := context.WithTimeout(context.Background(), namesAge)
-	defer cancel()
-	all, err := jobs.All(ctx, f.client)
-	f.allMu.Lock()
-	defer f.allMu.Unlock()
-	if f.allErr = err; err == nil {
-		f.all = all
-	}
-}
-
-// lookup returns the jobs of names. If the store does not answer soon, it returns the last known ones.
-func (f *jobFacts) lookup(ctx context.Context, names []string) ([]jobs.Job, error) {
+// start starts a poll if one is due. It returns the channel of the poll under way, or nil.
+func (f *jobFacts) start() chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.tried) > holdersAge || f.err == nil && !slices.Equal(names, f.names) {
-		current, err := jobs.Lookup(ctx, f.client, names...)
-		if f.names, f.tried, f.err = names, time.Now(), err; err == nil {
-			f.rows = current
+	if f.polling == nil && time.Since(f.ended) > holdersAge {
+		f.polling = make(chan struct{})
+		go f.poll()
+	}
+	return f.polling
+}
+
+func (f *jobFacts) poll() {
+	ctx, cancel := context.WithTimeout(context.Background(), pollTimeout)
+	defer cancel()
+	all, at, err := f.poller.Poll(ctx)
+	list := newJobList(all, at)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	close(f.polling)
+	f.last, f.err, f.ended, f.polling = list, err, time.Now(), nil
+}
+
+// newJobList counts jobs, and puts them in the order in which an operator should look at them.
+func newJobList(all []jobs.Job, at time.Time) jobList {
+	list := jobList{Rows: all, Time: at, Total: len(all), recorded: make(map[string]bool, len(all))}
+	for _, j := range all {
+		list.recorded[j.Name] = j.Kind != jobs.KindOther
+		switch {
+		case j.NeedsAttention():
+			list.Attention++
+		case j.State == jobs.Unknown:
+			list.Unknown++
+		case j.State == jobs.Paused:
+			list.Paused++
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(f.rows), func(j jobs.Job) bool { return !slices.Contains(names, j.Name) }), f.err
+	slices.SortStableFunc(all, func(a, b jobs.Job) int { return cmp.Compare(rank(a), rank(b)) })
+	return list
 }
 
-// JobLevel returns how an operator should take the state of a job.
-func (v *view) JobLevel(j jobs.Job) level {
+// rank is lower for a job that is more urgent. Failures come before the overdue jobs, of which there
+// are many if a process is down.
+func rank(j jobs.Job) int {
 	switch {
-	case j.State == jobs.Overdue, j.State == jobs.Failed:
-		return bad
-	case j.NeedsAttention(), !j.Pause.Since.IsZero() && !j.Pause.Confirmed:
-		return warning
-	case j.State == jobs.Paused:
-		return neutral
+	case j.State == jobs.Failed:
+		return 0
+	case j.NeedsAttention() && j.LastFailure.After(j.LastSuccess):
+		return 1
+	case j.NeedsAttention():
+		return 2
+	case !j.Pause.Since.IsZero():
+		return 3
+	case j.State == jobs.Unknown:
+		return 4
 	}
-	return good
+	return 5
 }
 
-// describeRequest describes an event about the request of an operator.
-func describeRequest(set func(level, string, error) (event, bool), e observe.Event) (event, bool) {
-	switch v := e.(type) {
-	case observe.JobPaused:
-		return set(neutral, "paused by "+strconv.Quote(v.By), nil)
-	case observe.JobResumed:
-		return set(good, "the pause has ended", nil)
-	case observe.RunRequested:
-		return set(neutral, "a run was requested by "+strconv.Quote(v.By), nil)
-	case observe.StepDownRequested:
-		return set(neutral, "a handover was requested by "+strconv.Quote(v.By), nil)
-	case observe.RequestsFailed:
-		return set(warning, "the requests of operators cannot be read or confirmed", v.Err)
+// printableJob cleans the texts that processes have written. The error keeps its lines.
+func printableJob(j jobs.Job) jobs.Job {
+	for _, text := range []*string{&j.Leader, &j.Reason, &j.When, &j.Zone, &j.FailedBy, &j.FailedKey} {
+		*text = printable(*text)
 	}
-	return event{}, false
+	lines := strings.Split(strings.TrimSpace(j.Error), "\n")
+	for i, line := range lines {
+		lines[i] = printable(line)
+	}
+	j.Error = strings.Join(lines, "\n")
+	return j
 }

@@ -3,6 +3,7 @@ package status_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -49,5 +50,52 @@ func TestJobsAreTheSameOnEachReplica(t *testing.T) {
 				t.Errorf("the JSON lacks the failure, or has its password: %s", json)
 			}
 		}
+	})
+}
+
+// firstScreen returns the text before the session's card, or before the first job that is well.
+func firstScreen(page string) string {
+	page, _, _ = strings.Cut(page, `<h2 id="state">`)
+	page, _, _ = strings.Cut(page, `class="icon good"`)
+	return page
+}
+
+// The page says what is wrong before anything else, however many jobs are well.
+func TestFailuresComeFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := simbatest.New(t)
+		a, b := cluster.Start("web-1"), cluster.Start("web-2")
+		succeed := func(context.Context, *simba.Term) error { return nil }
+		for i := range 150 {
+			a.Once(t.Context(), fmt.Sprint("customer-", i), "k", succeed)
+		}
+		time.Sleep(time.Minute)
+		page := status.Page(a.Client)
+		expect(t, get(page, "/").Body.String(), "No job needs attention 150 in all")
+
+		b.Once(t.Context(), "payroll", "2027-01", func(context.Context, *simba.Term) error {
+			return errors.New("exit code 7: \x1b[31m<b>\ndisk full")
+		})
+		time.Sleep(time.Minute)
+		got := get(page, "/").Body.String()
+		expect(t, firstScreen(got), "1 job needs attention 151 in all",
+			"payroll once failed Failed on web-2 1 min ago, key 2027-01 exit code 7: \ufffd[31m<b> disk full")
+		expect(t, got, "51 of 151 jobs are not listed.")
+		if !strings.Contains(got, "<title>1 job needs attention") {
+			t.Error("the title does not show the failure")
+		}
+		expect(t, get(page, "/?q=customer-99").Body.String(), "1 job needs attention", "customer-99 once ok")
+
+		b.Once(t.Context(), "payroll", "2027-01", succeed)
+		time.Sleep(time.Minute)
+		if got := text(get(page, "/?q=payroll").Body.String()); strings.Contains(got, "disk full") {
+			t.Errorf("the page shows a failure after its success: %s", got)
+		}
+
+		a.Disconnect()
+		time.Sleep(time.Minute)
+		get(page, "/")
+		time.Sleep(15 * time.Second)
+		expect(t, get(page, "/").Body.String(), "The state of jobs is not known as of 00:03:0")
 	})
 }

@@ -20,17 +20,17 @@ type page struct {
 	client  *simba.Client
 	history *history
 	holders holders
-	jobs    jobFacts
+	jobs    *jobFacts
 }
 
-// Page returns a page with the state of a client: its session, who leads each name and since when, schedules, groups, locks,
-// and recent events. It updates itself. With ?format=json it is a JSON document, and with ?q=TEXT it lists only names that
-// contain the text.
+// Page returns a page with the jobs of all processes, failures first, and with the state of a client:
+// its session, who leads each name and since when, groups, locks, and recent events. It updates itself.
+// With ?format=json it is a JSON document, and with ?q=TEXT it lists only names that contain the text.
 //
 // The handler serves one path, whichever it is. It asks the store who leads, at most about once a second. Call Page once
 // for a client, and early: it knows only events from then on.
 func Page(c *simba.Client) http.Handler {
-	p := &page{client: c, history: newHistory(c), holders: holders{client: c}, jobs: jobFacts{client: c}}
+	p := &page{client: c, history: newHistory(c), holders: holders{client: c}, jobs: newJobFacts(c)}
 	_ = c.Subscribe(p.history.record) // fails only if the client is closed, and the page says that
 	return readOnly(p.serve)
 }
@@ -118,7 +118,13 @@ type htmlPage struct {
 	Script  template.JS
 }
 
-// summary says whether the leases of the process are safe.
+// JobsFirst reports whether the jobs come before the session, because only they have a problem.
+func (p htmlPage) JobsFirst() bool {
+	level := p.JobsSummary().Level
+	return p.Summary.Level == good && (level == bad || level == warning)
+}
+
+// summary says whether the leases of the process are safe, or whether the jobs are well.
 type summary struct {
 	Level   level
 	Title   string

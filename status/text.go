@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/redact/hide"
@@ -22,14 +21,7 @@ func errorText(err error) string {
 }
 
 // printable replaces characters that could change how the text around them is shown.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, s)
-}
+func printable(s string) string { return hide.Controls(s) }
 
 // seconds returns a short duration like "9.8 s", for numbers that people watch.
 func seconds(d time.Duration) string {

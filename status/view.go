@@ -90,7 +90,7 @@ func (p *page) view(query string) *view {
 	begin := time.Now()
 	client, total := list(p.client.Snapshot(), query)
 	jobs := make(chan jobList, 1)
-	go func(local []simba.ScheduleSnapshot) { jobs <- p.jobs.ask(query, local) }(client.Schedules)
+	go func() { jobs <- p.jobs.ask(query) }()
 	answer, stored := p.holders.ask(namesOf(client)), <-jobs
 	if time.Since(begin) > 100*time.Millisecond { // the terms may have ended since
 		client, total = list(p.client.Snapshot(), query)

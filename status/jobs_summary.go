@@ -1,0 +1,81 @@
+package status
+
+import (
+	_ "embed" // for the table of jobs
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+//go:embed jobs.html
+var jobsSource string
+
+// The methods below are for the template.
+
+// JobsSummary says whether anything is wrong with the jobs. It has no title if there are none.
+func (v *view) JobsSummary() summary {
+	list := v.Jobs
+	for _, s := range v.Unrecorded() {
+		list.Total++
+		if s.Token != 0 && s.LastFailure.After(s.LastSuccess) && !s.Paused {
+			list.Attention++
+		}
+	}
+	var facts []string
+	if list.Paused > 0 {
+		facts = append(facts, number(list.Paused)+" paused")
+	}
+	if list.Unknown > 0 {
+		facts = append(facts, number(list.Unknown)+" unknown")
+	}
+	facts = append([]string{number(list.Total) + " in all"}, facts...)
+	text := strings.Join(facts, ", ")
+	switch {
+	case list.Attention == 1:
+		return summary{Level: bad, Title: "1 job needs attention", Text: text}
+	case list.Attention > 1:
+		return summary{Level: bad, Title: number(list.Attention) + " jobs need attention", Text: text}
+	case list.Error != "":
+		return summary{Level: warning, Title: "The state of jobs is not known"}
+	case list.Total == 0:
+		return summary{}
+	case list.Unknown > 0 || list.Total > v.Jobs.Total:
+		return summary{Level: neutral, Title: "No job is known to have failed", Text: text}
+	}
+	return summary{Level: good, Title: "No job needs attention", Text: text}
+}
+
+// JobsAreOld reports whether the page should say when the jobs were read.
+func (v *view) JobsAreOld() bool {
+	return !v.Jobs.Time.IsZero() && v.Time.Sub(v.Jobs.Time) > 5*time.Second
+}
+
+// Unrecorded returns the listed schedules of this process that the table of jobs does not describe,
+// for example because the store cannot keep their records.
+func (v *view) Unrecorded() []simba.ScheduleSnapshot {
+	return slices.DeleteFunc(slices.Clone(v.Client.Schedules), func(s simba.ScheduleSnapshot) bool {
+		return v.Jobs.recorded[s.Name]
+	})
+}
+
+// JobLevel returns how an operator should take the state of a job.
+func (v *view) JobLevel(j jobs.Job) level {
+	switch {
+	case j.State == jobs.Overdue, j.State == jobs.Failed:
+		return bad
+	case j.NeedsAttention(), !j.Pause.Since.IsZero() && !j.Pause.Confirmed:
+		return warning
+	case j.State == jobs.Paused, j.State == jobs.Unknown:
+		return neutral
+	}
+	return good
+}
+
+// Unresolved reports whether no success has followed the error of a job. A group is left out, because
+// it only repeats the error of a partition.
+func (v *view) Unresolved(j jobs.Job) bool {
+	return j.Error != "" && j.Kind != jobs.KindGroup && (j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess))
+}
