@@ -214,6 +214,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.RetryPlanned{Name: "n", Token: 7, Attempt: 2, In: 1}, "INFO|will run again|" + n + " " + epoch + " attempt=2 in=1ns"},
 		{observe.TickAbandoned{Name: "n", Token: 7, Attempts: 2, TooLate: true}, "ERROR|giving up|" + n + " " + epoch + " attempts=2 too_late=true"},
 		{observe.TickLost{Name: "n", Token: 7}, "WARN|ended before a tick|" + n + " " + epoch},
+		{observe.PausedTickSkipped{Name: "n", Token: 7}, "INFO|during a pause|" + n + " " + epoch},
 		{observe.RunDraining{Name: "n", Token: 7, Limit: 1}, "INFO|waits for a run|" + n + " limit=1ns"},
 		{observe.RunOverdue{Name: "n", Token: 7, Took: odd}, "ERROR|ignores its timeout|" + n + " took=1.235s"},
 		{observe.TickMissed{Name: "n", Token: 7, Late: odd}, "WARN|too late|" + n + " late=1.235s"},

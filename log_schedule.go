@@ -35,6 +35,9 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 	case observe.TickLost:
 		l.log.Warn("simba: the term ended before a tick of a schedule could run here; only a durable schedule makes up for it",
 			"name", e.Name, "token", e.Token, "tick", at(e.Tick))
+	case observe.PausedTickSkipped:
+		l.log.Info("simba: a tick of a schedule gets no run, because it was due during a pause",
+			"name", e.Name, "token", e.Token, "tick", at(e.Tick))
 	case observe.RunDraining:
 		l.log.Info("simba: the handover waits for a run to finish", "name", e.Name, "token", e.Token, "limit", e.Limit)
 	case observe.RunOverdue:

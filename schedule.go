@@ -39,7 +39,8 @@ func Rate(interval time.Duration) When { return When(schedule.Rate(interval)) }
 
 // Cron follows a cron line by the wall clock of a time zone of the tz database, such as
 // "Europe/Berlin" or "UTC". The line has five fields (minute, hour, day of month, month, day of
-// week), or is one of @hourly, @daily, @weekly, @monthly, @yearly and "@every DURATION". A prefix
+// week), or is one of @hourly, @daily, @weekly, @monthly, @yearly, "@every DURATION" and "@never",
+// which runs only when an operator asks for it. A prefix
 // CRON_TZ=ZONE overrides zone, which may then be empty. The day of month may be L (the last day), L-3,
 // LW or 15W (the nearest day from Monday to Friday), and the day of week FRIL (the last Friday) or
 // FRI#3 (the third). Where dialects disagree, cron(8) decides,
@@ -97,7 +98,8 @@ type ScheduleOption func(*scheduleOptions)
 type scheduleOptions = schedule.Options
 
 // InitialDelay skips ticks in the first d of each term. With [Durable], one run makes up for them
-// when d is over. There is no delay by default. d must not be negative, nor above a hundred years.
+// when d is over. Requested runs do not wait for it, and the retry of a failed run waits only until d
+// after the call of Schedule. There is no delay by default. d must not be negative, nor above a hundred years.
 func InitialDelay(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Delay = d } }
 
 // Jitter delays each run by a random time below d, so that schedules with the same times do not all
@@ -120,6 +122,9 @@ func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = tr
 // at backoff and doubles up to 32 times backoff. Later ticks wait meanwhile. Giving up is logged as
 // an error. Retry implies [Durable].
 //
+// After a failed attempt the client steps down, so that a waiting client makes the next one. If none
+// waits, it leads again before the pause is over. The partitions of a group stay where they are.
+//
 // A run that a handover stops in time does not count towards the limit, and the next leader repeats it
 // without a pause. The exception is a limit of 1, with which the run of a tick begins at most once.
 //
@@ -130,7 +135,7 @@ func Retry(attempts int, backoff time.Duration) ScheduleOption {
 }
 
 // RetryWithin gives a tick up, with an error in the log, if its next attempt cannot start within d
-// plus the [Jitter] after the tick. It needs [Retry]. Zero, the default, means no limit.
+// plus the [Jitter] after the tick, or after the first attempt of a requested run. It needs [Retry]. Zero, the default, means no limit.
 func RetryWithin(d time.Duration) ScheduleOption {
 	return func(o *scheduleOptions) { o.RetryWithin = d }
 }
@@ -150,7 +155,7 @@ func Drain(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o
 func RunTimeout(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.RunTimeout = d } }
 
 // StartWithin drops a tick of [Cron] or [Rate], with a warning, if its first attempt cannot start
-// within d plus the [Jitter]. Zero, the default, means no limit.
+// within d plus the [Jitter]. A tick that has passed in a pause is dropped without one. Zero, the default, means no limit.
 func StartWithin(d time.Duration) ScheduleOption {
 	return func(o *scheduleOptions) { o.StartWithin = d }
 }
@@ -291,10 +296,12 @@ func (s *Schedule) wallTime(i actor.Instant) time.Time {
 
 // part returns the schedule as a part of its election.
 func (s *Schedule) part(plan *schedule.Plan) *assembly.Schedule {
+	c := s.election.client
 	return &assembly.Schedule{
 		Plan: plan, Wall: schedule.WallClock, View: &s.view, Progress: &s.progress,
+		Label: c.label, ExtendedNotes: func() bool { return c.view.Load().ExtendedNotes },
 		Spawn: func(name string, behavior actor.Behavior) actor.Ref {
-			s.ref = s.election.client.system.Spawn(name, behavior)
+			s.ref = c.system.Spawn(name, behavior)
 			return s.ref
 		},
 	}

@@ -36,6 +36,13 @@ type (
 		Token uint64
 		Tick  int64
 	}
+	// PausedTickSkipped says that Tick and the ticks before it get no further run, because they were due
+	// during a pause: the operator has resumed the job without them, or it is too late. It is no failure.
+	PausedTickSkipped struct {
+		Name  string
+		Token uint64
+		Tick  int64
+	}
 	// RunDraining says that a handover waits for the current run, for up to Limit. Zero means no
 	// limit: a set of schedules moves, edits or removes the job.
 	RunDraining struct {
@@ -84,6 +91,8 @@ func aboutTick(e Event) (name string, token uint64) {
 	case RetryPlanned:
 		return e.Name, e.Token
 	case TickAbandoned:
+		return e.Name, e.Token
+	case PausedTickSkipped:
 		return e.Name, e.Token
 	case TickLost:
 		return e.Name, e.Token

@@ -1,8 +1,8 @@
 package schedule
 
 import (
+	"cmp"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -21,7 +21,20 @@ type attempts struct {
 	notBefore actor.Instant // the end of the back-off, by the actor's clock
 }
 
-func (a *attempts) beginTerm() { a.notBefore = 0 }
+// failure says why, where and for which tick work has failed.
+type failure struct {
+	text string
+	by   string // the label of the process; empty if none is to blame, or it is not known
+	tick Moment // by the wall clock
+}
+
+// beginTerm forgets what only the last term knew. A durable schedule loads its record next.
+func (a *attempts) beginTerm() {
+	a.notBefore = 0
+	if !a.Plan.Durable {
+		a.record.Running = false
+	}
+}
 
 // load replaces the record by that of the last leader.
 func (a *attempts) load(ctx actor.Context, note string) {
@@ -30,7 +43,25 @@ func (a *attempts) load(ctx actor.Context, note string) {
 		const format = "simba: replacing the note %s of %q: it is not a run record"
 		ctx.Report(fmt.Errorf(format, quote(note), job.RunsName(a.Name)))
 	}
+	if record.Volatile { // its run may have ended after the last write
+		record.Running, record.RetryAt = false, 0
+	}
 	a.record = record
+}
+
+// minRemoval is the time after which a job that its set has removed counts as a new one. Before
+// that, the lists of the processes may only have differed for a while.
+const minRemoval = time.Hour
+
+// wasRemoved reports whether the record is that of a job that was removed, and is now added again.
+func (a *attempts) wasRemoved(ctx actor.Context) bool {
+	return a.record.Retired != 0 && a.since(ctx, a.record.Retired) > minRemoval
+}
+
+// forgetOpenWork drops the tick that is unfinished, and the next one. The results stay.
+func (a *attempts) forgetOpenWork() {
+	r := &a.record
+	r.Running, r.RetryAt, r.Unfinished, r.Next, r.Retired = false, 0, 0, 0, 0
 }
 
 // forgetUnwritten takes back an attempt whose tick was not written, or was reverted. last is the
@@ -45,10 +76,11 @@ func (a *attempts) forgetUnwritten(last Moment) {
 // an unfinished tick. last is the tick at the store.
 func (a *attempts) resume(ctx actor.Context, last Moment) {
 	r, maxPause := &a.record, unlimited
+	r.describe(a.Name, a.Plan, a.term.Token())
 	switch {
 	case r.Running:
 		r.Running = false
-		a.recordFailure(ctx, "the run was interrupted: it was cancelled, or its process died")
+		a.recordFailure(ctx, a.failureOfTick(ctx, "the run was interrupted: it was cancelled, or its process died", r.By))
 		a.Sink(observe.RunInterrupted{Name: a.Name, Token: a.term.Token(), Tick: int64(r.Tick), Attempt: r.Attempt})
 	case a.hasRetry():
 		maxPause = max(0, time.Duration(r.RetryAt-a.wallNow(ctx)))
@@ -56,7 +88,10 @@ func (a *attempts) resume(ctx actor.Context, last Moment) {
 		return
 	}
 	next := a.decide(ctx, maxPause)
-	if !isCurrent(*r, last) && next.step != moveOn {
+	switch {
+	case next.step != moveOn && !isCurrent(*r, last):
+		next = decision{step: giveUp}
+	case next.step == moveOn && r.Failure < r.Tick: // the last leader had retries, and was stopped
 		next = decision{step: giveUp}
 	}
 	a.follow(ctx, next)
@@ -69,12 +104,25 @@ func isCurrent(r Record, last Moment) bool { return last < r.Next }
 func (a *attempts) planAfter(m Moment) {
 	next, ok := a.Plan.Next(m)
 	if !ok {
-		next = math.MaxInt64
+		next = never
 	}
 	a.record.Plan, a.record.Next = a.Plan.id, next
 }
 
 func (a *attempts) hasRetry() bool { return a.record.RetryAt != 0 }
+
+// retriesFailure reports whether a retry is planned, after a run of the tick has failed.
+func (a *attempts) retriesFailure() bool {
+	return a.hasRetry() && a.record.Attempt > a.record.Handovers
+}
+
+// dropRetry ends the tick without a further attempt, and without a further failure.
+func (a *attempts) dropRetry() { a.record.RetryAt, a.record.Unfinished, a.notBefore = 0, 0, 0 }
+
+// idleTime returns the time until the retry or the next tick of a durable schedule.
+func (a *attempts) idleTime(ctx actor.Context) time.Duration {
+	return -a.since(ctx, cmp.Or(a.record.RetryAt, a.record.Next))
+}
 
 // beginFirst marks the first attempt for a tick as running.
 func (a *attempts) beginFirst(due dueTick) {
@@ -91,7 +139,7 @@ func (a *attempts) beginRetry() {
 
 func (a *attempts) beginAttempt() {
 	r := &a.record
-	r.Attempt, r.Running, r.RetryAt = r.Attempt+1, true, 0
+	r.Attempt, r.Running, r.RetryAt, r.By = r.Attempt+1, true, 0, a.Label
 	if r.Unfinished == 0 {
 		r.Unfinished = max(r.Tick, 1)
 	}
@@ -102,7 +150,7 @@ func (a *attempts) undoRetry() { a.record = a.previous }
 
 // age returns the time since the tick of the record.
 func (a *attempts) age(ctx actor.Context) time.Duration {
-	return time.Duration(a.wallNow(ctx) - a.record.Tick)
+	return a.since(ctx, a.record.Tick)
 }
 
 // isLate reports whether it is too late to start the attempt that is marked as running.
@@ -125,7 +173,7 @@ func (a *attempts) drop(ctx actor.Context) {
 	}
 	late := a.age(ctx)
 	a.Sink(observe.TickMissed{Name: a.Name, Token: a.term.Token(), Late: late})
-	a.recordFailure(ctx, fmt.Sprintf("the tick was missed by %v", late.Round(time.Millisecond)))
+	a.recordFailure(ctx, a.failureOfTick(ctx, fmt.Sprintf("the tick was missed by %v", late.Round(time.Millisecond)), ""))
 }
 
 func (a *attempts) succeeded(ctx actor.Context) {
@@ -143,13 +191,36 @@ func (a *attempts) endWithoutResult() { a.record.Running = false }
 
 func (a *attempts) failed(ctx actor.Context, err error) {
 	a.record.Running = false
-	a.recordFailure(ctx, job.ErrorText(err))
+	a.recordFailure(ctx, a.failureOfTick(ctx, job.ErrorText(err), a.Label))
 	a.follow(ctx, a.decide(ctx, unlimited))
 }
 
 // recordFailure replaces the last failure, which need not be that of a tick.
-func (a *attempts) recordFailure(ctx actor.Context, text string) {
-	a.record.Failure, a.record.Error = a.wallNow(ctx), text
+func (a *attempts) recordFailure(ctx actor.Context, f failure) {
+	r := &a.record
+	r.Failure, r.Error, r.FailedBy, r.FailedTick = a.wallNow(ctx), f.text, f.by, f.tick
+}
+
+// failureOfTick returns a failure of the record's tick.
+func (a *attempts) failureOfTick(ctx actor.Context, text, by string) failure {
+	return failure{text, by, a.record.Tick + a.offsetToWall(ctx)}
+}
+
+// lastRunner returns the label of the process that has begun the last run, if that is known.
+func (a *attempts) lastRunner() string {
+	if !a.Plan.Durable {
+		return ""
+	}
+	return a.record.By
+}
+
+// beginRequest names this process as that of the last run, and reports whether that is a change.
+func (a *attempts) beginRequest() (changed bool) {
+	if a.record.Running || a.record.By == a.Label { // a run without a result keeps its process
+		return false
+	}
+	a.record.By = a.Label
+	return true
 }
 
 // requestSucceeded records the success of a requested run. It replaces the retry of the same tick.
@@ -182,7 +253,7 @@ func (a *attempts) follow(ctx actor.Context, d decision) {
 	case d.step == retry:
 		r.RetryAt, a.notBefore = a.wallNow(ctx)+Moment(d.pause), ctx.Now().Add(d.pause)
 	case d.step != moveOn && r.Failure < r.Tick: // handovers have stopped all attempts
-		a.recordFailure(ctx, "the tick was given up after a handover had stopped its run")
+		a.recordFailure(ctx, a.failureOfTick(ctx, "the tick was given up after a handover had stopped its run", r.By))
 	}
 	a.announce(d, r.Tick, r.Attempt)
 }

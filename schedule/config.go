@@ -13,8 +13,8 @@ type Config struct {
 	Name string    // of the lease
 	Plan *Plan     // when to run the function
 	Host actor.Ref // runs the function
-	// Wall reads the wall clock, for plans that need it. It is called on another
-	// goroutine.
+	// Wall reads the wall clock, for plans that need it and for the record. It must be safe for
+	// concurrent use.
 	Wall func() Moment
 	// Store keeps the notes of durable plans. A call fails after Timeout. It is repeated after a
 	// back-off, which begins with MinBackoff and doubles up to Timeout.
@@ -26,10 +26,16 @@ type Config struct {
 	View *atomic.Pointer[Snapshot]
 	// Progress is like View. The host can read the tick of its run there. It may be nil.
 	Progress *atomic.Pointer[Progress]
-	// Session locks the lease that has the [Record] of a durable plan. If it is nil, the
-	// next leader learns only the last tick.
+	// Session locks the lease that has the [Record]. If it is nil, the next leader of a durable plan
+	// learns only the last tick.
 	Session  actor.Ref
 	LockSink observe.Sink // receives the events of that lock
+	Label    string       // names this process in the record
+	// ExtendedNotes reports whether the store has them, so that operators can read the record. A plan
+	// that is not durable then writes it too, which needs Session. Nil means that it has none.
+	ExtendedNotes func() bool
+	// HandsRetriesOver makes the election step down after a failed run that will be repeated.
+	HandsRetriesOver bool
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.

@@ -8,13 +8,13 @@ type edit struct {
 	owed bool   // from is a tick of the old times that has had no run
 }
 
-// findEdit reports whether the last leader had different times than this cron expression. r and last
-// are its record and its last tick. The new ticks count from the start of the term, or from a tick of
-// the old times that was missed.
+// findEdit reports whether the last leader had different times than this plan. r and last are its
+// record and its last tick. The ticks of a new cron expression count from the start of the term, or
+// from a tick of the old times that was missed.
 func (p *Plan) findEdit(r Record, last, termStart Moment) (e edit, edited bool) {
 	switch {
-	case p.when.kind != cron:
-		return edit{}, false
+	case p.when.kind != cron: // a rate continues from the last tick, so only a missed one matters
+		return edit{from: r.Next, owed: true}, isCurrent(r, last) && r.Plan != p.id && r.Next <= termStart
 	case !isCurrent(r, last):
 		// Only the last tick is known. The note from before the first tick is not a whole minute.
 		tick, _ := p.Next(last - 1)

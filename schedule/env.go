@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"time"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
@@ -40,6 +42,24 @@ func (e *env) flushOutbox(ctx actor.Context) {
 func (e *env) wallNow(ctx actor.Context) Moment {
 	return max(e.wallOffset+Moment(ctx.Now()), 1) // zero means "never" in the record
 }
+
+// since returns the time since a moment by the clock of the plan.
+func (e *env) since(ctx actor.Context, m Moment) time.Duration {
+	return time.Duration(e.wallNow(ctx) - m)
+}
+
+// readWallNow corrects wallNow, for a plan that follows the wall clock.
+func (e *env) readWallNow(ctx actor.Context) { e.wallOffset = e.Wall() - Moment(ctx.Now()) }
+
+// offsetToWall returns what turns a moment by the clock of the plan into one of the wall clock.
+func (e *env) offsetToWall(ctx actor.Context) Moment {
+	if e.Plan.usesWallClock() {
+		return 0
+	}
+	return e.Wall() - Moment(ctx.Now())
+}
+
+func (e *env) hasExtendedNotes() bool { return e.ExtendedNotes != nil && e.ExtendedNotes() }
 
 // reportNoteFailure reports a failed call for the tick or the record.
 func (e *env) reportNoteFailure(err error) {

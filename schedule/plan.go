@@ -150,13 +150,16 @@ func (p *Plan) Warnings() []string {
 // When returns the time specification of the plan.
 func (p *Plan) When() When { return p.when }
 
+// never is the next tick of a schedule that has none.
+const never = Moment(math.MaxInt64)
+
 // clockReading is a reading of the wall clock, and the ticks that follow from it.
 type clockReading struct {
 	generation uint64
 	now        Moment
 	after      Moment // ticks up to this moment need no run any more
 	tick       Moment // the first tick later than after; it may have passed
-	noTick     bool   // there is no such tick
+	noTick     bool   // there is no such tick, although the plan has ticks; for @never, tick is never
 	missed     int    // number of later ticks that have passed too, up to maxMissed
 	last       Moment // the last tick that has passed; tick if none has
 
@@ -196,6 +199,10 @@ func (p *Plan) nextTicks(now, after Moment, fresh bool) clockReading {
 	}
 	s.after = after
 	tick, ok := p.Next(after)
+	if p.when.kind == cron && p.calendar.never {
+		s.tick, s.last = never, never
+		return s
+	}
 	s.tick, s.last, s.noTick = tick, tick, !ok
 	if p.when.kind == rate && tick <= now {
 		s.missed = int((now - tick) / Moment(p.when.interval))
@@ -215,8 +222,11 @@ func (p *Plan) nextTicks(now, after Moment, fresh bool) clockReading {
 	return s
 }
 
-// lastTick returns the last tick of a cron expression up to now, by bisection from an earlier tick.
+// lastTick returns the last tick up to now, given an earlier one. A cron expression takes a bisection.
 func (p *Plan) lastTick(tick, now Moment) Moment {
+	if p.when.kind == rate {
+		return now - (now-tick)%Moment(p.when.interval)
+	}
 	for tick < now {
 		middle := tick + (now-tick)/2
 		if next, ok := p.Next(middle); ok && next <= now {

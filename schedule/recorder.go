@@ -22,12 +22,13 @@ type recorder struct {
 type purpose uint8
 
 const (
-	noUpdate  purpose = iota
-	loading           // a term begins
-	moving            // a checkpoint makes way for the tick
-	planning          // the next tick has changed
-	beginning         // an attempt is about to begin
-	ending            // an attempt has ended
+	noUpdate  purpose = iota // none, or the schedule does not wait for it
+	loading                  // a term begins
+	moving                   // a checkpoint makes way for the tick
+	planning                 // the next tick has changed
+	skipping                 // ticks get no run
+	beginning                // an attempt is about to begin
+	ending                   // an attempt has ended
 )
 
 func (r *recorder) isOpen() bool { return r.note != nil }

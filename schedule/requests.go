@@ -20,6 +20,45 @@ type requests struct {
 	amend    actor.Ref   // writes the control, or nil
 	claiming bool        // amend starts an attempt; otherwise it ends one
 	failures int         // of amend, since the handover began
+	outcome  outcome     // that amend writes, unless it is claiming
+	backoff  backoff     // the last one that this process has begun or seen
+	claimed  claimTime   // when the last claim began
+}
+
+// outcome is the end of an attempt. It takes effect unless the request was cancelled meanwhile.
+type outcome struct {
+	request    job.Request
+	next       decision
+	failure    failure // for the record; zero if there is none, or the record has it already
+	failedHere bool    // the function has failed in this process
+}
+
+// backoff is the pause after one attempt of a request, by the actor's clock.
+type backoff struct {
+	id      uint64
+	attempt int
+	until   actor.Instant
+}
+
+// claimTime has what a claim knows about time. A change of the control must not read clocks.
+type claimTime struct {
+	options Options
+	known   backoff
+	now     actor.Instant
+	wall    Moment
+}
+
+// backoffEnd returns when the next attempt of r may begin. The back-off outlasts a handover.
+func (t claimTime) backoffEnd(r job.Request) actor.Instant {
+	if t.known.id == r.ID && t.known.attempt == r.Attempt {
+		return t.known.until
+	}
+	if r.Ended <= 0 {
+		return t.now
+	}
+	whole := followUp(t.options, setback{r.Attempt, r.Handovers, unlimited, unlimited}).pause
+	waited := time.Duration(max(int64(t.wall)/1e6-r.Ended, 0)) * time.Millisecond // the last leader's clock may be ahead
+	return t.now.Add(max(whole-waited, 0))
 }
 
 var errRequestInterrupted = errors.New("the requested run was interrupted: it was cancelled, or its process died")
@@ -27,20 +66,47 @@ var errRequestInterrupted = errors.New("the requested run was interrupted: it wa
 func (q *requests) isRunning() bool { return q.current.ID != 0 }
 func (q *requests) isWriting() bool { return q.amend != nil }
 
-// claim starts an attempt of the oldest open request. It adopts an attempt that an earlier leader has
-// left without a result.
+// claim starts an attempt of the oldest open request, unless that is in its back-off. It adopts an
+// attempt that an earlier leader has left without a result.
 func (q *requests) claim(ctx actor.Context) {
 	token := q.term.Token()
-	q.claiming = true
+	t := claimTime{q.Plan.Options, q.backoff, ctx.Now(), q.wallNow(ctx) + q.offsetToWall(ctx)}
+	q.claiming, q.claimed = true, t
 	q.write(ctx, func(c *job.Control) {
 		switch r := c.FirstOpen(); {
 		case r == nil, r.Token == token:
 		case r.State == job.RequestStarted:
 			r.Token, r.Adopted = token, true
+		case t.now.Before(t.backoffEnd(*r)):
 		default:
 			r.State, r.Token, r.Attempt = job.RequestStarted, token, r.Attempt+1
+			if r.Attempt == 1 || r.Began == 0 {
+				r.Began = (int64(t.wall)-1)/1e9 + 1
+			}
 		}
 	})
+}
+
+// awaitBackoff returns the end of the back-off for which the last claim has left r alone.
+func (q *requests) awaitBackoff(r job.Request) actor.Instant {
+	q.backoff = backoff{r.ID, r.Attempt, q.claimed.backoffEnd(r)}
+	return q.backoff.until
+}
+
+// began returns when the first attempt of r began, rounded up to a second, or zero.
+func began(r job.Request) Moment { return Moment(r.Began) * Moment(time.Second) }
+
+// timeLeft returns how long a retry of r may still start.
+func (q *requests) timeLeft(ctx actor.Context, r job.Request) time.Duration {
+	if r.Began == 0 {
+		return unlimited
+	}
+	return q.Plan.timeLeft(q.Plan.RetryWithin, q.since(ctx, began(r)))
+}
+
+// isLate reports whether it is too late to start the attempt that was claimed.
+func (q *requests) isLate(ctx actor.Context, r job.Request) bool {
+	return r.Attempt > 1 && q.timeLeft(ctx, r) < 0
 }
 
 // begin says that the run of a claimed attempt starts.
@@ -61,32 +127,62 @@ func (q *requests) end() job.Request {
 // giveBack takes back a claim whose run has not begun.
 func (q *requests) giveBack(ctx actor.Context, r job.Request) {
 	r.State, r.Attempt = job.RequestAccepted, r.Attempt-1
-	q.settle(ctx, r)
+	q.settle(ctx, outcome{request: r})
+}
+
+// drop ends a request whose claimed attempt is late. If a pause is the reason, it counts as cancelled.
+func (q *requests) drop(ctx actor.Context, r job.Request, paused bool) {
+	r.Attempt, r.Token = r.Attempt-1, 0
+	if paused {
+		r.Cancel()
+		q.Sink(observe.PausedTickSkipped{Name: q.Name, Token: q.term.Token(), Tick: r.Tick})
+		q.settle(ctx, outcome{request: r})
+		return
+	}
+	o := outcome{request: r, next: decision{step: giveUpLate}}
+	o.request.State = job.RequestFailed
+	if r.Ended == 0 { // handovers have stopped all attempts
+		o.failure = failure{text: "the requested run was given up after a handover had stopped it", tick: Moment(r.Tick)}
+		o.request.Error, o.request.Ended = o.failure.text, q.unixMilli(ctx)
+	}
+	q.settle(ctx, o)
 }
 
 func (q *requests) succeeded(ctx actor.Context, r job.Request) {
 	r.State, r.Error, r.Code, r.Ended = job.RequestSucceeded, "", 0, q.unixMilli(ctx)
-	q.settle(ctx, r)
+	q.settle(ctx, outcome{request: r})
 }
 
 // stopped leaves a request to the next leader, after a handover has stopped its run.
 func (q *requests) stopped(ctx actor.Context, r job.Request) {
 	r.State, r.Handovers = job.RequestAccepted, r.Handovers+1
-	q.settle(ctx, r)
+	q.settle(ctx, outcome{request: r})
 }
 
-// failed ends an attempt without success, and returns what follows.
-func (q *requests) failed(ctx actor.Context, r job.Request, err error) decision {
+// interrupted ends an attempt that the process with the label by has left without a result.
+func (q *requests) interrupted(ctx actor.Context, r job.Request, by string) {
+	o := q.decide(ctx, r, errRequestInterrupted)
+	o.failure = failure{o.request.Error, by, Moment(r.Tick)}
+	q.settle(ctx, o)
+}
+
+// failed ends an attempt whose run has returned err.
+func (q *requests) failed(ctx actor.Context, r job.Request, err error) {
+	o := q.decide(ctx, r, err)
+	o.failedHere = true
+	q.settle(ctx, o)
+}
+
+// decide returns the outcome of an attempt without success, and begins the back-off of a retry.
+func (q *requests) decide(ctx actor.Context, r job.Request, err error) outcome {
 	next := followUp(q.Plan.Options, setback{
-		attempt: r.Attempt, handovers: r.Handovers, timeLeft: unlimited, maxPause: unlimited,
+		attempt: r.Attempt, handovers: r.Handovers, timeLeft: q.timeLeft(ctx, r), maxPause: unlimited,
 	})
-	q.announce(next, Moment(r.Tick), r.Attempt)
 	r.State, r.Error, r.Code, r.Ended = job.RequestFailed, job.ErrorText(err), job.ExitCode(err), q.unixMilli(ctx)
 	if next.step == retry {
-		r.State = job.RequestAccepted
+		r.State, q.backoff = job.RequestAccepted, backoff{r.ID, r.Attempt, ctx.Now().Add(next.pause)}
 	}
-	q.settle(ctx, r)
-	return next
+	return outcome{request: r, next: next}
 }
 
 // unixMilli returns the wall clock, or 0 for a plan that does not read it.
@@ -98,15 +194,10 @@ func (q *requests) unixMilli(ctx actor.Context) int64 {
 }
 
 // settle replaces the attempt that this term has claimed.
-func (q *requests) settle(ctx actor.Context, r job.Request) {
+func (q *requests) settle(ctx actor.Context, o outcome) {
 	token := q.term.Token()
-	r.Token, r.Adopted = 0, false
-	q.claiming = false
-	q.write(ctx, func(c *job.Control) {
-		if claimed := c.Find(r.ID); claimed != nil && claimed.Token == token {
-			*claimed = r
-		}
-	})
+	q.claiming, q.outcome = false, o
+	q.write(ctx, func(c *job.Control) { c.Settle(o.request, token) })
 }
 
 func (q *requests) write(ctx actor.Context, change job.Change) {
@@ -116,12 +207,10 @@ func (q *requests) write(ctx actor.Context, change job.Change) {
 
 func (q *requests) awaits(m job.Amended) bool { return m.From == q.amend }
 
-// confirmed ends the write, after which the control has this text. It returns the oldest open
-// request or nil, and whether the write was a claim.
-func (q *requests) confirmed(text string) (open *job.Request, claimed bool) {
+// confirmed ends the write, and reports whether it was a claim.
+func (q *requests) confirmed() (claimed bool) {
 	q.amend = nil
-	control := job.ParseControl(text)
-	return control.FirstOpen(), q.claiming
+	return q.claiming
 }
 
 // close ends the write that is under way, and ignores its answer.

@@ -10,30 +10,49 @@ import (
 //
 //	followOrders  claims the oldest open request in the job's control
 //	claimAnswered starts the run
-//	finishRequest writes the result to the control, and then to the record
+//	finishRequest writes the result to the control
+//	resultWritten writes it to the record
 //
 // They take the same states as the steps of a tick, so the two never overlap.
+
+func (s *schedule) ordersChanged(ctx actor.Context, m job.Orders) {
+	if s.orders.isNewSkip(m) && !s.Plan.usesWallClock() {
+		s.timetable.skipByOwnClock(ctx)
+	}
+	s.orders.accept(ctx, m)
+	s.wake(ctx)
+}
 
 // followOrders obeys a pause or starts a request, and reports whether ticks have to wait for that.
 func (s *schedule) followOrders(ctx actor.Context) bool {
 	switch {
-	case s.Plan.Durable && !s.resumed:
-		return false
-	case s.Plan.when.kind == cron && s.timetable.fresh: // the first reading says from when ticks count
+	case !s.mayFollowOrders(ctx):
 		return false
 	case s.orders.isPaused():
 	case !s.orders.wantRun():
 		return false
-	case s.orders.inBackoff(ctx):
-		s.orders.awaitBackoff(ctx)
+	case s.orders.isPostponed(ctx):
+		s.orders.awaitRun(ctx)
 		return false
 	default:
+		if s.Plan.Durable && !s.resumed {
+			s.readWallNow(ctx) // the timetable has not read it yet
+		}
 		s.machine.Apply(ctx, Note)
 		s.orders.takeRun()
 		s.requests.claim(ctx)
 	}
 	s.snapshot.Next = 0
 	return true
+}
+
+// mayFollowOrders is false while a term has yet to find out from when ticks count. Requests do not
+// wait for that if it takes the initial delay.
+func (s *schedule) mayFollowOrders(ctx actor.Context) bool {
+	if s.Plan.Durable {
+		return s.resumed || s.timetable.inDelay(ctx) && !s.orders.isPaused()
+	}
+	return s.Plan.when.kind != cron || !s.timetable.fresh
 }
 
 func (s *schedule) controlAnswered(ctx actor.Context, m job.Amended) {
@@ -45,37 +64,52 @@ func (s *schedule) controlAnswered(ctx actor.Context, m job.Amended) {
 		s.writeFailed(ctx, &s.requests.failures)
 		return
 	}
-	open, claimed := s.requests.confirmed(m.Text)
+	control := job.ParseControl(m.Text)
+	open := control.FirstOpen()
 	if open != nil {
 		s.orders.expectRun()
 	}
-	if claimed {
+	if claimed := s.requests.confirmed(); claimed {
 		s.claimAnswered(ctx, open)
 	} else {
-		s.saveRecord(ctx, ending)
+		s.resultWritten(ctx, control)
 	}
 }
 
-// claimAnswered starts the attempt that the term has claimed. r is nil if no request was open.
+// claimAnswered starts the attempt that the term has claimed. r is the oldest open request, or nil.
 func (s *schedule) claimAnswered(ctx actor.Context, r *job.Request) {
+	claimed := r != nil && r.Token == s.term.Token()
 	switch {
-	case r == nil && s.isLeaving():
+	case !claimed && s.isLeaving():
 		s.leave(ctx)
-	case r == nil:
+	case !claimed:
+		if r != nil {
+			s.orders.postpone(s.requests.awaitBackoff(*r))
+		}
 		s.machine.Apply(ctx, Finish)
 		s.machine.Apply(ctx, Return)
 		s.findWork(ctx)
 	case r.Adopted:
 		s.machine.Apply(ctx, Finish)
 		s.Sink(observe.RunInterrupted{Name: s.Name, Token: s.term.Token(), Tick: r.Tick, Attempt: r.Attempt})
-		s.failRequest(ctx, *r, errRequestInterrupted)
+		s.requests.interrupted(ctx, *r, s.attempts.lastRunner())
 	case s.isLeaving():
 		s.requests.giveBack(ctx, *r)
+	case s.requests.isLate(ctx, *r):
+		s.machine.Apply(ctx, Finish)
+		s.requests.drop(ctx, *r, s.orders.pausedSince(ctx, began(*r)))
 	case s.term.Valid():
-		s.machine.Apply(ctx, Tick)
-		s.requests.begin(*r)
-		s.runner.start(ctx, 0)
+		s.startRequest(ctx, *r)
 	}
+}
+
+func (s *schedule) startRequest(ctx actor.Context, r job.Request) {
+	s.machine.Apply(ctx, Tick)
+	if changed := s.attempts.beginRequest(); changed && s.recorder.isOpen() {
+		s.recorder.save(ctx, s.attempts.record, noUpdate) // if this process dies, the next leader names it
+	}
+	s.requests.begin(r)
+	s.runner.start(ctx, 0)
 }
 
 // finishRequest records the result of a requested run. A handover counts as it does for a tick.
@@ -88,17 +122,26 @@ func (s *schedule) finishRequest(ctx actor.Context, end runEnd) {
 	case end.stopped && s.Plan.repeatsStopped():
 		s.requests.stopped(ctx, r)
 	case end.stopped:
-		s.failRequest(ctx, r, errRequestInterrupted)
+		s.requests.interrupted(ctx, r, s.Label)
 	default:
-		s.failRequest(ctx, r, end.err)
+		s.attempts.recordFailure(ctx, failure{job.ErrorText(end.err), s.Label, Moment(r.Tick)})
+		s.requests.failed(ctx, r, end.err)
 	}
 }
 
-// failRequest ends an attempt without success. Ticks may run during the back-off.
-func (s *schedule) failRequest(ctx actor.Context, r job.Request, err error) {
-	s.attempts.recordFailure(ctx, job.ErrorText(err))
-	next := s.requests.failed(ctx, r, err)
-	if next.step == retry {
-		s.orders.backOff(ctx, next.pause)
+// resultWritten announces what follows an attempt. Only the control tells whether an operator has
+// cancelled the request meanwhile: then nothing follows, and a run that was stopped is no failure.
+func (s *schedule) resultWritten(ctx actor.Context, control job.Control) {
+	o := s.requests.outcome
+	stored := control.Find(o.request.ID)
+	if stored == nil || !stored.IsCancelled() {
+		if o.failure.text != "" {
+			s.attempts.recordFailure(ctx, o.failure)
+		}
+		s.announce(o.next, Moment(o.request.Tick), o.request.Attempt)
+		if o.failedHere && o.next.step == retry { // ticks may run during the back-off
+			s.retryHandover.plan(ctx, min(s.requests.backoff.until.Sub(ctx.Now()), s.attempts.idleTime(ctx)))
+		}
 	}
+	s.saveRecord(ctx, ending)
 }

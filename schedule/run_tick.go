@@ -40,9 +40,16 @@ func (s *schedule) clockRead(ctx actor.Context, m clockReading) {
 	case s.attempts.hasRetry():
 		s.beginRetry(ctx)
 	default:
-		if due, ok := s.timetable.takeByWallClock(ctx, m); ok {
-			s.beginTick(ctx, due)
-		}
+		s.takeTick(ctx, m)
+	}
+}
+
+// takeTick skips or begins the ticks of a reading that are due, and otherwise waits.
+func (s *schedule) takeTick(ctx actor.Context, m clockReading) {
+	if last, ok := s.timetable.takeUntil(m, s.orders.skipUntil(ctx)); ok {
+		s.skipTicks(ctx, last)
+	} else if due, ok := s.timetable.takeByWallClock(ctx, m); ok {
+		s.beginTick(ctx, due)
 	}
 }
 
@@ -50,6 +57,12 @@ func (s *schedule) clockRead(ctx actor.Context, m clockReading) {
 // a call to the store, which a new reading of the clock follows.
 func (s *schedule) resume(ctx actor.Context, m clockReading) {
 	last := s.tickNote.kept
+	if s.attempts.wasRemoved(ctx) {
+		s.attempts.forgetOpenWork()
+		s.timetable.fresh = m.tick <= m.now // ticks count from now on
+		s.findWork(ctx)
+		return
+	}
 	s.attempts.forgetUnwritten(last)
 	e, edited := s.Plan.findEdit(s.attempts.record, last, s.timetable.termStartByWall(ctx))
 	if edited && s.timetable.applyEdit(e, m) {
@@ -58,6 +71,7 @@ func (s *schedule) resume(ctx actor.Context, m clockReading) {
 		return
 	}
 	s.resumed = true
+	s.skipRetry(ctx)
 	s.attempts.resume(ctx, last)
 	if s.timetable.owed == 0 {
 		s.attempts.planAfter(last)
@@ -68,6 +82,8 @@ func (s *schedule) resume(ctx actor.Context, m clockReading) {
 // beginTick prepares the first attempt for a tick.
 func (s *schedule) beginTick(ctx actor.Context, due dueTick) {
 	switch {
+	case s.isLateFromPause(ctx, due.tick):
+		s.skipTicks(ctx, due.tick)
 	case !s.Plan.Durable:
 		s.attempts.beginFirst(due)
 		s.startTick(ctx)
@@ -81,7 +97,9 @@ func (s *schedule) beginTick(ctx actor.Context, due dueTick) {
 
 // beginRetry prepares a later attempt for the tick of the record.
 func (s *schedule) beginRetry(ctx actor.Context) {
-	if s.term.Valid() {
+	if skipped := s.skipRetry(ctx); skipped {
+		s.saveRecord(ctx, planning)
+	} else if s.term.Valid() {
 		s.attempts.beginRetry()
 		s.machine.Apply(ctx, Note)
 		s.saveRecord(ctx, beginning)
@@ -124,6 +142,9 @@ func (s *schedule) finishTick(ctx actor.Context, end runEnd) {
 		s.attempts.endWithoutResult()
 	default:
 		s.attempts.failed(ctx, end.err)
+		if s.attempts.hasRetry() {
+			s.retryHandover.plan(ctx, s.attempts.idleTime(ctx))
+		}
 	}
 	s.saveRecord(ctx, ending)
 }
@@ -157,7 +178,7 @@ func (s *schedule) reportLostTick(ctx actor.Context) {
 		tick, ok = r.Tick, true
 		s.attempts.endWithoutResult()
 	}
-	if ok && tick < s.wallNow(ctx) {
+	if ok && tick < s.wallNow(ctx) && tick > s.orders.skipUntil(ctx) {
 		s.Sink(observe.TickLost{Name: s.Name, Token: s.term.Token(), Tick: int64(tick)})
 	}
 }
@@ -183,6 +204,9 @@ func (s *schedule) recorderAnswered(ctx actor.Context, m job.Result) {
 	p := s.recorder.confirmed(ctx)
 	if p == loading {
 		s.attempts.load(ctx, m.Text)
+		if s.HandsRetriesOver && s.attempts.retriesFailure() {
+			s.timetable.delayFromStart()
+		}
 	}
 	s.recorded(ctx, p)
 }
@@ -194,13 +218,15 @@ func (s *schedule) recorded(ctx actor.Context, p purpose) {
 		s.leave(ctx)
 	case p == loading:
 		s.tickNote.read(ctx)
+	case p == skipping:
+		s.tickNote.write(ctx, s.timetable.after)
 	case p == beginning && s.attempts.record.Attempt == 1:
 		s.tickNote.write(ctx, s.attempts.record.Tick)
 	case p == beginning:
 		s.tickNote.write(ctx, s.tickNote.kept) // changes nothing, but the store checks the lease
 	case p == ending:
 		s.machine.Apply(ctx, Return)
-		s.timetable.runEnded(ctx)
+		s.retryHandover.start(ctx, s.election)
 		s.findWork(ctx)
 	default:
 		s.findWork(ctx)
@@ -234,8 +260,8 @@ func (s *schedule) mustMove(note string) bool {
 
 // tickNoted continues after the store has confirmed the note of the schedule's name.
 func (s *schedule) tickNoted(ctx actor.Context, note string) {
-	if last, ok := parseNote(note); ok {
-		s.timetable.continueAfter(last)
+	if last, ok := job.ParseTick(note); ok {
+		s.timetable.continueAfter(Moment(last))
 	} else if note != "" {
 		ctx.Report(fmt.Errorf("simba: replacing the note %.64q of %q: it is not the note of a schedule", note, s.Name))
 	}

@@ -15,15 +15,17 @@ import (
 func New(c Config) actor.Behavior {
 	e := &env{Config: c}
 	s := &schedule{
-		env:       e,
-		machine:   actor.NewMachine(Table),
-		timetable: timetable{env: e},
-		attempts:  attempts{env: e},
-		runner:    runner{env: e},
-		tickNote:  newTickNote(e),
-		recorder:  recorder{env: e},
-		orders:    orders{env: e},
-		requests:  requests{env: e},
+		env:           e,
+		machine:       actor.NewMachine(Table),
+		timetable:     timetable{env: e},
+		attempts:      attempts{env: e},
+		runner:        runner{env: e},
+		tickNote:      newTickNote(e),
+		recorder:      recorder{env: e},
+		reporter:      reporter{env: e},
+		orders:        orders{env: e},
+		requests:      requests{env: e},
+		retryHandover: retryHandover{env: e},
 	}
 	s.publish()
 	return actor.AbortOnPanic(s)
@@ -40,13 +42,15 @@ type schedule struct {
 	// starts no run before that.
 	resumed bool
 
-	timetable timetable
-	attempts  attempts
-	runner    runner
-	tickNote  tickNote
-	recorder  recorder
-	orders    orders
-	requests  requests
+	timetable     timetable
+	attempts      attempts
+	runner        runner
+	tickNote      tickNote
+	recorder      recorder
+	reporter      reporter
+	orders        orders
+	requests      requests
+	retryHandover retryHandover
 }
 
 // Receive handles one message.
@@ -55,12 +59,15 @@ func (s *schedule) Receive(ctx actor.Context, msg actor.Message) {
 	if s.machine.State() != Noting { // no run is about to start
 		s.orders.confirm()
 	}
+	s.reporter.plan(ctx, s.status())
 	s.publish()
 	s.flushOutbox(ctx)
 }
 
 func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
+	case actor.Started:
+		s.timetable.started = ctx.Now()
 	case election.StartTask:
 		s.beginTerm(ctx, m)
 	case election.DrainTask:
@@ -72,7 +79,7 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 	case election.TaskExited:
 		s.runExited(ctx, m)
 	case runOverdue:
-		s.attempts.recordFailure(ctx, s.runner.reportOverdue(ctx).Error())
+		s.runOverdue(ctx)
 
 	case tickTimer:
 		if s.awaits(m.generation) {
@@ -94,10 +101,14 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.tickNote.retry(ctx)
 	case job.Result:
 		s.recorderAnswered(ctx, m)
+		if s.reporter.answered(m) && s.reporter.flushing {
+			s.leave(ctx)
+		}
+	case reportDue:
+		s.reportDue(ctx)
 
 	case job.Orders:
-		s.orders.accept(m)
-		s.wake(ctx)
+		s.ordersChanged(ctx, m)
 	case retryRequest:
 		s.orders.timerFired()
 		s.wake(ctx)
@@ -124,8 +135,12 @@ func (s *schedule) beginTerm(ctx actor.Context, m election.StartTask) {
 	s.term, s.election, s.resumed = m.Term, m.ReplyTo, false
 	s.timetable.beginTerm(ctx)
 	s.attempts.beginTerm()
+	if isBack := s.retryHandover.beginTerm(ctx); isBack {
+		s.timetable.delayFromStart()
+	}
 	switch {
 	case !s.Plan.Durable:
+		s.reporter.beginTerm(ctx, s.attempts.record)
 		s.findWork(ctx)
 	case s.Session == nil:
 		s.tickNote.read(ctx)
@@ -144,7 +159,7 @@ func (s *schedule) wake(ctx actor.Context) {
 // findWork starts what is due, and otherwise waits. Operators come before ticks.
 func (s *schedule) findWork(ctx actor.Context) {
 	s.timetable.forgetTimers()
-	if s.followOrders(ctx) {
+	if s.retryHandover.underWay || s.followOrders(ctx) {
 		return
 	}
 	if s.Plan.usesWallClock() {
@@ -163,6 +178,9 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 		return
 	}
 	end := s.runner.exited(ctx, m, was)
+	if !s.isLeaving() {
+		s.timetable.runEnded(ctx)
+	}
 	if s.requests.isRunning() {
 		s.finishRequest(ctx, end)
 	} else {
@@ -170,12 +188,27 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 	}
 }
 
+// runOverdue records a failure for a run that ignores its timeout.
+func (s *schedule) runOverdue(ctx actor.Context) {
+	f := s.attempts.failureOfTick(ctx, s.runner.reportOverdue(ctx).Error(), s.Label)
+	if s.requests.isRunning() {
+		f.tick = Moment(s.requests.current.Tick)
+	}
+	s.attempts.recordFailure(ctx, f)
+}
+
 // drain lets the current run finish. Without a run, it is the same as a cancellation.
 func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
 	if !s.runner.running {
 		s.cancel(ctx, election.CancelTask{Term: m.Term, Reason: m.Reason})
-	} else if s.machine.Apply(ctx, Drain) {
-		s.Sink(observe.RunDraining{Name: s.Name, Token: s.term.Token(), Limit: s.Plan.Drain})
+		return
+	}
+	limit := s.Plan.Drain
+	if m.Unlimited {
+		limit = 0
+	}
+	if s.machine.Apply(ctx, Drain) {
+		s.Sink(observe.RunDraining{Name: s.Name, Token: s.term.Token(), Limit: limit})
 	}
 }
 
@@ -185,6 +218,9 @@ func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
 	if m.Term != s.term {
 		s.sendLater(s.Host, m) // the task has not started, so this cancels OnElected
 		return
+	}
+	if s.machine.State() == Waiting && s.reporter.mustFlush(s.status()) {
+		s.machine.Apply(ctx, Finish) // the last result has yet to be recorded
 	}
 	was := s.machine.State()
 	if !s.machine.Apply(ctx, Cancel) {
@@ -197,18 +233,23 @@ func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
 		s.endTask(ctx)
 	case s.runner.running:
 		s.runner.cancel(ctx, m, was)
-	case s.requests.isWriting(), s.recorder.purpose == ending:
+	case s.requests.isWriting(), s.recorder.purpose == ending, s.reporter.flushing:
 		if !s.term.Valid() { // otherwise the write goes on, and its answer decides what is left to do
 			s.leave(ctx)
 		}
+	case was == Recording:
+		s.leave(ctx)
 	default:
 		s.undoAttempt(ctx, m.Reason)
 	}
 }
 
-// leave ends the task of a schedule that is leaving, and in which nothing runs.
+// leave ends the task of a schedule that is leaving, and in which nothing runs. If the
+// reporter has a last result to write, leave is called again after that.
 func (s *schedule) leave(ctx actor.Context) {
-	if s.machine.Apply(ctx, Return) {
+	if s.reporter.mustFlush(s.status()) {
+		s.reporter.flush(ctx, s.status())
+	} else if s.machine.Apply(ctx, Return) {
 		s.endTask(ctx)
 	}
 }
@@ -220,6 +261,7 @@ func (s *schedule) endTask(ctx actor.Context) {
 	s.tickNote.forgetCall()
 	s.requests.close(ctx)
 	s.recorder.close(ctx)
+	s.reporter.close(ctx)
 	s.sendLater(s.election, election.TaskExited{Term: s.term, Late: !s.term.Valid()})
 	s.term, s.election = nil, nil
 }
@@ -236,6 +278,23 @@ func (s *schedule) writeFailed(ctx actor.Context, failures *int) {
 	*failures++
 	if *failures == maxLeavingFailures || !s.term.Valid() {
 		s.leave(ctx)
+	}
+}
+
+// status returns what the reporter has to write.
+func (s *schedule) status() status {
+	now := status{record: s.attempts.record, next: s.timetable.next}
+	if s.runner.running && s.Plan.when.kind == every {
+		now.next = 0
+	}
+	return now
+}
+
+func (s *schedule) reportDue(ctx actor.Context) {
+	if s.reporter.flushing {
+		s.leave(ctx) // the store is too slow
+	} else {
+		s.reporter.write(ctx, s.status())
 	}
 }
 
@@ -264,6 +323,7 @@ func (s *schedule) publish() {
 func (s *schedule) Abort(ctx actor.Context) {
 	s.requests.close(ctx)
 	s.recorder.close(ctx)
+	s.reporter.close(ctx)
 	switch {
 	case s.runner.running:
 		ctx.Send(s.Host, election.CancelTask{Term: s.term, Reason: term.Stopped})

@@ -2,11 +2,10 @@ package schedule
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/notecall"
 )
 
@@ -33,22 +32,12 @@ func newTickNote(e *env) tickNote {
 	return tickNote{env: e, calls: calls}
 }
 
-// notePrefix begins the note of a schedule. A moment follows.
-const notePrefix = "tick "
-
-// parseNote returns the moment of a note.
-func parseNote(note string) (m Moment, ok bool) {
-	digits, ok := strings.CutPrefix(note, notePrefix)
-	n, err := strconv.ParseInt(digits, 10, 64)
-	return Moment(n), ok && err == nil
-}
-
 // read reads the note of the last leader.
 func (n *tickNote) read(ctx actor.Context) { n.call(ctx, backend.Note{}) }
 
 func (n *tickNote) write(ctx actor.Context, m Moment) {
 	n.version++
-	n.call(ctx, backend.Note{Version: n.version, Text: fmt.Sprintf("%s%d", notePrefix, int64(m))})
+	n.call(ctx, backend.Note{Version: n.version, Text: job.TickText(int64(m))})
 }
 
 // revert restores the previous note, once. It has a greater version than the write that it undoes, so
@@ -91,8 +80,8 @@ func (n *tickNote) answered(m *backend.NoteAnswer, anyText bool) (confirmed bool
 		return false
 	}
 	n.calls.Reset()
-	if kept, ok := parseNote(m.Note.Text); ok {
-		n.kept = kept
+	if kept, ok := job.ParseTick(m.Note.Text); ok {
+		n.kept = Moment(kept)
 	}
 	return true
 }

@@ -18,7 +18,9 @@ import (
 type timetable struct {
 	*env
 	generation uint64
+	started    actor.Instant // when the schedule was made
 	termStart  actor.Instant
+	next       Moment        // the next tick by the clock of the plan, for operators; zero or never if none is known
 	jitter     time.Duration // delay of the next run after its tick
 
 	at actor.Instant // the next tick by the actor's clock
@@ -52,13 +54,21 @@ func (p *Plan) usesWallClock() bool { return p.when.kind == cron || p.Durable }
 
 // beginTerm forgets the ticks of earlier terms, because other leaders may have come in between.
 func (t *timetable) beginTerm(ctx actor.Context) {
-	*t = timetable{env: t.env, generation: t.generation, termStart: ctx.Now(), fresh: true, jitterFor: math.MinInt64}
+	*t = timetable{env: t.env, generation: t.generation, started: t.started}
+	t.termStart, t.fresh, t.jitterFor = ctx.Now(), true, math.MinInt64
 	if t.Plan.Durable {
 		t.delayEnd = t.termStart.Add(t.Plan.Delay)
 	} else {
 		t.setTick(ctx, t.termStart.Add(t.Plan.Delay))
 	}
 }
+
+// delayFromStart counts the initial delay of a durable schedule from when it was made, and not from
+// the start of the term. A handover for a retry would otherwise make that retry late.
+func (t *timetable) delayFromStart() { t.delayEnd = t.started.Add(t.Plan.Delay) }
+
+// inDelay reports whether the initial delay of a durable schedule goes on.
+func (t *timetable) inDelay(ctx actor.Context) bool { return ctx.Now().Before(t.delayEnd) }
 
 // forgetTimers makes the schedule ignore the timer or clock reading that is under way.
 func (t *timetable) forgetTimers() { t.generation++ }
@@ -80,7 +90,7 @@ func (t *timetable) drawJitter(ctx actor.Context) time.Duration {
 
 // setTick sets the next tick by the actor's clock.
 func (t *timetable) setTick(ctx actor.Context, at actor.Instant) {
-	t.at, t.jitter = at, t.drawJitter(ctx)
+	t.at, t.next, t.jitter = at, Moment(at), t.drawJitter(ctx)
 }
 
 // runEnded sets the next tick of Every.
@@ -105,6 +115,18 @@ func (t *timetable) takeByOwnClock(ctx actor.Context) (due dueTick, ok bool) {
 	last := t.at.Add(passed * interval)
 	t.setTick(ctx, last.Add(interval))
 	return dueTick{Moment(last), int(passed)}, true
+}
+
+// skipByOwnClock leaves out the ticks of Every or Rate that have passed. Rate keeps its phase.
+func (t *timetable) skipByOwnClock(ctx actor.Context) {
+	now, interval := ctx.Now(), t.Plan.when.interval
+	switch {
+	case now.Before(t.at):
+	case t.Plan.when.kind == every:
+		t.setTick(ctx, now.Add(interval))
+	default:
+		t.setTick(ctx, now.Add(interval-now.Sub(t.at)%interval))
+	}
 }
 
 // readWallClock reads the wall clock and finds the next tick, on another goroutine. The answer is a
@@ -144,6 +166,7 @@ func (t *timetable) accept(ctx actor.Context, m clockReading) {
 	}
 	t.aheadReported = isAhead
 	t.continueAfter(m.after)
+	t.next = m.tick
 }
 
 // continueAfter says that ticks up to last need no run.
@@ -154,7 +177,7 @@ func (t *timetable) stall(ctx actor.Context) {
 	if !t.stalled {
 		t.Sink(observe.ScheduleStalled{Name: t.Name, Token: t.term.Token()})
 	}
-	t.stalled, t.snapshot.Next = true, 0
+	t.stalled, t.next, t.snapshot.Next = true, 0, 0
 	ctx.After(maxSleep, tickTimer{t.generation})
 }
 
@@ -164,6 +187,10 @@ func (t *timetable) takeByWallClock(ctx actor.Context, m clockReading) (due dueT
 	if t.owed != 0 && m.tick > m.now {
 		m.tick, m.last = t.owed, t.owed
 	}
+	if m.tick == never {
+		t.snapshot.Next = 0
+		return dueTick{}, false
+	}
 	if m.tick != t.jitterFor {
 		t.jitterFor, t.jitter = m.tick, t.drawJitter(ctx)
 	}
@@ -172,7 +199,29 @@ func (t *timetable) takeByWallClock(ctx actor.Context, m clockReading) (due dueT
 		return dueTick{}, false
 	}
 	t.after, t.owed = m.last, 0
+	if !t.Plan.Durable { // otherwise the record has it
+		t.next, _ = t.Plan.Next(m.last)
+	}
 	return dueTick{m.last, m.missed}, true
+}
+
+// takeUntil takes the ticks of a reading up to a moment, if there are any, and returns the last one.
+func (t *timetable) takeUntil(m clockReading, until Moment) (last Moment, ok bool) {
+	switch {
+	case until <= 0:
+		return 0, false
+	case m.tick <= until:
+		last = t.Plan.lastTick(m.tick, until)
+	case t.owed != 0 && t.owed <= until:
+		last = t.owed
+	default:
+		return 0, false
+	}
+	t.after = last
+	if t.owed <= until {
+		t.owed = 0
+	}
+	return last, true
 }
 
 // termStartByWall returns the start of the term as a moment of the wall clock.
@@ -185,6 +234,9 @@ func (t *timetable) termStartByWall(ctx actor.Context) Moment {
 func (t *timetable) applyEdit(e edit, m clockReading) (mustSkip bool) {
 	if e.owed {
 		t.owed = e.from
+	}
+	if t.Plan.when.kind == rate {
+		return false
 	}
 	return m.tick < e.from || t.owed != 0 && t.after < e.from-1
 }

@@ -310,6 +310,9 @@ func (s *script) log(format string, args ...any) {
 	s.out = append(s.out, fmt.Sprintf(format, args...))
 }
 
+// descriptions are the fields that only inform operators. Tests with real clients check them.
+var descriptions = []string{"When", "Zone", "Writer", "Slack", "By", "FailedBy", "FailedTick", "Began"}
+
 // diff returns the fields of a struct that have changed. It leaves out those that name the term.
 func (s *script) diff(before, after any) string {
 	var changes []string
@@ -318,6 +321,7 @@ func (s *script) diff(before, after any) string {
 	for i := range b.NumField() {
 		name, value := b.Type().Field(i).Name, b.Field(i).Interface()
 		switch expected, ok := map[string]any{"Name": "report", "Token": s.token, "Term": s.term}[name]; {
+		case slices.Contains(descriptions, name) && (isRequest || b.Type().Name() == "Record") && !(isRequest && name == "By"):
 		case ok && !isRequest && value == expected, (!ok || isRequest) && a.Field(i).Interface() == value:
 		case value == true:
 			changes = append(changes, name)

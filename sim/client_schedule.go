@@ -16,7 +16,8 @@ func (c *Client) schedulePart(plan *schedule.Plan) *assembly.Schedule {
 	r := &rhythm{plan: plan}
 	contract := &scheduleContract{rhythm: r}
 	return &assembly.Schedule{
-		Plan: plan, View: &contract.view,
+		Plan: plan, View: &contract.view, Label: c.String(), KeepsRetries: !c.cluster.RealElections,
+		ExtendedNotes: func() bool { return c.cluster.RealElections && c.Snapshot().ExtendedNotes },
 		Wall: func() schedule.Moment {
 			r.wallClock = c.wallClock()
 			return r.wallClock

@@ -26,10 +26,15 @@ type Election struct {
 
 // Schedule makes the host run the task at each tick. The fields are those of [schedule.Config].
 type Schedule struct {
-	Plan     *schedule.Plan
-	Wall     func() schedule.Moment
-	View     *atomic.Pointer[schedule.Snapshot]
-	Progress *atomic.Pointer[schedule.Progress]
+	Plan          *schedule.Plan
+	Wall          func() schedule.Moment
+	View          *atomic.Pointer[schedule.Snapshot]
+	Progress      *atomic.Pointer[schedule.Progress]
+	Label         string
+	ExtendedNotes func() bool
+	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
+	// That of a partition always does, because its group decides where it runs.
+	KeepsRetries bool
 	// Spawn starts the schedule's actor. The caller stops it when the election has ended.
 	Spawn func(name string, behavior actor.Behavior) actor.Ref
 }
@@ -69,7 +74,8 @@ func (e Election) spawnSchedule() actor.Ref {
 	return s.Spawn("schedule "+e.Name, schedule.New(schedule.Config{
 		Name: e.Name, Plan: s.Plan, Host: e.Host, Wall: s.Wall, Sink: e.Sink, View: s.View, Progress: s.Progress,
 		Store: e.Env.Store, Paced: e.Env.Paced, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
-		Session: e.Env.Session, LockSink: e.Env.Sink,
+		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label, ExtendedNotes: s.ExtendedNotes,
+		HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
 	}))
 }
 

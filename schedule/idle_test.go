@@ -1,0 +1,67 @@
+package schedule_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend/memory"
+)
+
+// countingStore counts the requests of one client.
+type countingStore struct {
+	store *memory.Store
+	calls atomic.Int64
+}
+
+func (s *countingStore) Behavior() actor.Behavior {
+	inner := s.store.Behavior()
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		if _, isCall := msg.(interface{ Check(string) error }); isCall {
+			s.calls.Add(1)
+		}
+		inner.Receive(ctx, msg)
+	})
+}
+
+// idleCalls returns the calls of a leader and a standby with n schedules, in 5 minutes without a tick.
+func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int64) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := actor.NewGoClock()
+		store := memory.New(memory.WithClock(clock))
+		clients := []*countingStore{{store: store}, {store: store}}
+		for _, s := range clients {
+			c := must(simba.Open(ctx, s, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler))))
+			defer c.Close(ctx)
+			for i := range n {
+				run := func(context.Context, *simba.Term) error { return nil }
+				must(c.Schedule(fmt.Sprint("job-", i), simba.Cron("0 3 * * *", "UTC"), run, opts...))
+			}
+			time.Sleep(minute)
+		}
+		for _, s := range clients {
+			s.calls.Store(0)
+		}
+		time.Sleep(5 * minute)
+		calls = [2]int64{clients[0].calls.Load(), clients[1].calls.Load()}
+	})
+	return calls
+}
+
+// A standby checks its places in the queues once per lease, with up to 1,000 names in a call.
+func TestIdleSchedulesCostNoCalls(t *testing.T) {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+		one, many := idleCalls(t, 1, opts...), idleCalls(t, 50, opts...)
+		for i, role := range []string{"leader", "standby"} {
+			if one[i] == 0 || many[i] > one[i]+2 {
+				t.Errorf("an idle %s makes %d calls with 50 schedules, and %d with one", role, many[i], one[i])
+			}
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package schedule
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// reporter writes the [Record] of a schedule that is not durable, for operators. It does not report
+// its own failures: operators then see that the record is not that of the current leader, or old.
+//
+// Invariant: no run waits for it. It begins at most one write per Timeout, and one more at a
+// handover. One write is under way at a time.
+type reporter struct {
+	*env
+	active bool      // the store allows reports, and the term has not ended
+	note   actor.Ref // has the record; nil before the first write of a term
+	before Record    // of this process, when the term began
+	sent   status    // in the last write
+
+	id        uint64 // of the last write
+	writing   bool
+	failing   bool          // the last call for that write has failed
+	flushing  bool          // a handover waits for that write
+	notBefore actor.Instant // the earliest time for the next write
+	timer     actor.Timer   // for the next write or the end of a flush, or nil
+}
+
+// status is what a schedule has to report. Its moments are by the clock of the plan.
+type status struct {
+	record Record
+	next   Moment // the next tick, or zero or never
+}
+
+// reportDue is the timer of a [reporter].
+type reportDue struct{}
+
+// maxReportWait is how long a change waits for further ones, so that a short run costs one write.
+// It is also the longest time for which a report delays a handover.
+const maxReportWait = time.Second
+
+func (r *reporter) wait() time.Duration { return min(maxReportWait, r.Timeout/2) }
+
+// beginTerm plans the first write. record is the one that this process has from its earlier terms.
+func (r *reporter) beginTerm(ctx actor.Context, record Record) {
+	*r = reporter{env: r.env, id: r.id, before: record, sent: status{record: record}}
+	r.active = r.hasExtendedNotes()
+	if r.active {
+		r.timer = ctx.After(r.wait(), reportDue{})
+	}
+}
+
+// plan makes sure that a write follows if s is new.
+func (r *reporter) plan(ctx actor.Context, s status) {
+	if r.active && r.timer == nil && !r.writing && s != r.sent {
+		r.timer = ctx.After(max(r.wait(), r.notBefore.Sub(ctx.Now())), reportDue{})
+	}
+}
+
+// write begins a write. It replaces the one that is under way.
+func (r *reporter) write(ctx actor.Context, s status) {
+	stopTimer(&r.timer)
+	if r.note == nil {
+		name := job.RunsName(r.Name)
+		r.note = ctx.Spawn("note "+name, job.NewNote(r.noteConfig(ctx, name)))
+	}
+	r.id++
+	r.sent, r.writing, r.notBefore = s, true, ctx.Now().Add(r.Timeout)
+	ctx.Send(r.note, job.Update{ID: r.id, Edit: r.newReport(ctx, s)})
+}
+
+// newReport returns the edit with the news of this term, in moments of the wall clock.
+func (r *reporter) newReport(ctx actor.Context, s status) report {
+	own, news := s.record, Record{}
+	news.describe(r.Name, r.Plan, r.term.Token())
+	news.Slack += r.Timeout + r.wait()
+	offset := r.offsetToWall(ctx)
+	byWall := func(m Moment) Moment {
+		if m == 0 || m == never {
+			return 0
+		}
+		return max(m+offset, 0)
+	}
+	news.Next, news.Unfinished = byWall(s.next), byWall(own.Unfinished)
+	if own.Tick != r.before.Tick {
+		news.Tick, news.Attempt, news.Skipped = byWall(own.Tick), own.Attempt, own.Skipped
+		news.Running, news.By = own.Running, own.By
+	}
+	if own.Success != r.before.Success {
+		news.Success = byWall(own.Success)
+	}
+	if own.Failure != r.before.Failure {
+		news.Failure, news.Error = byWall(own.Failure), own.Error
+		news.FailedBy, news.FailedTick = own.FailedBy, own.FailedTick
+	}
+	return report{news}
+}
+
+// answered takes in a result of the note's actor, and reports whether it was about the last write.
+func (r *reporter) answered(m job.Result) bool {
+	if !r.writing || m.ID != r.id {
+		return false
+	}
+	r.failing = m.Err != nil
+	r.writing = r.failing // the note's actor repeats the call
+	return true
+}
+
+// mustFlush reports whether a handover has to write s, because the store lacks the result of a run.
+func (r *reporter) mustFlush(s status) bool {
+	if !r.active || r.flushing || r.failing || !r.term.Valid() {
+		return false
+	}
+	return s.record != r.sent.record || r.writing && s.record != r.before
+}
+
+// flush begins the last write of a term. Its result or a [reportDue] ends the wait for it.
+func (r *reporter) flush(ctx actor.Context, s status) {
+	r.write(ctx, s)
+	r.flushing, r.timer = true, ctx.After(r.wait(), reportDue{})
+}
+
+// close releases the lease of the note, and ignores the answer that is under way.
+func (r *reporter) close(ctx actor.Context) {
+	r.active, r.writing, r.flushing = false, false, false
+	stopTimer(&r.timer)
+	closeNote(ctx, &r.note)
+}
+
+// report is a [job.Edit] that adds the news of a term to the results of earlier leaders.
+//
+// Its record names no plan. A durable leader of any version takes that for an edit of the times, so
+// it does not make up for ticks before Next, which have had their runs.
+type report struct{ news Record }
+
+// Apply implements [job.Edit].
+func (e report) Apply(old string) (string, bool) {
+	r := e.news
+	stored, _ := parseRecord(old)
+	if r.Tick == 0 {
+		if !stored.Volatile && (stored.Running || stored.RetryAt != 0) {
+			return old, false // a durable leader may come back for that tick, until a later one has run
+		}
+		r.Tick, r.Attempt, r.Skipped, r.By = stored.Tick, stored.Attempt, stored.Skipped, stored.By
+	}
+	if r.Success == 0 {
+		r.Success, r.Unfinished = stored.Success, cmp.Or(stored.Unfinished, r.Unfinished)
+	}
+	if r.Failure == 0 {
+		r.Failure, r.Error, r.FailedBy, r.FailedTick = stored.Failure, stored.Error, stored.FailedBy, stored.FailedTick
+	}
+	text := r.text()
+	return text, text != old
+}

@@ -1,0 +1,56 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/election"
+)
+
+// retryHandover lets a different process make the retry after a failed run, because the cause may lie
+// with this machine. No store tells whether a process waits, so the election steps down to find out.
+//
+// Invariant: it steps down only after the failure was written, and while nothing runs, so the
+// handover costs no attempt. The election contends again before this process would have work.
+type retryHandover struct {
+	*env
+	planned  bool
+	workAt   actor.Instant // if planned: when the schedule has work again
+	underWay bool          // the election is about to cancel the task, so nothing may start
+	backBy   actor.Instant // a term that begins before it has come back to this process
+}
+
+// plan says that a run has failed here, and that the schedule has no work for the time idle.
+func (h *retryHandover) plan(ctx actor.Context, idle time.Duration) {
+	h.planned, h.workAt = h.HandsRetriesOver, ctx.Now().Add(idle)
+}
+
+// start asks the election to step down, if that was planned.
+func (h *retryHandover) start(ctx actor.Context, to actor.Ref) {
+	if !h.planned {
+		return
+	}
+	cooldown := h.cooldown(ctx)
+	h.planned, h.underWay, h.backBy = false, true, ctx.Now().Add(cooldown+h.Timeout)
+	h.sendLater(to, actor.NewRequest(election.StepDown{Cooldown: cooldown}, ctx.Self()))
+}
+
+// cooldown returns how long the other processes need to take the lease.
+//
+// Stores with extended notes also have queues, so the release itself passes the lease on. A process
+// that is alone has it back immediately, and operators still find a leader. At other stores, a waiting
+// process may try only once per Timeout. A quarter of the idle time is left to take the lease again.
+func (h *retryHandover) cooldown(ctx actor.Context) time.Duration {
+	if h.hasExtendedNotes() {
+		return 0
+	}
+	idle := max(h.workAt.Sub(ctx.Now()), 0)
+	return min(h.Timeout+h.Timeout/8, idle/4*3)
+}
+
+// beginTerm reports whether the lease has come back, because no other process has taken it.
+func (h *retryHandover) beginTerm(ctx actor.Context) (isBack bool) {
+	isBack = h.underWay && ctx.Now().Before(h.backBy)
+	h.planned, h.underWay = false, false
+	return isBack
+}

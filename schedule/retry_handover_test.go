@@ -1,0 +1,130 @@
+package schedule_test
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/memory"
+)
+
+var onRequest = simba.Cron("@never", "")
+
+func TestRetryLeavesABrokenMachine(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		retry := simba.Retry(3, minute)
+		f.start("a", nightly, fails, retry)
+		f.start("b", nightly, fails, retry)
+		f.start("c", nightly, succeeds, retry)
+		f.until(10 * minute)
+		f.wantRuns(
+			"00:03 a 00:03 #1",
+			"00:04 b 00:03 #2",
+			"00:06 c 00:03 #3",
+		)
+		f.wantWarnings("disk full")
+	})
+}
+
+func TestRetryOfARequestLeavesABrokenMachine(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		retry := simba.Retry(2, 2*minute)
+		f.start("a", onRequest, fails, retry)
+		f.start("b", onRequest, succeeds, retry)
+		f.request()
+		f.until(5 * minute)
+		f.wantRuns(
+			"00:00 a 00:00 #1",
+			"00:02 b 00:00 #2",
+		)
+		f.wantWarnings("disk full")
+	})
+}
+
+func TestProcessThatIsAloneRetriesOnTime(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		var starts []time.Duration
+		f.start("a", nightly, func(ctx context.Context) error {
+			starts = append(starts, time.Since(at(3*minute)))
+			return fails(ctx)
+		}, simba.Retry(3, time.Millisecond))
+		f.until(4 * minute)
+		if len(starts) != 3 || starts[1] != time.Millisecond || starts[2] != 3*time.Millisecond {
+			t.Errorf("the attempts start %v after the tick, want 0s, 1ms and 3ms", starts)
+		}
+		f.wantWarnings("disk full", "giving up")
+	})
+}
+
+func TestRetryDoesNotWaitForTheInitialDelayAgain(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		opts := []simba.ScheduleOption{simba.Retry(2, minute), simba.InitialDelay(2 * minute)}
+		f.start("a", nightly, fails, opts...)
+		f.start("b", nightly, succeeds, opts...)
+		f.until(6 * minute)
+		f.wantRuns(
+			"00:03 a 00:03 #1",
+			"00:04 b 00:03 #2",
+		)
+	})
+}
+
+func TestHandoverForARequestDelaysNoTick(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		f.start("a", nightly, fails, simba.Retry(2, 10*minute), simba.InitialDelay(2*minute))
+		f.until(2 * minute)
+		f.request()
+		f.until(3 * minute)
+		f.wantRuns(
+			"00:02 a 00:02 #1",
+			"00:03 a 00:03 #1",
+		)
+	})
+}
+
+// pollingStore has notes, but no queues, notifications or extended notes.
+type pollingStore struct{ store *memory.Store }
+
+func (s pollingStore) Behavior() actor.Behavior {
+	inner := backend.Serve(s.store)
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		switch m := msg.(type) {
+		case *backend.WatchRequest:
+		case *backend.AcquireRequest:
+			plain := *m
+			plain.Mode = backend.Each
+			inner.Receive(ctx, &plain)
+		default:
+			inner.Receive(ctx, msg)
+		}
+	})
+}
+
+func TestRetryLeavesABrokenMachineAtAStoreWithoutQueues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := actor.NewGoClock()
+		store := pollingStore{memory.New(memory.WithClock(clock))}
+		var attempt atomic.Int64
+		healthy := func(ctx context.Context) error {
+			attempt.Store(int64(simba.TickOf(ctx).Attempt))
+			return nil
+		}
+		for _, w := range []work{fails, healthy} {
+			c := must(simba.Open(ctx, store, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler))))
+			defer c.Close(ctx)
+			run := func(ctx context.Context, _ *simba.Term) error { return w(ctx) }
+			must(c.Schedule("report", nightly, run, simba.Retry(2, minute)))
+			synctest.Wait()
+		}
+		time.Sleep(4*minute + second)
+		if attempt.Load() != 2 {
+			t.Errorf("the healthy process has made attempt %d, want 2", attempt.Load())
+		}
+	})
+}
