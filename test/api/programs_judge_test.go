@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"testing/synctest"
@@ -359,8 +360,10 @@ func (j *judge) checkRun(r *run) {
 	}
 	c := r.user.client
 	timeUp, handover := c.record.handovers[leaseOf(r.term)]
+	mustCancel := handover
 	if closing := c.closing.Load(); r.what == "function" && closing != nil {
 		timeUp, handover = closing.Add(c.lease), true
+		mustCancel = time.Since(*closing) >= firstPhaseOf(c.Client)
 	}
 	if r.term.Reason().Voluntary() && (!handover || time.Until(timeUp) > tolerance) {
 		j.violate(sim.HandoverInOrder, "%s: the term has ended while %v runs, which had %v left", c.id, r, time.Until(timeUp))
@@ -369,13 +372,19 @@ func (j *judge) checkRun(r *run) {
 	switch cause := context.Cause(r.ctx); {
 	case cause != nil && !handover && !errors.As(cause, &ended) && r.what != "function":
 		j.violate(sim.HandoverInOrder, "%s: the context of %v was cancelled without a reason: %v", c.id, r, cause)
-	case cause != nil, !handover && c.exact() < expiry(r.term):
+	case cause != nil, !mustCancel && c.exact() < expiry(r.term):
 		r.late = 0
 	case r.late > int(2*tolerance/checkInterval):
 		j.violate(sim.HandoverInOrder, "%s: the context of %v was not cancelled", c.id, r)
 	default:
 		r.late++
 	}
+}
+
+// firstPhaseOf returns how long a closing client waits at most before it cancels the functions under
+// locks. All goroutines must be waiting.
+func firstPhaseOf(c *simba.Client) time.Duration {
+	return time.Duration(reflect.ValueOf(c).Elem().FieldByName("firstPhase").Int())
 }
 
 // expiry returns when a term ends without a further renewal. It does not read the client's clock, which may lag.

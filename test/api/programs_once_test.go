@@ -65,6 +65,8 @@ type onceCall struct {
 	options simba.OnceOptions
 	work    func(context.Context, *simba.Term) error
 
+	parent    context.Context // of the function that makes the call; nil outside of functions
+	began     time.Time
 	model     *keyModel
 	cancelled atomic.Pointer[time.Time] // when the context of the call was cancelled
 	started   time.Time                 // when the function started; zero if it has not
@@ -75,6 +77,9 @@ type onceCall struct {
 // once makes one call for a random key. It is cancelled with parent.
 func (c *programClient) once(parent context.Context, key string) {
 	o := &onceCall{programClient: c, text: c.drawKey(key)}
+	if parent != context.Background() {
+		o.parent = parent
+	}
 	o.options.Keep = oneOf(&c.dice, key, 0, 0, 0, time.Millisecond, 10*time.Second, tenYears)
 	o.options.Drain = oneOf(&c.dice, key, 0, 0, 2*time.Second, tenYears)
 	o.work = func(ctx context.Context, t *simba.Term) error {
@@ -138,13 +143,14 @@ func (o *onceCall) call(ctx context.Context) {
 		leave = o.model.enter()
 	})
 	var result simba.OnceResult
-	began, err := time.Now(), errPanic
+	o.began = time.Now()
+	err := errPanic
 	defer func() {
 		if v := recover(); v != nil && v != errPanic {
 			panic(v)
 		}
 		o.judge.logf(o.programClient, "the key %.8q has the result %+v, %v", o.text, result, err)
-		o.judge.locked(func() { o.checkResult(ctx, began, leave(), result, err) })
+		o.judge.locked(func() { o.checkResult(ctx, o.began, leave(), result, err) })
 	}()
 	o.judge.call(o.programClient, fmt.Sprintf("Once of %.8q with %+v", o.text, o.options), func() {
 		if o.options == (simba.OnceOptions{}) {
@@ -193,15 +199,38 @@ func (o *onceCall) markComplete() {
 
 // checkContext checks that the context of the function is cancelled when the drain ends: not earlier, and not later.
 func (o *onceCall) checkContext(ctx context.Context, t *simba.Term) {
-	due, _ := ctx.Deadline()
-	for _, asked := range []*time.Time{o.cancelled.Load(), o.closing.Load()} {
-		if asked != nil && asked.Add(o.options.Drain).Before(due) {
-			due = asked.Add(o.options.Drain)
-		}
-	}
-	if late := time.Since(due); ctx.Err() == nil && late > tolerance || ctx.Err() != nil && late < 0 && o.isValid(t) {
+	earliest, latest := o.endOfDrain(ctx)
+	_, outerLost := context.Cause(ctx).(*simba.EndedError)
+	early := time.Now().Before(earliest) && o.isValid(t) && (o.parent == nil || !outerLost)
+	if late := time.Since(latest); ctx.Err() == nil && late > tolerance || ctx.Err() != nil && early {
 		o.judge.violate(sim.RunDrains, "%s: %v after its time, the context of the key %.8q has the cause %v", o.id, late, o.text, context.Cause(ctx))
 	}
+}
+
+// endOfDrain returns the times between which the context of the function must end.
+func (o *onceCall) endOfDrain(ctx context.Context) (earliest, latest time.Time) {
+	latest, _ = ctx.Deadline()
+	earliest = latest
+	lower := func(limit *time.Time, asked *time.Time, drain time.Duration) {
+		if asked != nil && asked.Add(drain).Before(*limit) {
+			*limit = asked.Add(drain)
+		}
+	}
+	cancelled, closing, drain := o.cancelled.Load(), o.closing.Load(), o.options.Drain
+	lower(&latest, cancelled, drain)
+	lower(&earliest, cancelled, drain)
+	lower(&earliest, closing, drain)
+	if o.parent == nil {
+		if drain > 0 { // the others belong to the second phase of Close
+			lower(&latest, closing, drain)
+		}
+		return earliest, latest
+	}
+	runHandsOver := simba.TickOf(o.parent).Attempt > 0 && context.Cause(o.parent) == simba.ErrHandover
+	if runHandsOver || closing != nil && !o.began.Before(*closing) { // the drain may be cut short
+		lower(&earliest, cancelled, 0)
+	}
+	return earliest, latest
 }
 
 // checkResult judges a call that has returned. The caller holds the judge's lock.

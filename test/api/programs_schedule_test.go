@@ -18,7 +18,7 @@ const (
 	setName      = "daily"
 	entryName    = "report"
 	scheduleName = setName + "." + entryName // a plain schedule in some processes, in a set in others
-	batchName    = "batch" // a group
+	batchName    = "batch"                   // a group
 )
 
 // jobPlan has the settings of a schedule. The processes agree on those up to edited.
