@@ -40,11 +40,10 @@ func Rate(interval time.Duration) When { return When(schedule.Rate(interval)) }
 // Cron follows a cron line by the wall clock of a time zone of the tz database, such as
 // "Europe/Berlin" or "UTC". The line has five fields (minute, hour, day of month, month, day of
 // week), or is one of @hourly, @daily, @weekly, @monthly, @yearly, "@every DURATION" and "@never",
-// which runs only when an operator asks for it. A prefix
-// CRON_TZ=ZONE overrides zone, which may then be empty. The day of month may be L (the last day), L-3,
-// LW or 15W (the nearest day from Monday to Friday), and the day of week FRIL (the last Friday) or
-// FRI#3 (the third). Where dialects disagree, cron(8) decides,
-// and the client logs how it has read the expression.
+// which runs only when an operator asks for it. A prefix CRON_TZ=ZONE overrides zone, which may
+// then be empty. The day of month may be L (the last day), L-3, LW or 15W (the nearest day from
+// Monday to Friday), and the day of week FRIL (the last Friday) or FRI#3 (the third). Where
+// dialects disagree, cron(8) decides, and the client logs how it has read the expression.
 //
 // On a day on which the zone's clock changes, a time that is skipped runs right after the gap, and a
 // time that comes twice runs the first time. Lines with ticks in each hour of the day go by real time
@@ -98,8 +97,9 @@ type ScheduleOption func(*scheduleOptions)
 type scheduleOptions = schedule.Options
 
 // InitialDelay skips ticks in the first d of each term. With [Durable], one run makes up for them
-// when d is over. Requested runs do not wait for it, and the retry of a failed run waits only until d
-// after the call of Schedule. There is no delay by default. d must not be negative, nor above a hundred years.
+// when d is over. Requested runs do not wait for it, and the retry of a failed run waits only until
+// d after the call of Schedule. There is no delay by default. d must not be negative, nor above a
+// hundred years.
 func InitialDelay(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Delay = d } }
 
 // Jitter delays each run by a random time below d, so that schedules with the same times do not all
@@ -135,7 +135,8 @@ func Retry(attempts int, backoff time.Duration) ScheduleOption {
 }
 
 // RetryWithin gives a tick up, with an error in the log, if its next attempt cannot start within d
-// plus the [Jitter] after the tick, or after the first attempt of a requested run. It needs [Retry]. Zero, the default, means no limit.
+// plus the [Jitter] after the tick, or after the first attempt of a requested run. It needs
+// [Retry]. Zero, the default, means no limit.
 func RetryWithin(d time.Duration) ScheduleOption {
 	return func(o *scheduleOptions) { o.RetryWithin = d }
 }
@@ -155,7 +156,8 @@ func Drain(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o
 func RunTimeout(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.RunTimeout = d } }
 
 // StartWithin drops a tick of [Cron] or [Rate], with a warning, if its first attempt cannot start
-// within d plus the [Jitter]. A tick that has passed in a pause is dropped without one. Zero, the default, means no limit.
+// within d plus the [Jitter]. A tick that has passed in a pause is dropped without one. Zero, the
+// default, means no limit.
 func StartWithin(d time.Duration) ScheduleOption {
 	return func(o *scheduleOptions) { o.StartWithin = d }
 }
@@ -350,7 +352,8 @@ type ScheduleSnapshot struct {
 	Failure     string    // the start of the reason for LastFailure
 	Due         time.Time // the first tick since LastSuccess, or Next; in the past while work is overdue
 
-	Paused bool // this client leads, and an operator has paused the schedule
+	Paused    bool // this client leads, and an operator has paused the schedule
+	OnRequest bool // the expression is @never, so no run is ever due and Next is zero
 }
 
 var errNoNextTick = errors.New("simba: the schedule has no next tick")
@@ -377,7 +380,7 @@ func (s *Schedule) Snapshot() ScheduleSnapshot {
 
 func (s *Schedule) addProgress(snap *ScheduleSnapshot) {
 	p := s.progress.Load()
-	snap.Tick, snap.Paused = s.tickOf(p), p.Paused
+	snap.Tick, snap.Paused, snap.OnRequest = s.tickOf(p), p.Paused, p.OnRequest
 	if p.Success != 0 {
 		snap.LastSuccess = s.timeOf(p, p.Success)
 	}

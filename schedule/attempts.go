@@ -80,7 +80,7 @@ func (a *attempts) resume(ctx actor.Context, last Moment) {
 	switch {
 	case r.Running:
 		r.Running = false
-		a.recordFailure(ctx, a.failureOfTick(ctx, "the run was interrupted: it was cancelled, or its process died", r.By))
+		a.failTick(ctx, "the run was interrupted: it was cancelled, or its process died", r.By)
 		a.Sink(observe.RunInterrupted{Name: a.Name, Token: a.term.Token(), Tick: int64(r.Tick), Attempt: r.Attempt})
 	case a.hasRetry():
 		maxPause = max(0, time.Duration(r.RetryAt-a.wallNow(ctx)))
@@ -91,7 +91,7 @@ func (a *attempts) resume(ctx actor.Context, last Moment) {
 	switch {
 	case next.step != moveOn && !isCurrent(*r, last):
 		next = decision{step: giveUp}
-	case next.step == moveOn && r.Failure < r.Tick: // the last leader had retries, and was stopped
+	case next.step == moveOn && a.hasRetry() && !a.retriesFailure(): // an edit has removed the retries
 		next = decision{step: giveUp}
 	}
 	a.follow(ctx, next)
@@ -173,7 +173,7 @@ func (a *attempts) drop(ctx actor.Context) {
 	}
 	late := a.age(ctx)
 	a.Sink(observe.TickMissed{Name: a.Name, Token: a.term.Token(), Late: late})
-	a.recordFailure(ctx, a.failureOfTick(ctx, fmt.Sprintf("the tick was missed by %v", late.Round(time.Millisecond)), ""))
+	a.failTick(ctx, fmt.Sprintf("the tick was missed by %v", late.Round(time.Millisecond)), "")
 }
 
 func (a *attempts) succeeded(ctx actor.Context) {
@@ -191,7 +191,7 @@ func (a *attempts) endWithoutResult() { a.record.Running = false }
 
 func (a *attempts) failed(ctx actor.Context, err error) {
 	a.record.Running = false
-	a.recordFailure(ctx, a.failureOfTick(ctx, job.ErrorText(err), a.Label))
+	a.failTick(ctx, job.ErrorText(err), a.Label)
 	a.follow(ctx, a.decide(ctx, unlimited))
 }
 
@@ -201,9 +201,9 @@ func (a *attempts) recordFailure(ctx actor.Context, f failure) {
 	r.Failure, r.Error, r.FailedBy, r.FailedTick = a.wallNow(ctx), f.text, f.by, f.tick
 }
 
-// failureOfTick returns a failure of the record's tick.
-func (a *attempts) failureOfTick(ctx actor.Context, text, by string) failure {
-	return failure{text, by, a.record.Tick + a.offsetToWall(ctx)}
+// failTick records a failure of the record's tick.
+func (a *attempts) failTick(ctx actor.Context, text, by string) {
+	a.recordFailure(ctx, failure{text, by, a.record.Tick + a.offsetToWall(ctx)})
 }
 
 // lastRunner returns the label of the process that has begun the last run, if that is known.
@@ -253,7 +253,7 @@ func (a *attempts) follow(ctx actor.Context, d decision) {
 	case d.step == retry:
 		r.RetryAt, a.notBefore = a.wallNow(ctx)+Moment(d.pause), ctx.Now().Add(d.pause)
 	case d.step != moveOn && r.Failure < r.Tick: // handovers have stopped all attempts
-		a.recordFailure(ctx, a.failureOfTick(ctx, "the tick was given up after a handover had stopped its run", r.By))
+		a.failTick(ctx, "the tick was given up after a handover had stopped its run", r.By)
 	}
 	a.announce(d, r.Tick, r.Attempt)
 }

@@ -20,8 +20,9 @@ type Config struct {
 	// back-off, which begins with MinBackoff and doubles up to Timeout.
 	Store               actor.Ref
 	Timeout, MinBackoff time.Duration // above zero
-	Paced               bool          // Store answers each request, also after a timeout, so a request may wait for its turn
-	Sink                observe.Sink  // receives the events
+	// Paced says that Store answers each request, even after a timeout, so one may wait for its turn.
+	Paced bool
+	Sink  observe.Sink // receives the events
 	// View receives a snapshot after each change.
 	View *atomic.Pointer[Snapshot]
 	// Progress is like View. The host can read the tick of its run there. It may be nil.
@@ -46,6 +47,7 @@ type Progress struct {
 	// does not follow the wall clock.
 	Monotonic bool
 	Paused    bool // an operator has paused the schedule, and this client leads
+	OnRequest bool // the plan is @never
 	// RequestedTick and RequestedAttempt describe the current run if an operator has requested it,
 	// and are zero otherwise. That tick is always a moment of the wall clock.
 	RequestedTick    Moment

@@ -176,6 +176,18 @@ func TestScheduleIsNotSilent(t *testing.T) {
 	})
 }
 
+func TestNeverIsNotStalled(t *testing.T) {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+		withLeaders(t, func(l *leaders) {
+			l.deploy(minute, onRequest, succeeds, opts...)
+			if s := l.schedule.Snapshot(); !s.OnRequest || !s.Next.IsZero() || s.LastErr != nil {
+				t.Errorf("unexpected snapshot: %+v", s)
+			}
+			l.wantNoLog("ERROR", "WARN")
+		})
+	}
+}
+
 // TestEditsMatchModel deploys random expressions and zones. As in cron(8), a minute has a run if it
 // matches the expression that is installed at that time.
 func TestEditsMatchModel(t *testing.T) {

@@ -153,6 +153,8 @@ func (p *Plan) When() When { return p.when }
 // never is the next tick of a schedule that has none.
 const never = Moment(math.MaxInt64)
 
+func (p *Plan) isNever() bool { return p.when.kind == cron && p.calendar.never }
+
 // clockReading is a reading of the wall clock, and the ticks that follow from it.
 type clockReading struct {
 	generation uint64
@@ -199,7 +201,7 @@ func (p *Plan) nextTicks(now, after Moment, fresh bool) clockReading {
 	}
 	s.after = after
 	tick, ok := p.Next(after)
-	if p.when.kind == cron && p.calendar.never {
+	if p.isNever() {
 		s.tick, s.last = never, never
 		return s
 	}

@@ -52,8 +52,11 @@ func TestRecordShowsTheTimes(t *testing.T) {
 			f.start("a", simba.Cron("0 3 * * *", "Europe/Berlin"), succeeds, opts...)
 			f.until(minute)
 			r := f.record()
-			if r.When != "0 3 * * *" || r.Zone != "Europe/Berlin" || r.Next != momentAt(2*time.Hour) || r.Volatile != (opts == nil) {
-				t.Errorf("the record is %+v", r)
+			if r.When != "0 3 * * *" || r.Zone != "Europe/Berlin" || r.Next != momentAt(2*time.Hour) {
+				t.Errorf("the record is %+v, want the times of the schedule", r)
+			}
+			if r.Volatile != (opts == nil) {
+				t.Errorf("with %d options, Volatile is %t", len(opts), r.Volatile)
 			}
 		})
 	}
@@ -66,7 +69,7 @@ func TestResultsAreWrittenAtABoundedRate(t *testing.T) {
 		f.until(10 * interval)
 		r, writes := f.stored()
 		if writes > 11 || r.Success < momentAt(9*interval) {
-			t.Errorf("after 10 renew intervals, %d writes have left %+v; want at most 11, and a recent success", writes, r)
+			t.Errorf("%d writes have left %+v; want at most 11, and a recent success", writes, r)
 		}
 	})
 }

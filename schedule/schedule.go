@@ -190,11 +190,12 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 
 // runOverdue records a failure for a run that ignores its timeout.
 func (s *schedule) runOverdue(ctx actor.Context) {
-	f := s.attempts.failureOfTick(ctx, s.runner.reportOverdue(ctx).Error(), s.Label)
+	text := s.runner.reportOverdue(ctx).Error()
 	if s.requests.isRunning() {
-		f.tick = Moment(s.requests.current.Tick)
+		s.attempts.recordFailure(ctx, failure{text, s.Label, Moment(s.requests.current.Tick)})
+	} else {
+		s.attempts.failTick(ctx, text, s.Label)
 	}
-	s.attempts.recordFailure(ctx, f)
 }
 
 // drain lets the current run finish. Without a run, it is the same as a cancellation.
@@ -306,6 +307,7 @@ func (s *schedule) publish() {
 			Stalled:          s.timetable.stalled,
 			Monotonic:        !s.Plan.usesWallClock(),
 			Paused:           s.orders.isPaused(),
+			OnRequest:        s.Plan.isNever(),
 			RequestedTick:    Moment(s.requests.current.Tick),
 			RequestedAttempt: s.requests.current.Attempt,
 		})
