@@ -107,7 +107,7 @@ func (o *operator) request(ctx context.Context, name string) error {
 	if time.Since(began) > o.lease && r.ID != 0 {
 		err = except(err, simba.ErrUnknownOutcome) // the last leader has left
 	}
-	if err == nil && !opts.Wait && o.roll(operatorKey, 2) == 0 {
+	if err == nil && r.ID != 0 && !opts.Wait && o.roll(operatorKey, 2) == 0 {
 		return o.cancel(ctx, r, model)
 	}
 	return except(err, jobs.ErrRunFailed, jobs.ErrNoLeader, jobs.ErrBusy)
