@@ -73,7 +73,7 @@ func (u *setUpkeep) runRound(ctx context.Context) error {
 		return err
 	}
 	u.spread()
-	return nil
+	return u.retire(ctx)
 }
 
 // countMembers reads the seats into u.members, and takes a free one if this process has none.

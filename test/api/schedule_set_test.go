@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -133,10 +132,9 @@ func (p *setProcess) wantQuietLog() {
 // wantState checks what an operator sees of a job.
 func (p *setProcess) wantState(name, want string) {
 	p.t.Helper()
-	all, err := jobs.All(p.t.Context(), p.Client)
-	i := slices.IndexFunc(all, func(j jobs.Job) bool { return j.Name == name })
-	if err != nil || i < 0 || string(all[i].State) != want {
-		p.t.Fatalf("the jobs are %+v, %v; want %s to be %s", all, err, name, want)
+	found, err := jobs.Lookup(p.t.Context(), p.Client, name)
+	if err != nil || string(found[0].State) != want {
+		p.t.Fatalf("the job is %+v, %v; want it to be %s", found, err, want)
 	}
 }
 
@@ -238,6 +236,76 @@ func TestEditWhileProcessesHaveDifferentLists(t *testing.T) {
 		runs.want(t, "acme", "00:10:00 00:20:00 00:25:00 00:30:00")
 		a.wantQuietLog()
 		b.wantQuietLog()
+	})
+}
+
+func TestRemovedJobFinishesItsRunAndIsNotOverdue(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		sleepUntil(t, "00:00:10")
+		p := env.startSet(runs.entry("a", "acme", "*/10 * * * *", 5*time.Minute))
+		sleepUntil(t, "00:11:00")
+		p.update()
+		sleepUntil(t, "00:50:00")
+		runs.want(t, "acme", "00:10:00")
+		p.wantState("reports.acme", "removed")
+		p.wantQuietLog()
+	})
+}
+
+func TestJobContinuesWhileOneProcessListsIt(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		acme := runs.entry("", "acme", everyMinute, 0)
+		sleepUntil(t, "00:00:10")
+		a, b := env.startSet(acme), env.startSet(acme)
+		a.update()
+		sleepUntil(t, "00:02:10")
+		a.wantState("reports.acme", "ok")
+		b.close()
+		sleepUntil(t, "00:10:00")
+		runs.want(t, "acme", "00:01:00 00:02:00")
+		a.wantState("reports.acme", "removed")
+	})
+}
+
+func TestJobThatADeploymentRemovesIsNotOverdue(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		kept := runs.entry("", "kept", everyMinute, 0)
+		sleepUntil(t, "00:00:10")
+		old := env.startSet(kept, runs.entry("", "gone", everyMinute, 0), runs.entry("", "broken", everyMinute, 0))
+		if _, err := old.Schedule("reports.plain", kept.When, noTask, simba.Durable()); err != nil {
+			t.Fatal(err)
+		}
+		sleepUntil(t, "00:01:10")
+		p := env.startSet(kept)
+		if err := p.set.Update([]simba.ScheduleEntry{kept, runs.entry("", "broken", "61 * * * *", 0)}); err == nil {
+			t.Fatal("no error for minute 61")
+		}
+		time.Sleep(lease)
+		old.close()
+		sleepUntil(t, "00:30:10")
+		p.wantState("reports.kept", "ok")
+		p.wantState("reports.gone", "removed")
+		p.wantState("reports.broken", "overdue")
+		p.wantState("reports.plain", "overdue")
+	})
+}
+
+func TestJobThatIsAddedAgainMakesUpForNothing(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		acme := runs.entry("", "acme", "0 * * * *", 0)
+		sleepUntil(t, "00:30:00")
+		p := env.startSet(acme)
+		sleepUntil(t, "01:30:00")
+		p.update()
+		sleepUntil(t, "03:30:00")
+		p.update(acme)
+		sleepUntil(t, "04:30:00")
+		runs.want(t, "acme", "01:00:00 04:00:00")
+		p.wantState("reports.acme", "ok")
 	})
 }
 
