@@ -124,8 +124,12 @@ var layers = []layer{
 	{pkg: "cmd/internal/stores", project: ". actor backend backend/registry internal/passwordfile internal/redact backend/kubernetes backend/mysql backend/postgres backend/redis backend/sqlite backend/zookeeper internal/setting",
 		outside: "github.com/redis/go-redis/v9 github.com/go-sql-driver/mysql"},
 	{pkg: "cmd/internal/doctor", project: "backend session cmd/internal/human"},
+	{pkg: "cmd/internal/crontab", project: ". schedule internal/durations"},
+	{pkg: "cmd/internal/cron",
+		project: ". internal/job internal/redact cmd/internal/child cmd/internal/crontab cmd/internal/human " +
+			"cmd/internal/listing cmd/internal/output"},
 	{pkg: "cmd/internal/demo", project: ". cmd/internal/child cmd/internal/tty"},
-	{pkg: "cmd/internal/command", project: ". schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice",
+	{pkg: "cmd/internal/command", project: ". schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/cron cmd/internal/crontab cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice",
 		outside: "github.com/spf13/cobra github.com/spf13/pflag", tests: "actor backend/sqlite internal/servers", drivers: "github.com/redis/go-redis/v9 golang.org/x/sys"},
 	{pkg: "cmd/simba", project: "cmd/internal/command"},
 	{pkg: "cmd/simba-sim", project: "sim sim/scenario sim/swarm sim/experiment sim/timeline", outside: "golang.org/x/text github.com/spf13/cobra"},

@@ -1,0 +1,50 @@
+package crontab
+
+import "strings"
+
+// splitInput splits the end of a line at the first % without a backslash. As in Debian's cron,
+// the command has % for \%, and one backslash for two.
+func splitInput(text string) (command, input string) {
+	var b strings.Builder
+	for i := 0; i < len(text); i++ {
+		if text[i] == '%' {
+			return b.String(), unescapeInput(text[i+1:])
+		}
+		if strings.HasPrefix(text[i:], `\%`) || strings.HasPrefix(text[i:], `\\`) {
+			i++
+		}
+		b.WriteByte(text[i])
+	}
+	return b.String(), ""
+}
+
+var inputEscapes = strings.NewReplacer(`\%`, "%", "%", "\n")
+
+// unescapeInput turns each % into a line end, and ends the last line. Two backslashes stay two.
+func unescapeInput(text string) string {
+	text = inputEscapes.Replace(text)
+	if text != "" && !strings.HasSuffix(text, "\n") {
+		text += "\n"
+	}
+	return text
+}
+
+// warnAboutCommand names the usual mistakes in the command of a job.
+func (p *parser) warnAboutCommand(j *Job) {
+	if j.Input != "" && endsAbruptly(j.Command) {
+		p.Warn(p.line, `a %% ends the command, and the rest of the line is its input; for a percent sign, write \%%`)
+	}
+	if j.Input == "" && strings.HasSuffix(j.Command, ` \`) {
+		p.Warn(p.line, "a backslash does not continue a command on the next line")
+	}
+}
+
+// endsAbruptly reports whether a command ends within quotes, parentheses or a format of date(1).
+func endsAbruptly(command string) bool {
+	for _, quote := range []string{`"`, "'", "`"} {
+		if strings.Count(command, quote)%2 == 1 {
+			return true
+		}
+	}
+	return strings.Count(command, "(") > strings.Count(command, ")") || strings.HasSuffix(command, "+")
+}

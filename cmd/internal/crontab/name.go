@@ -1,0 +1,117 @@
+package crontab
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Names are a stored format. If a release changed the name of a line, old and new processes would
+// both run it during the upgrade. So nothing in this file may change, not even a list of words.
+
+var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,59}$`)
+
+// CheckName checks the name of a crontab, or that of a job in a comment.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("invalid name %.64q: want 1 to 60 of A-Z a-z 0-9 . _ -, first a letter or digit", name)
+	}
+	return nil
+}
+
+// nameJobs names the jobs whose comment has not.
+func (p *parser) nameJobs() {
+	lineOf := map[string]int{}
+	for _, j := range p.Jobs {
+		if line := lineOf[j.Name]; line != 0 {
+			p.Refuse(j.Line, "the job of line %d has the name %q too; want a different name for each job", line, j.Name)
+		} else if j.Name != "" {
+			lineOf[j.Name] = j.Line
+		}
+	}
+	copies := map[string]int{}
+	for _, j := range p.Jobs {
+		if j.Name != "" {
+			continue
+		}
+		name := programOf(j.Command) + "-" + p.digest(j)
+		for j.Name = name; lineOf[j.Name] != 0; {
+			copies[name]++
+			j.Name = fmt.Sprint(name, "-", copies[name]+1)
+		}
+		if j.Name != name {
+			p.Warn(j.Line, "line %d has the same command, so the order of the two lines decides their names; "+
+				`to keep them apart, write "# simba: name=NAME" above each`, lineOf[name])
+		}
+		lineOf[j.Name] = j.Line
+	}
+}
+
+// incidental matches the variables that do not say which work a command does: those of cron and of
+// the locale, and secrets, which are replaced from time to time.
+var incidental = regexp.MustCompile(
+	`^(PATH|SHELL|MAILTO|MAILFROM|CONTENT_.*|CRON_TZ|TZ|LANG|LANGUAGE|LC_.*|SIMBA_.*)$|(?i:PASS|PWD|SECRET|TOKEN|KEY)`)
+
+// digest identifies the work of a job. Variables tell two crontabs with the same command apart,
+// such as those of staging and production. A crontab with a name does not need them for that.
+func (p *parser) digest(j *Job) string {
+	h := sha256.New()
+	fmt.Fprintf(h, "%s\x00%s\x00%s", j.User, singleSpaced(j.Command), singleSpaced(j.Input))
+	if !p.config.Named {
+		for _, name := range slices.Sorted(maps.Keys(j.Variables)) {
+			if !incidental.MatchString(name) {
+				fmt.Fprintf(h, "\x00%s=%s", name, j.Variables[name])
+			}
+		}
+	}
+	return fmt.Sprintf("%x", h.Sum(nil)[:4])
+}
+
+func singleSpaced(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+var (
+	// separator matches the end of a simple command, and the start of a group.
+	separator = regexp.MustCompile(`&&|\|\||[;|]|(^|\s)[({]`)
+	// notProgram matches options, numbers, assignments, lock files and a variable on its own.
+	notProgram = regexp.MustCompile(`^([-!]|[0-9.]+[smhd]?$|\$\W*\w+\W*$)|=|lock$|\.lck$|\.pid$`)
+	// subcommand matches the task of a runner.
+	subcommand = regexp.MustCompile(`^[A-Za-z/][\w:./-]*$`)
+	notInName  = regexp.MustCompile(`[^a-z0-9]+`)
+
+	// preparations are commands that come before the work.
+	preparations = strings.Fields(`cd . source export set umask ulimit sleep test [ [[ command which if`)
+	// wrappers run the program that follows them.
+	wrappers = strings.Fields(`then exec env nice ionice nohup setsid time timeout flock chronic cronic run-one sudo
+		sh bash dash zsh php python perl ruby node bundle poetry uv npm yarn npx run`)
+	// runners have many tasks, and take the name of one as their first argument.
+	runners = strings.Fields(`artisan console manage rake rails magento occ drush wp yii make run-parts`)
+)
+
+// programOf returns the readable part of a name: the program that does the work. It leaves out
+// arguments, which may be passwords.
+func programOf(command string) string {
+	for _, simple := range separator.Split(strings.NewReplacer(`"`, "", "'", "").Replace(command), -1) {
+		words := strings.Fields(simple)
+		for i, word := range words {
+			file := path.Base(word)
+			if slices.Contains(preparations, file) || strings.ContainsAny(word, "<>&`(") {
+				break
+			}
+			if notProgram.MatchString(word) || slices.Contains(wrappers, strings.TrimRight(file, "0123456789.")) {
+				continue
+			}
+			program := strings.TrimSuffix(file, path.Ext(file))
+			if slices.Contains(runners, program) && i+1 < len(words) && subcommand.MatchString(words[i+1]) {
+				program += "-" + path.Base(words[i+1])
+			}
+			program = notInName.ReplaceAllString(strings.ToLower(cmp.Or(program, file)), "-")
+			return cmp.Or(strings.Trim(program[:min(len(program), 40)], "-"), "job")
+		}
+	}
+	return "job"
+}
