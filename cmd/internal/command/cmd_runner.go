@@ -35,6 +35,9 @@ type cmdRunner struct {
 	// spread before the end of CMD until settle after it, instead of for doubt.
 	drains bool
 	spread time.Duration // see signalSpread
+	// trustsGuard says that during a drain, a signal counts only if the guard has received it too.
+	// With many short runs, one of them ends near the signal in most deployments.
+	trustsGuard bool
 
 	prepare      func(*child.Config) // unless nil, it makes the last changes before CMD starts
 	keepsSignals bool                // CMD does not get forwardedSignals
@@ -129,7 +132,8 @@ func (r *cmdRunner) run(ctx context.Context, t *simba.Term, env ...string) outco
 		r.log.Warn("simba: CMD has left processes outside its process group, which run on without the lease; "+
 			"their result does not count (see --wait-descendants)", "name", t.Name(), "processes", o.ending.Daemons)
 	}
-	if why == endedByItself && r.drains && o.mayFollowSignal() && r.signals.stoppedAfter(ended.Add(-r.spread)) {
+	doubtful := why == endedByItself && r.drains && !r.trustsGuard && o.mayFollowSignal()
+	if doubtful && r.signals.stoppedAfter(ended.Add(-r.spread)) {
 		r.log.Warn("simba: CMD has ended within a second of the signal to simba, so it may have received it too, "+
 			"and its work does not count as done", "name", t.Name())
 		why = endedByHandover

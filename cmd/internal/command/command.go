@@ -80,6 +80,11 @@ func (a *app) connectToRun(ctx context.Context, cmd []string) (*connection, erro
 		}
 		return nil, outcome{err: err}.error()
 	}
+	return a.connectForRuns(ctx)
+}
+
+// connectForRuns is like connect, and warns of a store that excludes no other process.
+func (a *app) connectForRuns(ctx context.Context) (*connection, error) {
 	c, err := a.connect(ctx)
 	if err != nil {
 		return nil, err

@@ -50,8 +50,13 @@ func (a *httpAddress) Type() string { return "ADDR" }
 // connectAndServe is like connectToRun, and serves the state of the client at the address, if there is one, until the
 // connection is closed.
 func (a *app) connectAndServe(ctx context.Context, cmd []string, address httpAddress) (*connection, error) {
+	return a.serveWhileConnected(address, func() (*connection, error) { return a.connectToRun(ctx, cmd) })
+}
+
+// serveWhileConnected does the work of connectAndServe, with any way to connect.
+func (a *app) serveWhileConnected(address httpAddress, connect func() (*connection, error)) (*connection, error) {
 	if address == "" {
-		return a.connectToRun(ctx, cmd)
+		return connect()
 	}
 	listener, err := net.Listen("tcp", string(address)) // first, so that a port that is taken has no effect on leases
 	if err != nil {
@@ -61,7 +66,7 @@ func (a *app) connectAndServe(ctx context.Context, cmd []string, address httpAdd
 		}
 		return nil, &exitError{exitUnavailable, fmt.Errorf("--http: cannot listen at %s: %w", address, err)}
 	}
-	c, err := a.connectToRun(ctx, cmd)
+	c, err := connect()
 	if err != nil {
 		listener.Close()
 		return nil, err

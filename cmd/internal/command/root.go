@@ -50,6 +50,7 @@ const rootExamples = `  simba demo
   simba once nightly-report --per 24h -- ./report.sh
   simba lock deploy --timeout 1m -- ./deploy.sh
   simba schedule report --cron '0 3 * * *' --tz UTC --durable -- ./report.sh
+  simba cron /etc/shop/crontab
   simba share orders --partitions 16 -- ./worker.sh
   simba status --json
   simba jobs run report --wait
@@ -95,7 +96,8 @@ func (a *app) root() *cobra.Command {
 	root.SetCompletionCommandGroupID(groupMore)
 	a.global.register(root.PersistentFlags())
 	root.SetHelpCommand(helpCommand())
-	root.AddCommand(a.runCommand(), a.lockCommand(), a.scheduleCommand(), a.shareCommand(), a.onceCommand(), a.checkpointCommand(),
+	root.AddCommand(a.runCommand(), a.lockCommand(), a.scheduleCommand(), a.cronCommand(),
+		a.shareCommand(), a.onceCommand(), a.checkpointCommand(),
 		a.statusCommand(), a.watchCommand(), a.doctorCommand(),
 		a.jobsCommand(), a.stepDownCommand(), a.freeCommand(), a.demoCommand(), a.migrateCommand(), a.demoWorkCommand())
 	root.InitDefaultCompletionCmd()

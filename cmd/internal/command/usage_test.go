@@ -37,7 +37,7 @@ func TestUsageErrors(t *testing.T) {
 		{"rnu", 64, `unknown command "rnu"; did you mean run?`},
 		{"rnu --lease 3s x", 64, `unknown command "rnu"; did you mean run?`},
 		{"rnu --nonsense", 64, `unknown command "rnu"; did you mean run?`},
-		{"nonsense", 64, `unknown command "nonsense"; want one of run, lock, schedule, share, once, checkpoint, status, watch, doctor, jobs, stepdown, free, demo, migrate, completion, help`},
+		{"nonsense", 64, `unknown command "nonsense"; want one of run, lock, schedule, cron, share, once, checkpoint, status, watch, doctor, jobs, stepdown, free, demo, migrate, completion, help`},
 		{"help nonsense", 64, `unknown command "nonsense"; ...`},
 		{"--leese 3s status", 64, `unknown flag --leese; did you mean --lease?`},
 		{"--leese", 64, `unknown flag --leese; did you mean --lease?`},
@@ -232,7 +232,7 @@ func TestErrorsShowNoPassword(t *testing.T) {
 
 func TestReferenceHasEachCommandAndFlag(t *testing.T) {
 	var pages string
-	for _, page := range []string{"cli.md", "cli-operators.md"} {
+	for _, page := range []string{"cli.md", "cli-operators.md", "cron.md"} {
 		text, err := os.ReadFile(filepath.Join("../../../docs", page))
 		if err != nil {
 			t.Fatal(err)

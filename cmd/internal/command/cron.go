@@ -1,0 +1,210 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/signal"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/cron"
+	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/spf13/cobra"
+)
+
+const cronHelp = `Run the jobs of the crontab FILE. Start the same command on several machines:
+each line runs once for each of its times, on one of them. A line never
+overlaps with itself, and is not repeated after a failure unless it says so.
+
+FILE is read as crontab(5) says, with its variables, % and CRON_TZ. The jobs get
+the environment of cron, not that of simba. Their output goes to the log, and
+with MAILTO also to sendmail. An @reboot line runs on each machine, each time
+simba cron starts. FILE may have 1 MiB and 10,000 jobs.
+
+A job is named for its command and the variables above it, so its times and its
+place can change. Give each crontab on a store its own --name. A comment above
+a line sets its name and options, which mean the same as in simba schedule:
+
+  # simba: name=backup attempts=3 backoff=1m run-timeout=2h
+  30 2 * * * dump-db | gzip > /srv/shared/shop.sql.gz
+
+The other options are retry-within, start-within, jitter and drain.
+
+One run makes up for all times that were missed while no machine was up.
+--start-within limits how late that run may be.
+
+simba reads FILE again when it changes, and after SIGHUP. If it has errors, the
+former jobs continue. SIGTERM and SIGINT start no new run, and let the current
+ones finish. A second signal kills them. If simba is killed, they are too.`
+
+const cronExamples = `  simba cron --check /etc/shop/crontab
+  simba cron --name shop /etc/shop/crontab
+  simba cron --name shop --system --start-within 1h /etc/shop/system-crontab`
+
+// exitBadCrontab is EX_DATAERR of sysexits.h.
+const exitBadCrontab = 65
+
+const cronExitCodes = `Exit codes:
+  64     the command line is wrong
+  65     FILE has errors
+  66     FILE cannot be read
+  69     the store is unavailable
+  70     simba itself failed
+  128+N  simba was ended by signal N`
+
+type cronFlags struct {
+	check, json, system                   bool
+	name, zone                            string
+	keepEnv                               []string
+	startWithin, runTimeout, drain, grace nonNegative
+	http                                  httpAddress
+}
+
+func (a *app) cronCommand() *cobra.Command {
+	f := &cronFlags{grace: defaultGrace, drain: nonNegative{duration(24 * time.Hour)}}
+	cmd := &cobra.Command{
+		Use:         "cron FILE [flags]",
+		Short:       "Run a crontab, each job on one machine",
+		Long:        cronHelp,
+		Example:     cronExamples,
+		GroupID:     groupRun,
+		Annotations: map[string]string{endOfHelp: cronExitCodes},
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return usagef("got %d files, want one; write: simba cron FILE", len(args))
+			}
+			return nil
+		},
+		RunE: runE(func(ctx context.Context, args []string) error { return a.cron(ctx, args[0], f) }),
+	}
+	flags := cmd.Flags()
+	flags.SortFlags = false
+	flags.BoolVar(&f.check, "check", false, "print the jobs, their next runs and warnings, and exit; needs no store")
+	flags.BoolVar(&f.json, "json", false, "print the result of --check as JSON")
+	flags.StringVar(&f.name, "name", cron.DefaultName, "`NAME` of the crontab, with which the names of its jobs start")
+	flags.BoolVar(&f.system, "system", false, "each line has a user after its times, as in /etc/cron.d")
+	flags.StringVar(&f.zone, "tz", "", "time `ZONE` of lines without CRON_TZ (default that of this machine)")
+	flags.StringSliceVar(&f.keepEnv, "keep-env", nil, "`NAMES` of variables that the jobs get from simba, with commas")
+	flags.Var(&f.startWithin, "start-within", "drop a run that would start later than this")
+	flags.Var(&f.runTimeout, "run-timeout", "stop a job after this time, and count the run as failed")
+	flags.Var(&f.drain, "drain", drainUsage)
+	flags.Var(&f.grace, "grace", "how long a job may take to exit after SIGTERM, before it is killed")
+	flags.Var(&f.http, "http", httpUsage)
+	return cmd
+}
+
+// file returns the crontab that the flags describe, or a usage error.
+func (f *cronFlags) file(path string) (*cron.File, error) {
+	file := &cron.File{
+		Path: path, Name: f.name, System: f.system, KeepEnv: f.keepEnv, Zone: sync.OnceValues(cron.MachineZone),
+		Defaults: crontab.Options{
+			StartWithin: time.Duration(f.startWithin.duration),
+			RunTimeout:  time.Duration(f.runTimeout.duration),
+			Drain:       time.Duration(f.drain.duration),
+		},
+	}
+	if f.json && !f.check {
+		return nil, usagef("--json applies to --check only")
+	}
+	if err := crontab.CheckName(f.name); err != nil {
+		return nil, usagef("--name: %w", err)
+	}
+	for _, name := range f.keepEnv {
+		switch {
+		case name == storeVar, name == formerStoreVar:
+			return nil, usagef("--keep-env: the jobs do not get %s, because it may have the store's password", name)
+		case name == "", strings.ContainsAny(name, "=* "):
+			return nil, usagef("--keep-env: want the names of variables, such as LANG,DATABASE_URL")
+		}
+	}
+	zone := "UTC"
+	if f.zone != "" {
+		zone, file.Zone = f.zone, func() (string, error) { return f.zone, nil }
+	}
+	return file, withFlagNames(simba.CheckSchedule(simba.Cron("@daily", zone), file.Defaults.ForSchedule()...), "")
+}
+
+func (a *app) cron(ctx context.Context, path string, f *cronFlags) error {
+	reload := make(chan os.Signal, 1)
+	if !f.check {
+		signal.Ignore(syscall.SIGHUP) // ends the subscription that would stop simba
+		signal.Notify(reload, syscall.SIGHUP)
+	}
+	file, err := f.file(path)
+	if err != nil {
+		return err
+	}
+	text, err := readCrontab(ctx, file)
+	if err != nil {
+		return err
+	}
+	if f.check {
+		return checkCrontab(file.Check(text), f.json)
+	}
+	table := file.Load(text)
+	if err := refuseCrontab(table); err != nil {
+		return err
+	}
+	table.LogWarnings(a.global.logger())
+	return a.runCrontab(ctx, table, reload, f)
+}
+
+// readCrontab reads the file, which may be a pipe or a terminal that never ends.
+func readCrontab(ctx context.Context, file *cron.File) (text []byte, err error) {
+	done := make(chan struct{})
+	var read struct {
+		text []byte
+		err  error
+	}
+	go func() {
+		defer close(done)
+		read.text, read.err = file.Read()
+	}()
+	select {
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-done:
+	}
+	if e, ok := errors.AsType[*fs.PathError](read.err); ok {
+		read.err = fmt.Errorf("cannot read %s: %w", file.Path, e.Err)
+	}
+	if read.err != nil {
+		return nil, &exitError{exitNotFound, read.err}
+	}
+	return read.text, nil
+}
+
+func checkCrontab(table *cron.Table, asJSON bool) error {
+	write := table.Print
+	if asJSON {
+		write = table.PrintJSON
+	}
+	if err := write(os.Stdout, time.Now()); err != nil {
+		return err
+	}
+	return refuseCrontab(table)
+}
+
+// refuseCrontab prints the errors of a crontab, one on each line, as compilers do.
+func refuseCrontab(table *cron.Table) error {
+	if err := table.Err(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return &exitError{exitBadCrontab, nil}
+	}
+	return nil
+}
+
+// cronLogger returns the log for the output of jobs, which is on unless the user has chosen a level.
+func (g *globalFlags) cronLogger() *slog.Logger {
+	if g.flags.Changed("log-level") {
+		return g.logger()
+	}
+	return slog.New(slog.NewTextHandler(os.Stderr, nil))
+}

@@ -1,0 +1,71 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/cron"
+	"github.com/simba-go/simba/observe"
+)
+
+// runCrontab runs the jobs until a signal stops them.
+func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan os.Signal, f *cronFlags) error {
+	c, err := a.serveWhileConnected(f.http, func() (*connection, error) { return a.connectForRuns(ctx) })
+	if err != nil {
+		return err
+	}
+	r := &cronRunner{template: *a.newCmdRunner(nil, f.grace, c)}
+	r.template.drains, r.template.keepsSignals, r.template.trustsGuard = true, true, true
+	service := &cron.Service{
+		Client: c.Client, Log: a.global.cronLogger(), Execute: r.execute, Hide: c.location.Hide,
+		Reload: reload, Abort: a.signals.killRequested, Grace: r.template.grace,
+	}
+	if err = c.Subscribe(r.noteDrain); err == nil {
+		err = service.Run(ctx, table)
+	}
+	if err := c.disconnect(a.signals); err != nil {
+		service.Log.Warn("simba: the leases were not released and remain held until they expire", "err", err)
+	}
+	return errors.Join(err, context.Cause(ctx))
+}
+
+// cronRunner runs the commands of a crontab. It is safe for concurrent use.
+type cronRunner struct {
+	template cmdRunner
+	draining sync.Map // by name, the token of the last term in which a drain has begun
+}
+
+// execute runs a job once. The client logs the error that it returns.
+func (r *cronRunner) execute(ctx context.Context, t *simba.Term, l *cron.Launch) error {
+	runner, tick := r.template, simba.TickOf(ctx)
+	runner.prepare = l.Apply
+	o := runner.run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
+	l.Finish()
+	o.stderr = l.Stderr
+	if o.handover {
+		r.awaitHandover(ctx, t)
+	}
+	return o.unfinished()
+}
+
+// awaitHandover is like that of [scheduleRunner], for many schedules.
+func (r *cronRunner) awaitHandover(ctx context.Context, t *simba.Term) {
+	for ctx.Err() == nil {
+		if token, _ := r.draining.Load(t.Name()); token == t.Token() {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// noteDrain receives the events of the client.
+func (r *cronRunner) noteDrain(record observe.Record) {
+	if e, ok := record.Event.(observe.RunDraining); ok {
+		r.draining.Store(e.Name, e.Token)
+	}
+}

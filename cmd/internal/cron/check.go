@@ -1,0 +1,117 @@
+package cron
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/simba-go/simba/cmd/internal/crontab"
+)
+
+// Print writes the jobs with their next runs after now, and the warnings, for people.
+func (t *Table) Print(w io.Writer, now time.Time) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	if len(t.Jobs) > 0 {
+		fmt.Fprintln(table, "LINE\tNAME\tTIMES\tNEXT RUN\tCOMMAND")
+	}
+	for _, j := range t.Jobs {
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", j.Line, t.nameOf(j), j.Times, nextRun(j, now), t.summary(j))
+	}
+	if len(t.Jobs) > 0 && len(t.Warnings) > 0 {
+		fmt.Fprintln(table)
+	}
+	for _, warning := range t.describe(t.Warnings) {
+		fmt.Fprintln(table, "warning: "+warning)
+	}
+	return table.Flush()
+}
+
+func nextRun(j *crontab.Job, now time.Time) string {
+	switch next := j.Next(now); {
+	case j.AtStart():
+		return "at each start, on each machine"
+	case next.IsZero():
+		return "on request"
+	case next.Second() != 0:
+		return next.Format("Mon 2006-01-02 15:04:05 ") + j.Zone
+	default:
+		return next.Format("Mon 2006-01-02 15:04 ") + j.Zone
+	}
+}
+
+// summary returns the command of a job, after its user and the options that its comment has set.
+func (t *Table) summary(j *crontab.Job) string {
+	var notes []string
+	if j.User != "" {
+		notes = append(notes, "as "+displayed(j.User))
+	}
+	options, defaults := j.Options.Values(), t.file.Defaults.Values()
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		if options[name] != defaults[name] {
+			notes = append(notes, name+"="+options[name])
+		}
+	}
+	if j.Input != "" {
+		notes = append(notes, "with input")
+	}
+	if len(notes) == 0 {
+		return displayed(j.Command)
+	}
+	return "(" + strings.Join(notes, ", ") + ") " + displayed(j.Command)
+}
+
+type jsonTable struct {
+	File     string        `json:"file"`
+	Jobs     []jsonJob     `json:"jobs"`
+	Warnings []jsonProblem `json:"warnings"`
+	Errors   []jsonProblem `json:"errors"`
+}
+
+type jsonJob struct {
+	Line    int               `json:"line"`
+	Name    string            `json:"name"`
+	Times   string            `json:"times"`
+	Zone    string            `json:"zone,omitempty"`
+	Next    time.Time         `json:"next,omitzero"`
+	User    string            `json:"user,omitempty"`
+	Command string            `json:"command"`
+	Input   string            `json:"input,omitempty"`
+	Options map[string]string `json:"options,omitempty"`
+}
+
+type jsonProblem struct {
+	Line int    `json:"line,omitempty"`
+	Text string `json:"text"`
+}
+
+// PrintJSON is like Print, for programs. It includes the errors.
+func (t *Table) PrintJSON(w io.Writer, now time.Time) error {
+	out := jsonTable{File: t.file.Path, Jobs: []jsonJob{}, Warnings: toJSON(t.Warnings), Errors: toJSON(t.Errors)}
+	for _, j := range t.Jobs {
+		row := jsonJob{
+			Line: j.Line, Name: t.nameOf(j), Times: j.Times, Zone: j.Zone, Next: j.Next(now), User: j.User,
+			Command: withoutPasswords(j.Command), Input: withoutPasswords(j.Input),
+		}
+		if !j.AtStart() {
+			row.Options = j.Options.Values()
+		}
+		out.Jobs = append(out.Jobs, row)
+	}
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(out)
+}
+
+func toJSON(problems []crontab.Problem) []jsonProblem {
+	out := []jsonProblem{}
+	for _, p := range problems {
+		out = append(out, jsonProblem(p))
+	}
+	return out
+}

@@ -1,0 +1,146 @@
+// Package cron runs the jobs of a crontab as a set of schedules, for simba cron. It adds to package
+// crontab what depends on the machine: users, folders, the time zone, the log and mail.
+package cron
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// DefaultName is the name of a crontab for which the user has chosen none.
+const DefaultName = "cron"
+
+// A File is a crontab with the settings for all its jobs.
+type File struct {
+	Path     string
+	Name     string // of the set of schedules
+	System   bool
+	Zone     func() (string, error)
+	Defaults crontab.Options
+	// KeepEnv are the names of the variables that the jobs get from this process.
+	KeepEnv []string
+}
+
+// Read returns the content of the file. Of one that is too large, it returns one byte too many.
+func (f *File) Read() ([]byte, error) {
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err == nil && info.IsDir() {
+		return nil, fmt.Errorf("%s is a folder; want one file, and one simba cron for each file", f.Path)
+	}
+	return io.ReadAll(io.LimitReader(file, crontab.MaxSize+1))
+}
+
+// A Table is one version of a crontab on this machine.
+type Table struct {
+	*crontab.Crontab
+	file     *File
+	text     []byte
+	accounts map[string]*account // by the user of a job
+}
+
+// Load reads a version of the file that is to be run.
+func (f *File) Load(text []byte) *Table {
+	t := f.parse(text)
+	t.checkMachine(t.Refuse)
+	return t
+}
+
+// Check is like Load, for a machine or a user that may not be the one that runs the file. What only
+// this process cannot do is a warning.
+func (f *File) Check(text []byte) *Table {
+	t := f.parse(text)
+	t.checkMachine(t.Warn)
+	return t
+}
+
+func (f *File) parse(text []byte) *Table {
+	config := crontab.Config{System: f.System, Named: f.Name != DefaultName, Zone: f.Zone, Defaults: f.Defaults}
+	t := &Table{Crontab: crontab.Parse(text, config), file: f, text: text, accounts: map[string]*account{}}
+	for _, j := range t.Jobs {
+		if t.accounts[j.User] != nil {
+			continue
+		}
+		if a, err := findAccount(j.User); err != nil {
+			t.Refuse(j.Line, "%v", err)
+		} else {
+			t.accounts[j.User] = a
+		}
+	}
+	return t
+}
+
+// nameOf returns the name of a job in the store.
+func (t *Table) nameOf(j *crontab.Job) string { return job.InSet(t.file.Name, j.Name) }
+
+// checkMachine reports the jobs that this process cannot run as they are written.
+func (t *Table) checkMachine(report func(line int, format string, args ...any)) {
+	shells, mails := map[string]bool{}, false
+	for _, j := range t.Jobs {
+		if a := t.accounts[j.User]; a != nil && a.user != nil && os.Geteuid() != 0 {
+			report(j.Line, "only root can run a job as the user %s; start simba cron as root, or as that user", a.name)
+		}
+		if shell := shellOf(j); !shells[shell] {
+			shells[shell] = true
+			if err := checkShell(shell); err != nil {
+				report(j.Line, "SHELL: %v", err)
+			}
+		}
+		if !t.file.System && startsWithUser(j.Command) {
+			t.Warn(j.Line, "the command starts with the name of a user; for a file with users, add --system")
+		}
+		if !mails && len(j.Variables.Recipients()) > 0 {
+			mails = true
+			if _, err := findSendmail(); err != nil {
+				t.Warn(j.Line, "MAILTO has no effect, and the output goes to the log only: %v", err)
+			}
+		}
+	}
+}
+
+func checkShell(path string) error {
+	if !filepath.IsAbs(path) {
+		return fmt.Errorf("invalid shell %.64q: want an absolute path, such as /bin/bash", path)
+	}
+	if info, err := os.Stat(path); err != nil || info.IsDir() {
+		return fmt.Errorf("this machine has no program %.64q", path)
+	}
+	return nil
+}
+
+// startsWithUser reports whether a command starts with a usual user of /etc/cron.d.
+func startsWithUser(command string) bool {
+	words := strings.Fields(command)
+	return len(words) > 1 && (words[0] == "root" || words[0] == "www-data" || words[0] == "nobody")
+}
+
+// maxProblems is the number of errors, and of warnings, that people are shown.
+const maxProblems = 50
+
+// Err returns the errors, each on a line with its file and line, or nil.
+func (t *Table) Err() error {
+	if len(t.Errors) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(t.describe(t.Errors), "\n"))
+}
+
+func (t *Table) describe(problems []crontab.Problem) (lines []string) {
+	for _, p := range problems[:min(len(problems), maxProblems)] {
+		lines = append(lines, p.In(t.file.Path))
+	}
+	if more := len(problems) - maxProblems; more > 0 {
+		lines = append(lines, fmt.Sprintf("%s: and %d more", t.file.Path, more))
+	}
+	return lines
+}

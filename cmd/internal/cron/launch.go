@@ -1,0 +1,82 @@
+package cron
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/cmd/internal/output"
+)
+
+// A Launch is one run of a job, ready to start.
+type Launch struct {
+	// Stderr has the end of the job's standard error, once Finish has returned.
+	Stderr *output.Tail
+	// Finish waits until the output has been read. Call it when the command has ended.
+	Finish func()
+
+	args, env             []string
+	dir                   string
+	user                  *child.User
+	stdin, stdout, stderr *os.File
+}
+
+// Apply makes a configuration start the job. Its variables stay, and override those of the job.
+func (l *Launch) Apply(c *child.Config) {
+	c.Args, c.Dir, c.User = l.args, l.dir, l.user
+	c.Env, c.OwnEnv = slices.Concat(l.env, c.Env), true
+	c.Stdin, c.Stdout, c.Stderr = l.stdin, l.stdout, l.stderr
+	c.Descendants = child.AwaitSession // cron does not stop the x of "x &"
+}
+
+func shellOf(j *crontab.Job) string { return cmp.Or(j.Variables["SHELL"], "/bin/sh") }
+
+// launchOf returns the launch of a job, without its streams.
+func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
+	a := t.accounts[j.User]
+	variables := map[string]string{"HOME": a.home, "PATH": "/usr/bin:/bin"}
+	for _, name := range t.file.KeepEnv {
+		if value, ok := os.LookupEnv(name); ok {
+			variables[name] = value
+		}
+	}
+	maps.Copy(variables, j.Variables)
+	variables["SHELL"], variables["LOGNAME"] = shellOf(j), a.name
+
+	l := &Launch{args: []string{shellOf(j), "-c", j.Command}, dir: variables["HOME"], user: a.user}
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		l.env = append(l.env, name+"="+variables[name])
+	}
+	switch {
+	case isFolder(l.dir):
+	case l.dir == a.home:
+		l.dir = "/" // users such as nobody have no home
+	default:
+		// In a different folder, a command with relative paths could do harm.
+		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder", l.dir)
+	}
+	return l, nil
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return filepath.IsAbs(path) && err == nil && info.IsDir()
+}
+
+// pipeWith returns a file from which a command can read the text. The caller must close it.
+func pipeWith(text string) (*os.File, error) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		defer writer.Close()
+		_, _ = writer.WriteString(text) // the command need not read it
+	}()
+	return reader, nil
+}

@@ -1,0 +1,146 @@
+package cron
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/simba-go/simba/cmd/internal/crontab"
+)
+
+// The file is read by its path at intervals. Unlike notifications, that also sees a replaced link or
+// folder, as in a Kubernetes ConfigMap, and works on network file systems.
+const (
+	readInterval = time.Second
+	// A new content applies when it has been read this many times in a row.
+	readsOfWholeFile    = 2
+	readsOfDoubtfulFile = 10 // it is empty, or its last line has no end
+)
+
+// followFile applies the changes of the file until ctx is done.
+func (s *Service) followFile(ctx context.Context) {
+	file := s.table.Load().file
+	if info, err := os.Stat(file.Path); err == nil && !info.Mode().IsRegular() {
+		<-ctx.Done() // a pipe can be read only once
+		return
+	}
+	watch := fileWatch{last: reading{text: s.table.Load().text}, settled: true}
+	ticker := time.NewTicker(readInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.Reload:
+			watch = fileWatch{last: read(file), settled: true}
+			s.reload(watch.last)
+		case <-ticker.C:
+			if watch.settles(read(file)) {
+				s.reloadUnasked(watch.last)
+			}
+		}
+	}
+}
+
+// A reading is the content of the file at one time, or an error.
+type reading struct {
+	text []byte
+	err  error
+}
+
+func read(f *File) reading {
+	text, err := f.Read()
+	return reading{text, err}
+}
+
+// A fileWatch decides when a file is no longer being written.
+type fileWatch struct {
+	last    reading
+	reads   int  // how often last was read in a row
+	settled bool // last has been reported
+}
+
+// settles takes the next reading, and returns true once for each content that has stayed the same.
+func (w *fileWatch) settles(r reading) bool {
+	if !bytes.Equal(r.text, w.last.text) || (r.err == nil) != (w.last.err == nil) {
+		*w = fileWatch{last: r}
+	}
+	w.reads++
+	needed := readsOfDoubtfulFile
+	if r.err != nil || bytes.HasSuffix(r.text, []byte("\n")) {
+		needed = readsOfWholeFile
+	}
+	if w.settled || w.reads < needed {
+		return false
+	}
+	w.settled = true
+	return true
+}
+
+var errCutOff = errors.New("the file ends within one of its former lines, as if it was only partly written; " +
+	"if that is intended, end the line, or send SIGHUP")
+
+// reloadUnasked is like reload, but refuses a file that was cut off, as on a full disk. Half of
+// "rm -r /srv/cache" is a valid command.
+func (s *Service) reloadUnasked(r reading) {
+	old := s.table.Load().text
+	if r.err == nil && isCutOff(r.text, old) {
+		r.err = errCutOff
+	}
+	s.reload(r)
+}
+
+func isCutOff(text, old []byte) bool {
+	rest, isStart := bytes.CutPrefix(old, text)
+	if !isStart || len(text) == 0 || len(rest) == 0 {
+		return false
+	}
+	return text[len(text)-1] != '\n' && rest[0] != '\n' && rest[0] != '\r'
+}
+
+// reload applies a reading, unless it has errors.
+func (s *Service) reload(r reading) {
+	old := s.table.Load()
+	log, err := s.Log.With("file", old.file.Path), r.err
+	var t *Table
+	if err == nil {
+		t = old.file.Load(r.text)
+		err = t.Err()
+	}
+	if err != nil {
+		log.Error("simba: the crontab was not reloaded, and its former jobs continue", "err", err)
+		return
+	}
+	t.LogWarnings(s.Log)
+	if err := s.apply(t); err != nil {
+		log.Error("simba: the crontab was reloaded only in part", "err", err)
+		return
+	}
+	for _, j := range t.jobsBeyond(old) {
+		if j.AtStart() {
+			s.Log.Info("simba: the new @reboot job runs at the next start", "name", t.nameOf(j), "line", j.Line)
+		} else {
+			s.Log.Info("simba: the job was added", "name", t.nameOf(j), "line", j.Line)
+		}
+	}
+	for _, j := range old.jobsBeyond(t) {
+		s.Log.Info("simba: the job was removed", "name", old.nameOf(j))
+	}
+	log.Info("simba: the crontab was reloaded", "jobs", len(t.Jobs))
+}
+
+// jobsBeyond returns the jobs whose names the other version lacks.
+func (t *Table) jobsBeyond(other *Table) (jobs []*crontab.Job) {
+	known := make(map[string]bool, len(other.Jobs))
+	for _, j := range other.Jobs {
+		known[j.Name] = true
+	}
+	for _, j := range t.Jobs {
+		if !known[j.Name] {
+			jobs = append(jobs, j)
+		}
+	}
+	return jobs
+}

@@ -1,0 +1,85 @@
+package cron
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/cmd/internal/human"
+	"github.com/simba-go/simba/cmd/internal/output"
+)
+
+// run runs a job once through execute, logs its output, and mails it.
+func (s *Service) run(t *Table, j *crontab.Job, log *slog.Logger, execute func(*Launch) error) error {
+	l, err := t.launchOf(j)
+	if err != nil {
+		return err
+	}
+	body := new(mailBody)
+	if len(j.Variables.Recipients()) == 0 {
+		body = nil
+	}
+	if err := s.connect(l, j, body); err != nil {
+		return err
+	}
+	log.Info("simba: the job starts")
+	start := time.Now()
+	err = execute(l)
+	l.Finish()
+	if err == nil {
+		log.Info("simba: the job has succeeded", "took", human.Duration(time.Since(start)))
+	}
+	if text := body.take(s.Hide); text != "" {
+		// A slow mail system must not delay the record of the result.
+		s.mails.Go(func() {
+			if err := s.mail(t, j, l, text); err != nil {
+				log.Error("simba: the output was not mailed", "err", s.Hide(err.Error()))
+			}
+		})
+	}
+	return err
+}
+
+// flushTimeout limits the wait for a log that is blocked.
+const flushTimeout = 5 * time.Second
+
+// connect gives a launch its streams.
+func (s *Service) connect(l *Launch, j *crontab.Job, body *mailBody) (err error) {
+	log := s.Log.With("name", s.nameOf(j))
+	var pipes []*output.Pipe
+	outLog, errLog := newLineLog(log, "stdout", s.Hide), newLineLog(log, "stderr", s.Hide)
+	l.Stderr = output.NewTail(s.Hide)
+	l.Finish = sync.OnceFunc(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+		defer cancel()
+		l.stdin.Close()
+		for _, p := range pipes {
+			p.Close(ctx)
+		}
+		if ctx.Err() == nil {
+			outLog.flush()
+			errLog.flush()
+		}
+	})
+	defer func() {
+		if err != nil {
+			l.Finish()
+		}
+	}()
+	if l.stdin, err = pipeWith(j.Input); err != nil {
+		return err
+	}
+	stdout, err := output.NewPipe(body, outLog)
+	if err != nil {
+		return err
+	}
+	l.stdout, pipes = stdout.File, append(pipes, stdout)
+	stderr, err := output.NewPipe(body, l.Stderr, errLog)
+	if err != nil {
+		return err
+	}
+	l.stderr, pipes = stderr.File, append(pipes, stderr)
+	return nil
+}

@@ -1,0 +1,133 @@
+package cron
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/crontab"
+)
+
+// A Service runs the jobs of a crontab. Set all exported fields, and call Run once.
+type Service struct {
+	Client *simba.Client
+	Log    *slog.Logger
+	// Execute runs the command of a job during a term, and returns nil if it has done its work.
+	Execute func(context.Context, *simba.Term, *Launch) error
+	// Hide removes the password of the store from a text.
+	Hide func(string) string
+	// Reload receives a value when the user asks to read the file again.
+	Reload <-chan os.Signal
+	// Abort is done when the user does not want to wait for the end of anything.
+	Abort context.Context
+	// Grace is how long the command of an @reboot line may take to end after SIGTERM.
+	Grace time.Duration
+
+	set   *simba.ScheduleSet
+	table atomic.Pointer[Table] // the version that applies
+	mails sync.WaitGroup
+}
+
+// Run runs the jobs of t, and of later versions of its file, until ctx is done. It then lets the
+// current runs finish, and waits for their mails.
+func (s *Service) Run(ctx context.Context, t *Table) (err error) {
+	if s.set, err = s.Client.ScheduleSet(t.file.Name); err != nil {
+		return err
+	}
+	s.table.Store(t)
+	stopStartJobs := s.runStartJobs(t)
+	var background sync.WaitGroup
+	if err = s.apply(t); err == nil {
+		s.Log.Info("simba: running the crontab", "file", t.file.Path, "jobs", len(t.Jobs))
+		background.Go(func() { s.compareVersions(ctx) })
+		s.followFile(ctx)
+		s.Log.Info("simba: stopping after the current runs; a second signal kills them")
+	}
+	_ = s.set.Stop(s.Abort) // Close reports leases that were not released
+	background.Wait()
+	stopStartJobs()
+	s.awaitMails()
+	return err
+}
+
+// awaitMails waits for the mails of the runs that have ended.
+func (s *Service) awaitMails() {
+	if s.Abort.Err() == nil {
+		s.mails.Wait()
+	}
+}
+
+// apply makes t the version that applies.
+func (s *Service) apply(t *Table) error {
+	s.table.Store(t)
+	var entries []simba.ScheduleEntry
+	for _, j := range t.Jobs {
+		if j.AtStart() {
+			continue
+		}
+		entries = append(entries, simba.ScheduleEntry{
+			Name: j.Name, When: j.When(), Options: j.Options.ForSchedule(),
+			Func: func(ctx context.Context, term *simba.Term) error {
+				tick := simba.TickOf(ctx)
+				log := s.Log.With("name", term.Name(), "tick", tick.Time, "attempt", tick.Attempt)
+				return s.run(t, j, log, func(l *Launch) error { return s.Execute(ctx, term, l) })
+			},
+		})
+	}
+	return s.set.Update(entries)
+}
+
+func (s *Service) nameOf(j *crontab.Job) string { return s.table.Load().nameOf(j) }
+
+// LogWarnings logs the warnings of a version.
+func (t *Table) LogWarnings(log *slog.Logger) {
+	for _, warning := range t.describe(t.Warnings) {
+		log.Warn("simba: " + warning)
+	}
+}
+
+// runStartJobs starts the @reboot lines. They prepare this machine, so they need no lease. stop
+// ends those that still run, so that a restart does not start a second copy.
+func (s *Service) runStartJobs(t *Table) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for _, j := range t.Jobs {
+		if !j.AtStart() {
+			continue
+		}
+		running.Go(func() {
+			log := s.Log.With("name", t.nameOf(j))
+			err := s.run(t, j, log, func(l *Launch) error { return s.executeAlone(ctx, l) })
+			if err != nil && ctx.Err() == nil {
+				log.Warn("simba: the job has failed", "err", err)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// executeAlone runs a command without a lease, until it ends or ctx is done.
+func (s *Service) executeAlone(ctx context.Context, l *Launch) error {
+	config := child.Config{Grace: s.Grace}
+	l.Apply(&config)
+	p, err := child.Start(ctx, config)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { p.Stop(s.Abort) })()
+	exit, err := p.Wait()
+	if err == nil && exit.Code != 0 {
+		return fmt.Errorf("exit code %d", exit.Code)
+	}
+	return cmp.Or(err, ctx.Err())
+}
