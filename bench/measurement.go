@@ -35,6 +35,7 @@ var measurements = map[string]measurement{
 	"million":      {run: million, onlySimba: true, clients: 1, rounds: 1},
 	"once":         {run: newKeys, once: true, clients: 1},
 	"keys":         {run: millionKeys, once: true, onlySimba: true, clients: 1, rounds: 1},
+	"cron":         {run: cron, onlySimba: true, server: true, processes: true, clients: cronProcesses, rounds: 1},
 	"ticks":        {run: ticks, once: true, onlySimba: true, clients: 1, rounds: 1},
 }
 
