@@ -41,21 +41,26 @@ func (diskFull) Error() string { return "full" }
 func (diskFull) ExitCode() int { return 7 }
 
 // TestTranscripts plays the scenarios in testdata. Each begins with a line "# RULE". A line "- ..."
-// has commands (see script.do) that only prepare. A line "> ..." has commands whose result follows:
-// all events, messages and writes in order, and after "=>" the changes of the published state.
-// Times count from noon, and "@" gives the time of what follows.
+// has commands (see script.do) that only prepare. A line "> ..." has commands whose results follow,
+// one in each line: the events, messages and changes of notes in order, and after "=>" the changes of
+// the published state. Times count from noon, and "@" gives the time of what follows. A write that
+// changes nothing is left out; TestCostOfDurableRuns has bounds for the number of calls.
 func TestTranscripts(t *testing.T) {
 	for _, name := range []string{"attempts", "handovers", "leaders", "requests"} {
 		file := filepath.Join("testdata", name+".txt")
-		var written []string
-		for scenario := range strings.SplitSeq(strings.TrimSpace(strings.ReplaceAll(string(must(os.ReadFile(file))), "\r", "")), "\n\n") {
-			got := play(t, scenario)
-			if written = append(written, got); got != scenario && !*update {
-				t.Errorf("%s:\n%s\n\nwant:\n%s", file, got, scenario)
-			}
+		text := strings.TrimSpace(strings.ReplaceAll(string(must(os.ReadFile(file))), "\r", ""))
+		scenarios := strings.Split(text, "\n\n")
+		for i, want := range scenarios {
+			rule, _, _ := strings.Cut(strings.TrimPrefix(want, "# "), "\n")
+			t.Run(name+"/"+rule, func(t *testing.T) {
+				scenarios[i] = play(t, want)
+				if scenarios[i] != want && !*update {
+					t.Errorf("got:\n%s\n\nwant:\n%s", scenarios[i], want)
+				}
+			})
 		}
 		if *update {
-			must(0, os.WriteFile(file, []byte(strings.Join(written, "\n\n")+"\n"), 0o644))
+			must(0, os.WriteFile(file, []byte(strings.Join(scenarios, "\n\n")+"\n"), 0o644))
 		}
 	}
 }
@@ -67,12 +72,17 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// play returns a scenario with its actual results, and checks that its last term leaves nothing behind.
-func play(t *testing.T, scenario string) string {
+func newScript() *script {
 	s := &script{world: sim.NewWorld(sim.Random(1)), notes: map[string]backend.Note{}, faults: map[string]string{}}
 	s.node = s.world.NewNode("n", time.Hour, 1)
 	s.start = s.node.Now()
 	s.world.OnReport = func(_ actor.Ref, err error) { s.log("report(%v)", err) }
+	return s
+}
+
+// play returns a scenario with its actual results, and checks that its last term leaves nothing behind.
+func play(t *testing.T, scenario string) string {
+	s := newScript()
 	var lines []string
 	for line := range strings.SplitSeq(scenario, "\n") {
 		switch line[0] {
@@ -110,11 +120,13 @@ type script struct {
 	notes  map[string]backend.Note // by role: tick, runs, control or checkpoint
 	faults map[string]string       // by role: hold, refuse, or deny that the client has the lease
 	held   []*backend.NoteRequest
+	calls  int // that were answered
 
 	out      []string
 	loggedAt actor.Instant
 	shown    published
 	unsaved  string
+	ignored  string // the type of events that the results of this line leave out
 }
 
 // published is the part of the snapshot and of the progress that transcripts show.
@@ -128,7 +140,7 @@ type published struct {
 }
 
 func (s *script) run(commands string) string {
-	s.out, s.loggedAt = nil, s.node.Now()
+	s.out, s.loggedAt, s.ignored = nil, s.node.Now(), ""
 	for command := range strings.SplitSeq(commands, ";") {
 		for part := range strings.SplitSeq(command, "&") { // their messages are under way at the same time
 			verb, arg, _ := strings.Cut(strings.TrimSpace(part), " ")
@@ -139,13 +151,14 @@ func (s *script) run(commands string) string {
 	v, p := s.view.Load(), s.progress.Load()
 	now := published{v.State, v.Next, v.Failed, v.Skipped, v.LastErr, p.Paused, p.Stalled, len(s.leases.Inspect(s.node.Now(), nil))}
 	changes, unsaved := s.diff(s.shown, now), s.diff(decode[schedule.Record](s.notes["runs"].Text), p.Record)
+	if changes != "" {
+		s.out = append(s.out, "=> "+changes)
+	}
 	if unsaved != s.unsaved {
-		changes = strings.TrimSpace(changes + " unsaved{" + unsaved + "}")
+		s.out = append(s.out, "=> unsaved{"+unsaved+"}")
 	}
-	if s.shown, s.unsaved = now, unsaved; changes != "" {
-		s.out = append(s.out, "=>", changes)
-	}
-	return cmp.Or(strings.Join(s.out, " "), "nothing")
+	s.shown, s.unsaved = now, unsaved
+	return cmp.Or(strings.Join(s.out, "\n  "), "nothing")
 }
 
 func (s *script) do(verb, arg string) {
@@ -178,6 +191,8 @@ func (s *script) do(verb, arg string) {
 		}
 	case "stale": // the exit of a run of a different term
 		s.ref.Tell(election.TaskExited{Term: term.New("report", "s", 99, term.NewDeadline(s.node, actor.MaxInstant))})
+	case "ignore":
+		s.ignored = arg
 	case "wait":
 		s.world.RunFor(must(time.ParseDuration(arg)))
 	case "suspend":
@@ -255,6 +270,7 @@ func roleOf(m *backend.NoteRequest) string {
 // answer reads or writes a note, and logs what has changed.
 func (s *script) answer(m *backend.NoteRequest) {
 	role := roleOf(m)
+	s.calls++
 	if s.faults[role] == "deny" {
 		m.ReplyTo.Tell(&backend.NoteAnswer{ID: m.ID})
 		return
@@ -276,7 +292,9 @@ func (s *script) answer(m *backend.NoteRequest) {
 			}
 			text = strings.Join(changes, "|")
 		}
-		s.log("%s{%s}", role, text)
+		if text != "" {
+			s.log("%s{%s}", role, text)
+		}
 	}
 	a.Note = s.notes[role]
 	m.ReplyTo.Tell(a)
@@ -299,8 +317,9 @@ func (s *script) Tell(msg actor.Message) {
 }
 
 func (s *script) show(v any) {
-	t := reflect.TypeOf(v)
-	s.log("%s(%s)", t.Name(), s.diff(reflect.Zero(t).Interface(), v))
+	if t := reflect.TypeOf(v); t.Name() != s.ignored {
+		s.log("%s(%s)", t.Name(), s.diff(reflect.Zero(t).Interface(), v))
+	}
 }
 
 func (s *script) log(format string, args ...any) {
@@ -311,7 +330,10 @@ func (s *script) log(format string, args ...any) {
 }
 
 // descriptions are the fields that only inform operators. Tests with real clients check them.
-var descriptions = []string{"When", "Zone", "Writer", "Slack", "By", "FailedBy", "FailedTick", "Began"}
+var descriptions = map[string][]string{
+	"Record":  {"When", "Zone", "Writer", "Slack", "By", "FailedBy", "FailedTick"},
+	"Request": {"Began"},
+}
 
 // diff returns the fields of a struct that have changed. It leaves out those that name the term.
 func (s *script) diff(before, after any) string {
@@ -321,7 +343,7 @@ func (s *script) diff(before, after any) string {
 	for i := range b.NumField() {
 		name, value := b.Type().Field(i).Name, b.Field(i).Interface()
 		switch expected, ok := map[string]any{"Name": "report", "Token": s.token, "Term": s.term}[name]; {
-		case slices.Contains(descriptions, name) && (isRequest || b.Type().Name() == "Record") && !(isRequest && name == "By"):
+		case slices.Contains(descriptions[b.Type().Name()], name):
 		case ok && !isRequest && value == expected, (!ok || isRequest) && a.Field(i).Interface() == value:
 		case value == true:
 			changes = append(changes, name)

@@ -30,6 +30,28 @@ func (s *countingStore) Behavior() actor.Behavior {
 	})
 }
 
+// A tick writes the record, the tick and the result. A term makes two reads, a check and a write. A
+// request changes the control twice, and then the record.
+func TestCostOfDurableRuns(t *testing.T) {
+	s := newScript()
+	s.run("plan cron 30 * * * *, Durable; lead; cancel")
+	for _, tt := range []struct {
+		what, commands string
+		most           int
+	}{
+		{"the start of a term", "lead", 4},
+		{"a tick", "wait 30m; ok", 3},
+		{"a requested run", "request Tick=0s; orders run; ok", 10},
+		{"a handover", "cancel", 0},
+	} {
+		s.calls = 0
+		s.run(tt.commands)
+		if s.calls > tt.most {
+			t.Errorf("%s takes %d calls for notes, want at most %d", tt.what, s.calls, tt.most)
+		}
+	}
+}
+
 // idleCalls returns the calls of a leader and a standby with n schedules, in 5 minutes without a tick.
 func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int64) {
 	synctest.Test(t, func(t *testing.T) {
