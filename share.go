@@ -79,7 +79,7 @@ type Group struct {
 
 // Share joins the group name, whose members share its partitions, numbered from 0. Each partition belongs to one member
 // at most, which runs fn for it. Each member gets a share in proportion to its [Weight], rounded up or
-// down, and at most its [MaxPartitions]. With the defaults, two shares differ by at most one.
+// down, and at most its [MaxPartitions]. Equal members get equal shares, give or take one.
 //
 // When members join or leave, only as many partitions move as necessary, and each is handed over: fn
 // has returned in the old process before it starts in the new one. After a crash, the partitions are

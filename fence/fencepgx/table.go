@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/fence/internal/statement"
@@ -63,7 +64,8 @@ func (t Table) Do(ctx context.Context, db TxBeginner, name string, token uint64,
 	if err = fn(tx); err == nil {
 		err = statement.Committed(adapter{}, name, token, tx.Commit(ctx))
 	}
-	if err != nil && ctx.Err() == nil && statement.Terminated(err) {
+	// A write to the closed connection can fail before the message of the server is read.
+	if ctx.Err() == nil && (statement.Terminated(err) || pgconn.SafeToRetry(err)) {
 		return t.inner().ExplainIdle(err, time.Since(begun))
 	}
 	return err

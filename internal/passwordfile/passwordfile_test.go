@@ -52,7 +52,8 @@ func TestMistakes(t *testing.T) {
 		{"s3://bucket?FILE", "tiger", "AWS_SHARED_CREDENTIALS_FILE"},
 	} {
 		_, err := withFile(t, c.url, c.content)
-		if !errors.Is(err, backend.ErrURL) || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "tiger") {
+		if !errors.Is(err, backend.ErrURL) || !strings.Contains(err.Error(), c.want) ||
+			strings.Contains(err.Error(), "tiger") {
 			t.Errorf("%s: got %v, want %q", c.url, err, c.want)
 		}
 	}

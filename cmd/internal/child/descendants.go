@@ -23,7 +23,7 @@ func (d Descendants) awaited() bool { return d == AwaitSession || d == AwaitAll 
 // processes must be stopped before they have ended.
 func (p *Process) awaitDescendants() bool {
 	p.group.spare(p.descendants)
-	for pause := time.Millisecond; !p.group.empty(); pause = min(2*pause, maxPollInterval) {
+	for pause := time.Millisecond; !p.descendantsEnded(); pause = min(2*pause, maxPollInterval) {
 		select {
 		case <-time.After(pause):
 			continue
@@ -32,7 +32,7 @@ func (p *Process) awaitDescendants() bool {
 		case <-p.group.gone:
 		case <-p.group.signalled:
 		}
-		if p.group.empty() {
+		if p.descendantsEnded() {
 			break
 		}
 		p.group.spare(AwaitAll)
@@ -40,3 +40,6 @@ func (p *Process) awaitDescendants() bool {
 	}
 	return true
 }
+
+// descendantsEnded looks twice, because one look can miss a process whose parent is just exiting.
+func (p *Process) descendantsEnded() bool { return p.group.empty() && len(p.group.members()) == 0 }

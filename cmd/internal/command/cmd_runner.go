@@ -126,7 +126,8 @@ func (r *cmdRunner) run(ctx context.Context, t *simba.Term, env ...string) outco
 	flushStderr()
 	if o.ending.Leftovers > 0 && o.exit.Code == 0 {
 		r.log.Warn("simba: CMD has exited before its background processes, so simba has stopped them; "+
-			"to let them finish, end a script with wait, or use --wait-descendants", "name", t.Name(), "processes", o.ending.Leftovers)
+			"to let them finish, end a script with wait, or use --wait-descendants",
+			"name", t.Name(), "processes", o.ending.Leftovers)
 	}
 	if o.ending.Daemons > 0 {
 		r.log.Warn("simba: CMD has left processes outside its process group, which run on without the lease; "+

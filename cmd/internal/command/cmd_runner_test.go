@@ -141,9 +141,11 @@ func TestEndOfCommandAndSignals(t *testing.T) {
 			}
 			for word := range strings.FieldsSeq(c.set) {
 				map[string]func(){
-					"stopped":   run.stop,
-					"strict":    func() { r.descendants = child.StopSession },
-					"unhandled": func() { r.signals.arrived = func() bool { time.AfterFunc(50*time.Millisecond, run.stop); return true } },
+					"stopped": run.stop,
+					"strict":  func() { r.descendants = child.StopSession },
+					"unhandled": func() {
+						r.signals.arrived = func() bool { time.AfterFunc(50*time.Millisecond, run.stop); return true }
+					},
 					"killed":    run.kill,
 					"doubts":    func() { r.doubt = time.Millisecond },
 					"drains":    func() { r.drains = true },

@@ -43,7 +43,8 @@ func (g *globalFlags) register(flags *pflag.FlagSet) {
 	g.flags = flags
 	flags.SortFlags = false
 	flags.StringVar(&g.store, "store", "",
-		"`URL` of the store: "+strings.Join(registry.Usages(), ", ")+"\n(default $"+storeVar+", or if that is unset, a SQLite file in your state folder)"+
+		"`URL` of the store: "+strings.Join(registry.Usages(), ", ")+
+			"\n(default $"+storeVar+", or if that is unset, a SQLite file in your state folder)"+
 			"\nThe parameter password_file=PATH reads the password from a file")
 	registerFormerFlags(flags)
 	flags.Var((*leaseDuration)(&g.lease), "lease", "how long a lease lasts after a crash of this process, at least "+minLease.String())

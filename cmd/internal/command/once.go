@@ -79,7 +79,8 @@ func (a *app) onceCommand() *cobra.Command {
 	cmd.Flags().StringVar(&f.zone, "tz", "", "time `ZONE` of --per (default UTC)")
 	cmd.Flags().Var(&f.start, "period-start", "when a period starts, such as 20:30, 'Sat 20:30' or 15m")
 	cmd.Flags().Var(&f.keep, "keep", "how long the store remembers the key after its success")
-	cmd.Flags().Var(&f.timeout, "timeout", "how long to wait for other callers (default no limit), and for a store that is down at the start (default 10s)")
+	cmd.Flags().Var(&f.timeout, "timeout",
+		"how long to wait for other callers (default no limit), and for a store that is down at the start (default 10s)")
 	cmd.Flags().IntVar(&f.skippedCode, "skipped-code", 0, "exit with `N` if the key was already complete")
 	cmd.Flags().Var(&f.drain, "drain", drainUsage)
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)

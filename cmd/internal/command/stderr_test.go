@@ -22,7 +22,8 @@ func TestFailureHasTheEndOfStderr(t *testing.T) {
 	}
 
 	w.run("once", "private", "--key", "k", "--", "sh", "-c", script)
-	if _, out, _ := w.run("jobs", "private", "--json"); !strings.Contains(out, "exit code 3") || strings.Contains(out, "smtp") {
+	_, out, _ := w.run("jobs", "private", "--json")
+	if !strings.Contains(out, "exit code 3") || strings.Contains(out, "smtp") {
 		t.Errorf("without the flag: got %s", out)
 	}
 

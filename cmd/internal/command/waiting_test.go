@@ -138,7 +138,8 @@ func TestOnceExplainsWhyItSkips(t *testing.T) {
 			must(c.OnceWith(ctx, name, today, simba.OnceOptions{Keep: keep}, func(context.Context, *simba.Term) error { return nil }))
 		}
 		save := func(name, key string) {
-			if err := savePeriodRun(ctx, &connection{Client: c}, name, job.PeriodRun{Key: key, At: time.Now().UTC(), By: "starter"}); err != nil {
+			run := job.PeriodRun{Key: key, At: time.Now().UTC(), By: "starter"}
+			if err := savePeriodRun(ctx, &connection{Client: c}, name, run); err != nil {
 				e.t.Fatal(err)
 			}
 		}
@@ -217,8 +218,10 @@ func (e *localEnv) vanishingCommand(delay time.Duration) string {
 
 func TestOnceSavesTheStartOfAPeriod(t *testing.T) {
 	for flags, want := range map[string]job.PeriodRun{
-		"--key k":           {},
-		"--per 1d --tz UTC": {Key: "2000-01-01T00:00:00_24h0m0s", At: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC), By: "me", Zone: "UTC"},
+		"--key k": {},
+		"--per 1d --tz UTC": {
+			Key: "2000-01-01T00:00:00_24h0m0s", At: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC), By: "me", Zone: "UTC",
+		},
 	} {
 		inVirtualTime(t, func(e *localEnv) {
 			if code, out := e.start("once x --id me --log-level info " + flags + " -- " + e.vanishingCommand(time.Second)).wait(); code != 127 || strings.Contains(out, "cannot save") {

@@ -26,7 +26,9 @@ func TestAClosedConnectionIsAnOutage(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	for _, form := range []string{"postgres://a@%s/a", "mysql://a@%s/a", "redis://%s", "redis://%s?master_name=m", "zookeeper://%s/a"} {
+	for _, form := range []string{
+		"postgres://a@%s/a", "mysql://a@%s/a", "redis://%s", "redis://%s?master_name=m", "zookeeper://%s/a",
+	} {
 		l, err := Parse(fmt.Sprintf(form, listener.Addr()))
 		if err != nil {
 			t.Fatal(err)
