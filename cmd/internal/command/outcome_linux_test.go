@@ -37,6 +37,7 @@ func TestOutcomes(t *testing.T) {
 	type verdicts = map[string]verdict
 	success := verdicts{"once": {true, 0, ""}, "schedule": {true, continues, ""}, "run": {true, 0, ""}, "share": {true, continues, ""}}
 	deployment := verdicts{"once": {false, 143, open}, "schedule": {false, 143, ""}, "run": {false, 0, ""}, "share": {false, 0, ""}}
+	doubted := verdicts{"once": deployment["once"], "schedule": {false, 143, "within a second of the signal"}}
 	for name, tt := range map[string]struct {
 		flags, action string
 		steps         string // who gets SIGTERM, or "act" for the action, or "free" to take the lease away
@@ -76,9 +77,9 @@ func TestOutcomes(t *testing.T) {
 		}},
 		"drain":                {"--drain 1h", "sleep 1; exit 0", "simba draining act", verdicts{"once": {true, 0, ""}, "schedule": {true, 143, ""}}},
 		"drain, too short":     {"--drain 50ms", "", "simba", verdicts{"once": deployment["once"], "schedule": deployment["schedule"]}},
-		"drain, signal to all": {"--drain 1h", "", "simba guard CMD", verdicts{"once": deployment["once"], "schedule": deployment["schedule"]}},
-		"drain, simba and CMD": {"--drain 1h", "", "simba CMD", verdicts{"once": deployment["once"], "schedule": deployment["schedule"]}},
-		"drain, CMD and simba": {"--drain 1h", "", "CMD simba", verdicts{"once": deployment["once"], "schedule": deployment["schedule"]}},
+		"drain, signal to all": {"--drain 1h", "", "simba guard CMD", doubted},
+		"drain, simba and CMD": {"--drain 1h", "", "simba CMD", doubted},
+		"drain, CMD and simba": {"--drain 1h", "", "CMD simba", doubted},
 		"drain, second signal": {"--drain 1h", "", "simba draining interrupt", verdicts{"once": deployment["once"], "schedule": deployment["schedule"]}},
 	} {
 		for command, want := range tt.want {
