@@ -12,6 +12,7 @@ import (
 
 // judgeAtRest is called when nothing has happened for a while, so all that was due must be done.
 func (w *world) judgeAtRest() {
+	w.judgeStates(true)
 	w.do(func() {
 		w.judgeDueWork()
 		w.judgeSilence()

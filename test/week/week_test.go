@@ -26,6 +26,7 @@ import (
 
 var (
 	skipIdle   = flag.Bool("skip-idle", true, "skip the renewals and polls of idle hours")
+	lookEvery = flag.Int("look-every", 4, "list the jobs after one in this many steps of 20 seconds")
 	wholeStory = flag.Bool("whole-story", false, "after a failure, print the whole week instead of its end")
 )
 

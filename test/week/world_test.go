@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+"github.com/simba-go/simba/schedule/jobs"
 )
 
 const (
@@ -28,6 +29,7 @@ type world struct {
 	goroutines sync.WaitGroup
 	deploying  chan struct{} // has an element during a deployment
 	operator   *operator
+	dashboard *jobs.Operator // of the judge
 
 	mu sync.Mutex // guards the rest
 	ledger
@@ -59,6 +61,9 @@ func live(plan week, newStore func(*leaseClock) store) *ledger {
 	}
 	w.store = newStore(w.clock)
 	w.operator = newOperator(w)
+	direct, disconnect := w.store(&link{clock: w.clock, fault: func() (storeFault, time.Duration) { return "", 0 }})
+	defer disconnect()
+	w.dashboard = jobs.New(direct)
 	for machine := range machines {
 		w.at(0, func() { w.supervise(machine) })
 	}
@@ -108,6 +113,9 @@ func (w *world) passTime(t time.Time) bool {
 			break
 		}
 		time.Sleep(min(step, time.Until(t)))
+		if time.Until(t) > time.Second && w.random(*lookEvery) == 0 {
+			w.judgeStates(false)
+		}
 		if time.Since(began) > restless {
 			w.do(func() { w.fail("the service has not come to rest for %v", restless) })
 		}

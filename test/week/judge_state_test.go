@@ -1,0 +1,144 @@
+package week_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// Rule 4: at each moment, the state of each job agrees with what has really happened.
+
+// judgeStates lists the jobs, over a link without faults. It leaves out moments in which something
+// has just happened, because a record takes a few calls.
+func (w *world) judgeStates(atRest bool) {
+	const inTransit = 200 * time.Millisecond
+	since := time.Now().Add(-inTransit)
+	list, err := w.dashboard.List(context.Background())
+	w.do(func() {
+		if err != nil {
+			w.fail("needless failure of the list of jobs: %v", err)
+		}
+		if err != nil || len(w.story) > 0 && w.story[len(w.story)-1].at.After(since) {
+			return
+		}
+		for _, j := range list {
+			w.judgeState(view{w, j, atRest})
+		}
+		for _, r := range w.runs {
+			isListed := slices.ContainsFunc(list, func(j jobs.Job) bool { return j.Name == r.job })
+			if atRest && !isListed && !w.wasRemoved(r.job, r.began) && !w.hadTrouble(w.start, r.ended) {
+				w.fail("wrong state: %s has run, but is not listed", r.job)
+			}
+		}
+	})
+}
+
+// view is a job as the list shows it.
+type view struct {
+	w *world
+	jobs.Job
+	atRest bool
+}
+
+// expect fails the week unless the job is shown as the truth demands.
+func (v view) expect(ok bool, truth string) {
+	if !ok {
+		v.w.fail("wrong state: %s is %s, but %s: %+v", v.Name, v.State, truth, v.Job)
+	}
+}
+
+// isCalmSince reports whether no trouble can have delayed or prevented a record since t.
+func (v view) isCalmSince(t time.Time) bool { return !v.w.hadTrouble(t.Add(-v.w.settleTime()), time.Now()) }
+
+// lag is the time that the result of Once, a partition or a plain schedule may take to the store.
+func (v view) lag() time.Duration { return v.w.renewInterval() + time.Second }
+
+func (w *world) judgeState(v view) {
+	v.expect(v.State != jobs.Paused || w.operator.mayBePaused(v.Name), "it is not paused")
+	if w.operator.isPaused(v.Name) && v.isCalmSince(time.Now()) {
+		v.expect(v.State == jobs.Paused || v.State == jobs.Removed, "it is paused")
+	}
+	if v.State == jobs.Removed {
+		v.expect(w.wasRemoved(v.Name, time.Now()) || !v.isCalmSince(time.Now()), "all replicas list it")
+	} else if v.atRest {
+		v.expect(!w.wasRemoved(v.Name, time.Now()), "it was removed")
+	}
+	if v.State == jobs.Paused || v.State == jobs.Removed {
+		return
+	}
+	switch {
+	case v.Name == "report", v.Name == "cleanup", strings.HasPrefix(v.Name, "exports."):
+		w.judgeSchedule(v)
+	case v.Name == "invoices", v.Name == "webhooks":
+		w.judgeOnce(v)
+	case strings.HasPrefix(v.Name, "orders"):
+		w.judgeConsumers(v)
+	}
+}
+
+func (w *world) judgeSchedule(v view) {
+	runs := filter(w.runs, func(r *run) bool { return r.job == v.Name })
+	isRunning := slices.ContainsFunc(runs, func(r *run) bool { return r.ended.IsZero() })
+	last := &run{began: w.start} // the last one with a result
+	for _, r := range runs {
+		if !r.ended.IsZero() && (r.err == nil || r.failedByItself() || w.hadTrouble(r.began, r.ended)) {
+			last = r
+		}
+	}
+	if v.Name == "cleanup" && (isRunning || time.Since(last.ended) < v.lag()) {
+		return
+	}
+	if v.isCalmSince(time.Now()) {
+		v.expect(isRunning == v.Running, "that is not so: see its runs")
+		v.expect(v.State != jobs.Unknown || !v.atRest, "all is known")
+	}
+	switch isCalm := v.isCalmSince(last.began); {
+	case last.failedByItself() && isCalm:
+		v.expect(v.NeedsAttention(), "its last run has failed")
+		v.expect(v.FailedBy == last.by.label && v.FailedTick.Equal(last.tick.Time) && v.Error == last.err.Error(),
+			"the place or the cause of its failure is wrong")
+	case last.err != nil && v.Name != "cleanup":
+		v.expect(v.State != jobs.OK, "its last run has not succeeded")
+	case last.err == nil && isCalm:
+		v.expect(!v.NeedsAttention(), "nothing has failed")
+	}
+}
+
+func (w *world) judgeOnce(v view) {
+	success := w.start
+	for p, e := range w.done {
+		if p.job == v.Name && e.at.After(success) {
+			success = e.at
+		}
+	}
+	mishaps := filter(w.mishaps, func(m mishap) bool { return m.job == v.Name })
+	last := mishap{at: w.start}
+	if len(mishaps) > 0 {
+		last = mishaps[len(mishaps)-1]
+	}
+	switch {
+	case time.Since(last.at) < v.lag(), time.Since(success) < v.lag():
+	case last.at.After(success) && v.isCalmSince(last.at):
+		v.expect(v.NeedsAttention(), "its last run has failed")
+		v.expect(v.FailedBy == last.by.label && v.FailedKey == last.key && v.Error == last.text,
+			"the place or the cause of its failure is wrong")
+	case !last.at.After(success) && v.isCalmSince(success):
+		v.expect(!v.NeedsAttention(), "its last run has succeeded")
+	}
+}
+
+// judgeConsumers judges a partition, or their group.
+func (w *world) judgeConsumers(v view) {
+	mishaps := filter(w.mishaps, func(m mishap) bool { return strings.HasPrefix(m.job, v.Name) })
+	for _, m := range mishaps {
+		if w.done[m.piece] == nil && time.Since(m.at) > v.lag() && v.isCalmSince(m.at) && !w.operator.mayBePaused(m.job) {
+			v.expect(v.State != jobs.OK, m.String()+" has failed and is not done")
+		}
+	}
+	if len(mishaps) == 0 && v.isCalmSince(time.Now()) || v.atRest {
+		v.expect(!v.NeedsAttention(), "it works")
+	}
+}
