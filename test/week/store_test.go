@@ -70,14 +70,17 @@ const (
 
 var errStoreDown = errors.New("connection refused")
 
+// driver is what both kinds of store can do.
+type driver interface {
+	backend.ExtendedNoteStore
+	backend.NoteStore
+	backend.Watcher
+	backend.Taker
+}
+
 // link is the network between one process and the store.
 type link struct {
-	driver interface {
-		backend.ExtendedNoteStore
-		backend.NoteStore
-		backend.Watcher
-		backend.Taker
-	}
+	driver driver
 	clock *leaseClock
 	fault func() (kind storeFault, latency time.Duration) // the current one, or ""
 }

@@ -67,7 +67,7 @@ func TestWeek(t *testing.T) {
 	onEachStore(t, func(t *testing.T, store string) {
 		rapid.Check(t, func(rt *rapid.T) {
 			plan := rapid.Custom(drawWeek).Draw(rt, "week")
-			if l := liveInBubble(t, plan, store); len(l.failures) > 0 {
+			if l := liveInBubble(t, plan, stores[store]); len(l.failures) > 0 {
 				rt.Log(verdict{l})
 				rt.Fatal(l.brokenRule())
 			}
@@ -81,8 +81,8 @@ func onEachStore(t *testing.T, test func(t *testing.T, store string)) {
 	}
 }
 
-func liveInBubble(t *testing.T, plan week, store string) (l *ledger) {
-	synctest.Test(t, func(*testing.T) { l = live(plan, stores[store]) })
+func liveInBubble(t *testing.T, plan week, newStore func(*leaseClock) store) (l *ledger) {
+	synctest.Test(t, func(*testing.T) { l = live(plan, newStore) })
 	return l
 }
 

@@ -1,0 +1,35 @@
+package week_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+// TestStories runs fixed weeks: each of them has failed once.
+func TestStories(t *testing.T) {
+	const tuesdayNight = day + reportHour
+	deploy := deployment{At: tuesdayNight + 10*time.Second, Gap: 5 * time.Second}
+	for name, plan := range map[string]week{
+		"a deployment lets the report finish": {Lease: simba.DefaultLease, Drain: time.Hour, Events: []event{deploy}},
+		"a deployment stops the report":       {Lease: time.Minute, Events: []event{deploy}},
+		"each machine has a full disk for a day": {Lease: time.Minute, Events: []event{
+			defect{0, day, 0}, defect{day, day, 1}, defect{2 * day, day, 2},
+		}},
+		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
+			stepDown{tuesdayNight + 10*time.Second, "report"},
+			pause{At: 2 * day, For: 2 * day, Job: "report"},
+			rerun{At: 5 * day, DaysBack: 2}, rerun{At: 5 * day, DaysBack: 3}, cancellation{5*day + 50*time.Second},
+			rewind{6 * day, "outbox", 2}, forget{At: 6 * day}, forget{At: 6*day + time.Hour, All: true},
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onEachStore(t, func(t *testing.T, store string) {
+				if l := liveInBubble(t, plan, stores[store]); len(l.failures) > 0 {
+					t.Error(verdict{l})
+				}
+			})
+		})
+	}
+}
