@@ -10,10 +10,12 @@ BENCH ?= .
 COUNT ?= 6
 STORE ?= redis
 MINUTES ?= 1
+WEEKS ?= 200
+SEED ?= 0
 
 each = @code=0; for module in $(MODULES); do echo "$@: $$module"; (set -e; cd $$module; $(1)); [ $$? = 0 ] || code=1; done; exit $$code
 
-.PHONY: help demo test quick clientgo matrix upgrade release compat versions check bench compare chaos mutants figures gofmt vet staticcheck tidy layers deterministic documented dist bin
+.PHONY: help demo test quick week clientgo matrix upgrade release compat versions check bench compare chaos mutants figures gofmt vet staticcheck tidy layers deterministic documented dist bin
 
 help: ## list these commands
 	@sed -n 's/^\([a-z]*\):[^#]*## /\1	/p' $(MAKEFILE_LIST) | expand -t 15
@@ -26,6 +28,9 @@ quick: ## run the tests of the main module that need only Go
 
 test: ## run the tests, many under the race detector, and 10,000 simulated worlds; set up what they need, and list what is left out
 	@.ci/test
+
+week: ## let a service live through drawn weeks on two stores: WEEKS=2000, SEED=1 for the same ones each time
+	go test -count=1 -v -timeout 0 -run '^TestWeek$$' ./test/week -rapid.checks $(WEEKS) -rapid.seed $(SEED) $(ARGS)
 
 clientgo: bin ## check what uses client-go, which takes minutes to build: the adapter, with its tests, and the comparison
 	cd adapters/clientgo && go vet ./... && "$(CURDIR)/bin/staticcheck" ./... && go mod tidy -diff && go test -race ./...

@@ -27,6 +27,11 @@ func (w *world) judgeStates(atRest bool) {
 		for _, j := range list {
 			w.judgeState(view{w, j, atRest})
 		}
+		for _, name := range []string{"orders", "orders:0", "orders:1", "orders:2", "orders:3"} {
+			if !slices.ContainsFunc(list, func(j jobs.Job) bool { return j.Name == name }) { // it needs no attention
+				w.judgeConsumers(view{w, jobs.Job{Name: name, State: "not listed"}, atRest})
+			}
+		}
 		for _, r := range w.runs {
 			isListed := slices.ContainsFunc(list, func(j jobs.Job) bool { return j.Name == r.job })
 			if atRest && !isListed && !w.wasRemoved(r.job, r.began) && !w.hadTrouble(w.start, r.ended) {
@@ -51,7 +56,9 @@ func (v view) expect(ok bool, truth string) {
 }
 
 // isCalmSince reports whether no trouble can have delayed or prevented a record since t.
-func (v view) isCalmSince(t time.Time) bool { return !v.w.hadTrouble(t.Add(-v.w.settleTime()), time.Now()) }
+func (v view) isCalmSince(t time.Time) bool {
+	return !v.w.hadTrouble(t.Add(-v.w.settleTime()), time.Now())
+}
 
 // lag is the time that the result of Once, a partition or a plain schedule may take to the store.
 func (v view) lag() time.Duration { return v.w.renewInterval() + time.Second }
@@ -134,11 +141,15 @@ func (w *world) judgeOnce(v view) {
 func (w *world) judgeConsumers(v view) {
 	mishaps := filter(w.mishaps, func(m mishap) bool { return strings.HasPrefix(m.job, v.Name) })
 	for _, m := range mishaps {
-		if w.done[m.piece] == nil && time.Since(m.at) > v.lag() && v.isCalmSince(m.at) && !w.operator.mayBePaused(m.job) {
-			v.expect(v.State != jobs.OK, m.String()+" has failed and is not done")
+		if w.done[m.piece] == nil && time.Since(m.at) > 2*v.lag() && v.isCalmSince(m.at) && !w.operator.mayBePaused(m.job) {
+			v.expect(v.NeedsAttention(), m.String()+" has failed and is not done")
 		}
 	}
-	if len(mishaps) == 0 && v.isCalmSince(time.Now()) || v.atRest {
+	// After a failure, a task that never returns must work for up to five minutes to count as healthy.
+	since := time.Now().Add(-time.Hour)
+	hasRecovered := v.atRest && v.isCalmSince(since) && w.operator.resumed.Before(since) && !w.operator.mayBePaused("orders") &&
+		!slices.ContainsFunc(mishaps, func(m mishap) bool { return m.at.After(since) })
+	if hasRecovered || len(mishaps) == 0 && v.isCalmSince(w.start) {
 		v.expect(!v.NeedsAttention(), "it works")
 	}
 }

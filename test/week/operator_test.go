@@ -24,6 +24,7 @@ type operator struct {
 	paused      map[string]bool         // true if confirmed, false while the outcome is not known
 	skipped     map[string]time.Time    // until when the ticks of a job may have been skipped
 	cancelled   map[time.Time]time.Time // when a request was cancelled, by its tick
+	resumed     time.Time               // when a pause has last ended
 	reruns      int
 	steppedDown time.Time   // when a leader was last asked to
 	accepted    []time.Time // the ticks of the requested runs that the leader has accepted
@@ -101,6 +102,7 @@ func (o *operator) resume(job string, skip bool) error {
 		o.w.do(func() { o.paused[job] = false })
 		_, err := o.ResumeWith(ctx, job, jobs.ResumeOptions{SkipMissed: skip})
 		o.w.do(func() {
+			o.resumed = time.Now()
 			if skip {
 				o.skipped[job] = time.Now()
 			}

@@ -81,8 +81,8 @@ type driver interface {
 // link is the network between one process and the store.
 type link struct {
 	driver driver
-	clock *leaseClock
-	fault func() (kind storeFault, latency time.Duration) // the current one, or ""
+	clock  *leaseClock
+	fault  func() (kind storeFault, latency time.Duration) // the current one, or ""
 }
 
 // call makes a call over the link. It takes a few milliseconds even without a fault.

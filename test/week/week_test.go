@@ -5,7 +5,7 @@
 //	events_test.go, operator_test.go   what happens to it; draw_test.go draws that
 //	judge*_test.go                     the rules
 //
-// The other files are the machines, the network and the clock. See docs/simulation.md.
+// The other files are the machines, the network and the clock. See .github/CONTRIBUTING.md.
 package week_test
 
 import (
@@ -26,7 +26,7 @@ import (
 
 var (
 	skipIdle   = flag.Bool("skip-idle", true, "skip the renewals and polls of idle hours")
-	lookEvery = flag.Int("look-every", 4, "list the jobs after one in this many steps of 20 seconds")
+	lookEvery  = flag.Int("look-every", 4, "list the jobs after one in this many steps of 20 seconds")
 	wholeStory = flag.Bool("whole-story", false, "after a failure, print the whole week instead of its end")
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-"github.com/simba-go/simba/schedule/jobs"
+	"github.com/simba-go/simba/schedule/jobs"
 )
 
 const (
@@ -29,7 +29,7 @@ type world struct {
 	goroutines sync.WaitGroup
 	deploying  chan struct{} // has an element during a deployment
 	operator   *operator
-	dashboard *jobs.Operator // of the judge
+	dashboard  *jobs.Operator // of the judge
 
 	mu sync.Mutex // guards the rest
 	ledger
