@@ -21,12 +21,12 @@ func drawWeek(t *rapid.T) week {
 	incident := rapid.Custom(func(t *rapid.T) []event {
 		at := time.Duration(rapid.IntRange(0, 6).Draw(t, "day")) * day
 		if oneOf(t, "at night", true, true, false) {
-			at += reportHour - 30*time.Second
+			at += reportHour - beforeTick
 		} else {
 			at += between(t, "time", 0, 23*time.Hour)
 		}
 		return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) event {
-			return drawEvent(t, at+between(t, "offset", 0, 3*time.Minute), w.Lease)
+			return drawEventAfter(t, at, w.Lease)
 		}), 1, 5).Draw(t, "events")
 	})
 	for _, events := range rapid.SliceOfN(incident, 1, 6).Draw(t, "incidents") {
@@ -34,6 +34,27 @@ func drawWeek(t *rapid.T) week {
 	}
 	return w
 }
+
+// drawEventAfter draws an event and its moment. Half of them aim at the milliseconds in which a run
+// begins, or in which a result is recorded.
+func drawEventAfter(t *rapid.T, start, lease time.Duration) event {
+	const instant = 20 * time.Millisecond
+	moment := oneOf(t, "moment", "any", "any", "any", "tick", "result", "result")
+	if moment == "tick" {
+		return drawEvent(t, start+beforeTick+between(t, "offset", -instant, instant), lease)
+	}
+	e := drawEvent(t, start+between(t, "offset", 0, oneOf(t, "spread", 90*time.Second, 3*time.Minute)), lease)
+	switch e.(type) {
+	case deployment, crash, outage, stepDown, rewind:
+		if moment == "result" {
+			return afterWork{between(t, "delay", 0, instant/2), e}
+		}
+	}
+	return e
+}
+
+// beforeTick is when an incident at night begins.
+const beforeTick = 30 * time.Second
 
 func drawEvent(t *rapid.T, at, lease time.Duration) event {
 	machine := func() int { return oneOf(t, "machine", 0, 1, 2, everyMachine) }

@@ -21,6 +21,32 @@ type event interface {
 
 const everyMachine = -1
 
+// afterWork delays an event until a moment after some work has ended, when its record is on the way.
+type afterWork struct {
+	Delay time.Duration
+	Event event
+}
+
+func (a afterWork) plan(w *world) {
+	first := len(w.agenda)
+	a.Event.plan(w)
+	for i, planned := range w.agenda[first:] {
+		if planned.at != w.agenda[first].at {
+			return
+		}
+		w.agenda[first+i].do = func() {
+			var ended chan struct{}
+			w.do(func() { ended = w.workEnded })
+			select {
+			case <-ended:
+				time.Sleep(a.Delay)
+			case <-time.After(10 * time.Second):
+			}
+			planned.do()
+		}
+	}
+}
+
 // deployment replaces the replicas one after the other.
 type deployment struct {
 	At, Gap time.Duration
@@ -72,6 +98,7 @@ func (c crash) plan(w *world) {
 }
 
 func (c crash) hit(w *world, machine int) {
+	began := time.Now()
 	w.do(func() {
 		for _, r := range w.replicas {
 			if r.machine == machine && r.alive.Err() == nil && !r.hasExited() {
@@ -82,7 +109,7 @@ func (c crash) hit(w *world, machine int) {
 	time.Sleep(c.For)
 	w.supervise(machine)
 	w.do(func() {
-		w.troubles = append(w.troubles, &trouble{w.start.Add(c.At), time.Now(), machine})
+		w.troubles = append(w.troubles, &trouble{began, time.Now(), machine})
 		w.stayAwake(w.settleTime())
 	})
 }

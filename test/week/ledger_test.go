@@ -74,6 +74,8 @@ func (w *world) beginEffort(r *replica, p piece, held []string) *effort {
 // endEffort applies the effect of e, unless err is set or a defect makes it fail.
 func (w *world) endEffort(e *effort, err error) error {
 	w.efforts = slices.DeleteFunc(w.efforts, func(other *effort) bool { return other == e })
+	close(w.workEnded)
+	w.workEnded = make(chan struct{})
 	for _, c := range w.causes {
 		if err == nil && c.hits(e) {
 			err = &workError{c.text}

@@ -111,7 +111,7 @@ func (w week) GoString() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "week{Seed: %d, Lease: %d, Drain: %d, Events: []event{\n", w.Seed, w.Lease, w.Drain)
 	for _, e := range w.Events {
-		fmt.Fprintf(&b, "\t%s,\n", strings.TrimPrefix(fmt.Sprintf("%#v", e), "week_test."))
+		fmt.Fprintf(&b, "\t%s,\n", strings.ReplaceAll(fmt.Sprintf("%#v", e), "week_test.", ""))
 	}
 	return b.String() + "}}"
 }

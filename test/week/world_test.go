@@ -40,6 +40,7 @@ type world struct {
 	queuesGrown  chan struct{}
 	exportTimes  []exportTime // the edits so far
 	tableChanged chan struct{}
+	workEnded chan struct{} // closed and replaced each time
 	busy         int       // number of actions that have not returned
 	restsAt      time.Time // when all that has happened has had its consequences
 	over         bool
@@ -57,7 +58,7 @@ func live(plan week, newStore func(*leaseClock) store) *ledger {
 	w := &world{
 		week: plan, start: time.Now(), clock: newLeaseClock(plan.Seed), deploying: make(chan struct{}, 1),
 		ledger: newLedger(), queues: make(map[string]int), queuesGrown: make(chan struct{}),
-		tableChanged: make(chan struct{}),
+		tableChanged: make(chan struct{}), workEnded: make(chan struct{}),
 	}
 	w.store = newStore(w.clock)
 	w.operator = newOperator(w)
