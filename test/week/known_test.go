@@ -10,7 +10,7 @@ var known = regexp.MustCompile(func() string {
 	if text := os.Getenv("WEEK_KNOWN"); text != "" {
 		return text
 	}
-	return `retry in place|cleanup has run|cleanup is|(report|exports..) is \w+, but (the place|it was removed)|exports.. is overdue`
+	return `it was removed|exports.. is overdue`
 }())
 
 func isKnown(failure string) bool { return known.MatchString(failure) }

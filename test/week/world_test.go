@@ -40,9 +40,9 @@ type world struct {
 	queuesGrown  chan struct{}
 	exportTimes  []exportTime // the edits so far
 	tableChanged chan struct{}
-	workEnded chan struct{} // closed and replaced each time
-	busy         int       // number of actions that have not returned
-	restsAt      time.Time // when all that has happened has had its consequences
+	workEnded    chan struct{} // closed and replaced each time
+	busy         int           // number of actions that have not returned
+	restsAt      time.Time     // when all that has happened has had its consequences
 	over         bool
 }
 
