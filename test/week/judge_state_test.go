@@ -100,17 +100,17 @@ func (w *world) judgeSchedule(v view) {
 	}
 	if v.isCalmSince(time.Now()) {
 		v.expect(isRunning == v.Running, "that is not so: see its runs")
-		v.expect(v.State != jobs.Unknown || !v.atRest, "all is known")
 	}
 	switch isCalm := v.isCalmSince(last.began); {
 	case last.failedByItself() && isCalm:
 		v.expect(v.NeedsAttention(), "its last run has failed")
 		v.expect(v.FailedBy == last.by.label && v.FailedTick.Equal(last.tick.Time) && v.Error == last.err.Error(),
 			"the place or the cause of its failure is wrong")
-	case last.err != nil && v.Name != "cleanup":
+	case last.err != nil && (v.Name != "cleanup" || !w.hadTrouble(last.began.Add(-w.settleTime()), last.began.Add(time.Second))):
 		v.expect(v.State != jobs.OK, "its last run has not succeeded")
 	case last.err == nil && isCalm:
 		v.expect(!v.NeedsAttention(), "nothing has failed")
+		v.expect(v.State != jobs.Unknown || !v.atRest, "all is known")
 	}
 }
 
@@ -141,7 +141,8 @@ func (w *world) judgeOnce(v view) {
 func (w *world) judgeConsumers(v view) {
 	mishaps := filter(w.mishaps, func(m mishap) bool { return strings.HasPrefix(m.job, v.Name) })
 	for _, m := range mishaps {
-		if w.done[m.piece] == nil && time.Since(m.at) > 2*v.lag() && v.isCalmSince(m.at) && !w.operator.mayBePaused(m.job) {
+		wasPaused := w.operator.mayBePaused(m.job) || w.operator.resumed.After(m.at)
+		if w.done[m.piece] == nil && time.Since(m.at) > 2*v.lag() && v.isCalmSince(m.at) && !wasPaused {
 			v.expect(v.NeedsAttention(), m.String()+" has failed and is not done")
 		}
 	}

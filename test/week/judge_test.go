@@ -119,12 +119,13 @@ func (w *world) judgeStart(r *run) {
 	if at := w.operator.cancelled[r.tick.Time]; !at.IsZero() && time.Since(at) > time.Second && !w.hadTrouble(at, r.began) {
 		w.fail("broken cancellation: %s has started %v", r.by.label, tickPiece(r.job, r.tick.Time))
 	}
-	earlier := w.runsOf(r.job, r.tick.Time)
+	earlier := filter(w.runs, func(other *run) bool { return other.job == r.job })
 	if len(earlier) == 0 {
 		return
 	}
 	last := earlier[len(earlier)-1]
-	if last.failedByItself() && last.by == r.by && !w.wasRemoved(r.job, last.began) && w.othersWaited(r.by, last.began) {
+	if last.failedByItself() && last.by == r.by && last.tick.Time.Equal(r.tick.Time) &&
+		!w.wasRemoved(r.job, last.began) && w.othersWaited(r.by, last.began) {
 		w.fail("retry in place: %s repeats its own failed attempt, although other processes wait", r.by.label)
 	}
 }
