@@ -48,6 +48,8 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 		v.doubt = "its last run has no recorded result, and its process does not lead"
 	case v.LastSuccess.IsZero() && !v.Tick.IsZero():
 		v.doubt = "no run has had a result yet"
+	case !v.Durable && v.Tick.After(latest(v.LastSuccess, v.LastFailure)):
+		v.doubt = "its last run has no recorded result: it was stopped, or its process died"
 	case v.LastSuccess.IsZero() && !v.failed:
 		v.Reason = "no run has been due yet"
 	}

@@ -17,6 +17,9 @@ func TestStories(t *testing.T) {
 		"each machine has a full disk for a day": {Lease: time.Minute, Events: []event{
 			defect{0, day, 0}, defect{day, day, 1}, defect{2 * day, day, 2},
 		}},
+		"all crash during a run of a plain schedule": {Lease: time.Minute, Events: []event{
+			crash{At: tuesdayNight + 10*time.Second, Machine: everyMachine},
+		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},
 			pause{At: 2 * day, For: 2 * day, Job: "report"},
