@@ -12,11 +12,12 @@ import (
 // Rule 4: at each moment, the state of each job agrees with what has really happened.
 
 // judgeStates lists the jobs, over a link without faults. It leaves out moments in which something
-// has just happened, because a record takes a few calls.
+// is just happening, because a record takes a few calls.
 func (w *world) judgeStates(atRest bool) {
 	const inTransit = 200 * time.Millisecond
 	since := time.Now().Add(-inTransit)
 	list, err := w.dashboard.List(context.Background())
+	time.Sleep(inTransit)
 	w.do(func() {
 		if err != nil {
 			w.fail("needless failure of the list of jobs: %v", err)
