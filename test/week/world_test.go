@@ -205,7 +205,7 @@ func (w *world) tell(who, format string, args ...any) {
 // fail records that a rule is broken. The caller holds w.mu.
 func (w *world) fail(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if !w.over && !isKnown(text) {
+	if !w.over {
 		w.failures = append(w.failures, text)
 		w.tell("JUDGE", "%s", text)
 	}
