@@ -25,6 +25,7 @@ func (m *meter) observeSchedules(o metric.Observer, schedules []simba.ScheduleSn
 		case s.Paused: // nothing is due
 		case s.Running && s.Due.IsZero(): // an operator has requested the run
 			o.ObserveInt64(m.due, timestamp(s.Last), name)
+		case s.OnRequest: // nothing is ever due
 		default:
 			o.ObserveInt64(m.due, timestamp(s.Due), name)
 		}

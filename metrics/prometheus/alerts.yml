@@ -23,8 +23,11 @@ groups:
         annotations:
           summary: "{{ $value }} processes lead {{ $labels.name }}. Do they use the same store and namespace?"
 
+      # A schedule steps down to retry a run on another machine, and to spread the jobs of a set.
       - alert: SimbaLeaderChangesOften
-        expr: sum by (simba_name) (increase(simba_term_ended_total{simba_kind=~"election|schedule"}[15m])) > 5
+        expr: >-
+          sum by (simba_name) (increase(simba_term_ended_total{simba_kind="election"}[15m])
+          or increase(simba_term_ended_total{simba_kind="schedule", simba_reason!="STEPPED_DOWN"}[15m])) > 5
         for: 0m
         labels: {severity: warning}
         annotations:
@@ -32,7 +35,9 @@ groups:
 
       # A killed process counts no end of a term. Raise the time if a deployment takes longer than 10 minutes.
       - alert: SimbaLeaderKeepsChanging
-        expr: changes((max by (simba_name) (simba_term_token))[10m:30s]) > 1
+        expr: >-
+          changes((max by (simba_name) (simba_term_token))[10m:30s]) > 1
+          unless on (simba_name) increase(simba_term_ended_total{simba_kind="schedule", simba_reason="STEPPED_DOWN"}[10m]) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
@@ -118,11 +123,16 @@ groups:
         annotations:
           summary: "{{ $labels.simba_name }} has not succeeded within an hour of its tick."
 
+      # As in simba jobs, a later success or a pause ends the failure. SimbaRunsFail goes on for its hour.
       - alert: SimbaTickAbandoned
         expr: >-
           count by (simba_name) (last_over_time(simba_schedule_ticks_abandoned_total[1h])
           unless last_over_time(simba_schedule_ticks_abandoned_total[1h])
           == last_over_time(simba_schedule_ticks_abandoned_total[1h] offset 1h))
+          unless on (simba_name) (
+            max by (simba_name) (max_over_time(simba_schedule_last_success_timestamp_seconds[1h]))
+            > (max by (simba_name) (max_over_time(simba_schedule_last_failure_timestamp_seconds[1h])) > time() - 3900)
+            or max by (simba_name) (last_over_time(simba_schedule_paused[2m])) == 1)
         for: 0m
         labels: {severity: critical}
         annotations:

@@ -258,6 +258,34 @@ var situations = []struct {
 		},
 	},
 	{
+		name: "ticks succeed after a request has failed", alerts: "SimbaRunsFail", after: 6 * time.Minute,
+		warning: "a run of a schedule failed.*no route", mark: "no route",
+		play: func(f *fleet) {
+			run := func(ctx context.Context, _ *simba.Term) error {
+				if simba.TickOf(ctx).Time.Unix() == 1 {
+					return errDatabase
+				}
+				return nil
+			}
+			f.must(f.start("a").Schedule("sync", simba.Rate(4*time.Minute), run, simba.Retry(1, time.Second)))
+			f.run(time.Minute)
+			_, err := f.operator().Run(f.t.Context(), "sync", jobs.RunOptions{Tick: time.Unix(1, 0), Wait: true})
+			if !errors.Is(err, jobs.ErrRunFailed) {
+				f.t.Fatal(err)
+			}
+			f.run(9 * time.Minute)
+		},
+	},
+	{
+		name: "retries move between machines", alerts: "SimbaRunsFail", warning: "a run of a schedule failed", mark: "no route",
+		play: func(f *fleet) {
+			for _, name := range []string{"a", "b"} {
+				f.must(f.start(name).Schedule("sync", simba.Rate(time.Hour), fails, simba.Retry(100, 2*time.Second)))
+			}
+			f.run(32 * time.Minute)
+		},
+	},
+	{
 		name: "Once forgets keys", alerts: "SimbaKeysForgotten", warning: "forgotten an old key", mark: "forgotten an old key",
 		play: func(f *fleet) {
 			forgetAKey(f.t, f.start("a").Client)
@@ -356,6 +384,23 @@ var situations = []struct {
 				f.must(f.operator().Pause(f.t.Context(), name, jobs.PauseOptions{For: 68 * time.Minute}))
 			}
 			f.run(74 * time.Minute)
+		},
+	},
+	{
+		name: "a pause over a tick that must start on time",
+		play: func(f *fleet) {
+			hourly := simba.Cron("2 * * * *", "UTC")
+			f.must(f.start("a").Schedule("sync", hourly, succeeds, simba.Durable(), simba.StartWithin(time.Minute)))
+			f.run(time.Minute)
+			f.must(f.operator().Pause(f.t.Context(), "sync", jobs.PauseOptions{For: 5 * time.Minute}))
+			f.run(12 * time.Minute)
+		},
+	},
+	{
+		name: "a job that runs only on request",
+		play: func(f *fleet) {
+			f.must(f.start("a").Schedule("restore", simba.Cron("@never", ""), succeeds, simba.Durable()))
+			f.run(8 * time.Minute)
 		},
 	},
 	{
