@@ -190,6 +190,8 @@ func describe(r observe.Record) (event, bool) {
 		return set(bad, fmt.Sprintf("a tick was given up after attempt %d", v.Attempts), nil)
 	case observe.TickMissed:
 		return set(warning, "a tick was dropped, because it was too late to start", nil)
+	case observe.PausedTickSkipped:
+		return set(neutral, "a tick that passed in a pause was skipped", nil)
 	case observe.ScheduleStalled:
 		return set(bad, "the schedule has no next tick", nil)
 	case observe.TickAhead:

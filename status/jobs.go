@@ -114,13 +114,14 @@ func newJobList(all []jobs.Job, at time.Time) jobList {
 	return list
 }
 
-// rank is lower for a job that is more urgent. Failures come before the overdue jobs, of which there
-// are many if a process is down.
+// rank is lower for a job that is more urgent. Partitions and overdue jobs come after other failures,
+// because one cause can affect very many of them.
 func rank(j jobs.Job) int {
+	failing := j.State == jobs.Failed || j.NeedsAttention() && j.LastFailure.After(j.LastSuccess)
 	switch {
-	case j.State == jobs.Failed:
+	case failing && j.Kind != jobs.KindPartition:
 		return 0
-	case j.NeedsAttention() && j.LastFailure.After(j.LastSuccess):
+	case failing:
 		return 1
 	case j.NeedsAttention():
 		return 2

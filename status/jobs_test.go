@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
@@ -97,5 +98,22 @@ func TestFailuresComeFirst(t *testing.T) {
 		get(page, "/")
 		time.Sleep(15 * time.Second)
 		expect(t, get(page, "/").Body.String(), "The state of jobs is not known as of 00:03:0")
+	})
+}
+
+// plainStore has no extended notes, like some custom stores.
+type plainStore struct{ *memory.Store }
+
+func (s plainStore) Behavior() actor.Behavior { return backend.Serve(s.Store) }
+
+func TestLeaderShowsWhatTheStoreCannotRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := simbatest.NewCluster(t, plainStore{memory.New(memory.WithClock(actor.NewGoClock()))}).Start("web-1")
+		p.Schedule("report", simba.Rate(time.Hour), func(context.Context, *simba.Term) error {
+			return errors.New("disk full")
+		})
+		time.Sleep(time.Minute)
+		expect(t, get(status.Page(p.Client), "/").Body.String(), "1 job needs attention",
+			"report 1 of 1 runs failed disk full This process ran 1 min ago")
 	})
 }

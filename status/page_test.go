@@ -73,7 +73,7 @@ func startService(p *simbatest.Process) {
 // TestPage shows what operators see while a leader loses its connection to the store.
 func TestPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2026, time.January, 5, 0, 0, 0, 0, time.UTC))) // for the figure in docs/operations.md
+		time.Sleep(time.Until(time.Date(2026, time.January, 5, 0, 0, 0, 0, time.UTC)))
 		cluster := simbatest.New(t)
 		a, b := cluster.Start("billing-1"), cluster.Start("billing-2")
 		pageA, pageB := status.Page(a.Client), status.Page(b.Client)
@@ -102,11 +102,12 @@ func TestPage(t *testing.T) {
 			"Session valid 12.3 s left Renewals succeed, one every 5 s.", "Leads 4 of 5 Partitions 8 Locks 2",
 			"invoices This process 2 h 9 min since 00:00:00",
 			"ledger-export billing-2 42 s since 02:09:00 lost: the lease was removed at the store 02:09:0",
-			"exchange-rates 2 of 130 runs failed rates.example answers 503 Service Unavailable This process ran 42 s ago for 340 ms 02:09:00 runs in 17 s 02:10:00 succeeded 42 s ago failed 49 min 42 s ago",
-			"nightly-report This process runs in 50 min 17 s 03:00:00",
+			"No job needs attention 2 in all",
+			"exchange-rates schedule, led by billing-1 ok succeeded 42 s ago 02:09:00 due in 17 s rate 1m0s",
+			"nightly-report schedule, led by billing-1 ok no run has been due yet due in 50 min 17 s 0 3 * * * (UTC)",
 			"Group orders 16 partitions, 2 members.", "This process 8", "billing-2 8",
 			"refund-4711 42 s", "01:20:00 exchange-rates a run has failed 2 times rates.example answers 503")
-		show("follower", pageB, "Session valid", "Leads 1 of 5", "invoices billing-1 2 h 9 min since 00:00:00", "nightly-report billing-1 known to the leader")
+		show("follower", pageB, "Session valid", "Leads 1 of 5", "invoices billing-1 2 h 9 min since 00:00:00", "nightly-report schedule, led by billing-1")
 
 		a.Disconnect()
 		time.Sleep(8 * time.Second)

@@ -231,3 +231,44 @@ func TestHandoverDuringAListIsNoFailure(t *testing.T) {
 		}
 	})
 }
+
+// Without Durable, the ticks after a requested run still decide the state.
+func TestTicksOutweighAnEarlierRequest(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		var broken atomic.Bool
+		f.hourly(f.start("a"), func(context.Context) error {
+			if broken.Load() {
+				return errors.New("the database is down")
+			}
+			return nil
+		})
+		for _, want := range []jobs.State{jobs.OK, jobs.Failed} {
+			broken.Store(want == jobs.OK)
+			_, err := f.Run(ctx, "report", jobs.RunOptions{Wait: true})
+			if errors.Is(err, jobs.ErrRunFailed) != broken.Load() {
+				t.Fatal(err)
+			}
+			broken.Store(want == jobs.Failed)
+			time.Sleep(time.Hour)
+			f.wantState("report", want)
+		}
+	})
+}
+
+func TestFailureKeepsItsProcessAfterAHandover(t *testing.T) {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			a := f.start("a")
+			f.hourly(a, func(context.Context) error { return errors.New("disk full") }, opts...)
+			f.hourly(f.start("b"), quick, opts...)
+			time.Sleep(40 * time.Minute)
+			a.Close(ctx)
+			time.Sleep(time.Minute)
+			j := f.wantState("report", jobs.Failed)
+			got := []string{j.Leader, j.FailedBy, j.FailedTick.Format("15:04"), j.Error, j.When, j.Zone}
+			if strings.Join(got, "|") != "b|a|00:30|disk full|30 * * * *|UTC" || j.Durable != (opts != nil) {
+				t.Errorf("got %+v", j)
+			}
+		})
+	}
+}
