@@ -137,7 +137,7 @@ func (e *expression) parseFields(fields []string) error {
 			*set |= values
 		}
 		if *set != 0 && len(e.relative) > earlier {
-			e.warnOfMixedList(cronFields[i], fields[i])
+			e.warnOfMixedList(cronFields[i], fields[i]) //deterministic:ignore it reads only the expression
 		}
 	}
 	slices.SortFunc(e.relative, relativeDay.compare) //deterministic:ignore it reads no clock

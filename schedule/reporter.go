@@ -84,8 +84,8 @@ func (r *reporter) newReport(ctx actor.Context, s status) report {
 		return max(m+offset, 0)
 	}
 	news.Next, news.Unfinished = byWall(s.next), byWall(own.Unfinished)
-	if own.Tick != r.before.Tick {
-		news.Tick, news.Attempt, news.Skipped = byWall(own.Tick), own.Attempt, own.Skipped
+	if own.Tick != r.before.Tick || own.Attempt != r.before.Attempt {
+		news.Tick, news.Attempt, news.Skipped = max(own.Tick+offset, 1), own.Attempt, own.Skipped
 		news.Running, news.By = own.Running, own.By
 	}
 	if own.Success != r.before.Success {

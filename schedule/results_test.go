@@ -78,6 +78,9 @@ func TestHandoverWritesTheLastResult(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		f.start("a", simba.Every(time.Hour), fails).Close(ctx)
 		f.wantFailure("a", 0, "disk full")
+		if r := f.record(); r.Tick != momentAt(0) || r.Attempt != 1 || r.Running {
+			t.Errorf("the record is %+v, want the end of the first run", r)
+		}
 	})
 }
 

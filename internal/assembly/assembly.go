@@ -30,8 +30,8 @@ type Schedule struct {
 	Wall          func() schedule.Moment
 	View          *atomic.Pointer[schedule.Snapshot]
 	Progress      *atomic.Pointer[schedule.Progress]
-	Label         string
-	ExtendedNotes func() bool
+	Label         string      // of the process
+	ExtendedNotes func() bool // reports whether the store has them
 	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
 	// That of a partition always does, because its group decides where it runs.
 	KeepsRetries bool

@@ -75,7 +75,7 @@ var layers = []layer{
 	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest schedule/jobs"},
 	{pkg: "internal/notice", core: true},
 	{pkg: "internal/access", core: true, project: "actor internal/job"},
-	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/durations internal/notecall", tests: ". session simbatest"},
+	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/durations internal/notecall", tests: ". session simbatest schedule/jobs"},
 	{pkg: "internal/assembly", core: true, project: "actor election group internal/job schedule"},
 
 	{pkg: "fence", core: true},

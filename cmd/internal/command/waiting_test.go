@@ -232,12 +232,14 @@ func TestOnceSavesTheStartOfAPeriod(t *testing.T) {
 	}
 }
 
-func TestOnlyADurableScheduleIsRecorded(t *testing.T) {
+func TestScheduleIsRecordedAsDurableOrNot(t *testing.T) {
 	for flag, want := range map[string]bool{"": false, "--durable": true} {
 		inVirtualTime(t, func(e *localEnv) {
 			e.start("schedule x --rate 1h " + flag + " -- " + e.vanishingCommand(0)).stopAfter(time.Second).wait()
-			_, out := e.start("jobs").wait()
-			expectEqual(e.t, out, strings.Contains(out, "schedule"), want)
+			_, out := e.start("jobs --json").wait()
+			fields := strings.Join(strings.Fields(out), "")
+			expectEqual(e.t, out, strings.Contains(fields, `"kind":"schedule"`), true)
+			expectEqual(e.t, out, strings.Contains(fields, `"durable":true`), want)
 		})
 	}
 }
