@@ -129,7 +129,10 @@ func (r *cmdRunner) run(ctx context.Context, t *simba.Term, env ...string) outco
 			"to let them finish, end a script with wait, or use --wait-descendants",
 			"name", t.Name(), "processes", o.ending.Leftovers)
 	}
-	if o.ending.Daemons > 0 {
+	if o.ending.Daemons > 0 && config.Descendants == child.AwaitSession {
+		r.log.Warn("simba: CMD has left processes in a session of their own, which run on without the lease",
+			"name", t.Name(), "processes", o.ending.Daemons)
+	} else if o.ending.Daemons > 0 {
 		r.log.Warn("simba: CMD has left processes outside its process group, which run on without the lease; "+
 			"their result does not count (see --wait-descendants)", "name", t.Name(), "processes", o.ending.Daemons)
 	}

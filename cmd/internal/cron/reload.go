@@ -23,8 +23,7 @@ const (
 func (s *Service) followFile(ctx context.Context) {
 	file := s.table.Load().file
 	if info, err := os.Stat(file.Path); err == nil && !info.Mode().IsRegular() {
-		<-ctx.Done() // a pipe can be read only once
-		return
+		return // a pipe can be read only once
 	}
 	watch := fileWatch{last: reading{text: s.table.Load().text}, settled: true}
 	ticker := time.NewTicker(readInterval)

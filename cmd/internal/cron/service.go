@@ -43,25 +43,19 @@ func (s *Service) Run(ctx context.Context, t *Table) (err error) {
 	}
 	s.table.Store(t)
 	stopStartJobs := s.runStartJobs(t)
-	var background sync.WaitGroup
 	if err = s.apply(t); err == nil {
 		s.Log.Info("simba: running the crontab", "file", t.file.Path, "jobs", len(t.Jobs))
-		background.Go(func() { s.compareVersions(ctx) })
-		s.followFile(ctx)
+		go s.compareVersions(ctx)
+		go s.followFile(ctx) // not awaited, because a read from a network file system can hang
+		<-ctx.Done()
 		s.Log.Info("simba: stopping after the current runs; a second signal kills them")
 	}
 	_ = s.set.Stop(s.Abort) // Close reports leases that were not released
-	background.Wait()
 	stopStartJobs()
-	s.awaitMails()
-	return err
-}
-
-// awaitMails waits for the mails of the runs that have ended.
-func (s *Service) awaitMails() {
 	if s.Abort.Err() == nil {
 		s.mails.Wait()
 	}
+	return err
 }
 
 // apply makes t the version that applies.

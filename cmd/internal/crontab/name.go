@@ -1,18 +1,16 @@
 package crontab
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 )
 
 // Names are a stored format. If a release changed the name of a line, old and new processes would
-// both run it during the upgrade. So nothing in this file may change, not even a list of words.
+// both run it during the upgrade. So no result of this file or of program.go may change.
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,59}$`)
 
@@ -73,45 +71,3 @@ func (p *parser) digest(j *Job) string {
 }
 
 func singleSpaced(text string) string { return strings.Join(strings.Fields(text), " ") }
-
-var (
-	// separator matches the end of a simple command, and the start of a group.
-	separator = regexp.MustCompile(`&&|\|\||[;|]|(^|\s)[({]`)
-	// notProgram matches options, numbers, assignments, lock files and a variable on its own.
-	notProgram = regexp.MustCompile(`^([-!]|[0-9.]+[smhd]?$|\$\W*\w+\W*$)|=|lock$|\.lck$|\.pid$`)
-	// subcommand matches the task of a runner.
-	subcommand = regexp.MustCompile(`^[A-Za-z/][\w:./-]*$`)
-	notInName  = regexp.MustCompile(`[^a-z0-9]+`)
-
-	// preparations are commands that come before the work.
-	preparations = strings.Fields(`cd . source export set umask ulimit sleep test [ [[ command which if`)
-	// wrappers run the program that follows them.
-	wrappers = strings.Fields(`then exec env nice ionice nohup setsid time timeout flock chronic cronic run-one sudo
-		sh bash dash zsh php python perl ruby node bundle poetry uv npm yarn npx run`)
-	// runners have many tasks, and take the name of one as their first argument.
-	runners = strings.Fields(`artisan console manage rake rails magento occ drush wp yii make run-parts`)
-)
-
-// programOf returns the readable part of a name: the program that does the work. It leaves out
-// arguments, which may be passwords.
-func programOf(command string) string {
-	for _, simple := range separator.Split(strings.NewReplacer(`"`, "", "'", "").Replace(command), -1) {
-		words := strings.Fields(simple)
-		for i, word := range words {
-			file := path.Base(word)
-			if slices.Contains(preparations, file) || strings.ContainsAny(word, "<>&`(") {
-				break
-			}
-			if notProgram.MatchString(word) || slices.Contains(wrappers, strings.TrimRight(file, "0123456789.")) {
-				continue
-			}
-			program := strings.TrimSuffix(file, path.Ext(file))
-			if slices.Contains(runners, program) && i+1 < len(words) && subcommand.MatchString(words[i+1]) {
-				program += "-" + path.Base(words[i+1])
-			}
-			program = notInName.ReplaceAllString(strings.ToLower(cmp.Or(program, file)), "-")
-			return cmp.Or(strings.Trim(program[:min(len(program), 40)], "-"), "job")
-		}
-	}
-	return "job"
-}

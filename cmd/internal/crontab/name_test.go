@@ -45,10 +45,14 @@ func TestReadablePartOfAName(t *testing.T) {
 		"bash -c 'sleep $((RANDOM % 9))' && python3 -m tool":   "tool",
 		"test -x /a || { cd / && run-parts /etc/cron.daily; }": "run-parts-cron-daily",
 		"[ -x /usr/lib/clean ] && /usr/lib/clean":              "clean",
-		"login hunter2":         "login",
-		"sleep 5":               "job",
-		"./备份.sh":               "job",
-		strings.Repeat("a", 99): strings.Repeat("a", 40),
+		"unlock hunter2":                                     "unlock",
+		"$CURL https://app:hunter2@host":                     "curl",
+		`P="my hunter2;x" login`:                             "login",
+		`"$A/run-with-lockfile.sh" -n "$B/x.lock" "$A/send"`: "send",
+		"login hunter2":                                      "login",
+		"sleep 5":                                            "job",
+		"./备份.sh":                                            "job",
+		strings.Repeat("a", 99):                              strings.Repeat("a", 40),
 	} {
 		if got := programOf(command); got != want {
 			t.Errorf("%s: got %s, want %s", command, got, want)
