@@ -3,9 +3,12 @@ package command
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -200,4 +203,24 @@ func TestCronRepeatsARunThatASignalToAllHasEnded(t *testing.T) {
 			t.Error("the guard has outlived simba")
 		}
 	}
+}
+
+func TestCronPageShowsWhereAJobHasHung(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeFile("crontab", "# simba: name=x\n@every 100ms echo waiting for the disk >&2; sleep 1000\n")
+	p := w.startCron("--run-timeout", "200ms", "--http", "127.0.0.1:0", "--log-level", "info")
+	url := regexp.MustCompile(`url=(\S+)`).FindStringSubmatch(p.stderr.String())[1]
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	w.waitFor("the failure on the page", func() bool {
+		answer, err := client.Get(url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		page, _ := io.ReadAll(answer.Body)
+		return regexp.MustCompile(`(?s)cron\.x.*longer than 200ms.*waiting for the disk`).Match(page)
+	})
+	p.signal(syscall.SIGTERM)
+	p.expectExit(143)
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/simba-go/simba/cmd/internal/crontab"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/cmd/internal/output"
-	"github.com/simba-go/simba/internal/redact"
 )
 
 const (
@@ -116,13 +115,4 @@ func (s *Service) mailHeader(user string, j *crontab.Job) string {
 		fmt.Fprintf(&b, "%s: %s\n", field[0], listing.Printable(s.Hide(field[1])))
 	}
 	return b.String() + "\n"
-}
-
-// displayed returns a command on one line, without control characters and recognizable passwords.
-func displayed(command string) string {
-	return listing.Printable(strings.Join(strings.Fields(withoutPasswords(command)), " "))
-}
-
-func withoutPasswords(command string) string {
-	return redact.Arguments(command, strings.Fields(command))
 }

@@ -45,3 +45,18 @@ func TestLongOutputIsBoundedAndHidesThePassword(t *testing.T) {
 		t.Errorf("the mail has %d bytes, and ends with %q", len(mail), mail[len(mail)-100:])
 	}
 }
+
+func TestCommandsAreShownWithoutPasswords(t *testing.T) {
+	for command, want := range map[string]string{
+		"mysqldump -u app -phunter2 shop | gzip": "mysqldump -u app -pxxxxx shop | gzip",
+		"curl -s -u 'app:hunter2' host":          "curl -s -u 'app:xxxxx' host",
+		`PGPASSWORD="my hunter2" pg_dump`:        "PGPASSWORD=xxxxx pg_dump",
+		"sync --password hunter2":                "sync --password xxxxx",
+		"psql postgres://app:hunter2@db":         "psql postgres://app:xxxxx@db",
+		"mkdir -p a &&\tfind -print \x1b":        "mkdir -p a && find -print \ufffd",
+	} {
+		if got := displayed(command); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -41,10 +41,13 @@ func (p *parser) warnAboutCommand(j *Job) {
 
 // endsAbruptly reports whether a command ends within quotes, parentheses or a format of date(1).
 func endsAbruptly(command string) bool {
-	for _, quote := range []string{`"`, "'", "`"} {
-		if strings.Count(command, quote)%2 == 1 {
-			return true
+	var quote rune // that is open
+	for _, r := range command {
+		if r == quote {
+			quote = 0
+		} else if quote == 0 && strings.ContainsRune("\"'`", r) {
+			quote = r
 		}
 	}
-	return strings.Count(command, "(") > strings.Count(command, ")") || strings.HasSuffix(command, "+")
+	return quote != 0 || strings.Count(command, "(") > strings.Count(command, ")") || strings.HasSuffix(command, "+")
 }

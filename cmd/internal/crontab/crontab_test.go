@@ -181,7 +181,7 @@ func TestWarnings(t *testing.T) {
 		c := parse(text)
 		wantProblem(t, text, append(c.Warnings, c.Errors...), want)
 	}
-	if c := parse(shop + "0 8-18 * jan-jun mon-fri a"); len(c.Warnings) > 0 {
+	if c := parse(shop + `0 8-18 * jan-jun mon-fri mail -s "It's late" joe%Go home`); len(c.Warnings) > 0 {
 		t.Errorf("a usual crontab has the warnings %v", c.Warnings)
 	}
 }
