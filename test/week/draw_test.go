@@ -25,9 +25,13 @@ func drawWeek(t *rapid.T) week {
 		} else {
 			at += between(t, "time", 0, 23*time.Hour)
 		}
-		return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) event {
+		events := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) event {
 			return drawEventAfter(t, at, w.Lease)
 		}), 1, 5).Draw(t, "events")
+		if factor := oneOf(t, "load", 1, 1, 1, 1, 5, 20); factor > 1 {
+			events = append(events, heavyLoad{at, factor})
+		}
+		return events
 	})
 	for _, events := range rapid.SliceOfN(incident, 1, 6).Draw(t, "incidents") {
 		w.Events = append(w.Events, events...)

@@ -141,6 +141,29 @@ func (o outage) plan(w *world) {
 	w.trafficAround(o.At)
 }
 
+// heavyLoad makes the work that begins within a minute last longer, so that it can outlast a lease.
+type heavyLoad struct {
+	At     time.Duration
+	Factor int
+}
+
+func (h heavyLoad) plan(w *world) {
+	w.at(h.At, func() {
+		w.do(func() {
+			w.tell("load", "SLOWS work by the factor %d", h.Factor)
+			w.load, w.loadEnds = h.Factor, time.Now().Add(time.Minute)
+		})
+	})
+}
+
+// durationOf returns how long work takes that usually takes d. The caller holds w.mu.
+func (w *world) durationOf(d time.Duration) time.Duration {
+	if time.Now().Before(w.loadEnds) {
+		return d * time.Duration(w.load)
+	}
+	return d
+}
+
 // defect makes the work of scheduled jobs fail: on a machine with a full disk, or on all in a bad
 // night.
 type defect struct {

@@ -103,7 +103,7 @@ func (r *replica) work(ctx context.Context, p piece, d time.Duration, held ...st
 		return ctx.Err()
 	}
 	var e *effort
-	r.do(func() { e = r.w.beginEffort(r, p, held) })
+	r.do(func() { e, d = r.w.beginEffort(r, p, held), r.w.durationOf(d) })
 	if e == nil {
 		return errCrashed
 	}

@@ -15,7 +15,7 @@ const (
 	itemsPerCustomer = 2
 	partitions       = 4
 	attempts         = 3
-	cleanupDrain     = time.Minute
+	cleanupDrain     = 10 * time.Minute
 	keepWebhooks     = 3 * day
 )
 

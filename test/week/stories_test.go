@@ -7,7 +7,7 @@ import (
 	"github.com/simba-go/simba"
 )
 
-// TestStories runs fixed weeks: each of them has failed once.
+// TestStories runs fixed weeks, for situations that must not depend on the draw.
 func TestStories(t *testing.T) {
 	const tuesdayNight = day + reportHour
 	deploy := deployment{At: tuesdayNight + 10*time.Second, Gap: 5 * time.Second}
@@ -19,6 +19,12 @@ func TestStories(t *testing.T) {
 		}},
 		"all crash during a run of a plain schedule": {Lease: time.Minute, Events: []event{
 			crash{At: tuesdayNight + 10*time.Second, Machine: everyMachine},
+		}},
+		"each machine loses the store during long work": {Lease: simba.DefaultLease, Events: []event{
+			heavyLoad{tuesdayNight - time.Second, 5},
+			outage{At: tuesdayNight + time.Second, For: 30 * time.Second, Machine: 0, Fault: hangs},
+			outage{At: tuesdayNight + 40*time.Second, For: 30 * time.Second, Machine: 1, Fault: refuses},
+			outage{At: tuesdayNight + 80*time.Second, For: 30 * time.Second, Machine: 2, Fault: losesAnswers},
 		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},

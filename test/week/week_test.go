@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	// With one thread a week is three times as fast, and nearly always takes the same course.
+	// With one thread a week is faster, and usually takes the same course.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(800)
 	enlargeNewStacks()
@@ -65,9 +65,16 @@ func enlargeNewStacks() {
 func TestWeek(t *testing.T) {
 	t.Parallel()
 	onEachStore(t, func(t *testing.T, store string) {
+		// A week may take a different course the second time, and rapid would then print no story.
+		failed := make(map[string]*ledger)
 		rapid.Check(t, func(rt *rapid.T) {
 			plan := rapid.Custom(drawWeek).Draw(rt, "week")
-			if l := liveInBubble(t, plan, stores[store]); len(l.failures) > 0 {
+			l := failed[plan.GoString()]
+			if l == nil {
+				l = liveInBubble(t, plan, stores[store])
+			}
+			if len(l.failures) > 0 {
+				failed[plan.GoString()] = l
 				rt.Log(verdict{l})
 				rt.Fatal(l.brokenRule())
 			}

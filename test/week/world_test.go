@@ -41,8 +41,10 @@ type world struct {
 	exportTimes  []exportTime // the edits so far
 	tableChanged chan struct{}
 	workEnded    chan struct{} // closed and replaced each time
-	busy         int           // number of actions that have not returned
-	restsAt      time.Time     // when all that has happened has had its consequences
+	load         int           // see heavyLoad
+	loadEnds     time.Time
+	busy         int       // number of actions that have not returned
+	restsAt      time.Time // when all that has happened has had its consequences
 	over         bool
 }
 
