@@ -92,7 +92,7 @@ func (r reader) leader(ctx context.Context, n notes, name string) (h backend.Hol
 		return h, err
 	case n.partitions(name) > 0:
 		return h, errorf(ErrInvalid, "%q is a group; name one of its partitions, such as %s:0", name, name)
-	case n[job.SummaryName(name)].Text != "":
+	case n[job.SummaryName(name)].Text != "" && n.groupOf(name) == "":
 		return h, errorf(ErrInvalid, "%q is a name of Once, which has no leader; forget a key to let the next caller run it again", name)
 	}
 	return h, errorf(ErrNoLeader, "no process leads %q", name)
