@@ -9,8 +9,8 @@ type edit struct {
 }
 
 // findEdit reports whether the last leader had different times than this plan. r and last are its
-// record and its last tick. The ticks of a new cron expression count from the start of the term, or
-// from a tick of the old times that was missed.
+// record and its last tick. The ticks of a new cron expression count from a tick of the old times
+// that was missed, or else from the edit in this process, or else from the start of the term.
 func (p *Plan) findEdit(r Record, last, termStart Moment) (e edit, edited bool) {
 	switch {
 	case p.when.kind != cron: // a rate continues from the last tick, so only a missed one matters
@@ -23,6 +23,8 @@ func (p *Plan) findEdit(r Record, last, termStart Moment) (e edit, edited bool) 
 		return edit{}, false
 	case r.Next <= termStart:
 		return edit{from: r.Next, owed: true}, true
+	case p.EditedAt != 0: // a tick may have passed while a run of the old times was finishing
+		return edit{from: min(p.EditedAt, termStart)}, true
 	}
 	return edit{from: termStart}, true
 }

@@ -11,6 +11,9 @@ import (
 type Plan struct {
 	when When
 	Options
+	// EditedAt is when this process has replaced different times by these, or zero.
+	EditedAt Moment
+
 	calendar *calendar // of a cron line
 	id       string    // see Record.Plan
 }

@@ -373,3 +373,14 @@ func TestCloseEndsASet(t *testing.T) {
 		}
 	})
 }
+
+func TestSetRunsATickOfTheNewTimesThatPassesDuringARun(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		p := env.startSet(runs.entry("a", "acme", "5 0 * * *", 10*time.Minute))
+		sleepUntil(t, "00:08:00")
+		p.update(runs.entry("a", "acme", "7,9 0 * * *", 10*time.Minute))
+		sleepUntil(t, "00:40:00")
+		runs.want(t, "acme", "00:05:00 00:09:00")
+	})
+}
