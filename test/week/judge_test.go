@@ -56,8 +56,7 @@ func (w *world) expectExport(history []exportTime) {
 			return
 		}
 		written, tick := w.start.Add(row.At), lastTick(row.timeOfDay(), until)
-		isKnown := tick.After(written.Add(tableLag+time.Second)) && !w.hadTrouble(written.Add(-w.settleTime()), written.Add(w.settleTime()))
-		if isKnown {
+		if w.wasAgreed(written, tick) {
 			later := filter(w.runs, func(r *run) bool { return r.job == row.job() && r.tick.Time.After(tick) })
 			if len(later) > 0 && len(w.runsOf(row.job(), tick)) == 0 {
 				tick = later[0].tick.Time
@@ -67,6 +66,17 @@ func (w *world) expectExport(history []exportTime) {
 		}
 		until = written
 	}
+}
+
+// wasAgreed reports whether all replicas have had a row in time for a tick. A process that starts
+// after the edit cannot know when that was, so its times count from when it leads.
+func (w *world) wasAgreed(written, tick time.Time) bool {
+	isReplaced := tick.Sub(written) < time.Hour && written.After(w.start) &&
+		slices.ContainsFunc(w.replicas, func(r *replica) bool {
+			return r.started.After(written) && r.started.Before(tick.Add(time.Hour))
+		})
+	return tick.After(written.Add(tableLag+time.Second)) && !isReplaced &&
+		!w.hadTrouble(written.Add(-w.settleTime()), written.Add(w.settleTime()))
 }
 
 func (w *world) expectDone(p piece) {
