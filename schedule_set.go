@@ -183,16 +183,17 @@ func (s *ScheduleSet) version(name string, e ScheduleEntry) (*setVersion, error)
 	if err := joinErrors(checkEntryName(name, e), optionsErr, planErr, checkScheduleFunc(name, e.Func)); err != nil {
 		return previous, err
 	}
-	if previous != nil && next != previous {
+	if s.started && next != previous {
 		next.plan.EditedAt = previous.editedAt(e.When)
 	}
 	next.fn.Store(&e.Func)
 	return next, nil
 }
 
-// editedAt returns since when the times of the version that replaces v have been wanted.
+// editedAt returns since when the times of the version that replaces v have been wanted. v is nil
+// if the entry was missing from the last list.
 func (v *setVersion) editedAt(when When) schedule.Moment {
-	if when == v.when {
+	if v != nil && when == v.when {
 		return v.plan.EditedAt
 	}
 	return schedule.WallClock()

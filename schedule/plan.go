@@ -11,7 +11,7 @@ import (
 type Plan struct {
 	when When
 	Options
-	// EditedAt is when this process has replaced different times by these, or zero.
+	// EditedAt is when a set of this process has received these times, or zero if it began with them.
 	EditedAt Moment
 
 	calendar *calendar // of a cron line

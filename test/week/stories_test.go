@@ -26,6 +26,10 @@ func TestStories(t *testing.T) {
 			outage{At: tuesdayNight + 40*time.Second, For: 30 * time.Second, Machine: 1, Fault: refuses},
 			outage{At: tuesdayNight + 80*time.Second, For: 30 * time.Second, Machine: 2, Fault: losesAnswers},
 		}},
+		"an export is removed and added again during its run": {Lease: time.Minute, Events: []event{
+			heavyLoad{tuesdayNight - time.Second, 20},
+			exportTime{At: tuesdayNight, Minute: noExport}, exportTime{At: tuesdayNight + 40*time.Second, Minute: 2},
+		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},
 			pause{At: 2 * day, For: 2 * day, Job: "report"},
