@@ -1,0 +1,76 @@
+// Nightly sends each customer an invoice at three in the morning, from one of the replicas that use
+// the store in SIMBA_STORE. It is the program of docs/recipes/nightly-job.md.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+	_ "time/tzdata"
+
+	"github.com/simba-go/simba"
+	_ "github.com/simba-go/simba/backend/postgres"
+	"github.com/simba-go/simba/backend/registry"
+	_ "github.com/simba-go/simba/backend/sqlite"
+)
+
+var customers = []string{"acme", "globex", "initech"}
+
+func main() {
+	if err := run(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run() error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	store, err := registry.Open(ctx, os.Getenv("SIMBA_STORE"))
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	client, err := simba.Open(ctx, store, simba.WithEnvironment())
+	if err != nil {
+		return err
+	}
+	defer client.Close(ctx)
+
+	if err := scheduleInvoices(client, printInvoice); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// A sendFunc sends one invoice. It should pass key on as an idempotency key.
+type sendFunc func(ctx context.Context, key string) error
+
+func printInvoice(_ context.Context, key string) error {
+	_, err := fmt.Println("sent invoice", key)
+	return err
+}
+
+func scheduleInvoices(client *simba.Client, send sendFunc) error {
+	sendAll := func(ctx context.Context, _ *simba.Term) error {
+		night := simba.TickOf(ctx).Time.UTC().Format(time.DateOnly) // the same in each attempt
+		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
+		for _, customer := range customers {
+			key := night + "/" + customer
+			_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, _ *simba.Term) error {
+				return send(ctx, key)
+			})
+			if err != nil {
+				return fmt.Errorf("invoice %s: %w", key, err)
+			}
+		}
+		return nil
+	}
+	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll,
+		simba.Retry(5, time.Minute), simba.RunTimeout(time.Hour), simba.Drain(10*time.Minute))
+	return err
+}
