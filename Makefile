@@ -62,7 +62,7 @@ compare: ## measure locks beside other libraries on real servers: ARGS='-store r
 chaos: ## look for a second leader on a real server while processes, connections and the server fail: STORE=redis MINUTES=30
 	@go -C chaos run . -store $(STORE) -time $(MINUTES)m $(ARGS)
 
-mutants: bin ## inject known bugs, one at a time, and check that the simulator finds each (docs/mutants.md)
+mutants: bin ## inject known bugs, one at a time, and check that the simulator finds each (docs/internals/mutants.md)
 	@bin/mutants
 	go test -count=1 -run FindMutants ./backend/cas
 

@@ -52,11 +52,7 @@ func TestLinks(t *testing.T) {
 
 // read returns a page without its blocks of code.
 func read(t *testing.T, path string) string {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return code.ReplaceAllString(string(text), "")
+	return code.ReplaceAllString(source(t, path), "")
 }
 
 // anchors returns the fragments by which GitHub addresses the headings of a page.

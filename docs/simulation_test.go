@@ -12,7 +12,7 @@ import (
 // TestInvariantsAreDocumented: the page about the simulator lists what it checks, in
 // the words of its checkers.
 func TestInvariantsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("invariants.md")
+	page, err := os.ReadFile("internals/invariants.md")
 	if err != nil {
 		t.Fatal(err)
 	}

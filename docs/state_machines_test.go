@@ -25,7 +25,7 @@ Each session, election, lock, schedule and member of a group has a table of all 
 these tables. ` + "`go test ./docs -update`" + ` writes the page, and the test fails if it is out of date.
 `
 
-// TestStateMachines compares docs/state-machines.md with the tables.
+// TestStateMachines compares docs/internals/state-machines.md with the tables.
 func TestStateMachines(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(preface)
@@ -44,7 +44,7 @@ func TestStateMachines(t *testing.T) {
 	section("Group", "A member of a group owns partitions while it is JOINED. It loses its seat when its session ends, and joins again. LEFT is "+
 		"final.", group.Table.Mermaid())
 
-	const file = "state-machines.md"
+	const file = "internals/state-machines.md"
 	if *update {
 		if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)

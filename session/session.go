@@ -3,7 +3,7 @@
 // It is the actor through which a client talks to its store: it keeps the client's one session
 // alive, and acquires and releases leases for the client's elections and locks. The root package
 // starts one per client. Read messages.go for its protocol, then the type session below. R1, R2,
-// ... in comments are the rules in docs/rules.md.
+// ... in comments are the rules in docs/internals/rules.md.
 package session
 
 import (

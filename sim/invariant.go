@@ -7,7 +7,7 @@ import (
 
 // Invariant is a rule that every simulation must keep.
 type Invariant struct {
-	Number      int    // as in docs/invariants.md and in the mutants
+	Number      int    // as in docs/internals/invariants.md and in the mutants
 	Name        string // a few words
 	Description string // one sentence
 }

@@ -22,7 +22,7 @@ func documentedRules(tb testing.TB, namespace string) []string {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	_, rule, found := strings.Cut(string(text), "ACL SETUSER simba on >PASSWORD ")
+	_, rule, found := strings.Cut(string(text), "redis-cli ACL SETUSER simba on '>PASSWORD' ")
 	if !found {
 		tb.Fatal("docs/backends/redis.md has no ACL rules")
 	}

@@ -153,7 +153,7 @@ func TestDocumentedExperiments(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: it simulates many hours")
 	}
-	page, err := os.ReadFile("../../docs/performance.md")
+	page, err := os.ReadFile("../../docs/experiments.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,5 @@
-# Alert rules for Prometheus. docs/operations.md explains the metrics. The limits fit the default lease of 15 seconds.
+# Alert rules for Prometheus. docs/alerts.md says what to do about each, and docs/metrics.md explains the metrics.
+# The limits fit the default lease of 15 seconds.
 #
 # A counter appears with its first event, which increase() misses. Rules about single events therefore look for a
 # series that is new, or differs from its last sample before the window. A failed scrape changes neither.
@@ -15,6 +16,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.name }} has no leader."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#critical
 
       - alert: SimbaTwoLeaders
         expr: sum by (name) (leader_election_master_status) > 1
@@ -22,6 +24,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} processes lead {{ $labels.name }}. Do they use the same store and namespace?"
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#critical
 
       # A schedule steps down to retry a run on another machine, and to spread the jobs of a set.
       - alert: SimbaLeaderChangesOften
@@ -32,6 +35,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.simba_name }} has changed its leader {{ $value }} times in 15 minutes."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       # A killed process counts no end of a term. Raise the time if a deployment takes longer than 10 minutes.
       - alert: SimbaLeaderKeepsChanging
@@ -42,6 +46,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.simba_name }} keeps changing its leader. Are its processes killed?"
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       - alert: SimbaRenewalsAlmostLate
         expr: histogram_quantile(0.01, sum by (le, job, instance) (rate(simba_session_renewal_time_left_seconds_bucket[10m]))) < 3
@@ -49,6 +54,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Renewals of {{ $labels.instance }} succeed only {{ $value }} seconds before its leases end. Is the store slow?"
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       - alert: SimbaSessionNotLive
         expr: simba_session_live == 0
@@ -56,6 +62,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot renew its session, or cannot open one."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#critical
 
       - alert: SimbaStoreCallsFail
         expr: sum by (instance, db_operation_name) (increase(simba_store_failures_total[2m])) > 0
@@ -63,6 +70,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The store keeps failing calls of {{ $labels.instance }}: {{ $labels.db_operation_name }}. Its log has the error."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       - alert: SimbaStoreNeedsAttention
         expr: time() - max by (simba_reason) (max_over_time(simba_store_warning_timestamp_seconds[1h])) < 3600
@@ -70,6 +78,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The store may lose or repeat work: {{ $labels.simba_reason }}. The status page says what to do."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       - alert: SimbaPartitionsWithoutOwner
         expr: min by (simba_name) (simba_group_size) - sum by (simba_name) (simba_group_partitions) > 0
@@ -77,6 +86,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.simba_name }} have no owner."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#critical
 
       - alert: SimbaTaskKeepsFailing
         expr: sum by (simba_name) (increase(simba_task_failures_total[5m]) > 0 or max_over_time(simba_task_failed[5m]) > 0)
@@ -84,6 +94,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The task of {{ $labels.simba_name }} keeps failing, or has failed and does not run again."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#critical
 
       - alert: SimbaTermsLost
         expr: >-
@@ -94,6 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has lost leases: {{ $labels.simba_reason }}."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       - alert: SimbaTaskOverran
         expr: >-
@@ -104,6 +116,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A task of {{ $labels.simba_name }} ran longer than its term. Does it return when its context is done?"
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       - alert: SimbaRunsFail
         expr: >-
@@ -114,6 +127,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Runs of {{ $labels.simba_name }} have failed within an hour."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       # Raise the limit for jobs that take longer than an hour, including their retries. A paused job has no due time.
       - alert: SimbaScheduleOverdue
@@ -122,6 +136,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.simba_name }} has not succeeded within an hour of its tick."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#critical
 
       # As in simba jobs, a later success or a pause ends the failure. SimbaRunsFail goes on for its hour.
       - alert: SimbaTickAbandoned
@@ -137,6 +152,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.simba_name }} has given up ticks within an hour."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#critical
 
       - alert: SimbaKeysForgotten
         expr: >-
@@ -147,6 +163,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Once forgets keys of {{ $labels.simba_name }}, which can then run again. Set Keep."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       - alert: SimbaEventsDropped
         expr: increase(simba_events_dropped_total[10m]) > 0
@@ -154,6 +171,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A logger or a function for events of {{ $labels.instance }} is too slow."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#warnings
 
       - alert: SimbaEngineFailed
         expr: increase(simba_engine_failures_total[1h]) > 0
@@ -161,3 +179,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has met a bug of Simba. Its log has the details."
+          runbook_url: https://github.com/simba-go/simba/blob/main/docs/alerts.md#critical

@@ -249,13 +249,13 @@ func TestRulesAndDashboardUseExistingMetrics(t *testing.T) {
 		}
 	}
 
-	page, err := os.ReadFile("../../docs/operations.md")
+	page, err := os.ReadFile("../../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range regexp.MustCompile(`(?m)^# TYPE (\S+)`).FindAllStringSubmatch(text, -1) {
 		if !strings.Contains(string(page), "`"+m[1]+"`") {
-			t.Errorf("docs/operations.md does not list %s", m[1])
+			t.Errorf("docs/metrics.md does not list %s", m[1])
 		}
 	}
 }

@@ -62,15 +62,15 @@ func TestUnexpectedViolation(t *testing.T) {
 	}
 }
 
-// TestDocumented: docs/simulation.md has all scenarios, and the code of the example.
+// TestDocumented: docs/internals/simulation.md has all scenarios, and the code of the example.
 func TestDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/simulation.md")
+	page, err := os.ReadFile("../../docs/internals/simulation.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range All() {
 		if !strings.Contains(string(page), "`"+s.Name+"`") {
-			t.Errorf("docs/simulation.md does not mention %s", s.Name)
+			t.Errorf("docs/internals/simulation.md does not mention %s", s.Name)
 		}
 	}
 	example, err := os.ReadFile("example_test.go")
@@ -80,6 +80,6 @@ func TestDocumented(t *testing.T) {
 	_, code, _ := strings.Cut(string(example), "func Example() {\n\t")
 	code = strings.ReplaceAll(strings.TrimSuffix(code, "\n}\n"), "\n\t", "\n")
 	if !strings.Contains(string(page), "```go\n"+code+"\n```") {
-		t.Error("the code in docs/simulation.md differs from example_test.go")
+		t.Error("the code in docs/internals/simulation.md differs from example_test.go")
 	}
 }

@@ -1,6 +1,6 @@
 // Command mutants tests the simulator: it builds the module with one known bug at a time and checks that the simulator finds
 // it. It fails if the invariant that a mutant names does not catch it within -seeds seeds, or if rapid shrinks too few of them
-// to a world that is small enough to understand. See docs/mutants.md.
+// to a world that is small enough to understand. See docs/internals/mutants.md.
 package main
 
 import (

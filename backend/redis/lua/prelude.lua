@@ -4,7 +4,7 @@
 -- run, which takes longer than a command. So an acquisition or a release of a free name returns before it reaches functions.lua.
 --
 -- A session is alive if SESSIONS has a deadline in the future for it. A script that finds a deadline in the past replaces it with 0,
--- so that the session stays expired even if the clock is set back later (R2). R1, R2, ... are the rules in docs/rules.md.
+-- so that the session stays expired even if the clock is set back later (R2). R1, R2, ... are the rules in docs/internals/rules.md.
 -- A session holds a lease if LEASES has its id in the record of the name, and the session is alive.
 --
 -- Fields of hashes that begin with # are not names of leases, because a name cannot contain this character.

@@ -1,0 +1,103 @@
+package command
+
+import (
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// recipePart returns the first group of a pattern in a page of docs/recipes.
+func recipePart(t *testing.T, page, pattern string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../../docs/recipes/" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	match := regexp.MustCompile(pattern).FindSubmatch(text)
+	if match == nil {
+		t.Fatalf("%s has nothing like %s", page, pattern)
+	}
+	return string(match[1])
+}
+
+// startRecipe starts a shell line of a recipe, with the test's store and a short renew interval.
+func (w *testEnv) startRecipe(line string) *process {
+	w.t.Helper()
+	line = strings.Replace(line, "simba", `SIMBA_RENEW_INTERVAL=300ms exec "$0"`, 1)
+	return w.startCommand(exec.Command("/bin/sh", "-c", line, binary))
+}
+
+// containerCommand returns the command of a container in the recipe for Kubernetes, as a shell line.
+func containerCommand(t *testing.T, subcommand string) string {
+	t.Helper()
+	list := recipePart(t, "kubernetes.md", `command: \[(simba, `+subcommand+`, .*)\]`)
+	return strings.ReplaceAll(list, ", ", " ")
+}
+
+func TestRecipeOfANightlyJob(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeFile("invoices.sh", "#!/bin/sh\necho attempt $SIMBA_ATTEMPT\n")
+	p := w.startRecipe(recipePart(t, "nightly-job.md", "(?s)\n(simba schedule .*?)\n```"))
+	w.requestRun("invoices")
+	p.expectLine("attempt 1")
+}
+
+func TestRecipeOfOneInstance(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeFile("relay.sh", "#!/bin/sh\necho active\nexec sleep 1000\n")
+	line := recipePart(t, "one-instance.md", "\n(simba run .*)\n")
+	active := w.startRecipe(line)
+	active.expectLine("active")
+	standby := w.startRecipe(line)
+	active.signal(syscall.SIGTERM)
+	standby.expectLine("active")
+}
+
+func TestRecipesOfACrontab(t *testing.T) {
+	t.Parallel()
+	for name, line := range map[string]string{
+		"shell":      recipePart(t, "crontab.md", "\n(simba cron --name .*?) +#") + " --http 0",
+		"systemd":    recipePart(t, "crontab.md", "ExecStart=/usr/local/bin/(.*)") + " --http 0",
+		"Kubernetes": strings.Replace(containerCommand(t, "cron"), "0.0.0.0:8080", "0", 1),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newTestEnv(t)
+			w.writeFile("crontab", strings.Replace(recipePart(t, "crontab.md", "(?s)```crontab\n(.*?)```"),
+				"30 2 * * *", "@never", 1)) // the backup must not run here, at any time of day
+			p := w.startRecipe(strings.Replace(line, "/etc/shop/", "", 1) + " --log-level info")
+			page := p.pageURL(w)
+			w.requestRun("shop.hello")
+			w.waitForLog(p, `text="hello from `)
+			for _, probe := range []string{"/livez", "/readyz"} {
+				if code, body := fetch(t, page.JoinPath(probe)); code != http.StatusOK {
+					t.Errorf("%s: %d %s", probe, code, body)
+				}
+			}
+			p.signal(syscall.SIGTERM)
+			p.expectExit(143)
+		})
+	}
+}
+
+func TestRecipeOfACronJob(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeFile("backup", "#!/bin/sh\necho $SIMBA_KEY\n")
+	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"))
+	var keys [2]string
+	for i := range keys {
+		p := w.startRecipe(containerCommand(t, "once"))
+		keys[i] = p.readRest()
+		p.expectExit(0)
+	}
+	if keys[0] == "" || keys[1] == keys[0] { // a new period may begin in between
+		t.Errorf("two Jobs have run the keys %q", keys)
+	}
+}

@@ -1,0 +1,136 @@
+package docs_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// maxWords is the length above which a page for users should lose a topic.
+const maxWords = 1600
+
+var (
+	goBlock     = regexp.MustCompile("(?s)```go\n(.*?)```")
+	indentation = regexp.MustCompile(`(?m)^\t+`)
+)
+
+func source(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func glob(t *testing.T, patterns ...string) []string {
+	t.Helper()
+	var paths []string
+	for _, pattern := range patterns {
+		found, _ := filepath.Glob(pattern)
+		if len(found) == 0 {
+			t.Fatalf("no file matches %s", pattern)
+		}
+		paths = append(paths, found...)
+	}
+	return paths
+}
+
+func userPages(t *testing.T) []string { return glob(t, "*.md", "recipes/*.md", "backends/*.md") }
+
+func TestContentsListEachPage(t *testing.T) {
+	contents := source(t, "README.md")
+	for _, page := range append(userPages(t), glob(t, "internals/*.md")...) {
+		if !strings.HasPrefix(page, "README") && !strings.Contains(contents, "("+filepath.ToSlash(page)+")") {
+			t.Errorf("README.md does not list %s", page)
+		}
+	}
+}
+
+func TestPagesForUsersAreShort(t *testing.T) {
+	for _, page := range userPages(t) {
+		if words := len(strings.Fields(strings.ReplaceAll(source(t, page), "|", " "))); words > maxWords {
+			t.Errorf("%s has %d words; move a topic to a different page", page, words)
+		}
+	}
+}
+
+// TestCodeIsThatOfTheExamples makes sure that the Go code which readers copy is compiled and tested.
+func TestCodeIsThatOfTheExamples(t *testing.T) {
+	var programs string
+	for _, path := range glob(t, "../examples/*/main.go") {
+		programs += indentation.ReplaceAllString(source(t, path), "")
+	}
+	for _, page := range glob(t, "../README.md", "getting-started.md", "recipes/*.md") {
+		for _, block := range goBlock.FindAllStringSubmatch(source(t, page), -1) {
+			if !strings.Contains(programs, indentation.ReplaceAllString(block[1], "")) {
+				t.Errorf("%s has code that is in no example:\n%s", page, block[1])
+			}
+		}
+	}
+}
+
+// TestStoresHaveOneOutline also keeps these pages in their place: errors of released versions name them.
+func TestStoresHaveOneOutline(t *testing.T) {
+	want := []string{"Set-up", "URL", "Permissions", "Safe settings", "Limits", "Backup and restore", "Errors"}
+	for _, store := range strings.Fields("sqlite postgres mysql redis etcd zookeeper kubernetes nats s3") {
+		var got []string
+		for line := range strings.Lines(read(t, "backends/"+store+".md")) {
+			if title, ok := strings.CutPrefix(line, "## "); ok {
+				got = append(got, strings.TrimSpace(title))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the page of %s has the sections %q, want %q", store, got, want)
+		}
+	}
+}
+
+func TestEachAlertLinksToItsRow(t *testing.T) {
+	page := source(t, "alerts.md")
+	rules := strings.Split(source(t, "../metrics/prometheus/alerts.yml"), "- alert: ")[1:]
+	if rows := strings.Count(page, "\n| `Simba"); rows != len(rules) {
+		t.Errorf("alerts.md has %d rows for %d alerts", rows, len(rules))
+	}
+	sectionOf := make(map[string]string)
+	for section := range strings.SplitSeq(page, "\n## ") {
+		title, text, _ := strings.Cut(section, "\n")
+		for _, row := range regexp.MustCompile("(?m)^\\| `(Simba\\w+)`").FindAllStringSubmatch(text, -1) {
+			sectionOf[row[1]] = strings.ToLower(title)
+		}
+	}
+	for _, rule := range rules {
+		name, _, _ := strings.Cut(rule, "\n")
+		if section := sectionOf[name]; !strings.Contains(rule, "/docs/alerts.md#"+section+"\n") {
+			t.Errorf("the runbook_url of %s does not lead to its row, in the section %q", name, section)
+		}
+	}
+}
+
+// TestCodeNamesExistingPages checks the pages that comments, errors and help texts refer to.
+func TestCodeNamesExistingPages(t *testing.T) {
+	mention := regexp.MustCompile(`\bdocs/[\w/.-]+\.md`)
+	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && path != ".." && strings.HasPrefix(d.Name(), "."):
+			return filepath.SkipDir
+		case d.Name() != "Makefile" && !slices.Contains([]string{".go", ".yml", ".lua"}, filepath.Ext(path)):
+			return nil
+		}
+		for _, page := range mention.FindAllString(source(t, path), -1) {
+			if _, err := os.Stat(filepath.Join("..", page)); err != nil {
+				t.Errorf("%s names %s, which does not exist", path, page)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
