@@ -149,7 +149,8 @@ func (c *Client) start(store Store, o *options) {
 	spawn := func(name string, b actor.Behavior) actor.Ref { return c.system.SpawnOn(c.session, name, b) }
 	c.desk = spawn("desk", permit.New(permit.Config{Session: c.session, Store: c.store, Params: c.params, Sink: c.lockSink, Spawn: spawn}))
 	c.notes = c.system.Spawn("notes", job.NewBatcher(job.BatcherConfig{
-		Store: c.store, Timeout: c.params.RenewInterval, Extended: func() bool { v := c.view.Load(); return v != nil && v.ExtendedNotes },
+		Store: c.store, Timeout: c.params.RenewInterval, Sink: c.events.sink(aboutClient),
+		Session: c.view.Load,
 	}))
 	c.startOperatorActors()
 	if _, scheduled := c.system.Clock().(actor.Scheduler); !scheduled { // its timers are never late

@@ -61,6 +61,7 @@ var (
 		observe.Acquire:      {"simba: cannot acquire leases", clientWide},
 		observe.Release:      {"simba: cannot release leases, so other processes cannot take them", clientWide},
 		observe.Watch:        {"simba: notifications of the store have failed, so handovers may be slower until they work again", clientWide},
+		observe.Sweep:        {"simba: cannot remove expired records, so the store may fill up", clientWide},
 		observe.ReadRequests: {"simba: cannot read or confirm the requests of operators", clientWide},
 	}
 )

@@ -9,6 +9,7 @@ const (
 	Release      Operation = "release"
 	Watch        Operation = "watch"    // for notifications of releases; without them, the client polls
 	ReadRequests Operation = "requests" // of operators; its failures are [RequestsFailed]
+	Sweep        Operation = "sweep"    // removes expired records
 )
 
 // Events that explain why work does not start, or starts late.

@@ -3,6 +3,7 @@ package session
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -36,7 +37,7 @@ type (
 
 // flushAttempts sends attempts for the due owners, as far as maxPendingAttempts allows.
 func (n *nameTable) flushAttempts(ctx actor.Context) {
-	for n.id != "" && len(n.due) > 0 && n.pendingAttempts < maxPendingAttempts {
+	for n.id != "" && len(n.due) > 0 && n.pendingAttempts < n.strain.maxAttempts() {
 		if owners := n.nextBatch(); len(owners) > 0 {
 			n.sendAttempt(ctx, owners)
 		}
@@ -89,7 +90,9 @@ func (n *nameTable) acquireAnswered(ctx actor.Context, m *backend.AcquireAnswer)
 		err = fmt.Errorf("simba: the store answered for %d of %d names", len(m.Outcomes), a.nameCount)
 	}
 	if inTime {
-		n.Sink(observe.Attempted{Result: resultOf(err), Names: a.nameCount, Took: ctx.Now().Sub(a.sentAt)})
+		took := ctx.Now().Sub(a.sentAt)
+		n.observeAttempt(a, took, err)
+		n.Sink(observe.Attempted{Result: resultOf(err), Names: a.nameCount, Took: took})
 	}
 	switch {
 	case a.session != n.id:
@@ -123,6 +126,7 @@ func (n *nameTable) acquireTimedOut(ctx actor.Context, id uint64) {
 	}
 	n.freeAttemptSlot(ctx, a)
 	n.forgetLater(ctx, id, a)
+	n.observeAttempt(a, ctx.Now().Sub(a.sentAt), errNoAnswer)
 	n.Sink(observe.Attempted{Result: observe.Unknown, Names: a.nameCount, Took: ctx.Now().Sub(a.sentAt)})
 	n.attemptFailed(ctx, id, a, errNoAnswer)
 }
@@ -295,10 +299,10 @@ var errSessionEnded = errors.New("simba: the session ended during the attempt")
 // abandonAttempts abandons all pending and due attempts when the session ends. Their owners try
 // again with the next session.
 func (n *nameTable) abandonAttempts(ctx actor.Context) {
-	for _, o := range n.due {
+	for _, o := range slices.Concat(n.due, n.strain.deferred) {
 		o.due = false
 	}
-	n.due = nil
+	n.due, n.strain.deferred = nil, nil
 	for _, id := range sortedKeys(n.attempts) {
 		if a := n.attempts[id]; a.pending {
 			a.pending = false

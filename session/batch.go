@@ -96,15 +96,17 @@ func (n *nameTable) expectCaller() {
 func (n *nameTable) nextBatch() []*owner {
 	var rest []*owner
 	batch := make([]*owner, 0, min(len(n.due), backend.MaxBatch))
-	seen := 0
+	seen, size := 0, n.strain.attempts.Size()
 	for _, o := range n.due {
-		if len(batch) == backend.MaxBatch || len(rest) == backend.MaxBatch || len(batch) > 0 && len(batch[0].names) > 1 {
+		if len(batch) == size || len(rest) == backend.MaxBatch || len(batch) > 0 && len(batch[0].names) > 1 {
 			break
 		}
 		seen++
 		switch {
 		case !o.leavesQueue && (o.candidacy == 0 || n.mustWait(o)):
 			o.due = false
+		case n.mustDefer(o):
+			n.strain.deferred = append(n.strain.deferred, o)
 		case len(batch) == 0, len(o.names) == 1 && o.mode() == batch[0].mode():
 			o.due = false
 			batch = append(batch, o)
@@ -130,7 +132,7 @@ func (n *nameTable) nextBatch() []*owner {
 // That is safe even if the store carries out the attempt first: it then answers with the released
 // token, which starts no term (R28).
 func (n *nameTable) pairedOwners(ctx actor.Context, leases []backend.Lease) []*owner {
-	if !n.batching.exchanges || n.releases.failures > 0 || n.pendingAttempts >= maxPendingAttempts {
+	if !n.batching.exchanges || n.releases.failures > 0 || n.pendingAttempts >= n.strain.maxAttempts() {
 		return nil
 	}
 	var next []*owner

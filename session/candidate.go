@@ -139,11 +139,12 @@ func (n *nameTable) scheduleFlush(ctx actor.Context) {
 func (n *nameTable) flush(ctx actor.Context) {
 	n.flushing = false
 	n.flushWatches(ctx)
-	if n.holdBack(ctx) {
+	if n.waitsForRenewal() || n.holdBack(ctx) {
 		return
 	}
 	n.flushReleases(ctx)
 	n.leaveQueues()
+	n.resumeDeferred()
 	n.flushAttempts(ctx)
 }
 

@@ -23,12 +23,13 @@ import (
 //   - reconcile.go compares the leases that the store lists with those that the session knows.
 //   - tracking.go does without that list at stores that track the leases of a large session.
 //   - batch.go decides which attempts and releases share a call.
+//   - strain.go makes calls smaller, and orders them, while the store is slow.
 //   - watch.go subscribes to names, and tells owners and watchers when they become free.
 //
 // The actor passes it the messages in receive and the [Join] requests, and calls
 //   - begin and end when a session begins and has ended,
-//   - beginRenewal before each renewal, then reconcile with the list of leases that the answer may
-//     have, or leasesMayHaveChanged if the renewal has failed,
+//   - beginRenewal before each renewal and renewalEnded after it, then reconcile with the list of
+//     leases that the answer may have, or leasesMayHaveChanged if the renewal has failed,
 //   - awoke after the machine was asleep,
 //   - close when the client closes, and flushWatches when the actor stops,
 //   - abort after a panic.
@@ -64,6 +65,7 @@ type nameTable struct {
 	flushing        bool                // a flush is scheduled
 	releases        releases
 	batching        batching
+	strain          strain
 	watches         watches
 	queues          queues
 }
@@ -171,6 +173,7 @@ func (n *nameTable) end(ctx actor.Context, reason term.Reason) {
 	n.endTerms(ctx, reason)
 	n.dropReleases(ctx)
 	n.abandonAttempts(ctx)
+	n.strain.renewing = false
 	n.queues = newQueues() // the places in the queues end with the session
 }
 

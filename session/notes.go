@@ -53,24 +53,31 @@ func (n *nameTable) attachNote(m AttachNote) {
 // with them.
 //
 // A store that refuses writes, for example a full one, must not block other releases. After a
-// failure, those without a note go first, and a note is given up after two leases.
+// failure, those without a note go first and alone. A note is given up when the store has taken no
+// notes for two leases. On a slow store, a handover does not wait behind the notes either.
 func (n *nameTable) nextReleases(ctx actor.Context) (writes []backend.NoteWrite) {
 	r := &n.releases
 	size := len(r.queue)
-	if r.failures > 0 {
+	if r.failures > 0 || n.recordsAreBehind() {
 		var plain, noted []backend.Lease
+		now := ctx.Now()
 		for _, l := range r.queue {
-			if p := r.pending[l]; p.note != nil && ctx.Now().Sub(p.since) < 2*n.Params.Lease {
+			p := r.pending[l]
+			if r.failures > 0 && now.Sub(max(p.since, r.lastNoted)) >= 2*n.Params.Lease {
+				p.note = nil
+			}
+			if p.note != nil {
 				noted = append(noted, l)
 			} else {
-				p.note, plain = nil, append(plain, l)
+				plain = append(plain, l)
 			}
 		}
-		if r.queue = slices.Concat(plain, noted); len(plain) > 0 {
+		r.queue = slices.Concat(plain, noted)
+		if r.failures > 0 && len(plain) > 0 {
 			size = len(plain)
 		}
 	}
-	size = min(size, backend.MaxBatch)
+	size = min(size, n.strain.releases.Size())
 	r.sent, r.queue = r.queue[:size:size], r.queue[size:]
 	if !r.hasNotes {
 		return nil
@@ -84,7 +91,10 @@ func (n *nameTable) nextReleases(ctx actor.Context) (writes []backend.NoteWrite)
 }
 
 // confirmNotes marks the releases whose notes the store has kept.
-func (n *nameTable) confirmNotes(results []backend.NoteResult) {
+func (n *nameTable) confirmNotes(ctx actor.Context, results []backend.NoteResult) {
+	if len(results) > 0 {
+		n.releases.lastNoted = ctx.Now()
+	}
 	for _, l := range n.releases.sent {
 		if len(results) == 0 {
 			return

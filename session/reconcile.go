@@ -33,6 +33,7 @@ func (n *nameTable) beginRenewal() (known uint64, full bool) {
 	// changed: a store that was restored from a backup has the old revision, but not the new
 	// leases.
 	full = n.listMayBeOutdated() || len(n.held) <= smallSession || n.routineListDue()
+	n.strain.renewing = true
 	n.tracking.begin(len(n.held), len(n.releases.pending))
 	return n.revision, full
 }

@@ -15,14 +15,15 @@ import (
 // releases are the leases that the current session is releasing. One call is pending at a time;
 // leases that are queued meanwhile share the next one.
 type releases struct {
-	pending  map[backend.Lease]*pendingRelease
-	perName  map[string]int  // number of pending releases of each name
-	queue    []backend.Lease // the part of pending that the next call will release
-	call     pendingCall
-	sent     []backend.Lease // the part of pending that call releases
-	failures int             // of calls, in a row
-	retry    actor.Timer     // nil unless the last call failed
-	hasNotes bool            // one of pending may have a note
+	pending   map[backend.Lease]*pendingRelease
+	perName   map[string]int  // number of pending releases of each name
+	queue     []backend.Lease // the part of pending that the next call will release
+	call      pendingCall
+	sent      []backend.Lease // the part of pending that call releases
+	failures  int             // of calls, in a row
+	retry     actor.Timer     // nil unless the last call failed
+	hasNotes  bool            // one of pending may have a note
+	lastNoted actor.Instant   // when a call with notes has last succeeded
 
 	// tokens has the greatest released token of each name. An attempt that was sent before the
 	// store confirmed the release may still be answered with that token, and must not start a term
@@ -139,14 +140,16 @@ func (n *nameTable) releaseAnswered(ctx actor.Context, m *backend.ReleaseAnswer)
 		return false // the call has timed out, or was made for a previous session
 	}
 	n.releases.call.forget()
-	n.Sink(observe.Released{Result: resultOf(m.Err), Leases: len(n.releases.sent), Took: ctx.Now().Sub(n.releases.call.sentAt)})
+	took := ctx.Now().Sub(n.releases.call.sentAt)
+	n.observeRelease(took, m.Err)
+	n.Sink(observe.Released{Result: resultOf(m.Err), Leases: len(n.releases.sent), Took: took})
 	switch {
 	case errors.Is(m.Err, backend.ErrExpired):
 		return true
 	case m.Err != nil:
 		n.releaseFailed(ctx, m.Err)
 	default:
-		n.confirmNotes(m.NoteResults())
+		n.confirmNotes(ctx, m.NoteResults())
 		n.releaseSucceeded(ctx)
 	}
 	return false
@@ -162,7 +165,7 @@ func (n *nameTable) releaseSucceeded(ctx actor.Context) {
 	}
 	n.releases.sent, n.releases.hasNotes = nil, n.releases.hasNotes && len(n.releases.pending) > 0
 	n.pruneReleasedTokens(ctx)
-	if len(n.releases.queue) > 0 {
+	if len(n.releases.queue) > 0 || len(n.strain.deferred) > 0 {
 		n.scheduleFlush(ctx)
 	}
 }
@@ -181,6 +184,10 @@ func (n *nameTable) releaseFailed(ctx actor.Context, err error) {
 
 func (n *nameTable) retryReleases(ctx actor.Context) {
 	n.releases.retry = nil
+	if n.strain.isOn() {
+		n.scheduleFlush(ctx) // which keeps the order of a slow store's calls
+		return
+	}
 	n.flushReleases(ctx)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/batchsize"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -102,12 +103,14 @@ func TestReleaseIsRetried(t *testing.T) {
 	h.tell(&backend.ReleaseAnswer{ID: second.ID})
 	check(t, "released by the answer to a call that has timed out", settled(), 0)
 	h.tell(&backend.ReleaseAnswer{ID: third.ID})
-	check(t, "settled", settled(), n+1)
+	check(t, "settled by the smaller call after the timeout", settled(), batchsize.Min)
+	h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+	check(t, "settled", settled(), n+1-batchsize.Min)
 	var results []observe.Result
 	for _, e := range eventsOf[observe.Released](h) {
 		results = append(results, e.Result)
 	}
-	check(t, "events", fmt.Sprint(results), "[unknown unknown ok]")
+	check(t, "events", fmt.Sprint(results), "[unknown unknown ok ok]")
 }
 
 // The back-off doubles with each failure. A retry that was scheduled for a previous session does

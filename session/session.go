@@ -296,6 +296,9 @@ func (s *session) renew(ctx actor.Context) {
 
 func (s *session) renewAnswered(ctx actor.Context, m *backend.RenewAnswer) {
 	e, ok := s.lifecycle.renewAnswered(ctx, m)
+	if ok {
+		s.names.renewalEnded(ctx)
+	}
 	switch {
 	case !ok:
 	case e == Expired:

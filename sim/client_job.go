@@ -22,7 +22,8 @@ func (c *Client) jobEnv() job.Env {
 	p := c.cluster.Params
 	if c.batcher == nil {
 		c.batcher = c.Spawn("notes", job.NewBatcher(job.BatcherConfig{
-			Store: &c.cluster.storeAddress, Timeout: p.RenewInterval, Extended: func() bool { v := c.Snapshot(); return v != nil && v.ExtendedNotes },
+			Store: &c.cluster.storeAddress, Timeout: p.RenewInterval, Sink: c.sink,
+			Session: c.Snapshot,
 		}))
 	}
 	env := c.directEnv()

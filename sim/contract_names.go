@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/batchsize"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -24,6 +25,8 @@ type namesContract struct {
 	held      []heldTerm
 	attempts  []sentAttempt   // that have neither an answer nor a timeout
 	releasing []backend.Lease // of the last call, until one succeeds
+	renewing  bool            // a renewal is under way
+	wasSlow   bool            // a large call has failed, after which the session may limit its calls
 }
 
 // nameState is what the messages of a session actor say about a name.
@@ -156,10 +159,10 @@ func (c *namesContract) check(s *step) {
 func (c *namesContract) checkName(s *step, n *nameState) (done bool) {
 	o := n.owner
 	s.wantAction(NoNeedlessWait, n.watched, len(n.watchers) > 0 || o.contends() && o.lost || n.watched && c.exchanges, "watch the name", n.name)
-	blocked := !c.open || len(c.attempts) >= maxAttempts || n.attempts > 0
+	blocked := !c.open || len(c.attempts) >= maxAttempts || n.attempts > 0 || c.sparesStore()
 	switch {
 	case n.unused:
-		if c.releasing != nil || len(c.attempts) > 0 {
+		if c.releasing != nil || len(c.attempts) > 0 || c.sparesStore() {
 			return false
 		}
 		s.violate(NoUnusedLease, "does not release %q, which a renewal lists, and which no election or lock may keep", n.name)
@@ -177,6 +180,11 @@ func (c *namesContract) checkName(s *step, n *nameState) (done bool) {
 	return true
 }
 
+// sparesStore reports whether the session may keep calls back for the sake of a slow store.
+func (c *namesContract) sparesStore() bool {
+	return c.wasSlow && (c.renewing || len(c.attempts) > 0 || c.client.Snapshot().State == session.Suspended)
+}
+
 func (c *namesContract) onEvent(s *step, event observe.Event) {
 	switch e := event.(type) {
 	case observe.SessionOpened:
@@ -188,19 +196,22 @@ func (c *namesContract) onEvent(s *step, event observe.Event) {
 			c.makeDue(o, "it has a new session")
 		}
 	case observe.SessionEnded:
-		c.open, c.held, c.attempts, c.releasing = false, nil, nil, nil
+		c.open, c.held, c.attempts, c.releasing, c.renewing = false, nil, nil, nil, false
 		for _, n := range c.names { //deterministic:ignore all get the same values
 			n.held, n.attempts, n.queued, n.unused = false, 0, false, false
 		}
 	case observe.Released:
+		c.wasSlow = c.wasSlow || e.Result == observe.Unknown && e.Leases > batchsize.Min
 		if e.Result == observe.Succeeded {
 			c.releasing = nil
 		}
 	case observe.Attempted:
+		c.wasSlow = c.wasSlow || e.Result == observe.Unknown && e.Names > batchsize.Min
 		if e.Result != observe.Expired {
 			c.onAttemptEnded(s, e)
 		}
 	case observe.Renewed:
+		c.renewing = false
 		if a, ok := s.received.(*backend.RenewAnswer); ok && e.Result == observe.Succeeded && a.Renewal.Complete {
 			c.onListed(s, a.Renewal.Leases)
 		}
@@ -373,6 +384,7 @@ func (c *namesContract) onSent(s *step, sent sentMessage) {
 			c.touch(name).watched = true
 		}
 	case *backend.RenewRequest:
+		c.renewing = true
 		for i := range c.held {
 			c.held[i].renewed = true
 		}

@@ -17,6 +17,7 @@ type batch struct {
 	requests []queued
 	size     int            // the number of notes in the call
 	index    map[string]int // the place of each name that is read
+	sentAt   actor.Instant
 	timer    actor.Timer
 }
 
@@ -34,7 +35,7 @@ func (c *batch) takeReads(call backend.Call, queue []queued) actor.Message {
 	c.index = make(map[string]int, min(2*len(queue), backend.MaxBatch))
 	n := 0
 	for _, q := range queue {
-		if n > 0 && len(r.Names)+len(q.read.Names) > backend.MaxBatch {
+		if n > 0 && len(r.Names)+len(q.read.Names) > c.lane.limit.Size() {
 			break
 		}
 		for _, name := range q.read.Names {
@@ -57,7 +58,7 @@ func (c *batch) takeWrites(call backend.Call, queue []queued) actor.Message {
 	n := 0
 	for _, q := range queue {
 		session, writes := q.content()
-		fits := session == r.Session && len(r.Writes)+len(writes) <= backend.MaxBatch
+		fits := session == r.Session && len(r.Writes)+len(writes) <= c.lane.limit.Size()
 		if n > 0 && (!fits || slices.ContainsFunc(writes, isTaken)) {
 			break
 		}

@@ -6,26 +6,45 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/batchsize"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/session"
 )
 
 // BatcherConfig configures the batcher of a client. All fields are required.
 type BatcherConfig struct {
-	Store    actor.Ref     // the store's own actor
-	Timeout  time.Duration // of one call to the store
-	Extended func() bool   // reports whether the store has extended notes
+	Store   actor.Ref                // the store's own actor
+	Timeout time.Duration            // of one call to the store
+	Session func() *session.Snapshot // returns the state of the client's session; nil before it has one
+	Sink    observe.Sink             // receives the warnings about sweeps and overload
+}
+
+// extended reports whether the store has extended notes.
+func (c *BatcherConfig) extended() bool {
+	s := c.Session()
+	return s != nil && s.ExtendedNotes
+}
+
+// renewalIsLate reports whether a renewal has been due for half of an interval.
+func (c *BatcherConfig) renewalIsLate() bool {
+	s := c.Session()
+	return s != nil && s.Deadline != nil && s.Deadline.Remaining() < s.Granted-s.RenewInterval*3/2
 }
 
 // NewBatcher returns the actor through which a client reads and writes notes. It takes
 // [backend.NoteRequest], [backend.ReadNotesRequest] and [backend.WriteNotesRequest], and combines
-// those that wait into one call. It passes [backend.ListNotesRequest] on, and sweeps notes that are gone.
+// those that wait into one call. It passes [backend.ListNotesRequest] on, sweeps notes
+// that are gone, and makes new calls of Once wait while the store is overloaded.
 //
 // A request waits for its turn as long as the store answers, so its Timeout does not apply, and its
-// sender needs no timer. If the store stops answering, each request fails within two timeouts.
+// sender needs no timer. If the store stops answering, each request fails within two timeouts,
+// or within a lease if the store was slow before.
 func NewBatcher(c BatcherConfig) actor.Behavior {
 	return &batcher{
 		BatcherConfig: c,
 		calls:         make(map[uint64]*batch),
 		sweeper:       sweeper{BatcherConfig: c},
+		throttle:      throttle{BatcherConfig: c},
 	}
 }
 
@@ -34,6 +53,8 @@ const (
 	maxSingles = 64 // the same for a store that takes one note per call
 	// singleTime is how long writes go one by one after a store has refused a batch.
 	singleTime = time.Minute
+	// renewalChecks is how often per Timeout a lane that waits for a renewal looks at the session.
+	renewalChecks = 20
 )
 
 // batcher is the actor from [NewBatcher].
@@ -47,6 +68,7 @@ type batcher struct {
 	lastID        uint64
 	singleUntil   actor.Instant // see singleTime; zero if the store has refused no batch
 	sweeper       sweeper
+	throttle      throttle
 }
 
 type batchTimeout struct{ id uint64 }
@@ -73,13 +95,28 @@ func (b *batcher) Receive(ctx actor.Context, msg actor.Message) {
 		b.answered(ctx, m.ID, outcome{err: m.Err, entries: m.Entries})
 	case batchTimeout:
 		b.answered(ctx, m.id, outcome{err: errNoAnswer})
+	case firstRead:
+		if b.throttle.isOn() {
+			b.throttle.arrive(ctx, m.request)
+		} else {
+			b.enqueue(ctx, &b.reads, queued{read: m.request})
+		}
+	case recordBegan:
+		b.throttle.recordBegan(ctx, m.call)
+	case callEnded:
+		b.throttle.callEnded(ctx, m)
+	case checkThrottle:
+		b.throttle.check(ctx)
 	default:
 		b.sweeper.receive(ctx, msg)
+	}
+	for read := b.throttle.next(ctx); read != nil; read = b.throttle.next(ctx) {
+		b.enqueue(ctx, &b.reads, queued{read: read})
 	}
 }
 
 func (b *batcher) list(ctx actor.Context, m *backend.ListNotesRequest) {
-	if b.Extended() {
+	if b.extended() {
 		ctx.Send(b.Store, m)
 	} else {
 		ctx.Send(m.ReplyTo, &backend.ListNotesAnswer{ID: m.ID, Err: backend.ErrNoExtendedNotes})
@@ -87,7 +124,7 @@ func (b *batcher) list(ctx actor.Context, m *backend.ListNotesRequest) {
 }
 
 func (b *batcher) enqueue(ctx actor.Context, l *lane, q queued) {
-	if q.note == nil && !b.Extended() {
+	if q.note == nil && !b.extended() {
 		q.fail(ctx, backend.ErrNoExtendedNotes)
 		return
 	}
@@ -100,19 +137,27 @@ func (b *batcher) enqueue(ctx actor.Context, l *lane, q queued) {
 
 // single reports whether each request of the lane needs its own call.
 func (b *batcher) single(ctx actor.Context, l *lane) bool {
-	return l == &b.writes && (!b.Extended() || b.singleUntil != 0 && ctx.Now() < b.singleUntil)
+	return l == &b.writes && (!b.extended() || b.singleUntil != 0 && ctx.Now() < b.singleUntil)
 }
 
-// flush sends the requests of a lane, as far as the limit of calls allows.
+// flush sends the requests of a lane, as far as the limit of calls allows. A slow store gets one call at
+// a time, and none that would delay a late renewal further.
 func (b *batcher) flush(ctx actor.Context, l *lane) {
 	single, limit := b.single(ctx, l), maxBatches
-	if single {
+	switch {
+	case single:
 		limit = maxSingles
+	case !l.limit.IsReduced():
+	case b.renewalIsLate():
+		l.held, l.timer = false, ctx.After(b.Timeout/renewalChecks, flushLane{l})
+		return
+	default:
+		limit = 1
 	}
 	for len(l.queue) > 0 && l.calls < limit {
 		b.lastID++
 		c := backend.Call{ID: b.lastID, ReplyTo: ctx.Self(), Timeout: b.Timeout}
-		call := &batch{lane: l, timer: ctx.After(c.Timeout, batchTimeout{c.ID})}
+		call := &batch{lane: l, sentAt: ctx.Now(), timer: ctx.After(c.Timeout, batchTimeout{c.ID})}
 		switch {
 		case l == &b.reads:
 			ctx.Send(b.Store, call.takeReads(c, l.queue))
@@ -136,6 +181,9 @@ func (b *batcher) answered(ctx actor.Context, id uint64, o outcome) {
 	call.timer.Stop()
 	l := call.lane
 	l.calls--
+	l.limit.Observe(batchsize.Call{
+		Size: call.size, Took: ctx.Now().Sub(call.sentAt), Timeout: b.Timeout, Failed: o.err != nil,
+	})
 	switch err := call.check(o); {
 	case err == nil:
 		call.answer(ctx, o)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/session"
 )
 
 // newBatcherStage has the notes a, b and c, whose texts are their names. Its caller logs each
@@ -24,17 +25,20 @@ func newBatcherStage(t *testing.T, extended bool) *stage {
 			for _, r := range m.Results {
 				texts = append(texts, r.Note.Text)
 			}
-			s.logf("%d: [%s] %v", m.ID, list(texts), m.Err)
+			s.logf("%d: [%s] %v", m.ID, listOf(texts), m.Err)
 		case *backend.ReadNotesAnswer:
 			for _, e := range m.Entries {
 				texts = append(texts, e.Note.Text)
 			}
-			s.logf("%d: [%s] %v", m.ID, list(texts), m.Err)
+			s.logf("%d: [%s] %v", m.ID, listOf(texts), m.Err)
 		default:
 			s.logf("%s", describe(msg))
 		}
 	})
-	return s.start(NewBatcher(BatcherConfig{Store: s.Store, Timeout: s.Timeout, Extended: func() bool { return extended }}))
+	return s.start(NewBatcher(BatcherConfig{
+		Store: s.Store, Timeout: s.Timeout, Sink: s.event,
+		Session: func() *session.Snapshot { return &session.Snapshot{ExtendedNotes: extended} },
+	}))
 }
 
 func (s *stage) reads(id uint64, names ...string) actor.Message {
@@ -120,5 +124,5 @@ func TestSweepsFollowTheLifetimesOfNotes(t *testing.T) {
 	s.fail("sweep", errMore).send(WillExpire{time.Minute}).wait(25*time.Millisecond).fail("sweep", nil).wait(time.Second).want("sweep; +10ms sweep (3 times)")
 	s.send(repeat(backend.MaxBatch-1, WillExpire{})...).want("")
 	s.stall("sweep").send(WillExpire{}).want("sweep")
-	s.send(repeat(backend.MaxBatch, WillExpire{})...).wait(6*time.Second).fail("sweep", errMore).next("sweep").wait(time.Minute).want("+1m5s sweep")
+	s.send(repeat(backend.MaxBatch, WillExpire{})...).wait(6*time.Second).fail("sweep", errMore).next("sweep").wait(time.Minute).want("+5s CallFailed{Operation:sweep Err:simba: the store did not answer in time}; +1m0s sweep")
 }

@@ -5,8 +5,8 @@
 // # Access to notes
 //
 //   - The batcher ([NewBatcher]) is one actor per client, through which all calls for notes go. It
-//     queues them in two lanes (lane.go), combines them (batch.go), and removes notes that are gone
-//     (sweeper.go).
+//     queues them in two lanes (lane.go), combines them (batch.go), removes notes that are gone
+//     (sweeper.go), and makes new calls of Once wait for an overloaded store (throttle.go).
 //   - A note's actor ([NewNote]) locks one note and changes it by compare-and-swap. [NewAmend] uses
 //     it for a single change.
 //

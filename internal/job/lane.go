@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/batchsize"
 )
 
 // lane has the requests of one direction, reads or writes, that wait for a call.
@@ -14,6 +15,7 @@ import (
 // under way, whose end plans one.
 type lane struct {
 	queue []queued
+	limit batchsize.Limit
 	calls int         // under way
 	timer actor.Timer // for flushLane; nil if none runs
 	held  bool        // that timer waits for maxHold

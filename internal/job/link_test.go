@@ -25,7 +25,11 @@ type link struct {
 
 	// intercept may fail a call, before or after it takes effect. It may be nil.
 	intercept func(x backend.NoteExchange) (before, after error)
-	sweeps    atomic.Int64
+	// server may delay or fail a call, also a renewal, for which x is empty. It may be nil.
+	server func(ctx context.Context, x backend.NoteExchange) error
+
+	sweeps     atomic.Int64
+	failSweeps atomic.Bool
 }
 
 func (s *store) link(delay time.Duration) *link {
@@ -62,6 +66,11 @@ func (l *link) ExchangeNotes(ctx context.Context, id string, x backend.NoteExcha
 	case <-ctx.Done():
 		return r, ctx.Err()
 	}
+	if l.server != nil {
+		if err := l.server(ctx, x); err != nil {
+			return r, err
+		}
+	}
 	var after error
 	if l.intercept != nil {
 		if err, after = l.intercept(x); err != nil {
@@ -72,6 +81,15 @@ func (l *link) ExchangeNotes(ctx context.Context, id string, x backend.NoteExcha
 		err = after
 	}
 	return r, err
+}
+
+func (l *link) Renew(ctx context.Context, id string, known uint64, full bool) (backend.Renewal, error) {
+	if l.server != nil {
+		if err := l.server(ctx, backend.NoteExchange{}); err != nil {
+			return backend.Renewal{}, err
+		}
+	}
+	return l.Store.Renew(ctx, id, known, full)
 }
 
 func (l *link) Acquire(ctx context.Context, id string, names []string, m backend.Mode) ([]backend.Outcome, error) {
@@ -108,6 +126,9 @@ func (l *link) ReadNotes(ctx context.Context, names []string) ([]backend.NoteEnt
 
 func (l *link) SweepNotes(ctx context.Context) (bool, error) {
 	l.sweeps.Add(1)
+	if l.failSweeps.Load() {
+		return false, errBroken
+	}
 	return l.Store.SweepNotes(ctx)
 }
 

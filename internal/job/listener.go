@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/batchsize"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -53,6 +54,8 @@ type listener struct {
 
 	call     *backend.ReadNotesRequest // under way, or nil
 	asked    [][]*subscription         // for each control of call, when it was sent
+	sentAt   actor.Instant
+	limit    batchsize.Limit // the batcher does not split a request
 	lastID   uint64
 	timer    actor.Timer // the delay of the next call, or nil
 	failures int         // of calls, in a row
@@ -101,8 +104,8 @@ func (l *listener) read(ctx actor.Context) {
 		l.subscribers.markStale(l.announcements.last.Text) // its operator may have written it since the last poll
 	}
 	own := l.announcements.names()
-	names, asked := l.subscribers.takeStale(backend.MaxBatch - len(own))
-	l.asked, l.pollDue = asked, false
+	names, asked := l.subscribers.takeStale(l.limit.Size() - len(own))
+	l.asked, l.sentAt, l.pollDue = asked, ctx.Now(), false
 	l.lastID++
 	l.call = &backend.ReadNotesRequest{
 		Call:  backend.Call{ID: l.lastID, ReplyTo: ctx.Self(), Timeout: l.Timeout},
@@ -114,6 +117,9 @@ func (l *listener) read(ctx actor.Context) {
 func (l *listener) answered(ctx actor.Context, entries []backend.NoteEntry, err error) {
 	names, asked := l.call.Names, l.asked
 	l.call, l.asked = nil, nil
+	l.limit.Observe(batchsize.Call{
+		Size: len(names), Took: ctx.Now().Sub(l.sentAt), Timeout: l.Timeout, Failed: err != nil,
+	})
 	if err != nil {
 		l.failed(ctx, names[:len(asked)], asked, err)
 		return

@@ -20,7 +20,7 @@ type OnceConfig struct {
 	Caller  actor.Ref    // receives at most one [Run], and then one [Finished]
 	KeySink observe.Sink // receives the events of the key's lock, and [observe.KeyForgotten]
 	// Patience is how long the call tries to record a success. It should exceed a lease, because a
-	// process may die while it holds the bucket.
+	// process may die while it holds the bucket. It begins anew while the store works off late records.
 	Patience time.Duration
 	Wall     func() int64 // reads the wall clock, in nanoseconds since 1970, for the end of a pause
 }
@@ -69,13 +69,15 @@ type once struct {
 	machine  actor.Machine[State, Event]
 	notes    keyNotes
 	bucket   bucketAccess
-	basic    bool       // a read locks the bucket, because the store has no extended notes
-	lock     actor.Ref  // of the key, or nil
-	term     *term.Term // of lock, once it has won
-	callID   uint64     // of the last read or update
-	failures int        // of that call
-	children int        // actors that may still hold a lease
-	result   Finished   // Err is the last failure while Recording
+	basic    bool        // a read locks the bucket, because the store has no extended notes
+	lock     actor.Ref   // of the key, or nil
+	term     *term.Term  // of lock, once it has won
+	callID   uint64      // of the last read or update
+	failures int         // of that call
+	children int         // actors that may still hold a lease
+	counted  bool        // the throttle waits for callEnded
+	patience actor.Timer // for recordTimeout
+	result   Finished    // Err is the last failure while Recording
 }
 
 // Receive handles one message.
@@ -83,7 +85,17 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 	state := o.machine.State()
 	switch m := msg.(type) {
 	case actor.Started:
-		o.read(ctx)
+		ctx.Send(o.Store, firstRead{o.newRead(ctx)})
+	case throttled:
+		o.counted = true
+		if m.waits {
+			o.result.Last = errOverloaded
+		}
+	case keepTrying:
+		if state == Recording {
+			o.patience.Stop()
+			o.patience = ctx.After(o.Patience, recordTimeout{})
+		}
 	case retryRead:
 		if m.id == o.callID && state != Over {
 			o.sendRead(ctx)
@@ -181,6 +193,9 @@ func (o *once) childExited(ctx actor.Context, m actor.Exited) {
 func (o *once) end(ctx actor.Context, err error) {
 	released := o.Keep > 0 && o.machine.State() == Recording
 	o.machine.Apply(ctx, End)
+	if o.counted {
+		ctx.Send(o.Store, callEnded{call: ctx.Self(), recorded: err == nil})
+	}
 	o.result.Err = err
 	if err != nil {
 		o.result.Record = Completion{}

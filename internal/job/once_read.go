@@ -18,17 +18,20 @@ func (o *once) read(ctx actor.Context) {
 	o.sendRead(ctx)
 }
 
-func (o *once) sendRead(ctx actor.Context) {
+func (o *once) sendRead(ctx actor.Context) { ctx.Send(o.Store, o.newRead(ctx)) }
+
+func (o *once) newRead(ctx actor.Context) *backend.ReadNotesRequest {
 	names := o.notes.names
 	if o.machine.State() != Rechecking {
 		names = names[:ofControl]
 	}
 	o.callID++
 	call := backend.Call{ID: o.callID, ReplyTo: ctx.Self(), Timeout: o.Timeout}
-	ctx.Send(o.Store, &backend.ReadNotesRequest{Call: call, Names: names})
+	return &backend.ReadNotesRequest{Call: call, Names: names}
 }
 
 func (o *once) readAnswered(ctx actor.Context, m *backend.ReadNotesAnswer) {
+	o.result.Last = nil // the throttle has let the call in
 	missing := errors.Is(m.Err, backend.ErrNoExtendedNotes)
 	switch {
 	case m.Err == nil:

@@ -21,7 +21,8 @@ func (o *once) returned(ctx actor.Context, m Returned) {
 	}
 	o.machine.Apply(ctx, Succeed)
 	o.result.Err = errNoAnswer
-	ctx.After(o.Patience, recordTimeout{})
+	o.counted, o.patience = true, ctx.After(o.Patience, recordTimeout{})
+	ctx.Send(o.Store, recordBegan{ctx.Self()})
 	if o.Keep == 0 {
 		o.openBucket(ctx, o.notes.fingerprint)
 		o.bucket.writer = o.bucket.open

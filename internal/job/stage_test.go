@@ -305,7 +305,7 @@ func (s *stage) write(name string, note backend.Note) backend.NoteResult {
 	return backend.NoteResult{Held: !s.takenOver, Note: s.notes[name]}
 }
 
-func list(names []string) string {
+func listOf(names []string) string {
 	if len(names) > 5 {
 		return fmt.Sprint(len(names), " names")
 	}
@@ -333,10 +333,13 @@ func (s *stage) store(msg actor.Message) {
 		for _, w := range m.Writes {
 			names, a.Results = append(names, w.Lease.Name), append(a.Results, backend.NoteResult{Held: true, Note: w.Note})
 		}
-		s.logf("write %s as %s", list(names), m.Session)
+		s.logf("write %s as %s", listOf(names), m.Session)
 		s.serve("put", func() { a.Err = s.errs["put"]; m.ReplyTo.Tell(a) })
+	case recordBegan, callEnded:
+	case firstRead:
+		s.store(m.request)
 	case *backend.ReadNotesRequest:
-		s.logf("read %s", list(m.Names))
+		s.logf("read %s", listOf(m.Names))
 		entries := s.entries(m.Names)
 		s.serve("read", func() { m.ReplyTo.Tell(&backend.ReadNotesAnswer{ID: m.ID, Err: s.errs["read"], Entries: entries}) })
 	case *backend.SweepNotesRequest:

@@ -1,10 +1,12 @@
 package job
 
 import (
+	"errors"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/observe"
 )
 
 // WillExpire tells the batcher that its client is about to write a note with this Lifetime, or to
@@ -26,6 +28,7 @@ type sweeper struct {
 	timer     actor.Timer
 	lastID    uint64
 	call      uint64        // the ID of the sweep that is under way, or 0
+	failing   bool          // the last sweep has failed
 	writes    int           // since the last sweep began
 	busyUntil actor.Instant // when the last note of this client is gone and swept; zero if it had none
 }
@@ -39,14 +42,17 @@ func (s *sweeper) receive(ctx actor.Context, msg actor.Message) {
 	case WillExpire:
 		s.willExpire(ctx, m.Lifetime)
 	case sweepDue:
-		if s.call != 0 || !s.Extended() {
-			s.plan(ctx, false)
-		} else {
+		switch {
+		case s.call != 0:
+			s.answered(ctx, false, errNoAnswer)
+		case s.extended():
 			s.begin(ctx)
+		default:
+			s.plan(ctx, false)
 		}
 	case *backend.SweepNotesAnswer:
 		if m.ID == s.call {
-			s.plan(ctx, m.More) // a failed sweep loses nothing, and the next one repeats it
+			s.answered(ctx, m.More, m.Err)
 		}
 	}
 }
@@ -71,6 +77,20 @@ func (s *sweeper) begin(ctx actor.Context) {
 	s.timer.Stop()
 	s.call, s.writes, s.timer = s.lastID, 0, ctx.After(s.Timeout, sweepDue{})
 	ctx.Send(s.Store, &backend.SweepNotesRequest{Call: backend.Call{ID: s.call, ReplyTo: ctx.Self(), Timeout: s.Timeout}})
+}
+
+// answered warns of a failure. It loses nothing, but the store fills up if no later sweep succeeds.
+func (s *sweeper) answered(ctx actor.Context, more bool, err error) {
+	switch {
+	case errors.Is(err, backend.ErrNoExtendedNotes): // before its migration, the store has nothing to sweep
+	case err != nil:
+		s.failing = true
+		s.Sink(observe.CallFailed{Operation: observe.Sweep, Err: err})
+	case s.failing:
+		s.failing = false
+		s.Sink(observe.CallsResumed{Operation: observe.Sweep})
+	}
+	s.plan(ctx, more)
 }
 
 func (s *sweeper) plan(ctx actor.Context, more bool) {

@@ -40,14 +40,17 @@ func TestCallersOfOneKeyTakeTurns(t *testing.T) {
 					time.Sleep(2 * time.Second)
 					return result
 				})
+				if held, ok := errors.AsType[*simba.HeldError](err); ok && errors.Is(err, context.DeadlineExceeded) {
+					err = fmt.Errorf("deadline, in progress at %s", held.Holder.Label)
+				}
 				return fmt.Sprintf("%v %v %q %v: %v", time.Since(begin), r.Ran, r.By, max(0, r.At.Sub(begin)), err)
 			})
 		}
 		for want, got := range map[string]<-chan string{
-			`2s true "" 0s: the store is unavailable`:                                     call(time.Hour, errUnavailable),
-			`1s false "" 0s: simba: lock "n" was not acquired: context deadline exceeded`: call(time.Second, nil),
-			`4s true "me" 4s: <nil>`:                                                      call(time.Hour, nil),
-			`4s false "me" 4s: <nil>`:                                                     call(time.Hour, nil),
+			`2s true "" 0s: the store is unavailable`:     call(time.Hour, errUnavailable),
+			`1s false "" 0s: deadline, in progress at me`: call(time.Second, nil),
+			`4s true "me" 4s: <nil>`:                      call(time.Hour, nil),
+			`4s false "me" 4s: <nil>`:                     call(time.Hour, nil),
 		} {
 			if got := <-got; got != want {
 				t.Errorf("got %s, want %s", got, want)

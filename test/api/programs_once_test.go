@@ -58,7 +58,7 @@ func (c *programClient) drawKey(key string) string {
 	return text
 }
 
-// onceCall is one call of Once or OnceWith.
+// onceCall is one call of Once, OnceWith or OnceValue.
 type onceCall struct {
 	*programClient
 	text    string // the key
@@ -153,12 +153,28 @@ func (o *onceCall) call(ctx context.Context) {
 		o.judge.locked(func() { o.checkResult(ctx, o.began, leave(), result, err) })
 	}()
 	o.judge.call(o.programClient, fmt.Sprintf("Once of %.8q with %+v", o.text, o.options), func() {
-		if o.options == (simba.OnceOptions{}) {
+		switch {
+		case o.options == simba.OnceOptions{}:
 			result.Ran, err = draw(o.Once)(ctx, onceName, o.text, o.run)
-		} else {
+		case o.options.Keep == tenYears:
+			result, err = o.callForValue(ctx)
+		default:
 			result, err = draw(o.OnceWith)(ctx, onceName, o.text, drawFields(o.options), o.run)
 		}
 	})
+}
+
+// callForValue returns the id of the client as the result, which must agree with the record's label.
+func (o *onceCall) callForValue(ctx context.Context) (simba.OnceResult, error) {
+	run := func(ctx context.Context, t *simba.Term) (string, error) { return o.id, o.run(ctx, t) }
+	result, err := draw(o.OnceValue)(ctx, onceName, o.text, o.options, run)
+	if err == nil && (result.Value == "" || !strings.HasPrefix(result.By, result.Value)) {
+		o.judge.locked(func() { o.judge.violate(sim.TrueResults, "%s: the key %.8q has %+v", o.id, o.text, result) })
+	}
+	if errors.Is(err, simba.ErrNoResult) { // a different kind of call has completed the key
+		err = nil
+	}
+	return result, err
 }
 
 func (o *onceCall) run(ctx context.Context, t *simba.Term) error {

@@ -64,7 +64,8 @@ var layers = []layer{
 	{pkg: "backend/zookeeper/copynotes", project: "backend backend/zookeeper", tests: "backend/internal/drivertest internal/servers"},
 	{pkg: "backend/redis", project: "actor backend backend/internal/hosturl backend/internal/maxlease backend/registry", outside: "github.com/redis/go-redis/v9", tests: "backend/internal/drivertest internal/servers internal/proxy"},
 
-	{pkg: "session", core: true, project: "actor term observe backend"},
+	{pkg: "internal/batchsize", core: true, project: "backend"},
+	{pkg: "session", core: true, project: "actor term observe backend internal/batchsize"},
 	{pkg: "internal/notecall", core: true, project: "actor term backend session"},
 	{pkg: "election", core: true, project: "actor term observe backend session"},
 	{pkg: "internal/taskgate", core: true, project: "actor term election"},
@@ -72,7 +73,7 @@ var layers = []layer{
 	{pkg: "group", core: true, project: "actor term observe backend session election lock internal/notecall internal/taskgate", tests: ". simbatest"},
 	{pkg: "permit", core: true, project: "actor term observe backend session lock", tests: ". simbatest"},
 	{pkg: "task", core: true, project: "actor term observe backend session election"},
-	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest schedule/jobs"},
+	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/batchsize internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest schedule/jobs"},
 	{pkg: "internal/notice", core: true},
 	{pkg: "internal/access", core: true, project: "actor internal/job"},
 	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/durations internal/notecall", tests: ". session simbatest schedule/jobs"},
@@ -88,7 +89,7 @@ var layers = []layer{
 	{pkg: "fence/fencehttp", project: "backend fence"},
 	{pkg: "fence/fencefile", project: "fence", outside: "github.com/gofrs/flock", drivers: "golang.org/x/sys"},
 
-	{pkg: "sim", core: true, project: "actor internal/statemodel term observe backend backend/memory session election lock group task schedule internal/job permit internal/assembly"},
+	{pkg: "sim", core: true, project: "actor internal/batchsize internal/statemodel term observe backend backend/memory session election lock group task schedule internal/job permit internal/assembly"},
 	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule internal/job permit"},
 	{pkg: "sim/scenario", project: "actor backend session sim term"},
 	{pkg: "sim/timeline", project: "sim", tests: "sim/scenario internal/servers"},
