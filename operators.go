@@ -20,8 +20,9 @@ func init() {
 // client. They are idle until it leads something or runs a key.
 func (c *Client) startOperatorActors() {
 	env := c.jobEnv()
-	c.summarizer = c.system.Spawn("summarizer", job.NewSummarizer(env))
-	env.Sink = c.events.sink(aboutClient)
+	summaries := job.SummarizerConfig{Env: env, Wall: wallNanos, Events: c.events.sink(aboutClient)}
+	c.summarizer = c.system.Spawn("summarizer", job.NewSummarizer(summaries))
+	env.Sink = summaries.Events
 	c.listener = c.system.Spawn("listener", job.NewListener(env))
 }
 

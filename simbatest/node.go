@@ -28,6 +28,9 @@ type node struct {
 	rate  float64
 }
 
+// sweepTimers only remove notes that are gone or obsolete.
+var sweepTimers = []string{"job.sweepDue", "job.cleanupDue"}
+
 // innerActors get most messages of a client, and answer no call of the user's code directly.
 var innerActors = []string{"store", "session", "notes", "listener"}
 
@@ -63,7 +66,7 @@ func (n *node) Schedule(d actor.Delivery) (cancel func()) {
 	e := &event{gate: &n.actors, run: d.Deliver, timer: d.Delay > 0}
 	if n.intercept != nil { // the node of a process
 		e.run, e.wakesCode = n.intercept(d), !e.timer && !slices.Contains(innerActors, d.To.String())
-		e.sweep = d.Delay > tickCheckInterval && messageType(d) == "job.sweepDue"
+		e.sweep = d.Delay > tickCheckInterval && slices.Contains(sweepTimers, messageType(d))
 	}
 	sub := submission{event: e, source: fromCaller, receiver: d.To}
 	if _, ok := d.Message.(actor.Started); ok {

@@ -15,7 +15,8 @@
 //   - [NewCheckpoint] keeps the checkpoint of a term.
 //   - [NewOnce] is one call of Once. once_table.go has its states, once_read.go finds out whether
 //     the key is complete, and once_record.go records a success.
-//   - [NewSummarizer] writes the last results of each name of Once, for operators.
+//   - [NewSummarizer] writes the last results of each name of Once, for operators. It also
+//     removes those of names whose kept keys have expired (cleaner.go and cleanup.go).
 //
 // # Requests of operators
 //

@@ -137,7 +137,7 @@ func TestCheckpointAnswersInOrder(t *testing.T) {
 
 func TestSummariesAreMergedAndPaced(t *testing.T) {
 	s := newStage(t)
-	s.start(NewSummarizer(s.Env)).ask(Flush{}).want("Flush{}")
+	s.start(NewSummarizer(SummarizerConfig{Env: s.Env, Wall: s.wall, Events: s.event})).ask(Flush{}).want("Flush{}")
 	s.send(Summary{Name: "job", Success: 5}, Summary{Name: "job", Failure: 7, Error: "new"}, Summary{Name: "job", Success: 4, Failure: 6, Error: "old"}).wait(2 * time.Second).want(`+1s lock summary; put summary v1 {"name":"job","success":5,"failure":7,"error":"new"}; release summary`)
 	s.fail("put", errDown).send(Summary{Name: "job", Success: 8}).wait(4 * time.Second).want(`+4s lock summary; put summary v1 {"name":"job","success":8}; release summary`)
 	s.fail("put", nil).send(Summary{Name: "job", Failure: 7, Error: "same"}).wait(time.Minute).want(`+5s lock summary; put summary v1 {"name":"job","success":8,"failure":7,"error":"same"}; put summary v2 {"name":"job","success":8,"failure":7,"error":"same"}; release summary`)
