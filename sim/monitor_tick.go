@@ -13,8 +13,9 @@ import (
 type tickRecord struct {
 	token uint64 // of the last run
 	// The other fields are about durable schedules.
-	last    int64 // the last tick that has run
-	skipped int   // the number of earlier ticks that the next run covers as well
+	last    int64          // the last tick that has run
+	plan    *schedule.Plan // of that run; may be nil
+	skipped int            // the number of earlier ticks that the next run covers as well
 	// excused has the tokens of the terms since the last run that may have lost a tick: a
 	// term without a clean handover may end between the note of a tick and its run.
 	excused map[uint64]bool
@@ -101,14 +102,27 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 	if rec.last != 0 && lastToken != e.Token {
 		m.Occurred[TicksContinued]++
 	}
-	if rec.last != 0 && len(rec.excused) == 0 {
+	if rec.last != 0 && len(rec.excused) == 0 && !rec.isOwed(e.Tick, skipped) {
 		m.checkNoTickLost(c, e, rec.last, skipped)
 	}
-	rec.last = e.Tick
+	rec.last, rec.plan = e.Tick, nil
+	if r := m.scheduleOf(c); r != nil {
+		rec.plan = r.plan
+	}
 	if !early {
 		clear(rec.excused)
 	}
 	rec.excused[e.Token] = true
+}
+
+// isOwed reports whether a run is for the tick that follows the last one by the plan of the last run. A
+// leader with other times makes up for that tick if it was missed.
+func (r *tickRecord) isOwed(tick int64, skipped int) bool {
+	if r.plan == nil {
+		return false
+	}
+	next, ok := r.plan.Next(schedule.Moment(r.last))
+	return ok && skipped == 0 && next == schedule.Moment(tick)
 }
 
 // checkNoTickLost checks that the run covers all ticks since the last one.
