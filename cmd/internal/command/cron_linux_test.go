@@ -17,6 +17,8 @@ import (
 // writeFile writes an executable file into the home folder, and replaces ~ in its text with that folder.
 func (w *testEnv) writeFile(name, text string) {
 	w.t.Helper()
+	syscall.ForkLock.RLock() // a process that is being forked would keep the file busy
+	defer syscall.ForkLock.RUnlock()
 	if err := os.WriteFile(w.path(name), []byte(strings.ReplaceAll(text, "~", w.home)), 0o755); err != nil {
 		w.t.Fatal(err)
 	}
