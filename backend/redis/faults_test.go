@@ -89,7 +89,7 @@ func TestFailedConnectionsAreNotLogged(t *testing.T) {
 func TestLostAnswers(t *testing.T) {
 	for _, sc := range []*script{openScript, renewScript, acquireScript, releaseScript, exchangeScript, closeScript, inspectScript, listScript} {
 		// Otherwise the lost answer could be NOSCRIPT.
-		if err := rawClient(t, shared.For(t)).ScriptLoad(t.Context(), sc.source).Err(); err != nil {
+		if err := rawClient(t, shared.For(t)).ScriptLoad(t.Context(), sc.source()).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -16,9 +17,10 @@ import (
 //go:embed lua/*.lua
 var sources embed.FS
 
-// script is a Lua script, which the server runs as one atomic step.
+// script is a Lua script, which the server runs as one atomic step. Its text is built at the first
+// use, because the texts of all scripts would cost each start of a program 2 MB and some milliseconds.
 type script struct {
-	source, hash string
+	source, hash func() string
 	readOnly     bool    // it works without the permission to write
 	informed     *script // the same script, but its last argument replaces the output of INFO
 }
@@ -41,10 +43,15 @@ var (
 	readNotesScript = loadScript("prelude", "grant", "master", "notes", "notes_read").forReaders()
 	listNotesScript = loadScript("prelude", "grant", "master", "notes", "notes_list").forReaders()
 	sweepScript     = loadScript("prelude", "grant", "master", "functions", "notes", "notes_sweep")
-	exchangeScript  = newScript(readSources("prelude", "grant", "master", "notes", "notes_write") +
-		"local function change_leases(ARGV)\n" + readSources("release_free", "acquire_free", "functions", "release", "acquire") + "end\n" +
-		readSources("notes_exchange"))
+	exchangeScript  = newScript(exchangeSource)
 )
+
+func exchangeSource() string {
+	return readSources("prelude", "grant", "master", "notes", "notes_write") +
+		"local function change_leases(ARGV)\n" +
+		readSources("release_free", "acquire_free", "functions", "release", "acquire") +
+		"end\n" + readSources("notes_exchange")
+}
 
 // forReaders marks a script that works without the permission to write.
 func (sc *script) forReaders() *script {
@@ -53,18 +60,24 @@ func (sc *script) forReaders() *script {
 }
 
 // loadScript joins files of the folder lua to one script.
-func loadScript(files ...string) *script { return newScript(readSources(files...)) }
+func loadScript(files ...string) *script {
+	return newScript(func() string { return readSources(files...) })
+}
 
-// newScript declares the variable replication, which grant.lua describes, before source.
-func newScript(source string) *script {
-	sc := hashedScript("local replication " + source)
-	sc.informed = hashedScript("local replication = table.remove(ARGV) " + source)
+// newScript declares the variable replication, which grant.lua describes, before the body.
+func newScript(body func() string) *script {
+	sc := hashedScript("local replication ", body)
+	sc.informed = hashedScript("local replication = table.remove(ARGV) ", body)
 	return sc
 }
 
-func hashedScript(source string) *script {
-	hash := sha1.Sum([]byte(source))
-	return &script{source: source, hash: hex.EncodeToString(hash[:])}
+func hashedScript(declaration string, body func() string) *script {
+	source := sync.OnceValue(func() string { return declaration + body() })
+	hash := sync.OnceValue(func() string {
+		sum := sha1.Sum([]byte(source()))
+		return hex.EncodeToString(sum[:])
+	})
+	return &script{source: source, hash: hash}
 }
 
 func readSources(files ...string) string {
@@ -95,12 +108,12 @@ func (sc *script) run(ctx context.Context, c connection, replicas int, keys []st
 	if replicas > 0 {
 		return sc.runConfirmed(ctx, c, replicas, keys, args)
 	}
-	answer, err := eval(ctx, c, "evalsha", sc.hash, keys, args)
+	answer, err := eval(ctx, c, "evalsha", sc.hash(), keys, args)
 	if goredis.HasErrorPrefix(err, "NOSCRIPT") {
-		answer, err = eval(ctx, c, "eval", sc.source, keys, args)
+		answer, err = eval(ctx, c, "eval", sc.source(), keys, args)
 	}
 	if sc.readOnly && goredis.HasErrorPrefix(err, "NOPERM") { // EVAL needs the right to write its keys
-		answer, readErr := eval(ctx, c, "eval_ro", sc.source, keys, args)
+		answer, readErr := eval(ctx, c, "eval_ro", sc.source(), keys, args)
 		if !goredis.HasErrorPrefix(readErr, "NOPERM") && !goredis.HasErrorPrefix(readErr, "unknown command") {
 			return answer, readErr
 		}
@@ -125,12 +138,12 @@ const replicaTimeout = time.Second
 // connection, because WAIT only covers the writes of its own connection.
 func (sc *script) runConfirmed(ctx context.Context, c connection, replicas int, keys []string, args []any) (any, error) {
 	p := c.Pipeline()
-	answer := p.EvalSha(ctx, sc.hash, keys, args...)
+	answer := p.EvalSha(ctx, sc.hash(), keys, args...)
 	confirmed := p.Do(ctx, "wait", replicas, replicaTimeout.Milliseconds())
 	p.Exec(ctx) // the errors are also in the commands
 	if goredis.HasErrorPrefix(answer.Err(), "NOSCRIPT") {
 		p = c.Pipeline()
-		answer = p.Eval(ctx, sc.source, keys, args...)
+		answer = p.Eval(ctx, sc.source(), keys, args...)
 		confirmed = p.Do(ctx, "wait", replicas, replicaTimeout.Milliseconds())
 		p.Exec(ctx)
 	}

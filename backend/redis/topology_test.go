@@ -201,7 +201,7 @@ func (c *cluster) noRetries(t *testing.T) {
 	}
 	s := wrapStore(t, opened)
 	s.OpenSession(waitLimit)
-	before, lost := scriptCalls(t, node), p.CutNextAnswer(openScript.hash)
+	before, lost := scriptCalls(t, node), p.CutNextAnswer(openScript.hash())
 	if _, err := s.Open(s.Ctx, waitLimit, ""); err == nil || !lost() {
 		t.Errorf("Open returned %v; its answer was lost: %t", err, lost())
 	}
