@@ -93,6 +93,9 @@ func (a *app) selectedStore() (stores.Location, error) {
 	if l.Warning != "" {
 		a.global.logger().Warn(l.Warning)
 	}
+	if a.fewConnections {
+		l = l.WithFewConnections()
+	}
 	return l, nil
 }
 

@@ -15,6 +15,7 @@ import (
 
 // runCrontab runs the jobs until a signal stops them.
 func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan os.Signal, f *cronFlags) error {
+	a.fewConnections = true
 	c, err := a.serveWhileConnected(f.http, func() (*connection, error) { return a.connectForRuns(ctx) })
 	if err != nil {
 		return err

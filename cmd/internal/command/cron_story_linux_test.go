@@ -95,6 +95,7 @@ func TestCronStory(t *testing.T) {
 		stop(old)
 	}
 	eachJobRuns("after the deployment")
+	w.waitFor("three connections for each process", func() bool { return connectionsTo(server) <= 3*len(machines) })
 	for _, p := range machines {
 		stop(p)
 	}
@@ -134,4 +135,9 @@ func newestBackup(w *testEnv) string {
 		return err.Error()
 	}
 	return string(text)
+}
+
+func connectionsTo(server *servers.Server) int {
+	table, _ := os.ReadFile("/proc/net/tcp")
+	return strings.Count(string(table), fmt.Sprintf(" 0100007F:%04X 01 ", server.Port()))
 }

@@ -20,6 +20,8 @@ type app struct {
 	metrics MetricsHandler // nil if this command has no metrics
 	global  globalFlags
 
+	fewConnections bool // see [stores.Location.WithFewConnections]
+
 	// Flags of the commands that run CMD.
 	descendants  descendantFlags
 	recordStderr bool

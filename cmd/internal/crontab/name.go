@@ -12,11 +12,11 @@ import (
 // Names are a stored format. If a release changed the name of a line, old and new processes would
 // both run it during the upgrade. So no result of this file or of program.go may change.
 
-var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,59}$`)
+var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 // CheckName checks the name of a crontab, or that of a job in a comment.
 func CheckName(name string) error {
-	if !validName.MatchString(name) {
+	if len(name) > 60 || !validName.MatchString(name) {
 		return fmt.Errorf("invalid name %.64q: want 1 to 60 of A-Z a-z 0-9 . _ -, first a letter or digit", name)
 	}
 	return nil

@@ -34,7 +34,7 @@ var (
 	// assignment matches NAME = VALUE. The name may be in quotes.
 	assignment = regexp.MustCompile(`^("[^"=]+"|'[^'=]+'|[^\s"'=]+)[ \t]*=[ \t]*(.*)$`)
 	// address matches what sendmail cannot take for an option, a file or a program.
-	address = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.+=%@:!'/-]*$`)
+	address = regexp.MustCompile(`^[\w[:^ascii:]][\w[:^ascii:].+=%@:!'/-]*$`)
 	// expansion matches what a shell would replace in a value.
 	expansion = regexp.MustCompile(`\$[{(]|(^|[:/])\$[A-Za-z_]|(^|:)~/`)
 )

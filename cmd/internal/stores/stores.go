@@ -8,6 +8,7 @@ import (
 	"fmt"
 	neturl "net/url"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -79,6 +80,22 @@ func (l Location) LimitLease(lease time.Duration) time.Duration {
 		return min(lease, limit)
 	}
 	return lease
+}
+
+// beforeQuery matches a URL without its parameters. pgx accepts a ? in the password.
+var beforeQuery = regexp.MustCompile(`^(?:[^/]*//[^/@]*@)?[^?]*`)
+
+// WithFewConnections returns the location for a process that is idle between bursts of calls.
+// After a burst, PostgreSQL's pool would keep all its connections for half an hour. One is enough,
+// because a client sends its calls in batches, and renewals and notifications have their own.
+func (l Location) WithFewConnections() Location {
+	if l.Kind != "postgres" || strings.Contains(l.URL, "pool_m") { // pool_max_conns, pool_min_conns, ...
+		return l
+	}
+	address := beforeQuery.FindString(l.URL)
+	query := strings.TrimPrefix(l.URL[len(address):], "?")
+	l.URL = address + "?" + strings.TrimSuffix("pool_max_conns=1&"+query, "&")
+	return l
 }
 
 // Open opens the store.

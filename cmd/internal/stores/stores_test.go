@@ -127,3 +127,18 @@ func TestDefaultPath(t *testing.T) {
 		}
 	}
 }
+
+func TestWithFewConnections(t *testing.T) {
+	for url, want := range map[string]string{
+		"postgres://db/app":                  "postgres://db/app?pool_max_conns=1",
+		"postgresql://db/app?sslmode=prefer": "postgresql://db/app?pool_max_conns=1&sslmode=prefer",
+		"postgres://db/app?pool_max_conns=4": "postgres://db/app?pool_max_conns=4",
+		"postgres://app:a?b@db/app":          "postgres://app:a?b@db/app?pool_max_conns=1",
+		"redis://db":                         "redis://db",
+	} {
+		l, err := Parse(url)
+		if got := l.WithFewConnections().URL; err != nil || got != want {
+			t.Errorf("got %s, %v, want %s", got, err, want)
+		}
+	}
+}
