@@ -80,7 +80,8 @@ func drawEvent(t *rapid.T, at, lease time.Duration) event {
 		return defect{at, length(), machine()}
 	case "pause":
 		if rapid.Bool().Draw(t, "of a schedule") {
-			return pause{at, length(), oneOf(t, "job", "report", "report", "exports.0"), oneOf(t, "skip", false, false, true)}
+			job := oneOf(t, "job", "report", "report", "exports.0")
+			return pause{at, length(), job, oneOf(t, "skip", false, false, true)}
 		}
 		return pause{at, length(), oneOf(t, "job", "orders", "outbox", "webhooks"), false}
 	case "cancel":
@@ -109,7 +110,7 @@ func between(t *rapid.T, label string, least, most time.Duration) time.Duration 
 	return least + time.Duration(evenly(t, label, (most-least).Milliseconds()+1))*time.Millisecond
 }
 
-// evenly draws a number below n. The integers of rapid prefer small values, but its booleans are fair.
+// evenly draws a number below n. rapid prefers small integers, but its booleans are fair.
 func evenly(t *rapid.T, label string, n int64) int64 {
 	return rapid.Custom(func(t *rapid.T) (v int64) {
 		limit := int64(1)

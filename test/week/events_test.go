@@ -21,7 +21,10 @@ type event interface {
 
 const everyMachine = -1
 
-// afterWork delays an event until a moment after some work has ended, when its record is on the way.
+// includes reports whether an event that hits target also hits machine.
+func includes(target, machine int) bool { return target == everyMachine || target == machine }
+
+// afterWork delays an event until just after some work has ended, when its record is on the way.
 type afterWork struct {
 	Delay time.Duration
 	Event event
@@ -90,7 +93,7 @@ type crash struct {
 
 func (c crash) plan(w *world) {
 	for machine := range machines {
-		if c.Machine == machine || c.Machine == everyMachine {
+		if includes(c.Machine, machine) {
 			w.at(c.At, func() { c.hit(w, machine) })
 		}
 	}
@@ -206,7 +209,7 @@ type cause struct {
 }
 
 func (c *cause) hits(e *effort) bool {
-	return c.affects(e.job) && (c.machine == everyMachine || c.machine == e.by.machine)
+	return c.affects(e.job) && includes(c.machine, e.by.machine)
 }
 
 func (w *world) addCause(c *cause) {

@@ -41,10 +41,10 @@ func (e exportTime) timeOfDay() time.Duration {
 
 func exportJob(customer int) string { return fmt.Sprint("exports.", customer) }
 
-// exportHistory returns the rows that a customer has had, the current one last. The caller holds w.mu.
+// exportHistory returns the rows of a customer, the current one last. The caller holds w.mu.
 func (w *world) exportHistory(customer int) []exportTime {
-	first := exportTime{Customer: customer}
-	return append([]exportTime{first}, filter(w.exportTimes, func(e exportTime) bool { return e.Customer == customer })...)
+	edits := filter(w.exportTimes, func(e exportTime) bool { return e.Customer == customer })
+	return append([]exportTime{{Customer: customer}}, edits...)
 }
 
 // readExportTimes returns the table, and a channel that is closed when it changes.

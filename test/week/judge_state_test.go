@@ -102,12 +102,14 @@ func (w *world) judgeSchedule(v view) {
 	if v.isCalmSince(time.Now()) {
 		v.expect(isRunning == v.Running, "that is not so: see its runs")
 	}
+	// A plain schedule does not wait for the store, so trouble can hide a whole run.
+	isRecorded := v.Durable || !w.hadTrouble(last.began.Add(-w.settleTime()), last.began.Add(2*time.Second))
 	switch isCalm := v.isCalmSince(last.began); {
 	case last.failedByItself() && isCalm:
 		v.expect(v.NeedsAttention(), "its last run has failed")
 		v.expect(v.FailedBy == last.by.label && v.FailedTick.Equal(last.tick.Time) && v.Error == last.err.Error(),
 			"the place or the cause of its failure is wrong")
-	case last.err != nil && (v.Name != "cleanup" || !w.hadTrouble(last.began.Add(-w.settleTime()), last.began.Add(time.Second))):
+	case last.err != nil && isRecorded:
 		v.expect(v.State != jobs.OK, "its last run has not succeeded")
 	case last.err == nil && isCalm:
 		v.expect(!v.NeedsAttention(), "nothing has failed")
@@ -149,7 +151,8 @@ func (w *world) judgeConsumers(v view) {
 	}
 	// After a failure, a task that never returns must work for up to five minutes to count as healthy.
 	since := time.Now().Add(-time.Hour)
-	hasRecovered := v.atRest && v.isCalmSince(since) && w.operator.resumed.Before(since) && !w.operator.mayBePaused("orders") &&
+	hasWorked := w.operator.resumed.Before(since) && !w.operator.mayBePaused("orders")
+	hasRecovered := v.atRest && hasWorked && v.isCalmSince(since) &&
 		!slices.ContainsFunc(mishaps, func(m mishap) bool { return m.at.After(since) })
 	if hasRecovered || len(mishaps) == 0 && v.isCalmSince(w.start) {
 		v.expect(!v.NeedsAttention(), "it works")

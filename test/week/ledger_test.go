@@ -67,6 +67,7 @@ func (w *world) beginEffort(r *replica, p piece, held []string) *effort {
 	e := &effort{p, r, append(held, p.String())}
 	w.tell(r.label, "begins %v", p)
 	w.judgeOverlap(e)
+	w.judgePausedQueue(e)
 	w.efforts = append(w.efforts, e)
 	return e
 }
@@ -103,7 +104,8 @@ func (w *world) confirm(p piece) {
 func (w *world) beginRun(r *replica, job string, tick simba.Tick) *run {
 	run := &run{job: job, tick: tick, by: r, began: time.Now()}
 	w.tell(r.label, "begins attempt %d of %v", tick.Attempt, tickPiece(job, tick.Time))
-	w.judgeStart(run)
+	w.judgeOrders(run)
+	w.judgeRetry(run)
 	w.runs = append(w.runs, run)
 	return run
 }

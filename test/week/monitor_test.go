@@ -28,6 +28,12 @@ func (a alarm) attr(key string) string {
 	return ""
 }
 
+// tick returns the tick that the alarm is about, or the zero time.
+func (a alarm) tick() time.Time {
+	t, _ := a.attrs["tick"].Any().(time.Time)
+	return t
+}
+
 // monitor takes the log and the events of one process.
 type monitor struct {
 	w       *world

@@ -198,7 +198,8 @@ func (r rewind) plan(w *world) {
 			for n := range r.Messages + 20 { // more may arrive during the command
 				again = append(again, message(r.Queue, offset+n))
 			}
-			return o.release(again, func() error { return o.SaveCheckpoint(ctx, r.Queue, []byte(strconv.Itoa(offset))) })
+			value := []byte(strconv.Itoa(offset))
+			return o.release(again, func() error { return o.SaveCheckpoint(ctx, r.Queue, value) })
 		})
 	})
 	w.trafficAround(r.At)

@@ -212,7 +212,7 @@ func (f *fleet) donePieces() (pieces []string) {
 	return pieces
 }
 
-// expectOnceWithoutOverlap checks the whole journal. The last work of the killed process has no end.
+// expectOnceWithoutOverlap checks the journal. The last work of the killed process has no end.
 func (f *fleet) expectOnceWithoutOverlap(killed string) {
 	lines, last := f.lines("", ""), 0
 	for i, line := range lines {

@@ -16,7 +16,7 @@ import (
 	"github.com/simba-go/simba/backend/postgres"
 )
 
-// folderVariable has the folder that real processes share. If it is set, the test binary is one of them.
+// folderVariable has the folder that real processes share. It makes the test binary one of them.
 const folderVariable = "SIMBA_TEST_WEEK_DIR"
 
 // runProcess runs the service until SIGTERM. Each line of its input is a webhook.

@@ -85,6 +85,11 @@ func (w *world) replicaOn(machine int) *replica {
 	return w.replicas[i]
 }
 
+// readyReplicas returns the processes that serve. The caller holds w.mu.
+func (w *world) readyReplicas() []*replica {
+	return filter(w.replicas, func(r *replica) bool { return r.service != nil && r.running.Err() == nil })
+}
+
 // supervise starts a process on a machine that has none, and waits until it is ready.
 func (w *world) supervise(machine int) {
 	var r *replica

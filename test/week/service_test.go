@@ -123,7 +123,7 @@ func (s *service) writeInvoices(ctx context.Context, tick time.Time, customer in
 	return nil
 }
 
-// handleWebhook books a payment. Its sender repeats it until the result is nil, and sometimes after.
+// handleWebhook books a payment. Its sender repeats it until the result is nil, or longer.
 func (s *service) handleWebhook(ctx context.Context, p piece, customer int) error {
 	options := simba.OnceOptions{Keep: keepWebhooks, Drain: s.drain}
 	_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, _ *simba.Term) error {

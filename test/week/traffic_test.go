@@ -46,10 +46,7 @@ func (w *world) sendWebhook(p piece) {
 // deliver passes a webhook to any replica that is ready, and reports whether the sender is done.
 func (w *world) deliver(p piece, customer int) (done bool) {
 	var ready []*replica
-	w.do(func() {
-		done = w.over
-		ready = filter(w.replicas, func(r *replica) bool { return r.service != nil && r.running.Err() == nil })
-	})
+	w.do(func() { done, ready = w.over, w.readyReplicas() })
 	if done || len(ready) == 0 {
 		return done
 	}

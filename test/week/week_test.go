@@ -61,7 +61,7 @@ func enlargeNewStacks() {
 	}
 }
 
-// TestWeek runs drawn weeks. They are the same in each run, unless -rapid.seed is given; 0 is random.
+// TestWeek runs drawn weeks. They are the same in each run unless -rapid.seed is set; 0 is random.
 func TestWeek(t *testing.T) {
 	t.Parallel()
 	onEachStore(t, func(t *testing.T, store string) {

@@ -95,7 +95,10 @@ func (w *world) begin(do func()) {
 	w.do(func() { w.busy++ })
 	w.goroutines.Go(func() {
 		do()
-		w.do(func() { w.busy--; w.stayAwake(w.renewInterval()) })
+		w.do(func() {
+			w.busy--
+			w.stayAwake(w.renewInterval())
+		})
 	})
 }
 
@@ -109,7 +112,7 @@ func (w *world) passTime(t time.Time) bool {
 	for began := time.Now(); time.Now().Before(t) && !w.hasFailed(); {
 		if w.isAtRest() && time.Until(t) > 2*warmUp {
 			w.judgeAtRest()
-			if began = t; *skipIdle {
+			if *skipIdle {
 				w.clock.skipTo(t.Add(-warmUp))
 			}
 			time.Sleep(time.Until(t))
@@ -152,6 +155,8 @@ func (w *world) hasFailed() (yes bool) {
 
 // shutDown ends all processes.
 func (w *world) shutDown() {
+	watchdog := time.AfterFunc(day, func() { panic(fmt.Sprintf("the processes do not end after %#v", w.week)) })
+	defer watchdog.Stop()
 	w.do(func() { w.over, w.outages = true, nil })
 	for idle := false; !idle; time.Sleep(time.Minute) {
 		w.do(func() {
@@ -174,7 +179,7 @@ func (w *world) connect(machine int, alive context.Context) (simba.Store, func()
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for _, o := range w.outages {
-			if o.Machine == everyMachine || o.Machine == machine {
+			if includes(o.Machine, machine) {
 				return o.Fault, o.Latency
 			}
 		}

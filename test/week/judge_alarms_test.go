@@ -1,0 +1,135 @@
+package week_test
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+// Rule 3: deployments and operators cause no failure, warning or alert. Real trouble causes one.
+
+func (w *world) judgeAlarm(a alarm) {
+	if !w.hasCause(a) {
+		w.fail("false alarm of %s: %v", a.process, a)
+	}
+}
+
+func (w *world) hasCause(a alarm) bool {
+	isRecovery := strings.HasSuffix(a.text, " again")
+	switch {
+	case w.hadTrouble(a.at.Add(-w.settleTime()), a.at):
+		return true
+	case isRecovery:
+		return slices.ContainsFunc(w.alarms, func(earlier alarm) bool { return earlier.process == a.process })
+	case w.wasRemoved(a.attr("name"), a.tick()) && w.hadTrouble(a.tick(), a.tick().Add(time.Hour)):
+		return true // a job that returns to the set reports what has hit its last run
+	case a.attr("holder") != "": // a lock that is wanted again long after its holder has lost it
+		return slices.ContainsFunc(w.replicas, func(r *replica) bool {
+			return r.label == a.attr("holder") && w.wasHit(r, r.started, a.at)
+		})
+	}
+	return slices.ContainsFunc(w.mishaps, func(m mishap) bool {
+		isAbout := m.job == a.attr("name") || m.job == "invoices" && a.attr("name") == "report"
+		return isAbout && a.at.Sub(m.at) < w.settleTime()
+	})
+}
+
+// judgeError judges the error of a call that began at a time.
+func (w *world) judgeError(call string, err error, began time.Time) {
+	if !w.hadTrouble(began.Add(-w.settleTime()), time.Now()) {
+		w.fail("needless failure of %s: %v", call, err)
+	}
+}
+
+func (w *world) judgeExit(r *replica, terminated time.Time) {
+	w.tell(r.label, "exits")
+	grace := max(w.Drain, cleanupDrain) + w.Lease // as the manual recommends
+	if took := time.Since(terminated); took > grace && !w.hadTrouble(terminated.Add(-w.Lease), time.Now()) {
+		w.fail("slow exit: %s has needed %v, and its supervisor waits for %v", r.label, took, grace)
+	}
+}
+
+// judgeSilence expects an alarm for each consumer that has failed, and for each run that has failed
+// or crashed.
+func (w *world) judgeSilence() {
+	for _, m := range w.mishaps {
+		if slices.Contains(queueNames, m.job) && m.by.alive.Err() == nil &&
+			!w.hasAlarm(func(a alarm) bool { return a.attr("name") == m.job && !a.at.Before(m.at) }) {
+			w.fail("silence: no warning says that %v has failed", m.piece)
+		}
+	}
+	for _, r := range w.runs {
+		// The next leader reports a crash, if the schedule is durable and still wanted.
+		isReported := r.job != "cleanup" && !w.operator.mayBePaused(r.job) && !w.wasRemoved(r.job, r.began)
+		if !r.failedByItself() && (r.err != errCrashed || !isReported) {
+			continue
+		}
+		if !w.hasAlarm(func(a alarm) bool { return a.attr("name") == r.job && !a.at.Before(r.ended) }) {
+			w.fail("silence: no warning says that attempt %d of %v has ended with: %v",
+				r.tick.Attempt, tickPiece(r.job, r.tick.Time), r.err)
+		}
+	}
+}
+
+// judgeOutage expects a warning from each process that has been without the store for a lease.
+func (w *world) judgeOutage(o outage, began time.Time) {
+	if o.Fault == isSlow || o.For <= w.Lease || w.overlapsOther(began) {
+		return
+	}
+	for _, r := range w.replicas {
+		isHit := includes(o.Machine, r.machine) && r.running.Err() == nil && r.started.Before(began)
+		if isHit && !w.hasAlarm(func(a alarm) bool { return a.process == r.label && !a.at.Before(began) }) {
+			w.fail("silence: %s has been without the store for %v, and has not warned", r.label, o.For)
+		}
+	}
+}
+
+// overlapsOther reports whether there has been more than one trouble since a time.
+func (w *world) overlapsOther(since time.Time) bool {
+	return len(filter(w.troubles, func(t *trouble) bool { return t.overlaps(since, time.Now()) })) > 1
+}
+
+func (w *world) hasAlarm(matches func(alarm) bool) bool {
+	return slices.ContainsFunc(w.alarms, matches)
+}
+
+// judgeGauges judges the snapshots, from which package metrics takes the gauges of its alert rules.
+func (w *world) judgeGauges() {
+	leaders := map[string]int{"report": 0, "cleanup": 0, "outbox": 0}
+	owned := 0
+	for _, r := range w.readyReplicas() {
+		snapshot := r.service.client.Snapshot()
+		for _, e := range snapshot.Elections {
+			if e.Remaining > 0 {
+				leaders[e.Name]++
+			}
+		}
+		for _, g := range snapshot.Groups {
+			owned += len(g.Owned)
+		}
+		for _, s := range snapshot.Schedules {
+			if s.Token != 0 && !s.Paused && !s.Due.IsZero() && time.Since(s.Due) > time.Hour {
+				w.judgeOverdue(s)
+			}
+		}
+	}
+	for name, count := range leaders {
+		if count != 1 {
+			w.fail("false alarm SimbaNoLeader or SimbaTwoLeaders: %s has %d leaders", name, count)
+		}
+	}
+	if owned != partitions {
+		w.fail("false alarm SimbaPartitionsWithoutOwner: %d of %d partitions have an owner", owned, partitions)
+	}
+}
+
+func (w *world) judgeOverdue(s simba.ScheduleSnapshot) {
+	hasFailed := slices.ContainsFunc(w.runs, func(r *run) bool {
+		return r.job == s.Name && r.failedByItself() && r.ended.After(s.Due)
+	})
+	if !hasFailed && !w.hadTrouble(s.Due, time.Now()) {
+		w.fail("false alarm SimbaScheduleOverdue: %+v", s)
+	}
+}

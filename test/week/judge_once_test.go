@@ -1,0 +1,36 @@
+package week_test
+
+import (
+	"slices"
+	"time"
+)
+
+// Rule 2: work is repeated only after a crash or an unknown outcome, and never overlaps.
+
+func (w *world) judgeOverlap(e *effort) {
+	for _, other := range w.efforts {
+		for _, name := range e.held {
+			if slices.Contains(other.held, name) {
+				w.fail("overlap: %s and %s both work under %q", e.by.label, other.by.label, name)
+			}
+		}
+	}
+}
+
+func (w *world) judgeRepetition(e *effort) {
+	switch last := w.done[e.piece]; {
+	case last == nil, last.released, slices.Contains(w.releasing, e.piece):
+	case e.job == "webhooks" && time.Since(last.at) > keepWebhooks:
+	case last.confirmed:
+		w.fail("repeated work: %v was confirmed, and %s has done it again", e.piece, e.by.label)
+	case !w.wasHit(last.by, last.at.Add(-w.Lease), last.at.Add(w.Lease)):
+		w.fail("repeated work: %s has done %v again, without a crash or an unknown outcome", e.by.label, e.piece)
+	}
+}
+
+// wasHit reports whether the machine of r has had trouble between two times.
+func (w *world) wasHit(r *replica, from, to time.Time) bool {
+	return slices.ContainsFunc(w.troubles, func(t *trouble) bool {
+		return includes(t.machine, r.machine) && t.overlaps(from, to)
+	})
+}
