@@ -144,6 +144,9 @@ func (e report) Apply(old string) (string, bool) {
 			return old, false // a durable leader may come back for that tick, until a later one has run
 		}
 		r.Tick, r.Attempt, r.Skipped, r.By = stored.Tick, stored.Attempt, stored.Skipped, stored.By
+		if e.followsLostTick(stored) {
+			r.Tick, r.Attempt, r.Skipped, r.By = stored.Next, 0, 0, ""
+		}
 	}
 	if r.Success == 0 {
 		r.Success, r.Unfinished = stored.Success, cmp.Or(stored.Unfinished, r.Unfinished)
@@ -153,4 +156,12 @@ func (e report) Apply(old string) (string, bool) {
 	}
 	text := r.text()
 	return text, text != old
+}
+
+// followsLostTick reports whether the cron tick for which the last leader waited has passed without
+// a record. Keeping it as the last tick shows that the older success is not the last result.
+func (e report) followsLostTick(stored Record) bool {
+	r := e.news
+	isSameCron := stored.Volatile && r.Zone != "" && r.When == stored.When && r.Zone == stored.Zone
+	return isSameCron && r.Writer != stored.Writer && stored.Next != 0 && stored.Next < r.Next
 }

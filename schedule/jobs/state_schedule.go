@@ -49,7 +49,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	case v.LastSuccess.IsZero() && !v.Tick.IsZero():
 		v.doubt = "no run has had a result yet"
 	case !v.Durable && v.Tick.After(latest(v.LastSuccess, v.LastFailure)):
-		v.doubt = "its last run has no recorded result: it was stopped, or its process died"
+		v.doubt = "its last tick has no recorded result: the run was stopped, its process died, or none led"
 	case v.LastSuccess.IsZero() && !v.failed:
 		v.Reason = "no run has been due yet"
 	}
