@@ -17,11 +17,12 @@ import (
 func TestJudgeFindsBugs(t *testing.T) {
 	plan := week{Lease: time.Minute, Drain: time.Minute, Events: []event{
 		defect{At: day, For: day, Machine: everyMachine},
+		deployment{At: 0}, // with traffic, before the judge first looks
 		deployment{At: 3 * day},
 	}}
 	for want, newStore := range map[string]func(*leaseClock) store{
 		"overlap:":      splitStore,
-		"lost work:":    buggy(func(s *memory.Store) driver { return withholds{s, "outbox"} }),
+		"lost work:":    buggy(func(s *memory.Store) driver { return withholds{s, "exports.0"} }),
 		"repeated work": buggy(func(s *memory.Store) driver { return losesNotes{s, "outbox"} }),
 		"wrong state:":  buggy(func(s *memory.Store) driver { return hidesFailures{s} }),
 		"false alarm":   buggy(func(s *memory.Store) driver { return refusesReleases{s} }),

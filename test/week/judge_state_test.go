@@ -92,29 +92,39 @@ func (w *world) judgeSchedule(v view) {
 	isRunning := slices.ContainsFunc(runs, func(r *run) bool { return r.ended.IsZero() })
 	last := &run{began: w.start} // the last one with a result
 	for _, r := range runs {
-		if !r.ended.IsZero() && (r.err == nil || r.failedByItself() || w.hadTrouble(r.began, r.ended)) {
+		isLost := w.hadTrouble(r.began, r.ended) && !w.operator.hasDropped(r.job, r.tick.Time)
+		if !r.ended.IsZero() && (r.err == nil || r.failedByItself() || isLost) {
 			last = r
 		}
 	}
-	if v.Name == "cleanup" && (isRunning || time.Since(last.ended) < v.lag()) {
+	if v.Name == "cleanup" && !w.judgePlainSchedule(v, isRunning || time.Since(last.ended) < v.lag()) {
 		return
 	}
 	if v.isCalmSince(time.Now()) {
 		v.expect(isRunning == v.Running, "that is not so: see its runs")
 	}
-	// A plain schedule does not wait for the store, so trouble can hide a whole run.
-	isRecorded := v.Durable || !w.hadTrouble(last.began.Add(-w.settleTime()), last.began.Add(2*time.Second))
 	switch isCalm := v.isCalmSince(last.began); {
 	case last.failedByItself() && isCalm:
 		v.expect(v.NeedsAttention(), "its last run has failed")
 		v.expect(v.FailedBy == last.by.label && v.FailedTick.Equal(last.tick.Time) && v.Error == last.err.Error(),
 			"the place or the cause of its failure is wrong")
-	case last.err != nil && isRecorded:
+	case last.err != nil && v.Durable:
 		v.expect(v.State != jobs.OK, "its last run has not succeeded")
 	case last.err == nil && isCalm:
 		v.expect(!v.NeedsAttention(), "nothing has failed")
 		v.expect(v.State != jobs.Unknown || !v.atRest, "all is known")
 	}
+}
+
+// judgePlainSchedule judges a schedule that is not durable, and reports whether its record must be
+// current. It lags behind a run and a change of leader, and no run waits for it.
+func (w *world) judgePlainSchedule(v view, hasNews bool) (isCurrent bool) {
+	night := lastTick(reportHour, time.Now().Add(-v.lag()))
+	if !hasNews && night.After(w.start) && w.done[tickPiece(v.Name, night)] == nil && v.isCalmSince(time.Now()) {
+		v.expect(v.State != jobs.OK, "its last tick is not done")
+		return v.atRest && len(w.runsOf(v.Name, night)) > 0
+	}
+	return !hasNews && (v.atRest || v.State != jobs.Unknown)
 }
 
 func (w *world) judgeOnce(v view) {

@@ -55,6 +55,7 @@ type run struct {
 	by           *replica
 	began, ended time.Time
 	err          error
+	cancelled    bool // its context was done when it returned
 }
 
 // trouble is a crash, or a fault of the store.
@@ -110,8 +111,8 @@ func (w *world) beginRun(r *replica, job string, tick simba.Tick) *run {
 	return run
 }
 
-func (w *world) endRun(run *run, err error) {
-	run.ended, run.err = time.Now(), err
+func (w *world) endRun(run *run, err error, cancelled bool) {
+	run.ended, run.err, run.cancelled = time.Now(), err, cancelled
 	w.tell(run.by.label, "ends attempt %d of %v: %v", run.tick.Attempt, tickPiece(run.job, run.tick.Time), err)
 }
 
@@ -150,9 +151,10 @@ type workError struct{ text string }
 
 func (e *workError) Error() string { return e.text }
 
+// failedByItself is false after a cancellation: a handover must not cost an attempt.
 func (r *run) failedByItself() bool {
 	_, ok := errors.AsType[*workError](r.err)
-	return ok
+	return ok && !r.cancelled
 }
 
 // line is a line of the story. It is formatted only if the week fails.

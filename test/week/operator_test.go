@@ -72,6 +72,11 @@ func (o *operator) isPaused(job string) bool {
 	return o.paused[job] || o.paused[group]
 }
 
+// hasDropped reports whether a tick may have been skipped or cancelled. The caller holds w.mu.
+func (o *operator) hasDropped(job string, tick time.Time) bool {
+	return tick.Before(o.skipped[job]) || !o.cancelled[tick].IsZero()
+}
+
 // pause pauses a job, and resumes it later.
 type pause struct {
 	At, For    time.Duration

@@ -132,7 +132,7 @@ func (r *replica) recorded(job string, fn simba.TaskFunc) simba.TaskFunc {
 			return errCrashed
 		}
 		err := fn(ctx, t)
-		r.do(func() { r.w.endRun(run, err) })
+		r.do(func() { r.w.endRun(run, err, ctx.Err() != nil) })
 		return err
 	}
 }

@@ -30,6 +30,9 @@ func TestStories(t *testing.T) {
 			heavyLoad{tuesdayNight - time.Second, 20},
 			exportTime{At: tuesdayNight, Minute: noExport}, exportTime{At: tuesdayNight + 40*time.Second, Minute: 2},
 		}},
+		"all are down at the tick of a plain schedule": {Lease: time.Minute, Events: []event{
+			crash{At: tuesdayNight - 10*time.Second, For: time.Minute, Machine: everyMachine},
+		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},
 			pause{At: 2 * day, For: 2 * day, Job: "report"},
