@@ -4,11 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/notecall"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
@@ -30,9 +29,6 @@ type joining struct {
 
 // maxSeats is the largest number of seats of a group.
 const maxSeats = 1000
-
-// sizePrefix begins the note with the number of partitions.
-const sizePrefix = "partitions "
 
 var errGateLost = errors.New("simba: the session ended while the process joined the group")
 
@@ -104,18 +100,11 @@ func (g *group) noteAnswered(ctx actor.Context, msg actor.Message) {
 }
 
 func (g *group) writeSize(ctx actor.Context) {
-	g.callNote(ctx, backend.Note{Version: g.joining.note.Version + 1, Text: sizePrefix + strconv.Itoa(g.Partitions)})
+	g.callNote(ctx, backend.Note{Version: g.joining.note.Version + 1, Text: job.SizeText(g.Partitions)})
 }
 
 // size returns the number of partitions that the note has, 0 if it has no valid one.
-func (j *joining) size() int {
-	digits, _ := strings.CutPrefix(j.note.Text, sizePrefix)
-	size, _ := strconv.Atoi(digits)
-	if size < 0 || size > MaxPartitions {
-		return 0
-	}
-	return size
-}
+func (j *joining) size() int { return job.ParseSize(j.note.Text, MaxPartitions) }
 
 // seatsRead chooses free seats, after it has checked the number of partitions. If the note has another number, that
 // changes when all seats are free, and also the old partitions: members that leave may still finish their tasks.

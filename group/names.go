@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 )
 
 // Role says what a lease stands for in its group.
@@ -49,7 +50,7 @@ func PartitionName(group string, partition int) string { return group + ":" + st
 
 func seatName(group string, seat int) string { return group + ":member:" + strconv.Itoa(seat) }
 func fullName(group string, seat int) string { return group + ":full:" + strconv.Itoa(seat) }
-func joinName(group string) string           { return group + ":join" }
+func joinName(group string) string           { return job.JoinName(group) }
 
 func flagName(group string, seat int, f flag) string {
 	return group + ":" + strconv.Itoa(seat) + "." + string(f)

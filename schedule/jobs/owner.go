@@ -1,8 +1,6 @@
 package jobs
 
 import (
-	"strings"
-
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/job"
@@ -16,14 +14,14 @@ type owner struct {
 }
 
 func newOwner(name string, isGroup bool) owner {
-	o := owner{name, isGroup, map[string]bool{job.SummaryName(name): true, job.PeriodName(name): true}}
-	for _, lease := range append(job.BucketNames(name), scheduleNotes(name)...) {
+	o := owner{name, isGroup, map[string]bool{job.PeriodName(name): true}}
+	for _, lease := range append(job.BucketNames(name), leaderNotes(name)...) {
 		o.derived[lease] = true
 	}
 	if isGroup {
 		o.derived[joinName(name)] = true
 		for p := range group.MaxPartitions { // the group may have been larger
-			for _, lease := range scheduleNotes(group.PartitionName(name, p)) {
+			for _, lease := range leaderNotes(group.PartitionName(name, p)) {
 				o.derived[lease] = true
 			}
 		}
@@ -31,8 +29,9 @@ func newOwner(name string, isGroup bool) owner {
 	return o
 }
 
-func scheduleNotes(name string) []string {
-	return []string{job.RunsName(name), job.CheckpointName(name), job.ControlName(name)}
+// leaderNotes returns the leases of the notes that a job or a partition may have.
+func leaderNotes(name string) []string {
+	return []string{job.RunsName(name), job.CheckpointName(name), job.ControlName(name), job.SummaryName(name)}
 }
 
 // uses reports whether the holder of a lease has the job.
@@ -43,6 +42,7 @@ func (o owner) uses(lease string) bool {
 
 // has reports whether a note belongs to the job. That of its name may be the limit of a semaphore.
 func (o owner) has(e backend.NoteEntry) bool {
-	isProgress := job.IsCheckpoint(e.Note.Text) || strings.HasPrefix(e.Note.Text, "tick ")
+	_, isTick := job.ParseTick(e.Note.Text)
+	isProgress := isTick || job.IsCheckpoint(e.Note.Text)
 	return o.derived[e.Name] || job.IsKeyName(e.Name, o.name) || isProgress && o.uses(e.Name)
 }

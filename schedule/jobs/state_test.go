@@ -272,3 +272,15 @@ func TestFailureKeepsItsProcessAfterAHandover(t *testing.T) {
 		})
 	}
 }
+
+func TestForgottenGroupLeavesNoFailure(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		p := f.start("a")
+		must(p.Share("orders", 2, func(context.Context, int, *simba.Term) error { return errors.New("broken") }))
+		time.Sleep(time.Minute)
+		p.Close(ctx)
+		f.wantAttention("orders", "orders:0", "orders:1")
+		must(f.Forget(ctx, "orders"))
+		f.wantAttention()
+	})
+}

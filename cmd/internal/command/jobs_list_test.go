@@ -17,8 +17,9 @@ func TestJobsShowsWhatNeedsAttention(t *testing.T) {
 		fail := func(context.Context, *simba.Term) error { return errors.New("busy") }
 		_, _ = e.client("mail-2").Once(e.t.Context(), "sync", "7", fail)
 		time.Sleep(10 * time.Second)
-		e.expect("jobs", 1, "NAME…", "sync …failed…", "billing…", "report…", "", `sync: last failure on mail-2, key "7": busy`)
-		e.expect("jobs --attention", 1, "NAME…", "sync  once  failed…", "", `sync: last failure on mail-2, key "7": busy`)
+		const failure = `sync: last failure on mail-2, key "7": busy`
+		e.expect("jobs", 1, "NAME…", "sync …failed…", "billing…", "report…", "", failure)
+		e.expect("jobs --attention", 1, "NAME…", "sync  once  failed…", "", failure)
 	})
 }
 
