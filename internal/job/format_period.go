@@ -1,3 +1,5 @@
+//deterministic:ignore this file converts stored times; it reads no clock, and no actor uses it
+
 package job
 
 import (
