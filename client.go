@@ -61,7 +61,7 @@ type Client struct {
 
 	members  members   // of all groups
 	spreader actor.Ref // of all groups
-	desk     actor.Ref // of all semaphores and read-write locks
+	permits  actor.Ref // of all semaphores and read-write locks
 	notes    actor.Ref // batches the calls for notes
 
 	listener   actor.Ref   // for the requests of operators
@@ -147,7 +147,7 @@ func (c *Client) start(store Store, o *options) {
 	})
 	c.spreader = c.system.SpawnOn(c.session, "spreader", group.NewSpreader())
 	spawn := func(name string, b actor.Behavior) actor.Ref { return c.system.SpawnOn(c.session, name, b) }
-	c.desk = spawn("desk", permit.New(permit.Config{Session: c.session, Store: c.store, Params: c.params, Sink: c.lockSink, Spawn: spawn}))
+	c.permits = spawn("permits", permit.New(permit.Config{Session: c.session, Store: c.store, Params: c.params, Sink: c.lockSink, Spawn: spawn}))
 	c.notes = c.system.Spawn("notes", job.NewBatcher(job.BatcherConfig{
 		Store: c.store, Timeout: c.params.RenewInterval, Sink: c.events.sink(aboutClient),
 		Session: c.view.Load,

@@ -131,7 +131,7 @@ func (c *Client) withRequest(ctx context.Context, r permit.Request, fn TaskFunc)
 	return c.runLocked(ctx, r.Name, fn, func() (*Lock, error) { return c.request(ctx, r, lock.Acquire{}) })
 }
 
-// request waits until the client's desk has granted r.
+// request waits until the client's manager of permits has granted r.
 func (c *Client) request(ctx context.Context, r permit.Request, how lock.Acquire) (*Lock, error) {
 	if err := joinErrors(r.Check(), c.checkMayWait()); err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func (c *Client) request(ctx context.Context, r permit.Request, how lock.Acquire
 		ctx, cancel = context.WithTimeoutCause(ctx, c.params.RenewInterval, errNoAnswer)
 		defer cancel()
 	}
-	l.ref = permit.NewTicket(c.desk, r, func() { c.unregister(l) })
+	l.ref = permit.NewTicket(c.permits, r, func() { c.unregister(l) })
 	if err := c.registerFor(c.quickCallerOf(ctx), l); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
 )
 
@@ -28,17 +29,17 @@ type Request struct {
 	Change bool
 }
 
-// Ticket is the address of one request at a desk. It answers [lock.Acquire], [lock.Release] and
+// Ticket is the address of one request at a manager. It answers [lock.Acquire], [lock.Release] and
 // [lock.Abandon] like the actor of a lock with one name. Acquire may also fail with a [*LimitError]
 // or a [*ReadersError].
 type Ticket struct {
 	Request
-	desk  actor.Ref
-	onEnd func()
+	manager actor.Ref
+	onEnd   func()
 
-	// Only the desk uses these.
-	place     *list.Element // in line.waiters, or in lease.users once it is granted
-	tryPlace  *list.Element // in line.tries, or nil
+	// Only the manager uses these.
+	place     *list.Element // in waiters.all, or in lease.users once it is granted
+	tryPlace  *list.Element // in waiters.tries, or nil
 	caller    actor.Ref     // of Acquire, until it is answered
 	lease     *lease        // nil unless the ticket is granted
 	term      *term.Term
@@ -47,21 +48,40 @@ type Ticket struct {
 	releasers []actor.Ref
 }
 
-// NewTicket returns a ticket for a request that has passed [Request.Check]. The desk calls onEnd,
+// NewTicket returns a ticket for a request that has passed [Request.Check]. The manager calls onEnd,
 // which must not block, when the ticket neither waits for a lease nor holds one any more.
-func NewTicket(desk actor.Ref, r Request, onEnd func()) *Ticket {
-	return &Ticket{Request: r, desk: desk, onEnd: onEnd}
+func NewTicket(manager actor.Ref, r Request, onEnd func()) *Ticket {
+	return &Ticket{Request: r, manager: manager, onEnd: onEnd}
 }
 
-// Tell passes an [actor.Request] on to the desk.
+// Tell passes an [actor.Request] on to the manager.
 func (t *Ticket) Tell(msg actor.Message) {
 	if r, ok := msg.(*actor.Request); ok {
-		t.desk.Tell(actor.NewRequest(call{t, r.Message}, r.ReplyTo()))
+		t.manager.Tell(actor.NewRequest(call{t, r.Message}, r.ReplyTo()))
 	}
 }
 
 // String implements [actor.Ref].
 func (t *Ticket) String() string { return string(t.Kind) + " " + t.Name }
+
+func (t *Ticket) waiting() bool { return t.caller != nil }
+
+// wantsHigherLimitThan reports whether t puts a higher limit in force than other, which may be nil.
+func (t *Ticket) wantsHigherLimitThan(other *Ticket) bool {
+	return t.Kind == Slot && t.Change && (other == nil || t.Limit > other.Limit)
+}
+
+// finish reports the end of a ticket, unless it waits for a release.
+func (t *Ticket) finish(ctx actor.Context) {
+	if t.releasing > 0 {
+		return
+	}
+	t.onEnd()
+	for _, caller := range t.releasers {
+		ctx.Send(caller, session.Done{})
+	}
+	t.releasers = nil
+}
 
 // call is a request to a ticket.
 type call struct {

@@ -1,7 +1,6 @@
 package permit
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/simba-go/simba/actor"
@@ -9,8 +8,13 @@ import (
 )
 
 // signs are leases with which a waiter tells other clients what it needs. They work on all stores,
-// whereas only some let others read a note. Exclusion never depends on them.
+// whereas only some let others read a note.
+//
+// Invariant: a sign lasts no longer than the turn. Exclusion never depends on a sign, so the turn
+// does not wait for it, and goes on if it is lost.
 type signs struct {
+	*env
+	leases *leaseSet
 	// alone, NAME:reader.alone or NAME:slot.alone, says that the holder of the queue is a writer or
 	// lowers the limit. A caller that tries once need not wait for the end of that turn.
 	alone *lease
@@ -20,76 +24,51 @@ type signs struct {
 	yieldedTo uint64 // the token of the last raise for which this client has done that
 }
 
-func (l *line) raiseName(limit int) string { return l.prefix + raiseWord + strconv.Itoa(limit) }
+func (s *signs) aloneName() string          { return s.prefix + aloneWord }
+func (s *signs) raiseName(limit int) string { return s.prefix + raiseWord + strconv.Itoa(limit) }
 
-func (l *line) showAlone(ctx actor.Context) {
-	if l.signs.alone == nil {
-		l.signs.alone = l.acquire(ctx, l.prefix+aloneWord)
+func (s *signs) includes(l *lease) bool { return l == s.alone || l == s.raise }
+func (s *signs) raising() bool          { return s.raise != nil }
+
+func (s *signs) showAlone(ctx actor.Context) {
+	if s.alone == nil {
+		s.alone = s.leases.acquire(ctx, s.aloneName())
 	}
 }
 
-func (l *line) dropSign(ctx actor.Context, sign **lease, by *Ticket) {
-	l.release(ctx, *sign, by)
-	*sign = nil
+// dropAlone releases that sign. The ticket by, unless nil, waits for that.
+func (s *signs) dropAlone(ctx actor.Context, by *Ticket) {
+	s.alone.release(ctx, by)
+	s.alone = nil
 }
 
-// signChanged reports whether s is a sign, and forgets it if its lock has ended.
-func (l *line) signChanged(ctx actor.Context, s *lease, msg actor.Message) bool {
-	for _, sign := range []**lease{&l.signs.alone, &l.signs.raise} {
-		if *sign != s {
-			continue
-		}
-		if _, ended := msg.(actor.Stopping); ended {
-			*sign = nil
-		}
-		return true
-	}
-	return false
-}
-
-// outbids reports whether t puts a higher limit in force than other, which may be nil.
-func (t *Ticket) outbids(other *Ticket) bool {
-	return t.Kind == Slot && t.Change && (other == nil || t.Limit > other.Limit)
-}
-
-// findHighest replaces l.highest after it has left the line.
-func (l *line) findHighest() {
-	limit := l.highest.Limit
-	l.highest = nil
-	for e := l.waiters.Front(); e != nil && (l.highest == nil || l.highest.Limit < limit); e = e.Next() {
-		if t := e.Value.(*Ticket); t.outbids(l.highest) {
-			l.highest = t
-		}
-	}
-}
-
-// mayRaise reports whether a waiter may want a higher limit than the one in force.
-func (l *line) mayRaise() bool { return l.highest != nil && l.highest.Limit != l.limit.inForce }
-
-// askForRaise is called while another client has its turn. Only that client can read the limit, but
-// if it waits for room, the first free slot is the first beyond the limit.
-func (l *line) askForRaise(ctx actor.Context, slots []backend.Holder) {
-	free := slices.IndexFunc(slots, isFree)
-	wanted := l.mayRaise() && free > 0 && free < l.highest.Limit
-	if s := l.signs.raise; s != nil && (!wanted || s.name != l.raiseName(free)) {
-		l.dropSign(ctx, &l.signs.raise, nil)
-	}
-	if wanted && l.signs.raise == nil {
-		l.signs.raise = l.acquire(ctx, l.raiseName(free))
-	}
-}
-
-// waitForRoom is called when all slots are held. A caller that raises the limit goes first.
-func (l *line) waitForRoom(ctx actor.Context, slots []backend.Holder, raise backend.Holder) {
-	if t := l.highest; t != nil && t.Limit > l.limit.inForce {
-		l.waiters.MoveToFront(t.place)
-		l.checkLimit(ctx, l.limit.version+1, t.Limit)
+// showRaise asks for a limit above this one, in place of any other.
+func (s *signs) showRaise(ctx actor.Context, limit int) {
+	name := s.raiseName(limit)
+	if s.raising() && s.raise.name == name {
 		return
 	}
-	l.waitFor(ctx, slots)
-	// Once is enough to get behind the other client, which may have died.
-	if l.machine.State() == Searching && raise.Held && raise.Token != l.signs.yieldedTo {
-		l.signs.yieldedTo = raise.Token
-		l.endTurn(ctx, nil)
+	s.dropRaise(ctx)
+	s.raise = s.leases.acquire(ctx, name)
+}
+
+func (s *signs) dropRaise(ctx actor.Context) {
+	s.raise.release(ctx, nil)
+	s.raise = nil
+}
+
+// lockEnded forgets l if it is a sign, so that it can be shown again.
+func (s *signs) lockEnded(l *lease) {
+	switch l {
+	case s.alone:
+		s.alone = nil
+	case s.raise:
+		s.raise = nil
 	}
+}
+
+// mustYieldTo reports whether another client shows a raise that this one has not let pass. Once is
+// enough to get behind that client, which may have died.
+func (s *signs) mustYieldTo(raise backend.Holder) bool {
+	return raise.Held && raise.Token != s.yieldedTo
 }

@@ -20,8 +20,8 @@ import (
 
 var errDown = errors.New("down")
 
-// stage runs a desk and its locks on the test's goroutine, in virtual time. It plays the session,
-// the store and the other clients, and keeps a transcript of all that the desk does.
+// stage runs a manager and its locks on the test's goroutine, in virtual time. It plays the session,
+// the store and the other clients, and keeps a transcript of all that the manager does.
 //
 // The name is x, and other leases go by their last word, such as "queue" or "0". The calls that a
 // test can stall or fail are "read", "note", "take NAME" and "release NAME". The renew interval is
@@ -31,7 +31,7 @@ type stage struct {
 	now, logged actor.Instant
 	mail        []*delivery
 	log         []string
-	desk        *desk
+	manager     *manager
 	root        actor.Ref
 	request     Request // of callers, unless the test gives a different one
 	tickets     map[string]*Ticket
@@ -59,16 +59,16 @@ func newStage(t *testing.T, r Request) *stage {
 		t: t, request: r, tickets: map[string]*Ticket{}, open: map[string]int{}, holders: map[string]backend.Holder{}, expiry: map[string]actor.Instant{},
 		joins: map[string][]*candidate{}, watches: map[string]session.Watch{}, stalled: map[string][]func(){}, errs: map[string]error{},
 	}
-	s.desk = &desk{lines: map[string]*line{}, noteCalls: map[uint64]*line{}, Config: Config{
+	s.manager = newManager(Config{
 		Session: s.fake(s.session), Store: s.fake(s.session), Params: session.Defaults(15 * time.Second), Sink: s.event,
 		Spawn: func(_ string, b actor.Behavior) actor.Ref { return &process{stage: s, behavior: b} },
-	}}
-	s.root = &process{stage: s, behavior: s.desk}
+	})
+	s.root = &process{stage: s, behavior: s.manager}
 	t.Cleanup(s.finish)
 	return s
 }
 
-// finish ends all faults and all tickets. Then nothing of the desk may be left.
+// finish ends all faults and all tickets. Then nothing of the manager may be left.
 func (s *stage) finish() {
 	if s.t.Failed() {
 		return
@@ -80,9 +80,9 @@ func (s *stage) finish() {
 	s.wait(time.Second)
 	maps.DeleteFunc(s.open, func(_ string, n int) bool { return n == 0 })
 	maps.DeleteFunc(s.holders, func(_ string, h backend.Holder) bool { return h.Session != "me" })
-	if len(s.open)+len(s.holders)+len(s.watches)+len(s.desk.lines)+len(s.desk.noteCalls)+len(s.mail) > 0 {
-		s.t.Errorf("left: %v, leases %v, watches %v, %d lines, %d calls, %d timers after\n%s",
-			s.open, s.holders, s.watches, len(s.desk.lines), len(s.desk.noteCalls), len(s.mail), strings.Join(s.log, "; "))
+	if len(s.open)+len(s.holders)+len(s.watches)+len(s.manager.resources)+len(s.manager.noteCalls)+len(s.mail) > 0 {
+		s.t.Errorf("left: %v, leases %v, watches %v, %d resources, %d calls, %d timers after\n%s",
+			s.open, s.holders, s.watches, len(s.manager.resources), len(s.manager.noteCalls), len(s.mail), strings.Join(s.log, "; "))
 	}
 }
 
@@ -229,7 +229,7 @@ func (s *stage) reason(caller string) *stage {
 	return s
 }
 
-// hold gives leases to a different client, and notifies the desk if it watches their handovers.
+// hold gives leases to a different client, and notifies the manager if it watches their handovers.
 func (s *stage) hold(client string, names ...string) *stage {
 	for _, name := range names {
 		s.token++
@@ -275,7 +275,7 @@ func (s *stage) setNote(version uint64, text string) *stage {
 	return s
 }
 
-// expire ends the desk's term of a lease without telling its lock, and lose also tells it.
+// expire ends the manager's term of a lease without telling its lock, and lose also tells it.
 func (s *stage) expire(name string) *stage { term.End(s.joins[name][0].term, term.TakenOver); return s }
 
 func (s *stage) lose(name string) *stage {
@@ -289,7 +289,7 @@ func (s *stage) tell(name string, msg actor.Message) *stage {
 	return s.wait(0)
 }
 
-// use gives x to a plain lock of the desk's own client.
+// use gives x to a plain lock of the manager's own client.
 func (s *stage) use() *stage {
 	s.joins["x"] = []*candidate{{}}
 	return s

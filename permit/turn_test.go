@@ -161,7 +161,7 @@ func TestTurnEndsWithAnyOfItsLeases(t *testing.T) {
 	s = newStage(t, permits(2)).acquire("a").acquire("b").acquire("c").stall("release 0").release("a").skip()
 	s.root.Tell(actor.Stopping{})
 	s.wait(0).reason("b").want(`c: the lock of ["x"] was aborted by a bug of the engine; a done; release x; release 1; release queue; b is STOPPED`)
-	s.open["Revoked of x:slot.1"+fmt.Sprint(s.tickets["b"].term.Token())] = 0 // a stopped desk has no events
+	s.open["Revoked of x:slot.1"+fmt.Sprint(s.tickets["b"].term.Token())] = 0 // a stopped manager has no events
 }
 
 func TestRaiseOfTheLimitPassesWaiters(t *testing.T) {
@@ -192,9 +192,9 @@ func TestRaiseOfTheLimitPassesWaiters(t *testing.T) {
 	newStage(t, permits(1)).holdSlots(1).hold("Q", "up1").try("a").want(`take queue; note v1 "limit 1"; read 1; a: P has 0; release queue`)
 }
 
-// TestDeskSurvivesAnyOrder mixes callers, other clients and faults. When the faults are over, each
+// TestManagerSurvivesAnyOrder mixes callers, other clients and faults. When the faults are over, each
 // waiter must get an answer, and the stage checks that nothing is left.
-func TestDeskSurvivesAnyOrder(t *testing.T) {
+func TestManagerSurvivesAnyOrder(t *testing.T) {
 	names := []string{"x", "x", "queue", "0", "1", "alone", "up1"}
 	for seed := range uint64(150) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -29,7 +29,7 @@ type Client struct {
 	closing      bool
 	spreader     actor.Ref   // of the current process; nil until it joins a group
 	batcher      actor.Ref   // of the current process; nil until it uses notes
-	desk         actor.Ref   // of the current process; nil until it asks for a permit
+	permits      actor.Ref   // of the current process; nil until it asks for a permit
 	listener     actor.Ref   // of the current process; nil until an election obeys operators
 	allElections []*Election // of the current process, including those that have ended
 }
@@ -52,7 +52,7 @@ func (c *Client) Start() {
 	c.cluster.Monitor.nodeRecord(c.Node).restart(c)
 	c.Elections, c.Group = make(map[string]*Election), nil
 	c.view.Store(nil)
-	c.allElections, c.spreader, c.desk = nil, nil, nil
+	c.allElections, c.spreader, c.permits = nil, nil, nil
 	c.batcher, c.listener = nil, nil
 	c.generation++
 	c.world.logFault(c.name, "started", "the process starts")

@@ -12,12 +12,12 @@ import (
 // Permit makes the client acquire a permit of a semaphore, a read lock or a write lock. If once is
 // set, it does not wait for a holder.
 func (c *Client) Permit(once bool, r permit.Request) *Lock {
-	if c.desk == nil {
-		c.desk = c.Spawn("desk", permit.New(permit.Config{
+	if c.permits == nil {
+		c.permits = c.Spawn("permits", permit.New(permit.Config{
 			Session: c.Session, Store: &c.cluster.storeAddress, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn,
 		}))
 	}
-	l := &Lock{Acquired: &Reply{}, names: []string{r.Name}, ref: permit.NewTicket(c.desk, r, func() {})}
+	l := &Lock{Acquired: &Reply{}, names: []string{r.Name}, ref: permit.NewTicket(c.permits, r, func() {})}
 	ask(l.ref, lock.Acquire{Once: once}, func(answer actor.Message) {
 		if a, ok := answer.(lock.Acquired); ok {
 			c.cluster.Monitor.onPermit(c, r, a.Terms[0])
@@ -27,7 +27,7 @@ func (c *Client) Permit(once bool, r permit.Request) *Lock {
 	return l
 }
 
-// heldPermit is a term that a desk has given to a caller.
+// heldPermit is a term that a client has given to a caller.
 type heldPermit struct {
 	permit.Request
 	term  *term.Term

@@ -40,6 +40,9 @@ type Client struct {
 	// Paced says that Store answers each request, even if the store does not. A call may then wait
 	// for its turn for longer than Timeout.
 	Paced bool
+	// NewID, if set, numbers the calls. An actor with several clients uses it to tell their answers
+	// apart.
+	NewID func() uint64
 
 	lastID   uint64      // never used again, because answers may be late
 	calling  bool        // the call with lastID is under way
@@ -72,6 +75,9 @@ func (c *Client) startTimeout(ctx actor.Context) {
 func (c *Client) newRequest(ctx actor.Context, t *term.Term, note backend.Note) *backend.NoteRequest {
 	c.Cancel()
 	c.lastID++
+	if c.NewID != nil {
+		c.lastID = c.NewID()
+	}
 	c.calling = true
 	return &backend.NoteRequest{
 		Call:    backend.Call{ID: c.lastID, ReplyTo: ctx.Self(), Timeout: c.Timeout},

@@ -70,7 +70,7 @@ var layers = []layer{
 	{pkg: "election", core: true, project: "actor term observe backend session"},
 	{pkg: "internal/taskgate", core: true, project: "actor term election"},
 	{pkg: "lock", core: true, project: "actor term observe backend session"},
-	{pkg: "permit", core: true, project: "actor term observe backend session lock", tests: ". simbatest"},
+	{pkg: "permit", core: true, project: "actor term observe backend session lock internal/notecall", tests: ". simbatest"},
 	{pkg: "task", core: true, project: "actor term observe backend session election"},
 	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/batchsize internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest schedule/jobs"},
 	{pkg: "group", core: true, project: "actor term observe backend session election lock internal/job internal/notecall internal/taskgate", tests: ". simbatest"},

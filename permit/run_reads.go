@@ -1,0 +1,216 @@
+package permit
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/term"
+)
+
+// turnNeedsRead reports whether a read of the holders could admit or refuse a waiter.
+func (r *resource) turnNeedsRead() bool {
+	switch r.turn.state() {
+	case Queueing:
+		return r.turn.queue.contended && (r.waiters.hasTries() || r.mayRaise())
+	case Taking:
+		name := r.nameLease.lease
+		mayRefuse := r.waiters.hasTries() && (name.contended || name.inUse)
+		mayAdmit := name.contended && len(r.turn.slots) > 0 && r.turn.slotsWon()
+		return mayRefuse || mayAdmit
+	}
+	return r.turn.is(Searching)
+}
+
+// mayRaise reports whether a waiter may want a higher limit than the one in force.
+func (r *resource) mayRaise() bool {
+	return r.waiters.highest != nil && r.waiters.highest.Limit != r.limit.inForce
+}
+
+// needsAllSlots reports whether the turn waits until slots are free, and not for one free slot.
+func (r *resource) needsAllSlots() bool {
+	if !r.turn.is(Searching) {
+		return false
+	}
+	t := r.waiters.first()
+	return t.Kind == Write || r.isSemaphore && t.Limit != r.limit.inForce
+}
+
+// span returns how many slots can be in use, as far as the client knows.
+func (r *resource) span() int {
+	if r.turn.knowsLimit() {
+		return cmp.Or(r.limit.inForce, MaxSlots)
+	}
+	return MaxSlots
+}
+
+// holderSpan returns how many slots a read must cover to prove that a client has none.
+func (r *resource) holderSpan() int {
+	if r.isSemaphore {
+		return r.span()
+	}
+	return MaxSlots // a reader knows only a lower bound of the limit
+}
+
+// calling reports whether the resource awaits holders or the limit. It makes one call at a time.
+func (r *resource) calling() bool { return r.poller.calling() || r.turn.is(Checking) }
+
+// planRead makes sure that a resource that needs a read gets one.
+func (r *resource) planRead(ctx actor.Context) {
+	switch {
+	case r.calling():
+	case r.watch.due:
+		r.readNow(ctx)
+	case !r.poller.planned() && r.turnNeedsRead():
+		r.poller.readAfter(ctx, r.nextPause())
+	}
+}
+
+// nextPause begins short, because a turn mostly waits for a call of another client.
+func (r *resource) nextPause() time.Duration {
+	switch {
+	case r.waiters.hasTries():
+		return r.poller.nextPause(time.Millisecond, r.Params.RenewInterval/16)
+	case r.turn.is(Queueing):
+		return r.poller.nextPause(r.Params.MinBackoff, r.longestPause())
+	}
+	return r.poller.nextPause(time.Millisecond, r.longestPause())
+}
+
+// readNow reads the holders, if the turn or the watch for plain locks needs them.
+func (r *resource) readNow(ctx actor.Context) {
+	switch {
+	case r.calling():
+		r.poller.stale = true
+	case r.needsAllSlots():
+		r.readSlots(ctx, r.span())
+	case r.turn.is(Searching):
+		r.readSlots(ctx, min(r.span(), r.holders.shortRead()+r.wantedSlots()-1))
+	case r.turnNeedsRead(), r.watch.due && !r.watch.canCheck():
+		r.readSlots(ctx, min(r.span(), r.holders.shortRead()))
+	case r.watch.due:
+		r.read(ctx, []string{r.name, r.watch.holderSlot})
+	}
+}
+
+// readSlots reads the name, the queue, a sign and the first n slots.
+func (r *resource) readSlots(ctx actor.Context, n int) {
+	names := []string{atName: r.name, atQueue: r.prefix + queueWord, atSign: r.signs.aloneName()}
+	if r.isSemaphore && r.turn.is(Searching) {
+		names[atSign] = r.signs.raiseName(r.limit.inForce)
+	}
+	for i := range n {
+		names = append(names, r.prefix+strconv.Itoa(i))
+	}
+	r.read(ctx, names)
+}
+
+func (r *resource) read(ctx actor.Context, names []string) {
+	r.watch.readSent()
+	r.turn.clearance.readSent(r.nameLease.lease)
+	r.poller.read(ctx, names)
+}
+
+func (r *resource) readAnswered(ctx actor.Context, m *backend.InspectAnswer) {
+	r.poller.answered(m.Err)
+	switch {
+	case m.Err != nil:
+		r.watch.readAfter(ctx, r.longestPause())
+		r.refuseTries(ctx, m.Err)
+	case len(m.Holders) < atSlots: // only the name, and a slot of its holder
+		r.watch.checked(ctx, m.Holders[0], m.Holders[1])
+	default:
+		r.slotsRead(ctx, r.holders.parse(m.Holders, r.nameLease.heldByOwnLock()))
+	}
+}
+
+// slotsRead reads more slots if these were too few, and otherwise acts on them.
+func (r *resource) slotsRead(ctx actor.Context, found reading) {
+	unproven := r.tooShortToJudge(found)
+	switch {
+	case r.tooShortToFindRoom(found):
+		r.readSlots(ctx, r.span())
+		return
+	case unproven && found.slotless.Token == r.holders.unproven: // most are about to release the name
+		r.readSlots(ctx, r.holderSpan())
+		return
+	}
+	r.holders.record(ctx.Now(), found, unproven)
+	r.watch.slotsRead(ctx, found, unproven)
+	r.decide(ctx, found)
+	if r.poller.stale && !r.calling() && r.turnNeedsRead() {
+		r.readNow(ctx)
+	}
+}
+
+// tooShortToFindRoom reports whether a waiter needs a free slot, which may be beyond those read.
+func (r *resource) tooShortToFindRoom(found reading) bool {
+	needsRoom := r.turn.is(Searching) || r.turn.is(Queueing) && r.turnNeedsRead()
+	return needsRoom && len(found.slots) < r.span() && !slices.ContainsFunc(found.slots, isFree)
+}
+
+// tooShortToJudge reports whether the holder of the name may have a slot beyond those read, and
+// that matters.
+func (r *resource) tooShortToJudge(found reading) bool {
+	matters := r.leases.hasGranted() || !r.nameHolderHasTurn(found)
+	return found.slotless.Held && matters && len(found.slots) < r.holderSpan()
+}
+
+// nameHolderHasTurn reports whether the client without a slot may be about to get one.
+func (r *resource) nameHolderHasTurn(found reading) bool {
+	return r.turn.is(Queueing) && found.slotless.Session == found.queue.Session
+}
+
+// decide ends terms, continues the turn or refuses callers that try once, as a reading demands.
+func (r *resource) decide(ctx actor.Context, found reading) {
+	aloneInTurn := found.sign.Held && found.sign.Session == found.queue.Session
+	switch {
+	case r.watch.found():
+		r.revokeAll(ctx, term.TakenOver) // R68
+	case r.turn.is(Searching):
+		r.turn.clearance.searched(found)
+		r.searched(ctx, found.slots[:min(len(found.slots), r.span())], found.sign)
+	case r.turn.is(Queueing) && aloneInTurn && !r.signs.raising():
+		r.refuseTries(ctx, &lock.HeldError{Holder: cmp.Or(found.slotless, found.queue)})
+	case !r.nameHolderHasTurn(found) && r.holders.slotless.lasted(r.Params.MinBackoff):
+		r.refuseTries(ctx, &lock.HeldError{Holder: found.slotless})
+	case r.turn.is(Queueing):
+		r.askForRaise(ctx, found.slots)
+		r.refuseBlockedTries(ctx, found.slots)
+	case r.turn.is(Taking) && r.nameLease.lease.contended && !found.slotless.Held:
+		r.admit(ctx)
+	}
+}
+
+// askForRaise is called while another client has its turn. Only that client can read the limit, but
+// if it waits for room, the first free slot is the first beyond the limit.
+func (r *resource) askForRaise(ctx actor.Context, slots []backend.Holder) {
+	free := slices.IndexFunc(slots, isFree)
+	if r.mayRaise() && free > 0 && free < r.waiters.highest.Limit {
+		r.signs.showRaise(ctx, free)
+	} else {
+		r.signs.dropRaise(ctx)
+	}
+}
+
+// refuseBlockedTries is called while another client has its turn. That takes a moment if there is
+// room, so a caller that tries once waits for it, unless there is none.
+func (r *resource) refuseBlockedTries(ctx actor.Context, slots []backend.Holder) {
+	// A writer of an earlier release has no sign. The caller must hear of it before its time is up.
+	if r.holders.queue.lasted(r.Params.RenewInterval/2) && !r.signs.raising() {
+		r.refuseTries(ctx, &lock.HeldError{Holder: cmp.Or(r.holders.slotless.Holder, r.holders.queue.Holder)})
+	}
+	held, free := slices.IndexFunc(slots, isHeld), slices.IndexFunc(slots, isFree)
+	if held < 0 {
+		return
+	}
+	for _, t := range r.waiters.listTries() {
+		if t.Kind == Write || t.Kind == Slot && (free < 0 || free >= t.Limit) {
+			r.end(ctx, t, &lock.HeldError{Holder: slots[held]})
+		}
+	}
+}

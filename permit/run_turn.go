@@ -1,0 +1,234 @@
+package permit
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/lock"
+)
+
+// progress continues the turn after an attempt for one of its leases.
+func (r *resource) progress(ctx actor.Context) {
+	switch {
+	case r.turn.is(Queueing) && r.turn.queue.term != nil:
+		r.begin(ctx)
+	case r.turn.is(Taking) && r.plainLocksExcluded():
+		r.admit(ctx)
+	default:
+		r.readNow(ctx)
+	}
+}
+
+// plainLocksExcluded reports whether the turn knows without a further read that no plain lock has
+// the name. A writer must hold the name itself.
+func (r *resource) plainLocksExcluded() bool {
+	name := r.nameLease.lease
+	return name.valid() || name == r.turn.clearance.cleared && len(r.turn.slots) > 0
+}
+
+// begin starts the turn of the first waiter, when the client has won the queue.
+func (r *resource) begin(ctx actor.Context) {
+	r.signs.dropRaise(ctx)
+	switch t := r.waiters.first(); {
+	case t.Kind == Slot:
+		r.checkLimit(ctx, r.limit.first(t.Limit))
+	case t.Kind == Write:
+		r.checkLimit(ctx, backend.Note{})
+	case r.leases.hasGranted():
+		r.take(ctx, r.leases.listGranted()[0]) // the readers of a client share one lease
+	default:
+		r.limit.assumeFirstReaders()
+		r.search(ctx)
+	}
+}
+
+// checkLimit offers a note, and reads the limit that is in force then.
+func (r *resource) checkLimit(ctx actor.Context, offer backend.Note) {
+	r.apply(ctx, Check)
+	r.limit.send(ctx, r.turn.queue.term, offer)
+}
+
+func (r *resource) limitRead(ctx actor.Context, answer *backend.NoteAnswer) {
+	m := r.limit.calls.Take(answer)
+	switch {
+	case m == nil:
+	case errors.Is(m.Err, backend.ErrNoNotes) && r.isSemaphore:
+		r.refuseAll(ctx, m.Err)
+	case errors.Is(m.Err, backend.ErrNoNotes):
+		r.limit.assumeAllSlots()
+		r.search(ctx)
+	case m.Err != nil:
+		r.limit.repeatAfter(ctx, max(r.nextPause(), r.Params.MinBackoff))
+		r.refuseTries(ctx, m.Err)
+	case !m.Held:
+		r.endTurn(ctx, nil)
+	default:
+		r.limit.parse(m.Note)
+		r.search(ctx)
+	}
+}
+
+func (r *resource) search(ctx actor.Context) {
+	r.apply(ctx, Search)
+	r.dropSlots(ctx, nil)
+	r.readNow(ctx)
+}
+
+// searched continues with the holders of the slots. No other client takes one meanwhile (R65).
+func (r *resource) searched(ctx actor.Context, slots []backend.Holder, raise backend.Holder) {
+	t := r.waiters.first()
+	free := slices.IndexFunc(slots, isFree)
+	switch {
+	case t.Kind == Slot && t.Limit != r.limit.inForce:
+		r.changeLimit(ctx, t, slots)
+	case t.Kind == Write && slices.ContainsFunc(slots, isHeld):
+		r.waitUntilFree(ctx, slots)
+	case t.Kind == Write:
+		r.signs.showAlone(ctx)
+		r.take(ctx)
+	case free >= 0:
+		r.take(ctx, r.acquireFree(ctx, slots[free:])...)
+	case t.Kind == Read && r.span() < MaxSlots:
+		r.checkLimit(ctx, r.limit.next(min(2*r.span(), MaxSlots)))
+	case t.Kind == Read:
+		r.refuseTurn(ctx, &ReadersError{Name: t.Name})
+	default:
+		r.waitForRoom(ctx, slots, raise)
+	}
+}
+
+// changeLimit puts the limit of t in force, unless permits are in the way.
+func (r *resource) changeLimit(ctx actor.Context, t *Ticket, slots []backend.Holder) {
+	if t.Change {
+		slots = slots[min(t.Limit, len(slots)):] // the other permits remain valid under the new limit
+	}
+	switch {
+	case !slices.ContainsFunc(slots, isHeld):
+		r.checkLimit(ctx, r.limit.next(t.Limit))
+	case t.Change:
+		r.waitUntilFree(ctx, slots)
+	default:
+		r.refuseTurn(ctx, &LimitError{Name: t.Name, Mine: t.Limit, Limit: r.limit.inForce})
+	}
+}
+
+// waitUntilFree waits for the first slot that is held, for a turn that needs all of them free.
+func (r *resource) waitUntilFree(ctx actor.Context, slots []backend.Holder) {
+	held := slices.IndexFunc(slots, isHeld)
+	r.waitFor(ctx, slots[held:held+1])
+	if r.needsAllSlots() {
+		r.signs.showAlone(ctx)
+	}
+}
+
+// waitForRoom is called when all slots are held. A caller that raises the limit goes first.
+func (r *resource) waitForRoom(ctx actor.Context, slots []backend.Holder, raise backend.Holder) {
+	if t := r.waiters.highest; t != nil && t.Limit > r.limit.inForce {
+		r.waiters.moveToFront(t)
+		r.checkLimit(ctx, r.limit.next(t.Limit))
+		return
+	}
+	r.waitFor(ctx, slots)
+	if r.turn.is(Searching) && r.signs.mustYieldTo(raise) {
+		r.signs.yieldedTo = raise.Token
+		r.endTurn(ctx, nil)
+	}
+}
+
+// waitFor waits until one of the slots is free. Callers that try once are refused, which may end
+// the turn.
+func (r *resource) waitFor(ctx actor.Context, slots []backend.Holder) {
+	r.refuseTries(ctx, &lock.HeldError{Holder: slots[0]})
+	if r.turn.is(Searching) {
+		r.poller.waitFor(ctx, slots)
+	}
+}
+
+// wantedSlots returns how many slots the turn can use.
+func (r *resource) wantedSlots() int {
+	if r.isSemaphore {
+		return r.waiters.sharingTurn(r.span())
+	}
+	return 1
+}
+
+// acquireFree contends for as many of the free slots as the turn can use, in one call.
+func (r *resource) acquireFree(ctx actor.Context, slots []backend.Holder) (taken []*lease) {
+	wanted := r.wantedSlots()
+	for _, h := range slots {
+		if !h.Held && len(taken) < wanted {
+			taken = append(taken, r.leases.acquire(ctx, h.Name))
+		}
+	}
+	return taken
+}
+
+// take contends for the name, together with slots. A writer has no slot.
+func (r *resource) take(ctx actor.Context, slots ...*lease) {
+	r.apply(ctx, Take)
+	r.turn.take(slots)
+	if r.nameLease.lease == nil {
+		r.nameLease.acquire(ctx)
+	}
+	r.progress(ctx)
+}
+
+// admit serves the waiters that share the turn, as far as the slots reach.
+func (r *resource) admit(ctx actor.Context) {
+	leases, kind := r.turn.slots, r.waiters.first().Kind
+	if kind == Write {
+		leases = []*lease{r.nameLease.lease}
+	}
+	if !r.mayGrant(leases) {
+		return
+	}
+	if kind == Read {
+		for range r.waiters.sharingTurn(r.waiters.count()) {
+			r.grant(ctx, leases[0])
+		}
+	} else {
+		for _, s := range leases[:r.waiters.sharingTurn(len(leases))] {
+			r.grant(ctx, s)
+		}
+	}
+	r.waiters.why = nil
+	if kind == Write {
+		r.apply(ctx, WriterAdmitted)
+		return
+	}
+	r.endTurn(ctx, nil)
+}
+
+// mayGrant reports whether these leases are valid. The queue must still be valid too: otherwise the
+// next client may have read the slots before they were taken.
+func (r *resource) mayGrant(leases []*lease) bool {
+	invalid := func(s *lease) bool { return !s.valid() }
+	return r.turn.slotsWon() && !slices.ContainsFunc(leases, invalid) && r.turn.queue.valid()
+}
+
+// endTurn lets the next client have its turn. The ticket by, unless nil, waits for the releases.
+func (r *resource) endTurn(ctx actor.Context, by *Ticket) {
+	r.apply(ctx, TurnOver)
+	r.dropSlots(ctx, by)
+	r.signs.dropAlone(ctx, by)
+	r.signs.dropRaise(ctx)
+	if queue := r.turn.queue; queue.term != nil {
+		r.nameLease.releaseAfterLeaving(ctx, queue, by)
+	} else {
+		queue.release(ctx, by)
+	}
+	r.turn.queue = nil
+}
+
+// dropSlots releases what the turn has taken and no caller uses.
+func (r *resource) dropSlots(ctx actor.Context, by *Ticket) {
+	r.releaseNameIfUnused(ctx, by)
+	for _, s := range r.turn.slots {
+		s.taking = false
+		r.releaseIfUnused(ctx, s, by)
+	}
+	r.turn.slots = nil
+	r.turn.clearance.forget()
+}
