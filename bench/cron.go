@@ -118,7 +118,7 @@ func (t crontab) measure(ctx context.Context, times func(int) string, d time.Dur
 	return delays, nil
 }
 
-// noteIdleProcesses adds the number of processes with their children, and the largest memory of one.
+// noteIdleProcesses adds the number of processes with their children, and their largest memory.
 func noteIdleProcesses(f figures, pids []int) error {
 	for _, pid := range pids {
 		f["idle processes"]++

@@ -201,7 +201,7 @@ func refuseCrontab(table *cron.Table) error {
 	return nil
 }
 
-// cronLogger returns the log for the output of jobs, which is on unless the user has chosen a level.
+// cronLogger returns the log for the output of jobs, whose default level is info.
 func (g *globalFlags) cronLogger() *slog.Logger {
 	if g.flags.Changed("log-level") {
 		return g.logger()

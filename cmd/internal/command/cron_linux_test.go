@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// writeFile writes an executable file into the home folder, and replaces ~ in its text with that folder.
+// writeFile writes an executable file into the home folder, for which ~ stands in its text.
 func (w *testEnv) writeFile(name, text string) {
 	w.t.Helper()
 	syscall.ForkLock.RLock() // a process that is being forked would keep the file busy

@@ -28,7 +28,7 @@ func TestZoneOfTheMachine(t *testing.T) {
 	}
 }
 
-// The first three cases were observed with Debian's cron, which runs the last two in its spool folder.
+// The first three cases are as in Debian's cron, which runs the last two in its spool folder.
 func TestEnvironmentAndFolder(t *testing.T) {
 	t.Setenv("KEPT", "1")
 	t.Setenv("SIMBA_STORE", "postgres://app:hunter2@db")
@@ -58,7 +58,9 @@ func TestWhatThisMachineCannotRun(t *testing.T) {
 	file := newFile(t)
 	file.Path, file.System = "f", true
 	const text = "@daily no-such-user a\nSHELL=bash\n@daily root b\nSHELL=/no/sh\n@daily nobody c\n"
-	want := []string{"f:1: this machine has no user", `f:3: SHELL: invalid shell "bash"`, "f:5: SHELL: this machine has no"}
+	want := []string{
+		"f:1: this machine has no user", `f:3: SHELL: invalid shell "bash"`, "f:5: SHELL: this machine has no",
+	}
 	if os.Geteuid() != 0 {
 		want = append(want, "f:3: only root can run a job as the user root")
 	}
@@ -78,7 +80,7 @@ func TestPrint(t *testing.T) {
 	file.Path = "f"
 	table := file.Check([]byte(`CRON_TZ=Europe/Berlin
 # simba: name=backup attempts=3
-30 2 * * * dump postgres://app:hunter2@db%yes
+30 2 * * * mysql -phunter2%yes
 @reboot root warm-up
 `))
 	var out strings.Builder
@@ -86,7 +88,7 @@ func TestPrint(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `LINE  NAME                TIMES       NEXT RUN                            COMMAND
-3     cron.backup         30 2 * * *  Fri 2027-01-01 02:30 Europe/Berlin  (attempts=3, with input) dump postgres://app:xxxxx@db
+3     cron.backup         30 2 * * *  Fri 2027-01-01 02:30 Europe/Berlin  (attempts=3, with input) mysql -pxxxxx
 4     cron.root-2e9e05c2  @reboot     at each start, on each machine      root warm-up
 
 warning: f:4: the command starts with the name of a user; for a file with users, add --system

@@ -10,8 +10,8 @@ import (
 	"github.com/simba-go/simba/cmd/internal/crontab"
 )
 
-// The file is read by its path at intervals. Unlike notifications, that also sees a replaced link or
-// folder, as in a Kubernetes ConfigMap, and works on network file systems.
+// The file is read by its path at intervals. Unlike notifications, that also sees a replaced link
+// or folder, as in a Kubernetes ConfigMap, and works on network file systems.
 const (
 	readInterval = time.Second
 	// A new content applies when it has been read this many times in a row.

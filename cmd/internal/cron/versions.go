@@ -13,8 +13,8 @@ import (
 )
 
 // No rule for names can tell two versions of one crontab from two crontabs with the same line. But
-// versions differ only during a deployment. So each process holds a lock that is named for its session
-// and its version, and warns if a member of its set lacks the matching lock for long.
+// versions differ only during a deployment. So each process holds a lock that is named for its
+// session and its version, and warns if a member of its set lacks the matching lock for long.
 const (
 	compareInterval = 30 * time.Second
 	longDeployment  = 10 * time.Minute

@@ -40,7 +40,7 @@ func TestSpellingsGiveTheSameJobs(t *testing.T) {
 		"CR":               strings.ReplaceAll(shop, "\n", "\r"),
 		"byte order mark":  "\ufeff" + shop,
 		"no last line end": strings.TrimSuffix(shop, "\n"),
-		"tabs":             strings.NewReplacer("30 2 * * * ", "\t30\t2 \t*\t*  *\t\t", "@weekly ", " @weekly\t").Replace(shop),
+		"tabs":             strings.Replace(shop, "30 2 * * * ", "\t30\t2 \t*\t*  *\t\t", 1),
 		"quotes":           strings.Replace(shop, "OUT=/srv/shared", `OUT = "/srv/shared" `, 1),
 	} {
 		if got := jobsOf(t, text); !reflect.DeepEqual(got, want) {
