@@ -19,11 +19,11 @@ const DefaultName = "cron"
 
 // A File is a crontab with the settings for all its jobs.
 type File struct {
-	Path     string
-	Name     string // of the set of schedules
-	System   bool
-	Zone     func() (string, error)
-	Defaults crontab.Options
+	Path     string                 // as the user has written it
+	Name     string                 // of the set of schedules
+	System   bool                   // each line has a user
+	Zone     func() (string, error) // of the lines without CRON_TZ
+	Defaults crontab.Options        // for lines whose comment does not set them
 	// KeepEnv are the names of the variables that the jobs get from this process.
 	KeepEnv []string
 }

@@ -17,8 +17,8 @@ import (
 
 // A Service runs the jobs of a crontab. Set all exported fields, and call Run once.
 type Service struct {
-	Client *simba.Client
-	Log    *slog.Logger
+	Client *simba.Client // the caller closes it after Run
+	Log    *slog.Logger  // also gets the jobs' output, at the level info
 	// Execute runs the command of a job during a term, and returns nil if it has done its work.
 	Execute func(context.Context, *simba.Term, *Launch) error
 	// Hide removes the password of the store from a text.

@@ -35,15 +35,15 @@ type Config struct {
 
 // A Job is a line that runs a command.
 type Job struct {
-	Line      int    // counts from 1
-	Name      string // unique in the crontab
-	Times     string // the cron expression, with one space between its fields
-	Zone      string // empty for @reboot
-	User      string // empty unless Config.System is set
-	Command   string // for the shell
-	Input     string // for standard input
-	Variables Variables
-	Options   Options
+	Line      int       // counts from 1
+	Name      string    // unique in the crontab
+	Times     string    // the cron expression, with one space between its fields
+	Zone      string    // empty for @reboot
+	User      string    // empty unless Config.System is set
+	Command   string    // for the shell
+	Input     string    // for standard input
+	Variables Variables // that the lines above have set
+	Options   Options   // from the comment above, or else Config.Defaults
 
 	plan *schedule.Plan // nil for @reboot
 }
@@ -69,8 +69,8 @@ func (j *Job) Next(t time.Time) time.Time {
 
 // A Problem is an error or a warning. It quotes no command and no value that may be a password.
 type Problem struct {
-	Line int // 0 if it is about the whole file
-	Text string
+	Line int    // 0 if it is about the whole file
+	Text string // one line
 }
 
 // In returns the problem as FILE:LINE: TEXT.
@@ -83,9 +83,9 @@ func (p Problem) In(file string) string {
 
 // A Crontab is the content of a file. It must not be run if it has errors.
 type Crontab struct {
-	Jobs     []*Job // without those that have errors
-	Errors   []Problem
-	Warnings []Problem
+	Jobs     []*Job    // without those that have errors
+	Errors   []Problem // in the order of their lines
+	Warnings []Problem // in the order of their lines
 }
 
 // Refuse adds an error.

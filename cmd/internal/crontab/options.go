@@ -14,13 +14,13 @@ import (
 
 // Options are the options of a job's schedule. Zero means that an option is not used.
 type Options struct {
-	Attempts    int
-	Backoff     time.Duration
-	RetryWithin time.Duration
-	RunTimeout  time.Duration
-	StartWithin time.Duration
-	Jitter      time.Duration
-	Drain       time.Duration
+	Attempts    int           // see [simba.Retry]
+	Backoff     time.Duration // needs Attempts; zero means ten seconds
+	RetryWithin time.Duration // see [simba.RetryWithin]
+	RunTimeout  time.Duration // see [simba.RunTimeout]
+	StartWithin time.Duration // see [simba.StartWithin]
+	Jitter      time.Duration // see [simba.Jitter]
+	Drain       time.Duration // see [simba.Drain]
 }
 
 // defaultBackoff is that of simba schedule.
