@@ -9,9 +9,10 @@ import (
 
 // strain keeps a slow store working. It has no effect until a large call has timed out. From then
 // on, and until the store has recovered, calls are smaller and have an order: first renewals, then
-// releases and the records of finished work, and then attempts for new work.
+// releases and the records of finished work, and then attempts for new work (R72).
 //
-// Invariant: an owner in deferred is due, and returns to the due owners when the releases have caught up.
+// Invariant: an owner in deferred is due, and returns to the due owners when the releases have
+// caught up.
 type strain struct {
 	attempts, releases batchsize.Limit
 	renewing           bool     // a renewal is under way
@@ -20,8 +21,8 @@ type strain struct {
 
 func (s *strain) isOn() bool { return s.attempts.IsReduced() || s.releases.IsReduced() }
 
-// waitsForRenewal reports whether no attempt or release may begin now. The renewal would queue behind
-// them at the store, and one slow call after another would let the session expire.
+// waitsForRenewal reports whether no attempt or release may begin now. The renewal would queue
+// behind them at the store, and one slow call after another would let the session expire.
 func (n *nameTable) waitsForRenewal() bool {
 	return n.strain.isOn() && (n.strain.renewing || n.machine.State() == Suspended)
 }
@@ -42,7 +43,8 @@ func (s *strain) maxAttempts() int {
 	return maxPendingAttempts
 }
 
-// recordsAreBehind reports whether a slow store has more releases ahead than fit into its next call.
+// recordsAreBehind reports whether a slow store has more releases ahead than fit into its next
+// call.
 func (n *nameTable) recordsAreBehind() bool {
 	return n.strain.releases.IsReduced() && len(n.releases.queue) > n.strain.releases.Size()
 }
@@ -60,8 +62,8 @@ func (n *nameTable) resumeDeferred() {
 	}
 }
 
-// observeAttempt adapts the size of attempts to one that has ended. An owner of several names counts
-// as one, because its call cannot be split.
+// observeAttempt adapts the size of attempts to one that has ended. An owner of several names
+// counts as one, because its call cannot be split.
 func (n *nameTable) observeAttempt(a *attempt, took time.Duration, err error) {
 	n.strain.attempts.Observe(batchsize.Call{Size: len(a.owners), Took: took, Timeout: n.interval, Failed: err != nil})
 }

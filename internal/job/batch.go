@@ -21,7 +21,8 @@ type batch struct {
 	timer    actor.Timer
 }
 
-// outcome is the store's answer to a batch: an error, the results of writes, or the entries of reads.
+// outcome is the store's answer to a batch: an error, the results of writes, or the entries of
+// reads.
 type outcome struct {
 	err     error
 	results []backend.NoteResult

@@ -140,8 +140,8 @@ func (b *batcher) single(ctx actor.Context, l *lane) bool {
 	return l == &b.writes && (!b.extended() || b.singleUntil != 0 && ctx.Now() < b.singleUntil)
 }
 
-// flush sends the requests of a lane, as far as the limit of calls allows. A slow store gets one call at
-// a time, and none that would delay a late renewal further.
+// flush sends the requests of a lane, as far as the limit of calls allows. A slow store gets one
+// call at a time, and none that would delay a late renewal further.
 func (b *batcher) flush(ctx actor.Context, l *lane) {
 	single, limit := b.single(ctx, l), maxBatches
 	switch {

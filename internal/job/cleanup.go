@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// cleanupPage is the size of a page of the list. The related notes of a page fit into one batch.
+	// cleanupPage is the size of a page of the list. The related notes of a page fit into one
+	// batch.
 	cleanupPage = 100
 	// maxDeletions is the number of notes that a cleanup deletes at the same time.
 	maxDeletions = 32
@@ -133,7 +134,8 @@ func (c *cleanup) isUnusedSummary() func(text string) bool {
 	}
 }
 
-// isUnusedControl accepts a control without a pause in force, and without anything for or from a leader.
+// isUnusedControl accepts a control without a pause in force, and without anything for or from a
+// leader.
 func (c *cleanup) isUnusedControl() func(text string) bool {
 	now := c.now()
 	return func(text string) bool {

@@ -1,6 +1,6 @@
 // Package job keeps the records of jobs in notes, and carries the requests of operators to the
 // processes that run those jobs. Its parts are actors, which the root package and the simulator
-// start. ADRs 51, 54 and 56 have the design.
+// start. ADRs 51, 54, 56 and 59 have the design.
 //
 // # Access to notes
 //

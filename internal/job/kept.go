@@ -15,16 +15,16 @@ import (
 // A result follows the milliseconds: ":" and the value in base64, or ":!" and the size of a value
 // that was too large. v0.4 reads such a key as complete, with the right label and without a time.
 type Completion struct {
-	AtMilli int64  // by the wall clock of the process
-	By      string // the label of its client
-	Outcome Outcome
+	AtMilli int64   // by the wall clock of the process
+	By      string  // the label of its client
+	Outcome Outcome // of the function
 }
 
 // Outcome is the result that a function has returned for later callers. The zero value is none.
 type Outcome struct {
-	Value   string
-	Saved   bool // Value is the result, even if it is empty
-	Dropped int  // the size of a result that was larger than [MaxResult], or 0
+	Value   string // any bytes
+	Saved   bool   // Value is the result, even if it is empty
+	Dropped int    // the size of a result that was larger than [MaxResult], or 0
 }
 
 // MaxResult is the largest size of a result, in bytes. In base64 it leaves room for a label.

@@ -184,7 +184,8 @@ func (n *note) answered(ctx actor.Context, m *backend.NoteAnswer) {
 		n.unsure = false
 		n.attempt(ctx)
 	case m.Note.Version >= notecall.MaxVersion, m.Note.Version < sent.Version, len(m.Note.Text) > backend.MaxNote:
-		n.fail(ctx, fmt.Errorf("simba: the note of %q has version %d and %d bytes: want a version from %d to 2^53-2 and at most %d bytes",
+		n.fail(ctx, fmt.Errorf("simba: the note of %q has version %d and %d bytes: "+
+			"want a version from %d to 2^53-2 and at most %d bytes",
 			n.Name, m.Note.Version, len(m.Note.Text), sent.Version, backend.MaxNote))
 	default:
 		r := Result{Text: m.Note.Text, Version: m.Note.Version}

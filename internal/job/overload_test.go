@@ -57,7 +57,7 @@ type webhooks struct {
 	calls    sync.WaitGroup
 
 	recorded, unrecorded, refused atomic.Int64
-	warned                        atomic.Bool
+	warned, told                  atomic.Bool // of the overload: in an event, and in an error
 }
 
 // startWebhooks also takes a lock, and checks at the end that the load has not cost that lock or a record.
@@ -105,6 +105,9 @@ func (w *webhooks) request(l *latency) {
 			w.unrecorded.Add(1)
 		default:
 			w.refused.Add(1)
+			if strings.Contains(err.Error(), "the store is behind") {
+				w.told.Store(true)
+			}
 		}
 		l.total.Add(int64(time.Since(began)))
 		l.requests.Add(1)
@@ -138,8 +141,11 @@ func TestOverloadedStoreRecordsMostOfItsBestAndRecovers(t *testing.T) {
 				w.work = c.work
 				rate, _ := w.load(3*capacity, 3*time.Minute)
 				t.Logf("%.0f%% of the capacity", 100*rate/capacity)
-				if rate < 0.8*capacity || !w.warned.Load() {
-					t.Errorf("recorded %.1f keys a second, want 80%% of %.1f; warned: %t", rate, capacity, w.warned.Load())
+				if rate < 0.8*capacity {
+					t.Errorf("recorded %.1f keys a second, want 80%% of %.1f", rate, capacity)
+				}
+				if !w.warned.Load() || !w.told.Load() {
+					t.Errorf("the overload is in an event: %t, in an error: %t", w.warned.Load(), w.told.Load())
 				}
 				w.load(capacity/2, 2*defaultLease)
 				// Callers from the overload wait for another two leases, and use the capacity that is left.
@@ -149,7 +155,7 @@ func TestOverloadedStoreRecordsMostOfItsBestAndRecovers(t *testing.T) {
 				first, later := besideBacklog.mean()-c.work, afterwards.mean()-c.work
 				t.Logf("requests then waited %v and %v on average", first, later)
 				if first > defaultLease/2 || later > time.Second {
-					t.Errorf("two leases after the overload, requests wait %v on average, and after four %v", first, later)
+					t.Errorf("requests wait %v on average two leases later, and %v after four", first, later)
 				}
 			})
 		})
@@ -197,7 +203,8 @@ func TestFailingSweepWarns(t *testing.T) {
 		l := newStore().link(0)
 		l.failSweeps.Store(true)
 		var log bytes.Buffer
-		c := l.open(t, simba.WithLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))))
+		warnings := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})
+		c := l.open(t, simba.WithLogger(slog.New(warnings)))
 		wantKept(t, c, "k", true)
 		time.Sleep(time.Second)
 		l.failSweeps.Store(false)

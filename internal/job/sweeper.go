@@ -76,7 +76,8 @@ func (s *sweeper) begin(ctx actor.Context) {
 	s.lastID++
 	s.timer.Stop()
 	s.call, s.writes, s.timer = s.lastID, 0, ctx.After(s.Timeout, sweepDue{})
-	ctx.Send(s.Store, &backend.SweepNotesRequest{Call: backend.Call{ID: s.call, ReplyTo: ctx.Self(), Timeout: s.Timeout}})
+	call := backend.Call{ID: s.call, ReplyTo: ctx.Self(), Timeout: s.Timeout}
+	ctx.Send(s.Store, &backend.SweepNotesRequest{Call: call})
 }
 
 // answered warns of a failure. It loses nothing, but the store fills up if no later sweep succeeds.

@@ -32,8 +32,9 @@ const (
 	minWindow = 16
 	// oldestEvery says how often the call that has waited longest is let in, instead of the newest.
 	oldestEvery = 16
-	// backlogShare is the part of the window that calls may fill that have waited for over a Timeout.
-	// The rest stays free for new calls, which are then served promptly as soon as the load is normal.
+	// backlogShare is the part of the window that calls may fill that have waited for over a
+	// Timeout. The rest stays free for new calls, which are then served promptly as soon as the
+	// load is normal.
 	backlogShare = 0.5
 )
 
@@ -42,18 +43,19 @@ var errOverloaded = errors.New("simba: the store is behind with the records of f
 // throttle is the part of the batcher that makes new calls of Once wait while the store is behind
 // with their records. Work that ran meanwhile could not be recorded in time, and would run again.
 //
-// It is off until a record is late, which means that it has taken more than a Timeout. It then allows
-// a window of calls: as many as the store has recently recorded in half of a Timeout. The window grows
-// with each record that is in time. Most places go to the newest caller, which has the most time left,
-// so that the store's effort is not spent on callers that are about to give up.
+// It is off until a record is late, which means that it has taken more than a Timeout. It then
+// allows a window of calls: as many as the store has recently recorded in half of a Timeout. The
+// window grows with each record that is in time. Most places go to the newest caller, which has the
+// most time left, so that the store's effort is not spent on callers that are about to give up.
 //
-// Invariant: a call is in at most one of the three lists. The timer runs while the throttle is on or a call records.
+// Invariant: a call is in at most one of the three lists. The timer runs while the throttle is on
+// or a call records.
 type throttle struct {
 	BatcherConfig
 	window float64 // 0 while the throttle is off
 
 	waiting   callList
-	starting  callList // let in less than a Timeout ago; a call that runs or waits for longer costs nothing
+	starting  callList // let in less than a Timeout ago; after that, a call is not counted
 	recording callList
 	admitted  int // calls that have waited
 
@@ -75,7 +77,8 @@ func (t *throttle) underWay() float64 { return float64(t.starting.len() + t.reco
 
 func (t *throttle) hasRoom() bool { return t.underWay() < t.window }
 
-// hasOnlyBacklog reports whether each waiting call has waited for over a Timeout. There must be one.
+// hasOnlyBacklog reports whether each waiting call has waited for over a Timeout. There must be
+// one.
 func (t *throttle) hasOnlyBacklog(ctx actor.Context) bool {
 	return ctx.Now().Sub(t.waiting.newest().since) > t.Timeout
 }
@@ -154,8 +157,8 @@ func (t *throttle) check(ctx actor.Context) {
 		t.window = max(minWindow, t.rate, t.window*3/4)
 	case t.waiting.len() == 0 && !period.hadWaiters:
 		t.window, t.starting = 0, callList{}
-	case t.recording.len() == 0 && t.waiting.len() > 0 && t.underWay() >= t.window*backlogShare: // the functions take long, so no record tells of the store
-		t.window *= 2
+	case t.recording.len() == 0 && t.waiting.len() > 0 && t.underWay() >= t.window*backlogShare:
+		t.window *= 2 // the functions take long, so no record shows how busy the store is
 	}
 	if period.recordedLate {
 		for call := range t.recording.all {

@@ -141,7 +141,8 @@ func TestKeyInProgressIsTheSameErrorOnEachReplica(t *testing.T) {
 			return nil
 		})
 		time.Sleep(time.Second)
-		if same, other := holderAfter(a, time.Second), holderAfter(b, time.Second); same != other || same.Label != "web-1" {
+		same, other := holderAfter(a, time.Second), holderAfter(b, time.Second)
+		if same != other || same.Label != "web-1" {
 			t.Errorf("the same replica names the holder %+v, and a different one %+v", same, other)
 		}
 		// A caller waits behind one of its own client, which waits for the other replica.
