@@ -297,7 +297,7 @@ func (s *session) renew(ctx actor.Context) {
 func (s *session) renewAnswered(ctx actor.Context, m *backend.RenewAnswer) {
 	e, ok := s.lifecycle.renewAnswered(ctx, m)
 	if ok {
-		s.names.renewalEnded(ctx)
+		s.names.renewalEnded(ctx, e == Renewed)
 	}
 	switch {
 	case !ok:

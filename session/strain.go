@@ -27,12 +27,22 @@ func (n *nameTable) waitsForRenewal() bool {
 	return n.strain.isOn() && (n.strain.renewing || n.machine.State() == Suspended)
 }
 
-// renewalEnded sends the calls that have waited for the renewal, unless it has failed.
-func (n *nameTable) renewalEnded(ctx actor.Context) {
+// renewalEnded sends the calls that have waited for the renewal, unless it has failed. A session with
+// nothing else to do makes no calls that could show a recovery, so the renewal ends its strain.
+func (n *nameTable) renewalEnded(ctx actor.Context, succeeded bool) {
 	n.strain.renewing = false
-	if n.strain.isOn() {
+	switch {
+	case !n.strain.isOn():
+	case succeeded && n.isIdle():
+		n.strain = strain{}
+	default:
 		n.scheduleFlush(ctx)
 	}
+}
+
+// isIdle reports whether no attempt or release is under way or waits.
+func (n *nameTable) isIdle() bool {
+	return n.waitingWork()+len(n.strain.deferred)+n.pendingAttempts+len(n.releases.pending) == 0
 }
 
 // maxAttempts returns how many attempts may be pending. A slow store gains nothing from several.
