@@ -86,8 +86,8 @@ type Config struct {
 
 // A User is an account of the system, with all its groups.
 type User struct {
-	UID, GID uint32
-	Groups   []uint32
+	UID, GID uint32   // of the user and its primary group
+	Groups   []uint32 // the supplementary groups
 }
 
 func (c *Config) validate() error {
