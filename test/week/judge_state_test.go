@@ -112,7 +112,8 @@ func (w *world) judgeSchedule(v view) {
 		v.expect(v.State != jobs.OK, "its last run has not succeeded")
 	case last.err == nil && isCalm:
 		v.expect(!v.NeedsAttention(), "nothing has failed")
-		v.expect(v.State != jobs.Unknown || !v.atRest, "all is known")
+		hasNoResult := len(runs) > 0 && last.ended.IsZero() // stopped by a handover, and then dropped
+		v.expect(v.State != jobs.Unknown || !v.atRest || hasNoResult, "all is known")
 	}
 }
 
