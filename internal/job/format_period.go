@@ -15,6 +15,31 @@ type PeriodRun struct {
 	At   time.Time `json:"at"`             // in the zone of the periods
 	By   string    `json:"by"`             // the label of the process
 	Zone string    `json:"zone,omitempty"` // the name of that zone; older versions omit it
+	// Since is the start of the first period of those that lead up to this one without a gap. It is
+	// zero if the period before had no run.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// After returns r as the successor of last, which may be the zero value.
+func (r PeriodRun) After(last PeriodRun) PeriodRun {
+	start, length := r.Period()
+	lastStart, lastLength := last.Period()
+	switch step := start.Sub(lastStart); {
+	case length != lastLength, step > length+length/2: // a change of the clocks can lengthen a period
+	case step <= 0 || !last.Since.IsZero():
+		r.Since = last.Since
+	default:
+		r.Since = lastStart
+	}
+	return r
+}
+
+// IsRegular reports whether each period has had a run for a week. Without that evidence, a gap may
+// be intended: the crontab can skip nights or weekends.
+func (r PeriodRun) IsRegular() bool {
+	const week = 7*24*time.Hour - time.Hour // when the clocks go forward
+	start, _ := r.Period()
+	return !r.Since.IsZero() && start.Sub(r.Since) >= week
 }
 
 const periodLayout = "2006-01-02T15:04:05"

@@ -111,9 +111,14 @@ func (v *verdict) addPeriod(e evidence, now time.Time) {
 	if _, offset := run.At.Zone(); length > time.Hour && (offset != 0 || cmp.Or(run.Zone, "UTC") != "UTC") {
 		limit = limit.Add(time.Hour) // the clocks may have gone back
 	}
-	if now.After(limit) {
-		missed := max(now.Sub(start)/length-1, 1)
-		v.overdue = fmt.Sprintf("periods without a run: %d", int64(missed))
+	if !now.After(limit) {
+		return
+	}
+	missed := fmt.Sprintf("periods without a run: %d", int64(max(now.Sub(start)/length-1, 1)))
+	if run.IsRegular() {
+		v.overdue = missed
+	} else {
+		v.doubt = missed + "; that may be intended, because it has not run in each period of the week before"
 	}
 }
 

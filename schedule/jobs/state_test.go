@@ -112,13 +112,38 @@ func TestGroupWithoutResultsIsUnknown(t *testing.T) {
 func (f *fleet) beginPeriod(name string) (key string) {
 	now := time.Now().UTC()
 	run := job.PeriodRun{Key: job.PeriodKey(now.Truncate(24*time.Hour), 24*time.Hour), At: now, By: "a"}
-	text, _ := job.Save{Value: job.Value(must(json.Marshal(run)))}.Apply("")
+	last, _ := job.ParsePeriodRun(must(f.store.ReadNotes(ctx, []string{job.PeriodName(name)}))[0].Note.Text)
+	text, _ := job.Save{Value: job.Value(must(json.Marshal(run.After(last))))}.Apply("")
 	f.put(job.PeriodName(name), text)
 	return run.Key
 }
 
+// runDaily records a successful run of simba once --per 1d on each of the next days.
+func (f *fleet) runDaily(name string, days int) {
+	for range days {
+		f.beginPeriod(name)
+		f.put(job.SummaryName(name), job.Summary{Name: name, Success: time.Now().UnixMilli()})
+		time.Sleep(24 * time.Hour)
+	}
+}
+
+func TestWeekendOfAWeekdayJobIsNoAlarm(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		for range 3 {
+			f.runDaily("backup", 5)
+			time.Sleep(47 * time.Hour)
+			if j := f.wantState("backup", jobs.Unknown); !strings.HasPrefix(j.Reason, "periods without a run: 1;") {
+				t.Errorf("got %+v", j)
+			}
+			f.wantAttention()
+			time.Sleep(time.Hour)
+		}
+	})
+}
+
 func TestMissedPeriodIsOverdue(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
+		f.runDaily("backup", 7)
 		p := f.start("a")
 		time.Sleep(3 * time.Hour)
 		must(p.Once(ctx, "backup", f.beginPeriod("backup"), func(context.Context, *simba.Term) error {

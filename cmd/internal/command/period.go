@@ -89,7 +89,13 @@ func withPeriodRun(ctx context.Context, c *connection, name string, f simba.Task
 
 func savePeriodRun(ctx context.Context, c *connection, name string, r job.PeriodRun) error {
 	return withPeriodRun(ctx, c, name, func(ctx context.Context, t *simba.Term) error {
-		text, err := json.Marshal(r)
+		text, err := t.LoadCheckpoint(ctx)
+		if err != nil {
+			return err
+		}
+		var last job.PeriodRun
+		_ = json.Unmarshal(text, &last) // without a valid record, r begins a new series
+		text, err = json.Marshal(r.After(last))
 		if err != nil {
 			return err
 		}
