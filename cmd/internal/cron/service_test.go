@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/cmd/internal/crontab"
 )
@@ -59,11 +60,11 @@ type machine struct {
 	stop   func()
 }
 
-func startMachine(t *testing.T, store simba.Store, ran *recording, file *File, text string) *machine {
+func startMachine(t *testing.T, store virtualStore, ran *recording, file *File, text string) *machine {
 	m := &machine{t: t, file: file, reload: make(chan os.Signal, 1)}
 	m.write(text)
 	log := slog.New(slog.NewTextHandler(&m.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	client, err := simba.Open(t.Context(), store, simba.WithLogger(log))
+	client, err := simba.Open(t.Context(), store.Store, simba.WithLogger(log), simba.WithClock(store.clock))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,11 +95,18 @@ func (m *machine) write(text string) {
 	}
 }
 
+// A virtualStore has the clock for its clients. Their default clock would follow real time.
+type virtualStore struct {
+	*memory.Store
+	clock actor.Clock
+}
+
 // inVirtualTime starts f ten seconds after midnight.
-func inVirtualTime(t *testing.T, f func(t *testing.T, store simba.Store, ran *recording)) {
+func inVirtualTime(t *testing.T, f func(t *testing.T, store virtualStore, ran *recording)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(10 * time.Second)
-		f(t, memory.New(), new(recording))
+		clock := actor.NewGoClock()
+		f(t, virtualStore{memory.New(memory.WithClock(clock)), clock}, new(recording))
 	})
 }
 
@@ -120,7 +128,7 @@ func (m *machine) expectLog(part string, times int) {
 }
 
 func TestABrokenFileKeepsTheJobs(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, store simba.Store, ran *recording) {
+	inVirtualTime(t, func(t *testing.T, store virtualStore, ran *recording) {
 		m := startMachine(t, store, ran, newFile(t), "* * * * * a\n")
 		m.write("* * * * * b\n61 * * * * c\n")
 		expectRuns(t, ran, time.Minute, "00:01 a")
@@ -135,7 +143,7 @@ func TestABrokenFileKeepsTheJobs(t *testing.T) {
 }
 
 func TestAHalfWrittenFileDoesNotRun(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, store simba.Store, ran *recording) {
+	inVirtualTime(t, func(t *testing.T, store virtualStore, ran *recording) {
 		m := startMachine(t, store, ran, newFile(t), "* * * * * rm /a/b\n")
 		time.Sleep(42 * time.Second)
 		m.write("* * * * * rm /c")
@@ -154,7 +162,7 @@ func TestAHalfWrittenFileDoesNotRun(t *testing.T) {
 
 // Kubernetes writes a new folder, and replaces the link ..data to it.
 func TestAConfigMapIsFollowed(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, store simba.Store, ran *recording) {
+	inVirtualTime(t, func(t *testing.T, store virtualStore, ran *recording) {
 		file := newFile(t)
 		data := filepath.Join(filepath.Dir(file.Path), "..data")
 		before, after := t.TempDir(), t.TempDir()
@@ -176,7 +184,7 @@ func TestAConfigMapIsFollowed(t *testing.T) {
 
 func TestTwoVersionsShareTheirJobs(t *testing.T) {
 	const old, edited = "* * * * * a\n*/2 * * * * b\n", "MAILTO=''\n0-58/2 * * * * b\n* * * * * c\n* * * * * a\n"
-	inVirtualTime(t, func(t *testing.T, store simba.Store, ran *recording) {
+	inVirtualTime(t, func(t *testing.T, store virtualStore, ran *recording) {
 		first, second := startMachine(t, store, ran, newFile(t), old), startMachine(t, store, ran, newFile(t), old)
 		expectRuns(t, ran, time.Minute, "00:01 a")
 		second.write(edited)
@@ -194,7 +202,7 @@ func TestTwoVersionsShareTheirJobs(t *testing.T) {
 }
 
 func TestCrontabsWithNamesShareNothing(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, store simba.Store, ran *recording) {
+	inVirtualTime(t, func(t *testing.T, store virtualStore, ran *recording) {
 		for _, name := range []string{"shop", "blog"} {
 			file := newFile(t)
 			file.Name = name
@@ -206,7 +214,7 @@ func TestCrontabsWithNamesShareNothing(t *testing.T) {
 
 func TestMissedTicks(t *testing.T) {
 	const text = "*/10 * * * * limited\n# simba: start-within=0\n*/10 * * * * unlimited\n"
-	inVirtualTime(t, func(t *testing.T, store simba.Store, ran *recording) {
+	inVirtualTime(t, func(t *testing.T, store virtualStore, ran *recording) {
 		file := newFile(t)
 		file.Defaults = crontab.Options{StartWithin: time.Minute}
 		m := startMachine(t, store, ran, file, text)
