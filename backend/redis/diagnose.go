@@ -29,7 +29,11 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	}
 	var findings []backend.Finding
 	if info != "" {
-		findings = diagnose(info, s.namespace, s.replicas)
+		c := s.readCapacity(ctx, info)
+		findings = diagnose(c, s.namespace, s.replicas)
+		if serverMode(info) == "cluster" {
+			findings = append(findings, c.reshardingFinding())
+		}
 	}
 	if s.identity == besideScript {
 		findings = append(findings, backend.Finding{
@@ -67,7 +71,8 @@ func (s *Store) diagnoseSessions(ctx context.Context) ([]backend.Finding, error)
 }
 
 // diagnose checks the output of INFO. replicas is how many replicas must confirm a write.
-func diagnose(info, namespace string, replicas int) []backend.Finding {
+func diagnose(c capacity, namespace string, replicas int) []backend.Finding {
+	info := c.info
 	number := func(name string) int64 { return infoNumber(info, name) }
 	server := "Redis " + infoField(info, "redis_version")
 	if version := infoField(info, "valkey_version"); version != "" {
@@ -82,15 +87,6 @@ func diagnose(info, namespace string, replicas int) []backend.Finding {
 	} else if infoField(info, "maxmemory_policy") == "" {
 		findings[1] = backend.Finding{Check: "eviction", Status: backend.Warning, Text: "the server does not report its maxmemory-policy", Advice: "make sure that it evicts no keys"}
 	}
-	memory := backend.Finding{Check: "memory", Status: backend.OK, Text: infoField(info, "used_memory_human") + " in use, without a limit"}
-	if number("maxmemory") > 0 {
-		memory.Text = fmt.Sprintf("%s of %s in use", infoField(info, "used_memory_human"), infoField(info, "maxmemory_human"))
-		if nearlyFull(info) {
-			memory.Status = backend.Warning
-			memory.Text += "; when it is full, the server refuses writes, and leases cannot be renewed"
-			memory.Advice = "raise maxmemory, or remove other data"
-		}
-	}
 	persistence := backend.Finding{Check: "persistence", Status: backend.OK, Text: "appendonly is on: sessions survive a restart"}
 	switch {
 	case infoField(info, "aof_last_write_status") == "err", infoField(info, "rdb_last_bgsave_status") == "err":
@@ -102,7 +98,7 @@ func diagnose(info, namespace string, replicas int) []backend.Finding {
 		persistence.Text = "appendonly is off: a restart can end all sessions, and lose checkpoints and completed keys"
 		persistence.Advice = "set appendonly yes, unless that is acceptable"
 	}
-	findings = append(findings, memory, persistence)
+	findings = append(findings, c.memoryFinding(), persistence)
 	connected := int(number("connected_slaves"))
 	replication := backend.Finding{Check: "replication", Status: backend.OK, Text: "no replicas"}
 	switch {

@@ -66,7 +66,7 @@ func TestDiagnose(t *testing.T) {
 			"persistence": "ok: appendonly is on", "replication": "ok: no replicas", "crash": "ok: leases: safe; job records: kept",
 			"failover": "ok: no replica is connected", "max_lease": "ok: not set", "detection": "", "permissions": "",
 		}},
-		{setup{info: "valkey_version:8.1\nredis_mode:\nserver_mode:cluster"}, changes{"server": "ok: Valkey 8.1 (cluster)"}},
+		{setup{info: "valkey_version:8.1\nredis_mode:\nserver_mode:cluster"}, changes{"server": "ok: Valkey 8.1 (cluster)", "resharding": "ok: *up to 512.0 MiB"}},
 		{setup{info: "maxmemory_policy:allkeys-lfu"}, changes{"eviction": `problem: the server may evict*"allkeys-lfu"`}},
 		{setup{info: "maxmemory_policy:"}, changes{"eviction": "warning: the server does not report"}},
 		{setup{info: "maxmemory:1000"}, changes{"memory": "ok: 900B of 1K in use |"}},
@@ -141,16 +141,16 @@ func TestMemorySettingsAreReadEachMinute(t *testing.T) {
 		s.identity = noIdentity
 		for range 7 {
 			time.Sleep(memoryInterval / 2)
-			info := s.recentInfo()
+			info := s.recentCapacity().info
 			synctest.Wait()
 			log.add("got", info)
 		}
-		expectText(t, "calls", log.take(), "got; info memory; got; got first; info memory; got first; got first; info memory; got first; got second")
+		expectText(t, "calls", log.take(), "got; info; got; got first; info; got first; got first; info; got first; got second")
 		_, err := s.info(t.Context())
 		expectText(t, "a lost connection is no refusal", list{err, log.take()}, "[simba: redis: a:1: injected fault info]")
 		s.Close()
 		time.Sleep(memoryInterval)
-		s.recentInfo()
+		s.recentCapacity()
 		synctest.Wait()
 		expectText(t, "after Close", log.take(), "")
 	})

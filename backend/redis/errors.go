@@ -74,6 +74,11 @@ func explain(err error) error {
 	return err
 }
 
+// isOutOfMemory reports whether the server has refused a write because of maxmemory.
+func isOutOfMemory(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "OOM command not allowed")
+}
+
 // versionCode begins the errors of lua/format.lua.
 const versionCode = "SIMBAVERSION "
 

@@ -119,24 +119,29 @@ func (s *Store) ListNotes(ctx context.Context, query backend.NoteQuery) (page ba
 
 // SweepNotes implements [backend.ExtendedNoteStore].
 func (s *Store) SweepNotes(ctx context.Context) (more bool, err error) {
-	var removed, held int64
-	for removed < backend.MaxBatch {
-		answer, err := s.do(ctx, call{script: sweepScript, args: []any{held, backend.MaxBatch}})
+	_, more, err = s.sweep(ctx)
+	return more, err
+}
+
+// sweep removes about [backend.MaxBatch] notes that are gone, and reports whether there may be more.
+func (s *Store) sweep(ctx context.Context) (removed int64, more bool, err error) {
+	for held := int64(0); removed < backend.MaxBatch; {
+		answer, err := s.run(ctx, call{script: sweepScript, args: []any{held, backend.MaxBatch}})
 		if err != nil {
-			return false, err
+			return removed, false, err
 		}
 		var r replyReader
 		fields := r.fields(answer, 2)
 		if fields == nil {
-			return false, s.wrapErr(r.err)
+			return removed, false, s.wrapErr(r.err)
 		}
 		gone, left := r.number(fields[0]), r.number(fields[1])
-		if r.err != nil || gone+left < backend.MaxBatch {
-			return false, s.wrapErr(r.err)
-		}
 		removed, held = removed+gone, held+left
+		if r.err != nil || gone+left < backend.MaxBatch {
+			return removed, false, s.wrapErr(r.err)
+		}
 	}
-	return true, nil
+	return removed, true, nil
 }
 
 // noteResults parses the result of write_notes in notes_write.lua.

@@ -42,6 +42,7 @@ var (
 
 	readNotesScript = loadScript("prelude", "grant", "master", "notes", "notes_read").forReaders()
 	listNotesScript = loadScript("prelude", "grant", "master", "notes", "notes_list").forReaders()
+	sizeScript      = loadScript("prelude", "notes", "notes_size").forReaders()
 	sweepScript     = loadScript("prelude", "grant", "master", "functions", "notes", "notes_sweep")
 	exchangeScript  = newScript(exchangeSource)
 )
@@ -170,12 +171,27 @@ type call struct {
 	args         []any
 }
 
-// do runs a script and returns its answer. The answer false becomes nil.
+// do is like run, but removes expired notes if the server is full. Clients cannot be relied on for
+// that, because they sweep only after they have opened a session. The server refuses the first write
+// of a script or none, so a refused script has had no effect.
+func (s *Store) do(ctx context.Context, c call) (any, error) {
+	for {
+		answer, err := s.run(ctx, c)
+		if !isOutOfMemory(err) {
+			return answer, err
+		}
+		if removed, _, _ := s.sweep(ctx); removed == 0 {
+			return nil, fmt.Errorf("%w; %s", err, memoryAdvice)
+		}
+	}
+}
+
+// run runs a script and returns its answer. The answer false becomes nil.
 //
-// do returns at the deadline of ctx. If ctx is cancelled earlier, do does not notice it, because go-redis only uses the deadline:
+// run returns at the deadline of ctx. If ctx is cancelled earlier, run does not notice it, because go-redis only uses the deadline:
 // it returns when the answer arrives, after the timeout of the connection, or when the store is closed. A goroutine that waits
 // for ctx would almost double the cost of a call.
-func (s *Store) do(ctx context.Context, c call) (any, error) {
+func (s *Store) run(ctx context.Context, c call) (any, error) {
 	done, err := s.track()
 	if err != nil {
 		return nil, s.wrapErr(err)

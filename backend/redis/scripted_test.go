@@ -54,7 +54,7 @@ func (f scripted) open(t *testing.T) *Store {
 	s.lifetime, s.cancel = context.WithCancel(context.Background())
 	s.router = &router{lifetime: s.lifetime, connect: f.connect}
 	s.router.switchTo(s.addr)
-	s.server.record("")
+	s.server.record(capacity{})
 	t.Cleanup(func() { s.Close() })
 	return s
 }

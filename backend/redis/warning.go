@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +17,7 @@ type serverWatch struct {
 	granted atomic.Bool // a server has granted leases in this namespace
 
 	mu     sync.Mutex
-	info   string // the last output of INFO
+	last   capacity
 	readAt time.Time
 }
 
@@ -37,24 +36,23 @@ func (s *Store) warn(ctx context.Context, state int64) {
 		backend.Warn(ctx, backend.StoreWarning{Cause: "data", Text: "the Redis server was restarted, replaced or emptied, and may have lost job records: " +
 			"completed keys can run again, and checkpoints can go back; simba doctor says what survives"})
 	}
-	info := s.recentInfo()
-	if err := checkEviction(info); err != nil {
+	c := s.recentCapacity()
+	if err := checkEviction(c.info); err != nil {
 		backend.Warn(ctx, backend.StoreWarning{Cause: "configuration", Text: "Redis: " + err.Error()})
 	}
-	if nearlyFull(info) {
-		backend.Warn(ctx, backend.StoreWarning{Cause: "capacity", Text: fmt.Sprintf("the Redis server uses %s of %s; when it is full, leases end and jobs cannot be recorded: raise maxmemory",
-			infoField(info, "used_memory_human"), infoField(info, "maxmemory_human"))})
+	if text := c.warning(); text != "" {
+		backend.Warn(ctx, backend.StoreWarning{Cause: "capacity", Text: text})
 	}
 }
 
-// recentInfo returns the last output of INFO. If that is old, it reads the next in the background,
+// recentCapacity returns the last reading. If that is old, it reads the next in the background,
 // so that no renewal waits for it.
-func (s *Store) recentInfo() string {
+func (s *Store) recentCapacity() capacity {
 	w := &s.server
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.readAt) < memoryInterval {
-		return w.info
+		return w.last
 	}
 	w.readAt = time.Now()
 	if done, err := s.track(); err == nil {
@@ -62,22 +60,16 @@ func (s *Store) recentInfo() string {
 			defer done()
 			ctx, cancel := context.WithTimeout(s.lifetime, memoryInterval)
 			defer cancel()
-			if info, err := s.info(ctx, "memory"); err == nil {
-				w.record(info)
+			if info, err := s.info(ctx); err == nil {
+				w.record(s.readCapacity(ctx, info))
 			}
 		}()
 	}
-	return w.info
+	return w.last
 }
 
-func (w *serverWatch) record(info string) {
+func (w *serverWatch) record(c capacity) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.info, w.readAt = info, time.Now()
-}
-
-// nearlyFull reports whether the server uses more than 90% of its maxmemory.
-func nearlyFull(info string) bool {
-	limit := infoNumber(info, "maxmemory")
-	return limit > 0 && infoNumber(info, "used_memory") > limit/10*9
+	w.last, w.readAt = c, time.Now()
 }

@@ -62,6 +62,20 @@ local function plan_withholding(duration, limit)
   return remaining + extension, length + extension, tonumber(inherited) or 0, server
 end
 
+-- Makes sure that #granting has the current master_replid of a server that grants leases, because
+-- earlier releases compare only that, and that 'process' in META describes this server.
+local function record_process(recorded)
+  local server = string.match(replication, 'master_replid:%w+')
+  if not server then return end
+  if server ~= recorded then
+    redis.call('HSET', LEASES, '#granting', server)
+    redis.call('HDEL', META, 'withholding') -- an earlier release may have begun to withhold grants
+  elseif string.find(redis.call('HGET', META, 'process') or '', server, 1, true) then
+    return
+  end
+  redis.call('HSET', META, 'process', describe_process(server) or server)
+end
+
 -- Returns for how long this server must still not grant leases, or 0 if it may. If this server is new to the namespace, the time begins
 -- now. It is the longest duration of all sessions, so the session that calls must be in SESSIONS. If it is not yet, duration is its
 -- lease duration; otherwise 0. A session with max_lease counts with that limit, even if it opens later.
@@ -75,12 +89,18 @@ end
 -- sessions at its start in 'inherited'. After that time, LEASES has the server in #granting, and the last token of earlier servers in
 -- #before. If an operator deletes LEASES, the time begins again.
 local function withheld_time(duration, limit)
-  if is_granting(redis.call('HGET', LEASES, '#granting')) then return 0 end
+  local recorded = redis.call('HGET', LEASES, '#granting')
+  if is_granting(recorded) then
+    record_process(recorded)
+    return 0
+  end
   local remaining, length, inherited, server = plan_withholding(duration, limit)
   redis.call('HSET', META, 'withholding', server, 'until', to_text(now + remaining), 'withheld', to_text(length), 'inherited', inherited)
+  redis.call('HDEL', META, 'process') -- so that no backup ends this time
   if remaining > 0 then return remaining end
   redis.call('HDEL', META, 'withholding')
   redis.call('HSET', LEASES, '#granting', server, '#before', redis.call('HGET', LEASES, '#last') or 0)
+  record_process(server)
   return 0
 end
 

@@ -9,10 +9,26 @@ local function is_master()
   return string.find(replication, 'role:master', 1, true)
 end
 
+-- Returns a text that stays the same until the server's process ends or receives data from a master,
+-- or nil if the server does not report that. It begins with server, the field #granting.
+local function describe_process(server)
+  local run = string.match(tostring(redis.pcall('INFO', 'server')), 'run_id:%x+')
+  local received = run and string.match(tostring(redis.pcall('INFO', 'stats')), 'total_net_repl_input_bytes:%d+')
+  return received and server .. ' ' .. run .. ' ' .. received
+end
+
 -- Returns whether this server may grant leases. server is the field #granting.
+--
+-- A master without a replication backlog takes a new master_replid when a replica or a backup
+-- connects, and again when it drops the backlog. It has lost nothing if it is still the same process
+-- and has not been a replica since. A promotion sets master_replid2, and those two events clear it.
 local function is_granting(server)
   if not (is_master() and server) then return false end
-  return string.find(replication, server, 1, true) or not string.find(replication, 'master_replid:', 1, true)
+  if string.find(replication, server, 1, true) or not string.find(replication, 'master_replid:', 1, true) then
+    return true
+  end
+  local process = string.find(replication, 'master_replid2:0+%s') and redis.call('HGET', PREFIX .. 'meta', 'process')
+  return process and process == describe_process(server)
 end
 
 -- Makes a session the owner of names, and returns their tokens. added is the number of names without
