@@ -206,8 +206,9 @@ func (c *programClient) listJobs() {
 	defer cancel()
 	all, err := draw(jobs.All)(ctx, c.Client)
 	some, lookupErr := draw(jobs.Lookup)(ctx, c.Client, scheduleName, onceName)
-	c.checkJobs(append(all, some...))
-	if err := except(cmp.Or(err, lookupErr), jobs.ErrNotFound); err != nil && c.calm && c.kind != plainStore && !c.isClosing() {
+	polled, _, pollErr := draw(draw(jobs.NewPoller)(c.Client).Poll)(ctx)
+	c.checkJobs(slices.Concat(all, some, polled))
+	if err := except(cmp.Or(err, pollErr, lookupErr), jobs.ErrNotFound); err != nil && c.calm && c.kind != plainStore && !c.isClosing() {
 		c.judge.violate(sim.RequestsObeyed, "%s: the jobs cannot be listed: %v", c.id, err)
 	}
 }

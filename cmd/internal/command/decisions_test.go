@@ -249,7 +249,7 @@ func TestOutlineOfHelp(t *testing.T) {
 	const every, exits = " help|Flags of every command|" + common, "|Exit codes"
 	part := regexp.MustCompile(`(?m)\n\n(\w[\w ]+):$|^ {2}(?:-\w,|   ) --([\w-]+)(?: \w+)?(?:  |$)|^  ([a-z]+)  +[A-Z]`)
 	for command, want := range map[string]string{
-		"": "simba COMMAND ...|Examples|Run a command|run lock schedule share once checkpoint|Inspect leases|status watch doctor|" +
+		"": "simba COMMAND ...|Examples|Run a command|run lock schedule cron share once checkpoint|Inspect leases|status watch doctor|" +
 			"Control a leader|jobs stepdown free|More|demo migrate completion help|Flags of every command|" + common + " help version" + exits,
 		"run":         "simba run" + runs + "grace wait-descendants strict-descendants once policy http" + every + exits,
 		"lock":        "simba lock" + runs + "timeout skipped-code grace wait-descendants strict-descendants limit change-limit shared exclusive" + every + exits,
