@@ -20,9 +20,9 @@ With names, show those jobs or groups; a job with the name of a command below
 needs "simba jobs -- NAME".
 
 This only reads from the store, and works while all processes are down. A job
-is overdue if its next run is due and no process leads it, or if a whole period
-of simba once --per had no run. It is unknown if the store has no current record
-of its runs; a line below the table says why.`
+is overdue if its next run is due and no process leads it, or if once --per has
+missed a period after a week without gaps. It is unknown if the store has no
+current record of its runs; a line below the table says why.`
 
 const jobsExamples = `  simba jobs
   simba jobs --attention
