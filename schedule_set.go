@@ -122,7 +122,7 @@ func (s *ScheduleSet) Update(entries []ScheduleEntry) error {
 	before := s.wanted
 	err := s.read(entries)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if _, listed := s.wanted[name]; !listed {
+		if _, listed := s.wanted[name]; !listed && CheckName(name) == nil {
 			s.unlisted[name] = struct{}{}
 			s.match(name)
 		}

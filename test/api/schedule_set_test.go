@@ -342,6 +342,20 @@ func TestInvalidEntriesDoNotStopTheOthers(t *testing.T) {
 	})
 }
 
+func TestInvalidNameDoesNotBlockLaterRemovals(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		acme := runs.entry("", "acme", everyMinute, 0)
+		p := env.startSet(acme)
+		if err := p.set.Update([]simba.ScheduleEntry{acme, runs.entry("", "a/b", everyMinute, 0)}); err == nil {
+			t.Fatal("no error for the name a/b")
+		}
+		p.update()
+		time.Sleep(10 * time.Minute)
+		p.wantState("reports.acme", "removed")
+	})
+}
+
 func TestStopLimitsTheRunOfARemovedJobToItsDrain(t *testing.T) {
 	for _, drain := range []time.Duration{0, time.Minute} {
 		virtualTime(t, func(t *testing.T, env *testEnv) {
