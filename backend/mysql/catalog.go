@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 
 	"github.com/simba-go/simba/backend/internal/sqlstore"
@@ -19,6 +20,8 @@ type catalog struct {
 	// Grants on single objects. Those on the whole database cover new objects anyway.
 	tableGrants [][2]string // the privileges on simba_lease, each with its account
 	callers     []string    // the accounts that may execute one of the procedures
+	// hidesGrants says that the user cannot read the grants that replacing a procedure would delete.
+	hidesGrants bool
 }
 
 const (
@@ -35,7 +38,7 @@ const (
 	selectTableGrants = `SELECT p.name, ` + account + ` FROM mysql.tables_priv
 	JOIN (SELECT 'Select' AS name UNION SELECT 'Insert' UNION SELECT 'Update' UNION SELECT 'Delete') p
 	WHERE db = DATABASE() AND table_name = 'simba_lease' AND FIND_IN_SET(p.name, CAST(table_priv AS CHAR))`
-	selectCallers = `SELECT DISTINCT ` + account + ` FROM mysql.procs_priv WHERE db = DATABASE()
+	selectCallers = `SELECT DISTINCT ` + account + ` AS account FROM mysql.procs_priv WHERE db = DATABASE()
 	AND LEFT(routine_name, 6) = 'simba_' AND FIND_IN_SET('Execute', proc_priv) AND CONCAT(user, '@', host) <> CURRENT_USER()`
 )
 
@@ -68,13 +71,58 @@ func readCatalog(ctx context.Context, conn *sql.Conn) (*catalog, error) {
 		{"SELECT version, " + selectComment + " FROM simba_version", []any{&n, &a}, ErrNoSchema, func() { c.format = sqlstore.ParseFormat(n, a) }},
 		{"SELECT id FROM simba_floor", []any{&n}, ErrNoSchema, func() { c.objects["row of simba_floor"] = true }},
 		{selectTableGrants, []any{&a, &b}, ErrPrivilege, func() { c.tableGrants = append(c.tableGrants, [2]string{a, b}) }},
-		{selectCallers, []any{&a}, ErrPrivilege, func() { c.callers = append(c.callers, a) }},
 	} {
 		if err := forEachRow(ctx, conn, q.query, q.row, q.columns...); err != nil && !errors.Is(err, q.ignore) {
 			return nil, err
 		}
 	}
-	return c, nil
+	return c, c.readCallers(ctx, conn)
+}
+
+func (c *catalog) readCallers(ctx context.Context, conn *sql.Conn) error {
+	var caller string
+	err := forEachRow(ctx, conn, selectCallers, func() { c.callers = append(c.callers, caller) }, &caller)
+	switch {
+	case !errors.Is(err, ErrPrivilege):
+		return err
+	case c.mariaDB:
+		return nil
+	}
+	// With this setting, which is the default, DROP PROCEDURE deletes the grants of all accounts.
+	return conn.QueryRowContext(ctx, "SELECT @@automatic_sp_privileges").Scan(&c.hidesGrants)
+}
+
+// differs reports whether the database has a different procedure with the name of p.
+func (c *catalog) differs(p procedure) bool {
+	body, exists := c.bodies[p.name]
+	if exists && body == "" {
+		return c.format.Version != Version || c.format.Revision < lastReplacement
+	}
+	return exists && !sqlstore.SameCode(body, p.body)
+}
+
+// keepsProcedures reports whether a migration leaves procedures that differ as they are. Those of
+// the same version are usable, and running processes may depend on their grants.
+func (c *catalog) keepsProcedures() bool { return c.hidesGrants && c.format.Version == Version }
+
+// warnOfGrants logs what a migration cannot do, because it cannot read the grants.
+func (c *catalog) warnOfGrants() {
+	var names []string
+	for _, p := range procedures() {
+		if c.differs(p) {
+			names = append(names, p.name)
+		}
+	}
+	switch {
+	case len(names) == 0:
+	case c.keepsProcedures():
+		slog.Warn("simba: mysql: some procedures are usable, but lack the latest corrections: replacing them would "+
+			"delete their grants, which this user cannot read; run simba migrate as root, or, if all grants are "+
+			"on the whole database, the SQL of simba migrate --print", "procedures", names)
+	case c.hidesGrants:
+		slog.Warn("simba: mysql: replacing procedures deletes their grants, which this user cannot read; "+
+			"if you have grants on single procedures, repeat them", "procedures", names)
+	}
 }
 
 func (c *catalog) isOlderVersion() bool { return c.format.Version > 0 && c.format.Version < Version }
@@ -91,10 +139,10 @@ func (c *catalog) plan() (plan sqlstore.Plan) {
 		}
 	}
 	for _, p := range procedures() {
-		switch body, exists := c.bodies[p.name]; {
+		switch _, exists := c.bodies[p.name]; {
 		case !exists:
 			plan.Add("create the procedure "+p.name, c.withGrants(p, p.sql)...)
-		case body == "" && c.format != format, body != "" && !sqlstore.SameCode(body, p.body):
+		case c.differs(p) && !c.keepsProcedures():
 			plan.Add("replace the procedure "+p.name, c.replaceProcedure(p)...)
 		}
 	}

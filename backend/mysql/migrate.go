@@ -23,6 +23,9 @@ import (
 // It leaves the tables of a newer program as they are. The error matches [ErrVersion] if this program
 // cannot use them, or if processes that need an older [Version] are running. If the tables are
 // usable and the user may not upgrade them, Migrate only logs a warning.
+//
+// MySQL deletes the grants on a procedure that is replaced. Migrate restores them. If the user may
+// not read mysql.procs_priv, it keeps the procedures that are usable, and logs a warning.
 func Migrate(ctx context.Context, config *mysql.Config) error {
 	_, err := migrateDatabase(ctx, config, false)
 	return err
@@ -74,6 +77,7 @@ func migrate(ctx context.Context, db *sql.DB, dryRun bool) (sqlstore.Plan, error
 			return nil, err
 		}
 	}
+	c.warnOfGrants()
 	plan := c.plan()
 	if dryRun {
 		return plan, nil

@@ -18,6 +18,8 @@ var (
 	revision0 string
 	//go:embed testdata/7183a79.sql
 	revision1 string
+	//go:embed testdata/ffcc0800.sql
+	revision2 string
 )
 
 // oldDatabase returns a database that the script of an earlier release has prepared.

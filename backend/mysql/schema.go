@@ -17,6 +17,9 @@ const Version = 3
 // format is what [Migrate] installs. Each release that changes the SQL files raises Revision.
 var format = sqlstore.Format{Version: Version, Revision: 2}
 
+// lastReplacement is the last revision that has changed a procedure of an earlier one.
+const lastReplacement = 2
+
 var (
 	//go:embed schema/tables.sql
 	tablesSQL string
@@ -96,22 +99,45 @@ END IF;
 END IF;
 `
 
+// scriptCallers saves the accounts that have grants on single procedures, which DROP PROCEDURE
+// deletes.
+const scriptCallers = `BEGIN
+DECLARE EXIT HANDLER FOR 1142
+	SELECT 'simba: this user cannot read grants on single procedures; if you have any, repeat them' AS warning
+	FROM DUAL WHERE v_objects <> '';
+SET @simba_callers = NULL;
+SELECT GROUP_CONCAT(account) INTO @simba_callers FROM (` + selectCallers + `) c;
+END;
+`
+
+// scriptGrant returns the statements that let the accounts of scriptCallers execute a procedure.
+func scriptGrant(name string) []string {
+	return []string{
+		"SET @simba_grant = COALESCE(CONCAT('GRANT EXECUTE ON PROCEDURE " + name + " TO ', @simba_callers), 'DO 0')",
+		"PREPARE simba_grant FROM @simba_grant", "EXECUTE simba_grant",
+	}
+}
+
 // Script returns the SQL that creates the tables and procedures, for administrators who run it
 // themselves with the command-line client. It can be repeated, and upgrades tables of an older version.
 func Script() string {
 	// The tables are created by a procedure, because only procedures can have conditions.
 	upgrade := "CREATE PROCEDURE simba_upgrade() SQL SECURITY INVOKER\nBEGIN\nDECLARE v_objects TEXT CHARACTER SET ascii;\n" +
 		fmt.Sprintf(scriptChecks, selectObjects, Version, selectComment, format.Revision) +
-		"SELECT COALESCE(GROUP_CONCAT(name), '') INTO v_objects FROM (" + selectObjects + ") o;\n"
+		"SELECT COALESCE(GROUP_CONCAT(name), '') INTO v_objects FROM (" + selectObjects + ") o;\n" +
+		scriptCallers
 	for _, object := range tables() {
 		upgrade += fmt.Sprintf("IF FIND_IN_SET('%s', v_objects) = 0 THEN\n%s;\nEND IF;\n", object.Name, object.SQL)
 	}
 	statements := []string{
 		"SET group_concat_max_len = 65535", "DROP PROCEDURE IF EXISTS simba_upgrade", upgrade + "END",
-		"CALL simba_upgrade()", "DROP PROCEDURE simba_upgrade",
+		"CALL simba_upgrade()",
 	}
+	// This trial shows that the user can restore the grants, before it drops a procedure.
+	statements = append(append(statements, scriptGrant("simba_upgrade")...), "DROP PROCEDURE simba_upgrade")
 	for _, p := range procedures() {
 		statements = append(statements, "DROP PROCEDURE IF EXISTS "+p.name, p.sql)
+		statements = append(statements, scriptGrant(p.name)...)
 	}
 	statements = append(append(statements, setVersion(Version)...), setRevision)
 	return "DELIMITER //\n" + strings.Join(statements, delimiter) + delimiter + "DELIMITER ;\n"
