@@ -64,10 +64,15 @@ func config(target *servers.Shared) backendtest.Config {
 func TestConformance(t *testing.T) { backendtest.Run(t, config(server)) }
 
 func TestConformanceThroughPgBouncer(t *testing.T) {
-	// A pooler changes only how statements are sent, so 20 random sequences of calls are enough.
-	defer flag.Set("rapid.checks", flag.Lookup("rapid.checks").Value.String())
+	fewerChecks(t) // a pooler changes only how statements are sent
+	backendtest.Run(t, config(pooler))
+}
+
+// fewerChecks limits the suite to 20 random sequences of calls.
+func fewerChecks(t *testing.T) {
+	before := flag.Lookup("rapid.checks").Value.String()
+	t.Cleanup(func() { flag.Set("rapid.checks", before) })
 	if err := flag.Set("rapid.checks", "20"); err != nil {
 		t.Fatal(err)
 	}
-	backendtest.Run(t, config(pooler))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
@@ -45,7 +44,7 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	}
 	server := backend.Finding{Check: "server", Status: backend.OK,
 		Text: fmt.Sprintf("PostgreSQL %s, schema %s in version %d", c.version, s.options.schema(), Version)}
-	findings := slices.Concat([]backend.Finding{server, notifications}, c.findings(), []backend.Finding{c.crash(), c.failover()})
+	findings := append([]backend.Finding{server, notifications}, c.findings()...)
 	if s.ignoredSchema != "" {
 		findings = append(findings, backend.Finding{Check: "schema", Status: backend.Warning, Text: s.ignoredSchemaText(), Advice: schemaAdvice})
 	}
@@ -61,6 +60,11 @@ func (s *Store) diagnoseData(ctx context.Context, findings []backend.Finding) ([
 	case err != nil:
 		return nil, err
 	}
+	journal, err := s.diagnoseJournal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	findings = append(findings, journal...)
 	var last loss
 	if err := s.call(ctx, s.mainPool, last.scan, "origin_check(false)"); err != nil || !last.event.Valid {
 		return findings, err
@@ -70,6 +74,27 @@ func (s *Store) diagnoseData(ctx context.Context, findings []backend.Finding) ([
 		f.Status, f.Advice = backend.Warning, "check the jobs that ran shortly before; this warning ends an hour after a client has noticed the event"
 	}
 	return append(findings, f), nil
+}
+
+// journalRevision is the first revision of the schema with the table journal.
+const journalRevision = 3
+
+// diagnoseJournal returns a finding if a backup would slow down the keys of this user.
+func (s *Store) diagnoseJournal(ctx context.Context) ([]backend.Finding, error) {
+	f := backend.Finding{Check: "backup", Status: backend.Warning, Advice: "run simba migrate",
+		Text: "the table journal is missing: while pg_dump runs, each key is slower than the one before"}
+	if s.revision.Load() < journalRevision {
+		return []backend.Finding{f}, nil
+	}
+	var denied bool
+	_, err := s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&denied) }, s.options.expand(
+		"SELECT has_table_privilege('{{schema}}.session', 'UPDATE') AND NOT {{schema}}.journal_allowed()"))
+	if !denied {
+		return nil, err
+	}
+	f.Text = "this user cannot write the table journal: while pg_dump runs, each key is slower than the one before"
+	f.Advice = "GRANT SELECT, INSERT, DELETE ON " + s.options.schema() + ".journal"
+	return []backend.Finding{f}, err
 }
 
 // diagnoseNotifications checks whether the server's notifications arrive.
@@ -95,43 +120,40 @@ func (s *Store) diagnoseNotifications(ctx context.Context) (backend.Finding, err
 	return f, nil
 }
 
+// neonStandby is the synchronous standby of Neon. A commit there waits for a quorum of storage
+// nodes, and the server's own disk is only a cache.
+const neonStandby = "walproposer"
+
 // findings checks the configuration.
 func (c configuration) findings() []backend.Finding {
-	durability := backend.Finding{Check: "durability", Status: backend.OK, Text: "fsync is on: leases survive a crash"}
-	switch {
-	case c.fsync != "on":
-		durability.Status, durability.Text = backend.Problem, "fsync is off: after a crash, a lease can have two holders"
-		durability.Advice = "set fsync = on"
-	case c.unlogged > 0:
-		durability.Status, durability.Text = backend.Problem, fmt.Sprintf("%d tables are unlogged: after a crash, a lease can have two holders", c.unlogged)
-		durability.Advice = "ALTER TABLE ... SET LOGGED"
-	}
-	replication := backend.Finding{Check: "replication", Status: backend.OK, Text: "no replicas"}
-	switch {
-	case c.syncStandbys != "":
-		replication.Text = "synchronous: " + c.syncStandbys
-	case c.standbys > 0:
-		replication.Status = backend.Warning
-		replication.Text = fmt.Sprintf("%d replicas, all asynchronous: a failover can lose the latest leases", c.standbys)
-		replication.Advice = "set synchronous_standby_names, or check fencing tokens"
-	}
-	connections := backend.Finding{Check: "connections", Status: backend.OK, Text: fmt.Sprintf("%d of %d in use; each process needs up to %d", c.used, c.limit, c.needed)}
+	crash, failover := c.crash(), c.failover()
+	// Scripts may look for these checks of earlier releases, which have the same verdicts.
+	durability, replication := crash, failover
+	durability.Check, replication.Check = "durability", "replication"
+	return []backend.Finding{durability, replication, c.connections(), crash, failover}
+}
+
+func (c configuration) connections() backend.Finding {
+	f := backend.Finding{Check: "connections", Status: backend.OK,
+		Text: fmt.Sprintf("%d of %d in use; each process needs up to %d", c.used, c.limit, c.needed)}
 	if c.used > c.limit*8/10 {
-		connections.Status, connections.Advice = backend.Warning, "raise max_connections, or use a pooler"
+		f.Status, f.Advice = backend.Warning, "raise max_connections, or use a pooler"
 	}
-	return []backend.Finding{durability, replication, connections}
+	return f
 }
 
 // crash says what a crash of the server or of its host can do.
 func (c configuration) crash() backend.Finding {
 	f := backend.Finding{Check: "crash", Status: backend.Problem}
 	switch {
-	case c.fsync != "on":
+	case c.fsync != "on" && c.syncStandbys != neonStandby:
 		f.Text = "fsync = off: after a power failure, leases can have two holders, and job records can be lost"
 		f.Advice = "set fsync = on"
 	case c.unlogged > 0:
 		f.Text = "a crash empties UNLOGGED tables: leases can have two holders, and job records can be lost"
 		f.Advice = "ALTER TABLE ... SET LOGGED"
+	case c.syncStandbys == neonStandby:
+		f.Status, f.Text = backend.OK, "commits wait for the storage of Neon: leases survive, and job records survive"
 	case !c.fullPageWrites:
 		f.Status = backend.Warning
 		f.Text = "full_page_writes = off: a power failure can damage leases and job records, unless the file system writes whole pages"

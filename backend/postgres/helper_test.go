@@ -20,7 +20,9 @@ import (
 
 var (
 	server = servers.Share(servers.Postgres, "-c", "max_connections=200")
-	pooler = servers.Share(func(args ...string) (*servers.Server, error) {
+	// quietServer has no open snapshots, except in tests that are not parallel.
+	quietServer = servers.Share(servers.Postgres)
+	pooler      = servers.Share(func(args ...string) (*servers.Server, error) {
 		s, err := server.Get()
 		if err != nil {
 			return nil, err
@@ -31,7 +33,7 @@ var (
 
 func TestMain(m *testing.M) {
 	drivertest.RunInParallel()
-	goleak.VerifyTestMain(servers.StopAfter(m, pooler, server))
+	goleak.VerifyTestMain(servers.StopAfter(m, pooler, server, quietServer))
 }
 
 var schemas atomic.Int64

@@ -24,6 +24,8 @@ var (
 	revision0 string
 	//go:embed testdata/7183a79.sql
 	revision1 string
+	//go:embed testdata/ffcc0800.sql
+	revision2 string
 )
 
 // oldSchema returns a schema that the script of an earlier release has created. appURL is that of a
@@ -109,6 +111,30 @@ func TestMigrateRevisions(t *testing.T) {
 		s.wantExtendedNotes(session, backend.NoteEntry{Name: "name", Note: note})
 		s.WantWorking()
 	}
+}
+
+// The tables of v0.4 are usable before and after their migration, which needs no new grant.
+func TestMigrateRevision2(t *testing.T) {
+	url, app, exec := oldSchema(t, revision2)
+	mustMigrate(t, app) // only a warning
+	s := openStore(t, app)
+	s.WantWorking()
+	session := s.OpenSession(time.Hour)
+	lease := backend.Lease{Name: "name", Token: s.MustAcquire(session, "name")}
+	note, _, err := s.PutNote(s.Ctx, session, lease, backend.Note{Version: 7, Text: "last run"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.wantExtendedNotes(session, backend.NoteEntry{Name: "name", Note: note})
+	mustMigrate(t, url)
+	wantSteps(t, app)
+	exec("UPDATE {{schema}}.session SET journaling = true")
+	s.MustAcquire(session, "journaled")
+	if r := s.MustRenew(session); len(r.Leases) != 2 {
+		t.Errorf("after the migration, the session has the leases %v", r.Leases)
+	}
+	s.wantExtendedNotes(session, backend.NoteEntry{Name: "name", Note: note})
+	s.WantWorking()
 }
 
 // wantExtendedNotes deletes a note and sweeps it, and checks that old is still there.

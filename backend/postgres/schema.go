@@ -14,7 +14,7 @@ import (
 const Version = 3
 
 // format is what [Migrate] installs. Each release that changes the SQL files raises Revision.
-var format = sqlstore.Format{Version: Version, Revision: 2}
+var format = sqlstore.Format{Version: Version, Revision: 3}
 
 var (
 	//go:embed schema/tables.sql
@@ -23,6 +23,8 @@ var (
 	functionsSQL string
 	//go:embed schema/tracking.sql
 	trackingSQL string
+	//go:embed schema/journal.sql
+	journalSQL string
 	//go:embed schema/exchange.sql
 	exchangeSQL string
 	//go:embed schema/notes.sql
@@ -48,7 +50,8 @@ var (
 )
 
 func (o Options) functions() (functions []function) {
-	for _, m := range functionPattern.FindAllStringSubmatch(o.expand(functionsSQL+trackingSQL+exchangeSQL+notesSQL+originSQL), -1) {
+	sql := o.expand(functionsSQL + trackingSQL + journalSQL + exchangeSQL + notesSQL + originSQL)
+	for _, m := range functionPattern.FindAllStringSubmatch(sql, -1) {
 		code := strings.Join(settingPattern.FindAllString(m[2], -1), " ") + m[3]
 		functions = append(functions, function{sqlstore.Object{Name: "function " + m[1], SQL: m[0]}, code})
 	}

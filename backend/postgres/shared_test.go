@@ -16,6 +16,9 @@ func TestShared(t *testing.T) {
 	t.Parallel()
 	drivertest.RunShared(t, func(t *testing.T) drivertest.Subject {
 		db := server.For(t)
+		if strings.HasSuffix(t.Name(), "NamesAreForgotten") { // the snapshots of other tests would delay that
+			db = quietServer.For(t)
+		}
 		url, options := newSchema(t, db)
 		conn, leases, sessions := connect(t, db), options.Schema+".lease", options.Schema+".session"
 		return drivertest.Subject{

@@ -6,6 +6,7 @@
 --
 -- Names. The column session.names has the name of each lease whose row names the session, and may have more. It is NULL if
 -- they are more than 256. So a renewal finds the leases without an index, and every update of a lease is a HOT update.
+-- The latest names may still be in the table journal; see journal.sql.
 --
 -- Settings. The functions that clients call set the search path, and make the planner use the indexes of small tables too,
 -- because they may grow before the next plan. Without jit = off, the server would compile the plans that cannot use an
@@ -72,7 +73,8 @@ DECLARE
 	t timestamptz;
 BEGIN
 	PERFORM {{schema}}.guard();
-	SELECT lease, expires_at, revision, names INTO s FROM {{schema}}.session WHERE id = p_id FOR NO KEY UPDATE;
+	PERFORM {{schema}}.session_settle(p_id);
+	SELECT lease, expires_at, revision, names INTO s FROM {{schema}}.session WHERE id = p_id;
 	IF NOT FOUND THEN
 		RETURN;
 	END IF;
@@ -114,6 +116,8 @@ SET search_path = pg_catalog SET enable_seqscan = off SET jit = off SET plan_cac
 DECLARE
 	listed text[];
 BEGIN
+	PERFORM FROM {{schema}}.session s WHERE s.id = p_id FOR UPDATE; -- a weaker lock first could cause a deadlock
+	PERFORM {{schema}}.session_settle(p_id);
 	DELETE FROM {{schema}}.session s WHERE s.id = p_id RETURNING s.names INTO listed;
 	IF NOT FOUND THEN
 		names := '{}';
@@ -167,18 +171,24 @@ BEGIN
 	RETURN {{schema}}.session_alive(p_id);
 END $$;
 
--- session_prune removes the session from the rows of leases that it has released, and then lists the remaining names in its
--- own row. p_names has all names that it may have to list. The caller has locked the session. So no call of the
--- session can acquire a lease that it did not own last, and session_prune skips the other ones if they are locked.
-CREATE OR REPLACE FUNCTION {{schema}}.session_prune(p_id text, p_names text[]) RETURNS void LANGUAGE plpgsql AS $$
+-- session_names removes the session from the rows of leases that it has released, and returns the names that its own row
+-- must still list. p_names has all names that it may have to list. The caller has locked the session. So no call of the
+-- session can acquire a lease that it did not own last, and session_names skips the other ones if they are locked.
+CREATE OR REPLACE FUNCTION {{schema}}.session_names(p_id text, p_names text[]) RETURNS text[] LANGUAGE plpgsql AS $$
 BEGIN
 	UPDATE {{schema}}.lease l SET session = NULL FROM (
 		SELECT f.name FROM {{schema}}.lease f WHERE f.name = ANY (p_names) AND f.session = p_id AND f.free
 		FOR NO KEY UPDATE SKIP LOCKED
 	) f WHERE l.name = f.name;
-	UPDATE {{schema}}.session SET held = NULL, names = ARRAY(
-		SELECT l.name FROM {{schema}}.lease l WHERE l.name = ANY (p_names) AND l.session = p_id)
-	WHERE id = p_id;
+	RETURN ARRAY(SELECT l.name FROM {{schema}}.lease l WHERE l.name = ANY (p_names) AND l.session = p_id);
+END $$;
+
+-- session_prune stores the result of session_names in the session's row.
+CREATE OR REPLACE FUNCTION {{schema}}.session_prune(p_id text, p_names text[]) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+	listed text[] := {{schema}}.session_names(p_id, p_names);
+BEGIN
+	UPDATE {{schema}}.session SET held = NULL, names = listed WHERE id = p_id;
 END $$;
 
 -- session_lock locks sessions against deletion. It returns whether all of them still exist.
@@ -450,17 +460,22 @@ BEGIN
 END $$;
 
 -- lease_forget removes the rows of free names among the next p_limit names. It does not wait for locks, and does nothing if
--- another session is removing rows.
+-- another session is removing rows. It begins a new round only when the server can drop the rows that the last one has
+-- removed, because each round would read them again.
 CREATE OR REPLACE FUNCTION {{schema}}.lease_forget(p_limit integer) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
 	last    text;
 	checked text[];
 	locked  text[];
 	removed bigint;
+	writer  xid;
 BEGIN
-	SELECT f.name INTO last FROM {{schema}}.forgotten f FOR UPDATE SKIP LOCKED;
-	IF NOT FOUND THEN
+	SELECT f.name, f.xmin INTO last, writer FROM {{schema}}.forgotten f FOR UPDATE SKIP LOCKED;
+	IF NOT FOUND OR last = '' AND {{schema}}.snapshot_precedes(writer) THEN
 		RETURN;
+	END IF;
+	IF last = '' AND {{schema}}.journal_allowed() THEN -- the entries of sessions that have expired
+		DELETE FROM {{schema}}.journal j WHERE NOT EXISTS (SELECT FROM {{schema}}.session s WHERE s.id = j.session);
 	END IF;
 	checked := ARRAY(SELECT l.name FROM {{schema}}.lease l WHERE l.name > last ORDER BY l.name LIMIT p_limit);
 	locked := ARRAY(SELECT l.name FROM {{schema}}.lease l

@@ -31,6 +31,21 @@ ALTER TABLE {{schema}}.session ADD COLUMN token_sum numeric;
 -- object: column session.answers
 ALTER TABLE {{schema}}.session ADD COLUMN answers bigint NOT NULL DEFAULT 0;
 
+-- object: column session.journaling
+ALTER TABLE {{schema}}.session ADD COLUMN journaling boolean NOT NULL DEFAULT false;
+
+-- object: table journal
+-- Changes that the rows of sessions lack; see journal.sql. It is empty unless an old snapshot is open.
+CREATE TABLE {{schema}}.journal (
+	session   text COLLATE "C",
+	answer    bigint,
+	names     text[] COLLATE "C",
+	held      integer,
+	token_sum numeric,
+	size      integer NOT NULL,                           -- of the session's entries up to this one
+	PRIMARY KEY (session, answer)
+);
+
 -- object: table lease
 CREATE TABLE {{schema}}.lease (
 	name    text COLLATE "C" PRIMARY KEY,

@@ -11,12 +11,21 @@ RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
 	listed text[];
 	answer bigint;
+	moved  boolean; -- to another page, because the server could not remove old versions
 BEGIN
 	UPDATE {{schema}}.session SET revision = revision + (held IS NULL)::integer,
 		held = held + p_held, token_sum = token_sum + p_tokens, answers = answers + p_answer::integer,
 		names = CASE WHEN p_names IS NULL OR names @> p_names THEN names
 			WHEN cardinality(names) + cardinality(p_names) <= 256 THEN names || p_names END -- NULL stays NULL
-	WHERE id = p_id RETURNING names, answers INTO listed, answer;
+	WHERE id = p_id AND NOT (journaling AND p_answer)
+	RETURNING names, answers, p_answer AND (ctid::text::point)[0] <> (
+		SELECT (was.ctid::text::point)[0] FROM {{schema}}.session was WHERE was.id = p_id)
+	INTO listed, answer, moved;
+	IF NOT FOUND THEN
+		RETURN {{schema}}.journal_append(p_id, p_names, p_held, p_tokens);
+	ELSIF moved THEN
+		UPDATE {{schema}}.session SET journaling = true WHERE id = p_id AND {{schema}}.journal_allowed();
+	END IF;
 	IF cardinality(listed) > 32 AND random() * cardinality(listed) < 4 THEN -- the average cost does not depend on the number of names
 		PERFORM {{schema}}.session_prune(p_id, listed);
 	END IF;
@@ -36,7 +45,8 @@ DECLARE
 	large boolean;
 	stale boolean;
 BEGIN
-	SELECT s.names IS NULL AS large, s.held, s.token_sum, s.answers INTO was FROM {{schema}}.session s WHERE s.id = p_id FOR NO KEY UPDATE;
+	PERFORM {{schema}}.session_settle(p_id);
+	SELECT s.names IS NULL AS large, s.held, s.token_sum, s.answers INTO was FROM {{schema}}.session s WHERE s.id = p_id;
 	large := FOUND AND was.large;
 	stale := large AND (was.held IS NULL OR p_answer = 0 OR was.answers < p_answer);
 	IF large AND p_audit AND NOT stale THEN
