@@ -57,6 +57,7 @@ type pool struct {
 	own bool // the store has created the pool, not the caller
 	// hasTimeouts says that the connections have the timeouts in settings. Otherwise each call sets them.
 	hasTimeouts bool
+	spare       *spare // nil for the caller's pool
 }
 
 // newPool opens a pool for the store. It first opens connections with the settings of the store. If they
@@ -154,7 +155,7 @@ func openPool(ctx context.Context, config *pgxpool.Config) (*pool, error) {
 	var got, source string
 	// pg_settings has the value in milliseconds; SHOW would choose a unit. The role may have the same value.
 	err = p.query(ctx, false, func(row sqlstore.Row) error { return row.Scan(&got, &source) },
-		"SELECT setting, source FROM pg_settings WHERE name = 'statement_timeout'", pgx.QueryExecModeExec)
+		"SELECT setting, source FROM pg_settings WHERE name = 'statement_timeout'")
 	if want, ok := config.ConnConfig.RuntimeParams["statement_timeout"]; err == nil && ok && (got != want || source != "client") {
 		err = errNotApplied
 	}
@@ -163,6 +164,24 @@ func openPool(ctx context.Context, config *pgxpool.Config) (*pool, error) {
 		return nil, shortConnectError(err)
 	}
 	return p, nil
+}
+
+// The time after which a connection that is not for renewals is closed if it is idle, and the
+// driver's default, which it replaces.
+const idleLifetime, driverIdleLifetime = time.Minute, 30 * time.Minute
+
+// sibling returns a pool with the connections of p and the limits of size. It does not connect.
+func (p *pool) sibling(ctx context.Context, size *pgxpool.Config) (*pool, error) {
+	config := p.Config()
+	config.MaxConns, config.MinConns, config.MinIdleConns = size.MaxConns, size.MinConns, size.MinIdleConns
+	if config.MaxConnIdleTime == driverIdleLifetime {
+		config.MaxConnIdleTime = idleLifetime
+	}
+	opened, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), config)
+	if err != nil {
+		return nil, err
+	}
+	return &pool{Pool: opened, own: true, hasTimeouts: p.hasTimeouts, spare: p.spare}, nil
 }
 
 // close closes the pool unless it is the caller's.
@@ -262,10 +281,10 @@ func retryOnce(call func(isRetry bool) error) error {
 	}
 }
 
-// query runs a statement in a transaction of its own, and calls scan for each row of the result. If ping
-// is true, it pings the server first. The error is a [retryableError] if the call may succeed over another
-// connection.
-func (p *pool) query(ctx context.Context, ping bool, scan func(sqlstore.Row) error, sql string, args ...any) error {
+// queryOwn runs a statement in a transaction of its own, and calls scan for each row of the result.
+// If ping is true, it pings the server first. The error is a [retryableError] if the call may
+// succeed over another connection.
+func (p *pool) queryOwn(ctx context.Context, ping bool, scan func(sqlstore.Row) error, sql string, args ...any) error {
 	conn, err := p.acquire(ctx, ping)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -297,6 +316,9 @@ func (p *pool) query(ctx context.Context, ping bool, scan func(sqlstore.Row) err
 // sends them with the statement.
 func (p *pool) run(ctx context.Context, conn *pgx.Conn, scan func(sqlstore.Row) error, sql string, args ...any) error {
 	if p.hasTimeouts {
+		if countUse(conn, sql) < usesToPrepare {
+			args = append([]any{pgx.QueryExecModeExec}, args...)
+		}
 		rows, err := conn.Query(ctx, sql, args...)
 		return scanAll(rows, err, scan)
 	}
@@ -318,6 +340,22 @@ func (p *pool) run(ctx context.Context, conn *pgx.Conn, scan func(sqlstore.Row) 
 	}
 	return err
 }
+
+// countUse records that conn runs a statement, and returns how often it has done so, up to
+// usesToPrepare.
+func countUse(conn *pgx.Conn, sql string) int {
+	data := conn.PgConn().CustomData()
+	uses, _ := data[sql].(int)
+	if uses < usesToPrepare {
+		uses++
+		data[sql] = uses
+	}
+	return uses
+}
+
+// usesToPrepare is the use at which a statement is prepared. That takes a round trip, and a command
+// runs each statement only once or twice.
+const usesToPrepare = 3
 
 // scanAll calls scan for each row. rows and err are the results of a query.
 func scanAll(rows pgx.Rows, err error, scan func(sqlstore.Row) error) error {

@@ -97,12 +97,14 @@ func TestAnswerIsLost(t *testing.T) {
 			t.Errorf("%s: no answer was lost", method)
 		}
 	}
-	// Make each call once, so that its statement is prepared. Otherwise the answer to the preparation
+	// Make each call often, so that its statement is prepared. Otherwise the answer to the preparation
 	// would be lost.
 	session := s.OpenSession(time.Hour)
-	s.MustRelease(session, "name", s.MustAcquire(session, "name"))
-	if err := s.CloseSession(s.Ctx, s.OpenSession(time.Hour)); err != nil {
-		t.Fatal(err)
+	s.releasePool.fill(t)
+	for range usesToPrepare + 1 { // the first release has a different statement
+		s.MustRelease(session, "name", s.MustAcquire(session, "name"))
+		s.MustRenew(session)
+		s.MustClose(s.OpenSession(time.Hour))
 	}
 
 	loseAnswer("Open", func() { session = s.OpenSession(time.Hour) })

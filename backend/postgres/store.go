@@ -37,7 +37,8 @@ type Store struct {
 	// releasePool releases leases, closes sessions and sends notifications. It is mainPool, unless that
 	// belongs to the caller.
 	releasePool *pool
-	// renewPool renews sessions, so that no other call of this process delays a renewal.
+	// renewPool renews sessions, so that no other call of this process delays a renewal. A quiet
+	// process has no other connections; see spare.
 	renewPool *pool
 
 	// What checkFormat has last read.
@@ -111,15 +112,20 @@ func newStore(ctx context.Context, config *pgxpool.Config, options Options, call
 	return s, nil
 }
 
-// connect opens the pools and checks the database. Each pool connects immediately, so that the caller
-// gets errors now, and the first renewal does not have to connect.
+// connect opens the pools and checks the database. It connects immediately, so that the caller gets
+// errors now, and the first renewal does not have to connect.
 func (s *Store) connect(ctx context.Context, config *pgxpool.Config, callerPool *pgxpool.Pool) (err error) {
+	s.renewPool, err = newPool(ctx, withMaxConns(config, renewalConns))
+	if err != nil {
+		return err
+	}
+	s.renewPool.spare = newSpare(s.renewPool)
 	if callerPool == nil {
-		s.mainPool, err = newPool(ctx, config)
+		s.mainPool, err = s.renewPool.sibling(ctx, config)
 		s.releasePool = s.mainPool
 	} else {
 		s.mainPool = &pool{Pool: callerPool}
-		s.releasePool, err = newPool(ctx, withMaxConns(config, releaseConns))
+		s.releasePool, err = s.renewPool.sibling(ctx, withMaxConns(config, releaseConns))
 	}
 	if err != nil {
 		return err
@@ -127,11 +133,7 @@ func (s *Store) connect(ctx context.Context, config *pgxpool.Config, callerPool 
 	if err := s.mainPool.checkWritable(ctx); err != nil {
 		return err
 	}
-	if err := s.checkFormat(ctx, false); err != nil {
-		return err
-	}
-	s.renewPool, err = newPool(ctx, withMaxConns(config, renewalConns))
-	return err
+	return s.checkFormat(ctx, false)
 }
 
 // renewalConns and releaseConns are how many renewals and releases can run at the same time. With one

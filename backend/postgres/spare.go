@@ -1,0 +1,97 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+// spare lends the connection for renewals to other calls, one at a time, so that a quiet process
+// needs only that one. It lends nothing while the process is busy, or has other connections.
+type spare struct {
+	pool *pool         // for renewals
+	turn chan struct{} // has an element while a call uses the connection
+
+	mu    sync.Mutex
+	since time.Time // the start of the second in which loans are counted
+	loans int
+}
+
+const (
+	// maxLoans is the number of calls in a second above which a process is busy.
+	maxLoans = 16
+	// How long a call and a renewal wait for their turn, before they open another connection.
+	callPatience, renewalPatience = 250 * time.Millisecond, 10 * time.Millisecond
+)
+
+func newSpare(p *pool) *spare { return &spare{pool: p, turn: make(chan struct{}, 1)} }
+
+// isQuiet counts a call, and reports whether there were few in the last second.
+func (s *spare) isQuiet() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.since) > time.Second {
+		s.since, s.loans = time.Now(), 0
+	}
+	s.loans++
+	return s.loans <= maxLoans
+}
+
+// take waits for the turn, and reports whether the caller has it. The caller then calls giveBack.
+func (s *spare) take(ctx context.Context, patience time.Duration) bool {
+	select {
+	case s.turn <- struct{}{}:
+		return true
+	default:
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	select {
+	case s.turn <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (s *spare) giveBack() { <-s.turn }
+
+// takeFor reports whether a call of p has the turn.
+func (s *spare) takeFor(ctx context.Context, p *pool) bool {
+	switch stat := p.Stat(); {
+	case p != s.pool:
+		return stat.TotalConns() == 0 && s.isQuiet() && s.take(ctx, callPatience)
+	case stat.IdleConns() > 0:
+		return s.take(ctx, 0)
+	default:
+		return s.take(ctx, renewalPatience)
+	}
+}
+
+// query does what queryOwn does, over the spare connection if that saves opening one.
+func (p *pool) query(ctx context.Context, ping bool, scan func(sqlstore.Row) error, sql string, args ...any) error {
+	if p.spare == nil {
+		return p.queryOwn(ctx, ping, scan, sql, args...)
+	}
+	if !p.spare.takeFor(ctx, p) {
+		err := p.queryOwn(ctx, ping, scan, sql, args...)
+		// A call that has other connections does not compete with renewals.
+		mayWait := isServerFull(err) && (p == p.spare.pool || p.Stat().IdleConns()+p.Stat().AcquiredConns() == 0)
+		if !mayWait || !p.spare.take(ctx, Timeout) {
+			return err
+		}
+	}
+	defer p.spare.giveBack()
+	return p.spare.pool.queryOwn(ctx, ping, scan, sql, args...)
+}
+
+// isServerFull reports whether the server has refused a connection because of a limit.
+func isServerFull(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "53300" // too_many_connections
+}
