@@ -49,7 +49,7 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	if err := s.checkFormat(ctx); err != nil {
 		return nil, err
 	}
-	return diagnose(settings, s.extended.Load()), nil
+	return diagnose(settings, s.revision.Load() >= notesRevision), nil
 }
 
 // readSettings adds the names and values that a statement returns.

@@ -6,10 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/backend/internal/pollwatch"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
@@ -24,6 +22,16 @@ WHERE name = ? AND session = ? AND token = ? AND NOT released AND NOT queued AND
 
 // Acquire implements [backend.Driver].
 func (s *Store) Acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+	if outcomes, done, err := s.tryExchange(ctx, session, nil, names); done {
+		return outcomes, err
+	}
+	return s.acquireEach(ctx, session, names, mode)
+}
+
+// acquireEach handles every state of the leases.
+func (s *Store) acquireEach(
+	ctx context.Context, session string, names []string, mode backend.Mode,
+) ([]backend.Outcome, error) {
 	if len(names) == 1 {
 		if _, passedOn := s.handovers.LoadAndDelete(names[0]); !passedOn {
 			won, token, err := s.exec(ctx, s.acquire, session, names[0], session)
@@ -38,6 +46,7 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 		return nil, err
 	}
 	outcomes, err := result.get()
+	s.wakeWatches(session, outcomes)
 	return outcomes, s.wrapErr(err)
 }
 
@@ -96,6 +105,14 @@ func (r *acquireResult) get() ([]backend.Outcome, error) {
 
 // Release implements [backend.Driver].
 func (s *Store) Release(ctx context.Context, session string, leases []backend.Lease) error {
+	if _, done, err := s.tryExchange(ctx, session, leases, nil); done {
+		return err
+	}
+	return s.releaseEach(ctx, session, leases)
+}
+
+// releaseEach handles every state of the leases.
+func (s *Store) releaseEach(ctx context.Context, session string, leases []backend.Lease) error {
 	if len(leases) == 1 {
 		released, _, err := s.exec(ctx, s.release, leases[0].Name, session, leases[0].Token)
 		if released || err != nil {
@@ -142,42 +159,4 @@ func (s *Store) readLeases(ctx context.Context, names []string, scan func(sqlsto
 		return s.query(ctx, s.mainPool, scanRows(scan), "CALL simba_held()")
 	}
 	return s.query(ctx, s.mainPool, scanRows(scan), "CALL simba_look(?)", jsonNames(names))
-}
-
-// minPollInterval is the shortest time between two polls.
-const minPollInterval = time.Millisecond
-
-// Watch implements [backend.Watcher]. MySQL has no notifications, so it polls: the next owner of a lease polls often if
-// the lease changes its owner often, and twice a second if it is held for long.
-func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
-	ctx, cancel := sqlstore.WithLifetime(ctx, s.lifetime)
-	defer cancel()
-	// A name stays in handovers only until the next poll, because the client may never ask for it alone.
-	var handedOver []string
-	forget := func() {
-		for _, name := range handedOver {
-			s.handovers.Delete(name)
-		}
-		handedOver = nil
-	}
-	defer forget()
-	read := func(ctx context.Context, names []string) (leases []pollwatch.Lease, err error) {
-		forget()
-		session := set.Session()
-		err = s.query(ctx, s.mainPool, func(_ int, row sqlstore.Row) error {
-			var l pollwatch.Lease
-			var remaining, heldFor int64
-			err := row.Scan(&l.Name, &l.Token, &l.Session, &remaining, &l.Place, &heldFor)
-			l.Remaining, l.HeldFor = sqlstore.Microseconds(remaining), sqlstore.Microseconds(heldFor)
-			leases = append(leases, l)
-			if l.Session != "" && l.Session == session {
-				s.handovers.Store(l.Name, nil)
-				handedOver = append(handedOver, l.Name)
-			}
-			return err
-		}, "CALL simba_poll(?, ?)", session, jsonNames(names))
-		return leases, err
-	}
-	source := pollwatch.Source{Read: read, Interval: pollwatch.DefaultInterval, MinInterval: minPollInterval}
-	return pollwatch.Watch(ctx, source, set, vacated)
 }

@@ -26,7 +26,7 @@ var errOldNotes = fmt.Errorf("%w: its tables are those of an older version; run 
 // withExtendedNotes runs call if the database has extended notes. Until it has them, each call reads
 // the revision: directly after a migration, other processes may write notes with a lifetime.
 func (s *Store) withExtendedNotes(ctx context.Context, call func() error) error {
-	if !s.extended.Load() {
+	if s.revision.Load() < notesRevision {
 		if err := s.checkExtendedNotes(ctx); err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func (s *Store) withExtendedNotes(ctx context.Context, call func() error) error 
 // checkExtendedNotes reads the revision, and returns an error unless it has extended notes.
 func (s *Store) checkExtendedNotes(ctx context.Context) error {
 	err := s.checkFormat(ctx)
-	if err == nil && !s.extended.Load() {
+	if err == nil && s.revision.Load() < notesRevision {
 		return s.wrapErr(errOldNotes)
 	}
 	return err
@@ -183,6 +183,7 @@ func (s *Store) ExchangeNotes(ctx context.Context, session string, x backend.Not
 	if err != nil {
 		return backend.NoteExchangeResult{}, s.wrapErr(err)
 	}
+	s.wakeWatches(session, r.Outcomes)
 	s.checkWitnessAfterConnect(ctx)
 	s.updateWitness(x.Writes, r.Results)
 	return r, nil

@@ -15,7 +15,7 @@ import (
 const Version = 3
 
 // format is what [Migrate] installs. Each release that changes the SQL files raises Revision.
-var format = sqlstore.Format{Version: Version, Revision: 2}
+var format = sqlstore.Format{Version: Version, Revision: 3}
 
 // lastReplacement is the last revision that has changed a procedure of an earlier one.
 const lastReplacement = 2
@@ -27,6 +27,8 @@ var (
 	proceduresSQL string
 	//go:embed schema/notes.sql
 	notesSQL string
+	//go:embed schema/exchange.sql
+	exchangeSQL string
 )
 
 // delimiter follows each statement in procedures.sql and in [Script].
@@ -55,6 +57,8 @@ var placeholders = strings.NewReplacer(
 	"{{name_type}}", nameType,
 	// JSON_TABLE(x, {{name_list}}) is a table with the column name, for a JSON array x of names.
 	"{{name_list}}", "'$[*]' COLUMNS (name "+nameType+" PATH '$')",
+	// The same with the columns id and held, for an array of pairs.
+	"{{change_list}}", "'$[*]' COLUMNS (id "+nameType+" PATH '$[0]', held BIGINT PATH '$[1]')",
 	"{{check_writable}}", "IF NOT "+isWritable+" THEN SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 1290, MESSAGE_TEXT = 'simba: read_only is on'; END IF",
 	"{{confirm}}", confirmSQL,
 	// For a table n of names, these select the version, the text and the remaining lifetime of each note.
@@ -73,7 +77,8 @@ type procedure struct{ name, sql, body string }
 var procedurePattern = regexp.MustCompile(`(?s)(CREATE PROCEDURE (\w+).*?SQL SECURITY INVOKER(.*?))` + delimiter)
 
 func procedures() (all []procedure) {
-	for _, m := range procedurePattern.FindAllStringSubmatch(placeholders.Replace(proceduresSQL+notesSQL), -1) {
+	sql := placeholders.Replace(proceduresSQL + notesSQL + exchangeSQL)
+	for _, m := range procedurePattern.FindAllStringSubmatch(sql, -1) {
 		all = append(all, procedure{name: m[2], sql: m[1], body: m[3]})
 	}
 	return all
@@ -146,7 +151,7 @@ func Script() string {
 const selectComment = `(SELECT table_comment FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'simba_version')`
 
 // checkFormat returns an error unless this package may use the tables, and the server is writable.
-// It records whether they have extended notes.
+// It records their revision.
 func (s *Store) checkFormat(ctx context.Context) error {
 	var version int
 	var comment string
@@ -164,7 +169,7 @@ func (s *Store) checkFormat(ctx context.Context) error {
 		return s.wrapErr(ErrNoSchema)
 	}
 	have := sqlstore.ParseFormat(version, comment)
-	s.extended.Store(have.Revision >= notesRevision)
+	s.revision.Store(int64(have.Revision))
 	return s.wrapErr(have.Check(format, ErrVersion))
 }
 

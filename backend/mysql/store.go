@@ -37,8 +37,11 @@ type Store struct {
 	// handovers has the names of leases that Watch has reported because a session got them from a queue. The next
 	// attempt for such a name does not expect a free lease.
 	handovers sync.Map
+	watches   sync.Map // the *backend.NameSet of each watch, by the channel that wakes it
 
-	extended atomic.Bool             // whether the tables had extended notes at the last check
+	exchangePause atomic.Int64 // if positive, the number of batches that go without simba_exchange
+
+	revision atomic.Int64            // of the tables, at the last check
 	witness  atomic.Pointer[witness] // nil until a note is written
 
 	closing sync.Once

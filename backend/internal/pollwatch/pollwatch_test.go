@@ -208,6 +208,8 @@ func TestIntervalInAQueue(t *testing.T) {
 		{5, 0, 0, 5 * time.Millisecond},
 		{1, 40 * time.Millisecond, 0, 10 * time.Millisecond},
 		{5, 40 * time.Millisecond, 0, 50 * time.Millisecond},
+		{1, 30 * second, 0, 50 * time.Millisecond},
+		{2, 100 * second, 0, 200 * time.Millisecond},
 		{1, time.Hour, 0, second},
 		{1, 0, 5 * time.Millisecond, 5 * time.Millisecond},
 		{1, 0, time.Minute, second},

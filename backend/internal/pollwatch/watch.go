@@ -30,6 +30,9 @@ const DefaultInterval = 500 * time.Millisecond
 // minInterval is the shortest time between two polls.
 const minInterval = 20 * time.Millisecond
 
+// handoverInterval bounds the time for which the next owner of a lock does not notice its release.
+const handoverInterval = 50 * time.Millisecond
+
 // readTimeout is the time limit for one call of Read. The servers have the same limit for a statement.
 const readTimeout = 5 * time.Second
 
@@ -123,11 +126,15 @@ func (w *watch) pollAt(t time.Time) {
 // The next owner of a lease polls after a quarter of the time for which the lease was held so far. So it notices a release
 // soon, compared with how long it waited. The second one polls half as often, and so on: all waiting sessions together
 // make few polls for each lease that passes on. At least half of the time, a watch does not poll.
+//
+// While a lease is younger than about a minute, the next owner polls at least every handoverInterval.
+// Then it slows down, because the standby of an election may wait for weeks.
 func (w *watch) interval(took time.Duration, leases []Lease) time.Duration {
 	interval := w.source.Interval
 	for _, l := range leases {
 		if l.Place > 0 {
-			interval = min(interval, time.Duration(l.Place)*max(l.HeldFor/4, w.source.MinInterval))
+			next := min(l.HeldFor/4, max(handoverInterval, l.HeldFor/1000))
+			interval = min(interval, time.Duration(l.Place)*max(next, w.source.MinInterval))
 		}
 	}
 	return min(max(interval, took), w.source.Interval)
