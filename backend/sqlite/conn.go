@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"modernc.org/sqlite"
 )
@@ -23,6 +24,10 @@ type conn struct {
 	reserved bool    // whether this connection has reserved tokens
 	freed    int     // how many names it has freed since it last removed free names
 	files    fileSet // the files that the connection has open
+
+	// See paceCheckpoints.
+	nextCheckpoint     time.Time
+	checkpointsBlocked bool
 }
 
 // dial opens the database at an absolute path. mode is "rw", or "rwc" to create an empty database if there is

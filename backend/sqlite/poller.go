@@ -18,6 +18,10 @@ const (
 	maxPoll  = 100 * time.Millisecond
 )
 
+// heldPerPoll slows down the standby of an election: the time between two polls is at least the
+// time for which its leases have had their owners, divided by this, up to maxPoll.
+const heldPerPoll = 200
+
 // notQueued is how many sessions seem to be ahead if a session does not wait in a queue.
 const notQueued = 5
 
@@ -130,18 +134,19 @@ func (p *poller) notify(ctx context.Context, handovers map[string]handover, chan
 func (p *poller) interval() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	least := int64(0)
+	var least time.Duration
 	p.expires = 0
 	for w := range p.watches {
 		ahead, expires := w.next()
-		if ahead > 0 && (least == 0 || ahead < least) {
-			least = ahead
+		interval := max(time.Duration(ahead)*minPoll, w.heldFor()/heldPerPoll)
+		if ahead > 0 && (least == 0 || interval < least) {
+			least = interval
 		}
 		if expires > 0 && (p.expires == 0 || expires < p.expires) {
 			p.expires = expires
 		}
 	}
-	return min(time.Duration(least)*minPoll, maxPoll)
+	return min(least, maxPoll)
 }
 
 // wait waits until the next poll is due. It returns false if ctx is done.

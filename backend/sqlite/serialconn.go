@@ -180,6 +180,7 @@ func (sc *serialConn) transact(ctx context.Context, durable bool, f func(t *tx) 
 		return errors.Join(failed, sc.rollback())
 	}
 	sc.lastToken = max(sc.lastToken, t.token)
+	sc.conn.paceCheckpoints(sc.store.path)
 	return err
 }
 

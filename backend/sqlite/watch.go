@@ -41,6 +41,7 @@ type watch struct {
 	mu      sync.Mutex
 	places  map[string]places // for the names that were read
 	expires actor.Instant     // when to read the names again, because the owner of one may have expired; 0 if not needed
+	changed time.Time         // by the wall clock, when one of the names last had a new owner, or none
 }
 
 // places are two places in the queue of a name: that of the client's session, and the first one. Both are 0 if the session
@@ -68,14 +69,37 @@ func (w *watch) read(ctx context.Context, names []string) ([]pollwatch.Lease, er
 		return nil, err
 	}
 	w.setPlaces(names, found)
-	signal(w.store.poller.paced)
 	now := w.store.clock.Now()
 	result := make([]pollwatch.Lease, len(leases))
 	for i, l := range leases {
 		h := l.holder(now)
 		result[i] = pollwatch.Lease{Name: l.name, Token: l.token, Session: h.Session, Remaining: h.Remaining}
 	}
+	w.noteOwners(result)
+	signal(w.store.poller.paced)
 	return result, nil
+}
+
+// noteOwners records when the leases got their owners. A token is that time in microseconds.
+func (w *watch) noteOwners(leases []pollwatch.Lease) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, l := range leases {
+		since := time.UnixMicro(int64(l.Token))
+		if l.Session == "" {
+			since = w.store.wall()
+		}
+		if since.After(w.changed) {
+			w.changed = since
+		}
+	}
+}
+
+// heldFor returns the time for which none of the names has changed its owner.
+func (w *watch) heldFor() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.store.wall().Sub(w.changed)
 }
 
 func (w *watch) setPlaces(names []string, places []places) {
@@ -113,6 +137,9 @@ func (w *watch) update(now actor.Instant, changed bool, handovers map[string]han
 	var won []string
 	for name, p := range w.places {
 		h, passed := handovers[name]
+		if passed {
+			w.changed = w.store.wall()
+		}
 		switch {
 		case !w.set.Has(name):
 			delete(w.places, name)

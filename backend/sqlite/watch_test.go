@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
@@ -147,5 +148,26 @@ func TestWatchDoesNotSpin(t *testing.T) {
 	time.Sleep(idle)
 	if n := reads.Load(); n > 2*(changes+2) {
 		t.Errorf("Watch read the clock %d times for %d changes", n, changes)
+	}
+}
+
+// The standby of an election polls rarely, and the next owner of a short lock often.
+func TestPollsSlowDownWithTheAgeOfTheLease(t *testing.T) {
+	c := &testClock{}
+	s := newStore(t, c.environment())
+	holder, waiter := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
+	s.MustAcquire(holder, "name")
+	s.MustQueue(waiter, "name")
+	w := &watch{store: s.Store, set: backend.NewNameSet(), places: make(map[string]places)}
+	w.set.SetSession(waiter)
+	s.poller.watches[w] = true
+	for _, want := range []time.Duration{minPoll, 50 * time.Millisecond, maxPoll, maxPoll} {
+		if _, err := w.read(s.Ctx, []string{"name"}); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.poller.interval().Round(time.Millisecond); got != want {
+			t.Errorf("after %v, the interval is %v, want %v", c.Now(), got, want)
+		}
+		c.advance(10 * time.Second)
 	}
 }
