@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -47,7 +48,7 @@ func (p *page) serve(w http.ResponseWriter, r *http.Request) {
 		e.SetIndent("", "  ")
 		err = e.Encode(v)
 	} else {
-		err = pageTemplate.Execute(&body, htmlPage{v, summarize(v.Client), template.CSS(style), template.JS(script)})
+		err = pageTemplate().Execute(&body, htmlPage{v, summarize(v.Client), template.CSS(style), template.JS(script)})
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -82,15 +83,18 @@ func hashOf(text string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-	"clock":    clock,
-	"duration": duration,
-	"lower":    strings.ToLower,
-	"number":   number,
-	"ranges":   ranges,
-	"rfc3339":  func(t time.Time) string { return t.Format(time.RFC3339) },
-	"seconds":  seconds,
-}).Parse(jobsSource + source))
+// pageTemplate parses the page at its first use, which keeps that out of the start of each command.
+var pageTemplate = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("page").Funcs(template.FuncMap{
+		"clock":    clock,
+		"duration": duration,
+		"lower":    strings.ToLower,
+		"number":   number,
+		"ranges":   ranges,
+		"rfc3339":  func(t time.Time) string { return t.Format(time.RFC3339) },
+		"seconds":  seconds,
+	}).Parse(jobsSource + source))
+})
 
 // clock returns the time of day, with the date if that is not today.
 func clock(t time.Time) string {
