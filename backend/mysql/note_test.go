@@ -273,3 +273,14 @@ func TestWritesOfManySizes(t *testing.T) {
 		t.Errorf("the notes differ; the errors are %v and %v", written, err)
 	}
 }
+
+// A call that finds a table full makes room, if notes are gone. The sweep needs no session.
+func TestFullTableFreesItself(t *testing.T) {
+	s, conn := newTestStore(t)
+	conn.MustExec("INSERT INTO simba_timed_note VALUES ('gone', 1, 'done', 1)")
+	conn.MustExec(`CREATE TRIGGER quota BEFORE INSERT ON simba_session FOR EACH ROW
+		IF EXISTS (SELECT 1 FROM simba_timed_note) THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1114; END IF`)
+	_, err := s.Open(s.Ctx, time.Hour, "")
+	wantError(t, err, errFull)
+	s.OpenSession(time.Hour)
+}

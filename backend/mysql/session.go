@@ -104,6 +104,9 @@ func (s *Store) call(ctx context.Context, db *sql.DB, once func(ctx context.Cont
 		case <-ctx.Done():
 		}
 	}
+	if errors.Is(explain(err), errFull) {
+		s.relief.Sweep(ctx, s.SweepNotes)
+	}
 	return s.wrapErr(sqlstore.WithCause(ctx, err))
 }
 

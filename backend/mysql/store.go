@@ -17,6 +17,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // Store keeps leases in a MySQL or MariaDB database. It is safe for concurrent use. All clients of a
@@ -43,6 +44,8 @@ type Store struct {
 
 	revision atomic.Int64            // of the tables, at the last check
 	witness  atomic.Pointer[witness] // nil until a note is written
+
+	relief sqlstore.Relief
 
 	closing sync.Once
 }

@@ -56,6 +56,12 @@ func isReadOnly(err error) bool {
 	return errors.As(err, &e) && errorsBySQLState[e.Code] == ErrReadOnly
 }
 
+// isDiskFull reports whether a table cannot grow, because of the disk or a quota.
+func isDiskFull(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "53100" // disk_full
+}
+
 // isQueueFull reports whether the server has rolled a transaction back, because its queue of
 // notifications is full.
 func isQueueFull(err error) bool {

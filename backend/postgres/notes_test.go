@@ -152,3 +152,17 @@ func TestCostOfManyNotes(t *testing.T) {
 		t.Errorf("%d notes are left after their time", n)
 	}
 }
+
+// A call that finds the disk full makes room, if notes are gone. The sweep needs no session.
+func TestFullDiskFreesItself(t *testing.T) {
+	t.Parallel()
+	s, conn, _ := newTestStore(t)
+	conn.MustExec(s.options.expand(`INSERT INTO {{schema}}.note VALUES ('gone', 1, 'done', now());
+		CREATE FUNCTION {{schema}}.quota() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			IF EXISTS (SELECT FROM {{schema}}.note) THEN RAISE disk_full; END IF; RETURN NEW; END $$;
+		CREATE TRIGGER quota BEFORE INSERT ON {{schema}}.session FOR EACH ROW EXECUTE FUNCTION {{schema}}.quota()`))
+	if _, err := s.Open(s.Ctx, time.Hour, ""); !isDiskFull(err) {
+		t.Fatalf("got the error %v", err)
+	}
+	s.OpenSession(time.Hour)
+}

@@ -49,6 +49,9 @@ func (s *Store) withRetry(ctx context.Context, query func(ctx context.Context, i
 		return s.wrapErr(context.Cause(ctx))
 	}
 	err := retryOnce(func(isRetry bool) error { return query(ctx, isRetry) })
+	if isDiskFull(err) {
+		s.relief.Sweep(ctx, s.SweepNotes)
+	}
 	return s.wrapErr(sqlstore.WithCause(ctx, err))
 }
 

@@ -282,7 +282,7 @@ func TestStatements(t *testing.T) {
 		{"me+a revision+0", renew, "[1 true true]", "session_renew", ""},
 		{"expire+me", renew, "expired", "session_track", ""},
 		{"", open, "1µs", "version session_open", ""},
-		{"", diagnose, "7", "server_version origin_check", ""},
+		{"", diagnose, "7", "server_version journal_allowed origin_check", ""},
 	} {
 		run := func(disturbAt int, loseAnswer bool) (result string, notified []string, err error) {
 			s.reset()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // Store keeps leases in a PostgreSQL database. It is safe for concurrent use. All clients of a process
@@ -53,6 +54,8 @@ type Store struct {
 	tracker tracker // for the renewals of large sessions
 
 	origin origin // for the warning after a restore or a failover
+
+	relief sqlstore.Relief
 
 	listener  *listener // receives notifications
 	notifier  *notifier // reports free names

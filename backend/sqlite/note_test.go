@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // These statements turn a new file into one of v0.3, and that into one of v0.2.
@@ -162,4 +163,41 @@ func damagePages(t *testing.T, path, text string) (n int) {
 		t.Fatal(err)
 	}
 	return n
+}
+
+// A call that finds the database full makes room, if notes are gone.
+func TestFullDatabaseFreesItself(t *testing.T) {
+	c := &testClock{}
+	s := newStore(t, c.environment())
+	session := s.OpenSession(time.Hour)
+	keep := func(i int) error {
+		s.MustRelease(session, "none", 1) // connects again after an error
+		s.writer.conn.mustRun(t, "PRAGMA max_page_count = 40")
+		name := fmt.Sprint("key-", i)
+		outcomes, err := s.Acquire(s.Ctx, session, []string{name}, backend.Each)
+		if err != nil {
+			return err
+		}
+		lease := backend.Lease{Name: name, Token: outcomes[0].Token}
+		note := backend.Note{Version: 1, Text: strings.Repeat("x", 900)}
+		writes := []backend.NoteWrite{{Lease: lease, Note: note, Lifetime: time.Minute}}
+		_, err = s.ExchangeNotes(s.Ctx, session, backend.NoteExchange{Writes: writes, Release: []backend.Lease{lease}})
+		return err
+	}
+	next := 0
+	fill := func() (kept int) {
+		for ; ; kept++ {
+			next++
+			if err := keep(next); err != nil {
+				s.expectErr(err, ErrFull)
+				return kept
+			}
+		}
+	}
+	capacity := fill()
+	c.advance(2 * time.Minute)
+	s.relief = sqlstore.Relief{} // without its pause
+	if kept := fill() + fill(); kept < capacity/2 {
+		t.Errorf("after %d notes have expired, there was room for %d", capacity, kept)
+	}
 }

@@ -134,7 +134,11 @@ func (t *tx) now() actor.Instant {
 // unless the error is [backend.ErrExpired]: f has then deleted the expired session, and write commits that.
 // durable says that the writes must survive a crash of the machine.
 func (sc *serialConn) write(ctx context.Context, durable bool, f func(t *tx) error) error {
-	return sc.use(ctx, func() error { return sc.writeInTurn(ctx, durable, f) })
+	err := sc.use(ctx, func() error { return sc.writeInTurn(ctx, durable, f) })
+	if errors.Is(err, ErrFull) {
+		sc.store.relief.Sweep(ctx, sc.store.SweepNotes)
+	}
+	return err
 }
 
 // writeInTurn is write for a caller that already has the turn. It runs f again if f needs tokens to be reserved.

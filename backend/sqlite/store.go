@@ -14,6 +14,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // Store is an open database. It is safe for concurrent use, and all clients of a process can share one.
@@ -35,6 +36,7 @@ type Store struct {
 	reader  *serialConn // reads
 
 	poller *poller // notifies the watches
+	relief sqlstore.Relief
 
 	restored string // why notes may be missing, until a client was warned; guarded by the writer's turn
 
