@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -14,8 +15,9 @@ import (
 // spare lends the connection for renewals to other calls, one at a time, so that a quiet process
 // needs only that one. It lends nothing while the process is busy, or has other connections.
 type spare struct {
-	pool *pool         // for renewals
-	turn chan struct{} // has an element while a call uses the connection
+	pool     *pool         // for renewals
+	turn     chan struct{} // has an element while a call uses the connection
+	renewals atomic.Int32  // that wait for the turn
 
 	mu    sync.Mutex
 	since time.Time // the start of the second in which loans are counted
@@ -42,8 +44,14 @@ func (s *spare) isQuiet() bool {
 	return s.loans <= maxLoans
 }
 
-// take waits for the turn, and reports whether the caller has it. The caller then calls giveBack.
-func (s *spare) take(ctx context.Context, patience time.Duration) bool {
+// take waits until a call of p has the turn, and reports whether it has. The caller then calls
+// giveBack. Renewals go first.
+func (s *spare) take(ctx context.Context, p *pool, patience time.Duration) bool {
+	isRenewal := p == s.pool
+	if isRenewal {
+		s.renewals.Add(1)
+		defer s.renewals.Add(-1)
+	}
 	select {
 	case s.turn <- struct{}{}:
 		return true
@@ -51,11 +59,16 @@ func (s *spare) take(ctx context.Context, patience time.Duration) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	select {
-	case s.turn <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
+	for {
+		select {
+		case s.turn <- struct{}{}:
+		case <-ctx.Done():
+			return false
+		}
+		if isRenewal || s.renewals.Load() == 0 {
+			return true
+		}
+		s.giveBack()
 	}
 }
 
@@ -65,11 +78,11 @@ func (s *spare) giveBack() { <-s.turn }
 func (s *spare) takeFor(ctx context.Context, p *pool) bool {
 	switch stat := p.Stat(); {
 	case p != s.pool:
-		return stat.TotalConns() == 0 && s.isQuiet() && s.take(ctx, callPatience)
+		return stat.TotalConns() == 0 && s.isQuiet() && s.take(ctx, p, callPatience)
 	case stat.IdleConns() > 0:
-		return s.take(ctx, 0)
+		return s.take(ctx, p, 0)
 	default:
-		return s.take(ctx, renewalPatience)
+		return s.take(ctx, p, renewalPatience)
 	}
 }
 
@@ -82,7 +95,7 @@ func (p *pool) query(ctx context.Context, ping bool, scan func(sqlstore.Row) err
 		err := p.queryOwn(ctx, ping, scan, sql, args...)
 		// A call that has other connections does not compete with renewals.
 		mayWait := isServerFull(err) && (p == p.spare.pool || p.Stat().IdleConns()+p.Stat().AcquiredConns() == 0)
-		if !mayWait || !p.spare.take(ctx, Timeout) {
+		if !mayWait || !p.spare.take(ctx, p, Timeout) {
 			return err
 		}
 	}

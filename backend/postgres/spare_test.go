@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -110,4 +111,25 @@ func TestFullServer(t *testing.T) {
 		s.MustRelease(session, "name", s.MustAcquire(session, "name"))
 		s.MustRenew(session)
 	}
+}
+
+func TestRenewalGetsTheNextTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		renewals, calls := new(pool), new(pool)
+		s, order := newSpare(renewals), make(chan *pool, 3)
+		s.take(t.Context(), calls, 0)
+		for _, p := range []*pool{calls, calls, renewals} {
+			go func() {
+				if s.take(t.Context(), p, Timeout) {
+					order <- p
+					s.giveBack()
+				}
+			}()
+			synctest.Wait()
+		}
+		s.giveBack()
+		if got := [3]*pool{<-order, <-order, <-order}; got != [3]*pool{renewals, calls, calls} {
+			t.Error("the renewal has waited for calls that were not running yet")
+		}
+	})
 }
