@@ -41,7 +41,8 @@ func TestExchangeDeclines(t *testing.T) {
 			t.Errorf("%s: a declined batch has changed leases", change)
 		case done:
 			won, listed := drivertest.Won(outcomes), s.MustRenew(session).Leases
-			if len(listed) != 2 || !slices.Contains(listed, won[0]) || !slices.Contains(listed, won[1]) || won[1].Token <= last {
+			isListed := slices.Contains(listed, won[0]) && slices.Contains(listed, won[1])
+			if len(listed) != 2 || !isListed || won[1].Token <= last {
 				t.Errorf("%s: won %v after the token %d, and the session has %v", change, won, last, listed)
 			}
 		}
