@@ -89,10 +89,9 @@ type link struct {
 func call[T any](ctx context.Context, l *link, do func(context.Context) (T, error)) (none T, _ error) {
 	_, latency := l.fault()
 	time.Sleep(latency + time.Millisecond + time.Duration(l.clock.Random(int64(4*time.Millisecond))))
-	arrived := time.Now()
 	l.clock.awaitRunning()
-	if time.Since(arrived) > 0 {
-		ctx = context.WithoutCancel(ctx) // skipped time does not count towards its timeout
+	if deadline, ok := ctx.Deadline(); ok && time.Since(deadline) >= l.clock.sinceSkip() {
+		ctx = context.WithoutCancel(ctx) // it has run out in skipped time
 	}
 	switch fault, _ := l.fault(); fault {
 	case refuses:
