@@ -18,6 +18,10 @@ import (
 // ErrChanged is the error of [KV] for a write that was not done because the record does not have the given version.
 var ErrChanged = errors.New("simba: cas: the record has changed")
 
+// ErrFull matches the error of a [KV] for a write that was refused because of a quota or a limit of
+// its storage. The store then removes expired records, even without a session, and repeats the call.
+var ErrFull = errors.New("simba: cas: the store is full")
+
 // MaxValue is the size in bytes above which a record is invalid. A [KV] need not read more.
 const MaxValue = 1 << 20
 
@@ -95,6 +99,13 @@ type Pager interface {
 type Sizer interface {
 	// Size returns the size of the whole KV. Its cost must not grow with that size.
 	Size(ctx context.Context) (Size, error)
+}
+
+// Purger is an optional interface of a [KV] whose Delete needs space, and so can fail with [ErrFull].
+type Purger interface {
+	// Purge removes a record unless it has a later version, and works while the KV is full. It need
+	// not be atomic: a concurrent Put with this version may succeed, and its record then stays.
+	Purge(ctx context.Context, key, version string) error
 }
 
 // Size is the result of a [Sizer].

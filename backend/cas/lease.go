@@ -21,6 +21,15 @@ const maxWaiting = 600
 // With [backend.AllOrNone], it acquires the names one by one, and releases them if it does not get all. Meanwhile, other
 // sessions may find them held.
 func (s *Store) Acquire(ctx context.Context, id string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+	var outcomes []backend.Outcome
+	err := s.withRoom(ctx, func() (err error) {
+		outcomes, err = s.acquire(ctx, id, names, mode)
+		return err
+	})
+	return outcomes, err
+}
+
+func (s *Store) acquire(ctx context.Context, id string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
 	sess, err := s.session(ctx, id)
 	if err != nil {
 		return nil, err

@@ -17,6 +17,14 @@ func (s *Store) SweepNotes(ctx context.Context) (more bool, err error) {
 	if s.life.Ended() {
 		return false, ErrClosed
 	}
+	err = s.withRoom(ctx, func() (err error) {
+		more, err = s.sweepNotes(ctx)
+		return err
+	})
+	return more, err
+}
+
+func (s *Store) sweepNotes(ctx context.Context) (more bool, err error) {
 	s.mu.Lock()
 	sessions := slices.Collect(maps.Values(s.sessions))
 	s.mu.Unlock()
@@ -158,5 +166,5 @@ func (s *Store) sweepNote(ctx context.Context, name string, t timeRange) (held b
 			return true, err
 		}
 	}
-	return false, s.delete(ctx, notePrefix+name, version)
+	return false, s.deleteGone(ctx, notePrefix+name, version)
 }

@@ -34,9 +34,11 @@ func (s *Store) WriteNotes(ctx context.Context, id string, writes []backend.Note
 	}
 	defer sess.busy.Unlock(names...)
 	results, now := make([]backend.NoteResult, len(writes)), s.timeOnce(ctx)
-	err = parallel(len(writes), func(i int) (err error) {
-		results[i], err = sess.writeNote(ctx, writes[i], now)
-		return err
+	err = s.withRoom(ctx, func() error {
+		return parallel(len(writes), func(i int) (err error) {
+			results[i], err = sess.writeNote(ctx, writes[i], now)
+			return err
+		})
 	})
 	if err == nil {
 		err = sess.checkAlive(ctx)

@@ -170,10 +170,13 @@ func (s *Store) delete(ctx context.Context, key, version string) error {
 	if version == "" {
 		return nil
 	}
-	if err := s.kv.Delete(ctx, key, version); !errors.Is(err, ErrChanged) {
-		return err
+	err := s.kv.Delete(ctx, key, version)
+	if err == nil {
+		s.room.removed.Add(1)
+	} else if errors.Is(err, ErrChanged) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // put writes a record if it still has this version.

@@ -68,8 +68,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		leases: make(map[string]nameState), free: make(map[string]nameState), possible: make(map[string]actor.Instant),
 		released: make(map[string]bool), leftover: make(map[string]bool), index: newIndex(),
 	}
-	err := sess.renew(ctx)
-	if err != nil {
+	if err := s.withRoom(ctx, func() error { return sess.renew(ctx) }); err != nil {
 		return backend.Grant{}, err
 	}
 	if err := sess.beginWithholding(ctx); err != nil {
@@ -150,7 +149,7 @@ func (s *Store) Renew(ctx context.Context, id string, known uint64, full bool) (
 	if err != nil {
 		return backend.Renewal{}, err
 	}
-	if err := sess.renew(ctx); err != nil {
+	if err := s.withRoom(ctx, func() error { return sess.renew(ctx) }); err != nil {
 		return backend.Renewal{}, err
 	}
 	sess.mu.Lock()

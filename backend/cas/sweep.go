@@ -80,11 +80,16 @@ func (s *Store) sweepSessions(ctx context.Context, limit int) (alive map[string]
 	}
 	pages = slices.DeleteFunc(pages, func(e Entry) bool { return alive[sessionOfPage(e.Key)] })
 	var removed atomic.Int64
+	var full atomic.Pointer[error] // of a page that needs a new record; others may still make room
 	for len(pages) > 0 && removed.Load() < int64(limit) {
 		batch := pages[:min(pagesPerSweep, len(pages))]
 		pages = pages[len(batch):]
 		err := parallel(len(batch), func(i int) error {
 			done, err := s.sweepPage(ctx, batch[i])
+			if errors.Is(err, ErrFull) {
+				full.Store(&err)
+				return nil
+			}
 			if done {
 				removed.Add(1)
 			}
@@ -93,6 +98,9 @@ func (s *Store) sweepSessions(ctx context.Context, limit int) (alive map[string]
 		if err != nil {
 			return nil, 0, false, err
 		}
+	}
+	if err := full.Load(); err != nil {
+		return nil, 0, false, *err
 	}
 	return alive, longest, len(pages) > 0, nil
 }
@@ -104,7 +112,10 @@ func (s *Store) sweepPage(ctx context.Context, e Entry) (done bool, err error) {
 	if err := decode(e, &record); err != nil || backend.CheckName(id) != nil {
 		return false, err
 	}
-	if live, err := s.look(ctx, id); live != nil || err != nil {
+	switch live, err := s.look(ctx, id); {
+	case errors.Is(err, ErrFull): // the proof that a session has ended needs a new record; released names need no proof
+		return false, cmp.Or(s.deleteUnused(ctx, record.Names), err)
+	case live != nil || err != nil:
 		return false, err
 	}
 	if err := s.deleteUnused(ctx, record.Names); err != nil {
@@ -199,6 +210,7 @@ func (s *Store) endExpired(ctx context.Context) (alive map[string]bool, longest 
 				_ = decode(e, &record) // as judge has done
 				s.noticeStrays(record)
 				s.recordEnd(id)
+				s.room.removed.Add(1)
 			} else if !errors.Is(err, ErrChanged) { // renewed, or ended by another client
 				return err
 			}

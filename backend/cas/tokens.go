@@ -173,8 +173,22 @@ func (sess *session) deleteAll(ctx context.Context) {
 
 // deleteFree deletes the records of free names, unless they have changed. It keeps those with a
 // permanent note, and first moves a note that has a lifetime.
-func (s *Store) deleteFree(ctx context.Context, names []nameState) (err error) {
+func (s *Store) deleteFree(ctx context.Context, names []nameState) error {
 	names = slices.DeleteFunc(slices.Clone(names), nameState.isPermanent)
+	clock := s.timeOnce(ctx)
+	err := s.moveAndDelete(ctx, names, clock)
+	if !errors.Is(err, ErrFull) {
+		return err
+	}
+	// A move needs new records. The other names can still make room.
+	if now, clockErr := clock(); clockErr == nil {
+		moves := func(state nameState) bool { return state.Note != nil && !state.Note.isGone(now) }
+		_ = s.moveAndDelete(ctx, slices.DeleteFunc(names, moves), clock)
+	}
+	return err
+}
+
+func (s *Store) moveAndDelete(ctx context.Context, names []nameState, clock timeOnce) (err error) {
 	var last uint64
 	for _, state := range names {
 		last = max(last, state.Token)
@@ -184,7 +198,7 @@ func (s *Store) deleteFree(ctx context.Context, names []nameState) (err error) {
 	}
 	var now timeRange
 	if slices.ContainsFunc(names, func(state nameState) bool { return state.Note != nil }) {
-		if now, err = s.timeOnce(ctx)(); err != nil {
+		if now, err = clock(); err != nil {
 			return err
 		}
 		if err := s.announceExpiry(ctx, names, now); err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/cas"
 )
 
 // api is a client for the Lease objects of one namespace.
@@ -100,9 +101,17 @@ func (e *statusError) Error() string {
 	return text
 }
 
-// Is makes a refusal of the credentials or of the verb match [backend.ErrPermission].
+// Is makes a refusal of the credentials or of the verb match [backend.ErrPermission]. A refusal
+// because of a ResourceQuota also matches [cas.ErrFull].
 func (e *statusError) Is(target error) bool {
+	if target == cas.ErrFull {
+		return e.exceedsQuota()
+	}
 	return target == backend.ErrPermission && (e.Code == http.StatusUnauthorized || e.Code == http.StatusForbidden)
+}
+
+func (e *statusError) exceedsQuota() bool {
+	return e.Code == http.StatusForbidden && strings.Contains(e.Message, "exceeded quota")
 }
 
 // hasReason returns whether the server refused a request for this reason.
@@ -218,7 +227,7 @@ func (a *api) failure(response *http.Response, verb, name string) error {
 	case e.Code == http.StatusForbidden && strings.Contains(e.Message, "cannot "+verb):
 		e.advice = fmt.Sprintf(`a Role in the namespace %s must allow it: apiGroups: ["coordination.k8s.io"], resources: ["leases"], verbs: ["%s"]`,
 			a.namespace, verb)
-	case e.Code == http.StatusForbidden && strings.Contains(e.Message, "exceeded quota"):
+	case e.exceedsQuota():
 		e.advice = "each session, lease and note is a Lease object: raise the ResourceQuota, or keep fewer keys of Once"
 	case e.Code == http.StatusNotFound && verb == "create":
 		e.advice = fmt.Sprintf("create the namespace: kubectl create namespace %s", a.namespace)

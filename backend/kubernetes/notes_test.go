@@ -1,11 +1,14 @@
 package kubernetes_test
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/cas"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/kubernetes"
 )
@@ -49,5 +52,23 @@ func TestSizeAndPages(t *testing.T) {
 	}
 	if second, next, err := kv.ListPage(t.Context(), "due-17/", next, 3); err != nil || len(second) != 2 || next != "" {
 		t.Errorf("the second page has %d records and the cursor %q, %v", len(second), next, err)
+	}
+}
+
+// Only a quota makes the store look for expired records.
+func TestQuotaMeansFull(t *testing.T) {
+	for message, want := range map[string]bool{
+		"exceeded quota: leases, requested: count/leases.coordination.k8s.io=1": true,
+		`User "u" cannot create resource "leases"`:                              false,
+	} {
+		server := newAPIServer()
+		server.refuse = func(w http.ResponseWriter, _ *http.Request) bool {
+			writeStatus(w, http.StatusForbidden, "Forbidden", "", message)
+			return true
+		}
+		_, err := openSmallServer(t, server).Put(t.Context(), "lease/a", []byte("{}"), "")
+		if errors.Is(err, cas.ErrFull) != want || !errors.Is(err, backend.ErrPermission) {
+			t.Errorf("got %v, want ErrPermission, and ErrFull: %t", err, want)
+		}
 	}
 }

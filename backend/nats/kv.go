@@ -34,6 +34,7 @@ var (
 	_ cas.Ager          = (*bucket)(nil)
 	_ cas.Clock         = (*bucket)(nil)
 	_ cas.Pager         = (*bucket)(nil)
+	_ cas.Purger        = (*bucket)(nil)
 	_ cas.Sizer         = (*bucket)(nil)
 	_ backend.Diagnoser = (*bucket)(nil)
 	_ cas.Notifier      = (*bucket)(nil)
@@ -185,6 +186,19 @@ func (b *bucket) Delete(ctx context.Context, key, version string) error {
 	return explain(err)
 }
 
+// Purge implements [cas.Purger]. A replicated bucket or an account that is full refuses even a marker.
+func (b *bucket) Purge(ctx context.Context, key, version string) error {
+	revision, err := strconv.ParseUint(version, 10, 64)
+	if err != nil {
+		return err
+	}
+	subject, before := jetstream.WithPurgeSubject(b.subject(key)), jetstream.WithPurgeSequence(revision+1)
+	_, err = call(ctx, b.link, func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, b.stream.Purge(ctx, subject, before)
+	})
+	return err
+}
+
 // Watch implements [cas.Notifier].
 func (b *bucket) Watch(ctx context.Context, prefix string, changed func(cas.Entry)) error {
 	watcher, err := b.kv.Watch(ctx, toBucket.Replace(prefix)+"*", jetstream.UpdatesOnly(), jetstream.IgnoreDeletes())
@@ -214,10 +228,12 @@ func explain(err error) error {
 		return cas.ErrChanged
 	}
 	if e, ok := errors.AsType[*jetstream.APIError](err); ok && isFull(e) {
-		return fmt.Errorf("the bucket is full, or its account or server: %w; %s", err, capacityAdvice)
+		return fmt.Errorf("%w: %w; %s", errFull, err, capacityAdvice)
 	}
 	return err
 }
+
+var errFull = backend.NewError(cas.ErrFull, "the bucket is full, or its account or server")
 
 // isFull reports whether the server has refused a write because of a limit of its storage.
 func isFull(e *jetstream.APIError) bool {
