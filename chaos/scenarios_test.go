@@ -38,6 +38,9 @@ var scenarios = []struct {
 	{"DumpRestored", needs{deployment.TextDump}, func(s *stage) { s.restore(s.d.Dump) }},
 	{"ManyNames", nil, manyNames},
 	{"AllNodesSilent", needs{deployment.Server}, allNodesSilent},
+	{"Full", needs{deployment.Limit}, fullStore},
+	{"Slow", needs{deployment.SlowLink}, slowStore},
+	{"DuringBackup", needs{deployment.HotBackup}, duringBackup},
 }
 
 func TestScenarios(t *testing.T) {

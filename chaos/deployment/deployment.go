@@ -55,6 +55,9 @@ const (
 	OwnClient  Ability = "own client"
 	TextDump   Ability = "text dump"
 	Defaults   Ability = "other settings than the defaults"
+	SlowLink   Ability = "slow link"
+	Limit      Ability = "limit of storage"
+	HotBackup  Ability = "backup beside clients"
 )
 
 // Event is something that can lose confirmed writes. Its value is the name of doctor's check.
@@ -100,12 +103,19 @@ type Deployment struct {
 	Backup func(context.Context) (Restore, error)
 	// Dump makes a backup as text, with the vendor's program ([TextDump]).
 	Dump func(context.Context) (Restore, error)
+	// DuringBackup calls f while the vendor's program makes a backup, or afterwards if that takes only
+	// a moment ([HotBackup]).
+	DuringBackup func(ctx context.Context, f func()) error
+	// WhileFull calls f with a limit of storage that the data have reached ([Limit]).
+	WhileFull func(ctx context.Context, f func()) error
 	// Records counts the rows, keys or objects in the namespace.
 	Records func(context.Context) (int, error)
 
 	open       func(ctx context.Context, url string) (Store, error)
 	create     func(ctx context.Context, namespace string) (url string, err error) // and migrate
 	oneAddress func(primary int) (url string)
+	// openThrough opens the store with each address replaced. Without it, the addresses are in the URL.
+	openThrough func(ctx context.Context, replace func(string) string) (Store, error)
 	cluster
 	defaults   bool // durability and replication have the vendor's default settings
 	namespaces int
@@ -178,6 +188,12 @@ func start(ctx context.Context, name string, defaults bool) (*Deployment, error)
 	}
 	if d.Dump == nil {
 		d.lack("the vendor has no program that dumps the data as text", TextDump)
+	}
+	if d.WhileFull == nil {
+		d.lack("a full server needs an operator, even after Simba has removed its expired keys", Limit)
+	}
+	if d.DuringBackup == nil {
+		d.DuringBackup = d.backUpBeside
 	}
 	if !t.tuned {
 		d.lack("all scenarios use the default settings for durability", Defaults)

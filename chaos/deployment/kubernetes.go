@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/backend/kubernetes"
@@ -32,6 +33,10 @@ func startKubernetes(ctx context.Context, d *Deployment, _ int) error {
 	k := &controlPlane{d, x509.NewCertPool(), make(map[string]string)}
 	d.lack("Kubernetes has no command that ends a call", KillCalls)
 	d.OneByOne, d.create, d.Refuse, d.Backup, d.Records = true, k.createNamespace, k.refuse, k.backup, k.records
+	d.WhileFull = k.whileFull
+	d.openThrough = func(_ context.Context, replace func(string) string) (Store, error) {
+		return k.openAt(replace(k.nodes[0].URL), "app", namespace, false)
+	}
 	d.open = func(_ context.Context, name string) (Store, error) { return k.openAs("app", name, false) }
 	d.OpenReader = func(context.Context) (Store, error) { return k.openAs("reader", namespace, false) }
 	d.OpenOwn = func(context.Context) (Store, error) { return k.openAs("app", namespace, true) } // like client-go
@@ -94,9 +99,13 @@ func (k *controlPlane) createNamespace(ctx context.Context, name string) (string
 }
 
 func (k *controlPlane) openAs(user, name string, http2 bool) (*kubernetes.Store, error) {
+	return k.openAt(k.nodes[0].URL, user, name, http2)
+}
+
+func (k *controlPlane) openAt(server, user, name string, http2 bool) (*kubernetes.Store, error) {
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: k.roots}, MaxIdleConnsPerHost: 32, ForceAttemptHTTP2: http2}
 	client := &http.Client{Transport: Bearer{transport, k.tokens[user]}}
-	return kubernetes.New(kubernetes.Options{Namespace: name, Server: k.nodes[0].URL, Client: client})
+	return kubernetes.New(kubernetes.Options{Namespace: name, Server: server, Client: client})
 }
 
 // Bearer is a transport that adds a token to each request.
@@ -135,4 +144,52 @@ func (k *controlPlane) backup(ctx context.Context) (Restore, error) {
 			return errors.Join(os.RemoveAll(etcd.Path("data")), etcd.RunTool(ctx, "etcdctl", "snapshot", "restore", "backup", "--data-dir=data"))
 		})
 	}, etcd.RunTool(ctx, "etcdctl", "--endpoints="+etcd.Addr, "snapshot", "save", "backup")
+}
+
+// whileFull sets a ResourceQuota. Only the controller manager lowers its count after a deletion.
+func (k *controlPlane) whileFull(ctx context.Context, f func()) error {
+	const quotas = "/api/v1/namespaces/" + namespace + "/resourcequotas"
+	const leases = "/apis/coordination.k8s.io/v1/namespaces/" + namespace + "/leases"
+	controller, err := k.startQuotaController()
+	if err != nil {
+		return err
+	}
+	defer controller.Stop()
+	count, err := k.records(ctx)
+	if err != nil {
+		return err
+	}
+	quota := fmt.Sprintf("metadata: {name: leases}\nspec: {hard: {count/leases.coordination.k8s.io: %d}}", count)
+	if err := k.call(ctx, "POST", quotas, quota); err != nil {
+		return err
+	}
+	err = await(ctx, "the quota is enforced", func(ctx context.Context) error {
+		refusal := k.call(ctx, "POST", leases+"?dryRun=All", "metadata: {name: probe}")
+		return expect(strings.Contains(fmt.Sprint(refusal), "exceeded quota"), fmt.Sprint("got ", refusal), nil)
+	})
+	if err == nil {
+		f()
+	}
+	return errors.Join(err, k.call(ctx, "DELETE", quotas+"/leases", ""))
+}
+
+func (k *controlPlane) startQuotaController() (*servers.Server, error) {
+	port, err := servers.FreePort()
+	authority, failed := k.nodes[0].KubeCertificate()
+	if err := errors.Join(err, failed); err != nil {
+		return nil, err
+	}
+	config := fmt.Sprintf(`apiVersion: v1
+kind: Config
+clusters: [{name: main, cluster: {server: %q, certificate-authority: authority.crt}}]
+users: [{name: admin, user: {token: admin}}]
+contexts: [{name: main, context: {cluster: main, user: admin}}]
+current-context: main
+`, k.nodes[0].URL)
+	return servers.Custom{
+		Program: "kube-controller-manager", Package: servers.KubernetesPackage, Port: port,
+		Files: map[string]string{"kubeconfig": config, "authority.crt": string(authority)},
+		Args: []string{"--kubeconfig=kubeconfig", "--controllers=resourcequota-controller", "--leader-elect=false",
+			"--bind-address=127.0.0.1", fmt.Sprint("--secure-port=", port)},
+	}.Start()
 }

@@ -31,6 +31,8 @@ func startNATS(ctx context.Context, d *Deployment, nodes int) error {
 		return fmt.Sprintf("tls://%s:%s@%s/?bucket=%s&replicas=%d", user, Password, strings.Join(hosts, ","), bucket, nodes)
 	}
 	d.lack("NATS has no command that ends a call", KillCalls)
+	d.lack("a snapshot omits records that are rewritten meanwhile, so the manual keeps clients away", HotBackup)
+	d.WhileFull = n.whileFull
 	d.OneByOne, d.open, d.URL = true, byURL(nats.Open), url("app", namespace, d.addresses()...)
 	d.OpenReader, d.OpenOwn = d.opener(url("reader", namespace, d.addresses()...)), n.openOwn
 	d.Refuse, d.Backup, d.Records, d.leads, d.replicated = n.refuse, n.backup, n.records, n.isLeader, n.replicasAreCurrent
@@ -81,9 +83,9 @@ func natsUsers(refuse bool) string {
 	return fmt.Sprintf(`authorization {users: [
 	{user: admin, password: %[1]q}
 	{user: reader, password: %[1]q, permissions: {subscribe: "_INBOX.>", publish: [%[3]s]}}
-	{user: app, password: %[2]q, permissions: {subscribe: "_INBOX.>", publish: [%[3]s, "$KV.%[4]s.>"]}}
+	{user: app, password: %[2]q, permissions: {subscribe: "_INBOX.>", publish: [%[3]s, "$KV.%[4]s.>", %[5]q]}}
 ]}
-`, Password, appPassword(refuse), reads, namespace)
+`, Password, appPassword(refuse), reads, namespace, streamAPI("PURGE"))
 }
 
 func streamAPI(call string) string { return "$JS.API.STREAM." + call + "." + natsStream }
@@ -173,6 +175,38 @@ func (n natsServers) records(ctx context.Context) (count int, err error) {
 		})
 	})
 	return count, err
+}
+
+func (n natsServers) whileFull(ctx context.Context, f func()) error {
+	return n.asAdmin(0, func(c *natsgo.Conn) error {
+		js, err := jetstream.New(c)
+		if err != nil {
+			return err
+		}
+		var info *jetstream.StreamInfo
+		err = await(ctx, "the markers of deleted keys have expired", func(ctx context.Context) error {
+			keys, err := n.records(ctx)
+			stream, failed := js.Stream(ctx, natsStream)
+			if err := errors.Join(err, failed); err != nil {
+				return err
+			}
+			info = stream.CachedInfo()
+			return expect(info.State.Msgs == uint64(keys), "some are left", nil)
+		})
+		if err != nil {
+			return err
+		}
+		limited := info.Config
+		limited.MaxBytes = int64(info.State.Bytes)
+		if _, err := js.UpdateStream(ctx, limited); err != nil {
+			return err
+		}
+		_, refusal := js.Publish(ctx, "$KV."+namespace+".probe", nil)
+		if err = expect(refusal != nil, "the bucket is not full", nil); err == nil {
+			f()
+		}
+		return errors.Join(err, failure(js.UpdateStream(ctx, info.Config)))
+	})
 }
 
 // natsBackup is what nats stream backup saves.

@@ -2,6 +2,7 @@ package deployment
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"os"
@@ -37,7 +38,7 @@ func startPostgres(ctx context.Context, d *Deployment, nodes int) error {
 	d.leads = func(ctx context.Context, i int) error {
 		return p.admins[i].holds(ctx, "SELECT NOT pg_is_in_recovery()")
 	}
-	d.create = p.createSchema
+	d.create, d.DuringBackup = p.createSchema, p.duringBackup
 	if err := p.startNodes(ctx, nodes); err != nil {
 		return err
 	}
@@ -211,4 +212,21 @@ func (p *postgresServers) dump(ctx context.Context) (Restore, error) {
 			return node.RunTool(ctx, "psql", "-d", node.URL, "-v", "ON_ERROR_STOP=1", "-c", "DROP SCHEMA "+namespace+" CASCADE", "-f", "backup.sql")
 		})
 	}, node.RunTool(ctx, "pg_dump", "-d", node.URL, "-n", namespace, "-f", "backup.sql")
+}
+
+// duringBackup keeps the snapshot of pg_dump open, as the dump of a large database does.
+func (p *postgresServers) duringBackup(ctx context.Context, f func()) error {
+	tx, err := p.admin().BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	var snapshot string
+	if err := tx.QueryRowContext(ctx, "SELECT pg_export_snapshot()").Scan(&snapshot); err != nil {
+		return err
+	}
+	node := p.nodes[p.current]
+	return beside(f, func() error {
+		return node.RunTool(ctx, "pg_dump", "-d", node.URL, "--snapshot", snapshot, "-Fc", "-f", "backup")
+	})
 }

@@ -61,6 +61,10 @@ func (r *redisServers) finish(ctx context.Context, addresses []string) (err erro
 	r.LosesRecords, r.isolate = []Event{r.PrimaryLost()}, r.refuseReplicas // neither a file nor a replica has the latest writes
 	r.open, r.OpenReader = byURL(redis.Open), r.opener(r.url("reader", namespace, addresses))
 	r.Refuse, r.KillCalls, r.Backup, r.Records = r.refuse, r.killConnections, r.backup, r.records
+	r.DuringBackup, r.WhileFull = r.duringBackup, r.whileFull
+	if len(r.nodes) > 1 {
+		r.lack("clients learn the address of the master, and so bypass a proxy", SlowLink)
+	}
 	r.create = func(ctx context.Context, name string) (string, error) {
 		return migrated(ctx, redis.MigrateURL, r.url("app", name, addresses))
 	}
@@ -157,4 +161,43 @@ func (r *redisServers) backup(ctx context.Context) (Restore, error) {
 		err := restartAll(ctx, nodes, func(i int) error { return os.Rename(nodes[i].Path("backup"), nodes[i].Path("data/dump.rdb")) })
 		return errors.Join(err, r.Settle(ctx))
 	}, err
+}
+
+func (r *redisServers) duringBackup(ctx context.Context, f func()) error {
+	primary, err := r.primary(ctx, none)
+	if err != nil {
+		return err
+	}
+	node := r.nodes[primary]
+	err = errors.Join(
+		node.RunTool(ctx, "redis-cli", "--tls", "--cacert", certificate.File, "-p", fmt.Sprint(node.Port()), "--rdb", "copy.rdb"),
+		r.do(ctx, primary, "BGSAVE", "SCHEDULE").Err())
+	if err == nil {
+		f()
+	}
+	return errors.Join(err, await(ctx, "the snapshot is removed", func(ctx context.Context) error {
+		if err := r.says(ctx, primary, "rdb_bgsave_in_progress:0", "INFO", "persistence"); err != nil {
+			return err
+		}
+		return os.RemoveAll(node.Path("data/dump.rdb")) // a restart would load it
+	}))
+}
+
+func (r *redisServers) whileFull(ctx context.Context, f func()) error {
+	primary, err := r.primary(ctx, none)
+	if err != nil {
+		return err
+	}
+	// The memory for connections and replicas varies, so the limit leaves out a part of the kept keys.
+	const limit = `local info = redis.call('INFO', 'memory')
+		local function field(name) return tonumber(string.match(info, name .. ':(%d+)')) end
+		return field('used_memory') - field('mem_not_counted_for_evict') - redis.call('MEMORY', 'USAGE', KEYS[1]) / 2`
+	bytes, err := r.do(ctx, primary, "EVAL", limit, 1, "{"+namespace+"}:timed").Int()
+	if err == nil {
+		err = r.do(ctx, primary, "CONFIG", "SET", "maxmemory", bytes).Err()
+	}
+	if err = expect(r.writable(ctx, primary) != nil, "the server is not full", err); err == nil {
+		f()
+	}
+	return errors.Join(err, r.do(ctx, primary, "CONFIG", "SET", "maxmemory", 0).Err())
 }

@@ -19,7 +19,7 @@ func startSQLite(ctx context.Context, d *Deployment, _ int) error {
 		return err
 	}
 	d.onStop(func() error { return os.RemoveAll(dir) })
-	d.lack("SQLite has no server and no users", Server, Replicas, Switchover, OneAddress, Reader, Passwords, KillCalls)
+	d.lack("SQLite has no server and no users", Server, Replicas, Switchover, OneAddress, Reader, Passwords, KillCalls, SlowLink)
 	d.lack("the store opens the file itself", OwnClient)
 	d.Spare, d.RestoresOffline = 2000, true
 	d.open = func(ctx context.Context, path string) (Store, error) { return sqlite.Open(ctx, path) }

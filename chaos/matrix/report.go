@@ -17,7 +17,7 @@ type result struct {
 	ok              bool
 	passed, skipped int                 // tests without subtests
 	slowest         time.Duration       // from the recovery of the store to a leader
-	notes           []string            // failures, missed targets and lost job records
+	notes           []string            // failures, missed targets, lost job records and figures under strain
 	excused         map[string][]string // the scenarios that do not apply, by the reason
 }
 
@@ -42,6 +42,9 @@ func parse(output string, exitedWell bool) result {
 			if r.slowest = max(r.slowest, took); took > target {
 				r.notes = append(r.notes, fmt.Sprintf("LATE %s: %s", scenario, m[0]))
 			}
+		}
+		if _, figures, ok := strings.Cut(line, ": strain: "); ok {
+			r.notes = append(r.notes, scenario+": "+figures)
 		}
 		if m := lossLine.FindStringSubmatch(line); m != nil {
 			r.notes = append(r.notes, fmt.Sprintf("LOST %s: %s of %s confirmed writes", scenario, m[2], m[1]))

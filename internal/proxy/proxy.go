@@ -20,6 +20,7 @@ type Proxy struct {
 
 	listener net.Listener
 	running  sync.WaitGroup
+	link     link
 
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -210,6 +211,7 @@ func (l *connPair) reset() {
 // admitRequest blocks while the proxy stalls. Requests pass as a whole, unless the proxy is closed.
 func (p *Proxy) admitRequest(l *connPair, data []byte) (allowed int, ok bool) {
 	p.sleep()
+	p.link.carry(len(data))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.waitWhileStalled() {
@@ -224,6 +226,7 @@ func (p *Proxy) admitRequest(l *connPair, data []byte) (allowed int, ok bool) {
 // admitResponse returns how many bytes of data may pass, and whether the connection stays open.
 func (p *Proxy) admitResponse(l *connPair, data []byte) (allowed int, ok bool) {
 	p.sleep()
+	p.link.carry(len(data))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.waitWhileStalled() {

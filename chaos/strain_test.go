@@ -1,0 +1,101 @@
+package main
+
+import (
+	"math"
+	"strings"
+	"time"
+)
+
+// Kept keys have filled the store, their process has ended, and they have expired.
+func fullStore(s *stage) {
+	const writing, keep = 2 * stageLease, 4 * stageLease
+	const rounding = 3 * time.Second // of the server's clock, and of the time at which a key is due
+	earlier := s.startLoad(s.d.Open, keep)
+	callers := 32
+	if s.d.OneByOne { // each key takes many requests
+		callers = 4
+	}
+	_, written := earlier.inTurn(callers, writing, 5000)
+	earlier.expectSuccess("before the limit", written)
+	earlier.disconnect()
+	time.Sleep(keep + rounding)
+	must(s, s.d.WhileFull(s.Context(), func() {
+		began := time.Now()
+		later := s.startLoad(s.d.Open, time.Hour)
+		defer later.disconnect()
+		_, p := later.inTurn(1, stagePatience, 1)
+		took := time.Since(began).Round(100 * time.Millisecond)
+		s.Logf("strain: with %d expired keys, a new client has recorded a key after %v", written.succeeded.Load(), took)
+		if later.expectSuccess("at the limit", p); took > 2*stageLease {
+			s.Errorf("that is more than two leases")
+		}
+	}))
+}
+
+// A link carries few keys, and a service asks for three times as many.
+func slowStore(s *stage) {
+	const keysPerSecond = 40 // about
+	link, open := s.d.NewLink()
+	l := s.startLoad(open, time.Hour)
+	unrelated, err := l.client.Lock(s.Context(), "unrelated")
+	must(s, err)
+	before := link.Carried()
+	_, sample := l.inTurn(8, 2*stageLease, 400)
+	link.Throttle((link.Carried() - before) / int(max(sample.succeeded.Load(), 1)) * keysPerSecond)
+	defer link.Throttle(0)
+
+	var best float64
+	for _, callers := range []int{8, 24} {
+		rate, _ := l.inTurn(callers, 2*stageLease, math.MaxInt)
+		best = max(best, rate)
+	}
+	overloaded, _ := l.steady(3*best, 6*stageLease)
+	l.steady(best/2, 2*stageLease)
+	_, after := l.steady(best/2, stageLease)
+	l.running.Wait()
+
+	s.Logf("strain: %.0f keys a second at best, and %.0f%% of that at three times the load; two leases later, a call takes %v",
+		best, 100*overloaded/best, after.meanWait())
+	if best == 0 || overloaded < 0.8*best {
+		s.Error("want at least 80%")
+	}
+	if l.expectSuccess("two leases after the overload", after); after.meanWait() > stageLease/4 {
+		s.Errorf("want calls of at most %v", stageLease/4)
+	}
+	if !unrelated.Valid() {
+		s.Error("the overload has ended an unrelated lock")
+	}
+	link.Throttle(0)
+	l.expectRecords()
+}
+
+// A backup ends no term, delays no cron job, fails no key, and is not taken for a loss.
+func duringBackup(s *stage) {
+	s.begin(s.d.Open)
+	l := s.startLoad(s.d.Open, time.Hour)
+	held, err := l.client.Lock(s.Context(), "unrelated")
+	must(s, err)
+	const callers, limit = 4, 2000
+	before, _ := l.inTurn(callers, stageLease, limit)
+	alarms := func() int { return strings.Count(s.log.String(), "cause=data") }
+	earlier := alarms()
+	must(s, s.d.DuringBackup(s.Context(), func() {
+		var rate float64
+		for range 3 {
+			if token, refusal := s.tryOnce("job", 0); token == 0 {
+				s.Errorf("a cron job did not run: %v", refusal)
+			}
+			var p *phase
+			rate, p = l.inTurn(callers, stageLease, limit)
+			l.expectSuccess("during the backup", p)
+		}
+		s.Logf("strain: %.0f keys a second before the backup, and %.0f at its end", before, rate)
+	}))
+	must(s, s.awaitTurns())
+	if !held.Valid() {
+		s.Error("the backup has ended a lock")
+	}
+	if alarms() > earlier {
+		s.Error("the clients have warned of lost records")
+	}
+}
