@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/sim"
@@ -50,7 +51,7 @@ type harness struct {
 func newHarness(t testing.TB, configure ...func(*election.Config)) *harness {
 	h := &harness{t: t, world: sim.NewWorld(sim.Random(1))}
 	h.world.OnReport = func(_ actor.Ref, err error) { t.Errorf("reported: %v", err) }
-	h.node = h.world.NewNode("n", time.Hour, 1)
+	h.node = h.world.NewNode("n", testclock.Origin(t), 1)
 	c := election.Config{
 		Name:         name,
 		Session:      h.node.Spawn("session", actor.BehaviorFunc(h.receive)),

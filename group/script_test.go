@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -221,7 +222,7 @@ func (s *script) own(owners string) *script {
 
 // tell delivers a message, and the answers to all requests that follow from it.
 func (s *script) tell(at float64, msg actor.Message) *script {
-	s.now = actor.Instant(0).Add(time.Hour + seconds(at))
+	s.now = actor.Instant(testclock.Origin(s.t) + seconds(at))
 	for s.Tell(msg); len(s.answers) > 0; s.answers = s.answers[1:] {
 		s.answers[0]()
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -61,7 +62,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 }
 
 func (w *world) join(c group.Config) *member {
-	m := &member{w: w, node: w.NewNode(fmt.Sprint("m", len(w.members)), 0, 1), locks: make(map[int]actor.Ref), terms: make(map[int]*term.Term)}
+	m := &member{w: w, node: w.NewNode(fmt.Sprint("m", len(w.members)), testclock.Origin(w.t), 1), locks: make(map[int]actor.Ref), terms: make(map[int]*term.Term)}
 	w.members = append(w.members, m)
 	params := session.Defaults(lease)
 	m.session = m.node.Spawn("session", session.New(session.Config{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -41,7 +42,7 @@ func newHarness(t testing.TB, names ...string) *harness {
 	}
 	h := &harness{t: t, world: sim.NewWorld(sim.Random(1)), names: names}
 	h.world.OnReport = func(_ actor.Ref, err error) { t.Errorf("reported: %v", err) }
-	h.node = h.world.NewNode("n", time.Hour, 1)
+	h.node = h.world.NewNode("n", testclock.Origin(t), 1)
 	b := lock.New(lock.Config{
 		Names: names,
 		Session: h.node.Spawn("session", actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {

@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/simbatest"
 )
 
@@ -32,7 +33,7 @@ func (s filteredStore) Behavior() actor.Behavior {
 
 func withFilter(t *testing.T, accept func(actor.Message) bool, test func(t *testing.T, c *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		test(t, &cluster{Cluster: simbatest.NewCluster(t, filteredStore{memory.New(memory.WithClock(actor.NewGoClock())), accept})})
+		test(t, &cluster{Cluster: simbatest.NewCluster(t, filteredStore{memory.New(memory.WithClock(testclock.New(t))), accept})})
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 )
 
 // distantStore has no extended notes, and each of its calls takes one round trip.
@@ -27,7 +28,7 @@ type distantStore struct {
 
 func withDistance(t *testing.T, roundTrip func() time.Duration, test func(t *testing.T, s *distantStore)) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		test(t, &distantStore{Store: memory.New(memory.WithClock(clock)), clock: clock, roundTrip: roundTrip})
 	})
 }

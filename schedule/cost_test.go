@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 )
 
 // countingStore counts the requests of one client.
@@ -55,7 +56,7 @@ func TestCostOfDurableRuns(t *testing.T) {
 // idleCalls returns the calls of a leader and a standby with n schedules, in 5 minutes without a tick.
 func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int64) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		store := memory.New(memory.WithClock(clock))
 		clients := []*countingStore{{store: store}, {store: store}}
 		for _, s := range clients {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
@@ -41,7 +41,7 @@ var ctx = context.Background()
 func inFleet(t *testing.T, test func(f *fleet)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		f := &fleet{t: t, store: memory.New(memory.WithClock(clock))}
 		f.cluster = simbatest.NewCluster(t, f.store)
 		f.Operator = jobs.New(f.store, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler)))

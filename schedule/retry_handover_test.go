@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 )
 
 var onRequest = simba.Cron("@never", "")
@@ -108,7 +109,7 @@ func (s pollingStore) Behavior() actor.Behavior {
 
 func TestRetryLeavesABrokenMachineAtAStoreWithoutQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		store := pollingStore{memory.New(memory.WithClock(clock))}
 		var attempt atomic.Int64
 		healthy := func(ctx context.Context) error {

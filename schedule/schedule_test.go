@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/sim"
@@ -54,7 +55,7 @@ func newHarnessWithStore(t *testing.T, w schedule.When, o schedule.Options, note
 	}
 	h := &harness{t: t, world: sim.NewWorld(sim.Random(1))}
 	h.world.OnReport = func(_ actor.Ref, err error) { h.reported = append(h.reported, err) }
-	h.node = h.world.NewNode("n", time.Hour, 1)
+	h.node = h.world.NewNode("n", testclock.Origin(t), 1)
 	h.host = h.node.Spawn("host", actor.BehaviorFunc(h.receiveHost))
 	h.startedAt = h.node.Now()
 	var store actor.Ref

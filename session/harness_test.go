@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/sim"
@@ -45,7 +46,7 @@ func newHarness(t *testing.T, p session.Params) *harness {
 	h := &harness{World: sim.NewWorld(sim.Random(1)), t: t}
 	// The clock does not start at zero, so that a test fails if the session mixes up instants and
 	// durations.
-	h.node = h.NewNode("client", time.Hour, 1)
+	h.node = h.NewNode("client", testclock.Origin(t), 1)
 	h.sink = func(e observe.Event) { h.events = append(h.events, e) }
 	store := h.node.Spawn("store", actor.BehaviorFunc(func(_ actor.Context, msg actor.Message) {
 		if _, ok := msg.(actor.Started); !ok {

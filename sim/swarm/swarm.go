@@ -228,7 +228,7 @@ func (s *Simulation) drawStore() {
 func (s *Simulation) drawMaxLease() time.Duration { return lease - s.upTo("shorter", 2*time.Second) }
 
 func (s *Simulation) drawClients() {
-	first := s.NewClient("client-0", s.upTo("offset", time.Hour), s.drawRate())
+	first := s.NewClient("client-0", s.drawUptime(), s.drawRate())
 	s.electAll(first)
 	count := 3
 	switch {
@@ -247,11 +247,16 @@ func (s *Simulation) drawClients() {
 		if i == 1 && s.OneIn("same machine", 4) {
 			cl = s.NewClientOn(first.NewSibling(name))
 		} else {
-			cl = s.NewClient(name, s.upTo("offset", time.Hour), s.drawRate())
+			cl = s.NewClient(name, s.drawUptime(), s.drawRate())
 		}
 		s.electAll(cl)
 	}
 }
+
+// drawUptime draws what the clock of a machine reads at the start: up to about 14 months. Near zero,
+// code that confuses an instant with a duration still works. The decision keeps its range, which
+// recorded traces depend on.
+func (s *Simulation) drawUptime() time.Duration { return 10_007 * s.upTo("offset", time.Hour) }
 
 // upTo draws a duration from 0 to d.
 func (s *Simulation) upTo(label string, d time.Duration) time.Duration {

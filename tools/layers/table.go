@@ -28,6 +28,7 @@ var layers = []layer{
 	{pkg: "backend/internal/pemfile"},
 
 	{pkg: "actor", core: true, outside: "github.com/looplab/fsm golang.org/x/sys"},
+	{pkg: "internal/testclock", project: "actor"},
 	{pkg: "internal/tables", project: "actor", outside: "github.com/looplab/fsm pgregory.net/rapid"},
 	{pkg: "internal/statemodel", core: true, project: "actor", outside: "github.com/looplab/fsm", tests: "session election"},
 	{pkg: "term", core: true, project: "actor"},
@@ -147,7 +148,7 @@ var layers = []layer{
 
 // Every test may import these as well.
 const (
-	testProject = "internal/ratio internal/tables internal/testprocess sim backend/memory backend/backendtest"
+	testProject = "internal/ratio internal/tables internal/testclock internal/testprocess sim backend/memory backend/backendtest"
 	testOutside = "go.uber.org/goleak pgregory.net/rapid"
 )
 
