@@ -28,7 +28,7 @@ var scriptFiles embed.FS
 
 // TestScripts runs the scripts in testdata. Each begins with a comment, and ends at an empty line.
 // A step is a command of [cluster.do] or [process.do], followed by "=>" and its result if it has one.
-// An indented line has the requests of the step above it, with ";" between round trips.
+// Each indented line has the requests of one round trip of the step above it.
 func TestScripts(t *testing.T) { testScripts(t, false) }
 
 // TestScriptsWithFaults runs a script again for each request that it lists, and for each fault. The
@@ -48,7 +48,8 @@ func testScripts(t *testing.T, faults bool) {
 			case line == "":
 				scripts = append(scripts, nil)
 			case line[0] == '\t':
-				(*s)[len(*s)-1].requests = line[1:]
+				step := &(*s)[len(*s)-1]
+				step.requests = strings.TrimPrefix(step.requests+"\n"+line[1:], "\n")
 			case line[0] != '#':
 				*s = append(*s, scriptStep{place: place, line: line})
 			}
@@ -101,8 +102,8 @@ func (s script) test(t *testing.T, ctx context.Context, warnings <-chan backend.
 		if !faults {
 			step.requests = strings.ReplaceAll(step.requests, "?", "")
 		}
-		if got := cmp.Or(strings.Join(rounds, "; "), "none"); got != step.requests {
-			t.Errorf("%s: the requests are [%s], want [%s]", step.place, got, step.requests)
+		if got := cmp.Or(strings.Join(rounds, "\n"), "none"); got != step.requests {
+			t.Errorf("%s: the requests are\n%s\n\nwant\n%s", step.place, got, step.requests)
 		}
 	}
 }
