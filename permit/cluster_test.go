@@ -13,27 +13,15 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/simbatest"
 )
 
-// filteredStore passes on only the requests that its function accepts.
-type filteredStore struct {
-	*memory.Store
-	accept func(actor.Message) bool
-}
-
-func (s filteredStore) Behavior() actor.Behavior {
-	inner := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		if s.accept(msg) {
-			inner.Receive(ctx, msg)
-		}
-	})
-}
-
+// withFilter runs a test whose store gets only the requests that accept returns true for.
 func withFilter(t *testing.T, accept func(actor.Message) bool, test func(t *testing.T, c *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		test(t, &cluster{Cluster: simbatest.NewCluster(t, filteredStore{memory.New(memory.WithClock(testclock.New(t))), accept})})
+		store := teststore.Filter(memory.New(memory.WithClock(testclock.New(t))), accept)
+		test(t, &cluster{Cluster: simbatest.NewCluster(t, store)})
 	})
 }
 

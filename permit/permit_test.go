@@ -17,6 +17,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/simbatest"
@@ -306,42 +307,31 @@ func TestLimitsAreRefused(t *testing.T) {
 	})
 }
 
-// countingStore counts the calls to a store, except for those about sessions and watches.
-type countingStore struct {
-	simba.Store
-	calls   atomic.Int64
-	noNotes bool
-}
-
-func (s *countingStore) Behavior() actor.Behavior {
-	inner := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		switch msg.(type) {
-		case *backend.AcquireRequest, *backend.ReleaseRequest, *backend.InspectRequest, *backend.NoteRequest:
-			s.calls.Add(1)
-		}
-		if m, ok := msg.(*backend.NoteRequest); ok && s.noNotes {
-			ctx.Send(m.ReplyTo, &backend.NoteAnswer{ID: m.ID, Err: backend.ErrNoNotes})
-			return
-		}
-		inner.Receive(ctx, msg)
-	})
+// isLeaseCall reports whether msg is a call that concerns neither sessions nor watches.
+func isLeaseCall(msg actor.Message) bool {
+	switch msg.(type) {
+	case *backend.AcquireRequest, *backend.ReleaseRequest, *backend.InspectRequest, *backend.NoteRequest:
+		return true
+	}
+	return false
 }
 
 func TestUncontendedCallerMakesSixCalls(t *testing.T) {
-	store := &countingStore{Store: memory.New()}
+	var calls atomic.Int64
+	store := teststore.Count(memory.New(), &calls, isLeaseCall)
 	c := must(simba.Open(bg, store, quiet, simba.WithLease(time.Hour)))
 	defer c.Close(bg)
 	for kind, try := range kinds(c) {
-		store.calls.Store(0)
-		if must(try(bg)).Release(bg); store.calls.Load() > 6 || store.calls.Load() < 2 {
-			t.Errorf("%s: %d calls, want 2 to 6", kind, store.calls.Load())
+		calls.Store(0)
+		if must(try(bg)).Release(bg); calls.Load() > 6 || calls.Load() < 2 {
+			t.Errorf("%s: %d calls, want 2 to 6", kind, calls.Load())
 		}
 	}
 }
 
 func TestSemaphoreNeedsNotes(t *testing.T) {
-	c := must(simba.Open(bg, &countingStore{Store: memory.New(), noNotes: true}, quiet))
+	store := teststore.Refuse(memory.New(), teststore.Each[*backend.NoteRequest](backend.ErrNoNotes))
+	c := must(simba.Open(bg, store, quiet))
 	defer c.Close(bg)
 	if _, err := c.Semaphore("x", 2).Acquire(bg); !errors.Is(err, backend.ErrNoNotes) {
 		t.Errorf("got %v", err)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/transcript"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -27,15 +29,18 @@ var errDown = errors.New("down")
 // test can stall or fail are "read", "note", "take NAME" and "release NAME". The renew interval is
 // 5 s, and the minimum back-off 100 ms.
 type stage struct {
-	t           *testing.T
-	now, logged actor.Instant
-	mail        []*delivery
-	log         []string
-	manager     *manager
-	root        actor.Ref
-	request     Request // of callers, unless the test gives a different one
-	tickets     map[string]*Ticket
-	open        map[string]int // answers, ends and events that are still to come
+	*transcript.Mailbox
+	t         *testing.T
+	log       []string
+	logged    actor.Instant // the time of the last entry
+	reads     []int         // the number of slots in each read; 0 for a check of one slot
+	showReads bool          // reads are entries too
+
+	manager *manager
+	root    actor.Ref
+	request Request // of callers, unless the test gives a different one
+	tickets map[string]*Ticket
+	open    map[string]int // answers, ends and events that are still to come
 
 	token   uint64
 	note    backend.Note
@@ -54,16 +59,25 @@ type candidate struct {
 	term      *term.Term
 }
 
-func newStage(t *testing.T, r Request) *stage {
+func newStage(t *testing.T) *stage {
 	s := &stage{
-		t: t, request: r, tickets: map[string]*Ticket{}, open: map[string]int{}, holders: map[string]backend.Holder{}, expiry: map[string]actor.Instant{},
-		joins: map[string][]*candidate{}, watches: map[string]session.Watch{}, stalled: map[string][]func(){}, errs: map[string]error{},
+		Mailbox: transcript.NewMailbox(t, actor.Instant(testclock.Origin(t))),
+		t:       t,
+		tickets: map[string]*Ticket{},
+		open:    map[string]int{},
+		holders: map[string]backend.Holder{},
+		expiry:  map[string]actor.Instant{},
+		joins:   map[string][]*candidate{},
+		watches: map[string]session.Watch{},
+		stalled: map[string][]func(){},
+		errs:    map[string]error{},
 	}
+	s.logged = s.Now()
 	s.manager = newManager(Config{
-		Session: s.fake(s.session), Store: s.fake(s.session), Params: session.Defaults(15 * time.Second), Sink: s.event,
-		Spawn: func(_ string, b actor.Behavior) actor.Ref { return &process{stage: s, behavior: b} },
+		Session: s.Fake(s.session), Store: s.Fake(s.store), Params: session.Defaults(15 * time.Second), Sink: s.event,
+		Spawn: func(_ string, b actor.Behavior) actor.Ref { return s.Spawn(nil, b) },
 	})
-	s.root = &process{stage: s, behavior: s.manager}
+	s.root = s.Spawn(nil, s.manager)
 	t.Cleanup(s.finish)
 	return s
 }
@@ -75,14 +89,15 @@ func (s *stage) finish() {
 	}
 	s.heal()
 	for _, caller := range slices.Sorted(maps.Keys(s.tickets)) {
-		s.release(caller)
+		s.ask(caller, lock.Release{})
 	}
 	s.wait(time.Second)
 	maps.DeleteFunc(s.open, func(_ string, n int) bool { return n == 0 })
 	maps.DeleteFunc(s.holders, func(_ string, h backend.Holder) bool { return h.Session != "me" })
-	if len(s.open)+len(s.holders)+len(s.watches)+len(s.manager.resources)+len(s.manager.noteCalls)+len(s.mail) > 0 {
+	resources, calls := len(s.manager.resources), len(s.manager.noteCalls)
+	if len(s.open)+len(s.holders)+len(s.watches)+resources+calls+s.Pending() > 0 {
 		s.t.Errorf("left: %v, leases %v, watches %v, %d resources, %d calls, %d timers after\n%s",
-			s.open, s.holders, s.watches, len(s.manager.resources), len(s.manager.noteCalls), len(s.mail), strings.Join(s.log, "; "))
+			s.open, s.holders, s.watches, resources, calls, s.Pending(), strings.Join(s.log, "\n"))
 	}
 }
 
@@ -96,89 +111,20 @@ func (s *stage) heal() {
 	}
 }
 
-type delivery struct {
-	at   actor.Instant
-	to   *process
-	msg  actor.Message
-	done bool
-}
-
-func (d *delivery) Stop() (stopped bool) { stopped, d.done = !d.done, true; return stopped }
-
-// process is the address and the context of an actor.
-type process struct {
-	actor.Context
-	stage    *stage
-	behavior actor.Behavior
-	ended    bool
-}
-
-func (p *process) String() string                       { return "actor" }
-func (p *process) Tell(msg actor.Message)               { p.After(0, msg) }
-func (p *process) Self() actor.Ref                      { return p }
-func (p *process) Now() actor.Instant                   { return p.stage.now }
-func (p *process) Send(to actor.Ref, msg actor.Message) { to.Tell(msg) }
-func (p *process) Stop()                                { p.ended = true }
-func (p *process) Report(err error)                     { p.stage.t.Error(err) }
-
-func (p *process) After(d time.Duration, msg actor.Message) actor.Timer {
-	p.stage.mail = append(p.stage.mail, &delivery{at: p.Now().Add(max(d, 0)), to: p, msg: msg})
-	return p.stage.mail[len(p.stage.mail)-1]
-}
-
-func (s *stage) fake(receive func(actor.Message)) actor.Ref {
-	return &process{stage: s, behavior: actor.BehaviorFunc(func(_ actor.Context, msg actor.Message) { receive(msg) })}
-}
-
-func (s *stage) Now() actor.Instant { return s.now }
-
 func (s *stage) wait(d time.Duration) *stage {
-	end := s.now.Add(d)
-	for range 20000 {
-		s.mail = slices.DeleteFunc(s.mail, func(d *delivery) bool { return d.done || d.to.ended })
-		next := slices.MinFunc(append(s.mail, &delivery{at: end + 1}), func(a, b *delivery) int { return cmp.Compare(a.at, b.at) })
-		if s.now = min(next.at, end); next.at > end {
-			return s
-		}
-		next.done = true
-		if next.to.behavior.Receive(next.to, next.msg); next.to.ended {
-			next.to.behavior.Receive(next.to, actor.Stopping{})
-		}
-	}
-	panic("the actors never rest")
+	s.Run(d)
+	return s
 }
 
 func short(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
 func (s *stage) logf(format string, args ...any) {
 	entry := fmt.Sprintf(format, args...)
-	if s.now > s.logged {
-		entry = fmt.Sprintf("+%v %s", s.now.Sub(s.logged), entry)
+	if s.Now() > s.logged {
+		entry = fmt.Sprintf("+%v %s", s.Now().Sub(s.logged), entry)
 	}
-	s.log, s.logged = append(s.log, entry), s.now
+	s.log, s.logged = append(s.log, entry), s.Now()
 }
-
-// want compares the transcript since its last call. "+1s" is the time since the entry before, and
-// "+1s +2s" repeats an entry. "read 16" is a look at 16 slots, and "check 3" one at slot 3.
-func (s *stage) want(want string) {
-	s.t.Helper()
-	var entries []string
-	for i, entry := range s.log {
-		pause, text, _ := strings.Cut(entry, " ")
-		if pause[0] == '+' && i+1 < len(s.log) && s.log[i+1][0] == '+' && strings.HasSuffix(s.log[i+1], "s "+text) {
-			entries = append(entries, pause)
-		} else {
-			entries = append(entries, entry+";")
-		}
-	}
-	if got := strings.TrimSuffix(strings.Join(entries, " "), ";"); got != want {
-		s.t.Errorf("\n got: %s\nwant: %s", got, want)
-	}
-	s.skip()
-}
-
-// skip forgets the transcript so far, which a different test has checked.
-func (s *stage) skip() *stage { s.log, s.logged = nil, s.now; return s }
 
 func (s *stage) event(e observe.Event) {
 	switch e := e.(type) {
@@ -197,7 +143,7 @@ func (s *stage) ask(caller string, msg actor.Message, r ...Request) *stage {
 		s.tickets[caller] = NewTicket(s.root, append(r, s.request)[0], func() { s.open["end of "+caller]-- })
 	}
 	s.open["answer to "+caller]++
-	s.tickets[caller].Tell(actor.NewRequest(msg, s.fake(func(answer actor.Message) {
+	s.tickets[caller].Tell(actor.NewRequest(msg, s.Fake(func(answer actor.Message) {
 		s.open["answer to "+caller]--
 		switch m := answer.(type) {
 		case lock.Acquired:
@@ -211,16 +157,6 @@ func (s *stage) ask(caller string, msg actor.Message, r ...Request) *stage {
 		}
 	})))
 	return s.wait(0)
-}
-
-func (s *stage) acquire(caller string, r ...Request) *stage {
-	return s.ask(caller, lock.Acquire{}, r...)
-}
-func (s *stage) release(caller string) *stage { return s.ask(caller, lock.Release{}) }
-func (s *stage) abandon(caller string) *stage { return s.ask(caller, lock.Abandon{}) }
-
-func (s *stage) try(caller string, r ...Request) *stage {
-	return s.ask(caller, lock.Acquire{Once: true}, r...)
 }
 
 // reason logs why the term of a caller has ended.
@@ -266,7 +202,7 @@ func (s *stage) vacate(name string) {
 
 // die stops the renewals of a client, whose session has this time left.
 func (s *stage) die(client string, left time.Duration) *stage {
-	s.expiry[client] = s.now.Add(left)
+	s.expiry[client] = s.Now().Add(left)
 	return s
 }
 
@@ -276,7 +212,10 @@ func (s *stage) setNote(version uint64, text string) *stage {
 }
 
 // expire ends the manager's term of a lease without telling its lock, and lose also tells it.
-func (s *stage) expire(name string) *stage { term.End(s.joins[name][0].term, term.TakenOver); return s }
+func (s *stage) expire(name string) *stage {
+	term.End(s.joins[name][0].term, term.TakenOver)
+	return s
+}
 
 func (s *stage) lose(name string) *stage {
 	delete(s.holders, name)
@@ -289,10 +228,9 @@ func (s *stage) tell(name string, msg actor.Message) *stage {
 	return s.wait(0)
 }
 
-// use gives x to a plain lock of the manager's own client.
-func (s *stage) use() *stage {
-	s.joins["x"] = []*candidate{{}}
-	return s
+// ownLock makes a plain lock of the manager's own client the next owner of x at the session.
+func (s *stage) ownLock() {
+	s.joins["x"] = append(s.joins["x"], &candidate{owner: s.Fake(func(actor.Message) {})})
 }
 
 func (s *stage) stall(call string) *stage           { s.stalled[call] = []func(){}; return s }
@@ -324,8 +262,9 @@ func (s *stage) serve(call string, answer func()) {
 
 func (s *stage) holder(name string) backend.Holder {
 	h := s.holders[short(name)]
-	if h.Name = name; h.Held {
-		h.Remaining = cmp.Or(s.expiry[h.Session], s.now.Add(15*time.Second)).Sub(s.now)
+	h.Name = name
+	if h.Held {
+		h.Remaining = cmp.Or(s.expiry[h.Session], s.Now().Add(15*time.Second)).Sub(s.Now())
 	}
 	return h
 }
@@ -349,31 +288,16 @@ func (s *stage) attempt(name string) {
 	})
 }
 
+// session plays the client's session.
 func (s *stage) session(msg actor.Message) {
 	switch m := msg.(type) {
 	case *actor.Request:
-		if join, ok := m.Message.(session.Join); ok {
-			name := short(join.Names[0])
-			if s.joins[name] = append(s.joins[name], &candidate{owner: join.Owner, name: join.Names[0]}); len(s.joins[name]) == 1 {
-				m.Tell(session.Done{})
-			} else {
-				m.Tell(session.NotWon{Err: &session.InUseError{Name: join.Names[0]}})
-			}
-			return
+		switch request := m.Message.(type) {
+		case session.Join:
+			s.join(request, m)
+		case session.Inspect:
+			s.inspect(request.Names, m)
 		}
-		names, a := m.Message.(session.Inspect).Names, &backend.InspectAnswer{}
-		for _, name := range names {
-			a.Holders = append(a.Holders, s.holder(name))
-		}
-		switch last := len(s.log) - 1; {
-		case len(names) == 2:
-			s.logf("check %s", short(names[1]))
-		case last >= 0 && s.logged == s.now && strings.Contains(s.log[last], "read "):
-			s.log[last] += fmt.Sprint(" and ", len(names)-atSlots)
-		default:
-			s.logf("read %d", len(names)-atSlots)
-		}
-		s.serve("read", func() { a.Err = s.errs["read"]; m.Tell(a) })
 	case session.Contend:
 		s.logf("%s %s", map[bool]string{false: "take", true: "leave"}[m.Once], short(m.Name))
 		if c := s.joins[short(m.Name)]; len(c) > 0 && c[0].term == nil {
@@ -385,7 +309,8 @@ func (s *stage) session(msg actor.Message) {
 		s.logf("release %s", name)
 		s.joins[name][0].term = nil
 		s.serve("release "+name, func() {
-			if owner.Tell(session.Released(m)); s.holders[name].Token == m.Term.Token() {
+			owner.Tell(session.Released(m))
+			if s.holders[name].Token == m.Term.Token() {
 				s.vacate(name)
 			}
 		})
@@ -397,16 +322,52 @@ func (s *stage) session(msg actor.Message) {
 	case session.Unwatch:
 		s.open["Unwatch of "+m.Name]--
 		delete(s.watches, short(m.Name))
-	case *backend.NoteRequest:
-		s.logf("note v%d %q", m.Note.Version, m.Note.Text)
-		s.serve("note", func() {
-			held := s.holders["queue"].Token == m.Lease.Token
-			if held && s.errs["note"] == nil && m.Note.Version > s.note.Version {
-				s.note = m.Note
-			}
-			m.ReplyTo.Tell(&backend.NoteAnswer{ID: m.ID, Err: s.errs["note"], Held: held, Note: s.note})
-		})
 	}
+}
+
+func (s *stage) join(join session.Join, replyTo *actor.Request) {
+	name := short(join.Names[0])
+	s.joins[name] = append(s.joins[name], &candidate{owner: join.Owner, name: join.Names[0]})
+	if len(s.joins[name]) == 1 {
+		replyTo.Tell(session.Done{})
+	} else {
+		replyTo.Tell(session.NotWon{Err: &session.InUseError{Name: join.Names[0]}})
+	}
+}
+
+func (s *stage) inspect(names []string, replyTo *actor.Request) {
+	answer := &backend.InspectAnswer{}
+	for _, name := range names {
+		answer.Holders = append(answer.Holders, s.holder(name))
+	}
+	slots := max(len(names)-atSlots, 0)
+	s.reads = append(s.reads, slots)
+	switch {
+	case !s.showReads:
+	case slots == 0:
+		s.logf("check %s", short(names[1]))
+	case slots == MaxSlots:
+		s.logf("read all")
+	default:
+		s.logf("read")
+	}
+	s.serve("read", func() {
+		answer.Err = s.errs["read"]
+		replyTo.Tell(answer)
+	})
+}
+
+// store plays the note of the queue.
+func (s *stage) store(msg actor.Message) {
+	m := msg.(*backend.NoteRequest)
+	s.logf("note v%d %q", m.Note.Version, m.Note.Text)
+	s.serve("note", func() {
+		held := s.holders["queue"].Token == m.Lease.Token
+		if held && s.errs["note"] == nil && m.Note.Version > s.note.Version {
+			s.note = m.Note
+		}
+		m.ReplyTo.Tell(&backend.NoteAnswer{ID: m.ID, Err: s.errs["note"], Held: held, Note: s.note})
+	})
 }
 
 func (s *stage) leave(name string, owner actor.Ref) {
@@ -415,7 +376,8 @@ func (s *stage) leave(name string, owner actor.Ref) {
 	if c.candidacy == 1 {
 		s.logf("withdraw %s", name)
 	}
-	if s.joins[name] = slices.Delete(s.joins[name], i, i+1); i == 0 && len(s.joins[name]) > 0 {
+	s.joins[name] = slices.Delete(s.joins[name], i, i+1)
+	if i == 0 && len(s.joins[name]) > 0 {
 		s.joins[name][0].owner.Tell(session.Done{})
 	}
 	if c.term != nil && s.holders[name].Token == c.term.Token() { // the win has come too late

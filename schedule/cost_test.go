@@ -12,29 +12,18 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
-// countingStore counts the requests of one client.
-type countingStore struct {
-	store *memory.Store
-	calls atomic.Int64
-}
-
-func (s *countingStore) Behavior() actor.Behavior {
-	inner := s.store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		if _, isCall := msg.(interface{ Check(string) error }); isCall {
-			s.calls.Add(1)
-		}
-		inner.Receive(ctx, msg)
-	})
+func isCall(msg actor.Message) bool {
+	_, ok := msg.(interface{ Check(string) error })
+	return ok
 }
 
 // A tick writes the record, the tick and the result. A term makes two reads, a check and a write. A
 // request changes the control twice, and then the record.
 func TestCostOfDurableRuns(t *testing.T) {
-	s := newScript()
+	s := newScript(t)
 	s.run("plan cron 30 * * * *, Durable; lead; cancel")
 	for _, tt := range []struct {
 		what, commands string
@@ -56,10 +45,11 @@ func TestCostOfDurableRuns(t *testing.T) {
 // idleCalls returns the calls of a leader and a standby with n schedules, in 5 minutes without a tick.
 func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int64) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := testclock.New(t)
+		clock := actor.NewGoClock()
 		store := memory.New(memory.WithClock(clock))
-		clients := []*countingStore{{store: store}, {store: store}}
-		for _, s := range clients {
+		var counts [2]atomic.Int64
+		for client := range counts {
+			s := teststore.Count(store, &counts[client], isCall)
 			c := must(simba.Open(ctx, s, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler))))
 			defer c.Close(ctx)
 			for i := range n {
@@ -68,11 +58,10 @@ func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int6
 			}
 			time.Sleep(minute)
 		}
-		for _, s := range clients {
-			s.calls.Store(0)
-		}
+		counts[0].Store(0)
+		counts[1].Store(0)
 		time.Sleep(5 * minute)
-		calls = [2]int64{clients[0].calls.Load(), clients[1].calls.Load()}
+		calls = [2]int64{counts[0].Load(), counts[1].Load()}
 	})
 	return calls
 }

@@ -5,11 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -23,14 +20,14 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/transcript"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
 )
-
-var update = flag.Bool("update", false, "write the results in testdata anew")
 
 var errDown = errors.New("down")
 
@@ -40,29 +37,16 @@ type diskFull struct{}
 func (diskFull) Error() string { return "full" }
 func (diskFull) ExitCode() int { return 7 }
 
-// TestTranscripts plays the scenarios in testdata. Each begins with a line "# RULE". A line "- ..."
-// has commands (see script.do) that only prepare. A line "> ..." has commands whose results follow,
-// one in each line: the events, messages and changes of notes in order, and after "=>" the changes of
-// the published state. Times count from noon, and "@" gives the time of what follows. A write that
-// changes nothing is left out; TestCostOfDurableRuns has bounds for the number of calls.
+// TestTranscripts plays the scenarios in testdata; script.do has their commands. The results are the
+// events, messages and changes of notes in order, and after "=>" the changes of the published state.
+// Times count from noon, and "@" gives the time of what follows. A write that changes nothing is left
+// out; TestCostOfDurableRuns has bounds for the number of calls.
 func TestTranscripts(t *testing.T) {
-	for _, name := range []string{"attempts", "handovers", "leaders", "requests"} {
-		file := filepath.Join("testdata", name+".txt")
-		text := strings.TrimSpace(strings.ReplaceAll(string(must(os.ReadFile(file))), "\r", ""))
-		scenarios := strings.Split(text, "\n\n")
-		for i, want := range scenarios {
-			rule, _, _ := strings.Cut(strings.TrimPrefix(want, "# "), "\n")
-			t.Run(name+"/"+rule, func(t *testing.T) {
-				scenarios[i] = play(t, want)
-				if scenarios[i] != want && !*update {
-					t.Errorf("got:\n%s\n\nwant:\n%s", scenarios[i], want)
-				}
-			})
-		}
-		if *update {
-			must(0, os.WriteFile(file, []byte(strings.Join(scenarios, "\n\n")+"\n"), 0o644))
-		}
-	}
+	transcript.Play(t, "testdata/*.txt", func(t *testing.T) transcript.Player {
+		s := newScript(t)
+		t.Cleanup(func() { s.wantNothingLeft(t) })
+		return func(commands string) transcript.Result { return transcript.Result{Events: s.run(commands)} }
+	})
 }
 
 func must[T any](value T, err error) T {
@@ -72,34 +56,20 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func newScript() *script {
+func newScript(t *testing.T) *script {
 	s := &script{world: sim.NewWorld(sim.Random(1)), notes: map[string]backend.Note{}, faults: map[string]string{}}
-	s.node = s.world.NewNode("n", time.Hour, 1)
+	s.node = s.world.NewNode("n", testclock.Origin(t), 1)
 	s.start = s.node.Now()
 	s.world.OnReport = func(_ actor.Ref, err error) { s.log("report(%v)", err) }
 	return s
 }
 
-// play returns a scenario with its actual results, and checks that its last term leaves nothing behind.
-func play(t *testing.T, scenario string) string {
-	s := newScript()
-	var lines []string
-	for line := range strings.SplitSeq(scenario, "\n") {
-		switch line[0] {
-		case '#':
-			lines = append(lines, line)
-		case '-':
-			lines = append(lines, line)
-			s.run(line[1:])
-		case '>':
-			lines = append(lines, line, "  "+s.run(line[1:]))
-		}
-	}
+// wantNothingLeft ends the last term, and checks that it leaves nothing behind.
+func (s *script) wantNothingLeft(t *testing.T) {
 	s.run("lose; mend tick; mend runs; mend control; mend checkpoint; ok")
-	if late := s.run("wait 2h"); late != "nothing" || s.shown.Leases != 0 || s.leading || s.world.Err() != nil {
-		t.Errorf("%s\nafter the term: %s, %+v, %v", lines[0], late, s.shown, s.world.Err())
+	if late := s.run("wait 2h"); len(late) > 0 || s.shown.Leases != 0 || s.leading || s.world.Err() != nil {
+		t.Errorf("after the term: %s, %+v, %v", late, s.shown, s.world.Err())
 	}
-	return strings.Join(lines, "\n")
 }
 
 // script takes the place of the election, the gate, the host and the store's notes.
@@ -139,7 +109,7 @@ type published struct {
 	Leases          int // of notes, at the store
 }
 
-func (s *script) run(commands string) string {
+func (s *script) run(commands string) []string {
 	s.out, s.loggedAt, s.ignored = nil, s.node.Now(), ""
 	for command := range strings.SplitSeq(commands, ";") {
 		for part := range strings.SplitSeq(command, "&") { // their messages are under way at the same time
@@ -158,7 +128,7 @@ func (s *script) run(commands string) string {
 		s.out = append(s.out, "=> unsaved{"+unsaved+"}")
 	}
 	s.shown, s.unsaved = now, unsaved
-	return cmp.Or(strings.Join(s.out, "\n  "), "nothing")
+	return s.out
 }
 
 func (s *script) do(verb, arg string) {
@@ -364,7 +334,7 @@ func (s *script) format(v reflect.Value) string {
 	case d == math.MaxInt64:
 		return "never"
 	case isDuration:
-	case d.Abs() > 10000*time.Hour:
+	case d.Abs() > 10*365*24*time.Hour: // beyond any origin of the clock
 		d = time.Unix(0, v.Int()).Sub(noon)
 	case d < time.Hour:
 		d = time.UnixMilli(v.Int()).Sub(noon)

@@ -19,6 +19,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -348,7 +349,7 @@ func TestTurnTakesOneCall(t *testing.T) {
 // R71: a renewal overtakes the messages of callers, here 10 s of work for the session's goroutine.
 func TestBacklogDoesNotDelayRenewals(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
-		c := must(env.open(t.Context(), slowInspections{env.store}, simba.WithLease(3*time.Second)))
+		c := must(env.open(t.Context(), slowInspections(env.store), simba.WithLease(3*time.Second)))
 		defer c.Close(t.Context())
 		l := must(c.Lock(t.Context(), "unrelated"))
 		for range 1000 {
@@ -361,16 +362,12 @@ func TestBacklogDoesNotDelayRenewals(t *testing.T) {
 	})
 }
 
-// slowInspections is a store whose actor needs 10 ms for each inspection.
-type slowInspections struct{ simba.Store }
-
-func (s slowInspections) Behavior() actor.Behavior {
-	inner := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+// slowInspections returns a store whose actor needs 10 ms for each inspection.
+func slowInspections(store simba.Store) simba.Store {
+	return teststore.Observe(store, func(msg actor.Message) {
 		if _, ok := msg.(*backend.InspectRequest); ok {
 			time.Sleep(10 * time.Millisecond)
 		}
-		inner.Receive(ctx, msg)
 	})
 }
 

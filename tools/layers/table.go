@@ -29,6 +29,7 @@ var layers = []layer{
 
 	{pkg: "actor", core: true, outside: "github.com/looplab/fsm golang.org/x/sys"},
 	{pkg: "internal/testclock", project: "actor"},
+	{pkg: "internal/transcript", project: "actor"},
 	{pkg: "internal/tables", project: "actor", outside: "github.com/looplab/fsm pgregory.net/rapid"},
 	{pkg: "internal/statemodel", core: true, project: "actor", outside: "github.com/looplab/fsm", tests: "session election"},
 	{pkg: "term", core: true, project: "actor"},
@@ -36,6 +37,7 @@ var layers = []layer{
 
 	{pkg: "backend", core: true, project: "actor"},
 	{pkg: "backend/memory", core: true, project: "actor backend"},
+	{pkg: "internal/teststore", project: "actor backend"},
 	{pkg: "internal/passwordfile", project: "backend"},
 	{pkg: "backend/registry", project: "backend backend/memory internal/passwordfile internal/redact internal/setting", tests: ". backend/sqlite"},
 	{pkg: "backend/backendtest", project: "actor backend backend/memory", outside: "pgregory.net/rapid"},
@@ -148,7 +150,7 @@ var layers = []layer{
 
 // Every test may import these as well.
 const (
-	testProject = "internal/ratio internal/tables internal/testclock internal/testprocess sim backend/memory backend/backendtest"
+	testProject = "internal/ratio internal/tables internal/testclock internal/teststore internal/transcript internal/testprocess sim backend/memory backend/backendtest"
 	testOutside = "go.uber.org/goleak pgregory.net/rapid"
 )
 

@@ -1,0 +1,37 @@
+package transcript
+
+import (
+	"strings"
+	"testing"
+)
+
+// echo makes an event of each word, and reads once for each.
+func echo(commands string) Result {
+	words := strings.Fields(commands)
+	return Result{Events: words, Costs: map[string]int{"reads": len(words)}}
+}
+
+func TestEventsAreExactAndCostsAreBounds(t *testing.T) {
+	const step = "# rule\n- unseen\n> a b\n"
+	const exact = "  a\n  b\n  cost: at most 2 reads"
+	for name, tt := range map[string]struct{ written, want string }{
+		"equal":           {exact, exact},
+		"below the bound": {"  a\n  b\n  cost: at most 3 reads", "  a\n  b\n  cost: at most 3 reads"},
+		"above the bound": {"  a\n  b\n  cost: at most 1 reads", exact},
+		"without a bound": {"  a\n  b", exact},
+		"wrong order":     {"  b\n  a\n  cost: at most 2 reads", exact},
+		"missing event":   {"  a\n  b\n  c\n  cost: at most 2 reads", exact},
+	} {
+		if got := play(step+tt.written, echo); got != step+tt.want {
+			t.Errorf("%s: got\n%s\nwant\n%s", name, got, step+tt.want)
+		}
+	}
+}
+
+func TestMalformedScenarioFails(t *testing.T) {
+	for _, scenario := range []string{"# rule\n>a", "# rule\n- a\n  a", "# rule\n> "} {
+		if play(scenario, echo) == scenario {
+			t.Errorf("%q passes", scenario)
+		}
+	}
+}

@@ -1,0 +1,197 @@
+package permit
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/session"
+)
+
+// TestTranscripts plays the scenarios in testdata; stage.do has their commands. "+1s" is the time
+// since the event before. Reads of holders are costs, unless a scenario is about them.
+func TestTranscripts(t *testing.T) {
+	transcript.Play(t, "testdata/*.txt", func(t *testing.T) transcript.Player { return newStage(t).play })
+}
+
+// This is the only test that depends on fewSlots.
+func TestReadCoversFewSlotsBeyondThoseInUse(t *testing.T) {
+	for _, tt := range []struct {
+		rule, prepare, commands string
+		want                    []int // the slots in each read
+	}{
+		{"at first", "callers permits 60", "acquire a", []int{16}},
+		{"within the limit", "callers permits 3", "acquire a", []int{3}},
+		{"all, if there is no room", "callers permits 60; fill 20", "acquire a", []int{16, 60}},
+		{
+			"one more for each further caller",
+			"callers permits 60; fill 20; acquire a; hold P queue; acquire b; acquire c", "free queue", []int{37},
+		},
+		{"as readers raise their limit", "callers reader; fill 32", "acquire a", []int{16, 32, 48}},
+		{"a writer, all within the limit", "callers writer; note 1 limit 64", "acquire a", []int{64}},
+		{
+			"fewer again, after a release",
+			"callers reader; hold Q queue 15", "try a; wait 1ms; free 15; wait 6ms", []int{16, 32, 32, 16},
+		},
+		{
+			"all, to prove that a holder has no slot",
+			"callers permits 40; hold P 0 x; hold Q 1; acquire a; wait 1s", "hold R 39 x; wait 1s", []int{0, 18, 19, 500},
+		},
+	} {
+		t.Run(tt.rule, func(t *testing.T) {
+			s := newStage(t)
+			s.play(tt.prepare)
+			s.play(tt.commands)
+			if !slices.Equal(s.reads, tt.want) {
+				t.Errorf("the reads cover %v slots, want %v", s.reads, tt.want)
+			}
+		})
+	}
+}
+
+// play runs commands that are separated by ";".
+func (s *stage) play(commands string) transcript.Result {
+	s.log, s.logged, s.reads = nil, s.Now(), nil
+	for command := range strings.SplitSeq(commands, ";") {
+		verb, arg, _ := strings.Cut(strings.TrimSpace(command), " ")
+		s.do(verb, arg)
+	}
+	result := transcript.Result{Events: s.log, Costs: map[string]int{}}
+	if s.showReads {
+		return result
+	}
+	for _, slots := range s.reads {
+		result.Costs["reads"]++
+		if slots == MaxSlots {
+			result.Costs["reads of all slots"]++
+		}
+	}
+	return result
+}
+
+var (
+	faults = map[string]error{"down": errDown, "no-notes": backend.ErrNoNotes, "withheld": &backend.WithheldError{}}
+
+	refusals = map[string]session.NotWon{
+		"down":   {Err: errDown},
+		"closed": {Err: &session.ClosedError{}},
+		"empty":  {},
+		"free":   {Holders: []backend.Holder{{}}},
+		"held":   {Candidacy: 1, Holders: []backend.Holder{{Held: true}}},
+	}
+)
+
+func (s *stage) do(verb, arg string) {
+	first, rest, _ := strings.Cut(arg, " ")
+	switch verb {
+	case "callers": // what they ask for: reader, writer, permits N, or changing N
+		s.request = s.parseRequest(arg)
+	case "acquire", "try": // a caller, and its request if that differs
+		s.ask(first, lock.Acquire{Once: verb == "try"}, s.parseRequest(rest))
+	case "release":
+		s.ask(arg, lock.Release{})
+	case "abandon":
+		s.ask(arg, lock.Abandon{})
+	case "reason":
+		s.reason(arg)
+	case "abort":
+		s.abort()
+
+	case "hold": // another client, and its leases
+		s.hold(first, strings.Fields(rest)...)
+	case "fill":
+		s.holdSlots(s.parseNumber(arg))
+	case "free":
+		s.free(strings.Fields(arg)...)
+	case "handovers": // of x, so many, with this pause after each
+		for range s.parseNumber(first) {
+			s.hold("P", "x").wait(s.parseDuration(rest))
+		}
+	case "die":
+		s.die(first, s.parseDuration(rest))
+	case "own-lock":
+		s.ownLock()
+
+	case "note": // the version and the text
+		s.setNote(uint64(s.parseNumber(first)), rest)
+	case "remove": // the store loses a lease, and tells no client
+		delete(s.holders, arg)
+	case "expire":
+		s.expire(arg)
+	case "lose":
+		s.lose(arg)
+	case "refuse": // an attempt for a lease ends with one of refusals
+		s.tell(first, lookUp(s.t, refusals, rest))
+	case "fail": // a call, ":" and one of faults
+		call, fault, _ := strings.Cut(arg, ": ")
+		s.fail(call, lookUp(s.t, faults, fault))
+	case "mend":
+		s.fail(arg, nil)
+	case "stall":
+		s.stall(arg)
+	case "next": // answers the oldest of the stalled calls
+		s.next(arg)
+	case "resume":
+		s.resume(arg)
+
+	case "wait":
+		s.wait(s.parseDuration(arg))
+	case "show": // reads
+		s.showReads = true
+	default:
+		s.t.Fatalf("unknown command %q", verb)
+	}
+}
+
+// abort tells the manager that it is stopped. From then on, it owes no events.
+func (s *stage) abort() {
+	s.root.Tell(actor.Stopping{})
+	for _, t := range s.tickets {
+		if t.term != nil && !t.ended {
+			s.open[fmt.Sprint("Revoked of ", t.term.Name(), t.term.Token())] = 0
+		}
+	}
+	s.wait(0)
+}
+
+func (s *stage) parseRequest(text string) Request {
+	kind, limit, _ := strings.Cut(text, " ")
+	switch kind {
+	case "permits":
+		return permits(s.parseNumber(limit))
+	case "changing":
+		return changing(s.parseNumber(limit))
+	}
+	return lookUp(s.t, map[string]Request{"": s.request, "reader": reader, "writer": writer}, kind)
+}
+
+func (s *stage) parseNumber(text string) int {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return n
+}
+
+func (s *stage) parseDuration(text string) time.Duration {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return d
+}
+
+func lookUp[T any](t *testing.T, values map[string]T, word string) T {
+	value, ok := values[word]
+	if !ok {
+		t.Fatalf("unknown word %q", word)
+	}
+	return value
+}
