@@ -16,7 +16,7 @@ import (
 // answer as the ID and the texts.
 func newBatcherStage(t *testing.T, extended bool) *stage {
 	s := newStage(t).set("a", 1, "a").set("b", 1, "b").set("c", 1, "c")
-	s.caller = s.fake(func(msg actor.Message) {
+	s.caller = s.Fake(func(msg actor.Message) {
 		var texts []string
 		switch m := msg.(type) {
 		case *backend.NoteAnswer:

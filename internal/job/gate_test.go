@@ -9,13 +9,14 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/transcript"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
 
 func newListenerStage(t *testing.T) *stage {
 	s := newStage(t).set("a", 1, "a1").set("b", 1, "b1").set("c", 1, "c1")
-	s.Sink, s.caller = s.event, s.fake(func(msg actor.Message) { s.logf("%s=%s", msg.(controlRead).control, msg.(controlRead).text) })
+	s.Sink, s.caller = s.event, s.Fake(func(msg actor.Message) { s.logf("%s=%s", msg.(controlRead).control, msg.(controlRead).text) })
 	return s.start(NewListener(s.Env))
 }
 
@@ -39,7 +40,7 @@ func TestListenerReadsWhatOperatorsAnnounce(t *testing.T) {
 
 	var many []actor.Message
 	for _, name := range numbers(backend.MaxBatch) {
-		many = append(many, listen{name, nil, s.fake(func(actor.Message) {})})
+		many = append(many, listen{name, nil, s.Fake(func(actor.Message) {})})
 	}
 	s.send(many...).want("read 1000 names; read 999 simba.requests")
 }
@@ -83,7 +84,7 @@ func newGateStage(t *testing.T, c GateConfig) *gateStage {
 	s := newStage(t)
 	c.Env, c.Name, c.View, c.Events, c.Wall = s.Env, "job", new(atomic.Pointer[election.Snapshot]), s.event, s.wall
 	c.View.Store(&election.Snapshot{})
-	c.Listener = s.fake(func(msg actor.Message) {
+	c.Listener = s.Fake(func(msg actor.Message) {
 		switch m := msg.(type) {
 		case listen:
 			s.logf("listen %s #%d", m.control, m.term.Token())
@@ -165,7 +166,7 @@ func TestGateHoldsTheTaskUntilItHasReadTheControls(t *testing.T) {
 	g.control("all", "").control("job", "").lead(0).want("TaskEnded{Token:9}; unlisten control #2; listen control #3; unlisten all:simba.control #2; listen all:simba.control #3; unlisten control #3; unlisten all:simba.control #3")
 	g.tell(election.DrainTask{}).want("election: TaskExited{Term:job#3 Late:true}")
 	g.lead(4).skip().send(func() { g.host.Tell(election.CancelTask{}); g.gate.View.Store(&election.Snapshot{}) }).want("unlisten control #4; unlisten all:simba.control #4; election: TaskExited{Term:job#4}")
-	g.lead(5).skip().send(actor.Stopping{}).want("election: Stopping{}; unlisten control #5; unlisten all:simba.control #5; exit")
+	g.lead(5).skip().send(transcript.Kill{}).want("election: Stopping{}; unlisten control #5; unlisten all:simba.control #5; exit")
 }
 
 func TestGatePausesATask(t *testing.T) {
@@ -206,7 +207,7 @@ func TestGateConfirmsAfterTheScheduleHasObeyed(t *testing.T) {
 	newGateStage(t, GateConfig{}).lead(1).control("job", `{"runs":[{"id":2,"state":"new"}]}`).quiet().want(`listen control #1; confirm {"runs":[{"id":2,"by":"","tick":0,"state":"refused"}]}`)
 
 	g = newGateStage(t, GateConfig{HasTask: true, Scheduled: true}).lead(1).control("job", `{"pause":{"id":6,"until":2500}}`)
-	if g.skip().wait(time.Minute).want("+3s JobResumed{Name:job Token:1}; Orders{ID:2 Term:job#1 Resumed:2500}"); len(g.mail) > 0 {
+	if g.skip().wait(time.Minute).want("+3s JobResumed{Name:job Token:1}; Orders{ID:2 Term:job#1 Resumed:2500}"); g.Pending() > 0 {
 		t.Error("a timer runs after the pause")
 	}
 }

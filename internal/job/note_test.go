@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/notecall"
+	"github.com/simba-go/simba/internal/transcript"
 )
 
 // suffix is an edit that appends itself, unless the text ends with it.
@@ -132,7 +132,7 @@ func TestCheckpointAnswersInOrder(t *testing.T) {
 	s.set(CheckpointName("job"), 3, "checkpoint "+strings.Repeat("AAAA", 234)).ask(Load{}).want(`get checkpoint; simba: the note of "checkpoint" is not a valid checkpoint: "checkpoint AAAAAAAAAAAAAAAAAAAAAAAAAAAAA"`)
 	s.fail("put", errDown).ask(Load{}).ask(Save{"one"}).want(`get checkpoint; simba: loading the checkpoint of "job": down; put checkpoint v4 checkpoint b25l; simba: the outcome is unknown: saving the checkpoint of "job": down`)
 	s.fail("put", backend.ErrExpired).ask(Load{}).want(`get checkpoint; simba: the term of "job" with token 7 has ended: SESSION_EXPIRED`)
-	s.stall("put").ask(Save{"one"}).ask(Load{}).send(actor.Stopping{}).want(`put checkpoint v4 checkpoint b25l; simba: the outcome is unknown: saving the checkpoint of "job": simba: the store did not answer in time; simba: loading the checkpoint of "job": simba: the store did not answer in time; exit; release checkpoint`)
+	s.stall("put").ask(Save{"one"}).ask(Load{}).send(transcript.Kill{}).want(`put checkpoint v4 checkpoint b25l; simba: the outcome is unknown: saving the checkpoint of "job": simba: the store did not answer in time; simba: loading the checkpoint of "job": simba: the store did not answer in time; exit; release checkpoint`)
 }
 
 func TestSummariesAreMergedAndPaced(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/transcript"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 )
@@ -25,7 +25,7 @@ func (s *stage) once(keep time.Duration) *stage {
 }
 
 // skip forgets the transcript so far, which a different test has checked.
-func (s *stage) skip() *stage { s.log, s.logged = nil, s.now; return s }
+func (s *stage) skip() *stage { s.log, s.logged = nil, s.Now(); return s }
 
 func TestOnceRunsOnlyAfterAReadUnderTheKey(t *testing.T) {
 	newStage(t).set(keyName, 1, "done 5 web 1").once(0).want("read key bucket; Finished{Record:Completion{AtMilli:5 By:web 1}}; exit")
@@ -68,8 +68,8 @@ func TestOnceGivesUp(t *testing.T) {
 
 	newStage(t).once(0).skip().send(giveUp).send(Returned{Err: errDown}).want("release key; Finished{Err:down}; exit")
 	newStage(t).once(0).skip().lose("key").send(succeeded).want(`Finished{Err:simba: the term of "key" with token 1 has ended: TAKEN_OVER}; exit`)
-	newStage(t).once(0).skip().send(actor.Stopping{}).want("Finished{Err:simba: the client has stopped}; exit; release key")
-	newStage(t).stall("put").once(0).send(succeeded).skip().send(actor.Stopping{}).want("Finished{Err:NOT RECORDED: simba: the client has stopped}; exit; release key; release bucket")
+	newStage(t).once(0).skip().send(transcript.Kill{}).want("Finished{Err:simba: the client has stopped}; exit; release key")
+	newStage(t).stall("put").once(0).send(succeeded).skip().send(transcript.Kill{}).want("Finished{Err:NOT RECORDED: simba: the client has stopped}; exit; release key; release bucket")
 }
 
 func TestOnceKeepsTheKeyWhileItsBucketMayChange(t *testing.T) {

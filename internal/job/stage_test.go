@@ -1,18 +1,18 @@
 package job
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/transcript"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -28,12 +28,11 @@ const notRecorded = `simba: the outcome is unknown: the work for key "abc" of "j
 // The calls that a test can stall or fail are "put", "read", "sweep", "lock NAME" and "release NAME".
 type stage struct {
 	Env
-	t            *testing.T
-	now, logged  actor.Instant
-	mail         []*delivery
-	log          []string
-	root, caller actor.Ref
-	running      int // of root and its descendants
+	*transcript.Mailbox
+	t             *testing.T
+	began, logged actor.Instant
+	log           []string
+	root, caller  actor.Ref
 
 	notes     map[string]backend.Note
 	joins     map[string]session.Join
@@ -46,87 +45,24 @@ type stage struct {
 }
 
 func newStage(t *testing.T) *stage {
+	began := actor.Instant(testclock.Origin(t))
 	s := &stage{
-		t: t, now: 1, logged: 1, notes: map[string]backend.Note{}, joins: map[string]session.Join{}, terms: map[string]*term.Term{},
+		Mailbox: transcript.NewMailbox(t, began), t: t, began: began, logged: began,
+		notes: map[string]backend.Note{}, joins: map[string]session.Join{}, terms: map[string]*term.Term{},
 		stalled: map[string][]func(){}, errs: map[string]error{},
 	}
-	s.Env = Env{Session: s.fake(s.session), Store: s.fake(s.store), Timeout: 5 * time.Second, MinBackoff: 100 * time.Millisecond, Sink: observe.Discard, Paced: true}
-	s.caller = s.fake(func(msg actor.Message) { s.logf("%s", describe(msg)) })
+	s.Env = Env{Session: s.Fake(s.session), Store: s.Fake(s.store), Timeout: 5 * time.Second, MinBackoff: 100 * time.Millisecond, Sink: observe.Discard, Paced: true}
+	s.caller = s.Fake(func(msg actor.Message) { s.logf("%s", describe(msg)) })
 	return s
 }
 
-type delivery struct {
-	at   actor.Instant
-	to   *process
-	msg  actor.Message
-	done bool
-}
-
-func (d *delivery) Stop() (stopped bool) { stopped, d.done = !d.done, true; return stopped }
-
-// process is the address and the context of an actor.
-type process struct {
-	actor.Context
-	stage           *stage
-	behavior        actor.Behavior
-	parent          actor.Ref
-	stopping, ended bool
-}
-
-func (p *process) String() string         { return "actor" }
-func (p *process) Tell(msg actor.Message) { p.After(0, msg) }
-func (p *process) Self() actor.Ref        { return p }
-func (p *process) Now() actor.Instant     { return p.stage.now }
-func (p *process) Stop()                  { p.stopping = true }
-func (p *process) Report(err error)       { p.stage.t.Error(err) }
-
-// Send copies the messages of the store's protocol, because the receiver may read them immediately.
-func (p *process) Send(to actor.Ref, msg actor.Message) {
-	if v := reflect.ValueOf(msg); strings.HasPrefix(v.Type().String(), "*backend.") {
-		copied := reflect.New(v.Type().Elem())
-		copied.Elem().Set(v.Elem())
-		msg = copied.Interface()
-	}
-	to.Tell(msg)
-}
-
-func (p *process) After(d time.Duration, msg actor.Message) actor.Timer {
-	p.stage.mail = append(p.stage.mail, &delivery{at: p.Now().Add(max(d, 0)), to: p, msg: msg})
-	return p.stage.mail[len(p.stage.mail)-1]
-}
-
-func (p *process) Spawn(_ string, b actor.Behavior) actor.Ref {
-	child := &process{stage: p.stage, behavior: b, parent: p}
-	child.Tell(actor.Started{})
-	p.stage.running++
-	return child
-}
-
-func (p *process) receive(msg actor.Message) {
-	if p.ended {
-		return
-	}
-	if msg != (actor.Stopping{}) {
-		p.behavior.Receive(p, msg)
-	}
-	if p.ended = p.stopping || msg == (actor.Stopping{}); p.ended {
-		p.behavior.Receive(p, actor.Stopping{})
-		p.parent.Tell(actor.Exited{Ref: p})
-		p.stage.running--
-	}
-}
-
-func (s *stage) fake(receive func(actor.Message)) *process {
-	return &process{stage: s, behavior: actor.BehaviorFunc(func(_ actor.Context, msg actor.Message) { receive(msg) })}
-}
-
-func (s *stage) Now() actor.Instant { return s.now }
-func (s *stage) wall() int64        { return int64(s.now) }
+// wall is a wall clock that begins at 1.
+func (s *stage) wall() int64 { return 1 + int64(s.Now().Sub(s.began)) }
 
 func (s *stage) event(e observe.Event) { s.logf("%s", describe(e)) }
 
 func (s *stage) start(b actor.Behavior) *stage {
-	s.root = s.fake(func(actor.Message) { s.logf("exit") }).Spawn("", b)
+	s.root = s.Spawn(s.Fake(func(actor.Message) { s.logf("exit") }), b)
 	return s.wait(0)
 }
 
@@ -141,17 +77,8 @@ func (s *stage) send(msgs ...actor.Message) *stage {
 func (s *stage) ask(msg actor.Message) *stage { return s.send(actor.NewRequest(msg, s.caller)) }
 
 func (s *stage) wait(d time.Duration) *stage {
-	end := s.now.Add(d)
-	for range 20000 {
-		s.mail = slices.DeleteFunc(s.mail, func(d *delivery) bool { return d.done })
-		next := slices.MinFunc(append(s.mail, &delivery{at: end + 1}), func(a, b *delivery) int { return cmp.Compare(a.at, b.at) })
-		if s.now = min(next.at, end); next.at > end {
-			return s
-		}
-		next.done = true
-		next.to.receive(next.msg)
-	}
-	panic("the actors never rest")
+	s.Run(d)
+	return s
 }
 
 var shortNames = regexp.MustCompile(`job:simba\.(\w+)(?:\.\w+)?`)
@@ -164,10 +91,10 @@ func short(text string) string {
 
 func (s *stage) logf(format string, args ...any) {
 	entry := short(fmt.Sprintf(format, args...))
-	if s.now > s.logged {
-		entry = fmt.Sprintf("+%v %s", s.now.Sub(s.logged), entry)
+	if s.Now() > s.logged {
+		entry = fmt.Sprintf("+%v %s", s.Now().Sub(s.logged), entry)
 	}
-	s.log, s.logged = append(s.log, entry), s.now
+	s.log, s.logged = append(s.log, entry), s.Now()
 }
 
 // want compares the transcript since its last call. "+1s" is the time since the entry before.
@@ -183,8 +110,8 @@ func (s *stage) want(want string) {
 	if got != want {
 		s.t.Errorf("\n got: %s\nwant: %s", got, want)
 	}
-	if s.logged = s.now; strings.HasSuffix(got, "exit") && len(s.stalled) == 0 && s.running > 0 {
-		s.t.Errorf("%d actors are left", s.running)
+	if s.logged = s.Now(); strings.HasSuffix(got, "exit") && len(s.stalled) == 0 && s.Running() > 0 {
+		s.t.Errorf("%d actors are left", s.Running())
 	}
 }
 
