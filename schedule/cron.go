@@ -177,7 +177,8 @@ func (e *expression) parseItem(f cronField, item string) (set valueSet, err erro
 	}
 	step := 1
 	if hasStep {
-		if step, err = strconv.Atoi(stepText); err != nil || step < 1 {
+		step, err = strconv.Atoi(stepText)
+		if err != nil || step < 1 {
 			return 0, fmt.Errorf("invalid step %s of the %s: want a number above zero", quote(stepText), f.name)
 		}
 	}
@@ -201,11 +202,13 @@ func (f cronField) parseRange(span string, hasStep bool) (first, last int, err e
 		return f.min, f.max, nil
 	}
 	from, to, isRange := strings.Cut(span, "-")
-	switch first, err = f.parseValue(from); {
+	first, err = f.parseValue(from)
+	switch {
 	case err != nil:
 		return 0, 0, err
 	case isRange:
-		if last, err = f.parseValue(to); last < first {
+		last, err = f.parseValue(to)
+		if last < first {
 			last += f.cycle
 		}
 		return first, last, err

@@ -198,7 +198,8 @@ func (p *Plan) nextTicks(now, after Moment, fresh bool) clockReading {
 		after = now + delay - 1 // so that a tick at exactly this moment counts
 	case ahead > 0:
 		s.ahead = time.Duration(ahead)
-		if s.ignored = ahead > p.aheadLimit(after); s.ignored {
+		s.ignored = ahead > p.aheadLimit(after)
+		if s.ignored {
 			after = p.replaceLast(now, after)
 		}
 	}
@@ -215,11 +216,13 @@ func (p *Plan) nextTicks(now, after Moment, fresh bool) clockReading {
 		return s
 	}
 	for ok {
-		if tick, ok = p.Next(tick); !ok || tick > now {
+		tick, ok = p.Next(tick)
+		if !ok || tick > now {
 			break
 		}
 		s.missed++
-		if s.last = tick; s.missed == maxMissed {
+		s.last = tick
+		if s.missed == maxMissed {
 			s.last = p.lastTick(tick, now)
 			break
 		}

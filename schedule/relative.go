@@ -70,22 +70,28 @@ func workdayNear(t time.Time, day, last int) int {
 func (e *expression) parseRelative(f cronField, item string) (d relativeDay, ok bool, err error) {
 	switch lower := strings.ToLower(item); {
 	case f.name == "day of month" && strings.ContainsAny(lower, "lw"):
-		if d, ok = parseRelativeDate(lower); !ok {
+		d, ok = parseRelativeDate(lower)
+		if !ok {
 			err = fmt.Errorf("invalid day of month %s: want 1 to 31, L, L-1 to L-30, LW, or 1W to 31W", quote(item))
 		}
 	case f.name == "day of week" && strings.ContainsAny(lower, "l#"): // no name of a day has an L
 		name, nth, numbered := strings.Cut(lower, "#")
-		if numbered && nth != "l" {
+		switch {
+		case !numbered:
+			d.kind = lastWeekday
+			name, ok = strings.CutSuffix(lower, "l")
+		case nth == "l":
+			d.kind, ok = lastWeekday, true
+		default:
 			d.kind = nthWeekday
 			d.n, ok = parseNumber(nth, 5)
-		} else if d.kind, ok = lastWeekday, true; !numbered {
-			name, ok = strings.CutSuffix(lower, "l")
 		}
 		value, invalid := f.parseValue(name)
 		if !ok || invalid != nil {
 			return d, false, fmt.Errorf("invalid day of week %s: want one day with L or with #1 to #5, such as FRIL or FRI#3", quote(item))
 		}
-		if d.weekday = time.Weekday(value % 7); name == strconv.Itoa(value) {
+		d.weekday = time.Weekday(value % 7)
+		if name == strconv.Itoa(value) {
 			e.warn("%s means a %v, because days count as in cron(8); in Quartz and AWS, 1 is Sunday; write the name of the day", quote(item), d.weekday)
 		}
 	}
