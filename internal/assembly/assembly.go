@@ -17,21 +17,21 @@ import (
 type Election struct {
 	election.Config // its Host runs the user's code
 
-	Env       job.Env    // of the client; needed with a schedule or operators
-	Schedule  *Schedule  // nil to run the task once per term
-	Operators *Operators // nil if operators cannot pause the election or make it step down
-	Group     string     // the name of the group; empty unless the election is for a partition
-	GroupGate *group.Gate
+	Env       job.Env     // of the client; needed with a schedule or operators
+	Schedule  *Schedule   // nil to run the task once per term
+	Operators *Operators  // nil if operators cannot pause the election or make it step down
+	Group     string      // the name of the group; empty unless the election is for a partition
+	GroupGate *group.Gate // nil unless the election is for a partition
 }
 
 // Schedule makes the host run the task at each tick. The fields are those of [schedule.Config].
 type Schedule struct {
-	Plan          *schedule.Plan
-	Wall          func() schedule.Moment
-	View          *atomic.Pointer[schedule.Snapshot]
-	Progress      *atomic.Pointer[schedule.Progress]
-	Label         string      // of the process
-	ExtendedNotes func() bool // reports whether the store has them
+	Plan          *schedule.Plan                     // the times and options
+	Wall          func() schedule.Moment             // reads the wall clock
+	View          *atomic.Pointer[schedule.Snapshot] // receives the snapshots
+	Progress      *atomic.Pointer[schedule.Progress] // receives the ticks and results
+	Label         string                             // of the process
+	ExtendedNotes func() bool                        // reports whether the store has them
 	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
 	// That of a partition always does, because its group decides where it runs.
 	KeepsRetries bool
@@ -41,8 +41,8 @@ type Schedule struct {
 
 // Operators connects an election to the requests of operators. The fields are those of [job.GateConfig].
 type Operators struct {
-	Listener actor.Ref
-	Wall     func() int64
+	Listener actor.Ref    // reads the requests for the client
+	Wall     func() int64 // reads the wall clock, in nanoseconds since 1970
 }
 
 // Behavior spawns the schedule, if there is one, and returns the behaviour of the election's actor.
