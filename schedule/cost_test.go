@@ -68,10 +68,12 @@ func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int6
 
 // A standby checks its places in the queues once per lease, with up to 1,000 names in a call.
 func TestIdleSchedulesCostNoCalls(t *testing.T) {
+	// Polls come at random intervals. One call for each schedule would add 49.
+	const noise = 12
 	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
 		one, many := idleCalls(t, 1, opts...), idleCalls(t, 50, opts...)
 		for i, role := range []string{"leader", "standby"} {
-			if one[i] == 0 || many[i] > one[i]+2 {
+			if one[i] == 0 || many[i] > one[i]+noise {
 				t.Errorf("an idle %s makes %d calls with 50 schedules, and %d with one", role, many[i], one[i])
 			}
 		}
