@@ -216,6 +216,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.TickLost{Name: "n", Token: 7}, "WARN|ended before a tick|" + n + " " + epoch},
 		{observe.PausedTickSkipped{Name: "n", Token: 7}, "INFO|during a pause|" + n + " " + epoch},
 		{observe.RunDraining{Name: "n", Token: 7, Limit: 1}, "INFO|waits for a run|" + n + " limit=1ns"},
+		{observe.RunDraining{Name: "n", Token: 7}, "INFO|waits for a run|" + n + " limit=none"},
 		{observe.RunOverdue{Name: "n", Token: 7, Took: odd}, "ERROR|ignores its timeout|" + n + " took=1.235s"},
 		{observe.TickMissed{Name: "n", Token: 7, Late: odd}, "WARN|too late|" + n + " late=1.235s"},
 		{observe.ScheduleChanged{Name: "n", Token: 7}, "INFO|have changed|" + n},

@@ -39,7 +39,11 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 		l.log.Info("simba: a tick of a schedule gets no run, because it was due during a pause",
 			"name", e.Name, "token", e.Token, "tick", at(e.Tick))
 	case observe.RunDraining:
-		l.log.Info("simba: the handover waits for a run to finish", "name", e.Name, "token", e.Token, "limit", e.Limit)
+		var limit any = e.Limit
+		if e.Limit == 0 {
+			limit = "none"
+		}
+		l.log.Info("simba: the handover waits for a run to finish", "name", e.Name, "token", e.Token, "limit", limit)
 	case observe.RunOverdue:
 		l.log.Error("simba: a run of a schedule ignores its timeout, and no other run starts until it returns",
 			"name", e.Name, "token", e.Token, "took", e.Took.Round(time.Millisecond))
