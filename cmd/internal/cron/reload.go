@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // The file is read by its path at intervals. Unlike notifications, that also sees a replaced link
@@ -124,22 +125,41 @@ func (s *Service) reload(r reading) {
 			s.Log.Info("simba: the job was added", "name", t.nameOf(j), "line", j.Line)
 		}
 	}
+	var removed []string
 	for _, j := range old.jobsBeyond(t) {
 		s.Log.Info("simba: the job was removed", "name", old.nameOf(j))
+		removed = append(removed, old.nameOf(j))
 	}
 	log.Info("simba: the crontab was reloaded", "jobs", len(t.Jobs))
+	s.warnOfPauses(removed)
+}
+
+// warnOfPauses warns of the removed jobs that are paused, because an edit can rename a job.
+func (s *Service) warnOfPauses(removed []string) {
+	if len(removed) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.Abort, 5*time.Second)
+	defer cancel()
+	found, _ := jobs.Lookup(ctx, s.Client, removed...) // the client logs the trouble of the store
+	for _, j := range found {
+		if !j.Pause.Since.IsZero() {
+			s.Log.Warn("simba: the removed job was paused; if its line was only edited, "+
+				"it now runs under a new name, without the pause", "name", j.Name)
+		}
+	}
 }
 
 // jobsBeyond returns the jobs whose names the other version lacks.
-func (t *Table) jobsBeyond(other *Table) (jobs []*crontab.Job) {
+func (t *Table) jobsBeyond(other *Table) (beyond []*crontab.Job) {
 	known := make(map[string]bool, len(other.Jobs))
 	for _, j := range other.Jobs {
 		known[j.Name] = true
 	}
 	for _, j := range t.Jobs {
 		if !known[j.Name] {
-			jobs = append(jobs, j)
+			beyond = append(beyond, j)
 		}
 	}
-	return jobs
+	return beyond
 }
