@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
 )
 
 // poll calls f until it is done or fails. It bears with a store that fails for less than callTimeout.
@@ -94,6 +95,9 @@ func (r reader) leader(ctx context.Context, n notes, name string) (h backend.Hol
 		return h, errorf(ErrInvalid, "%q is a group; name one of its partitions, such as %s:0", name, name)
 	case n[job.SummaryName(name)].Text != "" && n.groupOf(name) == "":
 		return h, errorf(ErrInvalid, "%q is a name of Once, which has no leader; forget a key to let the next caller run it again", name)
+	}
+	if record, _ := schedule.ParseRecord(n[job.RunsName(name)].Text); record.Retired != 0 {
+		return h, errorf(ErrNoLeader, "no process leads %q: it was removed from the crontab or set %q", name, record.Set)
 	}
 	return h, errorf(ErrNoLeader, "no process leads %q", name)
 }

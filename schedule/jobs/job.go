@@ -10,6 +10,8 @@ type Job struct {
 	Reason string `json:"reason"` // explains State where the other fields do not; always for Unknown
 	Leader string `json:"leader"` // the label of the process that holds the name; empty if none does
 
+	Set string `json:"set,omitempty"` // the set of schedules or the crontab that has the job, if any
+
 	// When is the cron expression, or a text such as "every 30s", "rate 1h0m0s" or "per 24h0m0s".
 	// It is empty if the store does not have it, and shortened if it is very long.
 	When    string `json:"when"`

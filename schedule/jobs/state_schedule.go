@@ -19,6 +19,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 		r = *e.record
 	}
 	v.Kind, v.Durable, v.When, v.Zone = KindSchedule, !r.Volatile, r.When, r.Zone
+	v.Set = r.Set
 	v.LastSuccess, v.LastFailure = fromMoment(r.Success), fromMoment(r.Failure)
 	v.Error, v.FailedBy, v.FailedTick = r.Error, r.FailedBy, fromMoment(r.FailedTick)
 	if r.Retired != 0 && !e.holder.Held {
@@ -33,8 +34,11 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 		v.doubt = reason
 		return
 	}
-	v.Tick, v.Attempt, v.Next = fromMoment(r.Tick), r.Attempt, nextRun(r, e.skip)
 	interrupted := e.hasOrphanedRun()
+	if interrupted && v.Durable && *e.tick < r.Tick {
+		r, interrupted = beforeUnwrittenTick(r, *e.tick), false
+	}
+	v.Tick, v.Attempt, v.Next = fromMoment(r.Tick), r.Attempt, nextRun(r, e.skip)
 	v.Running, v.retrying = r.Running && !interrupted, fromMoment(r.RetryAt).After(e.skip)
 	v.addRequests(e, v.retrying || interrupted)
 
@@ -44,6 +48,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	case interrupted && v.Durable:
 		v.failed, v.FailedBy, v.FailedTick = true, r.By, fromMoment(r.Tick)
 		v.Error = "the run was interrupted: it has no result, and its process does not lead"
+		v.LastFailure = time.Time{} // the next leader gives it a time; the record has an older failure's
 	case interrupted:
 		v.doubt = "its last run has no recorded result, and its process does not lead"
 	case v.LastSuccess.IsZero() && !v.Tick.IsZero():
@@ -54,6 +59,16 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 		v.Reason = "no run has been due yet"
 	}
 	v.checkNext(e, r, now)
+}
+
+// beforeUnwrittenTick takes back a run whose term has ended between its record and the note of its
+// tick. That run has not begun, and is still due. last is the tick at the store.
+func beforeUnwrittenTick(r schedule.Record, last schedule.Moment) schedule.Record {
+	r.Running, r.Next, r.Tick, r.Attempt = false, r.Tick, last, 0
+	if r.Success == 0 && r.Failure == 0 {
+		r.Tick = 0 // last may only mark the start of the schedule
+	}
+	return r
 }
 
 // whyOutdated says why the record does not describe the last runs, or returns "" if it does.

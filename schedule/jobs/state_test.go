@@ -309,3 +309,25 @@ func TestForgottenGroupLeavesNoFailure(t *testing.T) {
 		f.wantAttention()
 	})
 }
+
+func TestRunThatNeverBeganIsNoFailure(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		last, tick := in(-time.Hour), in(0)
+		f.put(job.RunsName("report"), schedule.Record{
+			Tick: tick, Next: in(time.Hour), Attempt: 1, Running: true, By: "b", Success: last + 1,
+			Failure: in(-2 * time.Hour), FailedTick: in(-3 * time.Hour), FailedBy: "a", Error: "old",
+		})
+		f.put("report", job.TickText(int64(last)))
+		time.Sleep(time.Second)
+		j := f.wantState("report", jobs.Overdue)
+		if j.Next.UnixNano() != int64(tick) || j.Tick.UnixNano() != int64(last) || j.Error != "old" || j.FailedBy != "a" {
+			t.Errorf("before the note of the tick: got %+v", j)
+		}
+
+		f.put("report", job.TickText(int64(tick)))
+		j = f.wantState("report", jobs.Failed)
+		if !j.LastFailure.IsZero() || j.FailedTick.UnixNano() != int64(tick) || j.FailedBy != "b" {
+			t.Errorf("after the note of the tick: got %+v", j)
+		}
+	})
+}
