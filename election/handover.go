@@ -72,8 +72,13 @@ func (e *election) stepDown(ctx actor.Context, m StepDown) {
 		return
 	}
 	switch {
+	case was == Leader && m.Now:
+		e.handover = handover{reason: term.SteppedDown}
+		e.revoke(ctx)
 	case was == Leader:
 		e.startHandover(ctx, handover{reason: term.SteppedDown, unlimited: m.Finish})
+	case was == SteppingDown && e.handover.draining() && m.Now:
+		e.revoke(ctx)
 	case was == SteppingDown && e.handover.unlimited && !m.Finish:
 		e.limitDrain(ctx)
 	case was == Candidate && ctx.Now() < e.coolUntil:
@@ -109,7 +114,7 @@ func (e *election) limitDrain(ctx actor.Context) {
 
 // drainTimedOut cancels a task that has not returned within its time to drain.
 func (e *election) drainTimedOut(ctx actor.Context, m drainTimeout) {
-	if m.term != e.term {
+	if m.term != e.term || !e.handover.draining() {
 		return
 	}
 	if left := e.handover.drainUntil.Sub(ctx.Now()); left > 0 {

@@ -23,6 +23,7 @@ type (
 	StepDown struct {
 		Cooldown time.Duration
 		Finish   bool // as in Stop
+		Now      bool // cancels the task without a drain, and ends a drain that is under way
 	}
 )
 

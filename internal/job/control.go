@@ -68,6 +68,10 @@ type StepDown struct {
 	Cooldown time.Duration `json:"for,omitempty"` // before the leader contends again
 	Until    int64         `json:"until,omitempty"`
 	Obeyed   uint64        `json:"obeyed,omitempty"` // the token of the last leader that has confirmed it
+
+	// Now cancels the run without its drain. It may be set after the confirmation. v0.4 ignores the
+	// field, and drops it.
+	Now bool `json:"now,omitempty"`
 }
 
 func (s StepDown) appliesTo(token uint64, now int64) bool { return s.Token == token || now < s.Until }

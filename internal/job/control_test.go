@@ -54,7 +54,7 @@ func TestPauseAndAnswersFitBesideAFullQueue(t *testing.T) {
 			c.Enqueue(Request{ID: MaxID - id, By: label, Tick: now * 1e6, State: RequestNew})
 		}
 		c.Pause = Pause{ID: MaxID, By: label, Reason: strings.Repeat("障", 150), Since: now, Until: now}
-		c.StepDown = StepDown{Token: token, By: label, Cooldown: time.Hour}
+		c.StepDown = StepDown{Token: token, By: label, Cooldown: time.Hour, Now: true}
 		c.MakeRoom()
 		for i := range c.Runs {
 			c.Runs[i].State = RequestAccepted

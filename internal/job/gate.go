@@ -224,7 +224,7 @@ func (g *Gate) obey(ctx actor.Context) {
 	case g.confirmer.mustWrite(pauses):
 		g.confirm(ctx, pauses)
 	case pauses.Stopping && !g.leaving:
-		g.stepDown(ctx, 0) // the next term holds the task back
+		g.stepDown(ctx, election.StepDown{}) // the next term holds the task back
 	}
 }
 
@@ -286,12 +286,12 @@ func (g *Gate) obeyStepDown(ctx actor.Context, request StepDown) {
 		cooldown = g.Timeout
 	}
 	g.Events(observe.StepDownRequested{Name: g.Name, Token: request.Obeyed, By: request.By, Cooldown: cooldown})
-	g.stepDown(ctx, max(cooldown, 0))
+	g.stepDown(ctx, election.StepDown{Cooldown: max(cooldown, 0), Now: request.Now})
 }
 
-func (g *Gate) stepDown(ctx actor.Context, cooldown time.Duration) {
+func (g *Gate) stepDown(ctx actor.Context, m election.StepDown) {
 	g.leaving = true
-	ctx.Send(ctx.Self(), actor.NewRequest(election.StepDown{Cooldown: cooldown}, ignoreReply{}))
+	ctx.Send(ctx.Self(), actor.NewRequest(m, ignoreReply{}))
 }
 
 type ignoreReply struct{}

@@ -21,7 +21,7 @@ func (c CancelOptions) selects(r job.Request) bool {
 
 // Cancel cancels requested runs of a schedule, a partition or all partitions of a group: those that
 // wait for their turn, for a retry or for the end of a pause. An attempt that is under way goes on,
-// and is not repeated; [Operator.StepDown] stops it. Cancel does not affect ticks and their retries.
+// and is not repeated; [StepDownOptions.Now] stops it. Cancel does not affect ticks and their retries.
 //
 // It needs no leader and no confirmation, because a leader writes each attempt to the request before
 // it begins. It returns the requests that it has cancelled, even with an error. The error matches

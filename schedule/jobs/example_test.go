@@ -134,6 +134,22 @@ func ExampleOperator_ResumeWith() {
 	// Output: none February 29 <nil>
 }
 
+func ExampleOperator_StepDownWith() {
+	client, operator := service()
+	defer client.Close(ctx)
+	started := make(chan struct{})
+	must(client.Schedule("export", simba.Every(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+		close(started)
+		<-ctx.Done()
+		return ctx.Err()
+	}, simba.Drain(24*time.Hour)))
+	<-started
+
+	former, err := operator.StepDownWith(ctx, "export", jobs.StepDownOptions{Cooldown: time.Hour, Now: true})
+	fmt.Println(former.Name, err)
+	// Output: export <nil>
+}
+
 func ExampleOperator_Cancel() {
 	client, operator := service()
 	defer client.Close(ctx)

@@ -10,16 +10,33 @@ import (
 	"github.com/simba-go/simba/internal/job"
 )
 
+// StepDownOptions are the options of [Operator.StepDownWith].
+type StepDownOptions struct {
+	// Cooldown is how long the leader waits before it contends again.
+	Cooldown time.Duration
+	// Now cancels a run without the time of [simba.Drain], even if its drain is already under way.
+	// With [simba.Retry], the next leader repeats that run, unless the job is paused. A leader of
+	// v0.4 ignores Now, and drains.
+	Now bool
+}
+
 // StepDown makes the leader of an election, a schedule or a partition hand over, as
 // [simba.Election.StepDown] does in its process. It returns that leader when its term has ended.
-// Locks and calls of Lead and Once do not step down.
+// A run may first finish within its [simba.Drain]. Locks and calls of Lead and Once do not step down.
 //
 // A request that the leader has not confirmed is withdrawn, unless the error matches
 // [simba.ErrUnknownOutcome]. Other errors match [ErrNoLeader] or [ErrInvalid], or are a
 // [*NotConfirmedError].
 func (o *Operator) StepDown(ctx context.Context, name string, cooldown time.Duration) (former simba.Holder, err error) {
-	if cooldown < 0 {
-		return former, &simba.CooldownError{Cooldown: cooldown}
+	return o.StepDownWith(ctx, name, StepDownOptions{Cooldown: cooldown})
+}
+
+// StepDownWith is like [Operator.StepDown], but has options.
+func (o *Operator) StepDownWith(
+	ctx context.Context, name string, opts StepDownOptions,
+) (former simba.Holder, err error) {
+	if opts.Cooldown < 0 {
+		return former, &simba.CooldownError{Cooldown: opts.Cooldown}
 	}
 	err = o.write(ctx, name, func(s *session) error {
 		n, err := s.jobNotes(ctx, name)
@@ -31,16 +48,21 @@ func (o *Operator) StepDown(ctx context.Context, name string, cooldown time.Dura
 			return err
 		}
 		former = simba.Holder(h)
-		return s.stepDown(ctx, h, cooldown)
+		return s.stepDown(ctx, h, opts)
 	})
 	return former, err
 }
 
-func (s *session) stepDown(ctx context.Context, h backend.Holder, cooldown time.Duration) error {
+func (s *session) stepDown(ctx context.Context, h backend.Holder, opts StepDownOptions) error {
 	name, by := h.Name, s.by()
 	_, err := s.change(ctx, name, func(c *job.Control) {
-		if c.StepDown.Obeyed != h.Token && c.StepDown.Token <= h.Token {
-			c.StepDown = job.StepDown{Token: h.Token, By: by, Cooldown: cooldown}
+		switch last := &c.StepDown; {
+		case last.Token > h.Token: // the request of a later term
+		case last.Obeyed != h.Token:
+			now := opts.Now || last.Token == h.Token && last.Now
+			*last = job.StepDown{Token: h.Token, By: by, Cooldown: opts.Cooldown, Now: now}
+		case opts.Now: // the leader is draining
+			last.Token, last.By, last.Cooldown, last.Now = h.Token, by, opts.Cooldown, true
 		}
 	})
 	if err != nil {

@@ -177,8 +177,14 @@ func (o *operator) pauseJob(ctx context.Context, name string) error {
 }
 
 func (o *operator) stepDown(ctx context.Context, name string) error {
-	return except(o.handingOver(name, nil, func() error {
-		former, err := draw(o.calls.StepDown)(ctx, name, o.below(operatorKey, o.interval))
+	opts := jobs.StepDownOptions{Cooldown: o.below(operatorKey, o.interval), Now: o.seed%2 == 0}
+	return except(o.makeHandover(name, &handoverCall{now: opts.Now}, func() (err error) {
+		var former simba.Holder
+		if opts.Now {
+			former, err = draw(o.calls.StepDownWith)(ctx, name, drawFields(opts))
+		} else {
+			former, err = draw(o.calls.StepDown)(ctx, name, opts.Cooldown)
+		}
 		if h := o.holder(name); err == nil && h.Held && h.Token == former.Token {
 			o.judge.violate(sim.FreeAfterReturn, "StepDown has returned, but the holder is still %+v", h)
 		}

@@ -108,6 +108,7 @@ type tickModel struct {
 // handoverCall is a call that may make a leader hand over.
 type handoverCall struct {
 	member       *member // nil for an operator
+	now          bool    // it allows no drain
 	began, ended time.Time
 }
 
@@ -121,7 +122,12 @@ func (p *program) scheduleOf(name string) *scheduleModel {
 
 // handingOver makes a call that may make m, or any leader if m is nil, hand name over. After an error, that may still happen later.
 func (p *program) handingOver(name string, m *member, call func() error) error {
-	h := &handoverCall{member: m, began: time.Now(), ended: p.end.Add(time.Hour)}
+	return p.makeHandover(name, &handoverCall{member: m}, call)
+}
+
+// makeHandover is like handingOver, and fills in the times of h.
+func (p *program) makeHandover(name string, h *handoverCall, call func() error) error {
+	h.began, h.ended = time.Now(), p.end.Add(time.Hour)
 	p.judge.locked(func() { s := p.scheduleOf(name); s.handovers = append(s.handovers, h) })
 	err := call()
 	if err == nil {
@@ -345,7 +351,7 @@ func (m *member) checkContext(ctx context.Context, t *simba.Term, began time.Tim
 	overdue := false
 	for _, h := range calls {
 		if (h.member == nil || h.member == m) && !h.ended.Before(began) {
-			due = due || time.Since(h.began) >= m.own.drain-tolerance
+			due = due || h.now || time.Since(h.began) >= m.own.drain-tolerance
 			overdue = overdue || h.member == m && h.began.After(began) && time.Since(h.began) > m.own.drain+tolerance
 		}
 	}

@@ -15,8 +15,8 @@ const jobsCancelHelp = `Cancel the runs of NAME that simba jobs run has requeste
 their turn, for a retry or for the end of a pause. NAME is a schedule, a
 partition or a group. The command needs no leader.
 
-An attempt that is under way goes on, and is not repeated; simba stepdown stops
-it. To drop the ticks of a pause, use simba jobs resume --skip-missed.`
+An attempt that is under way goes on, and is not repeated; simba stepdown --now
+stops it. To drop the ticks of a pause, use simba jobs resume --skip-missed.`
 
 // jobsCancel has the flags of simba jobs cancel.
 type jobsCancel struct {
@@ -81,7 +81,7 @@ func describeCancelled(name string, cancelled []jobs.Request) string {
 	for i, r := range cancelled {
 		lines[i] = fmt.Sprintf("The run of %q for %s is cancelled.", r.Name, r.Tick.Format(time.RFC3339Nano))
 		if r.Running {
-			lines[i] += fmt.Sprintf(" Its attempt goes on; simba stepdown %s stops it.", r.Name)
+			lines[i] += fmt.Sprintf(" Its attempt goes on; simba stepdown %s --now stops it.", r.Name)
 		}
 	}
 	return strings.Join(lines, "\n")

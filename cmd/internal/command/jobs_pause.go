@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/schedule/jobs"
@@ -14,9 +15,10 @@ import (
 
 const jobsPauseHelp = `Keep the runs of NAME from starting, on all processes and across restarts. NAME
 is a schedule, a task of simba run, a group, a partition or a name of simba once.
+The jobs of a crontab or of a set of schedules are paused one by one.
 
-A scheduled run that is under way goes on; simba stepdown stops it. After the
-pause, one run makes up for the ticks in between, unless you resume with
+A scheduled run that is under way goes on; simba stepdown --now stops it. After
+the pause, one run makes up for the ticks in between, unless you resume with
 --skip-missed. A task without a schedule is stopped. simba once exits with 75,
 unless its key is complete.
 
@@ -48,6 +50,11 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 		if err != nil && !unknown {
 			return err
 		}
+		if unknown || found[0].Kind == jobs.KindOther && found[0].Leader == "" {
+			if err := refuseSet(ctx, op, name); err != nil {
+				return err
+			}
+		}
 		p, err := op.Pause(ctx, name, jobs.PauseOptions{For: time.Duration(j.length), Reason: j.reason})
 		switch {
 		case err != nil:
@@ -58,7 +65,7 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 		case found[0].Kind == jobs.KindOnce:
 			fmt.Fprintln(os.Stderr, "simba: callers with an older release do not obey a pause")
 		case found[0].Running:
-			fmt.Fprintf(os.Stderr, "simba: a run that is under way goes on; simba stepdown %s stops it\n", name)
+			fmt.Fprintf(os.Stderr, "simba: a run that is under way goes on; simba stepdown %s --now stops it\n", name)
 		}
 		if p.Reason != j.reason {
 			fmt.Fprintln(os.Stderr, "simba: the reason was changed, to hide a possible secret or to fit its note")
@@ -68,4 +75,26 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 			jobs.Pause
 		}{name, p}, "%q is %v.", name, p)
 	})
+}
+
+// refuseSet returns an error that names the jobs of name, if their records show that it is a set.
+func refuseSet(ctx context.Context, op *jobs.Operator, name string) error {
+	const searchTimeout, mostNames = 10 * time.Second, 20
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	all, _ := op.List(ctx) // a failed search must not prevent a pause in advance
+	var names []string
+	for _, j := range all {
+		if j.Set == name {
+			names = append(names, j.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	list := strings.Join(names[:min(len(names), mostNames)], ", ")
+	if len(names) > mostNames {
+		list += fmt.Sprintf(", and %d more that simba jobs lists", len(names)-mostNames)
+	}
+	return usagef("nothing was paused: %q is a crontab or a set of schedules; pause its jobs one by one: %s", name, list)
 }

@@ -57,7 +57,7 @@ func TestJobsCommands(t *testing.T) {
 		e.expect("jobs x", 66, `! simba: the store has no job "x"; …`)
 		e.expect("jobs run report --tick last", 0, `The leader of "report" has accepted a run for 2000-01-01T00:00:00Z.`)
 		e.expect("jobs pause report --for 2h --reason repair --id me", 0, `"report" is paused by "me" until …: "repair".`,
-			"! simba: a run that is under way goes on; simba stepdown report stops it")
+			"! simba: a run that is under way goes on; simba stepdown report --now stops it")
 		e.expect("jobs run report", 75, `! simba: …paused by "me"…`)
 		e.fail("ReadNotes", errBoom)
 		e.expect("jobs resume report", 69, "! simba: …boom")

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"sync"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -15,12 +17,17 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const stepDownHelp = `Tell the process that leads NAME to step down: a simba run, simba schedule or
-simba share, or a Go program, on any machine.
+const stepDownHelp = `Tell the process that leads NAME to step down: a simba run, simba schedule,
+simba cron or simba share, or a Go program, on any machine.
 
 The leader stops its CMD, releases the lease, and contends again after the time
 in --for. Another process that waits for the lease takes over at once. simba
 stepdown returns when the lease has been released.
+
+A scheduled run may first finish within its drain, which is 24h by default for
+simba cron. --now cancels the run, even if its drain is already under way. A job
+with further attempts then repeats that run, so pause it first. --now always
+goes through the store. A leader of v0.4 ignores it, and drains.
 
 For a partition of simba share, NAME is GROUP:3. Its CMD starts again in a new
 term, here or at another member, and --for is 0s by default. To hand over all
@@ -33,27 +40,29 @@ SIGTERM, or take the lease away with simba free.`
 
 func (a *app) stepDownCommand() *cobra.Command {
 	cooldown := nonNegative{duration(simba.DefaultLease)}
-	var asJSON bool
+	var asJSON, now bool
 	cmd := &cobra.Command{
 		Use:               "stepdown NAME",
 		Short:             "Tell a leader to step down",
 		Long:              stepDownHelp,
-		Example:           "  simba stepdown mailer\n  simba stepdown mailer --for 10m",
+		Example:           "  simba stepdown mailer\n  simba stepdown mailer --for 10m\n  simba stepdown report --now",
 		GroupID:           groupControl,
 		Annotations:       map[string]string{endOfHelp: exitCodes},
 		Args:              oneName,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.RunE = runE(func(ctx context.Context, args []string) error {
-		return a.stepDown(ctx, args[0], time.Duration(cooldown.duration), cmd.Flags().Changed("for"), asJSON)
+		opts := jobs.StepDownOptions{Cooldown: time.Duration(cooldown.duration), Now: now}
+		return a.stepDown(ctx, args[0], opts, cmd.Flags().Changed("for"), asJSON)
 	})
 	cmd.Flags().Var(&cooldown, "for", "how long the leader waits before it contends again")
+	cmd.Flags().BoolVar(&now, "now", false, "cancel a run without its drain")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
 // stepDown tells the leader of name to step down. isChosen says that the user has chosen the cooldown.
-func (a *app) stepDown(ctx context.Context, name string, cooldown time.Duration, isChosen, asJSON bool) (err error) {
+func (a *app) stepDown(ctx context.Context, name string, opts jobs.StepDownOptions, isChosen, asJSON bool) (err error) {
 	c, err := a.connectReadOnly(ctx)
 	if err != nil {
 		return err
@@ -64,33 +73,87 @@ func (a *app) stepDown(ctx context.Context, name string, cooldown time.Duration,
 		return err
 	}
 	if isPartition && !isChosen {
-		cooldown = 0 // often no other member contends for it
+		opts.Cooldown = 0 // often no other member contends for it
 	}
-	// The socket is faster, needs no permission to write, and reaches older releases.
-	token, err := control.StepDown(ctx, control.Folder(), name, h.Session, cooldown)
-	switch {
-	case errors.Is(err, control.ErrNotLeading):
-		former, err := a.operator(c).StepDown(ctx, name, cooldown)
-		if err != nil {
-			return stepDownError(operatorError(ctx, c, err), h)
-		}
-		h = former
-	case err != nil:
-		return signalOr(ctx, stepDownError(err, h))
-	default:
-		h.Token = token
+	if opts.Now {
+		h, err = a.stepDownNow(ctx, c, h, opts)
+	} else {
+		h, err = a.stepDownAfterDrain(ctx, c, h, opts.Cooldown)
+	}
+	if err != nil {
+		return err
 	}
 	again := "immediately"
-	if cooldown > 0 {
-		again = "after " + cooldown.String()
+	if opts.Cooldown > 0 {
+		again = "after " + opts.Cooldown.String()
 	}
 	return printResult(asJSON, struct {
 		Name     string `json:"name"`
 		Holder   string `json:"holder"`
 		Token    uint64 `json:"token"`
 		Cooldown int64  `json:"cooldown_ms"`
-	}{name, h.Label, h.Token, cooldown.Milliseconds()},
+	}{name, h.Label, h.Token, opts.Cooldown.Milliseconds()},
 		"%s has stepped down from %q (token %d) and contends again %s.", listing.Printable(h.Label), name, h.Token, again)
+}
+
+// stepDownNow makes h step down without a drain, and returns the leader that has done so.
+func (a *app) stepDownNow(
+	ctx context.Context, c *connection, h simba.Holder, opts jobs.StepDownOptions,
+) (simba.Holder, error) {
+	former, err := a.operator(c).StepDownWith(ctx, h.Name, opts)
+	switch {
+	case err == nil:
+		return former, nil
+	case errors.Is(err, backend.ErrNoExtendedNotes), errors.Is(err, backend.ErrPermission):
+		err = fmt.Errorf("--now cannot reach the leader through the store: %w", operatorError(ctx, c, err))
+		return h, &exitError{exitNotLeading, err}
+	}
+	return h, stepDownError(operatorError(ctx, c, err), h)
+}
+
+// stepDownAfterDrain makes h step down, and returns the leader that has done so.
+func (a *app) stepDownAfterDrain(
+	ctx context.Context, c *connection, h simba.Holder, cooldown time.Duration,
+) (simba.Holder, error) {
+	op := a.operator(c)
+	waiting, stop := context.WithCancel(ctx)
+	var reporter sync.WaitGroup
+	reporter.Go(func() { reportRun(waiting, op, h.Name) })
+	defer reporter.Wait()
+	defer stop()
+
+	// The socket is faster, needs no permission to write, and reaches older releases.
+	token, err := control.StepDown(ctx, control.Folder(), h.Name, h.Session, cooldown)
+	switch {
+	case errors.Is(err, control.ErrNotLeading):
+		former, err := op.StepDown(ctx, h.Name, cooldown)
+		if err != nil {
+			return h, stepDownError(operatorError(ctx, c, err), h)
+		}
+		return former, nil
+	case err != nil:
+		return h, signalOr(ctx, stepDownError(err, h))
+	}
+	h.Token = token
+	return h, nil
+}
+
+// reportRun says once that name has a run under way, unless ctx ends first. It looks several times,
+// because the record of a schedule that is not durable may be behind.
+func reportRun(ctx context.Context, op *jobs.Operator, name string) {
+	for pause := 2 * time.Second; pause < time.Minute; pause *= 2 {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		if found, err := op.List(ctx, name); err == nil && found[0].Running {
+			const format = "simba: waiting for the run of %q, which may finish within its drain; " +
+				"simba stepdown %s --now cancels it\n"
+			fmt.Fprintf(os.Stderr, format, name, name)
+			return
+		}
+	}
 }
 
 // holderOf returns the holder of name in the store, and whether name is a partition of a group. The session of the holder

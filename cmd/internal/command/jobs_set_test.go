@@ -1,0 +1,62 @@
+//go:build unix
+
+package command
+
+import (
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+// addSet starts the set shop, whose jobs run until they are cancelled, and drain for a day.
+func (e *localEnv) addSet(names ...string) *simba.ScheduleSet {
+	var entries []simba.ScheduleEntry
+	for _, name := range names {
+		entries = append(entries, simba.ScheduleEntry{
+			Name: name, When: simba.Cron("@never", "UTC"), Func: untilStopped,
+			Options: []simba.ScheduleOption{simba.Durable(), simba.Drain(day)},
+		})
+	}
+	set := must(e.client("web").ScheduleSet("shop"))
+	if err := set.Update(entries); err != nil {
+		e.t.Fatal(err)
+	}
+	time.Sleep(10 * time.Second)
+	return set
+}
+
+func TestStepDownNowEndsADrain(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.addSet("slow")
+		e.expect("jobs run shop.slow", 0, `The leader of "shop.slow" has accepted …`)
+		time.Sleep(time.Second)
+		e.start("stepdown shop.slow").stopAfter(time.Minute).expect(143,
+			`! simba: waiting for the run of "shop.slow", …; simba stepdown shop.slow --now cancels it`,
+			`! simba: "shop.slow" is held by web …`)
+		e.expect("jobs cancel shop.slow", 0, "… Its attempt goes on; simba stepdown shop.slow --now stops it.")
+		began := time.Now()
+		e.expect("stepdown shop.slow --now", 0, `web has stepped down from "shop.slow" …`)
+		if took := time.Since(began); took > simba.DefaultLease {
+			e.t.Errorf("it took %v", took)
+		}
+	})
+}
+
+func TestPauseOfASetNamesItsJobs(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.addSet("a", "b")
+		e.expect("jobs pause shop", 64, `! simba: nothing was paused: "shop" is a crontab …one by one: shop.a, shop.b`)
+		e.expect("jobs shop", 66, `! simba: the store has no job "shop"; …`)
+	})
+}
+
+func TestRunOfARemovedJobSaysSo(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		if err := e.addSet("a").Update(nil); err != nil {
+			e.t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		e.expect("jobs run shop.a", 68, `! simba: no process leads "shop.a": it was removed from the crontab or set "shop"`)
+	})
+}
