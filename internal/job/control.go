@@ -64,7 +64,7 @@ type Confirmation struct {
 // StepDown asks the leader with Token to hand over. Before Until, it also applies to later leaders.
 type StepDown struct {
 	Token    uint64        `json:"token"`
-	By       string        `json:"by"`            // the operator
+	By       string        `json:"by,omitempty"`  // the operator
 	Cooldown time.Duration `json:"for,omitempty"` // before the leader contends again
 	Until    int64         `json:"until,omitempty"`
 	Obeyed   uint64        `json:"obeyed,omitempty"` // the token of the last leader that has confirmed it

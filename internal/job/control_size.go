@@ -41,7 +41,7 @@ func (c *Control) Enqueue(r Request) {
 	full := Control{
 		Name:     c.Name,
 		Pause:    Pause{ID: MaxID, Since: moment, Until: moment},
-		StepDown: StepDown{Token: math.MaxInt64, Until: moment, Now: true},
+		StepDown: StepDown{Token: math.MaxInt64, Until: moment},
 		Runs:     append(slices.Clone(c.Runs), r),
 		Skip:     moment,
 	}

@@ -177,7 +177,7 @@ func (o *operator) pauseJob(ctx context.Context, name string) error {
 }
 
 func (o *operator) stepDown(ctx context.Context, name string) error {
-	opts := jobs.StepDownOptions{Cooldown: o.below(operatorKey, o.interval), Now: o.seed%2 == 0}
+	opts := jobs.StepDownOptions{Cooldown: o.below(operatorKey, o.interval), Now: o.roll(operatorKey, 2) == 0}
 	return except(o.makeHandover(name, &handoverCall{now: opts.Now}, func() (err error) {
 		var former simba.Holder
 		if opts.Now {
