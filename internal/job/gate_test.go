@@ -216,8 +216,8 @@ func TestGateStepsDownAfterItsConfirmation(t *testing.T) {
 	g := newGateStage(t, GateConfig{HasTask: true})
 	g.lead(1).control("job", `{"stepdown":{"token":1,"by":"ann","for":7}}`).quiet().want(`listen control #1; confirm {"stepdown":{"token":1,"by":"ann","for":7,"obeyed":1}}; StepDownRequested{Name:job Token:1 By:ann Cooldown:7ns}; election: StepDown{Cooldown:7ns}`)
 	g.control("job", "").want("")
-	g.lead(2).control("job", `{"stepdown":{"token":1,"until":1}}`).quiet().want(`unlisten control #1; listen control #2; confirm {"stepdown":{"token":1,"by":"","until":1,"obeyed":2}}; StepDownRequested{Name:job Token:2 Cooldown:5s}; election: StepDown{Cooldown:5s}`)
-	g.lead(3).control("job", `{"stepdown":{"token":3,"for":-7}}`).quiet().want(`unlisten control #2; listen control #3; confirm {"stepdown":{"token":3,"by":"","for":-7,"obeyed":3}}; StepDownRequested{Name:job Token:3 Cooldown:-7ns}; election: StepDown{}`)
+	g.lead(2).control("job", `{"stepdown":{"token":1,"until":1}}`).quiet().want(`unlisten control #1; listen control #2; confirm {"stepdown":{"token":1,"until":1,"obeyed":2}}; StepDownRequested{Name:job Token:2 Cooldown:5s}; election: StepDown{Cooldown:5s}`)
+	g.lead(3).control("job", `{"stepdown":{"token":3,"for":-7}}`).quiet().want(`unlisten control #2; listen control #3; confirm {"stepdown":{"token":3,"for":-7,"obeyed":3}}; StepDownRequested{Name:job Token:3 Cooldown:-7ns}; election: StepDown{}`)
 	g.wait(time.Millisecond).skip()
 	g.lead(4).control("job", `{"stepdown":{"token":1,"until":1}}`).want("unlisten control #3; listen control #4; TaskStarted{Token:4}; StartTask{Term:job#4}")
 

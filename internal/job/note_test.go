@@ -94,9 +94,9 @@ func TestRequestIsAnnouncedFirstAndReleasedLast(t *testing.T) {
 		return s.start(NewRequest(s.Env, name, func(c *Control) { c.StepDown.Token = 7 }, s.caller))
 	}
 	s := request(newStage(t).stall("release control").stall("release simba.requests"), "job")
-	s.want("lock simba.requests; put simba.requests v1 control; " + listed + `lock control; put control v1 {"stepdown":{"token":7,"by":""}}; release control`)
+	s.want("lock simba.requests; put simba.requests v1 control; " + listed + `lock control; put control v1 {"stepdown":{"token":7}}; release control`)
 	s.send(Close{}).resume("release control").want("release simba.requests")
-	s.resume("release simba.requests").want(`Amended{Result:Result{Text:{"stepdown":{"token":7,"by":""}} Version:1}}; exit`)
+	s.resume("release simba.requests").want(`Amended{Result:Result{Text:{"stepdown":{"token":7}} Version:1}}; exit`)
 
 	request(newStage(t).fail("put", errDown), "job").wait(time.Minute).want("lock simba.requests; put simba.requests v1 control; +100ms put simba.requests v1 control; +200ms put simba.requests v1 control; +400ms put simba.requests v1 control; +800ms put simba.requests v1 control; release simba.requests; Amended{Result:Result{Err:down}}; exit")
 	request(newStage(t).fail("put", backend.ErrNoNotes), "job").want("lock simba.requests; put simba.requests v1 control; release simba.requests; Amended{Result:Result{Err:simba: this store keeps no notes with its leases}}; exit")
