@@ -11,7 +11,7 @@ import (
 const MaxID = math.MaxUint32
 
 // answerSize is the room that operators leave for a confirmation and the fields of a started run.
-const answerSize = 240
+const answerSize = 241
 
 // HasRoom reports whether the answers of leaders still fit into the note. A leader of v0.4 drops
 // the last request if its answer does not fit.
