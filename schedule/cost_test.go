@@ -68,7 +68,7 @@ func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int6
 
 // A standby checks its places in the queues once per lease, with up to 1,000 names in a call.
 func TestIdleSchedulesCostNoCalls(t *testing.T) {
-	// Polls come at random intervals. One call for each schedule would add 49.
+	// Renewals and retries come at random intervals. One call for each schedule would add 49.
 	const noise = 12
 	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
 		one, many := idleCalls(t, 1, opts...), idleCalls(t, 50, opts...)

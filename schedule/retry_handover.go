@@ -18,6 +18,15 @@ type retryHandover struct {
 	workAt   actor.Instant // if planned: when the schedule has work again
 	underWay bool          // the election is about to cancel the task, so nothing may start
 	backBy   actor.Instant // a term that begins before it has come back to this process
+	leftTerm uint64        // the token of the last term that has stepped down
+	passedOn Moment        // the time of the last failure whose retry has come back by way of others
+}
+
+// isBackFromOthers reports whether the retry of a run that has failed here has returned from a
+// different leader, which has stopped meanwhile. It is true only once for each failure, because two
+// processes with the same label would otherwise pass the retry back and forth.
+func (h *retryHandover) isBackFromOthers(r Record) bool {
+	return h.Label != "" && r.FailedBy == h.Label && r.Writer != h.leftTerm && r.Failure != h.passedOn
 }
 
 // plan says that a run has failed here, and that the schedule has no work for the time idle.
@@ -31,6 +40,7 @@ func (h *retryHandover) start(ctx actor.Context, to actor.Ref) {
 		return
 	}
 	cooldown := h.cooldown(ctx)
+	h.leftTerm = h.term.Token()
 	h.planned, h.underWay, h.backBy = false, true, ctx.Now().Add(cooldown+h.Timeout)
 	h.sendLater(to, actor.NewRequest(election.StepDown{Cooldown: cooldown}, ctx.Self()))
 }

@@ -33,6 +33,23 @@ func TestRetryLeavesABrokenMachine(t *testing.T) {
 	})
 }
 
+func TestRetryThatReturnsToTheBrokenMachineLeavesItAgain(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		retry := simba.Retry(2, 5*minute)
+		f.start("a", nightly, fails, retry)
+		b := f.start("b", nightly, succeeds, retry)
+		f.until(4 * minute)
+		f.start("c", nightly, succeeds, retry) // behind a in the queue
+		f.until(5 * minute)
+		b.Close(ctx)
+		f.until(10 * minute)
+		f.wantRuns(
+			"00:03 a 00:03 #1",
+			"00:08 c 00:03 #2",
+		)
+	})
+}
+
 func TestRetryOfARequestLeavesABrokenMachine(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		retry := simba.Retry(2, 2*minute)

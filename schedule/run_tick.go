@@ -72,7 +72,12 @@ func (s *schedule) resume(ctx actor.Context, m clockReading) {
 	}
 	s.resumed = true
 	s.skipRetry(ctx)
+	found := s.attempts.record
 	s.attempts.resume(ctx, last)
+	if !found.Running && s.attempts.retriesFailure() && s.retryHandover.isBackFromOthers(found) {
+		s.retryHandover.passedOn = found.Failure
+		s.retryHandover.plan(ctx, s.attempts.idleTime(ctx))
+	}
 	if s.timetable.owed == 0 {
 		s.attempts.planAfter(last)
 	}
@@ -226,6 +231,9 @@ func (s *schedule) recorded(ctx actor.Context, p purpose) {
 		s.tickNote.write(ctx, s.tickNote.kept) // changes nothing, but the store checks the lease
 	case p == ending:
 		s.machine.Apply(ctx, Return)
+		s.retryHandover.start(ctx, s.election)
+		s.findWork(ctx)
+	case p == planning:
 		s.retryHandover.start(ctx, s.election)
 		s.findWork(ctx)
 	default:
