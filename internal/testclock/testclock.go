@@ -21,7 +21,10 @@ const (
 )
 
 // Named is a test, such as a [*testing.T].
-type Named interface{ Name() string }
+type Named interface {
+	// Name returns the name of the test.
+	Name() string
+}
 
 // Origin returns what the clock of a test reads at its start: 30 to 400 days. That depends only on
 // the name of the test and on SIMBA_TEST_CLOCK_SEED, so a failure repeats.

@@ -19,7 +19,7 @@ func Updating() bool { return *update }
 
 // Result is what a step has caused.
 type Result struct {
-	Events []string
+	Events []string       // in order
 	Costs  map[string]int // by unit, such as "reads"
 }
 
