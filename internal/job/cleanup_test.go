@@ -46,6 +46,7 @@ func TestNamesWithExpiredKeysLeaveNothing(t *testing.T) {
 					s.link(0).open(t, long)
 				}
 				time.Sleep(7 * time.Hour)
+				synctest.Wait()
 				if n := s.model.StoredNotes(); n > 0 {
 					t.Errorf("the store has %d notes", n)
 				}
@@ -63,6 +64,7 @@ func TestShortLivedClientsRemoveObsoleteSummaries(t *testing.T) {
 			must(t, c.Close(t.Context()))
 			time.Sleep(time.Minute)
 		}
+		synctest.Wait()
 		if n := s.model.StoredNotes(); n > 50 {
 			t.Errorf("the store has %d notes after 200 names", n)
 		}

@@ -89,9 +89,9 @@ func (l *latency) mean() time.Duration { return time.Duration(l.total.Load() / l
 // request starts one request.
 func (w *webhooks) request(l *latency) {
 	w.lastKey++
-	key, began := strconv.Itoa(w.lastKey), time.Now()
+	key, began, deadline := strconv.Itoa(w.lastKey), time.Now(), w.deadline
 	w.calls.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), w.deadline)
+		ctx, cancel := context.WithTimeout(context.Background(), deadline)
 		defer cancel()
 		r, err := w.client.OnceWith(ctx, "payments", key, simba.OnceOptions{Keep: w.keep},
 			func(context.Context, *simba.Term) error {
@@ -147,12 +147,14 @@ func TestOverloadedStoreRecordsMostOfItsBestAndRecovers(t *testing.T) {
 				if !w.warned.Load() || !w.told.Load() {
 					t.Errorf("the overload is in an event: %t, in an error: %t", w.warned.Load(), w.told.Load())
 				}
+				// Callers that wait for a minute would prolong the overload beyond its end.
+				w.deadline = defaultLease
+				w.load(3*capacity, time.Minute)
 				w.load(capacity/2, 2*defaultLease)
-				// Callers from the overload wait for another two leases, and use the capacity that is left.
-				_, besideBacklog := w.load(capacity/2, 2*defaultLease)
+				_, recovered := w.load(capacity/2, 2*defaultLease)
 				_, afterwards := w.load(capacity/2, 2*defaultLease)
 				w.calls.Wait()
-				first, later := besideBacklog.mean()-c.work, afterwards.mean()-c.work
+				first, later := recovered.mean()-c.work, afterwards.mean()-c.work
 				t.Logf("requests then waited %v and %v on average", first, later)
 				if first > defaultLease/2 || later > time.Second {
 					t.Errorf("requests wait %v on average two leases later, and %v after four", first, later)
