@@ -64,7 +64,8 @@ func performRunbook(t *testing.T, url string) {
 func failedAndRunAgain(s *shell) {
 	s.start("schedule", "report", "--rate", "24h", "--durable", "--id", "web-1", "--", "sh", "-c", `echo $SIMBA_TICK >>ticks; test -e fixed || exit 7`)
 	s.await("the failure", func() bool { return s.job("report").State == jobs.Failed })
-	s.want(1, "report: last failure: exit code 7", "jobs", "report")
+	s.want(1, "report: last failure on web-1, tick ", "jobs", "report")
+	s.want(1, "Z: exit code 7", "jobs", "report")
 	s.want(1, "web-1", "jobs")
 	s.want(7, "has failed", "jobs", "run", "report", "--tick", "last", "--wait")
 	if err := os.WriteFile(filepath.Join(s.dir, "fixed"), nil, 0o600); err != nil {
