@@ -33,7 +33,7 @@ func mustReadCatalog(t *testing.T, url string) *catalog {
 	return c
 }
 
-// A process whose user has grants on single procedures keeps working, whoever migrates.
+// A process with grants on single procedures keeps working after a migration by any user.
 func TestMigrationKeepsGrants(t *testing.T) {
 	migrateAs := func(t *testing.T, url string, grants ...string) error {
 		_, err := MigrateURL(drivertest.Context(t), newUser(t, url, grants...), backend.MigrateOptions{})
