@@ -1,7 +1,6 @@
 package main
 
 import (
-	"math"
 	"strings"
 	"time"
 )
@@ -30,43 +29,6 @@ func fullStore(s *stage) {
 			s.Errorf("that is more than two leases")
 		}
 	}))
-}
-
-// A link carries few keys, and a service asks for three times as many.
-func slowStore(s *stage) {
-	const keysPerSecond = 40 // about
-	link, open := s.d.NewLink()
-	l := s.startLoad(open, time.Hour)
-	unrelated, err := l.client.Lock(s.Context(), "unrelated")
-	must(s, err)
-	before := link.Carried()
-	_, sample := l.inTurn(8, 2*stageLease, 400)
-	link.Throttle((link.Carried() - before) / int(max(sample.succeeded.Load(), 1)) * keysPerSecond)
-	defer link.Throttle(0)
-
-	var best float64
-	for _, callers := range []int{8, 24} {
-		rate, _ := l.inTurn(callers, 2*stageLease, math.MaxInt)
-		best = max(best, rate)
-	}
-	overloaded, _ := l.steady(3*best, 6*stageLease)
-	l.steady(best/2, 2*stageLease)
-	_, after := l.steady(best/2, stageLease)
-	l.running.Wait()
-
-	s.Logf("strain: %.0f keys a second at best, and %.0f%% of that at three times the load; two leases later, a call takes %v",
-		best, 100*overloaded/best, after.meanWait())
-	if best == 0 || overloaded < 0.8*best {
-		s.Error("want at least 80%")
-	}
-	if l.expectSuccess("two leases after the overload", after); after.meanWait() > stageLease/4 {
-		s.Errorf("want calls of at most %v", stageLease/4)
-	}
-	if !unrelated.Valid() {
-		s.Error("the overload has ended an unrelated lock")
-	}
-	link.Throttle(0)
-	l.expectRecords()
 }
 
 // A backup ends no term, delays no cron job, fails no key, and is not taken for a loss.

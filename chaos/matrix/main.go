@@ -2,6 +2,7 @@
 // a table of the results. Its working directory must be that of the module.
 //
 //	go run ./matrix -rows 'mysql|sentinel' -suites scenarios
+//	go run ./matrix -rows redis -scenarios 'Slow|Full'
 package main
 
 import (
@@ -29,6 +30,7 @@ func main() {
 	var onlyRows, onlySuites regexp.Regexp
 	flag.TextVar(&onlyRows, "rows", regexp.MustCompile(""), "run only the rows whose names match this `regexp`")
 	flag.TextVar(&onlySuites, "suites", regexp.MustCompile(""), fmt.Sprintf("run only those of %v that match this `regexp`", suites))
+	onlyScenarios := flag.String("scenarios", "", "run only the scenarios that match this `regexp`, and no other suite")
 	parallel := flag.Int("parallel", 3*runtime.NumCPU(), "how many suites run at a time; the scenarios of a heavy row count as several")
 	flag.Parse()
 	if flag.NArg() > 0 || *parallel < 1 {
@@ -37,7 +39,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	jobs, err := choose(&onlyRows, &onlySuites)
+	jobs, err := choose(&onlyRows, &onlySuites, *onlyScenarios)
 	if err == nil {
 		err = run(ctx, jobs, *parallel)
 	}
@@ -51,16 +53,18 @@ func main() {
 type job struct {
 	row   row
 	suite suite
+	only  string // a regexp for the subtests; empty for all
 	result
 }
 
-func choose(onlyRows, onlySuites *regexp.Regexp) (jobs []*job, err error) {
+func choose(onlyRows, onlySuites *regexp.Regexp, onlyScenarios string) (jobs []*job, err error) {
 	var names []string
 	for _, r := range rows {
 		names = append(names, r.name)
 		for _, s := range suites {
-			if onlyRows.MatchString(r.name) && onlySuites.MatchString(string(s)) && r.command(s, "") != nil {
-				jobs = append(jobs, &job{row: r, suite: s})
+			wanted := onlySuites.MatchString(string(s)) && (onlyScenarios == "" || s == scenarios)
+			if wanted && onlyRows.MatchString(r.name) && r.command(s, "", "") != nil {
+				jobs = append(jobs, &job{row: r, suite: s, only: onlyScenarios})
 			}
 		}
 	}
@@ -162,7 +166,7 @@ func (j *job) run(ctx context.Context, tests, dir string) error {
 	for _, p := range j.row.packages {
 		chosen += " " + string(p)
 	}
-	command := j.row.command(j.suite, tests)
+	command := j.row.command(j.suite, tests, j.only)
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), chosen, "CI=true", "TMPDIR="+data)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -173,6 +177,9 @@ func (j *job) run(ctx context.Context, tests, dir string) error {
 	exit := cmd.Run()
 	output, err := os.ReadFile(log.Name())
 	j.result = parse(string(output), exit == nil)
+	if j.only != "" && exit == nil && j.skipped > 0 { // perhaps none of the chosen scenarios applies to the row
+		j.ok = true
+	}
 	if ctx.Err() == nil {
 		progress("%s, %s: %v in %v", j.row.name, j.suite, j.result, time.Since(started).Round(time.Second))
 	}

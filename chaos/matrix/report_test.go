@@ -19,9 +19,9 @@ func TestReport(t *testing.T) {
 	r := row{name: "valkey", topology: "redis"}
 	var out strings.Builder
 	report(&out, []*job{
-		{r, scenarios, parse(output, true)},
-		{r, conformance, parse("--- PASS: TestA (0s)\n--- FAIL: TestB (0s)\n", false)},
-		{r, ownTests, parse("testing: warning: no tests to run\nPASS\n", true)},
+		{r, scenarios, "", parse(output, true)},
+		{r, conformance, "", parse("--- PASS: TestA (0s)\n--- FAIL: TestB (0s)\n", false)},
+		{r, ownTests, "", parse("testing: warning: no tests to run\nPASS\n", true)},
 	})
 	for _, want := range []string{
 		"n/a on redis: Switchover: there is only one server",
@@ -36,7 +36,7 @@ func TestReport(t *testing.T) {
 }
 
 func TestNoRowMatches(t *testing.T) {
-	if _, err := choose(regexp.MustCompile("paper"), regexp.MustCompile("")); err == nil || !strings.Contains(err.Error(), "sqlite") {
+	if _, err := choose(regexp.MustCompile("paper"), regexp.MustCompile(""), ""); err == nil || !strings.Contains(err.Error(), "sqlite") {
 		t.Errorf("got %v, want the names of the rows", err)
 	}
 }

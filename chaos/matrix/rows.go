@@ -62,13 +62,14 @@ const (
 var suites = []suite{scenarios, conformance, ownTests, refusal}
 
 // command returns the command that runs a suite, or nil if the row does not have it. tests is the
-// test binary of the module.
-func (r row) command(s suite, tests string) []string {
+// test binary of the module, and only is a regexp for its subtests.
+func (r row) command(s suite, tests, only string) []string {
 	switch {
 	case r.unsafe != (s == refusal), s == ownTests && r.own == nil:
 		return nil
 	case s == ownTests:
 		return slices.Concat([]string{"go", "-C", "..", "test", "-v", "-vet=off", "-count=1", "-skip=^TestConformance$"}, r.own)
 	}
-	return []string{tests, "-test.v", "-test.timeout=30m", "-test.run=(?i)^Test" + string(s) + "$", "-topology=" + r.topology}
+	run := "-test.run=(?i)^Test" + string(s) + "$/(" + only + ")"
+	return []string{tests, "-test.v", "-test.timeout=30m", run, "-topology=" + r.topology}
 }
