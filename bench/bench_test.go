@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 
 // TestMeasurements runs the measurements with small numbers, on a store without a server and on one with a server.
 func TestMeasurements(t *testing.T) {
-	c := config{turn: 20 * time.Millisecond, rounds: 2, limit: time.Minute, observe: 20 * time.Millisecond, lease: 3 * time.Second, million: 100, schedules: 20}
+	c := config{turn: 20 * time.Millisecond, rounds: 2, limit: time.Minute, deadline: time.Minute, observe: 20 * time.Millisecond, lease: 3 * time.Second, million: 100, schedules: 20}
 	simba := []string{"Simba"}
 	locks := []string{"Simba", "redislock", "redsync"}
 	all := []string{"Simba", "redislock", "redsync", "SET, DEL"}

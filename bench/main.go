@@ -29,6 +29,7 @@ type config struct {
 	turn      time.Duration // how long a library is measured before it is the turn of the next one
 	rounds    int           // how many turns each library has
 	limit     time.Duration // for serving a queue
+	deadline  time.Duration // for each call of a library
 	observe   time.Duration // how long the calls for held locks are counted
 	lease     time.Duration // of owners that fail
 	million   int           // how many names are locked once
@@ -52,8 +53,9 @@ func (c config) disk(waits, doesNotWait string) string {
 func main() {
 	runOwner()
 	c := config{limit: 30 * time.Second, observe: 20 * time.Second, lease: 6 * time.Second, schedules: 5000}
-	storeNames := flag.String("store", "memory,sqlite,redis,postgres,mysql,zookeeper,etcd", "the stores")
-	runNames := flag.String("run", "alone,names,names256,hot1,hot20,contend,queue8,queue100,queue1000,unlock,killed,cutoff,crash,held100,held10000,clients100,clients1000,clients10000,once,ticks", "the measurements; million, keys and cron are three more, and take long")
+	flag.DurationVar(&c.deadline, "deadline", time.Minute, "after which a call of a library counts as hung")
+	storeNames := flag.String("store", "memory,sqlite,redis,postgres,mariadb,mysql,zookeeper,etcd", "the stores")
+	runNames := flag.String("run", "alone,names,names256,fresh,hot1,hot20,work,command,contend,queue8,queue100,queue1000,unlock,killed,cutoff,crash,held100,held10000,clients100,clients1000,clients10000,once,ticks", "the measurements; million, keys and cron are three more, and take long")
 	asJSON := flag.Bool("json", false, "print JSON instead of tables")
 	flag.StringVar(&c.chart, "chart", "", "also draw a chart, and write it to this SVG file")
 	flag.DurationVar(&c.turn, "time", 500*time.Millisecond, "how long a library is measured before it is the turn of the next one")
@@ -61,7 +63,7 @@ func main() {
 	flag.IntVar(&c.million, "names", 1_000_000, "how many names the measurements million and keys use")
 	flag.DurationVar(&c.keep, "keep", 3*time.Minute, "how long the measurement keys keeps them; both of its passes must fit")
 	flag.DurationVar(&c.rtt, "rtt", 0, "put the servers at a distance: how long a request and its answer travel, at least")
-	flag.StringVar(&c.simba, "simba", "", "the `path` of the command simba, for the measurements crash and cron")
+	flag.StringVar(&c.simba, "simba", "", "the `path` of the command simba, for the measurements command, crash and cron")
 	flag.BoolVar(&c.fsync, "fsync", false, "let the servers wait for the disk")
 	flag.Func("peers", "measure only these `libraries` besides Simba", func(s string) error { c.peers = strings.Split(s, ","); return nil })
 	onlyTargets := flag.Bool("targets", false, "print the throughput of Simba relative to its targets, as medians of three")
@@ -73,7 +75,7 @@ func main() {
 	err := withProfile(*profile, func() error {
 		if *onlyTargets {
 			c.rounds, c.turn = 3, 2*c.turn
-			return runTargets(ctx, os.Stdout, c, strings.Split(*storeNames, ","), *asJSON)
+			return runTargets(ctx, os.Stdout, c, strings.Split(*storeNames, ","), strings.Split(*runNames, ","), *asJSON)
 		}
 		return run(ctx, c, strings.Split(*storeNames, ","), strings.Split(*runNames, ","), *asJSON)
 	})
@@ -156,7 +158,11 @@ func measureStore(ctx context.Context, c config, storeName string, runNames []st
 	}
 	for _, name := range runNames {
 		m := measurements[name]
-		if m.server && s.server == nil || m.once && s.once == nil || m.processes && s.sharedURL() == "" {
+		if m.server && s.server == nil || len(m.of(s)) == 0 || m.processes && s.sharedURL() == "" {
+			continue
+		}
+		if m.commands && c.simba == "" {
+			fmt.Fprintf(os.Stderr, "%s %s: skipped, give the path of the command with -simba\n", storeName, name)
 			continue
 		}
 		if m.clients > s.maxClients {
@@ -184,6 +190,7 @@ func measureStore(ctx context.Context, c config, storeName string, runNames []st
 }
 
 // interleave measures the libraries in turn, several times, and returns the medians of each library.
+// A peer that hangs has that as its result. It is an error if Simba does.
 func interleave(ctx context.Context, c config, s *store, m measurement) (medians []result, err error) {
 	rounds := c.rounds
 	if m.rounds > 0 {
@@ -193,6 +200,7 @@ func interleave(ctx context.Context, c config, s *store, m measurement) (medians
 		return c.peers != nil && l.name != s.libraries[0].name && !slices.Contains(c.peers, l.name)
 	})
 	turns := make([][]figures, len(libraries))
+	hangs := make([]bool, len(libraries))
 	for range rounds {
 		round := make([]figures, len(libraries))
 		var group errgroup.Group
@@ -200,11 +208,18 @@ func interleave(ctx context.Context, c config, s *store, m measurement) (medians
 			group.SetLimit(1)
 		}
 		for i, l := range libraries {
+			if hangs[i] {
+				continue // what its call has left behind would distort further turns
+			}
 			group.Go(func() (err error) {
-				if round[i], err = m.run(ctx, c, s, l); err != nil {
-					err = fmt.Errorf("%s: %w", l.name, err)
+				round[i], err = turn(ctx, c, s, m, l)
+				if i > 0 && isHang(err) {
+					fmt.Fprintf(os.Stderr, "%s: %v\n", l.name, err)
+					hangs[i] = true
+				} else if err != nil {
+					return fmt.Errorf("%s: %w", l.name, err)
 				}
-				return err
+				return nil
 			})
 		}
 		if err := group.Wait(); err != nil {
@@ -219,6 +234,9 @@ func interleave(ctx context.Context, c config, s *store, m measurement) (medians
 		}
 	}
 	for i, l := range libraries {
+		if hangs[i] {
+			turns[i] = []figures{{hung: 1}}
+		}
 		medians = append(medians, result{Library: l.name, Figures: median(turns[i])})
 	}
 	return medians, nil

@@ -13,11 +13,14 @@ import (
 )
 
 var measurements = map[string]measurement{
-	"alone":        {run: busy(1, 1, 1), clients: 1},
-	"names":        {run: busy(1, goroutines, goroutines), clients: 1},
-	"names256":     {run: busy(1, manyGoroutines, manyGoroutines), clients: 1},
-	"hot1":         {run: busy(4, 16, 1), waits: true, clients: 4},
-	"hot20":        {run: busy(4, 64, 20), waits: true, clients: 4},
+	"alone":        {run: busy{1, 1, 1, 0}.run, clients: 1},
+	"names":        {run: busy{1, goroutines, goroutines, 0}.run, clients: 1},
+	"names256":     {run: busy{1, manyGoroutines, manyGoroutines, 0}.run, clients: 1},
+	"fresh":        {run: busy{1, goroutines, newNames, 0}.run, clients: 1},
+	"hot1":         {run: busy{4, 16, 1, 0}.run, waits: true, clients: 4},
+	"hot20":        {run: busy{4, 64, 20, 0}.run, waits: true, clients: 4},
+	"work":         {run: busy{4, 8, 20, 5 * time.Millisecond}.run, waits: true, clients: 4},
+	"command":      {run: command, commands: true, clients: 1},
 	"contend":      {run: contend, waits: true, clients: contenders},
 	"queue8":       {run: queue(8), waits: true, clients: 9},
 	"queue100":     {run: queue(100), waits: true, clients: 101, rounds: 3},
@@ -49,6 +52,7 @@ type measurement struct {
 	onlySimba bool
 	processes bool // only for stores that a second process can open
 	once      bool // with the libraries for Once, and only for stores that have them
+	commands  bool // with the commands, and only for stores that have them
 	clients   int  // how many clients with connections of their own are open at the same time
 	rounds    int  // the most turns of a library, because they are long; 0 means no limit
 	together  bool // the libraries are measured at the same time, because they mostly wait
@@ -58,8 +62,11 @@ type measurement struct {
 func (m measurement) of(s *store) []library {
 	var libraries []library
 	all := s.libraries
-	if m.once {
+	switch {
+	case m.once:
 		all = s.once
+	case m.commands:
+		all = s.commands
 	}
 	for i, l := range all {
 		if i == 0 || !m.onlySimba && (l.waits || !m.waits) && (l.lease || !m.lease) {

@@ -11,6 +11,16 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
+var postgresTable = lockTable{
+	create: "CREATE TABLE locks (name text PRIMARY KEY, owner text NOT NULL, expires_at timestamptz NOT NULL)",
+	lock: `INSERT INTO locks VALUES ($1, $2, now() + $3::int * interval '1 second') ON CONFLICT (name) DO UPDATE
+		SET owner = excluded.owner, expires_at = excluded.expires_at WHERE locks.expires_at < now()`,
+	renew: "UPDATE locks SET expires_at = now() + $1::int * interval '1 second' WHERE name = $2 AND owner = $3",
+	// Like Simba, it waits for the disk when it locks, but not when it unlocks.
+	unlock: `DELETE FROM locks WHERE name = $1 AND owner = $2
+		AND set_config('synchronous_commit', 'off', true) = 'off'`,
+}
+
 func startPostgres(c config) (*store, error) {
 	server, err := atDistance(c.rtt)(servers.Postgres("-c", c.disk("fsync=on", "fsync=off"), "-c", "max_connections=1000", "-c", "shared_preload_libraries=pg_stat_statements"))
 	if err != nil {
@@ -21,19 +31,24 @@ func startPostgres(c config) (*store, error) {
 	if err != nil {
 		return nil, errors.Join(err, server.Stop())
 	}
-	const update = "UPDATE bench SET holder = 1 - holder WHERE name = $1"
+	psql, err := server.Program("psql") // Debian's psql in PATH is a slow wrapper
+	if err != nil {
+		return nil, errors.Join(err, control.Close(), server.Stop())
+	}
 	return &store{
 		server: server,
 		prepare: func(ctx context.Context) error {
-			if _, err := control.ExecContext(ctx, "CREATE EXTENSION pg_stat_statements; "+createKeys); err != nil {
-				return err
-			}
-			return errors.Join(createRows(ctx, control), migrateURL(ctx, server.URL))
+			_, err := control.ExecContext(ctx, "CREATE EXTENSION pg_stat_statements; "+createKeys+"; "+postgresTable.create)
+			return errors.Join(err, migrateURL(ctx, server.URL))
 		},
 		libraries: []library{
 			simbaOn(postgres.Open),
 			advisoryLocks(open, "SELECT pg_advisory_lock(hashtext($1))", "SELECT pg_advisory_unlock(hashtext($1))"),
-			updates(open, update, update),
+			postgresTable.library(open),
+		},
+		commands: []library{
+			simbaLock(c.simba),
+			postgresTable.script("WITH r AS (%s RETURNING 1) SELECT count(*) FROM r", psql, "-XAt", server.URL, "-c"),
 		},
 		once:       []library{onceOn(postgres.Open), insertAndUpdate},
 		open:       func(ctx context.Context) (closableStore, error) { return postgres.Open(ctx, server.URL) },

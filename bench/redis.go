@@ -7,7 +7,6 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/bsm/redislock"
@@ -121,36 +120,6 @@ func openRueidislock(_ context.Context, o options) (client, error) {
 		return func(context.Context) error { unlock(); return nil }, err
 	}
 	return client{lock, func() error { locker.Close(); return nil }}, nil
-}
-
-// renew renews a lock after each third of its lease, as Simba does, until the function that it returns unlocks it.
-func (o options) renew(renew, unlock func(context.Context) error) func(context.Context) error {
-	if o.renewed == nil {
-		return unlock
-	}
-	stop := make(chan struct{})
-	var renewals sync.WaitGroup
-	renewals.Go(func() {
-		due := time.NewTicker(o.lease / 3)
-		defer due.Stop()
-		last := time.Now()
-		for {
-			select {
-			case <-stop:
-				return
-			case <-due.C:
-			}
-			if renew(context.Background()) == nil {
-				o.renewed(time.Since(last))
-				last = time.Now()
-			}
-		}
-	})
-	return func(ctx context.Context) error {
-		close(stop)
-		renewals.Wait()
-		return unlock(ctx)
-	}
 }
 
 var deleteIfEqual = goredis.NewScript(`return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1])`)

@@ -6,35 +6,15 @@ import (
 	"errors"
 )
 
-// createRows creates a row for each goroutine of the measurement names.
-func createRows(ctx context.Context, db *sql.DB) error {
-	_, err := db.ExecContext(ctx, "CREATE TABLE bench (name VARCHAR(128) PRIMARY KEY, holder INT NOT NULL)")
-	for i := range manyGoroutines {
-		if err != nil {
-			break
-		}
-		_, err = db.ExecContext(ctx, "INSERT INTO bench VALUES ('"+nameOf(i)+"', 0)")
-	}
-	return err
-}
-
-// updates returns a library that locks and unlocks a name by changing its row. This is the least that a lock in a table costs.
-func updates(open func(url string) (*sql.DB, error), lock, unlock string) library {
-	return onSQL("two UPDATEs", false, open, func(db *sql.DB) lockFunc {
-		return func(ctx context.Context, name string) (func(context.Context) error, error) {
-			_, err := db.ExecContext(ctx, lock, name)
-			return func(ctx context.Context) error {
-				_, err := db.ExecContext(ctx, unlock, name)
-				return err
-			}, err
-		}
-	})
-}
-
 // advisoryLocks returns a library that uses locks which the server keeps for a connection.
 func advisoryLocks(open func(url string) (*sql.DB, error), lock, unlock string) library {
-	return onSQL("advisory lock", true, open, func(db *sql.DB) lockFunc {
-		return func(ctx context.Context, name string) (func(context.Context) error, error) {
+	return library{"advisory lock", true, false, func(_ context.Context, o options) (client, error) {
+		db, err := open(o.url)
+		if err != nil {
+			return client{}, err
+		}
+		db.SetMaxIdleConns(manyGoroutines)
+		return client{func(ctx context.Context, name string) (func(context.Context) error, error) {
 			conn, err := db.Conn(ctx)
 			if err != nil {
 				return nil, err
@@ -46,19 +26,7 @@ func advisoryLocks(open func(url string) (*sql.DB, error), lock, unlock string) 
 				_, err := conn.ExecContext(ctx, unlock, name)
 				return errors.Join(err, conn.Close())
 			}, nil
-		}
-	})
-}
-
-// onSQL returns a library whose clients have a pool of connections each.
-func onSQL(name string, waits bool, open func(url string) (*sql.DB, error), with func(*sql.DB) lockFunc) library {
-	return library{name, waits, false, func(_ context.Context, o options) (client, error) {
-		db, err := open(o.url)
-		if err != nil {
-			return client{}, err
-		}
-		db.SetMaxIdleConns(manyGoroutines)
-		return client{with(db), db.Close}, nil
+		}, db.Close}, nil
 	}}
 }
 

@@ -10,14 +10,24 @@ import (
 	"github.com/simba-go/simba/backend/sqlite"
 )
 
-func startSQLite(config) (*store, error) {
+// sqliteTable waits for the disk when it locks, but like Simba not when it unlocks.
+var sqliteTable = lockTable{
+	create: "CREATE TABLE locks (name TEXT PRIMARY KEY, owner TEXT NOT NULL, expires_at REAL NOT NULL) WITHOUT ROWID",
+	lock: `PRAGMA synchronous = FULL;
+		INSERT INTO locks VALUES (?, ?, julianday() + ? / 86400.0) ON CONFLICT (name) DO UPDATE
+		SET owner = excluded.owner, expires_at = excluded.expires_at WHERE expires_at < julianday()`,
+	renew:  "UPDATE locks SET expires_at = julianday() + ? / 86400.0 WHERE name = ? AND owner = ?",
+	unlock: "PRAGMA synchronous = NORMAL; DELETE FROM locks WHERE name = ? AND owner = ?",
+}
+
+func startSQLite(c config) (*store, error) {
 	dir, err := os.MkdirTemp("", "simba-bench-")
 	if err != nil {
 		return nil, err
 	}
-	leases := filepath.Join(dir, "leases.db")
+	leases, table := filepath.Join(dir, "leases.db"), filepath.Join(dir, "table.db")
 	open := func(string) (*sql.DB, error) {
-		db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "bench.db")+"?_pragma=journal_mode(wal)")
+		db, err := sql.Open("sqlite", "file:"+table+"?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)")
 		if err == nil {
 			db.SetMaxOpenConns(1) // faster than connections that wait for each other
 		}
@@ -30,20 +40,20 @@ func startSQLite(config) (*store, error) {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	simbaStore := func(ctx context.Context, _ string) (*sqlite.Store, error) { return sqlite.Open(ctx, leases) }
-	const update = "UPDATE bench SET holder = 1 - holder WHERE name = ?"
 	return &store{
 		prepare: func(ctx context.Context) error {
 			s, err := simbaStore(ctx, "") // creates the file
 			if err != nil {
 				return err
 			}
-			_, err = records.ExecContext(ctx, "SELECT count(*) FROM sqlite_master") // opens the log
-			return errors.Join(err, s.Close(), createRows(ctx, rows))
+			_, err1 := records.ExecContext(ctx, "SELECT count(*) FROM sqlite_master") // opens the log
+			_, err2 := rows.ExecContext(ctx, sqliteTable.create)
+			return errors.Join(err1, err2, s.Close())
 		},
-		libraries: []library{
-			simbaOn(simbaStore),
-			// Like Simba, it waits for the disk when it locks, but not when it unlocks.
-			updates(open, "PRAGMA synchronous = FULL; "+update, "PRAGMA synchronous = NORMAL; "+update),
+		libraries: []library{simbaOn(simbaStore), sqliteTable.library(open)},
+		commands: []library{
+			simbaLock(c.simba),
+			sqliteTable.script("%s; SELECT changes()", "sqlite3", "-cmd", ".timeout 60000", table),
 		},
 		url:        "sqlite:" + leases,
 		maxClients: 101,

@@ -22,6 +22,7 @@ var stores = map[string]func(config) (*store, error){
 	"sqlite":    startSQLite,
 	"redis":     startRedis,
 	"postgres":  startPostgres,
+	"mariadb":   startMariaDB,
 	"mysql":     startMySQL,
 	"zookeeper": startZooKeeper,
 	"etcd":      startEtcd,
@@ -33,6 +34,7 @@ type store struct {
 	prepare    func(context.Context) error                  // creates what the libraries need
 	libraries  []library                                    // the first one is Simba
 	once       []library                                    // for keys that run once; the first one is Simba; may be nil
+	commands   []library                                    // run a program under a lock; the first one is Simba; may be nil
 	open       func(context.Context) (closableStore, error) // set together with once
 	maxClients int                                          // how many clients with connections of their own the server can carry on a small machine
 	skipped    map[string]string                            // other measurements that such a machine cannot do, each with the reason
@@ -78,7 +80,8 @@ type library struct {
 type options struct {
 	addr, url string // of the server, or of a proxy in front of it
 	lease     time.Duration
-	poll      time.Duration // between two attempts of redislock
+	poll      time.Duration // between two attempts of redislock and of a lockTable
+	pool      int           // how many connections a client of a lockTable has
 	keep      time.Duration // for which Once remembers a key
 	sessions  int           // how many sessions share the connections of the client, and lock names in turn
 	// renewed is called after each renewal of Simba, with the time since the one before. If it is not nil, the locks of libraries that
@@ -88,7 +91,8 @@ type options struct {
 
 // options returns the options of a client that is alone in its process.
 func (s *store) options() options {
-	o := options{lease: simba.DefaultLease, sessions: 1, poll: 100 * time.Millisecond} // as in the examples of redislock
+	o := options{lease: simba.DefaultLease, sessions: 1, pool: 1}
+	o.poll = 100 * time.Millisecond // as in the examples of redislock
 	if s.server != nil {
 		o.addr, o.url = s.server.Addr, s.server.URL
 	}

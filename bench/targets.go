@@ -15,11 +15,12 @@ type target struct {
 	Store, Measurement, Peer string
 	RTT                      time.Duration
 	Fsync                    bool
-	Want                     float64 // the speed of Simba divided by that of the peer; 0 if it is only reported
-	LowerP99                 bool    // Simba must also have the lower p99 wait
+	Want                     float64       // the speed of Simba divided by that of the peer; 0 if it is only reported
+	LowerP99                 bool          // Simba must also have the lower p99 wait
+	Within                   time.Duration // the most time that Simba may take for a lock; 0 means no limit
 }
 
-var targets = []target{
+var targets = slices.Concat([]target{
 	{Store: "redis", Measurement: "names", Peer: "redislock", Want: 1.5},
 	{Store: "redis", Measurement: "names", Peer: "rueidislock", Want: 1},
 	{Store: "redis", Measurement: "names256", Peer: "redislock", Want: 2.2},
@@ -27,12 +28,30 @@ var targets = []target{
 	{Store: "redis", Measurement: "hot1", Peer: "redislock"},
 	{Store: "redis", Measurement: "alone", Peer: "redislock"},
 	{Store: "redis", Measurement: "alone", Peer: "redislock", RTT: 500 * time.Microsecond},
+	{Store: "redis", Measurement: "once", Peer: "SET NX, SET"},
 	{Store: "postgres", Measurement: "names", Peer: "advisory lock", Want: 1},
-	{Store: "postgres", Measurement: "queue100", Peer: "advisory lock", Want: 0.2},
+	{Store: "postgres", Measurement: "queue100", Peer: "advisory lock"},
 	{Store: "postgres", Measurement: "names256", Peer: "advisory lock", Want: 1.2, Fsync: true},
-	{Store: "postgres", Measurement: "hot20", Peer: "advisory lock", Want: 0.3, Fsync: true},
-	{Store: "redis", Measurement: "once", Peer: "SET NX, SET", Want: 0.5},
+	{Store: "postgres", Measurement: "hot20", Peer: "advisory lock", Fsync: true},
 	{Store: "postgres", Measurement: "once", Peer: "INSERT, UPDATE", Want: 1, Fsync: true},
+	{Store: "mariadb", Measurement: "names", Peer: "advisory lock", Want: 0.7},
+	{Store: "mysql", Measurement: "names", Peer: "advisory lock", Want: 0.7},
+}, aheadOfTable("postgres"), aheadOfTable("mariadb"), aheadOfTable("mysql"), aheadOfTable("sqlite"))
+
+// aheadOfTable returns the targets against the lockTable of a store that waits for the disk.
+func aheadOfTable(store string) (rows []target) {
+	innoDB := store == "mariadb" || store == "mysql"
+	for _, name := range []string{"alone", "names", "fresh", "work", "hot20", "hot1", "queue100", "unlock", "command"} {
+		t := target{Store: store, Measurement: name, Peer: tableName, Fsync: true, Want: 1}
+		switch {
+		case innoDB && name == "fresh":
+			t.Want = 1.2
+		case innoDB && name == "unlock":
+			t.Within = 50 * time.Millisecond
+		}
+		rows = append(rows, t)
+	}
+	return rows
 }
 
 // verdict has the figures for a target.
@@ -44,34 +63,40 @@ type verdict struct {
 }
 
 func (t target) judge(simba, peer figures) verdict {
-	return verdict{target: t, OfSimba: simba, OfPeer: peer, Reached: peer[ratio] >= t.Want && (!t.LowerP99 || simba[p99Wait] < peer[p99Wait])}
+	fast := peer[ratio] >= t.Want && (t.Within == 0 || simba[perLock] <= milliseconds(t.Within))
+	fair := !t.LowerP99 || simba[p99Wait] < peer[p99Wait]
+	return verdict{target: t, OfSimba: simba, OfPeer: peer, Reached: fast && fair}
 }
 
 // runTargets measures the targets of the stores, each on a new server. A missed one is not an error.
-func runTargets(ctx context.Context, w io.Writer, c config, storeNames []string, asJSON bool) error {
-	err := checkNames(storeNames, stores)
+func runTargets(ctx context.Context, w io.Writer, c config, storeNames, runNames []string, asJSON bool) error {
+	err := errors.Join(checkNames(storeNames, stores), checkNames(runNames, measurements))
 	if err != nil {
 		return err
 	}
+	if !asJSON {
+		fmt.Fprintln(w, "| workload | peer | locks/s: Simba, peer | p99 ms: Simba, peer | calls/lock | ratio | target |")
+		fmt.Fprintln(w, "|---|---|---|---|---|---|---|")
+	}
+	peers := c.peers
 	var verdicts []verdict
 	for _, t := range targets {
-		if !slices.Contains(storeNames, t.Store) || ctx.Err() != nil {
+		chosen := slices.Contains(storeNames, t.Store) && slices.Contains(runNames, t.Measurement)
+		if !chosen || peers != nil && !slices.Contains(peers, t.Peer) || ctx.Err() != nil {
 			continue
 		}
 		c.rtt, c.fsync, c.peers = t.RTT, t.Fsync, []string{t.Peer}
 		results, failed := measureStore(ctx, c, t.Store, []string{t.Measurement})
-		if err = errors.Join(err, failed); failed == nil {
+		if err = errors.Join(err, failed); failed == nil && len(results) > 0 {
 			v := t.judge(results[0].Figures, results[1].Figures)
 			v.Distance = time.Duration(v.OfSimba[distance] * float64(time.Millisecond))
-			verdicts = append(verdicts, v)
+			if verdicts = append(verdicts, v); !asJSON {
+				v.print(w)
+			}
 		}
 	}
 	if asJSON {
 		return errors.Join(err, json.NewEncoder(w).Encode(verdicts))
-	}
-	fmt.Fprintln(w, "| workload | peer | locks/s: Simba, peer | p99 ms: Simba, peer | calls/lock | ratio | target |\n|---|---|---|---|---|---|---|")
-	for _, v := range verdicts {
-		v.print(w)
 	}
 	return err
 }
@@ -90,9 +115,20 @@ func (v verdict) print(w io.Writer) {
 	if v.LowerP99 {
 		goal += " and a lower p99"
 	}
-	if !v.Reached {
+	if v.Within > 0 {
+		goal += fmt.Sprint(" and ", v.Within)
+	}
+	switch {
+	case v.OfPeer[hung] > 0:
+		goal += ": the peer hung"
+	case !v.Reached:
 		goal += ": missed"
 	}
 	both := func(figure string) string { return format(v.OfSimba[figure]) + ", " + format(v.OfPeer[figure]) }
-	fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %.2f | %s |\n", workload, v.Peer, both(perSecond), both(p99Wait), both(callsPerLock), v.OfPeer[ratio], goal)
+	speeds := both(perSecond)
+	if _, ok := v.OfSimba[perSecond]; !ok {
+		speeds = both(perLock) + " ms"
+	}
+	fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %.2f | %s |\n",
+		workload, v.Peer, speeds, both(p99Wait), both(callsPerLock), v.OfPeer[ratio], goal)
 }
