@@ -15,10 +15,10 @@ SEED ?= 0
 
 each = @code=0; for module in $(MODULES); do echo "$@: $$module"; (set -e; cd $$module; $(1)); [ $$? = 0 ] || code=1; done; exit $$code
 
-.PHONY: help demo test quick week clientgo matrix upgrade release compat versions check bench compare chaos mutants figures gofmt vet staticcheck tidy layers deterministic documented dist bin
+.PHONY: help demo test quick week clientgo newest vulnerabilities matrix upgrade release compat versions check bench compare chaos mutants figures gofmt vet staticcheck tidy layers deterministic documented dist bin
 
 help: ## list these commands
-	@sed -n 's/^\([a-z]*\):[^#]*## /\1	/p' $(MAKEFILE_LIST) | expand -t 15
+	@sed -n 's/^\([a-z]*\):[^#]*## /\1	/p' $(MAKEFILE_LIST) | expand -t 17
 
 demo: ## watch a leader be killed and another take over
 	go run ./cmd/simba demo
@@ -36,6 +36,14 @@ clientgo: bin ## check what uses client-go, which takes minutes to build: the ad
 	cd adapters/clientgo && go vet ./... && "$(CURDIR)/bin/staticcheck" ./... && go mod tidy -diff && go test -race ./...
 	cd bench && go vet -tags kubernetes . && "$(CURDIR)/bin/staticcheck" -tags kubernetes .
 	go -C bench test -count=1 -tags kubernetes -run TestMeasurements/kubernetes .
+
+newest: ## test the stores with the newest versions of their drivers; go.mod has the oldest: ONLY=regexp of modules
+	@.ci/newest
+
+vulnerabilities: ## look for known vulnerabilities that the published modules can reach: ARGS='-db URL'
+	@code=0; for module in . adapters metrics backend/etcd backend/nats backend/s3 cmd/simba-all; do \
+		echo "$@: $$module"; go -C $$module run golang.org/x/vuln/cmd/govulncheck@latest $(ARGS) ./... || code=1; \
+	done; exit $$code
 
 matrix: ## run conformance and the deployment scenarios on real servers: ROWS=regexp
 	@go -C chaos run ./matrix -rows "$(ROWS)"

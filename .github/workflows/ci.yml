@@ -24,6 +24,20 @@ jobs:
       - run: sudo .ci/setup
       - run: .ci/run
 
+  newest:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache-dependency-path: "**/go.sum"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo .ci/setup
+      - run: go run ./internal/servers/install
+      - run: make -k newest vulnerabilities
+
   short:
     strategy:
       fail-fast: false
