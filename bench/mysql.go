@@ -19,6 +19,7 @@ var mysqlTable = lockTable{
 	lock: `INSERT INTO locks VALUES (?, ?, UTC_TIMESTAMP(6) + INTERVAL ? SECOND) ON DUPLICATE KEY UPDATE
 		owner = IF(expires_at < UTC_TIMESTAMP(6), VALUES(owner), owner),
 		expires_at = IF(expires_at < UTC_TIMESTAMP(6), VALUES(expires_at), expires_at)`,
+	held:   "SELECT 1 FROM locks WHERE name = ? AND expires_at >= UTC_TIMESTAMP(6)",
 	renew:  "UPDATE locks SET expires_at = UTC_TIMESTAMP(6) + INTERVAL ? SECOND WHERE name = ? AND owner = ?",
 	unlock: "DELETE FROM locks WHERE name = ? AND owner = ?",
 	conflict: func(err error) bool {

@@ -15,6 +15,7 @@ var postgresTable = lockTable{
 	create: "CREATE TABLE locks (name text PRIMARY KEY, owner text NOT NULL, expires_at timestamptz NOT NULL)",
 	lock: `INSERT INTO locks VALUES ($1, $2, now() + $3::int * interval '1 second') ON CONFLICT (name) DO UPDATE
 		SET owner = excluded.owner, expires_at = excluded.expires_at WHERE locks.expires_at < now()`,
+	held:  "SELECT 1 FROM locks WHERE name = $1 AND expires_at >= now()",
 	renew: "UPDATE locks SET expires_at = now() + $1::int * interval '1 second' WHERE name = $2 AND owner = $3",
 	// Like Simba, it waits for the disk when it locks, but not when it unlocks.
 	unlock: `DELETE FROM locks WHERE name = $1 AND owner = $2

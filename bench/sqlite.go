@@ -16,6 +16,7 @@ var sqliteTable = lockTable{
 	lock: `PRAGMA synchronous = FULL;
 		INSERT INTO locks VALUES (?, ?, julianday() + ? / 86400.0) ON CONFLICT (name) DO UPDATE
 		SET owner = excluded.owner, expires_at = excluded.expires_at WHERE expires_at < julianday()`,
+	held:   "SELECT 1 FROM locks WHERE name = ? AND expires_at >= julianday()",
 	renew:  "UPDATE locks SET expires_at = julianday() + ? / 86400.0 WHERE name = ? AND owner = ?",
 	unlock: "PRAGMA synchronous = NORMAL; DELETE FROM locks WHERE name = ? AND owner = ?",
 }

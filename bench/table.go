@@ -19,6 +19,9 @@ type lockTable struct {
 	// lock changes a row if the name was free or had expired. Its parameters are the name, the owner
 	// and the lease in seconds.
 	lock string
+	// held selects the row of a name unless it has expired. Waiters poll with it, because an attempt
+	// that fails would lock the row and delay its owner.
+	held string
 	// renew has the parameters lease, name and owner, and unlock has name and owner.
 	renew, unlock string
 	// conflict reports whether a statement was undone, and must be repeated. It may be nil.
@@ -39,10 +42,11 @@ func (t lockTable) library(open func(url string) (*sql.DB, error)) library {
 		lock, err1 := t.prepare(ctx, db, t.lock)
 		renew, err2 := t.prepare(ctx, db, t.renew)
 		unlock, err3 := t.prepare(ctx, db, t.unlock)
-		if err := errors.Join(err1, err2, err3, fillPool(ctx, db)); err != nil {
+		held, err4 := db.PrepareContext(ctx, t.held)
+		if err := errors.Join(err1, err2, err3, err4, fillPool(ctx, db)); err != nil {
 			return client{}, errors.Join(err, db.Close())
 		}
-		return client{tableClient{o, lock, renew, unlock}.acquire, db.Close}, nil
+		return client{tableClient{o, held, lock, renew, unlock}.acquire, db.Close}, nil
 	}}
 }
 
@@ -90,6 +94,7 @@ func (s statement) asOwner(ctx context.Context, args ...any) error {
 
 type tableClient struct {
 	options             options
+	held                *sql.Stmt
 	lock, renew, unlock statement
 }
 
@@ -103,11 +108,25 @@ func (c tableClient) acquire(ctx context.Context, name string) (func(context.Con
 		if locked {
 			break
 		}
-		// The interval varies, so that waiters do not poll at the same time.
-		sleep(ctx, c.options.poll/2+rand.N(c.options.poll))
+		if err := c.waitUntilFree(ctx, name); err != nil {
+			return nil, err
+		}
 	}
 	return c.options.renew(
 		func(ctx context.Context) error { return c.renew.asOwner(ctx, lease, name, owner) },
 		func(ctx context.Context) error { return c.unlock.asOwner(ctx, name, owner) },
 	), nil
+}
+
+func (c tableClient) waitUntilFree(ctx context.Context, name string) error {
+	for {
+		// The interval varies, so that waiters do not poll at the same time.
+		sleep(ctx, c.options.poll/2+rand.N(c.options.poll))
+		switch err := c.held.QueryRowContext(ctx, name).Scan(new(int)); {
+		case errors.Is(err, sql.ErrNoRows):
+			return nil
+		case err != nil:
+			return err
+		}
+	}
 }
