@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/simba-go/simba/backend/internal/room"
 )
 
 const (
@@ -17,8 +19,6 @@ const (
 	roomInterval = time.Second
 	// roomDelay is how long a KV may take to count a removal, as a quota of Kubernetes does.
 	roomDelay = 2 * time.Second
-	// roomTimeout limits one step of such a sweep.
-	roomTimeout = time.Minute
 )
 
 // roomMaker is the state of the sweeps that a full KV causes.
@@ -69,12 +69,12 @@ func (s *Store) expectRoom() (expected bool, failure error) {
 func (s *Store) makeRoom(ctx context.Context) {
 	r := &s.room
 	before := r.removed.Load()
-	dueErr := sweepAll(ctx, s.sweepDue)
-	sessionsErr := sweepAll(ctx, func(ctx context.Context) (more bool, err error) {
+	dueErr := room.Repeat(ctx, s.sweepDue)
+	sessionsErr := room.Repeat(ctx, func(ctx context.Context) (more bool, err error) {
 		_, _, more, err = s.sweepSessions(ctx, pagesPerSweep)
 		return more, err
 	})
-	ownErr := sweepAll(ctx, s.sweepNotes)
+	ownErr := room.Repeat(ctx, s.sweepNotes)
 
 	now := time.Now()
 	r.mu.Lock()
@@ -82,18 +82,6 @@ func (s *Store) makeRoom(ctx context.Context) {
 	r.running, r.restUntil, r.failure = false, now.Add(roomInterval), cmp.Or(dueErr, sessionsErr, ownErr)
 	if r.removed.Load() > before {
 		r.awaitUntil = now.Add(roomDelay)
-	}
-}
-
-// sweepAll repeats a step until it fails or has nothing more to do.
-func sweepAll(ctx context.Context, step func(context.Context) (more bool, err error)) error {
-	for {
-		stepCtx, cancel := context.WithTimeout(ctx, roomTimeout)
-		more, err := step(stepCtx)
-		cancel()
-		if err != nil || !more {
-			return err
-		}
 	}
 }
 

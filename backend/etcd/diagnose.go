@@ -85,8 +85,12 @@ func (s *Store) diagnoseMember(ctx context.Context, endpoint string) []backend.F
 	}
 	findings := []backend.Finding{versionFinding(endpoint, member.Version)}
 	if len(member.Errors) > 0 {
+		advice := "see etcdctl alarm list"
+		if strings.Contains(fmt.Sprint(member.Errors), "NOSPACE") {
+			advice = reclaimAdvice
+		}
 		findings = append(findings, backend.Finding{Check: "alarms", Status: backend.Problem,
-			Text: fmt.Sprintf("%s: %.500s", endpoint, strings.Join(member.Errors, "; ")), Advice: "see etcdctl alarm list"})
+			Text: fmt.Sprintf("%s: %.500s", endpoint, strings.Join(member.Errors, "; ")), Advice: advice})
 	}
 	return findings
 }

@@ -38,7 +38,7 @@ func explain(err error) error {
 		return fmt.Errorf("%w (%w)", ErrConnection, err)
 	}
 	if errors.Is(err, rpctypes.ErrNoSpace) {
-		return fmt.Errorf("%w: %s; then run etcdctl alarm disarm", err, capacityAdvice)
+		return fmt.Errorf("%w; %s", err, reclaimAdvice)
 	}
 	if errors.Is(err, rpctypes.ErrAuthFailed) || refusesToken(err) {
 		return fmt.Errorf("%w (%w)", ErrPermission, err)

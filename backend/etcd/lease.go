@@ -25,7 +25,7 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 	defer sess.busy.Unlock(names...)
 	a := &attempt{session: sess, ctx: ctx, mode: mode, outcomes: make(map[string]backend.Outcome, len(names))}
 	if err := a.run(names); err != nil {
-		return nil, s.wrapErr(err)
+		return nil, s.wrapWriteErr(ctx, err)
 	}
 	outcomes := make([]backend.Outcome, len(names))
 	for i, name := range names {

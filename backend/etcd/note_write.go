@@ -36,7 +36,7 @@ func (s *Store) WriteNotes(ctx context.Context, session string, writes []backend
 		return sess.run(ctx, names, func() error { return sess.writeNotes(ctx, names, part, results[from:to]) })
 	})
 	if err != nil {
-		return nil, s.wrapErr(err)
+		return nil, s.wrapWriteErr(ctx, err)
 	}
 	s.watchCapacity(ctx, writes)
 	return results, nil

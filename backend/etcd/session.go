@@ -81,7 +81,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		err = s.register(sess)
 	}
 	if err != nil {
-		return backend.Grant{}, s.wrapErr(err)
+		return backend.Grant{}, s.wrapWriteErr(ctx, err)
 	}
 	s.checkLoss(ctx, sess)
 	s.life.Go(s.sweep)

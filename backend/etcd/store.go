@@ -26,6 +26,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/lifetime"
 	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/pace"
+	"github.com/simba-go/simba/backend/internal/room"
 )
 
 // Store stores the leases of one namespace in an etcd cluster. It is safe for concurrent use, and all clients of a process can share
@@ -48,6 +49,7 @@ type Store struct {
 	namespace atomic.Int64            // that of the last session
 	stopwatch atomic.Pointer[reading] // the last one
 	capacity  pace.Check
+	room      room.Maker
 
 	mu       sync.Mutex
 	sessions map[string]*session

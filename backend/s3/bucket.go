@@ -37,6 +37,9 @@ type bucket struct {
 	// deletesIfMatch says that the server can delete an object only if it has not changed. Otherwise, an empty object
 	// replaces a record that is deleted.
 	deletesIfMatch bool
+
+	full            atomic.Bool // the last check has failed for lack of space
+	deletesWhenFull atomic.Bool // see deleteUnchecked
 }
 
 var (
@@ -112,15 +115,20 @@ func (b *bucket) write(ctx context.Context, key string, value []byte, etag strin
 	}
 	output, err := b.client.PutObject(ctx, input, options...)
 	if err != nil {
-		return "", explain(err)
+		return "", explainWrite(err)
 	}
 	return checkETag(output.ETag)
 }
 
 // Delete implements [cas.KV].
 func (b *bucket) Delete(ctx context.Context, key, version string) error {
-	if err := b.ensureChecked(ctx); err != nil {
-		return err
+	if !b.full.Load() {
+		if err := b.ensureChecked(ctx); err != nil && !errors.Is(err, cas.ErrFull) {
+			return err
+		}
+	}
+	if !b.checked.Load() {
+		return b.deleteUnchecked(ctx, key, version)
 	}
 	if b.deletesIfMatch {
 		return b.remove(ctx, key, &version)

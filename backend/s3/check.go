@@ -28,6 +28,7 @@ func (b *bucket) ensureChecked(ctx context.Context) error {
 	}
 	err := b.check(ctx)
 	b.checked.Store(err == nil)
+	b.full.Store(errors.Is(err, cas.ErrFull))
 	return err
 }
 

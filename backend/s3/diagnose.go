@@ -21,6 +21,10 @@ func (b *bucket) Diagnose(ctx context.Context) (findings []backend.Finding, err 
 		}
 		findings = append(findings, f)
 	}
+	if b.full.Load() {
+		findings = append(findings, backend.Finding{Check: "space", Status: backend.Problem,
+			Text: "the server refuses writes, as it does when the bucket is full", Advice: quotaAdvice})
+	}
 	findings = append(findings, b.survival()...)
 	output, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.name, Key: b.object("store/state")})
 	if errorCode(err) == "NoSuchKey" {

@@ -64,7 +64,8 @@ func clientOf(ctx context.Context, url string) (client *s3.Client, options Optio
 }
 
 // New opens a store with a client of the caller. It writes an object to find out whether the server obeys the conditions of writes, and
-// deletes it. For a user who may only read, that check is put off until the first write.
+// deletes it. If the user may only read, or the bucket is full, that check is put off until the
+// first write.
 func New(ctx context.Context, client *s3.Client, options Options) (*Store, error) {
 	b, err := openBucket(ctx, client, options)
 	if err != nil {
@@ -103,7 +104,7 @@ func openBucket(ctx context.Context, client *s3.Client, options Options) (*bucke
 	if err != nil {
 		return nil, err
 	}
-	if err = b.ensureChecked(ctx); errors.Is(err, backend.ErrPermission) {
+	if err = b.ensureChecked(ctx); errors.Is(err, backend.ErrPermission) || errors.Is(err, cas.ErrFull) {
 		_, err = b.read(ctx, "store/state")
 	}
 	return b, err
@@ -126,6 +127,9 @@ func newBucket(client *s3.Client, options Options) (*bucket, error) {
 	client = s3.New(client.Options(), func(o *s3.Options) {
 		// The answer to a write while another one for the same object is in flight. It says nothing about the version.
 		o.Retryer = retry.AddWithErrorCodes(o.Retryer, "ConditionalRequestConflict")
+		if retryer, ok := o.Retryer.(aws.RetryerV2); ok {
+			o.Retryer = quickWhenFull{retryer}
+		}
 		// Not all servers know the checksums that the client adds by default.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired

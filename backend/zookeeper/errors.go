@@ -33,6 +33,8 @@ func explain(err error) error {
 	switch {
 	case errors.Is(err, zk.ErrNoAuth), errors.Is(err, zk.ErrAuthFailed), errors.Is(err, zk.ErrInvalidACL):
 		return fmt.Errorf("%w (%w)", ErrPermission, err)
+	case isFull(err):
+		return fmt.Errorf("the namespace has reached its quota (%w); %s", err, quotaAdvice)
 	case broken(err):
 		return fmt.Errorf("%w: the outcome is unknown (%w)", ErrConnection, err)
 	}

@@ -22,7 +22,8 @@ const waitLimit = time.Minute
 
 // sharedServer and otherServer are independent single servers for many tests. They allow session timeouts that are longer than a
 // test on a slow machine.
-var sharedServer, otherServer = servers.Share(servers.ZooKeeper, longSessions), servers.Share(servers.ZooKeeper, longSessions)
+var sharedServer, otherServer = servers.Share(servers.ZooKeeper, longSessions, "enforceQuota=true"),
+	servers.Share(servers.ZooKeeper, longSessions)
 
 // durableServer waits for the disk after each write, as servers outside of tests do.
 var durableServer = servers.Share(servers.ZooKeeper, "forceSync=yes")

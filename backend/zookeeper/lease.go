@@ -42,7 +42,7 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 	for i, name := range names {
 		a.index[name] = i
 	}
-	if err = a.run(names); broken(err) {
+	if err = s.withRoom(ctx, func() error { return a.run(names) }); broken(err) {
 		// Acquiring is idempotent (R30). The connection may have ended long before, as when the servers were restarted.
 		err = a.retry(names, err)
 	}
@@ -285,7 +285,7 @@ func (a *attempt) enter(free, held []string) (token uint64, err error) {
 		if got.token != 0 {
 			a.store.loss.record(a.ctx, before, history{a.namespace, int64(got.token - a.tokenBase)})
 		}
-		a.endAttempt(names, len(free), got, err == nil) // even if the caller has given up
+		a.endAttempt(names, len(free), got, err == nil || isFull(err)) // even if the caller has given up
 		return got, err
 	})
 	if err != nil {

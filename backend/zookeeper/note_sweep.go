@@ -26,7 +26,7 @@ func (s *Store) sweepNotes(ctx context.Context, cl *client) (more bool, err erro
 		return false, err
 	}
 	r, err := s.readTime(ctx, cl, true)
-	if err != nil {
+	if err != nil && !isFull(err) { // without a node for the clock, only deleted notes are gone
 		return false, err
 	}
 	early := func(node string) bool {
@@ -81,6 +81,9 @@ func (s *Store) removeNotes(ctx context.Context, cl *client, slot string, ends [
 	commit := func(operations []any) (done bool, err error) {
 		return do(ctx, cl, func(c *zk.Conn) (bool, error) {
 			_, _, err := transact(c, operations)
+			if isFull(err) {
+				_, _, err = transact(c, s.withoutVacancyChecks(operations))
+			}
 			if changed(err) || errors.Is(err, zk.ErrNodeExists) || errors.Is(err, zk.ErrBadVersion) {
 				return false, nil
 			}
@@ -94,6 +97,16 @@ func (s *Store) removeNotes(ctx context.Context, cl *client, slot string, ends [
 	return len(removals), parallel(len(removals), func(i int) error {
 		_, err := commit(removals[i])
 		return err
+	})
+}
+
+// withoutVacancyChecks drops the operations of removalOps that a quota refuses. A name that was
+// acquired since removalOps has read it can then lose the version of its gone note. That version
+// only stops late writes, which writeNotes rules out. A new note stays, because it has a new end.
+func (s *Store) withoutVacancyChecks(operations []any) []any {
+	return slices.DeleteFunc(slices.Clone(operations), func(op any) bool {
+		deletion, ok := op.(*zk.DeleteRequest)
+		return !ok || path.Dir(deletion.Path) == s.tree.leases()
 	})
 }
 

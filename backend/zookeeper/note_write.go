@@ -36,7 +36,7 @@ func (s *Store) WriteNotes(ctx context.Context, session string, writes []backend
 	results := make([]backend.NoteResult, len(writes))
 	err = parallel((len(writes)+notesTogether-1)/notesTogether, func(i int) error {
 		from, to := i*notesTogether, min((i+1)*notesTogether, len(writes))
-		return sess.writeNotes(ctx, writes[from:to], results[from:to])
+		return s.withRoom(ctx, func() error { return sess.writeNotes(ctx, writes[from:to], results[from:to]) })
 	})
 	if isExpired(err) {
 		sess.abandon(err)

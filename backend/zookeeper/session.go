@@ -76,7 +76,12 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	if err := maxlease.Check(lease, s.maxLease); err != nil {
 		return backend.Grant{}, s.wrapErr(err)
 	}
-	open, granted, err := s.openSession(ctx, lease, label)
+	var open *session
+	var granted time.Duration
+	err := s.withRoom(ctx, func() (err error) {
+		open, granted, err = s.openSession(ctx, lease, label)
+		return err
+	})
 	if err != nil {
 		return backend.Grant{}, s.wrapErr(err)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/lifetime"
 	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/pace"
+	"github.com/simba-go/simba/backend/internal/room"
 )
 
 // Store stores the leases of one namespace in an ensemble. It is safe for concurrent use, and all clients of a process can share
@@ -43,6 +44,7 @@ type Store struct {
 
 	leaderTime atomic.Pointer[reading] // the last one
 	capacity   pace.Check
+	room       room.Maker
 	loss       lossDetector
 
 	lifetime *lifetime.Lifetime // ended by Close, with mu held

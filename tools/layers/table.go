@@ -43,6 +43,7 @@ var layers = []layer{
 	{pkg: "backend/backendtest", project: "actor backend backend/memory", outside: "pgregory.net/rapid"},
 	{pkg: "backend/internal/namelock"},
 	{pkg: "backend/internal/pace", project: "actor"},
+	{pkg: "backend/internal/room", project: "backend/internal/lifetime"},
 	{pkg: "backend/internal/maxlease", project: "backend"},
 	{pkg: "backend/internal/backoff"},
 	{pkg: "backend/internal/fanout", outside: "golang.org/x/sync"},
@@ -54,7 +55,7 @@ var layers = []layer{
 	{pkg: "backend/internal/sqlstore", project: "backend backend/internal/pollwatch"},
 	{pkg: "backend/sqlite", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore backend/registry", outside: "modernc.org/sqlite golang.org/x/sys", tests: "backend/internal/drivertest"},
 
-	{pkg: "backend/cas", project: "actor backend backend/internal/namelock backend/internal/pollwatch backend/internal/backoff backend/internal/lifetime backend/internal/dataformat backend/internal/fanout backend/internal/maxlease",
+	{pkg: "backend/cas", project: "actor backend backend/internal/namelock backend/internal/pollwatch backend/internal/backoff backend/internal/lifetime backend/internal/dataformat backend/internal/fanout backend/internal/maxlease backend/internal/room",
 		tests: ". term backend/internal/drivertest"},
 	{pkg: "internal/servers", outside: "github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql"},
 	{pkg: "internal/servers/install", project: "internal/servers"},
@@ -63,7 +64,7 @@ var layers = []layer{
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},
 	{pkg: "backend/mysql", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore backend/registry backend/internal/pemfile", outside: "github.com/go-sql-driver/mysql",
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},
-	{pkg: "backend/zookeeper", project: "actor backend backend/internal/backoff backend/internal/dataformat backend/internal/fanout backend/internal/hosturl backend/internal/lifetime backend/internal/maxlease backend/internal/namelock backend/internal/pace backend/registry", outside: "github.com/go-zookeeper/zk", tests: "backend/internal/drivertest internal/servers internal/proxy"},
+	{pkg: "backend/zookeeper", project: "actor backend backend/internal/backoff backend/internal/dataformat backend/internal/fanout backend/internal/hosturl backend/internal/lifetime backend/internal/maxlease backend/internal/namelock backend/internal/pace backend/internal/room backend/registry", outside: "github.com/go-zookeeper/zk", tests: "backend/internal/drivertest internal/servers internal/proxy"},
 	{pkg: "backend/zookeeper/copynotes", project: "backend backend/zookeeper", tests: "backend/internal/drivertest internal/servers"},
 	{pkg: "backend/redis", project: "actor backend backend/internal/hosturl backend/internal/maxlease backend/registry", outside: "github.com/redis/go-redis/v9", tests: "backend/internal/drivertest internal/servers internal/proxy"},
 
