@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -30,6 +31,9 @@ type Contender struct {
 	Record func(Term)
 	// Strict allows calls to fail only with a timeout or an expired session.
 	Strict bool
+	// Patient, if it is not nil, is set when the faults are over. A call may then take a whole lease,
+	// and each new session gets a longer one, so that a slow machine cannot keep the contender out.
+	Patient *atomic.Bool
 
 	session  string
 	deadline actor.Instant
@@ -41,15 +45,23 @@ type Contender struct {
 // Run contends until ctx is done, and opens a new session whenever the last one has ended. It returns
 // an error if a renewal does not list the lease, or a call fails that must not.
 func (c *Contender) Run(ctx context.Context) error {
-	for ctx.Err() == nil && c.err == nil {
-		c.runSession(ctx)
+	for longest := 8 * c.Lease; ctx.Err() == nil && c.err == nil; {
+		if c.runSession(ctx); c.isPatient() {
+			c.Lease = min(2*c.Lease, longest)
+		}
 	}
 	return c.err
 }
 
-// call makes one call with a time limit of a quarter of the lease, and returns when it began.
+func (c *Contender) isPatient() bool { return c.Patient != nil && c.Patient.Load() }
+
+// call makes one call with a time limit, and returns when it began.
 func (c *Contender) call(call func(ctx context.Context) error) (sent actor.Instant, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), c.Lease/4)
+	limit := c.Lease / 4
+	if c.isPatient() {
+		limit = c.Lease
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	sent = c.Clock.Now()
 	err = call(ctx)

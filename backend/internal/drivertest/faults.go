@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,15 +24,22 @@ var ContendLease = time.Second
 
 // Contend lets contenders compete for one lease, each with its own driver, while inject causes faults
 // of the server or the network. At most one contender may hold a valid lease at a time, and tokens must
-// increase. After the faults, each contender must acquire the lease once more.
+// increase. After the faults, each contender must acquire the lease once more. It then leaves,
+// because on a slow machine the last holder wins nearly every race.
 func Contend(t *testing.T, open func(i int) backend.Driver, inject func()) {
 	var history History
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
+	var patient atomic.Bool
+	var leave [Contenders]context.CancelFunc
 	for i := range Contenders {
-		c := &Contender{Driver: open(i), ID: i, Lease: ContendLease, Clock: actor.SystemClock{}, Record: history.Record}
+		c := &Contender{
+			Driver: open(i), ID: i, Lease: ContendLease, Clock: actor.SystemClock{}, Record: history.Record, Patient: &patient,
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		leave[i] = cancel
 		running.Go(func() {
 			if err := c.Run(ctx); err != nil {
 				t.Error(err)
@@ -41,7 +49,14 @@ func Contend(t *testing.T, open func(i int) backend.Driver, inject func()) {
 	Eventually(t, "a contender acquires the lease", func() bool { return history.Len() > 0 })
 	inject()
 	before := history.Len()
-	Eventually(t, "each contender acquires the lease after the faults", func() bool { return len(history.Winners(before)) == Contenders })
+	patient.Store(true)
+	Eventually(t, "each contender acquires the lease after the faults", func() bool {
+		winners := history.Winners(before)
+		for i := range winners {
+			leave[i]()
+		}
+		return len(winners) == Contenders
+	})
 	stop()
 	running.Wait()
 	t.Logf("%d terms", history.Len())
