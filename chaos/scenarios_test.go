@@ -40,7 +40,7 @@ var scenarios = []struct {
 	{"AllNodesSilent", needs{deployment.Server}, allNodesSilent},
 	{"Full", needs{deployment.Limit}, fullStore},
 	{"Slow", needs{deployment.SlowLink}, slowStore},
-	{"DuringBackup", needs{deployment.HotBackup}, duringBackup},
+	{"DuringBackup", nil, duringBackup},
 }
 
 func TestScenarios(t *testing.T) {

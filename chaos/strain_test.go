@@ -1,13 +1,15 @@
 package main
 
 import (
+	"context"
+	"fmt"
 	"strings"
 	"time"
 )
 
 // Kept keys have filled the store, their process has ended, and they have expired.
 func fullStore(s *stage) {
-	const writing, keep = 2 * stageLease, 4 * stageLease
+	const writing, keep = 2 * stageLease, 2 * stageLease
 	const rounding = 3 * time.Second // of the server's clock, and of the time at which a key is due
 	earlier := s.startLoad(s.d.Open, keep)
 	callers := 32
@@ -19,6 +21,10 @@ func fullStore(s *stage) {
 	earlier.disconnect()
 	time.Sleep(keep + rounding)
 	must(s, s.d.WhileFull(s.Context(), func() {
+		if s.d.Reclaim != nil {
+			s.sweepWhileRefused(int(written.succeeded.Load()))
+			must(s, s.d.Reclaim(s.Context()))
+		}
 		began := time.Now()
 		later := s.startLoad(s.d.Open, time.Hour)
 		defer later.disconnect()
@@ -28,7 +34,27 @@ func fullStore(s *stage) {
 		if later.expectSuccess("at the limit", p); took > 2*stageLease {
 			s.Errorf("that is more than two leases")
 		}
+		if s.d.SpareKeys > 0 {
+			_, p = later.inTurn(callers, stagePatience, int64(s.d.SpareKeys))
+			later.expectSuccess("beyond the room in the pages", p)
+		}
 	}))
+}
+
+// sweepWhileRefused expects that clients which a full store refuses name the cause, and remove most
+// expired keys. On S3, the last keys of a client that was slow to close need a write, and stay.
+func (s *stage) sweepWhileRefused(expired int) {
+	before, store := s.countRecords(), s.openDriver(s.d.Open)
+	for end := time.Now().Add(stagePatience); s.countRecords() > before-expired/2; time.Sleep(time.Second) {
+		ctx, cancel := context.WithTimeout(s.Context(), stagePatience)
+		_, err := store.Open(ctx, stageLease, "refused")
+		cancel()
+		if !strings.Contains(fmt.Sprint(err), "quota") || time.Now().After(end) {
+			s.Errorf("with %d expired keys, %d of %d records are left, and a new session gets: %v",
+				expired, s.countRecords(), before, err)
+			return
+		}
+	}
 }
 
 // A backup ends no term, delays no cron job, fails no key, and is not taken for a loss.

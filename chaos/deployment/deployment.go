@@ -57,7 +57,6 @@ const (
 	Defaults   Ability = "other settings than the defaults"
 	SlowLink   Ability = "slow link"
 	Limit      Ability = "limit of storage"
-	HotBackup  Ability = "backup beside clients"
 )
 
 // Event is something that can lose confirmed writes. Its value is the name of doctor's check.
@@ -82,6 +81,8 @@ type Deployment struct {
 	LifetimeIndex int
 	// OneByOne says that the store cannot acquire several names in one step.
 	OneByOne bool
+	// SpareKeys is the number of keys that may still fit into the pages of a full store.
+	SpareKeys int
 	// LosesRecords lists the events in which the servers, with their settings, can lose confirmed writes.
 	LosesRecords []Event
 	// LosesLeases says that a lease can have two holders after such an event.
@@ -104,10 +105,12 @@ type Deployment struct {
 	// Dump makes a backup as text, with the vendor's program ([TextDump]).
 	Dump func(context.Context) (Restore, error)
 	// DuringBackup calls f while the vendor's program makes a backup, or afterwards if that takes only
-	// a moment ([HotBackup]).
+	// a moment.
 	DuringBackup func(ctx context.Context, f func()) error
 	// WhileFull calls f with a limit of storage that the data have reached ([Limit]).
 	WhileFull func(ctx context.Context, f func()) error
+	// Reclaim takes the operator's steps during WhileFull. It is nil if the store needs none.
+	Reclaim func(context.Context) error
 	// Records counts the rows, keys or objects in the namespace.
 	Records func(context.Context) (int, error)
 
@@ -188,9 +191,6 @@ func start(ctx context.Context, name string, defaults bool) (*Deployment, error)
 	}
 	if d.Dump == nil {
 		d.lack("the vendor has no program that dumps the data as text", TextDump)
-	}
-	if d.WhileFull == nil {
-		d.lack("a full server needs an operator, even after Simba has removed its expired keys", Limit)
 	}
 	if d.DuringBackup == nil {
 		d.DuringBackup = d.backUpBeside

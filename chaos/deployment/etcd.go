@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
@@ -51,6 +52,7 @@ func startEtcd(ctx context.Context, d *Deployment, n int) error {
 	}
 	d.open, d.OpenReader = byURL(etcd.Open), d.opener(etcdURL("reader", namespace, e.clientPorts...))
 	d.Refuse, d.Backup, d.Records = e.refuse, e.backup, e.records
+	d.WhileFull, d.Reclaim = e.whileFull, e.reclaim
 	d.leads, d.replicated, d.handOver = e.isLeader, e.allServe, e.moveLeader
 	d.oneAddress = func(primary int) string { return etcdURL("app", namespace, e.clientPorts[(primary+1)%n]) }
 	d.create = func(ctx context.Context, name string) (string, error) {
@@ -158,6 +160,37 @@ func (e *etcdMembers) records(ctx context.Context) (n int, err error) {
 		return err
 	})
 	return n, err
+}
+
+// whileFull raises the alarm of a member at its quota. Lowering the quota would need a restart.
+func (e *etcdMembers) whileFull(ctx context.Context, f func()) error {
+	status, err := e.status(ctx, 0)
+	if err != nil {
+		return err
+	}
+	return e.asRoot(ctx, 0, func(c *clientv3.Client) error {
+		alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: status.Header.MemberId, Alarm: pb.AlarmType_NOSPACE}
+		if _, err := pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx, alarm); err != nil {
+			return err
+		}
+		f()
+		return failure(c.AlarmDisarm(ctx, &clientv3.AlarmMember{}))
+	})
+}
+
+// reclaim makes the calls of etcdctl compact, defrag and alarm disarm.
+func (e *etcdMembers) reclaim(ctx context.Context) error {
+	status, err := e.status(ctx, 0)
+	if err != nil {
+		return err
+	}
+	return e.asRoot(ctx, 0, func(c *clientv3.Client) error {
+		err := failure(c.Compact(ctx, status.Header.Revision, clientv3.WithCompactPhysical()))
+		for _, node := range e.nodes {
+			err = errors.Join(err, failure(c.Defragment(ctx, node.Addr)))
+		}
+		return errors.Join(err, failure(c.AlarmDisarm(ctx, &clientv3.AlarmMember{})))
+	})
 }
 
 func (e *etcdMembers) backup(ctx context.Context) (Restore, error) {

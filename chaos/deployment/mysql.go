@@ -48,6 +48,7 @@ func (m *mySQLServers) start(ctx context.Context, nodes int) (err error) {
 	d := m.Deployment
 	d.Spare, d.open, d.create = 1000, byURL(mysql.Open), m.createDatabase
 	d.Refuse, d.KillCalls, d.OpenOwn = m.refuse, m.killCalls, m.openOwn
+	d.WhileFull, d.SpareKeys, d.DuringBackup = m.whileFull, 1000, m.duringBackup
 	d.Backup = func(ctx context.Context) (Restore, error) { return m.dump(ctx) } // has no procedures: a migration must bring them back
 	d.Dump = func(ctx context.Context) (Restore, error) { return m.dump(ctx, "--routines") }
 	d.Records = func(ctx context.Context) (int, error) { return m.admin().countRows(ctx, namespaceTables) }
@@ -81,8 +82,9 @@ func (m *mySQLServers) start(ctx context.Context, nodes int) (err error) {
 func (m *mySQLServers) startNode(replicated bool) error {
 	start := servers.MySQL
 	args := []string{"--innodb-flush-log-at-trx-commit=2", "--ssl-cert=" + certificate.File, "--ssl-key=" + certificate.KeyFile}
+	args = append(args, limitedTablespace)
 	if m.mariaDB {
-		start = servers.MariaDB
+		start, args = servers.MariaDB, append(args, "--innodb-undo-tablespaces=2") // a deletion needs undo space
 	}
 	if m.defaults {
 		args = append(args, "--innodb-flush-log-at-trx-commit=1")

@@ -31,8 +31,7 @@ func startNATS(ctx context.Context, d *Deployment, nodes int) error {
 		return fmt.Sprintf("tls://%s:%s@%s/?bucket=%s&replicas=%d", user, Password, strings.Join(hosts, ","), bucket, nodes)
 	}
 	d.lack("NATS has no command that ends a call", KillCalls)
-	d.lack("a snapshot omits records that are rewritten meanwhile, so the manual keeps clients away", HotBackup)
-	d.WhileFull = n.whileFull
+	d.WhileFull, d.DuringBackup = n.whileFull, n.duringBackup
 	d.OneByOne, d.open, d.URL = true, byURL(nats.Open), url("app", namespace, d.addresses()...)
 	d.OpenReader, d.OpenOwn = d.opener(url("reader", namespace, d.addresses()...)), n.openOwn
 	d.Refuse, d.Backup, d.Records, d.leads, d.replicated = n.refuse, n.backup, n.records, n.isLeader, n.replicasAreCurrent
@@ -224,6 +223,13 @@ func (n natsServers) backup(ctx context.Context) (Restore, error) {
 			return errors.Join(n.asAdmin(0, func(c *natsgo.Conn) error { return b.restore(ctx, c) }), n.Settle(ctx))
 		})
 	}, n.withoutClients(ctx, time.Second, save)
+}
+
+// duringBackup takes a snapshot against the manual's advice. It may be incomplete, but must do no harm.
+func (n natsServers) duringBackup(ctx context.Context, f func()) error {
+	return beside(f, func() error {
+		return n.asAdmin(0, func(c *natsgo.Conn) error { return new(natsBackup).save(ctx, c) })
+	})
 }
 
 func (b *natsBackup) save(ctx context.Context, conn *natsgo.Conn) error {

@@ -38,6 +38,7 @@ func startPostgres(ctx context.Context, d *Deployment, nodes int) error {
 	d.leads = func(ctx context.Context, i int) error {
 		return p.admins[i].holds(ctx, "SELECT NOT pg_is_in_recovery()")
 	}
+	d.lack("PostgreSQL has no quota, and only root can mount a small file system", Limit)
 	d.create, d.DuringBackup = p.createSchema, p.duringBackup
 	if err := p.startNodes(ctx, nodes); err != nil {
 		return err

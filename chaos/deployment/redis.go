@@ -171,7 +171,9 @@ func (r *redisServers) duringBackup(ctx context.Context, f func()) error {
 	node := r.nodes[primary]
 	err = errors.Join(
 		node.RunTool(ctx, "redis-cli", "--tls", "--cacert", certificate.File, "-p", fmt.Sprint(node.Port()), "--rdb", "copy.rdb"),
-		r.do(ctx, primary, "BGSAVE", "SCHEDULE").Err())
+		await(ctx, "a snapshot begins", func(ctx context.Context) error { // after that of --rdb has ended
+			return r.do(ctx, primary, "BGSAVE", "SCHEDULE").Err()
+		}))
 	if err == nil {
 		f()
 	}

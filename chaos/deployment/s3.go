@@ -3,10 +3,12 @@ package deployment
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -23,6 +25,7 @@ const bucket = "leases"
 type seaweed struct {
 	*Deployment
 	admin *awss3.Client
+	shell []string // the arguments of weed for its shell
 }
 
 // IsolateAWS gives the AWS SDK the keys of the user "app", and keeps it from looking for real ones.
@@ -50,7 +53,7 @@ func startSeaweedFS(ctx context.Context, d *Deployment, _ int) (err error) {
 	}
 	d.lack("S3 has no command that ends a call", KillCalls)
 	d.OneByOne, d.open, d.OpenReader, d.OpenOwn = true, byURL(s3.Open), openAs("reader"), openAs("app")
-	d.Refuse, d.Backup = s.refuse, s.backup
+	d.Refuse, d.Backup, d.WhileFull, d.Reclaim = s.refuse, s.backup, s.whileFull, s.raiseQuota
 	d.leads = func(ctx context.Context, _ int) error { return s.put(ctx, "probe", []byte("probe")) }
 	d.Records = func(ctx context.Context) (int, error) {
 		keys, err := s.keys(ctx)
@@ -83,6 +86,8 @@ func (s *seaweed) startNode() error {
 	for i, part := range []string{"s3", "master", "volume", "filer"} {
 		args = append(args, fmt.Sprintf("-%s.port=%d", part, ports[2*i]), fmt.Sprintf("-%s.port.grpc=%d", part, ports[2*i+1]))
 	}
+	s.shell = []string{"shell",
+		fmt.Sprintf("-master=%s.%d", address(ports[2]), ports[3]), fmt.Sprintf("-filer=%s.%d", address(ports[6]), ports[7])}
 	return s.add(servers.Custom{
 		Program: "weed", Package: servers.SeaweedFSPackage, Port: ports[0], Args: args,
 		Files: map[string]string{"users.json": seaweedUsers(false)},
@@ -131,6 +136,40 @@ func (s *seaweed) refuse(ctx context.Context, refuse bool) error {
 		return os.WriteFile(s.nodes[0].Path("users.json"), []byte(seaweedUsers(refuse)), 0o600)
 	})
 	return errors.Join(err, s.Settle(ctx))
+}
+
+// enforceQuota sets the quota of the bucket, and makes it read-only or writable by its size.
+func (s *seaweed) enforceQuota(ctx context.Context, megabytes int) error {
+	node := s.nodes[0]
+	commands := fmt.Appendf(nil, "s3.bucket.quota -name=%s -op=set -sizeMB=%d\ns3.bucket.quota.enforce -apply\n", bucket, megabytes)
+	if err := os.WriteFile(node.Path("commands"), commands, 0o600); err != nil {
+		return err
+	}
+	return runWithInput(ctx, node, "commands", filepath.Join(servers.SeaweedFSPackage.Dir(), "bin", "weed"), s.shell...)
+}
+
+// whileFull sets the smallest quota, which other data exceed.
+func (s *seaweed) whileFull(ctx context.Context, f func()) error {
+	ballast := make([]byte, 2<<20)
+	rand.Read(ballast) // the server compresses objects
+	if err := s.put(ctx, "ballast", ballast); err != nil {
+		return err
+	}
+	err := await(ctx, "the quota is enforced", func(ctx context.Context) error {
+		if err := s.enforceQuota(ctx, 1); err != nil {
+			return err
+		}
+		return expect(s.leads(ctx, 0) != nil, "the bucket accepts objects", nil)
+	})
+	if err == nil {
+		f()
+	}
+	return errors.Join(err, s.raiseQuota(ctx))
+}
+
+// raiseQuota is quicker than the manual's other way, volume.vacuum, which takes half a minute.
+func (s *seaweed) raiseQuota(ctx context.Context) error {
+	return errors.Join(s.enforceQuota(ctx, 1<<20), s.Settle(ctx))
 }
 
 // copyNew adds the objects to saved that it lacks. It skips those that disappear in the meantime.

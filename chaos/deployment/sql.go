@@ -102,3 +102,16 @@ func (db database) whileLocked(ctx context.Context, table string, kill func() (i
 	time.Sleep(500 * time.Millisecond)
 	return kill()
 }
+
+// whileReading calls f while a transaction that has read a table keeps its snapshot.
+func (db database) whileReading(ctx context.Context, table string, f func() error) error {
+	tx, err := db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := tx.QueryRowContext(ctx, "SELECT COUNT(*) FROM "+table).Scan(new(int)); err != nil {
+		return err
+	}
+	return f()
+}

@@ -21,6 +21,7 @@ func startSQLite(ctx context.Context, d *Deployment, _ int) error {
 	d.onStop(func() error { return os.RemoveAll(dir) })
 	d.lack("SQLite has no server and no users", Server, Replicas, Switchover, OneAddress, Reader, Passwords, KillCalls, SlowLink)
 	d.lack("the store opens the file itself", OwnClient)
+	d.lack("max_page_count binds only one connection, and only root can mount a small file system", Limit)
 	d.Spare, d.RestoresOffline = 2000, true
 	d.open = func(ctx context.Context, path string) (Store, error) { return sqlite.Open(ctx, path) }
 	d.create = func(ctx context.Context, name string) (string, error) {
@@ -41,6 +42,9 @@ func startSQLite(ctx context.Context, d *Deployment, _ int) error {
 		return errors.Join(os.RemoveAll(d.URL+"-wal"), os.RemoveAll(d.URL+"-shm"), os.Rename(backup, d.URL))
 	}
 	d.Backup = func(ctx context.Context) (Restore, error) { return restore, db.exec(ctx, "VACUUM INTO '"+backup+"'") }
+	d.DuringBackup = func(ctx context.Context, f func()) error { // the copy of a large file takes long
+		return db.whileReading(ctx, "sqlite_schema", func() error { return d.backUpBeside(ctx, f) })
+	}
 	d.Dump = func(ctx context.Context) (Restore, error) { return restore, copyAsText(ctx, d.URL, backup) }
 	return err
 }

@@ -35,6 +35,7 @@ func startZooKeeper(ctx context.Context, d *Deployment, n int) (err error) {
 	d.lack("ZooKeeper has no accounts: each node lists the passwords that it admits", Passwords)
 	d.lack("each session needs a connection of its own", OwnClient)
 	d.open, d.Backup, d.RestoresOffline = byURL(zookeeper.Open), e.backup, true
+	d.WhileFull = e.whileFull
 	d.LifetimeIndex = 3 // a node for its end, and a parent for each of the two
 	d.oneAddress = func(primary int) string { return zooKeeperURL(e.namespace, d.nodes[(primary+1)%n].Addr) }
 	d.leads = func(ctx context.Context, i int) error { return e.reports(ctx, i, "zk_server_state\tleader") }
@@ -71,7 +72,7 @@ func (e *ensemble) startNodes(n int) error {
 	if err := errors.Join(err, failed, os.WriteFile(keyStore, append(key, public...), 0o600)); err != nil {
 		return err
 	}
-	settings := []string{"maxSessionTimeout=600000", "initLimit=80", "preAllocSize=1024",
+	settings := []string{"maxSessionTimeout=600000", "initLimit=80", "preAllocSize=1024", "enforceQuota=true",
 		"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory", "client.portUnification=true",
 		"ssl.keyStore.location=" + keyStore, "ssl.trustStore.location=" + certificate.File, "ssl.clientAuth=none"}
 	if e.defaults {
@@ -108,6 +109,28 @@ func (e *ensemble) acceptTLS(ctx context.Context) error {
 	return dials.Wait()
 }
 
+// whileFull does the work of setquota -N and delquota, with the present number of nodes.
+func (e *ensemble) whileFull(ctx context.Context, f func()) error {
+	count, err := e.Records(ctx)
+	if err != nil {
+		return err
+	}
+	quota, access := "/zookeeper/quota/"+e.namespace, zk.WorldACL(zk.PermAll)
+	err = withZooKeeper(ctx, e.nodes[0].Addr, func(conn *zk.Conn) (err error) {
+		for _, node := range []string{quota, quota + "/zookeeper_limits", quota + "/zookeeper_stats"} {
+			limit := fmt.Append(nil, "count=-1,bytes=-1=;countHardLimit=", count)
+			err = errors.Join(err, failure(conn.Create(node, limit, zk.FlagPersistent, access)))
+		}
+		_, refusal := conn.Create("/"+e.namespace+"/probe", nil, zk.FlagEphemeral, access)
+		return expect(refusal != nil, "the namespace is not full", err)
+	})
+	if err == nil {
+		f()
+	}
+	remove := func(conn *zk.Conn, path string) error { return conn.Delete(path, -1) }
+	return errors.Join(err, walkZooKeeper(ctx, e.nodes[0].Addr, quota, remove))
+}
+
 // backup copies the snapshots and transaction logs of the running servers.
 func (e *ensemble) backup(context.Context) (Restore, error) {
 	var copies []func() error
@@ -141,19 +164,24 @@ func MoveZooKeeperNotes(ctx context.Context, fromURL, toURL string) error {
 	return nil
 }
 
-// walkZooKeeper visits each node of a tree after its children.
-func walkZooKeeper(ctx context.Context, addr, root string, visit func(conn *zk.Conn, path string) error) error {
+// withZooKeeper calls f with a connection of the user "app".
+func withZooKeeper(ctx context.Context, addr string, f func(*zk.Conn) error) error {
 	conn, _, err := zk.Connect([]string{addr}, time.Minute, zk.WithLogger(log.New(io.Discard, "", 0)))
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, conn.Close)()
-	var walk func(path string) error
-	walk = func(path string) error {
+	return errors.Join(conn.AddAuth("digest", []byte("app:"+Password)), f(conn))
+}
+
+// walkZooKeeper visits each node of a tree after its children.
+func walkZooKeeper(ctx context.Context, addr, root string, visit func(conn *zk.Conn, path string) error) error {
+	var walk func(conn *zk.Conn, path string) error
+	walk = func(conn *zk.Conn, path string) error {
 		children, _, err := conn.Children(path)
 		for _, child := range children {
-			err = errors.Join(err, walk(path+"/"+child))
+			err = errors.Join(err, walk(conn, path+"/"+child))
 		}
 		if err == nil {
 			err = visit(conn, path)
@@ -163,5 +191,5 @@ func walkZooKeeper(ctx context.Context, addr, root string, visit func(conn *zk.C
 		}
 		return err
 	}
-	return errors.Join(conn.AddAuth("digest", []byte("app:"+Password)), walk(root))
+	return withZooKeeper(ctx, addr, func(conn *zk.Conn) error { return walk(conn, root) })
 }
