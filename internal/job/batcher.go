@@ -101,10 +101,12 @@ func (b *batcher) Receive(ctx actor.Context, msg actor.Message) {
 		} else {
 			b.enqueue(ctx, &b.reads, queued{read: m.request})
 		}
+	case attemptBegan:
+		b.throttle.attemptBegan(ctx, m.call)
 	case recordBegan:
 		b.throttle.recordBegan(ctx, m.call)
-	case callEnded:
-		b.throttle.callEnded(ctx, m)
+	case stepEnded:
+		b.throttle.stepEnded(ctx, m)
 	case checkThrottle:
 		b.throttle.check(ctx)
 	default:
@@ -147,8 +149,8 @@ func (b *batcher) flush(ctx actor.Context, l *lane) {
 	switch {
 	case single:
 		limit = maxSingles
-	case !l.limit.IsReduced():
-	case b.renewalIsLate():
+	case !l.limit.IsReduced() && !b.throttle.isOn():
+	case l.limit.IsReduced() && b.renewalIsLate():
 		l.held, l.timer = false, ctx.After(b.Timeout/renewalChecks, flushLane{l})
 		return
 	default:

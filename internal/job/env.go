@@ -46,11 +46,11 @@ func Backoff(least, most time.Duration, failures int) time.Duration {
 
 // acquire starts a lock, which sends [lock.Acquired] when it has won, and [actor.Exited] at its end.
 func acquire(ctx actor.Context, session actor.Ref, name string, sink observe.Sink) actor.Ref {
-	return startLock(ctx, lock.Config{Names: []string{name}, Session: session, Sink: sink})
+	return startLock(ctx, name, lock.New(lock.Config{Names: []string{name}, Session: session, Sink: sink}))
 }
 
-func startLock(ctx actor.Context, c lock.Config) actor.Ref {
-	ref := ctx.Spawn("lock "+c.Names[0], lock.New(c))
+func startLock(ctx actor.Context, name string, behavior actor.Behavior) actor.Ref {
+	ref := ctx.Spawn("lock "+name, behavior)
 	ctx.Send(ref, actor.NewRequest(lock.Acquire{}, ctx.Self()))
 	return ref
 }

@@ -75,7 +75,7 @@ type once struct {
 	callID   uint64      // of the last read or update
 	failures int         // of that call
 	children int         // actors that may still hold a lease
-	counted  bool        // the throttle waits for callEnded
+	counted  bool        // the throttle waits for stepEnded
 	patience actor.Timer // for recordTimeout
 	result   Finished    // Err is the last failure while Recording
 }
@@ -90,6 +90,10 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 		o.counted = true
 		if m.waits {
 			o.result.Last = errOverloaded
+		}
+	case keyIsTaken:
+		if state == Waiting {
+			o.endStep(ctx, true)
 		}
 	case keepTrying:
 		if state == Recording {
@@ -151,7 +155,8 @@ func (o *once) lockKey(ctx actor.Context, event Event) {
 	if !o.basic {
 		c.Notes = o.notes.names
 	}
-	o.lock = startLock(ctx, c)
+	o.beginAttempt(ctx)
+	o.lock = startLock(ctx, c.Names[0], &keyLock{lock.New(c), ctx.Self()})
 	o.children++
 }
 
@@ -192,10 +197,11 @@ func (o *once) childExited(ctx actor.Context, m actor.Exited) {
 // If a write of the bucket may still arrive, the key's release waits for that of the bucket.
 func (o *once) end(ctx actor.Context, err error) {
 	released := o.Keep > 0 && o.machine.State() == Recording
-	o.machine.Apply(ctx, End)
-	if o.counted {
-		ctx.Send(o.Store, callEnded{call: ctx.Self(), recorded: err == nil})
+	if o.machine.State() == Checking && err != nil {
+		o.counted = true // throttled may be on its way
 	}
+	o.machine.Apply(ctx, End)
+	o.endStep(ctx, err == nil)
 	o.result.Err = err
 	if err != nil {
 		o.result.Record = Completion{}

@@ -71,6 +71,7 @@ func (o *once) decide(ctx actor.Context) {
 		o.end(ctx, &PausedError{Name: o.Name, Pause: pause})
 	case o.term.Valid(): // otherwise the lock is about to exit
 		o.machine.Apply(ctx, Open)
+		o.endStep(ctx, true)
 		if o.Keep > 0 {
 			ctx.Send(o.Store, WillExpire{o.Keep})
 		}

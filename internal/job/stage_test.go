@@ -262,7 +262,7 @@ func (s *stage) store(msg actor.Message) {
 		}
 		s.logf("write %s as %s", listOf(names), m.Session)
 		s.serve("put", func() { a.Err = s.errs["put"]; m.ReplyTo.Tell(a) })
-	case recordBegan, callEnded:
+	case attemptBegan, recordBegan, stepEnded:
 	case firstRead:
 		s.store(m.request)
 	case *backend.ReadNotesRequest:

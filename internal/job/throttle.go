@@ -2,24 +2,29 @@ package job
 
 import (
 	"errors"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/observe"
 )
 
-// The messages between a call of Once and the throttle of its batcher.
+// The messages between a call of Once and the throttle of its batcher. A call has up to two steps
+// in which it waits for the store: its start, until it has an answer for its key, and its record.
 type (
 	// firstRead is the first request of a call. The throttle may hold it back.
 	firstRead struct{ request *backend.ReadNotesRequest }
-	// throttled tells a call that the throttle counts it, and needs its callEnded.
+	// throttled tells a call that the throttle counts its start, and needs its stepEnded.
 	throttled struct{ waits bool }
+	// attemptBegan says that a call that was not throttled asks for the lease of its key. Its start
+	// counts from now on, so that a call for a complete key costs the throttle nothing.
+	attemptBegan struct{ call actor.Ref }
 	// recordBegan says that the function of a call has succeeded.
 	recordBegan struct{ call actor.Ref }
-	// callEnded follows throttled or recordBegan.
-	callEnded struct {
+	// stepEnded follows throttled, attemptBegan or recordBegan.
+	stepEnded struct {
 		call     actor.Ref
-		recorded bool // the store has confirmed a record of the call
+		answered bool // the store has done the step, so its duration shows how busy the store is
 	}
 	// keepTrying tells a call whose record is late that the store is working off such records.
 	keepTrying struct{}
@@ -28,7 +33,7 @@ type (
 )
 
 const (
-	// minWindow is the number of calls that may be under way even if the store confirms no record.
+	// minWindow is the number of calls that may be under way even if the store does no step.
 	minWindow = 16
 	// oldestEvery says how often the call that has waited longest is let in, instead of the newest.
 	oldestEvery = 16
@@ -40,34 +45,36 @@ const (
 
 var errOverloaded = errors.New("simba: the store is behind with the records of finished work, so new work waits")
 
-// throttle is the part of the batcher that makes new calls of Once wait while the store is behind
-// with their records. Work that ran meanwhile could not be recorded in time, and would run again.
+// throttle is the part of the batcher that makes new calls of Once wait while the store is behind.
+// More calls would only time out, and work that ran meanwhile could not be recorded.
 //
-// It is off until a record is late, which means that it has taken more than a Timeout. It then
-// allows a window of calls: as many as the store has recently recorded in half of a Timeout. The
-// window grows with each record that is in time. Most places go to the newest caller, which has the
-// most time left, so that the store's effort is not spent on callers that are about to give up.
+// It is off until a step has taken a quarter of a Timeout. That is early enough to keep the calls
+// to the store from timing out, which wastes what they have cost. It then allows a window of calls
+// that wait for the store, at first as many as there are. A call does not count while its function
+// runs, or while another process has its key. Prompt steps widen the window, and slow ones narrow
+// it. Most places go to the newest caller, which has the most time left, so that the store's effort
+// is not spent on callers that are about to give up.
 //
-// Invariant: a call is in at most one of the three lists. The timer runs while the throttle is on
-// or a call records.
+// Invariant: a call is in at most one of waiting, starting and recording. The timer runs while the
+// throttle is on or a call records.
 type throttle struct {
 	BatcherConfig
-	window float64 // 0 while the throttle is off
+	window  float64 // 0 while the throttle is off
+	onSince actor.Instant
 
-	waiting   callList
-	starting  callList // let in less than a Timeout ago; after that, a call is not counted
-	recording callList
-	admitted  int // calls that have waited
+	waiting, starting, recording callList
+	admitted                     int // calls that have waited
 
 	timer  actor.Timer // ends the period, which is half of a Timeout; or nil
 	period throttlePeriod
-	rate   float64 // records per period, on average
+	rate   float64 // pairs of steps per period, on average
 }
 
 // throttlePeriod is what has happened since the last check.
 type throttlePeriod struct {
-	recorded     int
-	recordedLate bool
+	steps        int           // that the store has done
+	slowest      time.Duration // of those
+	recordedLate bool          // a record has taken over a Timeout
 	hadWaiters   bool
 }
 
@@ -83,14 +90,18 @@ func (t *throttle) hasOnlyBacklog(ctx actor.Context) bool {
 	return ctx.Now().Sub(t.waiting.newest().since) > t.Timeout
 }
 
+// oldestRecord returns for how long the oldest record has been under way, or 0 if there is none.
+func (t *throttle) oldestRecord(ctx actor.Context) time.Duration {
+	if t.recording.len() == 0 {
+		return 0
+	}
+	return ctx.Now().Sub(t.recording.oldest().since)
+}
+
 // arrive takes the first read of a call while the throttle is on. [throttle.next] returns it.
 func (t *throttle) arrive(ctx actor.Context, read *backend.ReadNotesRequest) {
 	waits := !t.hasRoom()
-	if waits && !t.period.hadWaiters {
-		t.period.hadWaiters = true
-		t.Sink(observe.StoreWarning{Cause: "overload", Text: "the store is behind with the records of finished work, " +
-			"so new calls of Once wait; lower the load, or give the store more capacity"})
-	}
+	t.period.hadWaiters = t.period.hadWaiters || waits
 	ctx.Send(read.ReplyTo, throttled{waits})
 	t.waiting.add(listedCall{ref: read.ReplyTo, since: ctx.Now(), read: read})
 }
@@ -113,60 +124,91 @@ func (t *throttle) next(ctx actor.Context) *backend.ReadNotesRequest {
 	return call.read
 }
 
+func (t *throttle) attemptBegan(ctx actor.Context, call actor.Ref) {
+	t.starting.add(listedCall{ref: call, since: ctx.Now()})
+}
+
 func (t *throttle) recordBegan(ctx actor.Context, call actor.Ref) {
-	t.starting.remove(call)
 	t.recording.add(listedCall{ref: call, since: ctx.Now()})
+	t.planCheck(ctx)
+}
+
+func (t *throttle) stepEnded(ctx actor.Context, m stepEnded) {
+	t.waiting.remove(m.call)
+	call, isStart := t.starting.remove(m.call)
+	isRecord := false
+	if !isStart {
+		call, isRecord = t.recording.remove(m.call)
+	}
+	if !m.answered || !isStart && !isRecord {
+		return
+	}
+	took := ctx.Now().Sub(call.since)
+	switch {
+	case !t.isOn() && took > t.Timeout/4 && t.underWay() >= minWindow:
+		t.turnOn(ctx)
+	case t.waiting.len() == 0: // the window is large enough
+	case isStart: // a prompt start means nothing while records are stuck
+		t.window += t.growth(ctx, max(took, t.oldestRecord(ctx)))
+	default:
+		t.window += t.growth(ctx, took)
+	}
+	if t.timer != nil {
+		t.period.steps++
+		t.period.slowest = max(t.period.slowest, took)
+		t.period.recordedLate = t.period.recordedLate || isRecord && took > t.Timeout
+	}
+}
+
+func (t *throttle) turnOn(ctx actor.Context) {
+	t.window, t.onSince = max(minWindow, t.underWay()), ctx.Now()
+	t.planCheck(ctx)
+}
+
+// growth returns by how much a step widens the window. With two steps for each call, 1/2 doubles
+// the window each time that it is used.
+func (t *throttle) growth(ctx actor.Context, took time.Duration) float64 {
+	switch {
+	case took < t.Timeout/8:
+		return 1.0 / 2
+	case max(took, t.period.slowest) >= t.Timeout/2, t.hasOnlyBacklog(ctx):
+		return 1.0 / 128 // the store may be far away instead of busy
+	case took < t.Timeout/4:
+		return 1.0 / 4
+	}
+	return 1.0 / 16
+}
+
+func (t *throttle) planCheck(ctx actor.Context) {
 	if t.timer == nil {
 		t.timer = ctx.After(t.Timeout/2, checkThrottle{})
 	}
 }
 
-func (t *throttle) callEnded(ctx actor.Context, m callEnded) {
-	t.waiting.remove(m.call)
-	t.starting.remove(m.call)
-	call, wasRecording := t.recording.remove(m.call)
-	if !wasRecording || !m.recorded {
-		return
-	}
-	t.period.recorded++
-	if !t.isOn() {
-		return
-	}
-	switch took := ctx.Now().Sub(call.since); {
-	case took > t.Timeout:
-		t.period.recordedLate = true
-	case t.waiting.len() == 0: // the window is large enough
-	case took < t.Timeout/8, took < t.Timeout/4 && !t.hasOnlyBacklog(ctx):
-		t.window++
-	case took < t.Timeout/2 && !t.hasOnlyBacklog(ctx):
-		t.window += 1.0 / 8
-	default: // the store may be far away instead of busy
-		t.window += 1.0 / 64
-	}
-}
-
 // check ends a period, and adapts the window.
 func (t *throttle) check(ctx actor.Context) {
-	cutoff, period := ctx.Now().Add(-t.Timeout), t.period
-	t.rate, t.period = (t.rate+float64(period.recorded))/2, throttlePeriod{}
-	for t.starting.len() > 0 && t.starting.oldest().since < cutoff {
-		t.starting.remove(t.starting.oldest().ref)
+	period := t.period
+	t.rate, t.period, t.timer = (t.rate+float64(period.steps)/2)/2, throttlePeriod{}, nil
+	recordIsLate := period.recordedLate || t.oldestRecord(ctx) > t.Timeout
+	if recordIsLate && !t.isOn() {
+		t.turnOn(ctx)
 	}
 	switch {
-	case period.recordedLate, t.recording.len() > 0 && t.recording.oldest().since < cutoff:
-		t.window = max(minWindow, t.rate, t.window*3/4)
-	case t.waiting.len() == 0 && !period.hadWaiters:
-		t.window, t.starting = 0, callList{}
-	case t.recording.len() == 0 && t.waiting.len() > 0 && t.underWay() >= t.window*backlogShare:
-		t.window *= 2 // the functions take long, so no record shows how busy the store is
+	case recordIsLate, t.isOn() && period.slowest > t.Timeout*3/4:
+		t.window = max(minWindow, t.rate, min(2*t.rate, t.window*3/4))
+	case t.waiting.len() == 0 && !period.hadWaiters && period.slowest <= t.Timeout/4:
+		t.window = 0
+	}
+	if period.hadWaiters && (recordIsLate || ctx.Now().Sub(t.onSince) > t.Timeout) {
+		t.Sink(observe.StoreWarning{Cause: "overload", Text: "the store is behind with the records of finished work, " +
+			"so new calls of Once wait; lower the load, or give the store more capacity"})
 	}
 	if period.recordedLate {
 		for call := range t.recording.all {
 			ctx.Send(call.ref, keepTrying{})
 		}
 	}
-	t.timer = nil
 	if t.isOn() || t.recording.len() > 0 {
-		t.timer = ctx.After(t.Timeout/2, checkThrottle{})
+		t.planCheck(ctx)
 	}
 }

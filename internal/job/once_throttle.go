@@ -1,0 +1,43 @@
+package job
+
+import (
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/session"
+)
+
+// beginAttempt makes the throttle count the call, unless it does so already.
+func (o *once) beginAttempt(ctx actor.Context) {
+	if !o.counted {
+		o.counted = true
+		ctx.Send(o.Store, attemptBegan{ctx.Self()})
+	}
+}
+
+// endStep tells the throttle that the call no longer waits for the store.
+func (o *once) endStep(ctx actor.Context, answered bool) {
+	if o.counted {
+		o.counted = false
+		ctx.Send(o.Store, stepEnded{call: ctx.Self(), answered: answered})
+	}
+}
+
+// keyIsTaken tells a call that another process has its key, or that the store withholds it. That
+// may last long, and says nothing about the store's load.
+type keyIsTaken struct{}
+
+// keyLock is the lock of a key. It sends [keyIsTaken] to its call.
+type keyLock struct {
+	lock actor.Behavior
+	call actor.Ref
+}
+
+// Receive handles one message.
+func (k *keyLock) Receive(ctx actor.Context, msg actor.Message) {
+	if m, ok := msg.(session.NotWon); ok {
+		if _, withheld := m.Err.(*backend.WithheldError); withheld || m.Err == nil {
+			ctx.Send(k.call, keyIsTaken{})
+		}
+	}
+	k.lock.Receive(ctx, msg)
+}
