@@ -18,11 +18,17 @@ func slowStore(s *stage) {
 	defer link.Throttle(0)
 
 	var best float64
-	for _, callers := range []int{8, 24} {
-		rate, _ := l.inTurn(callers, 2*stageLease, math.MaxInt)
+	for _, callers := range []int{24, 48} {
+		rate, _ := l.inTurn(callers, stageLease, math.MaxInt)
 		best = max(best, rate)
 	}
-	overloaded, _ := l.steady(3*best, 6*stageLease)
+	// A server that is still warming up may do more later. The load then rises with it.
+	const rounds = 3
+	capacity, overloaded := best, 0.0
+	for range rounds {
+		rate, _ := l.steady(3*capacity, 2*stageLease)
+		capacity, overloaded = max(capacity, rate), overloaded+rate/rounds
+	}
 	l.steady(best/2, 2*stageLease)
 	_, after := l.steady(best/2, stageLease)
 	l.running.Wait()
