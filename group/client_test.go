@@ -142,7 +142,7 @@ func TestFailingMemberIsRelievedAndTriedAgain(t *testing.T) {
 		broken.fails = func(int) bool { return !repaired.Load() }
 		healthy.share("g", 12)
 		broken.share("g", 12)
-		time.Sleep(lease + renew)
+		time.Sleep(lease + lease/3)
 		if n := fewest(3*time.Minute, healthy); n < 11 {
 			t.Errorf("only %d of 12 partitions ran, but a trial needs one", n)
 		}

@@ -1,99 +1,112 @@
 package group
 
 import (
-	"fmt"
+	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/transcript"
 	"github.com/simba-go/simba/term"
 )
 
-// The test plays the member and the elections, and sees what passes their gates.
-func TestGateHoldsBackTasksAndReportsFailures(t *testing.T) {
-	var got []string
-	logAs := func(who string) inbox {
-		return func(msg actor.Message) {
-			text := strings.TrimPrefix(fmt.Sprintf("%T", msg), "election.")
-			switch m := msg.(type) {
-			case Stopped:
-				text = fmt.Sprintf("%+v", m)
-			case taskFailed:
-				text = fmt.Sprint(m.partition, " failed after ", m.lasted, ": ", m.err)
-			case election.TaskExited:
-				text += fmt.Sprint(" late=", m.Late)
-			case *actor.Request:
-				text = fmt.Sprintf("%T", m.Message)
-			}
-			got = append(got, who+" "+text)
+// TestGateTranscripts plays the member and the election of partition 3, and sees what passes the
+// gate. The commands are those of gateStage.do and of [transcript.Stage].
+func TestGateTranscripts(t *testing.T) {
+	transcript.Play(t, "testdata/gate.txt", func(t *testing.T) transcript.Player {
+		s := &gateStage{Stage: transcript.NewStage(t, actor.Instant(testclock.Origin(t)), nil), t: t}
+		s.host = &host{member: s.receiver("member"), elections: map[int]actor.Ref{}, elect: s.elect}
+		return s.Player(s.do)
+	})
+}
+
+type gateStage struct {
+	*transcript.Stage
+	t        *testing.T
+	host     *host
+	election actor.Ref
+	term     *term.Term
+}
+
+// receiver returns an address that logs its messages.
+func (s *gateStage) receiver(who string) actor.Ref {
+	return s.Fake(func(msg actor.Message) {
+		switch m := msg.(type) {
+		case Stopped:
+			s.Logf("%s: %d has stopped", who, m.Partition)
+		case taskFailed:
+			s.Logf("%s: %d has failed after %v: %v", who, m.partition, m.lasted, m.err)
+		case election.TaskExited:
+			s.Logf("%s: TaskExited, late: %t", who, m.Late)
+		default:
+			s.Logf("%s: %s", who, reflect.TypeOf(msg).Name())
 		}
-	}
-	ctx := &forwarder{}
-	elections := make(map[int]actor.Ref)
-	h := &host{member: logAs("member"), elections: make(map[int]actor.Ref), elect: func(p int, gate *Gate) actor.Ref {
-		tasks := gate.Host(logAs("host"))
-		behavior := gate.Around(actor.BehaviorFunc(func(_ actor.Context, msg actor.Message) {
-			switch msg.(type) {
-			case election.StartTask, election.DrainTask, election.CancelTask:
-				tasks.Tell(msg)
-			case *actor.Request:
-				logAs("election")(msg)
-			case error:
-				panic(msg)
-			}
-		}))
-		elections[p] = inbox(func(msg actor.Message) {
-			defer func() {
-				if r := recover(); r != nil {
-					got = append(got, fmt.Sprint("panic ", r))
-				}
-			}()
-			behavior.Receive(ctx, msg)
-		})
-		return elections[p]
-	}}
-	step := func(to actor.Ref, msg actor.Message, want string) {
-		t.Helper()
-		ctx.now, got = ctx.now.Add(time.Second), nil
-		if to.Tell(msg); strings.Join(got, ", ") != want {
-			t.Fatalf("%T leads to %q, want %q", msg, got, want)
+	})
+}
+
+// elect starts an election that only passes orders on to the host of its task.
+func (s *gateStage) elect(_ int, gate *Gate) actor.Ref {
+	tasks := gate.Host(s.receiver("host"))
+	behavior := gate.Around(actor.BehaviorFunc(func(_ actor.Context, msg actor.Message) {
+		switch m := msg.(type) {
+		case election.StartTask, election.DrainTask, election.CancelTask:
+			tasks.Tell(msg)
+		case *actor.Request:
+			s.Logf("election: %s", reflect.TypeOf(m.Message).Name())
+		case error:
+			panic(m)
 		}
+	}))
+	s.election = s.Spawn(nil, actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		defer func() {
+			if r := recover(); r != nil {
+				s.Logf("panic: %v", r)
+			}
+		}()
+		behavior.Receive(ctx, msg)
+	}))
+	return s.election
+}
+
+func (s *gateStage) do(verb, arg string) {
+	var err error
+	if strings.Contains(arg, "error") {
+		err = errTask
 	}
-	won := func(session string) election.StartTask {
-		return election.StartTask{ReplyTo: logAs("election"), Term: term.New("g:3", session, 1, term.NewDeadline(actor.NewGoClock(), actor.MaxInstant))}
+	switch verb {
+	// The member.
+	case "seated": // in this session, or in none
+		s.host.Tell(Seated{arg})
+	case "start":
+		s.host.Tell(Start{3})
+	case "stop":
+		s.host.Tell(Stop{3})
+
+	// The election.
+	case "win": // in this session
+		s.term = term.New("g:3", arg, 1, term.NewDeadline(s, actor.MaxInstant))
+		s.do("restart", "")
+	case "restart":
+		s.election.Tell(election.StartTask{ReplyTo: s.receiver("election"), Term: s.term})
+	case "drain":
+		s.election.Tell(election.DrainTask{Term: s.term})
+	case "cancel":
+		s.election.Tell(election.CancelTask{Term: s.term})
+	case "expire":
+		term.End(s.term, term.SessionExpired)
+	case "end":
+		s.election.Tell(transcript.Kill{})
+	case "panic":
+		s.election.Tell(errTask)
+
+	// The user's code, optionally with the words "error" and "late".
+	case "task-returns":
+		s.election.Tell(election.TaskExited{Term: s.term, Err: err, Late: strings.Contains(arg, "late")})
+	case "callback-returns":
+		s.election.Tell(election.CallbackDone{Term: s.term, Err: err})
+	default:
+		s.t.Fatalf("unknown command %q", verb)
 	}
-
-	step(h, Seated{"a"}, "")
-	step(h, Start{3}, "")
-	e, first := elections[3], won("a")
-	step(e, first, "host StartTask")
-	step(e, election.CallbackDone{Term: first.Term}, "")
-	step(e, election.TaskExited{Term: first.Term, Err: errTask}, "member 3 failed after 2s: the disk is full")
-	step(e, election.CallbackDone{Term: first.Term, Err: errTask}, "member 3 failed after 0s: the disk is full")
-	step(h, Seated{}, "")
-	step(e, first, "host StartTask") // a restart in the same term needs no seat
-	step(e, election.TaskExited{Term: first.Term}, "")
-	step(e, election.TaskExited{Term: first.Term, Err: errTask, Late: true}, "")
-	step(e, election.CancelTask{Term: first.Term}, "host CancelTask")
-	step(e, election.TaskExited{Term: first.Term, Err: errTask}, "")
-
-	step(e, won("b"), "") // R46c
-	step(h, Seated{"a"}, "")
-	step(h, Seated{"b"}, "host StartTask")
-	drained, lost := won("c"), won("c")
-	step(e, drained, "")
-	step(e, election.DrainTask{Term: drained.Term}, "election TaskExited late=false")
-	step(e, lost, "")
-	term.End(lost.Term, term.SessionExpired)
-	step(e, election.CancelTask{Term: lost.Term}, "election TaskExited late=true")
-	step(h, Seated{"c"}, "")
-
-	step(e, won("d"), "")
-	step(h, Stop{3}, "election election.Stop")
-	step(h, Seated{"d"}, "") // the host has forgotten the election
-	step(e, actor.Stopping{}, "member {Partition:3}")
-	step(h, Start{4}, "")
-	step(elections[4], errTask, "member {Partition:4}, panic the disk is full")
 }

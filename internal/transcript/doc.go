@@ -1,6 +1,6 @@
 // Package transcript is the kit for tests that tell an actor what happens, and compare what it does
-// with a transcript. Each package keeps its own commands; this one has what they share: a [Mailbox]
-// that runs actors in virtual time, and [Play] for the files in testdata.
+// with a transcript. Each package keeps its own commands; this one has what they share. [Play] runs
+// the files in testdata. A [Stage] runs actors in virtual time, and stalls or fails their calls.
 //
 // # Files
 //
@@ -16,6 +16,11 @@
 // A line "- ..." has commands that only prepare. A line "> ..." has commands whose events follow,
 // one in each line, or "nothing". Events must match exactly. A cost is a bound: the step may need
 // less, and must need none of a unit that has no line.
+//
+// A block that begins with "## " is a heading. Its lines "- ..." prepare each scenario up to the
+// next heading.
+//
+// A line has at most 100 characters. A longer event continues with a deeper indentation.
 //
 // The flag -update rewrites the steps that fail. Read the difference before you commit it.
 package transcript

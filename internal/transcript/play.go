@@ -1,6 +1,7 @@
 package transcript
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -10,12 +11,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"unicode/utf8"
 )
 
 var update = flag.Bool("update", false, "rewrite the steps in testdata that fail")
-
-// Updating reports whether the flag -update is set, for a test with a different format.
-func Updating() bool { return *update }
 
 // Result is what a step has caused.
 type Result struct {
@@ -28,39 +28,80 @@ type Player func(commands string) Result
 
 // Play runs each scenario of the files that match pattern as a subtest, with a new player.
 func Play(t *testing.T, pattern string, newPlayer func(t *testing.T) Player) {
+	playFiles(t, pattern, func(t *testing.T, use func(Player)) { use(newPlayer(t)) })
+}
+
+// PlayInBubbles is [Play] for a player with goroutines. Each scenario runs in [synctest.Test].
+func PlayInBubbles(t *testing.T, pattern string, newPlayer func(t *testing.T) Player) {
+	playFiles(t, pattern, func(t *testing.T, use func(Player)) {
+		synctest.Test(t, func(t *testing.T) { use(newPlayer(t)) })
+	})
+}
+
+// A runner calls use with a new player.
+type runner func(t *testing.T, use func(Player))
+
+func playFiles(t *testing.T, pattern string, run runner) {
 	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no file matches %s: %v", pattern, err)
 	}
 	for _, file := range files {
-		playFile(t, file, newPlayer)
+		playFile(t, file, run)
 	}
 }
 
-func playFile(t *testing.T, file string, newPlayer func(t *testing.T) Player) {
+func playFile(t *testing.T, file string, run runner) {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	scenarios := strings.Split(strings.TrimSpace(strings.ReplaceAll(string(data), "\r", "")), "\n\n")
-	for i, want := range scenarios {
-		first, _, _ := strings.Cut(want, "\n")
-		rule, named := strings.CutPrefix(first, "# ")
+	blocks := strings.Split(strings.TrimSpace(strings.ReplaceAll(string(data), "\r", "")), "\n\n")
+	heading := "#"
+	for i, want := range blocks {
+		if err := checkForm(want); err != nil {
+			t.Errorf("%s: %v:\n%s", file, err, want)
+			continue
+		}
+		if strings.HasPrefix(want, "## ") {
+			heading = want[1:]
+			continue
+		}
+		rule, _, _ := strings.Cut(want[len("# "):], "\n")
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt")+"/"+rule, func(t *testing.T) {
-			if !named {
-				t.Fatalf(`%s: the scenario begins with %q, want "# RULE"`, file, first)
-			}
-			scenarios[i] = play(want, newPlayer(t))
-			if scenarios[i] != want && !*update {
-				t.Errorf("%s: got:\n%s\n\nwant:\n%s", file, scenarios[i], want)
+			run(t, func(player Player) {
+				play(heading, player)
+				blocks[i] = play(want, player)
+			})
+			if blocks[i] != want && !*update {
+				t.Errorf("%s: got:\n%s\n\nwant:\n%s", file, blocks[i], want)
 			}
 		})
 	}
 	if *update {
-		if err := os.WriteFile(file, []byte(strings.Join(scenarios, "\n\n")+"\n"), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(strings.Join(blocks, "\n\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
+}
+
+// checkForm returns an error unless a block is a heading, or a scenario that checks something.
+func checkForm(block string) error {
+	isHeading := strings.HasPrefix(block, "## ")
+	if !isHeading && !(strings.HasPrefix(block, "# ") && strings.Contains(block, "\n> ")) {
+		return errors.New(`want "## HEADING", or "# RULE" and a step with ">"`)
+	}
+	for _, line := range strings.Split(block, "\n")[1:] {
+		if isHeading && !strings.HasPrefix(line, "- ") && !strings.HasPrefix(line, "# ") {
+			return errors.New(`a heading has only lines with "#" or "-"`)
+		}
+	}
+	for line := range strings.SplitSeq(block, "\n") {
+		if utf8.RuneCountInString(line) > maxLine && !strings.HasPrefix(line, indent) {
+			return fmt.Errorf("a line has more than %d characters", maxLine)
+		}
+	}
+	return nil
 }
 
 // play returns the scenario, with the actual results in place of those that differ.
@@ -86,7 +127,9 @@ func play(scenario string, player Player) string {
 
 const (
 	indent     = "  "
+	continued  = indent + "    "
 	costPrefix = indent + "cost: at most "
+	maxLine    = 100
 )
 
 func leadingResults(lines []string) []string {
@@ -101,7 +144,7 @@ func leadingResults(lines []string) []string {
 func reconcile(got Result, want []string) []string {
 	var lines []string
 	for _, event := range got.Events {
-		lines = append(lines, indent+event)
+		lines = append(lines, wrap(indent+event)...)
 	}
 	if len(lines) == 0 {
 		lines = append(lines, indent+"nothing")
@@ -116,6 +159,22 @@ func reconcile(got Result, want []string) []string {
 		lines = append(lines, fmt.Sprint(costPrefix, bounds[unit], " ", unit))
 	}
 	return lines
+}
+
+// wrap breaks a long line at blanks, or within a long word after commas.
+func wrap(line string) (lines []string) {
+	for utf8.RuneCountInString(line) > maxLine {
+		head := string([]rune(line)[:maxLine])
+		end := strings.LastIndex(head, " ")
+		if end < maxLine/2 {
+			end = strings.LastIndex(head, ",") + 1
+		}
+		if end < maxLine/2 {
+			end = len(head)
+		}
+		lines, line = append(lines, line[:end]), continued+strings.TrimPrefix(line[end:], " ")
+	}
+	return append(lines, line)
 }
 
 func parseBounds(lines []string) map[string]int {

@@ -35,3 +35,34 @@ func TestMalformedScenarioFails(t *testing.T) {
 		}
 	}
 }
+
+func TestFormOfBlocks(t *testing.T) {
+	for block, valid := range map[string]bool{
+		"# rule\n> a\n  a":        true,
+		"## heading\n# why\n- a":  true,
+		"> a\n  a":                false,
+		"# checks nothing\n- a":   false,
+		"## heading\n> a\n  a":    false,
+		"# rule\n> " + longLine(): false,
+	} {
+		if err := checkForm(block); (err == nil) != valid {
+			t.Errorf("%q: got the error %v", block, err)
+		}
+	}
+}
+
+func longLine() string { return strings.Repeat("é", maxLine) }
+
+func TestLongEventIsWrappedWithoutLoss(t *testing.T) {
+	for _, event := range []string{strings.Repeat("word ", 50) + "end", strings.Repeat(`"a":1,`, 50), longLine() + "x"} {
+		lines := wrap(indent + event)
+		for _, line := range lines {
+			if len([]rune(line)) > maxLine || !strings.HasPrefix(line, indent) {
+				t.Errorf("got the line %q", line)
+			}
+		}
+		if got := strings.Join(lines, ""); strings.ReplaceAll(got, " ", "") != strings.ReplaceAll(event, " ", "") {
+			t.Errorf("got %q, want %q", lines, event)
+		}
+	}
+}
