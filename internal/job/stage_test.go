@@ -1,10 +1,12 @@
 package job
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,108 +20,165 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
-var errDown = errors.New("down")
+var (
+	errDown = errors.New("down")
+	errMore = errors.New("more") // makes a sweep report that more notes are gone
 
-const notRecorded = `simba: the outcome is unknown: the work for key "abc" of "job" has succeeded, but may run again, because its record was not confirmed`
+	faults = map[string]error{
+		"down": errDown, "more": errMore, "expired": backend.ErrExpired, "permission": backend.ErrPermission,
+		"no-notes": backend.ErrNoNotes, "no-extended-notes": backend.ErrNoExtendedNotes,
+	}
 
-// stage runs one actor and its children on the test's goroutine, in virtual time. It plays the
-// session and the store, and keeps a transcript of all that the actor does outside of itself.
+	abbreviations = strings.NewReplacer(
+		`simba: the outcome is unknown: the work for key "abc" of "job" has succeeded, but may run again, `+
+			`because its record was not confirmed`, "NOT RECORDED",
+		backend.ErrNoExtendedNotes.Error(), "NO EXTENDED NOTES",
+	)
+
+	keyName, bucketName, _ = locate("job", "abc")
+
+	// roles are the words of scenarios for the names that are derived from "job" and its key "abc".
+	roles = map[string]string{
+		"key": keyName, "bucket": bucketName, "control": ControlName("job"), "checkpoint": CheckpointName("job"),
+		"summary": SummaryName("job"), "recent": recentName,
+	}
+)
+
+// stage runs one actor and its children in virtual time, and plays the session and the store. The
+// timeout of a call is 5 s, and the minimum back-off 100 ms. The wall clock begins at 1 ns.
 //
-// The calls that a test can stall or fail are "put", "read", "sweep", "lock NAME" and "release NAME".
+// The calls that a scenario can stall or fail are "put", "read", "sweep", "lock NAME" and
+// "release NAME"; "put" includes "get". Calls "read" are costs, unless the scenario shows reads.
 type stage struct {
 	Env
-	*transcript.Mailbox
-	t             *testing.T
-	began, logged actor.Instant
-	log           []string
-	root, caller  actor.Ref
+	*transcript.Stage
+	t            *testing.T
+	began        actor.Instant
+	root, caller actor.Ref
+	exited       bool
 
 	notes     map[string]backend.Note
 	joins     map[string]session.Join
 	terms     map[string]*term.Term // by short name
 	attached  *backend.NoteWrite
-	stalled   map[string][]func()
-	errs      map[string]error
-	takenOver bool // the store does not list the client as a holder
+	unlisted  bool // the store does not list the client as a holder
 	exchanges bool // notes come with a win
+
+	logCall func(event string) // gets the calls for a lease and its note
+	written func(text string)  // gets each text that a put has stored; may be nil
 }
 
 func newStage(t *testing.T) *stage {
 	began := actor.Instant(testclock.Origin(t))
 	s := &stage{
-		Mailbox: transcript.NewMailbox(t, began), t: t, began: began, logged: began,
+		Stage: transcript.NewStage(t, began, faults), t: t, began: began,
 		notes: map[string]backend.Note{}, joins: map[string]session.Join{}, terms: map[string]*term.Term{},
-		stalled: map[string][]func(){}, errs: map[string]error{},
 	}
-	s.Env = Env{Session: s.Fake(s.session), Store: s.Fake(s.store), Timeout: 5 * time.Second, MinBackoff: 100 * time.Millisecond, Sink: observe.Discard, Paced: true}
-	s.caller = s.Fake(func(msg actor.Message) { s.logf("%s", describe(msg)) })
+	s.Env = Env{
+		Session: s.Fake(s.session), Store: s.Fake(s.store), Sink: observe.Discard,
+		Timeout: 5 * time.Second, MinBackoff: 100 * time.Millisecond, Paced: true,
+	}
+	s.caller = s.Fake(s.logMessage)
+	s.logCall = func(event string) { s.Logf("%s", event) }
+	t.Cleanup(s.wantNoActorLeft)
 	return s
 }
 
-// wall is a wall clock that begins at 1.
+// play plays a file of testdata. actor returns the commands of the actor that the file is about.
+// Those of [stage.do] and of [transcript.Stage] come in addition.
+func play(t *testing.T, file string, actor func(*stage) func(verb, arg string)) {
+	transcript.Play(t, "testdata/"+file, func(t *testing.T) transcript.Player {
+		s := newStage(t)
+		return s.Player(actor(s))
+	})
+}
+
+// do runs the commands that all actors share.
+func (s *stage) do(verb, arg string) {
+	switch verb {
+	case "note": // a name, a version such as v1, and a text, in which {ab*3} is ababab
+		name, rest, _ := strings.Cut(arg, " ")
+		version, text, _ := strings.Cut(rest, " ")
+		s.notes[long(name)] = backend.Note{Version: s.parseVersion(version), Text: s.expand(text)}
+	case "expire": // ends the term of a name without telling its lock
+		term.End(s.terms[arg], term.TakenOver)
+	case "lose": // also tells it
+		s.do("expire", arg)
+		s.joins[long(arg)].Owner.Tell(session.TermLost{Term: s.terms[arg], Reason: term.TakenOver})
+	case "unlisted", "listed": // as a holder, at the store
+		s.unlisted = verb == "unlisted"
+	case "exchanges": // from now on, notes come with a win
+		s.exchanges = true
+	case "count-calls": // calls for a lease and its note are costs, unless the scenario shows calls
+		s.logCall = func(event string) { s.Costf("calls", "%s", event) }
+	case "close":
+		s.root.Tell(Close{})
+	case "kill":
+		s.root.Tell(transcript.Kill{})
+	default:
+		s.t.Fatalf("unknown command %q", verb)
+	}
+}
+
+func (s *stage) parseVersion(word string) uint64 {
+	version, err := strconv.ParseUint(strings.TrimPrefix(word, "v"), 10, 64)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return version
+}
+
+var repetition = regexp.MustCompile(`\{(\w+)\*(\d+)\}`)
+
+func (s *stage) expand(text string) string {
+	return repetition.ReplaceAllStringFunc(text, func(match string) string {
+		parts := repetition.FindStringSubmatch(match)
+		return strings.Repeat(parts[1], transcript.Number(s.t, parts[2]))
+	})
+}
+
 func (s *stage) wall() int64 { return 1 + int64(s.Now().Sub(s.began)) }
 
-func (s *stage) event(e observe.Event) { s.logf("%s", describe(e)) }
+func (s *stage) event(e observe.Event)        { s.logMessage(e) }
+func (s *stage) logMessage(msg actor.Message) { s.Logf("%s", short(describe(msg))) }
 
-func (s *stage) start(b actor.Behavior) *stage {
-	s.root = s.Spawn(s.Fake(func(actor.Message) { s.logf("exit") }), b)
-	return s.wait(0)
+func (s *stage) start(b actor.Behavior) {
+	s.exited = false
+	s.root = s.Spawn(s.Fake(func(actor.Message) {
+		s.exited = true
+		s.Logf("exit")
+	}), b)
 }
 
-// send puts all messages into the mailbox before the actor handles the first.
-func (s *stage) send(msgs ...actor.Message) *stage {
-	for _, msg := range msgs {
-		s.root.Tell(msg)
+func (s *stage) ask(msg actor.Message) { s.root.Tell(actor.NewRequest(msg, s.caller)) }
+
+// wantNoActorLeft checks that the children of an actor that has ended end too.
+func (s *stage) wantNoActorLeft() {
+	if !s.exited {
+		return
 	}
-	return s.wait(0)
-}
-
-func (s *stage) ask(msg actor.Message) *stage { return s.send(actor.NewRequest(msg, s.caller)) }
-
-func (s *stage) wait(d time.Duration) *stage {
-	s.Run(d)
-	return s
-}
-
-var shortNames = regexp.MustCompile(`job:simba\.(\w+)(?:\.\w+)?`)
-
-// short replaces the derived names of "job" with their roles, such as key, bucket and control.
-func short(text string) string {
-	text = strings.ReplaceAll(text, recentName, "recent")
-	return shortNames.ReplaceAllString(strings.ReplaceAll(text, ":simba.once.", ":simba.bucket."), "$1")
-}
-
-func (s *stage) logf(format string, args ...any) {
-	entry := short(fmt.Sprintf(format, args...))
-	if s.Now() > s.logged {
-		entry = fmt.Sprintf("+%v %s", s.Now().Sub(s.logged), entry)
-	}
-	s.log, s.logged = append(s.log, entry), s.Now()
-}
-
-// want compares the transcript since its last call. "+1s" is the time since the entry before.
-func (s *stage) want(want string) {
-	s.t.Helper()
-	var entries []string
-	for n := 1; len(s.log) > 0; s.log, n = s.log[1:], n+1 {
-		if len(s.log) == 1 || s.log[0] != s.log[1] {
-			entries, n = append(entries, strings.TrimSuffix(fmt.Sprintf("%s (%d times)", s.log[0], n), " (1 times)")), 0
-		}
-	}
-	got := strings.Join(entries, "; ")
-	if got != want {
-		s.t.Errorf("\n got: %s\nwant: %s", got, want)
-	}
-	if s.logged = s.Now(); strings.HasSuffix(got, "exit") && len(s.stalled) == 0 && s.Running() > 0 {
+	s.Heal()
+	if s.Running() > 0 {
 		s.t.Errorf("%d actors are left", s.Running())
 	}
+}
+
+// long returns the name for a word of a scenario.
+func long(word string) string { return cmp.Or(roles[word], word) }
+
+// short replaces the names in a text with their roles.
+func short(text string) string {
+	for role, name := range roles {
+		text = strings.ReplaceAll(text, name, role)
+	}
+	return text
 }
 
 // describe returns the type of a message, and the fields that are neither zero nor an address.
 func describe(msg any) string {
 	switch m := msg.(type) {
 	case error:
-		return strings.Replace(m.Error(), notRecorded, "NOT RECORDED", 1)
+		return abbreviations.Replace(m.Error())
 	case *term.Term:
 		return fmt.Sprint(m.Name(), "#", m.Token())
 	case *actor.Request:
@@ -139,51 +198,9 @@ func describe(msg any) string {
 	return v.Type().Name() + "{" + strings.Join(fields, " ") + "}"
 }
 
-// stall keeps the answers to a call back until next or resume.
-func (s *stage) stall(call string) *stage { s.stalled[call] = []func(){}; return s }
-
-// fail makes a call fail with err, or succeed again with nil.
-func (s *stage) fail(call string, err error) *stage { s.errs[call] = err; return s }
-
-func (s *stage) next(call string) *stage {
-	answer := s.stalled[call][0]
-	s.stalled[call] = s.stalled[call][1:]
-	answer()
-	return s.wait(0)
-}
-
-func (s *stage) resume(call string) *stage {
-	for _, answer := range s.stalled[call] {
-		answer()
-	}
-	delete(s.stalled, call)
-	return s.wait(0)
-}
-
-func (s *stage) serve(call string, answer func()) {
-	if call = short(call); s.stalled[call] != nil {
-		s.stalled[call] = append(s.stalled[call], answer)
-	} else {
-		answer()
-	}
-}
-
-func (s *stage) set(name string, version uint64, text string) *stage {
-	s.notes[name] = backend.Note{Version: version, Text: text}
-	return s
-}
-
 func (s *stage) newTerm(name string, token uint64) *term.Term {
 	s.terms[short(name)] = term.New(name, "me", token, term.NewDeadline(s, actor.MaxInstant))
 	return s.terms[short(name)]
-}
-
-// expire ends a term without telling its lock, and lose also tells it.
-func (s *stage) expire(name string) *stage { term.End(s.terms[name], term.TakenOver); return s }
-
-func (s *stage) lose(name string) *stage {
-	s.expire(name).joins[s.terms[name].Name()].Owner.Tell(session.TermLost{Term: s.terms[name], Reason: term.TakenOver})
-	return s.wait(0)
 }
 
 func (s *stage) session(msg actor.Message) {
@@ -193,10 +210,10 @@ func (s *stage) session(msg actor.Message) {
 		s.joins[join.Names[0]] = join
 		m.Tell(session.Done{})
 	case session.Contend:
-		join := s.joins[m.Name]
-		s.logf("lock %s", m.Name)
+		join, call := s.joins[m.Name], "lock "+short(m.Name)
+		s.logCall(call)
 		join.Owner.Tell(session.NotWon{Holders: []backend.Holder{{Name: m.Name, Held: true, Label: "other"}}})
-		s.serve("lock "+m.Name, func() {
+		s.Serve(call, func() {
 			won := session.Won{Terms: []*term.Term{s.newTerm(m.Name, 1)}}
 			if s.exchanges {
 				won.Notes = s.entries(join.Notes)
@@ -204,13 +221,13 @@ func (s *stage) session(msg actor.Message) {
 			join.Owner.Tell(won)
 		})
 	case session.AttachNote:
-		s.logf("attach v%d %s for %v", m.Note.Note.Version, m.Note.Note.Text, m.Note.Lifetime)
+		s.Logf("attach v%d %s for %v", m.Note.Note.Version, m.Note.Note.Text, m.Note.Lifetime)
 		s.attached = m.Note
 	case session.Release:
-		owner := s.joins[m.Term.Name()].Owner
-		s.logf("release %s", m.Term.Name())
-		s.serve("release "+m.Term.Name(), func() {
-			if s.attached != nil && s.errs["put"] == nil {
+		owner, call := s.joins[m.Term.Name()].Owner, "release "+short(m.Term.Name())
+		s.logCall(call)
+		s.Serve(call, func() {
+			if s.attached != nil && s.Err("put") == nil {
 				owner.Tell(session.Noted{})
 			}
 			owner.Tell(session.Released(m))
@@ -225,57 +242,69 @@ func (s *stage) entries(names []string) (entries []backend.NoteEntry) {
 	return entries
 }
 
-func (s *stage) write(name string, note backend.Note) backend.NoteResult {
-	if note.Version > s.notes[name].Version && s.errs["put"] == nil && !s.takenOver {
-		s.notes[name] = note
-	}
-	return backend.NoteResult{Held: !s.takenOver, Note: s.notes[name]}
-}
-
 func listOf(names []string) string {
 	if len(names) > 5 {
 		return fmt.Sprint(len(names), " names")
 	}
-	return strings.Join(names, " ")
+	return short(strings.Join(names, " "))
 }
 
 func (s *stage) store(msg actor.Message) {
 	switch m := msg.(type) {
 	case *backend.NoteRequest:
 		if m.Note == (backend.Note{}) {
-			s.logf("get %s", m.Lease.Name)
+			s.logCall("get " + short(m.Lease.Name))
 		} else {
-			s.logf("put %s v%d %.200s", m.Lease.Name, m.Note.Version, m.Note.Text)
+			s.logCall(short(fmt.Sprintf("put %s v%d %.200s", m.Lease.Name, m.Note.Version, m.Note.Text)))
 		}
-		s.serve("put", func() {
-			r := s.write(m.Lease.Name, m.Note)
-			if s.errs["put"] != nil || s.takenOver {
-				r.Note = backend.Note{}
-			}
-			m.ReplyTo.Tell(&backend.NoteAnswer{ID: m.ID, Err: s.errs["put"], Held: r.Held, Note: r.Note})
-		})
+		s.Serve("put", func() { m.ReplyTo.Tell(s.put(m)) })
 	case *backend.WriteNotesRequest:
-		var names []string
-		a := &backend.WriteNotesAnswer{ID: m.ID}
-		for _, w := range m.Writes {
-			names, a.Results = append(names, w.Lease.Name), append(a.Results, backend.NoteResult{Held: true, Note: w.Note})
-		}
-		s.logf("write %s as %s", listOf(names), m.Session)
-		s.serve("put", func() { a.Err = s.errs["put"]; m.ReplyTo.Tell(a) })
+		s.writeNotes(m)
 	case attemptBegan, recordBegan, stepEnded:
 	case firstRead:
 		s.store(m.request)
 	case *backend.ReadNotesRequest:
-		s.logf("read %s", listOf(m.Names))
+		s.Costf("reads", "read %s", listOf(m.Names))
 		entries := s.entries(m.Names)
-		s.serve("read", func() { m.ReplyTo.Tell(&backend.ReadNotesAnswer{ID: m.ID, Err: s.errs["read"], Entries: entries}) })
+		s.Serve("read", func() {
+			m.ReplyTo.Tell(&backend.ReadNotesAnswer{ID: m.ID, Err: s.Err("read"), Entries: entries})
+		})
 	case *backend.SweepNotesRequest:
-		s.logf("sweep")
-		s.serve("sweep", func() { m.ReplyTo.Tell(&backend.SweepNotesAnswer{ID: m.ID, More: s.errs["sweep"] == errMore}) })
+		s.Logf("sweep")
+		s.Serve("sweep", func() {
+			m.ReplyTo.Tell(&backend.SweepNotesAnswer{ID: m.ID, More: s.Err("sweep") == errMore})
+		})
 	default:
-		s.logf("%s", describe(msg))
+		s.logMessage(msg)
 	}
 }
 
-// errMore makes a sweep report that more notes are gone.
-var errMore = errors.New("more")
+func (s *stage) put(m *backend.NoteRequest) *backend.NoteAnswer {
+	answer := &backend.NoteAnswer{ID: m.ID, Err: s.Err("put"), Held: !s.unlisted}
+	if answer.Err != nil || s.unlisted {
+		return answer
+	}
+	if m.Note.Version > s.notes[m.Lease.Name].Version {
+		s.notes[m.Lease.Name] = m.Note
+		if s.written != nil {
+			s.written(m.Note.Text)
+		}
+	}
+	answer.Note = s.notes[m.Lease.Name]
+	return answer
+}
+
+// writeNotes confirms a batch, but does not store it.
+func (s *stage) writeNotes(m *backend.WriteNotesRequest) {
+	var names []string
+	answer := &backend.WriteNotesAnswer{ID: m.ID}
+	for _, w := range m.Writes {
+		names = append(names, w.Lease.Name)
+		answer.Results = append(answer.Results, backend.NoteResult{Held: true, Note: w.Note})
+	}
+	s.Logf("write %s as %s", listOf(names), m.Session)
+	s.Serve("put", func() {
+		answer.Err = s.Err("put")
+		m.ReplyTo.Tell(answer)
+	})
+}

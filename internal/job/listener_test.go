@@ -1,0 +1,51 @@
+package job
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/transcript"
+)
+
+func TestListenerTranscripts(t *testing.T) {
+	play(t, "listener.txt", func(s *stage) func(verb, arg string) { return listenerStage{s}.do })
+}
+
+// listenerStage has the controls a, b and c, with the texts a1, b1 and c1.
+type listenerStage struct{ *stage }
+
+func (s listenerStage) do(verb, arg string) {
+	switch verb {
+	case "start":
+		for _, name := range []string{"a", "b", "c"} {
+			s.notes[name] = backend.Note{Version: 1, Text: name + "1"}
+		}
+		s.Sink = s.event
+		s.caller = s.Fake(func(msg actor.Message) {
+			s.Logf("%s is %q", msg.(controlRead).control, msg.(controlRead).text)
+		})
+		s.start(NewListener(s.Env))
+	case "listen": // a control, and the token of a term if that is not the first
+		s.root.Tell(s.subscription(arg))
+	case "unlisten":
+		s.root.Tell(unlisten(s.subscription(arg)))
+	case "listen-silently": // a range of controls, such as 1..3
+		for _, name := range s.parseNames(arg) {
+			s.root.Tell(listen{name, nil, s.Fake(func(actor.Message) {})})
+		}
+	case "stray-answer": // with this ID
+		s.root.Tell(&backend.ReadNotesAnswer{ID: uint64(transcript.Number(s.t, arg))})
+	default:
+		s.stage.do(verb, arg)
+	}
+}
+
+func (s listenerStage) subscription(arg string) listen {
+	control, token, later := strings.Cut(arg, " ")
+	if later && s.terms[arg] == nil {
+		s.newTerm(arg, uint64(transcript.Number(s.t, token)))
+	}
+	return listen{control, s.terms[arg], s.caller}
+}
