@@ -63,13 +63,16 @@ func Refuse(store backend.Store, refusal func(actor.Message) error) backend.Stor
 	return Wrap(store, func(ctx actor.Context, msg actor.Message, store actor.Behavior) {
 		if to, _ := failure(msg, nil); to != nil {
 			if err := refusal(msg); err != nil {
-				ctx.Send(failure(msg, err))
+				Fail(ctx, msg, err)
 				return
 			}
 		}
 		store.Receive(ctx, msg)
 	})
 }
+
+// Fail answers one of the requests of [Refuse] with err, in a [Hook].
+func Fail(ctx actor.Context, request actor.Message, err error) { ctx.Send(failure(request, err)) }
 
 // Each returns the refusal of each request of the type M with err, for [Refuse].
 func Each[M any](err error) func(actor.Message) error {

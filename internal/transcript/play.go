@@ -60,8 +60,7 @@ func playFile(t *testing.T, file string, run runner) {
 	heading := "#"
 	for i, want := range blocks {
 		if err := checkForm(want); err != nil {
-			t.Errorf("%s: %v:\n%s", file, err, want)
-			continue
+			t.Fatalf("%s: %v:\n%s", file, err, want)
 		}
 		if strings.HasPrefix(want, "## ") {
 			heading = want[1:]

@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -146,31 +147,17 @@ func TestResumeSaysWhetherARunFollows(t *testing.T) {
 	})
 }
 
-// watchedStore calls see with each request.
-type watchedStore struct {
-	simba.Store
-	see func(actor.Message)
-}
-
-func (s watchedStore) Behavior() actor.Behavior {
-	inner := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		s.see(msg)
-		inner.Receive(ctx, msg)
-	})
-}
-
 func TestRequestsDoNotReadOtherJobs(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		p := f.start("a")
 		f.hourly(p, quick, simba.Durable())
 		must(p.Once(ctx, "billing", "k", succeed))
-		o := jobs.New(watchedStore{f.store, func(msg actor.Message) {
+		o := jobs.New(teststore.Observe(f.store, func(msg actor.Message) {
 			_, lists := msg.(*backend.ListNotesRequest)
 			if r, ok := msg.(*backend.InspectRequest); lists || ok && len(r.Names) == 0 {
 				t.Errorf("%T goes through all records", msg)
 			}
-		}}, options("bob")...)
+		}), options("bob")...)
 		must(o.Run(ctx, "report", jobs.RunOptions{Wait: true}))
 		for _, name := range []string{"report", "billing", "new"} {
 			must(o.Pause(ctx, name, jobs.PauseOptions{}))

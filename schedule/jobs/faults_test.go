@@ -12,43 +12,20 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
 var errRefused = errors.New("the store refuses the call")
 
 // refusingStore fails the calls for notes and holders for which refuses returns true.
-type refusingStore struct {
-	*memory.Store
-	refuses func() bool
-}
-
-func (s refusingStore) Behavior() actor.Behavior {
-	inner := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		var to actor.Ref
-		var answer actor.Message
-		switch r := msg.(type) {
-		case *backend.InspectRequest:
-			to, answer = r.ReplyTo, &backend.InspectAnswer{ID: r.ID, Err: errRefused}
-		case *backend.NoteRequest:
-			to, answer = r.ReplyTo, &backend.NoteAnswer{ID: r.ID, Err: errRefused}
-		case *backend.ReadNotesRequest:
-			to, answer = r.ReplyTo, &backend.ReadNotesAnswer{ID: r.ID, Err: errRefused}
-		case *backend.ListNotesRequest:
-			to, answer = r.ReplyTo, &backend.ListNotesAnswer{ID: r.ID, Err: errRefused}
-		case *backend.SweepNotesRequest:
-			to, answer = r.ReplyTo, &backend.SweepNotesAnswer{ID: r.ID, Err: errRefused}
-		case *backend.WriteNotesRequest:
-			to, answer = r.ReplyTo, &backend.WriteNotesAnswer{ID: r.ID, Err: errRefused}
+func refusingStore(store backend.Store, refuses func() bool) backend.Store {
+	return teststore.Refuse(store, func(msg actor.Message) error {
+		if _, opens := msg.(*backend.OpenRequest); opens || !refuses() {
+			return nil
 		}
-		if answer != nil && s.refuses() {
-			ctx.Send(to, answer)
-		} else {
-			inner.Receive(ctx, msg)
-		}
+		return errRefused
 	})
 }
 
@@ -129,13 +106,13 @@ func TestOperatorTellsTheTruthAfterFaults(t *testing.T) {
 						ctx, giveUp := context.WithCancelCause(ctx)
 						defer giveUp(nil)
 						var calls atomic.Int64
-						err := c.call(ctx, jobs.New(refusingStore{f.store, func() bool {
+						err := c.call(ctx, jobs.New(refusingStore(f.store, func() bool {
 							i := calls.Add(1)
 							if i == n && fault == "gives up" {
 								giveUp(errRefused)
 							}
 							return i == n && fault == "fails once" || i >= n && fault == "stays down"
-						}}, options("bob")...))
+						}), options("bob")...))
 						if reached = calls.Load() >= n; err != nil && !errors.Is(err, errRefused) && !errors.Is(err, simba.ErrUnknownOutcome) {
 							t.Errorf("call %d: the error is %v, want the cause", n, err)
 						}

@@ -17,6 +17,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 	"go.uber.org/goleak"
 )
@@ -510,23 +511,14 @@ func TestAttemptIsThatOfTheLastRun(t *testing.T) {
 	})
 }
 
-// readOnly is a store whose user may not open sessions.
-type readOnly struct{ *memory.Store }
-
-func (s readOnly) Behavior() actor.Behavior {
-	inner := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		if r, ok := msg.(*backend.OpenRequest); ok {
-			ctx.Send(r.ReplyTo, &backend.OpenAnswer{ID: r.ID, Err: backend.ErrPermission})
-			return
-		}
-		inner.Receive(ctx, msg)
-	})
+// readOnly returns a store whose user may not open sessions.
+func readOnly(store simba.Store) simba.Store {
+	return teststore.Refuse(store, teststore.Each[*backend.OpenRequest](backend.ErrPermission))
 }
 
 func TestErrorOfTheStoreComesFirst(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		_, err := jobs.New(readOnly{f.store}, options("reader")...).Pause(ctx, "report", jobs.PauseOptions{})
+		_, err := jobs.New(readOnly(f.store), options("reader")...).Pause(ctx, "report", jobs.PauseOptions{})
 		wantError(t, err, backend.ErrPermission)
 		if text := fmt.Sprint(err); !strings.Contains(text, "denied permission") || strings.Contains(text, "deadline") {
 			t.Errorf("the error is %q", text)
