@@ -17,29 +17,31 @@ func TestMain(m *testing.M) {
 
 // TestMeasurements runs the measurements with small numbers, on a store without a server and on one with a server.
 func TestMeasurements(t *testing.T) {
-	c := config{turn: 20 * time.Millisecond, rounds: 2, limit: time.Minute, deadline: time.Minute, observe: 20 * time.Millisecond, lease: 3 * time.Second, million: 100, schedules: 20}
+	t.Parallel()
+	c := config{
+		turn: 20 * time.Millisecond, rounds: 2, limit: time.Minute, deadline: time.Minute,
+		observe: 20 * time.Millisecond, lease: 3 * time.Second, million: 100, schedules: 20,
+	}
 	simba := []string{"Simba"}
-	locks := []string{"Simba", "redislock", "redsync"}
-	all := []string{"Simba", "redislock", "redsync", "SET, DEL"}
+	locks := []string{"Simba", "redislock", "redsync", "rueidislock"}
+	all := []string{"Simba", "redislock", "redsync", "rueidislock", "SET, DEL"}
 	tests := map[string]map[string][]string{
 		"memory": {"alone": simba, "names": simba, "contend": simba, "queue8": simba, "unlock": simba, "held100": simba, "million": simba, "killed": nil, "clients100": nil},
 		"redis": {
-			"alone": all, "hot20": locks, "names": all, "contend": locks, "queue8": locks, "unlock": locks, "killed": locks, "cutoff": locks,
-			"held100": locks, "clients100": locks, "million": simba, "crash": simba, "once": {"Simba", "SET NX, SET"}, "ticks": simba,
+			"alone": all, "names": all, "fresh": all, "hot20": locks, "work": locks, "contend": locks, "queue8": locks,
+			"held100": locks, "clients100": locks, "million": simba, "once": {"Simba", "SET NX, SET"}, "ticks": simba,
 		},
+		// These mostly wait, so a second server saves time.
+		"redis takeover": {"unlock": locks, "killed": locks, "cutoff": locks, "crash": simba},
 	}
 	if stores["kubernetes"] != nil { // see kubernetes.go
 		both := []string{"Simba", "client-go"}
 		tests["kubernetes"] = map[string][]string{"unlock": both, "killed": both, "cutoff": both, "held1": both, "clients100": both}
 	}
-	// With many clients, a call of rueidislock sometimes never returns. So it runs only alone.
-	tests["redis rueidislock"] = map[string][]string{"alone": {"Simba", "rueidislock"}}
 	for name, want := range tests {
 		t.Run(name, func(t *testing.T) {
-			store, peer, only := strings.Cut(name, " ")
-			if c.peers = []string{"redislock", "redsync", "SET, DEL", "SET NX, SET", "client-go"}; only {
-				c.peers = []string{peer}
-			}
+			t.Parallel()
+			store, _, _ := strings.Cut(name, " ")
 			results, err := measureStore(t.Context(), c, store, slices.Sorted(maps.Keys(want)))
 			servers.Check(t, err)
 			var table strings.Builder
@@ -47,6 +49,9 @@ func TestMeasurements(t *testing.T) {
 			t.Log(table.String())
 			got := make(map[string][]string)
 			for _, r := range results {
+				if r.Figures[hung]+r.Figures["stuck"] > 0 {
+					t.Errorf("%s hung in %s", r.Library, r.Measurement)
+				}
 				got[r.Measurement] = append(got[r.Measurement], r.Library)
 			}
 			for run := range want {
@@ -66,6 +71,15 @@ func TestTargetNeedsSpeedAndWait(t *testing.T) {
 		var row strings.Builder
 		if v.print(&row); v.Reached != want || strings.Contains(row.String(), "missed") == want {
 			t.Errorf("ratio and p99 %v: %s", peer, &row)
+		}
+	}
+}
+
+func TestTargetForAHandover(t *testing.T) {
+	handover := target{Want: 1, Within: 50 * time.Millisecond}
+	for ms, want := range map[float64]bool{50: true, 51: false} {
+		if v := handover.judge(figures{perLock: ms}, figures{ratio: 2}); v.Reached != want {
+			t.Errorf("a handover in %v ms: reached is %v", ms, v.Reached)
 		}
 	}
 }

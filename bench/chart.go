@@ -18,6 +18,9 @@ var chart = template.Must(template.New("chart").Parse(chartSource))
 var titles = map[string]string{
 	"alone":    "one lock alone",
 	"names":    "32 goroutines, 32 names",
+	"fresh":    "32 goroutines, new names",
+	"work":     "20 names, 5 ms of work",
+	"command":  "a command under a lock",
 	"contend":  "8 clients, the same name",
 	"queue100": "100 clients wait for a name",
 	"unlock":   "one client waits for a name",

@@ -13,8 +13,6 @@ import (
 	"github.com/go-redsync/redsync/v4"
 	redsyncpool "github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	goredis "github.com/redis/go-redis/v9"
-	"github.com/redis/rueidis"
-	"github.com/redis/rueidis/rueidislock"
 
 	"github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/internal/servers"
@@ -104,22 +102,6 @@ func withRedsync(c *goredis.Client, o options) lockFunc {
 			func(ctx context.Context) error { _, err := m.UnlockContext(ctx); return err },
 		), nil
 	}
-}
-
-// openRueidislock opens a client that keeps a lock in one key, because there is one server. By default it takes two of three keys.
-func openRueidislock(_ context.Context, o options) (client, error) {
-	locker, err := rueidislock.NewLocker(rueidislock.LockerOption{
-		ClientOption: rueidis.ClientOption{InitAddress: []string{o.addr}},
-		KeyMajority:  1, KeyValidity: o.lease, ExtendInterval: o.lease / 3,
-	})
-	if err != nil {
-		return client{}, err
-	}
-	lock := func(ctx context.Context, name string) (func(context.Context) error, error) {
-		_, unlock, err := locker.WithContext(ctx, name)
-		return func(context.Context) error { unlock(); return nil }, err
-	}
-	return client{lock, func() error { locker.Close(); return nil }}, nil
 }
 
 var deleteIfEqual = goredis.NewScript(`return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1])`)
