@@ -118,7 +118,7 @@ func newStore(ctx context.Context, config *pgxpool.Config, options Options, call
 // connect opens the pools and checks the database. It connects immediately, so that the caller gets
 // errors now, and the first renewal does not have to connect.
 func (s *Store) connect(ctx context.Context, config *pgxpool.Config, callerPool *pgxpool.Pool) (err error) {
-	s.renewPool, err = newPool(ctx, withMaxConns(config, renewalConns))
+	s.renewPool, err = newPoolWhenFree(ctx, withMaxConns(config, renewalConns))
 	if err != nil {
 		return err
 	}

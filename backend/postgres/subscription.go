@@ -54,7 +54,7 @@ func (c *notifyConn) subscribe(ctx context.Context, s subscription) error {
 func (c *notifyConn) run(ctx context.Context, s *Store) {
 	defer close(c.ended)
 	for {
-		next, err := c.receiveUntilChange(ctx)
+		next, err := c.receiveUntilChange(ctx, s)
 		if err == nil {
 			err = c.subscribe(ctx, next)
 		}
@@ -74,7 +74,7 @@ func (c *notifyConn) report(ctx context.Context, names []string) {
 }
 
 // receiveUntilChange reports notifications until the client needs a different subscription.
-func (c *notifyConn) receiveUntilChange(ctx context.Context) (next subscription, err error) {
+func (c *notifyConn) receiveUntilChange(ctx context.Context, s *Store) (next subscription, err error) {
 	unchanged, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -83,7 +83,12 @@ func (c *notifyConn) receiveUntilChange(ctx context.Context) (next subscription,
 	})
 	for err == nil && unchanged.Err() == nil {
 		var n *pgconn.Notification
-		if n, err = c.receive(ctx, unchanged); n != nil {
+		n, err = c.receive(ctx, unchanged)
+		switch {
+		case n == nil:
+		case n.Payload == crowdedPayload && s.isQuiet():
+			err = errCrowded
+		default:
 			c.handle(ctx, n)
 		}
 	}

@@ -17,10 +17,24 @@ import (
 
 // Watch implements [backend.Watcher]. It reports a release by any process when the server's
 // notification arrives, and an expired owner when its session expires. A pooler in transaction mode
-// does not deliver notifications; then Watch polls twice a second.
+// does not deliver notifications; then Watch polls twice a second. It also polls while the server
+// has no connection to spare for notifications.
 func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
 	ctx, cancel := sqlstore.WithLifetime(ctx, s.lifetime)
 	defer cancel()
+	for {
+		err := s.watch(ctx, set, vacated)
+		if !errors.Is(err, errCrowded) {
+			return err
+		}
+		if err := s.pollWhileCrowded(ctx, set, vacated); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// watch does what Watch does, until the server is crowded.
+func (s *Store) watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
 	source := sqlstore.PollSource(s.readLeases)
 	conn, err := s.listener.listen(ctx, s, set)
 	switch {
@@ -30,6 +44,9 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 		s.listener.warnOnce(s.database, "the server's queue of notifications is full; "+queueAdvice)
 	case ctx.Err() != nil:
 		return nil
+	case errors.Is(err, errCrowded):
+		s.announceCrowded(ctx)
+		return err
 	case err != nil:
 		return s.wrapErr(err)
 	default:
@@ -57,6 +74,7 @@ type listener struct {
 	deliveryTimeout time.Duration
 	pingAfter       time.Duration
 	pingTimeout     time.Duration
+	crowdedTime     time.Duration
 
 	mu        sync.Mutex
 	pollUntil time.Time // until then, the store polls, and listen returns errNotDelivered
@@ -66,7 +84,7 @@ type listener struct {
 func newListener(config *pgxpool.Config, o Options) *listener {
 	l := &listener{
 		config: config.ConnConfig.Copy(), beforeConnect: useFirstHost(config.BeforeConnect), options: o,
-		deliveryTimeout: deliveryTimeout, pingAfter: pingAfter, pingTimeout: Timeout,
+		deliveryTimeout: deliveryTimeout, pingAfter: pingAfter, pingTimeout: Timeout, crowdedTime: crowdedTime,
 	}
 	if o.Direct != "" {
 		l.config, _ = parseWithCAs(o.Direct, pgx.ParseConfig) // options.check has parsed it before
@@ -91,6 +109,9 @@ func (l *listener) listen(ctx context.Context, s *Store, set *backend.NameSet) (
 		return nil, errNotDelivered
 	}
 	conn, err := connectTo(ctx, l.config, l.beforeConnect)
+	if isServerFull(err) {
+		return nil, errCrowded
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -114,6 +135,9 @@ func (l *listener) listen(ctx context.Context, s *Store, set *backend.NameSet) (
 func (c *notifyConn) begin(ctx context.Context, s *Store) error {
 	probeCtx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+	if s.isQuiet() && isCrowded(probeCtx, c.conn) {
+		return errCrowded
+	}
 	switch shared, err := isShared(probeCtx, c.conn, s.releasePool); {
 	case err != nil:
 		return err

@@ -60,7 +60,7 @@ var layers = []layer{
 	{pkg: "internal/servers", outside: "github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql"},
 	{pkg: "internal/servers/install", project: "internal/servers"},
 	{pkg: "backend/kubernetes", project: "backend backend/cas backend/internal/hosturl backend/internal/maxlease backend/registry backend/internal/pemfile", tests: "backend/internal/drivertest internal/proxy internal/servers"},
-	{pkg: "backend/postgres", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore backend/registry backend/internal/pemfile", outside: "github.com/jackc/pgx/v5",
+	{pkg: "backend/postgres", project: "actor backend backend/internal/backoff backend/internal/pollwatch backend/internal/sqlstore backend/registry backend/internal/pemfile", outside: "github.com/jackc/pgx/v5",
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},
 	{pkg: "backend/mysql", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore backend/registry backend/internal/pemfile", outside: "github.com/go-sql-driver/mysql",
 		tests: "backend/internal/drivertest internal/proxy internal/servers"},

@@ -1,0 +1,72 @@
+package postgres
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/servers"
+)
+
+// More processes wait than a server has pairs of connections. All notice the release.
+func TestCrowdedServer(t *testing.T) {
+	t.Parallel()
+	db, err := servers.Postgres("-c", "max_connections=20", "-c", "superuser_reserved_connections=0")
+	servers.Check(t, err)
+	t.Cleanup(func() { db.Stop() })
+	url, _ := newSchema(t, db)
+	holder := openStore(t, url)
+	session := holder.OpenSession(time.Hour)
+	token := holder.MustAcquire(session, "name")
+	var watches []*drivertest.Watch
+	for range 14 {
+		s := openStore(t, url)
+		s.listener.options.Logger = slog.New(slog.DiscardHandler)
+		w := s.StartWatch("name", "free")
+		w.Expect("free")
+		watches = append(watches, w)
+	}
+	holder.MustRelease(session, "name", token)
+	for _, w := range watches {
+		w.Await("name")
+	}
+}
+
+// A process that may not open a second connection polls, and listens again when it may.
+func TestWatchWithOneConnection(t *testing.T) {
+	t.Parallel()
+	s, admin := limitedStore(t, 1), connect(t, server.For(t))
+	s.listener.options.Logger, s.listener.crowdedTime = slog.New(slog.DiscardHandler), 200*time.Millisecond
+	session := s.OpenSession(time.Hour)
+	token := s.MustAcquire(session, "name")
+	w := s.StartWatch("name", "free")
+	w.Expect("free")
+	s.MustRelease(session, "name", token)
+	w.Await("name")
+	admin.MustExec(s.options.expand("ALTER ROLE {{schema}} CONNECTION LIMIT -1"))
+	drivertest.Eventually(t, "the store listens", func() bool {
+		const listeners = "SELECT count(*) FROM pg_stat_activity WHERE usename = $1 AND query LIKE 'UNLISTEN *; LISTEN%'"
+		return admin.QueryNumber(listeners, s.options.Schema) == 1
+	})
+}
+
+func TestOpenWaitsForAConnection(t *testing.T) {
+	t.Parallel()
+	first := limitedStore(t, 1)
+	config, _, _ := ParseURL(first.renewPool.Config().ConnString())
+	attempts := 0
+	config.ConnConfig.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if attempts++; attempts == 3 {
+			first.Close()
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	opened, err := newStore(drivertest.Context(t), config, first.options, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	closeAfter(t, opened).OpenSession(time.Hour)
+}
