@@ -50,13 +50,14 @@ func TestExchangeDeclines(t *testing.T) {
 	}
 }
 
-// The tables of v0.4 are usable before their migration, which only adds to them.
+// The tables of v0.4 are usable before their migration.
 func TestMigrateRevision2(t *testing.T) {
 	url, _ := oldDatabase(t, revision2)
 	s := openStore(t, url)
 	session := s.OpenSession(time.Hour)
 	s.MustAcquireMany(session, 3)
-	wantSteps(t, url, "create the procedure simba_exchange", "record revision 3")
+	wantSteps(t, url, "create the table simba_sweep_pause", "create the procedure simba_exchange",
+		"replace the procedure simba_sweep", "record revision 4")
 	if r := s.MustRenew(session); len(r.Leases) != 3 {
 		t.Errorf("after the migration, the session has the leases %v", r.Leases)
 	}

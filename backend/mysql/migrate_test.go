@@ -144,7 +144,7 @@ func TestMigrateRevision0(t *testing.T) {
 	s.WantWorking()
 	wantSteps(t, url, "replace the procedure simba_end", "replace the procedure simba_open", "replace the procedure simba_renew",
 		"replace the procedure simba_acquire", "replace the procedure simba_release", "replace the procedure simba_note_keep",
-		"replace the procedure simba_held")
+		"replace the procedure simba_held", "replace the procedure simba_sweep")
 }
 
 func TestMigrationRepairs(t *testing.T) {

@@ -15,10 +15,10 @@ import (
 const Version = 3
 
 // format is what [Migrate] installs. Each release that changes the SQL files raises Revision.
-var format = sqlstore.Format{Version: Version, Revision: 3}
+var format = sqlstore.Format{Version: Version, Revision: 4}
 
 // lastReplacement is the last revision that has changed a procedure of an earlier one.
-const lastReplacement = 2
+const lastReplacement = 4
 
 var (
 	//go:embed schema/tables.sql
@@ -29,6 +29,8 @@ var (
 	notesSQL string
 	//go:embed schema/exchange.sql
 	exchangeSQL string
+	//go:embed schema/sweep.sql
+	sweepSQL string
 )
 
 // delimiter follows each statement in procedures.sql and in [Script].
@@ -77,7 +79,7 @@ type procedure struct{ name, sql, body string }
 var procedurePattern = regexp.MustCompile(`(?s)(CREATE PROCEDURE (\w+).*?SQL SECURITY INVOKER(.*?))` + delimiter)
 
 func procedures() (all []procedure) {
-	sql := placeholders.Replace(proceduresSQL + notesSQL + exchangeSQL)
+	sql := placeholders.Replace(proceduresSQL + notesSQL + exchangeSQL + sweepSQL)
 	for _, m := range procedurePattern.FindAllStringSubmatch(sql, -1) {
 		all = append(all, procedure{name: m[2], sql: m[1], body: m[3]})
 	}

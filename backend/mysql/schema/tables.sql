@@ -67,6 +67,13 @@ CREATE TABLE simba_floor (
 -- object: row of simba_floor
 INSERT IGNORE INTO simba_floor SELECT 1, COALESCE(MAX(token), 0), '' FROM simba_lease
 
+-- object: table simba_sweep_pause
+-- It has at most one row.
+CREATE TABLE simba_sweep_pause (
+	id    INT NOT NULL PRIMARY KEY,
+	calls BIGINT NOT NULL -- how many of the next calls of simba_sweep do nothing
+) ENGINE = InnoDB
+
 -- object: table simba_timed_note
 -- The notes that have a lifetime or were deleted. Older programs write only simba_note, so a row there
 -- hides the row of the same name here.
