@@ -3,6 +3,8 @@ package mysql
 import (
 	"testing"
 	"time"
+
+	"github.com/simba-go/simba/backend"
 )
 
 // Waiting sessions get the lease in the order in which they came. The number of statements for each of them does not
@@ -68,4 +70,32 @@ func TestLeaseIsAcquiredDuringSweep(t *testing.T) {
 	if h := s.Holder("name"); h.Session != owner {
 		t.Errorf("after the sweep, the holder is %+v, want %s", h, owner)
 	}
+}
+
+// Handovers are confirmed only if the session is alive, and has each of the leases.
+func TestConfirmHandovers(t *testing.T) {
+	s, conn := newTestStore(t)
+	for change, want := range map[string]bool{
+		"DO 0": true,
+		"UPDATE simba_lease SET token = token + 1 WHERE name = 'b'": false,
+		"UPDATE simba_lease SET released = TRUE WHERE name = 'b'":   false,
+		"UPDATE simba_lease SET session = 'other' WHERE name = 'b'": false,
+		"DELETE FROM simba_lease WHERE name = 'b'":                  false,
+		"UPDATE simba_session SET expires_at = 1":                   false,
+	} {
+		session := s.OpenSession(time.Hour)
+		leases := []backend.Lease{
+			{Name: "a", Token: s.MustAcquire(session, "a")}, {Name: "b", Token: s.MustAcquire(session, "b")},
+		}
+		conn.MustExec(change)
+		if got := s.confirmHandovers(s.Ctx, session, leases); got != want {
+			t.Errorf("%s: confirmed is %v", change, got)
+		}
+		s.MustClose(session)
+	}
+}
+
+func TestWatchPassesGrantedLease(t *testing.T) {
+	s, _ := newTestStore(t)
+	s.WantGrantedLease()
 }

@@ -49,6 +49,12 @@ func TestReplicatedServer(t *testing.T) {
 			_, err := s.ExchangeNotes(s.Ctx, session, backend.NoteExchange{Writes: []backend.NoteWrite{b}, Release: []backend.Lease{b.Lease}})
 			return err
 		},
+		"confirmHandovers": func() error {
+			if !s.confirmHandovers(s.Ctx, session, []backend.Lease{c.Lease}) {
+				return errors.New("not confirmed")
+			}
+			return nil
+		},
 		"PutNote of an old process": func() error {
 			return s.query(s.Ctx, s.mainPool, scanRows(new(sqlstore.NoteResult).Scan), "CALL simba_note_keep(?, 'c', ?, 1, '')", session, c.Lease.Token)
 		},
@@ -75,6 +81,9 @@ func TestReplicatedServer(t *testing.T) {
 
 	// read_only does not stop root, so Simba must.
 	admin.MustExec("SET GLOBAL read_only = 1")
+	if s.confirmHandovers(s.Ctx, session, []backend.Lease{c.Lease}) {
+		t.Error("a former primary has confirmed a handover")
+	}
 	errs := s.extendedCalls(session, a)
 	_, _, errs["Take"] = s.Take(s.Ctx, other, s.Holder("taken"))
 	maps.Copy(errs, s.CallAll(session, a.Lease))

@@ -2,7 +2,8 @@ package mysql
 
 import (
 	"context"
-	"slices"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -10,24 +11,61 @@ import (
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
-// wakeWatches makes the watches of a session poll if it has joined a queue. The name may have
-// stayed in their sets since an earlier wait, and they would then poll only twice a second.
+// wakeWatches tells the watches of a session which queues it has joined.
 func (s *Store) wakeWatches(session string, outcomes []backend.Outcome) {
-	if !slices.ContainsFunc(outcomes, func(o backend.Outcome) bool { return o.Queued }) {
+	var names []string
+	for _, o := range outcomes {
+		if o.Queued {
+			names = append(names, o.Name)
+		}
+	}
+	if len(names) == 0 {
 		return
 	}
 	for wake, set := range s.watches.Range {
 		if set.(*backend.NameSet).Session() == session {
 			select {
-			case wake.(chan []string) <- nil:
-			default:
+			case wake.(chan []string) <- names:
+			default: // the next regular poll finds them
 			}
 		}
 	}
 }
 
+// confirmHandoversSQL does what confirmSQL does, if the session is alive and has some leases.
+// One statement does both, because two could reach different servers.
+var confirmHandoversSQL = placeholders.Replace(confirmSQL + ` ? AND expires_at > {{now}} AND ` + isWritable + `
+	AND ? = (SELECT COUNT(*) FROM simba_lease FORCE INDEX (PRIMARY)
+		WHERE name IN (%s) AND (name, token) IN (%s) AND session = ? AND NOT released)`)
+
+// confirmHandovers implements the function Confirm of [pollwatch.Source].
+func (s *Store) confirmHandovers(ctx context.Context, session string, leases []backend.Lease) (confirmed bool) {
+	args := []any{session, len(leases)}
+	for _, l := range leases {
+		args = append(args, l.Name)
+	}
+	for _, l := range leases {
+		args = append(args, l.Name, l.Token)
+	}
+	names, pairs := strings.Repeat(", ?", len(leases))[2:], strings.Repeat(", (?, ?)", len(leases))[2:]
+	query := fmt.Sprintf(confirmHandoversSQL, names, pairs)
+	err := s.call(ctx, s.mainPool, func(ctx context.Context) (answered bool, err error) {
+		result, err := s.mainPool.ExecContext(ctx, query, append(args, session)...)
+		if err != nil {
+			return false, err
+		}
+		rows, err := result.RowsAffected()
+		confirmed = rows == 1
+		return true, err
+	})
+	return confirmed && err == nil
+}
+
 // minPollInterval is the shortest time between two polls.
 const minPollInterval = time.Millisecond
+
+// maxWakes is the number of calls of wakeWatches that a watch keeps while it polls.
+const maxWakes = 256
 
 // Watch implements [backend.Watcher]. MySQL has no notifications, so it polls: the next owner of a lease polls often if
 // the lease changes its owner often, and twice a second if it is held for long.
@@ -60,9 +98,12 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 		}, "CALL simba_poll(?, ?)", session, jsonNames(names))
 		return leases, err
 	}
-	wake := make(chan []string, 1)
+	wake := make(chan []string, maxWakes)
 	s.watches.Store(wake, set)
 	defer s.watches.Delete(wake)
-	source := pollwatch.Source{Read: read, Interval: pollwatch.DefaultInterval, MinInterval: minPollInterval, Freed: wake}
+	source := pollwatch.Source{
+		Read: read, Interval: pollwatch.DefaultInterval, MinInterval: minPollInterval,
+		Queued: wake, Confirm: s.confirmHandovers,
+	}
 	return pollwatch.Watch(ctx, source, set, vacated)
 }

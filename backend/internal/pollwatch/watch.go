@@ -2,6 +2,7 @@ package pollwatch
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -22,6 +23,11 @@ type Source struct {
 	Freed <-chan []string
 	// Failed receives the error that has ended the notifications.
 	Failed <-chan error
+	// Queued receives the names in whose queues the session has begun to wait. It may be nil.
+	Queued <-chan []string
+	// Confirm reports whether a session has these leases, and they are as durable as an acquisition
+	// would make them. The client then needs no attempt after a handover. It may be nil.
+	Confirm func(ctx context.Context, session string, leases []backend.Lease) bool
 }
 
 // DefaultInterval is the time between two polls of a store without notifications.
@@ -30,16 +36,13 @@ const DefaultInterval = 500 * time.Millisecond
 // minInterval is the shortest time between two polls.
 const minInterval = 20 * time.Millisecond
 
-// handoverInterval bounds the time for which the next owner of a lock does not notice its release.
-const handoverInterval = 50 * time.Millisecond
-
 // readTimeout is the time limit for one call of Read. The servers have the same limit for a statement.
 const readTimeout = 5 * time.Second
 
 // Watch implements the method Watch of [backend.Watcher]. It polls names when they join the set, after
 // each Interval, and when the session of an owner should expire. It passes notifications on at once.
 func Watch(ctx context.Context, s Source, set *backend.NameSet, vacated func(names ...string)) error {
-	w := &watch{source: s, set: set, vacated: vacated}
+	w := &watch{source: s, set: set, vacated: vacated, queued: make(map[string]bool)}
 	err := w.run(ctx)
 	if ctx.Err() != nil {
 		return nil
@@ -53,10 +56,22 @@ type watch struct {
 	set      *backend.NameSet
 	vacated  func(names ...string)
 	nextPoll time.Time // when all names must be polled again; zero for never
+
+	queued        map[string]bool // the names in whose queues the session waits
+	nextQueuePoll time.Time       // when those must be polled again; zero for never
 }
 
+// scope says which names are due for a poll, besides those that have joined the set.
+type scope int
+
+const (
+	onlyJoined scope = iota
+	queuedNames
+	allNames
+)
+
 func (w *watch) run(ctx context.Context) error {
-	all, serial := true, uint64(0)
+	due, serial := allNames, uint64(0)
 	for {
 		// Joined comes first: a name that joins between these two calls is then polled now and in the next
 		// round. In the other order it would be missed.
@@ -64,8 +79,15 @@ func (w *watch) run(ctx context.Context) error {
 		serial = now
 		poll := joined
 		w.tracker.forget(joined)
+		if due != onlyJoined {
+			maps.DeleteFunc(w.queued, func(name string, _ bool) bool { return !w.set.Has(name) })
+		}
+		if due == queuedNames {
+			poll = w.withQueued(joined)
+		}
+		all := due == allNames || due == queuedNames && len(poll) == w.set.Len()
 		// Looking at all names is rare enough that the cost of a change does not depend on their number.
-		if all || len(w.tracker.last) > 2*w.set.Len() {
+		if all || due == onlyJoined && len(w.tracker.last) > 2*w.set.Len() {
 			names, _ := w.set.Names()
 			poll = w.tracker.namesToPoll(names, joined, all)
 		}
@@ -75,7 +97,7 @@ func (w *watch) run(ctx context.Context) error {
 			}
 		}
 		var err error
-		if all, err = w.wait(ctx, w.set.Len() > 0, changed); err != nil {
+		if due, err = w.wait(ctx, w.set.Len() > 0, changed); err != nil {
 			return err
 		}
 	}
@@ -93,8 +115,9 @@ func (w *watch) poll(ctx context.Context, names []string, all bool) error {
 	}
 	now, own := time.Now(), w.set.Session()
 	if all {
-		w.nextPoll = time.Time{}
+		w.nextPoll, w.nextQueuePoll = time.Time{}, time.Time{}
 	}
+	w.confirmHandovers(ctx, own, leases)
 	for i := range leases {
 		l := &leases[i]
 		if l.Session == own {
@@ -109,7 +132,10 @@ func (w *watch) poll(ctx context.Context, names []string, all bool) error {
 		w.vacated(freed...)
 	}
 	if w.source.Interval > 0 {
-		w.pollAt(now.Add(w.interval(now.Sub(begun), leases)))
+		w.pollAt(now.Add(w.source.Interval))
+		if interval := w.interval(now.Sub(begun), leases); interval < w.source.Interval {
+			w.pollQueuesAt(now.Add(interval))
+		}
 	}
 	return nil
 }
@@ -121,55 +147,42 @@ func (w *watch) pollAt(t time.Time) {
 	}
 }
 
-// interval returns the time until the next poll, after one that took the time took.
-//
-// The next owner of a lease polls after a quarter of the time for which the lease was held so far. So it notices a release
-// soon, compared with how long it waited. The second one polls half as often, and so on: all waiting sessions together
-// make few polls for each lease that passes on. At least half of the time, a watch does not poll.
-//
-// While a lease is younger than about a minute, the next owner polls at least every handoverInterval.
-// Then it slows down, because the standby of an election may wait for weeks.
-func (w *watch) interval(took time.Duration, leases []Lease) time.Duration {
-	interval := w.source.Interval
-	for _, l := range leases {
-		if l.Place > 0 {
-			next := min(l.HeldFor/4, max(handoverInterval, l.HeldFor/1000))
-			interval = min(interval, time.Duration(l.Place)*max(next, w.source.MinInterval))
-		}
-	}
-	return min(max(interval, took), w.source.Interval)
-}
-
-// wait passes notifications on until names must be polled. It then returns whether these are all names,
-// or only new ones.
-func (w *watch) wait(ctx context.Context, hasNames bool, changed <-chan struct{}) (all bool, err error) {
-	due, stop := w.timer(hasNames)
+// wait passes notifications on until names must be polled, and returns which.
+func (w *watch) wait(ctx context.Context, hasNames bool, changed <-chan struct{}) (scope, error) {
+	due, stop := timer(w.nextPoll, hasNames)
 	defer stop()
+	queuesDue, stopQueues := timer(w.nextQueuePoll, hasNames)
+	defer stopQueues()
 	for {
 		select {
 		case <-ctx.Done():
-			return false, ctx.Err()
+			return onlyJoined, ctx.Err()
 		case <-changed:
-			return false, nil
+			return onlyJoined, nil
 		case <-due:
-			return true, nil
+			return allNames, nil
+		case <-queuesDue:
+			return queuedNames, nil
+		case names := <-w.source.Queued:
+			w.joinQueues(names)
+			return onlyJoined, nil
 		case err := <-w.source.Failed:
-			return false, err
+			return onlyJoined, err
 		case names := <-w.source.Freed:
 			if names == nil {
-				return true, nil
+				return allNames, nil
 			}
 			w.forward(names)
 		}
 	}
 }
 
-// timer returns a channel that receives a value when the next poll is due.
-func (w *watch) timer(hasNames bool) (due <-chan time.Time, stop func()) {
-	if w.nextPoll.IsZero() || !hasNames {
+// timer returns a channel that receives a value when a poll is due.
+func timer(at time.Time, hasNames bool) (due <-chan time.Time, stop func()) {
+	if at.IsZero() || !hasNames {
 		return nil, func() {}
 	}
-	t := time.NewTimer(time.Until(w.nextPoll))
+	t := time.NewTimer(time.Until(at))
 	return t.C, func() { t.Stop() }
 }
 

@@ -1,0 +1,81 @@
+package pollwatch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// handoverInterval bounds the time for which the next owner of a lock does not notice its release.
+const handoverInterval = 50 * time.Millisecond
+
+// joinQueues records that the session waits for names. They may have stayed in the set since an
+// earlier wait, and would then be polled only after each Interval.
+func (w *watch) joinQueues(names []string) {
+	for _, name := range names {
+		if w.set.Has(name) { // the others are polled when they join the set
+			w.queued[name] = true
+		}
+	}
+	w.pollQueuesAt(time.Now().Add(w.source.MinInterval))
+}
+
+// pollQueuesAt makes the next poll of the queued names happen at t, unless it happens earlier.
+func (w *watch) pollQueuesAt(t time.Time) {
+	if w.nextQueuePoll.IsZero() || t.Before(w.nextQueuePoll) {
+		w.nextQueuePoll = t
+	}
+}
+
+// withQueued returns the names for a poll of the queues: joined, and those for which the session waits.
+func (w *watch) withQueued(joined []string) []string {
+	w.nextQueuePoll = time.Time{}
+	names := slices.Clone(joined)
+	for name := range w.queued {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// confirmHandovers passes the leases that the session has received from queues to the client. They
+// are also reported as vacated, so the client asks for those that it does not receive here.
+func (w *watch) confirmHandovers(ctx context.Context, session string, leases []Lease) {
+	var received []backend.Lease
+	for _, l := range leases {
+		if w.queued[l.Name] && l.Session == session && session != "" {
+			received = append(received, backend.Lease{Name: l.Name, Token: l.Token})
+		}
+		if l.Place > 0 {
+			w.queued[l.Name] = true
+		} else {
+			delete(w.queued, l.Name)
+		}
+	}
+	if len(received) > 0 && w.source.Confirm != nil && w.source.Confirm(ctx, session, received) {
+		for _, l := range received {
+			w.set.Granted(session, l)
+		}
+	}
+}
+
+// interval returns the time until the next poll, after one that took the time took.
+//
+// The next owner of a lease polls after a quarter of the time for which the lease was held so far. So it notices a release
+// soon, compared with how long it waited. The second one polls half as often, and so on: all waiting sessions together
+// make few polls for each lease that passes on. At least half of the time, a watch does not poll.
+//
+// While a lease is younger than about a minute, the next owner polls at least every handoverInterval.
+// Then it slows down, because the standby of an election may wait for weeks.
+func (w *watch) interval(took time.Duration, leases []Lease) time.Duration {
+	interval := w.source.Interval
+	for _, l := range leases {
+		if l.Place > 0 {
+			next := min(l.HeldFor/4, max(handoverInterval, l.HeldFor/1000))
+			interval = min(interval, time.Duration(l.Place)*max(next, w.source.MinInterval))
+		}
+	}
+	return min(max(interval, took), w.source.Interval)
+}

@@ -1,0 +1,59 @@
+package pollwatch
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// The session queues for a name that is in the set already. Only that name is polled often, and its
+// handover is confirmed once. A lease that the session has acquired without waiting is not.
+func TestWaitInAQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		other := Lease{Session: "other", Remaining: time.Hour, Token: 1}
+		s := &fakeStore{leases: map[string]Lease{"wanted": other, "idle": other}}
+		reads, queued := make(map[string]int), make(chan []string)
+		var confirmed []backend.Lease
+		set, reported, stop := startWatch(t, Source{
+			Interval: time.Second, MinInterval: time.Millisecond, Queued: queued,
+			Read: func(ctx context.Context, names []string) ([]Lease, error) {
+				for _, name := range names {
+					reads[name]++
+				}
+				return s.read(ctx, names)
+			},
+			Confirm: func(_ context.Context, _ string, leases []backend.Lease) bool {
+				confirmed = append(confirmed, leases...)
+				return true
+			},
+		}, "wanted", "idle")
+		defer stop()
+		set.SetSession("own")
+		expect(t, "at the start", reported())
+		clear(reads)
+
+		other.Place = 1
+		s.set("wanted", other)
+		queued <- []string{"wanted"}
+		time.Sleep(100 * time.Millisecond)
+		expect(t, "while it waits", reported())
+		if reads["wanted"] != 100 || reads["idle"] != 0 {
+			t.Errorf("the names were read %v times in 100 ms", reads)
+		}
+		for _, name := range []string{"wanted", "idle"} {
+			s.set(name, Lease{Session: "own", Remaining: time.Hour, Token: 2})
+		}
+		time.Sleep(time.Millisecond)
+		expect(t, "after the handover", reported(), "wanted")
+		clear(reads)
+		time.Sleep(3 * time.Second)
+		expect(t, "later", reported(), "idle")
+		if !slices.Equal(confirmed, []backend.Lease{{Name: "wanted", Token: 2}}) || reads["wanted"] != 3 {
+			t.Errorf("confirmed %v, and read the names %v times in 3 s", confirmed, reads)
+		}
+	})
+}
