@@ -65,9 +65,7 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 	if err != nil {
 		return nil, err
 	}
-	if mode != backend.EachOrQueue {
-		s.poller.leaveQueues(session, names)
-	}
+	s.poller.noteAttempt(session, outcomes)
 	return outcomes, nil
 }
 

@@ -184,9 +184,7 @@ func (s *Store) ExchangeNotes(ctx context.Context, session string, x backend.Not
 	if err != nil {
 		return backend.NoteExchangeResult{}, err
 	}
-	if len(x.Acquire) > 0 && x.Mode != backend.EachOrQueue {
-		s.poller.leaveQueues(session, x.Acquire)
-	}
+	s.poller.noteAttempt(session, r.Outcomes)
 	return r, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 )
 
 // The time between two polls, in which a store asks SQLite whether the file has changed. One poll takes about 10 us.
@@ -71,13 +72,13 @@ func (p *poller) remove(w *watch) {
 	}
 }
 
-// leaveQueues tells the watches of a session that it may have left the queues of names.
-func (p *poller) leaveQueues(session string, names []string) {
+// noteAttempt tells the watches of a session which queues it has joined, or may have left.
+func (p *poller) noteAttempt(session string, outcomes []backend.Outcome) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for w := range p.watches {
 		if w.set.Session() == session {
-			w.leaveQueues(names)
+			w.noteAttempt(outcomes)
 		}
 	}
 }
@@ -183,6 +184,7 @@ type fileState struct {
 // handover says that a session got a lease from the queue.
 type handover struct {
 	session string
+	token   uint64
 	expires actor.Instant // when the session expires unless it is renewed
 	first   int64         // the first place in the queue since then, 0 if the queue is empty
 }
@@ -203,7 +205,7 @@ func (p *poller) poll(ctx context.Context, seen *fileState) (handovers map[strin
 		}
 		handovers = make(map[string]handover)
 		err := c.query(func(r row) {
-			h := handover{session: r.text(1), expires: actor.Instant(r.number(3))}
+			h := handover{session: r.text(1), token: uint64(r.number(2)), expires: actor.Instant(r.number(3))}
 			if !r.null(4) {
 				h.first = r.number(4)
 			}

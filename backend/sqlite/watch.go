@@ -46,7 +46,10 @@ type watch struct {
 
 // places are two places in the queue of a name: that of the client's session, and the first one. Both are 0 if the session
 // does not wait.
-type places struct{ own, first int64 }
+type places struct {
+	own, first int64
+	joined     bool // the session has joined the queue since the last read, so its place is unknown
+}
 
 // read returns the state of names in the form that package pollwatch needs.
 func (w *watch) read(ctx context.Context, names []string) ([]pollwatch.Lease, error) {
@@ -110,18 +113,23 @@ func (w *watch) setPlaces(names []string, places []places) {
 	}
 }
 
-// leaveQueues says that the session may have left the queues of names.
-func (w *watch) leaveQueues(names []string) {
+// noteAttempt records which queues the session has joined, or may have left.
+func (w *watch) noteAttempt(outcomes []backend.Outcome) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, name := range names {
-		if _, watched := w.places[name]; watched {
-			w.places[name] = places{}
+	for _, o := range outcomes {
+		switch p, watched := w.places[o.Name]; {
+		case !watched:
+		case !o.Queued:
+			w.places[o.Name] = places{}
+		case p.own == 0:
+			w.places[o.Name] = places{joined: true}
+			signal(w.store.poller.paced)
 		}
 	}
 }
 
-// update reports the names that the client's session got from their queues. If the file has changed and the session does
+// update passes on the leases that the client's session got from their queues, or reports their names. If the file has changed and the session does
 // not wait in the queue of one of its names, that name may be free, and update makes the watch read all names. So a release
 // of a name with a queue makes no waiting client read its names.
 //
@@ -143,6 +151,11 @@ func (w *watch) update(now actor.Instant, changed bool, handovers map[string]han
 		switch {
 		case !w.set.Has(name):
 			delete(w.places, name)
+		case passed && h.session == session && w.set.Granted(session, backend.Lease{Name: name, Token: h.token}):
+			if w.set.Observed(name) {
+				won = append(won, name)
+			}
+			w.places[name] = places{}
 		case p.own == 0:
 			readAll = readAll || changed
 		case passed && h.session == session:
@@ -180,7 +193,7 @@ func (w *watch) next() (ahead int64, expires actor.Instant) {
 	defer w.mu.Unlock()
 	for _, p := range w.places {
 		n := int64(notQueued)
-		if p.own > 0 {
+		if p.own > 0 || p.joined {
 			n = p.own - p.first + 1
 		}
 		if ahead == 0 || n < ahead {

@@ -171,3 +171,5 @@ func TestPollsSlowDownWithTheAgeOfTheLease(t *testing.T) {
 		c.advance(10 * time.Second)
 	}
 }
+
+func TestWatchPassesGrantedLease(t *testing.T) { newStore(t, systemEnvironment()).WantGrantedLease() }
