@@ -10,8 +10,9 @@ import (
 
 // TestConformance runs the conformance suite. To restart the store, it kills the server and starts it again.
 func TestConformance(t *testing.T) {
+	t.Parallel()
+	db := ownServer(t)
 	backendtest.Run(t, backendtest.Config{Open: func(tb testing.TB) backendtest.Store {
-		db := server.For(tb)
 		url := newDatabase(tb, db)
 		first := openStore(tb, url)
 		reopen := func(tb testing.TB) backend.Driver {

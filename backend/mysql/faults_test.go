@@ -24,9 +24,7 @@ func contend(t *testing.T, url func(i int) string, inject func()) {
 // The server is killed and started again, with its data.
 func TestServerIsKilled(t *testing.T) {
 	t.Parallel()
-	db, err := startMariaDB()
-	servers.Check(t, err)
-	t.Cleanup(func() { db.Stop() })
+	db := ownServer(t)
 	url := newDatabase(t, db)
 	contend(t, func(int) string { return url }, func() {
 		for range 2 {

@@ -16,12 +16,26 @@ import (
 )
 
 // startMariaDB starts a server that passes commits to the operating system at once, so that they
-// survive when the server is killed.
+// survive when the server is killed. It does not wait for the disk, which would take most of the
+// time of each test's migration.
 func startMariaDB(args ...string) (*servers.Server, error) {
-	return servers.MariaDBOrMySQL(append([]string{"--innodb-flush-log-at-trx-commit=2"}, args...)...)
+	return servers.MariaDBOrMySQL(append([]string{
+		"--innodb-flush-log-at-trx-commit=2", "--innodb-flush-method=nosync", "--loose-debug-no-sync",
+		"--innodb-file-per-table=0",
+	}, args...)...)
 }
 
 var server = servers.Share(startMariaDB)
+
+// ownServer starts a server for a test that runs in parallel, and stops the server, changes its
+// settings or reads its state.
+func ownServer(t *testing.T, args ...string) *servers.Server {
+	t.Helper()
+	db, err := startMariaDB(args...)
+	servers.Check(t, err)
+	t.Cleanup(func() { db.Stop() })
+	return db
+}
 
 func TestMain(m *testing.M) {
 	drivertest.RunInParallel()

@@ -26,7 +26,9 @@ func (c *testConn) waitForLock() {
 // A call waits for several rows, one after the other, and each time less than the lock timeout. It must
 // not write after Timeout.
 func TestManyRowsAreLocked(t *testing.T) {
-	s, first := newTestStore(t)
+	t.Parallel()
+	url := newDatabase(t, ownServer(t))
+	s, first := openStore(t, url), connect(t, url)
 	session := s.OpenSession(time.Hour)
 	names := strings.Split("abcdefghijklmnopqrst", "")
 	outcomes, err := s.Acquire(s.Ctx, session, names, backend.AllOrNone)

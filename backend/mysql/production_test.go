@@ -20,9 +20,7 @@ import (
 // Each call follows immediately, even for a user whom read_only does not stop.
 func TestSwitchover(t *testing.T) {
 	t.Parallel()
-	old, err := startMariaDB()
-	servers.Check(t, err)
-	t.Cleanup(func() { old.Stop() })
+	old := ownServer(t)
 	oldURL, next := newDatabase(t, old), server.For(t)
 	config, _ := ParseURL(oldURL)
 	connect(t, "mysql://root@"+next.Addr+"/mysql").MustExec("CREATE DATABASE " + config.DBName)
@@ -124,9 +122,7 @@ func TestTLS(t *testing.T) {
 		return c
 	}
 	own, other := newCertificate(), newCertificate()
-	db, err := startMariaDB("--ssl-cert="+own.File, "--ssl-key="+own.KeyFile)
-	servers.Check(t, err)
-	t.Cleanup(func() { db.Stop() })
+	db := ownServer(t, "--ssl-cert="+own.File, "--ssl-key="+own.KeyFile)
 	url := newDatabase(t, db)
 	connect(t, url).MustExec("SET GLOBAL require_secure_transport = ON")
 	for _, parameters := range []string{"ssl-mode=REQUIRED", "ssl-ca=" + own.File, "tls=true&ssl-ca=" + own.File, "sslaccept=strict&sslcert=" + own.File} {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/servers"
 )
 
 func TestShared(t *testing.T) {
@@ -41,10 +42,13 @@ func TestShared(t *testing.T) {
 	})
 }
 
-func TestSQL(t *testing.T) { drivertest.RunSQL(t, newSQLStore) }
+func TestSQL(t *testing.T) {
+	t.Parallel()
+	db := ownServer(t) // it looks for calls that wait for locks
+	drivertest.RunSQL(t, func(t *testing.T) *drivertest.SQLStore { return newSQLStore(t, db) })
+}
 
-func newSQLStore(t *testing.T) *drivertest.SQLStore {
-	db := server.For(t)
+func newSQLStore(t *testing.T, db *servers.Server) *drivertest.SQLStore {
 	url := newDatabase(t, db)
 	s := openStore(t, url)
 	const connections = "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID()"

@@ -3,7 +3,6 @@
 package mysql
 
 import (
-	"github.com/simba-go/simba/internal/servers"
 	"math/rand/v2"
 	"syscall"
 	"testing"
@@ -13,9 +12,7 @@ import (
 // The server process is suspended for longer than the lease.
 func TestServerIsSuspended(t *testing.T) {
 	t.Parallel()
-	db, err := startMariaDB()
-	servers.Check(t, err)
-	t.Cleanup(func() { db.Stop() })
+	db := ownServer(t)
 	url := newDatabase(t, db)
 	contend(t, func(int) string { return url }, func() {
 		for range 2 {
