@@ -1,6 +1,6 @@
 // Package keycost_test measures what a kept key costs in the SQL stores, with and without a backup:
 //
-//	go test ./test/keycost -bench . -benchtime 10000x
+//	go test ./test/keycost -bench . -benchtime 20000x
 package keycost_test
 
 import (
@@ -32,6 +32,8 @@ type subject struct {
 	db  *sql.DB
 	// counters returns totals by their units. Reading them may change the database.
 	counters func() map[string]float64
+	// pages returns the number of pages that the server has read from its cache or the disk.
+	pages func() float64
 	// snapshot is a query that begins the snapshot of a transaction.
 	snapshot string
 }
@@ -63,16 +65,20 @@ func start(b *testing.B, start func(...string) (*servers.Server, error), args ..
 func newPostgres(b *testing.B) subject {
 	server := start(b, servers.Postgres, "-c", "shared_preload_libraries=pg_stat_statements")
 	db := connect(b, "pgx", server.URL)
-	must(db.Exec("CREATE EXTENSION pg_stat_statements"))
+	must(db.Exec("CREATE EXTENSION pg_stat_statements; CREATE EXTENSION pg_buffercache"))
 	counters := func() map[string]float64 {
 		return map[string]float64{
 			"disk-B": number(db, `SELECT sum(pg_total_relation_size(oid)) FROM pg_class
 				WHERE relkind = 'r' AND relnamespace = 'simba'::regnamespace`),
 			"log-B": number(db, "SELECT pg_current_wal_lsn() - '0/0'"),
-			"pages": number(db, "SELECT sum(shared_blks_hit + shared_blks_read) FROM pg_stat_statements"),
+			"cache-B": number(db, `SELECT count(*) * 8192 FROM pg_buffercache b JOIN pg_class c
+				ON b.relfilenode = pg_relation_filenode(c.oid) WHERE c.relnamespace = 'simba'::regnamespace`),
 		}
 	}
-	return subject{server.URL, db, counters, "SELECT count(*) FROM pg_class"}
+	pages := func() float64 {
+		return number(db, "SELECT sum(shared_blks_hit + shared_blks_read) FROM pg_stat_statements")
+	}
+	return subject{server.URL, db, counters, pages, "SELECT count(*) FROM pg_class"}
 }
 
 func newMySQL(b *testing.B) subject {
@@ -87,15 +93,17 @@ func newMySQL(b *testing.B) subject {
 		redo = "Innodb_redo_log_current_lsn"
 	}
 	counters := func() map[string]float64 {
-		pages := status("Innodb_buffer_pool_read_requests")
 		must(db.Exec("ANALYZE TABLE simba_timed_note, simba_lease"))
 		return map[string]float64{
 			"disk-B": number(db, `SELECT SUM(stat_value) * @@innodb_page_size FROM mysql.innodb_index_stats
 				WHERE database_name = DATABASE() AND stat_name = 'size'`),
-			"log-B": status(redo), "binlog-B": fileSizes(server.Path("data/binlog.0*")), "pages": pages,
+			"cache-B": number(db, `SELECT COUNT(*) * @@innodb_page_size FROM information_schema.innodb_buffer_page
+				WHERE table_name LIKE '%simba\_%'`),
+			"log-B": status(redo), "binlog-B": fileSizes(server.Path("data/binlog.0*")),
 		}
 	}
-	return subject{servers.StoreURL(server.URL), db, counters, "SELECT count(*) FROM simba_version"}
+	pages := func() float64 { return status("Innodb_buffer_pool_read_requests") }
+	return subject{servers.StoreURL(server.URL), db, counters, pages, "SELECT count(*) FROM simba_version"}
 }
 
 func newSQLite(b *testing.B) subject {
@@ -107,7 +115,7 @@ func newSQLite(b *testing.B) subject {
 			"log-B":  fileSizes(path + "-wal"), // it is reused, unless there is a backup
 		}
 	}
-	return subject{"sqlite:" + path, db, counters, "SELECT count(*) FROM sessions"}
+	return subject{"sqlite:" + path, db, counters, func() float64 { return 0 }, "SELECT count(*) FROM sessions"}
 }
 
 func fileSizes(pattern string) (sum float64) {
@@ -147,13 +155,13 @@ func measure(b *testing.B, s subject, backup bool) {
 	tenth := max(b.N/10, 1)
 	first, heap := s.counters(), heapSize()
 	for part := range 10 {
-		before, began := s.counters()["pages"], time.Now()
+		before, began := s.pages(), time.Now()
 		for range tenth {
 			complete()
 		}
 		if name := map[int]string{0: "first", 9: "last"}[part]; name != "" {
 			b.ReportMetric(float64(time.Since(began).Microseconds())/float64(tenth), name+"-µs/key")
-			b.ReportMetric((s.counters()["pages"]-before)/float64(tenth), name+"-pages/key")
+			b.ReportMetric((s.pages()-before)/float64(tenth), name+"-pages/key")
 		}
 	}
 	for unit, total := range s.counters() {
