@@ -5,6 +5,9 @@
 -- session waits for any name. It returns the token of all new leases. Otherwise it changes nothing, and returns no row.
 -- p_changes is a JSON array of p_count pairs with different names, in the order of names: a name, and the token
 -- to release, or 0 to acquire it.
+--
+-- It locks only leases, in that order. If it undoes an insertion, the transactions that waited for
+-- the row get locks on its gap, and can deadlock. InnoDB detects that, and the Go package repeats the call.
 CREATE PROCEDURE simba_exchange(p_session {{id_type}}, p_changes LONGTEXT CHARACTER SET utf8mb4, p_count INT)
 SQL SECURITY INVOKER
 BEGIN
