@@ -104,6 +104,17 @@ func extendedFaults() []fault {
 			}
 		},
 	}, {
+		name:    "keeps the end of a note that has expired",
+		foundBy: []string{"ExpiredNotesAreWrittenAgain"},
+		inject: func(d *faultyStore) {
+			d.editWrite = func(w *backend.NoteWrite) {
+				e, _ := d.Store.ReadNotes(context.Background(), []string{w.Lease.Name})
+				if expired := e[0].Note.Version > 0 && e[0].Note.Text == ""; expired && w.Lifetime > 0 {
+					w.Note.Text, w.Lifetime, w.Delete = "", 0, true
+				}
+			}
+		},
+	}, {
 		name:    "releases before it writes the note",
 		foundBy: []string{"NotesTravelWithLeases", modelCheck},
 		inject: func(d *faultyStore) {

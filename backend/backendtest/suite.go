@@ -155,6 +155,7 @@ func checks() []check {
 		{"LargestBatchOfNotes", largestBatchOfNotes},
 		{"NotesAreListedByPrefix", notesAreListedByPrefix},
 		{"NotesExpire", notesExpire},
+		{"ExpiredNotesAreWrittenAgain", expiredNotesAreWrittenAgain},
 		{"NotesAreDeleted", notesAreDeleted},
 		{"LifetimesOutliveTheLease", lifetimesOutliveTheLease},
 		{"NotesTravelWithLeases", notesTravelWithLeases},
