@@ -9,6 +9,18 @@ import (
 // century is added to the clock of a crashed process.
 const century = 100 * 365 * 24 * time.Hour
 
+// uptime is what the clocks of a cluster read at its start. Like those of real machines, they are far
+// from zero, where code that confuses an instant with a duration would still work.
+const uptime = 100 * 24 * time.Hour
+
+// machineClock follows the virtual time.
+type machineClock struct{ elapsed actor.Clock }
+
+func newMachineClock() machineClock { return machineClock{actor.NewGoClock()} }
+
+// Now implements [actor.Clock].
+func (c machineClock) Now() actor.Instant { return c.elapsed.Now().Add(uptime) }
+
 // processClock is the clock of a process.
 type processClock struct{ process *Process }
 

@@ -58,7 +58,7 @@ func NewCluster(t TB, store simba.Store) *Cluster {
 	if !timeIsVirtual() {
 		t.Fatal("simbatest: New was called outside of testing/synctest.Test, so the test would have to wait for leases in real time")
 	}
-	clock := actor.NewGoClock()
+	clock := newMachineClock()
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	if store == nil {
 		store = memory.New(memory.WithClock(clock))

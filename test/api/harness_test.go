@@ -18,6 +18,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 	"go.uber.org/goleak"
 )
@@ -41,7 +42,7 @@ type testEnv struct {
 func virtualTime(t *testing.T, test func(t *testing.T, env *testEnv)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		test(t, &testEnv{t: t, wait: synctest.Wait, clock: clock, store: memory.New(memory.WithClock(clock))})
 	})
 }
