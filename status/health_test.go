@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/status"
 )
@@ -81,7 +82,7 @@ func (b *blockingBehavior) Receive(ctx actor.Context, msg actor.Message) {
 // A restart helps if the engine hangs.
 func TestHealthWhileEngineHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		store := blockingStore{memory.New(memory.WithClock(clock)), make(chan struct{})}
 		c, err := simba.Open(t.Context(), store, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler)))
 		if err != nil {

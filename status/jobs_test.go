@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/status"
@@ -21,7 +22,7 @@ import (
 // TestJobsAreTheSameOnEachReplica: the leader, a standby and a process without the jobs show the same table.
 func TestJobsAreTheSameOnEachReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		store := memory.New(memory.WithClock(clock))
 		cluster := simbatest.NewCluster(t, store)
 		replicas := []*simbatest.Process{cluster.Start("web-1"), cluster.Start("web-2"), cluster.Start("admin")}
@@ -108,7 +109,7 @@ func (s plainStore) Behavior() actor.Behavior { return backend.Serve(s.Store) }
 
 func TestLeaderShowsWhatTheStoreCannotRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := simbatest.NewCluster(t, plainStore{memory.New(memory.WithClock(actor.NewGoClock()))}).Start("web-1")
+		p := simbatest.NewCluster(t, plainStore{memory.New(memory.WithClock(testclock.New(t)))}).Start("web-1")
 		p.Schedule("report", simba.Rate(time.Hour), func(context.Context, *simba.Term) error {
 			return errors.New("disk full")
 		})

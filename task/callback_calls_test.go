@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/task"
 	"github.com/simba-go/simba/term"
 )
@@ -65,7 +66,7 @@ func TestCallsFromCallbacksAndTasks(t *testing.T) {
 
 func testCallFromCallback(t *testing.T, where string, call func(*testing.T, *electionHandle) func(context.Context),
 	by func(context.Context, func(context.Context)), executor task.Executor) {
-	clock := actor.NewGoClock()
+	clock := testclock.New(t)
 	c := openClient(t, clock, memory.New(memory.WithClock(clock)))
 	c.executor = executor
 	var h *electionHandle
@@ -109,7 +110,7 @@ func testCallFromCallback(t *testing.T, where string, call func(*testing.T, *ele
 // wait until the handover times out.
 func TestGoroutineWithoutContextWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		c := openClient(t, clock, memory.New(memory.WithClock(clock)))
 		var h *electionHandle
 		ready, result := make(chan struct{}), make(chan error)
@@ -135,7 +136,7 @@ func TestGoroutineWithoutContextWaits(t *testing.T) {
 // TestCallToAnotherClientWaits: a call from a task of one client to another client waits as usual.
 func TestCallToAnotherClientWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		store := memory.New(memory.WithClock(clock))
 		a, b := openClient(t, clock, store), openClient(t, clock, store)
 		exited := make(chan struct{})
@@ -169,7 +170,7 @@ func TestCallToAnotherClientWaits(t *testing.T) {
 // and ends the term at its deadline, and other elections work.
 func TestInlineCallbackBlocksOnlyItsElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		store := &flakyStore{Store: memory.New(memory.WithClock(clock))}
 		c := openClient(t, clock, store)
 		c.executor = task.Inline
@@ -204,7 +205,7 @@ func TestInlineCallbackBlocksOnlyItsElection(t *testing.T) {
 // TestStopReturnsWhenContextEnds: the handover continues, and a second Stop waits for it.
 func TestStopReturnsWhenContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		c := openClient(t, clock, memory.New(memory.WithClock(clock)))
 		exited := false
 		h := c.elect("billing", nil, func(ctx context.Context, _ *term.Term) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/task"
 	"github.com/simba-go/simba/term"
@@ -21,7 +22,7 @@ import (
 
 // openTwo opens two clients on one store. A test can disconnect the first one.
 func openTwo(t *testing.T) (first, second *client, link *flakyStore) {
-	clock := actor.NewGoClock()
+	clock := testclock.New(t)
 	store := memory.New(memory.WithClock(clock))
 	link = &flakyStore{Store: store}
 	return openClient(t, clock, link), openClient(t, clock, store), link
@@ -170,7 +171,7 @@ func TestLossWithTaskThatIgnoresCancellation(t *testing.T) {
 // starts, no other client may have a valid term.
 func TestHandoversUnderFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		store := memory.New(memory.WithClock(clock))
 		seed := rand.Uint64()
 		hc := &handoverChecker{t: t, rand: rand.New(rand.NewPCG(seed, 0)), elected: make(map[string]*term.Term)}

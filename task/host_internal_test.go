@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/term"
 )
 
@@ -42,7 +43,7 @@ func TestHostForgetsFinishedCode(t *testing.T) {
 					},
 					Task: func(context.Context, *term.Term) error { end(); return nil },
 				})
-				clock := actor.NewGoClock()
+				clock := testclock.New(t)
 				tm := term.New("billing", "s", 1, term.NewDeadline(clock, actor.MaxInstant))
 				h.Tell(election.RunElected{ReplyTo: replies, Term: tm})
 				<-replies

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 )
 
 var ctx = context.Background()
@@ -93,7 +93,7 @@ func win(t *testing.T, store *memory.Store, session string, names ...string) []b
 // or renewed after the Watch began.
 func TestWatchReportsExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := memory.New(memory.WithClock(actor.NewGoClock()))
+		store := memory.New(memory.WithClock(testclock.New(t)))
 		early, late := open(t, store, 10*time.Second), open(t, store, 30*time.Second)
 		win(t, store, early, "a")
 		w := startWatch(t, store, "a", "b")
@@ -127,7 +127,7 @@ func TestWatchReportsExpiry(t *testing.T) {
 // The expiry of an owner that has got the name from the queue is reported, too.
 func TestWatchReportsExpiryAfterAHandover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := memory.New(memory.WithClock(actor.NewGoClock()))
+		store := memory.New(memory.WithClock(testclock.New(t)))
 		hour, brief := open(t, store, time.Hour), open(t, store, 10*time.Second)
 		leases := win(t, store, hour, "a")
 		if _, err := store.Acquire(ctx, brief, []string{"a"}, backend.EachOrQueue); err != nil {
@@ -145,7 +145,7 @@ func TestWatchReportsExpiryAfterAHandover(t *testing.T) {
 
 func TestWatchReportsReleaseAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := memory.New(memory.WithClock(actor.NewGoClock()))
+		store := memory.New(memory.WithClock(testclock.New(t)))
 		session := open(t, store, time.Hour)
 		leases := win(t, store, session, "a", "b", "c", "unwatched")
 		w, other := startWatch(t, store, "a", "b"), startWatch(t, store, "b", "c")
@@ -166,7 +166,7 @@ func TestWatchReportsReleaseAtOnce(t *testing.T) {
 
 func TestRemove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := memory.New(memory.WithClock(actor.NewGoClock()))
+		store := memory.New(memory.WithClock(testclock.New(t)))
 		owner := open(t, store, time.Minute)
 		kept := win(t, store, owner, "a", "b")[1]
 		w := startWatch(t, store, "a", "b")

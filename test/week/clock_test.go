@@ -27,7 +27,8 @@ type leaseClock struct {
 var _ actor.Scheduler = (*leaseClock)(nil)
 
 func newLeaseClock(seed uint64) *leaseClock {
-	c := &leaseClock{random: rand.New(rand.NewPCG(seed, 0)), zero: time.Now().Add(-time.Hour), resumed: time.Now()}
+	uptime := time.Duration(30+seed%370) * 24 * time.Hour
+	c := &leaseClock{random: rand.New(rand.NewPCG(seed, 0)), zero: time.Now().Add(-uptime), resumed: time.Now()}
 	c.running, c.stop = context.WithCancel(context.Background())
 	return c
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/internal/testclock"
 )
 
 // A localEnv runs simba within this process, on the store test:. It replaces the standard streams,
@@ -64,7 +65,7 @@ func init() {
 }
 
 func newLocalEnv(t *testing.T) *localEnv {
-	e := &localEnv{t: t, clock: actor.NewGoClock(), maxLease: week, maxRenewal: week, wrap: func(s hookedStore) registry.Store { return s }}
+	e := &localEnv{t: t, clock: testclock.New(t), maxLease: week, maxRenewal: week, wrap: func(s hookedStore) registry.Store { return s }}
 	e.memory, local = memory.New(memory.WithClock(e.clock)), e
 	for _, name := range timingFlags {
 		t.Setenv(variableOf(name), "")

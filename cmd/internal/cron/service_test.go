@@ -17,6 +17,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -106,7 +107,7 @@ type virtualStore struct {
 func inVirtualTime(t *testing.T, f func(t *testing.T, store virtualStore, ran *recording)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(10 * time.Second)
-		clock := actor.NewGoClock()
+		clock := testclock.New(t)
 		f(t, virtualStore{memory.New(memory.WithClock(clock)), clock}, new(recording))
 	})
 }
