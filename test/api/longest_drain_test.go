@@ -49,6 +49,7 @@ func TestCloseWaitsForTheLongestOfSeveralDrains(t *testing.T) {
 	}
 }
 
+// After SIGTERM, a program calls Stop with a context that is already cancelled.
 func TestStopOfASetWaitsForTheLongestOfSeveralDrains(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		runs := newSetRuns()
@@ -59,8 +60,10 @@ func TestStopOfASetWaitsForTheLongestOfSeveralDrains(t *testing.T) {
 		)
 		time.Sleep(2 * time.Minute)
 
+		cancelled, cancel := context.WithCancel(t.Context())
+		cancel()
 		began := time.Now()
-		if err := p.set.Stop(t.Context()); err != nil || time.Since(began) != time.Hour {
+		if err := p.set.Stop(cancelled); err != nil || time.Since(began) != time.Hour {
 			t.Errorf("Stop returned %v after %v, want nil after 1h", err, time.Since(began))
 		}
 	})
