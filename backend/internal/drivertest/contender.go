@@ -31,10 +31,11 @@ type Contender struct {
 	Record func(Term)
 	// Strict allows calls to fail only with a timeout or an expired session.
 	Strict bool
-	// Patient, if it is not nil, is set when the faults are over. A call may then take a whole lease,
+	// Patient, if it is not nil, is set before and after the faults. A call may then take a whole lease,
 	// and each new session gets a longer one, so that a slow machine cannot keep the contender out.
 	Patient *atomic.Bool
 
+	shortest time.Duration // the first Lease
 	session  string
 	deadline actor.Instant
 	term     Term   // its token is 0 between terms
@@ -45,9 +46,12 @@ type Contender struct {
 // Run contends until ctx is done, and opens a new session whenever the last one has ended. It returns
 // an error if a renewal does not list the lease, or a call fails that must not.
 func (c *Contender) Run(ctx context.Context) error {
-	for longest := 8 * c.Lease; ctx.Err() == nil && c.err == nil; {
+	c.shortest = c.Lease
+	for ctx.Err() == nil && c.err == nil {
 		if c.runSession(ctx); c.isPatient() {
-			c.Lease = min(2*c.Lease, longest)
+			c.Lease = min(2*c.Lease, 8*c.shortest)
+		} else {
+			c.Lease = c.shortest
 		}
 	}
 	return c.err
@@ -88,7 +92,7 @@ func (c *Contender) runSession(ctx context.Context) {
 	renewed := sent
 	for c.valid() && c.err == nil && !errors.Is(err, backend.ErrExpired) {
 		switch now := c.Clock.Now(); {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, c.Lease > c.shortest && !c.isPatient(): // faults must outlast some leases
 			c.endTerm()
 			c.call(func(ctx context.Context) error { return c.Driver.CloseSession(ctx, c.session) })
 			return

@@ -33,6 +33,7 @@ func Contend(t *testing.T, open func(i int) backend.Driver, inject func()) {
 	defer running.Wait()
 	defer stop()
 	var patient atomic.Bool
+	patient.Store(true)
 	var leave [Contenders]context.CancelFunc
 	for i := range Contenders {
 		c := &Contender{
@@ -47,6 +48,7 @@ func Contend(t *testing.T, open func(i int) backend.Driver, inject func()) {
 		})
 	}
 	Eventually(t, "a contender acquires the lease", func() bool { return history.Len() > 0 })
+	patient.Store(false)
 	inject()
 	before := history.Len()
 	patient.Store(true)
