@@ -37,7 +37,7 @@ clientgo: bin ## check what uses client-go, which takes minutes to build: the ad
 	cd bench && go vet -tags kubernetes . && "$(CURDIR)/bin/staticcheck" -tags kubernetes .
 	go -C bench test -count=1 -tags kubernetes -run TestMeasurements/kubernetes .
 
-newest: ## test the stores with the newest versions of their drivers; go.mod has the oldest: ONLY=regexp of modules
+newest: ## test the stores with the newest versions of their drivers: ONLY=regexp of modules
 	@.ci/newest
 
 vulnerabilities: ## look for known vulnerabilities that the published modules can reach: ARGS='-db URL'
