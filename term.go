@@ -69,6 +69,6 @@ const (
 	// ReasonSessionExpired: the store reported that the session has expired.
 	ReasonSessionExpired = term.SessionExpired
 	// ReasonTakenOver: the store no longer lists the lease as held by this client, for example
-	// because an operator removed it.
+	// because an operator removed it. A permit also ends so if a plain lock gets its name.
 	ReasonTakenOver = term.TakenOver
 )

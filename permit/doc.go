@@ -7,24 +7,35 @@
 // queue for that lease orders the clients, and one of them watches the slots. That is the client's
 // turn, which serves as many of its callers as there is room for. A writer keeps the queue, waits
 // until all slots are free, and takes the lease NAME. A client with a slot holds NAME or waits for
-// it, which keeps plain locks out.
+// it, so a plain lock that comes later waits. One that was ahead in the queue can still get NAME;
+// the clients with slots notice that, and end their terms (R68).
 //
 // # Parts
 //
 // Each client has one actor, the manager. It has a resource for each semaphore or read-write lock
 // in use. Each part of a resource is a type with its own file and invariant:
 //
-//	waiters         the callers that wait, in order
-//	leaseSet        the leases that the client holds or waits for
-//	nameLease       the lease NAME, and the slots that must outlast the wait for it
-//	turn            the state in [Table], the queue, and the slots that the client is taking
-//	limit           the number of slots, in the note of the queue
-//	signs           leases that tell other clients what a waiter needs
-//	poller          the reads of holders: the call, its timer, and notifications
-//	holders         what those reads have found
-//	plainLockWatch  when to look for a plain lock of NAME, and whether there is one
+//	waiters.go         the callers that wait, in order; each has a [Ticket]
+//	lease.go           the leases that the client holds or waits for
+//	reporting_lock.go  the actor that acquires one of them
+//	name_lease.go      the lease NAME, and the slots that must outlast the wait for it
+//	turn.go            the state in [Table], the queue, and the slots that the client is taking
+//	clearance.go       whether a turn may admit callers without a second read
+//	limit.go           the number of slots, in the note of the queue
+//	signs.go           leases that tell other clients what a waiter needs
+//	poller.go          the reads of holders: the call, its pauses, and notifications
+//	holders.go         what those reads have found
+//	plainlock.go       when to look for a plain lock of NAME, and whether the holders show one
 //
-// The type resource connects the parts. Start reading at resource.go, which receives the messages.
-// run_turn.go has the steps from the queue to a permit, run_callers.go those of a caller that comes
-// or goes, run_reads.go those that read the holders, and run_leases.go those that follow a lease.
+// # Steps
+//
+// A part keeps state and answers questions about it; some ask other parts. What the client then does,
+// and what callers are told, is in the steps, which are methods of the type resource. Start reading
+// at resource.go, which receives the messages.
+//
+//	steps_callers.go   a caller comes or goes
+//	steps_turn.go      from the queue to a permit
+//	steps_leases.go    a lease is won or lost
+//	steps_reads.go     which holders to read, and when
+//	steps_findings.go  what follows a read: a caller is refused, or a plain lock ends the terms
 package permit

@@ -8,21 +8,30 @@
 //
 // # Parts
 //
-// Each part is a type with its own file and invariant. No part calls another one.
+// Each part is a type with its own file and invariant, and has the rules for what it keeps. No part
+// calls another one; they share the configuration, the term and the clocks (env.go).
 //
-//	timetable      when the next tick is due; a [Plan] does the arithmetic
-//	attempts       the [Record]: how far the last tick has come, and how runs have ended
-//	runner         the run that is under way, and its timeout
-//	tickNote       the last tick of a durable schedule, at the store
-//	recorder       the Record, at the store
-//	reporter       the same for a schedule that is not durable, in the background
-//	orders         what operators want: a pause, or a run
-//	requests       the attempts of requested runs, at the store
-//	retryHandover  the step-down that lets a different process make a retry
+//	timetable.go       when the next tick is due; a [Plan] does the arithmetic
+//	attempts.go        the [Record] of a tick: its attempts, the limits of a retry, and the results
+//	requests.go        the same for requested runs, in the job's control
+//	runner.go          the run that is under way, and its timeout
+//	ticknote.go        the last tick of a durable schedule, at the store
+//	recorder.go        the Record, at the store
+//	reporter.go        the same for a schedule that is not durable, in the background
+//	orders.go          what operators want: a pause, or a run
+//	retry_handover.go  the step-down that lets a different process make a retry
 //
-// The pure function followUp decides what follows an attempt, for ticks and for requests.
+// The pure function followUp (followup.go) has the back-off and the count of attempts, which ticks
+// and requests share. A limit that depends on the time, such as when a run is too late, is in
+// attempts.go or requests.go, which pass it to followUp.
 //
-// The type schedule moves through [Table], and connects the parts. Start reading at schedule.go,
-// which begins and ends terms. run_tick.go has the steps from a tick to its result, and
-// run_request.go has those of a requested run. run_skip.go leaves out what has passed in a pause.
+// # Steps
+//
+// The type schedule moves through [Table], and calls the parts in the right order. Start reading at
+// schedule.go, which begins and ends terms.
+//
+//	steps_tick.go     from a tick to its result
+//	steps_request.go  from a request to its result
+//	steps_skip.go     leaving out what has passed in a pause
+//	edit.go           continuing after the times were changed
 package schedule

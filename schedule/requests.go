@@ -56,8 +56,10 @@ func (t claimTime) backoffEnd(r job.Request) actor.Instant {
 	if r.Ended <= 0 {
 		return t.now
 	}
-	whole := followUp(t.options, setback{r.Attempt, r.Handovers, unlimited, unlimited}).pause
-	waited := time.Duration(max(int64(t.wall)/1e6-r.Ended, 0)) * time.Millisecond // the last leader's clock may be ahead
+	last := setback{attempt: r.Attempt, handovers: r.Handovers, timeLeft: unlimited, maxPause: unlimited}
+	whole := followUp(t.options, last).pause
+	nowMilli := int64(t.wall) / int64(time.Millisecond)
+	waited := time.Duration(max(nowMilli-r.Ended, 0)) * time.Millisecond // the last leader's clock may be ahead
 	return t.now.Add(max(whole-waited, 0))
 }
 
@@ -74,14 +76,14 @@ func (q *requests) claim(ctx actor.Context) {
 	q.claiming, q.claimed = true, t
 	q.write(ctx, func(c *job.Control) {
 		switch r := c.FirstOpen(); {
-		case r == nil, r.Token == token:
+		case r == nil, r.Token == token: // there is none, or this term has claimed it already
 		case r.State == job.RequestStarted:
 			r.Token, r.Adopted = token, true
-		case t.now.Before(t.backoffEnd(*r)):
+		case t.now.Before(t.backoffEnd(*r)): // it has to wait
 		default:
 			r.State, r.Token, r.Attempt = job.RequestStarted, token, r.Attempt+1
 			if r.Attempt == 1 || r.Began == 0 {
-				r.Began = (int64(t.wall)-1)/1e9 + 1
+				r.Began = (int64(t.wall)-1)/int64(time.Second) + 1 // in seconds, rounded up
 			}
 		}
 	})

@@ -4,23 +4,27 @@
 //
 // # Access to notes
 //
-//   - The batcher ([NewBatcher]) is one actor per client, through which all calls for notes go. It
-//     queues them in two lanes (lane.go), combines them (batch.go), removes notes that are gone
-//     (sweeper.go), and makes new calls of Once wait for an overloaded store (throttle.go).
+//   - The batcher ([NewBatcher]) is one actor per client, through which the running jobs read and
+//     write notes. It queues the calls in two lanes (lane.go), combines them (batch.go), removes
+//     notes that are gone (sweeper.go), and makes new calls of Once wait for an overloaded store
+//     (throttle.go). Permits, the members of groups and the list of jobs call the store directly.
 //   - A note's actor ([NewNote]) locks one note and changes it by compare-and-swap. [NewAmend] uses
 //     it for a single change.
 //
 // # Records of work
 //
 //   - [NewCheckpoint] keeps the checkpoint of a term.
-//   - [NewOnce] is one call of Once. once_table.go has its states, once_read.go finds out whether
-//     the key is complete, and once_record.go records a success.
-//   - [NewSummarizer] writes the last results of each name of Once, for operators. It also
-//     removes those of names whose kept keys have expired (cleaner.go and cleanup.go).
+//   - [NewOnce] is one call of Once. once_table.go has its states, once_throttle.go waits for the
+//     throttle, once_read.go finds out whether the key is complete, and once_record.go records a
+//     success. They reach the store through once_notes.go and once_bucket.go.
+//   - [NewSummarizer] writes the last results of each name of Once and of each partition, for
+//     operators. It also removes those of names whose kept keys have expired (cleaner.go and
+//     cleanup.go).
 //
 // # Requests of operators
 //
-//   - [NewRequest] announces a change of a job's [Control], and then makes it.
+//   - [NewRequest] announces any change of a job's [Control], and then makes it. The type [Request]
+//     is something else: one requested run in that control.
 //   - The listener ([NewListener]) is one actor per client. It polls for announcements, and reads
 //     the controls of the jobs that the client leads.
 //   - A [Gate] is the part of an election that obeys those controls (gate_controls.go), and
@@ -28,7 +32,18 @@
 //
 // # Stored formats
 //
-// Released versions read these, so they may only grow: the names of leases (names.go), checkpoints
-// (checkpoint.go), the two records of completed keys (bucket.go and kept.go), [Summary] and
-// [Control].
+// Released versions read these, so they may only grow. They drop a field that they do not know when
+// they rewrite a note. A write whose answer was lost is repeated, so a change must be harmless if it
+// is applied twice: a maximum is, and a counter is not.
+//
+//	names.go, format_names.go  the names of leases
+//	checkpoint.go              checkpoints
+//	bucket.go, kept.go         the two records of completed keys
+//	format_summary.go          [Summary]
+//	format_period.go           the runs of a job with a period
+//	format_recent.go           the last announcements of operators
+//	format_tick.go             the last tick of a schedule
+//	format_group.go            the partitions of a group
+//	control.go                 [Control], with control_request.go; control_size.go makes it fit, and
+//	                           lists the fields that operators write
 package job

@@ -50,7 +50,8 @@ func (s Summary) IsObsolete(now int64) bool {
 	return s.Expires != 0 && now >= s.Expires && !s.IsFailing()
 }
 
-// with returns s with the results of next, unless they are older.
+// with returns s with the results of next, unless they are older. The same results may be added
+// twice, after a write whose answer was lost.
 func (s Summary) with(next Summary) Summary {
 	failing := s.IsFailing()
 	if max(next.Success, next.Failure) >= max(s.Success, s.Failure) {
