@@ -20,8 +20,8 @@ var ErrChanged = errors.New("simba: cas: the record has changed")
 
 // ErrFull matches the error of a [KV] for a write that was refused because of a quota or a limit of
 // its storage. The store then removes expired records, even without a session, and repeats the call.
-// It does not rely on the write having had no effect. Get, List and Delete must work on a full KV; if
-// Delete cannot, implement [Purger].
+// It does not rely on the write having had no effect. Get, List and Delete must work on a full KV;
+// if Delete cannot, implement [Purger].
 var ErrFull = errors.New("simba: cas: the store is full")
 
 // MaxValue is the size in bytes above which a record is invalid. A [KV] need not read more.

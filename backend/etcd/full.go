@@ -10,8 +10,9 @@ import (
 
 // reclaimAdvice ends the alarm NOSPACE. These commands affect all users of the cluster, so the
 // store never runs them.
-const reclaimAdvice = "an operator must run etcdctl compact --physical REVISION (of etcdctl endpoint status -w json), " +
-	"etcdctl defrag --cluster and etcdctl alarm disarm; if that frees too little, raise --quota-backend-bytes"
+const reclaimAdvice = "an operator must run etcdctl compact --physical REVISION " +
+	"(of etcdctl endpoint status -w json), etcdctl defrag --cluster and etcdctl alarm disarm; " +
+	"if that frees too little, raise --quota-backend-bytes"
 
 // wrapWriteErr is wrapErr for a call that needs space. If the database is full, it first removes
 // the expired notes, which would otherwise survive the operator's compaction and fill it again.

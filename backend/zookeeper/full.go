@@ -13,7 +13,7 @@ func isFull(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "unknown error: -125")
 }
 
-// withRoom calls call. If a quota refuses it, withRoom removes the expired notes and calls it again.
+// withRoom calls call. If a quota refuses it, it is repeated after a sweep of expired notes.
 func (s *Store) withRoom(ctx context.Context, call func() error) error {
 	if err := call(); !isFull(err) {
 		return err

@@ -23,7 +23,8 @@ func (s *store) reachQuota(unit string) {
 	must(0, err)
 	var nodes, bytes int
 	must(fmt.Sscanf(string(stats), "count=%d,bytes=%d", &nodes, &bytes))
-	limit := fmt.Appendf(nil, "count=-1,bytes=-1=;%sHardLimit=%d", unit, map[string]int{"count": nodes, "byte": bytes}[unit])
+	used := map[string]int{"count": nodes, "byte": bytes}
+	limit := fmt.Appendf(nil, "count=-1,bytes=-1=;%sHardLimit=%d", unit, used[unit])
 	must(c.Set(quota+"/zookeeper_limits", limit, -1))
 }
 

@@ -169,7 +169,9 @@ func (e *etcdMembers) whileFull(ctx context.Context, f func()) error {
 		return err
 	}
 	return e.asRoot(ctx, 0, func(c *clientv3.Client) error {
-		alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: status.Header.MemberId, Alarm: pb.AlarmType_NOSPACE}
+		alarm := &pb.AlarmRequest{
+			Action: pb.AlarmRequest_ACTIVATE, MemberID: status.Header.MemberId, Alarm: pb.AlarmType_NOSPACE,
+		}
 		if _, err := pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx, alarm); err != nil {
 			return err
 		}

@@ -225,7 +225,7 @@ func (n natsServers) backup(ctx context.Context) (Restore, error) {
 	}, n.withoutClients(ctx, time.Second, save)
 }
 
-// duringBackup takes a snapshot against the manual's advice. It may be incomplete, but must do no harm.
+// duringBackup takes a snapshot beside clients. It may be incomplete, but must do no harm.
 func (n natsServers) duringBackup(ctx context.Context, f func()) error {
 	return beside(f, func() error {
 		return n.asAdmin(0, func(c *natsgo.Conn) error { return new(natsBackup).save(ctx, c) })

@@ -141,7 +141,8 @@ func (s *seaweed) refuse(ctx context.Context, refuse bool) error {
 // enforceQuota sets the quota of the bucket, and makes it read-only or writable by its size.
 func (s *seaweed) enforceQuota(ctx context.Context, megabytes int) error {
 	node := s.nodes[0]
-	commands := fmt.Appendf(nil, "s3.bucket.quota -name=%s -op=set -sizeMB=%d\ns3.bucket.quota.enforce -apply\n", bucket, megabytes)
+	commands := fmt.Appendf(nil, "s3.bucket.quota -name=%s -op=set -sizeMB=%d\ns3.bucket.quota.enforce -apply\n",
+		bucket, megabytes)
 	if err := os.WriteFile(node.Path("commands"), commands, 0o600); err != nil {
 		return err
 	}

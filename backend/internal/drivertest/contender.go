@@ -31,8 +31,8 @@ type Contender struct {
 	Record func(Term)
 	// Strict allows calls to fail only with a timeout or an expired session.
 	Strict bool
-	// Patient, if it is not nil, is set before and after the faults. A call may then take a whole lease,
-	// and each new session gets a longer one, so that a slow machine cannot keep the contender out.
+	// Patient, if it is not nil, is set before and after the faults. A call may then take a whole
+	// lease, and each new session gets a longer one, so that it can win on a slow machine.
 	Patient *atomic.Bool
 
 	shortest time.Duration // the first Lease
