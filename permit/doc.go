@@ -15,27 +15,28 @@
 // Each client has one actor, the manager. It has a resource for each semaphore or read-write lock
 // in use. Each part of a resource is a type with its own file and invariant:
 //
-//	waiters.go         the callers that wait, in order; each has a [Ticket]
-//	lease.go           the leases that the client holds or waits for
-//	reporting_lock.go  the actor that acquires one of them
+//	waiters.go         the callers that wait, in order
+//	lease.go           the leases that the client holds or waits for (see reporting_lock.go)
 //	name_lease.go      the lease NAME, and the slots that must outlast the wait for it
 //	turn.go            the state in [Table], the queue, and the slots that the client is taking
 //	clearance.go       whether a turn may admit callers without a second read
 //	limit.go           the number of slots, in the note of the queue
 //	signs.go           leases that tell other clients what a waiter needs
-//	poller.go          the reads of holders: the call, its pauses, and notifications
+//	poller.go          the reads of holders: the call, its timer, and notifications
 //	holders.go         what those reads have found
 //	plainlock.go       when to look for a plain lock of NAME, and whether the holders show one
 //
 // # Steps
 //
 // A part keeps state and answers questions about it; some ask other parts. What the client then does,
-// and what callers are told, is in the steps, which are methods of the type resource. Start reading
-// at resource.go, which receives the messages.
+// and what callers are told, is in the steps, which are methods of the type resource. They also
+// choose the pauses. Start reading at manager.go, which passes each message to its resource.
 //
 //	steps_callers.go   a caller comes or goes
-//	steps_turn.go      from the queue to a permit
+//	steps_turn.go      from the queue to a permit, with checking and changing the limit
 //	steps_leases.go    a lease is won or lost
 //	steps_reads.go     which holders to read, and when
 //	steps_findings.go  what follows a read: a caller is refused, or a plain lock ends the terms
+//
+// messages.go has what callers send and get, and names.go has the names of the leases.
 package permit

@@ -14,7 +14,7 @@
 //	timetable.go       when the next tick is due; a [Plan] does the arithmetic
 //	attempts.go        the [Record] of a tick: its attempts, the limits of a retry, and the results
 //	requests.go        the same for requested runs, in the job's control
-//	runner.go          the run that is under way, and its timeout
+//	runner.go          the run that is under way, and whether it ignores its timeout
 //	ticknote.go        the last tick of a durable schedule, at the store
 //	recorder.go        the Record, at the store
 //	reporter.go        the same for a schedule that is not durable, in the background
@@ -22,8 +22,8 @@
 //	retry_handover.go  the step-down that lets a different process make a retry
 //
 // The pure function followUp (followup.go) has the back-off and the count of attempts, which ticks
-// and requests share. A limit that depends on the time, such as when a run is too late, is in
-// attempts.go or requests.go, which pass it to followUp.
+// and requests share. A limit that depends on the time, such as when a run is too late, is chosen
+// in attempts.go or requests.go, which pass it to followUp.
 //
 // # Steps
 //
@@ -33,5 +33,10 @@
 //	steps_tick.go     from a tick to its result
 //	steps_request.go  from a request to its result
 //	steps_skip.go     leaving out what has passed in a pause
-//	edit.go           continuing after the times were changed
+//
+// # Plans
+//
+// These files have no state. plan.go has the options and the arithmetic of ticks, and edit.go finds
+// where to continue after the times were changed. when.go, cron.go, calendar.go and relative.go
+// parse times. record.go has the stored format of the Record.
 package schedule

@@ -1,6 +1,6 @@
 // Package job keeps the records of jobs in notes, and carries the requests of operators to the
-// processes that run those jobs. Its parts are actors, which the root package and the simulator
-// start. ADRs 51, 54, 56 and 59 have the design.
+// processes that run those jobs. Its parts are actors, which the root package, schedules and the
+// simulator start. ADRs 51, 54, 56 and 59 have the design.
 //
 // # Access to notes
 //
@@ -13,7 +13,7 @@
 //
 // # Records of work
 //
-//   - [NewCheckpoint] keeps the checkpoint of a term.
+//   - [NewCheckpoint] keeps the checkpoint of a term. Its callers check [MaxCheckpoint].
 //   - [NewOnce] is one call of Once. once_table.go has its states, once_throttle.go waits for the
 //     throttle, once_read.go finds out whether the key is complete, and once_record.go records a
 //     success. They reach the store through once_notes.go and once_bucket.go.
@@ -26,7 +26,8 @@
 //   - [NewRequest] announces any change of a job's [Control], and then makes it. The type [Request]
 //     is something else: one requested run in that control.
 //   - The listener ([NewListener]) is one actor per client. It polls for announcements, and reads
-//     the controls of the jobs that the client leads.
+//     the controls of the jobs that the client leads (listener_*.go). If the store refuses plain
+//     reads, it reads them under their leases.
 //   - A [Gate] is the part of an election that obeys those controls (gate_controls.go), and
 //     confirms that (gate_confirmer.go).
 //
@@ -37,6 +38,7 @@
 // is applied twice: a maximum is, and a counter is not.
 //
 //	names.go, format_names.go  the names of leases
+//	format_text.go             the size of errors and labels, and how they are shortened
 //	checkpoint.go              checkpoints
 //	bucket.go, kept.go         the two records of completed keys
 //	format_summary.go          [Summary]
