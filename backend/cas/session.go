@@ -155,13 +155,31 @@ func (s *Store) Renew(ctx context.Context, id string, known uint64, full bool) (
 	sess.mu.Lock()
 	alerted := sess.alerted > 0
 	sess.mu.Unlock()
-	renewal, err := sess.list(ctx, known, full || alerted)
-	if alerted && err == nil {
+	var renewal backend.Renewal
+	if !alerted {
+		renewal, err = sess.listInTime(ctx, known, full)
+	} else if renewal, err = sess.list(ctx, known, true); err == nil { // a taker relies on this list
 		sess.mu.Lock()
 		sess.alerted--
 		sess.mu.Unlock()
 	}
 	renewal.Remaining = sess.lease
+	return renewal, err
+}
+
+// listInTime is like list, but omits the list shortly before the deadline of ctx. The list takes a
+// read for each lease, and a store that is too busy for those must not cost the session.
+func (sess *session) listInTime(ctx context.Context, known uint64, full bool) (backend.Renewal, error) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return sess.list(ctx, known, full)
+	}
+	shorter, cancel := context.WithTimeout(ctx, time.Until(deadline)/8*7)
+	defer cancel()
+	renewal, err := sess.list(shorter, known, full)
+	if err != nil && shorter.Err() != nil && ctx.Err() == nil {
+		return backend.Renewal{}, nil
+	}
 	return renewal, err
 }
 

@@ -209,7 +209,7 @@ func (s *Store) moveAndDelete(ctx context.Context, names []nameState, clock time
 	if err := s.raiseFloor(ctx, last); err != nil {
 		return err
 	}
-	return parallel(len(names), func(i int) error {
+	return s.paced(len(names), func(i int) error {
 		select {
 		case s.deleting <- struct{}{}:
 			defer func() { <-s.deleting }()
