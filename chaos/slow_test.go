@@ -7,7 +7,10 @@ import (
 
 // A link carries few keys, and a service asks for three times as many.
 func slowStore(s *stage) {
-	const keysPerSecond = 40 // about
+	keysPerSecond := 40 // about
+	if s.d.OneByOne {   // each key takes many requests, and the processors would be the limit instead of the link
+		keysPerSecond = 16
+	}
 	link, open := s.d.NewLink()
 	l := s.startLoad(open, time.Hour)
 	unrelated, err := l.client.Lock(s.Context(), "unrelated")

@@ -34,7 +34,7 @@ type (
 
 const (
 	// minWindow is the number of calls that may be under way even if the store does no step.
-	minWindow = 16
+	minWindow = 8
 	// oldestEvery says how often the call that has waited longest is let in, instead of the newest.
 	oldestEvery = 16
 	// backlogShare is the part of the window that calls may fill that have waited for over a
