@@ -1,28 +1,28 @@
 package main
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 // A link carries few keys, and a service asks for three times as many.
 func slowStore(s *stage) {
-	keysPerSecond := 40 // about
-	if s.d.OneByOne {   // each key takes many requests, and the processors would be the limit instead of the link
-		keysPerSecond = 16
+	keysPerSecond, crowds := 40, []int{24, 48}
+	if s.d.OneByOne { // each key takes many requests, so the processors would be the limit instead of the link
+		keysPerSecond, crowds = 16, []int{24}
 	}
 	link, open := s.d.NewLink()
 	l := s.startLoad(open, time.Hour)
 	unrelated, err := l.client.Lock(s.Context(), "unrelated")
 	must(s, err)
 	before := link.Carried()
-	_, sample := l.inTurn(8, 2*stageLease, 400)
+	_, sample := l.inTurn(8, stagePatience, 400)
 	link.Throttle((link.Carried() - before) / int(max(sample.succeeded.Load(), 1)) * keysPerSecond)
 	defer link.Throttle(0)
 
+	// Package cas puts off a part of the work for each key, and catches up every 192 keys. The
+	// rate of fewer keys may be one that the store cannot keep up.
+	const cycle = 192
 	var best float64
-	for _, callers := range []int{24, 48} {
-		rate, _ := l.inTurn(callers, stageLease, math.MaxInt)
+	for _, callers := range crowds {
+		rate, _ := l.inTurn(callers, stagePatience, cycle-int64(callers)) // those under way complete it
 		best = max(best, rate)
 	}
 	// A server that is still warming up may do more later. The load then rises with it.
