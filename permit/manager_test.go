@@ -41,10 +41,12 @@ func TestManagerSurvivesAnyOrder(t *testing.T) {
 					}
 				case n == 7 && len(s.joins[name]) > 0 && s.joins[name][0].term != nil:
 					s.lose(name)
-				case n == 8 && s.stalled[call] == nil:
-					s.stall(call)
+				case n == 8:
+					s.Stall(call)
 				case n == 9:
-					s.fail(call, errDown).resume(call)
+					s.Fail(call, errDown)
+					s.Resume(call)
+					s.wait(0)
 				case n == 10:
 					s.heal()
 				default:
@@ -67,7 +69,7 @@ func TestManagerSurvivesAnyOrder(t *testing.T) {
 			}
 			for caller, ticket := range s.tickets {
 				if !ticket.ended {
-					t.Errorf("caller %s still waits after\n%s", caller, strings.Join(s.log, "; "))
+					t.Errorf("caller %s still waits after\n%s", caller, s.Events())
 				}
 			}
 		})

@@ -29,12 +29,9 @@ var errDown = errors.New("down")
 // test can stall or fail are "read", "note", "take NAME" and "release NAME". The renew interval is
 // 5 s, and the minimum back-off 100 ms.
 type stage struct {
-	*transcript.Mailbox
-	t         *testing.T
-	log       []string
-	logged    actor.Instant // the time of the last entry
-	reads     []int         // the number of slots in each read; 0 for a check of one slot
-	showReads bool          // reads are entries too
+	*transcript.Stage
+	t     *testing.T
+	reads []int // the number of slots in each read; 0 for a check of one slot
 
 	manager *manager
 	root    actor.Ref
@@ -48,8 +45,6 @@ type stage struct {
 	expiry  map[string]actor.Instant // of the sessions that have died
 	joins   map[string][]*candidate  // the first one owns the name
 	watches map[string]session.Watch
-	stalled map[string][]func()
-	errs    map[string]error
 }
 
 type candidate struct {
@@ -61,7 +56,7 @@ type candidate struct {
 
 func newStage(t *testing.T) *stage {
 	s := &stage{
-		Mailbox: transcript.NewMailbox(t, actor.Instant(testclock.Origin(t))),
+		Stage:   transcript.NewStage(t, actor.Instant(testclock.Origin(t)), faults),
 		t:       t,
 		tickets: map[string]*Ticket{},
 		open:    map[string]int{},
@@ -69,10 +64,7 @@ func newStage(t *testing.T) *stage {
 		expiry:  map[string]actor.Instant{},
 		joins:   map[string][]*candidate{},
 		watches: map[string]session.Watch{},
-		stalled: map[string][]func(){},
-		errs:    map[string]error{},
 	}
-	s.logged = s.Now()
 	s.manager = newManager(Config{
 		Session: s.Fake(s.session), Store: s.Fake(s.store), Params: session.Defaults(15 * time.Second), Sink: s.event,
 		Spawn: func(_ string, b actor.Behavior) actor.Ref { return s.Spawn(nil, b) },
@@ -97,15 +89,12 @@ func (s *stage) finish() {
 	resources, calls := len(s.manager.resources), len(s.manager.noteCalls)
 	if len(s.open)+len(s.holders)+len(s.watches)+resources+calls+s.Pending() > 0 {
 		s.t.Errorf("left: %v, leases %v, watches %v, %d resources, %d calls, %d timers after\n%s",
-			s.open, s.holders, s.watches, resources, calls, s.Pending(), strings.Join(s.log, "\n"))
+			s.open, s.holders, s.watches, resources, calls, s.Pending(), s.Events())
 	}
 }
 
 func (s *stage) heal() {
-	clear(s.errs)
-	for _, call := range slices.Sorted(maps.Keys(s.stalled)) {
-		s.resume(call)
-	}
+	s.Heal()
 	for _, name := range slices.Sorted(maps.Keys(s.joins)) {
 		s.attempt(name)
 	}
@@ -118,21 +107,13 @@ func (s *stage) wait(d time.Duration) *stage {
 
 func short(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
-func (s *stage) logf(format string, args ...any) {
-	entry := fmt.Sprintf(format, args...)
-	if s.Now() > s.logged {
-		entry = fmt.Sprintf("+%v %s", s.Now().Sub(s.logged), entry)
-	}
-	s.log, s.logged = append(s.log, entry), s.Now()
-}
-
 func (s *stage) event(e observe.Event) {
 	switch e := e.(type) {
 	case observe.Elected:
 		s.open[fmt.Sprint("Revoked of ", e.Name, e.Token)]++
 	case observe.Revoked:
 		s.open[fmt.Sprint("Revoked of ", e.Name, e.Token)]--
-		s.logf("revoked %s %v", short(e.Name), e.Reason)
+		s.Logf("revoked %s %v", short(e.Name), e.Reason)
 	}
 }
 
@@ -147,13 +128,13 @@ func (s *stage) ask(caller string, msg actor.Message, r ...Request) *stage {
 		s.open["answer to "+caller]--
 		switch m := answer.(type) {
 		case lock.Acquired:
-			s.logf("%s gets %s", caller, short(m.Terms[0].Name()))
+			s.Logf("%s gets %s", caller, short(m.Terms[0].Name()))
 		case *lock.HeldError:
-			s.logf("%s: %s has %s", caller, m.Holder.Session, short(m.Holder.Name))
+			s.Logf("%s: %s has %s", caller, m.Holder.Session, short(m.Holder.Name))
 		case error:
-			s.logf("%s: %s", caller, strings.TrimPrefix(m.Error(), "simba: "))
+			s.Logf("%s: %s", caller, strings.TrimPrefix(m.Error(), "simba: "))
 		case session.Done:
-			s.logf("%s done", caller)
+			s.Logf("%s done", caller)
 		}
 	})))
 	return s.wait(0)
@@ -161,7 +142,7 @@ func (s *stage) ask(caller string, msg actor.Message, r ...Request) *stage {
 
 // reason logs why the term of a caller has ended.
 func (s *stage) reason(caller string) *stage {
-	s.logf("%s is %v", caller, s.tickets[caller].term.Reason())
+	s.Logf("%s is %v", caller, s.tickets[caller].term.Reason())
 	return s
 }
 
@@ -233,33 +214,6 @@ func (s *stage) ownLock() {
 	s.joins["x"] = append(s.joins["x"], &candidate{owner: s.Fake(func(actor.Message) {})})
 }
 
-func (s *stage) stall(call string) *stage           { s.stalled[call] = []func(){}; return s }
-func (s *stage) fail(call string, err error) *stage { s.errs[call] = err; return s }
-
-func (s *stage) next(call string) *stage {
-	answer := s.stalled[call][0]
-	s.stalled[call] = s.stalled[call][1:]
-	answer()
-	return s.wait(0)
-}
-
-func (s *stage) resume(call string) *stage {
-	answers := s.stalled[call]
-	delete(s.stalled, call)
-	for _, answer := range answers {
-		answer()
-	}
-	return s.wait(0)
-}
-
-func (s *stage) serve(call string, answer func()) {
-	if s.stalled[call] != nil {
-		s.stalled[call] = append(s.stalled[call], answer)
-	} else {
-		answer()
-	}
-}
-
 func (s *stage) holder(name string) backend.Holder {
 	h := s.holders[short(name)]
 	h.Name = name
@@ -270,11 +224,11 @@ func (s *stage) holder(name string) backend.Holder {
 }
 
 func (s *stage) attempt(name string) {
-	s.serve("take "+name, func() {
+	s.Serve("take "+name, func() {
 		if len(s.joins[name]) == 0 || s.joins[name][0].candidacy == 0 {
 			return
 		}
-		switch c, err := s.joins[name][0], s.errs["take "+name]; {
+		switch c, err := s.joins[name][0], s.Err("take "+name); {
 		case err != nil || s.holders[name].Session == "me":
 			c.owner.Tell(session.NotWon{Candidacy: c.candidacy, Err: err, Holders: []backend.Holder{{}}})
 		case s.holders[name].Held:
@@ -299,16 +253,16 @@ func (s *stage) session(msg actor.Message) {
 			s.inspect(request.Names, m)
 		}
 	case session.Contend:
-		s.logf("%s %s", map[bool]string{false: "take", true: "leave"}[m.Once], short(m.Name))
+		s.Logf("%s %s", map[bool]string{false: "take", true: "leave"}[m.Once], short(m.Name))
 		if c := s.joins[short(m.Name)]; len(c) > 0 && c[0].term == nil {
 			c[0].candidacy = m.Candidacy
 			s.attempt(short(m.Name))
 		}
 	case session.Release:
 		name, owner := short(m.Term.Name()), s.joins[short(m.Term.Name())][0].owner
-		s.logf("release %s", name)
+		s.Logf("release %s", name)
 		s.joins[name][0].term = nil
-		s.serve("release "+name, func() {
+		s.Serve("release "+name, func() {
 			owner.Tell(session.Released(m))
 			if s.holders[name].Token == m.Term.Token() {
 				s.vacate(name)
@@ -343,16 +297,18 @@ func (s *stage) inspect(names []string, replyTo *actor.Request) {
 	slots := max(len(names)-atSlots, 0)
 	s.reads = append(s.reads, slots)
 	switch {
-	case !s.showReads:
 	case slots == 0:
-		s.logf("check %s", short(names[1]))
+		s.Costf("reads", "check %s", short(names[1]))
 	case slots == MaxSlots:
-		s.logf("read all")
+		s.Costf("reads", "read all")
+		if !s.Shows("reads") {
+			s.Count("reads of all slots")
+		}
 	default:
-		s.logf("read")
+		s.Costf("reads", "read")
 	}
-	s.serve("read", func() {
-		answer.Err = s.errs["read"]
+	s.Serve("read", func() {
+		answer.Err = s.Err("read")
 		replyTo.Tell(answer)
 	})
 }
@@ -360,13 +316,13 @@ func (s *stage) inspect(names []string, replyTo *actor.Request) {
 // store plays the note of the queue.
 func (s *stage) store(msg actor.Message) {
 	m := msg.(*backend.NoteRequest)
-	s.logf("note v%d %q", m.Note.Version, m.Note.Text)
-	s.serve("note", func() {
+	s.Logf("note v%d %q", m.Note.Version, m.Note.Text)
+	s.Serve("note", func() {
 		held := s.holders["queue"].Token == m.Lease.Token
-		if held && s.errs["note"] == nil && m.Note.Version > s.note.Version {
+		if held && s.Err("note") == nil && m.Note.Version > s.note.Version {
 			s.note = m.Note
 		}
-		m.ReplyTo.Tell(&backend.NoteAnswer{ID: m.ID, Err: s.errs["note"], Held: held, Note: s.note})
+		m.ReplyTo.Tell(&backend.NoteAnswer{ID: m.ID, Err: s.Err("note"), Held: held, Note: s.note})
 	})
 }
 
@@ -374,7 +330,7 @@ func (s *stage) leave(name string, owner actor.Ref) {
 	i := slices.IndexFunc(s.joins[name], func(c *candidate) bool { return c.owner == owner })
 	c := s.joins[name][i]
 	if c.candidacy == 1 {
-		s.logf("withdraw %s", name)
+		s.Logf("withdraw %s", name)
 	}
 	s.joins[name] = slices.Delete(s.joins[name], i, i+1)
 	if i == 0 && len(s.joins[name]) > 0 {

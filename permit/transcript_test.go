@@ -3,10 +3,8 @@ package permit
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -15,10 +13,13 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// TestTranscripts plays the scenarios in testdata; stage.do has their commands. "+1s" is the time
-// since the event before. Reads of holders are costs, unless a scenario is about them.
+// TestTranscripts plays the scenarios in testdata; their commands are those of stage.do and of
+// [transcript.Stage]. Reads of holders are costs, unless a scenario shows them.
 func TestTranscripts(t *testing.T) {
-	transcript.Play(t, "testdata/*.txt", func(t *testing.T) transcript.Player { return newStage(t).play })
+	transcript.Play(t, "testdata/*.txt", func(t *testing.T) transcript.Player {
+		s := newStage(t)
+		return s.Player(s.do)
+	})
 }
 
 // This is the only test that depends on fewSlots.
@@ -47,33 +48,15 @@ func TestReadCoversFewSlotsBeyondThoseInUse(t *testing.T) {
 	} {
 		t.Run(tt.rule, func(t *testing.T) {
 			s := newStage(t)
-			s.play(tt.prepare)
-			s.play(tt.commands)
+			play := s.Player(s.do)
+			play(tt.prepare)
+			s.reads = nil
+			play(tt.commands)
 			if !slices.Equal(s.reads, tt.want) {
 				t.Errorf("the reads cover %v slots, want %v", s.reads, tt.want)
 			}
 		})
 	}
-}
-
-// play runs commands that are separated by ";".
-func (s *stage) play(commands string) transcript.Result {
-	s.log, s.logged, s.reads = nil, s.Now(), nil
-	for command := range strings.SplitSeq(commands, ";") {
-		verb, arg, _ := strings.Cut(strings.TrimSpace(command), " ")
-		s.do(verb, arg)
-	}
-	result := transcript.Result{Events: s.log, Costs: map[string]int{}}
-	if s.showReads {
-		return result
-	}
-	for _, slots := range s.reads {
-		result.Costs["reads"]++
-		if slots == MaxSlots {
-			result.Costs["reads of all slots"]++
-		}
-	}
-	return result
 }
 
 var (
@@ -107,20 +90,20 @@ func (s *stage) do(verb, arg string) {
 	case "hold": // another client, and its leases
 		s.hold(first, strings.Fields(rest)...)
 	case "fill":
-		s.holdSlots(s.parseNumber(arg))
+		s.holdSlots(transcript.Number(s.t, arg))
 	case "free":
 		s.free(strings.Fields(arg)...)
 	case "handovers": // of x, so many, with this pause after each
-		for range s.parseNumber(first) {
-			s.hold("P", "x").wait(s.parseDuration(rest))
+		for range transcript.Number(s.t, first) {
+			s.hold("P", "x").wait(transcript.Duration(s.t, rest))
 		}
 	case "die":
-		s.die(first, s.parseDuration(rest))
+		s.die(first, transcript.Duration(s.t, rest))
 	case "own-lock":
 		s.ownLock()
 
 	case "note": // the version and the text
-		s.setNote(uint64(s.parseNumber(first)), rest)
+		s.setNote(uint64(transcript.Number(s.t, first)), rest)
 	case "remove": // the store loses a lease, and tells no client
 		delete(s.holders, arg)
 	case "expire":
@@ -128,23 +111,7 @@ func (s *stage) do(verb, arg string) {
 	case "lose":
 		s.lose(arg)
 	case "refuse": // an attempt for a lease ends with one of refusals
-		s.tell(first, lookUp(s.t, refusals, rest))
-	case "fail": // a call, ":" and one of faults
-		call, fault, _ := strings.Cut(arg, ": ")
-		s.fail(call, lookUp(s.t, faults, fault))
-	case "mend":
-		s.fail(arg, nil)
-	case "stall":
-		s.stall(arg)
-	case "next": // answers the oldest of the stalled calls
-		s.next(arg)
-	case "resume":
-		s.resume(arg)
-
-	case "wait":
-		s.wait(s.parseDuration(arg))
-	case "show": // reads
-		s.showReads = true
+		s.tell(first, transcript.LookUp(s.t, refusals, rest))
 	default:
 		s.t.Fatalf("unknown command %q", verb)
 	}
@@ -165,33 +132,9 @@ func (s *stage) parseRequest(text string) Request {
 	kind, limit, _ := strings.Cut(text, " ")
 	switch kind {
 	case "permits":
-		return permits(s.parseNumber(limit))
+		return permits(transcript.Number(s.t, limit))
 	case "changing":
-		return changing(s.parseNumber(limit))
+		return changing(transcript.Number(s.t, limit))
 	}
-	return lookUp(s.t, map[string]Request{"": s.request, "reader": reader, "writer": writer}, kind)
-}
-
-func (s *stage) parseNumber(text string) int {
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return n
-}
-
-func (s *stage) parseDuration(text string) time.Duration {
-	d, err := time.ParseDuration(text)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return d
-}
-
-func lookUp[T any](t *testing.T, values map[string]T, word string) T {
-	value, ok := values[word]
-	if !ok {
-		t.Fatalf("unknown word %q", word)
-	}
-	return value
+	return transcript.LookUp(s.t, map[string]Request{"": s.request, "reader": reader, "writer": writer}, kind)
 }

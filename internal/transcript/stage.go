@@ -66,16 +66,16 @@ func (s *Stage) do(verb, arg string, other func(verb, arg string)) {
 	case "wait":
 		s.Run(Duration(s.t, arg))
 	case "stall":
-		s.stalled[arg] = []func(){}
+		s.Stall(arg)
 	case "next":
 		s.Next(arg)
 	case "resume":
-		s.resume(arg)
+		s.Resume(arg)
 	case "fail":
 		call, fault, _ := strings.Cut(arg, ": ")
-		s.errs[call] = LookUp(s.t, s.faults, fault)
+		s.Fail(call, LookUp(s.t, s.faults, fault))
 	case "mend":
-		delete(s.errs, arg)
+		s.Fail(arg, nil)
 	case "show":
 		s.topics = append(s.topics, strings.Fields(arg)...)
 	case "untimed":
@@ -94,6 +94,13 @@ func (s *Stage) Serve(call string, answer func()) {
 	}
 }
 
+// Stall keeps the answers to a call back from now on.
+func (s *Stage) Stall(call string) {
+	if s.stalled[call] == nil {
+		s.stalled[call] = []func(){}
+	}
+}
+
 // Next answers the oldest stalled call.
 func (s *Stage) Next(call string) {
 	if s.Stalled(call) == 0 {
@@ -103,6 +110,9 @@ func (s *Stage) Next(call string) {
 	s.stalled[call] = s.stalled[call][1:]
 	answer()
 }
+
+// Fail makes a call fail with err, or succeed again with nil.
+func (s *Stage) Fail(call string, err error) { s.errs[call] = err }
 
 // Err returns the error with which a call should fail, or nil.
 func (s *Stage) Err(call string) error { return s.errs[call] }
@@ -114,12 +124,13 @@ func (s *Stage) Stalled(call string) int { return len(s.stalled[call]) }
 func (s *Stage) Heal() {
 	clear(s.errs)
 	for _, call := range slices.Sorted(maps.Keys(s.stalled)) {
-		s.resume(call)
+		s.Resume(call)
 		s.Run(0)
 	}
 }
 
-func (s *Stage) resume(call string) {
+// Resume answers all stalled calls, and stalls no more.
+func (s *Stage) Resume(call string) {
 	answers := s.stalled[call]
 	delete(s.stalled, call)
 	for _, answer := range answers {
@@ -138,6 +149,9 @@ func (s *Stage) Logf(format string, args ...any) {
 	}
 	s.result.Events, s.logged = append(s.result.Events, event), s.Now()
 }
+
+// Events returns the events since the start of the last step, one in each line.
+func (s *Stage) Events() string { return strings.Join(s.result.Events, "\n") }
 
 // Detailf adds an event if the scenario shows its topic.
 func (s *Stage) Detailf(topic, format string, args ...any) {
