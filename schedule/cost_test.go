@@ -43,6 +43,10 @@ func TestCostOfDurableRuns(t *testing.T) {
 }
 
 // idleCalls returns the calls of a leader and a standby with n schedules, in 5 minutes without a tick.
+//
+// A standby checks its queues when the leader's session would expire, plus a random jitter. If the
+// renew interval divides the lease, the leader renews at that very instant, and the order of the two
+// goroutines decides when the next check is due. So no two of these events coincide here.
 func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int64) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := actor.NewGoClock()
@@ -50,13 +54,14 @@ func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int6
 		var counts [2]atomic.Int64
 		for client := range counts {
 			s := teststore.Count(store, &counts[client], isCall)
-			c := must(simba.Open(ctx, s, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler))))
+			c := must(simba.Open(ctx, s, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler)),
+				simba.WithLease(15*second), simba.WithRenewInterval(4*second), simba.WithRetryJitter(0)))
 			defer c.Close(ctx)
 			for i := range n {
 				run := func(context.Context, *simba.Term) error { return nil }
 				must(c.Schedule(fmt.Sprint("job-", i), simba.Cron("0 3 * * *", "UTC"), run, opts...))
 			}
-			time.Sleep(minute)
+			time.Sleep(minute + second/2)
 		}
 		counts[0].Store(0)
 		counts[1].Store(0)
@@ -68,12 +73,10 @@ func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int6
 
 // A standby checks its places in the queues once per lease, with up to 1,000 names in a call.
 func TestIdleSchedulesCostNoCalls(t *testing.T) {
-	// Renewals and retries come at random intervals. One call for each schedule would add 49.
-	const noise = 12
 	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
 		one, many := idleCalls(t, 1, opts...), idleCalls(t, 50, opts...)
 		for i, role := range []string{"leader", "standby"} {
-			if one[i] == 0 || many[i] > one[i]+noise {
+			if one[i] == 0 || many[i] != one[i] {
 				t.Errorf("an idle %s makes %d calls with 50 schedules, and %d with one", role, many[i], one[i])
 			}
 		}
