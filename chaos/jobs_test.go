@@ -21,6 +21,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -162,7 +163,7 @@ func workOnJobs(t *testing.T, name, url string) {
 		t.Fatal(err)
 	}
 	defer closeStore()
-	client, err := simba.Open(ctx, tappedStore{store}, simba.WithLease(2*time.Second))
+	client, err := simba.Open(ctx, teststore.Wrap(store, tapRecords), simba.WithLease(2*time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,19 +216,14 @@ func runJob(ctx context.Context, kind string, id int64, skipped int) error {
 	return nil
 }
 
-// tappedStore writes into the journal when the store shows a run record with a success.
-type tappedStore struct{ simba.Store }
-
-func (s tappedStore) Behavior() actor.Behavior {
-	server := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		if r, ok := msg.(*backend.NoteRequest); ok {
-			tapped := *r
-			tapped.ReplyTo = recordTap{r.ReplyTo}
-			msg = &tapped
-		}
-		server.Receive(ctx, msg)
-	})
+// tapRecords writes into the journal when the store shows a run record with a success.
+func tapRecords(ctx actor.Context, msg actor.Message, store actor.Behavior) {
+	if r, ok := msg.(*backend.NoteRequest); ok {
+		tapped := *r
+		tapped.ReplyTo = recordTap{r.ReplyTo}
+		msg = &tapped
+	}
+	store.Receive(ctx, msg)
 }
 
 type recordTap struct{ actor.Ref }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,11 +17,12 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
 // distantStore has no extended notes, and each of its calls takes one round trip.
 type distantStore struct {
-	*memory.Store
+	*teststore.Driver
 	clock     actor.Clock
 	roundTrip func() time.Duration
 	namesRead atomic.Int64
@@ -29,7 +31,9 @@ type distantStore struct {
 func withDistance(t *testing.T, roundTrip func() time.Duration, test func(t *testing.T, s *distantStore)) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := testclock.New(t)
-		test(t, &distantStore{Store: memory.New(memory.WithClock(clock)), clock: clock, roundTrip: roundTrip})
+		s := &distantStore{clock: clock, roundTrip: roundTrip}
+		s.Driver = teststore.InterceptBasic(memory.New(memory.WithClock(clock)), s.travel)
+		test(t, s)
 	})
 }
 
@@ -44,34 +48,17 @@ func (s *distantStore) open(t *testing.T) *simba.Client {
 	return c
 }
 
-func (s *distantStore) Behavior() actor.Behavior { return backend.Serve(s) }
-
-// send waits for the way to the store, and returns the time of the way back.
-func (s *distantStore) send() time.Duration {
-	half := s.roundTrip() / 2
-	time.Sleep(half)
-	return half
-}
-
-func (s *distantStore) Acquire(ctx context.Context, id string, names []string, m backend.Mode) ([]backend.Outcome, error) {
-	defer time.Sleep(s.send())
-	return s.Store.Acquire(ctx, id, names, m)
-}
-
-func (s *distantStore) Release(ctx context.Context, id string, leases []backend.Lease) error {
-	defer time.Sleep(s.send())
-	return s.Store.Release(ctx, id, leases)
-}
-
-func (s *distantStore) Inspect(ctx context.Context, names []string) ([]backend.Holder, error) {
-	s.namesRead.Add(int64(len(names)))
-	defer time.Sleep(s.send())
-	return s.Store.Inspect(ctx, names)
-}
-
-func (s *distantStore) PutNote(ctx context.Context, id string, l backend.Lease, n backend.Note) (backend.Note, bool, error) {
-	defer time.Sleep(s.send())
-	return s.Store.PutNote(ctx, id, l, n)
+// travel is the hook of the store. Half of a round trip passes before a call, and half after it.
+func (s *distantStore) travel(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+	if call.Method == "Inspect" {
+		s.namesRead.Add(int64(len(call.Names)))
+	}
+	if slices.Contains([]string{"Acquire", "Release", "Inspect", "PutNote"}, call.Method) {
+		half := s.roundTrip() / 2
+		time.Sleep(half)
+		defer time.Sleep(half)
+	}
+	return do(ctx)
 }
 
 func TestCallersOfOneClientShareATurn(t *testing.T) {

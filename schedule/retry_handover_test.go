@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
 var onRequest = simba.Cron("@never", "")
@@ -106,20 +107,17 @@ func TestHandoverForARequestDelaysNoTick(t *testing.T) {
 	})
 }
 
-// pollingStore has notes, but no queues, notifications or extended notes.
-type pollingStore struct{ store *memory.Store }
-
-func (s pollingStore) Behavior() actor.Behavior {
-	inner := backend.Serve(s.store)
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+// pollingStore returns a store that has notes, but no queues, notifications or extended notes.
+func pollingStore(store *memory.Store) simba.Store {
+	return teststore.Wrap(teststore.Basic(store), func(ctx actor.Context, msg actor.Message, store actor.Behavior) {
 		switch m := msg.(type) {
 		case *backend.WatchRequest:
 		case *backend.AcquireRequest:
 			plain := *m
 			plain.Mode = backend.Each
-			inner.Receive(ctx, &plain)
+			store.Receive(ctx, &plain)
 		default:
-			inner.Receive(ctx, msg)
+			store.Receive(ctx, msg)
 		}
 	})
 }
@@ -127,7 +125,7 @@ func (s pollingStore) Behavior() actor.Behavior {
 func TestRetryLeavesABrokenMachineAtAStoreWithoutQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := testclock.New(t)
-		store := pollingStore{memory.New(memory.WithClock(clock))}
+		store := pollingStore(memory.New(memory.WithClock(clock)))
 		var attempt atomic.Int64
 		healthy := func(ctx context.Context) error {
 			attempt.Store(int64(simba.TickOf(ctx).Attempt))

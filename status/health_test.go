@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/status"
 )
@@ -56,34 +57,16 @@ func TestHealthWithoutStore(t *testing.T) {
 	})
 }
 
-// blockingStore has a driver that blocks the engine until the channel is closed.
-type blockingStore struct {
-	simba.Store
-	blocked chan struct{}
-}
-
-func (s blockingStore) Behavior() actor.Behavior {
-	return &blockingBehavior{s.Store.Behavior(), time.Now().Add(time.Minute), s.blocked}
-}
-
-type blockingBehavior struct {
-	actor.Behavior
-	from    time.Time
-	blocked chan struct{}
-}
-
-func (b *blockingBehavior) Receive(ctx actor.Context, msg actor.Message) {
-	if time.Now().After(b.from) {
-		<-b.blocked
-	}
-	b.Behavior.Receive(ctx, msg)
-}
-
 // A restart helps if the engine hangs.
 func TestHealthWhileEngineHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := testclock.New(t)
-		store := blockingStore{memory.New(memory.WithClock(clock)), make(chan struct{})}
+		hangsFrom, blocked := time.Now().Add(time.Minute), make(chan struct{})
+		store := teststore.Observe(memory.New(memory.WithClock(clock)), func(actor.Message) {
+			if time.Now().After(hangsFrom) {
+				<-blocked
+			}
+		})
 		c, err := simba.Open(t.Context(), store, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler)))
 		if err != nil {
 			t.Fatal(err)
@@ -95,7 +78,7 @@ func TestHealthWhileEngineHangs(t *testing.T) {
 		expectProbe(t, live, reason)
 		expectProbe(t, ready, reason)
 		expect(t, get(status.Page(c), "/").Body.String(), "Session lost This process leads nothing: "+reason)
-		close(store.blocked)
+		close(blocked)
 		time.Sleep(time.Minute)
 		expectProbe(t, live, "")
 		if err := c.Close(t.Context()); err != nil {

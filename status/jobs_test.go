@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/status"
@@ -102,14 +101,9 @@ func TestFailuresComeFirst(t *testing.T) {
 	})
 }
 
-// plainStore has no extended notes, like some custom stores.
-type plainStore struct{ *memory.Store }
-
-func (s plainStore) Behavior() actor.Behavior { return backend.Serve(s.Store) }
-
 func TestLeaderShowsWhatTheStoreCannotRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := simbatest.NewCluster(t, plainStore{memory.New(memory.WithClock(testclock.New(t)))}).Start("web-1")
+		p := simbatest.NewCluster(t, teststore.Basic(memory.New(memory.WithClock(testclock.New(t))))).Start("web-1")
 		p.Schedule("report", simba.Rate(time.Hour), func(context.Context, *simba.Term) error {
 			return errors.New("disk full")
 		})

@@ -3,6 +3,7 @@ package clientgo_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,8 +17,8 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/adapters/clientgo"
-	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
 // The durations that controller-runtime uses, and a lease for them.
@@ -30,42 +31,14 @@ const (
 	nextTry = 5 * time.Second // client-go adds up to 1.2 times the period to the pause between two tries
 )
 
-// store is what one process sees of a store: it may be cut off.
-type store struct {
-	*memory.Store
-	cutOff atomic.Bool
-}
-
-func (s *store) Behavior() actor.Behavior { return backend.Serve(s) }
-
 var errCutOff = errors.New("the store does not answer")
 
-func (s *store) Renew(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
-	if s.cutOff.Load() {
-		return backend.Renewal{}, errCutOff
-	}
-	return s.Store.Renew(ctx, session, known, full)
-}
-
-func (s *store) Acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
-	if s.cutOff.Load() {
-		return nil, errCutOff
-	}
-	return s.Store.Acquire(ctx, session, names, mode)
-}
-
-func (s *store) Release(ctx context.Context, session string, leases []backend.Lease) error {
-	if s.cutOff.Load() {
+// refuseIfCutOff is the hook for the store of a process.
+func (p *process) refuseIfCutOff(_ context.Context, call *teststore.Call) error {
+	if p.cutOff.Load() && slices.Contains([]string{"Renew", "Acquire", "Release", "Inspect"}, call.Method) {
 		return errCutOff
 	}
-	return s.Store.Release(ctx, session, leases)
-}
-
-func (s *store) Inspect(ctx context.Context, names []string) ([]backend.Holder, error) {
-	if s.cutOff.Load() {
-		return nil, errCutOff
-	}
-	return s.Store.Inspect(ctx, names)
+	return nil
 }
 
 // cluster has the processes of a test, in virtual time.
@@ -92,7 +65,8 @@ func newCluster(t *testing.T) *cluster {
 
 // process has a client and an elector.
 type process struct {
-	store   *store
+	store   simba.Store
+	cutOff  atomic.Bool
 	client  *simba.Client
 	lock    *clientgo.Lock
 	elector *leaderelection.LeaderElector
@@ -102,7 +76,8 @@ type process struct {
 // start starts a process whose elector runs until stop is called or it loses the lease.
 func (c *cluster) start(label string, change func(*leaderelection.LeaderElectionConfig)) *process {
 	c.t.Helper()
-	p := &process{store: &store{Store: c.shared}}
+	p := &process{}
+	p.store = teststore.InterceptBasic(c.shared, teststore.Before(p.refuseIfCutOff))
 	var err error
 	if p.client, err = simba.Open(c.t.Context(), p.store, simba.WithClock(c.clock), simba.WithLease(lease), simba.WithLabel(label)); err != nil {
 		c.t.Fatal(err)
@@ -237,7 +212,7 @@ func TestCutOffLeader(t *testing.T) {
 		time.Sleep(time.Minute)
 		_, first := c.leader()
 
-		a.store.cutOff.Store(true)
+		a.cutOff.Store(true)
 		for first.end.IsZero() {
 			if !first.term.Valid() {
 				t.Fatal("a leads after the end of its term")
@@ -251,7 +226,7 @@ func TestCutOffLeader(t *testing.T) {
 		if took := c.awaitLeader("b"); took > lease {
 			t.Errorf("b leads %v after a has stopped", took)
 		}
-		a.store.cutOff.Store(false)
+		a.cutOff.Store(false)
 	})
 }
 
@@ -262,9 +237,9 @@ func TestShortOutage(t *testing.T) {
 		a := c.start("a", nil)
 		defer a.close()
 		c.awaitLeader("a")
-		a.store.cutOff.Store(true)
+		a.cutOff.Store(true)
 		time.Sleep(leaseDuration)
-		a.store.cutOff.Store(false)
+		a.cutOff.Store(false)
 		time.Sleep(time.Minute)
 		if leader, _ := c.leader(); leader != "a" || len(c.leaders) != 1 {
 			t.Errorf("the leader is %q, and there were %d leaderships", leader, len(c.leaders))

@@ -13,24 +13,23 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/adapters/clientgo"
-	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
 // shortStore grants 5/12 of a lease, as ZooKeeper does (R50).
-type shortStore struct{ *memory.Store }
-
-func (s shortStore) Behavior() actor.Behavior { return backend.Serve(s) }
-
-func (s shortStore) Open(ctx context.Context, lease time.Duration, label string) (backend.Grant, error) {
-	return s.Store.Open(ctx, lease*5/12, label)
+func shortStore(store *memory.Store) simba.Store {
+	return teststore.InterceptBasic(store, teststore.Before(func(_ context.Context, call *teststore.Call) error {
+		call.Lease = call.Lease * 5 / 12
+		return nil
+	}))
 }
 
 func TestAdviceFollowsTheGrantedLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lead := func(lease time.Duration) error {
 			clock := actor.NewGoClock()
-			client, err := simba.Open(t.Context(), shortStore{memory.New(memory.WithClock(clock))},
+			client, err := simba.Open(t.Context(), shortStore(memory.New(memory.WithClock(clock))),
 				simba.WithClock(clock), simba.WithLease(lease), simba.WithLogger(slog.New(slog.DiscardHandler)))
 			if err != nil {
 				t.Fatal(err)

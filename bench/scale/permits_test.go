@@ -13,23 +13,16 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
-// countedStore counts the requests for names. Two that share a round trip count as two.
-type countedStore struct {
-	simba.Store
-	requests *atomic.Int64
-}
-
-func (s countedStore) Behavior() actor.Behavior {
-	inner := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		switch msg.(type) {
-		case *backend.AcquireRequest, *backend.ReleaseRequest, *backend.InspectRequest, *backend.NoteRequest:
-			s.requests.Add(1)
-		}
-		inner.Receive(ctx, msg)
-	})
+// isForNames reports whether a request concerns names. Two that share a round trip count as two.
+func isForNames(msg actor.Message) bool {
+	switch msg.(type) {
+	case *backend.AcquireRequest, *backend.ReleaseRequest, *backend.InspectRequest, *backend.NoteRequest:
+		return true
+	}
+	return false
 }
 
 // BenchmarkPermits lets waiters in up to 50 clients share 8 permits on Redis, for 50 ms each time.
@@ -37,7 +30,7 @@ func BenchmarkPermits(b *testing.B) {
 	const limit, work = 8, 50 * time.Millisecond
 	var requests, busy atomic.Int64
 	e := onRedis(b)
-	e.store = countedStore{e.store, &requests}
+	e.store = teststore.Count(e.store, &requests, isForNames)
 	hold := func(context.Context, int, *simba.Term) error {
 		begun := time.Now()
 		time.Sleep(work)
@@ -78,7 +71,7 @@ func BenchmarkPermits(b *testing.B) {
 func BenchmarkReadLock(b *testing.B) {
 	var requests atomic.Int64
 	e := onRedis(b)
-	e.store = countedStore{e.store, &requests}
+	e.store = teststore.Count(e.store, &requests, isForNames)
 	c := e.open(b)
 	defer c.Close(b.Context())
 	l := c.RWLock(newName())

@@ -1,7 +1,7 @@
 // Package teststore wraps a store for tests that observe, count, delay or refuse its requests.
 //
-// A wrapped store has no methods of a driver. To delay calls without delaying the ones behind them,
-// wrap the driver instead.
+// [Wrap] and the functions built on it see the messages of any store's actor. [Intercept] sees the
+// calls of a store in memory, and can delay one without delaying the ones behind it.
 package teststore
 
 import (
@@ -10,6 +10,17 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 )
+
+// Func is a store whose actor a function returns.
+type Func func() actor.Behavior
+
+// Behavior implements [backend.Store].
+func (f Func) Behavior() actor.Behavior { return f() }
+
+// Basic returns a store without extended notes and exchanges, as [backend.Serve] makes of a driver.
+func Basic(driver backend.Driver) backend.Store {
+	return Func(func() actor.Behavior { return backend.Serve(driver) })
+}
 
 // A Hook gets each message of the store's actor in its place, and may pass it on to store. It runs on
 // the goroutine of each client that uses the store.

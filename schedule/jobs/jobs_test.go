@@ -50,30 +50,26 @@ func options(label string) []simba.Option {
 // process is a client whose calls can be counted and cut off.
 type process struct {
 	*simba.Client
-	store *memory.Store
-	old   bool // like an older release, it knows nothing of requests
 	dead  atomic.Bool
 	reads atomic.Int64
 }
 
-func (p *process) Behavior() actor.Behavior {
-	inner := p.store.Behavior()
-	if p.old {
-		inner = backend.Serve(p.store)
+func (p *process) accepts(msg actor.Message) bool {
+	if _, ok := msg.(*backend.ReadNotesRequest); ok {
+		p.reads.Add(1)
 	}
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-		if _, ok := msg.(*backend.ReadNotesRequest); ok {
-			p.reads.Add(1)
-		}
-		if _, last := msg.(actor.Stopping); last || !p.dead.Load() {
-			inner.Receive(ctx, msg)
-		}
-	})
+	_, last := msg.(actor.Stopping)
+	return last || !p.dead.Load()
 }
 
+// start starts a process. The one with the label "old" knows nothing of requests, like an older
+// release.
 func (f *fleet) start(label string) *process {
-	p := &process{store: f.store, old: label == "old"}
-	p.Client = must(simba.Open(ctx, p, options(label)...))
+	p, store := &process{}, simba.Store(f.store)
+	if label == "old" {
+		store = teststore.Basic(f.store)
+	}
+	p.Client = must(simba.Open(ctx, teststore.Filter(store, p.accepts), options(label)...))
 	f.t.Cleanup(func() { p.Close(ctx) })
 	return p
 }
@@ -482,7 +478,7 @@ func TestListeningCostsOneCallPerInterval(t *testing.T) {
 }
 
 func TestAStoreWithoutExtendedNotesIsNamed(t *testing.T) {
-	operator := jobs.New(&process{store: memory.New(), old: true})
+	operator := jobs.New(teststore.Basic(memory.New()))
 	_, err := operator.List(ctx)
 	wantError(t, err, backend.ErrNoExtendedNotes)
 	_, err = operator.Pause(ctx, "report", jobs.PauseOptions{})

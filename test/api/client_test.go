@@ -23,6 +23,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -518,16 +519,11 @@ func TestContextOfOpenBoundsOnlyOpen(t *testing.T) {
 	})
 }
 
-// behaviorStore is a store that implements the protocol itself.
-type behaviorStore func() actor.Behavior
-
-func (f behaviorStore) Behavior() actor.Behavior { return f() }
-
 // A store that panics closes the client.
 func TestStoreThatPanics(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		var broken atomic.Bool
-		store := behaviorStore(func() actor.Behavior {
+		store := teststore.Func(func() actor.Behavior {
 			inner := backend.Serve(env.store)
 			return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
 				if _, ok := msg.(*backend.RenewRequest); ok && broken.Load() {

@@ -172,18 +172,17 @@ func lockInParallel(tb testing.TB, c *simba.Client, goroutines, n int) {
 	all.Wait()
 }
 
-// distantStore needs a millisecond for each attempt, so that callers meet in one batch.
-type distantStore struct{ *memory.Store }
-
-func (s distantStore) Behavior() actor.Behavior { return backend.ServeExchanger(s) }
-
-func (s distantStore) Acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
-	return s.Exchange(ctx, session, nil, names, mode)
+// exchanging returns a store with exchanges, but without extended notes.
+func exchanging(driver backend.Exchanger) simba.Store {
+	return teststore.Func(func() actor.Behavior { return backend.ServeExchanger(driver) })
 }
 
-func (s distantStore) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) ([]backend.Outcome, error) {
-	time.Sleep(time.Millisecond)
-	return s.Store.Exchange(ctx, session, release, names, mode)
+// delayAttempts makes each attempt take a millisecond, so that callers meet in one batch.
+func delayAttempts(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+	if call.Method == "Acquire" || call.Method == "Exchange" {
+		time.Sleep(time.Millisecond)
+	}
+	return do(ctx)
 }
 
 func TestBusyLocksAllocateLittle(t *testing.T) {
@@ -193,7 +192,7 @@ func TestBusyLocksAllocateLittle(t *testing.T) {
 	// In virtual time, the count does not depend on the speed of the machine.
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		const goroutines, n = 256, 256 * 40
-		c := must(env.open(t.Context(), distantStore{env.store}))
+		c := must(env.open(t.Context(), exchanging(teststore.Intercept(env.store, delayAttempts))))
 		defer c.Close(t.Context())
 		each := testing.AllocsPerRun(1, func() { lockInParallel(t, c, goroutines, n) }) / n
 		if each > 15 {
@@ -317,30 +316,17 @@ func BenchmarkIdleCandidates(b *testing.B) {
 	}
 }
 
-// exchangingStore is a faultyStore that also counts exchanges.
-type exchangingStore struct {
-	*faultyStore
-	shared *memory.Store
-}
-
-func (s exchangingStore) Behavior() actor.Behavior { return backend.ServeExchanger(s) }
-
-func (s exchangingStore) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) (out []backend.Outcome, err error) {
-	err = s.call(ctx, "exchange", func() error { out, err = s.shared.Exchange(ctx, session, release, names, mode); return err })
-	return out, err
-}
-
 // R70: goroutines that take turns at a name need one call for each turn.
 func TestTurnTakesOneCall(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
-		store := exchangingStore{newFaultyStore(env.store), env.store}
-		c := must(env.open(t.Context(), store))
+		store := newFaultyStore(env.store)
+		c := must(env.open(t.Context(), exchanging(store)))
 		defer c.Close(t.Context())
 		for range 100 {
 			go c.WithLock(t.Context(), "hot", func(context.Context, *simba.Term) error { time.Sleep(time.Millisecond); return nil })
 		}
 		time.Sleep(time.Second)
-		if got := [3]int{store.count(opAcquire), store.count("exchange"), store.count(opRelease)}; got != [3]int{1, 99, 1} {
+		if got := [3]int{store.count(opAcquire), store.count("Exchange"), store.count(opRelease)}; got != [3]int{1, 99, 1} {
 			t.Errorf("acquisitions, exchanges and releases: %v, want 1, 99 and 1", got)
 		}
 	})
@@ -386,29 +372,28 @@ func TestSnapshotsWithoutLocksIgnoreThem(t *testing.T) {
 	})
 }
 
-// pooledStore has one connection for notes, and needs 10 ms for each.
-type pooledStore struct {
-	*memory.Store
-	connection chan struct{}
-}
-
-func (s pooledStore) Behavior() actor.Behavior { return backend.Serve(s) }
-
-func (s pooledStore) PutNote(ctx context.Context, session string, l backend.Lease, n backend.Note) (backend.Note, bool, error) {
-	select {
-	case s.connection <- struct{}{}:
-	case <-ctx.Done():
-		return backend.Note{}, false, ctx.Err()
-	}
-	time.Sleep(10 * time.Millisecond)
-	<-s.connection
-	return s.Store.PutNote(ctx, session, l, n)
+// pooledStore returns a store that has one connection for notes, and needs 10 ms for each.
+func pooledStore(store *memory.Store) simba.Store {
+	connection := make(chan struct{}, 1)
+	return teststore.InterceptBasic(store, teststore.Before(func(ctx context.Context, call *teststore.Call) error {
+		if call.Method != "PutNote" {
+			return nil
+		}
+		select {
+		case connection <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		time.Sleep(10 * time.Millisecond)
+		<-connection
+		return nil
+	}))
 }
 
 // The store needs ten times the timeout of a call for the whole burst.
 func TestBurstOfCheckpointsIsSaved(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
-		c := must(env.open(t.Context(), pooledStore{env.store, make(chan struct{}, 1)}, simba.WithLease(3*time.Second)))
+		c := must(env.open(t.Context(), pooledStore(env.store), simba.WithLease(3*time.Second)))
 		defer c.Close(t.Context())
 		save := func(ctx context.Context, t *simba.Term) error { return t.SaveCheckpoint(ctx, []byte("1")) }
 		results := make([]<-chan error, 1000)

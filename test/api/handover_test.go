@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -157,23 +158,19 @@ func TestSecondShareTakesItsTurn(t *testing.T) {
 	}
 }
 
-// slowNotes is a store that reports each note before it writes it slowly.
-type slowNotes struct {
-	*memory.Store
-	onNote func(text string)
-}
-
-func (s slowNotes) Behavior() actor.Behavior { return backend.Serve(struct{ notesOnly }{s}) }
-
-type notesOnly interface {
-	backend.Driver
-	backend.NoteStore
-}
-
-func (s slowNotes) PutNote(ctx context.Context, session string, l backend.Lease, n backend.Note) (backend.Note, bool, error) {
-	s.onNote(n.Text)
-	time.Sleep(20 * time.Millisecond)
-	return s.Store.PutNote(ctx, session, l, n)
+// slowNotes returns a store with no features but notes. It reports each before it writes it slowly.
+func slowNotes(store *memory.Store, onNote func(text string)) simba.Store {
+	driver := teststore.Intercept(store, teststore.Before(func(_ context.Context, call *teststore.Call) error {
+		if call.Method == "PutNote" {
+			onNote(call.Note.Text)
+			time.Sleep(20 * time.Millisecond)
+		}
+		return nil
+	}))
+	return teststore.Basic(struct {
+		backend.Driver
+		backend.NoteStore
+	}{driver, driver})
 }
 
 // A handover begins while the record, or then the tick, of the last attempt is being written.
@@ -188,11 +185,11 @@ func TestRetryThatNeverBeganIsKept(t *testing.T) {
 				}, simba.Retry(2, time.Minute)))
 			}
 			noted := make(chan struct{}, 10)
-			a := must(env.open(t.Context(), slowNotes{env.store, func(text string) {
+			a := must(env.open(t.Context(), slowNotes(env.store, func(text string) {
 				if strings.Contains(text, `"attempt":2`) {
 					noted <- struct{}{}
 				}
-			}}))
+			})))
 			start(a)
 			<-noted
 			time.Sleep(delay)

@@ -3,6 +3,7 @@ package api_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -19,6 +20,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
 	"go.uber.org/goleak"
 )
@@ -178,17 +180,17 @@ func (b *logBuffer) logger(level slog.Level) *slog.Logger {
 
 // The calls of a driver.
 const (
-	opOpen    = "open"
-	opRenew   = "renew"
-	opAcquire = "acquire"
-	opRelease = "release"
-	opClose   = "close"
-	opInspect = "inspect"
+	opOpen    = "Open"
+	opRenew   = "Renew"
+	opAcquire = "Acquire"
+	opRelease = "Release"
+	opClose   = "CloseSession"
+	opInspect = "Inspect"
 )
 
 // faultyStore is one client's access to the store. Tests inject faults into its calls.
 type faultyStore struct {
-	*memory.Store
+	*teststore.Driver
 	mu      sync.Mutex
 	faults  map[string]fault
 	counts  map[string]int
@@ -201,12 +203,11 @@ type faultyStore struct {
 // fault replaces a call to the store. It may call do, which makes the call.
 type fault func(ctx context.Context, do func() error) error
 
-func newFaultyStore(s *memory.Store) *faultyStore {
-	return &faultyStore{Store: s, faults: make(map[string]fault), counts: make(map[string]int), healed: make(chan struct{})}
+func newFaultyStore(store *memory.Store) *faultyStore {
+	s := &faultyStore{faults: make(map[string]fault), counts: make(map[string]int), healed: make(chan struct{})}
+	s.Driver = teststore.InterceptBasic(store, s.intercept)
+	return s
 }
-
-// Behavior implements [simba.Store].
-func (s *faultyStore) Behavior() actor.Behavior { return backend.Serve(s) }
 
 // inject applies f to the calls ops from now on, or to all calls.
 func (s *faultyStore) inject(f fault, ops ...string) {
@@ -234,14 +235,6 @@ func (s *faultyStore) count(op string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.counts[op]
-}
-
-// Watch implements [backend.Watcher].
-func (s *faultyStore) Watch(ctx context.Context, names *backend.NameSet, vacated func(...string)) error {
-	s.mu.Lock()
-	s.watches = names
-	s.mu.Unlock()
-	return s.Store.Watch(ctx, names, vacated)
 }
 
 // watched returns how many names the client watches.
@@ -292,46 +285,19 @@ func delayReply(d time.Duration) fault {
 // expire reports that the session has expired.
 func expire(context.Context, func() error) error { return backend.ErrExpired }
 
-func (s *faultyStore) call(ctx context.Context, op string, do func() error) error {
+func (s *faultyStore) intercept(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+	if s.noQueues.Load() && call.Mode == backend.EachOrQueue {
+		call.Mode = backend.Each
+	}
 	s.mu.Lock()
-	s.counts[op]++
-	f := s.faults[op]
+	s.counts[call.Method]++
+	s.watches = cmp.Or(call.Watched, s.watches)
+	f := s.faults[call.Method]
 	s.mu.Unlock()
 	if f != nil {
-		return f(ctx, do)
+		return f(ctx, func() error { return do(ctx) })
 	}
-	return do()
-}
-
-func (s *faultyStore) Open(ctx context.Context, lease time.Duration, label string) (g backend.Grant, err error) {
-	err = s.call(ctx, opOpen, func() error { g, err = s.Store.Open(ctx, lease, label); return err })
-	return g, err
-}
-
-func (s *faultyStore) Renew(ctx context.Context, session string, known uint64, full bool) (r backend.Renewal, err error) {
-	err = s.call(ctx, opRenew, func() error { r, err = s.Store.Renew(ctx, session, known, full); return err })
-	return r, err
-}
-
-func (s *faultyStore) Acquire(ctx context.Context, session string, names []string, mode backend.Mode) (out []backend.Outcome, err error) {
-	if s.noQueues.Load() && mode == backend.EachOrQueue {
-		mode = backend.Each
-	}
-	err = s.call(ctx, opAcquire, func() error { out, err = s.Store.Acquire(ctx, session, names, mode); return err })
-	return out, err
-}
-
-func (s *faultyStore) Release(ctx context.Context, session string, leases []backend.Lease) error {
-	return s.call(ctx, opRelease, func() error { return s.Store.Release(ctx, session, leases) })
-}
-
-func (s *faultyStore) CloseSession(ctx context.Context, session string) error {
-	return s.call(ctx, opClose, func() error { return s.Store.CloseSession(ctx, session) })
-}
-
-func (s *faultyStore) Inspect(ctx context.Context, names []string) (hs []backend.Holder, err error) {
-	err = s.call(ctx, opInspect, func() error { hs, err = s.Store.Inspect(ctx, names); return err })
-	return hs, err
+	return do(ctx)
 }
 
 // startLeading runs a task that returns when its context ends, and waits until it runs. The channel

@@ -78,7 +78,7 @@ func TestForgetKeyKeepsTheOthersOfItsBucket(t *testing.T) {
 
 func TestConcurrentCallsForOneCheckpoint(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
-		c := must(env.open(t.Context(), slowNotes{env.store, func(string) {}}))
+		c := must(env.open(t.Context(), slowNotes(env.store, func(string) {})))
 		defer c.Close(context.Background())
 		term := must(c.Lock(t.Context(), "a")).Term
 		var saves []<-chan error
@@ -108,7 +108,7 @@ func TestRWLockNeedsNoNotes(t *testing.T) {
 		ctx := t.Context()
 		var locks []*simba.RWLock
 		for range 3 {
-			c := must(env.open(ctx, withoutNotes{env.store}))
+			c := must(env.open(ctx, withoutNotes(env.store)))
 			defer c.Close(ctx)
 			locks = append(locks, c.RWLock("a"))
 		}

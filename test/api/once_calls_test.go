@@ -190,7 +190,7 @@ func TestArgumentsAtAndBeyondTheLimits(t *testing.T) {
 		}
 		names := strings.Fields(strings.Repeat("n ", 1001))
 		held, reader := must(c.Lock(ctx, "lock")).Term, must(c.RWLock("rw").RLock(ctx))
-		plain, closed := must(env.open(ctx, withoutNotes{env.store})), env.openDirectly()
+		plain, closed := must(env.open(ctx, withoutNotes(env.store))), env.openDirectly()
 		defer plain.Close(ctx)
 		closed.Close(ctx)
 		for i, tt := range []struct {

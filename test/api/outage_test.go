@@ -10,19 +10,13 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
 )
 
 // muted returns a store with all features that ignores the requests for which mute is true.
 func (env *testEnv) muted(mute func(actor.Message) bool) simba.Store {
-	return behaviorStore(func() actor.Behavior {
-		inner := env.store.Behavior()
-		return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
-			if !mute(msg) {
-				inner.Receive(ctx, msg)
-			}
-		})
-	})
+	return teststore.Filter(env.store, func(msg actor.Message) bool { return !mute(msg) })
 }
 
 func hasType[T any](v any) bool { _, ok := v.(T); return ok }

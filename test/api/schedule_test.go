@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -285,15 +285,15 @@ func TestLastTickAhead(t *testing.T) {
 	})
 }
 
-// withoutNotes is a store whose driver has no method PutNote.
-type withoutNotes struct{ backend.Driver }
-
-func (s withoutNotes) Behavior() actor.Behavior { return backend.Serve(s) }
+// withoutNotes returns a store whose driver has no method PutNote.
+func withoutNotes(driver backend.Driver) simba.Store {
+	return teststore.Basic(struct{ backend.Driver }{driver})
+}
 
 // Durable needs a store that can keep notes, and does not work with Every.
 func TestDurableErrors(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
-		p := must(simba.Open(t.Context(), withoutNotes{env.store}, simba.WithClock(env.clock), simba.WithLogger(discardLogs)))
+		p := must(simba.Open(t.Context(), withoutNotes(env.store), simba.WithClock(env.clock), simba.WithLogger(discardLogs)))
 		defer p.Close(t.Context())
 		for when, want := range map[simba.When]string{
 			simba.Rate(time.Minute):  `simba: the durability of schedule "report": this store cannot keep notes; leave Durable out, or use another store`,

@@ -18,34 +18,19 @@ import (
 	_ "github.com/simba-go/simba/backend/postgres"
 	_ "github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
 func partitionsPath(dir string) string { return filepath.Join(dir, "partitions") }
 
-// countingStore counts the calls to a store.
-type countingStore struct {
-	backend.Store
-	backend.NoteStore
-	calls atomic.Int64
-}
-
-// Behavior implements [backend.Store].
-func (s *countingStore) Behavior() actor.Behavior {
-	return &countingBehavior{s.Store.Behavior(), &s.calls}
-}
-
-type countingBehavior struct {
-	actor.Behavior
-	calls *atomic.Int64
-}
-
-// Receive implements [actor.Behavior].
-func (b *countingBehavior) Receive(ctx actor.Context, msg actor.Message) {
+// isCounted reports whether a message is one of the calls that a member counts.
+func isCounted(msg actor.Message) bool {
 	switch msg.(type) {
-	case *backend.RenewRequest, *backend.AcquireRequest, *backend.ReleaseRequest, *backend.InspectRequest, *backend.NoteRequest:
-		b.calls.Add(1)
+	case *backend.RenewRequest, *backend.AcquireRequest, *backend.ReleaseRequest, *backend.InspectRequest,
+		*backend.NoteRequest:
+		return true
 	}
-	b.Behavior.Receive(ctx, msg)
+	return false
 }
 
 // runMember shares partitions with the other processes. Each task writes its begin and its end to a journal. For each
@@ -64,7 +49,11 @@ func runMember(dir, lease, url, partitions string) error {
 	if err != nil {
 		return err
 	}
-	counted := &countingStore{Store: store, NoteStore: store.(backend.NoteStore)}
+	var calls atomic.Int64
+	counted := struct {
+		backend.Store
+		backend.NoteStore // spares the client a call that asks whether the store keeps notes
+	}{teststore.Count(store, &calls, isCounted), store.(backend.NoteStore)}
 	client, err := simba.Open(ctx, counted, simba.WithLease(duration))
 	if err != nil {
 		return err
@@ -94,7 +83,7 @@ func runMember(dir, lease, url, partitions string) error {
 		runtime.GC()
 		runtime.ReadMemStats(&m)
 		fmt.Printf("usage %d calls, %d goroutines, %d KB of heap and stacks, %d partitions\n",
-			counted.calls.Load(), runtime.NumGoroutine(), (m.HeapAlloc+m.StackInuse)>>10, len(group.Snapshot().Owned))
+			calls.Load(), runtime.NumGoroutine(), (m.HeapAlloc+m.StackInuse)>>10, len(group.Snapshot().Owned))
 	}
 	return client.Close(ctx)
 }

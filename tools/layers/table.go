@@ -37,7 +37,7 @@ var layers = []layer{
 
 	{pkg: "backend", core: true, project: "actor"},
 	{pkg: "backend/memory", core: true, project: "actor backend"},
-	{pkg: "internal/teststore", project: "actor backend"},
+	{pkg: "internal/teststore", project: "actor backend backend/memory"},
 	{pkg: "internal/passwordfile", project: "backend"},
 	{pkg: "backend/registry", project: "backend backend/memory internal/passwordfile internal/redact internal/setting", tests: ". backend/sqlite"},
 	{pkg: "backend/backendtest", project: "actor backend backend/memory", outside: "pgregory.net/rapid"},

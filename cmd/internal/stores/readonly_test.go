@@ -12,22 +12,16 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
-// unwritable is a store whose user may not use sessions.
-type unwritable struct {
-	*memory.Store
-	t *testing.T
-}
-
-func (s unwritable) Behavior() actor.Behavior {
-	store := s.Store.Behavior()
-	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+// unwritable returns a store whose user may not use sessions.
+func unwritable(t *testing.T, store backend.Store) backend.Store {
+	return teststore.Observe(store, func(msg actor.Message) {
 		switch msg.(type) {
 		case *backend.OpenRequest, *backend.RenewRequest, *backend.CloseRequest:
-			s.t.Errorf("the store got a %T", msg)
+			t.Errorf("the store got a %T", msg)
 		}
-		store.Receive(ctx, msg)
 	})
 }
 
@@ -50,7 +44,7 @@ func TestReadOnlyClientIsNotified(t *testing.T) {
 		const held = time.Minute + time.Millisecond // several leases, and between two polls
 		began := time.Now()
 		time.AfterFunc(held, func() { lock.Release(ctx) })
-		for h, err := range open(ReadOnly(unwritable{store, t})).Observe(ctx, "x") {
+		for h, err := range open(ReadOnly(unwritable(t, store))).Observe(ctx, "x") {
 			if err != nil {
 				t.Fatal(err)
 			}
