@@ -12,13 +12,26 @@ import (
 // while its server is down. That includes the bus of a Redis cluster, whose port is 10,000 higher.
 const firstPort, portCount = 12000, 10000
 
-var usedPorts sync.Map
+// reservations keeps the sockets of [reserve] from the garbage collector, which would close them.
+var reservations sync.Map
 
-// FreePort returns a port of the loopback interface that is free and has not been returned before.
+// reserve claims a port until this process ends, by binding the UDP port with the same number. The
+// TCP port is free until its server has started, and while that is down, so the tests of a different
+// process could otherwise choose it too.
+func reserve(port int) error {
+	socket, err := net.ListenPacket("udp", loopback(port))
+	if err == nil {
+		reservations.Store(port, socket)
+	}
+	return err
+}
+
+// FreePort returns a port of the loopback interface that is free, and that it has not returned
+// before, in this process or in a different one that still runs.
 func FreePort() (port int, err error) {
 	for range 100 {
 		port = firstPort + rand.N(portCount)
-		if _, used := usedPorts.LoadOrStore(port, true); used {
+		if err = reserve(port); err != nil {
 			continue
 		}
 		var l net.Listener
