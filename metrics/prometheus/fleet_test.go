@@ -1,6 +1,7 @@
 package prometheus_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/status"
 )
 
@@ -65,10 +66,10 @@ func (f *fleet) start(name string, opts ...simba.Option) *process {
 }
 
 func (f *fleet) startWith(c *connection, name string, opts ...simba.Option) *process {
-	c.Store, c.broken = f.store, make(chan struct{}, 1)
+	c.broken = make(chan struct{}, 1)
 	level := new(slog.LevelVar)
 	opts = append(opts, simba.WithLabel(name), simba.WithClock(f.clock), simba.WithLogger(slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: level}))))
-	client, err := simba.Open(f.t.Context(), c, opts...)
+	client, err := simba.Open(f.t.Context(), teststore.Intercept(f.store, c.intercept), opts...)
 	f.must(client, err)
 	p := &process{Client: client, connection: c, name: name, level: level, metrics: handler(f.t, client), page: status.Page(client)}
 	f.processes = append(f.processes, p)
@@ -193,9 +194,8 @@ func (f *fleet) fired(t *testing.T, from time.Duration) (alerts []string) {
 
 var allCalls = []string{"open", "renew", "acquire", "release", "close", "watch", "read", "write"}
 
-// connection is a store whose calls can be made to fail.
+// connection has the faults of one process's calls to the store.
 type connection struct {
-	*memory.Store
 	onOpen  func(context.Context) // may be nil
 	onRenew func()                // may be nil
 	onWatch func()                // may be nil
@@ -227,78 +227,34 @@ func (c *connection) check(call string) error {
 	return nil
 }
 
-func (c *connection) Behavior() actor.Behavior { return backend.ServeExtended(c) }
+// callNames are the words of fail for the methods of a driver.
+var callNames = map[string]string{
+	"Open": "open", "Renew": "renew", "Acquire": "acquire", "Release": "release", "Exchange": "release",
+	"CloseSession": "close", "ReadNotes": "read", "WriteNotes": "write", "PutNote": "write",
+}
 
-func (c *connection) Open(ctx context.Context, lease time.Duration, label string) (backend.Grant, error) {
-	if err := c.check("open"); err != nil {
-		return backend.Grant{}, err
+// intercept is the hook for the store of a process.
+func (c *connection) intercept(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+	if err := c.check(callNames[call.Method]); err != nil {
+		return err
 	}
-	if c.onOpen != nil {
+	switch {
+	case call.Method == "Open" && c.onOpen != nil:
 		c.onOpen(ctx)
-	}
-	return c.Store.Open(ctx, lease, label)
-}
-
-func (c *connection) Renew(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
-	if err := c.check("renew"); err != nil {
-		return backend.Renewal{}, err
-	}
-	if c.onRenew != nil {
+	case call.Method == "Renew" && c.onRenew != nil:
 		c.onRenew()
+	case call.Method == "Watch":
+		return c.watch(ctx, do)
+	case call.Method == "Exchange":
+		if err := c.check("acquire"); err != nil {
+			call.Names = nil // only the release takes effect
+			return cmp.Or(do(ctx), err)
+		}
 	}
-	return c.Store.Renew(ctx, session, known, full)
+	return do(ctx)
 }
 
-func (c *connection) Acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
-	if err := c.check("acquire"); err != nil {
-		return nil, err
-	}
-	return c.Store.Acquire(ctx, session, names, mode)
-}
-
-func (c *connection) Release(ctx context.Context, session string, leases []backend.Lease) error {
-	if err := c.check("release"); err != nil {
-		return err
-	}
-	return c.Store.Release(ctx, session, leases)
-}
-
-func (c *connection) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) ([]backend.Outcome, error) {
-	if err := c.Release(ctx, session, release); err != nil {
-		return nil, err
-	}
-	return c.Acquire(ctx, session, names, mode)
-}
-
-func (c *connection) CloseSession(ctx context.Context, session string) error {
-	if err := c.check("close"); err != nil {
-		return err
-	}
-	return c.Store.CloseSession(ctx, session)
-}
-
-func (c *connection) ReadNotes(ctx context.Context, names []string) ([]backend.NoteEntry, error) {
-	if err := c.check("read"); err != nil {
-		return nil, err
-	}
-	return c.Store.ReadNotes(ctx, names)
-}
-
-func (c *connection) WriteNotes(ctx context.Context, session string, writes []backend.NoteWrite) ([]backend.NoteResult, error) {
-	if err := c.check("write"); err != nil {
-		return nil, err
-	}
-	return c.Store.WriteNotes(ctx, session, writes)
-}
-
-func (c *connection) PutNote(ctx context.Context, session string, l backend.Lease, note backend.Note) (backend.Note, bool, error) {
-	if err := c.check("write"); err != nil {
-		return backend.Note{}, false, err
-	}
-	return c.Store.PutNote(ctx, session, l, note)
-}
-
-func (c *connection) Watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
+func (c *connection) watch(ctx context.Context, do func(context.Context) error) error {
 	if c.onWatch != nil {
 		c.onWatch()
 	}
@@ -314,6 +270,6 @@ func (c *connection) Watch(ctx context.Context, set *backend.NameSet, vacated fu
 	if err := c.check("watch"); err != nil {
 		return err
 	}
-	c.Store.Watch(ctx, set, vacated)
+	do(ctx)
 	return errors.New("the connection was closed")
 }

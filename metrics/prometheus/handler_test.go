@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/metrics"
 	"github.com/simba-go/simba/metrics/prometheus"
 )
@@ -50,34 +52,18 @@ func handler(t testing.TB, c *simba.Client, options ...metrics.Option) http.Hand
 	return h
 }
 
-// unreliableStore neither opens nor renews sessions while it is down.
-type unreliableStore struct {
-	*memory.Store
-	down atomic.Bool
-}
-
-func (s *unreliableStore) Behavior() actor.Behavior { return backend.Serve(s) }
-
-func (s *unreliableStore) Renew(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
-	if s.down.Load() {
-		return backend.Renewal{}, errors.New("the store is unavailable")
-	}
-	return s.Store.Renew(ctx, session, known, full)
-}
-
-func (s *unreliableStore) Open(ctx context.Context, lease time.Duration, label string) (backend.Grant, error) {
-	if s.down.Load() {
-		return backend.Grant{}, errors.New("the store is unavailable")
-	}
-	backend.Warn(ctx, backend.StoreWarning{Cause: "capacity", Text: "the store is nearly full"})
-	return s.Store.Open(ctx, lease, label)
-}
-
-func (s *unreliableStore) Acquire(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
-	if s.down.Load() {
-		return nil, errors.New("the store is unavailable")
-	}
-	return s.Store.Acquire(ctx, session, names, mode)
+// unreliable returns a store that neither opens nor renews sessions, nor grants leases, while it is
+// down. Otherwise it warns at the start of each session.
+func unreliable(store *memory.Store, down *atomic.Bool) *teststore.Driver {
+	return teststore.InterceptBasic(store, teststore.Before(func(ctx context.Context, call *teststore.Call) error {
+		if down.Load() && slices.Contains([]string{"Open", "Renew", "Acquire"}, call.Method) {
+			return errors.New("the store is unavailable")
+		}
+		if call.Method == "Open" {
+			backend.Warn(ctx, backend.StoreWarning{Cause: "capacity", Text: "the store is nearly full"})
+		}
+		return nil
+	}))
 }
 
 // scenario makes a client use all of its functions in virtual time, meet many failures, and returns the metrics.
@@ -85,7 +71,8 @@ func scenario(t *testing.T) (text string) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		clock := actor.NewGoClock()
-		store := &unreliableStore{Store: memory.New(memory.WithClock(clock))}
+		var down atomic.Bool
+		store := unreliable(memory.New(memory.WithClock(clock)), &down)
 		c, err := simba.Open(ctx, store, simba.WithClock(clock), noLogs)
 		if err != nil {
 			t.Fatal(err)
@@ -126,9 +113,9 @@ func scenario(t *testing.T) (text string) {
 		must(err)
 		time.Sleep(time.Minute)
 		must(stopped.Stop(ctx))
-		store.down.Store(true)
+		down.Store(true)
 		time.Sleep(time.Minute)
-		store.down.Store(false)
+		down.Store(false)
 		time.Sleep(time.Minute)
 		text = scrape(t, h)
 	})
@@ -167,7 +154,7 @@ func TestMetrics(t *testing.T) {
 		`simba_schedule_run_duration_seconds_count{error_type="panic",simba_name="report"} [1-9]`,
 		`simba_schedule_ticks_skipped_total{simba_name="report"} [1-9]`,
 		`simba_session_renewal_time_left_seconds_bucket{le="10"} [1-9]`,
-		`simba_store_call_duration_seconds_count{db_operation_name="renew",db_system_name="prometheus_test",error_type="unknown"} [1-9]`,
+		`simba_store_call_duration_seconds_count{db_operation_name="renew",db_system_name="teststore",error_type="unknown"} [1-9]`,
 		`simba_session_open_failures_total [1-9]`,
 		`simba_task_failures_total{error_type="error",simba_kind="election",simba_name="failing"} [1-9]`,
 		`simba_handover_duration_seconds_count{simba_kind="election"} [1-9]`,
