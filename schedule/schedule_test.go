@@ -399,13 +399,14 @@ func TestCronWhenWallClockIsSet(t *testing.T) {
 	h.sleep(10 * minute)
 	h.wallOffset = 55 * minute // 13:05, past the tick at 13:00
 	h.sleep(minute)
-	h.wantStarts(0, 10*minute+30*second)
+	nextCheck := (10 * minute).Truncate(schedule.MaxSleep) + schedule.MaxSleep
+	h.wantStarts(0, nextCheck)
 	h.wallOffset = 0 // 12:11 again; the tick at 13:00 has had its run
 	h.sleep(2*time.Hour - 11*minute)
-	h.wantStarts(0, 10*minute+30*second, 2*time.Hour)
+	h.wantStarts(0, nextCheck, 2*time.Hour)
 	h.wallOffset = -10 * time.Hour // 04:00: more than the limit, so ticks are repeated
 	h.sleep(61 * minute)
-	h.wantStarts(0, 10*minute+30*second, 2*time.Hour, 3*time.Hour)
+	h.wantStarts(0, nextCheck, 2*time.Hour, 3*time.Hour)
 	h.wallOffset = 0
 	h.sleep(minute) // 15:02; one run replaces the ticks since 06:00
 	if n := len(h.starts); n != 5 {
