@@ -30,8 +30,8 @@ func simbaLock(path string) library {
 	}}
 }
 
-// tableScript is a format for the statements that lock and unlock. Unlike simba lock, the script does
-// not renew its lock.
+// tableScript is a format for the statements that lock and unlock. Unlike simba lock, the script
+// does not renew its lock.
 const tableScript = `set -e
 name=$1 program=$2; shift 2
 until locked=$("$@" "%s") || exit; [ "$locked" -gt 0 ]; do sleep 0.1; done

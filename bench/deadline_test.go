@@ -48,7 +48,7 @@ func TestHangIsAResult(t *testing.T) {
 	}
 }
 
-// With its default TryNextAfter, rueidislock never gets a free name from a server that is this slow.
+// With its default TryNextAfter, rueidislock never gets a free name from a server this slow.
 func TestRueidislockOnASlowServer(t *testing.T) {
 	t.Parallel()
 	s := startStore(t, "redis", config{rtt: 40 * time.Millisecond})

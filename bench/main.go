@@ -50,12 +50,16 @@ func (c config) disk(waits, doesNotWait string) string {
 	return doesNotWait
 }
 
+// usualRuns are the measurements that run unless others are chosen.
+const usualRuns = "alone,names,names256,fresh,hot1,hot20,work,command,contend,queue8,queue100,queue1000," +
+	"unlock,killed,cutoff,crash,held100,held10000,clients100,clients1000,clients10000,once,ticks"
+
 func main() {
 	runOwner()
 	c := config{limit: 30 * time.Second, observe: 20 * time.Second, lease: 6 * time.Second, schedules: 5000}
 	flag.DurationVar(&c.deadline, "deadline", time.Minute, "after which a call of a library counts as hung")
 	storeNames := flag.String("store", "memory,sqlite,redis,postgres,mariadb,mysql,zookeeper,etcd", "the stores")
-	runNames := flag.String("run", "alone,names,names256,fresh,hot1,hot20,work,command,contend,queue8,queue100,queue1000,unlock,killed,cutoff,crash,held100,held10000,clients100,clients1000,clients10000,once,ticks", "the measurements; million, keys and cron are three more, and take long")
+	runNames := flag.String("run", usualRuns, "the measurements; million, keys and cron are three more, and take long")
 	asJSON := flag.Bool("json", false, "print JSON instead of tables")
 	flag.StringVar(&c.chart, "chart", "", "also draw a chart, and write it to this SVG file")
 	flag.DurationVar(&c.turn, "time", 500*time.Millisecond, "how long a library is measured before it is the turn of the next one")
@@ -63,7 +67,7 @@ func main() {
 	flag.IntVar(&c.million, "names", 1_000_000, "how many names the measurements million and keys use")
 	flag.DurationVar(&c.keep, "keep", 3*time.Minute, "how long the measurement keys keeps them; both of its passes must fit")
 	flag.DurationVar(&c.rtt, "rtt", 0, "put the servers at a distance: how long a request and its answer travel, at least")
-	flag.StringVar(&c.simba, "simba", "", "the `path` of the command simba, for the measurements command, crash and cron")
+	flag.StringVar(&c.simba, "simba", "", "the `path` of simba, for the measurements command, crash and cron")
 	flag.BoolVar(&c.fsync, "fsync", false, "let the servers wait for the disk")
 	flag.Func("peers", "measure only these `libraries` besides Simba", func(s string) error { c.peers = strings.Split(s, ","); return nil })
 	onlyTargets := flag.Bool("targets", false, "print the throughput of Simba relative to its targets, as medians of three")

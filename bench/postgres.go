@@ -39,7 +39,8 @@ func startPostgres(c config) (*store, error) {
 	return &store{
 		server: server,
 		prepare: func(ctx context.Context) error {
-			_, err := control.ExecContext(ctx, "CREATE EXTENSION pg_stat_statements; "+createKeys+"; "+postgresTable.create)
+			schema := "CREATE EXTENSION pg_stat_statements; " + createKeys + "; " + postgresTable.create
+			_, err := control.ExecContext(ctx, schema)
 			return errors.Join(err, migrateURL(ctx, server.URL))
 		},
 		libraries: []library{

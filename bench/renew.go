@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// renew renews a lock after each third of its lease, as Simba does, until the function that it returns unlocks it.
+// renew renews a lock after each third of its lease, as Simba does, until the function that it
+// returns unlocks it.
 func (o options) renew(renew, unlock func(context.Context) error) func(context.Context) error {
 	if o.renewed == nil {
 		return unlock

@@ -13,8 +13,8 @@ func openRueidislock(_ context.Context, o options) (client, error) {
 	locker, err := rueidislock.NewLocker(rueidislock.LockerOption{
 		ClientOption: rueidis.ClientOption{InitAddress: []string{o.addr}},
 		KeyMajority:  1, NoLoopTracking: true, KeyValidity: o.lease, ExtendInterval: o.lease / 3,
-		// After an attempt that took longer than this, 20 ms by default, it waits for a change of the
-		// key. If the attempt has not run, the name is free and that change never comes.
+		// After an attempt that took longer than this, 20 ms by default, it waits for a change of
+		// the key. If the attempt has not run, the name is free and that change never comes.
 		TryNextAfter: o.lease,
 	})
 	if err != nil {
@@ -25,9 +25,9 @@ func openRueidislock(_ context.Context, o options) (client, error) {
 
 // rueidislockPatience is the time after which a call that waits is cancelled and repeated.
 //
-// In v1.0.80, locker.try counts a failed attempt only after it has started the goroutine that cleans
-// up. If that goroutine is faster, it takes the attempt for a released lock and removes the channel on
-// which the caller is about to wait. The caller is then never woken.
+// In v1.0.80, locker.try counts a failed attempt only after it has started the goroutine that
+// cleans up. If that goroutine is faster, it takes the attempt for a released lock and removes the
+// channel on which the caller is about to wait. The caller is then never woken.
 const rueidislockPatience = time.Second
 
 func withRueidislock(locker rueidislock.Locker) lockFunc {

@@ -34,7 +34,7 @@ type store struct {
 	prepare    func(context.Context) error                  // creates what the libraries need
 	libraries  []library                                    // the first one is Simba
 	once       []library                                    // for keys that run once; the first one is Simba; may be nil
-	commands   []library                                    // run a program under a lock; the first one is Simba; may be nil
+	commands   []library                                    // run a program under a lock; like once
 	open       func(context.Context) (closableStore, error) // set together with once
 	maxClients int                                          // how many clients with connections of their own the server can carry on a small machine
 	skipped    map[string]string                            // other measurements that such a machine cannot do, each with the reason
