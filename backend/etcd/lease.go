@@ -19,6 +19,7 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 	if err != nil {
 		return nil, s.wrapErr(err)
 	}
+	sess.priority.giveWay(ctx)
 	if err := sess.busy.Lock(ctx, names...); err != nil {
 		return nil, s.wrapErr(err)
 	}
@@ -287,6 +288,7 @@ func (s *Store) Release(ctx context.Context, session string, leases []backend.Le
 		if err != nil {
 			break
 		}
+		sess.priority.giveWay(ctx)
 		err = sess.release(ctx, part)
 	}
 	if isExpired(err) {

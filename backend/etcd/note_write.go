@@ -26,6 +26,7 @@ func (s *Store) WriteNotes(ctx context.Context, session string, writes []backend
 	if err != nil {
 		return nil, s.wrapErr(err)
 	}
+	sess.priority.giveWay(ctx)
 	results := make([]backend.NoteResult, len(writes))
 	err = inParts(len(writes), func(from, to int) error {
 		part := writes[from:to]

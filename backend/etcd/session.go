@@ -48,6 +48,8 @@ type session struct {
 	changed chan struct{} // has a value after a nameState has changed
 	busy    namelock.Set  // the names of running acquisitions and releases
 
+	priority priority
+
 	mu        sync.Mutex
 	renewed   actor.Instant // when the last answered renewal was sent
 	names     map[string]*nameState
@@ -281,6 +283,7 @@ func (s *Store) Renew(ctx context.Context, session string, known uint64, full bo
 	if err != nil {
 		return backend.Renewal{}, s.wrapErr(err)
 	}
+	defer sess.priority.beginRenewal(ctx)()
 	renewal, err := sess.renew(ctx, known, full)
 	return renewal, s.wrapErr(err)
 }
