@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -65,8 +66,7 @@ func duringBackup(s *stage) {
 	must(s, err)
 	const callers, limit = 4, 2000
 	before, _ := l.inTurn(callers, stageLease, limit)
-	alarms := func() int { return strings.Count(s.log.String(), "cause=data") }
-	earlier := alarms()
+	earlier := s.log.String()
 	must(s, s.d.DuringBackup(s.Context(), func() {
 		var rate float64
 		for range 3 {
@@ -83,7 +83,12 @@ func duringBackup(s *stage) {
 	if !held.Valid() {
 		s.Error("the backup has ended a lock")
 	}
-	if alarms() > earlier {
-		s.Error("the clients have warned of lost records")
+	// An earlier scenario may have caused a real loss, of which each new client warns again.
+	for _, warning := range lossWarning.FindAllString(s.log.String(), -1) {
+		if !strings.Contains(earlier, warning) {
+			s.Errorf("a client has warned of lost records: %s", warning)
+		}
 	}
 }
+
+var lossWarning = regexp.MustCompile(`cause=data( detail="[^"]*")?`)
