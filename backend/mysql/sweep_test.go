@@ -6,17 +6,38 @@ import (
 	"time"
 )
 
-// While a backup keeps deleted rows, most sweeps must not scan them, and free rows are still deleted.
-func TestSweepDuringBackup(t *testing.T) {
+// withSlowScans returns a connection to a store in which a backup keeps 62,500 deleted rows.
+func withSlowScans(t *testing.T) *testConn {
 	s, conn := newTestStore(t)
 	backup := connect(t, "mysql://root@"+s.database)
 	backup.MustExec("START TRANSACTION WITH CONSISTENT SNAPSHOT")
-	defer backup.MustExec("ROLLBACK")
+	t.Cleanup(func() { backup.MustExec("ROLLBACK") })
 	conn.MustExec("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
 	conn.MustExec(`INSERT INTO simba_lease (name, token, released)
 		WITH RECURSIVE n (i) AS (SELECT 100 UNION ALL SELECT i + 1 FROM n WHERE i < 349)
 		SELECT CONCAT(a.i, b.i), 1, TRUE FROM n a, n b ORDER BY 1`)
 	conn.MustExec("DELETE FROM simba_lease")
+	return conn
+}
+
+// Scans are also slow on a busy server. If each were followed by a pause, free rows would be added
+// faster than they are deleted.
+func TestSlowSweepsKeepUp(t *testing.T) {
+	conn := withSlowScans(t)
+	conn.MustExec(`INSERT INTO simba_lease (name, token, released)
+		WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500)
+		SELECT CONCAT('free-', i), 1, TRUE FROM n`)
+	for range 3 {
+		conn.MustExec("CALL simba_sweep()")
+	}
+	if left := conn.QueryNumber("SELECT COUNT(*) FROM simba_lease"); left > 0 {
+		t.Errorf("three sweeps have left %d of 500 free rows", left)
+	}
+}
+
+// While a backup keeps deleted rows, most sweeps must not scan them, and free rows are still deleted.
+func TestSweepDuringBackup(t *testing.T) {
+	conn := withSlowScans(t)
 	conn.MustExec("INSERT INTO simba_lease (name, token, released) VALUES ('free', 1, TRUE)")
 
 	// A sweep that scans deletes the row.

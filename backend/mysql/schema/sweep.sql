@@ -7,7 +7,8 @@
 --
 -- While a backup keeps a snapshot, InnoDB keeps the deleted rows, and a scan passes over them. So
 -- one call is skipped for each millisecond that the scan took, which bounds the cost of a new row.
--- The shorter of two scans counts, because a busy server can delay one.
+-- The shorter of two scans counts, because a busy server can delay one. Only the scan that reaches
+-- the end of the table causes a pause, so the sweeps keep up however slow the server is.
 CREATE PROCEDURE simba_sweep() SQL SECURITY INVOKER
 sweep: BEGIN
 	DECLARE v_from, v_to, v_name {{name_type}};
@@ -56,7 +57,7 @@ sweep: BEGIN
 		STRAIGHT_JOIN simba_lease l FORCE INDEX (PRIMARY) ON l.name = n.name;
 	COMMIT;
 
-	IF v_took >= 1000 THEN
+	IF v_to IS NULL AND v_took >= 1000 THEN
 		INSERT INTO simba_sweep_pause VALUES (1, v_took DIV 1000) ON DUPLICATE KEY UPDATE calls = VALUES(calls);
 	END IF;
 END
