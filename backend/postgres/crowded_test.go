@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/servers"
 )
@@ -69,4 +70,14 @@ func TestOpenWaitsForAConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	closeAfter(t, opened).OpenSession(time.Hour)
+}
+
+// A store that polls for lack of connections still works.
+func TestDoctorWarnsOfACrowdedServer(t *testing.T) {
+	t.Parallel()
+	s := limitedStore(t, 1)
+	f, err := s.diagnoseNotifications(s.Ctx)
+	if err != nil || f.Status != backend.Warning || f.Advice == "" {
+		t.Errorf("got %+v, %v; want a warning with advice", f, err)
+	}
 }
