@@ -298,7 +298,7 @@ func (c *Client) notAcquired(ctx context.Context, l *Locks, err error) error {
 		c.unregister(l) // the lock's actor may never have started
 		return err
 	}
-	last := c.abandon(l)
+	last := c.unlessOutdated(c.abandon(l))
 	if last == nil {
 		last = c.view.Load().LastErr // the client may have no session
 	}
@@ -310,6 +310,16 @@ func (c *Client) notAcquired(ctx context.Context, l *Locks, err error) error {
 		return &NotAcquiredError{Names: l.names, Cause: err}
 	}
 	return &NotAcquiredError{Names: l.names, Cause: contextError(ctx), Last: last}
+}
+
+// unlessOutdated returns the error of a waiter's last attempt. If that names a holder, but the client
+// has lost its session since, it returns the store's error instead: the holder may be long gone.
+func (c *Client) unlessOutdated(last error) error {
+	_, held := last.(*HeldError)
+	if v := c.view.Load(); held && v.Session == "" && v.LastErr != nil {
+		return v.LastErr
+	}
+	return last
 }
 
 // abandon gives up the names of l at once, so that other locks of this client can use them, and

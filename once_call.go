@@ -65,7 +65,7 @@ func (o *onceCall) finished(ran bool, f job.Finished) (OnceResult, error) {
 		return result, &NotAcquiredError{Names: []string{e.Name}, Cause: e}
 	}
 	if e, ok := f.Err.(*NotAcquiredError); ok && f.Last != nil {
-		e.Last = errorOf(f.Last)
+		e.Last = o.client.unlessOutdated(errorOf(f.Last))
 	}
 	return result, f.Err
 }
