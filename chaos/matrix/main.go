@@ -92,15 +92,15 @@ func run(ctx context.Context, jobs []*job, parallel int) error {
 	}
 	progress("running %d suites; the logs are in %s", len(jobs), dir)
 	// Scenarios mostly wait, and measure time. The other suites would disturb them.
-	for _, timed := range []bool{true, false} {
+	for _, phase := range [][]suite{{scenarios}, {conformance, ownTests, refusal}, {stress}} {
 		var running errgroup.Group
 		places := semaphore.NewWeighted(int64(parallel))
 		for _, j := range jobs {
-			if (j.suite == scenarios) != timed {
+			if !slices.Contains(phase, j.suite) {
 				continue
 			}
 			weight := int64(1)
-			if timed {
+			if j.suite == scenarios {
 				weight = int64(min(max(j.row.weight, 1), parallel))
 			}
 			if places.Acquire(ctx, weight) != nil {

@@ -12,6 +12,7 @@ type row struct {
 	topology string
 	packages packages // without them, the servers are Debian's or are built from Go modules
 	own      []string // the arguments of go test for the store's own tests, if the row runs them
+	stress   string   // the package whose TestStressBatches the row runs, if any
 	unsafe   bool     // the store must refuse the server
 	weight   int      // for how many ordinary rows its scenarios count, if more than one
 }
@@ -39,7 +40,8 @@ var rows = []row{
 		own: []string{"./backend/kubernetes", "-kube-apiserver"}, weight: 3},
 	{name: "postgres-18-standby", topology: "postgres-standby", packages: packages{"postgresql=18"}},
 	{name: "postgres-pgbouncer", topology: "postgres-pgbouncer"},
-	{name: "mysql-9.6", topology: "mysql", packages: mySQL("9.6"), own: []string{"./backend/mysql"}},
+	{name: "mysql-9.6", topology: "mysql", packages: mySQL("9.6"), own: []string{"./backend/mysql"},
+		stress: "./backend/mysql"},
 	{name: "mysql-8.0", topology: "mysql", packages: mySQL("8.0")},
 	{name: "mariadb", topology: "mysql"},
 	{name: "valkey-9.1", topology: "redis", packages: valkey},
@@ -57,18 +59,22 @@ const (
 	conformance suite = "conformance"
 	ownTests    suite = "own-tests"
 	refusal     suite = "refusal"
+	stress      suite = "stress" // fails if the server keeps a row locked for two seconds, so it runs alone
 )
 
-var suites = []suite{scenarios, conformance, ownTests, refusal}
+var suites = []suite{scenarios, conformance, ownTests, refusal, stress}
 
 // command returns the command that runs a suite, or nil if the row does not have it. tests is the
 // test binary of the module, and only is a regexp for its subtests.
 func (r row) command(s suite, tests, only string) []string {
+	goTest := []string{"go", "-C", "..", "test", "-v", "-vet=off", "-count=1"}
 	switch {
-	case r.unsafe != (s == refusal), s == ownTests && r.own == nil:
+	case r.unsafe != (s == refusal), s == ownTests && r.own == nil, s == stress && r.stress == "":
 		return nil
 	case s == ownTests:
-		return slices.Concat([]string{"go", "-C", "..", "test", "-v", "-vet=off", "-count=1", "-skip=^TestConformance$"}, r.own)
+		return slices.Concat(goTest, []string{"-skip=^Test(Conformance|StressBatches)$"}, r.own)
+	case s == stress:
+		return append(goTest, "-run=^TestStressBatches$", r.stress)
 	}
 	run := "-test.run=(?i)^Test" + string(s) + "$/(" + only + ")"
 	return []string{tests, "-test.v", "-test.timeout=30m", run, "-topology=" + r.topology}
