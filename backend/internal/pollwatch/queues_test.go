@@ -18,12 +18,21 @@ func TestWaitInAQueue(t *testing.T) {
 		s := &fakeStore{leases: map[string]Lease{"wanted": other, "idle": other}}
 		reads, queued := make(map[string]int), make(chan []string)
 		var confirmed []backend.Lease
+		takeReads := func() map[string]int {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			taken := reads
+			reads = make(map[string]int)
+			return taken
+		}
 		set, reported, stop := startWatch(t, Source{
 			Interval: time.Second, MinInterval: time.Millisecond, Queued: queued,
 			Read: func(ctx context.Context, names []string) ([]Lease, error) {
+				s.mu.Lock()
 				for _, name := range names {
 					reads[name]++
 				}
+				s.mu.Unlock()
 				return s.read(ctx, names)
 			},
 			Confirm: func(_ context.Context, _ string, leases []backend.Lease) bool {
@@ -34,14 +43,14 @@ func TestWaitInAQueue(t *testing.T) {
 		defer stop()
 		set.SetSession("own")
 		expect(t, "at the start", reported())
-		clear(reads)
+		takeReads()
 
 		other.Place = 1
 		s.set("wanted", other)
 		queued <- []string{"wanted"}
 		time.Sleep(100 * time.Millisecond)
 		expect(t, "while it waits", reported())
-		if reads["wanted"] != 100 || reads["idle"] != 0 {
+		if reads := takeReads(); reads["wanted"] != 100 || reads["idle"] != 0 {
 			t.Errorf("the names were read %v times in 100 ms", reads)
 		}
 		for _, name := range []string{"wanted", "idle"} {
@@ -49,10 +58,11 @@ func TestWaitInAQueue(t *testing.T) {
 		}
 		time.Sleep(time.Millisecond)
 		expect(t, "after the handover", reported(), "wanted")
-		clear(reads)
+		takeReads()
 		time.Sleep(3 * time.Second)
 		expect(t, "later", reported(), "idle")
-		if !slices.Equal(confirmed, []backend.Lease{{Name: "wanted", Token: 2}}) || reads["wanted"] != 3 {
+		want := []backend.Lease{{Name: "wanted", Token: 2}}
+		if reads := takeReads(); !slices.Equal(confirmed, want) || reads["wanted"] != 3 {
 			t.Errorf("confirmed %v, and read the names %v times in 3 s", confirmed, reads)
 		}
 	})
