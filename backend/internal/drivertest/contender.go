@@ -122,8 +122,11 @@ func (c *Contender) renew() error {
 	if c.term.Token == 0 {
 		return nil
 	}
-	if !slices.Contains(r.Leases, backend.Lease{Name: contestedName, Token: c.term.Token}) {
-		c.err = fmt.Errorf("R24: a renewal lists %v, without the lease of %+v", r.Leases, c.term)
+	// The protocol lets a store omit a list that takes too long. The term goes on, as in a client, so
+	// the history still shows it if a different contender has the lease.
+	omitted := !r.Complete && r.Revision == 0
+	if !omitted && !slices.Contains(r.Leases, backend.Lease{Name: contestedName, Token: c.term.Token}) {
+		c.err = fmt.Errorf("R24: the renewal %+v lacks the lease of %+v", r, c.term)
 	}
 	c.term.Until = c.deadline
 	c.Record(c.term)
