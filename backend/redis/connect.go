@@ -68,7 +68,8 @@ func connector(options goredis.Options, newClient func(*goredis.Options) *goredi
 		o.Addr, o.NodeAddress = addr, addr
 		o.MaxRetries, o.DialerRetries = noRetries, 1
 		o.ContextTimeoutEnabled = true
-		disableLaterFeatures(&o)
+		o.PipelinePoolSize = disabled
+		o.ClientSideCache, o.ClientSideCacheConfig = nil, nil
 		o.MaintNotificationsConfig = noMaintNotifications()
 		if pool > 0 {
 			o.PoolSize, o.MinIdleConns, o.MaxActiveConns = pool, 0, 0
@@ -79,8 +80,11 @@ func connector(options goredis.Options, newClient func(*goredis.Options) *goredi
 	}
 }
 
-// noRetries is a value for MaxRetries, where 0 means the default of 3 retries.
-const noRetries = -1
+// Values for the options of go-redis, where 0 means the default.
+const (
+	noRetries = -1 // the default is 3 retries
+	disabled  = -1
+)
 
 // noMaintNotifications turns off notifications that only Redis Enterprise sends.
 func noMaintNotifications() *maintnotifications.Config {

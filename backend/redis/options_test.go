@@ -66,12 +66,13 @@ func TestTLSParameters(t *testing.T) {
 
 func TestOptionsOfConnections(t *testing.T) {
 	noNetwork := func(context.Context, string, string) (net.Conn, error) { return nil, errInjected }
-	given := goredis.Options{Dialer: noNetwork, PoolSize: 3, MinIdleConns: 1, MaxActiveConns: 4, MaxRetries: 7}
+	given := goredis.Options{Dialer: noNetwork, PoolSize: 3, MinIdleConns: 1, MaxActiveConns: 4, MaxRetries: 7, PipelinePoolSize: 2,
+		ClientSideCacheConfig: &goredis.ClientSideCacheConfig{}}
 	for pool, want := range map[int]string{0: "3 1 4", 8: "8 0 0"} {
 		var got goredis.Options
 		connector(given, func(o *goredis.Options) *goredis.Client { got = *o; return scripted(nil).connect(o.Addr, 0) })("a:1", pool).Close()
 		expectText(t, pool, list{got.PoolSize, got.MinIdleConns, got.MaxActiveConns, got.Addr, got.NodeAddress, got.MaxRetries, got.DialerRetries, got.ContextTimeoutEnabled,
-			got.MaintNotificationsConfig.Mode}, "["+want+" a:1 a:1 -1 1 true disabled]")
+			got.PipelinePoolSize, got.ClientSideCacheConfig == nil, got.MaintNotificationsConfig.Mode}, "["+want+" a:1 a:1 -1 1 true -1 true disabled]")
 	}
 	server, sentinel := sentinelOptions(goredis.FailoverOptions{MasterName: "m", Username: "u", Password: "p", SentinelUsername: "su", SentinelPassword: "sp",
 		DB: 2, MinIdleConns: 3, RouteByLatency: true, RouteRandomly: true})

@@ -145,7 +145,6 @@ func splitURL(raw string) (*url.URL, Options, error) {
 	q.Del(maxlease.Parameter)
 	q.Del("namespace")
 	q.Del("replicas")
-	dropLaterParameters(q)
 	u.RawQuery = q.Encode()
 	return u, options, nil
 }
