@@ -4,11 +4,11 @@ go 1.26.0
 
 require (
 	github.com/nats-io/nats-server/v2 v2.15.3
-	github.com/simba-go/simba v0.0.0-20261226210442-89d9939fcb51
-	github.com/simba-go/simba/backend/etcd v0.0.0-20261226210442-89d9939fcb51
-	github.com/simba-go/simba/backend/nats v0.0.0-20261226210442-89d9939fcb51
-	github.com/simba-go/simba/backend/s3 v0.0.0-20261226210442-89d9939fcb51
-	github.com/simba-go/simba/metrics v0.0.0-20261226210442-89d9939fcb51
+	github.com/simba-go/simba v0.0.0-20261226214435-dc73876b3fcf
+	github.com/simba-go/simba/backend/etcd v0.0.0-20261226214435-dc73876b3fcf
+	github.com/simba-go/simba/backend/nats v0.0.0-20261226214435-dc73876b3fcf
+	github.com/simba-go/simba/backend/s3 v0.0.0-20261226214435-dc73876b3fcf
+	github.com/simba-go/simba/metrics v0.0.0-20261226214435-dc73876b3fcf
 )
 
 require (
@@ -66,7 +66,7 @@ require (
 	github.com/prometheus/common v0.74.0 // indirect
 	github.com/prometheus/otlptranslator v1.0.0 // indirect
 	github.com/prometheus/procfs v0.23.0 // indirect
-	github.com/redis/go-redis/v9 v9.20.1 // indirect
+	github.com/redis/go-redis/v9 v9.23.0 // indirect
 	github.com/remyoudompheng/bigfft v0.0.0-20230129092748-24d4a6f8daec // indirect
 	github.com/spf13/cobra v1.10.2 // indirect
 	github.com/spf13/pflag v1.0.9 // indirect
@@ -81,7 +81,7 @@ require (
 	go.opentelemetry.io/otel/sdk v1.48.0 // indirect
 	go.opentelemetry.io/otel/sdk/metric v1.48.0 // indirect
 	go.opentelemetry.io/otel/trace v1.48.0 // indirect
-	go.uber.org/atomic v1.11.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	go.uber.org/zap v1.27.1 // indirect
 	golang.org/x/crypto v0.58.0 // indirect
