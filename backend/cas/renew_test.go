@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -104,6 +105,45 @@ func TestDeletionsLeaveRoomForRenewals(t *testing.T) {
 		kv.slow.Store(false)
 		if n := count(t, kv, ""); n > names/2 {
 			t.Errorf("%d records are left", n)
+		}
+	})
+}
+
+// overlapKV records the greatest number of deletions that were under way together. Each is prompt.
+type overlapKV struct {
+	cas.KV
+	mu             sync.Mutex
+	underWay, most int
+}
+
+func (k *overlapKV) add(n int) (most int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.underWay += n
+	k.most = max(k.most, k.underWay)
+	return k.most
+}
+
+func (k *overlapKV) Delete(ctx context.Context, key, version string) error {
+	k.add(1)
+	defer k.add(-1)
+	time.Sleep(time.Millisecond)
+	return k.KV.Delete(ctx, key, version)
+}
+
+func TestPromptDeletionsGrowToSixtyFourAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const names, limit = 257, 64 // one more than a session keeps
+		kv := &overlapKV{KV: cas.NewMemory()}
+		d := openDriver(t, kv, time.Hour)
+		var leases []backend.Lease
+		for i := range names {
+			leases = append(leases, d.acquire(fmt.Sprint("name-", i))...)
+		}
+		d.release(leases...)
+		time.Sleep(time.Second)
+		if most := kv.add(0); most != limit {
+			t.Errorf("%d deletions were under way together, want %d", most, limit)
 		}
 	})
 }
