@@ -25,7 +25,8 @@ var (
 	// SeaweedFS has no separate error for a quota. The outcome of such a write stays unknown.
 	errPerhapsFull = backend.NewError(cas.ErrFull,
 		"SeaweedFS has failed, or the bucket is over its quota (see s3.bucket.list in weed shell)")
-	errUnconditional = errors.New("a full server must show that it obeys If-Match in deletions, and this one does not")
+	errUnconditional = errors.New("the server may ignore If-Match in deletions, so the client cannot remove " +
+		"expired keys from a full bucket; raise the quota")
 )
 
 // fullCause returns errFull or errPerhapsFull for the error of a write that lacked space, or nil.
