@@ -129,9 +129,10 @@ func (w *watch) noteAttempt(outcomes []backend.Outcome) {
 	}
 }
 
-// update passes on the leases that the client's session got from their queues, or reports their names. If the file has changed and the session does
-// not wait in the queue of one of its names, that name may be free, and update makes the watch read all names. So a release
-// of a name with a queue makes no waiting client read its names.
+// update passes on the leases that the client's session got from their queues, or reports their
+// names. If the file has changed and the session does not wait in the queue of one of its names,
+// that name may be free, and update makes the watch read all names. So a release of a name with a
+// queue makes no waiting client read its names.
 //
 // The next session in a queue must also find out when the new owner expires, so update makes the watch read the names at that
 // time.

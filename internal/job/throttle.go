@@ -195,6 +195,8 @@ func (t *throttle) check(ctx actor.Context) {
 	}
 	switch {
 	case recordIsLate, t.isOn() && period.slowest > t.Timeout*3/4:
+		// The window narrows by a quarter, and stays between the calls that the store completes in
+		// half of a Timeout and those that it completes in a whole one.
 		t.window = max(minWindow, t.rate, min(2*t.rate, t.window*3/4))
 	case t.waiting.len() == 0 && !period.hadWaiters && period.slowest <= t.Timeout/4:
 		t.window = 0
