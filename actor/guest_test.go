@@ -3,7 +3,6 @@ package actor_test
 import (
 	"context"
 	"errors"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -76,7 +75,7 @@ func TestActorsOnOneGoroutine(t *testing.T) {
 		s := actor.NewSystem(actor.WithClock(actor.NewGoClock()), actor.WithErrors(func(err error) { panics = append(panics, err) }))
 		host := s.Spawn("host", logger{"host", &log})
 		synctest.Wait()
-		goroutines := runtime.NumGoroutine()
+		goroutines := goroutinesInBubble(t)
 		a := s.SpawnOn(host, "a", logger{"a", &log})
 		b := s.SpawnOn(host, "b", logger{"b", &log})
 		expect := func(want ...string) {
@@ -90,7 +89,7 @@ func TestActorsOnOneGoroutine(t *testing.T) {
 		host.Tell("2")
 		b.Tell("3")
 		expect("host started", "a started", "b started", "a 1", "host 2", "b 3")
-		if n := runtime.NumGoroutine(); n != goroutines {
+		if n := goroutinesInBubble(t); n != goroutines {
 			t.Errorf("two more actors have %d goroutines", n-goroutines)
 		}
 		a.Tell(startAll{})

@@ -122,10 +122,10 @@ func TestActorReceivesDuringItsWork(t *testing.T) {
 		}}
 		ref := s.Spawn("worker", j)
 		synctest.Wait()
-		goroutines := runtime.NumGoroutine()
+		goroutines := goroutinesInBubble(t)
 		ref.Tell("work")
 		synctest.Wait()
-		if n := runtime.NumGoroutine(); n != goroutines {
+		if n := goroutinesInBubble(t); n != goroutines {
 			t.Errorf("the work has started %d goroutines", n-goroutines)
 		}
 		ref.Tell(1)
