@@ -197,16 +197,29 @@ func (n *nameTable) abort(ctx actor.Context) {
 	n.refuseJoins(ctx)
 }
 
-// endTerms ends all terms, and tells each owner unless it has ended its term itself: then its
-// [Release] is on its way.
+// endTerms ends all terms.
 func (n *nameTable) endTerms(ctx actor.Context, reason term.Reason) {
+	leases := make([]*heldLease, 0, len(n.held))
 	for _, name := range sortedKeys(n.held) {
-		h := n.held[name]
+		leases = append(leases, n.held[name])
+	}
+	loseTerms(ctx, leases, reason)
+	clear(n.held)
+}
+
+// loseTerms ends the terms of the leases, and tells each owner unless it has ended its term itself:
+// then its [Release] is on its way. All terms end before the first owner is told. That owner may
+// react by stopping the others, which would then count as ended voluntarily.
+func loseTerms(ctx actor.Context, leases []*heldLease, reason term.Reason) {
+	var lost []*heldLease
+	for _, h := range leases {
 		if term.End(h.term, reason) {
-			ctx.Send(h.owner.ref, TermLost{Term: h.term, Reason: reason})
+			lost = append(lost, h)
 		}
 	}
-	clear(n.held)
+	for _, h := range lost {
+		ctx.Send(h.owner.ref, TermLost{Term: h.term, Reason: reason})
+	}
 }
 
 // publishLeases updates View after held has changed.

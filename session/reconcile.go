@@ -68,17 +68,15 @@ func (n *nameTable) endMissing(ctx actor.Context, leases []backend.Lease) {
 	}
 	n.publishLeases()
 	slices.SortFunc(missing, func(a, b *heldLease) int { return cmp.Compare(a.term.Name(), b.term.Name()) })
-	for _, h := range missing {
-		n.takenOver(ctx, h)
-	}
+	n.takenOver(ctx, missing...)
 }
 
-// takenOver ends the term of a lease that the caller has removed from held.
-func (n *nameTable) takenOver(ctx actor.Context, h *heldLease) {
-	if term.End(h.term, term.TakenOver) {
-		ctx.Send(h.owner.ref, TermLost{Term: h.term, Reason: term.TakenOver})
+// takenOver ends the terms of leases that the caller has removed from held.
+func (n *nameTable) takenOver(ctx actor.Context, leases ...*heldLease) {
+	loseTerms(ctx, leases, term.TakenOver)
+	for _, h := range leases {
+		n.enqueue(ctx, h.owner) // a new candidacy may have waited for the end of this lease; see mustWait
 	}
-	n.enqueue(ctx, h.owner) // a new candidacy may have waited for the end of this lease; see mustWait
 }
 
 // checkOrphan releases a lease that the store lists, but that no term or candidate needs. Such a

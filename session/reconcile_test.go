@@ -271,3 +271,28 @@ func TestFullListAfterAFailedAttempt(t *testing.T) {
 	h.tell(&backend.AcquireAnswer{ID: takeRequest[*backend.AcquireRequest](h).ID, Err: errStore})
 	check(t, "asks for the list", h.nextRenewal().Full, true)
 }
+
+// An owner that learns of one loss may give up other terms, as a group does with its partitions after
+// the loss of its seat. Those that were lost too must already have the true reason.
+func TestTermsThatAreLostTogetherEndBeforeAnOwnerIsTold(t *testing.T) {
+	for reason, lose := range map[term.Reason]func(*harness){
+		term.DeadlinePassed: func(h *harness) { h.RunFor(params.Lease) },
+		term.TakenOver:      func(h *harness) { h.answerRenewal(h.nextRenewal(), 1) },
+	} {
+		t.Run(reason.String(), func(t *testing.T) {
+			h := newOpenHarness(t)
+			_, first := h.win("x", 7)
+			_, second := h.win("y", 8)
+			told := 0
+			h.OnSend(func(_, _ actor.Ref, msg actor.Message) {
+				if _, ok := msg.(session.TermLost); ok {
+					told++
+					check(t, "reason of x", first.Reason(), reason)
+					check(t, "reason of y", second.Reason(), reason)
+				}
+			})
+			lose(h)
+			check(t, "owners that were told", told, 2)
+		})
+	}
+}
