@@ -94,6 +94,6 @@ func (a *app) examineStore(ctx context.Context, l stores.Location, r *doctor.Rep
 		r.Add(backend.Finding{Check: "store", Status: backend.Warning, Text: "memory: exists in this process only", Advice: "use sqlite:PATH"})
 	}
 	err = doctor.Examine(ctx, driver, a.global.params(), r)
-	doctor.CheckMigration(ctx, l.Migrate, r)
+	doctor.CheckMigration(ctx, l.Migrate, err, r)
 	return err
 }

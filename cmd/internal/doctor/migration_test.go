@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,7 +21,7 @@ func TestMigrationAdviceWaitsForFormerLeaders(t *testing.T) {
 		var r Report
 		CheckMigration(t.Context(), func(context.Context, backend.MigrateOptions) (backend.Migration, error) {
 			return backend.Migration{Steps: []string{"create a table", step}}, nil
-		}, &r)
+		}, nil, &r)
 		if advice := r.findings[0].Advice; strings.Contains(advice, "wait") != wait {
 			t.Errorf("%s: got the advice %q", step, advice)
 		}
@@ -45,10 +46,20 @@ func TestCheckMigration(t *testing.T) {
 					t.Error("the check changes the store")
 				}
 				return backend.Migration{Steps: c.steps}, sleep(ctx, c.took)
-			}, &r)
+			}, nil, &r)
 			if want := (backend.Finding{Check: "migration", Status: c.status, Text: c.text, Advice: c.advice}); len(r.findings) != 1 || r.findings[0] != want {
 				t.Errorf("got %+v, want %+v", r.findings, want)
 			}
 		})
+	}
+}
+
+func TestUserWithoutAPrivilegeIsNotToldToMigrate(t *testing.T) {
+	var r Report
+	CheckMigration(t.Context(), func(context.Context, backend.MigrateOptions) (backend.Migration, error) {
+		return backend.Migration{Steps: []string{"create the procedure simba_open"}}, nil
+	}, fmt.Errorf("opening a session: %w", backend.ErrPermission), &r)
+	if f := r.findings[0]; !strings.HasPrefix(f.Text, cannotTell) || f.Advice != askAdministrator {
+		t.Errorf("got %+v", f)
 	}
 }
