@@ -1,11 +1,13 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/backendtest"
 	"github.com/simba-go/simba/chaos/deployment"
@@ -35,6 +37,9 @@ func TestConformance(t *testing.T) {
 	d, err := tryDeployment(t)
 	must(t, err)
 	must(t, flag.Set("rapid.checks", "5")) // the store's own tests compare it with the model at length
+	if *topology == "zookeeper-ensemble" {
+		keepAwake(t, d)
+	}
 	backendtest.Run(t, backendtest.Config{
 		Notifies: true, OneByOne: d.OneByOne, Lease: time.Second, Patience: 2 * time.Minute,
 		Open: func(tb testing.TB) backendtest.Store {
@@ -53,6 +58,17 @@ func TestConformance(t *testing.T) {
 			}}
 		},
 	})
+}
+
+// keepAwake runs a client until the test ends. A server of a ZooKeeper 3.8.0 ensemble sometimes
+// overlooks a request until the next one arrives. Real clients renew, but the suite's sessions do not.
+func keepAwake(t *testing.T, d *deployment.Deployment) {
+	store, err := d.Open(t.Context())
+	must(t, err)
+	t.Cleanup(func() { store.Close() })
+	client, err := simba.Open(t.Context(), store, simba.WithLease(stageLease))
+	must(t, err)
+	t.Cleanup(func() { client.Close(context.Background()) })
 }
 
 // The store refuses a server that cannot keep leases.
