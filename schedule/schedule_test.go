@@ -574,7 +574,7 @@ func TestSecondTask(t *testing.T) {
 // TestWallClockThatPanics: the panic is reported, and the schedule reads the clock again later.
 func TestWallClockThatPanics(t *testing.T) {
 	h := newHarness(t, schedule.Cron("* * * * *", "UTC"), 0, 0)
-	h.startedAt = h.startedAt.Add(-30 * second)
+	h.startedAt = h.startedAt.Add(schedule.MaxSleep - minute) // the next check falls on a tick
 	broken := true
 	plan, _ := schedule.NewPlan("report", schedule.Cron("* * * * *", "UTC"), schedule.Options{})
 	h.ref = h.node.Spawn("another", schedule.New(schedule.Config{
@@ -593,7 +593,7 @@ func TestWallClockThatPanics(t *testing.T) {
 	if len(h.reported) != 1 || !errors.As(h.reported[0], &p) {
 		t.Errorf("reported: %v", h.reported)
 	}
-	h.sleep(90 * second)
+	h.sleep(schedule.MaxSleep + minute)
 	h.wantStarts(minute, 2*minute)
 }
 
