@@ -313,10 +313,10 @@ func (c *Client) notAcquired(ctx context.Context, l *Locks, err error) error {
 }
 
 // unlessOutdated returns the error of a waiter's last attempt. If that names a holder, but the client
-// has lost its session since, it returns the store's error instead: the holder may be long gone.
+// cannot renew or open its session, it returns the store's error instead: the holder may be gone.
 func (c *Client) unlessOutdated(last error) error {
 	_, held := last.(*HeldError)
-	if v := c.view.Load(); held && v.Session == "" && v.LastErr != nil {
+	if v := c.view.Load(); held && v.State != session.Live && v.LastErr != nil {
 		return v.LastErr
 	}
 	return last

@@ -12,8 +12,8 @@ import (
 )
 
 // The command exits with 75 for a HeldError, which tells a script that another process does the work.
-func TestWaiterWithoutASessionReportsNoHolder(t *testing.T) {
-	for name, wait := range map[string]func(context.Context, *simba.Client) error{
+func TestWaiterReportsNoHolderDuringAnOutage(t *testing.T) {
+	waits := map[string]func(context.Context, *simba.Client) error{
 		"Lock": func(ctx context.Context, c *simba.Client) error {
 			_, err := c.Lock(ctx, "n")
 			return err
@@ -22,26 +22,30 @@ func TestWaiterWithoutASessionReportsNoHolder(t *testing.T) {
 			_, err := c.Once(ctx, "n", "key", untilDone)
 			return err
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			virtualTime(t, func(t *testing.T, env *testEnv) {
-				var down atomic.Bool
-				c := must(env.open(t.Context(), env.muted(func(actor.Message) bool { return down.Load() })))
-				defer c.Close(t.Context())
-				time.Sleep(lease / 4) // so its session ends before it would ask for the holder again
-				holder := env.openDirectly()
-				defer holder.Close(t.Context())
-				go wait(t.Context(), holder)
-				env.wait()
+	}
+	timeouts := map[string]time.Duration{"a failed renewal": lease / 2, "the end of its session": 2 * lease}
+	for name, wait := range waits {
+		for after, timeout := range timeouts {
+			t.Run(name+" after "+after, func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					var down atomic.Bool
+					c := must(env.open(t.Context(), env.muted(func(actor.Message) bool { return down.Load() })))
+					defer c.Close(t.Context())
+					time.Sleep(lease / 4) // so its session ends before it would ask for the holder again
+					holder := env.openDirectly()
+					defer holder.Close(t.Context())
+					go wait(t.Context(), holder)
+					env.wait()
 
-				time.AfterFunc(time.Millisecond, func() { down.Store(true) }) // it has seen the holder by then
-				ctx, cancel := context.WithTimeout(t.Context(), 2*lease)
-				defer cancel()
-				err := wait(ctx, c)
-				if !errors.Is(err, simba.ErrNotAcquired) || errors.As(err, new(*simba.HeldError)) {
-					t.Errorf("got the error %v, want one about the store", err)
-				}
+					time.AfterFunc(time.Millisecond, func() { down.Store(true) }) // it has seen the holder by then
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
+					defer cancel()
+					err := wait(ctx, c)
+					if !errors.Is(err, simba.ErrNotAcquired) || errors.As(err, new(*simba.HeldError)) {
+						t.Errorf("got the error %v, want one about the store", err)
+					}
+				})
 			})
-		})
+		}
 	}
 }
