@@ -37,7 +37,11 @@ func TestUpgrade(t *testing.T) {
 	released, current := buildRelease(t), os.Args[0]
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			// To join a group, a process reads all its seats within a renew interval. On S3, with the
+			// short lease of this test, that takes both processors of a small machine.
+			if name != "s3" {
+				t.Parallel()
+			}
 			u := newUpgrade(t, name)
 			u.must(runForUpgrade(t.Context(), ".", released, upgradeInstallCommand, name, u.store.url))
 			u.processes = []*process{u.launch(released), u.launch(released)}
