@@ -18,6 +18,7 @@ func TestJudgeFindsBugs(t *testing.T) {
 	plan := week{Lease: time.Minute, Drain: time.Minute, Events: []event{
 		defect{At: day, For: day, Machine: everyMachine},
 		deployment{At: 0}, // with traffic, before the judge first looks
+		outboxMessage{At: time.Hour},
 		deployment{At: 3 * day},
 	}}
 	for want, newStore := range map[string]func(*leaseClock) store{
@@ -32,6 +33,16 @@ func TestJudgeFindsBugs(t *testing.T) {
 			t.Errorf("the judge has found %q, want %q", l.failures, want)
 		}
 	}
+}
+
+// outboxMessage adds a message to the outbox, which the random traffic can miss.
+type outboxMessage struct{ At time.Duration }
+
+func (m outboxMessage) plan(w *world) {
+	w.at(m.At, func() {
+		w.do(func() { w.queues["outbox"]++ })
+		w.traffic() // wakes the consumers
+	})
 }
 
 // splitStore gives each process a different store.
