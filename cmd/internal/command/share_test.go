@@ -94,7 +94,9 @@ func (w *testEnv) checkGroupStatus(ofSecond int) {
 	if got := w.mustRun("status", "x", partition); !regexp.MustCompile(`^NAME .*\nx +\(vacant\) .*\n` + partition + ` +second .*\n$`).MatchString(got) {
 		w.t.Errorf("one partition: %s", got)
 	}
-	if got := w.mustRun("status", "--json"); strings.Count(got, `"name"`) != 6 { // four partitions and two seats
+	// Four partitions and two seats. A new owner also holds the partition's summary for a moment.
+	got := w.mustRun("status", "--json")
+	if strings.Count(got, `"name"`)-strings.Count(got, `:simba.summary"`) != 6 {
 		w.t.Errorf("as JSON: %s", got)
 	}
 }
