@@ -66,7 +66,9 @@ func newStage(t *testing.T, d *deployment.Deployment) *stage {
 			text, failed := os.ReadFile(calls.file.Name()) // the folder ends with the test
 			t.Errorf("%v\nthe calls, as kind, record, value, token, begun and ended:\n%s", errors.Join(err, failed), text)
 		}
-		s.checkGrowth()
+		if n, limit := s.countRecords(), s.records+s.jobRecords()+maxGrowth; n > limit {
+			t.Errorf("the store has %d records, want at most %d", n, limit)
+		}
 		if strings.Contains(s.log.String(), deployment.Password) {
 			t.Error("the log shows the password")
 		}
@@ -75,38 +77,6 @@ func newStage(t *testing.T, d *deployment.Deployment) *stage {
 		}
 	})
 	return s
-}
-
-// checkGrowth checks how many records the scenario has left. A lost session leaves its records behind,
-// as a crashed process does, so in that case later processes may remove them first.
-func (s *stage) checkGrowth() {
-	n, limit := s.countRecords(), s.records+s.jobRecords()+maxGrowth
-	if n > limit && strings.Contains(s.log.String(), "session ended") {
-		s.Logf("after lost sessions, the store has %d records too many", n-limit)
-		for end := time.Now().Add(stagePatience); n > limit && time.Now().Before(end); n = s.countRecords() {
-			must(s, s.visit())
-		}
-	}
-	if n > limit {
-		s.Errorf("the store has %d records, want at most %d", n, limit)
-	}
-}
-
-// visit keeps a session for a moment, as a short command does. It works after the test has ended.
-func (s *stage) visit() error {
-	ctx, cancel := context.WithTimeout(context.Background(), stagePatience)
-	defer cancel()
-	store, err := s.d.Open(ctx)
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	grant, err := store.Open(ctx, stageLease, "visitor")
-	if err != nil {
-		return err
-	}
-	time.Sleep(stageLease / 2)
-	return store.CloseSession(ctx, grant.Session)
 }
 
 // jobRecords returns the number of records that the store may keep for the scenario's checkpoints and keys.
