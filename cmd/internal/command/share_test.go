@@ -94,11 +94,10 @@ func (w *testEnv) checkGroupStatus(ofSecond int) {
 	if got := w.mustRun("status", "x", partition); !regexp.MustCompile(`^NAME .*\nx +\(vacant\) .*\n` + partition + ` +second .*\n$`).MatchString(got) {
 		w.t.Errorf("one partition: %s", got)
 	}
-	// Four partitions and two seats. A new owner also holds the partition's summary for a moment.
-	got := w.mustRun("status", "--json")
-	if strings.Count(got, `"name"`)-strings.Count(got, `:simba.summary"`) != 6 {
-		w.t.Errorf("as JSON: %s", got)
-	}
+	// A new owner also holds the partition's summary for a moment.
+	w.waitFor("status --json lists exactly four partitions and two seats", func() bool {
+		return strings.Count(w.mustRun("status", "--json"), `"name"`) == 6
+	})
 }
 
 // TestWatchGroup: simba watch shows how many partitions each member owns, and with --json the owner of each partition.
