@@ -22,6 +22,14 @@ func TestWaiterReportsNoHolderDuringAnOutage(t *testing.T) {
 			_, err := c.Once(ctx, "n", "key", untilDone)
 			return err
 		},
+		"Semaphore": func(ctx context.Context, c *simba.Client) error {
+			_, err := c.Semaphore("n", 1).Acquire(ctx)
+			return err
+		},
+		"RWLock": func(ctx context.Context, c *simba.Client) error {
+			_, err := c.RWLock("n").Lock(ctx)
+			return err
+		},
 	}
 	timeouts := map[string]time.Duration{"a failed renewal": lease / 2, "the end of its session": 2 * lease}
 	for name, wait := range waits {
