@@ -61,7 +61,8 @@ func TestConformance(t *testing.T) {
 }
 
 // keepAwake runs a client until the test ends. A server of a ZooKeeper 3.8.0 ensemble sometimes
-// overlooks a request until the next one arrives. Real clients renew, but the suite's sessions do not.
+// overlooks a request until the next one arrives. The client's renewals end that wait; the suite's
+// own sessions can be silent for minutes.
 func keepAwake(t *testing.T, d *deployment.Deployment) {
 	store, err := d.Open(t.Context())
 	must(t, err)

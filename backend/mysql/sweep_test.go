@@ -13,7 +13,8 @@ func withSlowScans(t *testing.T) *testConn {
 	backup.MustExec("START TRANSACTION WITH CONSISTENT SNAPSHOT")
 	t.Cleanup(func() { backup.MustExec("ROLLBACK") })
 	conn.MustExec("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
-	conn.MustExec("SET SESSION group_concat_max_len = 16777216") // as the store does; MySQL's default is 1,024
+	// MySQL's default is too short for the names of a sweep.
+	conn.MustExec("SET SESSION group_concat_max_len = " + settings["group_concat_max_len"])
 	conn.MustExec(`INSERT INTO simba_lease (name, token, released)
 		WITH RECURSIVE n (i) AS (SELECT 100 UNION ALL SELECT i + 1 FROM n WHERE i < 349)
 		SELECT CONCAT(a.i, b.i), 1, TRUE FROM n a, n b ORDER BY 1`)
