@@ -96,7 +96,7 @@ func (b *batcher) Receive(ctx actor.Context, msg actor.Message) {
 	case attemptBegan:
 		b.throttle.attemptBegan(ctx, m.call)
 	case recordBegan:
-		b.throttle.recordBegan(ctx, m.call)
+		b.throttle.recordBegan(ctx, m)
 	case stepEnded:
 		b.throttle.stepEnded(ctx, m)
 	case checkThrottle:
@@ -176,6 +176,7 @@ func (b *batcher) answered(ctx actor.Context, id uint64, o outcome) {
 	})
 	switch err := call.check(o); {
 	case err == nil:
+		b.throttle.callTook(ctx.Now().Sub(call.sentAt))
 		call.answer(ctx, o)
 	case l == &b.writes && len(call.requests) > 1 && errors.Is(err, backend.ErrNoExtendedNotes):
 		b.singleUntil = ctx.Now().Add(singleTime) // the store waits for its migration

@@ -22,7 +22,7 @@ func (o *once) returned(ctx actor.Context, m Returned) {
 	o.machine.Apply(ctx, Succeed)
 	o.result.Err = errNoAnswer
 	o.counted, o.patience = true, ctx.After(o.Patience, recordTimeout{})
-	ctx.Send(o.Store, recordBegan{ctx.Self()})
+	ctx.Send(o.Store, recordBegan{call: ctx.Self(), inBucket: o.Keep == 0})
 	if o.Keep == 0 {
 		o.openBucket(ctx, o.notes.fingerprint)
 		o.bucket.writer = o.bucket.open

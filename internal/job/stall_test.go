@@ -76,3 +76,30 @@ func TestStallIsNotReportedAsOverload(t *testing.T) {
 		})
 	}
 }
+
+// The store takes any number of calls at the same time, so many callers must be about as fast as
+// their conflicts over buckets allow.
+func TestDistanceIsNoOverload(t *testing.T) {
+	for name, keep := range map[string]time.Duration{"kept": keep, "plain": 0} {
+		for _, trip := range []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, time.Second} {
+			t.Run(name+"/"+trip.String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					const callers, each = 500, 4
+					l := newStore().link(trip)
+					l.pool = make(chan struct{}, callers)
+					w := &webhooks{client: l.open(t), keep: keep, work: time.Second / 10}
+					began := time.Now()
+					together(callers, func(i int) {
+						for j := range each {
+							w.once(strconv.Itoa(i*each+j), never)
+						}
+					})
+					trips, warnings := int(time.Since(began)/trip/each), w.client.Snapshot().Warnings
+					if trips > 30 || w.recorded.Load() != callers*each || len(warnings) > 0 {
+						t.Errorf("%d keys were recorded, in %d round trips each, with the warnings %+v", w.recorded.Load(), trips, warnings)
+					}
+				})
+			})
+		}
+	}
+}

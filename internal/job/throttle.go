@@ -20,7 +20,10 @@ type (
 	// counts from now on, so that a call for a complete key costs the throttle nothing.
 	attemptBegan struct{ call actor.Ref }
 	// recordBegan says that the function of a call has succeeded.
-	recordBegan struct{ call actor.Ref }
+	recordBegan struct {
+		call     actor.Ref
+		inBucket bool
+	}
 	// stepEnded follows throttled, attemptBegan or recordBegan.
 	stepEnded struct {
 		call     actor.Ref
@@ -44,6 +47,8 @@ const (
 	// overloadPeriods is how long the store must be behind before a warning. Catching up after an
 	// outage takes less.
 	overloadPeriods = 3
+	// The round trips that a step may take on an idle store. Keys that share a bucket take turns.
+	stepTrips, bucketTrips = 4, 32
 )
 
 var errOverloaded = errors.New("simba: the store is behind with the records of finished work, so new work waits")
@@ -58,12 +63,17 @@ var errOverloaded = errors.New("simba: the store is behind with the records of f
 // it. Most places go to the newest caller, which has the most time left, so that the store's effort
 // is not spent on callers that are about to give up.
 //
+// A step that takes only the round trips that it needs anyway is prompt, because fewer calls do not
+// bring a distant store any closer.
+//
 // Invariant: a call is in at most one of waiting, starting and recording. The timer runs while the
 // throttle is on or a call records.
 type throttle struct {
 	BatcherConfig
 	window float64 // 0 while the throttle is off
 	behind int     // periods with steps, since the last one in which no new call had to wait
+
+	roundTrip time.Duration // of the fastest call so far; 0 before the first
 
 	waiting, starting, recording callList
 	admitted                     int // calls that have waited
@@ -78,6 +88,7 @@ type throttlePeriod struct {
 	steps        int           // that the store has done
 	slowest      time.Duration // of those
 	recordedLate bool          // a record has taken over a Timeout
+	recordedLong bool          // the same, even if round trips explain it
 	hadWaiters   bool
 }
 
@@ -98,7 +109,26 @@ func (t *throttle) oldestRecord(ctx actor.Context) time.Duration {
 	if t.recording.len() == 0 {
 		return 0
 	}
-	return ctx.Now().Sub(t.recording.oldest().since)
+	return t.delayOf(ctx, t.recording.oldest())
+}
+
+// delayOf returns for how long a step has been under way, or 0 if its round trips explain that.
+func (t *throttle) delayOf(ctx actor.Context, call listedCall) time.Duration {
+	trips := time.Duration(stepTrips)
+	if call.inBucket {
+		trips = bucketTrips
+	}
+	if took := ctx.Now().Sub(call.since); took > trips*t.roundTrip {
+		return took
+	}
+	return 0
+}
+
+// callTook takes in the duration of a successful call to the store.
+func (t *throttle) callTook(d time.Duration) {
+	if d = max(d, 1); t.roundTrip == 0 || d < t.roundTrip {
+		t.roundTrip = d
+	}
 }
 
 // arrive takes the first read of a call while the throttle is on. [throttle.next] returns it.
@@ -131,8 +161,8 @@ func (t *throttle) attemptBegan(ctx actor.Context, call actor.Ref) {
 	t.starting.add(listedCall{ref: call, since: ctx.Now()})
 }
 
-func (t *throttle) recordBegan(ctx actor.Context, call actor.Ref) {
-	t.recording.add(listedCall{ref: call, since: ctx.Now()})
+func (t *throttle) recordBegan(ctx actor.Context, m recordBegan) {
+	t.recording.add(listedCall{ref: m.call, since: ctx.Now(), inBucket: m.inBucket})
 	t.planCheck(ctx)
 }
 
@@ -146,7 +176,7 @@ func (t *throttle) stepEnded(ctx actor.Context, m stepEnded) {
 	if !m.answered || !isStart && !isRecord {
 		return
 	}
-	took := ctx.Now().Sub(call.since)
+	took := t.delayOf(ctx, call)
 	switch {
 	case !t.isOn() && took > t.Timeout/4 && t.underWay() >= minWindow:
 		t.turnOn(ctx)
@@ -160,6 +190,7 @@ func (t *throttle) stepEnded(ctx actor.Context, m stepEnded) {
 		t.period.steps++
 		t.period.slowest = max(t.period.slowest, took)
 		t.period.recordedLate = t.period.recordedLate || isRecord && took > t.Timeout
+		t.period.recordedLong = t.period.recordedLong || isRecord && ctx.Now().Sub(call.since) > t.Timeout
 	}
 }
 
@@ -214,7 +245,7 @@ func (t *throttle) check(ctx actor.Context) {
 		t.Sink(observe.StoreWarning{Cause: "overload", Text: "the store is behind with the records of finished work, " +
 			"so new calls of Once wait; lower the load, or give the store more capacity"})
 	}
-	if period.recordedLate {
+	if period.recordedLong {
 		for call := range t.recording.all {
 			ctx.Send(call.ref, keepTrying{})
 		}

@@ -18,6 +18,8 @@ type listedCall struct {
 	ref   actor.Ref
 	since actor.Instant
 	read  *backend.ReadNotesRequest // of a call that waits
+
+	inBucket bool // the call records a key without a lifetime
 }
 
 func (l *callList) len() int { return len(l.byRef) }
