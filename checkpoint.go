@@ -98,7 +98,7 @@ func (c *Client) checkpointActor(t *Term) actor.Ref {
 		ref.Tell(job.Close{})
 		return first.(actor.Ref)
 	}
-	context.AfterFunc(t.Context(), func() {
+	context.AfterFunc(t.engine().Context(), func() {
 		c.checkpoints.Delete(t)
 		ref.Tell(job.Close{})
 	})

@@ -65,8 +65,10 @@ type Client struct {
 	notes    actor.Ref // batches the calls for notes
 
 	listener   actor.Ref   // for the requests of operators
-	summarizer actor.Ref   // of the results of Once
+	summarizer actor.Ref   // of the results of Once and of tasks
 	summarized atomic.Bool // the summarizer has received one
+
+	reporters atomic.Int64 // see [schedule.Config]
 
 	mu        sync.Mutex
 	resources map[resource]caller
@@ -74,6 +76,10 @@ type Client struct {
 	services  services                // the elections and groups among them
 	keys      map[nameAndKey]*keyTurn // for which calls of Once are under way
 	locks     map[string]*Locks       // the latest lock of each name that was acquired
+
+	// These are zero until Close begins. mu guards them.
+	drainsUntil time.Time // when the longest Drain is over
+	drainEnded  time.Time // when a resource with a Drain has last ended
 }
 
 // The names of the two actors that a client cannot work without.

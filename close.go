@@ -11,13 +11,16 @@ import (
 //
 //  1. Elections and schedules stop as with [Election.Stop], groups leave, and calls of
 //     [Client.OnceWith] that have a Drain begin it.
-//  2. When these have ended, or one renew interval after the longest [Drain], the other functions are
+//  2. When these have ended, or one renew interval after the last [Drain], the other functions are
 //     cancelled, such as those of [Client.WithLock]. When all functions have returned, the remaining
 //     locks are released and the session is closed.
 //
 // Until a function has returned, it keeps full use of the client: its locks and permits stay valid, and
 // it may make new calls, from any goroutine that has its context. It cannot start an election, a
 // schedule or a group. All other calls fail with [ErrClosed] from the start, including those that wait.
+//
+// The context of a lock is cancelled with the function whose context was passed to take it. For other
+// locks, that happens half a renew interval after the last drain, unless they are released by then.
 //
 // Close returns nil when all of that is done, all callbacks and tasks have returned, and the logger and
 // the functions for events have received all events. It waits for a function that ignores its cancelled
@@ -61,6 +64,8 @@ func (c *Client) startClosing() {
 		if first && second {
 			c.firstPhase += c.params.RenewInterval
 		}
+		c.drainsUntil = time.Now().Add(drain)
+		c.interruptLocks()
 		go c.shutDown(drain)
 	})
 }
@@ -99,8 +104,8 @@ func (c *Client) shutDown(drain time.Duration) {
 	defer time.AfterFunc(drain, c.drained.reach).Stop()
 	// One lease duration after the first phase, every handover has ended. What is left are tasks that
 	// ignore their contexts and callbacks that do not return.
-	limit := c.firstPhase + max(c.params.Lease, c.SessionSnapshot().Granted)
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	lease := max(c.params.Lease, c.SessionSnapshot().Granted)
+	ctx, cancel := c.untilAfterDrains(context.Background(), c.firstPhase-drain+lease)
 	defer cancel()
 
 	c.handOver(ctx)
@@ -130,8 +135,47 @@ func (c *Client) shutDown(drain time.Duration) {
 func (c *Client) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, c.firstPhase)
 	defer cancel()
+	ctx, cancel = c.untilAfterDrains(ctx, c.params.RenewInterval)
+	defer cancel()
 	ended, _ := c.stopResources(handsOverFirst)
 	waitFor(ctx, ended)
+}
+
+// untilAfterDrains returns a context that ends when nothing has drained for d.
+func (c *Client) untilAfterDrains(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		c.awaitDrains(ctx, d)
+		cancel()
+	}()
+	return ctx, cancel
+}
+
+// awaitDrains waits until nothing has drained for d. It returns false if ctx is done first.
+func (c *Client) awaitDrains(ctx context.Context, d time.Duration) bool {
+	for left := d; left > 0; left = d - c.sinceDrains() {
+		select {
+		case <-time.After(left):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// sinceDrains returns for how long nothing has drained. An idle schedule ends immediately, so its
+// Drain does not count.
+func (c *Client) sinceDrains() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	since := time.Since(c.drainEnded)
+	for r := range c.resources {
+		if drainTimeOf(r) > 0 {
+			since = 0
+			break
+		}
+	}
+	return max(since, time.Since(c.drainsUntil))
 }
 
 // endFunctions cancels the outermost functions, and waits until all have returned. A function may leave

@@ -93,6 +93,9 @@ type Election struct {
 	oneRun   bool          // it belongs to a call of Lead
 	drain    time.Duration // see Drain
 	schedule *Schedule     // nil unless a schedule runs in the terms
+
+	results  *taskResults // of the task of Run; otherwise nil
+	unwanted atomic.Bool  // the program has called Stop
 }
 
 // electionConfig has the settings that differ between Elect, Run, Lead and Schedule.
@@ -105,6 +108,7 @@ type electionConfig struct {
 	slot         *atomic.Pointer[Election] // shows an election of a group before its task can start
 	onResult     func(error)               // receives the result of a task that returned during its term; may be nil
 	plan         *schedule.Plan            // when to run the task; nil to run it once per term
+	results      *taskResults              // of the task of Run; otherwise nil
 	afterReturn  Policy
 	afterFailure Policy
 	about        observe.Record // what its events are about; by default an election
@@ -142,6 +146,8 @@ func (c *Client) Run(name string, fn TaskFunc, opts ...RunOption) (*Election, er
 	if err := cfg.apply(name, opts); err != nil {
 		return nil, err
 	}
+	cfg.results = &taskResults{client: c, onlyFailures: true, failedAfter: new(atomic.Int64)}
+	cfg.task = cfg.results.around(fn)
 	return c.elect(name, cfg)
 }
 
@@ -223,7 +229,7 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
-	e := &Election{client: c, name: name, oneRun: cfg.onResult != nil, done: make(chan struct{})}
+	e := &Election{client: c, name: name, oneRun: cfg.onResult != nil, results: cfg.results, done: make(chan struct{})}
 	hostConfig := task.HostConfig{
 		Name: name, Listener: cfg.listener.engine(c), Values: cfg.values, OnResult: cfg.onResult,
 		Executor: task.Executor(c.executor), Callers: c.callers, Running: &c.running,
@@ -310,6 +316,9 @@ func (e *Election) ended() {
 	if e.schedule != nil {
 		e.client.system.Stop(e.schedule.ref)
 	}
+	if e.results != nil && e.unwanted.Load() {
+		e.results.withdraw()
+	}
 	e.client.unregister(e)
 	close(e.done)
 }
@@ -340,6 +349,7 @@ func (e *Election) Done() <-chan struct{} { return e.done }
 // ctx, and the handover continues. From within a callback or a task Stop starts the handover and
 // returns nil.
 func (e *Election) Stop(ctx context.Context) error {
+	e.unwanted.Store(true)
 	return ignoreClosed(e.ask(ctx, election.Stop{}, "stopping"))
 }
 

@@ -218,7 +218,7 @@ func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquir
 		return err
 	}
 	defer c.running.Done()
-	ended := l.Context()
+	ended := l.engine().Context()
 	defer context.AfterFunc(ended, func() { cancel(context.Cause(ended)) })()
 	err = c.callLocked(fnCtx, l.Term, fn)
 	return joinErrors(err, l.EnsureValid(0))
@@ -278,6 +278,7 @@ func (c *Client) acquire(ctx context.Context, how lock.Acquire, l *Locks) (*Lock
 			c.locks[t.Name()] = l
 		}
 	}
+	l.interruptIfClosing(ctx)
 	return l, nil
 }
 

@@ -3,6 +3,7 @@ package simba
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -24,6 +25,7 @@ type onceCall struct {
 	turn      *keyTurn
 	outcome   job.Outcome    // of the function, for its record
 	record    job.Completion // of the key, if it is complete and kept
+	outOfTime atomic.Bool    // the function has outlasted a drain that was not part of a handover
 }
 
 // requestStop implements resource.
@@ -117,7 +119,8 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceRe
 			cancel(nil)
 		}()
 	}
-	defer context.AfterFunc(t.Context(), func() { cancel(context.Cause(t.Context())) })()
+	ended := t.engine().Context()
+	defer context.AfterFunc(ended, func() { cancel(context.Cause(ended)) })()
 	result.Ran = true
 	return result, o.client.callLocked(ctx, t, fn)
 }

@@ -42,6 +42,7 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 			limit, stop := context.WithTimeout(o.client.drained, drain)
 			defer stop()
 			waitFor(limit, drained.Done())
+			o.outOfTime.Store(drained.Err() == nil && hasGivenUp(cause) && o.client.closing.Err() == nil)
 		}
 		cancel(cause)
 	})
@@ -49,6 +50,12 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 		cancel(cause)
 		stop()
 	}
+}
+
+// hasGivenUp reports whether a context was cancelled because its caller does not wait any longer. A
+// handover and a signal have their own causes.
+func hasGivenUp(cause error) bool {
+	return cause == context.Canceled || cause == context.DeadlineExceeded
 }
 
 // timeToDrain returns the length of a drain that begins now. A run with Retry that a handover has

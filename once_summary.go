@@ -2,6 +2,7 @@ package simba
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -11,25 +12,33 @@ import (
 )
 
 // summarize lets operators see the result of a run of Once. It does not wait for the store. A run
-// that has only answered the cancellation of ctx has no result.
+// that has only answered the cancellation of ctx has no result, unless it has run out of time.
 func (o *onceCall) summarize(ctx context.Context, err error) {
 	c, s := o.client, job.Summary{Name: o.name}
 	switch now := time.Now(); {
-	case !c.view.Load().ExtendedNotes:
-		return
 	case err == nil:
 		s.Success = now.UnixMilli()
 		if o.options.Keep > 0 {
 			s.Expires = now.Add(o.options.Keep).UnixMilli()
 		}
+	case o.outOfTime.Load():
+		err = fmt.Errorf("the run was stopped %v after its caller had given up: %w", o.options.Drain, err)
+		fallthrough
 	case isFailure(ctx, err) || ctx.Err() == context.DeadlineExceeded:
 		s.Failure, s.Error = now.UnixMilli(), job.ErrorText(err)
 		s.FailedBy, s.FailedKey = c.label, hide.Text(o.key)
 	default:
 		return
 	}
-	c.summarized.Store(true)
-	c.summarizer.Tell(s)
+	c.tellSummarizer(s)
+}
+
+// tellSummarizer passes a result on, if the store can show it to operators.
+func (c *Client) tellSummarizer(result actor.Message) {
+	if c.view.Load().ExtendedNotes {
+		c.summarized.Store(true)
+		c.summarizer.Tell(result)
+	}
 }
 
 // flushSummaries writes the last results of Once before the session closes. It does not wait long

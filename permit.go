@@ -156,6 +156,7 @@ func (c *Client) request(ctx context.Context, r permit.Request, how lock.Acquire
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.terms = []*Term{(*Term)(answer.(lock.Acquired).Terms[0])}
+	l.interruptIfClosing(ctx)
 	return firstLock(l, nil)
 }
 

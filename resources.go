@@ -44,6 +44,9 @@ func (c *Client) unregister(r resource) {
 		return
 	}
 	delete(c.resources, r)
+	if !c.drainsUntil.IsZero() && drainTimeOf(r) > 0 {
+		c.drainEnded = time.Now()
+	}
 	if name, last := c.services.remove(r); last {
 		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, nameUnused{name}})
 	}

@@ -300,7 +300,7 @@ func (s *Schedule) part(plan *schedule.Plan) *assembly.Schedule {
 	c := s.election.client
 	return &assembly.Schedule{
 		Plan: plan, Wall: schedule.WallClock, View: &s.view, Progress: &s.progress,
-		Label: c.label, ExtendedNotes: func() bool { return c.view.Load().ExtendedNotes },
+		Label: c.label, Reporters: &c.reporters, ExtendedNotes: func() bool { return c.view.Load().ExtendedNotes },
 		Spawn: func(name string, behavior actor.Behavior) actor.Ref {
 			s.ref = c.system.Spawn(name, behavior)
 			return s.ref
@@ -320,7 +320,13 @@ func (s *Schedule) Done() <-chan struct{} { return s.election.Done() }
 
 // Stop ends the schedule. It cancels the current run and waits for it, as [Election.Stop] does for a
 // task, after the time of [Drain].
-func (s *Schedule) Stop(ctx context.Context) error { return s.election.Stop(ctx) }
+//
+// If this client leads a schedule that is not durable, the job leaves the list of jobs until a
+// different client leads it. After [Client.Close] alone, it stays there, and becomes overdue.
+func (s *Schedule) Stop(ctx context.Context) error {
+	s.ref.Tell(schedule.End{})
+	return s.election.Stop(ctx)
+}
 
 // StepDown lets another client continue the schedule, and contends again after cooldown; see
 // [Election.StepDown].

@@ -75,6 +75,7 @@ type Group struct {
 	elections  []atomic.Pointer[Election] // the latest one of each partition
 
 	failedAfter atomic.Int64 // how long the last failing task ran, in nanoseconds
+	presence    presence
 }
 
 // Share joins the group name, whose members share its partitions, numbered from 0. Each partition belongs to one member
@@ -104,6 +105,7 @@ func (c *Client) Share(name string, partitions int, fn PartitionFunc, opts ...Sh
 		return nil, err
 	}
 	g := &Group{client: c, name: name, partitions: partitions, fn: fn, run: cfg.run, done: make(chan struct{}), elections: make([]atomic.Pointer[Election], partitions)}
+	g.presence = presence{client: c, group: name}
 	c.members.mu.Lock()
 	waits := c.members.add(g)
 	g.ref = c.system.Spawn("group "+name, onExit{g.ended, group.New(group.Config{
@@ -181,7 +183,15 @@ func (g *Group) elect(partition int, gate *group.Gate) actor.Ref {
 	cfg.about = observe.Record{Kind: observe.KindPartition, Group: g.name, Partition: partition}
 	cfg.task = func(ctx context.Context, t *Term) error { return g.fn(ctx, partition, t) }
 	if cfg.plan == nil {
-		cfg.task = func(ctx context.Context, t *Term) error { return g.runTask(ctx, partition, t) }
+		results := &taskResults{client: g.client, failedAfter: &g.failedAfter}
+		var last *Term // the tasks of an election run one at a time
+		cfg.task = results.around(func(ctx context.Context, t *Term) error {
+			if t != last {
+				last = t
+				g.presence.work()
+			}
+			return g.fn(ctx, partition, t)
+		})
 	}
 	e, err := g.client.elect(group.PartitionName(g.name, partition), cfg)
 	if err != nil {
@@ -198,7 +208,10 @@ func (g *Group) ended() {
 }
 
 // requestStop implements resource.
-func (g *Group) requestStop() { g.ref.Tell(actor.NewRequest(group.Leave{}, discardReply{})) }
+func (g *Group) requestStop() {
+	g.presence.leave()
+	g.ref.Tell(actor.NewRequest(group.Leave{}, discardReply{}))
+}
 
 // drainTime implements drainer.
 func (g *Group) drainTime() time.Duration {
@@ -226,6 +239,7 @@ func (g *Group) Leave(ctx context.Context) error {
 		g.requestStop()
 		return nil
 	}
+	g.presence.leave()
 	return ignoreClosed(g.client.askToDrain(ctx, g.drainTime(), g.ref, group.Leave{}, "leaving the group", g.name))
 }
 

@@ -47,10 +47,13 @@ func (t *Term) Reason() Reason { return t.engine().Reason() }
 // Context returns a context that is cancelled when the term ends, with an [*EndedError] as its
 // cause. Every call returns the same context. When the deadline passes, the context is cancelled
 // as soon as the session notices; [Term.Valid] returns false at once.
-func (t *Term) Context() context.Context { return t.engine().Context() }
+//
+// [Client.Close] may cancel the context of a lock earlier, with [ErrHandover] as its cause. The lock
+// then stays valid until the functions of the client have returned.
+func (t *Term) Context() context.Context { return term.WorkContext(t.engine()) }
 
 // Done returns a channel that is closed when the term ends: the Done channel of [Term.Context].
-func (t *Term) Done() <-chan struct{} { return t.engine().Done() }
+func (t *Term) Done() <-chan struct{} { return t.Context().Done() }
 
 // Reason says why a term has ended. The method Voluntary reports whether this client wanted the
 // end, and String returns the name that logs and metrics use, like DEADLINE_PASSED.

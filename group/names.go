@@ -48,7 +48,7 @@ func limitBit(bit int) flag { return flagLimited + flag(strconv.Itoa(bit)) }
 // PartitionName returns the name of the lease of a partition.
 func PartitionName(group string, partition int) string { return group + ":" + strconv.Itoa(partition) }
 
-func seatName(group string, seat int) string { return group + ":member:" + strconv.Itoa(seat) }
+func seatName(group string, seat int) string { return job.MemberName(group, seat) }
 func fullName(group string, seat int) string { return group + ":full:" + strconv.Itoa(seat) }
 func joinName(group string) string           { return job.JoinName(group) }
 

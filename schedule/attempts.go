@@ -19,6 +19,9 @@ type attempts struct {
 	record    Record
 	previous  Record        // the record before the last beginRetry
 	notBefore actor.Instant // the end of the back-off, by the actor's clock
+	// doubted is the unfinished tick of an earlier term of a schedule that is not durable, or zero.
+	// A different leader may have succeeded since.
+	doubted Moment
 }
 
 // failure says why, where and for which tick work has failed.
@@ -32,8 +35,22 @@ type failure struct {
 func (a *attempts) beginTerm() {
 	a.notBefore = 0
 	if !a.Plan.Durable {
-		a.record.Running = false
+		a.doubted = cmp.Or(a.doubted, a.record.Unfinished)
+		a.record.Running, a.record.Unfinished = false, 0
 	}
+}
+
+// settleDoubt restores the unfinished tick of an earlier term, unless the stored record or this term
+// has a later success.
+func (a *attempts) settleDoubt(ctx actor.Context, note string) {
+	if a.doubted == 0 {
+		return
+	}
+	stored, _ := parseRecord(note)
+	if max(a.record.Success, stored.Success-a.offsetToWall(ctx)) < a.doubted {
+		a.record.Unfinished = a.doubted
+	}
+	a.doubted = 0
 }
 
 // load replaces the record by that of the last leader.
@@ -125,20 +142,21 @@ func (a *attempts) idleTime(ctx actor.Context) time.Duration {
 }
 
 // beginFirst marks the first attempt for a tick as running.
-func (a *attempts) beginFirst(due dueTick) {
+func (a *attempts) beginFirst(ctx actor.Context, due dueTick) {
 	r := &a.record
 	r.Tick, r.Skipped, r.Attempt, r.Handovers = due.tick, due.skipped, 0, 0
-	a.beginAttempt()
+	a.beginAttempt(ctx)
 }
 
 // beginRetry marks the next attempt for the same tick as running.
-func (a *attempts) beginRetry() {
+func (a *attempts) beginRetry(ctx actor.Context) {
 	a.previous = a.record
-	a.beginAttempt()
+	a.beginAttempt(ctx)
 }
 
-func (a *attempts) beginAttempt() {
+func (a *attempts) beginAttempt(ctx actor.Context) {
 	r := &a.record
+	r.Began = a.wallNow(ctx)
 	r.Attempt, r.Running, r.RetryAt, r.By = r.Attempt+1, true, 0, a.Label
 	if r.Unfinished == 0 {
 		r.Unfinished = max(r.Tick, 1)

@@ -35,6 +35,9 @@ type Config struct {
 	// ExtendedNotes reports whether the store has them, so that operators can read the record. A plan
 	// that is not durable then writes it too, which needs Session. Nil means that it has none.
 	ExtendedNotes func() bool
+	// Reporters counts the schedules of the process that write such records, and so share a budget of
+	// writes. It may be nil.
+	Reporters *atomic.Int64
 	// HandsRetriesOver makes the election step down after a failed run that will be repeated.
 	HandsRetriesOver bool
 }

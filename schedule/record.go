@@ -37,6 +37,9 @@ type Record struct {
 	FailedTick Moment `json:"failed_tick,omitempty"` // the tick of that failure
 	By         string `json:"by,omitempty"`          // the label of the process of the last run
 
+	Began Moment        `json:"began,omitempty"` // when the run began; stored only while it goes on
+	Limit time.Duration `json:"limit,omitempty"` // the timeout of each run, or zero
+
 	Job    string `json:"name,omitempty"`   // its name, only if that of the lease does not show it
 	When   string `json:"when,omitempty"`   // the cron expression, or "every 30s" or "rate 30s"
 	Zone   string `json:"zone,omitempty"`   // of the cron expression
@@ -50,7 +53,7 @@ type Record struct {
 	Volatile bool `json:"volatile,omitempty"`
 
 	Set     string `json:"set,omitempty"`     // the set of schedules that has the job, if any
-	Retired Moment `json:"retired,omitempty"` // when that set removed the job; no further run is due
+	Retired Moment `json:"retired,omitempty"` // when that set or the program ended the job; no further run is due
 }
 
 // Retire is the edit of a [Record] with which a set marks a job that it has removed. It leaves the
@@ -80,7 +83,7 @@ const (
 func (r *Record) describe(name string, p *Plan, token uint64) {
 	r.Job, r.Writer = job.HiddenName(name, job.RunsName(name)), token
 	r.Volatile, r.Retired, r.Slack = !p.Durable, 0, p.Jitter+p.Delay
-	r.Set = p.Set
+	r.Set, r.Limit = p.Set, p.RunTimeout
 	r.When, r.Zone = fmt.Sprintf("%s %v", strings.ToLower(p.when.kind.String()), p.when.interval), ""
 	if p.calendar != nil {
 		r.When, r.Zone = strings.Join(strings.Fields(p.when.line), " "), p.calendar.zoneName
@@ -89,6 +92,9 @@ func (r *Record) describe(name string, p *Plan, token uint64) {
 
 // text returns the record as a note. To make it fit, it shortens the error, and then the rest.
 func (r Record) text() string {
+	if !r.Running {
+		r.Began = 0
+	}
 	r.By, r.FailedBy = job.ShortLabel(r.By), job.ShortLabel(r.FailedBy)
 	r.When, r.Zone = job.Shorten(r.When, maxWhen), job.Shorten(r.Zone, maxZone)
 	return job.EncodeWithin(backend.MaxNote, &r, &r.Error, &r.When, &r.Zone, &r.By, &r.FailedBy, &r.Job)

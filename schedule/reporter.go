@@ -11,11 +11,15 @@ import (
 // reporter writes the [Record] of a schedule that is not durable, for operators. It does not report
 // its own failures: operators then see that the record is not that of the current leader, or old.
 //
+// It writes news promptly. A further run with the same result is routine, and waits for the budget
+// that the reporters of a process share.
+//
 // Invariant: no run waits for it. It begins at most one write per Timeout, and one more at a
 // handover. One write is under way at a time.
 type reporter struct {
 	*env
 	active bool      // the store allows reports, and the term has not ended
+	ends   bool      // the last write of the term retires the record
 	note   actor.Ref // has the record; nil before the first write of a term
 	before Record    // of this process, when the term began
 	sent   status    // in the last write
@@ -26,6 +30,8 @@ type reporter struct {
 	flushing  bool          // a handover waits for that write
 	notBefore actor.Instant // the earliest time for the next write
 	timer     actor.Timer   // for the next write or the end of a flush, or nil
+	routineAt actor.Instant // the earliest time for a routine write
+	patient   bool          // timer waits for routineAt
 }
 
 // status is what a schedule has to report. Its moments are by the clock of the plan.
@@ -41,21 +47,67 @@ type reportDue struct{}
 // It is also the longest time for which a report delays a handover.
 const maxReportWait = time.Second
 
+const (
+	// routineEvery is the time between two routine writes of a process, in timeouts.
+	routineEvery = 3
+	// maxRoutinePause limits how far a record is behind, however many schedules a process leads.
+	maxRoutinePause = 10 * time.Minute
+)
+
+// count adds to the number of active reporters in the process, and returns it.
+func (r *reporter) count(change int64) int64 {
+	if r.Reporters == nil {
+		return 1
+	}
+	return r.Reporters.Add(change)
+}
+
 func (r *reporter) wait() time.Duration { return min(maxReportWait, r.Timeout/2) }
 
 // beginTerm plans the first write. record is the one that this process has from its earlier terms.
 func (r *reporter) beginTerm(ctx actor.Context, record Record) {
-	*r = reporter{env: r.env, id: r.id, before: record, sent: status{record: record}}
+	*r = reporter{env: r.env, id: r.id, ends: r.ends, before: record, sent: status{record: record}}
 	r.active = r.hasExtendedNotes()
 	if r.active {
+		r.count(1)
 		r.timer = ctx.After(r.wait(), reportDue{})
 	}
 }
 
 // plan makes sure that a write follows if s is new.
 func (r *reporter) plan(ctx actor.Context, s status) {
-	if r.active && r.timer == nil && !r.writing && s != r.sent {
-		r.timer = ctx.After(max(r.wait(), r.notBefore.Sub(ctx.Now())), reportDue{})
+	if !r.active || r.writing || s == r.sent {
+		return
+	}
+	at, patient := r.notBefore, r.isRoutine(s)
+	if patient {
+		at = max(at, r.routineAt)
+	}
+	if r.timer == nil || r.patient && !patient {
+		stopTimer(&r.timer)
+		r.patient, r.timer = patient, ctx.After(max(r.wait(), at.Sub(ctx.Now())), reportDue{})
+	}
+}
+
+// isRoutine reports whether s only adds runs that have gone like the last one that was written.
+func (r *reporter) isRoutine(s status) bool {
+	now, sent := s.record, r.sent.record
+	switch {
+	case sent.Success == r.before.Success && sent.Failure == r.before.Failure:
+		return false // this term has written no result yet
+	case now.Tick == sent.Tick, sent.Running && !now.Running:
+		return false
+	case sent.Failure > sent.Success:
+		return now.Failure > now.Success
+	}
+	return now.Failure == sent.Failure
+}
+
+// timerFired writes s, unless it has become routine since the write was planned.
+func (r *reporter) timerFired(ctx actor.Context, s status) {
+	r.timer = nil
+	if r.patient || !r.isRoutine(s) || !ctx.Now().Before(r.routineAt) {
+		r.write(ctx, s)
 	}
 }
 
@@ -68,14 +120,27 @@ func (r *reporter) write(ctx actor.Context, s status) {
 	}
 	r.id++
 	r.sent, r.writing, r.notBefore = s, true, ctx.Now().Add(r.Timeout)
-	ctx.Send(r.note, job.Update{ID: r.id, Edit: r.newReport(ctx, s)})
+	pause := min(time.Duration(r.count(0))*min(routineEvery*r.Timeout, maxRoutinePause), maxRoutinePause)
+	r.routineAt = ctx.Now().Add(pause)
+	edit := r.newReport(ctx, s)
+	var lifetime time.Duration
+	if r.flushing && r.ends { // a leader that follows within the lifetime keeps the results
+		edit.news.Retired, lifetime = r.Wall(), minRemoval
+	}
+	ctx.Send(r.note, job.Update{ID: r.id, Edit: edit, Lifetime: lifetime})
 }
 
 // newReport returns the edit with the news of this term, in moments of the wall clock.
 func (r *reporter) newReport(ctx actor.Context, s status) report {
 	own, news := s.record, Record{}
 	news.describe(r.Name, r.Plan, r.term.Token())
-	news.Slack += r.Timeout + r.wait()
+	lag := r.routineAt.Sub(ctx.Now())
+	if s.next != 0 {
+		lag += r.since(ctx, s.next) // nothing is held back before the next tick
+	} else if own.Running {
+		lag += r.since(ctx, own.Tick)
+	}
+	news.Slack += max(lag, r.Timeout) + r.wait()
 	offset := r.offsetToWall(ctx)
 	byWall := func(m Moment) Moment {
 		if m == 0 || m == never {
@@ -86,7 +151,7 @@ func (r *reporter) newReport(ctx actor.Context, s status) report {
 	news.Next, news.Unfinished = byWall(s.next), byWall(own.Unfinished)
 	if own.Tick != r.before.Tick || own.Attempt != r.before.Attempt {
 		news.Tick, news.Attempt, news.Skipped = max(own.Tick+offset, 1), own.Attempt, own.Skipped
-		news.Running, news.By = own.Running, own.By
+		news.Running, news.By, news.Began = own.Running, own.By, byWall(own.Began)
 	}
 	if own.Success != r.before.Success {
 		news.Success = byWall(own.Success)
@@ -108,22 +173,27 @@ func (r *reporter) answered(m job.Result) bool {
 	return true
 }
 
-// mustFlush reports whether a handover has to write s, because the store lacks the result of a run.
+// mustFlush reports whether a handover has to write s, because the store lacks the result of a run
+// or the end of the job.
 func (r *reporter) mustFlush(s status) bool {
 	if !r.active || r.flushing || r.failing || !r.term.Valid() {
 		return false
 	}
-	return s.record != r.sent.record || r.writing && s.record != r.before
+	return r.ends || s.record != r.sent.record || r.writing && s.record != r.before
 }
 
 // flush begins the last write of a term. Its result or a [reportDue] ends the wait for it.
 func (r *reporter) flush(ctx actor.Context, s status) {
+	r.flushing = true
 	r.write(ctx, s)
-	r.flushing, r.timer = true, ctx.After(r.wait(), reportDue{})
+	r.timer = ctx.After(r.wait(), reportDue{})
 }
 
 // close releases the lease of the note, and ignores the answer that is under way.
 func (r *reporter) close(ctx actor.Context) {
+	if r.active {
+		r.count(-1)
+	}
 	r.active, r.writing, r.flushing = false, false, false
 	stopTimer(&r.timer)
 	closeNote(ctx, &r.note)

@@ -151,3 +151,20 @@ func TestRetryOutlastsALeaderThatIsNotDurable(t *testing.T) {
 		)
 	})
 }
+
+func TestReturningLeaderKnowsWhetherItsFailureIsResolved(t *testing.T) {
+	for absence, wantOverdue := range map[time.Duration]bool{minute: true, 10 * minute: false} {
+		inFleet(t, func(f *fleet) {
+			a := f.start("a", eachTenMinutes, fails)
+			b := f.start("b", eachTenMinutes, succeeds)
+			f.until(4 * minute)
+			must(f.StepDown(ctx, "report", 0))
+			time.Sleep(absence)
+			b.Close(ctx)
+			time.Sleep(minute)
+			if s := a.Snapshot().Schedules[0]; s.Token == 0 || s.Due.Before(time.Now()) != wantOverdue {
+				t.Errorf("after an absence of %v, the leader has %+v", absence, s)
+			}
+		})
+	}
+}

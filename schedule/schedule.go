@@ -31,6 +31,10 @@ func New(c Config) actor.Behavior {
 	return actor.AbortOnPanic(s)
 }
 
+// End tells a schedule, before its election stops, that the program does not want the job any more.
+// Unless the schedule is durable, its record then goes.
+type End struct{}
+
 // schedule is the actor. It decides which part works next.
 //
 // Invariant: it waits for at most one of tickNote, recorder, requests and runner at a time.
@@ -101,9 +105,9 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.tickNote.retry(ctx)
 	case job.Result:
 		s.recorderAnswered(ctx, m)
-		if s.reporter.answered(m) && s.reporter.flushing {
-			s.leave(ctx)
-		}
+		s.reporterAnswered(ctx, m)
+	case End:
+		s.reporter.ends = true
 	case reportDue:
 		s.reportDue(ctx)
 
@@ -205,6 +209,9 @@ func (s *schedule) runOverdue(ctx actor.Context) {
 	} else {
 		s.attempts.failTick(ctx, text, s.Label)
 	}
+	if s.recorder.isOpen() {
+		s.recorder.save(ctx, s.attempts.record, noUpdate)
+	}
 }
 
 // drain lets the current run finish. Without a run, it is the same as a cancellation.
@@ -293,11 +300,21 @@ func (s *schedule) status() status {
 	return now
 }
 
+func (s *schedule) reporterAnswered(ctx actor.Context, m job.Result) {
+	switch {
+	case !s.reporter.answered(m):
+	case s.reporter.flushing:
+		s.leave(ctx)
+	case m.Err == nil:
+		s.attempts.settleDoubt(ctx, m.Text)
+	}
+}
+
 func (s *schedule) reportDue(ctx actor.Context) {
 	if s.reporter.flushing {
 		s.leave(ctx) // the store is too slow
 	} else {
-		s.reporter.write(ctx, s.status())
+		s.reporter.timerFired(ctx, s.status())
 	}
 }
 

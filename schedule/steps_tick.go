@@ -90,10 +90,10 @@ func (s *schedule) beginTick(ctx actor.Context, due dueTick) {
 	case s.isLateFromPause(ctx, due.tick):
 		s.skipTicks(ctx, due.tick)
 	case !s.Plan.Durable:
-		s.attempts.beginFirst(due)
+		s.attempts.beginFirst(ctx, due)
 		s.startTick(ctx)
 	case s.term.Valid(): // otherwise the election is about to cancel the task
-		s.attempts.beginFirst(due)
+		s.attempts.beginFirst(ctx, due)
 		s.attempts.planAfter(due.tick)
 		s.machine.Apply(ctx, Note)
 		s.saveRecord(ctx, beginning)
@@ -105,7 +105,7 @@ func (s *schedule) beginRetry(ctx actor.Context) {
 	if skipped := s.skipRetry(ctx); skipped {
 		s.saveRecord(ctx, planning)
 	} else if s.term.Valid() {
-		s.attempts.beginRetry()
+		s.attempts.beginRetry(ctx)
 		s.machine.Apply(ctx, Note)
 		s.saveRecord(ctx, beginning)
 	}

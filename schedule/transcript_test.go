@@ -301,7 +301,7 @@ func (s *script) log(format string, args ...any) {
 
 // descriptions are the fields that only inform operators. Tests with real clients check them.
 var descriptions = map[string][]string{
-	"Record":  {"When", "Zone", "Writer", "Slack", "By", "FailedBy", "FailedTick"},
+	"Record":  {"When", "Zone", "Writer", "Slack", "By", "FailedBy", "FailedTick", "Began", "Limit"},
 	"Request": {"Began"},
 }
 

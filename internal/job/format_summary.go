@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -13,11 +14,11 @@ func SummaryName(name string) string { return derive(name, "summary") }
 // IsSummaryName reports whether lease is the [SummaryName] of some name.
 func IsSummaryName(lease string) bool { return strings.Contains(lease, SummaryName("")) }
 
-// Summary has the last results of a name of Once, or of the task of a partition, for operators. It is
+// Summary has the last results of a name of Once, or of a task, for operators. It is
 // a stored format. Times are milliseconds since 1970. Older versions keep only the first four fields.
 // Sent to the actor from [NewSummarizer], it adds a result.
 type Summary struct {
-	Name    string `json:"name"`              // the argument of Once, or the partition
+	Name    string `json:"name"`              // the argument of Once, the task, the partition or the group
 	Success int64  `json:"success,omitempty"` // when a key last succeeded, or 0
 	Failure int64  `json:"failure,omitempty"` // when a run last failed, or 0
 	Error   string `json:"error,omitempty"`   // its error, shortened to fit
@@ -27,10 +28,12 @@ type Summary struct {
 	// FailedLast decides between a success and a failure in the same millisecond.
 	FailedLast bool `json:"failed_last,omitempty"`
 
-	// Token is that of the last term with a result, for a partition. It is 0 for Once.
+	// Token is that of the last term with a result, for a task. It is 0 for Once.
 	Token uint64 `json:"token,omitempty"`
 	// Expires is when the last kept key of the name expires. It is 0 if some key has no end.
 	Expires int64 `json:"expires,omitempty"`
+
+	Members Members `json:"members,omitempty"` // of a group without a schedule
 }
 
 // maxFailedKey is the size of [Summary.FailedKey], in bytes.
@@ -49,9 +52,12 @@ func (s Summary) IsFailing() bool {
 	return s.Failure > s.Success || s.Failure == s.Success && s.FailedLast
 }
 
+// IsFailingTask reports whether the last result is the failure of a task, and not that of a key.
+func (s Summary) IsFailingTask() bool { return s.IsFailing() && s.Token != 0 && s.FailedKey == "" }
+
 // IsObsolete reports whether the name has neither a kept key nor an unresolved failure at now.
 func (s Summary) IsObsolete(now int64) bool {
-	return s.Expires != 0 && now >= s.Expires && !s.IsFailing()
+	return s.Expires != 0 && now >= s.Expires && !s.IsFailing() && s.Members != MembersWork
 }
 
 // with returns s with the results of next, unless they are older. The same results may be added
@@ -75,6 +81,7 @@ func (s Summary) with(next Summary) Summary {
 		s.Failure, s.Error = next.Failure, next.Error
 		s.FailedBy, s.FailedKey = ShortLabel(next.FailedBy), Shorten(next.FailedKey, maxFailedKey)
 	}
+	s.Members = cmp.Or(next.Members, s.Members)
 	s.FailedLast = failing && s.Failure == s.Success
 	return s
 }

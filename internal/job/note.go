@@ -3,6 +3,7 @@ package job
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -46,6 +47,8 @@ type (
 	Update struct {
 		ID   uint64
 		Edit Edit
+		// Lifetime, if set, is how long the new text stays. It needs extended notes and a batcher.
+		Lifetime time.Duration
 	}
 	// Result has the Text that the store has confirmed. If Err is set, a write may have happened.
 	Result struct {
@@ -106,7 +109,7 @@ func (n *note) Receive(ctx actor.Context, msg actor.Message) {
 		if n.update != nil {
 			n.attempt(ctx)
 		}
-	case *backend.NoteAnswer, notecall.Timeout:
+	case *backend.NoteAnswer, *backend.WriteNotesAnswer, notecall.Timeout:
 		n.answered(ctx, n.calls.Take(msg))
 	case leaseTimeout:
 		n.fail(ctx, fmt.Errorf("%w %q", errWaiting, n.Name))
@@ -161,7 +164,11 @@ func (n *note) callStore(ctx actor.Context) {
 	if text, write := n.edit(); write {
 		n.sent = backend.Note{Version: n.known.Version + 1, Text: text}
 	}
-	n.calls.Send(ctx, t, n.sent)
+	if n.update.Lifetime > 0 && n.sent.Version > 0 {
+		n.calls.SendExpiring(ctx, t, n.sent, n.update.Lifetime)
+	} else {
+		n.calls.Send(ctx, t, n.sent)
+	}
 }
 
 func (n *note) edit() (text string, write bool) {

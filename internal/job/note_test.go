@@ -96,7 +96,7 @@ func (s *noteStage) noteConfig(options string) NoteConfig {
 
 func (s *noteStage) update(edit Edit) {
 	s.lastID++
-	s.root.Tell(Update{s.lastID, edit})
+	s.root.Tell(Update{ID: s.lastID, Edit: edit})
 }
 
 func TestControlHasTheNameOfItsJobIfItsOwnHidesIt(t *testing.T) {

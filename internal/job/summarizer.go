@@ -1,11 +1,13 @@
 package job
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -29,26 +31,30 @@ const maxSummaryWrites = 32
 // No caller of Once waits for it, and it writes each name at most once per Timeout.
 func NewSummarizer(c SummarizerConfig) actor.Behavior {
 	return &summarizer{
-		Env:     c.Env,
-		pending: make(map[string]Summary),
-		writing: make(map[actor.Ref]Summary),
-		cleaner: cleaner{SummarizerConfig: c},
+		Env:        c.Env,
+		pending:    make(map[string]Summary),
+		writing:    make(map[string]Summary),
+		writers:    make(map[actor.Ref]string),
+		recoveries: recoveries{Env: c.Env, reading: make(map[uint64][]Recovery)},
+		cleaner:    cleaner{SummarizerConfig: c},
 	}
 }
 
 // summarizer is the actor from [NewSummarizer].
 //
 // Invariant: each result is in pending or in writing until the store has confirmed it, or has said
-// that it keeps no notes.
+// that it keeps no notes. Each name has one write at a time, so its results arrive in order.
 type summarizer struct {
 	Env
-	pending  map[string]Summary
-	queue    []string // the names of the current round
-	writing  map[actor.Ref]Summary
-	timer    actor.Timer   // for the next round, or nil
-	next     actor.Instant // the earliest time for that
-	flushers []actor.Ref
-	cleaner  cleaner
+	pending    map[string]Summary
+	queue      []string // the names of the current round
+	writing    map[string]Summary
+	writers    map[actor.Ref]string // the names in writing, by their actors
+	timer      actor.Timer          // for the next round, or nil
+	next       actor.Instant        // the earliest time for that
+	flushers   []actor.Ref
+	cleaner    cleaner
+	recoveries recoveries
 }
 
 // Receive handles one message.
@@ -56,7 +62,20 @@ func (s *summarizer) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case Summary:
 		s.add(m)
+		if m.Members == MembersLeft { // it must come before the word of the next owner
+			s.queue = slices.Insert(s.queue, 0, m.Name)
+		}
+	case Recovery:
+		s.recoveries.add(ctx, m)
+	case checkRecoveries:
+		s.recoveries.endPeriod(ctx)
+	case *backend.ReadNotesAnswer:
+		for _, success := range s.recoveries.answered(ctx, m) {
+			s.add(success)
+			s.queue = append(s.queue, success.Name)
+		}
 	case *actor.Request:
+		s.recoveries.flush(ctx)
 		s.flushers = append(s.flushers, m.ReplyTo())
 		s.queue = slices.Sorted(maps.Keys(s.pending))
 	case writeSummaries:
@@ -64,7 +83,8 @@ func (s *summarizer) Receive(ctx actor.Context, msg actor.Message) {
 	case Amended:
 		s.amended(ctx, m)
 	case actor.Exited:
-		delete(s.writing, m.Ref)
+		delete(s.writing, s.writers[m.Ref])
+		delete(s.writers, m.Ref)
 		s.cleaner.exited(m.Ref)
 	case actor.Started:
 		s.cleaner.plan(ctx)
@@ -82,10 +102,11 @@ func (s *summarizer) add(result Summary) {
 }
 
 func (s *summarizer) amended(ctx actor.Context, m Amended) {
-	switch summary := s.writing[m.From]; {
+	switch summary := s.writing[s.writers[m.From]]; {
 	case m.Err == nil && summary.Expires != 0:
 		s.cleaner.summaryWritten(ctx, summary.Name, m.Replaced == "")
 	case m.Err != nil && !isFinal(m.Err):
+		summary.Members = cmp.Or(s.pending[summary.Name].Members, summary.Members)
 		s.add(summary)
 	}
 }
@@ -93,17 +114,25 @@ func (s *summarizer) amended(ctx actor.Context, m Amended) {
 // writeQueue begins the next writes of the round.
 func (s *summarizer) writeQueue(ctx actor.Context) {
 	for len(s.queue) > 0 && len(s.writing) < maxSummaryWrites {
-		summary, name := s.pending[s.queue[0]], SummaryName(s.queue[0])
+		if _, busy := s.writing[s.queue[0]]; busy {
+			return
+		}
+		summary, ok := s.pending[s.queue[0]]
 		s.queue = s.queue[1:]
+		if !ok {
+			continue
+		}
+		name := SummaryName(summary.Name)
 		delete(s.pending, summary.Name)
 		amend := NewAmend(NoteConfig{Env: s.Env, Name: name, ReplyTo: ctx.Self()}, summary)
-		s.writing[ctx.Spawn("amend "+name, amend)] = summary
+		s.writers[ctx.Spawn("amend "+name, amend)] = summary.Name
+		s.writing[summary.Name] = summary
 	}
 }
 
 // endRound answers the callers of Flush, and plans the next round if it has something to write.
 func (s *summarizer) endRound(ctx actor.Context) {
-	if !s.cleaner.delaysFlush {
+	if !s.cleaner.delaysFlush && len(s.recoveries.reading) == 0 {
 		for _, ref := range s.flushers {
 			ctx.Send(ref, Flush{})
 		}

@@ -57,6 +57,14 @@ func (c *Client) Send(ctx actor.Context, t *term.Term, note backend.Note) {
 	c.startTimeout(ctx)
 }
 
+// SendExpiring is like [Client.Send], for a note with a lifetime. Pass the
+// [*backend.WriteNotesAnswer] to [Client.Take].
+func (c *Client) SendExpiring(ctx actor.Context, t *term.Term, note backend.Note, lifetime time.Duration) {
+	r := c.Begin(ctx, t, note)
+	writes := []backend.NoteWrite{{Lease: r.Lease, Note: note, Lifetime: lifetime}}
+	ctx.Send(c.Store, &backend.WriteNotesRequest{Call: r.Call, Session: r.Session, Writes: writes})
+}
+
 // Begin is like [Client.Send], but returns the request, which the actor must send to Store in the
 // same step.
 func (c *Client) Begin(ctx actor.Context, t *term.Term, note backend.Note) *backend.NoteRequest {
@@ -94,6 +102,11 @@ func (c *Client) Take(msg actor.Message) *backend.NoteAnswer {
 	switch m := msg.(type) {
 	case *backend.NoteAnswer:
 		answer = m
+	case *backend.WriteNotesAnswer:
+		answer = &backend.NoteAnswer{ID: m.ID, Err: m.Err}
+		if len(m.Results) == 1 {
+			answer.Held, answer.Note = m.Results[0].Held, m.Results[0].Note
+		}
 	case Timeout:
 		answer = &backend.NoteAnswer{ID: m.ID, Err: ErrNoAnswer}
 	}

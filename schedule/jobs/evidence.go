@@ -30,6 +30,7 @@ type evidence struct {
 	isPartition bool
 	isSurplus   bool  // the group has fewer partitions by now
 	partitions  []Job // of a group
+	lostMembers bool  // the last member of that group has gone without leaving
 }
 
 // job returns the job of a name.
@@ -38,6 +39,7 @@ func (n notes) job(name string, holders map[string]backend.Holder, now time.Time
 	for _, partition := range n.leases(name)[1:] {
 		e.partitions = append(e.partitions, derive(n.evidence(partition, holders, now), now))
 	}
+	e.lostMembers = n.hasLostMembers(name, holders)
 	return derive(e, now)
 }
 

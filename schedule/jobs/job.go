@@ -34,6 +34,9 @@ type Job struct {
 	Requests int       `json:"requests"`       // requested runs that have no result yet
 	Pause    Pause     `json:"pause,omitzero"` // of the job, or of its group
 
+	Began  time.Time `json:"began,omitzero"`    // of the current run of a schedule, if that is known
+	HeldUp int       `json:"held_up,omitempty"` // ticks that wait for that run, up to 10,000
+
 	PeriodKey string `json:"period_key,omitempty"` // the key of the last run of simba once --per that has begun
 }
 
@@ -58,7 +61,7 @@ const (
 	KindPartition Kind = "partition" // a partition of a group
 	KindOnce      Kind = "once"      // a name of Once
 	KindGroup     Kind = "group"     // a group as a whole; it has the worst state of its partitions
-	KindOther     Kind = "other"     // a task or schedule that keeps no record of its runs
+	KindOther     Kind = "other"     // a task, or a schedule that keeps no record of its runs
 )
 
 // State sums up a job.
@@ -66,9 +69,9 @@ type State string
 
 // The states. A job has the first one that applies.
 const (
-	Removed  State = "removed"  // its set of schedules or its group does not have it any more
+	Removed  State = "removed"  // its set of schedules, its group or its program does not have it any more
 	Paused   State = "paused"   // no run starts; one that began earlier may still be under way
-	Overdue  State = "overdue"  // a run is due and no process leads, or a whole period had no run
+	Overdue  State = "overdue"  // work should be happening, and is not; see [Job.Reason]
 	Running  State = "running"  // a run is under way
 	Retrying State = "retrying" // the last attempt had no success, and another one will follow
 	Failed   State = "failed"   // the last run has failed, or its process has died

@@ -470,7 +470,7 @@ func TestListeningCostsOneCallPerInterval(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		must(f.Pause(ctx, "task-7", jobs.PauseOptions{}))
-		time.Sleep(interval)
+		time.Sleep(2 * interval) // each new term looks once for the failure of an earlier one
 		leader.reads.Store(0)
 		time.Sleep(4 * interval)
 		if a, b := leader.reads.Load(), standby.reads.Load(); a != 4 || b != 0 {

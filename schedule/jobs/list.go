@@ -19,7 +19,8 @@ import (
 //
 // It works while all processes are down. With names, its cost does not depend on other jobs.
 // Without, it goes through all notes without a lifetime, so use a [Poller] to ask repeatedly. Only
-// the records of durable schedules are current; the others are up to a renew interval behind.
+// the records of durable schedules are current; the others show a changed result within a renew
+// interval, and a repeated one within ten minutes.
 func (o *Operator) List(ctx context.Context, names ...string) (jobs []Job, err error) {
 	err = o.read(ctx, names, func(r reader) (err error) {
 		if len(names) == 0 {
@@ -125,7 +126,7 @@ func (r reader) jobsOf(ctx context.Context, name string) ([]Job, error) {
 		return nil, err
 	}
 	hasNote := n[name].Text != "" || n[job.ControlName(name)].Text != ""
-	if j := jobs[0]; j.Kind == KindOther && j.Leader == "" && !hasNote {
+	if j := jobs[0]; j.Kind == KindOther && j.Leader == "" && !hasNote && !j.NeedsAttention() {
 		return nil, errorf(ErrNotFound, "the store has no job %q; simba jobs lists those that it has", name)
 	}
 	return slices.DeleteFunc(jobs, func(j Job) bool {
@@ -161,11 +162,22 @@ func (r reader) describe(ctx context.Context, n notes, names []string) ([]Job, e
 		return nil, err
 	}
 	// A run can end, and its leader can hand over, between the notes and the holders. Such a run
-	// only seems to have lost its process, so its notes are read again.
+	// only seems to have lost its process, so its notes are read again. The same goes for a group.
 	now := time.Now()
 	suspects := slices.DeleteFunc(leases, func(name string) bool {
 		return !n.evidence(name, holders, now).hasOrphanedRun()
 	})
+	var signs []string
+	for _, name := range names {
+		if n.hasLostMembers(name, holders) {
+			suspects, signs = append(suspects, name), append(signs, signsOfLife(name)...)
+		}
+	}
+	members, err := r.holders(ctx, slices.Compact(slices.Sorted(slices.Values(signs)))...)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(holders, members)
 	again, err := r.jobNotes(ctx, suspects...)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ type verdict struct {
 	Job
 	removed  string
 	overdue  string
+	running  string // the age of a long run, and what it holds up
 	retrying bool
 	failed   bool   // the last result is a failure, and the record is current
 	doubt    string // why the records do not show that all is well
@@ -32,6 +33,12 @@ func derive(e evidence, now time.Time) Job {
 		v.addTask(e, now)
 	case len(e.partitions) > 0:
 		v.addPartitions(e.partitions)
+		if e.lostMembers {
+			v.overdue = "its last member has died, or has lost the store"
+		}
+	case e.summary != nil && e.summary.IsFailingTask():
+		v.addRequests(e, false)
+		v.addTask(e, now)
 	case e.summary != nil, e.period != nil, e.hasKeys:
 		v.addOnce(e, now)
 	default:
@@ -59,7 +66,7 @@ func (v *verdict) state() (State, string) {
 	case v.overdue != "":
 		return Overdue, v.overdue
 	case v.Running:
-		return Running, ""
+		return Running, v.running
 	case v.retrying:
 		return Retrying, ""
 	case v.failed:
@@ -122,11 +129,11 @@ func (v *verdict) addPeriod(e evidence, now time.Time) {
 	}
 }
 
-// taskFailureLasts is how long the failure of a partition's task counts while a later owner has
+// taskFailureLasts is how long the failure of a task counts while a later owner has
 // recorded nothing. An owner of this release records a result sooner.
 const taskFailureLasts = 10 * time.Minute
 
-// addTask adds the results of a partition without a schedule.
+// addTask adds the results of a task of Run, or of a partition without a schedule.
 func (v *verdict) addTask(e evidence, now time.Time) {
 	var s job.Summary
 	if e.summary != nil {

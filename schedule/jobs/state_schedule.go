@@ -1,16 +1,11 @@
 package jobs
 
 import (
-	"cmp"
-	"strings"
 	"time"
 
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule"
 )
-
-// startGrace is how long a leader may take to record the start of a run that is due.
-const startGrace = time.Minute
 
 // addSchedule adds the record of a schedule, and its requested runs.
 func (v *verdict) addSchedule(e evidence, now time.Time) {
@@ -24,6 +19,9 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	v.Error, v.FailedBy, v.FailedTick = r.Error, r.FailedBy, fromMoment(r.FailedTick)
 	if r.Retired != 0 && !e.holder.Held {
 		v.Tick, v.removed = fromMoment(r.Tick), "the set "+r.Set+" does not have it any more"
+		if r.Set == "" {
+			v.removed = "its program has stopped it"
+		}
 		return
 	}
 	if reason := whyOutdated(e, r); reason != "" {
@@ -40,6 +38,9 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	}
 	v.Tick, v.Attempt, v.Next = fromMoment(r.Tick), r.Attempt, nextRun(r, e.skip)
 	v.Running, v.retrying = r.Running && !interrupted, fromMoment(r.RetryAt).After(e.skip)
+	if v.Running {
+		v.Began = fromMoment(r.Began)
+	}
 	v.addRequests(e, v.retrying || interrupted)
 
 	tied := r.Failure != 0 && v.LastFailure.Equal(v.LastSuccess) && r.Unfinished != 0
@@ -58,7 +59,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	case v.LastSuccess.IsZero() && !v.failed:
 		v.Reason = "no run has been due yet"
 	}
-	v.checkNext(e, r, now)
+	v.checkProgress(e, r, now)
 }
 
 // beforeUnwrittenTick takes back a run whose term has ended between its record and the note of its
@@ -82,25 +83,6 @@ func whyOutdated(e evidence, r schedule.Record) string {
 	return ""
 }
 
-// checkNext finds a run that should have begun by now.
-func (v *verdict) checkNext(e evidence, r schedule.Record, now time.Time) {
-	if v.Next.IsZero() {
-		return
-	}
-	due := v.Next
-	if r.Volatile {
-		due = due.Add(r.Slack) // the record may be behind
-	}
-	if !e.holder.Held && due.Before(now) {
-		v.overdue = "a run is due, and no process leads"
-	}
-	// v0.4 records neither the times nor the slack, so its leader may just be waiting.
-	idleSince := latest(v.Next, v.LastSuccess, v.LastFailure, e.resumed)
-	if r.When != "" && now.After(idleSince.Add(r.Slack).Add(startGrace)) {
-		v.doubt = "a run is due, and its leader has not recorded a start"
-	}
-}
-
 // nextRun returns when the next retry or tick is due. An operator has skipped those up to skip,
 // which the record shows only if a process has led since.
 func nextRun(r schedule.Record, skip time.Time) time.Time {
@@ -111,17 +93,7 @@ func nextRun(r schedule.Record, skip time.Time) time.Time {
 	if next.IsZero() || next.After(skip) {
 		return next
 	}
-	if _, interval, ok := strings.Cut(r.When, " "); ok && r.Zone == "" {
-		d, _ := time.ParseDuration(interval)
-		d = cmp.Or(d, time.Nanosecond)
-		return next.Add(skip.Sub(next).Truncate(d)).Add(d)
-	}
-	plan, err := schedule.NewPlan("", schedule.Cron(r.When, r.Zone), schedule.Options{})
-	if err != nil { // v0.4 records no expression
-		return time.Time{}
-	}
-	tick, _ := plan.Next(schedule.Moment(skip.UnixNano()))
-	return fromMoment(tick)
+	return timesOf(r, next)(skip)
 }
 
 // addRequests adds the requested runs. A leader writes their results there before its record.
@@ -137,6 +109,9 @@ func (v *verdict) addRequests(e evidence, tickOpen bool) {
 		running := r.RunsUnder(e.holder.Token)
 		if running || !hasTick && !v.Running && r.Attempt > 0 && !r.IsCancelled() {
 			v.Tick, v.Attempt, v.Running = tick, r.Attempt, running
+		}
+		if running && r.Began != 0 {
+			v.Began = latest(fromMilli(r.Began*1000), ended) // a retry has begun after the last attempt
 		}
 		isNewest := r.Ended > 0 && ended.Add(sameResult).After(latest(v.LastSuccess, v.LastFailure))
 		if isNewest && r.Attempt > 0 && !v.Running && !tickOpen {

@@ -212,7 +212,7 @@ func TestLeaderThatStartsNoRunIsNotOK(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		f.wantState("report", jobs.OK)
 		time.Sleep(2 * time.Minute)
-		f.wantState("report", jobs.Unknown)
+		f.wantState("report", jobs.Overdue)
 	})
 }
 

@@ -114,8 +114,12 @@ func TestEndsOfARunOfOnce(t *testing.T) {
 							result += "no time"
 						}
 					}
-					if result != tt.result {
-						t.Errorf("operators see %q, want %q", result, tt.result)
+					want := tt.result
+					if tt.stop == "cancel" && drain > 0 {
+						want = "the run was stopped 1s after its caller had given up: context canceled"
+					}
+					if result != want {
+						t.Errorf("operators see %q, want %q", result, want)
 					}
 				})
 			})

@@ -1,0 +1,98 @@
+package jobs
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba/schedule"
+)
+
+const (
+	// startGrace is how long a leader may take to record the start of a run that is due.
+	startGrace = time.Minute
+	// maxHoldUp is how long a run may keep the next one waiting, unless its time limit allows more.
+	maxHoldUp = 12 * time.Hour
+	// maxHeldUp limits [Job.HeldUp].
+	maxHeldUp = 10_000
+)
+
+// checkProgress finds a run that should have begun by now, whoever leads.
+func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
+	due := v.Next
+	if interval := intervalOf(r); due.IsZero() && !v.Tick.IsZero() && interval > 0 {
+		due = v.Tick.Add(interval) // Every has no next tick during a run
+	}
+	var lag time.Duration
+	if r.Volatile {
+		lag = r.Slack
+	}
+	isDue := !due.IsZero() && now.After(due.Add(lag))
+	switch {
+	case v.Running && isDue:
+		v.HeldUp = countTicks(r, due, now)
+		v.describeRun(now)
+		if now.Sub(latest(due, v.Began, e.resumed)) > maxHoldUp && now.Sub(v.Began) > r.Limit {
+			v.overdue = v.running
+		}
+	case v.Running && (due.IsZero() || now.Before(due)): // later, the record may be about an earlier run
+		v.describeRun(now)
+	case !isDue:
+	case !e.holder.Held:
+		v.overdue = "a run is due, and no process leads"
+	case r.When == "": // v0.4 records neither the times nor the slack, so its leader may just be waiting
+	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumed).Add(r.Slack)) > startGrace:
+		v.overdue = "a run is due, and its leader has not recorded a start"
+	}
+}
+
+// describeRun says how old a long run is, and what waits for it.
+func (v *verdict) describeRun(now time.Time) {
+	var facts []string
+	if age := now.Sub(v.Began).Round(time.Second); !v.Began.IsZero() && age >= time.Minute {
+		facts = append(facts, fmt.Sprintf("the run began %v ago", age))
+	}
+	switch {
+	case v.HeldUp == maxHeldUp:
+		facts = append(facts, fmt.Sprintf("ticks held up: %d or more", v.HeldUp))
+	case v.HeldUp > 0:
+		facts = append(facts, fmt.Sprintf("ticks held up: %d", v.HeldUp))
+	}
+	v.running = strings.Join(facts, "; ")
+}
+
+// countTicks returns the number of ticks from first until now, at least 1.
+func countTicks(r schedule.Record, first, now time.Time) int {
+	tickAfter, count := timesOf(r, first), 1
+	for t := tickAfter(first); !t.IsZero() && t.Before(now) && count < maxHeldUp; t = tickAfter(t) {
+		count++
+	}
+	return count
+}
+
+// intervalOf returns the interval of Every or Rate, or 0.
+func intervalOf(r schedule.Record) time.Duration {
+	_, text, ok := strings.Cut(r.When, " ")
+	if !ok || r.Zone != "" {
+		return 0
+	}
+	interval, _ := time.ParseDuration(text)
+	return cmp.Or(max(interval, 0), time.Nanosecond)
+}
+
+// timesOf returns a function that finds the first tick after a time, or the zero time if the record
+// does not tell. known is an earlier tick.
+func timesOf(r schedule.Record, known time.Time) func(time.Time) time.Time {
+	if interval := intervalOf(r); interval > 0 {
+		return func(t time.Time) time.Time { return known.Add(t.Sub(known).Truncate(interval)).Add(interval) }
+	}
+	plan, err := schedule.NewPlan("", schedule.Cron(r.When, r.Zone), schedule.Options{})
+	return func(t time.Time) time.Time {
+		if err != nil { // v0.4 records no expression
+			return time.Time{}
+		}
+		tick, _ := plan.Next(schedule.Moment(t.UnixNano()))
+		return fromMoment(tick)
+	}
+}

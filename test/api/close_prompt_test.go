@@ -1,0 +1,80 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+// Work that watches only its lock is told to stop, and keeps the lock until it has returned.
+func TestCloseStopsWorkUnderTheContextOfALock(t *testing.T) {
+	lockers := map[string]func(context.Context, *simba.Client) *simba.Term{
+		"Lock": func(ctx context.Context, c *simba.Client) *simba.Term { return must(c.Lock(ctx, "n")).Term },
+		"LockAll": func(ctx context.Context, c *simba.Client) *simba.Term {
+			return must(c.LockAll(ctx, "m", "n")).Terms()[1]
+		},
+		"RLock": func(ctx context.Context, c *simba.Client) *simba.Term { return must(c.RWLock("n").RLock(ctx)).Term },
+	}
+	for name, tt := range map[string]struct {
+		drain, lockAfter, want time.Duration
+		detached               bool
+	}{
+		"no drain":            {},
+		"before a drain":      {drain: time.Hour, want: time.Hour},
+		"during a drain":      {drain: time.Hour, lockAfter: time.Minute, want: time.Hour},
+		"a different context": {detached: true, want: interval / 2},
+	} {
+		for call, lock := range lockers {
+			t.Run(name+"/"+call, func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					c := env.openDirectly()
+					must(c.Schedule("job", simba.Every(24*time.Hour), func(ctx context.Context, _ *simba.Term) error {
+						if tt.detached {
+							ctx = context.Background()
+						}
+						time.Sleep(tt.lockAfter)
+						held := lock(ctx, c)
+						<-held.Done()
+						err := held.EnsureValid(0)
+						if call != "RLock" {
+							err = errors.Join(err, held.SaveCheckpoint(context.WithoutCancel(ctx), []byte("7")))
+						}
+						if err != nil {
+							t.Errorf("the cleanup: %v", err)
+						}
+						return held.Context().Err()
+					}, simba.Drain(tt.drain)))
+					time.Sleep(time.Second)
+					began := time.Now()
+					if err := c.Close(canceledContext); err != nil || time.Since(began) != tt.want {
+						t.Errorf("Close returned %v after %v, want nil after %v", err, time.Since(began), tt.want)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestCloseWaitsOnlyForDrainsThatGoOn(t *testing.T) {
+	for _, runs := range []time.Duration{0, 10 * time.Minute} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			c := env.openDirectly()
+			must(env.openDirectly().Lock(t.Context(), "taken"))
+			must(c.Run("task", func(context.Context, *simba.Term) error {
+				return c.WithLock(context.Background(), "taken", noTask)
+			}))
+			drainers["Close of a schedule"](c, func(ctx context.Context, _ *simba.Term) error {
+				return workFor(ctx, runs)
+			})
+			began := time.Now()
+			time.Sleep(time.Second)
+			c.Close(t.Context())
+			if took := time.Since(began); took < runs || took > runs+2*lease {
+				t.Errorf("with a run of %v, the client has closed after %v", runs, took)
+			}
+		})
+	}
+}
