@@ -97,6 +97,8 @@ func (r *reporter) isRoutine(s status) bool {
 		return false // this term has written no result yet
 	case now.Tick == sent.Tick, sent.Running && !now.Running:
 		return false
+	case time.Duration(now.Tick-sent.Tick) >= maxRoutinePause:
+		return false // even if the wall clock has jumped
 	case sent.Failure > sent.Success:
 		return now.Failure > now.Success
 	}

@@ -68,8 +68,8 @@ func TestResultsAreWrittenAtABoundedRate(t *testing.T) {
 		f.start("a", simba.Rate(100*time.Millisecond), succeeds)
 		f.until(10 * interval)
 		r, writes := f.stored()
-		if writes > 11 || r.Success < momentAt(9*interval) {
-			t.Errorf("%d writes have left %+v; want at most 11, and a recent success", writes, r)
+		if writes > 4 || r.Success < momentAt(7*interval) {
+			t.Errorf("%d writes have left %+v; want at most 4, and a success of the last lease", writes, r)
 		}
 	})
 }
