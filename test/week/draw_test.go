@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/term"
 )
 
 // drawWeek draws a few incidents. The events of an incident come within three minutes, so that they
@@ -17,6 +18,12 @@ func drawWeek(t *rapid.T) week {
 		Seed:  rapid.Uint64().Draw(t, "seed"),
 		Lease: oneOf(t, "lease", append(slices.Repeat([]time.Duration{2 * time.Minute}, 7), simba.DefaultLease)...),
 		Drain: oneOf(t, "drain", 10*time.Minute, 10*time.Minute, 3*time.Second, 0),
+
+		Patience: oneOf(t, "patience", 0, 0, 5*time.Second, 30*time.Second),
+		Frequent: oneOf(t, "frequent", 0, 0, 2, 2, 2, 12),
+	}
+	if rapid.Bool().Draw(t, "unusual timing") {
+		drawTiming(t, &w)
 	}
 	incident := rapid.Custom(func(t *rapid.T) []event {
 		at := time.Duration(rapid.IntRange(0, 6).Draw(t, "day")) * day
@@ -37,6 +44,18 @@ func drawWeek(t *rapid.T) week {
 		w.Events = append(w.Events, events...)
 	}
 	return w
+}
+
+// drawTiming draws any valid timing with a lease of up to five minutes, and a renew interval of at
+// least a second. Short intervals are rare, because they are expensive.
+func drawTiming(t *rapid.T, w *week) {
+	const minute = time.Minute
+	w.Lease = between(t, "lease", 4*time.Second, oneOf(t, "longest lease", 5*minute, 3*minute, 3*minute, minute))
+	w.Renew = between(t, "renew interval", time.Second, w.Lease/2)
+	w.Drift = oneOf(t, "drift", 0, 0.01, 0.1, 0.3, 0.49)
+	spare := term.ClockBound{Drift: w.Drift}.LocalValidity(w.Lease) - time.Millisecond
+	w.Renew = min(w.Renew, spare)
+	w.Margin = between(t, "margin", 0, (spare-w.Renew)/oneOf[time.Duration](t, "part", 100, 1))
 }
 
 // drawEventAfter draws an event and its moment. Half of them aim at the milliseconds in which a run
@@ -66,12 +85,19 @@ func drawEvent(t *rapid.T, at, lease time.Duration) event {
 		return between(t, "length", time.Second, oneOf(t, "longest", 3*time.Minute, 2*day))
 	}
 	switch oneOf(t, "kind", "deployment", "deployment", "crash", "outage", "slow", "defect", "defect",
-		"pause", "pause", "rerun", "rerun", "cancel", "stepdown", "rewind", "forget", "export", "export", "poison") {
+		"pause", "pause", "rerun", "rerun", "cancel", "stepdown", "rewind", "forget", "export", "export", "poison",
+		"hang", "blackout", "burst") {
 	case "deployment":
 		gap := between(t, "gap", 0, 45*time.Second)
 		return deployment{at, gap, oneOf(t, "first", 0, 1, 2), rapid.Bool().Draw(t, "surge")}
 	case "crash":
 		return crash{at, between(t, "down", 0, 2*lease), machine()}
+	case "blackout":
+		return crash{at, 2*lease + 2*time.Minute, everyMachine}
+	case "hang":
+		return hang{at, between(t, "length", 0, exportTimeout+2*time.Minute)}
+	case "burst":
+		return burst{at}
 	case "outage":
 		return outage{at, between(t, "down", 0, 3*lease), machine(), oneOf(t, "fault", refuses, hangs, losesAnswers), 0}
 	case "slow":

@@ -11,6 +11,13 @@ type week struct {
 	Lease  time.Duration // of all clients
 	Drain  time.Duration // of the report and of Once
 	Events []event
+
+	// Without Renew, the clients have the defaults for these three.
+	Renew, Margin time.Duration
+	Drift         float64
+
+	Patience time.Duration // of the sender of a webhook, at its first try; 0 for no limit
+	Frequent int           // the number of jobs that run each minute or more often
 }
 
 // event is something that happens to the service. Its field At counts from Monday at midnight.
@@ -101,8 +108,9 @@ func (c crash) plan(w *world) {
 }
 
 func (c crash) hit(w *world, machine int) {
-	began := time.Now()
+	down := &trouble{from: time.Now(), machine: machine, isCrash: true}
 	w.do(func() {
+		w.troubles = append(w.troubles, down)
 		for _, r := range w.replicas {
 			if r.machine == machine && r.alive.Err() == nil && !r.hasExited() {
 				w.crashReplica(r)
@@ -110,9 +118,12 @@ func (c crash) hit(w *world, machine int) {
 		}
 	})
 	time.Sleep(c.For)
+	if c.For > 2*w.Lease {
+		w.judgeStates(false)
+	}
 	w.supervise(machine)
 	w.do(func() {
-		w.troubles = append(w.troubles, &trouble{began, time.Now(), machine})
+		down.to = time.Now()
 		w.stayAwake(w.settleTime())
 	})
 }
@@ -162,9 +173,23 @@ func (h heavyLoad) plan(w *world) {
 // durationOf returns how long work takes that usually takes d. The caller holds w.mu.
 func (w *world) durationOf(d time.Duration) time.Duration {
 	if time.Now().Before(w.loadEnds) {
-		return d * time.Duration(w.load)
+		d *= time.Duration(w.load)
 	}
-	return d
+	return d + max(time.Until(w.hangEnds), 0)
+}
+
+// hang makes work wait, as for a database that does not answer.
+type hang struct{ At, For time.Duration }
+
+func (h hang) plan(w *world) {
+	w.at(h.At, func() {
+		w.do(func() {
+			w.tell("load", "HANGS work for %v", h.For)
+			w.hangEnds = time.Now().Add(h.For)
+		})
+		time.Sleep(h.For)
+	})
+	w.trafficAround(h.At)
 }
 
 // defect makes the work of scheduled jobs fail: on a machine with a full disk, or on all in a bad
@@ -176,7 +201,7 @@ type defect struct {
 
 func (d defect) plan(w *world) {
 	c := &cause{d.Machine, "no space left on device", func(job string) bool {
-		return job != "webhooks" && !slices.Contains(queueNames, job)
+		return job != "webhooks" && job != "mails" && !slices.Contains(queueNames, job)
 	}}
 	if d.Machine == everyMachine {
 		c.text = "the warehouse is down"

@@ -19,7 +19,9 @@ func (w *world) judgeAlarm(a alarm) {
 func (w *world) hasCause(a alarm) bool {
 	isRecovery := strings.HasSuffix(a.text, " again")
 	switch {
-	case w.hadTrouble(a.at.Add(-w.settleTime()), a.at):
+	case w.hadOutage(w.machineOf(a.process), a.at.Add(-w.settleTime()), a.at):
+		return true
+	case isAboutOthers(a) && w.hadTrouble(a.at.Add(-w.settleTime()), a.at):
 		return true
 	case isRecovery:
 		return slices.ContainsFunc(w.alarms, func(earlier alarm) bool { return earlier.process == a.process })
@@ -36,6 +38,22 @@ func (w *world) hasCause(a alarm) bool {
 	})
 }
 
+// isAboutOthers reports whether the trouble of a different process can cause an alarm.
+func isAboutOthers(a alarm) bool {
+	texts := []string{
+		"interrupted", "giving up on a tick", "SimbaTickAbandoned", // it was making an attempt
+		"still waiting for the lease", "partitions of a group do not run", // it still holds a lease
+	}
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(a.String(), text) })
+}
+
+func (w *world) machineOf(process string) int {
+	if i := slices.IndexFunc(w.replicas, func(r *replica) bool { return r.label == process }); i >= 0 {
+		return w.replicas[i].machine
+	}
+	return laptop
+}
+
 // judgeError judges the error of a call that began at a time.
 func (w *world) judgeError(call string, err error, began time.Time) {
 	if !w.hadTrouble(began.Add(-w.settleTime()), time.Now()) {
@@ -46,7 +64,7 @@ func (w *world) judgeError(call string, err error, began time.Time) {
 func (w *world) judgeExit(r *replica, terminated time.Time) {
 	w.tell(r.label, "exits")
 	grace := max(w.Drain, cleanupDrain) + w.Lease // as the manual recommends
-	if took := time.Since(terminated); took > grace && !w.hadTrouble(terminated.Add(-w.Lease), time.Now()) {
+	if took := time.Since(terminated); took > grace && !w.wasHit(r, terminated.Add(-w.Lease), time.Now()) {
 		w.fail("slow exit: %s has needed %v, and its supervisor waits for %v", r.label, took, grace)
 	}
 }
@@ -62,7 +80,8 @@ func (w *world) judgeSilence() {
 	}
 	for _, r := range w.runs {
 		// The next leader reports a crash, if the schedule is durable and still wanted.
-		isReported := r.job != "cleanup" && !w.operator.mayBePaused(r.job) && !w.wasRemoved(r.job, r.began)
+		isReported := r.job != "cleanup" && !w.operator.mayBePaused(r.job) && !w.wasRemoved(r.job, r.began) &&
+			w.operator.cancelled[r.tick.Time].IsZero()
 		if !r.failedByItself() && (r.err != errCrashed || !isReported) {
 			continue
 		}
@@ -120,16 +139,19 @@ func (w *world) judgeGauges() {
 			w.fail("false alarm SimbaNoLeader or SimbaTwoLeaders: %s has %d leaders", name, count)
 		}
 	}
-	if owned != partitions {
-		w.fail("false alarm SimbaPartitionsWithoutOwner: %d of %d partitions have an owner", owned, partitions)
+	if owned != partitions+2 {
+		w.fail("false alarm SimbaPartitionsWithoutOwner: %d of %d partitions have an owner", owned, partitions+2)
 	}
 }
 
 func (w *world) judgeOverdue(s simba.ScheduleSnapshot) {
+	isResolved := slices.ContainsFunc(w.runs, func(r *run) bool {
+		return r.job == s.Name && r.err == nil && r.began.After(s.Due) && w.isRecorded(r.by, r.ended)
+	})
 	hasFailed := slices.ContainsFunc(w.runs, func(r *run) bool {
 		return r.job == s.Name && r.failedByItself() && r.ended.After(s.Due)
 	})
-	if !hasFailed && !w.hadTrouble(s.Due, time.Now()) {
+	if isResolved || !hasFailed && !w.hadTrouble(s.Due, time.Now()) {
 		w.fail("false alarm SimbaScheduleOverdue: %+v", s)
 	}
 }

@@ -15,12 +15,14 @@ func (w *world) judgeDueWork() {
 			w.expectDone(message(queue, offset))
 		}
 	}
-	for _, p := range w.webhooks {
+	for _, p := range slices.Concat(w.webhooks, w.mails) {
 		w.expectDone(p)
 	}
 	// One run makes up for all nights of a pause, so only the last night is due.
 	if night := lastTick(reportHour, time.Now()); night.After(w.start) {
 		w.expectReport(night)
+		w.expectTick("stock:0", night)
+		w.expectTick("stock:1", night)
 	}
 	for customer := range customers {
 		w.expectExport(w.exportHistory(customer))
@@ -97,7 +99,7 @@ func (w *world) expectTick(job string, tick time.Time) {
 func (w *world) failedAttempts(job string, tick time.Time) int {
 	failed := make(map[int]bool)
 	for _, r := range w.runsOf(job, tick) {
-		if r.failedByItself() || r.err != nil && w.hadTrouble(r.began.Add(-w.Lease), r.ended.Add(w.Lease)) {
+		if r.failedByItself() || r.err != nil && w.wasHit(r.by, r.ended.Add(-w.Lease), r.ended.Add(time.Second)) {
 			failed[r.tick.Attempt] = true
 		}
 	}
@@ -130,7 +132,7 @@ func (w *world) judgePausedQueue(e *effort) {
 // judgeRetry expects that a retry leaves the process in which the last attempt has failed.
 func (w *world) judgeRetry(r *run) {
 	earlier := filter(w.runs, func(other *run) bool { return other.job == r.job })
-	if len(earlier) == 0 {
+	if len(earlier) == 0 || strings.HasPrefix(r.job, "stock:") { // a partition stays with its member
 		return
 	}
 	last := earlier[len(earlier)-1]

@@ -23,14 +23,19 @@ func (w *world) judgeRepetition(e *effort) {
 	case e.job == "webhooks" && time.Since(last.at) > keepWebhooks:
 	case last.confirmed:
 		w.fail("repeated work: %v was confirmed, and %s has done it again", e.piece, e.by.label)
-	case !w.wasHit(last.by, last.at.Add(-w.Lease), last.at.Add(w.Lease)):
+	case !w.wasHit(last.by, last.at.Add(-w.Lease), last.at.Add(time.Second)):
 		w.fail("repeated work: %s has done %v again, without a crash or an unknown outcome", e.by.label, e.piece)
 	}
 }
 
-// wasHit reports whether the machine of r has had trouble between two times.
+// wasHit reports whether r has crashed between two times, or its machine has had a fault of the store.
 func (w *world) wasHit(r *replica, from, to time.Time) bool {
+	return !r.crashed.Before(from) && !r.crashed.After(to) || w.hadOutage(r.machine, from, to)
+}
+
+// hadOutage reports whether a machine has had a fault of the store between two times.
+func (w *world) hadOutage(machine int, from, to time.Time) bool {
 	return slices.ContainsFunc(w.troubles, func(t *trouble) bool {
-		return includes(t.machine, r.machine) && t.overlaps(from, to)
+		return !t.isCrash && includes(t.machine, machine) && t.overlaps(from, to)
 	})
 }

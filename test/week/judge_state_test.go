@@ -28,14 +28,16 @@ func (w *world) judgeStates(atRest bool) {
 		for _, j := range list {
 			w.judgeState(view{w, j, atRest})
 		}
-		for _, name := range []string{"orders", "orders:0", "orders:1", "orders:2", "orders:3"} {
-			if !slices.ContainsFunc(list, func(j jobs.Job) bool { return j.Name == name }) { // it needs no attention
-				w.judgeConsumers(view{w, jobs.Job{Name: name, State: "not listed"}, atRest})
+		for _, name := range append([]string{"orders"}, queueNames...) {
+			if j := findJob(list, name); j.Kind == "" {
+				w.judgeConsumers(view{w, j, atRest})
 			}
 		}
+		w.judgeBeats(list)
+		w.judgeBlackout(list)
 		for _, r := range w.runs {
 			isListed := slices.ContainsFunc(list, func(j jobs.Job) bool { return j.Name == r.job })
-			if atRest && !isListed && !w.wasRemoved(r.job, r.began) && !w.hadTrouble(w.start, r.ended) {
+			if atRest && !isListed && !w.wasRemoved(r.job, r.began) && w.isRecorded(r.by, r.ended) {
 				w.fail("wrong state: %s has run, but is not listed", r.job)
 			}
 		}
@@ -61,6 +63,11 @@ func (v view) isCalmSince(t time.Time) bool {
 	return !v.w.hadTrouble(t.Add(-v.w.settleTime()), time.Now())
 }
 
+// isRecorded reports whether no trouble can have kept a result of r from the store.
+func (w *world) isRecorded(r *replica, at time.Time) bool {
+	return !w.wasHit(r, at.Add(-w.Lease), at.Add(w.renewInterval()+time.Second))
+}
+
 // lag is the time that the result of Once, a partition or a plain schedule may take to the store.
 func (v view) lag() time.Duration { return v.w.renewInterval() + time.Second }
 
@@ -78,11 +85,11 @@ func (w *world) judgeState(v view) {
 		return
 	}
 	switch {
-	case v.Name == "report", v.Name == "cleanup", strings.HasPrefix(v.Name, "exports."):
+	case v.Name == "report", v.Name == "cleanup", strings.HasPrefix(v.Name, "exports."), strings.HasPrefix(v.Name, "stock:"):
 		w.judgeSchedule(v)
 	case v.Name == "invoices", v.Name == "webhooks":
 		w.judgeOnce(v)
-	case strings.HasPrefix(v.Name, "orders"):
+	case strings.HasPrefix(v.Name, "orders"), v.Name == "outbox":
 		w.judgeConsumers(v)
 	}
 }
@@ -92,7 +99,7 @@ func (w *world) judgeSchedule(v view) {
 	isRunning := slices.ContainsFunc(runs, func(r *run) bool { return r.ended.IsZero() })
 	last := &run{began: w.start} // the last one with a result
 	for _, r := range runs {
-		isLost := w.hadTrouble(r.began, r.ended) && !w.operator.hasDropped(r.job, r.tick.Time)
+		isLost := w.wasHit(r.by, r.began, r.ended) && !w.operator.hasDropped(r.job, r.tick.Time)
 		if !r.ended.IsZero() && (r.err == nil || r.failedByItself() || isLost) {
 			last = r
 		}
@@ -108,6 +115,8 @@ func (w *world) judgeSchedule(v view) {
 		v.expect(v.NeedsAttention(), "its last run has failed")
 		v.expect(v.FailedBy == last.by.label && v.FailedTick.Equal(last.tick.Time) && v.Error == last.err.Error(),
 			"the place or the cause of its failure is wrong")
+	case last.failedByItself() && v.Durable && w.isRecorded(last.by, last.ended):
+		v.expect(v.NeedsAttention(), "its last run has failed, whatever has happened since")
 	case last.err != nil && v.Durable:
 		v.expect(v.State != jobs.OK, "its last run has not succeeded")
 	case last.err == nil && isCalm:
@@ -135,13 +144,17 @@ func (w *world) judgeOnce(v view) {
 			success = e.at
 		}
 	}
-	mishaps := filter(w.mishaps, func(m mishap) bool { return m.job == v.Name })
+	mishaps := filter(slices.Concat(w.mishaps, w.timeouts), func(m mishap) bool { return m.job == v.Name })
 	last := mishap{at: w.start}
 	if len(mishaps) > 0 {
 		last = mishaps[len(mishaps)-1]
 	}
 	switch {
 	case time.Since(last.at) < v.lag(), time.Since(success) < v.lag():
+	case last.at.After(success) && v.Name == "webhooks":
+		if last.by.terminated.IsZero() && v.isCalmSince(last.at) && w.operator.forgot.Before(last.at) {
+			v.expect(v.NeedsAttention(), "its last run has timed out")
+		}
 	case last.at.After(success) && v.isCalmSince(last.at):
 		v.expect(v.NeedsAttention(), "its last run has failed")
 		v.expect(v.FailedBy == last.by.label && v.FailedKey == last.key && v.Error == last.text,
@@ -156,7 +169,11 @@ func (w *world) judgeConsumers(v view) {
 	mishaps := filter(w.mishaps, func(m mishap) bool { return strings.HasPrefix(m.job, v.Name) })
 	for _, m := range mishaps {
 		wasPaused := w.operator.mayBePaused(m.job) || w.operator.resumed.After(m.at)
-		if w.done[m.piece] == nil && time.Since(m.at) > 2*v.lag() && v.isCalmSince(m.at) && !wasPaused {
+		// A task that has worked for a renew interval may count as healthy, even if it only hangs.
+		isAtWork := slices.ContainsFunc(w.efforts, func(e *effort) bool {
+			return e.piece == m.piece && time.Since(e.began) >= w.renewInterval()
+		})
+		if w.done[m.piece] == nil && !isAtWork && time.Since(m.at) > 2*v.lag() && v.isCalmSince(m.at) && !wasPaused {
 			v.expect(v.NeedsAttention(), m.String()+" has failed and is not done")
 		}
 	}

@@ -1,7 +1,7 @@
 package week_test
 
 // The judge knows the ledger, and what Simba tells its user. It knows nothing of sessions, notes or
-// states of actors. Each of its four rules has a file. Callers hold w.mu, except for those of
+// states of actors. Each of its rules has a file. Callers hold w.mu, except for those of
 // judgeAtRest and judgeStates.
 
 // judgeAtRest is called when nothing has happened for a while, so all that was due must be done.
@@ -11,5 +11,7 @@ func (w *world) judgeAtRest() {
 		w.judgeDueWork()
 		w.judgeSilence()
 		w.judgeGauges()
+		w.judgeGivingUp()
+		w.judgeSpread()
 	})
 }

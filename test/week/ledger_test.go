@@ -1,6 +1,8 @@
 package week_test
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -14,22 +16,29 @@ type ledger struct {
 	efforts   []*effort         // work in progress
 	done      map[piece]*effect // the last one of each piece
 	mishaps   []mishap
+	timeouts  []mishap // of webhooks whose function has outlasted its drain
 	runs      []*run
-	webhooks  []piece // that were sent
-	releasing []piece // that a command in progress allows to be done again
+	webhooks  []piece         // that were sent
+	mails     []piece         // that were ordered
+	beats     map[string]beat // the last one of each frequent job
+	releasing []piece         // that a command in progress allows to be done again
 	troubles  []*trouble
 	alarms    []alarm
 	story     []line
 	failures  []string // the rules that were broken
 }
 
-func newLedger() ledger { return ledger{done: make(map[piece]*effect)} }
+func newLedger() ledger {
+	return ledger{done: make(map[piece]*effect), beats: make(map[string]beat)}
+}
 
 // effort is work on a piece.
 type effort struct {
 	piece
-	by   *replica
-	held []string
+	by     *replica
+	held   []string
+	began  time.Time
+	hangUp time.Time // when the sender of a webhook gives up
 }
 
 // effect is a piece of work that was done.
@@ -55,17 +64,18 @@ type run struct {
 	by           *replica
 	began, ended time.Time
 	err          error
-	cancelled    bool // its context was done when it returned
+	cancelled    bool // its context was cancelled when it returned
 }
 
 // trouble is a crash, or a fault of the store.
 type trouble struct {
 	from, to time.Time // to is zero while it lasts
 	machine  int       // or everyMachine
+	isCrash  bool
 }
 
 func (w *world) beginEffort(r *replica, p piece, held []string) *effort {
-	e := &effort{p, r, append(held, p.String())}
+	e := &effort{piece: p, by: r, began: time.Now(), held: append(held, p.String())}
 	w.tell(r.label, "begins %v", p)
 	w.judgeOverlap(e)
 	w.judgePausedQueue(e)
@@ -83,6 +93,13 @@ func (w *world) endEffort(e *effort, err error) error {
 			err = &workError{c.text}
 			w.mishaps = append(w.mishaps, mishap{e.piece, e.by, time.Now(), c.text})
 		}
+	}
+	switch {
+	case err == context.DeadlineExceeded:
+		err = &workError{err.Error()}
+		w.mishaps = append(w.mishaps, mishap{e.piece, e.by, time.Now(), err.Error()})
+	case err == context.Canceled && e.job == "webhooks":
+		w.judgeDrain(e.piece, e.by, slices.MinFunc([]time.Time{e.hangUp, cmp.Or(e.by.terminated, time.Now())}, time.Time.Compare))
 	}
 	if err != nil {
 		w.tell(e.by.label, "has not done %v: %v", e.piece, err)
@@ -107,6 +124,7 @@ func (w *world) beginRun(r *replica, job string, tick simba.Tick) *run {
 	w.tell(r.label, "begins attempt %d of %v", tick.Attempt, tickPiece(job, tick.Time))
 	w.judgeOrders(run)
 	w.judgeRetry(run)
+	w.judgeAttempt(run)
 	w.runs = append(w.runs, run)
 	return run
 }
@@ -114,13 +132,14 @@ func (w *world) beginRun(r *replica, job string, tick simba.Tick) *run {
 func (w *world) endRun(run *run, err error, cancelled bool) {
 	run.ended, run.err, run.cancelled = time.Now(), err, cancelled
 	w.tell(run.by.label, "ends attempt %d of %v: %v", run.tick.Attempt, tickPiece(run.job, run.tick.Time), err)
+	w.judgeEnd(run)
 }
 
 // crashReplica ends a process, and all that it was doing.
 func (w *world) crashReplica(r *replica) {
 	w.tell(r.label, "CRASHES")
 	r.kill()
-	w.troubles = append(w.troubles, &trouble{time.Now(), time.Now(), r.machine})
+	r.crashed = time.Now()
 	w.efforts = slices.DeleteFunc(w.efforts, func(e *effort) bool { return e.by == r })
 	for _, run := range w.openRuns() {
 		if run.by == r {

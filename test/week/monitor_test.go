@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/observe"
@@ -90,6 +91,9 @@ func (m *monitor) report(a alarm) {
 	m.w.do(func() {
 		if m.alive.Err() != nil {
 			return
+		}
+		if a.level < slog.LevelWarn && strings.HasPrefix(a.attr("name"), "poll") {
+			return // frequent jobs would fill the story, and prevent each rest
 		}
 		m.w.tell(m.process, "%v", a)
 		if a.level >= slog.LevelWarn {

@@ -25,13 +25,16 @@ type operator struct {
 	skipped     map[string]time.Time    // until when the ticks of a job may have been skipped
 	cancelled   map[time.Time]time.Time // when a request was cancelled, by its tick
 	resumed     time.Time               // when a pause has last ended
+	forgot      time.Time               // when the webhooks may last have been forgotten
 	reruns      int
 	steppedDown time.Time   // when a leader was last asked to
 	accepted    []time.Time // the ticks of the requested runs that the leader has accepted
 }
 
+// laptop is the machine of the operator.
+const laptop = machines
+
 func newOperator(w *world) *operator {
-	const laptop = machines
 	store, disconnect := w.connect(laptop, context.Background())
 	return &operator{
 		Operator: jobs.New(store, w.options("alice", context.Background())...),
@@ -248,6 +251,7 @@ func (o *operator) forgetAll(ctx context.Context) error {
 	})
 	return o.release(all, func() error {
 		_, err := o.Forget(ctx, "webhooks")
+		o.w.do(func() { o.forgot = time.Now() })
 		return err
 	})
 }

@@ -39,7 +39,7 @@ func runProcess(dir, label, url string) error {
 		return err
 	}
 	// The first tick of a rate comes immediately.
-	s := &service{folder{dir, label, journal}, client, simba.Rate(day), time.Second, 10 * time.Minute}
+	s := &service{folder{dir, label, journal}, client, simba.Rate(day), time.Second, 10 * time.Minute, 0}
 	if err := s.start(); err != nil {
 		return err
 	}
@@ -83,6 +83,8 @@ func (f folder) receive(ctx context.Context, queue string, offset int) (piece, e
 func (f folder) confirm(p piece) { fmt.Fprintf(f.journal, "confirmed\t%s\t%v\n", f.label, p) }
 
 func (folder) recorded(_ string, fn simba.TaskFunc) simba.TaskFunc { return fn }
+
+func (folder) beat(string, time.Time) {}
 
 func (folder) followExportTimes(func([]exportTime) error) error { return nil }
 

@@ -26,7 +26,10 @@ type replica struct {
 	ready     chan struct{} // closed when the service has started, or never will
 	exited    chan struct{}
 
-	service *service // nil until it is ready; guarded by w.mu
+	// Guarded by w.mu.
+	service             *service  // nil until it is ready
+	terminated, crashed time.Time // zero before
+	crowdedRests        int       // see judgeSpread
 }
 
 var errCrashed = errors.New("the process has crashed")
@@ -52,7 +55,7 @@ func (r *replica) main() {
 	client, err := simba.Open(r.running, store, r.w.options(r.label, r.alive)...)
 	if err == nil {
 		defer client.Close(context.Background())
-		s := &service{r, client, simba.Cron("0 3 * * *", "UTC"), backoff, r.w.Drain}
+		s := &service{r, client, simba.Cron("0 3 * * *", "UTC"), backoff, r.w.Drain, r.w.Frequent}
 		err = s.start()
 		r.w.do(func() { r.service = s })
 	}
@@ -66,7 +69,10 @@ func (r *replica) main() {
 // stop sends SIGTERM, and waits for the end of the process.
 func (r *replica) stop() {
 	began := time.Now()
-	r.w.do(func() { r.w.tell(r.label, "gets SIGTERM") })
+	r.w.do(func() {
+		r.w.tell(r.label, "gets SIGTERM")
+		r.terminated = began
+	})
 	r.terminate()
 	select {
 	case <-r.exited:
@@ -119,6 +125,7 @@ func (r *replica) work(ctx context.Context, p piece, d time.Duration, held ...st
 		err = ctx.Err()
 	case <-r.alive.Done():
 	}
+	e.hangUp, _ = ctx.Value(hangUpKey{}).(time.Time)
 	if !r.do(func() { err = r.w.endEffort(e, err) }) {
 		return errCrashed
 	}
@@ -132,7 +139,7 @@ func (r *replica) recorded(job string, fn simba.TaskFunc) simba.TaskFunc {
 			return errCrashed
 		}
 		err := fn(ctx, t)
-		r.do(func() { r.w.endRun(run, err, ctx.Err() != nil) })
+		r.do(func() { r.w.endRun(run, err, ctx.Err() == context.Canceled) })
 		return err
 	}
 }

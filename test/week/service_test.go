@@ -16,6 +16,7 @@ const (
 	partitions       = 4
 	attempts         = 3
 	cleanupDrain     = 10 * time.Minute
+	exportTimeout    = 9 * time.Minute
 	keepWebhooks     = 3 * day
 )
 
@@ -25,6 +26,7 @@ type service struct {
 	client         *simba.Client
 	nightly        simba.When
 	backoff, drain time.Duration
+	frequent       int // see week
 }
 
 // outside is all that the service uses besides Simba.
@@ -36,6 +38,8 @@ type outside interface {
 	confirm(p piece)
 	// recorded returns a scheduled function that does the same as fn, and notes its runs.
 	recorded(job string, fn simba.TaskFunc) simba.TaskFunc
+	// beat notes a run of a frequent job.
+	beat(job string, tick time.Time)
 	// receive waits for a message of a queue.
 	receive(ctx context.Context, queue string, offset int) (piece, error)
 	// followExportTimes calls update with a table, now and some time after each change.
@@ -52,7 +56,45 @@ func (s *service) start() error {
 	_, errOutbox := s.client.Run("outbox", s.consume)
 	_, errCleanup := s.client.Schedule("cleanup", s.nightly, s.simpleJob("cleanup"),
 		simba.Drain(cleanupDrain))
-	return errors.Join(errReport, errOrders, errOutbox, errCleanup, s.scheduleExports())
+	_, errStock := s.client.Share("stock", 2, func(ctx context.Context, _ int, t *simba.Term) error {
+		return s.simpleJob(t.Name())(ctx, t)
+	}, simba.OnSchedule(s.nightly, simba.Retry(attempts, s.backoff), simba.Drain(s.drain)))
+	return errors.Join(errReport, errOrders, errOutbox, errCleanup, errStock, s.scheduleExports(), s.scheduleFrequent())
+}
+
+// frequentJobs returns the names of n jobs. The first one is not durable.
+func frequentJobs(n int) []string {
+	names := []string{"poll"}
+	for i := range n {
+		names = append(names, fmt.Sprint("poll-", i))
+	}
+	return names[:n]
+}
+
+func (s *service) scheduleFrequent() error {
+	when, options := simba.Every(10*time.Second), []simba.ScheduleOption{}
+	for _, job := range frequentJobs(s.frequent) {
+		_, err := s.client.Schedule(job, when, func(ctx context.Context, _ *simba.Term) error {
+			s.beat(job, simba.TickOf(ctx).Time)
+			return nil
+		}, options...)
+		if err != nil {
+			return err
+		}
+		when, options = simba.Cron("* * * * *", "UTC"), []simba.ScheduleOption{simba.Durable()}
+	}
+	return nil
+}
+
+// sendMail sends one mail of a newsletter.
+func (s *service) sendMail(ctx context.Context, p piece) error {
+	_, err := s.client.Once(ctx, p.job, p.key, func(ctx context.Context, _ *simba.Term) error {
+		return s.work(ctx, p, time.Second)
+	})
+	if err == nil {
+		s.confirm(p)
+	}
+	return err
 }
 
 // scheduleExports keeps a schedule for each row of a table.
@@ -66,8 +108,10 @@ func (s *service) scheduleExports() error {
 		for _, row := range rows {
 			entries = append(entries, simba.ScheduleEntry{
 				Name: strconv.Itoa(row.Customer), When: simba.Cron(fmt.Sprint(row.Minute, " 3 * * *"), "UTC"),
-				Func:    s.simpleJob(row.job()),
-				Options: []simba.ScheduleOption{simba.Retry(attempts, s.backoff), simba.Drain(s.drain)},
+				Func: s.simpleJob(row.job()),
+				Options: []simba.ScheduleOption{
+					simba.Retry(attempts, s.backoff), simba.Drain(s.drain), simba.RunTimeout(exportTimeout),
+				},
 			})
 		}
 		return set.Update(entries)

@@ -33,6 +33,17 @@ func TestStories(t *testing.T) {
 		"all are down at the tick of a plain schedule": {Lease: time.Minute, Events: []event{
 			crash{At: tuesdayNight - 10*time.Second, For: time.Minute, Machine: everyMachine},
 		}},
+		"each attempt of a night fails": {Lease: time.Minute, Events: []event{defect{day, day, everyMachine}}},
+		"all are down for long": {Lease: time.Minute, Events: []event{
+			crash{At: tuesdayNight - 10*time.Second, For: 5 * time.Minute, Machine: everyMachine},
+		}},
+		"work hangs, and the senders give up": {
+			Lease: time.Minute, Drain: 15 * time.Second, Patience: 5 * time.Second,
+			Events: []event{hang{tuesdayNight - time.Second, exportTimeout + time.Minute}},
+		},
+		"a burst meets a slow store": {Lease: time.Minute, Frequent: 12, Events: []event{
+			burst{day}, outage{At: day, For: 90 * time.Second, Machine: everyMachine, Fault: isSlow, Latency: 6 * time.Second},
+		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},
 			pause{At: 2 * day, For: 2 * day, Job: "report"},

@@ -1,6 +1,7 @@
 package week_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -37,21 +38,62 @@ func (w *world) traffic() {
 func (w *world) sendWebhook(p piece) {
 	number, _ := strconv.Atoi(p.key[len("payment-"):])
 	w.goroutines.Go(func() {
-		for !w.deliver(p, number%customers) {
-			w.clock.sleep(w.renewInterval() / 2)
-		}
+		patience := cmp.Or(w.Patience, 30*day)
+		w.deliver(func(r *replica) error {
+			hangUp := time.Now().Add(patience)
+			ctx, cancel := context.WithCancel(context.WithValue(context.Background(), hangUpKey{}, hangUp))
+			defer cancel()
+			defer time.AfterFunc(patience, cancel).Stop()
+			err := r.service.handleWebhook(ctx, p, number%customers)
+			if ctx.Err() != nil {
+				patience *= 2
+			}
+			if err != nil && w.Drain > 0 && time.Since(hangUp) >= w.Drain {
+				r.do(func() { w.timeouts = append(w.timeouts, mishap{piece: p, by: r, at: hangUp.Add(w.Drain)}) })
+			}
+			return err
+		})
 	})
 }
 
-// deliver passes a webhook to any replica that is ready, and reports whether the sender is done.
-func (w *world) deliver(p piece, customer int) (done bool) {
-	var ready []*replica
-	w.do(func() { done, ready = w.over, w.readyReplicas() })
-	if done || len(ready) == 0 {
-		return done
+// hangUpKey is the key of the time at which the sender of a request gives up.
+type hangUpKey struct{}
+
+// deliver passes a request to replicas that are ready, until one has accepted it.
+func (w *world) deliver(handle func(*replica) error) {
+	for ; ; w.clock.sleep(w.renewInterval() / 2) {
+		var over bool
+		var ready []*replica
+		w.do(func() { over, ready = w.over, w.readyReplicas() })
+		if over {
+			return
+		}
+		if len(ready) == 0 {
+			continue
+		}
+		if r := ready[w.random(len(ready))]; handle(r) == nil && r.alive.Err() == nil {
+			return
+		}
 	}
-	r := ready[w.random(len(ready))]
-	return r.service.handleWebhook(context.Background(), p, customer) == nil && r.alive.Err() == nil
+}
+
+// burst orders so many mails within a minute that calls share batches, and a slow store falls behind.
+type burst struct{ At time.Duration }
+
+func (b burst) plan(w *world) {
+	for _, at := range []time.Duration{b.At, b.At + time.Minute} {
+		w.at(at, func() {
+			w.do(func() {
+				for range 40 {
+					p := piece{"mails", strconv.Itoa(len(w.mails))}
+					w.mails = append(w.mails, p)
+					w.goroutines.Go(func() {
+						w.deliver(func(r *replica) error { return r.service.sendMail(context.Background(), p) })
+					})
+				}
+			})
+		})
+	}
 }
 
 func (w *world) random(n int) int { return int(w.clock.Random(int64(n))) }

@@ -118,7 +118,9 @@ func (v verdict) String() string {
 // GoString returns the week as Go code.
 func (w week) GoString() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "week{Seed: %d, Lease: %d, Drain: %d, Events: []event{\n", w.Seed, w.Lease, w.Drain)
+	fmt.Fprintf(&b, "week{Seed: %d, Lease: %d, Drain: %d,\n", w.Seed, w.Lease, w.Drain)
+	fmt.Fprintf(&b, "\tRenew: %d, Margin: %d, Drift: %v,\n", w.Renew, w.Margin, w.Drift)
+	fmt.Fprintf(&b, "\tPatience: %d, Frequent: %d, Events: []event{\n", w.Patience, w.Frequent)
 	for _, e := range w.Events {
 		fmt.Fprintf(&b, "\t%s,\n", strings.ReplaceAll(fmt.Sprintf("%#v", e), "week_test.", ""))
 	}

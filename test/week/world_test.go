@@ -43,6 +43,7 @@ type world struct {
 	workEnded    chan struct{} // closed and replaced each time
 	load         int           // see heavyLoad
 	loadEnds     time.Time
+	hangEnds     time.Time // see hang
 	busy         int       // number of actions that have not returned
 	restsAt      time.Time // when all that has happened has had its consequences
 	over         bool
@@ -130,9 +131,11 @@ func (w *world) passTime(t time.Time) bool {
 }
 
 // settleTime is the time in which Simba must react to anything: a takeover, and then a back-off.
-func (w *world) settleTime() time.Duration { return w.Lease*3/2 + 2*backoff + 10*time.Second }
+func (w *world) settleTime() time.Duration {
+	return w.Lease + w.renewInterval()*3/2 + 2*backoff + 10*time.Second
+}
 
-func (w *world) renewInterval() time.Duration { return w.Lease / 3 }
+func (w *world) renewInterval() time.Duration { return cmp.Or(w.Renew, w.Lease/3) }
 
 // stayAwake prevents a rest for d. The caller holds w.mu.
 func (w *world) stayAwake(d time.Duration) {
@@ -190,10 +193,14 @@ func (w *world) connect(machine int, alive context.Context) (simba.Store, func()
 // options returns the options of a client.
 func (w *world) options(label string, alive context.Context) []simba.Option {
 	monitor := &monitor{w: w, process: label, alive: alive}
-	return []simba.Option{
+	options := []simba.Option{
 		simba.WithLabel(label), simba.WithLease(w.Lease), simba.WithClock(w.clock),
 		simba.WithLogger(slog.New(monitor)), simba.WithEvents(monitor.count),
 	}
+	if w.Renew > 0 {
+		options = append(options, simba.WithRenewInterval(w.Renew), simba.WithMargin(w.Margin), simba.WithDrift(w.Drift))
+	}
+	return options
 }
 
 // do calls f with w.mu held.
