@@ -18,7 +18,7 @@ ROUNDS ?= 10
 
 each = @code=0; for module in $(MODULES); do echo "$@: $$module"; (set -e; cd $$module; $(1)); [ $$? = 0 ] || code=1; done; exit $$code
 
-.PHONY: help demo test test-all test-rest stress testrun quick week clientgo newest vulnerabilities matrix upgrade release compat versions check bench compare chaos mutants figures gofmt vet staticcheck tidy layers deterministic documented dist bin
+.PHONY: help demo test test-all test-rest stress testrun quick week oracle clientgo newest vulnerabilities matrix upgrade release compat versions check bench compare chaos mutants figures gofmt vet staticcheck tidy layers deterministic documented dist bin
 
 help: ## list these commands
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1	/p' $(MAKEFILE_LIST) | expand -t 17
@@ -44,6 +44,9 @@ stress: testrun ## repeat tests with new seeds, beside a busy core: PKG=./group 
 
 week: ## let a service live through drawn weeks on two stores: WEEKS=2000, SEED=1 for the same ones each time
 	go test -count=1 -v -timeout 0 -run '^TestWeek$$' ./test/week -rapid.checks $(WEEKS) -rapid.seed $(SEED) $(ARGS)
+
+oracle: ## check that programs and scripts work no worse than with the last release: OLD=commit NEW=commit ONLY=regexp
+	go test -count=1 -v -timeout 0 -run '^TestOracle$$' ./test/oracle -old '$(OLD)' -new '$(NEW)' -only '$(value ONLY)' $(ARGS)
 
 clientgo: bin ## check what uses client-go, which takes minutes to build: the adapter, with its tests, and the comparison
 	cd adapters/clientgo && go vet ./... && "$(CURDIR)/bin/staticcheck" ./... && go mod tidy -diff && go test -race -run . ./...

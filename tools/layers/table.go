@@ -112,6 +112,8 @@ var layers = []layer{
 	{pkg: "test/api", tests: ". backend/cas schedule/jobs actor backend election group internal/job internal/liveness lock observe permit schedule session simbatest task term"},
 	{pkg: "test/keycost", tests: ". backend backend/mysql backend/postgres backend/registry backend/sqlite internal/servers",
 		drivers: "github.com/jackc/pgx/v5"},
+	{pkg: "test/oracle"},
+	{pkg: "test/oracle/programs", tests: ". actor backend backend/cas schedule/jobs"},
 	{pkg: "test/processes", tests: ". actor backend backend/postgres backend/redis backend/registry backend/sqlite fence fence/fencefile internal/servers"},
 	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory backend/postgres backend/registry internal/servers observe schedule/jobs"},
 	{pkg: "examples/tutorial", project: ". backend/registry backend/postgres backend/sqlite"},

@@ -1,0 +1,64 @@
+//go:build linux
+
+package oracle_test
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/simba-go/simba/internal/testseed"
+)
+
+// compare runs the scenarios that match a regexp, and returns what is worse in the new version.
+// Results vary, so it repeats a scenario with new seeds for as long as a measure stays worse.
+func compare(t *testing.T, old, next version, only string) []difference {
+	seeds := testseed.New("oracle")
+	before, after := runBoth(t, old, next, only, seeds.Uint64())
+	all := differences(before, after)
+	if len(all) == 0 {
+		t.Fatalf("no scenario matches %q", only)
+	}
+	worse := stillWorse(all, before, after)
+	t.Logf("%d scenarios, %d measures, %d worse in round 1", len(before), len(all), len(worse))
+
+	for round := 2; round <= *rounds && len(worse) > 0; round++ {
+		before, after = runBoth(t, old, next, scenariosOf(worse), seeds.Uint64())
+		worse = stillWorse(worse, before, after)
+		t.Logf("%d worse in round %d", len(worse), round)
+	}
+	return worse
+}
+
+// runBoth runs one round of both versions at the same time, so a busy machine affects both alike.
+func runBoth(t *testing.T, old, next version, only string, seed uint64) (before, after results) {
+	var running sync.WaitGroup
+	running.Go(func() { before = old.run(t, only, seed) })
+	if *story {
+		running.Wait() // the story of the old version comes first
+	}
+	after = next.run(t, only, seed)
+	running.Wait()
+	if t.Failed() {
+		t.FailNow()
+	}
+	return before, after
+}
+
+func (v version) run(t *testing.T, only string, seed uint64) results {
+	r := v.runScripts(t, only)
+	maps.Copy(r, v.runPrograms(t, only, seed))
+	return r
+}
+
+// scenariosOf returns a regexp for the scenarios of the differences.
+func scenariosOf(differences []difference) string {
+	var names []string
+	for _, d := range differences {
+		names = append(names, regexp.QuoteMeta(d.scenario))
+	}
+	return "^(" + strings.Join(slices.Compact(names), "|") + ")$"
+}

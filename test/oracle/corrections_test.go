@@ -1,0 +1,58 @@
+//go:build linux
+
+package oracle_test
+
+import (
+	"regexp"
+	"slices"
+)
+
+// corrections lists the results that look worse than in the last release, but are right.
+var corrections = []correction{
+	{
+		scenarios: `(task|share)\+once/.*`,
+		measures:  `work done: .*`,
+		reason:    "a draining Once ends with its task's term, instead of overlapping with the next leader",
+	},
+	{
+		scenarios: `((plain|durable|semaphore)\+once|once\+(cas|delay|distant|set))/deployment`,
+		measures:  `(work done|seconds to resume): .*`,
+		reason:    "a draining Once ends with its schedule's term, instead of finishing without the lease",
+	},
+	{
+		scenarios: `once\+distant/deployment`,
+		measures:  `warnings`,
+		reason:    "a run whose draining Once was ended is reported as stopped",
+	},
+	{
+		scenarios: `durable\+timing/stall`,
+		measures:  `warnings`,
+		reason:    "the jobs repeat their calls and report their recovery, instead of stopping silently",
+	},
+}
+
+// A correction accepts differences. Its regexps must match the whole name.
+type correction struct {
+	scenarios, measures string
+	reason              string
+}
+
+func (c correction) matches(d difference) bool {
+	return matchesWhole(c.scenarios, d.scenario) && matchesWhole(c.measures, d.measure)
+}
+
+func matchesWhole(pattern, name string) bool {
+	return regexp.MustCompile("^(" + pattern + ")$").MatchString(name)
+}
+
+// accept returns the differences that no correction matches, and the corrections that match none.
+func accept(worse []difference, list []correction) (regressions []difference, unused []correction) {
+	regressions = slices.Clone(worse)
+	for _, c := range list {
+		if !slices.ContainsFunc(worse, c.matches) {
+			unused = append(unused, c)
+		}
+		regressions = slices.DeleteFunc(regressions, c.matches)
+	}
+	return regressions, unused
+}

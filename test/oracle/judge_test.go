@@ -1,0 +1,103 @@
+//go:build linux
+
+package oracle_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// results has the measures of each scenario, from one round. A missing measure is zero. The name of
+// a measure is "KIND" or "KIND: DETAIL".
+type results map[string]map[string]float64
+
+// A rule reports whether a value has become worse.
+type rule func(before, after float64) bool
+
+func more(before, after float64) bool    { return after > before }
+func fewer(before, after float64) bool   { return after < before }
+func changed(before, after float64) bool { return after != before }
+
+// docs/internals/oracle.md derives these two tolerances.
+func slower(before, after float64) bool   { return after > before+2 }
+func costlier(before, after float64) bool { return after > before*1.05+20 }
+
+// rules has the rule for each kind of measure.
+var rules = map[string]rule{
+	"work done":         fewer,
+	"overlaps":          more,
+	"repeated ticks":    more,
+	"silent skips":      more,
+	"seconds to resume": slower,
+	"seconds of a call": slower,
+	"seconds of Close":  slower,
+	"errors of Close":   more,
+	"exit code":         changed,
+	"false outages":     more,
+	"attention":         more,
+	"failures noticed":  fewer,
+	"warnings":          more,
+	"alerts":            more,
+	"store calls":       costlier,
+}
+
+// A difference is one measure of a scenario, with its values in each round.
+type difference struct {
+	scenario, measure string
+	before, after     []float64
+}
+
+// differences returns all measures of the scenarios that both versions have, without values.
+func differences(before, after results) (all []difference) {
+	for _, scenario := range slices.Sorted(maps.Keys(before)) {
+		if after[scenario] == nil {
+			continue
+		}
+		measures := maps.Clone(before[scenario])
+		maps.Copy(measures, after[scenario])
+		for _, measure := range slices.Sorted(maps.Keys(measures)) {
+			all = append(all, difference{scenario: scenario, measure: measure})
+		}
+	}
+	return all
+}
+
+// stillWorse adds a round to the differences, and returns those that are worse with it.
+func stillWorse(suspects []difference, before, after results) (worse []difference) {
+	for _, d := range suspects {
+		d.before = append(d.before, before[d.scenario][d.measure])
+		d.after = append(d.after, after[d.scenario][d.measure])
+		if d.isWorse() {
+			worse = append(worse, d)
+		}
+	}
+	return worse
+}
+
+// isWorse reports whether each value of the new version is worse than each value of the old one.
+func (d difference) isWorse() bool {
+	kind, _, _ := strings.Cut(d.measure, ":")
+	worse, ok := rules[kind]
+	if !ok {
+		panic(fmt.Sprintf("the measure %q has no rule", d.measure))
+	}
+	for _, before := range d.before {
+		for _, after := range d.after {
+			if !worse(before, after) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (d difference) String() string {
+	return fmt.Sprintf("%s: %s: was %s, is %s", d.scenario, d.measure, span(d.before), span(d.after))
+}
+
+func span(values []float64) string {
+	ends := []string{fmt.Sprintf("%.0f", slices.Min(values)), fmt.Sprintf("%.0f", slices.Max(values))}
+	return strings.Join(slices.Compact(ends), " to ")
+}

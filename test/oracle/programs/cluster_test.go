@@ -1,0 +1,137 @@
+package programs_test
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// takenLock is held by the monitor all the time.
+const takenLock = "taken"
+
+// A cluster runs a program on two replicas.
+type cluster struct {
+	program
+	began    time.Time
+	clock    *clock
+	ledger   *ledger
+	network  *network
+	connect  connector
+	monitor  *simba.Client // its calls are neither delayed nor counted
+	replicas map[string]*replica
+	closing  sync.WaitGroup
+	failing  atomic.Bool // all work fails
+}
+
+// A replica is one process of a program.
+type replica struct {
+	*simba.Client
+	*cluster
+	label      string
+	disconnect func()
+}
+
+func newCluster(p program) *cluster {
+	clock, ledger := newClock(*seed), newLedger()
+	return &cluster{
+		program:  p,
+		began:    time.Now(),
+		clock:    clock,
+		ledger:   ledger,
+		network:  &network{latency: p.latency, clock: clock, ledger: ledger},
+		connect:  newStore(p.cas, clock),
+		replicas: map[string]*replica{},
+	}
+}
+
+// run runs the program with a trouble, and returns the measures.
+func (c *cluster) run(trouble func(*cluster)) map[string]float64 {
+	store, disconnect := c.connect(nil)
+	defer disconnect()
+	c.monitor = c.open(store, slog.DiscardHandler, simba.WithLease(time.Minute))
+	defer c.monitor.Close(context.Background())
+	must(c.monitor.Lock(context.Background(), takenLock))
+
+	c.sleepUntil(2 * time.Second)
+	c.start("a")
+	c.sleepUntil(12 * time.Second)
+	c.start("b")
+	c.sleepUntil(troubleTime - 15*time.Second)
+	c.ledger.add("attention: before the trouble", c.needAttention())
+	trouble(c)
+	c.sleepUntil(endTime)
+	c.ledger.add("attention: at the end", c.needAttention())
+
+	for _, label := range slices.Sorted(maps.Keys(c.replicas)) {
+		c.stop(label)
+	}
+	c.closing.Wait()
+	return c.ledger.measures()
+}
+
+func (c *cluster) open(store simba.Store, log slog.Handler, options ...simba.Option) *simba.Client {
+	common := []simba.Option{simba.WithClock(c.clock), simba.WithLogger(slog.New(log))}
+	return must(simba.Open(context.Background(), store, append(common, options...)...))
+}
+
+func (c *cluster) start(label string) {
+	store, disconnect := c.connect(c.network)
+	r := &replica{
+		Client:     c.open(store, warningCounter{c.ledger}, c.client...),
+		cluster:    c,
+		label:      label,
+		disconnect: disconnect,
+	}
+	c.replicas[label] = r
+	for _, start := range c.starts {
+		start(r)
+	}
+}
+
+// stop closes a replica in the background, as a deferred Close does after SIGTERM.
+func (c *cluster) stop(label string) {
+	r := c.replicas[label]
+	delete(c.replicas, label)
+	c.ledger.add("alerts", float64(len(r.Snapshot().Warnings)))
+	logf("replica %s closes", label)
+	c.closing.Go(func() {
+		defer r.disconnect()
+		ctx, sigterm := context.WithCancel(context.Background())
+		sigterm()
+		began := time.Now()
+		if r.Close(ctx) != nil {
+			c.ledger.add("errors of Close", 1)
+		}
+		c.ledger.add("seconds of Close", time.Since(began).Seconds())
+		r.Close(context.Background())
+		time.Sleep(time.Second) // for calls that are still on the network
+	})
+}
+
+func (c *cluster) replace(old, next string) {
+	c.stop(old)
+	c.start(next)
+}
+
+// needAttention returns the number of jobs that need attention.
+func (c *cluster) needAttention() (count float64) {
+	for _, job := range must(jobs.All(context.Background(), c.monitor)) {
+		if job.NeedsAttention() {
+			logf("%s needs attention: %s", job.Name, job.State)
+			count++
+		}
+	}
+	return count
+}
+
+// until returns the time that remains until d after the start.
+func (c *cluster) until(d time.Duration) time.Duration { return time.Until(c.began.Add(d)) }
+
+func (c *cluster) sleepUntil(d time.Duration) { time.Sleep(c.until(d)) }

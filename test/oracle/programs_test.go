@@ -1,0 +1,31 @@
+//go:build linux
+
+package oracle_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// runPrograms runs the scenarios of package programs that match a regexp.
+func (v version) runPrograms(t *testing.T, only string, seed uint64) (r results) {
+	output := filepath.Join(t.TempDir(), "results.json")
+	cmd := exec.CommandContext(t.Context(), v.path("programs"),
+		"-output", output, "-only", only, "-seed", fmt.Sprint(seed),
+		"-test.timeout=10m", fmt.Sprint("-test.v=", *story))
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400") // the fastest way to run virtual time
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Errorf("%v: %v\n%s", cmd, err, out)
+		return nil
+	}
+	if *story {
+		t.Logf("%s", out)
+	}
+	check(json.Unmarshal(must(os.ReadFile(output)), &r))
+	return r
+}

@@ -1,0 +1,101 @@
+//go:build linux
+
+package oracle_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/simba-go/simba/internal/testprogram"
+)
+
+// root is the folder of the working tree.
+var root = must(filepath.Abs("../.."))
+
+// A version is a folder with two executables of one commit: simba and programs.
+type version string
+
+func (v version) path(program string) string { return filepath.Join(string(v), program) }
+
+func lastRelease() string {
+	releases := strings.Fields(string(must(os.ReadFile(filepath.Join(root, ".ci/releases")))))
+	return releases[len(releases)-1]
+}
+
+// resolve returns the full hash of a commit.
+func resolve(t *testing.T, commit string) string {
+	t.Helper()
+	hash, err := exec.Command("git", "rev-parse", "--verify", commit+"^{commit}").Output()
+	if err != nil {
+		t.Fatalf("unknown commit %q: want a clone with its history: %v", commit, err)
+	}
+	return strings.TrimSpace(string(hash))
+}
+
+// build builds a commit, or the working tree if commit is empty.
+func build(t *testing.T, commit string) version {
+	source := root
+	if commit != "" {
+		source = extract(t, resolve(t, commit))
+	}
+	files := must(filepath.Glob(filepath.Join(root, "test/oracle/programs/*.go")))
+	if !exists(filepath.Join(source, "schedule_set.go")) {
+		files = slices.DeleteFunc(files, func(f string) bool { return filepath.Base(f) == "set_test.go" })
+	}
+
+	// With the same drivers in all versions, only Simba differs, and they are compiled once.
+	flags := []string{"-modfile", filepath.Join(root, "go.mod"), "-buildvcs=false", "-ldflags=-s"}
+	v := version(t.TempDir())
+	command := []string{"-o", v.path("simba"), "./cmd/simba"}
+	programs := []string{"-o", v.path("programs"), "-c", "-vet=off"}
+	execute(t, source, "go", slices.Concat([]string{"build"}, flags, command)...)
+	execute(t, source, "go", slices.Concat([]string{"test"}, flags, programs, files)...)
+	return v
+}
+
+// extract returns a folder with the source of a commit. The folder stays in the cache of the tests,
+// because Go reuses compiled packages only if their path is the same.
+func extract(t *testing.T, hash string) string {
+	dir := filepath.Join(testprogram.Cache(), "source-"+hash)
+	if exists(dir) {
+		return dir
+	}
+	check(os.MkdirAll(testprogram.Cache(), 0o755))
+	partial := must(os.MkdirTemp(testprogram.Cache(), "partial-"))
+	defer os.RemoveAll(partial)
+	execute(t, root, "bash", "-o", "pipefail", "-c", `git archive "$0" | tar -x -C "$1"`, hash, partial)
+	// A concurrent test may have been faster.
+	if err := os.Rename(partial, dir); !exists(dir) {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func execute(t *testing.T, dir, program string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("in %s: %v: %v\n%s", dir, cmd, err, out)
+	}
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
