@@ -15,12 +15,15 @@ import (
 
 // compare runs the scenarios that match a regexp, and returns what is worse in the new version.
 // Results vary, so it repeats a scenario with new seeds for as long as a measure stays worse.
-func compare(t *testing.T, old, next version, only string) []difference {
+func compare(t *testing.T, old, next version, only string, accepted ...correction) []difference {
 	seeds := testseed.New("oracle")
 	before, after := runBoth(t, old, next, only, seeds.Uint64())
 	all := differences(before, after)
 	if len(all) == 0 {
 		t.Fatalf("no scenario matches %q", only)
+	}
+	for i, d := range all {
+		all[i].corrected = slices.ContainsFunc(accepted, func(c correction) bool { return c.matches(d) })
 	}
 	worse := stillWorse(all, before, after)
 	t.Logf("%d scenarios, %d measures, %d worse in round 1", len(before), len(all), len(worse))

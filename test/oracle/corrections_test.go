@@ -38,7 +38,7 @@ type correction struct {
 }
 
 func (c correction) matches(d difference) bool {
-	return matchesWhole(c.scenarios, d.scenario) && matchesWhole(c.measures, d.measure)
+	return matchesWhole(c.measures, d.measure) && matchesWhole(c.scenarios, d.scenario)
 }
 
 func matchesWhole(pattern, name string) bool {

@@ -13,40 +13,49 @@ import (
 // a measure is "KIND" or "KIND: DETAIL".
 type results map[string]map[string]float64
 
-// A rule reports whether a value has become worse.
-type rule func(before, after float64) bool
+// A rule says which changes of a value are worse.
+type rule struct {
+	increase, decrease bool
+	fraction, amount   float64 // tolerated together; docs/internals/oracle.md derives them
+}
 
-func more(before, after float64) bool    { return after > before }
-func fewer(before, after float64) bool   { return after < before }
-func changed(before, after float64) bool { return after != before }
+var (
+	more     = rule{increase: true}
+	fewer    = rule{decrease: true}
+	changed  = rule{increase: true, decrease: true}
+	slower   = rule{increase: true, amount: 2}
+	costlier = rule{increase: true, fraction: 0.05, amount: 20}
+)
 
-// docs/internals/oracle.md derives these two tolerances.
-func slower(before, after float64) bool   { return after > before+2 }
-func costlier(before, after float64) bool { return after > before*1.05+20 }
+func (r rule) isWorse(before, after float64) bool {
+	tolerance := before*r.fraction + r.amount
+	return r.increase && after > before+tolerance || r.decrease && after < before-tolerance
+}
 
 // rules has the rule for each kind of measure.
 var rules = map[string]rule{
-	"work done":         fewer,
-	"overlaps":          more,
-	"repeated ticks":    more,
-	"silent skips":      more,
-	"seconds to resume": slower,
-	"seconds of a call": slower,
-	"seconds of Close":  slower,
-	"errors of Close":   more,
-	"exit code":         changed,
-	"false outages":     more,
-	"attention":         more,
-	"failures noticed":  fewer,
-	"warnings":          more,
-	"alerts":            more,
-	"store calls":       costlier,
+	"work done":          fewer,
+	"overlaps":           more,
+	"repeated ticks":     more,
+	"silent skips":       more,
+	"seconds to resume":  slower,
+	"seconds of a batch": slower,
+	"seconds of Close":   slower,
+	"errors of Close":    more,
+	"exit code":          changed,
+	"false outages":      more,
+	"attention":          more,
+	"failures noticed":   fewer,
+	"warnings":           more,
+	"alerts":             more,
+	"store calls":        costlier,
 }
 
 // A difference is one measure of a scenario, with its values in each round.
 type difference struct {
 	scenario, measure string
 	before, after     []float64
+	corrected         bool // a correction matches it
 }
 
 // differences returns all measures of the scenarios that both versions have, without values.
@@ -79,13 +88,17 @@ func stillWorse(suspects []difference, before, after results) (worse []differenc
 // isWorse reports whether each value of the new version is worse than each value of the old one.
 func (d difference) isWorse() bool {
 	kind, _, _ := strings.Cut(d.measure, ":")
-	worse, ok := rules[kind]
+	r, ok := rules[kind]
 	if !ok {
 		panic(fmt.Sprintf("the measure %q has no rule", d.measure))
 	}
+	if d.corrected {
+		// A value near the tolerance must not make its correction look unused in some runs.
+		r.fraction, r.amount = r.fraction/2, r.amount/2
+	}
 	for _, before := range d.before {
 		for _, after := range d.after {
-			if !worse(before, after) {
+			if !r.isWorse(before, after) {
 				return false
 			}
 		}

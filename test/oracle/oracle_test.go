@@ -30,7 +30,7 @@ func TestOracle(t *testing.T) {
 	if *oldCommit == "" && *newCommit == "" {
 		accepted = corrections
 	}
-	regressions, unused := accept(compare(t, old, next, *only), accepted)
+	regressions, unused := accept(compare(t, old, next, *only, accepted...), accepted)
 	for _, d := range regressions {
 		t.Error(d)
 	}
@@ -53,6 +53,7 @@ func TestFindsKnownRegressions(t *testing.T) {
 		{scenario: "waiter+drain/deployment", measure: "seconds of Close"},
 		{scenario: "retry+delay/failure", measure: "seconds to resume: plain"},
 		{scenario: "plain+stopped/deployment", measure: "attention: at the end"},
+		{scenario: "batch+distant/stall", measure: "alerts"},
 	}
 	worse := compare(t, build(t, "ffcc0800"), build(t, "130a2857"), scenariosOf(known))
 	for _, want := range known {

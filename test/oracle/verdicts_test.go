@@ -23,9 +23,18 @@ func TestVerdicts(t *testing.T) {
 		{"store calls: writes", []float64{200}, []float64{230}, false},
 		{"store calls: writes", []float64{200}, []float64{231}, true},
 	} {
-		d := difference{"scenario", c.measure, c.before, c.after}
+		d := difference{measure: c.measure, before: c.before, after: c.after}
 		if d.isWorse() != c.worse {
 			t.Errorf("%v: worse is %v, want %v", d, d.isWorse(), c.worse)
+		}
+	}
+}
+
+func TestCorrectedResultHasHalfTheTolerance(t *testing.T) {
+	for after, want := range map[float64]bool{215: false, 216: true} {
+		d := difference{measure: "store calls", before: []float64{200}, after: []float64{after}, corrected: true}
+		if d.isWorse() != want {
+			t.Errorf("%v: worse is %v, want %v", d, d.isWorse(), want)
 		}
 	}
 }

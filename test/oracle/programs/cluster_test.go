@@ -64,10 +64,10 @@ func (c *cluster) run(trouble func(*cluster)) map[string]float64 {
 	c.sleepUntil(12 * time.Second)
 	c.start("b")
 	c.sleepUntil(troubleTime - 15*time.Second)
-	c.ledger.add("attention: before the trouble", c.needAttention())
+	c.ledger.add("attention: before the trouble", float64(len(c.needAttention())))
 	trouble(c)
 	c.sleepUntil(endTime)
-	c.ledger.add("attention: at the end", c.needAttention())
+	c.ledger.add("attention: at the end", float64(len(c.needAttention())))
 
 	for _, label := range slices.Sorted(maps.Keys(c.replicas)) {
 		c.stop(label)
@@ -120,15 +120,15 @@ func (c *cluster) replace(old, next string) {
 	c.start(next)
 }
 
-// needAttention returns the number of jobs that need attention.
-func (c *cluster) needAttention() (count float64) {
+// needAttention returns the jobs that need attention.
+func (c *cluster) needAttention() (found []jobs.Job) {
 	for _, job := range must(jobs.All(context.Background(), c.monitor)) {
 		if job.NeedsAttention() {
-			logf("%s needs attention: %s", job.Name, job.State)
-			count++
+			logf("%s needs attention: %s %s", job.Name, job.State, job.Error)
+			found = append(found, job)
 		}
 	}
-	return count
+	return found
 }
 
 // until returns the time that remains until d after the start.

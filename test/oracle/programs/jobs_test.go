@@ -75,17 +75,19 @@ func startShare(r *replica) {
 	}, options...))
 }
 
-// startBatch calls Once for many keys at the same time, when the trouble begins.
+// startBatch starts many workers that call Once for a few keys each, when the trouble begins.
 func startBatch(r *replica) {
 	if r.label != "a" {
 		return
 	}
-	for _, key := range jobNames("batch", 100) {
+	for _, worker := range jobNames("batch", 100) {
 		time.AfterFunc(r.until(troubleTime), func() {
 			began := time.Now()
-			// A call that fails counts as missing work.
-			r.Once(context.Background(), "batch", key, r.work(key, time.Second))
-			r.ledger.called(time.Since(began))
+			for _, key := range jobNames(worker, 3) {
+				// A call that fails counts as missing work.
+				r.Once(context.Background(), "batch", key, r.work(key, time.Second))
+			}
+			r.ledger.batchTook(time.Since(began))
 		})
 	}
 }

@@ -68,11 +68,11 @@ func (l *ledger) end(job string, tick time.Time, err error) {
 	}
 }
 
-// called records how long a caller has waited for its result.
-func (l *ledger) called(d time.Duration) {
+// batchTook records how long a worker of a batch has taken.
+func (l *ledger) batchTook(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.keepLongest("seconds of a call", d)
+	l.keepLongest("seconds of a batch", d)
 }
 
 func (l *ledger) keepLongest(measure string, d time.Duration) {

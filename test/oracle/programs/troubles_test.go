@@ -1,11 +1,15 @@
 package programs_test
 
-import "time"
+import (
+	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
+)
 
 // The times of each scenario, from its start at midnight.
 const (
-	troubleTime = 3 * time.Minute // a tick of all schedules
-	endTime     = 7*time.Minute + 50*time.Second
+	troubleTime = 3 * time.Minute                // a tick of all schedules
+	endTime     = 8*time.Minute + 50*time.Second // a failed task needs up to five minutes to count as working
 )
 
 var troubles = []struct {
@@ -38,6 +42,10 @@ func fail(c *cluster) {
 	c.sleepUntil(troubleTime)
 	c.failing.Store(true)
 	time.Sleep(runTime + 4*time.Second)
-	c.ledger.add("failures noticed", c.needAttention())
+	for _, job := range c.needAttention() {
+		if job.State != jobs.Overdue {
+			c.ledger.add("failures noticed", 1)
+		}
+	}
 	c.failing.Store(false)
 }
