@@ -15,7 +15,7 @@ var corrections = []correction{
 		reason:    "a draining Once ends with its task's term, instead of overlapping with the next leader",
 	},
 	{
-		scenarios: `((plain|durable|semaphore)\+once|once\+(cas|delay|distant|set))/deployment`,
+		scenarios: `((plain|durable|lock|semaphore)\+once|once\+(cas|delay|distant|set))/deployment`,
 		measures:  `(work done|seconds to resume): .*`,
 		reason:    "a draining Once ends with its schedule's term, instead of finishing without the lease",
 	},
@@ -28,6 +28,26 @@ var corrections = []correction{
 		scenarios: `durable\+timing/stall`,
 		measures:  `warnings`,
 		reason:    "the jobs repeat their calls and report their recovery, instead of stopping silently",
+	},
+	{
+		scenarios: `batch\+timing/stall`,
+		measures:  `store calls: .*`,
+		reason:    "the batch does its work, instead of waiting forever",
+	},
+	{
+		scenarios: `((plain|durable)\+lock|lock\+(cas|delay|distant|semaphore|set|timing))/deployment`,
+		measures:  `seconds to resume: .*`,
+		reason:    "Close promptly stops work under a lock's context, so the next tick is further away",
+	},
+	{
+		scenarios: `((frequent|batch)\+lock|lock\+timing)/deployment|(task|share)\+lock/failure`,
+		measures:  `work done: .*|warnings`,
+		reason:    "Close promptly stops work under a lock's context, and reports the stopped run",
+	},
+	{
+		scenarios: `task\+share/failure`,
+		measures:  `store calls: writes`,
+		reason:    "the failures of a task and the members of a group are recorded for simba jobs",
 	},
 }
 
