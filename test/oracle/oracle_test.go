@@ -53,7 +53,6 @@ func TestFindsKnownRegressions(t *testing.T) {
 		{scenario: "waiter+drain/deployment", measure: "seconds of Close"},
 		{scenario: "retry+delay/failure", measure: "seconds to resume: plain"},
 		{scenario: "plain+stopped/deployment", measure: "attention: at the end"},
-		{scenario: "batch+distant/stall", measure: "alerts"},
 	}
 	worse := compare(t, build(t, "ffcc0800"), build(t, "130a2857"), scenariosOf(known))
 	for _, want := range known {

@@ -9,7 +9,7 @@ measure() { echo "$1=$2" >&3; }
 # await FILE waits until a file exists.
 await() { until [ -e "$1" ]; do sleep 0.02; done; }
 
-# stop PID ends a process of simba, and returns its exit code.
+# stop JOB ends a process of simba, and returns its exit code.
 stop() {
 	kill "$1"
 	wait "$1"

@@ -10,7 +10,6 @@ touch healthy
 first=$!
 await working
 "${replica[@]}" &
-second=$!
 
 if [ "$trouble" = failure ]; then
 	rm healthy
@@ -29,5 +28,5 @@ measure warnings "$(wc -l <first.log)"
 cat first.log
 
 rm working
-stop "$second"
+stop %2 2>/dev/null # the second replica may have finished
 exit 0
