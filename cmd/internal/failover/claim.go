@@ -1,0 +1,142 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// checked is the result of check.
+type checked struct {
+	due    *dueTime
+	seated bool              // a process without --failover holds a seat
+	ticks  map[string]moment // as in a survey, for some of the due lines
+	err    error
+}
+
+// checkedLines is the number of due lines whose ticks check reads.
+const checkedLines = 4
+
+// check looks for a process without --failover, because one of an older release does not wait for
+// this mode. Such a process starts only times that come after its seat or its first tick note.
+func (d *dispatcher) check(ctx actor.Context) {
+	due, s := d.due, d.crontab.store
+	var names []string
+	for _, l := range due.lines[:min(len(due.lines), checkedLines)] {
+		names = append(names, l.SpreadName)
+	}
+	ctx.Go(func(ctx context.Context) actor.Message {
+		m := checked{due: due, ticks: map[string]moment{}}
+		var seats sync.WaitGroup
+		seats.Go(func() {
+			spreaders, err := s.spreaders(ctx, firstSeats)
+			m.seated, m.err = len(spreaders) > 0, err
+		})
+		found, err := s.read(ctx, names...)
+		seats.Wait()
+		for name, note := range found {
+			if tick, ok := job.ParseTick(note.Text); ok {
+				m.ticks[name] = moment(tick)
+			}
+		}
+		m.err = cmp.Or(m.err, err)
+		return m
+	})
+}
+
+func (d *dispatcher) checked(ctx actor.Context, m checked) {
+	switch {
+	case m.due != d.due:
+	case m.err != nil:
+		d.storeFailed(m.err)
+		d.wakeAfter(ctx, retryPause(d.env))
+	case m.seated, d.yield.isNews(m.ticks):
+		d.read(ctx)
+	default:
+		d.machine.Apply(ctx, Proceed)
+		c := d.claims
+		c.Through, c.Peak = d.due.tick, max(c.Peak, d.due.tick)
+		d.writeClaims(ctx, editFunc(func(string) string { return c.Text() }))
+	}
+}
+
+// writeClaims repeats an edit until the store confirms it, or the term ends.
+func (d *dispatcher) writeClaims(ctx actor.Context, edit job.Edit) {
+	ctx.Send(d.note, job.Update{ID: d.term.Token(), Edit: edit})
+}
+
+func (d *dispatcher) claimsAnswered(ctx actor.Context, m job.Result) {
+	if d.term == nil || m.ID != d.term.Token() {
+		return
+	}
+	if m.Err != nil {
+		d.storeFailed(m.Err)
+		return
+	}
+	d.claims = cronnote.ParseClaims(m.Text)
+	if d.machine.State() == Opening {
+		d.takeOver(ctx)
+	} else {
+		d.startTime(ctx, d.due)
+	}
+	if d.machine.State() == Leaving {
+		d.endTerm(ctx)
+		return
+	}
+	d.machine.Apply(ctx, Written)
+	d.advance(ctx)
+}
+
+// resolveDoubt learns from claims whether the write of the doubtful time has happened. If so, no
+// other process will start that time, so this one does, even if it is no longer active.
+func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims) {
+	due := d.doubtful
+	if due == nil {
+		return
+	}
+	token, own := due.term.Token(), claims.Former
+	if claims.Token == token {
+		own = claims.Claim
+	}
+	switch {
+	case own.Token == token && own.Through == due.tick:
+		d.startTime(ctx, due)
+	case claims.Token <= token:
+		return // the write may still arrive
+	case own.Token > token:
+		for _, l := range due.lines {
+			d.notify(l, "the run for %s may have been left out: the store did not answer its claim, "+
+				"and this process has not started it", format(due.tick))
+			d.recordRuns(ctx, l)
+		}
+	}
+	d.doubtful = nil
+}
+
+// startTime starts the lines of a time that this process has claimed.
+func (d *dispatcher) startTime(ctx actor.Context, due *dueTime) {
+	now := d.Wall()
+	for _, l := range due.lines {
+		l.next = l.after(due.tick)
+		d.recordPlan(ctx, l)
+		if due.tick < l.oldestAllowed(now) && !l.skips(due.tick, now) {
+			d.drop(ctx, l, due.tick, l.tooLate())
+			continue
+		}
+		if l.next > now {
+			l.excused = 0
+		}
+		r := &run{line: l, tick: due.tick, attempt: 1, term: due.term, notBefore: ctx.Now()}
+		if l.Plan.Jitter > 0 {
+			r.notBefore = r.notBefore.Add(time.Duration(ctx.Random(int64(l.Plan.Jitter))))
+		} else if now-due.tick >= minLate {
+			r.late = d.late.add(due.tick, ctx.Now())
+		}
+		d.addRun(ctx, r)
+	}
+}

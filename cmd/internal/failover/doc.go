@@ -1,0 +1,21 @@
+// Package failover decides when the lines of a crontab start, for simba cron --failover. One
+// process is elected, claims each due time with one fenced write, and then starts its lines. Runs
+// belong to the process and not to its term, so they outlast a handover or an outage. ADR 60 has
+// the design, and package cronnote the stored formats.
+//
+// [Start] connects an election to one actor, the dispatcher, which moves through [Table]:
+//
+//	dispatcher.go  begins and ends terms
+//	survey.go      reads the notes of the crontab, and finds processes without --failover
+//	takeover.go    continues from those notes, with this process's version of the lines
+//	times.go       finds the next time, and drops those that are too late
+//	clock.go       handles steps of the wall clock
+//	order.go       keeps late times apart
+//	claim.go       claims a time, and resolves a claim whose outcome is unknown
+//	runs.go        starts runs, and takes their results
+//	requests.go    obeys operators; a retry is stored as a requested run
+//	watch.go       reports the runs of processes that have disappeared
+//	records.go     changes the record of a line, through writer.go
+//
+// handback.go is the part that a process without --failover calls.
+package failover

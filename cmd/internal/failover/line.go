@@ -1,0 +1,99 @@
+package failover
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
+)
+
+type moment = schedule.Moment
+
+// never is the next time of a line that has none.
+const never = moment(math.MaxInt64)
+
+// line is what the dispatcher knows about a job. It outlasts terms and versions of the file.
+type line struct {
+	Line         // has only a Name if this process has never listed the job
+	listed  bool // this process is active, and its file has the line
+	next    moment
+	excused time.Duration // the lateness of next that a step of the clock has caused
+
+	record  cronnote.Record // with the changes that are not written yet
+	control job.Control
+	runs    []*run      // of this process, without a result, the oldest first
+	timer   actor.Timer // for the next jitter or back-off, or nil
+	totals  totals
+}
+
+// after returns the first time of the line after m, or never.
+func (l *Line) after(m moment) moment {
+	if next, ok := l.Plan.Next(m); ok {
+		return next
+	}
+	return never
+}
+
+// isFrequency reports whether the line means "so often" rather than a time of day, as in cron(8).
+func (l *Line) isFrequency() bool {
+	fields := strings.Fields(strings.ToLower(l.Times))
+	if fields[0][0] == '@' {
+		return fields[0] == "@hourly" || fields[0] == "@every"
+	}
+	return fields[0][0] == '*' || fields[1][0] == '*'
+}
+
+// planID identifies the times of the line in its record.
+func (l *Line) planID() string { return digest(l.Times + " " + l.Zone) }
+
+// isDescribedBy reports whether a record is that of a current line with the same times.
+func (l *Line) isDescribedBy(r cronnote.Record) bool {
+	sameTimes := r.Plan == l.planID() || !r.Failover && r.When == l.Times && r.Zone == l.Zone
+	return r.Retired == 0 && sameTimes
+}
+
+func (l *line) pause(now moment) job.Pause { return l.control.Pause.At(milli(now)) }
+
+// skips reports whether a pause keeps a time from running, now or when it was due.
+func (l *line) skips(tick, now moment) bool {
+	return l.pause(now).ID != 0 || tick < l.pauseEnd()
+}
+
+// pauseEnd returns the end of the last pause that has one, or zero.
+func (l *line) pauseEnd() moment {
+	return moment(max(l.control.Resumed, l.control.Pause.Until)) * moment(time.Millisecond)
+}
+
+// versionOf is the same for files that run the same jobs at the same times.
+func versionOf(lines []Line) string {
+	var all []string
+	for _, l := range lines {
+		all = append(all, l.Name+" "+l.planID())
+	}
+	slices.Sort(all)
+	return digest(strings.Join(all, "\n"))
+}
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return fmt.Sprintf("%x", sum[:6])
+}
+
+func milli(m moment) int64 { return int64(m) / int64(time.Millisecond) }
+
+// timeOf returns the zero time for zero and for never.
+func timeOf(m moment) time.Time {
+	if m == 0 || m == never {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(m)).UTC()
+}
+
+func format(m moment) string { return timeOf(m).Format("2006-01-02 15:04:05 UTC") }

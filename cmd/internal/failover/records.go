@@ -1,0 +1,103 @@
+package failover
+
+import (
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+)
+
+// The active process writes the plan of a line. Each process writes its own runs and results.
+
+// maxTimes is the size of a cron expression in a record.
+const maxTimes = 120
+
+// change changes the record of a line: in memory now, and at the store when that is possible.
+func (d *dispatcher) change(ctx actor.Context, l *line, change cronnote.Change) {
+	change(&l.record)
+	d.writer.add(ctx, job.RunsName(l.Name), write{edit: change})
+	d.publish(l)
+}
+
+// recordPlan records the times of a line, and the next one that has no claim.
+func (d *dispatcher) recordPlan(ctx actor.Context, l *line) {
+	version, id, next, latest := l.Line, l.planID(), l.next, d.Wall()+smallStep
+	d.changeAsActive(ctx, l, func(r *cronnote.Record) {
+		r.Plan, r.When, r.Zone = id, job.Shorten(version.Times, maxTimes), version.Zone
+		r.Next, r.Retired = next, 0
+		if max(r.Tick, r.Success, r.Failure) > latest { // they would hide all new results
+			r.Tick, r.Success, r.Failure, r.Error = 0, 0, 0, ""
+		}
+	})
+}
+
+func (d *dispatcher) recordRemoval(ctx actor.Context, l *line, now moment) {
+	d.changeAsActive(ctx, l, func(r *cronnote.Record) { r.Retired = now })
+}
+
+// changeAsActive makes a change, unless a later term or a process without --failover has written
+// the record meanwhile.
+func (d *dispatcher) changeAsActive(ctx actor.Context, l *line, change cronnote.Change) {
+	token, seen, set := d.claims.Token, l.record.Writer, d.Name
+	hidden := job.HiddenName(l.Name, job.RunsName(l.Name))
+	d.change(ctx, l, func(r *cronnote.Record) {
+		if r.Failover && r.Writer > token || !r.Failover && r.Writer != 0 && r.Writer != seen {
+			return
+		}
+		if r.Running {
+			r.Fail(r.Tick, r.Tick, r.By, cronnote.NoResult)
+		}
+		r.Failover, r.Volatile, r.Writer, r.Set, r.Job = true, true, token, set, hidden
+		r.Running, r.RetryAt, r.Handovers, r.Skipped = false, 0, 0, 0
+		change(r)
+	})
+	d.recordRuns(ctx, l)
+}
+
+// recordRuns records whether this process owes a result of the line.
+func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
+	own := cronnote.Runner{Process: d.process, By: d.label}
+	if len(l.runs) > 0 {
+		own.Tick = l.runs[0].tick
+	}
+	d.change(ctx, l, func(r *cronnote.Record) {
+		r.SetRunner(own)
+		if r.Lost == own.Process { // it was only cut off from the store
+			r.Lost, r.Failure, r.FailedTick, r.FailedBy, r.Error = 0, 0, 0, "", ""
+		}
+	})
+}
+
+func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
+	l, tick, attempt, label := started.line, started.tick, started.attempt, d.label
+	l.totals.runs++
+	l.totals.last = d.Wall()
+	d.change(ctx, l, func(r *cronnote.Record) {
+		if tick >= r.Tick {
+			r.Tick, r.Attempt, r.By = tick, attempt, label
+		}
+	})
+}
+
+func (d *dispatcher) recordResult(ctx actor.Context, m runEnded) {
+	l, tick, now, label := m.run.line, m.run.tick, d.Wall(), d.label
+	l.totals.took = m.took
+	if m.err != nil {
+		l.totals.failed++
+		text := job.ErrorText(m.err)
+		d.change(ctx, l, func(r *cronnote.Record) { r.Fail(now, tick, label, text) })
+		return
+	}
+	d.change(ctx, l, func(r *cronnote.Record) {
+		if r.Success = max(r.Success, now); r.Success >= r.Failure {
+			r.Unfinished = 0
+		}
+	})
+}
+
+// amended passes an answer on to the writer, and reports a note that keeps failing.
+func (d *dispatcher) amended(ctx actor.Context, m job.Amended) {
+	if lease := d.writer.amended(ctx, m); lease != "" {
+		d.Events(observe.NoteFailed{Name: lease, Token: d.claims.Token, Err: m.Err})
+	}
+}

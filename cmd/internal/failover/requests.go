@@ -1,0 +1,163 @@
+package failover
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+)
+
+// The Token of a started request is the id of its process, because the run outlasts the term.
+
+var errCancelled = errors.New("an operator has cancelled it")
+
+// controlRead takes a control from the listener, and ignores other messages.
+func (d *dispatcher) controlRead(ctx actor.Context, msg actor.Message) {
+	lease, control, ok := job.Followed(msg, d.term)
+	if l := d.byControl[lease]; ok && l != nil {
+		l.control = control
+		d.serve(ctx, l)
+	}
+}
+
+// answerControl confirms what operators have asked for, and claims a request that may start. It
+// returns when it must be called again.
+func (d *dispatcher) answerControl(ctx actor.Context, l *line, now moment) (again actor.Instant) {
+	again = actor.MaxInstant
+	if d.writer.isWriting(job.ControlName(l.Name)) || !d.term.Valid() || d.confirm(ctx, l, now) {
+		return again
+	}
+	if pause := l.pause(now); pause.ID != 0 {
+		if pause.Until != 0 {
+			again = ctx.Now().Add(min(time.Duration(l.pauseEnd()-now), time.Minute))
+		}
+		return again
+	}
+	if l.Exclusive && slices.ContainsFunc(l.runs, (*run).hasStarted) {
+		return again
+	}
+	for _, r := range l.control.Runs {
+		if r.State != job.RequestAccepted {
+			continue
+		}
+		if pause := l.backoffLeft(r, now); pause > 0 {
+			again = min(again, ctx.Now().Add(pause))
+			continue
+		}
+		d.claimRequest(ctx, l, r, now)
+		break
+	}
+	return again
+}
+
+// confirm answers a pause, new requests and a cancellation, and reports whether there were any.
+func (d *dispatcher) confirm(ctx actor.Context, l *line, now moment) bool {
+	token, c := d.term.Token(), l.control
+	var obeyed job.Confirmation
+	if pause := l.pause(now); pause.ID != 0 {
+		obeyed = job.Confirmation{Token: token, Own: pause.ID, Skips: true}
+	}
+	cancels := c.StepDown.Now && c.StepDown.Token == token && c.StepDown.Obeyed != token
+	isNew := func(r job.Request) bool { return r.State == job.RequestNew }
+	switch {
+	case c.Confirmed == obeyed && !cancels && !slices.ContainsFunc(c.Runs, isNew):
+		return false
+	case c.Confirmed == obeyed:
+	case obeyed.Own != 0:
+		d.Events(observe.JobPaused{Name: l.Name, Token: token, By: c.Pause.By, Reason: c.Pause.Reason})
+	default:
+		d.Events(observe.JobResumed{Name: l.Name, Token: token})
+	}
+	if cancels {
+		for _, r := range l.runs {
+			r.stop(errCancelled)
+		}
+	}
+	d.changeControl(ctx, l, nil, func(c *job.Control) {
+		c.Confirmed = obeyed
+		if cancels && c.StepDown.Token == token {
+			c.StepDown.Obeyed = token
+		}
+		for i, r := range c.Runs {
+			if isNew(r) {
+				c.Runs[i].State = job.RequestAccepted
+			}
+		}
+	})
+	return true
+}
+
+// claimRequest claims the next attempt of a request, and starts it if the store shows that claim.
+func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Request, now moment) {
+	claimed, t := waiting, d.term
+	claimed.State, claimed.Token, claimed.Attempt = job.RequestStarted, d.process, waiting.Attempt+1
+	switch {
+	case waiting.Attempt == 0:
+		claimed.Began = timeOf(now).Unix()
+	case waiting.By == retryLabel && milli(moment(waiting.Tick)) <= l.control.Skip:
+		claimed = waiting
+		claimed.Cancel()
+	case !l.mayRetry(waiting, now):
+		claimed = waiting
+		claimed.State = job.RequestFailed
+		d.giveUp(l, waiting)
+	}
+	start := func(ctx actor.Context) {
+		r := l.control.Find(claimed.ID)
+		if r == nil || !r.RunsUnder(d.process) || r.Attempt != claimed.Attempt || l.isRunning(r.ID) {
+			return
+		}
+		if r.By != retryLabel {
+			d.Events(observe.RunRequested{
+				Name: l.Name, Token: t.Token(), By: r.By, Request: r.ID, Tick: r.Tick, Attempt: r.Attempt,
+			})
+		}
+		d.addRun(ctx, &run{line: l, term: t, tick: moment(r.Tick), attempt: r.Attempt, request: claimed})
+	}
+	d.changeControl(ctx, l, start, func(c *job.Control) {
+		r := c.Find(claimed.ID)
+		if r != nil && r.State == waiting.State && r.Attempt == waiting.Attempt && c.Pause.At(milli(now)).ID == 0 {
+			*r = claimed
+		}
+	})
+}
+
+// isRunning reports whether this process has a run for a request.
+func (l *line) isRunning(request uint64) bool {
+	return slices.ContainsFunc(l.runs, func(r *run) bool { return r.request.ID == request })
+}
+
+// settle ends the attempt of a started request.
+func (d *dispatcher) settle(ctx actor.Context, l *line, r job.Request, err error) {
+	process := r.Token
+	r = l.withResult(r, d.Wall(), err)
+	announce := func(actor.Context) {
+		if stored := l.control.Find(r.ID); stored != nil && stored.Ended == r.Ended {
+			d.announceRetry(l, *stored)
+		}
+	}
+	d.changeControl(ctx, l, announce, func(c *job.Control) { c.Settle(r, process) })
+}
+
+// changeControl changes the control of a line, and announces that to the active process. It calls
+// done, unless that is nil, when l.control is the result.
+func (d *dispatcher) changeControl(ctx actor.Context, l *line, done func(actor.Context), change job.Change) {
+	d.writer.add(ctx, job.ControlName(l.Name), write{
+		edit: change, control: l.Name,
+		done: func(ctx actor.Context, text string) {
+			l.control = job.ParseControl(text)
+			if l.listed { // the listener may have sent a newer control already
+				ctx.Send(d.listener, job.Unfollow(l.Name, d.term, ctx.Self()))
+				ctx.Send(d.listener, job.Follow(l.Name, d.term, ctx.Self()))
+			}
+			if done != nil {
+				done(ctx)
+			}
+			d.serve(ctx, l)
+		},
+	})
+	d.writer.flush(ctx)
+}

@@ -1,0 +1,94 @@
+package failover
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+)
+
+const (
+	// retryLabel replaces the operator in a request that repeats a time.
+	retryLabel = "simba.retry"
+	// maxDoublings limits the back-off, as for a schedule.
+	maxDoublings = 5
+)
+
+// retryTime stores the retry of a time whose first attempt has failed, if the line has retries.
+func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err error) {
+	if !l.hasRetries() {
+		return
+	}
+	// Two processes that report the same attempt arrive at the same id.
+	r := job.Request{
+		ID: 1 + uint64(milli(tick))%job.MaxID, By: retryLabel, Tick: int64(tick), Attempt: 1, Began: timeOf(tick).Unix(),
+	}
+	if r = l.withResult(r, d.Wall(), err); !r.IsOpen() {
+		d.giveUp(l, r)
+		return
+	}
+	r.Error = "" // the record has it
+	announce := func(actor.Context) {
+		if l.control.Find(r.ID) == nil {
+			d.giveUp(l, r) // too many requests are waiting
+		} else {
+			d.announceRetry(l, r)
+		}
+	}
+	l.control.Enqueue(r) // later times wait from now on
+	d.changeControl(ctx, l, announce, func(c *job.Control) { c.Enqueue(r) })
+}
+
+// withResult returns a request after an attempt. It stays open if a retry follows.
+func (l *line) withResult(r job.Request, now moment, err error) job.Request {
+	r.State, r.Ended, r.Error, r.Code = job.RequestSucceeded, milli(now), "", 0
+	if err != nil {
+		r.State, r.Error, r.Code = job.RequestFailed, job.ErrorText(err), job.ExitCode(err)
+		if l.hasRetries() && l.mayRetry(r, now+moment(l.backoff(r))) {
+			r.State = job.RequestAccepted
+		}
+	}
+	return r
+}
+
+func (l *line) hasRetries() bool { return l.Plan != nil && l.Plan.Attempts > 1 }
+
+// mayRetry reports whether a further attempt of r may start at a moment.
+func (l *line) mayRetry(r job.Request, at moment) bool {
+	age := timeOf(at).Sub(time.Unix(r.Began, 0))
+	return r.Attempt < l.Plan.Attempts && (l.Plan.RetryWithin == 0 || age <= l.Plan.RetryWithin+l.Plan.Jitter)
+}
+
+// backoff returns the pause after the last attempt of r.
+func (l *line) backoff(r job.Request) time.Duration {
+	const longest = 365 * 24 * time.Hour
+	return job.Backoff(l.Plan.Backoff, longest, min(r.Attempt-1, maxDoublings))
+}
+
+func (l *line) backoffLeft(r job.Request, now moment) time.Duration {
+	if r.Attempt == 0 || !l.hasRetries() {
+		return 0
+	}
+	return time.UnixMilli(r.Ended).Add(l.backoff(r)).Sub(timeOf(now))
+}
+
+// announceRetry says what follows an attempt of a line with retries.
+func (d *dispatcher) announceRetry(l *line, r job.Request) {
+	switch {
+	case !l.hasRetries():
+	case r.State == job.RequestAccepted:
+		d.Events(observe.RetryPlanned{
+			Name: l.Name, Token: d.claims.Token, Tick: r.Tick, Attempt: r.Attempt + 1, In: l.backoff(r),
+		})
+	case r.State == job.RequestFailed:
+		d.giveUp(l, r)
+	}
+}
+
+func (d *dispatcher) giveUp(l *line, r job.Request) {
+	d.Events(observe.TickAbandoned{
+		Name: l.Name, Token: d.claims.Token, Tick: r.Tick, Attempts: r.Attempt, TooLate: r.Attempt < l.Plan.Attempts,
+	})
+	d.notify(l, "the run for %s is given up after attempt %d", format(moment(r.Tick)), r.Attempt)
+}

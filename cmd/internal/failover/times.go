@@ -1,0 +1,100 @@
+package failover
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/term"
+)
+
+// A dueTime is a time with the lines that it starts.
+type dueTime struct {
+	tick  moment
+	lines []*line
+	term  *term.Term // that claims it
+}
+
+// maxSleep is the longest time between two readings of the wall clock, which may be set.
+const maxSleep = 5 * time.Second
+
+// advance begins the claim of the next time, or waits for it. It acts only in the state Waiting.
+func (d *dispatcher) advance(ctx actor.Context) {
+	if d.machine.State() != Waiting || !d.term.Valid() {
+		return
+	}
+	if d.outdated {
+		d.read(ctx)
+		return
+	}
+	now := d.readClock(ctx)
+	due := &dueTime{tick: never, term: d.term}
+	for _, l := range d.listed {
+		d.dropLate(ctx, l, now)
+		if l.next < due.tick {
+			due.tick, due.lines = l.next, due.lines[:0]
+		}
+		if l.next == due.tick {
+			due.lines = append(due.lines, l)
+		}
+	}
+	pause := time.Duration(due.tick - now)
+	if pause <= 0 {
+		pause = d.late.delay(due, ctx.Now(), now)
+	}
+	if pause > 0 {
+		d.wakeAfter(ctx, min(pause, maxSleep))
+		return
+	}
+	stopTimer(&d.timer)
+	d.due = due
+	d.machine.Apply(ctx, Due)
+	d.check(ctx)
+}
+
+// oldestAllowed returns the oldest time of the line that may still start.
+func (l *line) oldestAllowed(now moment) moment {
+	if l.Plan.StartWithin == 0 {
+		return 0
+	}
+	return now - moment(l.Plan.StartWithin+l.excused)
+}
+
+// dropLate drops the times of a line that are too late to start.
+func (d *dispatcher) dropLate(ctx actor.Context, l *line, now moment) {
+	first, oldest := l.next, l.oldestAllowed(now)
+	if first >= oldest {
+		return
+	}
+	l.next = l.after(oldest - 1)
+	d.recordPlan(ctx, l)
+	if l.skips(first, now) {
+		first = l.after(max(first, l.pauseEnd()-1))
+	}
+	if first >= oldest || l.skips(first, now) {
+		return
+	}
+	why := l.tooLate()
+	if l.after(first) < oldest {
+		why += fmt.Sprintf("; the same holds for the later times before %s", format(oldest))
+	}
+	d.drop(ctx, l, first, why)
+}
+
+func (l *line) tooLate() string {
+	return fmt.Sprintf("it was missed by more than %v (start-within)", l.Plan.StartWithin)
+}
+
+// drop reports a time that gets no run.
+func (d *dispatcher) drop(ctx actor.Context, l *line, tick moment, why string) {
+	now, text := d.Wall(), fmt.Sprintf("the run for %s was dropped: %s", format(tick), why)
+	d.Events(observe.TickMissed{Name: l.Name, Token: d.claims.Token, Late: time.Duration(now - tick)})
+	d.notify(l, "%s", text)
+	d.change(ctx, l, func(r *cronnote.Record) {
+		if r.Fail(now, tick, "", text) {
+			r.Dropped = true
+		}
+	})
+}

@@ -1,0 +1,125 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+)
+
+// watchRound is the timer of watch. It comes a renew interval after the end of the last round.
+type watchRound struct{}
+
+// watched is the result of a round.
+type watched struct {
+	lines     []*line           // for which other processes owe a result
+	processes map[string]uint64 // those processes, by the lease of their presence
+	present   []backend.Holder
+	notes     notes // the records of lines, and the claims if one is doubtful
+	err       error
+}
+
+// missingRounds is how often a process must be missing in a row. After an outage, a live one may
+// come back later than the active one.
+const missingRounds = settleRounds + 1
+
+// watch reads what other processes may have changed. Usually there is nothing to read.
+func (d *dispatcher) watch(ctx actor.Context) {
+	m := watched{processes: map[string]uint64{}}
+	var leases []string
+	if d.doubtful != nil {
+		leases = append(leases, cronnote.ActiveName(d.Name))
+	}
+	for _, l := range d.lines {
+		others := d.otherRunners(l)
+		for _, process := range others {
+			m.processes[cronnote.PresenceName(d.Name, process)] = process
+		}
+		if len(others) > 0 {
+			m.lines, leases = append(m.lines, l), append(leases, job.RunsName(l.Name))
+		}
+	}
+	s := d.crontab.store
+	ctx.Go(func(ctx context.Context) actor.Message {
+		// In this order, the records have all that a process has written before it left.
+		if m.present, m.err = s.held(ctx, slices.Collect(maps.Keys(m.processes))...); m.err == nil {
+			m.notes, m.err = s.read(ctx, leases...)
+		}
+		return m
+	})
+}
+
+// otherRunners returns the other processes that owe a result of a line, if this one is active.
+func (d *dispatcher) otherRunners(l *line) (processes []uint64) {
+	for _, r := range l.record.Runners {
+		processes = append(processes, r.Process)
+	}
+	for _, r := range l.control.Runs {
+		processes = append(processes, cmp.Or(r.Token, r.Finishing))
+	}
+	return slices.DeleteFunc(processes, func(p uint64) bool { return p == 0 || p == d.process || !d.active })
+}
+
+func (d *dispatcher) watched(ctx actor.Context, m watched) {
+	ctx.After(d.env.Timeout, watchRound{})
+	if note, ok := m.notes[cronnote.ActiveName(d.Name)]; ok {
+		d.resolveDoubt(ctx, cronnote.ParseClaims(note.Text))
+	}
+	before := d.missing
+	d.missing = map[uint64]int{}
+	if m.err != nil || !d.active {
+		return
+	}
+	for _, h := range m.present {
+		delete(m.processes, h.Name)
+	}
+	for _, process := range m.processes {
+		d.missing[process] = before[process] + 1
+	}
+	for _, l := range m.lines {
+		lease := job.RunsName(l.Name)
+		l.record = cronnote.ParseRecord(d.writer.learn(lease, m.notes[lease]))
+		for process, rounds := range d.missing {
+			if rounds >= missingRounds {
+				d.reportLoss(ctx, l, process)
+			}
+		}
+		d.publish(l)
+	}
+}
+
+// reportLoss ends the runs of a line that belong to a process which has disappeared.
+func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
+	err, now := errors.New(cronnote.NoResult), d.Wall()
+	runner, ok := l.record.Runner(process)
+	requested := false
+	for _, r := range l.control.Runs {
+		if r.RunsUnder(process) {
+			r.Token, requested = process, true
+			d.settle(ctx, l, r, err)
+		}
+	}
+	if !ok {
+		return
+	}
+	d.Events(observe.RunInterrupted{
+		Name: l.Name, Token: d.claims.Token, Tick: int64(runner.Tick), Attempt: max(l.record.Attempt, 1),
+	})
+	d.notify(l, "%s (%s, on %q)", err, format(runner.Tick), runner.By)
+	d.change(ctx, l, func(r *cronnote.Record) {
+		if _, owes := r.Runner(process); owes && r.Fail(now, runner.Tick, runner.By, cronnote.NoResult) {
+			r.Lost = process
+		}
+		r.SetRunner(cronnote.Runner{Process: process})
+	})
+	if !requested && l.listed {
+		d.retryTime(ctx, l, runner.Tick, err)
+	}
+}

@@ -1,0 +1,96 @@
+package cronnote
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
+)
+
+// Record is the note of [job.RunsName] for a line. To other code it is the record of a schedule
+// that is not durable. A schedule that takes the name over drops the further fields.
+type Record struct {
+	schedule.Record
+	Failover bool     `json:"failover"`          // false if a schedule has written the record
+	Runners  []Runner `json:"runners,omitempty"` // the processes that owe a result, the oldest first
+	// Lost is the process whose silence is the last failure, or 0. It may still report a result.
+	Lost uint64 `json:"lost,omitempty"`
+	// Dropped says that the last failure is about times that got no run.
+	Dropped bool `json:"dropped,omitempty"`
+}
+
+// A Runner is a process with runs of a line that have no result yet.
+type Runner struct {
+	Process uint64          `json:"process"` // see [PresenceName]
+	By      string          `json:"by"`      // its label
+	Tick    schedule.Moment `json:"tick"`    // of the oldest of those runs
+}
+
+// NoResult is the error of a run whose process does not hold its [PresenceName].
+const NoResult = "the run has no result, and may not have started or finished: " +
+	"its process has died, or cannot reach the store"
+
+// maxRunners leaves room for the other fields.
+const maxRunners = 4
+
+// ParseRecord returns the record in the text of a note, or the zero value.
+func ParseRecord(text string) (r Record) {
+	if json.Unmarshal([]byte(text), &r) != nil {
+		return Record{}
+	}
+	return r
+}
+
+// Runner returns the entry of a process, and whether it has one.
+func (r *Record) Runner(process uint64) (Runner, bool) {
+	for _, runner := range r.Runners {
+		if runner.Process == process {
+			return runner, true
+		}
+	}
+	return Runner{}, false
+}
+
+// SetRunner replaces the entry of a process. A zero Tick removes it.
+func (r *Record) SetRunner(runner Runner) {
+	r.Runners = slices.DeleteFunc(r.Runners, func(old Runner) bool { return old.Process == runner.Process })
+	if runner.Tick != 0 {
+		r.Runners = append(r.Runners, runner)
+	}
+	r.Runners = r.Runners[max(0, len(r.Runners)-maxRunners):]
+	slices.SortStableFunc(r.Runners, func(a, b Runner) int { return cmp.Compare(a.Tick, b.Tick) })
+}
+
+// Fail records a failure that was noticed at a moment, and reports whether it is the latest one.
+func (r *Record) Fail(at, tick schedule.Moment, by, text string) bool {
+	if at < r.Failure {
+		return false
+	}
+	r.Failure, r.FailedTick, r.FailedBy, r.Error = at, tick, by, text
+	r.Lost, r.Dropped = 0, false
+	if at >= r.Success {
+		r.Unfinished = cmp.Or(r.Unfinished, tick)
+	}
+	return true
+}
+
+// Change is a [job.Edit] of a [Record]. It must be harmless if it is applied twice.
+type Change func(*Record)
+
+// Apply implements [job.Edit].
+func (change Change) Apply(old string) (string, bool) {
+	r := ParseRecord(old)
+	change(&r)
+	if !r.Failover {
+		return old, false
+	}
+	texts := []*string{&r.Error, &r.By, &r.FailedBy}
+	for i := range r.Runners {
+		texts = append(texts, &r.Runners[i].By)
+	}
+	text := job.EncodeWithin(backend.MaxNote, &r, append(texts, &r.When, &r.Zone, &r.Job)...)
+	return text, text != old
+}
