@@ -26,6 +26,9 @@ type File struct {
 	Defaults crontab.Options        // for lines whose comment does not set them
 	// KeepEnv are the names of the variables that the jobs get from this process.
 	KeepEnv []string
+	// Failover says that one machine runs the whole file. A file that other users can write is then
+	// refused, and so is the default store for a simba within a job.
+	Failover bool
 }
 
 // Read returns the content of the file. Of one that is too large, it returns one byte too many.
