@@ -67,6 +67,8 @@ type Config struct {
 	Dir string
 	// User, unless nil, is the account that runs the command. It needs root, and fails on Windows.
 	User *User
+	// NoTerminal runs the command in a new session, which has no controlling terminal.
+	NoTerminal bool
 	// Stdin, Stdout and Stderr are handed to the command as they are. Nil means this process's own.
 	Stdin, Stdout, Stderr *os.File
 	// Grace is how long the group may take to end after SIGTERM, before it is killed. Zero kills it at once.
@@ -147,6 +149,9 @@ func Start(ctx context.Context, cfg Config) (*Process, error) {
 	}
 	if err := RunAs(cmd, cfg.User); err != nil {
 		return nil, err
+	}
+	if cfg.NoTerminal {
+		Detach(cmd)
 	}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = or(cfg.Stdin, os.Stdin), or(cfg.Stdout, os.Stdout), or(cfg.Stderr, os.Stderr)
 

@@ -28,6 +28,8 @@ type group struct {
 	control *os.File  // socket to the guard, which kills the command's processes when it closes
 	tty     *terminal // nil unless the command has the terminal
 
+	detached bool // the guard also leads a session
+
 	stops     chan struct{}      // receives a value when the command has been stopped
 	exited    chan struct{}      // closed when the command itself has ended, or the guard
 	status    syscall.WaitStatus // of the command; set before exited is closed
@@ -59,6 +61,7 @@ func startGroup(ctx context.Context, cmd *exec.Cmd, remaining func() time.Durati
 		stops:  make(chan struct{}, 1),
 		exited: make(chan struct{}), childless: make(chan struct{}), gone: make(chan struct{}), signalled: make(chan struct{}),
 	}
+	g.detached = cmd.SysProcAttr != nil && cmd.SysProcAttr.Setsid
 	reports, err := g.startGuard()
 	if err != nil {
 		return nil, fmt.Errorf("simba: cannot start the guard of the command: %w", err)
@@ -94,7 +97,7 @@ func (g *group) startGuard() (reports *os.File, err error) {
 	defer out.Close()
 	g.guard = &exec.Cmd{
 		Path: ownExecutable(), Args: []string{guardName, guardArg, strconv.Itoa(os.Getpid())},
-		Stdin: guardEnd, Stdout: out, SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
+		Stdin: guardEnd, Stdout: out, SysProcAttr: &syscall.SysProcAttr{Setpgid: !g.detached, Setsid: g.detached},
 	}
 	if err := g.guard.Start(); err != nil {
 		control.Close()

@@ -30,7 +30,7 @@ type scope int
 
 const (
 	inGroup   scope = iota // its process group
-	inSession              // also other groups of our session, such as that of timeout(1)
+	inSession              // also other groups of its session, such as that of timeout(1)
 	anywhere               // also daemons, which have a session of their own
 )
 
@@ -39,6 +39,9 @@ func (g *group) contains(s scope, p proc) bool {
 		return true
 	}
 	ours, _ := unix.Getsid(0)
+	if g.detached {
+		ours = g.id
+	}
 	session, err := unix.Getsid(p.pid)
 	return s == inSession && err == nil && session == ours
 }

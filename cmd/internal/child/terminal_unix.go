@@ -25,6 +25,9 @@ type terminal struct {
 // chooseTerminal decides how the command uses the terminal: it takes the foreground, or joins our
 // process group, or neither. See terminalOf for background.
 func (g *group) chooseTerminal(streams [3]*os.File) (background bool) {
+	if g.detached {
+		return false
+	}
 	g.tty, background = terminalOf(streams[0], g.id)
 	alone := g.tty != nil && !isPipe(streams[1]) && !isPipe(streams[2]) && !hasPeers()
 	// Our group has no id if its leader is outside our PID namespace.

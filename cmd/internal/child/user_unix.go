@@ -15,3 +15,11 @@ func RunAs(cmd *exec.Cmd, u *User) error {
 	}
 	return nil
 }
+
+// Detach makes cmd run in a new session, which has no controlling terminal. Call it after [RunAs].
+func Detach(cmd *exec.Cmd) {
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = new(syscall.SysProcAttr)
+	}
+	cmd.SysProcAttr.Setsid = true
+}

@@ -12,3 +12,6 @@ func RunAs(_ *exec.Cmd, u *User) error {
 	}
 	return nil
 }
+
+// Detach does nothing on Windows.
+func Detach(*exec.Cmd) {}

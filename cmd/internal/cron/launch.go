@@ -31,6 +31,7 @@ func (l *Launch) Apply(c *child.Config) {
 	c.Args, c.Dir, c.User = l.args, l.dir, l.user
 	c.Env, c.OwnEnv = slices.Concat(l.env, c.Env), true
 	c.Stdin, c.Stdout, c.Stderr = l.stdin, l.stdout, l.stderr
+	c.NoTerminal = true
 	c.Descendants = child.AwaitSession // cron does not stop the x of "x &"
 }
 
