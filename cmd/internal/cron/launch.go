@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/simba-go/simba/cmd/internal/child"
@@ -40,6 +39,27 @@ func shellOf(j *crontab.Job) string { return cmp.Or(j.Variables["SHELL"], "/bin/
 // launchOf returns the launch of a job, without its streams.
 func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 	a := t.accounts[j.User]
+	if j.User != "" { // its groups may have changed
+		var err error
+		if a, err = findAccount(j.User); err != nil {
+			return nil, fmt.Errorf("the job was not started: %w", err)
+		}
+	}
+	l := t.launchAs(a, j)
+	switch {
+	case a.canEnter(l.dir):
+	case l.dir == a.home:
+		l.dir = "/" // users such as nobody have no home
+	default:
+		// In a different folder, a command with relative paths could do harm.
+		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder "+
+			"that the user %s can enter", l.dir, a.name)
+	}
+	return l, nil
+}
+
+// launchAs is like launchOf, but checks neither the account nor the folder.
+func (t *Table) launchAs(a *account, j *crontab.Job) *Launch {
 	variables := map[string]string{"HOME": a.home, "PATH": "/usr/bin:/bin"}
 	for _, name := range t.file.KeepEnv {
 		if value, ok := os.LookupEnv(name); ok {
@@ -53,20 +73,7 @@ func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		l.env = append(l.env, name+"="+variables[name])
 	}
-	switch {
-	case isFolder(l.dir):
-	case l.dir == a.home:
-		l.dir = "/" // users such as nobody have no home
-	default:
-		// In a different folder, a command with relative paths could do harm.
-		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder", l.dir)
-	}
-	return l, nil
-}
-
-func isFolder(path string) bool {
-	info, err := os.Stat(path)
-	return filepath.IsAbs(path) && err == nil && info.IsDir()
+	return l
 }
 
 // pipeWith returns a file from which a command can read the text. The caller must close it.

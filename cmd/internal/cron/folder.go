@@ -1,0 +1,54 @@
+package cron
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/simba-go/simba/cmd/internal/child"
+)
+
+// canEnter reports whether dir is the absolute path of a folder in which the user can run a job.
+func (a *account) canEnter(dir string) bool {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() || !filepath.IsAbs(dir) {
+		return false
+	}
+	if a.user == nil {
+		_, err := os.Stat(dir + "/.")
+		return err == nil
+	}
+	if modesAdmit(int(a.user.UID), dir) {
+		return true
+	}
+	// A group or an access control list may still admit the user, so let the system decide.
+	probe := &exec.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", ":"}, Dir: dir, Env: []string{}}
+	if child.RunAs(probe, a.user) != nil {
+		return false
+	}
+	child.Detach(probe)
+	return !errors.Is(probe.Run(), fs.ErrPermission)
+}
+
+// modesAdmit reports whether the modes of dir and its parents admit a user, whatever its groups.
+func modesAdmit(uid int, dir string) bool {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return false
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		info, err := os.Stat(dir)
+		if err != nil {
+			return false
+		}
+		needed := fs.FileMode(0o011)
+		if ownerOf(info) == uid {
+			needed = 0o100
+		}
+		if info.Mode()&needed != needed {
+			return false
+		}
+	}
+	return true
+}

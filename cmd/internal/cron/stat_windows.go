@@ -1,0 +1,5 @@
+package cron
+
+import "io/fs"
+
+func ownerOf(fs.FileInfo) int { return -1 }
