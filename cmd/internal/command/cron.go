@@ -53,7 +53,7 @@ const exitBadCrontab = 65
 
 const cronExitCodes = `Exit codes:
   64     the command line is wrong
-  65     FILE has errors
+  65     FILE has errors, or its owner or mode is refused
   66     FILE cannot be read
   69     the store is unavailable
   70     simba itself failed
@@ -142,14 +142,14 @@ func (a *app) cron(ctx context.Context, path string, f *cronFlags) error {
 	if err != nil {
 		return err
 	}
-	text, err := readCrontab(ctx, file)
+	content, err := readCrontab(ctx, file)
 	if err != nil {
 		return err
 	}
 	if f.check {
-		return checkCrontab(file.Check(text), f.json)
+		return checkCrontab(content.Check(), f.json)
 	}
-	table := file.Load(text)
+	table := content.Load()
 	if err := refuseCrontab(table); err != nil {
 		return err
 	}
@@ -158,28 +158,28 @@ func (a *app) cron(ctx context.Context, path string, f *cronFlags) error {
 }
 
 // readCrontab reads the file, which may be a pipe or a terminal that never ends.
-func readCrontab(ctx context.Context, file *cron.File) (text []byte, err error) {
+func readCrontab(ctx context.Context, file *cron.File) (cron.Content, error) {
 	done := make(chan struct{})
 	var read struct {
-		text []byte
-		err  error
+		content cron.Content
+		err     error
 	}
 	go func() {
 		defer close(done)
-		read.text, read.err = file.Read()
+		read.content, read.err = file.Read()
 	}()
 	select {
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return cron.Content{}, context.Cause(ctx)
 	case <-done:
 	}
 	if e, ok := errors.AsType[*fs.PathError](read.err); ok {
 		read.err = fmt.Errorf("cannot read %s: %w", file.Path, e.Err)
 	}
 	if read.err != nil {
-		return nil, &exitError{exitNotFound, read.err}
+		return cron.Content{}, &exitError{exitNotFound, read.err}
 	}
-	return read.text, nil
+	return read.content, nil
 }
 
 func checkCrontab(table *cron.Table, asJSON bool) error {

@@ -5,7 +5,6 @@ package cron
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,28 +30,16 @@ type File struct {
 	Failover bool
 }
 
-// Read returns the content of the file. Of one that is too large, it returns one byte too many.
-func (f *File) Read() ([]byte, error) {
-	file, err := os.Open(f.Path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	if info, err := file.Stat(); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a folder; want one file, and one simba cron for each file", f.Path)
-	}
-	return io.ReadAll(io.LimitReader(file, crontab.MaxSize+1))
-}
-
 // A Table is one version of a crontab on this machine.
 type Table struct {
 	*crontab.Crontab
 	file     *File
 	text     []byte
+	writers  writers
 	accounts map[string]*account // by the user of a job
 }
 
-// Load reads a version of the file that is to be run.
+// Load reads a text that is to be run. [Content.Load] also checks the owner and mode of the file.
 func (f *File) Load(text []byte) *Table {
 	t := f.parse(text)
 	t.checkMachine(t.Refuse)

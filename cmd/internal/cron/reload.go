@@ -26,7 +26,7 @@ func (s *Service) followFile(ctx context.Context) {
 	if info, err := os.Stat(file.Path); err == nil && !info.Mode().IsRegular() {
 		return // a pipe can be read only once
 	}
-	watch := fileWatch{last: reading{text: s.table.Load().text}, settled: true}
+	watch := fileWatch{last: reading{Content: s.table.Load().content()}, settled: true}
 	ticker := time.NewTicker(readInterval)
 	defer ticker.Stop()
 	for {
@@ -46,13 +46,13 @@ func (s *Service) followFile(ctx context.Context) {
 
 // A reading is the content of the file at one time, or an error.
 type reading struct {
-	text []byte
-	err  error
+	Content
+	err error
 }
 
 func read(f *File) reading {
-	text, err := f.Read()
-	return reading{text, err}
+	content, err := f.Read()
+	return reading{content, err}
 }
 
 // A fileWatch decides when a file is no longer being written.
@@ -64,7 +64,7 @@ type fileWatch struct {
 
 // settles takes the next reading, and returns true once for each content that has stayed the same.
 func (w *fileWatch) settles(r reading) bool {
-	if !bytes.Equal(r.text, w.last.text) || (r.err == nil) != (w.last.err == nil) {
+	if !bytes.Equal(r.text, w.last.text) || r.writers != w.last.writers || (r.err == nil) != (w.last.err == nil) {
 		*w = fileWatch{last: r}
 	}
 	w.reads++
@@ -106,7 +106,7 @@ func (s *Service) reload(r reading) {
 	log, err := s.Log.With("file", old.file.Path), r.err
 	var t *Table
 	if err == nil {
-		t = old.file.Load(r.text)
+		t = r.Load()
 		err = t.Err()
 	}
 	if err != nil {
