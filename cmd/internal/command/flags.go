@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/cmd/internal/cron"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/durations"
 	"github.com/simba-go/simba/internal/notice"
@@ -92,6 +93,13 @@ func (g *globalFlags) storeURL() (string, error) {
 	}
 	if url := os.Getenv(storeVar); url != "" {
 		return url, nil
+	}
+	switch os.Getenv(cron.DefaultStoreVar) {
+	case cron.RefuseDefaultStore:
+		return "", usagef("simba within a job has no store; %s", cron.StoreAdvice)
+	case cron.WarnOfDefaultStore:
+		g.logger().Warn("simba: simba within a job has no store, so it uses a file that other machines do not see; " +
+			cron.StoreAdvice)
 	}
 	g.usesDefaultFile = true
 	path, err := stores.DefaultPath()

@@ -89,6 +89,7 @@ func (t *Table) checkMachine(report func(line int, format string, args ...any)) 
 		if !t.file.System && startsWithUser(j.Command) {
 			t.Warn(j.Line, "the command starts with the name of a user; for a file with users, add --system")
 		}
+		t.checkNestedSimba(j)
 		if !mails && len(j.Variables.Recipients()) > 0 {
 			mails = true
 			if _, err := findSendmail(); err != nil {

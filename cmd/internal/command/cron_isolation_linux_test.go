@@ -1,0 +1,64 @@
+package command
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestCronGivesNoTerminalToAJobOrItsMail(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.stubSendmail()
+	w.writeFile("sendmail", "#!/bin/sh\nif (: </dev/tty); then echo terminal; else echo none; fi >> ~/found\n")
+	// timeout has a separate process group, for which the run must wait too.
+	w.writeFile("crontab", "MAILTO=ops\n@reboot timeout 100 sh -c 'sleep 0.2; ~/sendmail; echo output' &\n")
+	pty, tty := openTerminal(t)
+	defer pty.Close()
+	defer tty.Close()
+	cmd := exec.CommandContext(t.Context(), binary, "cron", "crontab")
+	cmd.Env, cmd.Dir, cmd.Stdin = w.env, w.home, tty
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	w.waitFor("the job and its mail", func() bool { return strings.Count(w.contentOf("found"), "\n") == 2 })
+	cmd.Process.Signal(syscall.SIGTERM)
+	cmd.Wait()
+	expectEqual(t, "the terminals", w.contentOf("found"), "none\nnone\n")
+}
+
+func TestCronChecksWhoCanWriteTheFile(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeFile("crontab", "@never true\n")
+	os.Chmod(w.path("crontab"), 0o666)
+	const problem = "crontab: every user can write the file"
+	wantParts(t, "the check", w.mustRun("cron", "--check", "crontab"), "warning: "+problem)
+	p := w.start("cron", "crontab")
+	w.waitForLog(p, problem)
+	if os.Geteuid() == 0 {
+		p.expectExit(exitBadCrontab)
+		return
+	}
+	w.waitForLog(p, "running the crontab")
+	p.signal(syscall.SIGTERM)
+	p.expectExit(143)
+}
+
+func TestTheDefaultStoreWithinACrontab(t *testing.T) {
+	t.Parallel()
+	for rule, want := range map[string]int{"warn": 0, "refuse": exitUsage} {
+		w := newTestEnv(t)
+		w.env = append(w.env, "SIMBA_DEFAULT_STORE="+rule)
+		w.mustRun("lock", "x", "--", "true")
+		w.env = append(w.env, "SIMBA_STORE=")
+		code, _, stderr := w.run("lock", "x", "--", "true")
+		expectEqual(t, rule, code, want)
+		wantParts(t, rule, stderr, "SIMBA_STORE=URL above the line")
+		_, err := os.Stat(w.path(".local/state/simba"))
+		expectEqual(t, "the default store exists", err == nil, want == 0)
+	}
+}
