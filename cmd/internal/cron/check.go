@@ -13,6 +13,9 @@ import (
 	"github.com/simba-go/simba/cmd/internal/crontab"
 )
 
+const differences = "note: unlike cron, simba spreads the lines over the machines, lets no line overlap with itself, " +
+	"and stops a run that loses its lease; --failover runs the file as cron does"
+
 // Print writes the jobs with their next runs after now, and the warnings, for people.
 func (t *Table) Print(w io.Writer, now time.Time) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -27,6 +30,9 @@ func (t *Table) Print(w io.Writer, now time.Time) error {
 	}
 	for _, warning := range t.describe(t.Warnings) {
 		fmt.Fprintln(table, "warning: "+warning)
+	}
+	if len(t.Jobs) > 0 && !t.file.Failover {
+		fmt.Fprintln(table, "\n"+differences)
 	}
 	return table.Flush()
 }

@@ -86,9 +86,7 @@ func (t *Table) checkMachine(report func(line int, format string, args ...any)) 
 				report(j.Line, "SHELL: %v", err)
 			}
 		}
-		if !t.file.System && startsWithUser(j.Command) {
-			t.Warn(j.Line, "the command starts with the name of a user; for a file with users, add --system")
-		}
+		t.checkUserColumn(j)
 		t.checkNestedSimba(j)
 		if !mails && len(j.Variables.Recipients()) > 0 {
 			mails = true
@@ -107,12 +105,6 @@ func checkShell(path string) error {
 		return fmt.Errorf("this machine has no program %.64q", path)
 	}
 	return nil
-}
-
-// startsWithUser reports whether a command starts with a usual user of /etc/cron.d.
-func startsWithUser(command string) bool {
-	words := strings.Fields(command)
-	return len(words) > 1 && (words[0] == "root" || words[0] == "www-data" || words[0] == "nobody")
 }
 
 // maxProblems is the number of errors, and of warnings, that people are shown.

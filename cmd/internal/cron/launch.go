@@ -34,6 +34,8 @@ func (l *Launch) Apply(c *child.Config) {
 	c.Descendants = child.AwaitSession // cron does not stop the x of "x &"
 }
 
+const defaultPath = "/usr/bin:/bin"
+
 func shellOf(j *crontab.Job) string { return cmp.Or(j.Variables["SHELL"], "/bin/sh") }
 
 // launchOf returns the launch of a job, without its streams.
@@ -60,7 +62,7 @@ func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 
 // launchAs is like launchOf, but checks neither the account nor the folder.
 func (t *Table) launchAs(a *account, j *crontab.Job) *Launch {
-	variables := map[string]string{"HOME": a.home, "PATH": "/usr/bin:/bin", DefaultStoreVar: t.file.defaultStoreRule()}
+	variables := map[string]string{"HOME": a.home, "PATH": defaultPath, DefaultStoreVar: t.file.defaultStoreRule()}
 	for _, name := range t.file.KeepEnv {
 		if value, ok := os.LookupEnv(name); ok {
 			variables[name] = value

@@ -94,7 +94,8 @@ func TestPrint(t *testing.T) {
 4     cron.root-2e9e05c2  @reboot     at each start, on each machine      root warm-up
 
 warning: f:4: the command starts with the name of a user; for a file with users, add --system
-`
+
+` + differences + "\n"
 	if out.String() != want {
 		t.Errorf("got:\n%s", &out)
 	}

@@ -1,6 +1,9 @@
 package crontab
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // splitInput splits the end of a line at the first % without a backslash. As in Debian's cron,
 // the command has % for \%, and one backslash for two.
@@ -29,8 +32,17 @@ func unescapeInput(text string) string {
 	return text
 }
 
+// weekdayField matches the last field of a cron expression, such as MON-FRI or 6#3.
+var weekdayField = regexp.MustCompile(`^((?i:sun|mon|tue|wed|thu|fri|sat)|[0-9*L#,/-])+$`)
+
 // warnAboutCommand names the usual mistakes in the command of a job.
 func (p *parser) warnAboutCommand(j *Job) {
+	switch first, rest := cutWord(j.Command); {
+	case strings.HasPrefix(first, "-"):
+		p.Warn(p.line, "the command starts with an option, such as cronie's -n, so each run fails; remove the option")
+	case j.Times[0] != '@' && rest != "" && weekdayField.MatchString(first):
+		p.Warn(p.line, "the command starts with weekdays, as if the times had six fields; want five, without seconds")
+	}
 	if j.Input != "" && endsAbruptly(j.Command) {
 		p.Warn(p.line, `a %% ends the command, and the rest of the line is its input; for a percent sign, write \%%`)
 	}
