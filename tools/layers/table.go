@@ -144,7 +144,7 @@ var layers = []layer{
 	{pkg: "cmd/internal/crontab", project: ". schedule internal/durations"},
 	{pkg: "cmd/internal/cron",
 		project: ". internal/job internal/redact cmd/internal/child cmd/internal/crontab cmd/internal/human " +
-			"cmd/internal/listing cmd/internal/output schedule/jobs",
+			"cmd/internal/listing cmd/internal/output schedule/jobs observe internal/redact/hide",
 		tests: "actor"},
 	{pkg: "cmd/internal/demo", project: ". cmd/internal/child cmd/internal/tty"},
 	{pkg: "cmd/internal/command", project: ". schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/cron cmd/internal/crontab cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice",

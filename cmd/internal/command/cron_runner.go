@@ -48,6 +48,7 @@ func (r *cronRunner) execute(ctx context.Context, t *simba.Term, l *cron.Launch)
 	o := runner.run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
 	l.Finish()
 	o.stderr = l.Stderr
+	l.Stopped = o.handover || o.lost != nil || o.err != nil
 	if errors.Is(o.cause, context.DeadlineExceeded) { // the output may show where the job has hung
 		return withStderr(o.unfinished(), o.stderr)
 	}

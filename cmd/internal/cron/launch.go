@@ -18,6 +18,9 @@ type Launch struct {
 	Stderr *output.Tail
 	// Finish waits until the output has been read. Call it when the command has ended.
 	Finish func()
+	// Stopped is for the code that executes the launch to set, if simba has stopped the command or
+	// could not start it. MAILTO then gets the error of the run, even without output.
+	Stopped bool
 
 	args, env             []string
 	dir                   string

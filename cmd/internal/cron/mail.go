@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"mime"
 	"os"
 	"os/exec"
@@ -71,6 +72,54 @@ func findSendmail() (string, error) {
 		}
 	}
 	return "", errors.New("there is no sendmail in PATH, /usr/sbin or /usr/lib")
+}
+
+// An outbox tracks the mails that are being sent. Unlike in a [sync.WaitGroup], Go may be called
+// during Wait, because the events of a client arrive at any time.
+type outbox struct {
+	mu      sync.Mutex
+	sending sync.WaitGroup
+	closed  bool
+}
+
+// Go calls send in a goroutine.
+func (o *outbox) Go(send func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.closed {
+		go send()
+	} else {
+		o.sending.Go(send)
+	}
+}
+
+// Wait waits for the mails that were begun before its first call.
+func (o *outbox) Wait() {
+	o.mu.Lock()
+	o.closed = true
+	o.mu.Unlock()
+	o.sending.Wait()
+}
+
+// notify mails a sentence about a job to its MAILTO, if it has one. It does not block.
+func (s *Service) notify(t *Table, j *crontab.Job, sentence string) {
+	l := t.launchAs(t.accounts[j.User], j)
+	l.dir = "/" // the job's folder may be the problem
+	s.mailInBackground(t, j, l, s.Log.With("name", t.nameOf(j)), s.notice(sentence))
+}
+
+func (s *Service) notice(sentence string) string { return "simba: " + s.Hide(sentence) + "\n" }
+
+// mailInBackground mails a text that is not empty. A slow mail system must not delay a result.
+func (s *Service) mailInBackground(t *Table, j *crontab.Job, l *Launch, log *slog.Logger, text string) {
+	if text == "" || len(j.Variables.Recipients()) == 0 {
+		return
+	}
+	s.mails.Go(func() {
+		if err := s.mail(t, j, l, text); err != nil {
+			log.Error("simba: the output was not mailed", "err", s.Hide(err.Error()))
+		}
+	})
 }
 
 // mail sends the output of a run. sendmail has the user, the folder and the variables of the job.

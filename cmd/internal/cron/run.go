@@ -9,12 +9,14 @@ import (
 	"github.com/simba-go/simba/cmd/internal/crontab"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/output"
+	"github.com/simba-go/simba/internal/redact/hide"
 )
 
 // run runs a job once through execute, logs its output, and mails it.
 func (s *Service) run(t *Table, j *crontab.Job, log *slog.Logger, execute func(*Launch) error) error {
 	l, err := t.launchOf(j)
 	if err != nil {
+		s.notify(t, j, err.Error())
 		return err
 	}
 	body := new(mailBody)
@@ -22,6 +24,7 @@ func (s *Service) run(t *Table, j *crontab.Job, log *slog.Logger, execute func(*
 		body = nil
 	}
 	if err := s.connect(l, j, body); err != nil {
+		s.notify(t, j, "the job was not started: "+err.Error())
 		return err
 	}
 	log.Info("simba: the job starts")
@@ -31,14 +34,11 @@ func (s *Service) run(t *Table, j *crontab.Job, log *slog.Logger, execute func(*
 	if err == nil {
 		log.Info("simba: the job has succeeded", "took", human.Duration(time.Since(start)))
 	}
-	if text := body.take(s.Hide); text != "" {
-		// A slow mail system must not delay the record of the result.
-		s.mails.Go(func() {
-			if err := s.mail(t, j, l, text); err != nil {
-				log.Error("simba: the output was not mailed", "err", s.Hide(err.Error()))
-			}
-		})
+	text := body.take(s.Hide)
+	if err != nil && l.Stopped {
+		text = s.notice("the run has not finished: "+hide.ErrorText(err)) + "\n" + text
 	}
+	s.mailInBackground(t, j, l, log, text)
 	return err
 }
 

@@ -32,7 +32,7 @@ type Service struct {
 
 	set   *simba.ScheduleSet
 	table atomic.Pointer[Table] // the version that applies
-	mails sync.WaitGroup
+	mails outbox
 }
 
 // Run runs the jobs of t, and of later versions of its file, until ctx is done. It then lets the
@@ -42,6 +42,9 @@ func (s *Service) Run(ctx context.Context, t *Table) (err error) {
 		return err
 	}
 	s.table.Store(t)
+	if err := s.Client.Subscribe(s.reportEvent); err != nil {
+		return err
+	}
 	stopStartJobs := s.runStartJobs(t)
 	if err = s.apply(t); err == nil {
 		s.Log.Info("simba: running the crontab", "file", t.file.Path, "jobs", len(t.Jobs))
@@ -116,6 +119,7 @@ func (s *Service) executeAlone(ctx context.Context, l *Launch) error {
 	l.Apply(&config)
 	p, err := child.Start(ctx, config)
 	if err != nil {
+		l.Stopped = ctx.Err() == nil
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { p.Stop(s.Abort) })()
