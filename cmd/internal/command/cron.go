@@ -65,6 +65,7 @@ type cronFlags struct {
 	keepEnv                               []string
 	startWithin, runTimeout, drain, grace nonNegative
 	http                                  httpAddress
+	passthrough                           bool
 }
 
 func (a *app) cronCommand() *cobra.Command {
@@ -96,6 +97,7 @@ func (a *app) cronCommand() *cobra.Command {
 	flags.Var(&f.runTimeout, "run-timeout", "stop a job after this time, and count the run as failed")
 	flags.Var(&f.drain, "drain", drainUsage)
 	flags.Var(&f.grace, "grace", "how long a job may take to exit after SIGTERM, before it is killed")
+	flags.BoolVar(&f.passthrough, "passthrough-logs", false, "write the jobs' output unchanged to standard output and error")
 	a.descendants.addSpare(cmd)
 	flags.Var(&f.http, "http", httpUsage)
 	return cmd
@@ -147,10 +149,10 @@ func (a *app) cron(ctx context.Context, path string, f *cronFlags) error {
 		return err
 	}
 	if f.check {
-		return checkCrontab(content.Check(), f.json)
+		return a.checkCrontab(content.Check(), f.json)
 	}
 	table := content.Load()
-	if err := refuseCrontab(table); err != nil {
+	if err := a.refuseCrontab(table); err != nil {
 		return err
 	}
 	table.LogWarnings(a.global.logger())
@@ -182,7 +184,7 @@ func readCrontab(ctx context.Context, file *cron.File) (cron.Content, error) {
 	return read.content, nil
 }
 
-func checkCrontab(table *cron.Table, asJSON bool) error {
+func (a *app) checkCrontab(table *cron.Table, asJSON bool) error {
 	write := table.Print
 	if asJSON {
 		write = table.PrintJSON
@@ -190,13 +192,13 @@ func checkCrontab(table *cron.Table, asJSON bool) error {
 	if err := write(os.Stdout, time.Now()); err != nil {
 		return err
 	}
-	return refuseCrontab(table)
+	return a.refuseCrontab(table)
 }
 
 // refuseCrontab prints the errors of a crontab, one on each line, as compilers do.
-func refuseCrontab(table *cron.Table) error {
+func (a *app) refuseCrontab(table *cron.Table) error {
 	if err := table.Err(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
+		fmt.Fprintln(a.global.logFormat.errorOutput(), err)
 		return &exitError{exitBadCrontab, nil}
 	}
 	return nil
@@ -207,5 +209,5 @@ func (g *globalFlags) cronLogger() *slog.Logger {
 	if g.flags.Changed("log-level") {
 		return g.logger()
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, nil))
+	return slog.New(g.logFormat.handler(slog.LevelInfo))
 }

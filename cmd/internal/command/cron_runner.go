@@ -26,6 +26,9 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 		Client: c.Client, Log: a.global.cronLogger(), Execute: r.execute, Hide: c.location.Hide,
 		Reload: reload, Abort: a.signals.killRequested, Grace: r.template.grace,
 	}
+	if f.passthrough {
+		service.Stdout, service.Stderr = os.Stdout, os.Stderr
+	}
 	if err = c.Subscribe(r.noteDrain); err == nil {
 		err = service.Run(ctx, table)
 	}

@@ -24,16 +24,17 @@ const storeVar = stores.Variable
 
 // globalFlags are the flags of every command.
 type globalFlags struct {
-	store    string
-	lease    time.Duration
-	renew    time.Duration
-	drift    float64
-	margin   time.Duration
-	id       string
-	logLevel slog.Level
-	flags    *pflag.FlagSet
-	events   func(observe.Record) // nil if the command needs none
-	further  []simba.Option       // for each client; tests set a virtual clock
+	store     string
+	lease     time.Duration
+	renew     time.Duration
+	drift     float64
+	margin    time.Duration
+	id        string
+	logLevel  slog.Level
+	logFormat logFormat
+	flags     *pflag.FlagSet
+	events    func(observe.Record) // nil if the command needs none
+	further   []simba.Option       // for each client; tests set a virtual clock
 
 	awaitExpiry     bool
 	usesDefaultFile bool // set by storeURL
@@ -55,6 +56,7 @@ func (g *globalFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&g.awaitExpiry, "await-expiry", false, "if simba is killed, let its leases expire, even if CMD is certainly gone")
 	flags.StringVar(&g.id, "id", "", "`LABEL` that simba status shows for this process (default host:pid)")
 	flags.Var((*level)(&g.logLevel), "log-level", "least severe messages to log: debug, info, warn or error")
+	flags.Var(&g.logFormat, "log-format", "format of the log: text or json")
 	for _, name := range timingFlags {
 		flags.Lookup(name).Usage += "; also $" + variableOf(name)
 	}
@@ -142,7 +144,7 @@ func (g *globalFlags) params() session.Params {
 }
 
 func (g *globalFlags) logger() *slog.Logger {
-	return slog.New(notice.WithWarnings(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: g.logLevel})))
+	return slog.New(notice.WithWarnings(g.logFormat.handler(g.logLevel)))
 }
 
 // duration is a flag value with a unit, up to d for days and w for weeks.

@@ -19,7 +19,8 @@ func Main(metrics MetricsHandler) {
 	child.RunGuard()
 	child.AdoptOrphans()
 	app := &app{args: os.Args[1:], signals: handleSignals(), metrics: metrics}
-	code := report(os.Stderr, app.root().ExecuteContext(app.signals.stopRequested), app.args...)
+	err := app.root().ExecuteContext(app.signals.stopRequested)
+	code := report(app.global.logFormat.errorOutput(), err, app.args...)
 	if code == newSignalError(os.Interrupt).code() {
 		child.PassInterruptOn(app.signals.stopRequested.Err() != nil)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -80,6 +81,9 @@ func (a *app) root() *cobra.Command {
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if err := a.global.readEnvironment(); err != nil {
 			return err
+		}
+		if a.global.logFormat.json {
+			slog.SetDefault(a.global.logger()) // the stores log there
 		}
 		a.checkGrace(cmd)
 		return nil

@@ -2,6 +2,7 @@ package cron
 
 import (
 	"bytes"
+	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -10,14 +11,17 @@ import (
 const (
 	// maxLogLine is the size at which a line of output is split.
 	maxLogLine = 16 << 10
+	// maxPassedLine is the size up to which the output of other jobs cannot interrupt a line.
+	maxPassedLine = 1 << 20
 	// maxSecret is how much text waits for what follows it, so that a split cannot reveal a password.
 	maxSecret = 4 << 10
 )
 
 // A lineLog is a writer that logs each line. It is safe for concurrent use.
 type lineLog struct {
-	log  *slog.Logger
-	hide func(string) string
+	log    *slog.Logger
+	hide   func(string) string
+	passTo io.Writer // unless nil, it gets the lines instead of log
 
 	mu   sync.Mutex
 	line []byte // has no end yet
@@ -35,7 +39,7 @@ func (l *lineLog) Write(p []byte) (int, error) {
 		l.line = append(l.line, part...)
 		if bytes.HasSuffix(part, []byte("\n")) {
 			l.emit(l.takeLine())
-		} else if len(l.line) >= maxLogLine+maxSecret {
+		} else if len(l.line) >= l.maxLine()+maxSecret {
 			text := l.takeLine()
 			split := max(len(text)-maxSecret, 0)
 			l.emit(text[:split])
@@ -45,12 +49,19 @@ func (l *lineLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// flush logs a last line that has no end.
+func (l *lineLog) maxLine() int {
+	if l.passTo != nil {
+		return maxPassedLine
+	}
+	return maxLogLine
+}
+
+// flush ends the last line, so that the output of a different job does not continue it.
 func (l *lineLog) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.line) > 0 {
-		l.emit(l.takeLine())
+		l.emit(l.takeLine() + "\n")
 	}
 }
 
@@ -61,5 +72,9 @@ func (l *lineLog) takeLine() string {
 }
 
 func (l *lineLog) emit(text string) {
+	if l.passTo != nil {
+		_, _ = io.WriteString(l.passTo, text) // a closed log must not disturb the job
+		return
+	}
 	l.log.Info("simba: output", "text", strings.TrimRight(text, "\r\n"))
 }

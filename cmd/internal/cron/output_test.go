@@ -60,3 +60,17 @@ func TestCommandsAreShownWithoutPasswords(t *testing.T) {
 		}
 	}
 }
+
+func TestPassedLinesStayWhole(t *testing.T) {
+	var out recording
+	a, b := &lineLog{hide: hidePassword, passTo: &out}, &lineLog{hide: hidePassword, passTo: &out}
+	long := strings.Repeat("#", 4*maxLogLine)
+	fmt.Fprint(a, long+"hun")
+	fmt.Fprint(b, "\x1b[31m\"red\"\r\n\nno end")
+	b.flush()
+	fmt.Fprint(a, "ter2\n")
+	const want = "\x1b[31m\"red\"\r\n\nno end\n#xxxxx\n"
+	if got := strings.Replace(out.take(), long, "#", 1); got != want {
+		t.Errorf("got %.100q, want %q", got, want)
+	}
+}

@@ -50,6 +50,7 @@ func (s *Service) connect(l *Launch, j *crontab.Job, body *mailBody) (err error)
 	log := s.Log.With("name", s.nameOf(j))
 	var pipes []*output.Pipe
 	outLog, errLog := newLineLog(log, "stdout", s.Hide), newLineLog(log, "stderr", s.Hide)
+	outLog.passTo, errLog.passTo = s.Stdout, s.Stderr
 	l.Stderr = output.NewTail(s.Hide)
 	l.Finish = sync.OnceFunc(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)

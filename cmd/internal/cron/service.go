@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"sync"
@@ -19,6 +20,9 @@ import (
 type Service struct {
 	Client *simba.Client // the caller closes it after Run
 	Log    *slog.Logger  // also gets the jobs' output, at the level info
+	// Stdout and Stderr, unless nil, get the jobs' output instead of Log, with one write for each
+	// line. They must be safe for concurrent use.
+	Stdout, Stderr io.Writer
 	// Execute runs the command of a job during a term, and returns nil if it has done its work.
 	Execute func(context.Context, *simba.Term, *Launch) error
 	// Hide removes the password of the store from a text.
