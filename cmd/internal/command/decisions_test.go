@@ -245,7 +245,7 @@ func printed(t *testing.T, args ...string) string {
 
 // TestOutlineOfHelp compares the titles, usage lines, commands and flags of each help, in their order.
 func TestOutlineOfHelp(t *testing.T) {
-	const common, runs = "store lease renew-interval drift margin await-expiry id log-level", " NAME [flags] -- CMD ARG...|Examples|Flags|"
+	const common, runs = "store lease renew-interval drift margin await-expiry id log-level log-format", " NAME [flags] -- CMD ARG...|Examples|Flags|"
 	const every, exits = " help|Flags of every command|" + common, "|Exit codes"
 	part := regexp.MustCompile(`(?m)\n\n(\w[\w ]+):$|^ {2}(?:-\w,|   ) --([\w-]+)(?: \w+)?(?:  |$)|^  ([a-z]+)  +[A-Z]`)
 	for command, want := range map[string]string{
