@@ -14,7 +14,7 @@ type owner struct {
 }
 
 func newOwner(name string, isGroup bool) owner {
-	o := owner{name, isGroup, map[string]bool{job.PeriodName(name): true}}
+	o := owner{name, isGroup, map[string]bool{job.PeriodName(name): true, job.SourceName(name): true}}
 	for _, lease := range append(job.BucketNames(name), leaderNotes(name)...) {
 		o.derived[lease] = true
 	}

@@ -144,8 +144,7 @@ var layers = []layer{
 	{pkg: "cmd/internal/crontab", project: ". schedule internal/durations"},
 	{pkg: "cmd/internal/cron",
 		project: ". internal/job internal/redact cmd/internal/child cmd/internal/crontab cmd/internal/human " +
-			"cmd/internal/listing cmd/internal/output schedule/jobs observe internal/redact/hide",
-		tests: "actor"},
+			"cmd/internal/listing cmd/internal/output schedule/jobs observe internal/redact/hide actor backend internal/access"},
 	{pkg: "cmd/internal/demo", project: ". cmd/internal/child cmd/internal/tty"},
 	{pkg: "cmd/internal/command", project: ". schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/cron cmd/internal/crontab cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice",
 		outside: "github.com/spf13/cobra github.com/spf13/pflag", tests: "actor backend/sqlite internal/servers", drivers: "github.com/redis/go-redis/v9 golang.org/x/sys"},

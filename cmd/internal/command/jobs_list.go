@@ -17,7 +17,7 @@ const jobsHelp = `Show the schedules, their partitions, the names of simba once,
 that have failed or are paused. Those that need attention come first. Below the
 table, each unresolved failure has its process, its tick or key, and its error.
 With names, show those jobs or groups; a job with the name of a command below
-needs "simba jobs -- NAME".
+needs "simba jobs -- NAME". SOURCE is the file and line of a job of simba cron.
 
 This only reads from the store, and works while all processes are down. A job
 is overdue if its next run is due and no process leads it, or if once --per has
@@ -39,6 +39,9 @@ func (j *jobsCommands) listCommand() *cobra.Command {
 func (j *jobsCommands) list(ctx context.Context, names []string, onlyTroubled bool) error {
 	return j.operate(ctx, func(op *jobs.Operator) error {
 		all, err := op.List(ctx, names...)
+		if err == nil {
+			err = op.AddSources(ctx, all)
+		}
 		if err != nil {
 			return err
 		}

@@ -53,6 +53,7 @@ func (s *Service) Run(ctx context.Context, t *Table) (err error) {
 	if err = s.apply(t); err == nil {
 		s.Log.Info("simba: running the crontab", "file", t.file.Path, "jobs", len(t.Jobs))
 		go s.compareVersions(ctx)
+		go s.recordSources(ctx)
 		go s.followFile(ctx) // not awaited, because a read from a network file system can hang
 		<-ctx.Done()
 		s.Log.Info("simba: stopping after the current runs; a second signal kills them")

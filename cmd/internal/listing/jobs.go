@@ -26,10 +26,19 @@ func WriteJobs(w io.Writer, all []jobs.Job) error {
 	troubled := NeedingAttention(all)
 	others := slices.DeleteFunc(slices.Clone(all), jobs.Job.NeedsAttention)
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NAME\tKIND\tSTATE\tLEADER\tSUCCESS\tFAILURE\tATTEMPT\tNEXT\tWHEN")
+	header := "NAME\tKIND\tSTATE\tLEADER\tSUCCESS\tFAILURE\tATTEMPT\tNEXT\tWHEN"
+	hasSources := slices.ContainsFunc(all, func(j jobs.Job) bool { return j.Source != "" })
+	if hasSources {
+		header += "\tSOURCE"
+	}
+	fmt.Fprintln(table, header)
 	var lines []string
 	for _, j := range slices.Concat(troubled, others) {
-		fmt.Fprintln(table, strings.Join(cells(j), "\t"))
+		row := cells(j)
+		if hasSources {
+			row = append(row, cmp.Or(Printable(j.Source), "-"))
+		}
+		fmt.Fprintln(table, strings.Join(row, "\t"))
 		for _, detail := range details(j, len(all) <= manyJobs) {
 			lines = append(lines, j.Name+": "+detail)
 		}
