@@ -101,3 +101,8 @@ func TestRecipeOfACronJob(t *testing.T) {
 		t.Errorf("two Jobs have run the keys %q", keys)
 	}
 }
+
+func TestTheUnitOfACrontabAwaitsMountsAndSurvivesAJob(t *testing.T) {
+	wantParts(t, "After", recipePart(t, "crontab.md", "\nAfter=(.*)"), "remote-fs.target", "nss-user-lookup.target")
+	expectEqual(t, "OOMPolicy", recipePart(t, "crontab.md", "\nOOMPolicy=(.*)"), "continue")
+}
