@@ -16,6 +16,7 @@ func TestWarningsAboutCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	own, _ := os.Executable()
 	for text, want := range map[string]string{
 		"PATH=/none\n@daily daemon poll":    "--system",
 		"@daily daemon ~/php":               "--system",
@@ -38,6 +39,7 @@ func TestWarningsAboutCommands(t *testing.T) {
 		"@daily a;/b/simba-all once x -- a": "SIMBA_STORE",
 		"@daily simba --id a run x -- a":    "SIMBA_STORE",
 
+		"@daily " + own + " lock db -- a":                            "SIMBA_STORE",
 		"@daily simba lock db -- a --store b":                        "SIMBA_STORE",
 		"@daily simba jobs --store sqlite:/a; simba once x -- a":     "SIMBA_STORE",
 		"@daily simba lock db --store sqlite:/a -- a":                "",

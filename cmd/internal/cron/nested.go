@@ -1,6 +1,7 @@
 package cron
 
 import (
+	"os"
 	"regexp"
 	"strings"
 
@@ -44,7 +45,11 @@ func (t *Table) checkNestedSimba(j *crontab.Job) {
 	if t.file.Failover {
 		effect = "fails"
 	}
-	for _, call := range simbaCall.FindAllString(j.Command, -1) {
+	command := j.Command
+	if own, err := os.Executable(); err == nil { // it may be installed under any name
+		command = strings.ReplaceAll(command, own, "simba")
+	}
+	for _, call := range simbaCall.FindAllString(command, -1) {
 		if flags, _, _ := strings.Cut(call, " -- "); !storeFlag.MatchString(flags) {
 			t.Warn(j.Line, "simba in this line does not get the store of simba cron, so it %s; %s", effect, StoreAdvice)
 			return
