@@ -53,7 +53,7 @@ const exitBadCrontab = 65
 
 const cronExitCodes = `Exit codes:
   64     the command line is wrong
-  65     FILE has errors
+  65     FILE has errors, or its owner or mode is refused
   66     FILE cannot be read
   69     the store is unavailable
   70     simba itself failed
@@ -65,6 +65,7 @@ type cronFlags struct {
 	keepEnv                               []string
 	startWithin, runTimeout, drain, grace nonNegative
 	http                                  httpAddress
+	passthrough                           bool
 }
 
 func (a *app) cronCommand() *cobra.Command {
@@ -96,6 +97,7 @@ func (a *app) cronCommand() *cobra.Command {
 	flags.Var(&f.runTimeout, "run-timeout", "stop a job after this time, and count the run as failed")
 	flags.Var(&f.drain, "drain", drainUsage)
 	flags.Var(&f.grace, "grace", "how long a job may take to exit after SIGTERM, before it is killed")
+	flags.BoolVar(&f.passthrough, "passthrough-logs", false, "write the jobs' output unchanged to standard output and error")
 	a.descendants.addSpare(cmd)
 	flags.Var(&f.http, "http", httpUsage)
 	return cmd
@@ -142,15 +144,15 @@ func (a *app) cron(ctx context.Context, path string, f *cronFlags) error {
 	if err != nil {
 		return err
 	}
-	text, err := readCrontab(ctx, file)
+	content, err := readCrontab(ctx, file)
 	if err != nil {
 		return err
 	}
 	if f.check {
-		return checkCrontab(file.Check(text), f.json)
+		return a.checkCrontab(content.Check(), f.json)
 	}
-	table := file.Load(text)
-	if err := refuseCrontab(table); err != nil {
+	table := content.Load()
+	if err := a.refuseCrontab(table); err != nil {
 		return err
 	}
 	table.LogWarnings(a.global.logger())
@@ -158,31 +160,31 @@ func (a *app) cron(ctx context.Context, path string, f *cronFlags) error {
 }
 
 // readCrontab reads the file, which may be a pipe or a terminal that never ends.
-func readCrontab(ctx context.Context, file *cron.File) (text []byte, err error) {
+func readCrontab(ctx context.Context, file *cron.File) (cron.Content, error) {
 	done := make(chan struct{})
 	var read struct {
-		text []byte
-		err  error
+		content cron.Content
+		err     error
 	}
 	go func() {
 		defer close(done)
-		read.text, read.err = file.Read()
+		read.content, read.err = file.Read()
 	}()
 	select {
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return cron.Content{}, context.Cause(ctx)
 	case <-done:
 	}
 	if e, ok := errors.AsType[*fs.PathError](read.err); ok {
 		read.err = fmt.Errorf("cannot read %s: %w", file.Path, e.Err)
 	}
 	if read.err != nil {
-		return nil, &exitError{exitNotFound, read.err}
+		return cron.Content{}, &exitError{exitNotFound, read.err}
 	}
-	return read.text, nil
+	return read.content, nil
 }
 
-func checkCrontab(table *cron.Table, asJSON bool) error {
+func (a *app) checkCrontab(table *cron.Table, asJSON bool) error {
 	write := table.Print
 	if asJSON {
 		write = table.PrintJSON
@@ -190,13 +192,13 @@ func checkCrontab(table *cron.Table, asJSON bool) error {
 	if err := write(os.Stdout, time.Now()); err != nil {
 		return err
 	}
-	return refuseCrontab(table)
+	return a.refuseCrontab(table)
 }
 
 // refuseCrontab prints the errors of a crontab, one on each line, as compilers do.
-func refuseCrontab(table *cron.Table) error {
+func (a *app) refuseCrontab(table *cron.Table) error {
 	if err := table.Err(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
+		fmt.Fprintln(a.global.logFormat.errorOutput(), err)
 		return &exitError{exitBadCrontab, nil}
 	}
 	return nil
@@ -207,5 +209,5 @@ func (g *globalFlags) cronLogger() *slog.Logger {
 	if g.flags.Changed("log-level") {
 		return g.logger()
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, nil))
+	return slog.New(g.logFormat.handler(slog.LevelInfo))
 }

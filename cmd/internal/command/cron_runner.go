@@ -26,6 +26,9 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 		Client: c.Client, Log: a.global.cronLogger(), Execute: r.execute, Hide: c.location.Hide,
 		Reload: reload, Abort: a.signals.killRequested, Grace: r.template.grace,
 	}
+	if f.passthrough {
+		service.Stdout, service.Stderr = os.Stdout, os.Stderr
+	}
 	if err = c.Subscribe(r.noteDrain); err == nil {
 		err = service.Run(ctx, table)
 	}
@@ -48,6 +51,7 @@ func (r *cronRunner) execute(ctx context.Context, t *simba.Term, l *cron.Launch)
 	o := runner.run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
 	l.Finish()
 	o.stderr = l.Stderr
+	l.Stopped = o.handover || o.lost != nil || o.err != nil
 	if errors.Is(o.cause, context.DeadlineExceeded) { // the output may show where the job has hung
 		return withStderr(o.unfinished(), o.stderr)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/simba-go/simba/cmd/internal/child"
@@ -19,6 +18,9 @@ type Launch struct {
 	Stderr *output.Tail
 	// Finish waits until the output has been read. Call it when the command has ended.
 	Finish func()
+	// Stopped is for the code that executes the launch to set, if simba has stopped the command or
+	// could not start it. MAILTO then gets the error of the run, even without output.
+	Stopped bool
 
 	args, env             []string
 	dir                   string
@@ -31,15 +33,39 @@ func (l *Launch) Apply(c *child.Config) {
 	c.Args, c.Dir, c.User = l.args, l.dir, l.user
 	c.Env, c.OwnEnv = slices.Concat(l.env, c.Env), true
 	c.Stdin, c.Stdout, c.Stderr = l.stdin, l.stdout, l.stderr
+	c.NoTerminal = true
 	c.Descendants = child.AwaitSession // cron does not stop the x of "x &"
 }
+
+const defaultPath = "/usr/bin:/bin"
 
 func shellOf(j *crontab.Job) string { return cmp.Or(j.Variables["SHELL"], "/bin/sh") }
 
 // launchOf returns the launch of a job, without its streams.
 func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 	a := t.accounts[j.User]
-	variables := map[string]string{"HOME": a.home, "PATH": "/usr/bin:/bin"}
+	if j.User != "" { // its groups may have changed
+		var err error
+		if a, err = findAccount(j.User); err != nil {
+			return nil, fmt.Errorf("the job was not started: %w", err)
+		}
+	}
+	l := t.launchAs(a, j)
+	switch {
+	case a.canEnter(l.dir):
+	case l.dir == a.home:
+		l.dir = "/" // users such as nobody have no home
+	default:
+		// In a different folder, a command with relative paths could do harm.
+		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder "+
+			"that the user %s can enter", l.dir, a.name)
+	}
+	return l, nil
+}
+
+// launchAs is like launchOf, but checks neither the account nor the folder.
+func (t *Table) launchAs(a *account, j *crontab.Job) *Launch {
+	variables := map[string]string{"HOME": a.home, "PATH": defaultPath, DefaultStoreVar: t.file.defaultStoreRule()}
 	for _, name := range t.file.KeepEnv {
 		if value, ok := os.LookupEnv(name); ok {
 			variables[name] = value
@@ -52,20 +78,7 @@ func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		l.env = append(l.env, name+"="+variables[name])
 	}
-	switch {
-	case isFolder(l.dir):
-	case l.dir == a.home:
-		l.dir = "/" // users such as nobody have no home
-	default:
-		// In a different folder, a command with relative paths could do harm.
-		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder", l.dir)
-	}
-	return l, nil
-}
-
-func isFolder(path string) bool {
-	info, err := os.Stat(path)
-	return filepath.IsAbs(path) && err == nil && info.IsDir()
+	return l
 }
 
 // pipeWith returns a file from which a command can read the text. The caller must close it.

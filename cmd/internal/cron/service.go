@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"sync"
@@ -19,6 +20,9 @@ import (
 type Service struct {
 	Client *simba.Client // the caller closes it after Run
 	Log    *slog.Logger  // also gets the jobs' output, at the level info
+	// Stdout and Stderr, unless nil, get the jobs' output instead of Log, with one write for each
+	// line. They must be safe for concurrent use.
+	Stdout, Stderr io.Writer
 	// Execute runs the command of a job during a term, and returns nil if it has done its work.
 	Execute func(context.Context, *simba.Term, *Launch) error
 	// Hide removes the password of the store from a text.
@@ -32,7 +36,7 @@ type Service struct {
 
 	set   *simba.ScheduleSet
 	table atomic.Pointer[Table] // the version that applies
-	mails sync.WaitGroup
+	mails outbox
 }
 
 // Run runs the jobs of t, and of later versions of its file, until ctx is done. It then lets the
@@ -42,10 +46,14 @@ func (s *Service) Run(ctx context.Context, t *Table) (err error) {
 		return err
 	}
 	s.table.Store(t)
+	if err := s.Client.Subscribe(s.reportEvent); err != nil {
+		return err
+	}
 	stopStartJobs := s.runStartJobs(t)
 	if err = s.apply(t); err == nil {
 		s.Log.Info("simba: running the crontab", "file", t.file.Path, "jobs", len(t.Jobs))
 		go s.compareVersions(ctx)
+		go s.recordSources(ctx)
 		go s.followFile(ctx) // not awaited, because a read from a network file system can hang
 		<-ctx.Done()
 		s.Log.Info("simba: stopping after the current runs; a second signal kills them")
@@ -116,6 +124,7 @@ func (s *Service) executeAlone(ctx context.Context, l *Launch) error {
 	l.Apply(&config)
 	p, err := child.Start(ctx, config)
 	if err != nil {
+		l.Stopped = ctx.Err() == nil
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { p.Stop(s.Abort) })()
