@@ -80,6 +80,8 @@ type Client struct {
 	// These are zero until Close begins. mu guards them.
 	drainsUntil time.Time // when the longest Drain is over
 	drainEnded  time.Time // when a resource with a Drain has last ended
+
+	otherSchedules atomic.Value // see access.Parts.ShowSchedules
 }
 
 // The names of the two actors that a client cannot work without.

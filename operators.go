@@ -12,7 +12,11 @@ import (
 func init() {
 	access.Client = func(client any) access.Parts {
 		c := client.(*Client)
-		return access.Parts{Env: c.jobEnv(), Store: c.store, System: c.system, Label: c.label, Closed: c.closed}
+		return access.Parts{
+			Env: c.jobEnv(), Store: c.store, System: c.system, Label: c.label, Closed: c.closed,
+			ScheduleEvents: c.events.sink(observe.Record{Kind: observe.KindSchedule}),
+			ShowSchedules:  c.otherSchedules.Store,
+		}
 	}
 }
 

@@ -122,6 +122,9 @@ func (c *Client) SnapshotWithoutLocks() Snapshot {
 			s.Groups = append(s.Groups, r.Snapshot())
 		}
 	}
+	if list, ok := c.otherSchedules.Load().(func() []ScheduleSnapshot); ok {
+		s.Schedules = append(s.Schedules, list()...)
+	}
 	slices.SortFunc(s.Elections, func(a, b ElectionSnapshot) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Groups, func(a, b GroupSnapshot) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Schedules, func(a, b ScheduleSnapshot) int { return cmp.Compare(a.Name, b.Name) })

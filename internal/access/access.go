@@ -5,6 +5,7 @@ package access
 import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
 )
 
 // Parts are the inner parts of a client.
@@ -14,6 +15,11 @@ type Parts struct {
 	System *actor.System   // runs the actors of the client
 	Label  string          // see simba.WithLabel
 	Closed <-chan struct{} // closed when the actors of the client have ended
+
+	// ScheduleEvents takes the events of schedules that the client does not run itself.
+	ScheduleEvents observe.Sink
+	// ShowSchedules adds such schedules to its snapshots. list is a func() []simba.ScheduleSnapshot.
+	ShowSchedules func(list any)
 }
 
 // Client returns the parts of a *simba.Client. Package simba sets it when it is initialised.

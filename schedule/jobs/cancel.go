@@ -81,7 +81,7 @@ func (s *session) cancel(ctx context.Context, h backend.Holder, selected []job.R
 		}
 		if after.IsCancelled() {
 			r := requestOf(h.Name, after)
-			r.Running = before.RunsUnder(h.Token) || after.Attempt > before.Attempt
+			r.Running = s.isUnderWay(before, h) || after.Attempt > before.Attempt
 			cancelled = append(cancelled, r)
 		}
 	}

@@ -34,7 +34,7 @@ func (r reader) poll(ctx context.Context, names func() []string, f func(notes, m
 // controls returns the controls and holders of names. The holders are the older part, so the
 // controls have all that an earlier holder has confirmed.
 func (r reader) controls(ctx context.Context, names []string) (notes, map[string]backend.Holder, error) {
-	holders, err := r.holders(ctx, names...)
+	holders, err := r.leaders(ctx, names...)
 	if err != nil {
 		return nil, nil, err
 	}

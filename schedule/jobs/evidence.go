@@ -17,6 +17,7 @@ type evidence struct {
 
 	tick    *schedule.Moment // the last one of a durable schedule that needs no run any more
 	record  *schedule.Record
+	line    *crontabLine
 	summary *job.Summary
 	period  *job.PeriodRun
 	runner  backend.Holder // of the key of period
@@ -49,6 +50,7 @@ func (n notes) markKeys(name string) { n[job.BucketName(name, "")] = backend.Not
 // evidence parses the notes of a job, without those of its partitions.
 func (n notes) evidence(name string, holders map[string]backend.Holder, now time.Time) evidence {
 	e := evidence{name: name, holder: holders[name], control: n.control(name)}
+	e.addLine(n, holders)
 	e.pause = n.pause(name, e.holder, now)
 	e.hasKeys = n[job.BucketName(name, "")].Text != ""
 	e.addControl(e.control, now)
@@ -92,6 +94,10 @@ func (e evidence) isSchedule() bool {
 // hasOrphanedRun reports whether the record has a run without a result, whose process does not lead.
 // A record without a writer is from v0.4. A greater token is newer than the holder that was read.
 func (e evidence) hasOrphanedRun() bool {
+	if e.line != nil {
+		_, found := e.line.orphan()
+		return found
+	}
 	r := e.record
 	return r != nil && r.Running && (!e.holder.Held || r.Writer != 0 && r.Writer < e.holder.Token)
 }

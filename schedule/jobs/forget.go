@@ -69,7 +69,7 @@ func (o *Operator) ForgetWith(ctx context.Context, name string, opts ForgetOptio
 
 // deleteJob deletes the notes of a job, and calls deleted with the number of each batch.
 func (s *session) deleteJob(ctx context.Context, name string, deleted func(count int)) error {
-	n, err := s.notes(ctx, joinName(name))
+	n, err := s.notes(ctx, joinName(name), job.RunsName(name))
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,9 @@ func (s *session) deleteJob(ctx context.Context, name string, deleted func(count
 	if err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(holders, func(h backend.Holder) bool { return owner.uses(h.Name) }); i >= 0 {
+	leader := n.leaderLease(name)
+	hasJob := func(h backend.Holder) bool { return owner.uses(h.Name) || h.Name == leader }
+	if i := slices.IndexFunc(holders, hasJob); i >= 0 {
 		return inUse(name, holders[i].Label)
 	}
 	// These two keep a process from starting meanwhile. Their notes go last, so a second call finds

@@ -104,7 +104,9 @@ func (o *Operator) write(ctx context.Context, name string, f func(*session) erro
 		return err
 	}
 	defer client.Close(opening) // waits for a renew interval at most; the leases expire if it fails
-	return f(&session{readerOf(client), client, access.Client(client)})
+	r := readerOf(client)
+	r.lineLeaders = make(map[string]string)
+	return f(&session{r, client, access.Client(client)})
 }
 
 // by returns the name of the operator, short enough for a note.

@@ -183,7 +183,7 @@ func (r reader) describe(ctx context.Context, n notes, names []string) ([]Job, e
 		return nil, err
 	}
 	maps.Copy(n, again)
-	successors, err := r.holders(ctx, slices.Compact(slices.Sorted(slices.Values(suspects)))...)
+	successors, err := r.holders(ctx, n.withRunningKeys(suspects)...)
 	if err != nil {
 		return nil, err
 	}
@@ -196,10 +196,11 @@ func (r reader) describe(ctx context.Context, n notes, names []string) ([]Job, e
 }
 
 // withRunningKeys returns leases and those of the keys that simba once --per may be running for
-// them, without repetitions.
+// them, and those of their crontabs, without repetitions.
 func (n notes) withRunningKeys(leases []string) []string {
 	all := slices.Clone(leases)
 	for _, name := range leases {
+		all = append(all, n.crontabLeases(name)...)
 		if key := n.periodKey(name); key != "" {
 			all = append(all, job.KeyName(name, key))
 		}

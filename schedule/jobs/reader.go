@@ -18,11 +18,13 @@ import (
 type reader struct {
 	store  actor.Ref
 	closed <-chan struct{} // closed when that actor has ended; may be nil
+	// lineLeaders has the lease of the leader for each line of a crontab; nil outside of a session.
+	lineLeaders map[string]string
 }
 
 func readerOf(c *simba.Client) reader {
 	parts := access.Client(c)
-	return reader{parts.Store, parts.Closed}
+	return reader{store: parts.Store, closed: parts.Closed}
 }
 
 // reply is an [actor.Ref] that keeps as many messages as its buffer holds.
@@ -114,7 +116,9 @@ func (r reader) jobNotes(ctx context.Context, names ...string) (notes, error) {
 			leases = append(leases, joinName(l.Group), job.ControlName(l.Group))
 		}
 	}
-	return r.notes(ctx, leases...)
+	n, err := r.notes(ctx, leases...)
+	r.noteLines(n, names)
+	return n, err
 }
 
 // list calls f with each page of the notes that may belong to name, or of all notes if it is empty.

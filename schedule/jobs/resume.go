@@ -161,7 +161,7 @@ func (r reader) foresee(ctx context.Context, leases []string, skip bool, result 
 		}
 	}
 	switch due := !result.Next.IsZero() && !result.Next.After(now); {
-	case skip && (due || unknown):
+	case skip && (due || unknown), r.isLine(leases[0]):
 		result.Missed = MissedSkipped
 	case due:
 		result.Missed = MissedRuns

@@ -157,7 +157,7 @@ func (s *session) awaitResult(ctx context.Context, name string, r *job.Request) 
 			return true, err
 		}
 		if !r.IsOpen() { // the last attempt of a cancelled request may still succeed
-			return !r.RunsUnder(holders[name].Token), nil
+			return !s.isUnderWay(*r, holders[name]), nil
 		}
 		if h := holders[name]; h.Held {
 			p.saw(h)

@@ -26,6 +26,8 @@ type verdict struct {
 func derive(e evidence, now time.Time) Job {
 	v := verdict{Job: Job{Name: e.name, Kind: KindOther, Leader: e.holder.Label, Pause: e.pause}}
 	switch {
+	case e.line != nil:
+		v.addLine(e, now)
 	case e.isSchedule():
 		v.addSchedule(e, now)
 	case e.isPartition:

@@ -23,6 +23,7 @@ type StepDownOptions struct {
 // StepDown makes the leader of an election, a schedule or a partition hand over, as
 // [simba.Election.StepDown] does in its process. It returns that leader when its term has ended.
 // A run may first finish within its [simba.Drain]. Locks and calls of Lead and Once do not step down.
+// For a line of simba cron --failover, the whole crontab moves, and its runs go on.
 //
 // A request that the leader has not confirmed is withdrawn, unless the error matches
 // [simba.ErrUnknownOutcome]. Other errors match [ErrNoLeader] or [ErrInvalid], or are a
@@ -48,6 +49,9 @@ func (o *Operator) StepDownWith(
 			return err
 		}
 		former = simba.Holder(h)
+		if s.isLine(name) {
+			return s.stepDownLine(ctx, h, opts)
+		}
 		return s.stepDown(ctx, h, opts)
 	})
 	return former, err

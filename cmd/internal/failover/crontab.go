@@ -44,7 +44,10 @@ func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
 	go showPresence(config.Client, cronnote.PresenceName(config.Name, d.process))
 	var err error
 	c.election, err = config.Client.Run(cronnote.ActiveName(config.Name), c.lead)
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // showPresence holds a lease whenever the client has a session, until the client is closed.

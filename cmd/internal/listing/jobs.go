@@ -82,7 +82,7 @@ func cells(j jobs.Job) []string {
 
 // details returns what the table cannot say about a job. routine adds facts that need no action.
 func details(j jobs.Job, routine bool) (lines []string) {
-	if j.Reason != "" && j.State != jobs.OK {
+	if j.Reason != "" && (j.State != jobs.OK || j.Reason == j.Error) { // a line tells of dropped times
 		lines = append(lines, string(j.State)+": "+Printable(j.Reason))
 	}
 	unresolved := j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess)

@@ -1,0 +1,256 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// A cluster has machines with the crontab "shop" on a store that is 20 ms away, in virtual time.
+// That time begins at midnight, and tests name moments by their distance from it.
+type cluster struct {
+	*testing.T
+	clock    actor.Clock
+	store    *memory.Store
+	operator *jobs.Operator
+	midnight time.Time
+
+	mu      sync.Mutex
+	starts  []string // such as "dump 2m0s a"
+	began   map[string]time.Duration
+	notices []string
+	log     strings.Builder
+}
+
+func simulate(t *testing.T, story func(*cluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &cluster{T: t, clock: testclock.New(t), midnight: time.Now(), began: map[string]time.Duration{}}
+		c.store = memory.New(memory.WithClock(c.clock))
+		c.operator = jobs.New(c.store, simba.WithClock(c.clock))
+		t.Cleanup(func() {
+			time.Sleep(time.Minute) // calls of machines that are cut off end
+			if t.Failed() {
+				t.Log(c.logged())
+			}
+		})
+		story(c)
+	})
+}
+
+func (c *cluster) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.log.Write(p)
+}
+
+func (c *cluster) logged() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.log.String()
+}
+
+func (c *cluster) check(err error) {
+	c.Helper()
+	if err != nil {
+		c.Fatal(err)
+	}
+}
+
+func (c *cluster) until(moment string) {
+	d, err := time.ParseDuration(moment)
+	c.check(err)
+	time.Sleep(time.Until(c.midnight.Add(d)))
+}
+
+// An entry describes a line.
+type entry struct {
+	name, times, zone string
+	takes             time.Duration
+	failures          int // the attempts for each time that fail
+	exclusive         bool
+	options           schedule.Options
+}
+
+var minutely = entry{name: "tick", times: "* * * * *"}
+
+type machine struct {
+	*Crontab
+	cluster *cluster
+	name    string
+	client  *simba.Client
+	log     *slog.Logger
+
+	cutOff, dead atomic.Bool
+	skew, writes atomic.Int64
+	// onClaim, unless nil, replaces each write of the claims.
+	onClaim atomic.Pointer[func(write func() error) error]
+}
+
+var errCutOff = errors.New("the network is down")
+
+func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+	time.Sleep(20 * time.Millisecond)
+	if m.cutOff.Load() {
+		return errCutOff
+	}
+	if call.Method == "PutNote" || call.Method == "WriteNotes" {
+		m.writes.Add(1)
+	}
+	if hook := m.onClaim.Load(); hook != nil && strings.Contains(call.Note.Text, `"through"`) {
+		return (*hook)(func() error { return do(ctx) })
+	}
+	return do(ctx)
+}
+
+// connect returns a machine that runs nothing yet.
+func (c *cluster) connect(name string) *machine {
+	m := &machine{cluster: c, name: name, log: slog.New(slog.NewTextHandler(c, nil)).With("machine", name)}
+	var err error
+	m.client, err = simba.Open(c.Context(), teststore.Intercept(c.store, m.intercept),
+		simba.WithClock(c.clock), simba.WithLabel(name), simba.WithLogger(m.log))
+	c.check(err)
+	c.Cleanup(func() { m.stop(c.Context()) })
+	return m
+}
+
+// start starts a machine, and waits for a second.
+func (c *cluster) start(name string, file ...entry) *machine {
+	m := c.connect(name)
+	var err error
+	m.Crontab, err = Start(c.Context(), Config{
+		Client: m.client, Name: "shop", Log: m.log, Events: observe.Discard, Notify: m.notify,
+		Wall: func() moment { return schedule.WallClock() + moment(m.skew.Load()) },
+	}, m.lines(file...))
+	c.check(err)
+	time.Sleep(time.Second)
+	return m
+}
+
+func (m *machine) stop(abort context.Context) {
+	if m.Crontab != nil {
+		if err := m.Stop(abort); err != nil {
+			m.cluster.Error(err)
+		}
+	}
+	_ = m.client.Close(abort) // fails for a machine that is cut off
+}
+
+func (m *machine) terminate() { m.stop(m.cluster.Context()) }
+
+func (m *machine) kill() {
+	m.cutOff.Store(true)
+	m.dead.Store(true)
+}
+
+func (m *machine) notify(notices []Notice) {
+	m.cluster.mu.Lock()
+	defer m.cluster.mu.Unlock()
+	for _, n := range notices {
+		if !m.dead.Load() {
+			m.cluster.notices = append(m.cluster.notices, n.Name+": "+n.Text)
+		}
+	}
+}
+
+func (m *machine) lines(file ...entry) (lines []Line) {
+	for _, e := range file {
+		o, zone := e.options, cmp.Or(e.zone, "UTC")
+		o.Durable, o.StartWithin, o.Drain = true, cmp.Or(o.StartWithin, DefaultStartWithin), cmp.Or(o.Drain, time.Hour)
+		plan, err := schedule.NewPlan("", schedule.Cron(e.times, zone), o)
+		m.cluster.check(err)
+		lines = append(lines, Line{
+			Name: "shop." + e.name, SpreadName: "shop." + e.name, Times: e.times, Zone: zone, Plan: plan,
+			Exclusive: e.exclusive, Execute: func(ctx context.Context, r Run) error { return m.execute(ctx, e, r) },
+		})
+	}
+	return lines
+}
+
+func (m *machine) execute(ctx context.Context, e entry, r Run) error {
+	c := m.cluster
+	c.mu.Lock()
+	if start := fmt.Sprint(e.name, " ", r.Tick.Sub(c.midnight), " ", m.name); !m.dead.Load() {
+		c.starts, c.began[start] = append(c.starts, start), time.Since(c.midnight)
+	}
+	c.mu.Unlock()
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(e.takes + time.Millisecond):
+	}
+	if r.Attempt <= e.failures {
+		return errors.New("disk full")
+	}
+	return nil
+}
+
+// takeStarts returns the runs that have started since the last call.
+func (c *cluster) takeStarts() (starts []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	starts, c.starts = c.starts, nil
+	return starts
+}
+
+func (c *cluster) wantStarts(want ...string) {
+	c.Helper()
+	if got := c.takeStarts(); !slices.Equal(got, want) {
+		c.Errorf("got the runs %q, want %q", got, want)
+	}
+}
+
+func (c *cluster) startOf(run string) time.Duration {
+	c.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.began[run] == 0 {
+		c.Errorf("%q has not started", run)
+	}
+	return c.began[run]
+}
+
+// wantNotices takes a part of each notice.
+func (c *cluster) wantNotices(want ...string) {
+	c.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.EqualFunc(c.notices, want, strings.Contains) {
+		c.Errorf("got the notices %q, want %q", c.notices, want)
+	}
+}
+
+// wantJob checks the state of a line as operators see it, and a part of its error.
+func (c *cluster) wantJob(name string, state jobs.State, failure string) jobs.Job {
+	c.Helper()
+	found, err := c.operator.List(c.Context(), "shop."+name)
+	c.check(err)
+	j := found[0]
+	if j.State != state || !strings.Contains(j.Error, failure) || failure == "" && j.Error != "" {
+		c.Errorf("got %+v, want the state %s and the error %q", j, state, failure)
+	}
+	return j
+}
+
+func (c *cluster) pause(name string, length time.Duration) {
+	c.Helper()
+	_, err := c.operator.Pause(c.Context(), "shop."+name, jobs.PauseOptions{For: length})
+	c.check(err)
+}

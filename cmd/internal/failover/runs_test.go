@@ -1,0 +1,136 @@
+package failover
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+func TestTimeLimits(t *testing.T) {
+	for want, options := range map[string]schedule.Options{
+		"longer than 1m0s": {RunTimeout: time.Minute}, "the drain is over": {Drain: time.Minute},
+	} {
+		simulate(t, func(c *cluster) {
+			line := backup
+			line.options = options
+			a := c.start("a", line)
+			c.until("1m5s")
+			a.terminate()
+			c.wantJob("backup", jobs.Failed, want)
+		})
+	}
+}
+
+func TestExclusiveLineNeverOverlaps(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := entry{name: "sync", times: "* * * * *", takes: 130 * time.Second, exclusive: true}
+		a := c.start("a", line)
+		c.start("b", line)
+		c.until("3m30s")
+		a.terminate()
+		c.until("6m")
+		c.wantStarts("sync 1m0s a", "sync 3m0s a", "sync 4m0s b")
+		if gap := c.startOf("sync 4m0s b") - c.startOf("sync 3m0s a"); gap < line.takes {
+			c.Errorf("two runs have started %v apart", gap)
+		}
+	})
+}
+
+func retried(failures int) entry {
+	return entry{
+		name: "sync", times: "1 0 * * *", takes: 10 * time.Second, failures: failures, exclusive: true,
+		options: schedule.Options{Attempts: 3, Backoff: time.Minute},
+	}
+}
+
+func TestRetriesOutlastAHandover(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", retried(9))
+		c.start("b", retried(9))
+		c.until("1m5s")
+		a.terminate()
+		c.until("2m5s")
+		c.wantStarts("sync 1m0s a")
+		c.wantJob("sync", jobs.Retrying, "disk full")
+		c.until("4m15s")
+		c.wantStarts("sync 1m0s b")
+		c.until("15m")
+		c.wantStarts("sync 1m0s b")
+		c.wantJob("sync", jobs.Failed, "disk full")
+		c.wantNotices("given up after attempt 3")
+	})
+}
+
+func TestRunOfADeadMachineIsRetried(t *testing.T) {
+	for failures, moment := range []string{"1m5s", "2m15s"} {
+		simulate(t, func(c *cluster) {
+			a := c.start("a", retried(failures))
+			c.start("b", retried(failures))
+			c.until(moment)
+			a.kill()
+			c.takeStarts()
+			c.until("10m")
+			c.wantStarts("sync 1m0s b")
+			c.wantJob("sync", jobs.OK, "no result")
+		})
+	}
+}
+
+func TestPauseOutlastsATakeoverAndSkipsItsTimes(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", minutely)
+		c.pause("tick", 0)
+		a.terminate()
+		c.until("9m")
+		c.start("b", minutely)
+		c.until("10m10s")
+		c.wantJob("tick", jobs.Paused, "")
+		if r, err := c.operator.ResumeWith(c.Context(), "shop.tick", jobs.ResumeOptions{}); r.Missed != jobs.MissedSkipped {
+			c.Errorf("got %+v, %v; want that the times are skipped", r, err)
+		}
+		c.until("11m10s")
+		c.pause("tick", time.Minute)
+		c.until("13m10s")
+		c.wantStarts("tick 11m0s b", "tick 13m0s b")
+		c.wantNotices()
+	})
+}
+
+func TestRequestedRunOutlastsAStepDown(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := entry{name: "export", times: "@never", takes: 2 * time.Minute}
+		c.start("a", line)
+		c.start("b", line)
+		time.AfterFunc(time.Minute, func() {
+			if _, err := c.operator.StepDown(c.Context(), "shop.export", time.Minute); err != nil {
+				c.Error(err)
+			}
+		})
+		_, err := c.operator.Run(c.Context(), "shop.export", jobs.RunOptions{Tick: c.midnight, Wait: true})
+		c.check(err)
+		c.wantStarts("export 0s a")
+		if j := c.wantJob("export", jobs.OK, ""); j.Leader != "b" {
+			c.Errorf("%q leads, want b", j.Leader)
+		}
+		if _, err := c.operator.Forget(c.Context(), "shop.export"); !errors.Is(err, jobs.ErrBusy) {
+			c.Errorf("forgetting a current line: got %v, want ErrBusy", err)
+		}
+	})
+}
+
+func TestStepDownNowCancelsOnlyItsLine(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		other := backup
+		other.name = "other"
+		c.start("a", backup, other)
+		c.until("1m5s")
+		_, err := c.operator.StepDownWith(c.Context(), "shop.backup", jobs.StepDownOptions{Now: true})
+		c.check(err)
+		c.until("5m")
+		c.wantJob("backup", jobs.Failed, "an operator has cancelled")
+		c.wantJob("other", jobs.OK, "")
+	})
+}

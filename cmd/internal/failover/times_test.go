@@ -1,0 +1,100 @@
+package failover
+
+import (
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+func TestLateTimesKeepTheirOrder(t *testing.T) {
+	for takes, gap := range map[time.Duration]time.Duration{40 * time.Second: 40, time.Hour: 54} {
+		simulate(t, func(c *cluster) {
+			file := []entry{{name: "start", times: "2 0 * * *"}, {name: "stop", times: "1 0 * * *", takes: takes}}
+			c.start("a", file...).terminate()
+			c.until("3m")
+			c.wantJob("stop", jobs.Overdue, "")
+			c.start("a", file...)
+			c.until("5m")
+			if got := c.startOf("start 2m0s a") - c.startOf("stop 1m0s a"); got/time.Second != gap {
+				c.Errorf("the lines have started %v apart, want %d s", got, gap)
+			}
+		})
+	}
+}
+
+func TestLateBackupDoesNotHoldUpAFrequentLine(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.start("a", backup, minutely).terminate()
+		c.until("1m50s")
+		c.start("a", backup, minutely)
+		c.until("2m1s")
+		c.startOf("backup 1m0s a")
+		c.startOf("tick 2m0s a")
+	})
+}
+
+func TestOldTimesAreDroppedAndReported(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		patient := entry{name: "patient", times: "2 0 * * *", options: schedule.Options{StartWithin: time.Hour}}
+		file := []entry{backup, patient, {name: "often", times: "*/3 * * * *"}}
+		c.start("a", file...).terminate()
+		c.until("12m30s")
+		c.start("a", file...).terminate()
+		c.start("a", file...)
+		c.wantStarts("patient 2m0s a", "often 9m0s a", "often 12m0s a")
+		c.wantNotices("backup: the run for 2000-01-01 00:01:00 UTC was dropped", "later times before 2000-01-01 00:07:30")
+		c.wantJob("backup", jobs.Failed, "dropped")
+		if j := c.wantJob("often", jobs.OK, "dropped"); j.Reason != j.Error {
+			c.Errorf("got the reason %q, want the dropped times", j.Reason)
+		}
+	})
+}
+
+func TestClockSteps(t *testing.T) {
+	for step, want := range map[time.Duration][]string{
+		-3 * time.Minute: {"often 8m0s a"},
+		-7 * time.Minute: {"often 4m0s a"},
+		time.Hour:        {"daily 30m0s a", "often 1h4m0s a", "often 1h8m0s a", "often 1h12m0s a"},
+	} {
+		simulate(t, func(c *cluster) {
+			file := []entry{{name: "daily", times: "5,7,30 0 * * *"}, {name: "often", times: "*/4 * * * *"}}
+			a := c.start("a", file...)
+			c.until("7m10s")
+			c.wantStarts("often 4m0s a", "daily 5m0s a", "daily 7m0s a")
+			a.skew.Store(int64(step))
+			c.until("14m30s")
+			c.wantStarts(want...)
+		})
+	}
+}
+
+func TestTimeOfDayRunsOnceWhenSummerTimeChanges(t *testing.T) {
+	for _, day := range []time.Time{
+		time.Date(2000, 3, 26, 0, 0, 0, 0, time.UTC), time.Date(2000, 10, 29, 0, 0, 0, 0, time.UTC),
+	} {
+		simulate(t, func(c *cluster) {
+			time.Sleep(time.Until(day))
+			line := entry{name: "daily", times: "30 2 * * *", zone: "Europe/Berlin"}
+			a := c.start("a", line)
+			time.Sleep(61 * time.Minute)
+			a.terminate()
+			c.start("b", line)
+			time.Sleep(31 * time.Minute)
+			if starts := c.takeStarts(); len(starts) != 1 {
+				c.Errorf("got the runs %q on %v, want one", starts, day)
+			}
+		})
+	}
+}
+
+func TestJitterEndsWithTheTerm(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", entry{name: "report", times: "1 0 * * *", options: schedule.Options{Jitter: 1e5 * time.Hour}})
+		c.until("1m5s")
+		c.wantStarts()
+		a.terminate()
+		c.wantStarts("report 1m0s a")
+	})
+}

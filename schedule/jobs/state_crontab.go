@@ -1,0 +1,111 @@
+package jobs
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// A line of simba cron --failover has no election. Its leader is the active process of its crontab,
+// and its runs may belong to processes that were active before.
+
+// crontabLine is the evidence about such a line.
+type crontabLine struct {
+	cronnote.Record
+	present map[uint64]bool // by process, whether a runner holds its presence
+}
+
+// lineRecord returns the record of a job, and whether the job is such a line.
+func (n notes) lineRecord(name string) (cronnote.Record, bool) {
+	r := cronnote.ParseRecord(n[job.RunsName(name)].Text)
+	return r, r.Failover && backend.CheckName(cronnote.PresenceName(r.Set, 1<<63)) == nil
+}
+
+// leaderLease returns the lease that the leader of a job holds.
+func (n notes) leaderLease(name string) string {
+	if r, ok := n.lineRecord(name); ok && r.Retired == 0 {
+		return cronnote.ActiveName(r.Set)
+	}
+	return name
+}
+
+// crontabLeases returns the leases from which the state of a line follows, and none for other jobs.
+func (n notes) crontabLeases(name string) []string {
+	r, ok := n.lineRecord(name)
+	if !ok {
+		return nil
+	}
+	leases := []string{cronnote.ActiveName(r.Set)}
+	for _, runner := range r.Runners {
+		leases = append(leases, cronnote.PresenceName(r.Set, runner.Process))
+	}
+	return leases
+}
+
+// addLine adds the evidence of a line, if the job is one.
+func (e *evidence) addLine(n notes, holders map[string]backend.Holder) {
+	r, ok := n.lineRecord(e.name)
+	if !ok {
+		return
+	}
+	e.holder, e.line = holders[n.leaderLease(e.name)], &crontabLine{r, map[uint64]bool{}}
+	for _, runner := range r.Runners {
+		e.line.present[runner.Process] = holders[cronnote.PresenceName(r.Set, runner.Process)].Held
+	}
+}
+
+// orphan returns a runner that has disappeared, and whether there is one.
+func (l *crontabLine) orphan() (cronnote.Runner, bool) {
+	for _, runner := range l.Runners {
+		if !l.present[runner.Process] {
+			return runner, true
+		}
+	}
+	return cronnote.Runner{}, false
+}
+
+const (
+	// dropShown is how long a line that runs again still tells of a time that was dropped.
+	dropShown = 24 * time.Hour
+	// lineGrace is how long a time may wait for earlier ones after a delay.
+	lineGrace = 5*time.Minute + startGrace
+)
+
+// addLine adds the record of a line, and its requested runs.
+func (v *verdict) addLine(e evidence, now time.Time) {
+	l := e.line
+	v.Kind, v.Durable, v.When, v.Zone, v.Set = KindSchedule, true, l.When, l.Zone, l.Set
+	v.LastSuccess, v.LastFailure = fromMoment(l.Success), fromMoment(l.Failure)
+	v.Error, v.FailedBy, v.FailedTick = l.Error, l.FailedBy, fromMoment(l.FailedTick)
+	v.Tick, v.Attempt, v.failed = fromMoment(l.Tick), l.Attempt, l.Failure > l.Success
+	if l.Retired != 0 {
+		v.removed = "the crontab " + l.Set + " does not have it any more"
+		return
+	}
+	v.Next, v.Running = fromMoment(l.Next), len(l.Runners) > 0
+	for _, r := range e.control.Runs {
+		if r.IsOpen() {
+			v.Requests++
+		}
+		v.retrying = v.retrying || r.State == job.RequestAccepted && r.Attempt > 0
+	}
+	switch runner, isOrphaned := l.orphan(); {
+	case isOrphaned:
+		v.Running, v.failed, v.LastFailure = false, true, time.Time{}
+		v.Error, v.FailedBy, v.FailedTick = cronnote.NoResult, runner.By, fromMoment(runner.Tick)
+	case v.failed:
+	case l.Dropped && now.Sub(v.LastFailure) < dropShown:
+		v.Reason = l.Error
+	case l.Success == 0:
+		v.Reason = "no run has been due yet"
+	}
+	switch {
+	case v.Next.IsZero():
+	case !e.holder.Held && v.Next.Before(now):
+		v.overdue = "a run is due, and no process leads"
+	case now.Sub(v.Next) > lineGrace:
+		v.overdue = "a run is due, and the active process has not started it; see its log"
+	}
+}
