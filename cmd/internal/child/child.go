@@ -3,6 +3,8 @@
 // [Process.Wait] returns when the command and all that it has started are gone. The exception:
 // if the command exits with 0, processes that have left its group can live on; see [Descendants].
 //
+// [StartUnguarded] is for a command that may outlive this process. The rest does not apply to it.
+//
 // # When this process dies, whatever kills it
 //
 //   - Linux and macOS: the command is the child of a guard process, which is this executable started

@@ -49,7 +49,7 @@ type group struct {
 	killing bool
 }
 
-// guards has the process ids of the guards that close has yet to reap.
+// guards has the process ids of the guards that close has yet to reap, and of unguarded commands.
 var guards sync.Map
 
 // spared has the process ids of the daemons that commands have left behind.

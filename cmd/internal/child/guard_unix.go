@@ -32,6 +32,9 @@ func RunGuard() {
 	if len(os.Args) == 3 && os.Args[1] == guardArg {
 		guard()
 	}
+	if len(os.Args) == 2 && os.Args[1] == keeperArg {
+		keepPipes()
+	}
 }
 
 // guard does the work of RunGuard.

@@ -109,7 +109,7 @@ func findStrays(guard int) []proc {
 	for _, p := range all {
 		_, isGuard := guards.Load(p.pid)
 		_, isSpared := spared.Load(p.pid)
-		orphan := adopting && p.parent == os.Getpid() && !isSpared
+		orphan := adopting && !hasUnguarded.Load() && p.parent == os.Getpid() && !isSpared
 		if !isGuard && (p.pgid == guard || p.parent == guard || orphan) {
 			strays = append(strays, p)
 		}

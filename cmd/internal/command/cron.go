@@ -16,12 +16,20 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/cron"
 	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/cmd/internal/failover"
 	"github.com/spf13/cobra"
 )
 
 const cronHelp = `Run the jobs of the crontab FILE. Start the same command on several machines:
-each line runs once for each of its times, on one of them. A line never
-overlaps with itself, and is not repeated after a failure unless it says so.
+each line runs once for each of its times, on one of them.
+
+With --failover, one machine runs the whole file as cron does, and a different
+one continues if it dies. Runs may overlap, and outlast an outage of the store.
+Times that are up to 5m late (--start-within) run in their order.
+
+Without it, the lines spread over the machines. A line never overlaps with
+itself, and is stopped if it loses its lease or simba is killed. One run makes
+up for all its missed times, unless that is later than --start-within.
 
 FILE is read as crontab(5) says, with its variables, % and CRON_TZ. The jobs get
 the environment of cron, not that of simba. Their output goes to the log, and
@@ -35,17 +43,15 @@ a line sets its name and options, which mean the same as in simba schedule:
   # simba: name=backup attempts=3 backoff=1m run-timeout=2h
   30 2 * * * dump-db | gzip > /srv/shared/shop.sql.gz
 
-The other options are retry-within, start-within, jitter and drain.
-
-One run makes up for all times that were missed while no machine was up.
---start-within limits how late that run may be.
+The other options are retry-within, start-within, jitter and drain. With
+--failover, exclusive or attempts keeps a line from overlapping with itself.
 
 simba reads FILE again when it changes, and after SIGHUP. If it has errors, the
 former jobs continue. SIGTERM and SIGINT start no new run, and let the current
-ones finish. A second signal kills them. If simba is killed, they are too.`
+ones finish. A second signal kills them.`
 
 const cronExamples = `  simba cron --check /etc/shop/crontab
-  simba cron --name shop /etc/shop/crontab
+  simba cron --name shop --failover /etc/shop/crontab
   simba cron --name shop --system --start-within 1h /etc/shop/system-crontab`
 
 // exitBadCrontab is EX_DATAERR of sysexits.h.
@@ -60,7 +66,7 @@ const cronExitCodes = `Exit codes:
   128+N  simba was ended by signal N`
 
 type cronFlags struct {
-	check, json, system                   bool
+	check, json, system, failover         bool
 	name, zone                            string
 	keepEnv                               []string
 	startWithin, runTimeout, drain, grace nonNegative
@@ -83,10 +89,16 @@ func (a *app) cronCommand() *cobra.Command {
 			}
 			return nil
 		},
-		RunE: runE(func(ctx context.Context, args []string) error { return a.cron(ctx, args[0], f) }),
 	}
+	cmd.RunE = runE(func(ctx context.Context, args []string) error {
+		if f.failover && !cmd.Flags().Changed("start-within") {
+			f.startWithin.duration = duration(failover.DefaultStartWithin)
+		}
+		return a.cron(ctx, args[0], f)
+	})
 	flags := cmd.Flags()
 	flags.SortFlags = false
+	flags.BoolVar(&f.failover, "failover", false, "run the whole file on one machine as cron does, while the others stand by")
 	flags.BoolVar(&f.check, "check", false, "print the jobs, their next runs and warnings, and exit; needs no store")
 	flags.BoolVar(&f.json, "json", false, "print the result of --check as JSON")
 	flags.StringVar(&f.name, "name", cron.DefaultName, "`NAME` of the crontab, with which the names of its jobs start")
@@ -107,6 +119,7 @@ func (a *app) cronCommand() *cobra.Command {
 func (f *cronFlags) file(path string) (*cron.File, error) {
 	file := &cron.File{
 		Path: path, Name: f.name, System: f.system, KeepEnv: f.keepEnv, Zone: sync.OnceValues(cron.MachineZone),
+		Failover: f.failover,
 		Defaults: crontab.Options{
 			StartWithin: time.Duration(f.startWithin.duration),
 			RunTimeout:  time.Duration(f.runTimeout.duration),

@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"sync"
 	"time"
@@ -20,7 +19,7 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 	if err != nil {
 		return err
 	}
-	r := &cronRunner{template: *a.newCmdRunner(nil, f.grace, c)}
+	r := &cronRunner{template: *a.newCmdRunner(nil, f.grace, c), failover: f.failover}
 	r.template.drains, r.template.keepsSignals, r.template.trustsGuard = true, true, true
 	service := &cron.Service{
 		Client: c.Client, Log: a.global.cronLogger(), Execute: r.execute, Hide: c.location.Hide,
@@ -41,21 +40,22 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 // cronRunner runs the commands of a crontab. It is safe for concurrent use.
 type cronRunner struct {
 	template cmdRunner
+	failover bool     // the terms are those of locks, which have no drain
 	draining sync.Map // by name, the token of the last term in which a drain has begun
 }
 
 // execute runs a job once. The client logs the error that it returns.
 func (r *cronRunner) execute(ctx context.Context, t *simba.Term, l *cron.Launch) error {
-	runner, tick := r.template, simba.TickOf(ctx)
+	runner := r.template
 	runner.prepare = l.Apply
-	o := runner.run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
+	o := runner.run(ctx, t, l.TickVariables()...)
 	l.Finish()
 	o.stderr = l.Stderr
 	l.Stopped = o.handover || o.lost != nil || o.err != nil
 	if errors.Is(o.cause, context.DeadlineExceeded) { // the output may show where the job has hung
 		return withStderr(o.unfinished(), o.stderr)
 	}
-	if o.handover {
+	if o.handover && !r.failover {
 		r.awaitHandover(ctx, t)
 	}
 	return o.unfinished()

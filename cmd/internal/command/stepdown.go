@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -32,6 +33,9 @@ goes through the store. A leader of v0.4 ignores it, and drains.
 For a partition of simba share, NAME is GROUP:3. Its CMD starts again in a new
 term, here or at another member, and --for is 0s by default. To hand over all
 partitions of a process, send it SIGTERM.
+
+For simba cron --failover, NAME is the crontab or one of its jobs. The whole
+crontab moves, and its runs go on. --now cancels those of the named job.
 
 A simba process of your user on this machine obeys immediately, and others within
 their renew interval. A lock cannot step down, nor can an older release on a
@@ -69,6 +73,12 @@ func (a *app) stepDown(ctx context.Context, name string, opts jobs.StepDownOptio
 	}
 	defer func() { err = errors.Join(err, c.disconnect(a.signals)) }()
 	h, isPartition, err := holderOf(ctx, c, name)
+	if active, isLine := activeProcessOf(ctx, c, name, err); active.Held {
+		if opts.Now && !isLine {
+			return usagef("--now cancels the runs of one line; name a job of the crontab %q", name)
+		}
+		h, err = active, nil
+	}
 	if err != nil {
 		return err
 	}
@@ -174,6 +184,27 @@ func holderOf(ctx context.Context, c *connection, name string) (h simba.Holder, 
 		isPartition = g != nil
 	}
 	return h, isPartition, nil
+}
+
+// activeProcessOf returns the active process if name is a crontab with --failover or one of its
+// lines, and otherwise a holder that is not held. lookup is the error of holderOf.
+func activeProcessOf(ctx context.Context, c *connection, name string, lookup error) (h simba.Holder, isLine bool) {
+	if exit, ok := lookup.(*exitError); !ok || exit.code != exitNotLeading {
+		return h, false // package jobs recognizes the run of an exclusive line
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	crontab := name
+	if found, err := jobs.Lookup(ctx, c.Client, name); err == nil && found[0].Set != "" && found[0].Leader != "" {
+		crontab, isLine = found[0].Set, true
+	}
+	if holders, err := c.Holders(ctx, cronnote.ActiveName(crontab)); err == nil {
+		h = holders[0]
+	}
+	if isLine {
+		h.Name = name
+	}
+	return h, isLine
 }
 
 // notHeld returns the error for a name that no process holds. verb says what a holder does.

@@ -1,4 +1,4 @@
-// Package cron runs the jobs of a crontab as a set of schedules, for simba cron. It adds to package
+// Package cron runs the jobs of a crontab in one of two modes, for simba cron. It adds to package
 // crontab what depends on the machine: users, folders, the time zone, the log and mail.
 package cron
 
@@ -55,7 +55,9 @@ func (f *File) Check(text []byte) *Table {
 }
 
 func (f *File) parse(text []byte) *Table {
-	config := crontab.Config{System: f.System, Named: f.Name != DefaultName, Zone: f.Zone, Defaults: f.Defaults}
+	config := crontab.Config{
+		Failover: f.Failover, System: f.System, Named: f.Name != DefaultName, Zone: f.Zone, Defaults: f.Defaults,
+	}
 	t := &Table{Crontab: crontab.Parse(text, config), file: f, text: text, accounts: map[string]*account{}}
 	for _, j := range t.Jobs {
 		if t.accounts[j.User] != nil {

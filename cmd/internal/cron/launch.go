@@ -6,7 +6,9 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"time"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/crontab"
 	"github.com/simba-go/simba/cmd/internal/output"
@@ -21,11 +23,26 @@ type Launch struct {
 	// Stopped is for the code that executes the launch to set, if simba has stopped the command or
 	// could not start it. MAILTO then gets the error of the run, even without output.
 	Stopped bool
+	// Tick is the time and the attempt of the run; zero for an @reboot line.
+	Tick simba.Tick
 
 	args, env             []string
 	dir                   string
 	user                  *child.User
 	stdin, stdout, stderr *os.File
+	readers               []*os.File // the other ends of stdout and stderr
+}
+
+// TickVariables returns the variables that tell the job its Tick.
+func (l *Launch) TickVariables() []string {
+	return []string{"SIMBA_TICK=" + l.Tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", l.Tick.Attempt)}
+}
+
+// closeStreams closes this process's copies of the streams, once the command has its own.
+func (l *Launch) closeStreams() {
+	l.stdin.Close()
+	l.stdout.Close()
+	l.stderr.Close()
 }
 
 // Apply makes a configuration start the job. Its variables stay, and override those of the job.
@@ -86,6 +103,9 @@ func pipeWith(text string) (*os.File, error) {
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		return nil, err
+	}
+	if text == "" {
+		return reader, writer.Close()
 	}
 	go func() {
 		defer writer.Close()

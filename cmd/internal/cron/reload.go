@@ -136,7 +136,7 @@ func (s *Service) reload(r reading) {
 
 // warnOfPauses warns of the removed jobs that are paused, because an edit can rename a job.
 func (s *Service) warnOfPauses(removed []string) {
-	if len(removed) == 0 {
+	if len(removed) == 0 || s.table.Load().file.Failover { // there, the active process warns
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.Abort, 5*time.Second)

@@ -82,5 +82,6 @@ func (s *Service) connect(l *Launch, j *crontab.Job, body *mailBody) (err error)
 		return err
 	}
 	l.stderr, pipes = stderr.File, append(pipes, stderr)
+	l.readers = append(l.readers, stdout.Reader(), stderr.Reader())
 	return nil
 }

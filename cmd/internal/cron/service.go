@@ -34,31 +34,41 @@ type Service struct {
 	// Grace is how long the command of an @reboot line may take to end after SIGTERM.
 	Grace time.Duration
 
-	set   *simba.ScheduleSet
+	mode  mode
 	table atomic.Pointer[Table] // the version that applies
 	mails outbox
+}
+
+// A mode decides where and when the lines run.
+type mode interface {
+	start(context.Context, *Table) error
+	update(*Table) error
+	aborted() <-chan struct{} // closed if the mode cannot continue
+	stop() error              // waits for the runs; also follows a start that has failed
 }
 
 // Run runs the jobs of t, and of later versions of its file, until ctx is done. It then lets the
 // current runs finish, and waits for their mails.
 func (s *Service) Run(ctx context.Context, t *Table) (err error) {
-	if s.set, err = s.Client.ScheduleSet(t.file.Name); err != nil {
-		return err
+	s.mode = &spreadMode{Service: s}
+	if t.file.Failover {
+		s.mode = &failoverMode{Service: s}
 	}
 	s.table.Store(t)
-	if err := s.Client.Subscribe(s.reportEvent); err != nil {
-		return err
-	}
 	stopStartJobs := s.runStartJobs(t)
-	if err = s.apply(t); err == nil {
+	if err = s.mode.start(ctx, t); err == nil {
 		s.Log.Info("simba: running the crontab", "file", t.file.Path, "jobs", len(t.Jobs))
-		go s.compareVersions(ctx)
 		go s.recordSources(ctx)
 		go s.followFile(ctx) // not awaited, because a read from a network file system can hang
-		<-ctx.Done()
-		s.Log.Info("simba: stopping after the current runs; a second signal kills them")
+		select {
+		case <-ctx.Done():
+			s.Log.Info("simba: stopping after the current runs; a second signal kills them")
+		case <-s.mode.aborted():
+		}
+	} else if ctx.Err() != nil {
+		err = nil // it was still waiting for the other mode
 	}
-	_ = s.set.Stop(s.Abort) // Close reports leases that were not released
+	err = cmp.Or(err, s.mode.stop())
 	stopStartJobs()
 	if s.Abort.Err() == nil {
 		s.mails.Wait()
@@ -69,21 +79,7 @@ func (s *Service) Run(ctx context.Context, t *Table) (err error) {
 // apply makes t the version that applies.
 func (s *Service) apply(t *Table) error {
 	s.table.Store(t)
-	var entries []simba.ScheduleEntry
-	for _, j := range t.Jobs {
-		if j.AtStart() {
-			continue
-		}
-		entries = append(entries, simba.ScheduleEntry{
-			Name: j.Name, When: j.When(), Options: j.Options.ForSchedule(),
-			Func: func(ctx context.Context, term *simba.Term) error {
-				tick := simba.TickOf(ctx)
-				log := s.Log.With("name", term.Name(), "tick", tick.Time, "attempt", tick.Attempt)
-				return s.run(t, j, log, func(l *Launch) error { return s.Execute(ctx, term, l) })
-			},
-		})
-	}
-	return s.set.Update(entries)
+	return s.mode.update(t)
 }
 
 func (s *Service) nameOf(j *crontab.Job) string { return s.table.Load().nameOf(j) }

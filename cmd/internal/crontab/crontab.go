@@ -27,6 +27,8 @@ type Config struct {
 	// Named means that the user has given the crontab a name, which keeps its jobs apart from those
 	// of other crontabs. The names of the jobs then do not depend on the variables.
 	Named bool
+	// Failover chooses [Job.FailoverName] as the name of each job.
+	Failover bool
 	// Zone returns the time zone of jobs without CRON_TZ. It is called for each such job.
 	Zone func() (string, error)
 	// Defaults are the options of jobs whose comment does not set them.
@@ -45,6 +47,9 @@ type Job struct {
 	Variables Variables // that the lines above have set
 	Options   Options   // from the comment above, or else Config.Defaults
 
+	// Name is one of these two. They differ if the job has the folder of a release.
+	SpreadName, FailoverName string
+
 	plan *schedule.Plan // nil for @reboot
 }
 
@@ -53,6 +58,9 @@ func (j *Job) AtStart() bool { return strings.EqualFold(j.Times, "@reboot") }
 
 // When returns the times of a job that is not [Job.AtStart].
 func (j *Job) When() simba.When { return simba.Cron(j.Times, j.Zone) }
+
+// Plan returns the times and options of a job that is not [Job.AtStart].
+func (j *Job) Plan() *schedule.Plan { return j.plan }
 
 // Next returns the first tick after t, or the zero time if there is none.
 func (j *Job) Next(t time.Time) time.Time {

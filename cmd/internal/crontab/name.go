@@ -32,6 +32,7 @@ func (p *parser) nameJobs() {
 			lineOf[j.Name] = j.Line
 		}
 	}
+	var derived []*Job
 	copies := map[string]int{}
 	for _, j := range p.Jobs {
 		if j.Name != "" {
@@ -47,7 +48,9 @@ func (p *parser) nameJobs() {
 				`to keep them apart, write "# simba: name=NAME" above each`, lineOf[name])
 		}
 		lineOf[j.Name] = j.Line
+		derived = append(derived, j)
 	}
+	p.nameAcrossReleases(derived)
 }
 
 // incidental matches the variables that do not say which work a command does: those of cron and of

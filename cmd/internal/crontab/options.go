@@ -21,7 +21,11 @@ type Options struct {
 	StartWithin time.Duration // see [simba.StartWithin]
 	Jitter      time.Duration // see [simba.Jitter]
 	Drain       time.Duration // see [simba.Drain]
+	Exclusive   bool          // see [Options.IsExclusive]
 }
+
+// IsExclusive reports whether the line must not overlap with itself, even with --failover.
+func (o Options) IsExclusive() bool { return o.Exclusive || o.Attempts > 1 }
 
 // defaultBackoff is that of simba schedule.
 const defaultBackoff = 10 * time.Second
@@ -44,6 +48,9 @@ func (o Options) Values() map[string]string {
 	if o.Attempts != 0 {
 		values["attempts"] = strconv.Itoa(o.Attempts)
 	}
+	if o.Exclusive {
+		values["exclusive"] = "true"
+	}
 	for name, d := range o.durations() {
 		if *d != 0 {
 			values[name] = d.String()
@@ -60,7 +67,7 @@ func (o *Options) durations() map[string]*time.Duration {
 	}
 }
 
-const optionNames = "name, attempts, backoff, retry-within, run-timeout, start-within, jitter or drain"
+const optionNames = "name, attempts, backoff, retry-within, run-timeout, start-within, jitter, drain or exclusive"
 
 var optionOfField = map[simba.ScheduleField]string{
 	simba.FieldAttempts: "attempts", simba.FieldBackoff: "backoff", simba.FieldRetryWithin: "retry-within",
@@ -117,6 +124,12 @@ func (c *comment) set(option string) error {
 	case key == "name":
 		c.name = value
 		return CheckName(value)
+	case key == "exclusive":
+		exclusive, err := strconv.ParseBool(cmp.Or(value, "true"))
+		if err != nil {
+			return fmt.Errorf("exclusive: invalid value %.64q: want true or false", value)
+		}
+		c.options = append(c.options, func(o *Options) { o.Exclusive = exclusive })
 	case key == "attempts":
 		n, err := strconv.Atoi(value)
 		if err != nil || n < 1 {

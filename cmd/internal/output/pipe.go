@@ -29,6 +29,9 @@ func NewPipe(to ...io.Writer) (*Pipe, error) {
 	return p, nil
 }
 
+// Reader returns the end from which the pipe copies. The caller must neither read nor close it.
+func (p *Pipe) Reader() *os.File { return p.reader }
+
 // Close waits until the output so far has been copied, or ctx is done. Call it when the command has
 // ended. If a daemon still has the pipe, the copying continues for as long as this process lives.
 func (p *Pipe) Close(ctx context.Context) {
@@ -42,14 +45,16 @@ func (p *Pipe) Close(ctx context.Context) {
 
 func (p *Pipe) copy(to io.Writer) {
 	defer p.reader.Close()
-	if _, err := io.Copy(to, p.reader); !errors.Is(err, os.ErrDeadlineExceeded) {
+	// A crontab may have thousands of pipes, and the WriteTo of a file would take 32 KiB for each.
+	from, buffer := struct{ io.Reader }{p.reader}, make([]byte, 4<<10)
+	if _, err := io.CopyBuffer(to, from, buffer); !errors.Is(err, os.ErrDeadlineExceeded) {
 		close(p.copied)
 		return
 	}
 	_ = p.reader.SetReadDeadline(time.Time{})
 	copyPending(to, p.reader)
 	close(p.copied)
-	_, _ = io.Copy(to, p.reader)
+	_, _ = io.CopyBuffer(to, from, buffer)
 }
 
 // eachWriter is like [io.MultiWriter], but ignores errors.

@@ -1,0 +1,96 @@
+//go:build linux || darwin
+
+package child
+
+import (
+	"context"
+	"os/exec"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// An Unguarded is a command in a new session, which outlives this process as a job of cron does.
+type Unguarded struct {
+	cmd   *exec.Cmd
+	grace time.Duration
+}
+
+// StartUnguarded starts a command without a guard. Env is its whole environment, and the streams
+// are required. Of the settings for its end, only Grace applies. The caller must call Wait.
+func StartUnguarded(cfg Config) (*Unguarded, error) {
+	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	cmd := exec.Command(cfg.Args[0], cfg.Args[1:]...)
+	cmd.Dir, cmd.Env = cfg.Dir, append([]string{}, cfg.Env...) // nil would inherit
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = cfg.Stdin, cfg.Stdout, cfg.Stderr
+	if err := RunAs(cmd, cfg.User); err != nil {
+		return nil, err
+	}
+	Detach(cmd)
+	hasUnguarded.Store(true)
+	if err := cmd.Start(); err != nil {
+		return nil, startError(cfg.Args[0], err)
+	}
+	guards.Store(cmd.Process.Pid, nil)
+	return &Unguarded{cmd, cfg.Grace}, nil
+}
+
+// Wait returns when the command itself has exited, and its background processes live on. If ctx ends
+// before, Wait stops the command's processes: with SIGTERM, and with SIGKILL after the grace or when
+// kill is done. The error is then the cause of ctx.
+func (u *Unguarded) Wait(ctx, kill context.Context) (Exit, error) {
+	stopped := make(chan struct{})
+	keepRunning := context.AfterFunc(ctx, func() {
+		defer close(stopped)
+		u.stop(kill)
+	})
+	err := u.cmd.Wait()
+	guards.Delete(u.cmd.Process.Pid)
+	if !keepRunning() {
+		<-stopped
+		return Exit{}, context.Cause(ctx)
+	}
+	if u.cmd.ProcessState == nil {
+		return Exit{}, err
+	}
+	return exitOf(u.cmd.ProcessState.Sys().(syscall.WaitStatus)), nil
+}
+
+func (u *Unguarded) stop(kill context.Context) {
+	grace, cancel := context.WithTimeout(kill, u.grace)
+	defer cancel()
+	u.signal(syscall.SIGTERM)
+	u.signal(syscall.SIGCONT)
+	for u.signal(0) {
+		select {
+		case <-grace.Done():
+			u.signal(syscall.SIGKILL)
+			return
+		case <-time.After(maxPollInterval):
+		}
+	}
+}
+
+// signal sends sig to the command's session, and reports whether that has a process. On macOS, it
+// finds only the process group.
+func (u *Unguarded) signal(sig syscall.Signal) bool {
+	id := u.cmd.Process.Pid
+	var others []proc
+	if findsDescendants() {
+		others = descendants(syscall.Getpid(), id)
+	}
+	found := syscall.Kill(-id, sig) == nil
+	for _, p := range others {
+		if session, _ := unix.Getsid(p.pid); session == id && p.pgid != id && !p.zombie {
+			found = syscall.Kill(p.pid, sig) == nil || found
+		}
+	}
+	return found
+}
+
+// hasUnguarded says that an orphan of this process need not come from a guard that was killed.
+var hasUnguarded atomic.Bool

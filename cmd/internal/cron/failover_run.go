@@ -1,0 +1,90 @@
+package cron
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/cmd/internal/failover"
+)
+
+const (
+	// maxStarting limits the runs that have pipes but no process. Each open file slows every start.
+	maxStarting = 4
+	// slowStart is the time after which a start lets others pass, as with a HOME that hangs.
+	slowStart = time.Second
+	// maxThreads replaces Go's limit of 10,000, because a thread waits for each run.
+	maxThreads = 1 << 20
+	// maxStderr is the size of the end of standard error in a failure.
+	maxStderr = 500
+)
+
+func (m *failoverMode) prepareForRuns() {
+	m.starting = make(chan struct{}, maxStarting)
+	debug.SetMaxThreads(maxThreads)
+}
+
+// execute runs a job once. Only an exclusive line has a guard.
+func (m *failoverMode) execute(ctx context.Context, t *Table, j *crontab.Job, r failover.Run) error {
+	m.starting <- struct{}{}
+	started := sync.OnceFunc(func() { <-m.starting })
+	defer started()
+	defer time.AfterFunc(slowStart, started).Stop()
+
+	log := m.Log.With("name", t.nameOf(j), "tick", r.Tick, "attempt", r.Attempt)
+	return m.run(t, j, log, func(l *Launch) error {
+		l.Tick = simba.Tick{Time: r.Tick, Attempt: r.Attempt}
+		if j.Options.IsExclusive() {
+			started()
+			return m.Execute(ctx, r.Term, l)
+		}
+		config := child.Config{Grace: m.Grace, Env: append(l.TickVariables(),
+			"SIMBA_NAME="+t.nameOf(j), fmt.Sprint("SIMBA_TOKEN=", r.Term.Token()),
+			"SIMBA_SESSION="+r.Term.Session(), fmt.Sprint("SIMBA_PID=", os.Getpid()),
+		)}
+		l.Apply(&config)
+		if err := m.keeper.Keep(l.readers...); err != nil {
+			log.Warn("simba: processes of the job that outlive simba will be unable to write output", "err", err)
+		}
+		p, err := child.StartUnguarded(config)
+		l.closeStreams()
+		started()
+		if err != nil {
+			l.Stopped = true
+			return err
+		}
+		return m.await(ctx, p, l)
+	})
+}
+
+// await returns the result of a run, with the end of its standard error.
+func (m *failoverMode) await(ctx context.Context, p *child.Unguarded, l *Launch) error {
+	exit, err := p.Wait(ctx, m.Abort)
+	l.Finish()
+	switch {
+	case err != nil:
+		l.Stopped, err = true, fmt.Errorf("the job was stopped: %w", err)
+	case exit.Code != 0:
+		err = exitCode(exit.Code)
+	default:
+		return nil
+	}
+	if end := l.Stderr.Text(maxStderr); end != "" {
+		return fmt.Errorf("%w: %s", err, end)
+	}
+	return err
+}
+
+// exitCode is the failure of a command.
+type exitCode int
+
+func (c exitCode) Error() string { return fmt.Sprint("exit code ", int(c)) }
+
+// ExitCode is for simba jobs run --wait.
+func (c exitCode) ExitCode() int { return int(c) }
