@@ -30,6 +30,10 @@ func cron(ctx context.Context, c config, s *store, _ library) (f figures, err er
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+	f = figures{}
+	if err := cronFailover(ctx, c, s, filepath.Join(dir, "failover"), f); err != nil {
+		return nil, err
+	}
 	tab := crontab{dir}
 	idle := func(int) string { return "@yearly" }
 	connectionsBefore, err := connectionsTo(s.server.Addr)
@@ -49,7 +53,6 @@ func cron(ctx context.Context, c config, s *store, _ library) (f figures, err er
 	}
 	sleep(ctx, c.observe) // the jobs spread
 
-	f = figures{}
 	for _, phase := range []struct {
 		name  string
 		times func(line int) string
@@ -121,21 +124,31 @@ func (t crontab) measure(ctx context.Context, times func(int) string, d time.Dur
 // noteIdleProcesses adds the number of processes with their children, and their largest memory.
 func noteIdleProcesses(f figures, pids []int) error {
 	for _, pid := range pids {
-		f["idle processes"]++
-		lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
-		for _, list := range lists {
-			children, _ := os.ReadFile(list) // the thread may have ended
-			f["idle processes"] += float64(len(strings.Fields(string(children))))
-		}
+		f["idle processes"] += float64(1 + len(childrenOf(pid)))
 		// Not memoryOf: on separate machines, the processes would share no pages.
-		status, err1 := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-		_, rest, _ := strings.Cut(string(status), "\nVmRSS:")
-		text, _, _ := strings.Cut(rest, "kB")
-		kilobytes, err2 := strconv.ParseFloat(strings.TrimSpace(text), 64)
-		if err := errors.Join(err1, err2); err != nil {
+		resident, err := residentMemoryOf(strconv.Itoa(pid))
+		if err != nil {
 			return err
 		}
-		f["MB/process"] = max(f["MB/process"], kilobytes*1024/1e6)
+		f["MB/process"] = max(f["MB/process"], resident/1e6)
 	}
 	return nil
+}
+
+func childrenOf(pid int) (ids []string) {
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list) // the thread may have ended
+		ids = append(ids, strings.Fields(string(children))...)
+	}
+	return ids
+}
+
+// residentMemoryOf returns the resident set of a process in bytes.
+func residentMemoryOf(pid string) (float64, error) {
+	status, err1 := os.ReadFile("/proc/" + pid + "/status")
+	_, rest, _ := strings.Cut(string(status), "\nVmRSS:")
+	text, _, _ := strings.Cut(rest, "kB")
+	kilobytes, err2 := strconv.ParseFloat(strings.TrimSpace(text), 64)
+	return kilobytes * 1024, errors.Join(err1, err2)
 }

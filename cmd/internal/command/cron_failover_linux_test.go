@@ -1,0 +1,49 @@
+package command
+
+import (
+	"syscall"
+	"testing"
+
+	"github.com/simba-go/simba/internal/testtier"
+)
+
+func TestFailoverWorkerOutlivesItsRunAndSimba(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeFile("worker", "#!/bin/sh\nwhile [ -e ~/crontab -a ! -e ~/go ]; do sleep 0.1; done\n"+
+		"seq 100000 && echo yes > ~/alive\n")
+	w.writeFile("crontab", "# simba: name=spawn\n@never ~/worker &\n")
+	p := w.startCron("--failover")
+	w.requestRun("cron.spawn")
+	w.waitForLog(p, "the job has succeeded")
+	p.signal(syscall.SIGTERM)
+	p.expectExit(143)
+	w.writeFile("go", "")
+	w.waitFor("the worker's output", func() bool { return w.contentOf("alive") != "" })
+}
+
+func TestFailoverReportsAndMoves(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	w := newTestEnv(t)
+	w.stubSendmail()
+	w.writeFile("crontab", "MAILTO=ops\n# simba: name=hang run-timeout=100ms\n@never sleep 600\n"+
+		"# simba: name=retry exclusive attempts=2 backoff=10ms\n@never echo $SIMBA_ATTEMPT >> ~/attempts; false\n")
+	a := w.startCron("--failover")
+	w.waitForLog(a, "this process is active")
+	b := w.startCron("--failover")
+	w.requestRun("cron.hang")
+	w.requestRun("cron.retry")
+	w.waitForLog(a, "given up")
+	w.mustRun("stepdown", "cron")
+	w.waitForLog(b, "this process is active")
+	a.signal(syscall.SIGTERM)
+	a.expectExit(143)
+	wantParts(t, "the mail", w.contentOf("mails"), "took longer than 100ms", "given up after attempt 2")
+	if got := w.contentOf("attempts"); got != "1\n2\n" {
+		t.Errorf("got the attempts %q, want two", got)
+	}
+	w.mustRun("stepdown", "cron.hang")
+	w.waitForLog(b, "no longer active")
+}
