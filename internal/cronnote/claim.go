@@ -35,6 +35,9 @@ type Claims struct {
 	// Peak is the greatest Through. The two differ only after a clock was set back.
 	Peak    schedule.Moment `json:"peak"`
 	Version string          `json:"version"` // a digest of the lines that the last term runs
+	// LateTick is the last time that was claimed late, at LateAt. Later times may wait for its runs.
+	LateTick schedule.Moment `json:"late_tick,omitempty"`
+	LateAt   schedule.Moment `json:"late_at,omitempty"`
 }
 
 // ParseClaims returns the claims in the text of a note. An invalid text has none.

@@ -35,6 +35,7 @@ func RunGuard() {
 	if len(os.Args) == 2 && os.Args[1] == keeperArg {
 		keepPipes()
 	}
+	canBeKeeper = true
 }
 
 // guard does the work of RunGuard.

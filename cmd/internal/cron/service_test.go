@@ -72,7 +72,7 @@ func startMachine(t *testing.T, store virtualStore, ran *recording, file *File, 
 	}
 	s := &Service{Client: client, Log: log, Hide: hidePassword, Reload: m.reload, Abort: context.Background()}
 	s.Execute = func(ctx context.Context, _ *simba.Term, l *Launch) error {
-		ran.Write([]byte(simba.TickOf(ctx).Time.Format("15:04 ") + l.args[2] + "\n"))
+		ran.Write([]byte(l.Tick.Time.Format("15:04 ") + l.args[2] + "\n"))
 		return nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())

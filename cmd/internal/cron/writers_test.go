@@ -10,7 +10,7 @@ import (
 func TestAReloadChecksTheMode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, store virtualStore, ran *recording) {
 		file := newFile(t)
-		file.Failover = true
+		file.Failover, file.Defaults.Exclusive = true, true // only exclusive lines reach the fake Execute
 		m := startMachine(t, store, ran, file, "* * * * * a\n")
 		os.Chmod(file.Path, 0o660)
 		m.write("* * * * * b\n")

@@ -61,6 +61,9 @@ func (d *dispatcher) checked(ctx actor.Context, m checked) {
 		d.machine.Apply(ctx, Proceed)
 		c := d.claims
 		c.Through, c.Peak = d.due.tick, max(c.Peak, d.due.tick)
+		if now := d.Wall(); now-c.Through >= minLate {
+			c.LateTick, c.LateAt = c.Through, now
+		}
 		d.writeClaims(ctx, editFunc(func(string) string { return c.Text() }))
 	}
 }

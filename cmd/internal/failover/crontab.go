@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
@@ -19,6 +19,9 @@ import (
 // A Crontab is the part that one process has in a crontab. It is safe for concurrent use.
 type Crontab struct {
 	store      store
+	process    uint64
+	returning  atomic.Bool   // the process has lost its session a short time ago
+	elected    chan struct{} // closed when election is set
 	dispatcher actor.Ref
 	election   *simba.Election
 	snapshots  sync.Map // by name, the [simba.ScheduleSnapshot] of each line while this process is active
@@ -41,7 +44,9 @@ func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
 	}
 	c.dispatcher = parts.System.Spawn("crontab "+config.Name, actor.AbortOnPanic(d))
 	c.Update(lines)
-	go showPresence(config.Client, cronnote.PresenceName(config.Name, d.process))
+	c.process, c.elected = d.process, make(chan struct{})
+	defer close(c.elected)
+	go c.showPresence(config.Client)
 	var err error
 	c.election, err = config.Client.Run(cronnote.ActiveName(config.Name), c.lead)
 	if err != nil {
@@ -50,24 +55,12 @@ func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
 	return c, nil
 }
 
-// showPresence holds a lease whenever the client has a session, until the client is closed.
-func showPresence(client *simba.Client, name string) {
-	for {
-		lock, err := client.Lock(context.Background(), name)
-		switch {
-		case errors.Is(err, simba.ErrClosed):
-			return
-		case err != nil:
-			time.Sleep(time.Second)
-		default:
-			<-lock.Done()
-			_ = lock.Release(context.Background()) // the release continues after an error
-		}
-	}
-}
-
 // lead is the task of the election.
 func (c *Crontab) lead(ctx context.Context, t *simba.Term) error {
+	if c.defersToFormer(ctx) {
+		<-c.elected
+		return c.election.StepDown(ctx, settleRounds*c.store.timeout)
+	}
 	left := make(chan struct{})
 	c.dispatcher.Tell(lead{(*term.Term)(t), left})
 	<-ctx.Done()

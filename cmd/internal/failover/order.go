@@ -10,7 +10,10 @@ import (
 // lateRuns keeps times apart that a delay has brought together. Under cron, a line may rely on an
 // earlier one having finished in the gap between their times. So a time waits for the runs that
 // have started late, until they have ended or have had nearly that gap.
-type lateRuns struct{ times []*lateTime }
+type lateRuns struct {
+	times     []*lateTime
+	inherited *lateTime // the one of times whose runs belong to a different process, or nil
+}
 
 // A lateTime is a time that has started late, and still has runs.
 type lateTime struct {
@@ -47,6 +50,21 @@ func (o *lateRuns) remove(t *lateTime) bool {
 	t.runs--
 	o.times = slices.DeleteFunc(o.times, func(t *lateTime) bool { return t.runs == 0 })
 	return t.runs == 0
+}
+
+// inheritLateRuns makes later times wait for the late runs of a process that was active before.
+func (d *dispatcher) inheritLateRuns(ctx actor.Context, now moment) {
+	d.late.remove(d.late.inherited)
+	d.late.inherited = nil
+	tick, age := d.claims.LateTick, time.Duration(max(now-d.claims.LateAt, 0))
+	for _, l := range d.lines {
+		for _, r := range l.record.Runners {
+			if r.Process != d.process && r.Tick == tick {
+				d.late.inherited = d.late.add(tick, ctx.Now().Add(-age))
+				return
+			}
+		}
+	}
 }
 
 // delay returns how long a time must still wait. It does not wait until it would be dropped.

@@ -66,6 +66,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 		l := d.lines[name]
 		d.reconcile(ctx, l, now, continued[name] || replaced[l.record.Next])
 	}
+	d.inheritLateRuns(ctx, now)
 	d.clearTicks(ctx)
 	d.survey = nil
 	d.writer.flush(ctx)

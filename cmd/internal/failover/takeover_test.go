@@ -217,3 +217,36 @@ func TestTenThousandLinesStartAfterOneWrite(t *testing.T) {
 		}
 	})
 }
+
+func TestCrontabStaysOnItsMachineAfterAnOutage(t *testing.T) {
+	for want, returns := range map[string]bool{"backup 1m0s a": true, "backup 1m0s b": false} {
+		simulate(t, func(c *cluster) {
+			a, b := c.start("a", backup), c.start("b", backup)
+			a.cutOff.Store(true)
+			b.cutOff.Store(true)
+			c.until("1m")
+			b.cutOff.Store(false)
+			for b.client.SessionSnapshot().Leases == 0 {
+				time.Sleep(time.Second)
+			}
+			a.cutOff.Store(!returns)
+			c.until("2m")
+			c.wantStarts(want)
+		})
+	}
+}
+
+func TestLateTimesKeepTheirOrderAcrossAHandover(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		file := []entry{{name: "stop", times: "1 0 * * *", takes: 40 * time.Second}, {name: "start", times: "2 0 * * *"}}
+		c.start("a", file...).terminate()
+		c.until("1m40s")
+		a := c.start("a", file...)
+		c.start("b", file...)
+		a.terminate()
+		c.until("3m")
+		if gap := c.startOf("start 2m0s b") - c.startOf("stop 1m0s a"); gap < file[0].takes {
+			c.Errorf("the lines have started %v apart", gap)
+		}
+	})
+}

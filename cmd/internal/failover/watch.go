@@ -93,6 +93,9 @@ func (d *dispatcher) watched(ctx actor.Context, m watched) {
 		}
 		d.publish(l)
 	}
+	if d.late.inherited != nil {
+		d.inheritLateRuns(ctx, d.Wall())
+	}
 }
 
 // reportLoss ends the runs of a line that belong to a process which has disappeared.

@@ -1,0 +1,39 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/cronnote"
+)
+
+// showPresence holds a lease whenever the client has a session, until the client is closed.
+func (c *Crontab) showPresence(client *simba.Client) {
+	for {
+		lock, err := client.Lock(context.Background(), cronnote.PresenceName(c.store.name, c.process))
+		switch {
+		case errors.Is(err, simba.ErrClosed):
+			return
+		case err != nil:
+			time.Sleep(time.Second)
+		default:
+			settled := time.AfterFunc(settleRounds*c.store.timeout, func() { c.returning.Store(false) })
+			<-lock.Done()
+			settled.Stop()
+			c.returning.Store(true)
+			_ = lock.Release(context.Background()) // the release continues after an error
+		}
+	}
+}
+
+// defersToFormer reports, once after an outage, whether a different process was active before it.
+// That one should continue, because it has the local files and the background workers.
+func (c *Crontab) defersToFormer(ctx context.Context) bool {
+	if !c.returning.Swap(false) {
+		return false
+	}
+	claims, err := c.store.claims(ctx)
+	return err == nil && claims.Token != 0 && claims.Process != c.process
+}
