@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
+	"time"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/crontab"
 	"github.com/simba-go/simba/cmd/internal/output"
@@ -19,11 +20,29 @@ type Launch struct {
 	Stderr *output.Tail
 	// Finish waits until the output has been read. Call it when the command has ended.
 	Finish func()
+	// Stopped is for the code that executes the launch to set, if simba has stopped the command or
+	// could not start it. MAILTO then gets the error of the run, even without output.
+	Stopped bool
+	// Tick is the time and the attempt of the run; zero for an @reboot line.
+	Tick simba.Tick
 
 	args, env             []string
 	dir                   string
 	user                  *child.User
 	stdin, stdout, stderr *os.File
+	readers               []*os.File // the other ends of stdout and stderr
+}
+
+// TickVariables returns the variables that tell the job its Tick.
+func (l *Launch) TickVariables() []string {
+	return []string{"SIMBA_TICK=" + l.Tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", l.Tick.Attempt)}
+}
+
+// closeStreams closes this process's copies of the streams, once the command has its own.
+func (l *Launch) closeStreams() {
+	l.stdin.Close()
+	l.stdout.Close()
+	l.stderr.Close()
 }
 
 // Apply makes a configuration start the job. Its variables stay, and override those of the job.
@@ -31,15 +50,39 @@ func (l *Launch) Apply(c *child.Config) {
 	c.Args, c.Dir, c.User = l.args, l.dir, l.user
 	c.Env, c.OwnEnv = slices.Concat(l.env, c.Env), true
 	c.Stdin, c.Stdout, c.Stderr = l.stdin, l.stdout, l.stderr
+	c.NoTerminal = true
 	c.Descendants = child.AwaitSession // cron does not stop the x of "x &"
 }
+
+const defaultPath = "/usr/bin:/bin"
 
 func shellOf(j *crontab.Job) string { return cmp.Or(j.Variables["SHELL"], "/bin/sh") }
 
 // launchOf returns the launch of a job, without its streams.
 func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 	a := t.accounts[j.User]
-	variables := map[string]string{"HOME": a.home, "PATH": "/usr/bin:/bin"}
+	if j.User != "" { // its groups may have changed
+		var err error
+		if a, err = findAccount(j.User); err != nil {
+			return nil, fmt.Errorf("the job was not started: %w", err)
+		}
+	}
+	l := t.launchAs(a, j)
+	switch {
+	case a.canEnter(l.dir):
+	case l.dir == a.home:
+		l.dir = "/" // users such as nobody have no home
+	default:
+		// In a different folder, a command with relative paths could do harm.
+		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder "+
+			"that the user %s can enter", l.dir, a.name)
+	}
+	return l, nil
+}
+
+// launchAs is like launchOf, but checks neither the account nor the folder.
+func (t *Table) launchAs(a *account, j *crontab.Job) *Launch {
+	variables := map[string]string{"HOME": a.home, "PATH": defaultPath, DefaultStoreVar: t.file.defaultStoreRule()}
 	for _, name := range t.file.KeepEnv {
 		if value, ok := os.LookupEnv(name); ok {
 			variables[name] = value
@@ -52,20 +95,7 @@ func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		l.env = append(l.env, name+"="+variables[name])
 	}
-	switch {
-	case isFolder(l.dir):
-	case l.dir == a.home:
-		l.dir = "/" // users such as nobody have no home
-	default:
-		// In a different folder, a command with relative paths could do harm.
-		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder", l.dir)
-	}
-	return l, nil
-}
-
-func isFolder(path string) bool {
-	info, err := os.Stat(path)
-	return filepath.IsAbs(path) && err == nil && info.IsDir()
+	return l
 }
 
 // pipeWith returns a file from which a command can read the text. The caller must close it.
@@ -73,6 +103,9 @@ func pipeWith(text string) (*os.File, error) {
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		return nil, err
+	}
+	if text == "" {
+		return reader, writer.Close()
 	}
 	go func() {
 		defer writer.Close()

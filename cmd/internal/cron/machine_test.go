@@ -47,6 +47,8 @@ func TestEnvironmentAndFolder(t *testing.T) {
 		l, err := table.launchOf(table.Jobs[0])
 		if err != nil {
 			l = new(Launch)
+		} else {
+			c.env += " SIMBA_DEFAULT_STORE=warn"
 		}
 		if env := strings.ReplaceAll(strings.Join(l.env, " "), home, "~"); env != c.env || l.dir != c.dir {
 			t.Errorf("%q: got %s in %q, %v", c.variables, env, l.dir, err)
@@ -92,7 +94,8 @@ func TestPrint(t *testing.T) {
 4     cron.root-2e9e05c2  @reboot     at each start, on each machine      root warm-up
 
 warning: f:4: the command starts with the name of a user; for a file with users, add --system
-`
+
+` + differences + "\n"
 	if out.String() != want {
 		t.Errorf("got:\n%s", &out)
 	}
