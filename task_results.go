@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -88,6 +89,9 @@ func (r *taskResults) record(name string, token uint64, err error) {
 	switch {
 	case err != nil:
 		r.last.Failure, r.last.Error, r.last.FailedBy = now.UnixMilli(), job.ErrorText(err), r.client.label
+		if r.onlyFailures { // as in the election's row of the status page
+			r.last.Error, _, _ = strings.Cut(r.last.Error, "\n")
+		}
 	case isRecovery:
 		r.last.Success, r.last.Expires = now.UnixMilli(), 1 // obsolete by any clock
 	default:

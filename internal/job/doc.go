@@ -17,7 +17,7 @@
 //   - [NewOnce] is one call of Once. once_table.go has its states, once_throttle.go waits for the
 //     throttle, once_read.go finds out whether the key is complete, and once_record.go records a
 //     success. They reach the store through once_notes.go and once_bucket.go.
-//   - [NewSummarizer] writes the last results of each name of Once and of each partition, for
+//   - [NewSummarizer] writes the last results of each name of Once and of each task, for
 //     operators. It also removes those of names whose kept keys have expired (cleaner.go and
 //     cleanup.go).
 //
@@ -45,7 +45,8 @@
 //	format_period.go           the runs of a job with a period
 //	format_recent.go           the last announcements of operators
 //	format_tick.go             the last tick of a schedule
-//	format_group.go            the partitions of a group
+//	format_group.go            the partitions and members of a group
+//	format_source.go           the line of a crontab
 //	control.go                 [Control], with control_request.go; control_size.go makes it fit, and
 //	                           lists the fields that operators write
 package job
