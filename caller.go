@@ -14,6 +14,8 @@ type function struct {
 	leads    *Term // of the election, in a task or OnElected; otherwise nil
 	retried  bool  // it is a run of a schedule with Retry
 	returned atomic.Bool
+	// innerDrain is the longest Drain with which it has run a key of Once, in nanoseconds.
+	innerDrain atomic.Int64
 }
 
 // functionKey is the key under which a context has the innermost function of a client.

@@ -94,8 +94,9 @@ type Election struct {
 	drain    time.Duration // see Drain
 	schedule *Schedule     // nil unless a schedule runs in the terms
 
-	results  *taskResults // of the task of Run; otherwise nil
-	unwanted atomic.Bool  // the program has called Stop
+	results  *taskResults             // of the task of Run; otherwise nil
+	unwanted atomic.Bool              // the program has called Stop
+	run      atomic.Pointer[function] // of the task, while it runs
 }
 
 // electionConfig has the settings that differ between Elect, Run, Lead and Schedule.
@@ -244,6 +245,8 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 			f := c.newFunction(ctx, nil)
 			defer f.end()
 			f.leads, f.retried = (*Term)(t), cfg.plan != nil && cfg.plan.Attempts > 1
+			e.run.Store(f)
+			defer e.run.Store(nil)
 			err := cfg.task(f, (*Term)(t))
 			if !e.oneRun && cfg.plan == nil && isFailure(ctx, err) { // Lead returns the error, and a schedule logs it
 				c.events.logs.put(queuedEvent{time.Now(), &cfg.about, taskFailed{name, t.Token(), err}})
@@ -264,6 +267,9 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	}
 	if cfg.plan != nil {
 		parts.Schedule = e.schedule.part(cfg.plan)
+		if cfg.plan.Attempts <= 1 && cfg.plan.Drain == 0 { // a run that is cut short would be lost
+			parts.Extension = e.innerDrain
+		}
 	}
 	if !e.oneRun { // the caller of Lead decides when it ends
 		parts.Operators = &assembly.Operators{Listener: c.listener, Wall: wallNanos}

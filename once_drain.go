@@ -27,6 +27,7 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 	}
 	for f := o.client.functionOf(ctx); f != nil; f = f.outer() {
 		endWith(f, f.lock)
+		f.noteDrain(o.options.Drain)
 	}
 	afterFuncUntil(ctx, drained, func() {
 		if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
@@ -50,6 +51,20 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 		cancel(cause)
 		stop()
 	}
+}
+
+func (f *function) noteDrain(drain time.Duration) {
+	for old := f.innerDrain.Load(); old < int64(drain); old = f.innerDrain.Load() {
+		f.innerDrain.CompareAndSwap(old, int64(drain))
+	}
+}
+
+// innerDrain returns the time that calls of Once in the current run may need to finish.
+func (e *Election) innerDrain() time.Duration {
+	if f := e.run.Load(); f != nil {
+		return time.Duration(f.innerDrain.Load())
+	}
+	return 0
 }
 
 // hasGivenUp reports whether a context was cancelled because its caller does not wait any longer. A

@@ -30,6 +30,9 @@ type Config struct {
 	// Drain is how long the task may go on before a handover cancels it. If it is above zero, the host
 	// must handle [DrainTask].
 	Drain time.Duration
+	// Extension returns how much longer than usual a cancelled task may keep its term, while renewals
+	// succeed. It must not block, and may be nil.
+	Extension func() time.Duration
 	// Params are the parameters of the session.
 	Params session.Params
 	Sink   observe.Sink // receives the events

@@ -126,13 +126,16 @@ func (e *election) drainTimedOut(ctx actor.Context, m drainTimeout) {
 
 // revoke cancels the context of OnElected and the task, and ends the term if neither
 // runs. Otherwise the term stays valid until they have returned, but not longer than D0, which is
-// the term's deadline at the start of the handover. Without that limit, code that ignores its
-// context would keep the lease as long as renewals go on.
+// the term's deadline at the start of the handover, plus [Config.Extension]. Without that limit,
+// code that ignores its context would keep the lease as long as renewals go on.
 func (e *election) revoke(ctx actor.Context) {
 	reason := e.handover.reason
 	e.handover.drainUntil, e.handover.unlimited = 0, false
 	now := ctx.Now() // read before Remaining, so that D0 is never after the deadline
 	left := e.term.Remaining()
+	if left > 0 && e.Extension != nil {
+		left += e.Extension()
+	}
 	term.CapDeadline(e.term, now.Add(left))
 	e.Sink(observe.HandoverStarted{Name: e.Name, Token: e.term.Token(), Remaining: left})
 	e.cancelTask(reason)

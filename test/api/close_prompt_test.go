@@ -78,3 +78,21 @@ func TestCloseWaitsOnlyForDrainsThatGoOn(t *testing.T) {
 		})
 	}
 }
+
+// No later leader would repeat the tick, so the run keeps its lease until its key is done.
+func TestRunWithoutRetryKeepsItsTermForTheDrainOfOnce(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c, result := env.openDirectly(), make(chan error, 1)
+		must(c.Schedule("job", simba.Rate(time.Hour), func(ctx context.Context, term *simba.Term) error {
+			err := onceWithDrain(time.Hour)(ctx, c, "item", func(ctx context.Context, _ *simba.Term) error {
+				return workFor(ctx, 10*lease)
+			})
+			result <- errors.Join(err, term.EnsureValid(0))
+			return err
+		}, simba.Durable()))
+		time.Sleep(time.Second)
+		if err := errors.Join(c.Close(canceledContext), <-result); err != nil {
+			t.Error(err)
+		}
+	})
+}

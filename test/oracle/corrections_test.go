@@ -15,16 +15,6 @@ var corrections = []correction{
 		reason:    "a draining Once ends with its task's term, instead of overlapping with the next leader",
 	},
 	{
-		scenarios: `((plain|durable|lock|semaphore)\+once|once\+(cas|delay|distant|set))/deployment`,
-		measures:  `(work done|seconds to resume): .*`,
-		reason:    "a draining Once ends with its schedule's term, instead of finishing without the lease",
-	},
-	{
-		scenarios: `once\+distant/deployment`,
-		measures:  `warnings`,
-		reason:    "a run whose draining Once was ended is reported as stopped",
-	},
-	{
 		scenarios: `durable\+timing/stall`,
 		measures:  `warnings`,
 		reason:    "the jobs repeat their calls and report their recovery, instead of stopping silently",

@@ -20,9 +20,10 @@ With names, show those jobs or groups; a job with the name of a command below
 needs "simba jobs -- NAME". SOURCE is the file and line of a job of simba cron.
 
 This only reads from the store, and works while all processes are down. A job
-is overdue if its next run is due and no process leads it, or if once --per has
-missed a period after a week without gaps. It is unknown if the store has no
-current record of its runs; a line below the table says why.`
+is overdue if a due run does not start, a run has held up the next for 12 hours,
+the members of a group have died, or once --per has missed a period after a week
+without gaps. It is unknown if the store has no current record of its runs. A
+line below the table says why.`
 
 const jobsExamples = `  simba jobs
   simba jobs --attention
