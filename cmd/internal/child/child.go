@@ -3,6 +3,8 @@
 // [Process.Wait] returns when the command and all that it has started are gone. The exception:
 // if the command exits with 0, processes that have left its group can live on; see [Descendants].
 //
+// [StartUnguarded] is for a command that may outlive this process. The rest does not apply to it.
+//
 // # When this process dies, whatever kills it
 //
 //   - Linux and macOS: the command is the child of a guard process, which is this executable started
@@ -67,6 +69,8 @@ type Config struct {
 	Dir string
 	// User, unless nil, is the account that runs the command. It needs root, and fails on Windows.
 	User *User
+	// NoTerminal runs the command in a new session, which has no controlling terminal.
+	NoTerminal bool
 	// Stdin, Stdout and Stderr are handed to the command as they are. Nil means this process's own.
 	Stdin, Stdout, Stderr *os.File
 	// Grace is how long the group may take to end after SIGTERM, before it is killed. Zero kills it at once.
@@ -147,6 +151,9 @@ func Start(ctx context.Context, cfg Config) (*Process, error) {
 	}
 	if err := RunAs(cmd, cfg.User); err != nil {
 		return nil, err
+	}
+	if cfg.NoTerminal {
+		Detach(cmd)
 	}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = or(cfg.Stdin, os.Stdin), or(cfg.Stdout, os.Stdout), or(cfg.Stderr, os.Stderr)
 

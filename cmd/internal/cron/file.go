@@ -1,11 +1,10 @@
-// Package cron runs the jobs of a crontab as a set of schedules, for simba cron. It adds to package
+// Package cron runs the jobs of a crontab in one of two modes, for simba cron. It adds to package
 // crontab what depends on the machine: users, folders, the time zone, the log and mail.
 package cron
 
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,19 +25,9 @@ type File struct {
 	Defaults crontab.Options        // for lines whose comment does not set them
 	// KeepEnv are the names of the variables that the jobs get from this process.
 	KeepEnv []string
-}
-
-// Read returns the content of the file. Of one that is too large, it returns one byte too many.
-func (f *File) Read() ([]byte, error) {
-	file, err := os.Open(f.Path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	if info, err := file.Stat(); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a folder; want one file, and one simba cron for each file", f.Path)
-	}
-	return io.ReadAll(io.LimitReader(file, crontab.MaxSize+1))
+	// Failover says that one machine runs the whole file. A file that other users can write is then
+	// refused, and so is the default store for a simba within a job.
+	Failover bool
 }
 
 // A Table is one version of a crontab on this machine.
@@ -46,10 +35,11 @@ type Table struct {
 	*crontab.Crontab
 	file     *File
 	text     []byte
+	writers  writers
 	accounts map[string]*account // by the user of a job
 }
 
-// Load reads a version of the file that is to be run.
+// Load reads a text that is to be run. [Content.Load] also checks the owner and mode of the file.
 func (f *File) Load(text []byte) *Table {
 	t := f.parse(text)
 	t.checkMachine(t.Refuse)
@@ -65,7 +55,9 @@ func (f *File) Check(text []byte) *Table {
 }
 
 func (f *File) parse(text []byte) *Table {
-	config := crontab.Config{System: f.System, Named: f.Name != DefaultName, Zone: f.Zone, Defaults: f.Defaults}
+	config := crontab.Config{
+		Failover: f.Failover, System: f.System, Named: f.Name != DefaultName, Zone: f.Zone, Defaults: f.Defaults,
+	}
 	t := &Table{Crontab: crontab.Parse(text, config), file: f, text: text, accounts: map[string]*account{}}
 	for _, j := range t.Jobs {
 		if t.accounts[j.User] != nil {
@@ -96,9 +88,8 @@ func (t *Table) checkMachine(report func(line int, format string, args ...any)) 
 				report(j.Line, "SHELL: %v", err)
 			}
 		}
-		if !t.file.System && startsWithUser(j.Command) {
-			t.Warn(j.Line, "the command starts with the name of a user; for a file with users, add --system")
-		}
+		t.checkUserColumn(j)
+		t.checkNestedSimba(j)
 		if !mails && len(j.Variables.Recipients()) > 0 {
 			mails = true
 			if _, err := findSendmail(); err != nil {
@@ -116,12 +107,6 @@ func checkShell(path string) error {
 		return fmt.Errorf("this machine has no program %.64q", path)
 	}
 	return nil
-}
-
-// startsWithUser reports whether a command starts with a usual user of /etc/cron.d.
-func startsWithUser(command string) bool {
-	words := strings.Fields(command)
-	return len(words) > 1 && (words[0] == "root" || words[0] == "www-data" || words[0] == "nobody")
 }
 
 // maxProblems is the number of errors, and of warnings, that people are shown.

@@ -1,0 +1,7 @@
+package cron
+
+import "io/fs"
+
+func ownerOf(fs.FileInfo) int { return -1 }
+
+func isMountedReadOnly(string) bool { return false }

@@ -1,0 +1,116 @@
+//go:build linux
+
+package oracle_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// results has the measures of each scenario, from one round. A missing measure is zero. The name of
+// a measure is "KIND" or "KIND: DETAIL".
+type results map[string]map[string]float64
+
+// A rule says which changes of a value are worse.
+type rule struct {
+	increase, decrease bool
+	fraction, amount   float64 // tolerated together; docs/internals/oracle.md derives them
+}
+
+var (
+	more     = rule{increase: true}
+	fewer    = rule{decrease: true}
+	changed  = rule{increase: true, decrease: true}
+	slower   = rule{increase: true, amount: 2}
+	costlier = rule{increase: true, fraction: 0.05, amount: 20}
+)
+
+func (r rule) isWorse(before, after float64) bool {
+	tolerance := before*r.fraction + r.amount
+	return r.increase && after > before+tolerance || r.decrease && after < before-tolerance
+}
+
+// rules has the rule for each kind of measure.
+var rules = map[string]rule{
+	"work done":          fewer,
+	"overlaps":           more,
+	"repeated ticks":     more,
+	"silent skips":       more,
+	"seconds to resume":  slower,
+	"seconds of a batch": slower,
+	"seconds of Close":   slower,
+	"errors of Close":    more,
+	"exit code":          changed,
+	"false outages":      more,
+	"attention":          more,
+	"failures noticed":   fewer,
+	"warnings":           more,
+	"alerts":             more,
+	"store calls":        costlier,
+}
+
+// A difference is one measure of a scenario, with its values in each round.
+type difference struct {
+	scenario, measure string
+	before, after     []float64
+	corrected         bool // a correction matches it
+}
+
+// differences returns all measures of the scenarios that both versions have, without values.
+func differences(before, after results) (all []difference) {
+	for _, scenario := range slices.Sorted(maps.Keys(before)) {
+		if after[scenario] == nil {
+			continue
+		}
+		measures := maps.Clone(before[scenario])
+		maps.Copy(measures, after[scenario])
+		for _, measure := range slices.Sorted(maps.Keys(measures)) {
+			all = append(all, difference{scenario: scenario, measure: measure})
+		}
+	}
+	return all
+}
+
+// stillWorse adds a round to the differences, and returns those that are worse with it.
+func stillWorse(suspects []difference, before, after results) (worse []difference) {
+	for _, d := range suspects {
+		d.before = append(d.before, before[d.scenario][d.measure])
+		d.after = append(d.after, after[d.scenario][d.measure])
+		if d.isWorse() {
+			worse = append(worse, d)
+		}
+	}
+	return worse
+}
+
+// isWorse reports whether each value of the new version is worse than each value of the old one.
+func (d difference) isWorse() bool {
+	kind, _, _ := strings.Cut(d.measure, ":")
+	r, ok := rules[kind]
+	if !ok {
+		panic(fmt.Sprintf("the measure %q has no rule", d.measure))
+	}
+	if d.corrected {
+		// A value near the tolerance must not make its correction look unused in some runs.
+		r.fraction, r.amount = r.fraction/2, r.amount/2
+	}
+	for _, before := range d.before {
+		for _, after := range d.after {
+			if !r.isWorse(before, after) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (d difference) String() string {
+	return fmt.Sprintf("%s: %s: was %s, is %s", d.scenario, d.measure, span(d.before), span(d.after))
+}
+
+func span(values []float64) string {
+	ends := []string{fmt.Sprintf("%.0f", slices.Min(values)), fmt.Sprintf("%.0f", slices.Max(values))}
+	return strings.Join(slices.Compact(ends), " to ")
+}
