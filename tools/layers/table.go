@@ -116,7 +116,7 @@ var layers = []layer{
 	{pkg: "test/oracle"},
 	{pkg: "test/oracle/programs", tests: ". actor backend backend/cas schedule/jobs"},
 	{pkg: "test/processes", tests: ". actor backend backend/postgres backend/redis backend/registry backend/sqlite fence fence/fencefile internal/servers"},
-	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory backend/postgres backend/registry internal/servers observe schedule/jobs"},
+	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory backend/postgres backend/registry internal/servers observe schedule/jobs term"},
 	{pkg: "examples/tutorial", project: ". backend/registry backend/postgres backend/sqlite"},
 	{pkg: "examples/nightly", project: ". backend/registry backend/postgres backend/sqlite", tests: "simbatest"},
 	{pkg: "examples/webhook", project: ". backend/registry backend/postgres backend/sqlite", tests: "simbatest"},
