@@ -21,7 +21,7 @@ func PresenceName(crontab string, process uint64) string {
 
 // A Claim says how far one term has come.
 type Claim struct {
-	Token   uint64          `json:"token"`
+	Token   uint64          `json:"token"`   // of the term
 	Process uint64          `json:"process"` // see [PresenceName]
 	By      string          `json:"by"`      // the label of that process
 	Through schedule.Moment `json:"through"` // no other term may start a time up to this one
@@ -37,7 +37,7 @@ type Claims struct {
 	Version string          `json:"version"` // a digest of the lines that the last term runs
 	// LateTick is the last time that was claimed late, at LateAt. Later times may wait for its runs.
 	LateTick schedule.Moment `json:"late_tick,omitempty"`
-	LateAt   schedule.Moment `json:"late_at,omitempty"`
+	LateAt   schedule.Moment `json:"late_at,omitempty"` // by the wall clock
 }
 
 // ParseClaims returns the claims in the text of a note. An invalid text has none.

@@ -101,6 +101,13 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 	case l.Success == 0:
 		v.Reason = "no run has been due yet"
 	}
+	if v.Running && l.Began >= max(l.Success, l.Failure, 1) { // the last start has no result
+		v.Began = fromMoment(l.Began)
+		v.describeRun(now)
+		if due := timesOf(l.Record.Record, v.Tick)(v.Began); !due.IsZero() && now.Sub(due) > lineGrace {
+			v.checkHoldUp(e, l.Record.Record, due, now)
+		}
+	}
 	switch {
 	case v.Next.IsZero():
 	case !e.holder.Held && v.Next.Before(now):

@@ -31,11 +31,7 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 	isDue := !due.IsZero() && now.After(due.Add(lag))
 	switch {
 	case v.Running && isDue:
-		v.HeldUp = countTicks(r, due, now)
-		v.describeRun(now)
-		if now.Sub(latest(due, v.Began, e.resumed)) > maxHoldUp && now.Sub(v.Began) > r.Limit {
-			v.overdue = v.running
-		}
+		v.checkHoldUp(e, r, due, now)
 	case v.Running && (due.IsZero() || now.Before(due)): // later, the record may be about an earlier run
 		v.describeRun(now)
 	case !isDue:
@@ -44,6 +40,15 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 	case r.When == "": // v0.4 records neither the times nor the slack, so its leader may just be waiting
 	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumed).Add(r.Slack)) > startGrace:
 		v.overdue = "a run is due, and its leader has not recorded a start"
+	}
+}
+
+// checkHoldUp judges a run that keeps the ticks from due on waiting.
+func (v *verdict) checkHoldUp(e evidence, r schedule.Record, due, now time.Time) {
+	v.HeldUp = countTicks(r, due, now)
+	v.describeRun(now)
+	if now.Sub(latest(due, v.Began, e.resumed)) > maxHoldUp && now.Sub(v.Began) > r.Limit {
+		v.overdue = v.running
 	}
 }
 

@@ -142,4 +142,8 @@ func (d *dispatcher) startTime(ctx actor.Context, due *dueTime) {
 		}
 		d.addRun(ctx, r)
 	}
+	if late := time.Duration(now - due.tick); late >= time.Minute {
+		d.Log.Warn("simba: a time starts in a later minute; a line that reads the clock does the work of that minute; "+
+			"to drop its late times, give it start-within=50s", "name", d.Name, "tick", timeOf(due.tick), "late", late.Round(time.Second))
+	}
 }

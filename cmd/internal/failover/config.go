@@ -15,9 +15,9 @@ const DefaultStartWithin = 5 * time.Minute
 
 // Config configures a [Crontab]. All fields are required.
 type Config struct {
-	Client *simba.Client
-	Name   string // of the crontab
-	Log    *slog.Logger
+	Client *simba.Client          // contends for the crontab
+	Name   string                 // of the crontab
+	Log    *slog.Logger           // gets takeovers and notices
 	Events observe.Sink           // receives the events of schedules, for each line
 	Wall   func() schedule.Moment // reads the wall clock
 	// Notify receives notices that belong together, after they were logged. It must not block.
@@ -37,8 +37,8 @@ type Line struct {
 
 // A Run is one attempt for one time of a line.
 type Run struct {
-	Tick    time.Time
-	Attempt int // from 1
+	Tick    time.Time // when it was due
+	Attempt int       // from 1
 	// Term is that of the line's lease for an exclusive line. Otherwise it is the term of the crontab
 	// in which the run was claimed, and may have ended.
 	Term *simba.Term
@@ -47,5 +47,5 @@ type Run struct {
 // A Notice tells the owner of a line about work that was not done as the crontab says.
 type Notice struct {
 	Name string // of the job, which the crontab may not have any more
-	Text string
+	Text string // one sentence
 }

@@ -71,8 +71,10 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 	l, tick, attempt, label := started.line, started.tick, started.attempt, d.label
 	l.totals.runs++
-	l.totals.last = d.Wall()
+	now, limit := d.Wall(), started.version.Plan.RunTimeout
+	l.totals.last = now
 	d.change(ctx, l, func(r *cronnote.Record) {
+		r.Began, r.Limit = now, limit
 		if tick >= r.Tick {
 			r.Tick, r.Attempt, r.By = tick, attempt, label
 		}

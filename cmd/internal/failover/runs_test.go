@@ -2,6 +2,7 @@ package failover
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -133,4 +134,36 @@ func TestStepDownNowCancelsOnlyItsLine(t *testing.T) {
 		c.wantJob("backup", jobs.Failed, "an operator has cancelled")
 		c.wantJob("other", jobs.OK, "")
 	})
+}
+
+func TestHungLineNeedsAttentionIfItHoldsOthersUp(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.start("a",
+			entry{name: "sync", times: "1 * * * *", takes: 100 * time.Hour, exclusive: true},
+			entry{name: "overlap", times: "1 * * * *", takes: 100 * time.Hour})
+		c.until("12h30m")
+		if j := c.wantJob("sync", jobs.Running, ""); j.HeldUp != 12 {
+			c.Errorf("got %+v, want 12 ticks that are held up", j)
+		}
+		c.until("13h30m")
+		c.wantJob("sync", jobs.Overdue, "")
+		c.wantJob("overlap", jobs.Running, "")
+	})
+}
+
+func TestStartInALaterMinuteIsLogged(t *testing.T) {
+	for back, want := range map[string]int{"1m30s": 0, "3m30s": 2} {
+		simulate(t, func(c *cluster) {
+			line := entry{name: "dispatch", times: "* * * * *"}
+			a := c.start("a", line)
+			c.until("30s")
+			a.terminate()
+			c.until(back)
+			c.start("b", line)
+			c.until("5m")
+			if got := strings.Count(c.logged(), "reads the clock"); got != want {
+				c.Errorf("%d warnings, want %d:\n%s", got, want, c.logged())
+			}
+		})
+	}
 }
