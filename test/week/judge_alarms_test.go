@@ -23,6 +23,10 @@ func (w *world) hasCause(a alarm) bool {
 		return true
 	case isAboutOthers(a) && w.hadTrouble(a.at.Add(-w.settleTime()), a.at):
 		return true
+	case slices.ContainsFunc(w.runs, func(r *run) bool {
+		return r.isCutShort() && r.job == a.attr("name") && a.at.Sub(r.ended) < time.Second
+	}):
+		return true
 	case isRecovery:
 		return slices.ContainsFunc(w.alarms, func(earlier alarm) bool { return earlier.process == a.process })
 	case w.wasRemoved(a.attr("name"), a.tick()) && w.hadTrouble(a.tick(), a.tick().Add(time.Hour)):
@@ -149,7 +153,7 @@ func (w *world) judgeOverdue(s simba.ScheduleSnapshot) {
 		return r.job == s.Name && r.err == nil && r.began.After(s.Due) && w.isRecorded(r.by, r.ended)
 	})
 	hasFailed := slices.ContainsFunc(w.runs, func(r *run) bool {
-		return r.job == s.Name && r.failedByItself() && r.ended.After(s.Due)
+		return r.job == s.Name && (r.failedByItself() || r.isCutShort()) && r.ended.After(s.Due)
 	})
 	if isResolved || !hasFailed && !w.hadTrouble(s.Due, time.Now()) {
 		w.fail("false alarm SimbaScheduleOverdue: %+v", s)

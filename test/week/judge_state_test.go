@@ -99,7 +99,7 @@ func (w *world) judgeSchedule(v view) {
 	isRunning := slices.ContainsFunc(runs, func(r *run) bool { return r.ended.IsZero() })
 	last := &run{began: w.start} // the last one with a result
 	for _, r := range runs {
-		isLost := w.wasHit(r.by, r.began, r.ended) && !w.operator.hasDropped(r.job, r.tick.Time)
+		isLost := (w.wasHit(r.by, r.began, r.ended) || r.isCutShort()) && !w.operator.hasDropped(r.job, r.tick.Time)
 		if !r.ended.IsZero() && (r.err == nil || r.failedByItself() || isLost) {
 			last = r
 		}
@@ -170,7 +170,7 @@ func (w *world) judgeConsumers(v view) {
 	for _, m := range mishaps {
 		wasPaused := w.operator.mayBePaused(m.job) || w.operator.resumed.After(m.at)
 		// A task that has worked for a renew interval may count as healthy, even if it only hangs.
-		isAtWork := slices.ContainsFunc(w.efforts, func(e *effort) bool {
+		isAtWork := w.longWork[m.piece].After(m.at) || slices.ContainsFunc(w.efforts, func(e *effort) bool {
 			return e.piece == m.piece && time.Since(e.began) >= w.renewInterval()
 		})
 		if w.done[m.piece] == nil && !isAtWork && time.Since(m.at) > 2*v.lag() && v.isCalmSince(m.at) && !wasPaused {

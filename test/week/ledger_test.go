@@ -18,10 +18,11 @@ type ledger struct {
 	mishaps   []mishap
 	timeouts  []mishap // of webhooks whose function has outlasted its drain
 	runs      []*run
-	webhooks  []piece         // that were sent
-	mails     []piece         // that were ordered
-	beats     map[string]beat // the last one of each frequent job
-	releasing []piece         // that a command in progress allows to be done again
+	webhooks  []piece             // that were sent
+	mails     []piece             // that were ordered
+	beats     map[string]beat     // the last one of each frequent job
+	longWork  map[piece]time.Time // when work has last ended after a renew interval or more
+	releasing []piece             // that a command in progress allows to be done again
 	troubles  []*trouble
 	alarms    []alarm
 	story     []line
@@ -29,7 +30,7 @@ type ledger struct {
 }
 
 func newLedger() ledger {
-	return ledger{done: make(map[piece]*effect), beats: make(map[string]beat)}
+	return ledger{done: make(map[piece]*effect), beats: make(map[string]beat), longWork: make(map[piece]time.Time)}
 }
 
 // effort is work on a piece.
@@ -86,6 +87,9 @@ func (w *world) beginEffort(r *replica, p piece, held []string) *effort {
 // endEffort applies the effect of e, unless err is set or a defect makes it fail.
 func (w *world) endEffort(e *effort, err error) error {
 	w.efforts = slices.DeleteFunc(w.efforts, func(other *effort) bool { return other == e })
+	if time.Since(e.began) >= w.renewInterval() {
+		w.longWork[e.piece] = time.Now()
+	}
 	close(w.workEnded)
 	w.workEnded = make(chan struct{})
 	for _, c := range w.causes {
@@ -174,6 +178,11 @@ func (e *workError) Error() string { return e.text }
 func (r *run) failedByItself() bool {
 	_, ok := errors.AsType[*workError](r.err)
 	return ok && !r.cancelled
+}
+
+// isCutShort reports whether the run has outlasted its drain, and is not repeated.
+func (r *run) isCutShort() bool {
+	return r.job == "cleanup" && r.cancelled && r.ended.Sub(r.began) >= cleanupDrain
 }
 
 // line is a line of the story. It is formatted only if the week fails.
