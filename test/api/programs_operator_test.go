@@ -202,6 +202,9 @@ func (o *operator) rewind(ctx context.Context, name string) error {
 
 func (o *operator) list(ctx context.Context, name string) error {
 	all, err := draw(o.calls.List)(ctx)
+	if err == nil {
+		err = draw(o.calls.AddSources)(ctx, all)
+	}
 	o.checkJobs(all)
 	return cmp.Or(err, o.loading(name, func() ([]byte, error) { return draw(o.calls.LoadCheckpoint)(ctx, name) }))
 }
