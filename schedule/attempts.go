@@ -76,8 +76,11 @@ func (a *attempts) wasRemoved(ctx actor.Context) bool {
 }
 
 // forgetOpenWork drops the tick that is unfinished, and the next one. The results stay.
-func (a *attempts) forgetOpenWork() {
+func (a *attempts) forgetOpenWork(ctx actor.Context) {
 	r := &a.record
+	if r.Running { // or an older success would pass for the last result
+		a.failTick(ctx, "the last run before the job was removed has no result", r.By)
+	}
 	r.Running, r.RetryAt, r.Unfinished, r.Next, r.Retired = false, 0, 0, 0, 0
 }
 

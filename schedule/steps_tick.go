@@ -57,13 +57,13 @@ func (s *schedule) takeTick(ctx actor.Context, m clockReading) {
 // a call to the store, which a new reading of the clock follows.
 func (s *schedule) resume(ctx actor.Context, m clockReading) {
 	last := s.tickNote.kept
+	s.attempts.forgetUnwritten(last)
 	if s.attempts.wasRemoved(ctx) {
-		s.attempts.forgetOpenWork()
+		s.attempts.forgetOpenWork(ctx)
 		s.timetable.fresh = m.tick <= m.now // ticks count from now on
 		s.findWork(ctx)
 		return
 	}
-	s.attempts.forgetUnwritten(last)
 	e, edited := s.Plan.findEdit(s.attempts.record, last, s.timetable.termStartByWall(ctx))
 	if edited && s.timetable.applyEdit(e, m) {
 		s.Sink(observe.ScheduleChanged{Name: s.Name, Token: s.term.Token()})

@@ -27,6 +27,11 @@ func (w *world) hasCause(a alarm) bool {
 		return r.isCutShort() && r.job == a.attr("name") && a.at.Sub(r.ended) < time.Second
 	}):
 		return true
+	case isAboutOthers(a) && a.at.Sub(w.operator.resuming) < w.settleTime() &&
+		slices.ContainsFunc(w.runs, func(r *run) bool {
+			return r.job == a.attr("name") && w.wasHit(r.by, r.began, r.ended)
+		}):
+		return true // a leader takes up a requested run only after the pause
 	case isRecovery:
 		return slices.ContainsFunc(w.alarms, func(earlier alarm) bool { return earlier.process == a.process })
 	case w.wasRemoved(a.attr("name"), a.tick()) && w.hadTrouble(a.tick(), a.tick().Add(time.Hour)):

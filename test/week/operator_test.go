@@ -26,6 +26,7 @@ type operator struct {
 	cancelled   map[time.Time]time.Time // when a request was cancelled, by its tick
 	resumed     time.Time               // when a pause has last ended
 	forgot      time.Time               // when the webhooks may last have been forgotten
+	resuming    time.Time               // when a resume has last begun
 	reruns      int
 	steppedDown time.Time   // when a leader was last asked to
 	accepted    []time.Time // the ticks of the requested runs that the leader has accepted
@@ -107,7 +108,7 @@ func (p pause) plan(w *world) {
 
 func (o *operator) resume(job string, skip bool) error {
 	return o.command(fmt.Sprintf("resume %s --skip-missed=%v", job, skip), func(ctx context.Context) error {
-		o.w.do(func() { o.paused[job] = false })
+		o.w.do(func() { o.paused[job], o.resuming = false, time.Now() })
 		_, err := o.ResumeWith(ctx, job, jobs.ResumeOptions{SkipMissed: skip})
 		o.w.do(func() {
 			o.resumed = time.Now()

@@ -44,6 +44,10 @@ func TestStories(t *testing.T) {
 		"a burst meets a slow store": {Lease: time.Minute, Frequent: 12, Events: []event{
 			burst{day}, outage{At: day, For: 90 * time.Second, Machine: everyMachine, Fault: isSlow, Latency: 6 * time.Second},
 		}},
+		"a removed export returns after its last run has crashed": {Lease: time.Minute, Events: []event{
+			heavyLoad{tuesdayNight - time.Second, 20}, exportTime{At: tuesdayNight + time.Second, Minute: noExport},
+			crash{At: tuesdayNight + time.Minute, Machine: everyMachine}, exportTime{At: 3 * day},
+		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},
 			pause{At: 2 * day, For: 2 * day, Job: "report"},

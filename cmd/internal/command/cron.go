@@ -44,7 +44,7 @@ a line sets its name and options, which mean the same as in simba schedule:
   30 2 * * * dump-db | gzip > /srv/shared/shop.sql.gz
 
 The other options are retry-within, start-within, jitter and drain. With
---failover, exclusive or attempts keeps a line from overlapping with itself.
+--failover, a line with exclusive, or with 2 or more attempts, never overlaps.
 
 simba reads FILE again when it changes, and after SIGHUP. If it has errors, the
 former jobs continue. SIGTERM and SIGINT start no new run, and let the current
