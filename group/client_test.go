@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/simbatest"
 )
 
@@ -43,7 +44,7 @@ func (w *worker) share(name string, partitions int, opts ...simba.ShareOption) *
 	g, err := w.Share(name, partitions, func(ctx context.Context, p int, _ *simba.Term) error {
 		if w.fails != nil && w.fails(p) {
 			select {
-			case <-time.After(w.failIn):
+			case <-testclock.After(w.failIn):
 			case <-ctx.Done():
 			}
 			return errBroken

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testclock"
 )
 
 // takes returns work that needs the time d, unless it is cancelled.
 func takes(d time.Duration) func(context.Context) error {
 	return func(ctx context.Context) error {
 		select {
-		case <-time.After(d):
+		case <-testclock.After(d):
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()

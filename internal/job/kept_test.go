@@ -17,6 +17,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -310,7 +311,7 @@ func TestOnceDrains(t *testing.T) {
 				began := time.Now()
 				_, err := c.OnceWith(ctx, "job", "k", simba.OnceOptions{Keep: keep, Drain: drain}, func(ctx context.Context, _ *simba.Term) error {
 					select {
-					case <-time.After(test.work):
+					case <-testclock.After(test.work):
 						return nil
 					case <-ctx.Done():
 						return ctx.Err()

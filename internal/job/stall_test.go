@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testclock"
 )
 
 // stallAt makes the store answer no call for a time, which begins after a delay.
@@ -20,7 +21,7 @@ func (l *link) stallAt(delay, length time.Duration) {
 			return nil
 		}
 		select {
-		case <-time.After(time.Until(begin.Add(length))):
+		case <-testclock.After(time.Until(begin.Add(length))):
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()

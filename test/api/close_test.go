@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 )
 
 // workFor takes d, unless ctx ends before.
 func workFor(ctx context.Context, d time.Duration) error {
 	select {
-	case <-time.After(d):
+	case <-testclock.After(d):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -32,7 +33,7 @@ func newSetRuns() *setRuns {
 func (r *setRuns) entry(process, name, cron string, takes time.Duration, opts ...simba.ScheduleOption) simba.ScheduleEntry {
 	run := func(ctx context.Context, _ *simba.Term) error {
 		select {
-		case <-time.After(takes):
+		case <-testclock.After(takes):
 		case <-ctx.Done():
 		}
 		r.mu.Lock()

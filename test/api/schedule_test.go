@@ -14,6 +14,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/internal/testprocess"
 	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
@@ -44,7 +45,7 @@ func (l *runLog) run(client string, takes time.Duration) simba.TaskFunc {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(takes):
+		case <-testclock.After(takes):
 			return nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/session"
 )
 
@@ -118,7 +119,7 @@ func (s *fakeStore) Watch(ctx context.Context, set *backend.NameSet, vacated fun
 
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
-	case <-time.After(d):
+	case <-testclock.After(d):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
