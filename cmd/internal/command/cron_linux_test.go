@@ -53,8 +53,9 @@ func (w *testEnv) startCron(flags ...string) *process {
 func (w *testEnv) requestRun(name string) {
 	w.t.Helper()
 	w.waitFor("a request for "+name, func() bool {
-		code, _, _ := w.run("jobs", "run", name)
-		return code == 0
+		code, _, stderr := w.run("jobs", "run", name)
+		// A quick run may fail before the command has seen that its request was accepted.
+		return code == 0 || strings.Contains(stderr, `the requested run of "`+name+`" has failed`)
 	})
 }
 
