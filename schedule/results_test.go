@@ -65,11 +65,11 @@ func TestRecordShowsTheTimes(t *testing.T) {
 func TestResultsAreWrittenAtABoundedRate(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		const interval = fleetLease / 3
-		f.start("a", simba.Rate(100*time.Millisecond), succeeds)
+		f.start("a", simba.Rate(97*time.Millisecond), succeeds) // no write falls into a run, whose end would be news
 		f.until(10 * interval)
 		r, writes := f.stored()
-		if writes > 4 || r.Success < momentAt(7*interval) {
-			t.Errorf("%d writes have left %+v; want at most 4, and a success of the last lease", writes, r)
+		if writes > 4 || r.Success < momentAt(9*interval) {
+			t.Errorf("%d writes have left %+v; want at most 4, and a recent success", writes, r)
 		}
 	})
 }
