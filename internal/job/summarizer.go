@@ -62,7 +62,7 @@ func (s *summarizer) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case Summary:
 		s.add(m)
-		if m.Members == MembersLeft { // it must come before the word of the next owner
+		if m.Members == MembersLeft { // the next owner must write MembersWork after this
 			s.queue = slices.Insert(s.queue, 0, m.Name)
 		}
 	case Recovery:

@@ -18,7 +18,7 @@ const (
 	maxHeldUp = 10_000
 )
 
-// checkProgress finds a run that should have begun by now, whoever leads.
+// checkProgress finds a run that should have begun by now, with or without a leader.
 func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 	due := v.Next
 	if interval := intervalOf(r); due.IsZero() && !v.Tick.IsZero() && interval > 0 {

@@ -71,7 +71,7 @@ func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 	switch {
 	case a.canEnter(l.dir):
 	case l.dir == a.home:
-		l.dir = "/" // users such as nobody have no home
+		l.dir = "/" // system accounts often have no home
 	default:
 		// In a different folder, a command with relative paths could do harm.
 		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder "+
