@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/liveness"
 	"github.com/simba-go/simba/observe"
@@ -33,7 +34,7 @@ type Store interface {
 type Client struct {
 	params   session.Params
 	label    string
-	events   *events
+	events   *eventlog.Hub
 	lockSink observe.Sink // of all locks
 	executor Executor
 	openedAt time.Time
@@ -105,7 +106,7 @@ func Open(ctx context.Context, store Store, opts ...Option) (*Client, error) {
 	}
 	c := newClient(o, params)
 	if err := c.createLivenessFile(o.takeoverDir); err != nil {
-		c.events.close()
+		c.events.Close()
 		return nil, err
 	}
 	c.start(store, o)
@@ -118,12 +119,12 @@ func Open(ctx context.Context, store Store, opts ...Option) (*Client, error) {
 }
 
 func newClient(o *options, params session.Params) *Client {
-	events := newEvents(o)
+	events := eventlog.New(o.logger, o.events)
 	return &Client{
 		params:    params,
 		label:     o.label,
 		events:    events,
-		lockSink:  events.sink(observe.Record{Kind: observe.KindLock}),
+		lockSink:  events.Sink(observe.Record{Kind: observe.KindLock}),
 		executor:  o.executor,
 		openedAt:  time.Now(),
 		callers:   task.NewCallerTracker(),
@@ -135,7 +136,7 @@ func newClient(o *options, params session.Params) *Client {
 		locks:     make(map[string]*Locks),
 		keys:      make(map[nameAndKey]*keyTurn),
 
-		locksAreQuiet: func() bool { return len(*events.receivers.Load()) == 0 && !events.log.wantsDebug() },
+		locksAreQuiet: events.IgnoresLocks,
 	}
 }
 
@@ -150,14 +151,14 @@ func (c *Client) start(store Store, o *options) {
 		// The session sends most messages to the store, and the store's actor never blocks.
 		c.store = c.system.SpawnOn(self, storeActor, store.Behavior())
 		return session.New(session.Config{
-			Params: c.params, Label: c.label, Store: c.store, Clock: o.clock, Sink: c.events.sink(aboutClient), View: &c.view, Client: c,
+			Params: c.params, Label: c.label, Store: c.store, Clock: o.clock, Sink: c.events.Sink(eventlog.AboutClient), View: &c.view, Client: c,
 		})
 	})
 	c.spreader = c.system.SpawnOn(c.session, "spreader", group.NewSpreader())
 	spawn := func(name string, b actor.Behavior) actor.Ref { return c.system.SpawnOn(c.session, name, b) }
 	c.permits = spawn("permits", permit.New(permit.Config{Session: c.session, Store: c.store, Params: c.params, Sink: c.lockSink, Spawn: spawn}))
 	c.notes = c.system.Spawn("notes", job.NewBatcher(job.BatcherConfig{
-		Store: c.store, Timeout: c.params.RenewInterval, Sink: c.events.sink(aboutClient),
+		Store: c.store, Timeout: c.params.RenewInterval, Sink: c.events.Sink(eventlog.AboutClient),
 		Session: c.view.Load,
 	}))
 	c.startOperatorActors()
@@ -312,14 +313,6 @@ type discardReply struct{}
 func (discardReply) Tell(actor.Message) {}
 func (discardReply) String() string     { return "discarded reply" }
 
-// recoverPanic calls f and returns the value of its panic, or nil. The user's logger and event
-// functions run in it, so that they cannot end the program.
-func recoverPanic(f func()) (value any) {
-	defer func() { value = recover() }()
-	f()
-	return nil
-}
-
 // engineError handles an error that an actor could not handle: a bug of the engine, or of a store
 // that implements the protocol itself. A panic of the session or the store closes the client. Its
 // terms have ended by then, or end at their deadline.
@@ -327,10 +320,10 @@ func (c *Client) engineError(err error) {
 	var p *actor.PanicError
 	panicked := errors.As(err, &p)
 	if watch, ok := errors.AsType[*backend.WatchError](err); ok && !panicked { // an outage, and no bug
-		c.events.emit(&aboutClient, observe.CallFailed{Operation: observe.Watch, Err: watch.Err})
+		c.events.Emit(&eventlog.AboutClient, observe.CallFailed{Operation: observe.Watch, Err: watch.Err})
 		return
 	}
-	c.events.emit(&aboutClient, observe.EngineFailed{Err: err})
+	c.events.Emit(&eventlog.AboutClient, observe.EngineFailed{Err: err})
 	if panicked && (p.Where == sessionActor || p.Where == storeActor) {
 		c.startClosing()
 	}

@@ -128,7 +128,7 @@ func (c *Client) shutDown(drain time.Duration) {
 	if c.liveness != nil {
 		c.liveness.Close()
 	}
-	c.events.close()
+	c.events.Close()
 }
 
 // handOver is the first phase of Close.

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/assembly"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
@@ -249,7 +250,7 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 			defer e.run.Store(nil)
 			err := cfg.task(f, (*Term)(t))
 			if !e.oneRun && cfg.plan == nil && isFailure(ctx, err) { // Lead returns the error, and a schedule logs it
-				c.events.logs.put(queuedEvent{time.Now(), &cfg.about, taskFailed{name, t.Token(), err}})
+				c.events.Log(&cfg.about, eventlog.TaskFailed{Name: name, Token: t.Token(), Err: err})
 			}
 			return err
 		}
@@ -261,7 +262,7 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 			HasCallbacks: cfg.listener.OnElected != nil || cfg.listener.OnRevoked != nil,
 			HasTask:      cfg.task != nil,
 			AfterReturn:  election.Policy(cfg.afterReturn), AfterFailure: election.Policy(cfg.afterFailure),
-			Params: c.params, Sink: c.events.sink(cfg.about), View: &e.view,
+			Params: c.params, Sink: c.events.Sink(cfg.about), View: &e.view,
 		},
 		Env: c.jobEnv(), Group: cfg.about.Group, GroupGate: cfg.gate,
 	}

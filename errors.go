@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
@@ -191,7 +192,7 @@ func isFailure(ctx context.Context, err error) bool {
 	failed := err != nil
 	if failed && ctx.Err() != nil {
 		// The methods of the user's errors may panic.
-		recoverPanic(func() { failed = !errors.Is(err, ctx.Err()) && !errors.Is(err, context.Cause(ctx)) })
+		eventlog.RecoverPanic(func() { failed = !errors.Is(err, ctx.Err()) && !errors.Is(err, context.Cause(ctx)) })
 	}
 	return failed
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 )
 
@@ -134,4 +135,16 @@ func (o *observer) wait(ctx context.Context, freed firstReply) {
 	ctx, cancel := context.WithTimeout(ctx, delay-time.Since(o.client.openedAt)%delay)
 	defer cancel()
 	_, _ = receive(ctx, o.client, freed) // the next poll reports an error
+}
+
+// Subscribe calls f with every event from now on, as [WithEvents] does with those from the beginning. Call
+// [Client.Snapshot] after it for the state until now. The error is [ErrClosed].
+func (c *Client) Subscribe(f func(observe.Record)) error {
+	if f == nil {
+		return fmt.Errorf("simba: the function for events is nil")
+	}
+	if !c.events.Subscribe(f) {
+		return ErrClosed
+	}
+	return nil
 }

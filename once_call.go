@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 )
 
@@ -130,7 +131,7 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceRe
 func hideSuccess(err, success error) error {
 	matches := false
 	if err != nil {
-		recoverPanic(func() { matches = errors.Is(err, success) }) // the methods of the user's errors may panic
+		eventlog.RecoverPanic(func() { matches = errors.Is(err, success) }) // the methods of the user's errors may panic
 	}
 	if matches {
 		return failedRun{err, success}

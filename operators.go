@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 )
@@ -14,7 +15,7 @@ func init() {
 		c := client.(*Client)
 		return access.Parts{
 			Env: c.jobEnv(), Store: c.store, System: c.system, Label: c.label, Closed: c.closed,
-			ScheduleEvents: c.events.sink(observe.Record{Kind: observe.KindSchedule}),
+			ScheduleEvents: c.events.Sink(observe.Record{Kind: observe.KindSchedule}),
 			ShowSchedules:  c.otherSchedules.Store,
 		}
 	}
@@ -24,7 +25,7 @@ func init() {
 // client. They are idle until it leads something or runs a key.
 func (c *Client) startOperatorActors() {
 	env := c.jobEnv()
-	summaries := job.SummarizerConfig{Env: env, Wall: wallNanos, Events: c.events.sink(aboutClient)}
+	summaries := job.SummarizerConfig{Env: env, Wall: wallNanos, Events: c.events.Sink(eventlog.AboutClient)}
 	c.summarizer = c.system.Spawn("summarizer", job.NewSummarizer(summaries))
 	env.Sink = summaries.Events
 	c.listener = c.system.Spawn("listener", job.NewListener(env))

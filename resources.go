@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/simba-go/simba/internal/eventlog"
 )
 
 // resource is an election, a group, a lock or a call of Once. Close ends all of them.
@@ -31,7 +33,7 @@ func (c *Client) registerFor(from caller, r resource) error {
 	}
 	c.resources[r] = from
 	if name, again := c.services.add(r); again {
-		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, nameUsedTwice{name}})
+		c.events.Log(&eventlog.AboutClient, eventlog.NameUsedTwice(name))
 	}
 	return nil
 }
@@ -48,7 +50,7 @@ func (c *Client) unregister(r resource) {
 		c.drainEnded = time.Now()
 	}
 	if name, last := c.services.remove(r); last {
-		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, nameUnused{name}})
+		c.events.Log(&eventlog.AboutClient, eventlog.NameUnused(name))
 	}
 	if l, ok := r.(*Locks); ok {
 		l.removeFromIndex()

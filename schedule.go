@@ -255,7 +255,7 @@ func (c *Client) warnAboutCron(name string, plan *schedule.Plan) {
 		return
 	}
 	for _, reading := range plan.Warnings() {
-		c.events.emit(&observe.Record{Kind: observe.KindSchedule}, observe.CronAmbiguous{Name: name, When: plan.When().String(), Reading: reading})
+		c.events.Emit(&observe.Record{Kind: observe.KindSchedule}, observe.CronAmbiguous{Name: name, When: plan.When().String(), Reading: reading})
 	}
 }
 

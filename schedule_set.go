@@ -11,7 +11,9 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -160,7 +162,7 @@ func (s *ScheduleSet) read(entries []ScheduleEntry) error {
 		problems = append(problems, err)
 		refused[name] = err.Error()
 		if s.refused[name] != refused[name] {
-			s.log(entryRefused{name: name, err: err})
+			s.log(eventlog.EntryRefused{Name: name, Err: err})
 		}
 	}
 	s.wanted, s.refused = wanted, refused
@@ -277,4 +279,8 @@ func (s *ScheduleSet) awaitEnd() {
 	s.mu.Unlock()
 	s.work.Wait()
 	close(s.done)
+}
+
+func (s *ScheduleSet) log(event observe.Event) {
+	s.client.events.Log(&eventlog.AboutClient, event)
 }

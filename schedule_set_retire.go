@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule"
 )
@@ -142,7 +143,7 @@ func (u *setUpkeep) markRemoved(ctx context.Context, names []string) error {
 				return result.Err
 			}
 			u.settle(pending[result.From])
-			u.log(jobRetired{name: pending[result.From]})
+			u.log(eventlog.JobRetired{Name: pending[result.From]})
 			delete(pending, result.From)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/session"
 )
@@ -49,7 +50,7 @@ func (s *ScheduleSet) maintain() {
 	for ; s.active.Err() == nil; u.round++ {
 		err := u.runRound(s.active)
 		if err != nil && s.client.closing.Err() == nil && s.active.Err() == nil {
-			s.log(upkeepFailed{set: s.name, err: err})
+			s.log(eventlog.UpkeepFailed{Set: s.name, Err: err})
 		}
 		select {
 		case <-s.active.Done():

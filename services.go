@@ -3,6 +3,8 @@ package simba
 import (
 	"maps"
 	"slices"
+
+	"github.com/simba-go/simba/internal/eventlog"
 )
 
 // services are the elections and groups of a client. The client's mutex guards them.
@@ -13,20 +15,17 @@ type services struct {
 }
 
 // serviceName is zero for the election of Lead, whose calls are meant to take turns.
-type serviceName struct {
-	name  string
-	group bool
-}
+type serviceName = eventlog.Service
 
 // add adds r if it is an election or a group, and reports whether another one has its name.
 func (s *services) add(r resource) (name serviceName, again bool) {
 	switch r := r.(type) {
 	case *Election:
 		if !r.oneRun {
-			name.name = r.name
+			name.Name = r.name
 		}
 	case *Group:
-		name = serviceName{r.name, true}
+		name = serviceName{Name: r.name, Group: true}
 	default:
 		return name, false
 	}
@@ -41,7 +40,7 @@ func (s *services) add(r resource) (name serviceName, again bool) {
 	}
 	s.uses[name]++
 	s.latest[name] = r
-	return name, name.name != "" && others > 0
+	return name, name.Name != "" && others > 0
 }
 
 func hasStopped(r resource) bool {
@@ -68,7 +67,7 @@ func (s *services) remove(r resource) (name serviceName, last bool) {
 		return name, false
 	}
 	delete(s.uses, name)
-	return name, name.name != ""
+	return name, name.Name != ""
 }
 
 // currentServices returns the elections and groups.

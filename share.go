@@ -111,7 +111,7 @@ func (c *Client) Share(name string, partitions int, fn PartitionFunc, opts ...Sh
 	g.ref = c.system.Spawn("group "+name, onExit{g.ended, group.New(group.Config{
 		Name: name, Partitions: partitions, Weight: cfg.weight, Most: cfg.most, AwaitSize: cfg.awaitSize,
 		MoveFailing: cfg.run.afterFailure == StepDown, Drain: g.drainTime(), Waits: waits, Elect: g.elect, Spreader: c.spreader,
-		Session: c.session, Store: c.store, Params: c.params, Sink: c.events.sink(observe.Record{Kind: observe.KindSeat, Group: name}), View: &g.view,
+		Session: c.session, Store: c.store, Params: c.params, Sink: c.events.Sink(observe.Record{Kind: observe.KindSeat, Group: name}), View: &g.view,
 	})})
 	c.members.mu.Unlock()
 	if err := c.register(g); err != nil {

@@ -102,7 +102,7 @@ func (c *Client) SessionSnapshot() Snapshot {
 		now := c.system.Clock().Now()
 		s.CallErr = cmp.Or(v.FailedAttempts.Lasting(now, c.params), v.FailedReleases.Lasting(now, c.params))
 	}
-	s.Store, s.Dropped = c.storeName, c.events.dropped()
+	s.Store, s.Dropped = c.storeName, c.events.Dropped()
 	return s
 }
 
@@ -110,7 +110,9 @@ func (c *Client) SessionSnapshot() Snapshot {
 // the number of locks and of calls that wait for them.
 func (c *Client) SnapshotWithoutLocks() Snapshot {
 	s := c.SessionSnapshot()
-	s.Warnings = c.events.storeWarnings()
+	for _, w := range c.events.StoreWarnings() {
+		s.Warnings = append(s.Warnings, StoreWarning(w))
+	}
 	for _, r := range c.currentServices() {
 		switch r := r.(type) {
 		case *Election:

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/liveness"
 )
 
@@ -25,7 +25,7 @@ func (c *Client) createLivenessFile(dir string) (err error) {
 }
 
 func (c *Client) warnOfSlowTakeover(err error) {
-	c.events.logs.put(queuedEvent{time.Now(), &aboutClient, slowTakeover{err}})
+	c.events.Log(&eventlog.AboutClient, eventlog.SlowTakeover{Err: err})
 }
 
 // watchDeaths closes the sessions of processes that have ended, now and until the client closes. ctx
@@ -58,7 +58,7 @@ func (c *Client) closeDeadSession(ctx context.Context, id string) bool {
 		if a, ok := answer.(*backend.CloseAnswer); !ok || a.Err != nil {
 			return false
 		}
-		c.events.logs.put(queuedEvent{time.Now(), &aboutClient, deadSessionClosed{id}})
+		c.events.Log(&eventlog.AboutClient, eventlog.DeadSessionClosed{Session: id})
 		return true
 	case <-ctx.Done():
 		return false

@@ -83,6 +83,7 @@ var layers = []layer{
 	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/batchsize internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest schedule/jobs"},
 	{pkg: "group", core: true, project: "actor term observe backend session election lock internal/job internal/notecall internal/taskgate", tests: ". simbatest"},
 	{pkg: "internal/notice", core: true},
+	{pkg: "internal/eventlog", core: true, project: "actor term observe task internal/notice internal/redact/hide"},
 	{pkg: "internal/access", core: true, project: "actor observe internal/job"},
 	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/durations internal/notecall", tests: ". session simbatest schedule/jobs"},
 	{pkg: "internal/cronnote", project: "backend internal/job schedule"},
@@ -106,7 +107,7 @@ var layers = []layer{
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
 	{pkg: "docs", tests: "permit session election lock group schedule sim internal/job"},
-	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job internal/access internal/liveness internal/redact/hide permit internal/durations internal/setting internal/assembly internal/notice"},
+	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job internal/access internal/liveness internal/redact/hide permit internal/durations internal/setting internal/assembly internal/eventlog"},
 	{pkg: "simbatest", project: ". actor backend backend/memory fence group internal/job internal/statemodel internal/testseed observe sim sim/timeline", outside: "pgregory.net/rapid"},
 	{pkg: "schedule/jobs", project: ". internal/cronnote actor backend group schedule internal/access internal/job internal/redact internal/redact/hide"},
 	{pkg: "status", project: ". schedule/jobs backend internal/redact/hide group observe", tests: "actor simbatest"},

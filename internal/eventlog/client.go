@@ -1,4 +1,4 @@
-package simba
+package eventlog
 
 import (
 	"errors"
@@ -7,16 +7,22 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
+// Service names an election or a group.
+type Service struct {
+	Name  string // of its lease
+	Group bool   // it is a group
+}
+
 // Events for the log only.
 type (
-	// nameUsedTwice says that the client already has an election or a group of this name.
-	nameUsedTwice struct{ serviceName }
-	// nameUnused says that the last election or group of this name has ended.
-	nameUnused struct{ serviceName }
-	// slowTakeover says why WithFastTakeover does not work for this client.
-	slowTakeover struct{ err error }
-	// deadSessionClosed says that the client has closed the session of a process that has ended.
-	deadSessionClosed struct{ session string }
+	// NameUsedTwice says that the client already has an election or a group of this name.
+	NameUsedTwice Service
+	// NameUnused says that the last election or group of this name has ended.
+	NameUnused Service
+	// SlowTakeover says why WithFastTakeover does not work for this client.
+	SlowTakeover struct{ Err error }
+	// DeadSessionClosed says that the client has closed the session of a process that has ended.
+	DeadSessionClosed struct{ Session string }
 )
 
 // clientEvent logs an event about the client itself, and about its use.
@@ -26,26 +32,26 @@ func (l *eventLog) clientEvent(r observe.Record) {
 		l.engineFailed(e.Err)
 	case observe.Dropped:
 		l.log.Warn("simba: the log was too slow, and lines are missing", "events", e.Count)
-	case slowTakeover:
+	case SlowTakeover:
 		l.log.Warn("simba: WithFastTakeover does not work here, so after a crash the leases have to expire",
-			"err", e.err)
-	case deadSessionClosed:
-		l.log.Info("simba: closed the session of a process that has ended", "session", e.session)
-	case nameUnused:
-		delete(l.warnings, e.name)
-	case nameUsedTwice:
+			"err", e.Err)
+	case DeadSessionClosed:
+		l.log.Info("simba: closed the session of a process that has ended", "session", e.Session)
+	case NameUnused:
+		delete(l.warnings, e.Name)
+	case NameUsedTwice:
 		l.nameUsedTwice(r, e)
 	case receiverPanicked:
 		l.log.Error("simba: the function for events panicked", "event", e.event, "panic", e.value)
 	}
 }
 
-func (l *eventLog) nameUsedTwice(r observe.Record, e nameUsedTwice) {
+func (l *eventLog) nameUsedTwice(r observe.Record, e NameUsedTwice) {
 	msg := "simba: this client already has an election or schedule of this name; the second one waits until the first has stopped"
-	if e.group {
+	if e.Group {
 		msg = "simba: this client already shares this group; call Share once for each group"
 	}
-	l.warnLimited(r.Time, warning{msg, e.name}, "name", e.name)
+	l.warnLimited(r.Time, warning{msg, e.Name}, "name", e.Name)
 }
 
 func (l *eventLog) engineFailed(err error) {

@@ -1,4 +1,4 @@
-package simba
+package eventlog
 
 import (
 	"cmp"
@@ -6,13 +6,14 @@ import (
 	"log/slog"
 
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/task"
 )
 
-// taskFailed says that a task of Run or Share has returned an error. It is an event for the log only.
-type taskFailed struct {
-	name  string
-	token uint64
-	err   error
+// TaskFailed says that a task of Run or Share has returned an error. It is an event for the log only.
+type TaskFailed struct {
+	Name  string // of the lease
+	Token uint64 // of the term
+	Err   error  // of the task
 }
 
 // leaseEvent logs an event about an election, a lock, a group or a key.
@@ -49,7 +50,7 @@ func (l *eventLog) leaseEvent(r observe.Record) {
 		l.log.Warn("simba: the executor refused a callback", "name", e.Name, "token", e.Token, "err", e.Err)
 	case observe.TaskEnded:
 		l.taskEnded(e)
-	case taskFailed:
+	case TaskFailed:
 		l.taskFailed(r, e)
 	case observe.TaskOverrunning:
 		l.log.Warn("simba: OnElected or a task still runs although its term has ended",
@@ -83,9 +84,9 @@ func (l *eventLog) taskEnded(e observe.TaskEnded) {
 	l.log.Debug("simba: a task returned", "name", e.Name, "token", e.Token, "err", e.Err)
 }
 
-func (l *eventLog) taskFailed(r observe.Record, e taskFailed) {
-	l.warnLimited(r.Time, warning{"simba: a task failed", cmp.Or(r.Group, e.name)},
-		"name", e.name, "token", e.token, "err", e.err, "event", "task_failed") // the command filters by event
+func (l *eventLog) taskFailed(r observe.Record, e TaskFailed) {
+	l.warnLimited(r.Time, warning{"simba: a task failed", cmp.Or(r.Group, e.Name)},
+		"name", e.Name, "token", e.Token, "err", e.Err, "event", "task_failed") // the command filters by event
 }
 
 func blockedGroup(r observe.Record) warning { return warning{"blocked", r.Group} }
@@ -93,7 +94,7 @@ func blockedGroup(r observe.Record) warning { return warning{"blocked", r.Group}
 // stackOf returns the stack of a panic of the user's code, or "" for other errors. It does not unwrap err,
 // because the methods of the user's errors may panic.
 func stackOf(err error) string {
-	if p, ok := err.(*PanicError); ok {
+	if p, ok := err.(*task.PanicError); ok {
 		return string(p.Stack)
 	}
 	return ""

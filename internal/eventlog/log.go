@@ -1,4 +1,4 @@
-package simba
+package eventlog
 
 import (
 	"context"
@@ -69,14 +69,14 @@ func (l *eventLog) wants(kind observe.Kind, e observe.Event) bool {
 }
 
 func (l *eventLog) wantsDebug() (yes bool) {
-	recoverPanic(func() { yes = l.enabled(context.Background(), slog.LevelDebug) })
+	RecoverPanic(func() { yes = l.enabled(context.Background(), slog.LevelDebug) })
 	return yes
 }
 
 // receive logs one event. A panic of the user's logger has no effect.
 func (l *eventLog) receive(r observe.Record) {
 	l.handler.about = r
-	recoverPanic(func() { l.event(r) })
+	RecoverPanic(func() { l.event(r) })
 }
 
 // event offers r to each topic. At most one has a line for it.
@@ -86,4 +86,12 @@ func (l *eventLog) event(r observe.Record) {
 	l.leaseEvent(r)
 	l.scheduleEvent(r)
 	l.requestEvent(r)
+}
+
+// RecoverPanic calls f and returns the value of its panic, or nil. The user's logger and event
+// functions run in it, so that they cannot end the program.
+func RecoverPanic(f func()) (value any) {
+	defer func() { value = recover() }()
+	f()
+	return nil
 }
