@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/internal/liveness"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/permit"
@@ -53,11 +54,9 @@ type Client struct {
 	checkpoints     sync.Map       // from *Term to actor.Ref; see checkpointActor
 	liveness        *liveness.File // nil without WithFastTakeover
 
+	life       *lifecycle.Registry[resource]
 	closeOnce  sync.Once
 	firstPhase time.Duration // how long the second phase of Close waits for the first; set by closeOnce
-	closing    milestone     // Close was called: the client serves only its own functions
-	drained    milestone     // the longest Drain has passed since then
-	stopped    milestone     // Close has stopped waiting for functions: the client serves no caller
 	closed     chan struct{} // closed when the client has closed
 
 	members  members   // of all groups
@@ -71,16 +70,10 @@ type Client struct {
 
 	reporters atomic.Int64 // see [schedule.Config]
 
-	mu        sync.Mutex
-	resources map[resource]caller
-	stopping  stopBatch
-	services  services                // the elections and groups among them
-	keys      map[nameAndKey]*keyTurn // for which calls of Once are under way
-	locks     map[string]*Locks       // the latest lock of each name that was acquired
-
-	// These are zero until Close begins. mu guards them.
-	drainsUntil time.Time // when the longest Drain is over
-	drainEnded  time.Time // when a resource with a Drain has last ended
+	mu       sync.Mutex              // also guards life
+	services services                // the elections and groups among the resources
+	keys     map[nameAndKey]*keyTurn // for which calls of Once are under way
+	locks    map[string]*Locks       // the latest lock of each name that was acquired
 
 	otherSchedules atomic.Value // see access.Parts.ShowSchedules
 }
@@ -120,24 +113,25 @@ func Open(ctx context.Context, store Store, opts ...Option) (*Client, error) {
 
 func newClient(o *options, params session.Params) *Client {
 	events := eventlog.New(o.logger, o.events)
-	return &Client{
-		params:    params,
-		label:     o.label,
-		events:    events,
-		lockSink:  events.Sink(observe.Record{Kind: observe.KindLock}),
-		executor:  o.executor,
-		openedAt:  time.Now(),
-		callers:   task.NewCallerTracker(),
-		closing:   newMilestone(),
-		drained:   newMilestone(),
-		stopped:   newMilestone(),
-		closed:    make(chan struct{}),
-		resources: make(map[resource]caller),
-		locks:     make(map[string]*Locks),
-		keys:      make(map[nameAndKey]*keyTurn),
+	c := &Client{
+		params:   params,
+		label:    o.label,
+		events:   events,
+		lockSink: events.Sink(observe.Record{Kind: observe.KindLock}),
+		executor: o.executor,
+		openedAt: time.Now(),
+		callers:  task.NewCallerTracker(),
+		closed:   make(chan struct{}),
+		locks:    make(map[string]*Locks),
+		keys:     make(map[nameAndKey]*keyTurn),
 
 		locksAreQuiet: events.IgnoresLocks,
 	}
+	c.life = lifecycle.New(lifecycle.Config[resource]{
+		Mutex: &c.mu, Callers: c.callers, RenewInterval: params.RenewInterval,
+		Phase: phaseOf, Drain: drainTimeOf, Stop: resource.requestStop,
+	})
+	return c
 }
 
 // start spawns the actors of the store and the session.
@@ -218,7 +212,7 @@ func (c *Client) ask(ctx context.Context, to actor.Ref, msg actor.Message) (acto
 // askAdmitted is ask for a request that may take a while. It returns [ErrClosed] as soon as the client
 // does not serve the caller any more.
 func (c *Client) askAdmitted(ctx context.Context, to actor.Ref, msg actor.Message) (actor.Message, error) {
-	if _, ok := c.admission(ctx); !ok {
+	if _, ok := c.life.Admission(ctx); !ok {
 		return nil, ErrClosed
 	}
 	if ctx.Err() != nil {
@@ -340,3 +334,21 @@ func (c *Client) checkMayWait() error {
 // CheckName returns a [*NameError] unless name is valid for a lease: 1 to 128 characters of
 // A-Z a-z 0-9 . _ : -, and not "." or "..".
 func CheckName(name string) error { return backend.CheckName(name) }
+
+// receive waits for a value from ch. The error is [ErrClosed] if the client does not serve the call
+// any more, and otherwise ctx.Err().
+func receive[T any](ctx context.Context, c *Client, ch <-chan T) (value T, err error) {
+	for {
+		recheck, ok := c.life.Admission(ctx)
+		if !ok {
+			return value, ErrClosed
+		}
+		select {
+		case value = <-ch:
+			return value, nil
+		case <-ctx.Done():
+			return value, ctx.Err()
+		case <-recheck:
+		}
+	}
+}

@@ -3,6 +3,7 @@ package simba
 import (
 	"context"
 
+	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/term"
 )
 
@@ -10,11 +11,11 @@ import (
 // returned. So Close cancels that context first. The callers of these methods hold the client's mutex.
 
 // interruptWith cancels the contexts of l when the function that has taken it is cancelled.
-func (l *Locks) interruptWith(f *function) {
+func (l *Locks) interruptWith(f *lifecycle.Function) {
 	afterFuncUntil(f, l.terms[0].engine().Context(), func() {
 		l.client.mu.Lock()
 		defer l.client.mu.Unlock()
-		if !f.returned.Load() {
+		if !f.HasReturned() {
 			l.interrupt()
 		}
 	})
@@ -23,10 +24,10 @@ func (l *Locks) interruptWith(f *function) {
 // interruptIfClosing is for a lock that a call with ctx has just acquired. It spares a lock that a
 // cancelled function takes for its cleanup.
 func (l *Locks) interruptIfClosing(ctx context.Context) {
-	if l.client.closing.Err() == nil {
+	if l.client.life.Closing.Err() == nil {
 		return
 	}
-	if f := l.client.functionOf(ctx); f.isActive() && (f.Err() == nil || ctx.Err() != nil) {
+	if f := l.client.life.FunctionOf(ctx); f.IsActive() && (f.Err() == nil || ctx.Err() != nil) {
 		l.interruptWith(f)
 	}
 }
@@ -35,11 +36,11 @@ func (l *Locks) interruptIfClosing(ctx context.Context) {
 // may depend on a lock whose call had no function's context, so those come after all drains.
 func (c *Client) interruptLocks() {
 	var others []*Locks
-	for r, from := range c.resources {
+	for r, from := range c.life.All() {
 		switch l, ok := r.(*Locks); {
 		case !ok || !l.isHeldWithoutFunction():
-		case from.function.isActive():
-			l.interruptWith(from.function)
+		case from.Function.IsActive():
+			l.interruptWith(from.Function)
 		default:
 			others = append(others, l)
 		}
@@ -48,7 +49,7 @@ func (c *Client) interruptLocks() {
 		return
 	}
 	c.running.Go(func() {
-		if c.awaitDrains(c.stopped, c.params.RenewInterval/2) {
+		if c.life.AwaitDrains(c.life.Stopped, c.params.RenewInterval/2) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			for _, l := range others {

@@ -12,6 +12,8 @@ import (
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/assembly"
 	"github.com/simba-go/simba/internal/eventlog"
+	"github.com/simba-go/simba/internal/lifecycle"
+	"github.com/simba-go/simba/internal/taskresult"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
@@ -48,16 +50,16 @@ func (l Listener) engine(c *Client) task.Listener {
 	var inner task.Listener
 	if l.OnElected != nil {
 		inner.OnElected = func(ctx context.Context, t *term.Term) {
-			f := c.newFunction(ctx, nil)
-			defer f.end()
-			f.leads = (*Term)(t)
+			f := c.life.NewFunction(ctx, nil)
+			defer f.End()
+			f.Leads = t
 			l.OnElected(f, (*Term)(t))
 		}
 	}
 	if l.OnRevoked != nil {
 		inner.OnRevoked = func(ctx context.Context, t *term.Term, reason Reason) {
-			f := c.newFunction(ctx, nil)
-			defer f.end()
+			f := c.life.NewFunction(ctx, nil)
+			defer f.End()
 			l.OnRevoked(f, (*Term)(t), reason)
 		}
 	}
@@ -95,9 +97,9 @@ type Election struct {
 	drain    time.Duration // see Drain
 	schedule *Schedule     // nil unless a schedule runs in the terms
 
-	results  *taskResults             // of the task of Run; otherwise nil
-	unwanted atomic.Bool              // the program has called Stop
-	run      atomic.Pointer[function] // of the task, while it runs
+	results  *taskresult.Recorder               // of the task of Run; otherwise nil
+	unwanted atomic.Bool                        // the program has called Stop
+	run      atomic.Pointer[lifecycle.Function] // of the task, while it runs
 }
 
 // electionConfig has the settings that differ between Elect, Run, Lead and Schedule.
@@ -105,12 +107,12 @@ type electionConfig struct {
 	listener     Listener
 	task         TaskFunc                  // nil if there is none
 	values       context.Context           // its values are visible to the callbacks and the task; may be nil
-	caller       caller                    // of Lead
+	caller       lifecycle.Caller          // of Lead
 	gate         *group.Gate               // for an election of a group; otherwise nil
 	slot         *atomic.Pointer[Election] // shows an election of a group before its task can start
 	onResult     func(error)               // receives the result of a task that returned during its term; may be nil
 	plan         *schedule.Plan            // when to run the task; nil to run it once per term
-	results      *taskResults              // of the task of Run; otherwise nil
+	results      *taskresult.Recorder      // of the task of Run; otherwise nil
 	afterReturn  Policy
 	afterFailure Policy
 	about        observe.Record // what its events are about; by default an election
@@ -148,9 +150,16 @@ func (c *Client) Run(name string, fn TaskFunc, opts ...RunOption) (*Election, er
 	if err := cfg.apply(name, opts); err != nil {
 		return nil, err
 	}
-	cfg.results = &taskResults{client: c, onlyFailures: true, failedAfter: new(atomic.Int64)}
-	cfg.task = cfg.results.around(fn)
+	cfg.results = &taskresult.Recorder{Client: c.forResults(), OnlyFailures: true, FailedAfter: new(atomic.Int64)}
+	cfg.task = recorded(cfg.results, fn)
 	return c.elect(name, cfg)
+}
+
+// recorded returns a task that runs fn, and lets operators see its result.
+func recorded(results *taskresult.Recorder, fn TaskFunc) TaskFunc {
+	return func(ctx context.Context, t *Term) error {
+		return results.Run(ctx, t.engine(), func() error { return fn(ctx, t) })
+	}
 }
 
 // apply applies the options and returns an error that lists everything that is wrong.
@@ -202,7 +211,7 @@ func (c *Client) Lead(ctx context.Context, name string, fn TaskFunc) error {
 	}
 	var result atomic.Pointer[error] // nil until fn has returned during its term
 	e, err := c.elect(name, electionConfig{
-		task: fn, values: ctx, caller: c.callerOf(ctx), onResult: func(err error) { result.Store(&err) },
+		task: fn, values: ctx, caller: c.life.CallerOf(ctx), onResult: func(err error) { result.Store(&err) },
 		afterReturn: Stop, afterFailure: Stop,
 	})
 	if err != nil {
@@ -219,7 +228,7 @@ func (c *Client) Lead(ctx context.Context, name string, fn TaskFunc) error {
 		return *err
 	case ctx.Err() != nil:
 		return contextError(ctx)
-	case c.closing.Err() != nil:
+	case c.life.Closing.Err() != nil:
 		return ErrClosed
 	}
 	return &StoppedError{Name: name} // only after a bug of the engine, which was logged
@@ -243,9 +252,9 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 	}
 	if cfg.task != nil {
 		hostConfig.Task = func(ctx context.Context, t *term.Term) error {
-			f := c.newFunction(ctx, nil)
-			defer f.end()
-			f.leads, f.retried = (*Term)(t), cfg.plan != nil && cfg.plan.Attempts > 1
+			f := c.life.NewFunction(ctx, nil)
+			defer f.End()
+			f.Leads, f.Retried = t, cfg.plan != nil && cfg.plan.Attempts > 1
 			e.run.Store(f)
 			defer e.run.Store(nil)
 			err := cfg.task(f, (*Term)(t))
@@ -324,7 +333,7 @@ func (e *Election) ended() {
 		e.client.system.Stop(e.schedule.ref)
 	}
 	if e.results != nil && e.unwanted.Load() {
-		e.results.withdraw()
+		e.results.Withdraw()
 	}
 	e.client.unregister(e)
 	close(e.done)

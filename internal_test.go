@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -71,9 +72,9 @@ func TestActorThatPanicsIsUnregistered(t *testing.T) {
 			c.system.Spawn("faulty", behavior).Tell(struct{}{})
 		}
 		synctest.Wait()
-		if len(c.resources) > 0 {
-			t.Errorf("the client still has %v", c.resources)
-			clear(c.resources)
+		for r := range c.life.All() {
+			t.Errorf("the client still has %v", r)
+			c.unregister(r)
 		}
 	})
 }
@@ -111,7 +112,7 @@ func TestEndedNamesAreForgotten(t *testing.T) {
 			checkpoints++
 		}
 		s := c.services
-		left := []int{len(c.resources), len(s.all), len(s.uses), len(s.latest), len(c.members.all), len(c.keys), len(c.locks), checkpoints, len(c.events.WarnedNames()) - 1}
+		left := []int{len(maps.Collect(c.life.All())), len(s.all), len(s.uses), len(s.latest), len(c.members.all), len(c.keys), len(c.locks), checkpoints, len(c.events.WarnedNames()) - 1}
 		if slices.Max(left) > 0 || strings.Count(log.String(), "already") != 1 {
 			t.Errorf("the sizes are %v, and the log is %q", left, log)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
 )
@@ -214,7 +215,7 @@ func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquir
 		defer cancel()
 		l.Release(ctx)
 	}()
-	if err := c.registerFunc(c.quickCallerOf(ctx), l.locks, cancel); err != nil {
+	if err := c.registerFunc(c.life.QuickCallerOf(ctx), l.locks, cancel); err != nil {
 		return err
 	}
 	defer c.running.Done()
@@ -227,17 +228,17 @@ func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquir
 // callLocked calls fn as a function of the client, which runs under the lock t. Close serves its calls,
 // and does not wait for it when it calls Close.
 func (c *Client) callLocked(ctx context.Context, t *Term, fn TaskFunc) error {
-	f := c.newFunction(ctx, t)
-	defer f.end()
+	f := c.life.NewFunction(ctx, t.engine())
+	defer f.End()
 	return c.callers.Call(f, func(ctx context.Context) error { return fn(ctx, t) })
 }
 
 // registerFunc makes Close cancel the function that runs under l and wait for it, instead of releasing
 // l at once. The caller calls c.running.Done when the function has returned.
-func (c *Client) registerFunc(from caller, l *Locks, cancel context.CancelCauseFunc) error {
+func (c *Client) registerFunc(from lifecycle.Caller, l *Locks, cancel context.CancelCauseFunc) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.admits(from) {
+	if !c.life.Admits(from) {
 		return ErrClosed
 	}
 	l.cancelFunc = cancel
@@ -262,7 +263,7 @@ func (c *Client) acquire(ctx context.Context, how lock.Acquire, l *Locks) (*Lock
 	}
 	l.behavior = lock.New(lock.Config{Names: names, Session: c.session, Sink: c.lockSink, Quiet: c.locksAreQuiet})
 	l.ref = c.system.SpawnOn(c.session, "lock", (*lockActor)(l))
-	if err := c.registerFor(c.quickCallerOf(ctx), l); err != nil {
+	if err := c.registerFor(c.life.QuickCallerOf(ctx), l); err != nil {
 		c.system.Stop(l.ref)
 		return nil, err
 	}

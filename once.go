@@ -98,9 +98,9 @@ func (o *onceCall) do(ctx context.Context, fn TaskFunc) (OnceResult, error) {
 	case options.Drain < 0 || options.Drain > backend.MaxNoteLifetime:
 		return OnceResult{}, fmt.Errorf("simba: invalid time %v to drain %q: want 0 to ten years", options.Drain, name)
 	}
-	from := c.quickCallerOf(ctx)
+	from := c.life.QuickCallerOf(ctx)
 	if options.Drain > 0 { // Close must not start the drain of a call within a function
-		from = c.callerOf(ctx)
+		from = c.life.CallerOf(ctx)
 	}
 	o.callerCtx = ctx
 	ctx, o.cancel = context.WithCancelCause(ctx)

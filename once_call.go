@@ -74,7 +74,7 @@ func (o *onceCall) finished(ran bool, f job.Finished) (OnceResult, error) {
 
 // isWanted reports whether the function may still start.
 func (o *onceCall) isWanted(ctx context.Context) bool {
-	_, admitted := o.client.admission(ctx)
+	_, admitted := o.client.life.Admission(ctx)
 	return admitted && ctx.Err() == nil
 }
 
@@ -82,7 +82,7 @@ func (o *onceCall) isWanted(ctx context.Context) bool {
 // the error of its own context, which it can return as the answer to that.
 func (o *onceCall) notStarted(ctx context.Context) *NotAcquiredError {
 	cause := ErrClosed
-	if _, admitted := o.client.admission(ctx); admitted && o.callerCtx.Err() != nil {
+	if _, admitted := o.client.life.Admission(ctx); admitted && o.callerCtx.Err() != nil {
 		cause = contextError(o.callerCtx)
 	}
 	return &NotAcquiredError{Names: []string{o.name}, Cause: cause, Last: o.client.view.Load().LastErr}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/term"
 )
 
 // draining returns a context that has the deadline of ctx, and follows its cancellation after Drain, or
@@ -15,19 +17,19 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 		drained, stop = context.WithDeadline(drained, deadline)
 	}
 	drained, cancel := context.WithCancelCause(drained)
-	endWith := func(f *function, outer *Term) {
+	endWith := func(f *lifecycle.Function, outer *term.Term) {
 		if outer == nil {
 			return
 		}
 		afterFuncUntil(outer.Context(), drained, func() {
-			if !f.returned.Load() {
+			if !f.HasReturned() {
 				cancel(context.Cause(outer.Context()))
 			}
 		})
 	}
-	for f := o.client.functionOf(ctx); f != nil; f = f.outer() {
-		endWith(f, f.lock)
-		f.noteDrain(o.options.Drain)
+	for f := o.client.life.FunctionOf(ctx); f != nil; f = f.Outer() {
+		endWith(f, f.Lock)
+		f.NoteDrain(o.options.Drain)
 	}
 	afterFuncUntil(ctx, drained, func() {
 		if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
@@ -35,15 +37,18 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 		}
 		cause := context.Cause(ctx)
 		if _, lost := cause.(*EndedError); !lost {
-			for f := o.client.functionOf(ctx); f != nil; f = f.outer() {
-				endWith(f, f.leads) // only now, because a leader may have detached ctx on purpose
+			for f := o.client.life.FunctionOf(ctx); f != nil; f = f.Outer() {
+				endWith(f, f.Leads) // only now, because a leader may have detached ctx on purpose
 			}
 			drain := o.timeToDrain(ctx)
 			o.client.lockSink(observe.RunDraining{Name: o.name, Token: t.Token(), Limit: drain})
-			limit, stop := context.WithTimeout(o.client.drained, drain)
+			limit, stop := context.WithTimeout(o.client.life.Drained, drain)
 			defer stop()
-			waitFor(limit, drained.Done())
-			o.outOfTime.Store(drained.Err() == nil && hasGivenUp(cause) && o.client.closing.Err() == nil)
+			select {
+			case <-limit.Done():
+			case <-drained.Done():
+			}
+			o.outOfTime.Store(drained.Err() == nil && hasGivenUp(cause) && o.client.life.Closing.Err() == nil)
 		}
 		cancel(cause)
 	})
@@ -53,16 +58,10 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 	}
 }
 
-func (f *function) noteDrain(drain time.Duration) {
-	for old := f.innerDrain.Load(); old < int64(drain); old = f.innerDrain.Load() {
-		f.innerDrain.CompareAndSwap(old, int64(drain))
-	}
-}
-
 // innerDrain returns the time that calls of Once in the current run may need to finish.
 func (e *Election) innerDrain() time.Duration {
 	if f := e.run.Load(); f != nil {
-		return time.Duration(f.innerDrain.Load())
+		return f.InnerDrain()
 	}
 	return 0
 }
@@ -77,9 +76,9 @@ func hasGivenUp(cause error) bool {
 // cancelled must return during its term, or it would count as interrupted and use up an attempt.
 func (o *onceCall) timeToDrain(ctx context.Context) time.Duration {
 	drain := o.options.Drain
-	for f := o.client.functionOf(ctx); f != nil; f = f.outer() {
-		if f.retried && !f.returned.Load() && context.Cause(f) == ErrHandover {
-			left := f.leads.Remaining()
+	for f := o.client.life.FunctionOf(ctx); f != nil; f = f.Outer() {
+		if f.Retried && !f.HasReturned() && context.Cause(f) == ErrHandover {
+			left := f.Leads.Remaining()
 			drain = min(drain, left-min(left, o.client.params.RenewInterval)/2)
 		}
 	}

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/redact/hide"
-	"github.com/simba-go/simba/session"
 )
 
 // summarize lets operators see the result of a run of Once. It does not wait for the store. A run
@@ -31,23 +29,4 @@ func (o *onceCall) summarize(ctx context.Context, err error) {
 		return
 	}
 	c.tellSummarizer(s)
-}
-
-// tellSummarizer passes a result on, if the store can show it to operators.
-func (c *Client) tellSummarizer(result actor.Message) {
-	if c.view.Load().ExtendedNotes {
-		c.summarized.Store(true)
-		c.summarizer.Tell(result)
-	}
-}
-
-// flushSummaries writes the last results of Once before the session closes. It does not wait long
-// for a store that fails.
-func (c *Client) flushSummaries() {
-	if !c.summarized.Load() || c.view.Load().State != session.Live {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), min(c.params.RenewInterval/2, 2*time.Second))
-	defer cancel()
-	_, _ = actor.Ask(ctx, c.summarizer, job.Flush{})
 }

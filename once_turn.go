@@ -36,7 +36,7 @@ func (o *onceCall) takeTurn(ctx context.Context, fn TaskFunc) (result OnceResult
 		}
 	}()
 	for !hasTurn {
-		recheck, ok := o.client.admission(ctx)
+		recheck, ok := o.client.life.Admission(ctx)
 		if !ok {
 			return result, o.notStarted(ctx)
 		}

@@ -3,9 +3,11 @@ package simba
 import (
 	"time"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/taskresult"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -40,3 +42,15 @@ func (c *Client) jobEnv() job.Env {
 }
 
 func wallNanos() int64 { return time.Now().UnixNano() }
+
+func (c *Client) forResults() taskresult.Client {
+	return taskresult.Client{Label: c.label, RenewInterval: c.params.RenewInterval, Tell: c.tellSummarizer}
+}
+
+// tellSummarizer passes a result on, if the store can show it to operators.
+func (c *Client) tellSummarizer(result actor.Message) {
+	if c.view.Load().ExtendedNotes {
+		c.summarized.Store(true)
+		c.summarizer.Tell(result)
+	}
+}

@@ -146,7 +146,7 @@ func (c *Client) request(ctx context.Context, r permit.Request, how lock.Acquire
 		defer cancel()
 	}
 	l.ref = permit.NewTicket(c.permits, r, func() { c.unregister(l) })
-	if err := c.registerFor(c.quickCallerOf(ctx), l); err != nil {
+	if err := c.registerFor(c.life.QuickCallerOf(ctx), l); err != nil {
 		return nil, err
 	}
 	answer, err := c.askAdmitted(ctx, l.ref, how)

@@ -1,11 +1,10 @@
 package simba
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/simba-go/simba/internal/eventlog"
+	"github.com/simba-go/simba/internal/lifecycle"
 )
 
 // resource is an election, a group, a lock or a call of Once. Close ends all of them.
@@ -21,17 +20,39 @@ type drainer interface {
 	drainTime() time.Duration
 }
 
+func drainTimeOf(r resource) time.Duration {
+	if d, ok := r.(drainer); ok {
+		return d.drainTime()
+	}
+	return 0
+}
+
+// phaseOf returns the phase of Close that ends r. The caller holds c.mu.
+func phaseOf(r resource) lifecycle.Phase {
+	switch r := r.(type) {
+	case *Locks:
+		if r.isHeldWithoutFunction() {
+			return lifecycle.Release
+		}
+		return lifecycle.Cancel
+	case *onceCall:
+		if r.drainTime() == 0 {
+			return lifecycle.Cancel
+		}
+	}
+	return lifecycle.HandOver
+}
+
 // register adds r to those that Close ends. It fails once the client is closing.
-func (c *Client) register(r resource) error { return c.registerFor(caller{}, r) }
+func (c *Client) register(r resource) error { return c.registerFor(lifecycle.Caller{}, r) }
 
 // registerFor is register for the resource of a call. It fails if the client does not admit the caller.
-func (c *Client) registerFor(from caller, r resource) error {
+func (c *Client) registerFor(from lifecycle.Caller, r resource) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.admits(from) {
+	if !c.life.Add(from, r) {
 		return ErrClosed
 	}
-	c.resources[r] = from
 	if name, again := c.services.add(r); again {
 		c.events.Log(&eventlog.AboutClient, eventlog.NameUsedTwice(name))
 	}
@@ -42,12 +63,8 @@ func (c *Client) registerFor(from caller, r resource) error {
 func (c *Client) unregister(r resource) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, ok := c.resources[r]; !ok {
+	if !c.life.Remove(r) {
 		return
-	}
-	delete(c.resources, r)
-	if !c.drainsUntil.IsZero() && drainTimeOf(r) > 0 {
-		c.drainEnded = time.Now()
 	}
 	if name, last := c.services.remove(r); last {
 		c.events.Log(&eventlog.AboutClient, eventlog.NameUnused(name))
@@ -55,43 +72,4 @@ func (c *Client) unregister(r resource) {
 	if l, ok := r.(*Locks); ok {
 		l.removeFromIndex()
 	}
-	c.stopping.remove(r)
-}
-
-// stopBatch has the resources that Close has asked to stop, and waits for. The client's mutex guards it.
-type stopBatch struct {
-	left map[resource]struct{}
-	done chan struct{} // closed when none is left
-}
-
-func (b *stopBatch) remove(r resource) {
-	if _, ok := b.left[r]; !ok {
-		return
-	}
-	delete(b.left, r)
-	if len(b.left) == 0 {
-		close(b.done)
-	}
-}
-
-// stopResources asks the resources to stop for which pick returns true, and returns a channel that is
-// closed when they have ended. pick runs under c.mu. Only the channel of the latest call is served.
-func (c *Client) stopResources(pick func(resource, caller) bool) (done <-chan struct{}, count int) {
-	batch := stopBatch{left: make(map[resource]struct{}), done: make(chan struct{})}
-	c.mu.Lock()
-	for r, from := range c.resources {
-		if pick(r, from) {
-			batch.left[r] = struct{}{}
-		}
-	}
-	picked := slices.Collect(maps.Keys(batch.left))
-	c.stopping = batch
-	c.mu.Unlock()
-	if len(picked) == 0 {
-		close(batch.done)
-	}
-	for _, r := range picked {
-		r.requestStop()
-	}
-	return batch.done, len(picked)
 }

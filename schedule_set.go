@@ -83,7 +83,7 @@ func (c *Client) ScheduleSet(name string) (*ScheduleSet, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
-	if c.closing.Err() != nil {
+	if c.life.Closing.Err() != nil {
 		return nil, ErrClosed
 	}
 	if !c.storeKeepsNotes() {
@@ -94,7 +94,7 @@ func (c *Client) ScheduleSet(name string) (*ScheduleSet, error) {
 		client: c, name: name, done: make(chan struct{}),
 		running: make(map[string]*setSchedule), unlisted: make(map[string]struct{}),
 	}
-	s.active, s.cancel = context.WithCancel(c.closing)
+	s.active, s.cancel = context.WithCancel(c.life.Closing)
 	context.AfterFunc(s.active, s.awaitEnd)
 	return s, nil
 }
@@ -116,7 +116,7 @@ func (s *ScheduleSet) Update(entries []ScheduleEntry) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.client.closing.Err() != nil:
+	case s.client.life.Closing.Err() != nil:
 		return ErrClosed
 	case s.active.Err() != nil:
 		return &StoppedError{Name: s.name}

@@ -49,7 +49,7 @@ func (s *ScheduleSet) maintain() {
 	defer u.leaveSeat()
 	for ; s.active.Err() == nil; u.round++ {
 		err := u.runRound(s.active)
-		if err != nil && s.client.closing.Err() == nil && s.active.Err() == nil {
+		if err != nil && s.client.life.Closing.Err() == nil && s.active.Err() == nil {
 			s.log(eventlog.UpkeepFailed{Set: s.name, Err: err})
 		}
 		select {

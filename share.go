@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/taskresult"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -75,7 +76,7 @@ type Group struct {
 	elections  []atomic.Pointer[Election] // the latest one of each partition
 
 	failedAfter atomic.Int64 // how long the last failing task ran, in nanoseconds
-	presence    presence
+	presence    taskresult.Presence
 }
 
 // Share joins the group name, whose members share its partitions, numbered from 0. Each partition belongs to one member
@@ -105,7 +106,7 @@ func (c *Client) Share(name string, partitions int, fn PartitionFunc, opts ...Sh
 		return nil, err
 	}
 	g := &Group{client: c, name: name, partitions: partitions, fn: fn, run: cfg.run, done: make(chan struct{}), elections: make([]atomic.Pointer[Election], partitions)}
-	g.presence = presence{client: c, group: name}
+	g.presence = taskresult.Presence{Client: c.forResults(), Group: name}
 	c.members.mu.Lock()
 	waits := c.members.add(g)
 	g.ref = c.system.Spawn("group "+name, onExit{g.ended, group.New(group.Config{
@@ -183,12 +184,12 @@ func (g *Group) elect(partition int, gate *group.Gate) actor.Ref {
 	cfg.about = observe.Record{Kind: observe.KindPartition, Group: g.name, Partition: partition}
 	cfg.task = func(ctx context.Context, t *Term) error { return g.fn(ctx, partition, t) }
 	if cfg.plan == nil {
-		results := &taskResults{client: g.client, failedAfter: &g.failedAfter}
+		results := &taskresult.Recorder{Client: g.client.forResults(), FailedAfter: &g.failedAfter}
 		var last *Term // the tasks of an election run one at a time
-		cfg.task = results.around(func(ctx context.Context, t *Term) error {
+		cfg.task = recorded(results, func(ctx context.Context, t *Term) error {
 			if t != last {
 				last = t
-				g.presence.work()
+				g.presence.Work()
 			}
 			return g.fn(ctx, partition, t)
 		})
@@ -209,7 +210,7 @@ func (g *Group) ended() {
 
 // requestStop implements resource.
 func (g *Group) requestStop() {
-	g.presence.leave()
+	g.presence.Leave()
 	g.ref.Tell(actor.NewRequest(group.Leave{}, discardReply{}))
 }
 
@@ -239,7 +240,7 @@ func (g *Group) Leave(ctx context.Context) error {
 		g.requestStop()
 		return nil
 	}
-	g.presence.leave()
+	g.presence.Leave()
 	return ignoreClosed(g.client.askToDrain(ctx, g.drainTime(), g.ref, group.Leave{}, "leaving the group", g.name))
 }
 

@@ -19,7 +19,7 @@ func (c *Client) watchSleep() {
 	lastClock, lastAwake := clock.Now(), time.Now()
 	for {
 		select {
-		case <-c.stopped.Done():
+		case <-c.life.Stopped.Done():
 			return
 		case <-ticker.C:
 			now, awake := clock.Now(), time.Now()

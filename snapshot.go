@@ -175,7 +175,7 @@ func (c *Client) lockSnapshots() []LockSnapshot {
 	var terms []*Term
 	var tickets []*Locks
 	c.mu.Lock()
-	for r := range c.resources {
+	for r := range c.life.All() {
 		if l, ok := r.(*Locks); ok {
 			if _, ok := l.ref.(*permit.Ticket); ok && l.terms != nil {
 				tickets = append(tickets, l)

@@ -41,8 +41,8 @@ func (c *Client) watchDeaths(ctx context.Context) {
 	w.Check(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closing.Err() == nil { // a panic of the engine closes the client
-		c.running.Go(func() { w.Run(c.closing) })
+	if c.life.Closing.Err() == nil { // a panic of the engine closes the client
+		c.running.Go(func() { w.Run(c.life.Closing) })
 	}
 }
 

@@ -1,0 +1,134 @@
+package lifecycle
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+)
+
+// BeginClosing refuses the callers outside of functions, and returns how long the first phase may
+// take. It needs the mutex.
+func (g *Registry[R]) BeginClosing() time.Duration {
+	g.Closing.reach()
+	var hasWork [Release + 1]bool
+	for r, from := range g.resources {
+		g.drain = max(g.drain, g.config.Drain(r))
+		if !from.isInside() {
+			hasWork[g.config.Phase(r)] = true
+		}
+	}
+	g.firstPhase, g.drainsUntil = g.drain, time.Now().Add(g.drain)
+	if hasWork[HandOver] && hasWork[Cancel] {
+		g.firstPhase += g.config.RenewInterval
+	}
+	return g.firstPhase
+}
+
+// EndAll runs the phases, after BeginClosing. It stops waiting one lease duration after the first
+// phase, when every handover has ended. What is left then are tasks that ignore their contexts and
+// callbacks that do not return. The channel is closed when those have ended too.
+func (g *Registry[R]) EndAll(lease time.Duration) <-chan struct{} {
+	// No function drains for longer, even if it starts later.
+	defer time.AfterFunc(g.drain, g.Drained.reach).Stop()
+	defer g.Drained.reach()
+	ctx, cancel := g.untilAfterDrains(context.Background(), g.firstPhase-g.drain+lease)
+	defer cancel()
+
+	g.handOver(ctx)
+	g.endFunctions(ctx)
+	g.config.Mutex.Lock() // no resource is added after this
+	g.Stopped.reach()
+	g.config.Mutex.Unlock()
+	ended, _ := g.stop(Release)
+	waitFor(ctx, ended)
+	return ended
+}
+
+// stop stops the resources up to a phase, and returns a channel that is closed when they have ended.
+// Only the channel of the latest call is served. Before the last phase, it leaves a resource to the
+// function that has started it.
+func (g *Registry[R]) stop(upTo Phase) (ended <-chan struct{}, count int) {
+	g.config.Mutex.Lock()
+	g.stopping, g.allStopped = make(map[R]struct{}), make(chan struct{})
+	for r, from := range g.resources {
+		if upTo == Release || g.config.Phase(r) <= upTo && !from.isInside() {
+			g.stopping[r] = struct{}{}
+		}
+	}
+	picked := slices.Collect(maps.Keys(g.stopping))
+	g.config.Mutex.Unlock()
+	if len(picked) == 0 {
+		close(g.allStopped)
+	}
+	for _, r := range picked {
+		g.config.Stop(r)
+	}
+	return g.allStopped, len(picked)
+}
+
+// handOver is the first phase of Close.
+func (g *Registry[R]) handOver(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, g.firstPhase)
+	defer cancel()
+	ctx, cancel = g.untilAfterDrains(ctx, g.config.RenewInterval)
+	defer cancel()
+	ended, _ := g.stop(HandOver)
+	waitFor(ctx, ended)
+}
+
+// endFunctions cancels the outermost functions, and waits until all have returned. A function may leave
+// calls behind on other goroutines, which are the outermost ones of the next round.
+func (g *Registry[R]) endFunctions(ctx context.Context) {
+	for ctx.Err() == nil {
+		ended, count := g.stop(Cancel)
+		if count == 0 {
+			return
+		}
+		waitFor(ctx, ended)
+	}
+}
+
+// untilAfterDrains returns a context that ends when nothing has drained for d.
+func (g *Registry[R]) untilAfterDrains(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		g.AwaitDrains(ctx, d)
+		cancel()
+	}()
+	return ctx, cancel
+}
+
+// AwaitDrains waits until nothing has drained for d. It returns false if ctx is done first.
+func (g *Registry[R]) AwaitDrains(ctx context.Context, d time.Duration) bool {
+	for left := d; left > 0; left = d - g.sinceDrains() {
+		select {
+		case <-time.After(left):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// sinceDrains returns for how long nothing has drained. An idle schedule ends immediately, so its
+// Drain does not count.
+func (g *Registry[R]) sinceDrains() time.Duration {
+	g.config.Mutex.Lock()
+	defer g.config.Mutex.Unlock()
+	since := time.Since(g.drainEnded)
+	for r := range g.resources {
+		if g.config.Drain(r) > 0 {
+			since = 0
+			break
+		}
+	}
+	return max(since, time.Since(g.drainsUntil))
+}
+
+func waitFor(ctx context.Context, done <-chan struct{}) {
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
