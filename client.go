@@ -4,20 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/eventlog"
-	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/internal/liveness"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/task"
 )
@@ -78,12 +74,6 @@ type Client struct {
 	otherSchedules atomic.Value // see access.Parts.ShowSchedules
 }
 
-// The names of the two actors that a client cannot work without.
-const (
-	sessionActor = "session"
-	storeActor   = "store"
-)
-
 // Open opens a session at the store and returns the client. It retries until it succeeds or ctx
 // is done, because the store may be unavailable for a moment; then the error is an [*OpenError].
 // Invalid options are a [*ParamsError].
@@ -109,92 +99,6 @@ func Open(ctx context.Context, store Store, opts ...Option) (*Client, error) {
 	}
 	c.watchDeaths(ctx)
 	return c, nil
-}
-
-func newClient(o *options, params session.Params) *Client {
-	events := eventlog.New(o.logger, o.events)
-	c := &Client{
-		params:   params,
-		label:    o.label,
-		events:   events,
-		lockSink: events.Sink(observe.Record{Kind: observe.KindLock}),
-		executor: o.executor,
-		openedAt: time.Now(),
-		callers:  task.NewCallerTracker(),
-		closed:   make(chan struct{}),
-		locks:    make(map[string]*Locks),
-		keys:     make(map[nameAndKey]*keyTurn),
-
-		locksAreQuiet: events.IgnoresLocks,
-	}
-	c.life = lifecycle.New(lifecycle.Config[resource]{
-		Mutex: &c.mu, Callers: c.callers, RenewInterval: params.RenewInterval,
-		Phase: phaseOf, Drain: drainTimeOf, Stop: resource.requestStop,
-	})
-	return c
-}
-
-// start spawns the actors of the store and the session.
-func (c *Client) start(store Store, o *options) {
-	c.mu.Lock() // if an actor panics at once, startClosing waits here until c.session is set
-	defer c.mu.Unlock()
-	c.system = actor.NewSystem(actor.WithClock(o.clock), actor.WithErrors(c.engineError), actor.WithUrgent(session.Urgent))
-	c.storeKeepsNotes = func() bool { return c.probeNotes(store) }
-	c.storeName, c.tokensAreTimes = packageName(store), backend.TokensAreTimes(store)
-	c.session = c.system.SpawnWith(sessionActor, func(self actor.Ref) actor.Behavior {
-		// The session sends most messages to the store, and the store's actor never blocks.
-		c.store = c.system.SpawnOn(self, storeActor, store.Behavior())
-		return session.New(session.Config{
-			Params: c.params, Label: c.label, Store: c.store, Clock: o.clock, Sink: c.events.Sink(eventlog.AboutClient), View: &c.view, Client: c,
-		})
-	})
-	c.spreader = c.system.SpawnOn(c.session, "spreader", group.NewSpreader())
-	spawn := func(name string, b actor.Behavior) actor.Ref { return c.system.SpawnOn(c.session, name, b) }
-	c.permits = spawn("permits", permit.New(permit.Config{Session: c.session, Store: c.store, Params: c.params, Sink: c.lockSink, Spawn: spawn}))
-	c.notes = c.system.Spawn("notes", job.NewBatcher(job.BatcherConfig{
-		Store: c.store, Timeout: c.params.RenewInterval, Sink: c.events.Sink(eventlog.AboutClient),
-		Session: c.view.Load,
-	}))
-	c.startOperatorActors()
-	if _, scheduled := c.system.Clock().(actor.Scheduler); !scheduled { // its timers are never late
-		c.running.Go(c.watchSleep)
-	}
-}
-
-// probeNotes asks the store whether it keeps notes, with a request that changes nothing. Without a
-// prompt answer it assumes so: a feature that needs notes then reports the error when it uses them.
-func (c *Client) probeNotes(store Store) bool {
-	if _, ok := store.(backend.NoteStore); ok {
-		return true
-	}
-	reply := make(firstReply, 1)
-	call := backend.Call{ID: 1, ReplyTo: reply, Timeout: min(time.Second, c.params.RenewInterval)}
-	c.store.Tell(&backend.NoteRequest{Call: call, Session: c.view.Load().Session, Lease: backend.Lease{Name: "simba.probe", Token: 1}})
-	select {
-	case answer := <-reply:
-		a, ok := answer.(*backend.NoteAnswer)
-		return !ok || !errors.Is(a.Err, backend.ErrNoNotes)
-	case <-time.After(call.Timeout):
-		return true
-	}
-}
-
-// packageName returns the name of the package that defines the type of a store.
-func packageName(store Store) string {
-	name, _, _ := strings.Cut(strings.TrimLeft(fmt.Sprintf("%T", store), "*"), ".")
-	return name
-}
-
-func (c *Client) awaitOpen(ctx context.Context) error {
-	_, err := c.askAdmitted(ctx, c.session, session.AwaitOpen{})
-	if err == nil {
-		return nil
-	}
-	e := &OpenError{Cause: err}
-	if view := c.view.Load(); view != nil {
-		e.Last = view.LastErr
-	}
-	return e
 }
 
 // ask sends a request to an actor and waits for the answer, or until ctx is done.
@@ -307,22 +211,6 @@ type discardReply struct{}
 func (discardReply) Tell(actor.Message) {}
 func (discardReply) String() string     { return "discarded reply" }
 
-// engineError handles an error that an actor could not handle: a bug of the engine, or of a store
-// that implements the protocol itself. A panic of the session or the store closes the client. Its
-// terms have ended by then, or end at their deadline.
-func (c *Client) engineError(err error) {
-	var p *actor.PanicError
-	panicked := errors.As(err, &p)
-	if watch, ok := errors.AsType[*backend.WatchError](err); ok && !panicked { // an outage, and no bug
-		c.events.Emit(&eventlog.AboutClient, observe.CallFailed{Operation: observe.Watch, Err: watch.Err})
-		return
-	}
-	c.events.Emit(&eventlog.AboutClient, observe.EngineFailed{Err: err})
-	if panicked && (p.Where == sessionActor || p.Where == storeActor) {
-		c.startClosing()
-	}
-}
-
 // checkMayWait returns [ErrInline] if the caller runs on the engine's loop, which must not wait.
 func (c *Client) checkMayWait() error {
 	if c.callers.OnEngineLoop() {
@@ -352,3 +240,14 @@ func receive[T any](ctx context.Context, c *Client, ch <-chan T) (value T, err e
 		}
 	}
 }
+
+// NameFor turns any text, such as an e-mail address, a path or a title in Chinese, into a valid
+// name. Different texts have different names, short of a collision of 128 bits of SHA-256. The
+// result is the same in every process and in every version of Simba.
+//
+// A valid name is returned unchanged. Any other text becomes at most 96 characters: its beginning,
+// with _ for each run of invalid characters, then "--" and 32 hexadecimal digits of its hash. So
+// does a valid name with such an ending; do not apply NameFor twice.
+//
+// The text is compared byte by byte. Normalise case and Unicode first if they should not matter.
+func NameFor(text string) string { return backend.NameFor(text) }

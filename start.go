@@ -1,0 +1,257 @@
+package simba
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/eventlog"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/lifecycle"
+	"github.com/simba-go/simba/internal/liveness"
+	"github.com/simba-go/simba/internal/taskresult"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/session"
+	"github.com/simba-go/simba/task"
+)
+
+// This file has what Open starts.
+
+// The names of the two actors that a client cannot work without.
+const (
+	sessionActor = "session"
+	storeActor   = "store"
+)
+
+func newClient(o *options, params session.Params) *Client {
+	events := eventlog.New(o.logger, o.events)
+	c := &Client{
+		params:   params,
+		label:    o.label,
+		events:   events,
+		lockSink: events.Sink(observe.Record{Kind: observe.KindLock}),
+		executor: o.executor,
+		openedAt: time.Now(),
+		callers:  task.NewCallerTracker(),
+		closed:   make(chan struct{}),
+		locks:    make(map[string]*Locks),
+		keys:     make(map[nameAndKey]*keyTurn),
+
+		locksAreQuiet: events.IgnoresLocks,
+	}
+	c.life = lifecycle.New(lifecycle.Config[resource]{
+		Mutex: &c.mu, Callers: c.callers, RenewInterval: params.RenewInterval,
+		Phase: phaseOf, Drain: drainTimeOf, Stop: resource.requestStop,
+	})
+	return c
+}
+
+// start spawns the actors of the store and the session.
+func (c *Client) start(store Store, o *options) {
+	c.mu.Lock() // if an actor panics at once, startClosing waits here until c.session is set
+	defer c.mu.Unlock()
+	c.system = actor.NewSystem(actor.WithClock(o.clock), actor.WithErrors(c.engineError), actor.WithUrgent(session.Urgent))
+	c.storeKeepsNotes = func() bool { return c.probeNotes(store) }
+	c.storeName, c.tokensAreTimes = packageName(store), backend.TokensAreTimes(store)
+	c.session = c.system.SpawnWith(sessionActor, func(self actor.Ref) actor.Behavior {
+		// The session sends most messages to the store, and the store's actor never blocks.
+		c.store = c.system.SpawnOn(self, storeActor, store.Behavior())
+		return session.New(session.Config{
+			Params: c.params, Label: c.label, Store: c.store, Clock: o.clock, Sink: c.events.Sink(eventlog.AboutClient), View: &c.view, Client: c,
+		})
+	})
+	c.spreader = c.system.SpawnOn(c.session, "spreader", group.NewSpreader())
+	spawn := func(name string, b actor.Behavior) actor.Ref { return c.system.SpawnOn(c.session, name, b) }
+	c.permits = spawn("permits", permit.New(permit.Config{Session: c.session, Store: c.store, Params: c.params, Sink: c.lockSink, Spawn: spawn}))
+	c.notes = c.system.Spawn("notes", job.NewBatcher(job.BatcherConfig{
+		Store: c.store, Timeout: c.params.RenewInterval, Sink: c.events.Sink(eventlog.AboutClient),
+		Session: c.view.Load,
+	}))
+	c.startOperatorActors()
+	if _, scheduled := c.system.Clock().(actor.Scheduler); !scheduled { // its timers are never late
+		c.running.Go(c.watchSleep)
+	}
+}
+
+// probeNotes asks the store whether it keeps notes, with a request that changes nothing. Without a
+// prompt answer it assumes so: a feature that needs notes then reports the error when it uses them.
+func (c *Client) probeNotes(store Store) bool {
+	if _, ok := store.(backend.NoteStore); ok {
+		return true
+	}
+	reply := make(firstReply, 1)
+	call := backend.Call{ID: 1, ReplyTo: reply, Timeout: min(time.Second, c.params.RenewInterval)}
+	c.store.Tell(&backend.NoteRequest{Call: call, Session: c.view.Load().Session, Lease: backend.Lease{Name: "simba.probe", Token: 1}})
+	select {
+	case answer := <-reply:
+		a, ok := answer.(*backend.NoteAnswer)
+		return !ok || !errors.Is(a.Err, backend.ErrNoNotes)
+	case <-time.After(call.Timeout):
+		return true
+	}
+}
+
+// packageName returns the name of the package that defines the type of a store.
+func packageName(store Store) string {
+	name, _, _ := strings.Cut(strings.TrimLeft(fmt.Sprintf("%T", store), "*"), ".")
+	return name
+}
+
+func (c *Client) awaitOpen(ctx context.Context) error {
+	_, err := c.askAdmitted(ctx, c.session, session.AwaitOpen{})
+	if err == nil {
+		return nil
+	}
+	e := &OpenError{Cause: err}
+	if view := c.view.Load(); view != nil {
+		e.Last = view.LastErr
+	}
+	return e
+}
+
+// engineError handles an error that an actor could not handle: a bug of the engine, or of a store
+// that implements the protocol itself. A panic of the session or the store closes the client. Its
+// terms have ended by then, or end at their deadline.
+func (c *Client) engineError(err error) {
+	var p *actor.PanicError
+	panicked := errors.As(err, &p)
+	if watch, ok := errors.AsType[*backend.WatchError](err); ok && !panicked { // an outage, and no bug
+		c.events.Emit(&eventlog.AboutClient, observe.CallFailed{Operation: observe.Watch, Err: watch.Err})
+		return
+	}
+	c.events.Emit(&eventlog.AboutClient, observe.EngineFailed{Err: err})
+	if panicked && (p.Where == sessionActor || p.Where == storeActor) {
+		c.startClosing()
+	}
+}
+
+// Package schedule/jobs works with a client through these parts, which are not exported.
+func init() {
+	access.Client = func(client any) access.Parts {
+		c := client.(*Client)
+		return access.Parts{
+			Env: c.jobEnv(), Store: c.store, System: c.system, Label: c.label, Closed: c.closed,
+			ScheduleEvents: c.events.Sink(observe.Record{Kind: observe.KindSchedule}),
+			ShowSchedules:  c.otherSchedules.Store,
+		}
+	}
+}
+
+// startOperatorActors starts the actors through which operators see and control the jobs of a
+// client. They are idle until it leads something or runs a key.
+func (c *Client) startOperatorActors() {
+	env := c.jobEnv()
+	summaries := job.SummarizerConfig{Env: env, Wall: wallNanos, Events: c.events.Sink(eventlog.AboutClient)}
+	c.summarizer = c.system.Spawn("summarizer", job.NewSummarizer(summaries))
+	env.Sink = summaries.Events
+	c.listener = c.system.Spawn("listener", job.NewListener(env))
+}
+
+// jobEnv returns the parts of the client that the actors of package job use.
+func (c *Client) jobEnv() job.Env {
+	return job.Env{
+		Session: c.session, Store: c.notes, Paced: true,
+		Timeout: c.params.RenewInterval, MinBackoff: c.params.MinBackoff, Sink: observe.Discard,
+	}
+}
+
+func wallNanos() int64 { return time.Now().UnixNano() }
+
+func (c *Client) forResults() taskresult.Client {
+	return taskresult.Client{Label: c.label, RenewInterval: c.params.RenewInterval, Tell: c.tellSummarizer}
+}
+
+// tellSummarizer passes a result on, if the store can show it to operators.
+func (c *Client) tellSummarizer(result actor.Message) {
+	if c.view.Load().ExtendedNotes {
+		c.summarized.Store(true)
+		c.summarizer.Tell(result)
+	}
+}
+
+// watchSleep makes the session check its deadline within a second after the machine has slept. The
+// session's own timer is late then, because timers do not count the time asleep. This matters to code
+// that waits for [Term.Done]. [Term.Valid] does not need it, because it reads the clock.
+func (c *Client) watchSleep() {
+	const period, tolerance = time.Second, 10 * time.Millisecond
+	ticker := time.NewTicker(period)
+	defer ticker.Stop()
+	clock := c.system.Clock()
+	// clock counts the time asleep, and time.Now does not. clock is always read first: if the machine
+	// falls asleep between the two readings, the next comparison shows it.
+	lastClock, lastAwake := clock.Now(), time.Now()
+	for {
+		select {
+		case <-c.life.Stopped.Done():
+			return
+		case <-ticker.C:
+			now, awake := clock.Now(), time.Now()
+			if now.Sub(lastClock)-awake.Sub(lastAwake) > tolerance {
+				c.session.Tell(session.Check{})
+			}
+			lastClock, lastAwake = now, awake
+		}
+	}
+}
+
+// createLivenessFile creates the file of [WithFastTakeover], unless dir is empty.
+func (c *Client) createLivenessFile(dir string) (err error) {
+	if dir == "" {
+		return nil
+	}
+	c.liveness, err = liveness.Create(dir, c.params.Lease)
+	if errors.Is(err, errors.ErrUnsupported) {
+		c.warnOfSlowTakeover(err)
+	} else if err != nil {
+		return paramsError([]error{fmt.Errorf("WithFastTakeover needs a writable directory: %w", err)})
+	}
+	return nil
+}
+
+func (c *Client) warnOfSlowTakeover(err error) {
+	c.events.Log(&eventlog.AboutClient, eventlog.SlowTakeover{Err: err})
+}
+
+// watchDeaths closes the sessions of processes that have ended, now and until the client closes. ctx
+// bounds the first round.
+func (c *Client) watchDeaths(ctx context.Context) {
+	if c.liveness == nil {
+		return
+	}
+	w := &liveness.Watcher{
+		File: c.liveness, CloseSession: c.closeDeadSession, Failed: c.warnOfSlowTakeover,
+		Session: func() string { return c.view.Load().Session },
+	}
+	w.Check(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.life.Closing.Err() == nil { // a panic of the engine closes the client
+		c.running.Go(func() { w.Run(c.life.Closing) })
+	}
+}
+
+// closeDeadSession closes the session of a different process, and reports whether the store has
+// confirmed it.
+func (c *Client) closeDeadSession(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.params.RenewInterval)
+	defer cancel()
+	reply := make(firstReply, 1)
+	c.store.Tell(&backend.CloseRequest{Call: backend.Call{ID: 1, ReplyTo: reply, Timeout: c.params.RenewInterval}, Session: id})
+	select {
+	case answer := <-reply:
+		if a, ok := answer.(*backend.CloseAnswer); !ok || a.Err != nil {
+			return false
+		}
+		c.events.Log(&eventlog.AboutClient, eventlog.DeadSessionClosed{Session: id})
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
