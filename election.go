@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/internal/assembly"
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/lifecycle"
+	"github.com/simba-go/simba/internal/scheduleset"
 	"github.com/simba-go/simba/internal/taskresult"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
@@ -112,6 +113,7 @@ type electionConfig struct {
 	slot         *atomic.Pointer[Election] // shows an election of a group before its task can start
 	onResult     func(error)               // receives the result of a task that returned during its term; may be nil
 	plan         *schedule.Plan            // when to run the task; nil to run it once per term
+	set          actor.Ref                 // the set that starts the schedule, or nil
 	results      *taskresult.Recorder      // of the task of Run; otherwise nil
 	afterReturn  Policy
 	afterFailure Policy
@@ -246,7 +248,7 @@ func (c *Client) elect(name string, cfg electionConfig) (*Election, error) {
 		Executor: task.Executor(c.executor), Callers: c.callers, Running: &c.running,
 	}
 	if cfg.plan != nil {
-		e.schedule, e.drain = &Schedule{election: e}, cfg.plan.Drain
+		e.schedule, e.drain = &Schedule{election: e, set: cfg.set}, cfg.plan.Drain
 		hostConfig.Drains = e.drain > 0
 		cfg.task = e.schedule.withTick(cfg.task, cfg.plan.RunTimeout)
 	}
@@ -337,6 +339,9 @@ func (e *Election) ended() {
 	}
 	e.client.unregister(e)
 	close(e.done)
+	if e.schedule != nil && e.schedule.set != nil {
+		e.schedule.set.Tell(scheduleset.Ended{Name: e.name})
+	}
 }
 
 // requestStop implements resource.

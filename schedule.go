@@ -18,6 +18,7 @@ import (
 type Schedule struct {
 	election *Election
 	ref      actor.Ref
+	set      actor.Ref // the set that has started it, or nil
 	view     atomic.Pointer[schedule.Snapshot]
 	progress atomic.Pointer[schedule.Progress]
 }
@@ -234,13 +235,14 @@ func (c *Client) Schedule(name string, when When, fn TaskFunc, opts ...ScheduleO
 	if err != nil {
 		return nil, err
 	}
-	return c.startSchedule(name, plan, fn)
+	return c.startSchedule(name, plan, fn, nil)
 }
 
-// startSchedule starts the election of a schedule whose arguments are valid.
-func (c *Client) startSchedule(name string, plan *schedule.Plan, fn TaskFunc) (*Schedule, error) {
+// startSchedule starts the election of a schedule whose arguments are valid. set may be nil.
+func (c *Client) startSchedule(name string, plan *schedule.Plan, fn TaskFunc, set actor.Ref) (*Schedule, error) {
 	e, err := c.elect(name, electionConfig{
-		task: fn, plan: plan, afterReturn: Hold, afterFailure: Hold, about: observe.Record{Kind: observe.KindSchedule},
+		task: fn, plan: plan, set: set, afterReturn: Hold, afterFailure: Hold,
+		about: observe.Record{Kind: observe.KindSchedule},
 	})
 	if err != nil {
 		return nil, err

@@ -1,20 +1,20 @@
 package simba
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/scheduleset"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/session"
 )
 
 // ScheduleEntry is one schedule in the list of a [ScheduleSet].
@@ -36,19 +36,15 @@ const FieldName ScheduleField = "name"
 // customer. Processes that use the same name for their sets share the schedules evenly. All
 // methods are safe for concurrent use.
 type ScheduleSet struct {
-	client *Client
-	name   string
-	active context.Context // done once the set or its client stops
-	cancel context.CancelFunc
-	work   sync.WaitGroup // the goroutines that maintain the set and wait for its schedules
-	done   chan struct{}
+	client  *Client
+	name    string
+	ref     actor.Ref
+	done    chan struct{}
+	stopped atomic.Bool // Stop was called
 
-	mu       sync.Mutex
-	started  bool                    // Update was called
-	wanted   map[string]*setVersion  // the last valid version of each entry, by job name
-	running  map[string]*setSchedule // the schedules that have not ended, by job name
-	refused  map[string]string       // the errors of the invalid entries in the last list
-	unlisted map[string]struct{}     // jobs that may need to be marked as removed; see retire
+	mu      sync.Mutex         // orders the calls of Update
+	wanted  scheduleset.Update // the last valid version of each entry; nil before the first list
+	refused map[string]string  // the errors of the invalid entries in the last list
 }
 
 // setSettings are the parts of an entry that a running schedule cannot change.
@@ -60,18 +56,23 @@ type setSettings struct {
 // setVersion is a valid entry. An edit of its settings makes a new version.
 type setVersion struct {
 	setSettings
-	plan *schedule.Plan
-	fn   atomic.Pointer[TaskFunc]
+	client *Client
+	plan   *schedule.Plan
+	fn     atomic.Pointer[TaskFunc]
 }
 
 func (v *setVersion) run(ctx context.Context, t *Term) error { return (*v.fn.Load())(ctx, t) }
 
-// setSchedule is the schedule that runs one version. A job has at most one in each set.
-type setSchedule struct {
-	*Schedule
-	version *setVersion
-	ending  bool // it stops after its current run
-	offers  offers
+// Start implements [scheduleset.Version].
+func (v *setVersion) Start(name string, set actor.Ref) (scheduleset.Job, bool) {
+	s, err := v.client.startSchedule(name, v.plan, v.run, set)
+	if err != nil {
+		return scheduleset.Job{}, false
+	}
+	return scheduleset.Job{
+		Election: s.election.ref, Plan: v.plan,
+		Status: &s.election.view, View: &s.view, Progress: &s.progress,
+	}, true
 }
 
 // ScheduleSet returns an empty set of schedules; [ScheduleSet.Update] fills it. All processes that
@@ -90,14 +91,26 @@ func (c *Client) ScheduleSet(name string) (*ScheduleSet, error) {
 		const problem = "this store cannot keep notes, which a set of schedules needs; use a different store"
 		return nil, &ScheduleError{Name: name, Field: FieldDurable, Problem: problem}
 	}
-	s := &ScheduleSet{
-		client: c, name: name, done: make(chan struct{}),
-		running: make(map[string]*setSchedule), unlisted: make(map[string]struct{}),
+	s := &ScheduleSet{client: c, name: name, done: make(chan struct{})}
+	s.ref = c.system.Spawn("set "+name, onExit{s.ended, scheduleset.New(scheduleset.Config{
+		Name: name, Env: c.jobEnv(), Store: c.store, Session: &c.view, Wall: schedule.WallClock,
+		Log: s.log, LockSink: c.lockSink,
+	})})
+	if err := c.register(s); err != nil {
+		c.system.Stop(s.ref)
+		return nil, err
 	}
-	s.active, s.cancel = context.WithCancel(c.life.Closing)
-	context.AfterFunc(s.active, s.awaitEnd)
 	return s, nil
 }
+
+// ended is called when the set's actor has ended.
+func (s *ScheduleSet) ended() {
+	s.client.unregister(s)
+	close(s.done)
+}
+
+// requestStop implements resource.
+func (s *ScheduleSet) requestStop() { s.ref.Tell(actor.NewRequest(scheduleset.Stop{}, discardReply{})) }
 
 // Name returns the name of the set.
 func (s *ScheduleSet) Name() string { return s.name }
@@ -113,40 +126,34 @@ func (s *ScheduleSet) Name() string { return s.name }
 // holds a [*ScheduleError] for each problem, and the log has each new one. After Stop, the error is
 // a [*StoppedError], and after Close it is [ErrClosed].
 func (s *ScheduleSet) Update(entries []ScheduleEntry) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.client.life.Closing.Err() != nil:
-		return ErrClosed
-	case s.active.Err() != nil:
-		return &StoppedError{Name: s.name}
+	if err := s.checkActive(); err != nil {
+		return err
 	}
-	before := s.wanted
-	err := s.read(entries)
-	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if _, listed := s.wanted[name]; !listed && CheckName(name) == nil {
-			s.unlisted[name] = struct{}{}
-			s.match(name)
-		}
-	}
-	for _, e := range entries {
-		name := s.jobName(e)
-		delete(s.unlisted, name)
-		s.match(name)
-	}
-	if !s.started {
-		s.started = true
-		s.work.Go(s.maintain)
+	reply := make(firstReply, 1)
+	err := s.send(entries, reply)
+	if <-reply != (session.Done{}) { // the actor has ended meanwhile
+		return cmp.Or[error](s.checkActive(), &StoppedError{Name: s.name})
 	}
 	return err
 }
 
+func (s *ScheduleSet) checkActive() error {
+	switch {
+	case s.client.life.Closing.Err() != nil:
+		return ErrClosed
+	case s.stopped.Load():
+		return &StoppedError{Name: s.name}
+	}
+	return nil
+}
+
 func (s *ScheduleSet) jobName(e ScheduleEntry) string { return job.InSet(s.name, e.Name) }
 
-// read replaces s.wanted and s.refused. An entry that never had a valid version is wanted as nil,
-// so that its job is not taken for a removed one. The caller holds s.mu.
-func (s *ScheduleSet) read(entries []ScheduleEntry) error {
-	wanted, refused := make(map[string]*setVersion, len(entries)), make(map[string]string)
+// send passes the valid versions of the entries to the actor, and returns the problems.
+func (s *ScheduleSet) send(entries []ScheduleEntry, replyTo actor.Ref) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wanted, refused := make(scheduleset.Update, len(entries)), make(map[string]string)
 	var problems []error
 	for _, e := range entries {
 		name := s.jobName(e)
@@ -166,16 +173,17 @@ func (s *ScheduleSet) read(entries []ScheduleEntry) error {
 		}
 	}
 	s.wanted, s.refused = wanted, refused
+	s.ref.Tell(actor.NewRequest(wanted, replyTo))
 	return joinErrors(problems...)
 }
 
 // version returns the version for an entry. That is the previous one, or nil, if the settings are
 // the same or the entry is invalid. The caller holds s.mu.
-func (s *ScheduleSet) version(name string, e ScheduleEntry) (*setVersion, error) {
-	previous := s.wanted[name]
+func (s *ScheduleSet) version(name string, e ScheduleEntry) (scheduleset.Version, error) {
+	previous, _ := s.wanted[name].(*setVersion)
 	options, optionsErr := applyScheduleOptions(name, e.Options)
 	options.Durable, options.Set = true, s.name
-	next := &setVersion{setSettings: setSettings{e.When, options}}
+	next := &setVersion{setSettings: setSettings{e.When, options}, client: s.client}
 	var planErr error
 	if previous != nil && previous.setSettings == next.setSettings {
 		next = previous
@@ -183,9 +191,9 @@ func (s *ScheduleSet) version(name string, e ScheduleEntry) (*setVersion, error)
 		next.plan, planErr = schedule.NewPlan(name, schedule.When(e.When), options)
 	}
 	if err := joinErrors(checkEntryName(name, e), optionsErr, planErr, checkScheduleFunc(name, e.Func)); err != nil {
-		return previous, err
+		return s.wanted[name], err
 	}
-	if s.started && next != previous {
+	if s.wanted != nil && next != previous {
 		next.plan.EditedAt = previous.editedAt(e.When)
 	}
 	next.fn.Store(&e.Func)
@@ -211,55 +219,12 @@ func checkEntryName(name string, e ScheduleEntry) error {
 	return nil
 }
 
-// match takes the next step towards the wanted version of a job. The caller holds s.mu.
-func (s *ScheduleSet) match(name string) {
-	current, wanted := s.running[name], s.wanted[name]
-	switch {
-	case current == nil && wanted != nil:
-		s.start(name, wanted)
-	case current != nil && current.version != wanted && !current.ending:
-		current.ending = true
-		current.tell(election.Stop{Finish: true})
-	}
-}
-
-// start starts the schedule of a version. When it has ended, the next version starts.
-func (s *ScheduleSet) start(name string, v *setVersion) {
-	started, err := s.client.startSchedule(name, v.plan, v.run)
-	if err != nil {
-		return // the client is closing
-	}
-	s.running[name] = &setSchedule{Schedule: started, version: v}
-	s.work.Go(func() {
-		<-started.Done()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		requested := s.running[name].ending
-		delete(s.running, name)
-		// After a panic of the engine, the next Update starts the schedule again.
-		if requested && s.active.Err() == nil {
-			s.match(name)
-		}
-	})
-}
-
-// tell sends the election a request, and does not wait for the answer.
-func (s *setSchedule) tell(request actor.Message) {
-	s.election.ref.Tell(actor.NewRequest(request, discardReply{}))
-}
-
 // Stop ends all schedules of this process like [Schedule.Stop], and the other processes continue
 // them. It does not remove the jobs. [Client.Close] also stops the set.
 func (s *ScheduleSet) Stop(ctx context.Context) error {
-	s.mu.Lock()
-	s.cancel()
-	var drain time.Duration
-	for _, name := range slices.Sorted(maps.Keys(s.running)) {
-		e := s.running[name].election
-		drain = max(drain, e.drain)
-		e.requestStop()
-	}
-	s.mu.Unlock()
+	s.stopped.Store(true)
+	answer, _ := s.client.ask(context.Background(), s.ref, scheduleset.Stop{})
+	drain, _ := answer.(time.Duration) // zero if the set has ended
 	if s.client.callers.InCallback(ctx) {
 		return nil
 	}
@@ -271,15 +236,6 @@ func (s *ScheduleSet) Stop(ctx context.Context) error {
 
 // Done returns a channel that is closed once the set has stopped and its last run has returned.
 func (s *ScheduleSet) Done() <-chan struct{} { return s.done }
-
-// awaitEnd closes s.done when the goroutines of a stopped set have ended.
-func (s *ScheduleSet) awaitEnd() {
-	s.mu.Lock()
-	s.wanted = nil // under the mutex, so that an Update which is under way has started all its work
-	s.mu.Unlock()
-	s.work.Wait()
-	close(s.done)
-}
 
 func (s *ScheduleSet) log(event observe.Event) {
 	s.client.events.Log(&eventlog.AboutClient, event)

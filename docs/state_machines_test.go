@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/scheduleset"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/schedule"
@@ -40,6 +41,7 @@ func TestStateMachines(t *testing.T) {
 	section("Semaphore and read-write lock", "A client takes one turn at a time for each name. From CHECKING on, it holds the lease of the queue.", permit.Table.Mermaid())
 	section("Schedule", "A schedule runs a function repeatedly while its election leads. For the election, the schedule is a task, which "+
 		"has returned when the schedule is IDLE.", schedule.Table.Mermaid())
+	section("Set of schedules", "A round spreads the jobs and marks removed ones. A new list takes effect in each state but STOPPING.", scheduleset.Table.Mermaid())
 	section("Once", "A call of Once holds the lease of its key from RECHECKING to RECORDING.", job.Table.Mermaid())
 	section("Group", "A member of a group owns partitions while it is JOINED. It loses its seat when its session ends, and joins again. LEFT is "+
 		"final.", group.Table.Mermaid())

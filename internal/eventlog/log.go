@@ -85,6 +85,7 @@ func (l *eventLog) event(r observe.Record) {
 	l.sessionEvent(r)
 	l.leaseEvent(r)
 	l.scheduleEvent(r)
+	l.setEvent(r)
 	l.requestEvent(r)
 }
 

@@ -63,8 +63,6 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 	case observe.CronAmbiguous:
 		l.log.Warn("simba: dialects of cron disagree about this expression",
 			"name", e.Name, "schedule", e.When, "reading", e.Reading)
-	case setEvent:
-		e.logTo(l, r.Time)
 	}
 }
 

@@ -83,11 +83,12 @@ var layers = []layer{
 	{pkg: "internal/job", core: true, project: "actor term observe backend session election lock internal/batchsize internal/notecall internal/taskgate internal/redact/hide", tests: ". simbatest schedule/jobs"},
 	{pkg: "group", core: true, project: "actor term observe backend session election lock internal/job internal/notecall internal/taskgate", tests: ". simbatest"},
 	{pkg: "internal/notice", core: true},
-	{pkg: "internal/eventlog", core: true, project: "actor term observe task internal/notice internal/redact/hide"},
 	{pkg: "internal/lifecycle", core: true, project: "term task"},
 	{pkg: "internal/taskresult", core: true, project: "actor term internal/job"},
 	{pkg: "internal/access", core: true, project: "actor observe internal/job"},
 	{pkg: "schedule", core: true, project: "actor term observe backend election internal/job internal/durations internal/notecall", tests: ". session simbatest schedule/jobs"},
+	{pkg: "internal/scheduleset", core: true, project: "actor term observe backend session election lock internal/job schedule"},
+	{pkg: "internal/eventlog", core: true, project: "actor term observe task internal/notice internal/redact/hide internal/scheduleset"},
 	{pkg: "internal/cronnote", project: "backend internal/job schedule"},
 	{pkg: "internal/assembly", core: true, project: "actor election group internal/job schedule"},
 
@@ -108,9 +109,9 @@ var layers = []layer{
 	{pkg: "sim/experiment", project: "actor backend observe session sim sim/timeline term", outside: "golang.org/x/sync"},
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
-	{pkg: "docs", tests: "permit session election lock group schedule sim internal/job"},
+	{pkg: "docs", tests: "permit session election lock group schedule sim internal/job internal/scheduleset"},
 	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job internal/access internal/liveness internal/redact/hide permit internal/durations internal/setting internal/assembly " +
-		"internal/eventlog internal/lifecycle internal/taskresult"},
+		"internal/eventlog internal/lifecycle internal/scheduleset internal/taskresult"},
 	{pkg: "simbatest", project: ". actor backend backend/memory fence group internal/job internal/statemodel internal/testseed observe sim sim/timeline", outside: "pgregory.net/rapid"},
 	{pkg: "schedule/jobs", project: ". internal/cronnote actor backend group schedule internal/access internal/job internal/redact internal/redact/hide"},
 	{pkg: "status", project: ". schedule/jobs backend internal/redact/hide group observe", tests: "actor simbatest"},

@@ -1,0 +1,93 @@
+package scheduleset
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/election"
+)
+
+// entries keeps the schedules of the process equal to the list.
+//
+// Invariant: a job has at most one schedule. Its next version starts when that one has ended.
+type entries struct {
+	wanted   Update
+	running  map[string]*entry // the schedules that have not ended, by job name
+	unlisted map[string]bool   // jobs that may need to be marked as removed; all values are true
+}
+
+// entry is the schedule that runs one version.
+type entry struct {
+	Job
+	name    string
+	version Version
+	ending  bool // it stops after its current run
+	offers  offers
+}
+
+func (es *entries) update(ctx actor.Context, list Update) {
+	before := es.wanted
+	es.wanted = list
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if !es.isListed(name) && backend.CheckName(name) == nil {
+			es.unlisted[name] = true
+			es.match(ctx, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(list)) {
+		delete(es.unlisted, name)
+		es.match(ctx, name)
+	}
+}
+
+func (es *entries) isListed(name string) bool {
+	_, listed := es.wanted[name]
+	return listed
+}
+
+// match takes the next step towards the wanted version of a job.
+func (es *entries) match(ctx actor.Context, name string) {
+	current, wanted := es.running[name], es.wanted[name]
+	switch {
+	case current == nil && wanted != nil:
+		if j, ok := wanted.Start(name, ctx.Self()); ok {
+			es.running[name] = &entry{Job: j, name: name, version: wanted}
+		}
+	case current != nil && current.version != wanted && !current.ending:
+		current.ending = true
+		request(ctx, current.Election, election.Stop{Finish: true})
+	}
+}
+
+// ended starts the next version of a job. After a panic of the engine, only the next list does that.
+func (es *entries) ended(ctx actor.Context, name string) {
+	last := es.running[name]
+	delete(es.running, name)
+	if last != nil && last.ending {
+		es.match(ctx, name)
+	}
+}
+
+// stop ends all schedules, and returns their longest drain.
+func (es *entries) stop(ctx actor.Context) (drain time.Duration) {
+	es.wanted = nil
+	for _, name := range slices.Sorted(maps.Keys(es.running)) {
+		drain = max(drain, es.running[name].Plan.Drain)
+		request(ctx, es.running[name].Election, election.Stop{})
+	}
+	return drain
+}
+
+// retired takes in the result of a retirement, during which the list may have changed.
+func (es *entries) retired(open map[string]bool) {
+	for _, name := range slices.Sorted(maps.Keys(open)) {
+		if open[name] && !es.isListed(name) {
+			es.unlisted[name] = true
+		} else {
+			delete(es.unlisted, name)
+		}
+	}
+}

@@ -1,0 +1,218 @@
+package scheduleset
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/session"
+)
+
+// maxRetirements is the number of records that a set marks at the same time.
+const maxRetirements = 100
+
+// retired is the result of a retirement.
+type retired struct {
+	open     map[string]bool // false for the jobs that need no further look
+	mustScan bool            // the search is not complete
+	err      error
+}
+
+// retirement is an actor that marks the jobs that no process lists any more, so that they do not
+// stay overdue. A job that this process does not list, and that has no holder, counts as such. If
+// that is wrong, its next leader clears the mark.
+type retirement struct {
+	Config
+	set      actor.Ref
+	wanted   Update
+	mustScan bool // the store has yet to be searched for unlisted jobs
+	open     map[string]bool
+
+	wait uint64 // identifies what the actor waits for
+
+	// A job passes these lists in order, unless it drops out.
+	unchecked []string
+	vacant    []string // without a holder
+	unmarked  []string // with a record of this set that lacks the mark
+	marking   []marking
+}
+
+// marking is a write of the mark.
+type marking struct {
+	amend actor.Ref
+	name  string
+}
+
+// waitTimeUp is the timer for a wait of a retirement.
+type waitTimeUp struct{ wait uint64 }
+
+// Receive handles one message.
+func (r *retirement) Receive(ctx actor.Context, msg actor.Message) {
+	var err error
+	switch m := msg.(type) {
+	case actor.Started:
+		r.scan(ctx, "")
+	case *backend.ListNotesAnswer:
+		if m.ID == r.wait {
+			err = r.listed(ctx, m)
+		}
+	case *backend.InspectAnswer:
+		err = r.holdersRead(ctx, m)
+	case *backend.ReadNotesAnswer:
+		if m.ID == r.wait {
+			err = r.recordsRead(ctx, m)
+		}
+	case job.Amended:
+		err = r.marked(ctx, m)
+	case waitTimeUp:
+		if m.wait == r.wait {
+			err = r.timeUp(ctx)
+		}
+	case Stop:
+		r.finish(ctx, nil)
+	case error:
+		err = m
+	}
+	if err != nil {
+		r.finish(ctx, err)
+	}
+}
+
+func (r *retirement) beginWait(ctx actor.Context) {
+	r.wait++
+	ctx.After(r.Env.Timeout, waitTimeUp{r.wait})
+}
+
+func (r *retirement) newCall(ctx actor.Context) backend.Call {
+	r.beginWait(ctx)
+	return backend.Call{ID: r.wait, ReplyTo: ctx.Self(), Timeout: r.Env.Timeout}
+}
+
+// timeUp skips the records that have stayed locked, because their jobs have found a leader.
+func (r *retirement) timeUp(ctx actor.Context) error {
+	if len(r.marking) == 0 {
+		return errNoAnswer
+	}
+	r.stopMarking(ctx)
+	r.advance(ctx)
+	return nil
+}
+
+// scan lists the next notes whose names begin like the jobs of the set.
+func (r *retirement) scan(ctx actor.Context, cursor string) {
+	if !r.mustScan {
+		r.unchecked = slices.Sorted(maps.Keys(r.open))
+		r.advance(ctx)
+		return
+	}
+	query := backend.NoteQuery{Prefix: job.InSet(r.Name, ""), Permanent: true, Limit: backend.MaxBatch, Cursor: cursor}
+	ctx.Send(r.Store, &backend.ListNotesRequest{Call: r.newCall(ctx), Query: query})
+}
+
+func (r *retirement) listed(ctx actor.Context, a *backend.ListNotesAnswer) error {
+	if a.Err != nil {
+		return a.Err
+	}
+	for _, e := range a.Page.Entries {
+		if _, listed := r.wanted[e.Name]; !listed && !strings.Contains(e.Name, ":simba.") {
+			r.open[e.Name] = true
+		}
+	}
+	r.mustScan = a.Page.Next != ""
+	r.scan(ctx, a.Page.Next)
+	return nil
+}
+
+// advance begins the next batch of writes, or else of reads.
+func (r *retirement) advance(ctx actor.Context) {
+	r.beginWait(ctx)
+	switch {
+	case len(r.unmarked) > 0:
+		for _, name := range takeFirst(&r.unmarked, maxRetirements) {
+			note := job.NoteConfig{Env: r.Env, Name: job.RunsName(name), ReplyTo: ctx.Self()}
+			amend := ctx.Spawn("retire "+name, job.NewAmend(note, r.mark()))
+			r.marking = append(r.marking, marking{amend, name})
+		}
+	case len(r.unchecked) > 0:
+		request(ctx, r.Env.Session, session.Inspect{Names: takeFirst(&r.unchecked, backend.MaxBatch)})
+	default:
+		r.finish(ctx, nil)
+	}
+}
+
+// takeFirst removes up to n names from the front of a list, and returns them.
+func takeFirst(names *[]string, n int) []string {
+	first := (*names)[:min(n, len(*names))]
+	*names = (*names)[len(first):]
+	return slices.Clip(first)
+}
+
+func (r *retirement) mark() job.Edit { return schedule.Retire{Set: r.Name, Now: r.Wall()} }
+
+func (r *retirement) holdersRead(ctx actor.Context, a *backend.InspectAnswer) error {
+	if a.Err != nil {
+		return a.Err
+	}
+	var records []string
+	r.vacant = nil
+	for _, h := range a.Holders {
+		if !h.Held {
+			r.vacant, records = append(r.vacant, h.Name), append(records, job.RunsName(h.Name))
+		}
+	}
+	if len(records) == 0 {
+		r.advance(ctx)
+	} else {
+		ctx.Send(r.Store, &backend.ReadNotesRequest{Call: r.newCall(ctx), Names: records})
+	}
+	return nil
+}
+
+func (r *retirement) recordsRead(ctx actor.Context, a *backend.ReadNotesAnswer) error {
+	if a.Err != nil {
+		return a.Err
+	}
+	for i, e := range a.Entries {
+		if _, needsMark := r.mark().Apply(e.Note.Text); needsMark {
+			r.unmarked = append(r.unmarked, r.vacant[i])
+		} else {
+			r.open[r.vacant[i]] = false
+		}
+	}
+	r.advance(ctx)
+	return nil
+}
+
+func (r *retirement) marked(ctx actor.Context, a job.Amended) error {
+	i := slices.IndexFunc(r.marking, func(m marking) bool { return m.amend == a.From })
+	if i < 0 {
+		return nil
+	}
+	if a.Err != nil {
+		return a.Err
+	}
+	r.open[r.marking[i].name] = false
+	r.Log(Retired{Name: r.marking[i].name})
+	r.marking = slices.Delete(r.marking, i, i+1)
+	if len(r.marking) == 0 {
+		r.advance(ctx)
+	}
+	return nil
+}
+
+func (r *retirement) stopMarking(ctx actor.Context) {
+	for _, m := range r.marking {
+		ctx.Send(m.amend, job.Close{})
+	}
+	r.marking = nil
+}
+
+func (r *retirement) finish(ctx actor.Context, err error) {
+	r.stopMarking(ctx)
+	ctx.Send(r.set, retired{open: r.open, mustScan: r.mustScan, err: err})
+	ctx.Stop()
+}
