@@ -70,7 +70,7 @@ func (v *setVersion) Start(name string, set actor.Ref) (scheduleset.Job, bool) {
 		return scheduleset.Job{}, false
 	}
 	return scheduleset.Job{
-		Election: s.election.ref, Plan: v.plan,
+		Election: s.election.ref, Schedule: s.ref, Plan: v.plan,
 		Status: &s.election.view, View: &s.view, Progress: &s.progress,
 	}, true
 }
@@ -105,6 +105,7 @@ func (c *Client) ScheduleSet(name string) (*ScheduleSet, error) {
 
 // ended is called when the set's actor has ended.
 func (s *ScheduleSet) ended() {
+	s.log(eventlog.SetEnded{Set: s.name})
 	s.client.unregister(s)
 	close(s.done)
 }
@@ -172,6 +173,7 @@ func (s *ScheduleSet) send(entries []ScheduleEntry, replyTo actor.Ref) error {
 			s.log(eventlog.EntryRefused{Name: name, Err: err})
 		}
 	}
+	s.log(eventlog.SetListed{Set: s.name, Entries: len(wanted)})
 	s.wanted, s.refused = wanted, refused
 	s.ref.Tell(actor.NewRequest(wanted, replyTo))
 	return joinErrors(problems...)

@@ -55,6 +55,9 @@ type Progress struct {
 	// and are zero otherwise. That tick is always a moment of the wall clock.
 	RequestedTick    Moment
 	RequestedAttempt int // from 1
+	// Settled says that this client leads, and has no reason to expect a retry, which would move the
+	// job to a different process.
+	Settled bool
 }
 
 // Snapshot is the state of a schedule at one moment. It is immutable.

@@ -35,6 +35,10 @@ func New(c Config) actor.Behavior {
 // Unless the schedule is durable, its record then goes.
 type End struct{}
 
+// Established tells the schedule of a set that the store has worked for a while since it was made.
+// If it then finds no note, the job is not a new one that could not start: the store has lost the note.
+type Established struct{}
+
 // schedule is the actor. It decides which part works next.
 //
 // Invariant: it waits for at most one of tickNote, recorder, requests and runner at a time.
@@ -71,7 +75,9 @@ func (s *schedule) Receive(ctx actor.Context, msg actor.Message) {
 func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
-		s.timetable.started = ctx.Now()
+		s.timetable.started, s.timetable.isNew = ctx.Now(), s.Plan.Set != ""
+	case Established:
+		s.timetable.isNew = false
 	case election.StartTask:
 		s.beginTerm(ctx, m)
 	case election.DrainTask:
@@ -167,7 +173,7 @@ func (s *schedule) findWork(ctx actor.Context) {
 		return
 	}
 	if s.Plan.usesWallClock() {
-		s.timetable.readWallClock(ctx, s.earliestStart()) // continues in clockRead
+		s.timetable.readWallClock(ctx, s.earliestStart(ctx)) // continues in clockRead
 		return
 	}
 	if due, ok := s.timetable.takeByOwnClock(ctx); ok {
@@ -177,7 +183,10 @@ func (s *schedule) findWork(ctx actor.Context) {
 
 // earliestStart returns the end of the back-off and of the initial delay. The retry of a failed run
 // waits only for its back-off, because it may have moved to a process that has just started.
-func (s *schedule) earliestStart() actor.Instant {
+func (s *schedule) earliestStart(ctx actor.Context) actor.Instant {
+	if s.timetable.needsFirstNote() {
+		return ctx.Now() // or the ticks during the delay would be lost
+	}
 	if s.HandsRetriesOver && s.attempts.retriesFailure() {
 		return s.attempts.notBefore
 	}
@@ -318,6 +327,14 @@ func (s *schedule) reportDue(ctx actor.Context) {
 	}
 }
 
+// isSettled returns [Progress.Settled].
+func (s *schedule) isSettled() bool {
+	r := &s.attempts.record
+	knowsRecord := s.term != nil && s.recorder.purpose != loading
+	mayRetry := s.Plan.Attempts > 1 && (r.Failure > r.Success || s.orders.wantRun())
+	return knowsRecord && !mayRetry && !s.attempts.hasRetry()
+}
+
 // publish stores a new snapshot.
 func (s *schedule) publish() {
 	if s.Progress != nil {
@@ -326,6 +343,7 @@ func (s *schedule) publish() {
 			Stalled:          s.timetable.stalled,
 			Monotonic:        !s.Plan.usesWallClock(),
 			Paused:           s.orders.isPaused(),
+			Settled:          s.isSettled(),
 			OnRequest:        s.Plan.isNever(),
 			RequestedTick:    Moment(s.requests.current.Tick),
 			RequestedAttempt: s.requests.current.Attempt,

@@ -26,7 +26,7 @@ func (s *schedule) clockRead(ctx actor.Context, m clockReading) {
 	if s.Plan.Durable && first && !m.noTick {
 		// The name has no valid note yet. With this one, ticks count from now on, even if this leader
 		// dies before the first tick.
-		s.tickNote.write(ctx, m.after)
+		s.tickNote.write(ctx, s.timetable.firstNote(ctx, m, s.tickNote.kept))
 		return
 	}
 	if first && s.followOrders(ctx) {
@@ -64,13 +64,13 @@ func (s *schedule) resume(ctx actor.Context, m clockReading) {
 		s.findWork(ctx)
 		return
 	}
-	e, edited := s.Plan.findEdit(s.attempts.record, last, s.timetable.termStartByWall(ctx))
+	e, edited := s.Plan.findEdit(s.attempts.record, last, s.timetable.listedByWall(ctx), s.timetable.termStartByWall(ctx))
 	if edited && s.timetable.applyEdit(e, m) {
 		s.Sink(observe.ScheduleChanged{Name: s.Name, Token: s.term.Token()})
 		s.tickNote.write(ctx, e.from-1)
 		return
 	}
-	s.resumed = true
+	s.resumed, s.timetable.isNew = true, false
 	s.skipRetry(ctx)
 	found := s.attempts.record
 	s.attempts.resume(ctx, last)

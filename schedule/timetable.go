@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -19,6 +20,7 @@ type timetable struct {
 	*env
 	generation uint64
 	started    actor.Instant // when the schedule was made
+	isNew      bool          // a set has just added the entry, so no process may have led it yet
 	termStart  actor.Instant
 	next       Moment        // the next tick by the clock of the plan, for operators; zero or never if none is known
 	jitter     time.Duration // delay of the next run after its tick
@@ -54,7 +56,7 @@ func (p *Plan) usesWallClock() bool { return p.when.kind == cron || p.Durable }
 
 // beginTerm forgets the ticks of earlier terms, because other leaders may have come in between.
 func (t *timetable) beginTerm(ctx actor.Context) {
-	*t = timetable{env: t.env, generation: t.generation, started: t.started}
+	*t = timetable{env: t.env, generation: t.generation, started: t.started, isNew: t.isNew}
 	t.termStart, t.fresh, t.jitterFor = ctx.Now(), true, math.MinInt64
 	if t.Plan.Durable {
 		t.delayEnd = t.termStart.Add(t.Plan.Delay)
@@ -226,6 +228,25 @@ func (t *timetable) takeUntil(m clockReading, until Moment) (last Moment, ok boo
 // termStartByWall returns the start of the term as a moment of the wall clock.
 func (t *timetable) termStartByWall(ctx actor.Context) Moment {
 	return t.wallNow(ctx) - Moment(ctx.Now().Sub(t.termStart))
+}
+
+// listedByWall returns when this process got the times of the plan.
+func (t *timetable) listedByWall(ctx actor.Context) Moment {
+	return cmp.Or(t.Plan.EditedAt, t.wallNow(ctx)-Moment(ctx.Now().Sub(t.started)))
+}
+
+// needsFirstNote reports whether the cron schedule of a set has yet to record from when its ticks count.
+func (t *timetable) needsFirstNote() bool {
+	return t.fresh && t.Plan.Set != "" && t.Plan.when.kind == cron
+}
+
+// firstNote returns the moment after which the ticks of a new job count: now, or for a new entry of a
+// set, when it was added. last is the tick at the store, if the job has existed before.
+func (t *timetable) firstNote(ctx actor.Context, m clockReading, last Moment) Moment {
+	if !t.isNew || t.Plan.when.kind != cron {
+		return m.after
+	}
+	return min(max(t.listedByWall(ctx)-1, last), m.after)
 }
 
 // applyEdit keeps the tick that an edit owes. It reports whether the note of the last tick must

@@ -48,7 +48,8 @@ func (e *Hub) StoreWarnings() []Warning {
 
 // New returns a hub that logs to logger. The caller closes it.
 func New(logger *slog.Logger, receivers []func(observe.Record)) *Hub {
-	e := &Hub{log: newEventLog(logger)}
+	e := new(Hub)
+	e.log = newEventLog(logger, func() { e.Log(&AboutClient, burstOver{}) })
 	e.logs = startReceiver(e.log.receive)
 	e.receivers.Store(new([]*receiver))
 	for _, f := range receivers {

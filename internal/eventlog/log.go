@@ -21,7 +21,8 @@ type eventLog struct {
 // eventHandler gives the lines about an event the time of the event, and says to which group it belongs.
 type eventHandler struct {
 	slog.Handler
-	about observe.Record
+	about  observe.Record
+	bursts bursts
 }
 
 // Handle implements [slog.Handler].
@@ -30,7 +31,7 @@ func (h *eventHandler) Handle(ctx context.Context, r slog.Record) error {
 	if h.about.Group != "" {
 		r.AddAttrs(slog.String("group", h.about.Group))
 	}
-	return h.Handler.Handle(ctx, withoutSecrets(r))
+	return h.bursts.write(ctx, withoutSecrets(r), h.about)
 }
 
 // withoutSecrets cleans the errors and the values of panics in a line.
@@ -50,15 +51,17 @@ func withoutSecrets(r slog.Record) slog.Record {
 	return clean
 }
 
-func newEventLog(logger *slog.Logger) *eventLog {
+// newEventLog returns a log that calls wake when it needs the event [burstOver].
+func newEventLog(logger *slog.Logger, wake func()) *eventLog {
 	h := &eventHandler{Handler: logger.Handler()}
+	h.bursts = bursts{out: h.Handler, wake: wake, largeSets: make(map[string]bool)}
 	return &eventLog{enabled: logger.Enabled, handler: h, log: slog.New(h), warnings: warningLimiter{clientWide: {}}}
 }
 
 // wants reports whether there is a line for an event. The actors call it, so that frequent events cost them little.
 func (l *eventLog) wants(kind observe.Kind, e observe.Event) bool {
 	switch e := e.(type) {
-	case observe.Renewed, observe.Attempted, observe.Released, observe.HandoverStarted, observe.TaskStarted, observe.RunStarted, observe.Closed:
+	case observe.Renewed, observe.Attempted, observe.Released, observe.HandoverStarted, observe.TaskStarted, observe.RunStarted:
 		return false
 	case observe.Elected:
 		return kind != observe.KindLock || l.wantsDebug()
@@ -81,6 +84,7 @@ func (l *eventLog) receive(r observe.Record) {
 
 // event offers r to each topic. At most one has a line for it.
 func (l *eventLog) event(r observe.Record) {
+	l.handler.bursts.follow(r.Event)
 	l.clientEvent(r)
 	l.sessionEvent(r)
 	l.leaseEvent(r)

@@ -18,7 +18,7 @@ import (
 
 // The log forgets the warnings about a partition when the client has left its group.
 func TestWarningsAboutPartitionsAreForgotten(t *testing.T) {
-	l := newEventLog(slog.New(slog.DiscardHandler))
+	l := newEventLog(slog.New(slog.DiscardHandler), nil)
 	l.receive(observe.Record{Kind: observe.KindPartition, Group: "g", Event: observe.RequestsFailed{Name: "g:0"}})
 	if l.warnings["g"] == nil {
 		t.Fatalf("the log remembers %v", l.warnings)

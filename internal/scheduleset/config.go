@@ -50,6 +50,7 @@ type Version interface {
 // Job is a schedule that has started.
 type Job struct {
 	Election actor.Ref                          // contends for the job
+	Schedule actor.Ref                          // runs it
 	Plan     *schedule.Plan                     // its times and options
 	Status   *atomic.Pointer[election.Snapshot] // of the election
 	View     *atomic.Pointer[schedule.Snapshot] // of the schedule

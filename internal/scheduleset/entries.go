@@ -8,6 +8,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/schedule"
 )
 
 // entries keeps the schedules of the process equal to the list.
@@ -17,7 +18,12 @@ type entries struct {
 	wanted   Update
 	running  map[string]*entry // the schedules that have not ended, by job name
 	unlisted map[string]bool   // jobs that may need to be marked as removed; all values are true
+	// young has the schedules that were not told [schedule.Established] yet, by their age in rounds.
+	young [youngRounds][]actor.Ref
 }
+
+// youngRounds is the number of rounds with a working store after which each job has had a leader.
+const youngRounds = 6
 
 // entry is the schedule that runs one version.
 type entry struct {
@@ -55,6 +61,7 @@ func (es *entries) match(ctx actor.Context, name string) {
 	case current == nil && wanted != nil:
 		if j, ok := wanted.Start(name, ctx.Self()); ok {
 			es.running[name] = &entry{Job: j, name: name, version: wanted}
+			es.young[0] = append(es.young[0], j.Schedule)
 		}
 	case current != nil && current.version != wanted && !current.ending:
 		current.ending = true
@@ -69,6 +76,15 @@ func (es *entries) ended(ctx actor.Context, name string) {
 	if last != nil && last.ending {
 		es.match(ctx, name)
 	}
+}
+
+// age counts a round in which the store has worked.
+func (es *entries) age(ctx actor.Context) {
+	for _, ref := range es.young[youngRounds-1] {
+		ctx.Send(ref, schedule.Established{})
+	}
+	copy(es.young[1:], es.young[:])
+	es.young[0] = nil
 }
 
 // stop ends all schedules, and returns their longest drain.

@@ -115,6 +115,9 @@ func (s *set) counted(ctx actor.Context, m counted) {
 		s.members, s.mustScan = m.members, true
 		s.forgetOffers()
 	}
+	if s.seat.isTaken() || len(s.members) == maxSeats { // otherwise the store grants no leases yet
+		s.entries.age(ctx)
+	}
 	s.spread(ctx)
 	s.retire(ctx)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/schedule"
 )
 
 const (
@@ -33,41 +34,60 @@ func (s *set) spread(ctx actor.Context) {
 	if len(s.members) < 2 {
 		return
 	}
-	var led []*entry
-	for _, e := range s.entries.running { //deterministic:ignore they are sorted below
-		if e.counts() {
-			led = append(led, e)
+	var retried, others []*entry
+	for _, e := range s.entries.running { //deterministic:ignore offerSome sorts them
+		switch {
+		case !e.counts():
+		case e.cameForRetry():
+			retried = append(retried, e)
+		default:
+			others = append(others, e)
 		}
 	}
 	share := (len(s.entries.running) + len(s.members) - 1) / len(s.members)
-	excess := len(led) - share
-	if excess <= 0 {
-		return
-	}
-	movable := slices.DeleteFunc(led, func(e *entry) bool { return s.round < e.offers.next || !s.mayMove(e) })
-	for _, e := range choose(movable, min(excess, len(movable), maxOffers)) {
-		s.offer(ctx, e)
-	}
+	excess := len(retried) + len(others) - share
+	// The jobs that retries have brought here go first, so that the others can stay.
+	offered := s.offerSome(ctx, retried, min(excess, maxOffers))
+	s.offerSome(ctx, others, min(excess-len(retried), maxOffers-offered))
 }
 
-// counts reports whether a job is part of this process's share.
-func (e *entry) counts() bool { return !e.ending && e.Status.Load().Status == election.Leader }
-
-// mayMove is false during a run, and for a job that waits for a retry.
-func (s *set) mayMove(e *entry) bool {
-	return e.View.Load().Next != 0 && e.Progress.Load().RetryAt == 0
-}
-
-// choose returns count of the jobs.
-func choose(jobs []*entry, count int) (chosen []*entry) {
+// offerSome offers up to most of the jobs, and returns their number.
+func (s *set) offerSome(ctx actor.Context, jobs []*entry, most int) int {
+	if most <= 0 {
+		return 0
+	}
+	jobs = slices.DeleteFunc(jobs, func(e *entry) bool { return s.round < e.offers.next || !s.mayMove(e) })
 	// An even sample of this order gives away the same part of the frequent and the rare jobs.
 	slices.SortFunc(jobs, func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(a.Plan.When().String(), b.Plan.When().String()), cmp.Compare(a.name, b.name))
 	})
+	count := min(most, len(jobs))
 	for i := range count {
-		chosen = append(chosen, jobs[i*len(jobs)/count])
+		s.offer(ctx, jobs[i*len(jobs)/count])
 	}
-	return chosen
+	return count
+}
+
+// counts reports whether a job is part of this process's share. One that its retries move is not:
+// it must not return to the process that it has left, nor displace other jobs wherever it goes.
+func (e *entry) counts() bool {
+	return !e.ending && e.Status.Load().Status == election.Leader && e.Progress.Load().Settled
+}
+
+// cameForRetry reports whether the last tick has needed a retry. During a run, the record says only
+// whether any tick has failed.
+func (e *entry) cameForRetry() bool {
+	p := e.Progress.Load()
+	return p.Attempt-p.Handovers > 1 || p.Running && p.Failure != 0 && e.Plan.Attempts > 1
+}
+
+// mayMove is true between two runs, and during a run that the next one will follow too closely for that.
+func (s *set) mayMove(e *entry) bool {
+	view := e.View.Load()
+	if view.State == schedule.Running {
+		return e.Progress.Load().Next <= s.Wall()+schedule.Moment(s.Env.Timeout)
+	}
+	return view.Next != 0
 }
 
 // offer steps down from a job, and contends again well before its next tick. So no tick is late if

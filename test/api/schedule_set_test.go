@@ -399,3 +399,79 @@ func TestSetRunsATickOfTheNewTimesThatPassesDuringARun(t *testing.T) {
 		runs.want(t, "acme", "00:05:00 00:09:00")
 	})
 }
+
+func TestOldTimesEndWithTheEdit(t *testing.T) {
+	for _, c := range []struct{ name, editAt, cron, ticks string }{
+		{"switched off", "00:06:00", "@never", "00:05:00"},
+		{"later", "00:06:00", "30 * * * *", "00:05:00 00:30:00"},
+		{"after a tick that waits", "00:11:00", "30 * * * *", "00:05:00 00:10:00 00:30:00"},
+		{"by a deployment", "00:06:00", "@never", "00:05:00"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				runs := newSetRuns()
+				sleepUntil(t, "00:01:00")
+				p := env.startSet(runs.entry("a", "acme", "*/5 * * * *", 8*time.Minute, simba.Drain(time.Hour)))
+				sleepUntil(t, c.editAt)
+				edited := runs.entry("a", "acme", c.cron, 0)
+				if c.name == "by a deployment" {
+					env.startSet(edited)
+					p.close()
+				} else {
+					p.update(edited)
+				}
+				sleepUntil(t, "00:40:00")
+				runs.want(t, "acme", c.ticks)
+			})
+		})
+	}
+}
+
+func TestNewEntryKeepsItsFirstTick(t *testing.T) {
+	for _, obstacle := range []string{"outage", "delay", "delay and deployment"} {
+		t.Run(obstacle, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				runs, store := newSetRuns(), newFaultyStore(env.store)
+				p, e := env.startSetOn(store), runs.entry("a", "acme", "10 0 1 * *", 0)
+				sleepUntil(t, "00:08:00")
+				if obstacle == "outage" {
+					store.inject(fail, "Open", "Renew", "Acquire")
+				} else {
+					e.Options = append(e.Options, simba.InitialDelay(5*time.Minute))
+				}
+				p.update(e)
+				sleepUntil(t, "00:11:00")
+				store.heal()
+				if obstacle == "delay and deployment" {
+					p.close()
+					env.startSet(e)
+				}
+				sleepUntil(t, "00:20:00")
+				runs.want(t, "acme", "00:10:00")
+			})
+		})
+	}
+}
+
+// A standby finds no note, as after a loss of the store's data. It must not take the job for a new one.
+func TestStandbyOfAnOldEntryMakesUpForNothing(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		holder := must(env.startSet().Lock(t.Context(), "reports.acme"))
+		env.startSet(runs.entry("a", "acme", "5 * * * *", 0))
+		sleepUntil(t, "00:06:00")
+		holder.Release(t.Context())
+		sleepUntil(t, "01:06:00")
+		runs.want(t, "acme", "01:05:00")
+	})
+}
+
+func TestEditOfOnlyTheOptionsApplies(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		p := env.startSet(runs.entry("a", "acme", "5 * * * *", time.Minute, simba.RunTimeout(time.Second)))
+		p.update(runs.entry("a", "acme", "5 * * * *", time.Minute, simba.RunTimeout(time.Hour)))
+		sleepUntil(t, "00:07:00")
+		runs.want(t, "acme", "00:05:00")
+	})
+}
