@@ -90,6 +90,8 @@ const (
 	FieldRetryWithin = schedule.FieldRetryWithin
 	// FieldDrain is the duration of [Drain].
 	FieldDrain = schedule.FieldDrain
+	// FieldLimit is an argument of [LimitRuns].
+	FieldLimit = schedule.FieldLimit
 )
 
 // ScheduleOption configures [Client.Schedule].
@@ -160,6 +162,22 @@ func RunTimeout(d time.Duration) ScheduleOption { return func(o *scheduleOptions
 // default, means no limit.
 func StartWithin(d time.Duration) ScheduleOption {
 	return func(o *scheduleOptions) { o.StartWithin = d }
+}
+
+// LimitRuns lets at most n runs (1 to 500) go on at the same time, among all schedules in all processes
+// that name the same limit. Each attempt first waits for a permit of the [Client.Semaphore] with that
+// name. LimitRuns implies [Durable].
+//
+// Work that waits has not begun: it uses up neither [RunTimeout] nor an attempt, does not delay a
+// handover, survives a crash, and obeys a pause. [StartWithin] and [RetryWithin] still count from the
+// tick. Processes take turns, and each starts the work first that has been due longest.
+//
+// A new n takes effect as with [Semaphore.ChangingLimit]. The function must not wait for a further
+// permit of the same name.
+func LimitRuns(name string, n int) ScheduleOption {
+	return func(o *scheduleOptions) {
+		o.Durable, o.Limited, o.Limit = true, true, schedule.Limit{Name: name, Runs: n}
+	}
 }
 
 // Tick says what a run of a schedule is for.
@@ -301,7 +319,7 @@ func (s *Schedule) wallTime(i actor.Instant) time.Time {
 func (s *Schedule) part(plan *schedule.Plan) *assembly.Schedule {
 	c := s.election.client
 	return &assembly.Schedule{
-		Plan: plan, Wall: schedule.WallClock, View: &s.view, Progress: &s.progress,
+		Plan: plan, Wall: schedule.WallClock, View: &s.view, Progress: &s.progress, Permits: c.permits,
 		Label: c.label, Reporters: &c.reporters, ExtendedNotes: func() bool { return c.view.Load().ExtendedNotes },
 		Spawn: func(name string, behavior actor.Behavior) actor.Ref {
 			s.ref = c.system.Spawn(name, behavior)
@@ -361,6 +379,7 @@ type ScheduleSnapshot struct {
 
 	Paused    bool // this client leads, and an operator has paused the schedule
 	OnRequest bool // the expression is @never, so no run is ever due and Next is zero
+	Waiting   bool // a run is due, and waits for a permit of LimitRuns; Next is zero
 }
 
 var errNoNextTick = errors.New("simba: the schedule has no next tick")
@@ -388,6 +407,7 @@ func (s *Schedule) Snapshot() ScheduleSnapshot {
 func (s *Schedule) addProgress(snap *ScheduleSnapshot) {
 	p := s.progress.Load()
 	snap.Tick, snap.Paused, snap.OnRequest = s.tickOf(p), p.Paused, p.OnRequest
+	snap.Waiting = p.Waiting
 	if p.Success != 0 {
 		snap.LastSuccess = s.timeOf(p, p.Success)
 	}
@@ -396,6 +416,8 @@ func (s *Schedule) addProgress(snap *ScheduleSnapshot) {
 	}
 	if snap.Due = snap.Next; p.Unfinished != 0 {
 		snap.Due = s.timeOf(p, p.Unfinished)
+	} else if p.Waiting && !p.OnRequest {
+		snap.Due = s.timeOf(p, p.Next)
 	}
 	switch {
 	case p.Stalled:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,7 @@ const FieldName ScheduleField = "name"
 type ScheduleSet struct {
 	client  *Client
 	name    string
+	options []ScheduleOption // for all entries
 	ref     actor.Ref
 	done    chan struct{}
 	stopped atomic.Bool // Stop was called
@@ -80,7 +82,11 @@ func (v *setVersion) Start(name string, set actor.Ref) (scheduleset.Job, bool) {
 // lists as removed.
 //
 // The error is a [*NameError], a [*ScheduleError] if the store keeps no notes, or [ErrClosed].
-func (c *Client) ScheduleSet(name string) (*ScheduleSet, error) {
+func (c *Client) ScheduleSet(name string) (*ScheduleSet, error) { return c.ScheduleSetWith(name) }
+
+// ScheduleSetWith is [Client.ScheduleSet] with options for all entries, such as [LimitRuns]. An entry's
+// own options override them. Update reports invalid options, as it does for those of an entry.
+func (c *Client) ScheduleSetWith(name string, opts ...ScheduleOption) (*ScheduleSet, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
@@ -91,7 +97,7 @@ func (c *Client) ScheduleSet(name string) (*ScheduleSet, error) {
 		const problem = "this store cannot keep notes, which a set of schedules needs; use a different store"
 		return nil, &ScheduleError{Name: name, Field: FieldDurable, Problem: problem}
 	}
-	s := &ScheduleSet{client: c, name: name, done: make(chan struct{})}
+	s := &ScheduleSet{client: c, name: name, options: slices.Clone(opts), done: make(chan struct{})}
 	s.ref = c.system.Spawn("set "+name, onExit{s.ended, scheduleset.New(scheduleset.Config{
 		Name: name, Env: c.jobEnv(), Store: c.store, Session: &c.view, Wall: schedule.WallClock,
 		Log: s.log, LockSink: c.lockSink,
@@ -183,7 +189,7 @@ func (s *ScheduleSet) send(entries []ScheduleEntry, replyTo actor.Ref) error {
 // the same or the entry is invalid. The caller holds s.mu.
 func (s *ScheduleSet) version(name string, e ScheduleEntry) (scheduleset.Version, error) {
 	previous, _ := s.wanted[name].(*setVersion)
-	options, optionsErr := applyScheduleOptions(name, e.Options)
+	options, optionsErr := applyScheduleOptions(name, slices.Concat(s.options, e.Options))
 	options.Durable, options.Set = true, s.name
 	next := &setVersion{setSettings: setSettings{e.When, options}, client: s.client}
 	var planErr error

@@ -48,3 +48,37 @@ func ExampleClient_ScheduleSet() {
 	// reports.acme
 	// reports.globex
 }
+
+// All tenants are due at the same time, but the vendor allows only two connections.
+func ExampleLimitRuns() {
+	ctx := context.Background()
+	client, err := simba.Open(ctx, memory.New())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	set, err := client.ScheduleSetWith("sync", simba.LimitRuns("vendor", 2), simba.RunTimeout(time.Minute))
+	if err != nil {
+		log.Fatal(err)
+	}
+	synced := make(chan string, 3)
+	sync := func(_ context.Context, t *simba.Term) error {
+		synced <- t.Name()
+		return nil
+	}
+	var list []simba.ScheduleEntry
+	for _, tenant := range []string{"acme", "globex", "initech"} {
+		list = append(list, simba.ScheduleEntry{Name: tenant, When: simba.Rate(time.Hour), Func: sync})
+	}
+	if err := set.Update(list); err != nil {
+		log.Fatal(err)
+	}
+	for range list {
+		fmt.Println(<-synced)
+	}
+	// Unordered output:
+	// sync.acme
+	// sync.globex
+	// sync.initech
+}

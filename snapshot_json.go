@@ -122,10 +122,12 @@ func (s ScheduleSnapshot) MarshalJSON() ([]byte, error) {
 		Failure     string     `json:"failure,omitempty"`
 		Due         *time.Time `json:"due,omitempty"`
 		Paused      bool       `json:"paused,omitempty"`
+		Waiting     bool       `json:"waiting,omitempty"`
 	}{
 		s.Name, s.Status, s.Token, s.Running, wallTime(s.Next), wallTime(s.Last), readable(s.Took), seconds(s.Took),
 		s.Runs, s.Failed, s.Skipped, hide.ErrorText(s.LastErr),
 		wallTime(s.Tick.Time), s.Tick.Attempt, wallTime(s.LastSuccess), wallTime(s.LastFailure), hide.Text(s.Failure), wallTime(s.Due), s.Paused,
+		s.Waiting,
 	})
 }
 

@@ -34,6 +34,10 @@ type Request struct {
 // or a [*ReadersError].
 type Ticket struct {
 	Request
+	// Rank lets a ticket pass the waiters of its client that ask for the same and have a greater
+	// rank. Zero neither passes nor is passed. Set it before the first message.
+	Rank int64
+
 	manager actor.Ref
 	onEnd   func()
 
@@ -65,6 +69,10 @@ func (t *Ticket) Tell(msg actor.Message) {
 func (t *Ticket) String() string { return string(t.Kind) + " " + t.Name }
 
 func (t *Ticket) waiting() bool { return t.caller != nil }
+
+func (t *Ticket) passes(other *Ticket) bool {
+	return t.Rank > 0 && t.Rank < other.Rank && t.Request == other.Request
+}
 
 // wantsHigherLimitThan reports whether t puts a higher limit in force than other, which may be nil.
 func (t *Ticket) wantsHigherLimitThan(other *Ticket) bool {

@@ -22,9 +22,12 @@ func (w *waiters) count() int     { return w.all.Len() }
 func (w *waiters) hasTries() bool { return w.tries.Len() > 0 }
 func (w *waiters) first() *Ticket { return w.all.Front().Value.(*Ticket) }
 
-// add puts a ticket behind the others.
+// add puts a ticket behind the others, as far as its rank allows.
 func (w *waiters) add(t *Ticket, caller actor.Ref, once bool) {
 	t.caller, t.place = caller, w.all.PushBack(t)
+	for e := t.place.Prev(); e != nil && t.passes(e.Value.(*Ticket)); e = t.place.Prev() {
+		w.all.MoveBefore(t.place, e)
+	}
 	if once {
 		t.tryPlace = w.tries.PushBack(t)
 	}

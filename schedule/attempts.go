@@ -63,6 +63,7 @@ func (a *attempts) load(ctx actor.Context, note string) {
 	if record.Volatile { // its run may have ended after the last write
 		record.Running, record.RetryAt = false, 0
 	}
+	record.WaitsFor = ""
 	a.record = record
 }
 
@@ -159,7 +160,7 @@ func (a *attempts) beginRetry(ctx actor.Context) {
 
 func (a *attempts) beginAttempt(ctx actor.Context) {
 	r := &a.record
-	r.Began = a.wallNow(ctx)
+	r.Began, r.WaitsFor = a.wallNow(ctx), ""
 	r.Attempt, r.Running, r.RetryAt, r.By = r.Attempt+1, true, 0, a.Label
 	if r.Unfinished == 0 {
 		r.Unfinished = max(r.Tick, 1)
@@ -237,6 +238,7 @@ func (a *attempts) lastRunner() string {
 
 // beginRequest names this process as that of the last run, and reports whether that is a change.
 func (a *attempts) beginRequest() (changed bool) {
+	a.record.WaitsFor = ""                          // operators see from the control that the run has begun
 	if a.record.Running || a.record.By == a.Label { // a run without a result keeps its process
 		return false
 	}

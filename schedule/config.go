@@ -40,6 +40,7 @@ type Config struct {
 	Reporters *atomic.Int64
 	// HandsRetriesOver makes the election step down after a failed run that will be repeated.
 	HandsRetriesOver bool
+	Permits          actor.Ref // the manager of package permit; needed if the plan has a Limit
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.
@@ -58,6 +59,7 @@ type Progress struct {
 	// Settled says that this client leads, and has no reason to expect a retry, which would move the
 	// job to a different process.
 	Settled bool
+	Waiting bool // work is due, and waits for a permit of the plan's Limit
 }
 
 // Snapshot is the state of a schedule at one moment. It is immutable.

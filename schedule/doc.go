@@ -14,6 +14,7 @@
 //	timetable.go       when the next tick is due; a [Plan] does the arithmetic
 //	attempts.go        the [Record] of a tick: its attempts, the limits of a retry, and the results
 //	requests.go        the same for requested runs, in the job's control
+//	limiter.go         the permit that an attempt may need
 //	runner.go          the run that is under way, and whether it ignores its timeout
 //	ticknote.go        the last tick of a durable schedule, at the store
 //	recorder.go        the Record, at the store
@@ -32,6 +33,7 @@
 //
 //	steps_tick.go     from a tick to its result
 //	steps_request.go  from a request to its result
+//	steps_permit.go   waiting for a permit, before either
 //	steps_skip.go     leaving out what has passed in a pause
 //
 // # Plans

@@ -4,7 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/permit"
 )
 
 // Plan is a valid [When] with its options.
@@ -42,6 +46,16 @@ type Options struct {
 	Drain time.Duration
 	// Set is the name of the set that the schedule belongs to, or empty. The record keeps it.
 	Set string
+	// Limit is shared with other schedules; the zero value means none. It needs Durable.
+	Limit Limit
+	// Limited says that Limit was given, so it is checked even if it is zero.
+	Limited bool
+}
+
+// Limit is a semaphore of which each attempt needs a permit.
+type Limit struct {
+	Name string // of the semaphore
+	Runs int    // its number of permits
 }
 
 // maxDelay is the limit of Delay and Jitter, a hundred years, so that no moment overflows.
@@ -91,6 +105,9 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 		addProblem(FieldDurable, "Every cannot be durable, because it counts from the end of the last run; use Rate or Cron")
 	}
 	p.checkRunOptions(addProblem)
+	if o.Limited || o.Limit != (Limit{}) {
+		p.checkLimit(name, addProblem)
+	}
 	if len(problems) == 0 {
 		p.id = p.identify()
 		return p, nil
@@ -139,6 +156,20 @@ func (p *Plan) checkRunOptions(addProblem func(f Field, format string, args ...a
 		if p.when.kind == every {
 			addProblem(FieldStartWithin, "Every misses no ticks, because it counts from the end of the last run; use Rate or Cron")
 		}
+	}
+}
+
+func (p *Plan) checkLimit(name string, addProblem func(f Field, format string, args ...any)) {
+	if err := backend.CheckName(p.Limit.Name); err != nil {
+		addProblem(FieldLimit, "%s", strings.TrimPrefix(err.Error(), "simba: "))
+	} else if p.Limit.Name == name {
+		addProblem(FieldLimit, "it has the name of the schedule, which would wait for its own lease; use a different name")
+	}
+	if p.Limit.Runs < 1 || p.Limit.Runs > permit.MaxSlots {
+		addProblem(FieldLimit, "invalid value %d: want 1 to %d runs", p.Limit.Runs, permit.MaxSlots)
+	}
+	if !p.Durable {
+		addProblem(FieldDurable, "only a durable schedule can wait for a permit")
 	}
 }
 

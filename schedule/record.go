@@ -54,6 +54,8 @@ type Record struct {
 
 	Set     string `json:"set,omitempty"`     // the set of schedules that has the job, if any
 	Retired Moment `json:"retired,omitempty"` // when that set or the program ended the job; no further run is due
+
+	WaitsFor string `json:"waits,omitempty"` // the name of the Limit for whose permit the Writer waits
 }
 
 // Retire is the edit of a [Record] with which a set marks a job that it has removed. It leaves the
@@ -97,7 +99,7 @@ func (r Record) text() string {
 	}
 	r.By, r.FailedBy = job.ShortLabel(r.By), job.ShortLabel(r.FailedBy)
 	r.When, r.Zone = job.Shorten(r.When, maxWhen), job.Shorten(r.Zone, maxZone)
-	return job.EncodeWithin(backend.MaxNote, &r, &r.Error, &r.When, &r.Zone, &r.By, &r.FailedBy, &r.Job)
+	return job.EncodeWithin(backend.MaxNote, &r, &r.Error, &r.When, &r.Zone, &r.By, &r.FailedBy, &r.Job, &r.WaitsFor)
 }
 
 // ParseRecord returns the record in the text of a note, and whether there is a valid one.

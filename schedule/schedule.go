@@ -19,6 +19,7 @@ func New(c Config) actor.Behavior {
 		machine:       actor.NewMachine(Table),
 		timetable:     timetable{env: e},
 		attempts:      attempts{env: e},
+		limiter:       limiter{env: e},
 		runner:        runner{env: e},
 		tickNote:      newTickNote(e),
 		recorder:      recorder{env: e},
@@ -52,6 +53,7 @@ type schedule struct {
 
 	timetable     timetable
 	attempts      attempts
+	limiter       limiter
 	runner        runner
 	tickNote      tickNote
 	recorder      recorder
@@ -88,6 +90,8 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.sendLater(s.Host, msg) // the host answers the election directly
 	case election.TaskExited:
 		s.runExited(ctx, m)
+	case permitAnswer:
+		s.permitAnswered(ctx, m)
 	case runOverdue:
 		s.runOverdue(ctx)
 
@@ -173,7 +177,11 @@ func (s *schedule) findWork(ctx actor.Context) {
 		return
 	}
 	if s.Plan.usesWallClock() {
-		s.timetable.readWallClock(ctx, s.earliestStart(ctx)) // continues in clockRead
+		start := s.earliestStart(ctx)
+		s.timetable.readWallClock(ctx, start) // continues in clockRead
+		if ctx.Now().Before(start) {
+			s.forgoPermit(ctx)
+		}
 		return
 	}
 	if due, ok := s.timetable.takeByOwnClock(ctx); ok {
@@ -200,6 +208,7 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 		return
 	}
 	end := s.runner.exited(ctx, m, was)
+	s.limiter.release(ctx)
 	if !s.isLeaving() {
 		s.timetable.runEnded(ctx)
 	}
@@ -285,6 +294,7 @@ func (s *schedule) leave(ctx actor.Context) {
 func (s *schedule) endTask(ctx actor.Context) {
 	s.reportLostTick(ctx)
 	s.tickNote.forgetCall()
+	s.limiter.release(ctx)
 	s.requests.close(ctx)
 	s.recorder.close(ctx)
 	s.reporter.close(ctx)
@@ -343,6 +353,7 @@ func (s *schedule) publish() {
 			Stalled:          s.timetable.stalled,
 			Monotonic:        !s.Plan.usesWallClock(),
 			Paused:           s.orders.isPaused(),
+			Waiting:          s.limiter.isWaiting(),
 			Settled:          s.isSettled(),
 			OnRequest:        s.Plan.isNever(),
 			RequestedTick:    Moment(s.requests.current.Tick),
@@ -367,6 +378,7 @@ func (s *schedule) Abort(ctx actor.Context) {
 	case s.runner.running:
 		ctx.Send(s.Host, election.CancelTask{Term: s.term, Reason: term.Stopped})
 	case s.machine.State() != Idle:
+		s.limiter.release(ctx)
 		ctx.Send(s.election, election.TaskExited{Term: s.term, Err: ErrAborted})
 	}
 }

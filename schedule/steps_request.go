@@ -29,6 +29,7 @@ func (s *schedule) followOrders(ctx actor.Context) bool {
 	case !s.mayFollowOrders(ctx):
 		return false
 	case s.orders.isPaused():
+		s.forgoPermit(ctx)
 	case !s.orders.wantRun():
 		return false
 	case s.orders.isPostponed(ctx):
@@ -37,6 +38,9 @@ func (s *schedule) followOrders(ctx actor.Context) bool {
 	default:
 		if s.Plan.Durable && !s.resumed {
 			s.readWallNow(ctx) // the timetable has not read it yet
+		}
+		if s.awaitPermit(ctx, s.wallNow(ctx)) {
+			break
 		}
 		s.machine.Apply(ctx, Note)
 		s.orders.takeRun()

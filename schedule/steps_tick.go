@@ -35,6 +35,7 @@ func (s *schedule) clockRead(ctx actor.Context, m clockReading) {
 	switch {
 	case m.noTick:
 		s.timetable.stall(ctx)
+		s.forgoPermit(ctx)
 	case s.Plan.Durable && !s.resumed:
 		s.resume(ctx, m)
 	case s.attempts.hasRetry():
@@ -48,7 +49,13 @@ func (s *schedule) clockRead(ctx actor.Context, m clockReading) {
 func (s *schedule) takeTick(ctx actor.Context, m clockReading) {
 	if last, ok := s.timetable.takeUntil(m, s.orders.skipUntil(ctx)); ok {
 		s.skipTicks(ctx, last)
-	} else if due, ok := s.timetable.takeByWallClock(ctx, m); ok {
+		return
+	}
+	due, isDue := s.timetable.dueByWallClock(ctx, m)
+	if !isDue {
+		s.forgoPermit(ctx)
+	} else if !s.awaitPermit(ctx, min(m.tick, due.tick)) {
+		s.timetable.take(due)
 		s.beginTick(ctx, due)
 	}
 }
@@ -104,7 +111,7 @@ func (s *schedule) beginTick(ctx actor.Context, due dueTick) {
 func (s *schedule) beginRetry(ctx actor.Context) {
 	if skipped := s.skipRetry(ctx); skipped {
 		s.saveRecord(ctx, planning)
-	} else if s.term.Valid() {
+	} else if s.term.Valid() && !s.awaitPermit(ctx, s.attempts.record.RetryAt) {
 		s.attempts.beginRetry(ctx)
 		s.machine.Apply(ctx, Note)
 		s.saveRecord(ctx, beginning)

@@ -182,8 +182,8 @@ func (t *timetable) stall(ctx actor.Context) {
 	ctx.After(maxSleep, tickTimer{t.generation})
 }
 
-// takeByWallClock takes the last tick of a reading if it is due, and otherwise waits.
-func (t *timetable) takeByWallClock(ctx actor.Context, m clockReading) (due dueTick, ok bool) {
+// dueByWallClock returns the last tick of a reading if it is due, and otherwise waits.
+func (t *timetable) dueByWallClock(ctx actor.Context, m clockReading) (due dueTick, ok bool) {
 	t.stalled = false
 	if t.owed != 0 && m.tick > m.now {
 		m.tick, m.last = t.owed, t.owed
@@ -199,11 +199,15 @@ func (t *timetable) takeByWallClock(ctx actor.Context, m clockReading) (due dueT
 		t.checkLater(ctx, left)
 		return dueTick{}, false
 	}
-	t.after, t.owed = m.last, 0
-	if !t.Plan.Durable { // otherwise the record has it
-		t.next, _ = t.Plan.Next(m.last)
-	}
 	return dueTick{m.last, m.missed}, true
+}
+
+// take takes the tick that dueByWallClock has returned.
+func (t *timetable) take(due dueTick) {
+	t.after, t.owed = due.tick, 0
+	if !t.Plan.Durable { // otherwise the record has it
+		t.next, _ = t.Plan.Next(due.tick)
+	}
 }
 
 // takeUntil takes the ticks of a reading up to a moment, if there are any, and returns the last one.

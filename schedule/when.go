@@ -87,6 +87,7 @@ const (
 	FieldStartWithin Field = "latest start"
 	FieldRetryWithin Field = "latest retry"
 	FieldDrain       Field = "time to drain"
+	FieldLimit       Field = "limit"
 )
 
 // Error names the schedule, the field and the problem.

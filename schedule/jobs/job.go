@@ -75,6 +75,7 @@ const (
 	Paused   State = "paused"   // no run starts; one that began earlier may still be under way
 	Overdue  State = "overdue"  // work should be happening, and is not; see [Job.Reason]
 	Running  State = "running"  // a run is under way
+	Waiting  State = "waiting"  // a run is due, and waits for a permit of simba.LimitRuns
 	Retrying State = "retrying" // the last attempt had no success, and another one will follow
 	Failed   State = "failed"   // the last run has failed, or its process has died
 	Unknown  State = "unknown"  // the store has no current record of its runs; see [Job.Reason]

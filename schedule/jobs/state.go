@@ -16,6 +16,7 @@ type verdict struct {
 	removed  string
 	overdue  string
 	running  string // the age of a long run, and what it holds up
+	waiting  string // the limit that a due run waits for
 	retrying bool
 	failed   bool   // the last result is a failure, and the record is current
 	doubt    string // why the records do not show that all is well
@@ -69,6 +70,8 @@ func (v *verdict) state() (State, string) {
 		return Overdue, v.overdue
 	case v.Running:
 		return Running, v.running
+	case v.waiting != "":
+		return Waiting, v.waiting
 	case v.retrying:
 		return Retrying, ""
 	case v.failed:

@@ -29,11 +29,17 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 		lag = r.Slack
 	}
 	isDue := !due.IsZero() && now.After(due.Add(lag))
+	waits := r.WaitsFor != "" && e.holder.Held && r.Writer == e.holder.Token
 	switch {
 	case v.Running && isDue:
 		v.checkHoldUp(e, r, due, now)
 	case v.Running && (due.IsZero() || now.Before(due)): // later, the record may be about an earlier run
 		v.describeRun(now)
+	case waits && (isDue || v.Requests > 0): // the request may have been cancelled
+		v.waiting = fmt.Sprintf("a run waits for a permit of %q", r.WaitsFor)
+		if isDue && now.Sub(latest(due, v.LastSuccess, e.resumed)) > maxHoldUp {
+			v.overdue = v.waiting
+		}
 	case !isDue:
 	case !e.holder.Held:
 		v.overdue = "a run is due, and no process leads"

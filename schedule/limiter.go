@@ -1,0 +1,60 @@
+package schedule
+
+import (
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/term"
+)
+
+// limiter gets the permit that an attempt needs if the plan has a [Limit].
+//
+// Invariant: it has a ticket only while work is due, is about to start, or runs.
+type limiter struct {
+	*env
+	ticket actor.Ref  // waits for the permit or holds it; otherwise nil
+	id     uint64     // of that ticket
+	permit *term.Term // nil until it is granted
+}
+
+// permitAnswer is the answer to the request of a ticket.
+type permitAnswer struct {
+	id     uint64
+	answer actor.Message
+}
+
+// permitReply is the [actor.Ref] that turns an answer into a [permitAnswer].
+type permitReply struct {
+	actor.Ref
+	id uint64
+}
+
+func (r permitReply) Tell(answer actor.Message) { r.Ref.Tell(permitAnswer{r.id, answer}) }
+
+func (l *limiter) allowsRun() bool {
+	return l.Plan.Limit == (Limit{}) || l.permit != nil && l.permit.Valid()
+}
+
+func (l *limiter) isWaiting() bool { return l.ticket != nil && l.permit == nil }
+
+// request asks for a permit. In a process, the work that has been due longest gets the next one, so
+// the same jobs are not last after each takeover.
+func (l *limiter) request(ctx actor.Context, due Moment) {
+	l.release(ctx)
+	// With Change, a deployment can alter the limit while runs go on.
+	wanted := permit.Request{Name: l.Plan.Limit.Name, Kind: permit.Slot, Limit: l.Plan.Limit.Runs, Change: true}
+	ticket := permit.NewTicket(l.Permits, wanted, func() {})
+	ticket.Rank = int64(due)
+	l.ticket, l.id = ticket, l.id+1
+	ctx.Send(ticket, actor.NewRequest(lock.Acquire{}, permitReply{ctx.Self(), l.id}))
+}
+
+func (l *limiter) awaits(m permitAnswer) bool { return l.isWaiting() && m.id == l.id }
+
+// release frees the permit, or stops waiting for it.
+func (l *limiter) release(ctx actor.Context) {
+	if l.ticket != nil {
+		ctx.Send(l.ticket, actor.NewRequest(lock.Release{}, permitReply{Ref: ctx.Self()}))
+		l.ticket, l.permit = nil, nil
+	}
+}

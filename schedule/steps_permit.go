@@ -1,0 +1,50 @@
+package schedule
+
+import (
+	"fmt"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/lock"
+)
+
+// This file has the steps for a plan with a [Limit]. They come before those of a tick or a request,
+// so work that waits has not begun: the schedule stays in Waiting, and the next leader finds it due.
+
+// awaitPermit reports whether work that is due has to wait. If so, findWork follows with the permit.
+func (s *schedule) awaitPermit(ctx actor.Context, due Moment) bool {
+	if s.limiter.allowsRun() {
+		return false
+	}
+	s.snapshot.Next = 0
+	if !s.limiter.isWaiting() {
+		s.limiter.request(ctx, due)
+		s.attempts.record.WaitsFor = s.Plan.Limit.Name
+		s.saveRecord(ctx, planning) // for operators
+	}
+	return true
+}
+
+func (s *schedule) permitAnswered(ctx actor.Context, m permitAnswer) {
+	if !s.limiter.awaits(m) {
+		return
+	}
+	if granted, ok := m.answer.(lock.Acquired); ok {
+		s.limiter.permit = granted.Terms[0]
+		s.wake(ctx)
+		return
+	}
+	// The manager of permits repeats failed calls itself, so it has ended, or the client is closed.
+	s.limiter.release(ctx)
+	s.snapshot.LastErr = fmt.Errorf("simba: no permit of %q: %v", s.Plan.Limit.Name, m.answer)
+	s.timetable.readAgainLater(ctx)
+}
+
+// forgoPermit is called when findWork has found nothing that may start now.
+func (s *schedule) forgoPermit(ctx actor.Context) {
+	s.limiter.release(ctx)
+	if s.attempts.record.WaitsFor != "" {
+		s.attempts.record.WaitsFor = ""
+		s.timetable.forgetTimers()
+		s.saveRecord(ctx, planning)
+	}
+}

@@ -1,0 +1,193 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// tenants are entries that take 20 s, and count how many of them run at the same time.
+type tenants struct {
+	*setRuns
+	running, most atomic.Int32
+}
+
+func (ts *tenants) list(count int, cron string, opts ...simba.ScheduleOption) []simba.ScheduleEntry {
+	list := ts.entries("all", count, cron, 20*time.Second)
+	for i, e := range list {
+		list[i].Options = opts
+		list[i].Func = func(ctx context.Context, t *simba.Term) error {
+			ts.mu.Lock()
+			ts.most.Store(max(ts.most.Load(), ts.running.Add(1)))
+			ts.mu.Unlock()
+			defer ts.running.Add(-1)
+			return e.Func(ctx, t)
+		}
+	}
+	return list
+}
+
+func (ts *tenants) wantDone(t *testing.T, count int, most int32) {
+	t.Helper()
+	for i := range count {
+		ts.want(t, fmt.Sprint("c", i), "00:01:00")
+	}
+	if got := ts.most.Load(); got != most {
+		t.Errorf("%d ran at the same time; want %d", got, most)
+	}
+}
+
+const daily = "1 0 * * *"
+
+func TestLimitedRoundIsNearTheIdeal(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		ts := &tenants{setRuns: newSetRuns()}
+		distant := teststore.Intercept(env.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
+			time.Sleep(20 * time.Millisecond)
+			return do(ctx)
+		})
+		for range 3 {
+			p := env.startSetOn(distant)
+			defer p.wantQuietLog()
+			set := must(p.ScheduleSetWith("sync", simba.LimitRuns("vendor", 5), simba.RunTimeout(time.Second)))
+			must(0, set.Update(ts.list(300, daily, simba.Retry(3, time.Minute), simba.RunTimeout(30*time.Second))))
+		}
+		sleepUntil(t, "00:01:00")
+		began := time.Now()
+		for done := 0; done < 300 && time.Since(began) < 22*time.Minute; done += ts.takeCounts()["all"] {
+			time.Sleep(time.Second)
+		}
+		t.Log("the round took", time.Since(began))
+		ts.wantDone(t, 300, 5)
+	})
+}
+
+func TestDeploymentWaitsOnlyForRunsWithAPermit(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		ts := &tenants{setRuns: newSetRuns()}
+		old := env.startSet(ts.list(30, daily, simba.LimitRuns("vendor", 2), simba.Drain(time.Hour))...)
+		sleepUntil(t, "00:01:10")
+		defer env.startSet(ts.list(30, daily, simba.LimitRuns("vendor", 3))...).wantQuietLog()
+		old.close()
+		if now := time.Now().UTC().Format(time.TimeOnly); now != "00:01:20" {
+			t.Errorf("Close has returned at %s; want the end of the first runs", now)
+		}
+		sleepUntil(t, "00:05:00")
+		ts.wantDone(t, 30, 3)
+	})
+}
+
+// blockVendor takes the only permit.
+func blockVendor(t *testing.T, p *setProcess) (release func()) {
+	permit := must(p.Semaphore("vendor", 1).Acquire(t.Context()))
+	return func() { permit.Release(t.Context()) }
+}
+
+func TestWaitingTickSurvivesACrashWithoutRetry(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		ts, store := &tenants{setRuns: newSetRuns()}, newFaultyStore(env.store)
+		list := ts.list(4, daily, simba.LimitRuns("vendor", 1))
+		env.startSetOn(store, list...)
+		release := blockVendor(t, env.startSet(list...))
+		sleepUntil(t, "00:02:00")
+		store.inject(fail)
+		defer store.heal()
+		sleepUntil(t, "00:03:00")
+		release()
+		sleepUntil(t, "00:05:00")
+		ts.wantDone(t, 4, 1)
+	})
+}
+
+func TestOperatorsSeeAndControlWaitingRuns(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		const name = "reports.c0"
+		ts, operator := &tenants{setRuns: newSetRuns()}, jobs.New(env.store, simba.WithClock(env.clock))
+		p := env.startSet(ts.list(1, daily, simba.LimitRuns("vendor", 1))...)
+		release := blockVendor(t, p)
+		sleepUntil(t, "12:00:00")
+		p.wantState(name, "waiting")
+		if s := p.Snapshot().Schedules[0]; !s.Waiting || s.Running || s.Due.Format(time.TimeOnly) != "00:01:00" {
+			t.Errorf("the snapshot is %+v", s)
+		}
+		sleepUntil(t, "12:02:00")
+		p.wantState(name, "overdue")
+
+		must(operator.Pause(t.Context(), name, jobs.PauseOptions{}))
+		release()
+		sleepUntil(t, "12:04:00")
+		ts.want(t, "c0", "")
+		must(p.Semaphore("vendor", 1).TryAcquire(t.Context())).Release(t.Context())
+		must(operator.Resume(t.Context(), name))
+		sleepUntil(t, "12:06:00")
+		ts.wantDone(t, 1, 1)
+		p.wantState(name, "ok")
+
+		release = blockVendor(t, p)
+		must(operator.Run(t.Context(), name, jobs.RunOptions{}))
+		sleepUntil(t, "12:08:00")
+		p.wantState(name, "waiting")
+		must(operator.Cancel(t.Context(), name, jobs.CancelOptions{}))
+		sleepUntil(t, "12:09:00")
+		p.wantState(name, "ok")
+		release()
+		sleepUntil(t, "12:10:00")
+		ts.wantDone(t, 1, 1)
+		must(p.Semaphore("vendor", 1).TryAcquire(t.Context())).Release(t.Context())
+		must(operator.Run(t.Context(), name, jobs.RunOptions{Wait: true}))
+	})
+}
+
+// More work is due than the limit allows, and no process lives for a whole round.
+func TestNoLimitedEntryStarves(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		ts := &tenants{setRuns: newSetRuns()}
+		for range 8 {
+			p := env.startSet(ts.list(20, everyMinute, simba.LimitRuns("vendor", 1), simba.Drain(time.Minute))...)
+			time.Sleep(70 * time.Second)
+			p.close()
+		}
+		if len(ts.ticks) != 20 {
+			t.Errorf("%d of 20 entries have run", len(ts.ticks))
+		}
+	})
+}
+
+func TestBackoffHoldsNoPermit(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var attempts atomic.Int32
+		p := env.startSet()
+		must(p.Schedule("job", simba.Cron(daily, "UTC"), func(context.Context, *simba.Term) error {
+			attempts.Add(1)
+			return errUnavailable
+		}, simba.LimitRuns("vendor", 1), simba.Retry(2, time.Minute)))
+		sleepUntil(t, "00:01:30")
+		release := blockVendor(t, p)
+		sleepUntil(t, "00:05:00")
+		before := attempts.Load()
+		release()
+		sleepUntil(t, "00:06:00")
+		if before != 1 || attempts.Load() != 2 {
+			t.Errorf("%d attempts without a free permit, and %d in the end; want 1 and 2", before, attempts.Load())
+		}
+	})
+}
+
+func TestInvalidLimitsOfRuns(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.startSet()
+		for name, n := range map[string]int{"": 0, "a b": 1, "job": 1, "none": 0, "many": 501} {
+			_, err := p.Schedule("job", simba.Rate(time.Hour), noTask, simba.LimitRuns(name, n))
+			if e, ok := errors.AsType[*simba.ScheduleError](err); !ok || e.Field != simba.FieldLimit {
+				t.Errorf("LimitRuns(%q, %d): %v", name, n, err)
+			}
+		}
+	})
+}
