@@ -9,7 +9,9 @@ import (
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/assembly"
+	"github.com/simba-go/simba/internal/scheduleset"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
 )
@@ -32,6 +34,7 @@ type Client struct {
 	permits      actor.Ref   // of the current process; nil until it asks for a permit
 	listener     actor.Ref   // of the current process; nil until an election obeys operators
 	allElections []*Election // of the current process, including those that have ended
+	sets         []*Set      // of the current process
 }
 
 // NewClient adds a machine and starts a process on it, which opens a session.
@@ -53,7 +56,7 @@ func (c *Client) Start() {
 	c.Elections, c.Group = make(map[string]*Election), nil
 	c.view.Store(nil)
 	c.allElections, c.spreader, c.permits = nil, nil, nil
-	c.batcher, c.listener = nil, nil
+	c.batcher, c.listener, c.sets = nil, nil, nil
 	c.generation++
 	c.world.logFault(c.name, "started", "the process starts")
 	c.closing = false
@@ -158,6 +161,10 @@ func (c *Client) StopAll(onStopped func()) {
 		running++
 		c.Group.Leave(ended)
 	}
+	for _, s := range c.sets {
+		running++
+		s.stop(ended)
+	}
 	for _, e := range c.allElections {
 		if !e.partition { // its group stops it
 			running++
@@ -173,19 +180,28 @@ type Election struct {
 	client    *Client
 	ref       actor.Ref
 	host      *FakeHost
-	partition bool // a group has started it
-	joined    bool // the session has accepted it as an owner of the name
-	stopped   bool // Stop was called
+	schedule  *scheduleContract // nil without a plan
+	partition bool              // a group has started it
+	joined    bool              // the session has accepted it as an owner of the name
+	stopped   bool              // Stop was called
 	view      atomic.Pointer[election.Snapshot]
 }
 
 // Elect makes the client contend for name, as soon as none of its earlier elections and
 // locks uses that name.
-func (c *Client) Elect(name string, code UserCode) *Election { return c.elect(name, code, "", nil) }
+func (c *Client) Elect(name string, code UserCode) *Election {
+	return c.elect(name, code, electionOwner{})
+}
 
-// elect starts an election, which is that of a partition if it has a group and its gate.
-func (c *Client) elect(name string, code UserCode, groupName string, gate *group.Gate) *Election {
-	e := &Election{name: name, client: c, partition: gate != nil}
+// electionOwner says what has started an election. It is zero for the user.
+type electionOwner struct {
+	group string      // of a partition
+	gate  *group.Gate // of a partition
+	set   actor.Ref   // of an entry
+}
+
+func (c *Client) elect(name string, code UserCode, owner electionOwner) *Election {
+	e := &Election{name: name, client: c, partition: owner.gate != nil}
 	e.host = NewFakeHost(c.cluster, name, code)
 	parts := assembly.Election{
 		Config: election.Config{
@@ -194,19 +210,24 @@ func (c *Client) elect(name string, code UserCode, groupName string, gate *group
 			AfterReturn: code.AfterReturn, AfterFailure: code.AfterFailure,
 			Params: c.cluster.Params, Sink: c.sink, View: &e.view,
 		},
-		Env: c.directEnv(), Group: groupName, GroupGate: gate,
+		Env: c.directEnv(), Group: owner.group, GroupGate: owner.gate,
 	}
 	obeys := code.Obeys || c.cluster.RealElections
 	if obeys || code.Plan != nil && c.cluster.BatchesTicks {
 		parts.Env = c.jobEnv()
 	}
 	if code.Plan != nil {
-		parts.Schedule = c.schedulePart(code.Plan)
+		e.schedule = &scheduleContract{rhythm: &rhythm{plan: code.Plan}}
+		parts.Schedule = c.schedulePart(e.schedule)
 	}
 	if obeys {
 		parts.Operators = c.operatorsPart()
 	}
-	e.ref = c.Spawn("election "+name, parts.Behavior())
+	behavior := parts.Behavior()
+	if owner.set != nil {
+		behavior = withEnd{behavior, func() { owner.set.Tell(scheduleset.Ended{Name: name}) }}
+	}
+	e.ref = c.Spawn("election "+name, behavior)
 	withContracts(e.ref, &electionContract{election: e, obeys: obeys, before: e.view.Load()})
 	c.Elections[name] = e
 	c.allElections = append(c.allElections, e)
@@ -251,6 +272,9 @@ func (e *Election) Leads() bool {
 	t := e.Term()
 	return t != nil && e.client.Now().Before(term.ExpiresAt(t))
 }
+
+// Plan returns the plan of the election's schedule, or nil.
+func (e *Election) Plan() *schedule.Plan { return e.host.code.Plan }
 
 // Scheduled reports whether a schedule runs the task.
 func (e *Election) Scheduled() bool { return e.host.code.Plan != nil }

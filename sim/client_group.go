@@ -50,7 +50,7 @@ func (g *Group) elect(partition int, gate *group.Gate) actor.Ref {
 			return task(t)
 		}
 	}
-	g.elections[partition] = g.client.elect(name, code, g.config.Name, gate)
+	g.elections[partition] = g.client.elect(name, code, electionOwner{group: g.config.Name, gate: gate})
 	return g.elections[partition].ref
 }
 

@@ -12,12 +12,7 @@ import (
 // Permit makes the client acquire a permit of a semaphore, a read lock or a write lock. If once is
 // set, it does not wait for a holder.
 func (c *Client) Permit(once bool, r permit.Request) *Lock {
-	if c.permits == nil {
-		c.permits = c.Spawn("permits", permit.New(permit.Config{
-			Session: c.Session, Store: &c.cluster.storeAddress, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn,
-		}))
-	}
-	l := &Lock{Acquired: &Reply{}, names: []string{r.Name}, ref: permit.NewTicket(c.permits, r, func() {})}
+	l := &Lock{Acquired: &Reply{}, names: []string{r.Name}, ref: permit.NewTicket(c.permitManager(), r, func() {})}
 	ask(l.ref, lock.Acquire{Once: once}, func(answer actor.Message) {
 		if a, ok := answer.(lock.Acquired); ok {
 			c.cluster.Monitor.onPermit(c, r, a.Terms[0])
@@ -25,6 +20,15 @@ func (c *Client) Permit(once bool, r permit.Request) *Lock {
 		l.Acquired.Tell(answer)
 	})
 	return l
+}
+
+func (c *Client) permitManager() actor.Ref {
+	if c.permits == nil {
+		c.permits = c.Spawn("permits", permit.New(permit.Config{
+			Session: c.Session, Store: &c.cluster.storeAddress, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn,
+		}))
+	}
+	return c.permits
 }
 
 // heldPermit is a term that a client has given to a caller.

@@ -12,10 +12,9 @@ import (
 const wallEpoch = schedule.Moment(1_780_000_000 * time.Second)
 
 // schedulePart returns a schedule whose ticks the monitor checks.
-func (c *Client) schedulePart(plan *schedule.Plan) *assembly.Schedule {
-	r := &rhythm{plan: plan}
-	contract := &scheduleContract{rhythm: r}
-	return &assembly.Schedule{
+func (c *Client) schedulePart(contract *scheduleContract) *assembly.Schedule {
+	r, plan := contract.rhythm, contract.plan
+	part := &assembly.Schedule{
 		Plan: plan, View: &contract.view, Label: c.String(), KeepsRetries: !c.cluster.RealElections,
 		ExtendedNotes: func() bool { return c.cluster.RealElections && c.Snapshot().ExtendedNotes },
 		Wall: func() schedule.Moment {
@@ -26,9 +25,17 @@ func (c *Client) schedulePart(plan *schedule.Plan) *assembly.Schedule {
 			ref := c.Spawn(name, behavior)
 			c.cluster.Monitor.nodeRecord(c.Node).actorRecord(ref).schedule = r
 			withContracts(ref, contract)
+			contract.ref = ref
 			return ref
 		},
 	}
+	if plan.Set != "" {
+		part.Progress = &contract.progress
+	}
+	if plan.Limit.Runs > 0 {
+		part.Permits = c.permitManager()
+	}
+	return part
 }
 
 // wallClock returns the machine's wall clock. Each is less than 20 seconds off, so two differ by less

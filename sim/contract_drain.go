@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -19,32 +20,52 @@ func (c *UserCode) drain() time.Duration {
 // checkDrain checks that an election neither cancels its task nor limits its term while the task may
 // drain, and does both when that time is over. It reports whether the drain continues.
 func (c *electionContract) checkDrain(s *step, v *election.Snapshot) bool {
-	if limit := c.election.host.code.drain(); limit > 0 && c.taskRuns && c.before.Status == election.Leader && v.Status != election.Leader {
-		if _, lost := s.received.(session.TermLost); !lost {
+	leaves := c.taskRuns && c.before.Status == election.Leader && v.Status != election.Leader
+	_, lost := s.received.(session.TermLost)
+	lost = lost && v.Term == nil
+	limit := c.election.host.code.drain()
+	isRequest, finish := handoverRequest(s.received)
+	if leaves && !lost && (limit > 0 || finish) {
+		s.monitor.nodeRecord(s.actor.node).findTerm(c.working).draining = true
+		s.wantAction(RunDrains, sends[election.DrainTask](s), true, "drain", "its task")
+		c.finishing = true
+	}
+	if c.finishing && !finish && (leaves || isRequest) { // the limit begins
+		c.finishing = false
+		if limit > 0 {
 			c.drainUntil = s.now.Add(limit)
-			s.monitor.nodeRecord(s.actor.node).findTerm(c.working).draining = true
-			s.wantAction(RunDrains, sends[election.DrainTask](s), true, "drain", "its task")
 			s.wantTimer(RunDrains, "the end of the drain", limit, limit)
 		}
 	}
-	if c.drainUntil == 0 {
+	if c.drainUntil == 0 && !c.finishing {
 		return false
 	}
-	_, lost := s.received.(session.TermLost)
-	lost = lost && v.Term == nil
 	cancels, limits := sends[election.CancelTask](s), emits[observe.HandoverStarted](s)
 	switch {
 	case !c.taskRuns:
 	case lost:
 		s.wantAction(RunDrains, cancels, true, "cancel", "the task of a lost term")
 	case !cancels && !limits:
-		if !s.actor.hasTimer(c.election.host.code.drain()) {
+		if !c.finishing && !s.actor.hasTimer(limit) {
 			s.violate(RunDrains, "has no timer for the end of the drain")
 		}
 		return true
+	case c.finishing:
+		s.violate(RunDrains, "begins the handover during a run that may finish")
 	case s.now < c.drainUntil:
 		s.violate(RunDrains, "begins the handover %v before the end of the drain", c.drainUntil.Sub(s.now))
 	}
-	c.drainUntil = 0
+	c.drainUntil, c.finishing = 0, false
 	return false
+}
+
+// handoverRequest reports whether msg asks for a handover, and whether it lets the run finish first.
+func handoverRequest(msg actor.Message) (isRequest, finish bool) {
+	switch m := msg.(type) {
+	case election.Stop:
+		return true, m.Finish
+	case election.StepDown:
+		return true, m.Finish
+	}
+	return false, false
 }

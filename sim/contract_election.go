@@ -34,6 +34,7 @@ type electionContract struct {
 	restartAt actor.Instant
 
 	drainUntil actor.Instant // while the task drains; otherwise zero
+	finishing  bool          // the task drains without a limit
 }
 
 func (c *electionContract) check(s *step) {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
@@ -17,7 +18,9 @@ import (
 // other ticks.
 type scheduleContract struct {
 	*rhythm
-	view atomic.Pointer[schedule.Snapshot]
+	view     atomic.Pointer[schedule.Snapshot]
+	progress atomic.Pointer[schedule.Progress] // only in a set
+	ref      actor.Ref
 
 	want      schedule.Snapshot // from the events, without State, Next and LastErr
 	lastErr   error
@@ -36,6 +39,10 @@ func (c *scheduleContract) check(s *step) {
 	switch m := s.received.(type) {
 	case election.StartTask:
 		c.term, c.cancelled, c.covered = m.Term, false, c.wallClock+schedule.Moment(c.plan.Delay)-1
+		if c.plan.Durable {
+			ticks := s.monitor.tickRecord(m.Term.Name())
+			ticks.plans = append(ticks.plans, c.plan)
+		}
 	case election.DrainTask:
 		c.cancelled = c.cancelled || m.Term == c.term
 		if c.running && sends[election.CancelTask](s) {

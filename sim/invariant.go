@@ -98,6 +98,16 @@ var (
 	CheapListening  = Invariant{83, "cheap listening", "Without requests and new terms, a client reads requests at most once per renew interval, and never if it leads nothing."}
 )
 
+// The invariants of sets of schedules, which package swarm checks. [TickRunsOnce] and [NoTickLost]
+// also apply to their jobs.
+var (
+	SetCancelsNoRun = Invariant{90, "a set cancels no run", "No move, edit or removal cancels a run of a set."}
+	SetFollowsList  = Invariant{91, "a set follows its list", "Once all faults have ended and the lists agree, each listed job runs in its last version, and the others are marked as removed."}
+	SetComesToRest  = Invariant{92, "a set comes to rest", "Then each process leads at most its share of the jobs, even of those that are never idle, and nothing moves any more."}
+	EditKeepsTicks  = Invariant{93, "an edit keeps its ticks", "A tick of the old times runs exactly if it was due before the edit."}
+	RunsWithinLimit = Invariant{94, "runs within the limit", "Schedules that share a limit never have more runs under valid terms than it allows."}
+)
+
 // Invariants returns all invariants.
 func Invariants() []Invariant {
 	return []Invariant{
@@ -111,6 +121,7 @@ func Invariants() []Invariant {
 		KeptForItsTime, GoneStaysGone,
 		PartitionsRun, SharesFollowWeights, PartitionsStay, NoIdleProcess, BlockerNamed, WithinLimit, WriterAlone, WaitersServed, PlainLockExcludes,
 		PauseHolds, RequestRunsOnce, RequestsObeyed, CheapListening,
+		SetCancelsNoRun, SetFollowsList, SetComesToRest, EditKeepsTicks, RunsWithinLimit,
 	}
 }
 

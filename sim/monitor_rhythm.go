@@ -88,11 +88,11 @@ func (m *Monitor) checkWallClockRhythm(c *Client, r *rhythm, e observe.RunStarte
 		return
 	}
 	tick := schedule.Moment(e.Tick)
-	next, _ := r.plan.Next(tick)
+	next, hasNext := r.plan.Next(tick)
 	switch {
 	case r.wallClock < tick:
 		m.violateOn(c.Node, KeepsRhythm, "a run of %q by %v begins for the tick of %s, but the clock shows %s", e.Name, r.plan.When(), clockTime(e.Tick), clockTime(int64(r.wallClock)))
-	case r.wallClock >= next:
+	case hasNext && r.wallClock >= next:
 		m.violateOn(c.Node, KeepsRhythm, "a run of %q by %v begins for the tick of %s, but the clock shows %s, so it must cover the later ticks as well",
 			e.Name, r.plan.When(), clockTime(e.Tick), clockTime(int64(r.wallClock)))
 	}

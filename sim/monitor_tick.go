@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -13,9 +14,9 @@ import (
 type tickRecord struct {
 	token uint64 // of the last run
 	// The other fields are about durable schedules.
-	last    int64          // the last tick that has run
-	plan    *schedule.Plan // of that run; may be nil
-	skipped int            // the number of earlier ticks that the next run covers as well
+	last    int64            // the last tick that has run
+	plans   []*schedule.Plan // of that run, and of the leaders since
+	skipped int              // the number of earlier ticks that the next run covers as well
 	// excused has the tokens of the terms since the last run that may have lost a tick: a
 	// term without a clean handover may end between the note of a tick and its run.
 	excused map[uint64]bool
@@ -105,9 +106,9 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 	if rec.last != 0 && len(rec.excused) == 0 && !rec.isOwed(e.Tick, skipped) {
 		m.checkNoTickLost(c, e, rec.last, skipped)
 	}
-	rec.last, rec.plan = e.Tick, nil
+	rec.last, rec.plans = e.Tick, nil
 	if r := m.scheduleOf(c); r != nil {
-		rec.plan = r.plan
+		rec.plans = []*schedule.Plan{r.plan}
 	}
 	if !early {
 		clear(rec.excused)
@@ -115,14 +116,13 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 	rec.excused[e.Token] = true
 }
 
-// isOwed reports whether a run is for the tick that follows the last one by the plan of the last run. A
-// leader with other times makes up for that tick if it was missed.
+// isOwed reports whether a run is for the tick that follows the last one by the plan of an
+// earlier leader. A leader with other times makes up for that tick if it was missed.
 func (r *tickRecord) isOwed(tick int64, skipped int) bool {
-	if r.plan == nil {
-		return false
-	}
-	next, ok := r.plan.Next(schedule.Moment(r.last))
-	return ok && skipped == 0 && next == schedule.Moment(tick)
+	return skipped == 0 && slices.ContainsFunc(r.plans, func(p *schedule.Plan) bool {
+		next, ok := p.Next(schedule.Moment(r.last))
+		return ok && next == schedule.Moment(tick)
+	})
 }
 
 // checkNoTickLost checks that the run covers all ticks since the last one.

@@ -40,6 +40,9 @@ func (m *Monitor) onUserRequest(owner *simActor, r *actor.Request) {
 // wait for that.
 func (rec *nodeRecord) awaitTerms(owner *simActor, caller actor.Ref) {
 	a := rec.actorRecord(owner)
+	if len(a.awaited[caller]) > 0 {
+		return // a set asks again without waiting, and the next answer is to its first request
+	}
 	for _, t := range rec.terms {
 		if t.owner == owner && t.accepted {
 			if a.awaited == nil {

@@ -249,12 +249,16 @@ func (s *Simulation) drawTinyCooldown() time.Duration {
 // stepDownBriefly makes an election step down, and contend again before its session has
 // handled the win.
 func (s *Simulation) stepDownBriefly(cl *sim.Client, name string) {
-	if e := cl.Elections[name]; e != nil {
+	if e := cl.Elections[name]; e != nil && s.set == nil {
 		s.mustReturn("StepDown of "+name, cl, e.StepDown(s.drawTinyCooldown()))
 	}
 }
 
 func (s *Simulation) stepDown(cl *sim.Client, name string) {
+	if s.set != nil { // users control the elections of a set only through its list
+		s.readTable(cl)
+		return
+	}
 	e := cl.Elections[name]
 	if e == nil {
 		return
@@ -270,6 +274,10 @@ func (s *Simulation) stepDown(cl *sim.Client, name string) {
 func (s *Simulation) stop(cl *sim.Client, name string) {
 	if s.partitions > 0 { // users cannot stop the election of a partition
 		s.leave(cl)
+		return
+	}
+	if s.set != nil {
+		s.editTable(cl, name)
 		return
 	}
 	old := cl.Elections[name]

@@ -22,6 +22,11 @@ func (s *Simulation) recoverAndCheck() {
 		s.checkNoUnusedLeases, s.checkDroppedRenewal, s.checkCallRate, s.checkEachClientCanLead, s.checkCooldown, s.checkLikeNew, s.checkClose,
 	}
 	switch {
+	case s.set != nil:
+		checks = []func(){
+			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen,
+			s.checkSetFollowsList, s.checkSetRests, s.checkEditDuringRun, s.checkNoUnusedLeases, s.checkClose,
+		}
 	case s.permits != nil:
 		checks = []func(){
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder, s.checkRaise, s.checkPlainLock, s.checkLikeNew, s.checkClose,

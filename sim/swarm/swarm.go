@@ -41,6 +41,7 @@ type Simulation struct {
 	fleet         *fleet          // nil unless the members of the group differ
 	permits       *permits        // nil unless the clients use a semaphore or read-write lock
 	operators     *operators      // nil unless operators make requests
+	set           *scheduleSet    // nil unless the clients share a set of schedules
 	partitions    int             // of the group that the clients share; 0 in a simulation without a group
 }
 
@@ -100,6 +101,10 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	s.OnDeliver(s.triggerHook(false))
 	s.names = []string{"a", "b"}
 	switch s.Choose("many names", 32) { // the rare kinds of simulations
+	case 27:
+		if config.Store == nil { // the checks need queues
+			s.drawSet()
+		}
 	case 28:
 		s.operators = &operators{}
 	case 29:
@@ -127,6 +132,9 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 		s.Lag, s.slowElections = s.slowElectionLag, true
 	}
 	s.drawFaults()
+	if s.set != nil && s.set.limit.Runs > 0 { // a limit holds only while the store keeps its leases
+		s.faults.dataLosses, s.faults.otherServers, s.faults.clockJumps = false, false, false
+	}
 	s.drawNet()
 	s.drawStore()
 	if config.Store != nil {

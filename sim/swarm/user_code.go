@@ -17,6 +17,10 @@ func (s *Simulation) electAll(cl *sim.Client) {
 	if s.crowd != nil || s.permits != nil {
 		return
 	}
+	if s.set != nil {
+		s.startSet(cl)
+		return
+	}
 	if s.partitions > 0 {
 		s.share(cl)
 		return

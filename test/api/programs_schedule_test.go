@@ -184,7 +184,13 @@ func (c *programClient) schedule(key string) {
 }
 
 func (m *member) runSet(entry simba.ScheduleEntry) {
-	set, err := draw(m.ScheduleSet)(setName)
+	newSet := draw(m.ScheduleSet)
+	if m.seed%2 == 0 {
+		shared := entry.Options
+		entry.Options = nil
+		newSet = func(name string) (*simba.ScheduleSet, error) { return draw(m.ScheduleSetWith)(name, shared...) }
+	}
+	set, err := newSet(setName)
 	for updates := 0; err == nil && updates < 3; updates++ {
 		err = draw(set.Update)([]simba.ScheduleEntry{entry})
 		m.sleep(m.key, 15*time.Second)

@@ -21,6 +21,7 @@ func drawWeek(t *rapid.T) week {
 
 		Patience: oneOf(t, "patience", 0, 0, 5*time.Second, 30*time.Second),
 		Frequent: oneOf(t, "frequent", 0, 0, 2, 2, 2, 12),
+		Limit:    oneOf(t, "limit", 0, 0, 1, 2),
 	}
 	if rapid.Bool().Draw(t, "unusual timing") {
 		drawTiming(t, &w)

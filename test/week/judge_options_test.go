@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Rule 5: the options keep their word: Retry, Drain, RunTimeout, and the spreading of a set.
+// Rule 5: the options keep their word: Retry, Drain, RunTimeout, LimitRuns, and the spreading of a set.
 
 // judgeAttempt expects that a run which begins has an attempt left, and has waited for its back-off.
 func (w *world) judgeAttempt(r *run) {
@@ -58,6 +58,16 @@ func (w *world) judgeEnd(r *run) {
 	}
 	if took := r.ended.Sub(r.began); strings.HasPrefix(r.job, "exports.") && took > exportTimeout {
 		w.fail("ignored timeout: %v has run for %v", tickPiece(r.job, r.tick.Time), took)
+	}
+}
+
+func (w *world) runningExports() int {
+	return len(filter(w.openRuns(), func(r *run) bool { return strings.HasPrefix(r.job, "exports.") }))
+}
+
+func (w *world) judgeLimit() {
+	if n := w.runningExports(); w.Limit > 0 && n > w.Limit {
+		w.fail("broken limit: %d exports run, and %d may", n, w.Limit)
 	}
 }
 

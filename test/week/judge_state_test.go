@@ -109,6 +109,7 @@ func (w *world) judgeSchedule(v view) {
 	}
 	if v.isCalmSince(time.Now()) {
 		v.expect(isRunning == v.Running, "that is not so: see its runs")
+		v.expect(v.State != jobs.Waiting || w.Limit > 0 && !v.atRest, "a permit is free")
 	}
 	switch isCalm := v.isCalmSince(last.began); {
 	case last.failedByItself() && isCalm:

@@ -130,6 +130,7 @@ func (w *world) beginRun(r *replica, job string, tick simba.Tick) *run {
 	w.judgeRetry(run)
 	w.judgeAttempt(run)
 	w.runs = append(w.runs, run)
+	w.judgeLimit()
 	return run
 }
 

@@ -23,10 +23,10 @@ const (
 // service is the program of one replica, written as the manual recommends.
 type service struct {
 	outside
-	client         *simba.Client
-	nightly        simba.When
-	backoff, drain time.Duration
-	frequent       int // see week
+	client          *simba.Client
+	nightly         simba.When
+	backoff, drain  time.Duration
+	frequent, limit int // see week
 }
 
 // outside is all that the service uses besides Simba.
@@ -99,7 +99,11 @@ func (s *service) sendMail(ctx context.Context, p piece) error {
 
 // scheduleExports keeps a schedule for each row of a table.
 func (s *service) scheduleExports() error {
-	set, err := s.client.ScheduleSet("exports")
+	options := []simba.ScheduleOption{simba.Retry(attempts, s.backoff), simba.Drain(s.drain), simba.RunTimeout(exportTimeout)}
+	if s.limit > 0 {
+		options = append(options, simba.LimitRuns("vendor", s.limit))
+	}
+	set, err := s.client.ScheduleSetWith("exports", options...)
 	if err != nil {
 		return err
 	}
@@ -109,9 +113,6 @@ func (s *service) scheduleExports() error {
 			entries = append(entries, simba.ScheduleEntry{
 				Name: strconv.Itoa(row.Customer), When: simba.Cron(fmt.Sprint(row.Minute, " 3 * * *"), "UTC"),
 				Func: s.simpleJob(row.job()),
-				Options: []simba.ScheduleOption{
-					simba.Retry(attempts, s.backoff), simba.Drain(s.drain), simba.RunTimeout(exportTimeout),
-				},
 			})
 		}
 		return set.Update(entries)

@@ -48,6 +48,10 @@ func TestStories(t *testing.T) {
 			heavyLoad{tuesdayNight - time.Second, 20}, exportTime{At: tuesdayNight + time.Second, Minute: noExport},
 			crash{At: tuesdayNight + time.Minute, Machine: everyMachine}, exportTime{At: 3 * day},
 		}},
+		"exports wait for their limit during a deployment, a pause and a crash": {Lease: time.Minute, Limit: 1, Events: []event{
+			heavyLoad{tuesdayNight - time.Second, 20}, deploy, pause{At: tuesdayNight + time.Minute, For: time.Hour, Job: "exports.0"},
+			crash{At: tuesdayNight + 3*time.Minute, Machine: everyMachine},
+		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},
 			pause{At: 2 * day, For: 2 * day, Job: "report"},
