@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
+	"sync"
 	"time"
 )
 
@@ -49,7 +51,19 @@ func newCalendar(line, zone string) (*calendar, []*Error) {
 		return nil, problems
 	}
 	const allHours = 1<<24 - 1
-	return &calendar{expression: e, zone: loc, hourly: e.hours == allHours || e.every != 0}, nil
+	return &calendar{expression: e, zone: shareZone(loc), hourly: e.hours == allHours || e.every != 0}, nil
+}
+
+// zones has the last *time.Location of each name. One takes several kilobytes.
+var zones sync.Map
+
+// shareZone returns an earlier copy of loc, unless the tz database has changed since.
+func shareZone(loc *time.Location) *time.Location {
+	if known, ok := zones.Load(loc.String()); ok && reflect.DeepEqual(known, loc) {
+		return known.(*time.Location)
+	}
+	zones.Store(loc.String(), loc)
+	return loc
 }
 
 // loadZone loads a time zone that is the same on all machines.

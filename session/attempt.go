@@ -172,6 +172,9 @@ func (n *nameTable) applyOutcomes(ctx actor.Context, id uint64, a *attempt, outc
 	for _, o := range a.owners {
 		own := outcomes[:size] // the outcomes are in the order of the owners and their names
 		outcomes = outcomes[size:]
+		if differs := o.noteHolder(own); differs {
+			n.checkQueues(ctx)
+		}
 		wanted := o.wantsAnswer(id)
 		won := wanted && size == len(o.names) && n.wonAll(own)
 		keep := wanted && !won && n.mayKeep(ctx, o, a.mode, own)

@@ -30,6 +30,8 @@ type owner struct {
 	queued           bool   // since the last attempt, the session waits in the store's queue for the name
 	queuedAfter      uint64 // nameTable.lastToken at that time: only a lease from the queue has a greater token
 	queuedInRenewal  uint64 // nameTable.renewalNumber at that time
+	heldBy           string // the session behind which it waits in the queue of its only name, or empty
+	sampled          bool   // its attempt stands for the other names of that session; see sampleQueues
 	collecting       collecting
 	predecessor      predecessor
 

@@ -132,7 +132,7 @@ func (n *nameTable) timer(ctx actor.Context, msg actor.Message) {
 	case retryNow:
 		n.retryAll(ctx)
 	case queueCheckNow:
-		n.checkQueues(ctx)
+		n.sampleQueues(ctx)
 	case giveBackNow:
 		n.giveBack(ctx, m.owner)
 	case flushNow:

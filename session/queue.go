@@ -18,6 +18,7 @@ type queues struct {
 	unwanted map[string]struct{} // those names that no owner may want any more; leaveQueues checks them
 	missing  bool                // the store has no queues
 	leaving  map[string]*owner   // the pending or due attempts to leave queues, by name
+	round    int                 // of sampleQueues
 }
 
 func newQueues() queues {
@@ -132,7 +133,7 @@ func (n *nameTable) checkQueues(ctx actor.Context) {
 		n.nextQueueCheck = nil
 	}
 	for _, o := range n.candidates { //deterministic:ignore it sets the same value for all
-		o.queued = false
+		o.queued, o.sampled = false, false
 	}
 	n.retryAll(ctx)
 }

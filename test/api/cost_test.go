@@ -407,3 +407,45 @@ func TestBurstOfCheckpointsIsSaved(t *testing.T) {
 		}
 	})
 }
+
+// The store sends no notifications, so only the attempts of the standby can notice a death.
+func TestStandbySamplesManyNamesAndTakesOverInTime(t *testing.T) {
+	const names = 800
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var asked, won atomic.Int32
+		elect := func(store simba.Store, from, to int, l simba.Listener) {
+			c := env.startSetOn(store)
+			for i := from; i < to; i++ {
+				must(c.Elect(fmt.Sprint("n", i), l))
+			}
+			time.Sleep(time.Second)
+		}
+		small, large := newFaultyStore(env.store), newFaultyStore(env.store)
+		elect(small, 0, 2, simba.Listener{})
+		elect(large, 2, names, simba.Listener{})
+		elect(teststore.Intercept(env.store, func(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+			if call.Method == "Watch" {
+				<-ctx.Done()
+				return nil
+			}
+			if call.Method == opAcquire {
+				asked.Add(int32(len(call.Names)))
+			}
+			return do(ctx)
+		}), 0, names, simba.Listener{OnElected: func(context.Context, *simba.Term) { won.Add(1) }})
+
+		asked.Store(0)
+		time.Sleep(16 * simba.DefaultLease)
+		if n := asked.Load(); n < names || n > 4*names {
+			t.Errorf("the standby has asked for %d names in 16 leases; want each of %d, at most 4 times", n, names)
+		}
+		for i, dead := range []*faultyStore{small, large} {
+			dead.inject(fail)
+			defer dead.heal()
+			time.Sleep(simba.DefaultLease * 7 / 6) // and the jitter
+			if want := []int32{2, names}[i]; won.Load() != want {
+				t.Errorf("the standby has taken over %d of %d names", won.Load(), want)
+			}
+		}
+	})
+}
