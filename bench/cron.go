@@ -125,7 +125,7 @@ func (t crontab) measure(ctx context.Context, times func(int) string, d time.Dur
 func noteIdleProcesses(f figures, pids []int) error {
 	for _, pid := range pids {
 		f["idle processes"] += float64(1 + len(childrenOf(pid)))
-		// Not memoryOf: on separate machines, the processes would share no pages.
+		// Not testprocess.MemoryOf: on separate machines, the processes would share no pages.
 		resident, err := residentMemoryOf(strconv.Itoa(pid))
 		if err != nil {
 			return err

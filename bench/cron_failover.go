@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/simba-go/simba/internal/testprocess"
 )
 
 const (
@@ -111,7 +113,7 @@ func memoryWithHelpers(pid int) (shared, resident float64, err error) {
 		if name, _ := os.ReadFile("/proc/" + id + "/comm"); string(name) == "bash\n" {
 			continue
 		}
-		pss, err1 := memoryOf(id)
+		pss, err1 := testprocess.MemoryOf(id)
 		rss, err2 := residentMemoryOf(id)
 		shared, resident, err = shared+pss, resident+rss, errors.Join(err, err1, err2)
 	}

@@ -27,7 +27,7 @@ func lastRelease() string {
 }
 
 // resolve returns the full hash of a commit.
-func resolve(t *testing.T, commit string) string {
+func resolve(t testing.TB, commit string) string {
 	t.Helper()
 	hash, err := exec.Command("git", "rev-parse", "--verify", commit+"^{commit}").Output()
 	if err != nil {
@@ -59,7 +59,7 @@ func build(t *testing.T, commit string) version {
 
 // extract returns a folder with the source of a commit. The folder stays in the cache of the tests,
 // because Go reuses compiled packages only if their path is the same.
-func extract(t *testing.T, hash string) string {
+func extract(t testing.TB, hash string) string {
 	dir := filepath.Join(testprogram.Cache(), "source-"+hash)
 	if exists(dir) {
 		return dir
@@ -75,7 +75,7 @@ func extract(t *testing.T, hash string) string {
 	return dir
 }
 
-func execute(t *testing.T, dir, program string, args ...string) {
+func execute(t testing.TB, dir, program string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Dir = dir
