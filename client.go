@@ -193,18 +193,6 @@ func await[T any](ctx context.Context, done <-chan T, grace time.Duration) (valu
 	}
 }
 
-// firstReply is an [actor.Ref] that keeps the first message. Its buffer must have one element.
-type firstReply chan actor.Message
-
-func (r firstReply) Tell(answer actor.Message) {
-	select {
-	case r <- answer:
-	default:
-	}
-}
-
-func (r firstReply) String() string { return "reply" }
-
 // discardReply is an [actor.Ref] that drops replies which the caller does not need.
 type discardReply struct{}
 

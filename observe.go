@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/storecall"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 )
@@ -76,7 +77,7 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Holder, err
 			return
 		}
 		// Watch before the first poll, so that no release in between is missed.
-		freed := make(firstReply, 1)
+		freed := make(storecall.Replies, 1)
 		c.session.Tell(session.Watch{Name: name, Watcher: freed, Handovers: true})
 		defer c.session.Tell(session.Unwatch{Name: name, Watcher: freed})
 		o := observer{client: c, name: name}
@@ -126,7 +127,7 @@ func (o *observer) poll(ctx context.Context, yield func(Holder, error) bool) boo
 // wait returns when it is time for the next poll. The store reports that a name has become free, but not
 // that a client has acquired it. That usually happens soon, so the delays are short at first, and then as long as
 // the name has been free.
-func (o *observer) wait(ctx context.Context, freed firstReply) {
+func (o *observer) wait(ctx context.Context, freed storecall.Replies) {
 	delay := o.client.params.RenewInterval / 2
 	for !o.freeSince.IsZero() && delay > max(40*time.Millisecond, time.Since(o.freeSince)) {
 		delay /= 2

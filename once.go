@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 // MaxKey is the largest size of a key of [Client.Once], in bytes.
@@ -81,7 +82,7 @@ func (c *Client) OnceWith(ctx context.Context, name, key string, options OnceOpt
 }
 
 func (c *Client) newOnceCall(name, key string, options OnceOptions) *onceCall {
-	return &onceCall{client: c, nameAndKey: nameAndKey{name, key}, options: options, replies: make(firstReply, 2)}
+	return &onceCall{client: c, nameAndKey: nameAndKey{name, key}, options: options, replies: make(storecall.Replies, 2)}
 }
 
 // do checks the arguments, and makes the call known to Close while it lasts.

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/redact/hide"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 // keyObserver is the clock of simbatest.Check, whose stories show keys. Events have only hashes.
@@ -24,7 +25,7 @@ type onceCall struct {
 	callerCtx context.Context         // as it was passed
 	cancel    context.CancelCauseFunc // of the context that is derived from it
 	ref       actor.Ref
-	replies   firstReply // has room for both messages of the actor
+	replies   storecall.Replies // has room for both messages of the actor
 	turn      *keyTurn
 	outcome   job.Outcome    // of the function, for its record
 	record    job.Completion // of the key, if it is complete and kept

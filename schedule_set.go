@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/scheduleset"
+	"github.com/simba-go/simba/internal/storecall"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
@@ -136,7 +137,7 @@ func (s *ScheduleSet) Update(entries []ScheduleEntry) error {
 	if err := s.checkActive(); err != nil {
 		return err
 	}
-	reply := make(firstReply, 1)
+	reply := make(storecall.Replies, 1)
 	err := s.send(entries, reply)
 	if <-reply != (session.Done{}) { // the actor has ended meanwhile
 		return cmp.Or[error](s.checkActive(), &StoppedError{Name: s.name})

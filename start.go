@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/internal/liveness"
+	"github.com/simba-go/simba/internal/storecall"
 	"github.com/simba-go/simba/internal/taskresult"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/permit"
@@ -86,16 +87,12 @@ func (c *Client) probeNotes(store Store) bool {
 	if _, ok := store.(backend.NoteStore); ok {
 		return true
 	}
-	reply := make(firstReply, 1)
-	call := backend.Call{ID: 1, ReplyTo: reply, Timeout: min(time.Second, c.params.RenewInterval)}
-	c.store.Tell(&backend.NoteRequest{Call: call, Session: c.view.Load().Session, Lease: backend.Lease{Name: "simba.probe", Token: 1}})
-	select {
-	case answer := <-reply:
-		a, ok := answer.(*backend.NoteAnswer)
-		return !ok || !errors.Is(a.Err, backend.ErrNoNotes)
-	case <-time.After(call.Timeout):
-		return true
-	}
+	prompt := storecall.Store{Ref: c.store, Timeout: min(time.Second, c.params.RenewInterval)}
+	answer, _ := storecall.Do[backend.NoteAnswer](context.Background(), prompt, func(call backend.Call) actor.Message {
+		probe := backend.Lease{Name: "simba.probe", Token: 1}
+		return &backend.NoteRequest{Call: call, Session: c.view.Load().Session, Lease: probe}
+	})
+	return !errors.Is(answer.Err, backend.ErrNoNotes)
 }
 
 // packageName returns the name of the package that defines the type of a store.
@@ -240,18 +237,13 @@ func (c *Client) watchDeaths(ctx context.Context) {
 // closeDeadSession closes the session of a different process, and reports whether the store has
 // confirmed it.
 func (c *Client) closeDeadSession(ctx context.Context, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.params.RenewInterval)
-	defer cancel()
-	reply := make(firstReply, 1)
-	c.store.Tell(&backend.CloseRequest{Call: backend.Call{ID: 1, ReplyTo: reply, Timeout: c.params.RenewInterval}, Session: id})
-	select {
-	case answer := <-reply:
-		if a, ok := answer.(*backend.CloseAnswer); !ok || a.Err != nil {
-			return false
-		}
-		c.events.Log(&eventlog.AboutClient, eventlog.DeadSessionClosed{Session: id})
-		return true
-	case <-ctx.Done():
+	store := storecall.Store{Ref: c.store, Timeout: c.params.RenewInterval}
+	answer, err := storecall.Do[backend.CloseAnswer](ctx, store, func(call backend.Call) actor.Message {
+		return &backend.CloseRequest{Call: call, Session: id}
+	})
+	if err != nil || answer.Err != nil {
 		return false
 	}
+	c.events.Log(&eventlog.AboutClient, eventlog.DeadSessionClosed{Session: id})
+	return true
 }

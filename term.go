@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/storecall"
 	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -129,7 +130,7 @@ func (t *Term) askCheckpoint(ctx context.Context, request actor.Message) (job.Va
 	if err := joinErrors(c.checkMayWait(), t.EnsureValid(0)); err != nil {
 		return "", err
 	}
-	reply := make(firstReply, 1)
+	reply := make(storecall.Replies, 1)
 	c.checkpointActor(t).Tell(actor.NewRequest(request, reply))
 	answer, _ := await(ctx, reply, max(t.Remaining(), c.params.RenewInterval))
 	switch a := answer.(type) {
@@ -151,7 +152,7 @@ func (t *Term) askCheckpoint(ctx context.Context, request actor.Message) (job.Va
 // task would return first, and the term would end as if it was handed over.
 func (c *Client) endIfLost(ctx context.Context, t *Term, err error) {
 	if ended, ok := err.(*term.EndedError); ok && ended.Token == t.Token() && t.Valid() {
-		reply := make(firstReply, 1)
+		reply := make(storecall.Replies, 1)
 		c.session.Tell(actor.NewRequest(session.Disowned{Term: t.engine(), Reason: ended.Reason}, reply))
 		await(ctx, reply, c.params.RenewInterval)
 	}

@@ -72,6 +72,7 @@ var layers = []layer{
 	{pkg: "backend/zookeeper/copynotes", project: "backend backend/zookeeper", tests: "backend/internal/drivertest internal/servers"},
 	{pkg: "backend/redis", project: "actor backend backend/internal/hosturl backend/internal/maxlease backend/registry", outside: "github.com/redis/go-redis/v9", tests: "backend/internal/drivertest internal/servers internal/proxy"},
 
+	{pkg: "internal/storecall", core: true, project: "actor backend"},
 	{pkg: "internal/batchsize", core: true, project: "backend"},
 	{pkg: "session", core: true, project: "actor term observe backend internal/batchsize"},
 	{pkg: "internal/notecall", core: true, project: "actor term backend session"},
@@ -111,14 +112,15 @@ var layers = []layer{
 
 	{pkg: "docs", tests: "permit session election lock group schedule sim internal/job internal/scheduleset"},
 	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job internal/access internal/liveness internal/redact/hide permit internal/durations internal/setting internal/assembly " +
-		"internal/eventlog internal/lifecycle internal/scheduleset internal/taskresult"},
+		"internal/eventlog internal/lifecycle internal/scheduleset internal/storecall internal/taskresult"},
 	{pkg: "simbatest", project: ". actor backend backend/memory fence group internal/job internal/statemodel internal/testseed observe sim sim/timeline", outside: "pgregory.net/rapid"},
 	{pkg: "schedule/jobs", project: ". internal/cronnote actor backend group schedule internal/access internal/job internal/redact internal/redact/hide"},
 	{pkg: "status", project: ". schedule/jobs backend internal/redact/hide group observe", tests: "actor simbatest"},
 	{pkg: "test/api", tests: ". backend/cas schedule/jobs actor backend election group internal/job internal/liveness lock observe permit schedule session simbatest task term"},
 	{pkg: "test/keycost", tests: ". backend backend/mysql backend/postgres backend/registry backend/sqlite internal/servers",
 		drivers: "github.com/jackc/pgx/v5"},
-	{pkg: "test/oracle"},
+	{pkg: "test/oracle", tests: ". backend backend/postgres backend/registry internal/servers"},
+	{pkg: "test/oracle/idle", project: ". backend/postgres"},
 	{pkg: "test/oracle/programs", tests: ". actor backend backend/cas schedule/jobs"},
 	{pkg: "test/processes", tests: ". actor backend backend/postgres backend/redis backend/registry backend/sqlite fence fence/fencefile internal/servers"},
 	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory backend/postgres backend/registry internal/servers observe schedule/jobs term"},
