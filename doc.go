@@ -48,6 +48,7 @@
 // [Term.SaveCheckpoint], and the next attempt continues from [Term.LoadCheckpoint].
 //
 // For a list of schedules that changes, such as one for each customer, use [Client.ScheduleSet].
+// [LimitRuns] limits how many of them run at the same time.
 //
 // # Elect a leader
 //

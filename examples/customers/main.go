@@ -56,7 +56,8 @@ func run(ctx context.Context, reload time.Duration) error {
 	}
 	defer client.Close(ctx)
 
-	reports, err := client.ScheduleSet("reports")
+	reports, err := client.ScheduleSetWith("reports", simba.LimitRuns("mail-server", 5),
+		simba.Retry(3, time.Minute), simba.RunTimeout(time.Hour), simba.Drain(20*time.Second))
 	if err != nil {
 		return err
 	}
@@ -93,9 +94,8 @@ func readEntries(ctx context.Context, db *sql.DB) ([]simba.ScheduleEntry, error)
 			return nil, err
 		}
 		entries = append(entries, simba.ScheduleEntry{
-			Name:    customer,
-			When:    simba.Cron(cron, zone),
-			Options: []simba.ScheduleOption{simba.Retry(3, time.Minute), simba.RunTimeout(time.Hour), simba.Drain(20 * time.Second)},
+			Name: customer,
+			When: simba.Cron(cron, zone),
 			Func: func(ctx context.Context, _ *simba.Term) error {
 				fmt.Println("report for", customer, "of", simba.TickOf(ctx).Time.Format(time.TimeOnly))
 				return nil

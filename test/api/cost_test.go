@@ -44,7 +44,7 @@ func holdNames(tb testing.TB, store *memory.Store, n int) []string {
 }
 
 // The client makes one renewal per interval for ten thousand candidates, and one call to acquire per thousand
-// names and lease, or per attempt period if the store has no queues.
+// names and attempt period. With queues, that period is a lease, and has only an eighth of the names.
 func TestCallsOfTenThousandCandidates(t *testing.T) {
 	t.Run("queues", func(t *testing.T) { testCallsOfCandidates(t, lease, false) })
 	t.Run("no queues", func(t *testing.T) { testCallsOfCandidates(t, interval/2, true) })
@@ -66,7 +66,11 @@ func testCallsOfCandidates(t *testing.T, period time.Duration, noQueues bool) {
 		if r := p.store.count(opRenew) - renewals; r > int(periods*period/interval) {
 			t.Errorf("%d renewals in %d intervals", r, periods*period/interval)
 		}
-		if a := p.store.count(opAcquire) - attempts; a > periods*(n/backend.MaxBatch+2) || a < periods*n/backend.MaxBatch {
+		asked := n / 8
+		if noQueues {
+			asked = n
+		}
+		if a := p.store.count(opAcquire) - attempts; a > periods*(asked/backend.MaxBatch+2) || a < periods*asked/backend.MaxBatch {
 			t.Errorf("%d calls to acquire in %d attempt periods", a, periods)
 		}
 		if r := p.store.count(opRelease); r != 0 {

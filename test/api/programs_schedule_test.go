@@ -185,7 +185,7 @@ func (c *programClient) schedule(key string) {
 
 func (m *member) runSet(entry simba.ScheduleEntry) {
 	newSet := draw(m.ScheduleSet)
-	if m.seed%2 == 0 {
+	if m.roll(m.key+" shared options", 2) == 0 {
 		shared := entry.Options
 		entry.Options = nil
 		newSet = func(name string) (*simba.ScheduleSet, error) { return draw(m.ScheduleSetWith)(name, shared...) }
