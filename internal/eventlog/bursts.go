@@ -23,7 +23,7 @@ type SetListed struct {
 	Entries int    // in its list
 }
 
-// SetEnded says that a set of schedules has stopped. It is an event for the log only.
+// SetEnded says that the set named Set has stopped. It is an event for the log only.
 type SetEnded struct{ Set string }
 
 // burstOver is the event of the timer of [bursts].

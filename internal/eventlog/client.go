@@ -19,9 +19,9 @@ type (
 	NameUsedTwice Service
 	// NameUnused says that the last election or group of this name has ended.
 	NameUnused Service
-	// SlowTakeover says why WithFastTakeover does not work for this client.
+	// SlowTakeover says in Err why WithFastTakeover does not work for this client.
 	SlowTakeover struct{ Err error }
-	// DeadSessionClosed says that the client has closed the session of a process that has ended.
+	// DeadSessionClosed says that the client has closed Session, whose process has ended.
 	DeadSessionClosed struct{ Session string }
 )
 

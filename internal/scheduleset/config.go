@@ -36,7 +36,7 @@ type (
 	Update map[string]Version
 	// Stop is a request to end all schedules. It is answered immediately, with their longest drain.
 	Stop struct{}
-	// Ended says that the election of a job has ended.
+	// Ended says that the election of the job Name has ended.
 	Ended struct{ Name string }
 )
 
@@ -59,7 +59,7 @@ type Job struct {
 
 // Events for the log.
 type (
-	// Retired says that a job was marked as removed.
+	// Retired says that the job Name was marked as removed.
 	Retired struct{ Name string }
 	// RoundFailed says that a round has ended early.
 	RoundFailed struct {
