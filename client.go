@@ -52,7 +52,7 @@ type Client struct {
 
 	life       *lifecycle.Registry[resource]
 	closeOnce  sync.Once
-	firstPhase time.Duration // how long the second phase of Close waits for the first; set by closeOnce
+	closeGrace time.Duration // how long Close waits with a cancelled context; set by closeOnce
 	closed     chan struct{} // closed when the client has closed
 
 	members  members   // of all groups

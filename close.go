@@ -42,7 +42,7 @@ func (c *Client) Close(ctx context.Context) error {
 	if c.callers.InCallback(ctx) {
 		return nil
 	}
-	if _, ok := await(ctx, c.closed, c.firstPhase+c.params.RenewInterval); !ok {
+	if _, ok := await(ctx, c.closed, c.closeGrace); !ok {
 		return inProgress(ctx, "closing the client")
 	}
 	return nil
@@ -53,7 +53,11 @@ func (c *Client) startClosing() {
 	c.closeOnce.Do(func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.firstPhase = c.life.BeginClosing()
+		last := c.params.RenewInterval
+		if c.reporters.Load() > 0 { // up to a second goes into their last results
+			last = max(last, min(2*last, 2*time.Second))
+		}
+		c.closeGrace = c.life.BeginClosing() + last
 		c.interruptLocks()
 		go c.shutDown()
 	})

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -29,6 +30,7 @@ type sweeper struct {
 	lastID    uint64
 	call      uint64        // the ID of the sweep that is under way, or 0
 	failing   bool          // the last sweep has failed
+	slow      bool          // the last sweep has timed out
 	writes    int           // since the last sweep began
 	busyUntil actor.Instant // when the last note of this client is gone and swept; zero if it had none
 }
@@ -82,7 +84,10 @@ func (s *sweeper) begin(ctx actor.Context) {
 
 // answered warns of a failure. It loses nothing, but the store fills up if no later sweep succeeds.
 func (s *sweeper) answered(ctx actor.Context, more bool, err error) {
+	wasSlow := s.slow
+	s.slow = err == errNoAnswer || errors.Is(err, context.DeadlineExceeded)
 	switch {
+	case s.slow && !wasSlow: // the store may only have stalled
 	case errors.Is(err, backend.ErrNoExtendedNotes): // before its migration, the store has nothing to sweep
 	case err != nil:
 		s.failing = true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
 // Work that watches only its lock is told to stop, and keeps the lock until it has returned.
@@ -92,6 +93,28 @@ func TestRunWithoutRetryKeepsItsTermForTheDrainOfOnce(t *testing.T) {
 		}, simba.Durable()))
 		time.Sleep(time.Second)
 		if err := errors.Join(c.Close(canceledContext), <-result); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// The last result of a plain schedule takes calls, which must not use up the time of a deferred Close.
+func TestCloseHasTimeForTheLastResult(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		distant := teststore.Intercept(env.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
+			time.Sleep(400 * time.Millisecond)
+			return do(ctx)
+		})
+		c := must(env.open(t.Context(), distant, simba.WithRenewInterval(time.Second), simba.WithLogger(discardLogs)))
+		defer c.Close(t.Context())
+		must(c.Schedule("plain", simba.Every(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+			<-ctx.Done()
+			return nil
+		}))
+		time.Sleep(time.Minute)
+		ctx, sigterm := context.WithCancel(t.Context())
+		sigterm()
+		if err := c.Close(ctx); err != nil {
 			t.Error(err)
 		}
 	})

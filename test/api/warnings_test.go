@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/teststore"
 )
 
 func TestWarningsOfTheStoreAreKeptAndLogged(t *testing.T) {
@@ -43,4 +46,23 @@ func TestWarningsOfTheStoreAreKeptAndLogged(t *testing.T) {
 			t.Errorf("the snapshot has %q, want the last 16 causes", kept)
 		}
 	})
+}
+
+func TestOneSlowSweepIsNoWarning(t *testing.T) {
+	for slow, warns := range map[int32]bool{1: false, 2: true} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			var sweeps atomic.Int32
+			p := env.startSetOn(teststore.Intercept(env.store, func(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+				if call.Method == "SweepNotes" && sweeps.Add(1) <= slow {
+					return hang(ctx, nil)
+				}
+				return do(ctx)
+			}))
+			must(p.OnceWith(t.Context(), "n", "k", simba.OnceOptions{Keep: time.Hour}, noTask))
+			time.Sleep(3 * time.Minute)
+			if log := p.log.String(); strings.Contains(log, "may fill up") != warns {
+				t.Errorf("after %d slow sweeps, the log has %q", slow, log)
+			}
+		})
+	}
 }
