@@ -91,6 +91,24 @@ func (p *process) waitFor(text string, limit time.Duration) error {
 	}
 }
 
+// awaitTakeover waits until the process has written. It calls unblock each time that takes too long,
+// because a process that was paused during a renewal holds the lock of the file of leases.
+func (p *process) awaitTakeover(unblock func() error) error {
+	began := time.Now()
+	for p.waitFor("has written", takeoverTimeout) != nil {
+		if p.exited {
+			return p.exitError()
+		}
+		if time.Since(began) >= stepTimeout {
+			return fmt.Errorf("the %s process has not taken over within %v", p.label, stepTimeout)
+		}
+		if err := unblock(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (p *process) exitError() error {
 	return fmt.Errorf("the %s process has exited too early", p.label)
 }

@@ -81,14 +81,8 @@ func (d *demo) runProcesses() error {
 	if err != nil {
 		return err
 	}
-	for second.waitFor("has written", takeoverTimeout) != nil {
-		if second.exited {
-			return second.exitError()
-		}
-		// The first process was paused during a renewal, and holds the lock of the file of leases.
-		if err := first.resumeBriefly(); err != nil {
-			return err
-		}
+	if err := second.awaitTakeover(first.resumeBriefly); err != nil {
+		return err
 	}
 	d.print("SIGCONT to the first one, which continues with its write")
 	first.allowToWrite()

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"go.uber.org/goleak"
 )
@@ -38,4 +40,19 @@ func TestDemo(t *testing.T) {
 		}
 		at += next + len(want)
 	}
+}
+
+func TestDemoGivesUpOnAHangingProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent, began := &process{label: "second"}, time.Now()
+		err := silent.awaitTakeover(func() error {
+			if time.Since(began) > time.Hour {
+				t.Fatal("the demo still waits after an hour")
+			}
+			return nil
+		})
+		if err == nil {
+			t.Error("a process that never writes causes no error")
+		}
+	})
 }

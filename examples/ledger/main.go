@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -50,8 +51,16 @@ func run(ctx context.Context, lease time.Duration) error {
 		return err
 	}
 	defer client.Close(ctx)
+	return bookAll(ctx, client, db)
+}
 
+// bookAll tries each payment, even if an earlier one has failed. The next call repeats those that failed.
+func bookAll(ctx context.Context, client *simba.Client, db *sql.DB) error {
+	var failures []error
 	for i := range payments {
+		if ctx.Err() != nil {
+			return errors.Join(append(failures, ctx.Err())...)
+		}
 		key := fmt.Sprint("payment-", i)
 		_, err := client.OnceWith(ctx, "payments", key, simba.OnceOptions{Keep: 72 * time.Hour}, func(ctx context.Context, _ *simba.Term) error {
 			booked, err := book(ctx, db, key, 10)
@@ -62,15 +71,17 @@ func run(ctx context.Context, lease time.Duration) error {
 			return err
 		})
 		if err != nil {
-			return err
+			failures = append(failures, fmt.Errorf("%s: %w", key, err))
 		}
 	}
-	return nil
+	return errors.Join(failures...)
 }
 
 // book changes the balance and writes the key in one transaction, so both happen or neither does.
 // A second run finds the key, and changes nothing.
 func book(ctx context.Context, db *sql.DB, key string, amount int) (booked bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return false, err

@@ -80,7 +80,7 @@ type progress struct {
 
 // send is the task. In a handover its context is cancelled while the term stays valid, so it can finish its letter.
 func (p *progress) send(ctx context.Context, t *simba.Term) error {
-	sent, err := p.load()
+	sent, err := p.load(ctx, t.Token())
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,13 @@ func (p *progress) send(ctx context.Context, t *simba.Term) error {
 	return nil
 }
 
-func (p *progress) load() (int, error) {
+// load locks former leaders out before it reads, so that they cannot change the number afterwards.
+func (p *progress) load(ctx context.Context, token uint64) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, lease)
+	defer cancel()
+	if err := p.guard.Check(ctx, token); err != nil {
+		return 0, err
+	}
 	text, err := os.ReadFile(p.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
