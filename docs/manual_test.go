@@ -74,6 +74,20 @@ func TestCodeIsThatOfTheExamples(t *testing.T) {
 	}
 }
 
+// TestProgramsAreWhole checks the files that readers copy into an empty module.
+func TestProgramsAreWhole(t *testing.T) {
+	for page, file := range map[string]string{
+		"getting-started.md":                "../examples/tutorial/main.go",
+		"testing.md":                        "../test/outside/check_test.go",
+		"internals/custom-store-testing.md": "../test/outside/conformance_test.go",
+	} {
+		_, program, _ := strings.Cut(source(t, file), "package ")
+		if !strings.Contains(source(t, page), "```go\npackage "+program+"```") {
+			t.Errorf("%s does not have all of %s", page, file)
+		}
+	}
+}
+
 // TestStoresHaveOneOutline also keeps these pages in their place: errors of released versions name them.
 func TestStoresHaveOneOutline(t *testing.T) {
 	want := []string{"Set-up", "URL", "Permissions", "Safe settings", "Limits", "Backup and restore", "Errors"}

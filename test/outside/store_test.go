@@ -10,21 +10,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/backendtest"
 	"github.com/simba-go/simba/examples/messagestore"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/swarm"
 	"github.com/simba-go/simba/simbatest"
 )
-
-func TestConformance(t *testing.T) {
-	backendtest.Run(t, backendtest.Config{
-		NoQueues: true,
-		Open: func(tb testing.TB) backendtest.Store {
-			return backendtest.Store{Driver: backendtest.FromActor(tb, messagestore.New())}
-		},
-	})
-}
 
 func TestStoreInTheSimulator(t *testing.T) {
 	config := swarm.Config{Store: func() sim.CustomStore {
