@@ -16,6 +16,7 @@ type Record struct {
 	schedule.Record
 	Failover bool     `json:"failover"`          // false if a schedule has written the record
 	Runners  []Runner `json:"runners,omitempty"` // the processes that owe a result, the oldest first
+	Pending  Pending  `json:"pending,omitzero"`  // the time that may wait for its start
 	// Lost is the process whose silence is the last failure, or 0. It may still report a result.
 	Lost uint64 `json:"lost,omitempty"`
 	// Dropped says that the last failure is about times that got no run.

@@ -108,6 +108,9 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 			v.checkHoldUp(e, l.Record.Record, due, now)
 		}
 	}
+	if p := l.Pending; p.Waits() && !v.Running && v.Requests == 0 {
+		v.Next = fromMoment(max(p.Tick, p.NotBefore, l.Success, l.Failure))
+	}
 	switch {
 	case v.Next.IsZero():
 	case !e.holder.Held && v.Next.Before(now):

@@ -9,6 +9,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
 )
 
 // checked is the result of check.
@@ -96,7 +97,8 @@ func (d *dispatcher) claimsAnswered(ctx actor.Context, m job.Result) {
 }
 
 // resolveDoubt learns from claims whether the write of the doubtful time has happened. If so, no
-// other process will start that time, so this one does, even if it is no longer active.
+// other process will start that time, so this one does, even if it is no longer active. It then
+// leaves only the exclusive lines to the active one.
 func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims) {
 	due := d.doubtful
 	if due == nil {
@@ -134,13 +136,20 @@ func (d *dispatcher) startTime(ctx actor.Context, due *dueTime) {
 		if l.next > now {
 			l.excused = 0
 		}
-		r := &run{line: l, tick: due.tick, attempt: 1, term: due.term, notBefore: ctx.Now()}
-		if l.Plan.Jitter > 0 {
-			r.notBefore = r.notBefore.Add(time.Duration(ctx.Random(int64(l.Plan.Jitter))))
-		} else if now-due.tick >= minLate {
+		if l.skips(due.tick, now) {
+			d.Events(observe.PausedTickSkipped{Name: l.Name, Token: due.term.Token(), Tick: int64(due.tick)})
+			continue
+		}
+		r := &run{line: l, tick: due.tick, attempt: 1, term: due.term}
+		if l.Plan.Jitter == 0 && now-due.tick >= minLate {
 			r.late = d.late.add(due.tick, ctx.Now())
 		}
-		d.addRun(ctx, r)
+		if d.mustWait(l) {
+			d.postpone(ctx, r)
+		} else {
+			d.addRun(ctx, r)
+		}
+		d.serve(ctx, l)
 	}
 	if late := time.Duration(now - due.tick); late >= time.Minute {
 		d.Log.Warn("simba: a time starts in a later minute; a line that reads the clock does the work of that minute; "+

@@ -29,7 +29,8 @@ type wake struct{}
 // dispatcher is the actor of a [Crontab].
 //
 // Invariant: a run starts only after the store has shown this process's claim of it: in the claims
-// for a time, and in the line's control for a request or a retry.
+// for a time, in the line's record for a time that has waited, and in the line's control for a
+// request or a retry.
 type dispatcher struct {
 	Config
 	crontab  *Crontab
@@ -92,6 +93,8 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.claimsAnswered(ctx, m)
 	case serveLine:
 		d.serve(ctx, m.line)
+	case locked:
+		d.locked(ctx, m)
 	case runEnded:
 		d.runEnded(ctx, m)
 	case drainOver:
@@ -159,7 +162,7 @@ func (d *dispatcher) endTerm(ctx actor.Context) {
 	d.writer.flush(ctx)
 }
 
-// deactivate ends the work on the lines, except for the runs that were claimed.
+// deactivate ends the work on the lines, except for the runs that have started.
 func (d *dispatcher) deactivate(ctx actor.Context) {
 	if d.active {
 		d.Log.Info("simba: this process is no longer active; its current runs go on", "name", d.Name, "runs", d.runs)

@@ -12,6 +12,7 @@
 //	clock.go       handles steps of the wall clock
 //	order.go       keeps late times apart
 //	claim.go       claims a time, and resolves a claim whose outcome is unknown
+//	pending.go     keeps a time that must wait in the store, for the process that is active then
 //	runs.go        starts runs, and takes their results
 //	requests.go    obeys operators; a retry is stored as a requested run
 //	watch.go       reports the runs of processes that have disappeared

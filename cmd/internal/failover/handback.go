@@ -96,6 +96,9 @@ func (h *handback) convert(ctx context.Context, claims cronnote.Claims) error {
 		}
 		// A schedule would take a whole minute that is not one of its times for an edit.
 		tick := job.TickText(int64(max(claims.Peak+1, min(r.Next-1, now))))
+		if p := r.Pending; p.Waits() && l.after(p.Tick) > claims.Peak {
+			tick = job.TickText(int64(p.Tick - 1))
+		}
 		ticks[l.SpreadName] = editFunc(func(old string) string { return cmp.Or(old, tick) })
 		if l.Name != l.SpreadName && job.ParseControl(n[job.ControlName(l.Name)].Text).Pause.At(milli(now)).ID != 0 {
 			h.log.Warn("simba: the job was paused, and now runs under a new name, without the pause",
@@ -107,7 +110,9 @@ func (h *handback) convert(ctx context.Context, claims cronnote.Claims) error {
 	}
 	for name, r := range records {
 		if r.Failover && r.Retired == 0 {
-			removals[job.RunsName(name)] = cronnote.Change(func(r *cronnote.Record) { r.Retired = now })
+			removals[job.RunsName(name)] = cronnote.Change(func(r *cronnote.Record) {
+				r.Retired, r.Pending = now, cronnote.Pending{}
+			})
 		}
 	}
 	for _, edits := range []map[string]job.Edit{ticks, removals} {

@@ -31,6 +31,11 @@ type line struct {
 	runs    []*run      // of this process, without a result, the oldest first
 	timer   actor.Timer // for the next jitter or back-off, or nil
 	totals  totals
+
+	controlStale bool      // a different process may have added a retry, and the listener is reading it
+	taking       moment    // the pending time that this process is taking, or zero
+	retrying     moment    // the time whose retry this process is storing, or zero
+	late         *lateTime // of the pending time, or nil
 }
 
 // after returns the first time of the line after m, or never.

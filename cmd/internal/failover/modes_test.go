@@ -68,3 +68,14 @@ func TestOlderReleaseRepeatsNoTime(t *testing.T) {
 		})
 	}
 }
+
+func TestWaitingTimeRunsInTheOtherMode(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", slowSync)
+		c.until("2m10s")
+		a.terminate()
+		c.spread("b", true, slowSync)
+		c.until("10m")
+		c.wantStarts("sync 1m0s a", "sync 2m0s b")
+	})
+}

@@ -52,6 +52,14 @@ func (o *lateRuns) remove(t *lateTime) bool {
 	return t.runs == 0
 }
 
+// releaseLate ends the wait of later times for one run, and clears *t, which may be nil.
+func (d *dispatcher) releaseLate(ctx actor.Context, t **lateTime) {
+	if d.late.remove(*t) && d.machine.State() == Waiting {
+		d.wakeAfter(ctx, 0)
+	}
+	*t = nil
+}
+
 // inheritLateRuns makes later times wait for the late runs of a process that was active before.
 func (d *dispatcher) inheritLateRuns(ctx actor.Context, now moment) {
 	d.late.remove(d.late.inherited)

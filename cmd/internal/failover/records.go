@@ -22,9 +22,13 @@ func (d *dispatcher) change(ctx actor.Context, l *line, change cronnote.Change) 
 // recordPlan records the times of a line, and the next one that has no claim.
 func (d *dispatcher) recordPlan(ctx actor.Context, l *line) {
 	version, id, next, latest := l.Line, l.planID(), l.next, d.Wall()+smallStep
+	pending := l.record.Pending.Tick
 	d.changeAsActive(ctx, l, func(r *cronnote.Record) {
 		r.Plan, r.When, r.Zone = id, job.Shorten(version.Times, maxTimes), version.Zone
 		r.Next, r.Retired = next, 0
+		if pending >= next && r.Pending.Tick == pending { // the clock was set back
+			r.Pending = cronnote.Pending{}
+		}
 		if max(r.Tick, r.Success, r.Failure) > latest { // they would hide all new results
 			r.Tick, r.Success, r.Failure, r.Error = 0, 0, 0, ""
 		}
@@ -54,14 +58,20 @@ func (d *dispatcher) changeAsActive(ctx actor.Context, l *line, change cronnote.
 	d.recordRuns(ctx, l)
 }
 
-// recordRuns records whether this process owes a result of the line.
+// recordRuns records whether this process owes a result of the line. It does so until a retry is
+// stored, so that a later time cannot pass that retry.
 func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
-	own := cronnote.Runner{Process: d.process, By: d.label}
+	own := cronnote.Runner{Process: d.process, By: d.label, Tick: l.retrying}
+	taking := l.taking
 	if len(l.runs) > 0 {
 		own.Tick = l.runs[0].tick
 	}
 	d.change(ctx, l, func(r *cronnote.Record) {
-		r.SetRunner(own)
+		runner := own
+		if runner.Tick == 0 && r.Pending.IsTaken(taking, own.Process) {
+			runner.Tick = taking
+		}
+		r.SetRunner(runner)
 		if r.Lost == own.Process { // it was only cut off from the store
 			r.Lost, r.Failure, r.FailedTick, r.FailedBy, r.Error = 0, 0, 0, "", ""
 		}
@@ -70,10 +80,13 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 
 func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 	l, tick, attempt, label := started.line, started.tick, started.attempt, d.label
-	l.totals.runs++
 	now, limit := d.Wall(), started.version.Plan.RunTimeout
-	l.totals.last = now
+	var taken cronnote.Pending
+	if l.Exclusive && started.request.ID == 0 { // no earlier time may follow this one
+		taken = cronnote.Pending{Tick: tick, Taker: d.process}
+	}
 	d.change(ctx, l, func(r *cronnote.Record) {
+		r.Pending.Advance(taken)
 		r.Began, r.Limit = now, limit
 		if tick >= r.Tick {
 			r.Tick, r.Attempt, r.By = tick, attempt, label

@@ -14,11 +14,20 @@ import (
 
 var errCancelled = errors.New("an operator has cancelled it")
 
+// readControl makes the listener send the control of a listed line again.
+func (d *dispatcher) readControl(ctx actor.Context, l *line) {
+	if l.listed {
+		l.controlStale = true
+		ctx.Send(d.listener, job.Unfollow(l.Name, d.term, ctx.Self()))
+		ctx.Send(d.listener, job.Follow(l.Name, d.term, ctx.Self()))
+	}
+}
+
 // controlRead takes a control from the listener, and ignores other messages.
 func (d *dispatcher) controlRead(ctx actor.Context, msg actor.Message) {
 	lease, control, ok := job.Followed(msg, d.term)
 	if l := d.byControl[lease]; ok && l != nil {
-		l.control = control
+		l.control, l.controlStale = control, false
 		d.serve(ctx, l)
 	}
 }
@@ -27,7 +36,7 @@ func (d *dispatcher) controlRead(ctx actor.Context, msg actor.Message) {
 // returns when it must be called again.
 func (d *dispatcher) answerControl(ctx actor.Context, l *line, now moment) (again actor.Instant) {
 	again = actor.MaxInstant
-	if d.writer.isWriting(job.ControlName(l.Name)) || !d.term.Valid() || d.confirm(ctx, l, now) {
+	if d.writer.isWriting(job.ControlName(l.Name)) || d.confirm(ctx, l, now) {
 		return again
 	}
 	if pause := l.pause(now); pause.ID != 0 {
@@ -36,7 +45,7 @@ func (d *dispatcher) answerControl(ctx actor.Context, l *line, now moment) (agai
 		}
 		return again
 	}
-	if l.Exclusive && slices.ContainsFunc(l.runs, (*run).hasStarted) {
+	if d.isOccupied(l) {
 		return again
 	}
 	for _, r := range l.control.Runs {
@@ -72,6 +81,7 @@ func (d *dispatcher) confirm(ctx actor.Context, l *line, now moment) bool {
 		d.Events(observe.JobResumed{Name: l.Name, Token: token})
 	}
 	if cancels {
+		d.dropPending(ctx, l, errCancelled.Error())
 		for _, r := range l.runs {
 			r.stop(errCancelled)
 		}
@@ -115,7 +125,7 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 				Name: l.Name, Token: t.Token(), By: r.By, Request: r.ID, Tick: r.Tick, Attempt: r.Attempt,
 			})
 		}
-		d.addRun(ctx, &run{line: l, term: t, tick: moment(r.Tick), attempt: r.Attempt, request: claimed})
+		d.startOrReturn(ctx, &run{line: l, term: t, tick: moment(r.Tick), attempt: r.Attempt, request: claimed})
 	}
 	d.changeControl(ctx, l, start, func(c *job.Control) {
 		r := c.Find(claimed.ID)
@@ -149,10 +159,7 @@ func (d *dispatcher) changeControl(ctx actor.Context, l *line, done func(actor.C
 		edit: change, control: l.Name,
 		done: func(ctx actor.Context, text string) {
 			l.control = job.ParseControl(text)
-			if l.listed { // the listener may have sent a newer control already
-				ctx.Send(d.listener, job.Unfollow(l.Name, d.term, ctx.Self()))
-				ctx.Send(d.listener, job.Follow(l.Name, d.term, ctx.Self()))
-			}
+			d.readControl(ctx, l) // the listener may have sent a newer control already
 			if done != nil {
 				done(ctx)
 			}

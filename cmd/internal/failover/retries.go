@@ -29,14 +29,18 @@ func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err erro
 		return
 	}
 	r.Error = "" // the record has it
-	announce := func(actor.Context) {
+	announce := func(ctx actor.Context) {
+		l.retrying = 0
+		d.recordRuns(ctx, l)
+		d.writer.flush(ctx)
 		if l.control.Find(r.ID) == nil {
 			d.giveUp(l, r) // too many requests are waiting
 		} else {
 			d.announceRetry(l, r)
 		}
 	}
-	l.control.Enqueue(r) // later times wait from now on
+	l.retrying = tick
+	d.recordRuns(ctx, l)
 	d.changeControl(ctx, l, announce, func(c *job.Control) { c.Enqueue(r) })
 }
 

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,25 +14,32 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
-// A run is an attempt that this process has claimed. It may have to wait for its jitter, or for the
-// earlier work of an exclusive line.
+// A run is an attempt that this process has claimed. It starts immediately, or as soon as it has the
+// lease of an exclusive line.
 type run struct {
-	line      *line
-	version   Line // of the line, at the claim
-	term      *term.Term
-	tick      moment
-	attempt   int
-	request   job.Request // zero for the first attempt for a time
-	notBefore actor.Instant
-	late      *lateTime // nil unless later times wait for it
-	started   bool
-	ctx       context.Context
-	stop      context.CancelCauseFunc
+	line    *line
+	version Line // of the line, at the claim
+	term    *term.Term
+	tick    moment
+	attempt int
+	request job.Request // zero for the first attempt for a time
+	late    *lateTime   // nil unless later times wait for it
+	started bool
+	lock    *simba.Lock // of an exclusive line, once the run has started
+	ctx     context.Context
+	stop    context.CancelCauseFunc
 }
 
 type (
 	// serveLine is the timer of a line.
 	serveLine struct{ line *line }
+
+	// locked is the end of a run's wait for its lease.
+	locked struct {
+		run  *run
+		lock *simba.Lock
+		err  error
+	}
 
 	runEnded struct {
 		run  *run
@@ -40,62 +48,79 @@ type (
 	}
 )
 
-func (r *run) hasStarted() bool { return r.started }
+var errReturned = errors.New("the run must not start on this process now")
 
-// isWaitingTime reports whether r is the first attempt for a time, and has not started.
-func (r *run) isWaitingTime() bool { return !r.started && r.request.ID == 0 }
+// mustReturn reports whether a run has lost its right to start while it has waited for the store.
+func (d *dispatcher) mustReturn(r *run) bool {
+	return !d.mayStart(r.line) || r.line.pause(d.Wall()).ID != 0
+}
 
-// addRun takes a run that was claimed. One run makes up for all times that an exclusive line misses.
-func (d *dispatcher) addRun(ctx actor.Context, r *run) {
-	l := r.line
-	if i := slices.IndexFunc(l.runs, (*run).isWaitingTime); i >= 0 && l.Exclusive && r.isWaitingTime() {
-		d.Log.Warn("simba: a time of an exclusive line is skipped, because its earlier work is not done",
-			"name", l.Name, "tick", timeOf(l.runs[i].tick))
-		d.Events(observe.TicksSkipped{Name: l.Name, Token: r.term.Token(), Ticks: 1})
-		l.totals.skipped++
-		r.notBefore = min(r.notBefore, l.runs[i].notBefore)
-		d.removeRun(ctx, l.runs[i])
+// startOrReturn takes waiting work whose claim the store has just confirmed.
+func (d *dispatcher) startOrReturn(ctx actor.Context, r *run) {
+	if d.mustReturn(r) || d.isOccupied(r.line) {
+		d.giveBack(ctx, r)
+	} else {
+		d.addRun(ctx, r)
 	}
+}
+
+// addRun starts a run that was claimed.
+func (d *dispatcher) addRun(ctx actor.Context, r *run) {
+	l, client := r.line, d.Client
 	r.version = l.Line
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	l.runs = append(l.runs, r)
 	d.runs++
 	d.limitToDrain(ctx, r)
 	d.recordRuns(ctx, l)
-	d.serve(ctx, l)
+	d.recordStart(ctx, r)
+	if !l.Exclusive {
+		d.start(ctx, r)
+		return
+	}
+	ctx.Go(func(context.Context) actor.Message {
+		lock, err := client.Lock(r.ctx, r.version.Name)
+		return locked{r, lock, err}
+	})
+}
+
+func (d *dispatcher) locked(ctx actor.Context, m locked) {
+	switch r := m.run; {
+	case d.mustReturn(r), errors.Is(context.Cause(r.ctx), errReturned):
+		if m.err == nil {
+			go m.lock.Release(r.ctx) // the release continues after an error
+		}
+		d.removeRun(ctx, r)
+		d.giveBack(ctx, r)
+		d.serve(ctx, r.line)
+	case m.err != nil:
+		d.runEnded(ctx, runEnded{run: r, err: fmt.Errorf("the run has not started: %w", m.err)})
+	default:
+		r.lock = m.lock
+		d.start(ctx, r)
+	}
 }
 
 func (d *dispatcher) removeRun(ctx actor.Context, r *run) {
 	r.stop(nil)
 	r.line.runs = slices.DeleteFunc(r.line.runs, func(other *run) bool { return other == r })
 	d.runs--
-	d.recordRuns(ctx, r.line)
-	if d.late.remove(r.late) && d.machine.State() == Waiting {
-		d.wakeAfter(ctx, 0)
-	}
+	d.releaseLate(ctx, &r.late)
 }
 
-// serve starts the runs of a line that need not wait any longer, and answers its control.
+// serve starts the work of a line that need not wait any longer, and answers its control.
 func (d *dispatcher) serve(ctx actor.Context, l *line) {
 	stopTimer(&l.timer)
-	now, next := d.Wall(), actor.MaxInstant
-	for _, r := range slices.Clone(l.runs) {
-		switch {
-		case r.started:
-		case r.isWaitingTime() && l.skips(r.tick, now):
-			d.Events(observe.PausedTickSkipped{Name: l.Name, Token: r.term.Token(), Tick: int64(r.tick)})
-			d.removeRun(ctx, r)
-		case r.isWaitingTime() && l.listed && ctx.Now().Before(r.notBefore):
-			next = min(next, r.notBefore)
-		case l.Exclusive && slices.ContainsFunc(l.runs, (*run).hasStarted):
-		case l.Exclusive && r.isWaitingTime() && l.listed && l.control.FirstOpen() != nil:
-		default:
-			d.start(ctx, r)
+	for _, r := range l.runs {
+		if !r.started && d.mustReturn(r) {
+			r.stop(errReturned)
 		}
 	}
-	if l.listed {
-		next = min(next, d.answerControl(ctx, l, now))
+	now, next := d.Wall(), actor.MaxInstant
+	if d.mayStart(l) {
+		next = d.answerControl(ctx, l, now)
 	}
+	next = min(next, d.servePending(ctx, l, now))
 	if next != actor.MaxInstant {
 		l.timer = ctx.After(next.Sub(ctx.Now()), serveLine{l})
 	}
@@ -103,27 +128,25 @@ func (d *dispatcher) serve(ctx actor.Context, l *line) {
 }
 
 func (d *dispatcher) start(ctx actor.Context, r *run) {
+	l := r.line
 	r.started = true
-	d.Events(observe.RunStarted{Name: r.line.Name, Token: r.term.Token(), Tick: int64(r.tick)})
-	d.recordStart(ctx, r)
-	client := d.Client
+	l.totals.runs++
+	l.totals.last = d.Wall()
+	d.Events(observe.RunStarted{Name: l.Name, Token: r.term.Token(), Tick: int64(r.tick)})
+	d.publish(l)
 	ctx.Go(func(context.Context) actor.Message {
 		start := time.Now()
-		err := r.execute(client)
+		err := r.execute()
 		return runEnded{r, time.Since(start), err}
 	})
 }
 
 // execute runs the line, outside of the actor.
-func (r *run) execute(client *simba.Client) error {
+func (r *run) execute() error {
 	ctx, t := r.ctx, (*simba.Term)(r.term)
-	if r.version.Exclusive {
-		lock, err := client.Lock(ctx, r.version.Name)
-		if err != nil {
-			return fmt.Errorf("the run has not started, because it waited for an earlier one: %w", err)
-		}
-		defer lock.Release(ctx) // the release continues after an error
-		t = lock.Term
+	if r.lock != nil {
+		defer r.lock.Release(ctx) // the release continues after an error
+		t = r.lock.Term
 		defer context.AfterFunc(t.Context(), func() { r.stop(context.Cause(t.Context())) })()
 	}
 	if limit := r.version.Plan.RunTimeout; limit > 0 {
@@ -140,10 +163,15 @@ func (d *dispatcher) runEnded(ctx actor.Context, m runEnded) {
 	d.Events(observe.RunEnded{Name: l.Name, Token: r.term.Token(), Took: m.took, Err: m.err})
 	d.removeRun(ctx, r)
 	d.recordResult(ctx, m)
-	if r.request.ID != 0 {
-		d.settle(ctx, l, r.request, m.err)
-	} else if m.err != nil {
+	if r.request.ID == 0 && m.err != nil {
 		d.retryTime(ctx, l, r.tick, m.err)
 	}
+	d.recordRuns(ctx, l)
+	if r.request.ID != 0 {
+		d.settle(ctx, l, r.request, m.err)
+	}
 	d.serve(ctx, l)
+	if r.version.Exclusive { // a crash before this write may repeat the run
+		d.writer.flush(ctx)
+	}
 }

@@ -33,8 +33,8 @@ func TestExclusiveLineNeverOverlaps(t *testing.T) {
 		c.until("3m30s")
 		a.terminate()
 		c.until("6m")
-		c.wantStarts("sync 1m0s a", "sync 3m0s a", "sync 4m0s b")
-		if gap := c.startOf("sync 4m0s b") - c.startOf("sync 3m0s a"); gap < line.takes {
+		c.wantStarts("sync 1m0s a", "sync 3m0s a", "sync 5m0s b")
+		if gap := c.startOf("sync 5m0s b") - c.startOf("sync 3m0s a"); gap < line.takes {
 			c.Errorf("two runs have started %v apart", gap)
 		}
 	})

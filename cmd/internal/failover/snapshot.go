@@ -35,6 +35,9 @@ func (d *dispatcher) publish(l *line) {
 			due = min(due, runner.Tick)
 		}
 	}
+	if r.Pending.Waits() {
+		due = min(due, r.Pending.Tick)
+	}
 	s.Due = timeOf(due)
 	if r.Failure > r.Success {
 		s.LastErr = errors.New(r.Error)

@@ -109,7 +109,7 @@ func (d *dispatcher) list(ctx actor.Context, version Line) *line {
 	l.Line, l.listed = version, true
 	d.listed = append(d.listed, l)
 	d.byControl[job.ControlName(l.Name)] = l
-	ctx.Send(d.listener, job.Follow(l.Name, d.term, ctx.Self()))
+	d.readControl(ctx, l)
 	return l
 }
 
@@ -164,7 +164,7 @@ func (d *dispatcher) reconcile(ctx actor.Context, l *line, now moment, covered b
 	case owed && !was.Failover && was.Next <= d.claims.Through:
 		d.drop(ctx, l, was.Next, "it had not started when the crontab was switched to --failover")
 	case owed && was.Next > d.claims.Through && !covered:
-		d.drop(ctx, l, was.Next, "the line was changed or removed before it could start")
+		d.drop(ctx, l, was.Next, whyRemoved)
 	case wasListed && was.RetryAt != 0:
 		d.notify(l, "the retry for %s is given up, because the crontab was switched to --failover", format(was.Tick))
 	}
@@ -175,6 +175,9 @@ func (d *dispatcher) reconcile(ctx actor.Context, l *line, now moment, covered b
 	case wasListed && l.listed && was.Zone != l.Zone && was.Failover && !l.isFrequency():
 		d.notify(l, "the time zone has changed from %s to %s, so today's run may be repeated or left out; "+
 			"give all machines the same --tz", was.Zone, l.Zone)
+	}
+	if l.listed {
+		d.dropLatePending(ctx, l, now)
 	}
 	d.serve(ctx, l)
 }

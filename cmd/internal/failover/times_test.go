@@ -89,12 +89,14 @@ func TestTimeOfDayRunsOnceWhenSummerTimeChanges(t *testing.T) {
 	}
 }
 
-func TestJitterEndsWithTheTerm(t *testing.T) {
+func TestJitterOutlastsTheTerm(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		a := c.start("a", entry{name: "report", times: "1 0 * * *", options: schedule.Options{Jitter: 1e5 * time.Hour}})
 		c.until("1m5s")
 		c.wantStarts()
 		a.terminate()
-		c.wantStarts("report 1m0s a")
+		c.wantStarts()
+		c.start("b", entry{name: "report", times: "1 0 * * *"}) // without the option, the wait is over
+		c.wantStarts("report 1m0s b")
 	})
 }

@@ -42,7 +42,9 @@ func (d *dispatcher) watch(ctx actor.Context) {
 		for _, process := range others {
 			m.processes[cronnote.PresenceName(d.Name, process)] = process
 		}
-		if len(others) > 0 {
+		// A process that was only cut off may still report a result, or give its time back.
+		mayReturn := l.listed && l.record.Lost != 0 && l.record.Failure > l.record.Success
+		if len(others) > 0 || mayReturn {
 			m.lines, leases = append(m.lines, l), append(leases, job.RunsName(l.Name))
 		}
 	}
@@ -91,7 +93,10 @@ func (d *dispatcher) watched(ctx actor.Context, m watched) {
 				d.reportLoss(ctx, l, process)
 			}
 		}
-		d.publish(l)
+		if l.Exclusive {
+			d.readControl(ctx, l)
+		}
+		d.serve(ctx, l)
 	}
 	if d.late.inherited != nil {
 		d.inheritLateRuns(ctx, d.Wall())
@@ -122,7 +127,13 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 		}
 		r.SetRunner(cronnote.Runner{Process: process})
 	})
-	if !requested && l.listed {
+	if !requested && l.listed && l.hasRetries() {
+		taken := cronnote.Pending{Tick: runner.Tick, Taker: d.process}
+		d.change(ctx, l, func(r *cronnote.Record) {
+			if r.Pending.Tick <= taken.Tick { // the retry does the work, so the time must not come back
+				r.Pending = taken
+			}
+		})
 		d.retryTime(ctx, l, runner.Tick, err)
 	}
 }

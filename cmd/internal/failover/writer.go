@@ -64,6 +64,11 @@ func (w *writer) learn(lease string, note backend.Note) string {
 	case note.Version >= w.known[lease].Version:
 		w.known[lease] = note
 	}
+	return w.expected(lease)
+}
+
+// expected returns the text that a note will have after the writes.
+func (w *writer) expected(lease string) string {
 	text := w.known[lease].Text
 	if b := w.backlogs[lease]; b != nil {
 		text, _ = combine(b.writes).Apply(text)

@@ -1,0 +1,139 @@
+package failover
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+)
+
+// A claimed time may have to wait for its jitter, or for the earlier work of an exclusive line. It
+// waits in the line's record, and belongs to no process until the active one takes it from there.
+
+const whyRemoved = "the line was changed or removed before it could start"
+
+// mayStart reports whether this process may start the waiting work of a line.
+func (d *dispatcher) mayStart(l *line) bool {
+	return l.listed && !d.shutdown.begun && d.machine.State() != Leaving && d.term.Valid()
+}
+
+// isOccupied reports whether a line is exclusive, and any process owes a result of it.
+func (d *dispatcher) isOccupied(l *line) bool {
+	return l.Exclusive && (len(l.runs) > 0 || l.taking != 0 || len(d.otherRunners(l)) > 0)
+}
+
+// hasEarlierWork reports whether a time of the line must wait for a run, a retry or a request.
+func (d *dispatcher) hasEarlierWork(l *line) bool {
+	mayHaveRequests := l.control.FirstOpen() != nil || l.controlStale || d.writer.isWriting(job.ControlName(l.Name))
+	return d.isOccupied(l) || l.Exclusive && mayHaveRequests
+}
+
+// mustWait reports whether a time that was just claimed becomes the pending one.
+func (d *dispatcher) mustWait(l *line) bool {
+	hasPending := l.record.Pending.Waits() || l.taking != 0
+	if !l.Exclusive { // each of its times gets a run, so none may replace the pending one
+		return l.Plan.Jitter > 0 && l.listed && !hasPending
+	}
+	return l.Plan.Jitter > 0 || hasPending || d.hasEarlierWork(l) || !d.mayStart(l)
+}
+
+// postpone makes the time of r the pending one. Its run also makes up for the one that it replaces.
+func (d *dispatcher) postpone(ctx actor.Context, r *run) {
+	l, pending := r.line, cronnote.Pending{Tick: r.tick}
+	if l.Plan.Jitter > 0 {
+		pending.NotBefore = d.Wall() + moment(ctx.Random(int64(l.Plan.Jitter)))
+	}
+	if old := l.record.Pending; old.Waits() {
+		d.Log.Warn("simba: a time of an exclusive line is skipped, because its earlier work is not done",
+			"name", l.Name, "tick", timeOf(old.Tick))
+		d.Events(observe.TicksSkipped{Name: l.Name, Token: r.term.Token(), Ticks: 1})
+		l.totals.skipped++
+		pending.NotBefore = min(pending.NotBefore, old.NotBefore)
+	}
+	d.releaseLate(ctx, &l.late)
+	l.late = r.late
+	d.change(ctx, l, func(r *cronnote.Record) { r.Pending.Advance(pending) })
+	d.writer.flush(ctx)
+}
+
+// servePending takes the pending time of a line if it may start. It returns when it must be called again.
+func (d *dispatcher) servePending(ctx actor.Context, l *line, now moment) (again actor.Instant) {
+	switch p := l.record.Pending; {
+	case l.taking != 0:
+	case !p.Waits(), !d.active:
+		d.releaseLate(ctx, &l.late)
+	case l.skips(p.Tick, now):
+		d.Events(observe.PausedTickSkipped{Name: l.Name, Token: d.claims.Token, Tick: int64(p.Tick)})
+		d.closePending(ctx, l)
+	case !l.listed:
+		d.dropPending(ctx, l, whyRemoved)
+	case now < p.NotBefore && l.Plan.Jitter > 0:
+		return ctx.Now().Add(min(time.Duration(p.NotBefore-now), time.Minute))
+	case d.mayStart(l) && !d.hasEarlierWork(l):
+		d.takePending(ctx, l)
+	}
+	return actor.MaxInstant
+}
+
+// takePending starts the pending time once the store shows that this process has taken it.
+func (d *dispatcher) takePending(ctx actor.Context, l *line) {
+	lease, tick, process, t := job.RunsName(l.Name), l.record.Pending.Tick, d.process, d.term
+	l.taking = tick
+	l.record.Pending.Take(tick, process)
+	d.writer.add(ctx, lease, write{
+		edit: cronnote.Change(func(r *cronnote.Record) { r.Pending.Take(tick, process) }),
+		done: func(ctx actor.Context, text string) {
+			l.taking, l.record = 0, cronnote.ParseRecord(d.writer.expected(lease))
+			if cronnote.ParseRecord(text).Pending.IsTaken(tick, process) {
+				r := &run{line: l, tick: tick, attempt: 1, term: t, late: l.late}
+				l.late = nil
+				d.startOrReturn(ctx, r)
+			}
+			d.serve(ctx, l)
+		},
+	})
+	d.recordRuns(ctx, l)
+	d.writer.flush(ctx)
+}
+
+// closePending ends the wait of the pending time without a run.
+func (d *dispatcher) closePending(ctx actor.Context, l *line) {
+	tick, process := l.record.Pending.Tick, d.process
+	d.change(ctx, l, func(r *cronnote.Record) { r.Pending.Take(tick, process) })
+	d.releaseLate(ctx, &l.late)
+}
+
+// dropPending closes and reports the pending time, if the line has one.
+func (d *dispatcher) dropPending(ctx actor.Context, l *line, why string) {
+	if p := l.record.Pending; p.Waits() {
+		d.closePending(ctx, l)
+		d.drop(ctx, l, p.Tick, why)
+	}
+}
+
+// dropLatePending applies start-within at a takeover. The wait for jitter or earlier work does not count.
+func (d *dispatcher) dropLatePending(ctx actor.Context, l *line, now moment) {
+	r := &l.record
+	if d.isOccupied(l) || l.control.FirstOpen() != nil || l.skips(r.Pending.Tick, now) {
+		return
+	}
+	if max(r.Pending.Tick, r.Pending.NotBefore, r.Success, r.Failure) < l.oldestAllowed(now) {
+		d.dropPending(ctx, l, l.tooLate())
+	}
+}
+
+// giveBack undoes the claim of a run that has not started, so that the active process finds it.
+func (d *dispatcher) giveBack(ctx actor.Context, r *run) {
+	l, tick, process := r.line, r.tick, d.process
+	if request := r.request; request.ID != 0 {
+		request.State, request.Attempt = job.RequestAccepted, request.Attempt-1
+		d.changeControl(ctx, l, nil, func(c *job.Control) { c.Settle(request, process) })
+	} else {
+		d.change(ctx, l, func(r *cronnote.Record) { r.Pending.Return(tick, process) })
+	}
+	d.releaseLate(ctx, &r.late)
+	d.recordRuns(ctx, l)
+	d.writer.flush(ctx)
+}
