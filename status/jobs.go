@@ -135,7 +135,7 @@ func rank(j jobs.Job) int {
 
 // printableJob cleans the texts that processes have written. The error keeps its lines.
 func printableJob(j jobs.Job) jobs.Job {
-	for _, text := range []*string{&j.Leader, &j.Reason, &j.When, &j.Zone, &j.FailedBy, &j.FailedKey} {
+	for _, text := range []*string{&j.Leader, &j.Reason, &j.When, &j.Zone, &j.FailedBy, &j.FailedKey, &j.Source} {
 		*text = printable(*text)
 	}
 	lines := strings.Split(strings.TrimSpace(j.Error), "\n")

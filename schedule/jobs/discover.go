@@ -13,9 +13,10 @@ import (
 
 // discovery is the result of going through all notes without a lifetime.
 type discovery struct {
-	names    []string // of all jobs that have notes, and of their groups
-	withKeys []string // those for which Once has buckets
-	pages    int      // the number of calls that it took
+	names    []string          // of all jobs that have notes, and of their groups
+	withKeys []string          // those for which Once has buckets
+	pages    int               // the number of calls that it took
+	sources  map[string]string // by name, the [Job.Source] of those that have one
 }
 
 // discover finds all jobs, and returns their notes.
@@ -48,6 +49,7 @@ func (r reader) discover(ctx context.Context) (notes, discovery, error) {
 		}
 	}
 	d.names = slices.Collect(maps.Keys(names))
+	d.sources = n.sources(d.names)
 	return n, d, err
 }
 

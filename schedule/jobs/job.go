@@ -11,7 +11,7 @@ type Job struct {
 	Leader string `json:"leader"` // the label of the process that holds the name; empty if none does
 
 	Set string `json:"set,omitempty"` // the set of schedules or the crontab that has the job, if any
-	// Source is FILE:LINE for a job of a crontab. Only [Operator.AddSources] sets it.
+	// Source is FILE:LINE for a job of a crontab. Only [Operator.AddSources] and a [Poller] set it.
 	Source string `json:"source,omitempty"`
 
 	// When is the cron expression, or a text such as "every 30s", "rate 1h0m0s" or "per 24h0m0s".

@@ -38,7 +38,8 @@ func NewPoller(c *simba.Client) *Poller {
 }
 
 // Poll returns the jobs as [All] does, and when they were read. It repeats its last answer while
-// that is recent. With an error, it returns the last answer that it has.
+// that is recent. With an error, it returns the last answer that it has. [Job.Source] is as the last
+// search has found it.
 func (p *Poller) Poll(ctx context.Context) (jobs []Job, at time.Time, err error) {
 	select {
 	case p.turn <- struct{}{}:
@@ -54,7 +55,13 @@ func (p *Poller) Poll(ctx context.Context) (jobs []Job, at time.Time, err error)
 	default:
 		err = p.search(ctx)
 	}
-	return slices.Clone(p.jobs), p.readAt, err
+	jobs = slices.Clone(p.jobs)
+	for i, j := range jobs {
+		if j.Set != "" {
+			jobs[i].Source = p.found.sources[j.Name]
+		}
+	}
+	return jobs, p.readAt, err
 }
 
 // search reads all jobs, also new ones.

@@ -28,3 +28,14 @@ func (o *Operator) AddSources(ctx context.Context, jobs []Job) error {
 		return err
 	})
 }
+
+// sources returns the [Job.Source] of those names for which n has one.
+func (n notes) sources(names []string) map[string]string {
+	found := make(map[string]string)
+	for _, name := range names {
+		if source, ok := job.ParseSource(n[job.SourceName(name)].Text); ok {
+			found[name] = source.String()
+		}
+	}
+	return found
+}

@@ -75,6 +75,10 @@ func TestRecipesOfACrontab(t *testing.T) {
 			page := p.pageURL(w)
 			w.requestRun("shop.hello")
 			w.waitForLog(p, `text="hello from `)
+			w.waitFor("the job's source on the page", func() bool {
+				_, body := fetch(t, page)
+				return strings.Contains(body, "/crontab:7</small>")
+			})
 			for _, probe := range []string{"/livez", "/readyz"} {
 				if code, body := fetch(t, page.JoinPath(probe)); code != http.StatusOK {
 					t.Errorf("%s: %d %s", probe, code, body)
