@@ -36,12 +36,14 @@ the environment of cron, not that of simba. Their output goes to the log, and
 with MAILTO also to sendmail. An @reboot line runs on each machine, each time
 simba cron starts. FILE may have 1 MiB and 10,000 jobs.
 
-A job is named for its command and the variables above it, so its times and its
-place can change. Give each crontab on a store its own --name. A comment above
-a line sets its name and options, which mean the same as in simba schedule:
+--name names the crontab; give each crontab on a store its own. A job's name has
+that name, its program and a hash, as in shop.dump-db-50270d50. The hash changes
+with the command, and without --name also with the variables above the line.
+A comment above a line sets a fixed name, here shop.backup with --name shop, and
+options, which mean the same as in simba schedule:
 
   # simba: name=backup attempts=3 backoff=1m run-timeout=2h
-  30 2 * * * dump-db | gzip > /srv/shared/shop.sql.gz
+  30 2 * * * dump-db >/srv/shop.tmp && mv /srv/shop.tmp /srv/shop.sql
 
 The other options are retry-within, start-within, jitter and drain. With
 --failover, a line with exclusive, or with 2 or more attempts, never overlaps.

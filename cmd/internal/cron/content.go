@@ -29,7 +29,7 @@ func (f *File) Read() (Content, error) {
 	if info.IsDir() {
 		return Content{}, fmt.Errorf("%s is a folder; want one file, and one simba cron for each file", f.Path)
 	}
-	c := Content{file: f, writers: writersOf(f.Path, info)}
+	c := Content{file: f, writers: writersOf(f.Path, info, isMountedReadOnly)}
 	c.text, err = io.ReadAll(io.LimitReader(file, crontab.MaxSize+1))
 	return c, err
 }

@@ -14,7 +14,7 @@ type writers struct {
 }
 
 // writersOf examines the file that was opened at path. Like cron, it ignores the folders.
-func writersOf(path string, opened fs.FileInfo) (w writers) {
+func writersOf(path string, opened fs.FileInfo, isReadOnly func(path string) bool) (w writers) {
 	mode := opened.Mode()
 	if runtime.GOOS == "windows" || !mode.IsRegular() && mode&fs.ModeNamedPipe == 0 {
 		return w
@@ -24,7 +24,7 @@ func writersOf(path string, opened fs.FileInfo) (w writers) {
 		return w // the pipe into sudo belongs to its caller
 	}
 	w.group = mode&0o020 != 0
-	if (w.everyone || w.group) && isConfigMap(path) {
+	if (w.everyone || w.group) && isInKubernetes(path) && isReadOnly(path) {
 		w = writers{}
 	}
 	entries := []fs.FileInfo{opened}
@@ -39,11 +39,11 @@ func writersOf(path string, opened fs.FileInfo) (w writers) {
 	return w
 }
 
-// isConfigMap reports whether path is in a read-only volume of Kubernetes, where the mode has no
-// effect. Other read-only mounts, such as those of systemd, restrict only this process.
-func isConfigMap(path string) bool {
+// isInKubernetes reports whether path may be in a volume of Kubernetes. If that is read-only, the
+// mode has no effect. Other read-only mounts, such as those of systemd, restrict only this process.
+func isInKubernetes(path string) bool {
 	_, err := os.Readlink(filepath.Join(filepath.Dir(path), "..data")) // a subPath has no such link
-	return (err == nil || os.Getenv("KUBERNETES_SERVICE_HOST") != "") && isMountedReadOnly(path)
+	return err == nil || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 }
 
 // checkWriters reports the other users who could add a job. It passes to refuse what must not run.

@@ -60,3 +60,32 @@ func TestOwnerAndMode(t *testing.T) {
 		})
 	}
 }
+
+func TestModeOfAConfigMapDoesNotCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		link, readOnly, exempt bool
+		host                   string
+	}{
+		"volume":           {link: true, readOnly: true, exempt: true},
+		"subPath":          {host: "127.0.0.1", readOnly: true, exempt: true},
+		"writable volume":  {link: true, host: "127.0.0.1"},
+		"mount of systemd": {readOnly: true},
+	} {
+		t.Setenv("KUBERNETES_SERVICE_HOST", c.host)
+		path := filepath.Join(t.TempDir(), "crontab")
+		if c.link {
+			os.Symlink(t.TempDir(), filepath.Join(filepath.Dir(path), "..data"))
+			os.Symlink("..data/crontab", path)
+		}
+		os.WriteFile(path, nil, 0o600)
+		os.Chmod(path, 0o777)
+		info, err := os.Stat(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := writersOf(path, info, func(string) bool { return c.readOnly })
+		if want := (writers{everyone: !c.exempt, group: !c.exempt}); got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+	}
+}
