@@ -111,6 +111,9 @@ func (h *handback) convert(ctx context.Context, claims cronnote.Claims) error {
 	for name, r := range records {
 		if r.Failover && r.Retired == 0 {
 			removals[job.RunsName(name)] = cronnote.Change(func(r *cronnote.Record) {
+				if r.Pending.Waits() {
+					r.Next = r.Pending.Tick
+				}
 				r.Retired, r.Pending = now, cronnote.Pending{}
 			})
 		}
