@@ -64,7 +64,8 @@ func nodeSurface(p *packages.Package, n ast.Node, parents []ast.Node) (found []s
 		}
 	case *ast.Ident:
 		c, ok := p.TypesInfo.Defs[n].(*types.Const)
-		if ok && strings.HasPrefix(pkg, "cmd/") && exitCodeName.MatchString(n.Name) && c.Val().Kind() == constant.Int {
+		isExitCode := pkg == "cmd/internal/exit" || strings.HasPrefix(pkg, "cmd/") && exitCodeName.MatchString(n.Name)
+		if ok && isExitCode && c.Val().Kind() == constant.Int {
 			return []string{fmt.Sprintf("exit %s %s %v", pkg, n.Name, c.Val())}
 		}
 	case *ast.CallExpr:

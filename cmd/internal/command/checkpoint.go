@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/relay"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
@@ -63,9 +64,9 @@ func serveCheckpoint(t *simba.Term) (env string, stop func()) {
 			a.Value, err = t.LoadCheckpoint(context.Background())
 		}
 		if err != nil {
-			a.Code, a.Error = asStoreError(err).code, err.Error()
+			a.Code, a.Error = exit.FromStore(err).Code, err.Error()
 			if errors.Is(err, errors.ErrUnsupported) { // under a read lock
-				a.Code = exitUsage
+				a.Code = exit.Usage
 			}
 		}
 		return a
@@ -74,15 +75,6 @@ func serveCheckpoint(t *simba.Term) (env string, stop func()) {
 		address, stop = noRelay+err.Error(), func() {}
 	}
 	return checkpointVar + "=" + address, stop
-}
-
-// asStoreError blames the store for an error that has no exit code of its own.
-func asStoreError(err error) *exitError {
-	exit := toExitError(err)
-	if _, own := errors.AsType[*exitError](err); !own && exit.code == exitSoftware {
-		exit.code = exitUnavailable
-	}
-	return exit
 }
 
 func (a *app) checkpointCommand() *cobra.Command {
@@ -101,11 +93,11 @@ func (a *app) checkpointCommand() *cobra.Command {
 		save := len(args) > 0 && len(args) <= 2 && args[0] == "save"
 		switch {
 		case !save && (len(args) != 1 || args[0] != "load"):
-			return usagef("want simba checkpoint load, or simba checkpoint save [VALUE]")
+			return exit.Usagef("want simba checkpoint load, or simba checkpoint save [VALUE]")
 		case cmd.Flags().Changed("name"):
 			return a.checkpointOf(ctx, name, args, asJSON)
 		case asJSON:
-			return usagef("--json applies to --name only")
+			return exit.Usagef("--json applies to --name only")
 		}
 		return checkpoint(ctx, args)
 	})
@@ -187,7 +179,7 @@ func checkpoint(ctx context.Context, args []string) error {
 	save, address := args[0] == "save", os.Getenv(checkpointVar)
 	switch {
 	case address == "":
-		return usagef("%s is not set; call this from a CMD of simba, such as: simba lock NAME -- simba checkpoint load; or add --name", checkpointVar)
+		return exit.Usagef("%s is not set; call this from a CMD of simba, such as: simba lock NAME -- simba checkpoint load; or add --name", checkpointVar)
 	case strings.HasPrefix(address, noRelay):
 		return fmt.Errorf("checkpoints are %s", address)
 	}
@@ -201,11 +193,11 @@ func checkpoint(ctx context.Context, args []string) error {
 	answer, sent, err := relay.Call[checkpointAnswer](ctx, address, request)
 	switch {
 	case !sent:
-		return signalOr(ctx, &exitError{exitTermLost, fmt.Errorf("the run of CMD has ended, or its simba process is out of reach: %w", err)})
+		return exit.SignalOr(ctx, exit.With(exit.TermLost, fmt.Errorf("the run of CMD has ended, or its simba process is out of reach: %w", err)))
 	case err != nil:
-		return signalOr(ctx, &exitError{exitUnavailable, fmt.Errorf("%w: the process that has started CMD did not answer: %w", simba.ErrUnknownOutcome, err)})
+		return exit.SignalOr(ctx, exit.With(exit.Unavailable, fmt.Errorf("%w: the process that has started CMD did not answer: %w", simba.ErrUnknownOutcome, err)))
 	case answer.Code != 0:
-		return &exitError{answer.Code, errors.New(answer.Error)}
+		return exit.With(answer.Code, errors.New(answer.Error))
 	case !save:
 		_, err = os.Stdout.Write(answer.Value)
 	}
@@ -230,9 +222,9 @@ func checkpointValue(ctx context.Context, args []string) ([]byte, error) {
 		return nil, context.Cause(ctx)
 	case err := <-done:
 		if len(value) > simba.MaxCheckpoint {
-			err = &exitError{exitUsage, simba.ErrCheckpointSize}
+			err = exit.With(exit.Usage, simba.ErrCheckpointSize)
 		} else if err == nil && len(value) == 0 && len(args) == 0 {
-			err = usagef("VALUE is missing, and standard input is empty; to clear the checkpoint, write: simba checkpoint save ''")
+			err = exit.Usagef("VALUE is missing, and standard input is empty; to clear the checkpoint, write: simba checkpoint save ''")
 		}
 		return value, err
 	}

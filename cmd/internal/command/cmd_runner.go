@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
 // cmdRunner runs CMD during terms. It can run CMD for several terms at once.
@@ -121,7 +122,7 @@ func (r *cmdRunner) run(ctx context.Context, t *simba.Term, env ...string) outco
 	if err != nil {
 		flushStderr()
 		lost := limit.lost()
-		return outcome{err: signalOr(r.signals.stopRequested, err), lost: lost, handover: lost == nil && ctx.Err() != nil, cause: context.Cause(ctx)}
+		return outcome{err: exit.SignalOr(r.signals.stopRequested, err), lost: lost, handover: lost == nil && ctx.Err() != nil, cause: context.Cause(ctx)}
 	}
 	why, ended := r.supervise(ctx, p, limit, forward)
 	o := outcome{ending: p.Ending(), strict: r.descendants == child.StopSession, stderr: tail}

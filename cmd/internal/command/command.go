@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/spf13/cobra"
@@ -40,24 +41,24 @@ func nameAndCommand(cmd *cobra.Command, args []string) error {
 	usage := "write: " + cmd.CommandPath() + " NAME -- CMD ARG..."
 	switch {
 	case len(args) == 0 || dash == 0:
-		return usagef("NAME is missing; %s", usage)
+		return exit.Usagef("NAME is missing; %s", usage)
 	case dash < 0 && len(args) == 1:
-		return usagef("-- and CMD are missing; %s", usage)
+		return exit.Usagef("-- and CMD are missing; %s", usage)
 	case dash < 0:
-		return usagef("-- is missing before CMD; write: %s %s -- %s", cmd.CommandPath(), args[0], strings.Join(args[1:], " "))
+		return exit.Usagef("-- is missing before CMD; write: %s %s -- %s", cmd.CommandPath(), args[0], strings.Join(args[1:], " "))
 	case dash > 1 && cmd.Flags().Changed("cron"): // without quotes, the shell makes a word of each field
-		return usagef("got %d names before --, want one; put the cron line in quotes, such as --cron '0 3 * * *'", dash)
+		return exit.Usagef("got %d names before --, want one; put the cron line in quotes, such as --cron '0 3 * * *'", dash)
 	case dash > 1:
-		return usagef("got %d names before --, want one; %s", dash, usage)
+		return exit.Usagef("got %d names before --, want one; %s", dash, usage)
 	case len(args) == dash || args[dash] == "":
-		return usagef("CMD is missing after --; %s", usage)
+		return exit.Usagef("CMD is missing after --; %s", usage)
 	}
 	return checkName(args[0])
 }
 
 func checkName(name string) error {
 	if err := simba.CheckName(name); err != nil {
-		return toExitError(err)
+		return exit.From(err)
 	}
 	return nil
 }

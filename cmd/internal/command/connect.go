@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/redact"
@@ -34,7 +35,7 @@ type connection struct {
 }
 
 // errPrivate is the error of commands that need a store that other processes can see.
-var errPrivate = usagef("the store memory: exists in this process only; use sqlite:PATH")
+var errPrivate = exit.Usagef("the store memory: exists in this process only; use sqlite:PATH")
 
 // access says what a command does with its store.
 type access int
@@ -88,7 +89,7 @@ func (a *app) selectedStore() (stores.Location, error) {
 	}
 	l, err := stores.Parse(url)
 	if err != nil {
-		return l, &exitError{exitUsage, err}
+		return l, exit.With(exit.Usage, err)
 	}
 	if l.Warning != "" {
 		a.global.logger().Warn(l.Warning)
@@ -103,7 +104,7 @@ func (a *app) open(ctx context.Context, l stores.Location, how access) (*connect
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
 	defer cancel()
 	if limit := l.LimitLease(a.global.lease); how != readOnly && limit < a.global.lease {
-		return nil, usagef("--lease %v is longer than max_lease=%v in the URL of the store; shorten --lease, or raise max_lease for all clients", a.global.lease, limit)
+		return nil, exit.Usagef("--lease %v is longer than max_lease=%v in the URL of the store; shorten --lease, or raise max_lease for all clients", a.global.lease, limit)
 	}
 	open := l.OpenExisting
 	if how == mayCreate {
@@ -112,7 +113,7 @@ func (a *app) open(ctx context.Context, l stores.Location, how access) (*connect
 	}
 	store, err := open(ctx)
 	if err != nil {
-		return nil, signalOr(ctx, toUnavailable(err))
+		return nil, exit.SignalOr(ctx, toUnavailable(err))
 	}
 	var served backend.Store = store
 	if how == readOnly {
@@ -120,7 +121,7 @@ func (a *app) open(ctx context.Context, l stores.Location, how access) (*connect
 	}
 	client, err := simba.Open(ctx, served, a.global.options()...)
 	if err != nil {
-		return nil, signalOr(ctx, redact.Error(errors.Join(err, store.Close()), l.URL))
+		return nil, exit.SignalOr(ctx, redact.Error(errors.Join(err, store.Close()), l.URL))
 	}
 	// The session reports a short grant only at a renewal, which a quick command never reaches.
 	if s := client.SnapshotWithoutLocks(); a.global.events != nil && s.Granted < s.Lease && s.Interval < a.global.params().RenewInterval {
@@ -145,14 +146,14 @@ func (a *app) warnOfNewDefaultFile(l stores.Location) {
 
 // toUnavailable gives an error of a store the exit code 69, or 64 for an invalid URL, unless it has one already.
 func toUnavailable(err error) error {
-	var exit *exitError
-	if errors.As(err, &exit) {
+	var coded *exit.Error
+	if errors.As(err, &coded) {
 		return err
 	}
 	if errors.Is(err, backend.ErrURL) {
-		return &exitError{exitUsage, err}
+		return exit.With(exit.Usage, err)
 	}
-	return &exitError{exitUnavailable, err}
+	return exit.With(exit.Unavailable, err)
 }
 
 // disconnect hands over all leases and closes the session and the store. After a second signal it waits for at most three

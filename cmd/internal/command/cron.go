@@ -16,6 +16,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/cron"
 	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/failover"
 	"github.com/spf13/cobra"
 )
@@ -56,9 +57,6 @@ const cronExamples = `  simba cron --check /etc/shop/crontab
   simba cron --name shop --failover /etc/shop/crontab
   simba cron --name shop --system --start-within 1h /etc/shop/system-crontab`
 
-// exitBadCrontab is EX_DATAERR of sysexits.h.
-const exitBadCrontab = 65
-
 const cronExitCodes = `Exit codes:
   64     the command line is wrong
   65     FILE has errors, or its owner or mode is refused
@@ -87,7 +85,7 @@ func (a *app) cronCommand() *cobra.Command {
 		Annotations: map[string]string{endOfHelp: cronExitCodes},
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usagef("got %d files, want one; write: simba cron FILE", len(args))
+				return exit.Usagef("got %d files, want one; write: simba cron FILE", len(args))
 			}
 			return nil
 		},
@@ -129,17 +127,17 @@ func (f *cronFlags) file(path string) (*cron.File, error) {
 		},
 	}
 	if f.json && !f.check {
-		return nil, usagef("--json applies to --check only")
+		return nil, exit.Usagef("--json applies to --check only")
 	}
 	if err := crontab.CheckName(f.name); err != nil {
-		return nil, usagef("--name: %w", err)
+		return nil, exit.Usagef("--name: %w", err)
 	}
 	for _, name := range f.keepEnv {
 		switch {
 		case name == storeVar, name == formerStoreVar:
-			return nil, usagef("--keep-env: the jobs do not get %s, because it may have the store's password", name)
+			return nil, exit.Usagef("--keep-env: the jobs do not get %s, because it may have the store's password", name)
 		case name == "", strings.ContainsAny(name, "=* "):
-			return nil, usagef("--keep-env: want the names of variables, such as LANG,DATABASE_URL")
+			return nil, exit.Usagef("--keep-env: want the names of variables, such as LANG,DATABASE_URL")
 		}
 	}
 	zone := "UTC"
@@ -194,7 +192,7 @@ func readCrontab(ctx context.Context, file *cron.File) (cron.Content, error) {
 		read.err = fmt.Errorf("cannot read %s: %w", file.Path, e.Err)
 	}
 	if read.err != nil {
-		return cron.Content{}, &exitError{exitNotFound, read.err}
+		return cron.Content{}, exit.With(exit.NotFound, read.err)
 	}
 	return read.content, nil
 }
@@ -214,7 +212,7 @@ func (a *app) checkCrontab(table *cron.Table, asJSON bool) error {
 func (a *app) refuseCrontab(table *cron.Table) error {
 	if err := table.Err(); err != nil {
 		fmt.Fprintln(a.global.logFormat.errorOutput(), err)
-		return &exitError{exitBadCrontab, nil}
+		return exit.With(exit.BadCrontab, nil)
 	}
 	return nil
 }

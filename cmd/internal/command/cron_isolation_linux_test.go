@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
 func TestCronGivesNoTerminalToAJobOrItsMail(t *testing.T) {
@@ -40,7 +42,7 @@ func TestCronChecksWhoCanWriteTheFile(t *testing.T) {
 	p := w.start("cron", "crontab")
 	w.waitForLog(p, problem)
 	if os.Geteuid() == 0 {
-		p.expectExit(exitBadCrontab)
+		p.expectExit(exit.BadCrontab)
 		return
 	}
 	w.waitForLog(p, "running the crontab")
@@ -50,7 +52,7 @@ func TestCronChecksWhoCanWriteTheFile(t *testing.T) {
 
 func TestTheDefaultStoreWithinACrontab(t *testing.T) {
 	t.Parallel()
-	for rule, want := range map[string]int{"warn": 0, "refuse": exitUsage} {
+	for rule, want := range map[string]int{"warn": 0, "refuse": exit.Usage} {
 		w := newTestEnv(t)
 		w.env = append(w.env, "SIMBA_DEFAULT_STORE="+rule)
 		w.mustRun("lock", "x", "--", "true")

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
 // writeFile writes an executable file into the home folder, for which ~ stands in its text.
@@ -156,7 +158,7 @@ func TestCronRunsALineAsItsUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		w.writeFile("crontab", "HOME=/\n@every 100ms root true\n")
 		p := w.start("cron", "--system", "crontab")
-		p.expectExit(exitBadCrontab)
+		p.expectExit(exit.BadCrontab)
 		wantParts(t, "the error", p.stderr.String(), "crontab:2: only root can run a job as the user root")
 		return
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/pflag"
@@ -29,7 +30,7 @@ func exitOf(err error) string {
 		return "0"
 	}
 	var message strings.Builder
-	code := report(&message, toExitError(err))
+	code := report(&message, exit.From(err))
 	return strings.TrimSpace(fmt.Sprint(code, " ", strings.TrimPrefix(message.String(), "simba: ")))
 }
 
@@ -56,7 +57,7 @@ func TestMeaningOfOutcomes(t *testing.T) {
 		{outcome{exit: nine, ending: term}, "9", "9", "9", false},
 		{outcome{ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "0", "0", "130 " + signalled + "(interrupt)", true},
 		{outcome{exit: nine, ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "9", "9", "9", false},
-		{outcome{handover: true, cause: &signalError{syscall.SIGHUP}}, "0", "0", "129", false},
+		{outcome{handover: true, cause: &exit.SignalError{Signal: syscall.SIGHUP}}, "0", "0", "129", false},
 		{outcome{err: errBoom}, "70 boom", "70 boom", "70 boom", false},
 		{outcome{exit: nine, err: errBoom}, "9 boom", "9 boom", "9 boom", false},
 		{outcome{err: &child.StartError{Code: 127}, lost: errBoom}, "76 boom", "76 boom", "76 boom", false},
@@ -86,16 +87,16 @@ func TestExitCodesOfErrors(t *testing.T) {
 		{&simba.NameError{}, "64"}, {&simba.ParamsError{}, "64"}, {&simba.WithheldError{}, "69"}, {&simba.EndedError{}, "76"},
 		{errors.Join(simba.ErrNotAcquired, &simba.WithheldError{}), "69"},
 		{errors.Join(errBoom, errBoom), "70 boom; boom"},
-		{asStoreError(errBoom), "69"}, {asStoreError(&exitError{70, errBoom}), "70"}, {asStoreError(&simba.HeldError{}), "75"},
+		{exit.FromStore(errBoom), "69"}, {exit.FromStore(exit.With(70, errBoom)), "70"}, {exit.FromStore(&simba.HeldError{}), "75"},
 		{&simba.NotAcquiredError{Cause: errBoom}, "69"}, {&simba.NotAcquiredError{Cause: simba.ErrPaused}, "75"},
-		{toUnavailable(errBoom), "69"}, {toUnavailable(backend.ErrURL), "64"}, {toUnavailable(&exitError{9, errBoom}), "9"},
-		{operator(errors.Join(simba.ErrUnknownOutcome, notConfirmed)), "69"}, {operator(&exitError{1, jobs.ErrBusy}), "1"},
+		{toUnavailable(errBoom), "69"}, {toUnavailable(backend.ErrURL), "64"}, {toUnavailable(exit.With(9, errBoom)), "9"},
+		{operator(errors.Join(simba.ErrUnknownOutcome, notConfirmed)), "69"}, {operator(exit.With(1, jobs.ErrBusy)), "1"},
 		{groupError(errBoom), "69 boom"}, {groupError(nil), "70 the process has left the group unexpectedly"},
 		{withFlagNames(errBoom, "--rate"), "64 boom"},
 		{stepDownError(errors.Join(simba.ErrUnknownOutcome, notConfirmed), holder), `70 "x" is held by a (session s): `},
 		{stepDownError(backend.ErrNoExtendedNotes, holder), `68 "x" is held by a (session s), which is not a simba process of your user`},
 		{stepDownError(&control.NoResponseError{Sockets: []string{"p"}}, holder), `68 "x" is held by a (session s); 1 of the processes`},
-		{stepDownError(&exitError{69, errBoom}, holder), `69 "x" is held by a (session s): boom`},
+		{stepDownError(exit.With(69, errBoom), holder), `69 "x" is held by a (session s): boom`},
 	} {
 		if got := exitOf(c.err); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%d: got %s, want %s", i, got, c.want)

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/demo"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -38,7 +39,7 @@ func (a *app) demoCommand() *cobra.Command {
 		Example: "  simba demo\n  simba demo --lease 5s",
 		GroupID: groupMore,
 		Args:    noArgs,
-		RunE:    runE(func(ctx context.Context, _ []string) error { return signalOr(ctx, a.demo(ctx)) }),
+		RunE:    runE(func(ctx context.Context, _ []string) error { return exit.SignalOr(ctx, a.demo(ctx)) }),
 	}
 }
 

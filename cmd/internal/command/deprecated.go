@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/setting"
 	"github.com/spf13/pflag"
 )
@@ -34,7 +35,7 @@ func (g *globalFlags) formerStoreURL() (url string, ok bool, err error) {
 		return "", false, nil
 	}
 	if both && setting.Trim(url) != setting.Trim(current) {
-		return "", true, usagef("%s and %s name different stores; remove %[1]s, which is the former name of %[2]s", former, name)
+		return "", true, exit.Usagef("%s and %s name different stores; remove %[1]s, which is the former name of %[2]s", former, name)
 	}
 	g.logger().Warn(fmt.Sprintf("simba: %s is deprecated; use %s", former, name))
 	return url, true, nil

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
 func TestFormerNamesOfTheStore(t *testing.T) {
@@ -23,7 +25,7 @@ func TestFormerNamesOfTheStore(t *testing.T) {
 		w.env = append(w.env, strings.Fields("SIMBA_STORE= "+c.env)...)
 		code, _, stderr := w.run(strings.Fields("migrate --json " + c.flags)...)
 		files, _ := fs.Glob(os.DirFS(w.home), "*.db")
-		if strings.Join(files, " ") != c.creates || (code == exitUsage) != (c.creates == "") {
+		if strings.Join(files, " ") != c.creates || (code == exit.Usage) != (c.creates == "") {
 			t.Errorf("%+v: exit code %d, files %q", c, code, files)
 		}
 		if !strings.Contains(stderr, c.says) || strings.Contains(stderr, "\n") || c.says == "" && stderr != "" {

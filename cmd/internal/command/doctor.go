@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/doctor"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/redact"
@@ -57,10 +58,10 @@ func (a *app) doctor(ctx context.Context, asJSON bool) error {
 	}
 	if err := a.examineStore(ctx, l, r); err != nil {
 		if ctx.Err() != nil {
-			return signalOr(ctx, err)
+			return exit.SignalOr(ctx, err)
 		}
 		if errors.Is(err, backend.ErrURL) {
-			return &exitError{exitUsage, err}
+			return exit.With(exit.Usage, err)
 		}
 		r.Add(backend.Finding{Check: "store", Status: backend.Problem, Text: oneLine(redact.Error(err, l.URL))})
 	}
@@ -70,7 +71,7 @@ func (a *app) doctor(ctx context.Context, asJSON bool) error {
 		}
 	}
 	if r.Problems > 0 {
-		return &exitError{exitUnavailable, nil}
+		return exit.With(exit.Unavailable, nil)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -77,7 +78,7 @@ func TestDoctor(t *testing.T) {
 			}
 			t.Log("\n" + w.mustRun("doctor"))
 			server.Kill()
-			if f := w.doctor(exitUnavailable)["store"]; f.Status != backend.Problem || !strings.Contains(f.Text, "refused") {
+			if f := w.doctor(exit.Unavailable)["store"]; f.Status != backend.Problem || !strings.Contains(f.Text, "refused") {
 				t.Errorf("without the server: got %+v", f)
 			}
 		})
@@ -91,7 +92,7 @@ func TestDoctorFindsMistakes(t *testing.T) {
 	redis, err := servers.Redis("--maxmemory-policy", "allkeys-lru")
 	servers.Check(t, err)
 	defer redis.Stop()
-	if f := w.doctor(exitUnavailable, "--store", "redis://"+redis.Addr)["store"]; !strings.Contains(f.Text, "set maxmemory-policy to noeviction") {
+	if f := w.doctor(exit.Unavailable, "--store", "redis://"+redis.Addr)["store"]; !strings.Contains(f.Text, "set maxmemory-policy to noeviction") {
 		t.Errorf("eviction: got %+v", f)
 	}
 
@@ -103,14 +104,14 @@ func TestDoctorFindsMistakes(t *testing.T) {
 	defer pooler.Stop()
 	const url = "postgres://postgres@%s/postgres?sslmode=disable"
 	w.mustMigrate(fmt.Sprintf(url, postgres.Addr))
-	findings := w.doctor(exitUnavailable, "--store", fmt.Sprintf(url, pooler.Addr))
+	findings := w.doctor(exit.Unavailable, "--store", fmt.Sprintf(url, pooler.Addr))
 	expectStatus(t, findings, backend.Problem, "durability")
 	expectStatus(t, findings, backend.Warning, "notifications")
 
 	w.store()
 	expectStatus(t, w.doctor(0, "--lease", "1s"), backend.Warning, "lease")
 	expectStatus(t, w.doctor(0), backend.OK, "file", "journal", "handover", "lease")
-	if f := w.doctor(exitUnavailable, "--store", "sqlite:"+w.path("typo.db"))["store"]; !strings.Contains(f.Text, "there is no lease file yet") {
+	if f := w.doctor(exit.Unavailable, "--store", "sqlite:"+w.path("typo.db"))["store"]; !strings.Contains(f.Text, "there is no lease file yet") {
 		t.Errorf("no file: got %+v", f)
 	}
 	expectStatus(t, w.doctor(0, "--store", "memory:"), backend.Warning, "store")

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/cmd/internal/cron"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/durations"
 	"github.com/simba-go/simba/internal/notice"
@@ -78,7 +79,7 @@ func (g *globalFlags) readEnvironment() error {
 			continue
 		}
 		if err := flag.Value.Set(value); err != nil {
-			return usagef("%s: %w", variableOf(name), err)
+			return exit.Usagef("%s: %w", variableOf(name), err)
 		}
 		flag.Changed = true
 	}
@@ -98,7 +99,7 @@ func (g *globalFlags) storeURL() (string, error) {
 	}
 	switch os.Getenv(cron.DefaultStoreVar) {
 	case cron.RefuseDefaultStore:
-		return "", usagef("simba within a job has no store; %s", cron.StoreAdvice)
+		return "", exit.Usagef("simba within a job has no store; %s", cron.StoreAdvice)
 	case cron.WarnOfDefaultStore:
 		g.logger().Warn("simba: simba within a job has no store, so it uses a file that other machines do not see; " +
 			cron.StoreAdvice)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/cmd/internal/stores"
@@ -66,7 +67,7 @@ type takingStore interface {
 
 func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 	if !f.yes && !tty.IsTerminal(os.Stdin) {
-		return usagef("simba free asks for a confirmation, but the input is not a terminal; add --yes")
+		return exit.Usagef("simba free asks for a confirmation, but the input is not a terminal; add --yes")
 	}
 	c, err := a.connectReadOnly(ctx)
 	if err != nil {
@@ -75,18 +76,18 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 	defer func() { err = errors.Join(err, c.disconnect(a.signals)) }()
 	store, ok := c.store.(takingStore)
 	if !ok {
-		return usagef("%s: this store cannot take a lease away from its holder; end the holder's process instead, or see docs/backends/%s.md", c.location.Kind, c.location.Kind)
+		return exit.Usagef("%s: this store cannot take a lease away from its holder; end the holder's process instead, or see docs/backends/%s.md", c.location.Kind, c.location.Kind)
 	}
 	holders, err := queryHolders(ctx, c, []string{name})
 	if err != nil {
-		return signalOr(ctx, toUnavailable(err))
+		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	h := holders[0]
 	if !h.Held {
 		return notHeld(ctx, c, name, "holds")
 	}
 	if h.Label == freeLabel && !f.now { // this one would only keep the lease for longer
-		return &exitError{exitNotLeading, fmt.Errorf("another simba free has taken %q away and will free it; if that one has ended, the lease expires in %v", name, human.Duration(h.Remaining))}
+		return exit.With(exit.NotLeading, fmt.Errorf("another simba free has taken %q away and will free it; if that one has ended, the lease expires in %v", name, human.Duration(h.Remaining)))
 	}
 	if !f.yes {
 		fmt.Fprint(os.Stderr, freeWarning(h, c.format.GrantedAt(h), f.now))
@@ -154,7 +155,7 @@ func confirm(ctx context.Context, question string) (bool, error) {
 // A session of its own keeps the lease in between. If this process ends early, that session expires, and its lease is at least as
 // long as that of h: clients renew within half of their lease, and none exceeds max_lease.
 func (a *app) takeAway(ctx context.Context, l stores.Location, store takingStore, h simba.Holder, now bool) error {
-	fail := func(err error) error { return signalOr(ctx, toUnavailable(err)) }
+	fail := func(err error) error { return exit.SignalOr(ctx, toUnavailable(err)) }
 	call := func(f func(ctx context.Context) error) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
 		defer cancel()
@@ -187,7 +188,7 @@ func (a *app) takeAway(ctx context.Context, l stores.Location, store takingStore
 	case err != nil: // it may have been taken
 		return fail(fmt.Errorf("%w; if simba free holds the lease now, it expires in %v", err, human.Duration(grant.Remaining)))
 	case !taken:
-		return errors.Join(&exitError{exitNotLeading, fmt.Errorf("%s does not hold %q any more; nothing was changed", listing.Printable(h.Label), h.Name)}, closeSession())
+		return errors.Join(exit.With(exit.NotLeading, fmt.Errorf("%s does not hold %q any more; nothing was changed", listing.Printable(h.Label), h.Name)), closeSession())
 	}
 	if !now {
 		p := a.global.params()
@@ -233,7 +234,7 @@ func keepSession(ctx context.Context, store backend.Driver, g backend.Grant, d t
 func reportFreed(ctx context.Context, c *connection, last simba.Holder) error {
 	holders, err := queryHolders(ctx, c, []string{last.Name})
 	if err != nil {
-		return signalOr(ctx, toUnavailable(err))
+		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	next := "No process waits for it."
 	if h := holders[0]; h.Held {

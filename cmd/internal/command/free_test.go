@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/servers"
 )
@@ -83,7 +84,7 @@ func TestFreeTwice(t *testing.T) {
 	first := w.start("free", "x", "--yes")
 	w.waitFor("simba free to hold the lease", func() bool { return w.status("x").Holder == "simba free" })
 	token := w.status("x").Token
-	if code, _, stderr := w.run("free", "x", "--yes"); code != exitNotLeading || !strings.Contains(stderr, "another simba free") {
+	if code, _, stderr := w.run("free", "x", "--yes"); code != exit.NotLeading || !strings.Contains(stderr, "another simba free") {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 	if h := w.status("x"); h.Token != token {
@@ -120,10 +121,10 @@ func TestFreeRefuses(t *testing.T) {
 	w := newTestEnv(t)
 	p := w.start("lock", "x", "--id", "the-lock", "--", "sh", "-c", exitsOnInput)
 	token := p.beginToken()
-	if code, _, stderr := w.run("free", "x"); code != exitUsage || !strings.Contains(stderr, "add --yes") {
+	if code, _, stderr := w.run("free", "x"); code != exit.Usage || !strings.Contains(stderr, "add --yes") {
 		t.Errorf("without a terminal: exit code %d, %q", code, stderr)
 	}
-	if code, _, stderr := w.run("free", "y", "--yes"); code != exitNotLeading || stderr != `simba: no process holds "y"` {
+	if code, _, stderr := w.run("free", "y", "--yes"); code != exit.NotLeading || stderr != `simba: no process holds "y"` {
 		t.Errorf("a free lease: exit code %d, %q", code, stderr)
 	}
 	if h := w.status("x"); h.Token != token {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/status"
 )
 
@@ -64,7 +65,7 @@ func (a *app) serveWhileConnected(address httpAddress, connect func() (*connecti
 		if errors.As(err, &op) {
 			err = op.Err
 		}
-		return nil, &exitError{exitUnavailable, fmt.Errorf("--http: cannot listen at %s: %w", address, err)}
+		return nil, exit.With(exit.Unavailable, fmt.Errorf("--http: cannot listen at %s: %w", address, err))
 	}
 	c, err := connect()
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/testprogram"
 	"github.com/simba-go/simba/internal/testtier"
 )
@@ -135,7 +136,7 @@ func TestHTTPPortTaken(t *testing.T) {
 	defer listener.Close()
 	code, stdout, stderr := w.run("run", "x", "--http", listener.Addr().String(), "--", "echo", "started")
 	want := fmt.Sprintf("simba: --http: cannot listen at %s: bind: address already in use", listener.Addr())
-	if code != exitUnavailable || stdout != "" || stderr != want {
+	if code != exit.Unavailable || stdout != "" || stderr != want {
 		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
 	}
 }

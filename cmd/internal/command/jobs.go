@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
@@ -23,15 +24,6 @@ const jobsExitCodes = `Exit codes of simba jobs:
   69     the store is unavailable, or the outcome is unknown
   75     the job is paused or in use
 With run --wait, a failed run gives the exit code of its CMD, or 1.`
-
-// The exit codes that only simba jobs has. The second is that of sysexits.h.
-const (
-	exitJobFailed = 1
-	exitNotFound  = 66
-)
-
-// ExitCode lets the library record how CMD has failed, for simba jobs run --wait.
-func (e *exitError) ExitCode() int { return e.code }
 
 // jobsCommands has the flags of simba jobs and its commands.
 type jobsCommands struct {
@@ -103,27 +95,27 @@ func (a *app) operator(c *connection) *jobs.Operator {
 }
 
 func operatorError(ctx context.Context, c *connection, err error) error {
-	if _, own := err.(*exitError); own || err == nil {
+	if _, own := err.(*exit.Error); own || err == nil {
 		return err
 	}
-	code := asStoreError(err).code
+	code := exit.FromStore(err).Code
 	_, notConfirmed := errors.AsType[*jobs.NotConfirmedError](err)
 	switch {
 	case errors.Is(err, simba.ErrUnknownOutcome):
-		code = exitUnavailable
+		code = exit.Unavailable
 	case notConfirmed, errors.Is(err, jobs.ErrNoLeader):
-		code = exitNotLeading
+		code = exit.NotLeading
 	case errors.Is(err, jobs.ErrInvalid):
-		code = exitUsage
+		code = exit.Usage
 	case errors.Is(err, jobs.ErrNotFound):
-		code = exitNotFound
+		code = exit.NotFound
 	case errors.Is(err, jobs.ErrBusy), errors.Is(err, simba.ErrPaused):
-		code = exitNotAcquired
+		code = exit.NotAcquired
 	}
-	if stopped, ok := errors.AsType[*signalError](context.Cause(ctx)); ok {
-		code = stopped.code() // the message stays, because it says what remains of the request
+	if stopped, ok := errors.AsType[*exit.SignalError](context.Cause(ctx)); ok {
+		code = stopped.Code() // the message stays, because it says what remains of the request
 	}
-	return &exitError{code, redact.Error(err, c.location.URL)}
+	return exit.With(code, redact.Error(err, c.location.URL))
 }
 
 // printResult prints value as JSON, or else a line of text.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -45,7 +46,7 @@ func atMostOneName(cmd *cobra.Command, args []string) error {
 func (j *jobsCancel) listOwnName(ctx context.Context) error {
 	err := j.list(ctx, []string{"cancel"}, false)
 	if errors.Is(err, jobs.ErrNotFound) {
-		return usagef("simba jobs cancel takes one name, got 0")
+		return exit.Usagef("simba jobs cancel takes one name, got 0")
 	}
 	return err
 }
@@ -56,7 +57,7 @@ func (j *jobsCancel) run(ctx context.Context, args []string) (err error) {
 	}
 	name, opts := args[0], jobs.CancelOptions{ID: j.request}
 	if j.given("request") && j.request == 0 {
-		return usagef("--request: want more than zero")
+		return exit.Usagef("--request: want more than zero")
 	}
 	if j.given("tick") {
 		if opts.Tick, err = parseTick(j.tick); err != nil {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
@@ -37,7 +38,7 @@ func (c *jobsCommands) forgetCommand() *cobra.Command {
 
 func (j *jobsForget) run(ctx context.Context, args []string) error {
 	if !j.yes && !tty.IsTerminal(os.Stdin) {
-		return usagef("simba jobs forget asks for a confirmation, but the input is not a terminal; add --yes")
+		return exit.Usagef("simba jobs forget asks for a confirmation, but the input is not a terminal; add --yes")
 	}
 	result := struct {
 		Name    string `json:"name"`

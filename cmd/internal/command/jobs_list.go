@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
@@ -59,7 +60,7 @@ func (j *jobsCommands) list(ctx context.Context, names []string, onlyTroubled bo
 			err = listing.WriteJobs(os.Stdout, shown)
 		}
 		if err == nil && len(troubled) > 0 {
-			return &exitError{exitJobFailed, nil}
+			return exit.With(exit.JobFailed, nil)
 		}
 		return err
 	})

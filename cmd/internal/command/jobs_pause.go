@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -41,7 +42,7 @@ func (c *jobsCommands) pauseCommand() *cobra.Command {
 
 func (j *jobsPause) run(ctx context.Context, args []string) error {
 	if j.given("for") && j.length <= 0 {
-		return usagef("--for: want more than zero")
+		return exit.Usagef("--for: want more than zero")
 	}
 	name := args[0]
 	return j.operate(ctx, func(op *jobs.Operator) error {
@@ -96,5 +97,5 @@ func refuseSet(ctx context.Context, op *jobs.Operator, name string) error {
 	if len(names) > mostNames {
 		list += fmt.Sprintf(", and %d more that simba jobs lists", len(names)-mostNames)
 	}
-	return usagef("nothing was paused: %q is a crontab or a set of schedules; pause its jobs one by one: %s", name, list)
+	return exit.Usagef("nothing was paused: %q is a crontab or a set of schedules; pause its jobs one by one: %s", name, list)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
@@ -52,7 +53,7 @@ func (j *jobsRun) run(ctx context.Context, args []string) error {
 				return err
 			}
 			if opts.Tick = found[0].Tick; opts.Tick.IsZero() {
-				return usagef("--tick last: the store has no tick of %q; give a time", name)
+				return exit.Usagef("--tick last: the store has no tick of %q; give a time", name)
 			}
 		}
 		r, err := op.Run(ctx, name, opts)
@@ -62,7 +63,7 @@ func (j *jobsRun) run(ctx context.Context, args []string) error {
 			if j.asJSON {
 				err = errors.Join(err, printResult(true, r, ""))
 			}
-			return &exitError{max(r.ExitCode, exitJobFailed), err}
+			return exit.With(max(r.ExitCode, exit.JobFailed), err)
 		case err != nil:
 			return err
 		case j.wait:
@@ -79,7 +80,7 @@ func parseTick(text string) (time.Time, error) {
 		err = errors.New("want a time after 1970")
 	}
 	if err != nil {
-		return tick, usagef("--tick: invalid time %.64q: %v", text, err)
+		return tick, exit.Usagef("--tick: invalid time %.64q: %v", text, err)
 	}
 	return tick, nil
 }

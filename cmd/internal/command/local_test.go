@@ -24,6 +24,7 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/testclock"
 )
 
@@ -179,7 +180,7 @@ func (e *localEnv) prepare(line string, more ...string) *localRun {
 	killed, kill := context.WithCancelCause(e.t.Context())
 	a := &app{args: append(strings.Fields(line), more...), signals: &signals{stopRequested: stopped, killRequested: killed}}
 	a.global.further = []simba.Option{simba.WithClock(e.clock)}
-	return &localRun{a, e, func() { stop(&signalError{syscall.SIGTERM}) }, func() { kill(&signalError{syscall.SIGINT}) }, make(chan int, 1)}
+	return &localRun{a, e, func() { stop(&exit.SignalError{Signal: syscall.SIGTERM}) }, func() { kill(&exit.SignalError{Signal: syscall.SIGINT}) }, make(chan int, 1)}
 }
 
 func (e *localEnv) start(line string, more ...string) *localRun {

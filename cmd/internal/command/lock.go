@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -61,7 +62,7 @@ func (a *app) lockCommand() *cobra.Command {
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().Var(&f.timeout, "timeout", "how long to wait for the lease, 0 to try once (default no limit)")
-	cmd.Flags().IntVar(&f.skippedCode, "skipped-code", exitNotAcquired,
+	cmd.Flags().IntVar(&f.skippedCode, "skipped-code", exit.NotAcquired,
 		"exit with `N`, and print nothing, if another process has the lease at the end of --timeout")
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
 	a.descendants.add(cmd)
@@ -78,7 +79,7 @@ func (a *app) lockCommand() *cobra.Command {
 
 func (f *lockFlags) check() error {
 	if f.quiet && !f.bounded {
-		return usagef("--skipped-code needs --timeout; without it, simba waits until it has the lease")
+		return exit.Usagef("--skipped-code needs --timeout; without it, simba waits until it has the lease")
 	}
 	return cmp.Or(checkSkippedCode(f.skippedCode), f.permitFlags.check())
 }
@@ -106,10 +107,10 @@ func (a *app) runLocked(ctx context.Context, c *connection, r *cmdRunner, name s
 	}
 	if _, held := errors.AsType[*simba.HeldError](err); held && f.quiet {
 		a.global.logger().Info("simba: CMD does not run", "cause", oneLine(err))
-		err = &exitError{f.skippedCode, nil}
+		err = exit.With(f.skippedCode, nil)
 	}
 	if err != nil {
-		return signalOr(ctx, err)
+		return exit.SignalOr(ctx, err)
 	}
 	// Stop CMD after a signal and when the term ends.
 	working, cancel := context.WithCancelCause(ctx)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
 // MetricsHandler returns a handler that serves the metrics of a client.
@@ -21,7 +22,7 @@ func Main(metrics MetricsHandler) {
 	app := &app{args: os.Args[1:], signals: handleSignals(), metrics: metrics}
 	err := app.root().ExecuteContext(app.signals.stopRequested)
 	code := report(app.global.logFormat.errorOutput(), err, app.args...)
-	if code == newSignalError(os.Interrupt).code() {
+	if code == exit.BySignal(os.Interrupt).Code() {
 		child.PassInterruptOn(app.signals.stopRequested.Err() != nil)
 	}
 	os.Exit(code)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/spf13/cobra"
 )
@@ -61,7 +62,7 @@ func (a *app) migrate(ctx context.Context, f *migrateFlags) error {
 	case l.Private():
 		return errPrivate
 	case f.print && (f.dryRun || f.json):
-		return usagef("--print cannot be combined with --dry-run or --json: it prints all SQL without connecting")
+		return exit.Usagef("--print cannot be combined with --dry-run or --json: it prints all SQL without connecting")
 	case f.print:
 		return printScript(l)
 	}
@@ -79,7 +80,7 @@ func (a *app) migrate(ctx context.Context, f *migrateFlags) error {
 	m, err := l.Migrate(ctx, backend.MigrateOptions{DryRun: f.dryRun})
 	slow.Stop()
 	if err != nil {
-		return signalOr(ctx, toUnavailable(err))
+		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	return f.writeResult(l.Kind, m.Steps)
 }
@@ -87,10 +88,10 @@ func (a *app) migrate(ctx context.Context, f *migrateFlags) error {
 func printScript(l stores.Location) error {
 	script, err := l.Script()
 	if err != nil {
-		return &exitError{exitUsage, err}
+		return exit.With(exit.Usage, err)
 	}
 	if script == "" {
-		return usagef("%s: has no SQL to print; remove --print", l.Kind)
+		return exit.Usagef("%s: has no SQL to print; remove --print", l.Kind)
 	}
 	_, err = fmt.Print(script)
 	return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -33,10 +34,10 @@ func TestMigrate(t *testing.T) {
 					t.Errorf("%q exits with %d: %s%s", args, code, stdout, stderr)
 				}
 			}
-			run(exitUnavailable, "simba migrate", "status")
+			run(exit.Unavailable, "simba migrate", "status")
 			run(0, "nothing was changed", "migrate", "--dry-run")
 			run(0, "CREATE TABLE", "migrate", "--print")
-			run(exitUnavailable, "simba migrate", "status")
+			run(exit.Unavailable, "simba migrate", "status")
 			run(0, "the tables are ready", "migrate")
 			run(0, "the tables are ready", "migrate")
 			if code, _, stderr := w.run("lock", "name", "--store", url, "--", "true"); code != 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/spf13/cobra"
 )
@@ -94,27 +95,27 @@ func (f *onceFlags) check() (*time.Location, error) {
 	per := time.Duration(f.per)
 	switch {
 	case f.given("key") == f.given("per"):
-		return nil, usagef("give exactly one of --key and --per")
+		return nil, exit.Usagef("give exactly one of --key and --per")
 	case f.given("timeout") && f.timeout <= 0:
-		return nil, usagef("--timeout: want more than zero")
+		return nil, exit.Usagef("--timeout: want more than zero")
 	case f.given("key") && (f.given("tz") || f.given("period-start")):
-		return nil, usagef("--tz and --period-start apply to --per only")
+		return nil, exit.Usagef("--tz and --period-start apply to --per only")
 	case f.given("key") && (f.key == "" || len(f.key) > simba.MaxKey):
-		return nil, usagef("--key has %d bytes; want 1 to %d", len(f.key), simba.MaxKey)
+		return nil, exit.Usagef("--key has %d bytes; want 1 to %d", len(f.key), simba.MaxKey)
 	case f.given("per") && per < time.Second:
-		return nil, usagef("--per: invalid value %v: want at least 1s", per)
+		return nil, exit.Usagef("--per: invalid value %v: want at least 1s", per)
 	case f.given("keep") && (f.keep < duration(job.MinKeep) || f.keep > duration(backend.MaxNoteLifetime)):
-		return nil, usagef("--keep: invalid value %v: want 1ms to ten years", time.Duration(f.keep))
+		return nil, exit.Usagef("--keep: invalid value %v: want 1ms to ten years", time.Duration(f.keep))
 	case f.given("keep") && f.keep < f.per:
-		return nil, usagef("--keep is shorter than --per, so CMD could run twice in a period")
+		return nil, exit.Usagef("--keep is shorter than --per, so CMD could run twice in a period")
 	case f.drain.duration > duration(backend.MaxNoteLifetime):
-		return nil, usagef("--drain: want at most ten years")
+		return nil, exit.Usagef("--drain: want at most ten years")
 	case f.start.weekday && per%week != 0:
-		return nil, usagef("--period-start has a day of the week, so --per must be whole weeks, such as 1w")
+		return nil, exit.Usagef("--period-start has a day of the week, so --per must be whole weeks, such as 1w")
 	}
 	zone, err := time.LoadLocation(f.zone)
 	if err != nil || zone == time.Local || f.zone == "localtime" {
-		return nil, usagef("--tz: invalid time zone %.64q: want a name such as Europe/Berlin or UTC", f.zone)
+		return nil, exit.Usagef("--tz: invalid time zone %.64q: want a name such as Europe/Berlin or UTC", f.zone)
 	}
 	return zone, checkSkippedCode(f.skippedCode)
 }
@@ -189,7 +190,7 @@ func (r *onceRunner) complete(ctx context.Context) error {
 	}
 	switch {
 	case err != nil:
-		return asStoreError(err)
+		return exit.FromStore(err)
 	case ranBefore:
 		r.logKey().Warn("simba: a call with a different --period-start, or without it, has completed this period, "+
 			"so CMD does not run; give all machines the same flags", "completed_key", r.plain.key)
@@ -198,7 +199,7 @@ func (r *onceRunner) complete(ctx context.Context) error {
 	default:
 		r.logSkip(ctx, result)
 	}
-	return &exitError{r.skippedCode, nil}
+	return exit.With(r.skippedCode, nil)
 }
 
 // saveStart saves in the background that the run of a period has begun.

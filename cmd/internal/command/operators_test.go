@@ -17,6 +17,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/testtier"
 )
 
@@ -31,7 +32,7 @@ func (e *localEnv) addJobs() {
 		case <-time.After(10 * time.Second):
 		}
 		if simba.TickOf(ctx).Time.UTC().Year() == 1999 {
-			return &exitError{7, nil}
+			return exit.With(7, nil)
 		}
 		return ctx.Err()
 	}, simba.Durable()))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/stores"
 )
 
@@ -34,7 +35,7 @@ func (a *app) openPatiently(ctx context.Context, l stores.Location) (*connection
 		}
 		select {
 		case <-ctx.Done():
-			return nil, signalOr(ctx, err)
+			return nil, exit.SignalOr(ctx, err)
 		case <-time.After(min(pause/2+rand.N(pause/2), left)): // cron starts all machines at the same time
 		}
 		outage, last := time.Since(begun), err
@@ -44,7 +45,7 @@ func (a *app) openPatiently(ctx context.Context, l stores.Location) (*connection
 		if err == nil {
 			c.outage = outage
 		} else if !time.Now().Before(deadline) {
-			return nil, signalOr(ctx, last) // the attempt that was cut short says less
+			return nil, exit.SignalOr(ctx, last) // the attempt that was cut short says less
 		}
 	}
 	return c, err
@@ -52,7 +53,7 @@ func (a *app) openPatiently(ctx context.Context, l stores.Location) (*connection
 
 // isOutage reports whether a further attempt can succeed after this error of open.
 func isOutage(l stores.Location, err error) bool {
-	if _, stopped := errors.AsType[*signalError](err); err == nil || stopped {
+	if _, stopped := errors.AsType[*exit.SignalError](err); err == nil || stopped {
 		return false
 	}
 	if open, ok := errors.AsType[*simba.OpenError](err); ok {

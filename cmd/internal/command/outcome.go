@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/output"
 )
 
@@ -27,7 +28,7 @@ func (o outcome) unfinished() error {
 	if err := o.taskError(); err != nil || !o.strict || o.ending.Leftovers == 0 {
 		return err
 	}
-	return &exitError{128 + int(syscall.SIGTERM), errors.New("the work is unfinished, because CMD has left processes behind")}
+	return exit.With(128+int(syscall.SIGTERM), errors.New("the work is unfinished, because CMD has left processes behind"))
 }
 
 // taskError is like unfinished, for run and share. They record nothing, and a further run would
@@ -39,7 +40,7 @@ func (o outcome) taskError() error {
 	if err := o.error(); err != nil || o.ending.Signal == 0 {
 		return withStderr(err, o.stderr)
 	}
-	return &exitError{128 + int(o.ending.Signal), fmt.Errorf("the work is unfinished, because the processes of CMD have received a signal (%v)", o.ending.Signal)}
+	return exit.With(128+int(o.ending.Signal), fmt.Errorf("the work is unfinished, because the processes of CMD have received a signal (%v)", o.ending.Signal))
 }
 
 // error returns the exit code of CMD as an error, nil for 0, unless simba has a failure to report.
@@ -47,13 +48,13 @@ func (o outcome) error() error {
 	var start *child.StartError
 	switch {
 	case o.lost != nil:
-		return &exitError{exitTermLost, o.lost}
+		return exit.With(exit.TermLost, o.lost)
 	case errors.As(o.err, &start):
-		return &exitError{start.Code, o.err}
+		return exit.With(start.Code, o.err)
 	case o.err != nil && o.exit.Code == 0:
-		return toExitError(o.err)
+		return exit.From(o.err)
 	case o.err != nil || o.exit.Code != 0:
-		return &exitError{o.exit.Code, o.err}
+		return exit.With(o.exit.Code, o.err)
 	}
 	return nil
 }

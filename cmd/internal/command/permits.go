@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/permit"
 	"github.com/spf13/cobra"
 )
@@ -27,9 +28,9 @@ func (f *permitFlags) add(cmd *cobra.Command) {
 func (f *permitFlags) check() error {
 	switch limited, rw := f.limit.value > 0, f.shared || f.exclusive; {
 	case limited && rw, f.shared && f.exclusive:
-		return usagef("use only one of --limit, --shared and --exclusive")
+		return exit.Usagef("use only one of --limit, --shared and --exclusive")
 	case f.change && !limited:
-		return usagef("--change-limit needs --limit")
+		return exit.Usagef("--change-limit needs --limit")
 	}
 	return nil
 }
@@ -63,7 +64,7 @@ func (f *permitFlags) takePermit(ctx context.Context, s *simba.Semaphore, once b
 	}
 	p, err := acquire(ctx)
 	if e, ok := errors.AsType[*simba.LimitError](err); ok {
-		return nil, usagef("%q is in use with --limit %d, not %d; to change that, add --change-limit", e.Name, e.Limit, e.Mine)
+		return nil, exit.Usagef("%q is in use with --limit %d, not %d; to change that, add --change-limit", e.Name, e.Limit, e.Mine)
 	}
 	if err != nil {
 		return nil, err

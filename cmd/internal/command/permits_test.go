@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
 // lockUntilInput starts simba lock x with a CMD that prints its slot and waits for a line.
@@ -36,7 +38,7 @@ func TestLockWithLimit(t *testing.T) {
 	w := newTestEnv(t)
 	a := w.lockUntilInput("a", "--limit", "1")
 	a.expectLine("slot=0")
-	w.expectLockFails(exitUsage, "--limit 1, not 2", "--limit", "2")
+	w.expectLockFails(exit.Usage, "--limit 1, not 2", "--limit", "2")
 	w.lockUntilInput("b", "--limit", "2", "--change-limit").expectLine("slot=1")
 	w.expectLockFails(75, `held by "a"`, "--limit", "2")
 	c := w.lockUntilInput("c", "--limit", "2")
@@ -44,9 +46,9 @@ func TestLockWithLimit(t *testing.T) {
 	a.writeLine("")
 	a.expectExit(0)
 	c.expectLine("slot=0")
-	w.expectLockFails(exitUsage, "only one of", "--limit", "2", "--shared")
-	w.expectLockFails(exitUsage, "needs --limit", "--change-limit")
-	w.expectLockFails(exitUsage, "want 1 to 500", "--limit", "501")
+	w.expectLockFails(exit.Usage, "only one of", "--limit", "2", "--shared")
+	w.expectLockFails(exit.Usage, "needs --limit", "--change-limit")
+	w.expectLockFails(exit.Usage, "want 1 to 500", "--limit", "501")
 }
 
 func TestLockSharedAndExclusive(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -35,7 +36,7 @@ func TestRedis(t *testing.T) {
 	}
 	url := "redis://:lion@" + server.Addr
 	code, _, stderr := w.run("status", "--store", url)
-	if code != exitUnavailable || !strings.Contains(stderr, "the user or the password is wrong or missing") || strings.Contains(stderr, "lion") {
+	if code != exit.Unavailable || !strings.Contains(stderr, "the user or the password is wrong or missing") || strings.Contains(stderr, "lion") {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 	if strings.Contains(stderr, "\n") {
@@ -43,7 +44,7 @@ func TestRedis(t *testing.T) {
 	}
 	server.Kill()
 	code, _, stderr = w.run("status")
-	if code != exitUnavailable || !strings.Contains(stderr, "connection refused") || strings.Contains(stderr, "tiger") {
+	if code != exit.Unavailable || !strings.Contains(stderr, "connection refused") || strings.Contains(stderr, "tiger") {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 }
@@ -54,7 +55,7 @@ func TestFirstLockOnRedis(t *testing.T) {
 	t.Parallel()
 	w, _ := startRedis(t)
 	code, _, stderr := w.run("lock", "job", "--lease", "1h", "--timeout", "0", "--log-level", "error", "--", "true")
-	if code != exitUnavailable || !strings.Contains(stderr, "grants no lease for another 1h0m0s") || !strings.Contains(stderr, "simba migrate") {
+	if code != exit.Unavailable || !strings.Contains(stderr, "grants no lease for another 1h0m0s") || !strings.Contains(stderr, "simba migrate") {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 	waiting := w.start("run", "job", "--lease", "1h", "--", "echo", "ran")
@@ -71,12 +72,12 @@ func TestFirstLockOnRedis(t *testing.T) {
 func TestLaterTryOnRedis(t *testing.T) {
 	t.Parallel()
 	w, _ := startRedis(t)
-	if code, _, stderr := w.run("lock", "job", "--lease", "2s", "--timeout", "300ms", "--", "true"); code == exitNotAcquired && strings.Contains(stderr, "grants no lease for another") {
+	if code, _, stderr := w.run("lock", "job", "--lease", "2s", "--timeout", "300ms", "--", "true"); code == exit.NotAcquired && strings.Contains(stderr, "grants no lease for another") {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 	w.waitFor("a try succeeds", func() bool {
 		code, _, stderr := w.run("lock", "job", "--lease", "2s", "--timeout", "0", "--", "true")
-		if code == exitNotAcquired {
+		if code == exit.NotAcquired {
 			t.Fatalf("exit code %d, stderr %q", code, stderr)
 		}
 		return code == 0

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -125,7 +126,7 @@ func refuseUnknownShells(root *cobra.Command) {
 	}
 	completion.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return usagef("unknown shell %q; want one of %s", args[0], strings.Join(shells, ", "))
+			return exit.Usagef("unknown shell %q; want one of %s", args[0], strings.Join(shells, ", "))
 		}
 		return nil
 	}
@@ -144,7 +145,7 @@ func helpCommand() *cobra.Command {
 			case err != nil, len(rest) > 0 && !about.HasParent():
 				return unknownCommand(cmd.Root(), args[0])
 			case len(rest) > 0:
-				return usagef("%s has no command %q; see %[1]s --help", about.CommandPath(), rest[0])
+				return exit.Usagef("%s has no command %q; see %[1]s --help", about.CommandPath(), rest[0])
 			}
 			about.InitDefaultHelpFlag()
 			return about.Help()
@@ -165,7 +166,7 @@ func helpCommand() *cobra.Command {
 func runE(f func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := f(cmd.Context(), args); err != nil {
-			return toExitError(err)
+			return exit.From(err)
 		}
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -75,7 +76,7 @@ func (a *app) runCommand() *cobra.Command {
 		ValidArgsFunction: completeCommand,
 		RunE: runE(func(ctx context.Context, args []string) error {
 			if f.once && f.policy.isSet() {
-				return usagef("--once and --policy cannot be combined: with --once simba exits when CMD does")
+				return exit.Usagef("--once and --policy cannot be combined: with --once simba exits when CMD does")
 			}
 			return a.run(ctx, args[0], args[1:], f)
 		}),

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
 // TestShouldExit checks whether simba exits after CMD has ended, and with which code.
 func TestShouldExit(t *testing.T) {
 	missing := &child.StartError{Name: "x", Code: 127}
 	asked, cancel := context.WithCancelCause(t.Context())
-	cancel(&signalError{15})
+	cancel(&exit.SignalError{Signal: 15})
 	for _, c := range []struct {
 		name    string
 		outcome outcome
@@ -50,11 +51,11 @@ func TestShouldExit(t *testing.T) {
 		}
 		code := 0
 		if err := c.outcome.error(); err != nil {
-			var exit *exitError
-			if !errors.As(err, &exit) {
+			var coded *exit.Error
+			if !errors.As(err, &coded) {
 				t.Fatalf("%s: %v has no exit code", c.name, err)
 			}
-			code = exit.code
+			code = coded.Code
 		}
 		if code != c.code {
 			t.Errorf("%s: exit code %d, want %d", c.name, code, c.code)

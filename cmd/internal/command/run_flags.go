@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -37,7 +38,7 @@ const recordStderrUsage = "if CMD fails, add the end of its standard error to th
 
 func checkSkippedCode(code int) error {
 	if code < 0 || code > 255 {
-		return usagef("--skipped-code: invalid value %d: want 0 to 255", code)
+		return exit.Usagef("--skipped-code: invalid value %d: want 0 to 255", code)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	_ "time/tzdata" // for machines and containers without time zones
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/observe"
 	"github.com/spf13/cobra"
 )
@@ -119,21 +120,21 @@ func (f *scheduleFlags) when() (when simba.When, opts []simba.ScheduleOption, er
 	}
 	switch {
 	case len(kinds) == 0:
-		return when, nil, usagef("the schedule is missing; give one of --every, --rate and --cron")
+		return when, nil, exit.Usagef("the schedule is missing; give one of --every, --rate and --cron")
 	case len(kinds) > 1:
-		return when, nil, usagef("%s cannot be combined; give one of them", strings.Join(kinds, " and "))
+		return when, nil, exit.Usagef("%s cannot be combined; give one of them", strings.Join(kinds, " and "))
 	case given("cron") && !given("tz") && !strings.Contains(f.cron, "TZ=") && !strings.Contains(f.cron, "@every"):
-		return when, nil, usagef("--tz is missing; give the time zone of --cron, such as Europe/Berlin or UTC")
+		return when, nil, exit.Usagef("--tz is missing; give the time zone of --cron, such as Europe/Berlin or UTC")
 	case given("tz") && !given("cron"):
-		return when, nil, usagef("--tz applies to --cron only; remove it")
+		return when, nil, exit.Usagef("--tz applies to --cron only; remove it")
 	case given("backoff") && !given("attempts"):
-		return when, nil, usagef("--backoff applies to --attempts only; add the limit of attempts")
+		return when, nil, exit.Usagef("--backoff applies to --attempts only; add the limit of attempts")
 	case given("retry-within") && !given("attempts"):
-		return when, nil, usagef("--retry-within applies to --attempts only; add the limit of attempts")
+		return when, nil, exit.Usagef("--retry-within applies to --attempts only; add the limit of attempts")
 	case given("attempts") && given("every"):
-		return when, nil, usagef("--attempts applies to --rate and --cron only; --every runs CMD again in any case")
+		return when, nil, exit.Usagef("--attempts applies to --rate and --cron only; --every runs CMD again in any case")
 	case f.durable && given("every"):
-		return when, nil, usagef("--durable applies to --rate and --cron only; the times of --every depend on the end of the last run")
+		return when, nil, exit.Usagef("--durable applies to --rate and --cron only; the times of --every depend on the end of the last run")
 	}
 	switch kinds[0] {
 	case "--every":
@@ -193,7 +194,7 @@ func withFlagNames(err error, kind string) error {
 	if walk(err); len(problems) == 0 {
 		return nil
 	}
-	return &exitError{exitUsage, errors.Join(problems...)}
+	return exit.With(exit.Usage, errors.Join(problems...))
 }
 
 // scheduleRunner is the state of one simba schedule.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -66,7 +67,7 @@ func (a *app) shareCommand() *cobra.Command {
 		ValidArgsFunction: completeCommand,
 		RunE: runE(func(ctx context.Context, args []string) error {
 			if f.partitions.value == 0 {
-				return usagef("--partitions is missing; all members of the group must use the same number")
+				return exit.Usagef("--partitions is missing; all members of the group must use the same number")
 			}
 			return a.share(ctx, args[0], args[1:], f)
 		}),
@@ -161,7 +162,7 @@ func groupError(err error) error {
 	var size *simba.GroupSizeError
 	switch {
 	case errors.As(err, &size):
-		return usagef("%w; to change it, start all processes with the new number and --await-resize", err)
+		return exit.Usagef("%w; to change it, start all processes with the new number and --await-resize", err)
 	case err != nil:
 		return toUnavailable(err)
 	}

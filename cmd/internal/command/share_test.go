@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/testtier"
 )
 
@@ -181,7 +182,7 @@ func TestShareSize(t *testing.T) {
 	first := w.share("first", 2, reportsPartition)
 	first.expectPartitions(2, "begin %d of 2")
 	refused := w.share("refused", 3, reportsPartition)
-	refused.expectExit(exitUsage)
+	refused.expectExit(exit.Usage)
 	const want = `simba: group "g" has 2 partitions, and this process wants 3; all members must use the same number; ` +
 		`to change it, start all processes with the new number and --await-resize`
 	if got := refused.stderr.String(); got != want {

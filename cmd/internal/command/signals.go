@@ -2,11 +2,12 @@ package command
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
+
+	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
 // signals turns signals that end this process into contexts.
@@ -18,14 +19,6 @@ type signals struct {
 	// not done yet. It may be nil.
 	arrived func() bool
 }
-
-// signalError is the cause of a context that a signal has cancelled.
-type signalError struct{ signal syscall.Signal }
-
-func (s *signalError) Error() string { return fmt.Sprintf("stopped by a signal (%v)", s.signal) }
-
-// code returns the exit code that a shell reports for a process that the signal has ended.
-func (s *signalError) code() int { return 128 + int(s.signal) }
 
 // handleSignals subscribes to the signals that end this process. The third one ends it at once.
 func handleSignals() *signals {
@@ -48,9 +41,9 @@ func handleSignals() *signals {
 		next := withoutRepeats(received)
 		sig := next()
 		s.stoppedAt = time.Now()
-		stop(newSignalError(sig))
-		kill(newSignalError(next()))
-		os.Exit(newSignalError(next()).code())
+		stop(exit.BySignal(sig))
+		kill(exit.BySignal(next()))
+		os.Exit(exit.BySignal(next()).Code())
 	}()
 	return s
 }
@@ -103,5 +96,3 @@ func (s *signals) stopping() bool {
 func (s *signals) stoppedAfter(t time.Time) bool {
 	return s.stopping() && s.stoppedAt.After(t)
 }
-
-func newSignalError(s os.Signal) *signalError { return &signalError{s.(syscall.Signal)} }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -63,7 +64,7 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 		all, err = queryHolders(ctx, c, nil)
 	}
 	if err := errors.Join(err, c.disconnect(a.signals)); err != nil {
-		return signalOr(ctx, toUnavailable(err))
+		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	if asJSON {
 		return c.format.WriteStatusJSON(os.Stdout, names, holders)

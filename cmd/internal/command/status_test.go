@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/testtier"
 )
 
@@ -71,7 +72,7 @@ func TestReadingCreatesNoFile(t *testing.T) {
 	path := w.path("typo.db")
 	for _, args := range [][]string{{"status"}, {"status", "x"}, {"watch", "x"}, {"stepdown", "x"}} {
 		code, stdout, stderr := w.run(append(args, "--store", "sqlite:"+path)...)
-		if code != exitUnavailable || stdout != "" || !strings.Contains(stderr, path+": there is no lease file yet") {
+		if code != exit.Unavailable || stdout != "" || !strings.Contains(stderr, path+": there is no lease file yet") {
 			t.Errorf("%q: exit code %d, stdout %q, stderr %q", args, code, stdout, stderr)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/cronnote"
@@ -75,7 +76,7 @@ func (a *app) stepDown(ctx context.Context, name string, opts jobs.StepDownOptio
 	h, isPartition, err := holderOf(ctx, c, name)
 	if active, isLine := activeProcessOf(ctx, c, name, err); active.Held {
 		if opts.Now && !isLine {
-			return usagef("--now cancels the runs of one line; name a job of the crontab %q", name)
+			return exit.Usagef("--now cancels the runs of one line; name a job of the crontab %q", name)
 		}
 		h, err = active, nil
 	}
@@ -116,7 +117,7 @@ func (a *app) stepDownNow(
 		return former, nil
 	case errors.Is(err, backend.ErrNoExtendedNotes), errors.Is(err, backend.ErrPermission):
 		err = fmt.Errorf("--now cannot reach the leader through the store: %w", operatorError(ctx, c, err))
-		return h, &exitError{exitNotLeading, err}
+		return h, exit.With(exit.NotLeading, err)
 	}
 	return h, stepDownError(operatorError(ctx, c, err), h)
 }
@@ -142,7 +143,7 @@ func (a *app) stepDownAfterDrain(
 		}
 		return former, nil
 	case err != nil:
-		return h, signalOr(ctx, stepDownError(err, h))
+		return h, exit.SignalOr(ctx, stepDownError(err, h))
 	}
 	h.Token = token
 	return h, nil
@@ -171,7 +172,7 @@ func reportRun(ctx context.Context, op *jobs.Operator, name string) {
 func holderOf(ctx context.Context, c *connection, name string) (h simba.Holder, isPartition bool, err error) {
 	holders, err := queryHolders(ctx, c, []string{name})
 	if err != nil {
-		return h, false, signalOr(ctx, toUnavailable(err))
+		return h, false, exit.SignalOr(ctx, toUnavailable(err))
 	}
 	if h = holders[0]; !h.Held {
 		return h, false, notHeld(ctx, c, name, "leads")
@@ -179,7 +180,7 @@ func holderOf(ctx context.Context, c *connection, name string) (h simba.Holder, 
 	if l, ok := group.ParseName(name); ok && l.Role == group.RolePartition {
 		g, err := groupOf(ctx, c, l.Group)
 		if err != nil {
-			return h, false, signalOr(ctx, toUnavailable(err))
+			return h, false, exit.SignalOr(ctx, toUnavailable(err))
 		}
 		isPartition = g != nil
 	}
@@ -189,7 +190,7 @@ func holderOf(ctx context.Context, c *connection, name string) (h simba.Holder, 
 // activeProcessOf returns the active process if name is a crontab with --failover or one of its
 // lines, and otherwise a holder that is not held. lookup is the error of holderOf.
 func activeProcessOf(ctx context.Context, c *connection, name string, lookup error) (h simba.Holder, isLine bool) {
-	if exit, ok := lookup.(*exitError); !ok || exit.code != exitNotLeading {
+	if coded, ok := lookup.(*exit.Error); !ok || coded.Code != exit.NotLeading {
 		return h, false // package jobs recognizes the run of an exclusive line
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -210,9 +211,9 @@ func activeProcessOf(ctx context.Context, c *connection, name string, lookup err
 // notHeld returns the error for a name that no process holds. verb says what a holder does.
 func notHeld(ctx context.Context, c *connection, name, verb string) error {
 	if g, err := groupOf(ctx, c, name); err == nil && g != nil {
-		return usagef("%q is a group; name one of its partitions, such as %s:0; to hand over all partitions of a process, send it SIGTERM", name, name)
+		return exit.Usagef("%q is a group; name one of its partitions, such as %s:0; to hand over all partitions of a process, send it SIGTERM", name, name)
 	}
-	return &exitError{exitNotLeading, fmt.Errorf("no process %s %q", verb, name)}
+	return exit.With(exit.NotLeading, fmt.Errorf("no process %s %q", verb, name))
 }
 
 // stepDownError adds the holder to an error of either way to reach it.
@@ -223,14 +224,14 @@ func stepDownError(err error, h simba.Holder) error {
 	holder := fmt.Sprintf("%q is held by %s (session %s)", h.Name, listing.Printable(h.Label), h.Session)
 	switch {
 	case errors.As(err, &notConfirmed) && !errors.Is(err, simba.ErrUnknownOutcome):
-		return &exitError{exitNotLeading, fmt.Errorf("%s, which has not confirmed the request: it is frozen, a lock, or an older release that cannot obey; %s", holder, advice)}
+		return exit.With(exit.NotLeading, fmt.Errorf("%s, which has not confirmed the request: it is frozen, a lock, or an older release that cannot obey; %s", holder, advice))
 	case errors.Is(err, backend.ErrNoExtendedNotes), errors.Is(err, backend.ErrPermission):
-		return &exitError{exitNotLeading, fmt.Errorf("%s, which is not a simba process of your user on this machine, and cannot be reached through the store: %w; %s", holder, err, advice)}
+		return exit.With(exit.NotLeading, fmt.Errorf("%s, which is not a simba process of your user on this machine, and cannot be reached through the store: %w; %s", holder, err, advice))
 	case errors.As(err, &noResponse):
-		return &exitError{exitNotLeading, fmt.Errorf("%s; %w", holder, err)}
+		return exit.With(exit.NotLeading, fmt.Errorf("%s; %w", holder, err))
 	}
-	if exit, ok := err.(*exitError); ok {
-		return &exitError{exit.code, fmt.Errorf("%s: %w", holder, err)}
+	if coded, ok := err.(*exit.Error); ok {
+		return exit.With(coded.Code, fmt.Errorf("%s: %w", holder, err))
 	}
 	return fmt.Errorf("%s: %w", holder, err)
 }

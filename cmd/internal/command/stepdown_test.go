@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/testtier"
 )
 
@@ -74,7 +75,7 @@ func TestStepDownOfPartition(t *testing.T) {
 		t.Errorf("the other partition has token %d, and had %d", h.Token, before[0].Token)
 	}
 	for _, args := range [][]string{{"stepdown", "g"}, {"free", "g", "--yes"}} {
-		if code, _, stderr := w.run(args...); code != exitUsage || !strings.Contains(stderr, `"g" is a group; name one of its partitions, such as g:0`) {
+		if code, _, stderr := w.run(args...); code != exit.Usage || !strings.Contains(stderr, `"g" is a group; name one of its partitions, such as g:0`) {
 			t.Errorf("%q: exit code %d, %q", args, code, stderr)
 		}
 	}

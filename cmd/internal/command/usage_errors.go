@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -14,7 +15,7 @@ import (
 func unknownCommand(root *cobra.Command, name string) error {
 	root.SuggestionsMinimumDistance = 2
 	if near := root.SuggestionsFor(name); len(near) > 0 {
-		return usagef("unknown command %q; did you mean %s?", name, strings.Join(near, " or "))
+		return exit.Usagef("unknown command %q; did you mean %s?", name, strings.Join(near, " or "))
 	}
 	var names []string
 	for _, sub := range root.Commands() {
@@ -22,13 +23,13 @@ func unknownCommand(root *cobra.Command, name string) error {
 			names = append(names, sub.Name())
 		}
 	}
-	return usagef("unknown command %q; want one of %s", name, strings.Join(names, ", "))
+	return exit.Usagef("unknown command %q; want one of %s", name, strings.Join(names, ", "))
 }
 
 // noArgs refuses arguments.
 func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usagef("%s takes no argument, and got %q", cmd.CommandPath(), args[0])
+		return exit.Usagef("%s takes no argument, and got %q", cmd.CommandPath(), args[0])
 	}
 	return nil
 }
@@ -46,9 +47,9 @@ func (a *app) flagError(cmd *cobra.Command, err error) error {
 	case errors.As(err, &unknown):
 		return a.unknownFlag(cmd, unknown)
 	case errors.As(err, &invalid):
-		return usagef("--%s: %w", invalid.GetFlag().Name, errors.Unwrap(invalid))
+		return exit.Usagef("--%s: %w", invalid.GetFlag().Name, errors.Unwrap(invalid))
 	}
-	return usagef("%w; see %s --help", err, cmd.CommandPath())
+	return exit.Usagef("%w; see %s --help", err, cmd.CommandPath())
 }
 
 func (a *app) unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) error {
@@ -62,7 +63,7 @@ func (a *app) unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) error {
 	} else if takesCommand(cmd) && !slices.Contains(a.args, "--") {
 		hint = "if it is a flag of CMD, write -- before CMD: " + cmd.UseLine()
 	}
-	return usagef("unknown flag %s; %s", name, hint)
+	return exit.Usagef("unknown flag %s; %s", name, hint)
 }
 
 // nearestFlag returns the flag whose name is most similar, with at most two characters changed.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/spf13/cobra"
 )
@@ -45,7 +46,7 @@ func (a *app) watchCommand() *cobra.Command {
 
 func oneName(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
-		return usagef("%s takes one name, got %d", cmd.CommandPath(), len(args))
+		return exit.Usagef("%s takes one name, got %d", cmd.CommandPath(), len(args))
 	}
 	return checkName(args[0])
 }
@@ -59,7 +60,7 @@ func (a *app) watch(ctx context.Context, name string, asJSON bool) (err error) {
 	g, err := groupOf(ctx, c, name)
 	switch {
 	case err != nil:
-		return signalOr(ctx, toUnavailable(err))
+		return exit.SignalOr(ctx, toUnavailable(err))
 	case g != nil:
 		return a.watchGroup(ctx, c, name, asJSON)
 	case asJSON:
