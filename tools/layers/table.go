@@ -141,6 +141,7 @@ var layers = []layer{
 	{pkg: "cmd/internal/tty", outside: "golang.org/x/sys golang.org/x/term"},
 	{pkg: "cmd/internal/human"},
 	{pkg: "cmd/internal/exit", project: "."},
+	{pkg: "cmd/internal/runner", project: ". cmd/internal/child cmd/internal/exit cmd/internal/output cmd/internal/relay"},
 	{pkg: "cmd/internal/listing", project: ". schedule/jobs backend group permit internal/job internal/redact/hide cmd/internal/human"},
 	{pkg: "cmd/internal/stores", project: ". actor backend backend/registry internal/passwordfile internal/redact backend/kubernetes backend/mysql backend/postgres backend/redis backend/sqlite backend/zookeeper internal/setting",
 		outside: "github.com/redis/go-redis/v9 github.com/go-sql-driver/mysql"},
@@ -153,7 +154,7 @@ var layers = []layer{
 		project: ". schedule cmd/internal/failover internal/job internal/redact cmd/internal/child cmd/internal/crontab cmd/internal/human " +
 			"cmd/internal/listing cmd/internal/output schedule/jobs observe internal/redact/hide actor backend internal/access"},
 	{pkg: "cmd/internal/demo", project: ". cmd/internal/child cmd/internal/tty"},
-	{pkg: "cmd/internal/command", project: ". cmd/internal/exit cmd/internal/failover internal/cronnote schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/cron cmd/internal/crontab cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice",
+	{pkg: "cmd/internal/command", project: ". cmd/internal/runner cmd/internal/exit cmd/internal/failover internal/cronnote schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/cron cmd/internal/crontab cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice",
 		outside: "github.com/spf13/cobra github.com/spf13/pflag", tests: "actor backend/sqlite internal/servers", drivers: "github.com/redis/go-redis/v9 golang.org/x/sys"},
 	{pkg: "cmd/simba", project: "cmd/internal/command"},
 	{pkg: "cmd/simba-sim", project: "sim sim/scenario sim/swarm sim/experiment sim/timeline", outside: "golang.org/x/text github.com/spf13/cobra"},

@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/relay"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -35,47 +36,6 @@ confirmed the call. After 69 the value may have been saved.`
 const checkpointExamples = `  offset=$(simba checkpoint load) || exit
   simba checkpoint save "$offset" || exit
   simba checkpoint save --name orders:3 1200`
-
-// checkpointVar has the address at which CMD reaches its term, or noRelay and the reason.
-const (
-	checkpointVar = "SIMBA_CHECKPOINT_SOCKET"
-	noRelay       = "unavailable: "
-)
-
-type checkpointRequest struct {
-	Save  bool
-	Value []byte
-}
-
-type checkpointAnswer struct {
-	Value []byte
-	Code  int // the exit code
-	Error string
-}
-
-// serveCheckpoint answers simba checkpoint for one run of CMD, which needs the variable env. If it
-// cannot listen, only a CMD that uses checkpoints gets the error.
-func serveCheckpoint(t *simba.Term) (env string, stop func()) {
-	address, stop, err := relay.Serve(func(r checkpointRequest) (a checkpointAnswer) {
-		var err error
-		if r.Save {
-			err = t.SaveCheckpoint(context.Background(), r.Value)
-		} else {
-			a.Value, err = t.LoadCheckpoint(context.Background())
-		}
-		if err != nil {
-			a.Code, a.Error = exit.FromStore(err).Code, err.Error()
-			if errors.Is(err, errors.ErrUnsupported) { // under a read lock
-				a.Code = exit.Usage
-			}
-		}
-		return a
-	})
-	if err != nil {
-		address, stop = noRelay+err.Error(), func() {}
-	}
-	return checkpointVar + "=" + address, stop
-}
 
 func (a *app) checkpointCommand() *cobra.Command {
 	var name string
@@ -168,7 +128,7 @@ func quoteCheckpointValue(root *cobra.Command, args []string) []string {
 	value := args[i]
 	name, _, _ := strings.Cut(strings.TrimPrefix(value, "--"), "=")
 	cmd, _, _ := root.Find(args)
-	isHelp := value == "--help" || value == "-h" && os.Getenv(checkpointVar) == ""
+	isHelp := value == "--help" || value == "-h" && os.Getenv(runner.CheckpointVar) == ""
 	if cmd.Name() != "checkpoint" || isHelp || root.PersistentFlags().Lookup(name) != nil || cmd.Flags().Lookup(name) != nil {
 		return args
 	}
@@ -176,21 +136,21 @@ func quoteCheckpointValue(root *cobra.Command, args []string) []string {
 }
 
 func checkpoint(ctx context.Context, args []string) error {
-	save, address := args[0] == "save", os.Getenv(checkpointVar)
+	save, address := args[0] == "save", os.Getenv(runner.CheckpointVar)
 	switch {
 	case address == "":
-		return exit.Usagef("%s is not set; call this from a CMD of simba, such as: simba lock NAME -- simba checkpoint load; or add --name", checkpointVar)
-	case strings.HasPrefix(address, noRelay):
+		return exit.Usagef("%s is not set; call this from a CMD of simba, such as: simba lock NAME -- simba checkpoint load; or add --name", runner.CheckpointVar)
+	case strings.HasPrefix(address, runner.NoRelay):
 		return fmt.Errorf("checkpoints are %s", address)
 	}
-	request := checkpointRequest{Save: save}
+	request := runner.CheckpointRequest{Save: save}
 	if save {
 		var err error
 		if request.Value, err = checkpointValue(ctx, args[1:]); err != nil {
 			return err
 		}
 	}
-	answer, sent, err := relay.Call[checkpointAnswer](ctx, address, request)
+	answer, sent, err := relay.Call[runner.CheckpointAnswer](ctx, address, request)
 	switch {
 	case !sent:
 		return exit.SignalOr(ctx, exit.With(exit.TermLost, fmt.Errorf("the run of CMD has ended, or its simba process is out of reach: %w", err)))

@@ -19,21 +19,21 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/relay"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/testtier"
 	"github.com/simba-go/simba/observe"
 )
 
 // runner returns the runner of a simba with these flags, and its term of the lease x.
-func (e *localEnv) runner(flags string, cmd ...string) (*localRun, *cmdRunner, *simba.Term) {
+func (e *localEnv) runner(flags string, cmd ...string) (*localRun, *runner.Runner, *simba.Term) {
 	run := e.prepare("")
 	if err := run.root().ParseFlags(strings.Fields(flags)); err != nil {
 		e.t.Fatal(err)
 	}
 	c := must(run.connect(e.t.Context()))
 	e.t.Cleanup(func() { e.fail("", nil); c.disconnect(run.signals) })
-	return run, run.newCmdRunner(cmd, defaultGrace, c), must(c.Lock(e.t.Context(), "x")).Term
+	return run, run.newRunner(c, defaultGrace, runner.Job{Args: cmd}), must(c.Lock(e.t.Context(), "x")).Term
 }
 
 // pipeStdout makes stdout a pipe, and returns its other end.
@@ -45,134 +45,6 @@ func (e *localEnv) pipeStdout() *os.File {
 	e.t.Cleanup(func() { r.Close(); w.Close() })
 	os.Stdout = w
 	return r
-}
-
-func TestTimeLeftForCommand(t *testing.T) {
-	const validity = 14800 * time.Millisecond // of the default lease
-	inVirtualTime(t, func(e *localEnv) {
-		_, r, term := e.runner("")
-		t, ctx := e.t, e.t.Context()
-		expectEqual(t, "the defaults", fmt.Sprint(r.settle, r.spread, r.stopMargin()), "100ms 1s 1.875s")
-		done := make(chan struct{})
-		time.AfterFunc(time.Minute, func() { close(done) })
-		limit := &runLimit{term: term}
-		expectEqual(t, "with renewals", r.await(ctx, nil, done, limit, nil), endedByItself)
-		stopped, stop := context.WithCancel(ctx)
-		stop()
-		for range 50 { // select chooses at random
-			expectEqual(t, "an end with the signal", r.await(stopped, nil, done, limit, nil), endedByItself)
-		}
-		time.Sleep(time.Second)
-		expectEqual(t, "the time left", limit.remaining(), validity-time.Second)
-		e.fail("Renew", errBoom)
-		expectEqual(t, "without renewals", r.await(ctx, nil, nil, limit, nil), endedNotRenewed)
-		expectEqual(t, "the time left", limit.remaining(), r.stopMargin())
-		for range 50 {
-			expectEqual(t, "a signal at the deadline", r.await(stopped, nil, nil, limit, nil), endedByHandover)
-		}
-		expectEqual(t, "before the deadline", limit.lost(), nil)
-		time.Sleep(2 * time.Second)
-		expectEqual(t, "after the deadline", (&runLimit{term: term, grace: time.Hour}).remaining(), 0)
-	})
-	inVirtualTime(t, func(e *localEnv) {
-		_, _, term := e.runner("")
-		short, long, unseen := &runLimit{term: term, grace: 2 * time.Second}, &runLimit{term: term, grace: time.Hour}, &runLimit{term: term, grace: time.Hour}
-		released := must(e.client("other").Lock(e.t.Context(), "y"))
-		released.Release(e.t.Context())
-		expectEqual(e.t, "after a release", (&runLimit{term: released.Term}).lost(), nil)
-		short.remaining()
-		long.remaining()
-		e.memory.Remove("x")
-		<-term.Done()
-		for _, want := range []string{"2s 9.8s 1h0m0s", "1s 8.8s 59m59s"} {
-			expectEqual(e.t, "after a takeover", fmt.Sprint(short.remaining(), long.remaining(), unseen.remaining()), want)
-			time.Sleep(time.Second)
-		}
-	})
-}
-
-// TestEndOfCommandAndSignals gives simba its signal before CMD starts, and does not cancel the run.
-func TestEndOfCommandAndSignals(t *testing.T) {
-	const doubted, leftovers = `! WARN "simba: CMD has ended within a second of the signal…`, `! WARN "simba: CMD has exited before its background processes…processes=1`
-	const endsOnUSR1 = `trap "exit 0" USR1; echo $PPID $$; while :; do sleep 0.02; done 2>/dev/null`
-	for _, c := range []struct {
-		script string
-		set    string // words for the state of simba
-		want   string // the exit of simba once
-		log    string
-	}{
-		{"exit 0", "stopped doubts", "143", ""},
-		{"exit 0", "stopped waits", "0", ""},
-		{"exit 0", "doubts", "0", ""},
-		{"exit 0", "unhandled doubts", "143", ""},
-		{"exit 0", "unhandled drains doubts", "143", doubted},
-		{"exit 0", "stopped drains doubts", "143", doubted},
-		{"exit 9", "stopped drains doubts", "9", ""},
-		{"exit 0", "stopped drains doubts early", "0", ""},
-		{"exit 0", "drains", "0", ""},
-		{"exec sleep 600", "stopped drains killed", "143", ""},
-		{"sleep 600 & exit 0", "", "0", leftovers},
-		{"sleep 600 & exit 0", "strict", "143 the work is unfinished, …", leftovers},
-		{"sleep 600 & exit 9", "", "9", ""},
-		{"exec sleep 600", "late", `76 the term of "x" with token … could not be renewed in time`, ""},
-		{"trap '' TERM; echo; exec sleep 600", "stopped drains cancels", "70 CMD was stopped: boom", ""},
-		{"exec sleep 600", "cancelled", "70 CMD was stopped: boom", ""},
-		{"exec sleep 600", "lost", `76 the term of "x" …`, ""},
-		{"trap '' TERM; echo; exec sleep 600", "loses", `76 the term of "x" …SESSION_EXPIRED…`, ""},
-		{endsOnUSR1, "guard stopped settles", "143", ""},
-		{endsOnUSR1, "guard settles", "143 the work is unfinished, …", ""},
-	} {
-		t.Run(c.script+"/"+c.set, func(t *testing.T) {
-			e := newLocalEnv(t)
-			run, r, term := e.runner("--lease 1h --renew-interval 100ms --log-level warn", "sh", "-c", c.script)
-			ctx, cancel := context.WithCancelCause(t.Context())
-			defer cancel(nil)
-			r.settle, r.doubt, r.grace, r.signals.stoppedAt = 0, 0, 10*time.Millisecond, time.Now().Add(time.Hour)
-			lines := bufio.NewReader(e.pipeStdout())
-			afterLine := func(f func(line string)) {
-				go func() { line, _ := lines.ReadString('\n'); f(line) }()
-			}
-			lose := func() { e.memory.CloseSession(t.Context(), term.Session()); <-term.Done(); cancel(errBoom) }
-			signalGuard := func(line string) {
-				var guard, cmd int
-				if _, err := fmt.Sscan(line, &guard, &cmd); err == nil {
-					syscall.Kill(guard, syscall.SIGTERM)
-					syscall.Kill(cmd, syscall.SIGUSR1)
-				}
-			}
-			for word := range strings.FieldsSeq(c.set) {
-				map[string]func(){
-					"stopped": run.stop,
-					"strict":  func() { r.descendants = child.StopSession },
-					"unhandled": func() {
-						r.signals.arrived = func() bool { time.AfterFunc(50*time.Millisecond, run.stop); return true }
-					},
-					"killed":    run.kill,
-					"doubts":    func() { r.doubt = time.Millisecond },
-					"drains":    func() { r.drains = true },
-					"waits":     func() { r.settle = time.Millisecond },
-					"settles":   func() { r.settle, r.spread, r.grace = time.Hour, time.Millisecond, time.Hour },
-					"early":     func() { r.signals.stoppedAt = time.Now().Add(-r.spread) },
-					"late":      func() { r.grace, r.renewInterval = day, func() time.Duration { return day } },
-					"cancelled": func() { cancel(errBoom) },
-					"cancels":   func() { afterLine(func(string) { cancel(errBoom) }) },
-					"lost":      lose,
-					"loses":     func() { afterLine(func(string) { lose() }) },
-					"guard":     func() { afterLine(signalGuard) },
-				}[word]()
-			}
-			o := r.run(ctx, term)
-			var log []string
-			for line := range strings.Lines(e.output()) {
-				if strings.Contains(line, "CMD") {
-					log = append(log, strings.TrimSpace(line))
-				}
-			}
-			if got := exitOf(o.unfinished()); !matches(got, c.want) || !matches(strings.Join(log, "\n"), c.log) {
-				t.Errorf("got %s and the log %q, want %s and %q", got, log, c.want, c.log)
-			}
-		})
-	}
 }
 
 // TestWaitForALateSignal widens the time for which simba waits after the end of CMD to an hour.
@@ -204,11 +76,11 @@ func TestShareLogsWhatFollows(t *testing.T) {
 	e := newLocalEnv(t)
 	_, r, term := e.runner("--lease 1h")
 	var log strings.Builder
-	r.settle, r.log = 0, slog.New(slog.NewTextHandler(&log, nil))
+	r.Log = slog.New(slog.NewTextHandler(&log, nil))
 	for _, c := range [][3]string{{"true", "", "holding the lease"}, {"false", "", "contending again"}, {"true", "restart", "running CMD again"}} {
 		log.Reset()
-		r.cmd = c[:1]
-		err := (&shareRunner{cmdRunner: r, policy: policy(c[1])}).runPartition(t.Context(), 0, term)
+		r.Args = c[:1]
+		err := (&shareRunner{Runner: r, policy: policy(c[1])}).runPartition(t.Context(), 0, term)
 		if (err == nil) != (c[0] == "true") || !strings.Contains(log.String(), c[2]) {
 			t.Errorf("%q: got %v and %s", c, err, &log)
 		}
@@ -219,8 +91,8 @@ func TestCheckpointsThroughTheRelay(t *testing.T) {
 	e := newLocalEnv(t)
 	_, _, term := e.runner("--lease 1h --log-level error")
 	e.open = 0 // that store stays open
-	variable, stop := serveCheckpoint(term)
-	t.Setenv(checkpointVar, strings.TrimPrefix(variable, checkpointVar+"="))
+	variable, stop := runner.ServeCheckpoint(term)
+	t.Setenv(runner.CheckpointVar, strings.TrimPrefix(variable, runner.CheckpointVar+"="))
 	e.expect("checkpoint save -h", 0)
 	e.expect("checkpoint load", 0, "-h")
 	stdout := os.Stdout
@@ -232,14 +104,14 @@ func TestCheckpointsThroughTheRelay(t *testing.T) {
 	e.expect("checkpoint load", 76, "! simba: the run of CMD has ended, …")
 
 	reader := must(e.client("reader").RWLock("y").RLock(t.Context()))
-	variable, stop = serveCheckpoint(reader.Term)
-	t.Setenv(checkpointVar, strings.TrimPrefix(variable, checkpointVar+"="))
+	variable, stop = runner.ServeCheckpoint(reader.Term)
+	t.Setenv(runner.CheckpointVar, strings.TrimPrefix(variable, runner.CheckpointVar+"="))
 	e.expect("checkpoint load", 64, "! simba: …read lock…")
 	stop()
 	released := must(e.client("other").Lock(t.Context(), "z"))
 	released.Release(t.Context())
-	variable, stop = serveCheckpoint(released.Term)
-	t.Setenv(checkpointVar, strings.TrimPrefix(variable, checkpointVar+"="))
+	variable, stop = runner.ServeCheckpoint(released.Term)
+	t.Setenv(runner.CheckpointVar, strings.TrimPrefix(variable, runner.CheckpointVar+"="))
 	e.expect("checkpoint save 1", 76, `! simba: the term of "z" …`)
 	stop()
 
@@ -248,9 +120,9 @@ func TestCheckpointsThroughTheRelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stop()
-	t.Setenv(checkpointVar, address)
+	t.Setenv(runner.CheckpointVar, address)
 	e.expect("checkpoint save 1", 69, "! simba: …did not answer…")
-	t.Setenv(checkpointVar, noRelay+"boom")
+	t.Setenv(runner.CheckpointVar, runner.NoRelay+"boom")
 	e.expect("checkpoint load", 70, "! simba: checkpoints are unavailable: boom")
 }
 
@@ -321,7 +193,7 @@ func TestWillOfAKilledProcess(t *testing.T) {
 	for flags, closes := range map[string]bool{"": true, "--await-expiry": false, "--store memory:": false} {
 		inVirtualTime(t, func(e *localEnv) {
 			_, r, term := e.runner(flags)
-			will, open := r.will(term), e.open
+			will, open := r.Will(term), e.open
 			expectEqual(e.t, flags, will != nil, closes)
 			e.hang("Connect")
 			closeDeadSession(will)

@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/spf13/cobra"
 )
@@ -79,7 +80,7 @@ func (a *app) connectToRun(ctx context.Context, cmd []string) (*connection, erro
 		if errors.As(err, &start) && start.Code == 127 && len(cmd) == 1 && len(strings.Fields(cmd[0])) > 1 {
 			err = fmt.Errorf("%w; CMD is one argument with spaces: remove the quotes, or write: -- sh -c %s", err, quoted(cmd[0]))
 		}
-		return nil, outcome{err: err}.error()
+		return nil, runner.Outcome{Err: err}.ExitError()
 	}
 	return a.connectForRuns(ctx)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/cmd/internal/runner"
 )
 
 // TestPrintHolders: a waiting client prints the holders of the lease, but not itself.
@@ -54,7 +55,7 @@ func TestPrintHolders(t *testing.T) {
 	cancel()
 	printing.Wait()
 	for _, c := range []*connection{waiter, first, second} {
-		if err := c.disconnect(&signals{killRequested: t.Context()}); err != nil {
+		if err := c.disconnect(&runner.Signals{KillRequested: t.Context()}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/observe"
@@ -158,16 +159,16 @@ func toUnavailable(err error) error {
 
 // disconnect hands over all leases and closes the session and the store. After a second signal it waits for at most three
 // more seconds: leaving a group takes two.
-func (c *connection) disconnect(s *signals) error {
+func (c *connection) disconnect(s *runner.Signals) error {
 	const lastWait = 3 * time.Second
 	closed := make(chan error, 1)
 	go func() { closed <- c.Client.Close(context.Background()) }()
 	select {
 	case err := <-closed:
 		return errors.Join(err, c.closeStore())
-	case <-s.killRequested.Done():
+	case <-s.KillRequested.Done():
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), lastWait, context.Cause(s.killRequested))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), lastWait, context.Cause(s.KillRequested))
 	defer cancel()
 	return errors.Join(c.Client.Close(ctx), c.closeStore())
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/cron"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -19,11 +20,10 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 	if err != nil {
 		return err
 	}
-	r := &cronRunner{template: *a.newCmdRunner(nil, f.grace, c), failover: f.failover}
-	r.template.drains, r.template.keepsSignals, r.template.trustsGuard = true, true, true
+	r := &cronRunner{Runner: a.newRunner(c, f.grace, runner.Job{Kind: runner.Crontab, Drains: true}), failover: f.failover}
 	service := &cron.Service{
 		Client: c.Client, Log: a.global.cronLogger(), Execute: r.execute, Hide: c.location.Hide,
-		Reload: reload, Abort: a.signals.killRequested, Grace: r.template.grace,
+		Reload: reload, Abort: a.signals.KillRequested, Grace: r.Grace,
 	}
 	if f.passthrough {
 		service.Stdout, service.Stderr = os.Stdout, os.Stderr
@@ -39,26 +39,24 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 
 // cronRunner runs the commands of a crontab. It is safe for concurrent use.
 type cronRunner struct {
-	template cmdRunner
+	*runner.Runner
 	failover bool     // the terms are those of locks, which have no drain
 	draining sync.Map // by name, the token of the last term in which a drain has begun
 }
 
 // execute runs a job once. The client logs the error that it returns.
 func (r *cronRunner) execute(ctx context.Context, t *simba.Term, l *cron.Launch) error {
-	runner := r.template
-	runner.prepare = l.Apply
-	o := runner.run(ctx, t, l.TickVariables()...)
+	o := r.RunWith(ctx, t, l.Apply, l.TickVariables()...)
 	l.Finish()
-	o.stderr = l.Stderr
-	l.Stopped = o.handover || o.lost != nil || o.err != nil
-	if errors.Is(o.cause, context.DeadlineExceeded) { // the output may show where the job has hung
-		return withStderr(o.unfinished(), o.stderr)
+	o.Stderr = l.Stderr
+	l.Stopped = o.Handover || o.Lost != nil || o.Err != nil
+	if errors.Is(o.Cause, context.DeadlineExceeded) { // the output may show where the job has hung
+		return runner.WithStderr(o.Unfinished(), o.Stderr)
 	}
-	if o.handover && !r.failover {
+	if o.Handover && !r.failover {
 		r.awaitHandover(ctx, t)
 	}
-	return o.unfinished()
+	return o.Unfinished()
 }
 
 // awaitHandover is like that of [scheduleRunner], for many schedules.

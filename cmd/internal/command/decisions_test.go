@@ -19,6 +19,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/pflag"
@@ -45,35 +46,32 @@ func TestMeaningOfOutcomes(t *testing.T) {
 	const left, signalled = "143 the work is unfinished, because CMD has left processes behind", "the work is unfinished, because the processes of CMD have received a signal "
 	nine, term := child.Exit{Code: 9}, child.Ending{Signal: syscall.SIGTERM}
 	for _, c := range []struct {
-		outcome
+		runner.Outcome
 		lock, run, once string // how each of them exits
 		ends            bool   // simba run without --once
 	}{
-		{outcome{}, "0", "0", "0", true},
-		{outcome{ending: child.Ending{Leftovers: 1}}, "0", "0", "0", true},
-		{outcome{ending: child.Ending{Leftovers: 1}, strict: true}, "0", "0", left, true},
-		{outcome{exit: nine, ending: child.Ending{Leftovers: 1}}, "9", "9", "9", false},
-		{outcome{ending: term}, "0", "143 " + signalled + "(terminated)", "143 " + signalled + "(terminated)", false},
-		{outcome{exit: nine, ending: term}, "9", "9", "9", false},
-		{outcome{ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "0", "0", "130 " + signalled + "(interrupt)", true},
-		{outcome{exit: nine, ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "9", "9", "9", false},
-		{outcome{handover: true, cause: &exit.SignalError{Signal: syscall.SIGHUP}}, "0", "0", "129", false},
-		{outcome{err: errBoom}, "70 boom", "70 boom", "70 boom", false},
-		{outcome{exit: nine, err: errBoom}, "9 boom", "9 boom", "9 boom", false},
-		{outcome{err: &child.StartError{Code: 127}, lost: errBoom}, "76 boom", "76 boom", "76 boom", false},
+		{runner.Outcome{}, "0", "0", "0", true},
+		{runner.Outcome{Ending: child.Ending{Leftovers: 1}}, "0", "0", "0", true},
+		{runner.Outcome{Ending: child.Ending{Leftovers: 1}, Strict: true}, "0", "0", left, true},
+		{runner.Outcome{Exit: nine, Ending: child.Ending{Leftovers: 1}}, "9", "9", "9", false},
+		{runner.Outcome{Ending: term}, "0", "143 " + signalled + "(terminated)", "143 " + signalled + "(terminated)", false},
+		{runner.Outcome{Exit: nine, Ending: term}, "9", "9", "9", false},
+		{runner.Outcome{Ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "0", "0", "130 " + signalled + "(interrupt)", true},
+		{runner.Outcome{Exit: nine, Ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "9", "9", "9", false},
+		{runner.Outcome{Handover: true, Cause: &exit.SignalError{Signal: syscall.SIGHUP}}, "0", "0", "129", false},
+		{runner.Outcome{Err: errBoom}, "70 boom", "70 boom", "70 boom", false},
+		{runner.Outcome{Exit: nine, Err: errBoom}, "9 boom", "9 boom", "9 boom", false},
+		{runner.Outcome{Err: &child.StartError{Code: 127}, Lost: errBoom}, "76 boom", "76 boom", "76 boom", false},
 	} {
-		r := &electionRunner{cmdRunner: &cmdRunner{signals: &signals{stopRequested: t.Context()}}, result: c.outcome, finished: make(chan struct{})}
+		r := &electionRunner{Runner: runnerWith(&runner.Signals{StopRequested: t.Context()}), result: c.Outcome, finished: make(chan struct{})}
 		expectEqual(t, "before the end", exitOf(r.exitReason(t.Context())), "70 the election has stopped unexpectedly")
 		close(r.finished)
-		expectEqual(t, c.outcome, [3]string{exitOf(c.error()), exitOf(r.exitReason(t.Context())), exitOf(c.unfinished())}, [3]string{c.lock, c.run, c.once})
-		expectEqual(t, c.outcome, r.shouldExit(), c.ends)
-		expectEqual(t, c.outcome, c.typedInterrupt(), c.ending.Typed)
+		expectEqual(t, c.Outcome, [3]string{exitOf(c.ExitError()), exitOf(r.exitReason(t.Context())), exitOf(c.Unfinished())}, [3]string{c.lock, c.run, c.once})
+		expectEqual(t, c.Outcome, r.shouldExit(), c.ends)
+		expectEqual(t, c.Outcome, c.TypedInterrupt(), c.Ending.Typed)
 		expectEqual(t, "a run after the last one", r.runTerm(t.Context(), nil), nil)
 	}
-	expectEqual(t, "^C", outcome{exit: child.Exit{Interrupted: true}}.typedInterrupt(), true)
-	for code, want := range map[int]bool{0: true, 143: true, 1: false, 137: false} {
-		expectEqual(t, code, outcome{exit: child.Exit{Code: code}}.mayFollowSignal(), want)
-	}
+	expectEqual(t, "^C", runner.Outcome{Exit: child.Exit{Interrupted: true}}.TypedInterrupt(), true)
 }
 
 func TestExitCodesOfErrors(t *testing.T) {
@@ -194,7 +192,7 @@ func TestChecksOfFlags(t *testing.T) {
 }
 
 func TestCheckpointValueIsNoFlag(t *testing.T) {
-	t.Setenv(checkpointVar, "")
+	t.Setenv(runner.CheckpointVar, "")
 	root := new(app).root()
 	for line, want := range map[string]string{
 		"checkpoint save -1": "checkpoint save -- -1", "checkpoint save --a=b --id x": "checkpoint save --id x -- --a=b",
@@ -222,11 +220,11 @@ func TestLogOfOutcomes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logOutcome(log, lock.Term, outcome{handover: true}, "hold")
-	logOutcome(log, lock.Term, outcome{lost: errBoom}, "hold")
-	logOutcome(log, lock.Term, outcome{exit: child.Exit{Code: 9}}, "restart")
-	logOutcome(log, lock.Term, outcome{exit: child.Exit{Code: 9}}, "")
-	logOutcome(log, lock.Term, outcome{}, "hold")
+	logOutcome(log, lock.Term, runner.Outcome{Handover: true}, "hold")
+	logOutcome(log, lock.Term, runner.Outcome{Lost: errBoom}, "hold")
+	logOutcome(log, lock.Term, runner.Outcome{Exit: child.Exit{Code: 9}}, "restart")
+	logOutcome(log, lock.Term, runner.Outcome{Exit: child.Exit{Code: 9}}, "")
+	logOutcome(log, lock.Term, runner.Outcome{}, "hold")
 	expectEqual(t, "the log", regexp.MustCompile(`time=\S+ level=|simba: `).ReplaceAllString(out.String(), ""), fmt.Sprintf(`WARN msg="contending again" name=x token=%d cause=boom
 WARN msg="running CMD again" name=x token=%[1]d cause="exit code 9"
 WARN msg="contending again" name=x token=%[1]d cause="exit code 9"

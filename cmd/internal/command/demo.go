@@ -80,7 +80,7 @@ func (a *app) demo(ctx context.Context) (err error) {
 	})
 	fmt.Printf("Three processes, one lease of %v, in %s\n\n", a.global.lease, store)
 	return demo.Run(ctx, demo.Config{
-		Name: name, Lease: a.global.lease, Flags: args, Kill: a.signals.killRequested,
+		Name: name, Lease: a.global.lease, Flags: args, Kill: a.signals.KillRequested,
 		Env:     []string{storeVar + "=" + c.location.URL, formerStoreVar + "=", control.FolderVar + "=" + folder},
 		Holders: func(ctx context.Context) ([]simba.Holder, error) { return queryHolders(ctx, c, []string{name}) },
 	})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/testtier"
 )
 
@@ -139,8 +140,8 @@ func TestCheckpointOfCMD(t *testing.T) {
 	w.expect(t, 64, "", "lock", "x", "--", binary, "checkpoint", "save", strings.Repeat("x", 701))
 	w.expect(t, 0, "41", "lock", "x", "--", binary, "checkpoint", "load")
 	w.expect(t, 64, "", "lock", "x", "--shared", "--", binary, "checkpoint", "load")
-	_, old, _ := w.run("lock", "x", "--", "printenv", checkpointVar)
-	w.expect(t, 76, "", "lock", "x", "--", "env", checkpointVar+"="+strings.TrimSpace(old), binary, "checkpoint", "save", "stale")
+	_, old, _ := w.run("lock", "x", "--", "printenv", runner.CheckpointVar)
+	w.expect(t, 76, "", "lock", "x", "--", "env", runner.CheckpointVar+"="+strings.TrimSpace(old), binary, "checkpoint", "save", "stale")
 }
 
 // TestScheduleResumesAfterDeployment: the next leader repeats the tick, from the checkpoint.

@@ -25,6 +25,7 @@ import (
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/testclock"
 )
 
@@ -71,7 +72,7 @@ func newLocalEnv(t *testing.T) *localEnv {
 	for _, name := range timingFlags {
 		t.Setenv(variableOf(name), "")
 	}
-	t.Setenv(checkpointVar, "")
+	t.Setenv(runner.CheckpointVar, "")
 	t.Setenv(formerStoreVar, "")
 	t.Setenv(storeVar, "test:")
 	// Without a folder there is no socket, on which virtual time would stand still.
@@ -83,7 +84,7 @@ func newLocalEnv(t *testing.T) *localEnv {
 		slog.SetDefault(logger)
 		log.SetOutput(stderr)
 		log.SetFlags(logFlags)
-		signal.Reset(append([]os.Signal{syscall.SIGPIPE}, forwardedSignals...)...)
+		signal.Reset(syscall.SIGPIPE, syscall.SIGUSR1, syscall.SIGUSR2)
 	})
 	open := func(name string, flag int) *os.File {
 		f := must(os.OpenFile(filepath.Join(dir, name), flag|os.O_CREATE, 0o600))
@@ -178,7 +179,7 @@ type localRun struct {
 func (e *localEnv) prepare(line string, more ...string) *localRun {
 	stopped, stop := context.WithCancelCause(e.t.Context())
 	killed, kill := context.WithCancelCause(e.t.Context())
-	a := &app{args: append(strings.Fields(line), more...), signals: &signals{stopRequested: stopped, killRequested: killed}}
+	a := &app{args: append(strings.Fields(line), more...), signals: &runner.Signals{StopRequested: stopped, KillRequested: killed}}
 	a.global.further = []simba.Option{simba.WithClock(e.clock)}
 	return &localRun{a, e, func() { stop(&exit.SignalError{Signal: syscall.SIGTERM}) }, func() { kill(&exit.SignalError{Signal: syscall.SIGINT}) }, make(chan int, 1)}
 }
@@ -188,7 +189,7 @@ func (e *localEnv) start(line string, more ...string) *localRun {
 }
 
 func (r *localRun) start() *localRun {
-	go func() { r.code <- report(os.Stderr, r.root().ExecuteContext(r.signals.stopRequested)) }()
+	go func() { r.code <- report(os.Stderr, r.root().ExecuteContext(r.signals.StopRequested)) }()
 	return r
 }
 

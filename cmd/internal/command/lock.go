@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/spf13/cobra"
 )
 
@@ -90,8 +91,7 @@ func (a *app) lock(ctx context.Context, name string, cmd []string, f *lockFlags)
 	if err != nil {
 		return err
 	}
-	r := a.newCmdRunner(cmd, f.grace, c)
-	r.settle, r.doubt = 0, 0 // like flock(1), it only passes on the exit code
+	r := a.newRunner(c, f.grace, runner.Job{Kind: runner.Lock, Args: cmd})
 	err = a.runLocked(ctx, c, r, name, f)
 	if closing := c.disconnect(a.signals); closing != nil {
 		a.global.logger().Warn("simba: the lock was not released and remains held until it expires", "name", name, "err", closing)
@@ -99,7 +99,7 @@ func (a *app) lock(ctx context.Context, name string, cmd []string, f *lockFlags)
 	return err
 }
 
-func (a *app) runLocked(ctx context.Context, c *connection, r *cmdRunner, name string, f *lockFlags) error {
+func (a *app) runLocked(ctx context.Context, c *connection, r *runner.Runner, name string, f *lockFlags) error {
 	lock, err := a.acquire(ctx, c, name, f)
 	var withheld *simba.WithheldError
 	if errors.As(err, &withheld) {
@@ -117,7 +117,7 @@ func (a *app) runLocked(ctx context.Context, c *connection, r *cmdRunner, name s
 	defer cancel(nil)
 	stop := context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })
 	defer stop()
-	return r.run(working, lock.Term, f.environment(lock.Term)...).error()
+	return r.Run(working, lock.Term, f.environment(lock.Term)...).ExitError()
 }
 
 func (a *app) acquire(ctx context.Context, c *connection, name string, f *lockFlags) (*simba.Lock, error) {

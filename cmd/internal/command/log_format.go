@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -52,4 +53,21 @@ func (f *logFormat) errorOutput() io.Writer {
 		return slog.NewLogLogger(f.handler(slog.LevelError), slog.LevelError).Writer()
 	}
 	return os.Stderr
+}
+
+// withoutTaskFailures drops the library's warning about a failed task. logOutcome reports the same
+// failure, and what follows from it.
+type withoutTaskFailures struct{ slog.Handler }
+
+// Handle implements [slog.Handler].
+func (h withoutTaskFailures) Handle(ctx context.Context, r slog.Record) error {
+	failure := false
+	r.Attrs(func(a slog.Attr) bool {
+		failure = a.Equal(slog.String("event", "task_failed"))
+		return !failure
+	})
+	if failure {
+		return nil
+	}
+	return h.Handler.Handle(ctx, r)
 }

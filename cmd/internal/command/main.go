@@ -8,6 +8,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 )
 
 // MetricsHandler returns a handler that serves the metrics of a client.
@@ -19,11 +20,11 @@ func Main(metrics MetricsHandler) {
 	child.OnDeath(closeDeadSession)
 	child.RunGuard()
 	child.AdoptOrphans()
-	app := &app{args: os.Args[1:], signals: handleSignals(), metrics: metrics}
-	err := app.root().ExecuteContext(app.signals.stopRequested)
+	app := &app{args: os.Args[1:], signals: runner.HandleSignals(), metrics: metrics}
+	err := app.root().ExecuteContext(app.signals.StopRequested)
 	code := report(app.global.logFormat.errorOutput(), err, app.args...)
 	if code == exit.BySignal(os.Interrupt).Code() {
-		child.PassInterruptOn(app.signals.stopRequested.Err() != nil)
+		child.PassInterruptOn(app.signals.StopRequested.Err() != nil)
 	}
 	os.Exit(code)
 }

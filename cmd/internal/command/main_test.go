@@ -18,6 +18,7 @@ import (
 
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/testprocess"
 	"go.uber.org/goleak"
 )
@@ -42,11 +43,11 @@ const patientVar = "PATIENT_SIMBA"
 // patientMain is simba with more time for a signal to reach all processes. After a signal, it begins
 // to close its client only after delay, as on a busy machine.
 func patientMain(delay time.Duration) int {
-	a := &app{args: os.Args[1:], signals: handleSignals(), settle: 2 * time.Second, spread: testTimeout}
+	a := &app{args: os.Args[1:], signals: runner.HandleSignals(), settle: 2 * time.Second, spread: testTimeout}
 	ctx, cancel := context.WithCancelCause(context.Background())
-	context.AfterFunc(a.signals.stopRequested, func() {
+	context.AfterFunc(a.signals.StopRequested, func() {
 		time.Sleep(delay)
-		cancel(context.Cause(a.signals.stopRequested))
+		cancel(context.Cause(a.signals.StopRequested))
 	})
 	return report(os.Stderr, a.root().ExecuteContext(ctx), a.args...)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/spf13/cobra"
 )
@@ -122,7 +123,7 @@ func (f *onceFlags) check() (*time.Location, error) {
 
 // onceRunner is the state of one simba once.
 type onceRunner struct {
-	*cmdRunner
+	*runner.Runner
 	*onceFlags
 	conn   *connection
 	name   string
@@ -145,12 +146,13 @@ func (a *app) once(ctx context.Context, name string, cmd []string, f *onceFlags)
 	if err != nil {
 		return err
 	}
-	r := &onceRunner{cmdRunner: a.newCmdRunner(cmd, f.grace, c), onceFlags: f, conn: c, name: name, called: now}
+	r := &onceRunner{
+		Runner:    a.newRunner(c, f.grace, runner.Job{Kind: runner.Once, Args: cmd, Drains: f.drain.duration > 0}),
+		onceFlags: f, conn: c, name: name, called: now,
+	}
 	if f.per > 0 {
 		r.plain = plainPeriodOf(now, time.Duration(f.per), f.start.offset)
 	}
-	r.doubt = r.settle // there is only one run, so a signal at its end is no coincidence
-	r.drains = f.drain.duration > 0
 	err = r.complete(ctx)
 	r.saving.Wait()
 	if closing := c.disconnect(a.signals); closing != nil {
@@ -159,7 +161,7 @@ func (a *app) once(ctx context.Context, name string, cmd []string, f *onceFlags)
 	return err
 }
 
-func (r *onceRunner) logKey() *slog.Logger { return r.log.With("name", r.name, "key", r.key) }
+func (r *onceRunner) logKey() *slog.Logger { return r.Log.With("name", r.name, "key", r.key) }
 
 // complete runs CMD unless the key is complete, and returns the error with which simba exits.
 func (r *onceRunner) complete(ctx context.Context) error {
@@ -207,7 +209,7 @@ func (r *onceRunner) saveStart() {
 	if r.per > 0 {
 		r.saving.Go(func() {
 			run := job.PeriodRun{Key: r.key, At: r.called, By: r.conn.SessionSnapshot().Label, Zone: r.zone}
-			if err := savePeriodRun(r.signals.stopRequested, r.conn, r.name, run); err != nil {
+			if err := savePeriodRun(r.Signals.StopRequested, r.conn, r.name, run); err != nil {
 				r.logKey().Info("simba: cannot save the time of this run", "err", err)
 			}
 		})
@@ -216,11 +218,11 @@ func (r *onceRunner) saveStart() {
 
 // runKey runs CMD, and returns nil if the key is to be recorded.
 func (r *onceRunner) runKey(ctx context.Context, t *simba.Term) error {
-	o := r.run(ctx, t, "SIMBA_KEY="+r.key)
-	if o.handover {
+	o := r.Run(ctx, t, "SIMBA_KEY="+r.key)
+	if o.Handover {
 		r.logKey().Warn("simba: CMD was stopped, so the key stays open")
 	}
-	return o.unfinished()
+	return o.Unfinished()
 }
 
 // logSkip says that the key is complete, and since when if that is known. For a period, that is the

@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/spf13/cobra"
 )
 
 // app is the state that all commands share.
 type app struct {
 	args    []string
-	signals *signals
+	signals *runner.Signals
 	metrics MetricsHandler // nil if this command has no metrics
 	global  globalFlags
 
@@ -29,7 +30,7 @@ type app struct {
 	recordStderr bool
 	startTimeout time.Duration // --timeout, if it also limits the wait for the store
 
-	// Tests widen defaultSettle and signalSpread, so that a stalled process cannot miss them.
+	// Tests widen the runner's waits for a signal, so that a stalled process cannot miss them.
 	settle, spread time.Duration
 }
 

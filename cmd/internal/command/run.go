@@ -8,6 +8,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/spf13/cobra"
 )
 
@@ -95,12 +96,12 @@ func (a *app) runCommand() *cobra.Command {
 
 // electionRunner is the state of one simba run.
 type electionRunner struct {
-	*cmdRunner
+	*runner.Runner
 	once   bool
 	policy policy
 
-	result   outcome       // of the last run of CMD
-	finished chan struct{} // closed when simba should exit with result
+	result   runner.Outcome // of the last run of CMD
+	finished chan struct{}  // closed when simba should exit with result
 }
 
 func (a *app) run(ctx context.Context, name string, cmd []string, f *runFlags) error {
@@ -109,8 +110,8 @@ func (a *app) run(ctx context.Context, name string, cmd []string, f *runFlags) e
 		return err
 	}
 	r := &electionRunner{
-		cmdRunner: a.newCmdRunner(cmd, f.grace, c),
-		once:      f.once, policy: f.policy, finished: make(chan struct{}),
+		Runner: a.newRunner(c, f.grace, runner.Job{Args: cmd}),
+		once:   f.once, policy: f.policy, finished: make(chan struct{}),
 	}
 	election, err := c.Run(name, r.runTerm, f.policy.options()...)
 	if err != nil {
@@ -134,25 +135,25 @@ func (r *electionRunner) runTerm(ctx context.Context, t *simba.Term) error {
 		return nil // simba is about to exit, but the election has started another run
 	default:
 	}
-	r.result = r.run(ctx, t)
+	r.result = r.Run(ctx, t)
 	if r.shouldExit() {
 		close(r.finished)
-		if r.result.handover {
-			return r.result.taskError()
+		if r.result.Handover {
+			return r.result.TaskError()
 		}
 		return nil
 	}
-	logOutcome(r.log, t, r.result, r.policy)
-	return r.result.taskError()
+	logOutcome(r.Log, t, r.result, r.policy)
+	return r.result.TaskError()
 }
 
 // logOutcome logs why CMD has ended and what follows. After a handover it logs nothing: the request was logged before.
-func logOutcome(log *slog.Logger, t *simba.Term, o outcome, p policy) {
+func logOutcome(log *slog.Logger, t *simba.Term, o runner.Outcome, p policy) {
 	log = log.With("name", t.Name(), "token", t.Token())
-	err := o.taskError()
+	err := o.TaskError()
 	switch {
-	case o.handover:
-	case o.lost != nil:
+	case o.Handover:
+	case o.Lost != nil:
 		log.Warn("simba: contending again", "cause", oneLine(err))
 	case err != nil:
 		log.Warn("simba: "+p.nextStep(), "cause", oneLine(err))
@@ -166,26 +167,26 @@ func (r *electionRunner) shouldExit() bool {
 	var start *child.StartError
 	o := r.result
 	switch {
-	case r.once, r.signals.stopRequested.Err() != nil, o.exit.Interrupted:
+	case r.once, r.Signals.StopRequested.Err() != nil, o.Exit.Interrupted:
 		return true
-	case o.lost != nil:
+	case o.Lost != nil:
 		return false
-	case errors.As(o.err, &start):
+	case errors.As(o.Err, &start):
 		return true // a further attempt would fail too
-	case o.handover, r.policy.isSet():
+	case o.Handover, r.policy.isSet():
 		return false
 	}
-	return o.taskError() == nil || o.ending.Typed && o.error() == nil
+	return o.TaskError() == nil || o.Ending.Typed && o.ExitError() == nil
 }
 
 // exitReason returns the error with which simba exits, nil for exit code 0.
 func (r *electionRunner) exitReason(ctx context.Context) error {
 	select {
 	case <-r.finished:
-		if r.result.handover || r.result.ending.Typed { // CMD has ended as it was asked to
-			return r.result.error()
+		if r.result.Handover || r.result.Ending.Typed { // CMD has ended as it was asked to
+			return r.result.ExitError()
 		}
-		return r.result.taskError()
+		return r.result.TaskError()
 	default:
 	}
 	if ctx.Err() != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 )
 
 // TestShouldExit checks whether simba exits after CMD has ended, and with which code.
@@ -16,33 +17,33 @@ func TestShouldExit(t *testing.T) {
 	cancel(&exit.SignalError{Signal: 15})
 	for _, c := range []struct {
 		name    string
-		outcome outcome
+		outcome runner.Outcome
 		exits   bool // without --once, --policy and signals
 		policy  bool // the same with --policy
 		code    int
 	}{
-		{"success", outcome{}, true, false, 0},
-		{"failure", outcome{exit: child.Exit{Code: 9}}, false, false, 9},
-		{"killed", outcome{exit: child.Exit{Code: 137, Signal: 9}}, false, false, 137},
-		{"interrupted at the terminal", outcome{exit: child.Exit{Code: 130, Interrupted: true}}, true, true, 130},
-		{"lost", outcome{lost: errBoom}, false, false, 76},
-		{"lost, then failure", outcome{exit: child.Exit{Code: 9}, lost: errBoom}, false, false, 76},
-		{"cannot start", outcome{err: missing}, true, true, 127},
-		{"failed to start", outcome{err: errBoom}, false, false, 70},
-		{"guard lost", outcome{exit: child.Exit{Code: 143}, err: child.ErrGuardLost}, false, false, 143},
-		{"stopped before it had started", outcome{err: context.Cause(asked), handover: true}, false, false, 143},
-		{"success after simba stepdown", outcome{handover: true}, false, false, 0},
-		{"failure after simba stepdown", outcome{exit: child.Exit{Code: 9}, handover: true}, false, false, 9},
+		{"success", runner.Outcome{}, true, false, 0},
+		{"failure", runner.Outcome{Exit: child.Exit{Code: 9}}, false, false, 9},
+		{"killed", runner.Outcome{Exit: child.Exit{Code: 137, Signal: 9}}, false, false, 137},
+		{"interrupted at the terminal", runner.Outcome{Exit: child.Exit{Code: 130, Interrupted: true}}, true, true, 130},
+		{"lost", runner.Outcome{Lost: errBoom}, false, false, 76},
+		{"lost, then failure", runner.Outcome{Exit: child.Exit{Code: 9}, Lost: errBoom}, false, false, 76},
+		{"cannot start", runner.Outcome{Err: missing}, true, true, 127},
+		{"failed to start", runner.Outcome{Err: errBoom}, false, false, 70},
+		{"guard lost", runner.Outcome{Exit: child.Exit{Code: 143}, Err: child.ErrGuardLost}, false, false, 143},
+		{"stopped before it had started", runner.Outcome{Err: context.Cause(asked), Handover: true}, false, false, 143},
+		{"success after simba stepdown", runner.Outcome{Handover: true}, false, false, 0},
+		{"failure after simba stepdown", runner.Outcome{Exit: child.Exit{Code: 9}, Handover: true}, false, false, 9},
 	} {
-		running := &signals{stopRequested: t.Context()}
+		running := &runner.Signals{StopRequested: t.Context()}
 		for _, x := range []struct {
 			runner electionRunner
 			exits  bool
 		}{
-			{electionRunner{cmdRunner: &cmdRunner{signals: running}}, c.exits},
-			{electionRunner{cmdRunner: &cmdRunner{signals: running}, policy: "restart"}, c.policy},
-			{electionRunner{cmdRunner: &cmdRunner{signals: running}, once: true}, true},
-			{electionRunner{cmdRunner: &cmdRunner{signals: &signals{stopRequested: asked}}}, true},
+			{electionRunner{Runner: runnerWith(running)}, c.exits},
+			{electionRunner{Runner: runnerWith(running), policy: "restart"}, c.policy},
+			{electionRunner{Runner: runnerWith(running), once: true}, true},
+			{electionRunner{Runner: runnerWith(&runner.Signals{StopRequested: asked})}, true},
 		} {
 			x.runner.result = c.outcome
 			if got := x.runner.shouldExit(); got != x.exits {
@@ -50,7 +51,7 @@ func TestShouldExit(t *testing.T) {
 			}
 		}
 		code := 0
-		if err := c.outcome.error(); err != nil {
+		if err := c.outcome.ExitError(); err != nil {
 			var coded *exit.Error
 			if !errors.As(err, &coded) {
 				t.Fatalf("%s: %v has no exit code", c.name, err)
@@ -64,3 +65,7 @@ func TestShouldExit(t *testing.T) {
 }
 
 var errBoom = errors.New("boom")
+
+func runnerWith(s *runner.Signals) *runner.Runner {
+	return &runner.Runner{Config: runner.Config{Signals: s}}
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/observe"
 	"github.com/spf13/cobra"
 )
@@ -199,11 +200,11 @@ func withFlagNames(err error, kind string) error {
 
 // scheduleRunner is the state of one simba schedule.
 type scheduleRunner struct {
-	*cmdRunner
+	*runner.Runner
 	once        sync.Once
-	interrupted chan struct{} // closed when ^C at the terminal has ended CMD
-	result      outcome       // of the interrupted run
-	draining    chan uint64   // has the token of the last term in which a drain has begun
+	interrupted chan struct{}  // closed when ^C at the terminal has ended CMD
+	result      runner.Outcome // of the interrupted run
+	draining    chan uint64    // has the token of the last term in which a drain has begun
 }
 
 func (a *app) schedule(ctx context.Context, name string, cmd []string, f *scheduleFlags) error {
@@ -215,15 +216,13 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 	if err != nil {
 		return err
 	}
+	job := runner.Job{Args: cmd, Drains: f.drain.duration > 0, Interval: time.Duration(max(f.every, f.rate))}
 	r := &scheduleRunner{
-		cmdRunner:   a.newCmdRunner(cmd, f.grace, c),
+		Runner:      a.newRunner(c, f.grace, job),
 		interrupted: make(chan struct{}),
 		draining:    make(chan uint64, 1),
 	}
-	if interval := time.Duration(max(f.every, f.rate)); interval > 0 { // frequent runs must keep their pace
-		r.settle, r.doubt = min(r.settle, interval/10), min(r.doubt, interval/10)
-	}
-	if r.drains = f.drain.duration > 0; r.drains {
+	if r.Drains {
 		if err := c.Subscribe(r.noteDrain); err != nil {
 			return errors.Join(err, c.disconnect(a.signals))
 		}
@@ -236,7 +235,7 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 	a.reportHolders(ctx, c, name)
 	select {
 	case <-r.interrupted:
-		err = r.result.error()
+		err = r.result.ExitError()
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	case <-s.Done():
@@ -249,17 +248,17 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 // runTick runs CMD once. The client logs the error that it returns.
 func (r *scheduleRunner) runTick(ctx context.Context, t *simba.Term) error {
 	tick := simba.TickOf(ctx)
-	o := r.run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
-	if o.exit.Interrupted {
+	o := r.Run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
+	if o.Exit.Interrupted {
 		r.once.Do(func() {
 			r.result = o
 			close(r.interrupted)
 		})
 	}
-	if o.handover {
+	if o.Handover {
 		r.awaitHandover(ctx, t)
 	}
-	return o.unfinished()
+	return o.Unfinished()
 }
 
 // awaitHandover waits until the schedule knows of the handover. A signal to all processes can end CMD

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/spf13/cobra"
 )
 
@@ -103,7 +104,7 @@ func (f *shareFlags) options() []simba.ShareOption {
 
 // shareRunner is the state of one simba share.
 type shareRunner struct {
-	*cmdRunner
+	*runner.Runner
 	partitions int
 	policy     policy
 	notStarted chan error // why CMD cannot be started
@@ -114,23 +115,24 @@ func (a *app) share(ctx context.Context, name string, cmd []string, f *shareFlag
 	if err != nil {
 		return err
 	}
-	r := &shareRunner{
-		cmdRunner:  a.newCmdRunner(cmd, f.grace, c),
-		partitions: f.partitions.value, policy: f.policy, notStarted: make(chan error, 1),
-	}
 	// Only one CMD could have the terminal. With an empty input none has it, so that simba gets ^C and stops all of them.
-	if r.stdin, err = os.Open(os.DevNull); err != nil {
+	stdin, err := os.Open(os.DevNull)
+	if err != nil {
 		return errors.Join(err, c.disconnect(a.signals))
 	}
-	defer r.stdin.Close()
+	defer stdin.Close()
+	r := &shareRunner{
+		Runner:     a.newRunner(c, f.grace, runner.Job{Args: cmd, Stdin: stdin}),
+		partitions: f.partitions.value, policy: f.policy, notStarted: make(chan error, 1),
+	}
 	g, err := c.Share(name, r.partitions, r.runPartition, f.options()...)
 	if err != nil {
 		return errors.Join(err, c.disconnect(a.signals))
 	}
-	stopListening := a.listen(c, name, memberHandler{g, r.log})
+	stopListening := a.listen(c, name, memberHandler{g, r.Log})
 	err = r.wait(ctx, g)
 	if closing := c.disconnect(a.signals); closing != nil {
-		r.log.Warn("simba: the partitions were not released and remain held until they expire", "name", name, "err", closing)
+		r.Log.Warn("simba: the partitions were not released and remain held until they expire", "name", name, "err", closing)
 	}
 	stopListening()
 	return err
@@ -152,8 +154,8 @@ func (r *shareRunner) wait(ctx context.Context, g *simba.Group) error {
 	select {
 	case <-g.Done():
 		return nil
-	case <-r.signals.killRequested.Done():
-		return context.Cause(r.signals.killRequested)
+	case <-r.Signals.KillRequested.Done():
+		return context.Cause(r.Signals.KillRequested)
 	}
 }
 
@@ -182,7 +184,7 @@ func (r *shareRunner) reportJoining(g *simba.Group, stop <-chan struct{}) {
 		if s.State != simba.GroupJoining || s.LastErr == nil {
 			reported = ""
 		} else if cause := oneLine(s.LastErr); cause != reported {
-			r.log.Warn("simba: waiting to join the group", "name", g.Name(), "cause", cause)
+			r.Log.Warn("simba: waiting to join the group", "name", g.Name(), "cause", cause)
 			reported = cause
 		}
 	}
@@ -190,12 +192,12 @@ func (r *shareRunner) reportJoining(g *simba.Group, stop <-chan struct{}) {
 
 // runPartition is the task of each partition: it runs CMD once. The policy decides what follows.
 func (r *shareRunner) runPartition(ctx context.Context, partition int, t *simba.Term) error {
-	o := r.run(ctx, t, "SIMBA_PARTITION="+strconv.Itoa(partition), fmt.Sprintf("SIMBA_PARTITIONS=%d", r.partitions))
-	err := o.taskError()
+	o := r.Run(ctx, t, "SIMBA_PARTITION="+strconv.Itoa(partition), fmt.Sprintf("SIMBA_PARTITIONS=%d", r.partitions))
+	err := o.TaskError()
 	var start *child.StartError
-	if errors.As(o.err, &start) { // a further attempt would fail too
+	if errors.As(o.Err, &start) { // a further attempt would fail too
 		select {
-		case r.notStarted <- o.error():
+		case r.notStarted <- o.ExitError():
 		default:
 		}
 		return err
@@ -204,6 +206,6 @@ func (r *shareRunner) runPartition(ctx context.Context, partition int, t *simba.
 	if !next.isSet() && err == nil {
 		next = "hold"
 	}
-	logOutcome(r.log, t, o, next)
+	logOutcome(r.Log, t, o, next)
 	return err
 }

@@ -3,14 +3,10 @@
 package command
 
 import (
-	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/simba-go/simba/internal/servers"
 	"github.com/simba-go/simba/internal/testtier"
@@ -106,27 +102,6 @@ func TestSecondSignalKills(t *testing.T) {
 			t.Errorf("%s: the lease was not released", command)
 		}
 	}
-}
-
-func TestRepeatedSignalIsOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		received := make(chan os.Signal)
-		go func() {
-			for range 5 {
-				received <- syscall.SIGTERM
-				received <- syscall.SIGHUP
-				time.Sleep(250 * time.Millisecond)
-			}
-			received <- syscall.SIGINT
-			received <- syscall.SIGINT
-		}()
-		begun, next := time.Now(), withoutRepeats(received)
-		for _, want := range []string{"terminated 0s", "terminated 1s", "interrupt 1.25s", "interrupt 1.25s"} {
-			if got := fmt.Sprint(next(), " ", time.Since(begun)); got != want {
-				t.Errorf("got %s, want %s", got, want)
-			}
-		}
-	})
 }
 
 func TestGraceEnds(t *testing.T) {

@@ -4,31 +4,15 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/cmd/internal/stores"
 )
-
-// A will tells the guard of CMD which session to close if simba dies (ADR 57). It travels through the
-// guard's socket, because the URL may hold a password.
-type will struct {
-	URL     []byte // a path need not be UTF-8
-	Session string
-}
-
-// will returns the will for a run of CMD during t, or nil if the lease must expire.
-func (r *cmdRunner) will(t *simba.Term) []byte {
-	if r.storeURL == "" {
-		return nil
-	}
-	text, _ := json.Marshal(will{[]byte(r.storeURL), t.Session()}) // cannot fail for these types
-	return text
-}
 
 // closeDeadSession runs in the guard, when simba and all processes of its CMDs are gone. After any
 // error the session expires, and the guard has no log to report it to.
 func closeDeadSession(text []byte) {
-	var w will
+	var w runner.Will
 	if json.Unmarshal(text, &w) != nil {
 		return
 	}

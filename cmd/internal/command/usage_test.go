@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend/sqlite"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/spf13/pflag"
 )
 
 // runInProcess runs simba within this process, and returns its exit code and its message.
 func runInProcess(t *testing.T, args ...string) (code int, message string) {
 	t.Helper()
-	a := &app{args: args, signals: &signals{stopRequested: t.Context(), killRequested: t.Context()}}
+	a := &app{args: args, signals: &runner.Signals{StopRequested: t.Context(), KillRequested: t.Context()}}
 	var stderr strings.Builder
 	code = report(&stderr, a.root().ExecuteContext(t.Context()))
 	return code, stderr.String()

@@ -1,4 +1,4 @@
-package command
+package runner
 
 import (
 	"context"
@@ -10,19 +10,19 @@ import (
 	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
-// signals turns signals that end this process into contexts.
-type signals struct {
-	stopRequested context.Context // done after the first signal, with a *signalError as its cause
-	killRequested context.Context // done after the second signal
-	stoppedAt     time.Time       // of the first signal; set before stopRequested is done
-	// arrived reports whether the first signal has reached this process, even if stopRequested is
+// Signals turns signals that end this process into contexts.
+type Signals struct {
+	StopRequested context.Context // done after the first signal, with a [*exit.SignalError] as its cause
+	KillRequested context.Context // done after the second signal
+	stoppedAt     time.Time       // of the first signal; set before StopRequested is done
+	// arrived reports whether the first signal has reached this process, even if StopRequested is
 	// not done yet. It may be nil.
 	arrived func() bool
 }
 
-// handleSignals subscribes to the signals that end this process. The third one ends it at once.
-func handleSignals() *signals {
-	stopRequested, stop := context.WithCancelCause(context.Background())
+// HandleSignals subscribes to the signals that end this process. The third one ends it at once.
+func HandleSignals() *Signals {
+	StopRequested, stop := context.WithCancelCause(context.Background())
 	killRequested, kill := context.WithCancelCause(context.Background())
 	received, first := make(chan os.Signal, 3), make(chan os.Signal, 1)
 	for _, sig := range []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
@@ -32,7 +32,7 @@ func handleSignals() *signals {
 			signal.Notify(first, sig)
 		}
 	}
-	s := &signals{stopRequested: stopRequested, killRequested: killRequested}
+	s := &Signals{StopRequested: StopRequested, KillRequested: killRequested}
 	s.arrived = func() bool {
 		flushSignals()
 		return len(first) > 0
@@ -75,9 +75,9 @@ func withoutRepeats(received <-chan os.Signal) (next func() os.Signal) {
 }
 
 // stopsWithin reports whether simba has received a signal to end, and waits for one for up to d.
-func (s *signals) stopsWithin(d time.Duration) bool {
+func (s *Signals) stopsWithin(d time.Duration) bool {
 	select {
-	case <-s.stopRequested.Done():
+	case <-s.StopRequested.Done():
 	case <-time.After(d):
 	}
 	return s.stopping()
@@ -85,14 +85,14 @@ func (s *signals) stopsWithin(d time.Duration) bool {
 
 // stopping reports whether simba has received a signal to end. No timer can decide that: after a
 // stall of this process, it expires before a signal from the time of the stall has been handled.
-func (s *signals) stopping() bool {
-	if s.stopRequested.Err() == nil && s.arrived != nil && s.arrived() {
-		<-s.stopRequested.Done()
+func (s *Signals) stopping() bool {
+	if s.StopRequested.Err() == nil && s.arrived != nil && s.arrived() {
+		<-s.StopRequested.Done()
 	}
-	return s.stopRequested.Err() != nil
+	return s.StopRequested.Err() != nil
 }
 
 // stoppedAfter reports whether simba has received its first signal to end after t.
-func (s *signals) stoppedAfter(t time.Time) bool {
+func (s *Signals) stoppedAfter(t time.Time) bool {
 	return s.stopping() && s.stoppedAt.After(t)
 }

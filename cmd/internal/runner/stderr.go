@@ -1,4 +1,4 @@
-package command
+package runner
 
 import (
 	"os"
@@ -20,8 +20,8 @@ type stderrError struct {
 func (e *stderrError) Error() string { return e.err.Error() + ": " + e.end }
 func (e *stderrError) Unwrap() error { return e.err }
 
-// withStderr adds as much of tail to err as a record has room for. Both may be nil.
-func withStderr(err error, tail *output.Tail) error {
+// WithStderr adds as much of tail to err as a record has room for. Both may be nil.
+func WithStderr(err error, tail *output.Tail) error {
 	if err == nil || tail == nil {
 		return err
 	}
@@ -33,16 +33,16 @@ func withStderr(err error, tail *output.Tail) error {
 }
 
 // teeStderr returns the standard error for CMD, which reaches that of simba and a tail. The caller
-// calls flush when CMD has ended. Without recordStderr, file and tail are nil.
-func (r *cmdRunner) teeStderr() (file *os.File, tail *output.Tail, flush func()) {
-	if !r.recordStderr {
+// calls flush when CMD has ended. Without RecordStderr, file and tail are nil.
+func (r *Runner) teeStderr() (file *os.File, tail *output.Tail, flush func()) {
+	if !r.RecordStderr {
 		return nil, nil, func() {}
 	}
-	tail = output.NewTail(r.hidePassword)
+	tail = output.NewTail(r.HidePassword)
 	pipe, err := output.NewPipe(tail, os.Stderr)
 	if err != nil {
-		r.log.Warn("simba: cannot record the standard error of CMD", "err", err)
+		r.Log.Warn("simba: cannot record the standard error of CMD", "err", err)
 		return nil, nil, func() {}
 	}
-	return pipe.File, tail, func() { pipe.Close(r.signals.killRequested) }
+	return pipe.File, tail, func() { pipe.Close(r.Signals.KillRequested) }
 }

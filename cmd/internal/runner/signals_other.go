@@ -1,6 +1,6 @@
 //go:build !linux
 
-package command
+package runner
 
 // awaitSignalHandlers does nothing, because only Linux shows the signals that are on their way.
 func awaitSignalHandlers() {}

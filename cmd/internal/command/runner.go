@@ -1,0 +1,22 @@
+package command
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/cmd/internal/runner"
+)
+
+// newRunner returns the runner of a job, with the flags that all commands share.
+func (a *app) newRunner(c *connection, grace nonNegative, job runner.Job) *runner.Runner {
+	var storeURL string
+	if !a.global.awaitExpiry && !c.location.Private() {
+		storeURL = c.location.URL
+	}
+	return runner.New(runner.Config{
+		Job: job, Grace: time.Duration(grace.duration), Signals: a.signals, Log: a.global.logger(),
+		RenewInterval: func() time.Duration { return c.SessionSnapshot().Interval },
+		StoreURL:      storeURL, RecordStderr: a.recordStderr, HidePassword: c.location.Hide,
+		Descendants: a.descendants.mode(), SpareAfterFailure: a.descendants.spareAfterFailure,
+		Settle: a.settle, Spread: a.spread,
+	})
+}

@@ -1,0 +1,53 @@
+package runner
+
+import (
+	"context"
+	"errors"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/relay"
+)
+
+// CheckpointVar has the address at which CMD reaches its term, or NoRelay and the reason.
+const (
+	CheckpointVar = "SIMBA_CHECKPOINT_SOCKET"
+	NoRelay       = "unavailable: "
+)
+
+// CheckpointRequest is a call of simba checkpoint from within CMD.
+type CheckpointRequest struct {
+	Save  bool   // otherwise it loads
+	Value []byte // to save
+}
+
+// CheckpointAnswer answers a [CheckpointRequest].
+type CheckpointAnswer struct {
+	Value []byte // that was loaded
+	Code  int    // the exit code
+	Error string // the message, unless Code is 0
+}
+
+// ServeCheckpoint answers simba checkpoint for one run of CMD, which needs the variable env. If it
+// cannot listen, only a CMD that uses checkpoints gets the error.
+func ServeCheckpoint(t *simba.Term) (env string, stop func()) {
+	address, stop, err := relay.Serve(func(r CheckpointRequest) (a CheckpointAnswer) {
+		var err error
+		if r.Save {
+			err = t.SaveCheckpoint(context.Background(), r.Value)
+		} else {
+			a.Value, err = t.LoadCheckpoint(context.Background())
+		}
+		if err != nil {
+			a.Code, a.Error = exit.FromStore(err).Code, err.Error()
+			if errors.Is(err, errors.ErrUnsupported) { // under a read lock
+				a.Code = exit.Usage
+			}
+		}
+		return a
+	})
+	if err != nil {
+		address, stop = NoRelay+err.Error(), func() {}
+	}
+	return CheckpointVar + "=" + address, stop
+}

@@ -1,0 +1,68 @@
+package runner
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+
+	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/output"
+)
+
+// Outcome says how CMD has ended. Its methods decide what that means, for all commands.
+type Outcome struct {
+	Exit     child.Exit   // of CMD itself
+	Ending   child.Ending // what its guard has seen
+	Err      error        // why CMD did not start, or could not be stopped properly
+	Lost     error        // why the term was lost, or would have been lost soon
+	Handover bool         // CMD was stopped because of a signal to simba, simba stepdown or a time limit
+	Cause    error        // of the handover
+	Strict   bool         // a run that leaves processes behind is unfinished
+	Stderr   *output.Tail // nil unless a failure is recorded with it
+}
+
+// Unfinished returns nil only if CMD has done its work. Many programs exit with 0 after SIGTERM, so
+// that code does not count if CMD was stopped. Only this decides what the store records.
+func (o Outcome) Unfinished() error {
+	if err := o.TaskError(); err != nil || !o.Strict || o.Ending.Leftovers == 0 {
+		return err
+	}
+	return exit.With(128+int(syscall.SIGTERM), errors.New("the work is unfinished, because CMD has left processes behind"))
+}
+
+// TaskError is like Unfinished, for run and share. They record nothing, and a further run would
+// leave processes behind again, so for these the warning is enough.
+func (o Outcome) TaskError() error {
+	if o.Handover {
+		return fmt.Errorf("CMD was stopped: %w", o.Cause)
+	}
+	if err := o.ExitError(); err != nil || o.Ending.Signal == 0 {
+		return WithStderr(err, o.Stderr)
+	}
+	return exit.With(128+int(o.Ending.Signal), fmt.Errorf("the work is unfinished, because the processes of CMD have received a signal (%v)", o.Ending.Signal))
+}
+
+// ExitError returns the exit code of CMD as an error, nil for 0, unless simba has a failure to report.
+func (o Outcome) ExitError() error {
+	var start *child.StartError
+	switch {
+	case o.Lost != nil:
+		return exit.With(exit.TermLost, o.Lost)
+	case errors.As(o.Err, &start):
+		return exit.With(start.Code, o.Err)
+	case o.Err != nil && o.Exit.Code == 0:
+		return exit.From(o.Err)
+	case o.Err != nil || o.Exit.Code != 0:
+		return exit.With(o.Exit.Code, o.Err)
+	}
+	return nil
+}
+
+// mayFollowSignal reports whether the exit code is one that programs have after SIGTERM.
+func (o Outcome) mayFollowSignal() bool {
+	return o.Exit.Code == 0 || o.Exit.Code == 128+int(syscall.SIGTERM)
+}
+
+// TypedInterrupt reports whether the user has typed ^C or ^\, which reached only CMD.
+func (o Outcome) TypedInterrupt() bool { return o.Exit.Interrupted || o.Ending.Typed }
