@@ -162,10 +162,11 @@ func TestServingEndsWithTheConnection(t *testing.T) {
 func TestScheduleWaitsForItsHandover(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		_, _, term := e.runner("")
-		r, returned := &scheduleRunner{draining: make(chan uint64, 1)}, false
-		drains := func(token uint64) { r.noteDrain(observe.Record{Event: observe.RunDraining{Token: token}}) }
+		r, returned := new(drains), false
+		drains := func(token uint64) { r.note(observe.Record{Event: observe.RunDraining{Name: "x", Token: token}}) }
 		drains(1)
 		drains(2)
+		r.note(observe.Record{Event: observe.RunDraining{Name: "y", Token: term.Token()}})
 		go func() { r.awaitHandover(e.t.Context(), term); returned = true }()
 		synctest.Wait()
 		expectEqual(e.t, "after the drains of other terms", returned, false)

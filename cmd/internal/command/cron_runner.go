@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"os"
-	"sync"
-	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/cron"
 	"github.com/simba-go/simba/cmd/internal/runner"
-	"github.com/simba-go/simba/observe"
 )
 
 // runCrontab runs the jobs until a signal stops them.
@@ -28,7 +25,7 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 	if f.passthrough {
 		service.Stdout, service.Stderr = os.Stdout, os.Stderr
 	}
-	if err = c.Subscribe(r.noteDrain); err == nil {
+	if err = c.Subscribe(r.draining.note); err == nil {
 		err = service.Run(ctx, table)
 	}
 	if err := c.disconnect(a.signals); err != nil {
@@ -40,8 +37,8 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 // cronRunner runs the commands of a crontab. It is safe for concurrent use.
 type cronRunner struct {
 	*runner.Runner
-	failover bool     // the terms are those of locks, which have no drain
-	draining sync.Map // by name, the token of the last term in which a drain has begun
+	failover bool // the terms are those of locks, which have no drain
+	draining drains
 }
 
 // execute runs a job once. The client logs the error that it returns.
@@ -54,24 +51,7 @@ func (r *cronRunner) execute(ctx context.Context, t *simba.Term, l *cron.Launch)
 		return runner.WithStderr(o.Unfinished(), o.Stderr)
 	}
 	if o.Handover && !r.failover {
-		r.awaitHandover(ctx, t)
+		r.draining.awaitHandover(ctx, t)
 	}
 	return o.Unfinished()
-}
-
-// awaitHandover is like that of [scheduleRunner], for many schedules.
-func (r *cronRunner) awaitHandover(ctx context.Context, t *simba.Term) {
-	for ctx.Err() == nil {
-		if token, _ := r.draining.Load(t.Name()); token == t.Token() {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
-// noteDrain receives the events of the client.
-func (r *cronRunner) noteDrain(record observe.Record) {
-	if e, ok := record.Event.(observe.RunDraining); ok {
-		r.draining.Store(e.Name, e.Token)
-	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/runner"
-	"github.com/simba-go/simba/observe"
 	"github.com/spf13/cobra"
 )
 
@@ -204,7 +203,7 @@ type scheduleRunner struct {
 	once        sync.Once
 	interrupted chan struct{}  // closed when ^C at the terminal has ended CMD
 	result      runner.Outcome // of the interrupted run
-	draining    chan uint64    // has the token of the last term in which a drain has begun
+	draining    drains
 }
 
 func (a *app) schedule(ctx context.Context, name string, cmd []string, f *scheduleFlags) error {
@@ -220,10 +219,9 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 	r := &scheduleRunner{
 		Runner:      a.newRunner(c, f.grace, job),
 		interrupted: make(chan struct{}),
-		draining:    make(chan uint64, 1),
 	}
 	if r.Drains {
-		if err := c.Subscribe(r.noteDrain); err != nil {
+		if err := c.Subscribe(r.draining.note); err != nil {
 			return errors.Join(err, c.disconnect(a.signals))
 		}
 	}
@@ -256,33 +254,7 @@ func (r *scheduleRunner) runTick(ctx context.Context, t *simba.Term) error {
 		})
 	}
 	if o.Handover {
-		r.awaitHandover(ctx, t)
+		r.draining.awaitHandover(ctx, t)
 	}
 	return o.Unfinished()
-}
-
-// awaitHandover waits until the schedule knows of the handover. A signal to all processes can end CMD
-// before that, and the run would count as a failure and use up an attempt.
-func (r *scheduleRunner) awaitHandover(ctx context.Context, t *simba.Term) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case token := <-r.draining:
-			if token == t.Token() {
-				return
-			}
-		}
-	}
-}
-
-// noteDrain receives the events of the client.
-func (r *scheduleRunner) noteDrain(record observe.Record) {
-	if e, ok := record.Event.(observe.RunDraining); ok {
-		select {
-		case <-r.draining:
-		default:
-		}
-		r.draining <- e.Token
-	}
 }
