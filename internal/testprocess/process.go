@@ -186,9 +186,16 @@ func (p *Process) Wait() error {
 // Eventually waits until a condition holds, and fails the test after Timeout.
 func Eventually(tb testing.TB, what string, condition func() bool) {
 	tb.Helper()
-	for end := time.Now().Add(Timeout); !condition(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			tb.Fatalf("timed out waiting for %s", what)
+	Within(tb, Timeout, what, condition)
+}
+
+// Within is like [Eventually], with a different limit.
+func Within(tb testing.TB, limit time.Duration, what string, condition func() bool) {
+	tb.Helper()
+	// A long wait asks less often, and leaves the processors to other tests.
+	for begun := time.Now(); !condition(); time.Sleep(time.Millisecond + min(time.Since(begun)/50, 4*time.Millisecond)) {
+		if time.Since(begun) > limit {
+			tb.Fatalf("did not happen within %v: %s", limit, what)
 		}
 	}
 }

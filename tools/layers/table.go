@@ -55,7 +55,7 @@ var layers = []layer{
 	{pkg: "backend/internal/dataformat", project: "backend"},
 	{pkg: "backend/internal/hosturl", project: "backend/internal/maxlease backend/internal/pemfile"},
 	{pkg: "backend/internal/pollwatch", project: "backend"},
-	{pkg: "backend/internal/drivertest", project: "actor backend internal/proxy internal/ratio internal/testseed internal/testtier"},
+	{pkg: "backend/internal/drivertest", project: "actor backend internal/proxy internal/ratio internal/testprocess internal/testseed internal/testtier"},
 	{pkg: "backend/internal/sqlstore", project: "backend backend/internal/pollwatch"},
 	{pkg: "backend/sqlite", project: "actor backend backend/internal/pollwatch backend/internal/sqlstore backend/registry", outside: "modernc.org/sqlite golang.org/x/sys", tests: "backend/internal/drivertest"},
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/testprocess"
 )
 
 // Timeout is a time that no call should need.
@@ -40,12 +41,7 @@ func Context(tb testing.TB) context.Context {
 // Eventually waits until a condition is true. It ends the test after [Patience].
 func Eventually(tb testing.TB, what string, condition func() bool) {
 	tb.Helper()
-	// A long wait asks less often, and leaves the processors to other tests.
-	for begun := time.Now(); !condition(); time.Sleep(time.Millisecond + min(time.Since(begun)/50, 4*time.Millisecond)) {
-		if time.Since(begun) > Patience {
-			tb.Fatalf("did not happen within %v: %s", Patience, what)
-		}
-	}
+	testprocess.Within(tb, Patience, what, condition)
 }
 
 // NewProxy returns a proxy in front of a server, and closes it when the test ends.
