@@ -111,8 +111,6 @@ var layers = []layer{
 	{pkg: "schedule/jobs", project: ". internal/cronnote actor backend group schedule internal/access internal/job internal/redact internal/redact/hide"},
 	{pkg: "status", project: ". schedule/jobs backend internal/redact/hide group observe", tests: "actor simbatest"},
 	{pkg: "test/api", tests: ". backend/cas schedule/jobs actor backend election group internal/job internal/liveness lock observe permit schedule session simbatest task term"},
-	{pkg: "test/keycost", tests: ". backend backend/mysql backend/postgres backend/registry backend/sqlite internal/servers",
-		drivers: "github.com/jackc/pgx/v5"},
 	{pkg: "test/oracle"},
 	{pkg: "test/oracle/programs", tests: ". actor backend backend/cas schedule/jobs"},
 	{pkg: "test/processes", tests: ". actor backend backend/postgres backend/redis backend/registry backend/sqlite fence fence/fencefile internal/servers"},

@@ -1,11 +1,16 @@
 // Package keycost_test measures what a kept key costs in the SQL stores, with and without a backup:
 //
-//	go test ./test/keycost -bench . -benchtime 20000x
+//	go test ./keycost -bench . -benchtime 20000x
+//
+// For any other store, read the server's own figures before and after this command:
+//
+//	go test ./keycost -bench URL -benchtime 20000x -url redis://localhost:6379
 package keycost_test
 
 import (
 	"context"
 	"database/sql"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -19,10 +24,16 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	_ "github.com/simba-go/simba/backend/etcd"
+	_ "github.com/simba-go/simba/backend/kubernetes"
 	_ "github.com/simba-go/simba/backend/mysql"
+	_ "github.com/simba-go/simba/backend/nats"
 	_ "github.com/simba-go/simba/backend/postgres"
+	_ "github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/backend/registry"
+	_ "github.com/simba-go/simba/backend/s3"
 	_ "github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/zookeeper"
 	"github.com/simba-go/simba/internal/servers"
 )
 
@@ -132,20 +143,26 @@ func heapSize() float64 {
 	return float64(m.HeapAlloc)
 }
 
-// measure completes b.N keys of 32 random characters, one after the other. It also reports the
-// time and the pages of the first and the last tenth, which differ if the cost grows.
-func measure(b *testing.B, s subject, backup bool) {
+// keyCompleter returns a function that completes a new key of 32 random characters.
+func keyCompleter(b *testing.B, url string) func() {
 	ctx := b.Context()
-	must(registry.Migrate(ctx, s.url, backend.MigrateOptions{}))
-	store := must(registry.Open(ctx, s.url))
-	defer store.Close()
+	store := must(registry.Open(ctx, url))
+	b.Cleanup(func() { store.Close() })
 	client := must(simba.Open(ctx, store))
-	defer client.Close(ctx)
-	complete := func() {
+	b.Cleanup(func() { client.Close(context.Background()) })
+	return func() {
 		key := fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64())
 		must(client.OnceWith(ctx, "payments", key, simba.OnceOptions{Keep: 72 * time.Hour},
 			func(context.Context, *simba.Term) error { return nil }))
 	}
+}
+
+// measure completes b.N keys, one after the other. It also reports the
+// time and the pages of the first and the last tenth, which differ if the cost grows.
+func measure(b *testing.B, s subject, backup bool) {
+	ctx := b.Context()
+	must(registry.Migrate(ctx, s.url, backend.MigrateOptions{}))
+	complete := keyCompleter(b, s.url)
 	complete()
 	if backup {
 		tx := must(s.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true}))
@@ -181,3 +198,18 @@ func benchmark(b *testing.B, newSubject func(*testing.B) subject) {
 func BenchmarkPostgres(b *testing.B) { benchmark(b, newPostgres) }
 func BenchmarkMySQL(b *testing.B)    { benchmark(b, newMySQL) }
 func BenchmarkSQLite(b *testing.B)   { benchmark(b, newSQLite) }
+
+var storeURL = flag.String("url", "", "a migrated store for BenchmarkURL")
+
+func BenchmarkURL(b *testing.B) {
+	if *storeURL == "" {
+		b.Skip("needs -url")
+	}
+	complete := keyCompleter(b, *storeURL)
+	b.SetParallelism(16)
+	b.RunParallel(func(keys *testing.PB) {
+		for keys.Next() {
+			complete()
+		}
+	})
+}
