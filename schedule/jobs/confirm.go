@@ -80,6 +80,31 @@ func (p *patience) saw(h backend.Holder) { p.seen, p.lease = time.Now(), max(p.l
 // isVacant reports whether the name has no holder, and has had none for longer than a takeover takes.
 func (p *patience) isVacant(h backend.Holder) bool { return !h.Held && time.Since(p.seen) >= p.lease/2 }
 
+// patiences has the patience for each name of a request.
+type patiences map[string]*patience
+
+func patienceFor(names []string) patiences {
+	all := make(patiences, len(names))
+	for _, name := range names {
+		all[name] = &patience{}
+	}
+	return all
+}
+
+// check is like that of a patience, for the names that are not confirmed. The time starts again
+// after progress, because a leader of thousands of names confirms them in batches.
+func (all patiences) check(names []string, holders map[string]backend.Holder, progressed bool) error {
+	for _, name := range names {
+		if progressed {
+			all[name].since = time.Now()
+		}
+		if err := all[name].check(holders[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // leader returns the holder of name, or an error that matches [ErrNoLeader]. It waits out a handover.
 func (r reader) leader(ctx context.Context, n notes, name string) (h backend.Holder, err error) {
 	const handover = time.Second

@@ -1,7 +1,9 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
@@ -11,14 +13,18 @@ import (
 
 // leaders is like holders, for the names of jobs whose notes the reader has seen.
 func (r reader) leaders(ctx context.Context, names ...string) (map[string]backend.Holder, error) {
-	if len(names) != 1 || !r.isLine(names[0]) { // only a group has several names
-		return r.holders(ctx, names...)
+	leases := make([]string, len(names))
+	for i, name := range names {
+		leases[i] = cmp.Or(r.lineLeaders[name], name)
 	}
-	name, lease := names[0], r.lineLeaders[names[0]]
-	holders, err := r.holders(ctx, lease)
-	h := holders[lease]
-	h.Name = name
-	return map[string]backend.Holder{name: h}, err
+	holders, err := r.holders(ctx, slices.Compact(slices.Sorted(slices.Values(leases)))...)
+	leaders := make(map[string]backend.Holder, len(names))
+	for i, name := range names {
+		h := holders[leases[i]]
+		h.Name = name
+		leaders[name] = h
+	}
+	return leaders, err
 }
 
 // noteLines remembers which of the jobs in n are lines, if the reader belongs to a session.

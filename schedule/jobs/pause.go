@@ -73,11 +73,7 @@ func (o *Operator) Pause(ctx context.Context, name string, opts PauseOptions) (p
 		if err != nil {
 			return err
 		}
-		now := time.Now()
-		p := job.Pause{ID: newID(), By: s.by(), Reason: hide.ExceptLinks(opts.Reason), Since: now.UnixMilli()}
-		if opts.For > 0 {
-			p.Until = now.Add(opts.For).UnixMilli()
-		}
+		p := s.newPause(opts)
 		c, err := s.change(ctx, name, func(c *job.Control) { c.Pause, c.Resumed = p, 0 })
 		if err != nil {
 			return err
@@ -92,6 +88,15 @@ func (o *Operator) Pause(ctx context.Context, name string, opts PauseOptions) (p
 		return nil
 	})
 	return pause, err
+}
+
+func (s *session) newPause(opts PauseOptions) job.Pause {
+	now := time.Now()
+	p := job.Pause{ID: newID(), By: s.by(), Reason: hide.ExceptLinks(opts.Reason), Since: now.UnixMilli()}
+	if opts.For > 0 {
+		p.Until = now.Add(opts.For).UnixMilli()
+	}
+	return p
 }
 
 // hasKeysWithoutSummary reports whether name has only keys of Once, and so far no caller that obeys.
@@ -110,10 +115,7 @@ func (r reader) hasKeysWithoutSummary(ctx context.Context, n notes, name string)
 
 // awaitPause waits until the leaders of leases have confirmed the pause of name that has an id.
 func (s *session) awaitPause(ctx context.Context, name string, leases []string, id uint64) error {
-	waits := make(map[string]*patience)
-	for _, lease := range leases {
-		waits[lease] = &patience{}
-	}
+	waits := patienceFor(leases)
 	names := func() []string { return slices.Compact(append([]string{name}, leases...)) }
 	return s.poll(ctx, names, func(n notes, holders map[string]backend.Holder) (_ bool, err error) {
 		if n.control(name).Pause.ID != id {

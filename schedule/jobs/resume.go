@@ -89,7 +89,9 @@ func (o *Operator) ResumeWith(ctx context.Context, name string, opts ResumeOptio
 		if err != nil {
 			return err
 		}
-		return s.awaitResume(ctx, leases, p.ID)
+		return s.awaitResume(ctx, leases, func(h backend.Holder, c job.Control) bool {
+			return obeys(h, c.Confirmed, p.ID)
+		})
 	})
 	return r, err
 }
@@ -173,22 +175,14 @@ func (r reader) foresee(ctx context.Context, leases []string, skip bool, result 
 	return nil
 }
 
-// awaitResume waits until no leader of leases obeys the pause with an id any more.
-func (s *session) awaitResume(ctx context.Context, leases []string, id uint64) error {
-	waits := make(map[string]*patience)
-	for _, lease := range leases {
-		waits[lease] = &patience{}
-	}
+// awaitResume waits until isPaused holds for none of leases, given its leader and its control.
+func (s *session) awaitResume(ctx context.Context, leases []string, isPaused func(backend.Holder, job.Control) bool) error {
+	waits := patienceFor(leases)
 	names := func() []string { return leases }
-	return s.poll(ctx, names, func(n notes, holders map[string]backend.Holder) (_ bool, err error) {
-		leases = slices.DeleteFunc(leases, func(lease string) bool {
-			paused := obeys(holders[lease], n.control(lease).Confirmed, id)
-			if paused && err == nil {
-				err = waits[lease].check(holders[lease])
-			}
-			return !paused
-		})
-		return len(leases) == 0, err
+	return s.poll(ctx, names, func(n notes, holders map[string]backend.Holder) (bool, error) {
+		before := len(leases)
+		leases = slices.DeleteFunc(leases, func(lease string) bool { return !isPaused(holders[lease], n.control(lease)) })
+		return len(leases) == 0, waits.check(leases, holders, len(leases) < before)
 	})
 }
 

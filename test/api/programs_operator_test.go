@@ -136,7 +136,36 @@ func (o *operator) resume(ctx context.Context, name string) (wasPaused bool, err
 }
 
 func (o *operator) pauseOthers(ctx context.Context, name string) error {
+	if o.roll(operatorKey, 3) == 0 {
+		return o.pauseSet(ctx)
+	}
 	return o.pauseJob(ctx, oneOf(&o.dice, operatorKey, onceName, groupOf(name)))
+}
+
+// pauseSet pauses the schedule through its set, which the store knows only if a set has led it last.
+func (o *operator) pauseSet(ctx context.Context) error {
+	var m *pauseModel
+	o.judge.locked(func() {
+		m = o.pause(scheduleName)
+		*m = pauseModel{perhaps: time.Now().Add(tenYears)}
+	})
+	_, err := draw(o.calls.PauseSet)(ctx, setName, jobs.PauseOptions{})
+	if err == nil {
+		o.judge.locked(func() { m.from, m.until = time.Now(), m.perhaps })
+	}
+	o.checkError(ctx, "PauseSet", except(err, jobs.ErrNotFound))
+	o.sleep(operatorKey, o.lease)
+	o.judge.locked(func() { m.until = time.Time{} })
+	ctx = context.Background()
+	change, err := draw(o.calls.ResumeSet)(ctx, setName, jobs.ResumeOptions{})
+	if errors.Is(err, jobs.ErrNotFound) || err == nil && len(change.Jobs) == 0 {
+		_, err = o.resume(ctx, scheduleName)
+	}
+	if err == nil {
+		o.judge.locked(func() { m.perhaps = time.Now() })
+	}
+	o.checkError(ctx, "ResumeSet", err)
+	return nil
 }
 
 // pauseJob pauses a name, and resumes it or lets the pause end.

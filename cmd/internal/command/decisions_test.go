@@ -256,7 +256,7 @@ func TestOutlineOfHelp(t *testing.T) {
 		"schedule":    "simba schedule" + runs + "every rate cron tz delay jitter durable attempts backoff run-timeout start-within retry-within drain grace http wait-descendants strict-descendants spare-after-failure record-stderr" + every + exits,
 		"share":       "simba share NAME --partitions N [flags] -- CMD ARG...|Examples|Flags|partitions max weight await-resize grace wait-descendants strict-descendants spare-after-failure record-stderr policy http" + every + exits,
 		"jobs":        "simba jobs [NAME...] [flags]\n  simba jobs COMMAND ...|Examples|Commands|run cancel pause resume forget|Flags|attention help json|Flags of every command|" + common + "|Exit codes of simba jobs",
-		"jobs resume": "simba jobs resume NAME [flags]|Examples|Flags|help json skip-missed|Flags of every command|" + common + "|Exit codes of simba jobs",
+		"jobs resume": "simba jobs resume NAME [flags]|Examples|Flags|all help json skip-missed|Flags of every command|" + common + "|Exit codes of simba jobs",
 		"completion":  "simba completion COMMAND ...|Commands|bash zsh fish powershell|Flags|help|Flags of every command|" + common,
 	} {
 		text := printed(t, strings.Fields("help "+command)...)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
@@ -16,7 +15,8 @@ import (
 
 const jobsPauseHelp = `Keep the runs of NAME from starting, on all processes and across restarts. NAME
 is a schedule, a task of simba run, a group, a partition or a name of simba once.
-The jobs of a crontab or of a set of schedules are paused one by one.
+With --all, NAME is a crontab or a set of schedules, and each job that it has
+now is paused.
 
 A scheduled run that is under way goes on; simba stepdown --now stops it. After
 the pause, one run makes up for the ticks in between, unless you resume with
@@ -30,6 +30,7 @@ type jobsPause struct {
 	*jobsCommands
 	length duration
 	reason string
+	all    bool
 }
 
 func (c *jobsCommands) pauseCommand() *cobra.Command {
@@ -37,6 +38,7 @@ func (c *jobsCommands) pauseCommand() *cobra.Command {
 	cmd := j.command("pause NAME", "Keep runs from starting", jobsPauseHelp, "  simba jobs pause report --for 2h --reason 'database repair'", oneName, j.run)
 	cmd.Flags().Var(&j.length, "for", "end the pause after this time (default no limit)")
 	cmd.Flags().StringVar(&j.reason, "reason", "", "`TEXT` of up to 150 characters that simba jobs shows")
+	cmd.Flags().BoolVar(&j.all, "all", false, "pause all jobs of the crontab or set NAME")
 	return cmd
 }
 
@@ -44,7 +46,12 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 	if j.given("for") && j.length <= 0 {
 		return exit.Usagef("--for: want more than zero")
 	}
-	name := args[0]
+	name, options := args[0], jobs.PauseOptions{For: time.Duration(j.length), Reason: j.reason}
+	if j.all {
+		return j.changeSet(ctx, name, "paused", func(op *jobs.Operator) (jobs.SetChange, error) {
+			return op.PauseSet(ctx, name, options)
+		})
+	}
 	return j.operate(ctx, func(op *jobs.Operator) error {
 		found, err := op.List(ctx, name)
 		unknown := errors.Is(err, jobs.ErrNotFound)
@@ -56,7 +63,7 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 				return err
 			}
 		}
-		p, err := op.Pause(ctx, name, jobs.PauseOptions{For: time.Duration(j.length), Reason: j.reason})
+		p, err := op.Pause(ctx, name, options)
 		switch {
 		case err != nil:
 			return err
@@ -80,22 +87,10 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 
 // refuseSet returns an error that names the jobs of name, if their records show that it is a set.
 func refuseSet(ctx context.Context, op *jobs.Operator, name string) error {
-	const searchTimeout, mostNames = 10 * time.Second, 20
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
-	all, _ := op.List(ctx) // a failed search must not prevent a pause in advance
-	var names []string
-	for _, j := range all {
-		if j.Set == name {
-			names = append(names, j.Name)
-		}
-	}
+	names := namesInSet(ctx, op, name)
 	if len(names) == 0 {
 		return nil
 	}
-	list := strings.Join(names[:min(len(names), mostNames)], ", ")
-	if len(names) > mostNames {
-		list += fmt.Sprintf(", and %d more that simba jobs lists", len(names)-mostNames)
-	}
-	return exit.Usagef("nothing was paused: %q is a crontab or a set of schedules; pause its jobs one by one: %s", name, list)
+	return exit.Usagef("nothing was paused: %q is a crontab or a set of schedules; "+
+		"add --all, or pause its jobs one by one: %s", name, firstNames(names))
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -15,12 +16,15 @@ the ticks that have passed in the pause, even outside of the job's times. With
 --skip-missed, the job waits for its next tick. If a leader cannot skip runs,
 the command exits with 68, and the job stays paused.
 
-Requested runs follow in both cases; simba jobs cancel removes them.`
+Requested runs follow in both cases; simba jobs cancel removes them.
+
+With --all, it undoes pause --all. Jobs that were paused separately stay paused.`
 
 // jobsResume has the flags of simba jobs resume.
 type jobsResume struct {
 	*jobsCommands
 	options jobs.ResumeOptions
+	all     bool
 }
 
 func (c *jobsCommands) resumeCommand() *cobra.Command {
@@ -29,11 +33,17 @@ func (c *jobsCommands) resumeCommand() *cobra.Command {
 		"  simba jobs resume report\n  simba jobs resume report --skip-missed", oneName, j.run)
 	cmd.Flags().BoolVar(&j.options.SkipMissed, "skip-missed", false,
 		"drop the ticks and retries that were due in the pause")
+	cmd.Flags().BoolVar(&j.all, "all", false, "resume the jobs of the crontab or set NAME")
 	return cmd
 }
 
 func (j *jobsResume) run(ctx context.Context, args []string) error {
 	name := args[0]
+	if j.all {
+		return j.changeSet(ctx, name, "resumed", func(op *jobs.Operator) (jobs.SetChange, error) {
+			return op.ResumeSet(ctx, name, j.options)
+		})
+	}
 	return j.operate(ctx, func(op *jobs.Operator) error {
 		r, err := op.ResumeWith(ctx, name, j.options)
 		if err != nil {
@@ -42,6 +52,8 @@ func (j *jobsResume) run(ctx context.Context, args []string) error {
 		text := "%q was not paused."
 		if r.WasPaused {
 			text = "%q is resumed."
+		} else if _, err := op.List(ctx, name); errors.Is(err, jobs.ErrNotFound) && len(namesInSet(ctx, op, name)) > 0 {
+			fmt.Fprintf(os.Stderr, "simba: %q is a crontab or a set of schedules; add --all to resume its jobs\n", name)
 		}
 		err = printResult(j.asJSON, struct {
 			Name string `json:"name"`

@@ -3,6 +3,7 @@
 package command
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -58,5 +59,22 @@ func TestRunOfARemovedJobSaysSo(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		e.expect("jobs run shop.a", 68, `! simba: no process leads "shop.a": it was removed from the crontab or set "shop"`)
+	})
+}
+
+func TestPauseOfASetKeepsSeparatePauses(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		const kept = "! simba: these jobs were paused separately, and keep that pause: shop.a"
+		e.addSet("a", "b", strings.Repeat("c", 120))
+		e.expect("jobs pause shop.a", 0, `"shop.a" is paused …`)
+		e.expect("jobs pause shop.b --for 1m", 0, `"shop.b" is paused …`)
+		e.expect("jobs pause shop --all", 0, `Jobs of "shop" that are paused: 2.`, kept)
+		time.Sleep(2 * time.Minute)
+		e.expect("jobs resume shop", 0, `"shop" was not paused.`, "! simba: …add --all to resume its jobs")
+		e.expect("jobs run shop.b", 75, "! simba: …paused…")
+		e.expect("jobs resume shop --all", 0, `Jobs of "shop" that are resumed: 2.`, kept)
+		e.expect("jobs run shop.a", 75, "! simba: …paused…")
+		e.expect("jobs pause shop --all --for 1ms", 0, `Jobs of "shop" that are paused: …`, kept)
+		e.expect("jobs pause sho --all", 66, `! simba: the store has no job of a set or crontab "sho"`)
 	})
 }

@@ -86,7 +86,7 @@ func (d *dispatcher) confirm(ctx actor.Context, l *line, now moment) bool {
 			r.stop(errCancelled)
 		}
 	}
-	d.changeControl(ctx, l, nil, func(c *job.Control) {
+	answer := d.controlWrite(l, nil, func(c *job.Control) {
 		c.Confirmed = obeyed
 		if cancels && c.StepDown.Token == token {
 			c.StepDown.Obeyed = token
@@ -97,6 +97,10 @@ func (d *dispatcher) confirm(ctx actor.Context, l *line, now moment) bool {
 			}
 		}
 	})
+	// Announcements take turns, which is too slow for a whole crontab. A successor answers by itself.
+	answer.wanted = func() bool { return d.active }
+	d.writer.add(ctx, job.ControlName(l.Name), answer)
+	d.writer.flush(ctx)
 	return true
 }
 
@@ -155,8 +159,16 @@ func (d *dispatcher) settle(ctx actor.Context, l *line, r job.Request, err error
 // changeControl changes the control of a line, and announces that to the active process. It calls
 // done, unless that is nil, when l.control is the result.
 func (d *dispatcher) changeControl(ctx actor.Context, l *line, done func(actor.Context), change job.Change) {
-	d.writer.add(ctx, job.ControlName(l.Name), write{
-		edit: change, control: l.Name,
+	announced := d.controlWrite(l, done, change)
+	announced.control = l.Name
+	d.writer.add(ctx, job.ControlName(l.Name), announced)
+	d.writer.flush(ctx)
+}
+
+// controlWrite returns the write of changeControl, without the announcement.
+func (d *dispatcher) controlWrite(l *line, done func(actor.Context), change job.Change) write {
+	return write{
+		edit: change,
 		done: func(ctx actor.Context, text string) {
 			l.control = job.ParseControl(text)
 			d.readControl(ctx, l) // the listener may have sent a newer control already
@@ -165,6 +177,5 @@ func (d *dispatcher) changeControl(ctx actor.Context, l *line, done func(actor.C
 			}
 			d.serve(ctx, l)
 		},
-	})
-	d.writer.flush(ctx)
+	}
 }

@@ -27,7 +27,7 @@ type writer struct {
 // A write is one change of a note. Only edit is required.
 type write struct {
 	edit    job.Edit
-	control string                      // the job, if edit is a [job.Change] of its control
+	control string                      // the job, if edit is a [job.Change] of its control that must be announced
 	done    func(actor.Context, string) // receives the text that the store has confirmed
 	wanted  func() bool                 // false withdraws the write
 }
@@ -114,8 +114,8 @@ func (w *writer) send(ctx actor.Context) {
 		edit := combine(b.writes)
 		note := job.NoteConfig{Env: w.env, Name: b.lease, Known: w.known[b.lease], ReplyTo: ctx.Self()}
 		amend := job.NewAmend(note, edit)
-		if name := b.writes[0].control; name != "" {
-			amend = job.NewRequest(w.env, name, edit.(job.Change), ctx.Self())
+		if i := slices.IndexFunc(b.writes, func(c write) bool { return c.control != "" }); i >= 0 {
+			amend = job.NewRequest(w.env, b.writes[i].control, edit.(job.Change), ctx.Self())
 		}
 		w.underWay[ctx.Spawn("amend "+b.lease, amend)] = b
 	}

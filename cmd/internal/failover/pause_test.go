@@ -1,0 +1,40 @@
+package failover
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+func TestPauseOfTenThousandLines(t *testing.T) {
+	testtier.Long(t)
+	simulate(t, func(c *cluster) {
+		file := make([]entry, 10_000)
+		for i := range file {
+			file[i] = entry{name: fmt.Sprint("line", i), times: "1,2 0 * * *"}
+		}
+		a := c.start("a", file...)
+		operator := jobs.New(teststore.Intercept(c.store, a.intercept), simba.WithClock(c.clock))
+		timed := func(call func() (jobs.SetChange, error)) {
+			began := time.Now()
+			change, err := call()
+			if err != nil || len(change.Jobs) != len(file) || time.Since(began) > 25*time.Second {
+				c.Fatalf("%d jobs have changed in %v: %v", len(change.Jobs), time.Since(began), err)
+			}
+		}
+		c.until("20s")
+		timed(func() (jobs.SetChange, error) { return operator.PauseSet(c.Context(), "shop", jobs.PauseOptions{}) })
+		c.until("1m20s")
+		timed(func() (jobs.SetChange, error) { return operator.ResumeSet(c.Context(), "shop", jobs.ResumeOptions{}) })
+		c.wantStarts()
+		c.until("2m5s")
+		if runs := len(c.takeStarts()); runs != len(file) {
+			c.Errorf("%d lines have run after the pause", runs)
+		}
+	})
+}

@@ -1,0 +1,78 @@
+package jobs_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// distantSet starts the set shop, whose jobs run at 0:02, and returns an operator. The store is
+// 20 ms away from both.
+func (f *fleet) distantSet(size int) (*jobs.Operator, *atomic.Int64) {
+	store := teststore.Intercept(f.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
+		time.Sleep(20 * time.Millisecond)
+		return do(ctx)
+	})
+	c, runs := must(simba.Open(ctx, store, options("a")...)), new(atomic.Int64)
+	f.t.Cleanup(func() {
+		c.Close(ctx)
+		time.Sleep(time.Minute) // the last calls end
+	})
+	count := func(context.Context, *simba.Term) error {
+		runs.Add(1)
+		return nil
+	}
+	entries := make([]simba.ScheduleEntry, size)
+	for i := range entries {
+		entries[i] = simba.ScheduleEntry{Name: fmt.Sprint("tenant", i), When: simba.Cron("2 0 * * *", "UTC"), Func: count}
+	}
+	must(0, must(c.ScheduleSet("shop")).Update(entries))
+	time.Sleep(time.Minute)
+	return jobs.New(store, options("alice")...), runs
+}
+
+func TestPauseOfALargeSet(t *testing.T) {
+	testtier.Long(t)
+	inFleet(t, func(t *testing.T, f *fleet) {
+		const size = 10_000
+		operator, runs := f.distantSet(size)
+		began := time.Now()
+		paused := must(operator.PauseSet(ctx, "shop", jobs.PauseOptions{}))
+		took := time.Since(began)
+		time.Sleep(time.Minute)
+		if len(paused.Jobs) != size || took > 25*time.Second || runs.Load() != 0 {
+			t.Errorf("%d jobs were paused in %v, and %d have run", len(paused.Jobs), took, runs.Load())
+		}
+		must(operator.ResumeSet(ctx, "shop", jobs.ResumeOptions{}))
+		time.Sleep(10 * time.Second)
+		if runs.Load() != size {
+			t.Errorf("%d jobs have made up for their tick", runs.Load())
+		}
+	})
+}
+
+func TestInterruptedPauseOfASetCanBeRepeated(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		operator, runs := f.distantSet(600)
+		short, cancel := context.WithTimeout(ctx, 175*time.Millisecond)
+		defer cancel()
+		if _, err := operator.PauseSet(short, "shop", jobs.PauseOptions{}); !errors.Is(err, simba.ErrUnknownOutcome) {
+			t.Errorf("got %v, want an unknown outcome", err)
+		}
+		must(operator.PauseSet(ctx, "shop", jobs.PauseOptions{}))
+		time.Sleep(time.Minute)
+		resumed := must(operator.ResumeSet(ctx, "shop", jobs.ResumeOptions{SkipMissed: true}))
+		time.Sleep(10 * time.Second)
+		if len(resumed.Jobs) != 600 || runs.Load() != 0 {
+			t.Errorf("%d jobs were resumed, and %d have run", len(resumed.Jobs), runs.Load())
+		}
+	})
+}

@@ -1,0 +1,162 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule"
+)
+
+// SetChange is the result of [Operator.PauseSet] or [Operator.ResumeSet]. The names are sorted.
+type SetChange struct {
+	Jobs []string `json:"jobs"` // that the call has paused or resumed
+	Kept []string `json:"kept"` // jobs that were paused separately, and keep that pause
+}
+
+// PauseSet is like [Operator.Pause] for each job that a set of schedules or a crontab has now. A job
+// that is added later is not paused. A job keeps a separate pause, unless that would end earlier.
+//
+// If the store has no job of the set, the error matches [ErrNotFound]. After other errors, or if
+// the caller dies, only some jobs may be paused: repeat the call.
+func (o *Operator) PauseSet(ctx context.Context, set string, opts PauseOptions) (result SetChange, err error) {
+	if err := opts.check(); err != nil {
+		return SetChange{}, err
+	}
+	err = o.write(ctx, set, func(s *session) error {
+		n, names, err := s.jobsOfSet(ctx, set)
+		if err != nil {
+			return err
+		}
+		if names = slices.DeleteFunc(names, n.isRetired); len(names) == 0 {
+			return errorf(ErrNotFound, "all jobs of the set or crontab %q were removed", set)
+		}
+		p := s.newPause(opts)
+		p.ID = setPauseID(set, p)
+		err = s.changeAll(ctx, n, names, func(c *job.Control) {
+			if isPauseOfSet(set, c.Pause) || !outlasts(c.Pause, p) {
+				c.Pause, c.Resumed = p, 0
+			}
+		})
+		if err != nil {
+			return err
+		}
+		result = n.pausedJobs(set, names)
+		if err := s.awaitPauses(ctx, n, names); err != nil {
+			return fmt.Errorf("%w; the pauses are stored, but runs may still start", err)
+		}
+		return nil
+	})
+	return result, err
+}
+
+// ResumeSet is like [Operator.ResumeWith] for each job that [Operator.PauseSet] has paused. Jobs
+// that were paused separately stay paused. The errors are like those of PauseSet.
+func (o *Operator) ResumeSet(ctx context.Context, set string, opts ResumeOptions) (result SetChange, err error) {
+	err = o.write(ctx, set, func(s *session) error {
+		n, names, err := s.jobsOfSet(ctx, set)
+		if err != nil {
+			return err
+		}
+		paused, now := n.pausedJobs(set, names), time.Now().UnixMilli()
+		err = s.changeAll(ctx, n, paused.Jobs, func(c *job.Control) {
+			if !isPauseOfSet(set, c.Pause) {
+				return
+			}
+			c.Pause, c.Resumed = job.Pause{}, now
+			if opts.SkipMissed { // each release with sets obeys it
+				c.Skip = now
+			}
+		})
+		if err != nil {
+			return err
+		}
+		result = paused
+		return s.awaitResume(ctx, names, func(h backend.Holder, c job.Control) bool {
+			return c.Pause.ID == 0 && c.Confirmed.Own != 0 && obeys(h, c.Confirmed, c.Confirmed.Own)
+		})
+	})
+	return result, err
+}
+
+// setPauseID returns the id that marks p as the pause of a whole set. It is a stored format. A new
+// field would not do, because released leaders drop it when they confirm the pause.
+func setPauseID(set string, p job.Pause) uint64 {
+	return 1 + uint64(crc32.ChecksumIEEE(fmt.Append(nil, set, " ", p.Since)))%job.MaxID
+}
+
+func isPauseOfSet(set string, p job.Pause) bool { return p.ID == setPauseID(set, p) }
+
+// outlasts reports whether p is a pause that lasts at least as long as other.
+func outlasts(p, other job.Pause) bool {
+	return p.ID != 0 && (p.Until == 0 || other.Until != 0 && p.Until >= other.Until)
+}
+
+// pausedJobs divides those of names that are paused into the jobs with the set's pause and the others.
+func (n notes) pausedJobs(set string, names []string) SetChange {
+	result, now := SetChange{Jobs: []string{}, Kept: []string{}}, time.Now().UnixMilli()
+	for _, name := range names {
+		switch p := n.control(name).Pause.At(now); {
+		case isPauseOfSet(set, p):
+			result.Jobs = append(result.Jobs, name)
+		case p.ID != 0 && !n.isRetired(name):
+			result.Kept = append(result.Kept, name)
+		}
+	}
+	return result
+}
+
+func (n notes) isRetired(name string) bool {
+	record, _ := schedule.ParseRecord(n[job.RunsName(name)].Text)
+	return record.Retired != 0
+}
+
+// jobsOfSet returns the notes and the sorted names of a set's jobs, including removed ones.
+func (r reader) jobsOfSet(ctx context.Context, set string) (notes, []string, error) {
+	n, found := make(notes), make(map[string]bool)
+	err := r.list(ctx, job.InSet(set, ""), true, func(entries []backend.NoteEntry) error {
+		for _, e := range entries {
+			n[e.Name] = e.Note
+			name, _ := jobOf(e)
+			if record, _ := schedule.ParseRecord(e.Note.Text); record.Set == set && e.Name == job.RunsName(name) {
+				found[name] = true
+			}
+		}
+		return nil
+	})
+	if err == nil && len(found) == 0 {
+		err = errorf(ErrNotFound, "the store has no job of a set or crontab %q", set)
+	}
+	names := slices.Sorted(maps.Keys(found))
+	r.noteLines(n, names)
+	return n, names, err
+}
+
+// awaitPauses waits until the leader of each name has confirmed its pause in written, or that pause
+// has run out.
+func (s *session) awaitPauses(ctx context.Context, written notes, names []string) error {
+	waits := patienceFor(names)
+	open := func() []string { return names }
+	return s.poll(ctx, open, func(n notes, holders map[string]backend.Holder) (bool, error) {
+		var unconfirmed []string
+		for _, name := range names {
+			h, c := holders[name], n.control(name)
+			if c.Pause.ID != written.control(name).Pause.ID {
+				return false, errorf(ErrBusy, "a different operator has changed the pause of %q meanwhile", name)
+			}
+			isOver := c.Pause.At(time.Now().UnixMilli()).ID == 0
+			if isOver || obeys(h, c.Confirmed, c.Pause.ID) || waits[name].isVacant(h) {
+				continue
+			}
+			unconfirmed = append(unconfirmed, name)
+		}
+		progressed := len(unconfirmed) < len(names)
+		names = unconfirmed
+		return len(names) == 0, waits.check(names, holders, progressed)
+	})
+}
