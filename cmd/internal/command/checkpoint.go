@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/relay"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -35,56 +37,6 @@ const checkpointExamples = `  offset=$(simba checkpoint load) || exit
   simba checkpoint save "$offset" || exit
   simba checkpoint save --name orders:3 1200`
 
-// checkpointVar has the address at which CMD reaches its term, or noRelay and the reason.
-const (
-	checkpointVar = "SIMBA_CHECKPOINT_SOCKET"
-	noRelay       = "unavailable: "
-)
-
-type checkpointRequest struct {
-	Save  bool
-	Value []byte
-}
-
-type checkpointAnswer struct {
-	Value []byte
-	Code  int // the exit code
-	Error string
-}
-
-// serveCheckpoint answers simba checkpoint for one run of CMD, which needs the variable env. If it
-// cannot listen, only a CMD that uses checkpoints gets the error.
-func serveCheckpoint(t *simba.Term) (env string, stop func()) {
-	address, stop, err := relay.Serve(func(r checkpointRequest) (a checkpointAnswer) {
-		var err error
-		if r.Save {
-			err = t.SaveCheckpoint(context.Background(), r.Value)
-		} else {
-			a.Value, err = t.LoadCheckpoint(context.Background())
-		}
-		if err != nil {
-			a.Code, a.Error = asStoreError(err).code, err.Error()
-			if errors.Is(err, errors.ErrUnsupported) { // under a read lock
-				a.Code = exitUsage
-			}
-		}
-		return a
-	})
-	if err != nil {
-		address, stop = noRelay+err.Error(), func() {}
-	}
-	return checkpointVar + "=" + address, stop
-}
-
-// asStoreError blames the store for an error that has no exit code of its own.
-func asStoreError(err error) *exitError {
-	exit := toExitError(err)
-	if _, own := errors.AsType[*exitError](err); !own && exit.code == exitSoftware {
-		exit.code = exitUnavailable
-	}
-	return exit
-}
-
 func (a *app) checkpointCommand() *cobra.Command {
 	var name string
 	var asJSON bool
@@ -101,11 +53,11 @@ func (a *app) checkpointCommand() *cobra.Command {
 		save := len(args) > 0 && len(args) <= 2 && args[0] == "save"
 		switch {
 		case !save && (len(args) != 1 || args[0] != "load"):
-			return usagef("want simba checkpoint load, or simba checkpoint save [VALUE]")
+			return exit.Usagef("want simba checkpoint load, or simba checkpoint save [VALUE]")
 		case cmd.Flags().Changed("name"):
 			return a.checkpointOf(ctx, name, args, asJSON)
 		case asJSON:
-			return usagef("--json applies to --name only")
+			return exit.Usagef("--json applies to --name only")
 		}
 		return checkpoint(ctx, args)
 	})
@@ -176,7 +128,7 @@ func quoteCheckpointValue(root *cobra.Command, args []string) []string {
 	value := args[i]
 	name, _, _ := strings.Cut(strings.TrimPrefix(value, "--"), "=")
 	cmd, _, _ := root.Find(args)
-	isHelp := value == "--help" || value == "-h" && os.Getenv(checkpointVar) == ""
+	isHelp := value == "--help" || value == "-h" && os.Getenv(runner.CheckpointVar) == ""
 	if cmd.Name() != "checkpoint" || isHelp || root.PersistentFlags().Lookup(name) != nil || cmd.Flags().Lookup(name) != nil {
 		return args
 	}
@@ -184,28 +136,28 @@ func quoteCheckpointValue(root *cobra.Command, args []string) []string {
 }
 
 func checkpoint(ctx context.Context, args []string) error {
-	save, address := args[0] == "save", os.Getenv(checkpointVar)
+	save, address := args[0] == "save", os.Getenv(runner.CheckpointVar)
 	switch {
 	case address == "":
-		return usagef("%s is not set; call this from a CMD of simba, such as: simba lock NAME -- simba checkpoint load; or add --name", checkpointVar)
-	case strings.HasPrefix(address, noRelay):
+		return exit.Usagef("%s is not set; call this from a CMD of simba, such as: simba lock NAME -- simba checkpoint load; or add --name", runner.CheckpointVar)
+	case strings.HasPrefix(address, runner.NoRelay):
 		return fmt.Errorf("checkpoints are %s", address)
 	}
-	request := checkpointRequest{Save: save}
+	request := runner.CheckpointRequest{Save: save}
 	if save {
 		var err error
 		if request.Value, err = checkpointValue(ctx, args[1:]); err != nil {
 			return err
 		}
 	}
-	answer, sent, err := relay.Call[checkpointAnswer](ctx, address, request)
+	answer, sent, err := relay.Call[runner.CheckpointAnswer](ctx, address, request)
 	switch {
 	case !sent:
-		return signalOr(ctx, &exitError{exitTermLost, fmt.Errorf("the run of CMD has ended, or its simba process is out of reach: %w", err)})
+		return exit.SignalOr(ctx, exit.With(exit.TermLost, fmt.Errorf("the run of CMD has ended, or its simba process is out of reach: %w", err)))
 	case err != nil:
-		return signalOr(ctx, &exitError{exitUnavailable, fmt.Errorf("%w: the process that has started CMD did not answer: %w", simba.ErrUnknownOutcome, err)})
+		return exit.SignalOr(ctx, exit.With(exit.Unavailable, fmt.Errorf("%w: the process that has started CMD did not answer: %w", simba.ErrUnknownOutcome, err)))
 	case answer.Code != 0:
-		return &exitError{answer.Code, errors.New(answer.Error)}
+		return exit.With(answer.Code, errors.New(answer.Error))
 	case !save:
 		_, err = os.Stdout.Write(answer.Value)
 	}
@@ -230,9 +182,9 @@ func checkpointValue(ctx context.Context, args []string) ([]byte, error) {
 		return nil, context.Cause(ctx)
 	case err := <-done:
 		if len(value) > simba.MaxCheckpoint {
-			err = &exitError{exitUsage, simba.ErrCheckpointSize}
+			err = exit.With(exit.Usage, simba.ErrCheckpointSize)
 		} else if err == nil && len(value) == 0 && len(args) == 0 {
-			err = usagef("VALUE is missing, and standard input is empty; to clear the checkpoint, write: simba checkpoint save ''")
+			err = exit.Usagef("VALUE is missing, and standard input is empty; to clear the checkpoint, write: simba checkpoint save ''")
 		}
 		return value, err
 	}

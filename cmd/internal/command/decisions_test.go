@@ -18,6 +18,8 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/control"
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/pflag"
@@ -29,7 +31,7 @@ func exitOf(err error) string {
 		return "0"
 	}
 	var message strings.Builder
-	code := report(&message, toExitError(err))
+	code := report(&message, exit.From(err))
 	return strings.TrimSpace(fmt.Sprint(code, " ", strings.TrimPrefix(message.String(), "simba: ")))
 }
 
@@ -44,35 +46,32 @@ func TestMeaningOfOutcomes(t *testing.T) {
 	const left, signalled = "143 the work is unfinished, because CMD has left processes behind", "the work is unfinished, because the processes of CMD have received a signal "
 	nine, term := child.Exit{Code: 9}, child.Ending{Signal: syscall.SIGTERM}
 	for _, c := range []struct {
-		outcome
+		runner.Outcome
 		lock, run, once string // how each of them exits
 		ends            bool   // simba run without --once
 	}{
-		{outcome{}, "0", "0", "0", true},
-		{outcome{ending: child.Ending{Leftovers: 1}}, "0", "0", "0", true},
-		{outcome{ending: child.Ending{Leftovers: 1}, strict: true}, "0", "0", left, true},
-		{outcome{exit: nine, ending: child.Ending{Leftovers: 1}}, "9", "9", "9", false},
-		{outcome{ending: term}, "0", "143 " + signalled + "(terminated)", "143 " + signalled + "(terminated)", false},
-		{outcome{exit: nine, ending: term}, "9", "9", "9", false},
-		{outcome{ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "0", "0", "130 " + signalled + "(interrupt)", true},
-		{outcome{exit: nine, ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "9", "9", "9", false},
-		{outcome{handover: true, cause: &signalError{syscall.SIGHUP}}, "0", "0", "129", false},
-		{outcome{err: errBoom}, "70 boom", "70 boom", "70 boom", false},
-		{outcome{exit: nine, err: errBoom}, "9 boom", "9 boom", "9 boom", false},
-		{outcome{err: &child.StartError{Code: 127}, lost: errBoom}, "76 boom", "76 boom", "76 boom", false},
+		{runner.Outcome{}, "0", "0", "0", true},
+		{runner.Outcome{Ending: child.Ending{Leftovers: 1}}, "0", "0", "0", true},
+		{runner.Outcome{Ending: child.Ending{Leftovers: 1}, Strict: true}, "0", "0", left, true},
+		{runner.Outcome{Exit: nine, Ending: child.Ending{Leftovers: 1}}, "9", "9", "9", false},
+		{runner.Outcome{Ending: term}, "0", "143 " + signalled + "(terminated)", "143 " + signalled + "(terminated)", false},
+		{runner.Outcome{Exit: nine, Ending: term}, "9", "9", "9", false},
+		{runner.Outcome{Ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "0", "0", "130 " + signalled + "(interrupt)", true},
+		{runner.Outcome{Exit: nine, Ending: child.Ending{Signal: syscall.SIGINT, Typed: true}}, "9", "9", "9", false},
+		{runner.Outcome{Handover: true, Cause: &exit.SignalError{Signal: syscall.SIGHUP}}, "0", "0", "129", false},
+		{runner.Outcome{Err: errBoom}, "70 boom", "70 boom", "70 boom", false},
+		{runner.Outcome{Exit: nine, Err: errBoom}, "9 boom", "9 boom", "9 boom", false},
+		{runner.Outcome{Err: &child.StartError{Code: 127}, Lost: errBoom}, "76 boom", "76 boom", "76 boom", false},
 	} {
-		r := &electionRunner{cmdRunner: &cmdRunner{signals: &signals{stopRequested: t.Context()}}, result: c.outcome, finished: make(chan struct{})}
+		r := &electionRunner{Runner: runnerWith(&runner.Signals{StopRequested: t.Context()}), result: c.Outcome, finished: make(chan struct{})}
 		expectEqual(t, "before the end", exitOf(r.exitReason(t.Context())), "70 the election has stopped unexpectedly")
 		close(r.finished)
-		expectEqual(t, c.outcome, [3]string{exitOf(c.error()), exitOf(r.exitReason(t.Context())), exitOf(c.unfinished())}, [3]string{c.lock, c.run, c.once})
-		expectEqual(t, c.outcome, r.shouldExit(), c.ends)
-		expectEqual(t, c.outcome, c.typedInterrupt(), c.ending.Typed)
+		expectEqual(t, c.Outcome, [3]string{exitOf(c.ExitError()), exitOf(r.exitReason(t.Context())), exitOf(c.Unfinished())}, [3]string{c.lock, c.run, c.once})
+		expectEqual(t, c.Outcome, r.shouldExit(), c.ends)
+		expectEqual(t, c.Outcome, c.TypedInterrupt(), c.Ending.Typed)
 		expectEqual(t, "a run after the last one", r.runTerm(t.Context(), nil), nil)
 	}
-	expectEqual(t, "^C", outcome{exit: child.Exit{Interrupted: true}}.typedInterrupt(), true)
-	for code, want := range map[int]bool{0: true, 143: true, 1: false, 137: false} {
-		expectEqual(t, code, outcome{exit: child.Exit{Code: code}}.mayFollowSignal(), want)
-	}
+	expectEqual(t, "^C", runner.Outcome{Exit: child.Exit{Interrupted: true}}.TypedInterrupt(), true)
 }
 
 func TestExitCodesOfErrors(t *testing.T) {
@@ -86,16 +85,16 @@ func TestExitCodesOfErrors(t *testing.T) {
 		{&simba.NameError{}, "64"}, {&simba.ParamsError{}, "64"}, {&simba.WithheldError{}, "69"}, {&simba.EndedError{}, "76"},
 		{errors.Join(simba.ErrNotAcquired, &simba.WithheldError{}), "69"},
 		{errors.Join(errBoom, errBoom), "70 boom; boom"},
-		{asStoreError(errBoom), "69"}, {asStoreError(&exitError{70, errBoom}), "70"}, {asStoreError(&simba.HeldError{}), "75"},
+		{exit.FromStore(errBoom), "69"}, {exit.FromStore(exit.With(70, errBoom)), "70"}, {exit.FromStore(&simba.HeldError{}), "75"},
 		{&simba.NotAcquiredError{Cause: errBoom}, "69"}, {&simba.NotAcquiredError{Cause: simba.ErrPaused}, "75"},
-		{toUnavailable(errBoom), "69"}, {toUnavailable(backend.ErrURL), "64"}, {toUnavailable(&exitError{9, errBoom}), "9"},
-		{operator(errors.Join(simba.ErrUnknownOutcome, notConfirmed)), "69"}, {operator(&exitError{1, jobs.ErrBusy}), "1"},
+		{toUnavailable(errBoom), "69"}, {toUnavailable(backend.ErrURL), "64"}, {toUnavailable(exit.With(9, errBoom)), "9"},
+		{operator(errors.Join(simba.ErrUnknownOutcome, notConfirmed)), "69"}, {operator(exit.With(1, jobs.ErrBusy)), "1"},
 		{groupError(errBoom), "69 boom"}, {groupError(nil), "70 the process has left the group unexpectedly"},
 		{withFlagNames(errBoom, "--rate"), "64 boom"},
 		{stepDownError(errors.Join(simba.ErrUnknownOutcome, notConfirmed), holder), `70 "x" is held by a (session s): `},
 		{stepDownError(backend.ErrNoExtendedNotes, holder), `68 "x" is held by a (session s), which is not a simba process of your user`},
 		{stepDownError(&control.NoResponseError{Sockets: []string{"p"}}, holder), `68 "x" is held by a (session s); 1 of the processes`},
-		{stepDownError(&exitError{69, errBoom}, holder), `69 "x" is held by a (session s): boom`},
+		{stepDownError(exit.With(69, errBoom), holder), `69 "x" is held by a (session s): boom`},
 	} {
 		if got := exitOf(c.err); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%d: got %s, want %s", i, got, c.want)
@@ -193,7 +192,7 @@ func TestChecksOfFlags(t *testing.T) {
 }
 
 func TestCheckpointValueIsNoFlag(t *testing.T) {
-	t.Setenv(checkpointVar, "")
+	t.Setenv(runner.CheckpointVar, "")
 	root := new(app).root()
 	for line, want := range map[string]string{
 		"checkpoint save -1": "checkpoint save -- -1", "checkpoint save --a=b --id x": "checkpoint save --id x -- --a=b",
@@ -221,11 +220,11 @@ func TestLogOfOutcomes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logOutcome(log, lock.Term, outcome{handover: true}, "hold")
-	logOutcome(log, lock.Term, outcome{lost: errBoom}, "hold")
-	logOutcome(log, lock.Term, outcome{exit: child.Exit{Code: 9}}, "restart")
-	logOutcome(log, lock.Term, outcome{exit: child.Exit{Code: 9}}, "")
-	logOutcome(log, lock.Term, outcome{}, "hold")
+	logOutcome(log, lock.Term, runner.Outcome{Handover: true}, "hold")
+	logOutcome(log, lock.Term, runner.Outcome{Lost: errBoom}, "hold")
+	logOutcome(log, lock.Term, runner.Outcome{Exit: child.Exit{Code: 9}}, "restart")
+	logOutcome(log, lock.Term, runner.Outcome{Exit: child.Exit{Code: 9}}, "")
+	logOutcome(log, lock.Term, runner.Outcome{}, "hold")
 	expectEqual(t, "the log", regexp.MustCompile(`time=\S+ level=|simba: `).ReplaceAllString(out.String(), ""), fmt.Sprintf(`WARN msg="contending again" name=x token=%d cause=boom
 WARN msg="running CMD again" name=x token=%[1]d cause="exit code 9"
 WARN msg="contending again" name=x token=%[1]d cause="exit code 9"
@@ -257,7 +256,7 @@ func TestOutlineOfHelp(t *testing.T) {
 		"schedule":    "simba schedule" + runs + "every rate cron tz delay jitter durable attempts backoff run-timeout start-within retry-within drain grace http wait-descendants strict-descendants spare-after-failure record-stderr" + every + exits,
 		"share":       "simba share NAME --partitions N [flags] -- CMD ARG...|Examples|Flags|partitions max weight await-resize grace wait-descendants strict-descendants spare-after-failure record-stderr policy http" + every + exits,
 		"jobs":        "simba jobs [NAME...] [flags]\n  simba jobs COMMAND ...|Examples|Commands|run cancel pause resume forget|Flags|attention help json|Flags of every command|" + common + "|Exit codes of simba jobs",
-		"jobs resume": "simba jobs resume NAME [flags]|Examples|Flags|help json skip-missed|Flags of every command|" + common + "|Exit codes of simba jobs",
+		"jobs resume": "simba jobs resume NAME [flags]|Examples|Flags|all help json skip-missed|Flags of every command|" + common + "|Exit codes of simba jobs",
 		"completion":  "simba completion COMMAND ...|Commands|bash zsh fish powershell|Flags|help|Flags of every command|" + common,
 	} {
 		text := printed(t, strings.Fields("help "+command)...)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/spf13/cobra"
 )
 
@@ -61,7 +63,7 @@ func (a *app) lockCommand() *cobra.Command {
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().Var(&f.timeout, "timeout", "how long to wait for the lease, 0 to try once (default no limit)")
-	cmd.Flags().IntVar(&f.skippedCode, "skipped-code", exitNotAcquired,
+	cmd.Flags().IntVar(&f.skippedCode, "skipped-code", exit.NotAcquired,
 		"exit with `N`, and print nothing, if another process has the lease at the end of --timeout")
 	cmd.Flags().Var(&f.grace, "grace", graceUsage)
 	a.descendants.add(cmd)
@@ -78,7 +80,7 @@ func (a *app) lockCommand() *cobra.Command {
 
 func (f *lockFlags) check() error {
 	if f.quiet && !f.bounded {
-		return usagef("--skipped-code needs --timeout; without it, simba waits until it has the lease")
+		return exit.Usagef("--skipped-code needs --timeout; without it, simba waits until it has the lease")
 	}
 	return cmp.Or(checkSkippedCode(f.skippedCode), f.permitFlags.check())
 }
@@ -89,8 +91,7 @@ func (a *app) lock(ctx context.Context, name string, cmd []string, f *lockFlags)
 	if err != nil {
 		return err
 	}
-	r := a.newCmdRunner(cmd, f.grace, c)
-	r.settle, r.doubt = 0, 0 // like flock(1), it only passes on the exit code
+	r := a.newRunner(c, f.grace, runner.Job{Kind: runner.Lock, Args: cmd})
 	err = a.runLocked(ctx, c, r, name, f)
 	if closing := c.disconnect(a.signals); closing != nil {
 		a.global.logger().Warn("simba: the lock was not released and remains held until it expires", "name", name, "err", closing)
@@ -98,7 +99,7 @@ func (a *app) lock(ctx context.Context, name string, cmd []string, f *lockFlags)
 	return err
 }
 
-func (a *app) runLocked(ctx context.Context, c *connection, r *cmdRunner, name string, f *lockFlags) error {
+func (a *app) runLocked(ctx context.Context, c *connection, r *runner.Runner, name string, f *lockFlags) error {
 	lock, err := a.acquire(ctx, c, name, f)
 	var withheld *simba.WithheldError
 	if errors.As(err, &withheld) {
@@ -106,17 +107,17 @@ func (a *app) runLocked(ctx context.Context, c *connection, r *cmdRunner, name s
 	}
 	if _, held := errors.AsType[*simba.HeldError](err); held && f.quiet {
 		a.global.logger().Info("simba: CMD does not run", "cause", oneLine(err))
-		err = &exitError{f.skippedCode, nil}
+		err = exit.With(f.skippedCode, nil)
 	}
 	if err != nil {
-		return signalOr(ctx, err)
+		return exit.SignalOr(ctx, err)
 	}
 	// Stop CMD after a signal and when the term ends.
 	working, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })
 	defer stop()
-	return r.run(working, lock.Term, f.environment(lock.Term)...).error()
+	return r.Run(working, lock.Term, f.environment(lock.Term)...).ExitError()
 }
 
 func (a *app) acquire(ctx context.Context, c *connection, name string, f *lockFlags) (*simba.Lock, error) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/spf13/cobra"
 )
@@ -94,34 +96,34 @@ func (f *onceFlags) check() (*time.Location, error) {
 	per := time.Duration(f.per)
 	switch {
 	case f.given("key") == f.given("per"):
-		return nil, usagef("give exactly one of --key and --per")
+		return nil, exit.Usagef("give exactly one of --key and --per")
 	case f.given("timeout") && f.timeout <= 0:
-		return nil, usagef("--timeout: want more than zero")
+		return nil, exit.Usagef("--timeout: want more than zero")
 	case f.given("key") && (f.given("tz") || f.given("period-start")):
-		return nil, usagef("--tz and --period-start apply to --per only")
+		return nil, exit.Usagef("--tz and --period-start apply to --per only")
 	case f.given("key") && (f.key == "" || len(f.key) > simba.MaxKey):
-		return nil, usagef("--key has %d bytes; want 1 to %d", len(f.key), simba.MaxKey)
+		return nil, exit.Usagef("--key has %d bytes; want 1 to %d", len(f.key), simba.MaxKey)
 	case f.given("per") && per < time.Second:
-		return nil, usagef("--per: invalid value %v: want at least 1s", per)
+		return nil, exit.Usagef("--per: invalid value %v: want at least 1s", per)
 	case f.given("keep") && (f.keep < duration(job.MinKeep) || f.keep > duration(backend.MaxNoteLifetime)):
-		return nil, usagef("--keep: invalid value %v: want 1ms to ten years", time.Duration(f.keep))
+		return nil, exit.Usagef("--keep: invalid value %v: want 1ms to ten years", time.Duration(f.keep))
 	case f.given("keep") && f.keep < f.per:
-		return nil, usagef("--keep is shorter than --per, so CMD could run twice in a period")
+		return nil, exit.Usagef("--keep is shorter than --per, so CMD could run twice in a period")
 	case f.drain.duration > duration(backend.MaxNoteLifetime):
-		return nil, usagef("--drain: want at most ten years")
+		return nil, exit.Usagef("--drain: want at most ten years")
 	case f.start.weekday && per%week != 0:
-		return nil, usagef("--period-start has a day of the week, so --per must be whole weeks, such as 1w")
+		return nil, exit.Usagef("--period-start has a day of the week, so --per must be whole weeks, such as 1w")
 	}
 	zone, err := time.LoadLocation(f.zone)
 	if err != nil || zone == time.Local || f.zone == "localtime" {
-		return nil, usagef("--tz: invalid time zone %.64q: want a name such as Europe/Berlin or UTC", f.zone)
+		return nil, exit.Usagef("--tz: invalid time zone %.64q: want a name such as Europe/Berlin or UTC", f.zone)
 	}
 	return zone, checkSkippedCode(f.skippedCode)
 }
 
 // onceRunner is the state of one simba once.
 type onceRunner struct {
-	*cmdRunner
+	*runner.Runner
 	*onceFlags
 	conn   *connection
 	name   string
@@ -144,12 +146,13 @@ func (a *app) once(ctx context.Context, name string, cmd []string, f *onceFlags)
 	if err != nil {
 		return err
 	}
-	r := &onceRunner{cmdRunner: a.newCmdRunner(cmd, f.grace, c), onceFlags: f, conn: c, name: name, called: now}
+	r := &onceRunner{
+		Runner:    a.newRunner(c, f.grace, runner.Job{Kind: runner.Once, Args: cmd, Drains: f.drain.duration > 0}),
+		onceFlags: f, conn: c, name: name, called: now,
+	}
 	if f.per > 0 {
 		r.plain = plainPeriodOf(now, time.Duration(f.per), f.start.offset)
 	}
-	r.doubt = r.settle // there is only one run, so a signal at its end is no coincidence
-	r.drains = f.drain.duration > 0
 	err = r.complete(ctx)
 	r.saving.Wait()
 	if closing := c.disconnect(a.signals); closing != nil {
@@ -158,7 +161,7 @@ func (a *app) once(ctx context.Context, name string, cmd []string, f *onceFlags)
 	return err
 }
 
-func (r *onceRunner) logKey() *slog.Logger { return r.log.With("name", r.name, "key", r.key) }
+func (r *onceRunner) logKey() *slog.Logger { return r.Log.With("name", r.name, "key", r.key) }
 
 // complete runs CMD unless the key is complete, and returns the error with which simba exits.
 func (r *onceRunner) complete(ctx context.Context) error {
@@ -189,7 +192,7 @@ func (r *onceRunner) complete(ctx context.Context) error {
 	}
 	switch {
 	case err != nil:
-		return asStoreError(err)
+		return exit.FromStore(err)
 	case ranBefore:
 		r.logKey().Warn("simba: a call with a different --period-start, or without it, has completed this period, "+
 			"so CMD does not run; give all machines the same flags", "completed_key", r.plain.key)
@@ -198,7 +201,7 @@ func (r *onceRunner) complete(ctx context.Context) error {
 	default:
 		r.logSkip(ctx, result)
 	}
-	return &exitError{r.skippedCode, nil}
+	return exit.With(r.skippedCode, nil)
 }
 
 // saveStart saves in the background that the run of a period has begun.
@@ -206,7 +209,7 @@ func (r *onceRunner) saveStart() {
 	if r.per > 0 {
 		r.saving.Go(func() {
 			run := job.PeriodRun{Key: r.key, At: r.called, By: r.conn.SessionSnapshot().Label, Zone: r.zone}
-			if err := savePeriodRun(r.signals.stopRequested, r.conn, r.name, run); err != nil {
+			if err := savePeriodRun(r.Signals.StopRequested, r.conn, r.name, run); err != nil {
 				r.logKey().Info("simba: cannot save the time of this run", "err", err)
 			}
 		})
@@ -215,11 +218,11 @@ func (r *onceRunner) saveStart() {
 
 // runKey runs CMD, and returns nil if the key is to be recorded.
 func (r *onceRunner) runKey(ctx context.Context, t *simba.Term) error {
-	o := r.run(ctx, t, "SIMBA_KEY="+r.key)
-	if o.handover {
+	o := r.Run(ctx, t, "SIMBA_KEY="+r.key)
+	if o.Handover {
 		r.logKey().Warn("simba: CMD was stopped, so the key stays open")
 	}
-	return o.unfinished()
+	return o.Unfinished()
 }
 
 // logSkip says that the key is complete, and since when if that is known. For a period, that is the

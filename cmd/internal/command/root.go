@@ -11,13 +11,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/spf13/cobra"
 )
 
 // app is the state that all commands share.
 type app struct {
 	args    []string
-	signals *signals
+	signals *runner.Signals
 	metrics MetricsHandler // nil if this command has no metrics
 	global  globalFlags
 
@@ -28,7 +30,7 @@ type app struct {
 	recordStderr bool
 	startTimeout time.Duration // --timeout, if it also limits the wait for the store
 
-	// Tests widen defaultSettle and signalSpread, so that a stalled process cannot miss them.
+	// Tests widen the runner's waits for a signal, so that a stalled process cannot miss them.
 	settle, spread time.Duration
 }
 
@@ -125,7 +127,7 @@ func refuseUnknownShells(root *cobra.Command) {
 	}
 	completion.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return usagef("unknown shell %q; want one of %s", args[0], strings.Join(shells, ", "))
+			return exit.Usagef("unknown shell %q; want one of %s", args[0], strings.Join(shells, ", "))
 		}
 		return nil
 	}
@@ -144,7 +146,7 @@ func helpCommand() *cobra.Command {
 			case err != nil, len(rest) > 0 && !about.HasParent():
 				return unknownCommand(cmd.Root(), args[0])
 			case len(rest) > 0:
-				return usagef("%s has no command %q; see %[1]s --help", about.CommandPath(), rest[0])
+				return exit.Usagef("%s has no command %q; see %[1]s --help", about.CommandPath(), rest[0])
 			}
 			about.InitDefaultHelpFlag()
 			return about.Help()
@@ -165,7 +167,7 @@ func helpCommand() *cobra.Command {
 func runE(f func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := f(cmd.Context(), args); err != nil {
-			return toExitError(err)
+			return exit.From(err)
 		}
 		return nil
 	}

@@ -10,7 +10,8 @@ import (
 	_ "time/tzdata" // for machines and containers without time zones
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/spf13/cobra"
 )
 
@@ -119,21 +120,21 @@ func (f *scheduleFlags) when() (when simba.When, opts []simba.ScheduleOption, er
 	}
 	switch {
 	case len(kinds) == 0:
-		return when, nil, usagef("the schedule is missing; give one of --every, --rate and --cron")
+		return when, nil, exit.Usagef("the schedule is missing; give one of --every, --rate and --cron")
 	case len(kinds) > 1:
-		return when, nil, usagef("%s cannot be combined; give one of them", strings.Join(kinds, " and "))
+		return when, nil, exit.Usagef("%s cannot be combined; give one of them", strings.Join(kinds, " and "))
 	case given("cron") && !given("tz") && !strings.Contains(f.cron, "TZ=") && !strings.Contains(f.cron, "@every"):
-		return when, nil, usagef("--tz is missing; give the time zone of --cron, such as Europe/Berlin or UTC")
+		return when, nil, exit.Usagef("--tz is missing; give the time zone of --cron, such as Europe/Berlin or UTC")
 	case given("tz") && !given("cron"):
-		return when, nil, usagef("--tz applies to --cron only; remove it")
+		return when, nil, exit.Usagef("--tz applies to --cron only; remove it")
 	case given("backoff") && !given("attempts"):
-		return when, nil, usagef("--backoff applies to --attempts only; add the limit of attempts")
+		return when, nil, exit.Usagef("--backoff applies to --attempts only; add the limit of attempts")
 	case given("retry-within") && !given("attempts"):
-		return when, nil, usagef("--retry-within applies to --attempts only; add the limit of attempts")
+		return when, nil, exit.Usagef("--retry-within applies to --attempts only; add the limit of attempts")
 	case given("attempts") && given("every"):
-		return when, nil, usagef("--attempts applies to --rate and --cron only; --every runs CMD again in any case")
+		return when, nil, exit.Usagef("--attempts applies to --rate and --cron only; --every runs CMD again in any case")
 	case f.durable && given("every"):
-		return when, nil, usagef("--durable applies to --rate and --cron only; the times of --every depend on the end of the last run")
+		return when, nil, exit.Usagef("--durable applies to --rate and --cron only; the times of --every depend on the end of the last run")
 	}
 	switch kinds[0] {
 	case "--every":
@@ -193,16 +194,16 @@ func withFlagNames(err error, kind string) error {
 	if walk(err); len(problems) == 0 {
 		return nil
 	}
-	return &exitError{exitUsage, errors.Join(problems...)}
+	return exit.With(exit.Usage, errors.Join(problems...))
 }
 
 // scheduleRunner is the state of one simba schedule.
 type scheduleRunner struct {
-	*cmdRunner
+	*runner.Runner
 	once        sync.Once
-	interrupted chan struct{} // closed when ^C at the terminal has ended CMD
-	result      outcome       // of the interrupted run
-	draining    chan uint64   // has the token of the last term in which a drain has begun
+	interrupted chan struct{}  // closed when ^C at the terminal has ended CMD
+	result      runner.Outcome // of the interrupted run
+	draining    drains
 }
 
 func (a *app) schedule(ctx context.Context, name string, cmd []string, f *scheduleFlags) error {
@@ -214,16 +215,13 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 	if err != nil {
 		return err
 	}
+	job := runner.Job{Args: cmd, Drains: f.drain.duration > 0, Interval: time.Duration(max(f.every, f.rate))}
 	r := &scheduleRunner{
-		cmdRunner:   a.newCmdRunner(cmd, f.grace, c),
+		Runner:      a.newRunner(c, f.grace, job),
 		interrupted: make(chan struct{}),
-		draining:    make(chan uint64, 1),
 	}
-	if interval := time.Duration(max(f.every, f.rate)); interval > 0 { // frequent runs must keep their pace
-		r.settle, r.doubt = min(r.settle, interval/10), min(r.doubt, interval/10)
-	}
-	if r.drains = f.drain.duration > 0; r.drains {
-		if err := c.Subscribe(r.noteDrain); err != nil {
+	if r.Drains {
+		if err := c.Subscribe(r.draining.note); err != nil {
 			return errors.Join(err, c.disconnect(a.signals))
 		}
 	}
@@ -235,7 +233,7 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 	a.reportHolders(ctx, c, name)
 	select {
 	case <-r.interrupted:
-		err = r.result.error()
+		err = r.result.ExitError()
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	case <-s.Done():
@@ -248,41 +246,15 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 // runTick runs CMD once. The client logs the error that it returns.
 func (r *scheduleRunner) runTick(ctx context.Context, t *simba.Term) error {
 	tick := simba.TickOf(ctx)
-	o := r.run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
-	if o.exit.Interrupted {
+	o := r.Run(ctx, t, "SIMBA_TICK="+tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt))
+	if o.Exit.Interrupted {
 		r.once.Do(func() {
 			r.result = o
 			close(r.interrupted)
 		})
 	}
-	if o.handover {
-		r.awaitHandover(ctx, t)
+	if o.Handover {
+		r.draining.awaitHandover(ctx, t)
 	}
-	return o.unfinished()
-}
-
-// awaitHandover waits until the schedule knows of the handover. A signal to all processes can end CMD
-// before that, and the run would count as a failure and use up an attempt.
-func (r *scheduleRunner) awaitHandover(ctx context.Context, t *simba.Term) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case token := <-r.draining:
-			if token == t.Token() {
-				return
-			}
-		}
-	}
-}
-
-// noteDrain receives the events of the client.
-func (r *scheduleRunner) noteDrain(record observe.Record) {
-	if e, ok := record.Event.(observe.RunDraining); ok {
-		select {
-		case <-r.draining:
-		default:
-		}
-		r.draining <- e.Token
-	}
+	return o.Unfinished()
 }
