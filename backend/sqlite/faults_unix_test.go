@@ -113,3 +113,16 @@ func contendRole(p *roleProcess) error {
 	}
 	return c.Run(ctx)
 }
+
+// A careless copy over the folder truncates the mapped -shm file. Calls fail, and the process lives.
+func TestTruncatedSharedMemory(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "leases.db")
+	s := openStore(t, path, systemEnvironment())
+	session := s.OpenSession(time.Hour)
+	if err := os.Truncate(path+"-shm", 0); err != nil {
+		t.Fatal(err)
+	}
+	if r := <-s.StartAcquire(s.Ctx, session, "name"); r.Err == nil {
+		t.Error("the call has succeeded")
+	}
+}

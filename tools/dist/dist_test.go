@@ -4,10 +4,12 @@ import (
 	"archive/zip"
 	"bytes"
 	"debug/elf"
+	"errors"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -58,5 +60,20 @@ func TestZip(t *testing.T) {
 	}
 	if got, err := fs.ReadFile(r, "simba_v1/simba.exe"); string(got) != "program" {
 		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// setup-go would install exactly the patch release that go.mod names.
+func TestReleaseUsesTheNewestPatchOfGo(t *testing.T) {
+	module, err1 := os.ReadFile("../../go.mod")
+	workflow, err2 := os.ReadFile("../../.github/workflows/release.yml")
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	minor := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(string(module))[1]
+	for _, want := range []string{`go-version: "` + minor + `.x"`, "check-latest: true"} {
+		if !strings.Contains(string(workflow), want) {
+			t.Errorf("the release workflow lacks %s", want)
+		}
 	}
 }
