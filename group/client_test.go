@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/simbatest"
 )
 
@@ -237,5 +239,36 @@ func TestErrorOfAScheduledRunIsShown(t *testing.T) {
 		if err := g.Snapshot().LastErr; !errors.Is(err, errBroken) {
 			t.Errorf("the group shows the error %v", err)
 		}
+	})
+}
+
+// The store needs four renew intervals to read all seats.
+func TestJoinOnASlowStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := testclock.New(t)
+		leases := memory.New(memory.WithClock(clock))
+		defer leases.Close()
+		store := teststore.Intercept(leases, teststore.Before(func(ctx context.Context, call *teststore.Call) error {
+			if call.Method == "Inspect" {
+				select {
+				case <-testclock.After(time.Duration(len(call.Names)) * 20 * time.Millisecond):
+				case <-ctx.Done():
+				}
+			}
+			return ctx.Err()
+		}))
+		var workers []*worker
+		for range 2 {
+			client, err := simba.Open(t.Context(), store, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close(t.Context())
+			w := &worker{Process: &simbatest.Process{Client: client}, t: t}
+			w.share("g", 4)
+			workers = append(workers, w)
+		}
+		time.Sleep(time.Minute)
+		wantShares(t, "[2 2]", workers...)
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/batchsize"
 	"github.com/simba-go/simba/session"
 )
 
@@ -22,6 +23,9 @@ type look struct {
 	again     bool                      // something has changed during the look
 	scheduled actor.Timer
 	settling  bool // scheduled is for a change
+
+	limit  batchsize.Limit // of a read; it lasts from one look to the next
+	sentAt actor.Instant   // of the last read
 }
 
 // membersMayHaveChanged is called when the store reports that a process has joined or left. The member looks a little
@@ -111,9 +115,12 @@ func (l *look) holdersOf(names []string) []backend.Holder {
 	return holders
 }
 
+// batch returns the names for one read.
+func (l *look) batch() []string { return l.names[:min(len(l.names), l.limit.Size())] }
+
 func (g *group) readMore(ctx actor.Context) {
-	batch := g.look.names[:min(len(g.look.names), backend.MaxBatch)]
-	ctx.Send(g.Session, actor.NewRequest(session.Inspect{Names: batch}, lookReply{ctx.Self(), g.look.number}))
+	g.look.sentAt = ctx.Now()
+	ctx.Send(g.Session, actor.NewRequest(session.Inspect{Names: g.look.batch()}, lookReply{ctx.Self(), g.look.number}))
 }
 
 // inspected handles a part of the answer.
@@ -122,6 +129,9 @@ func (g *group) inspected(ctx actor.Context, m lookAnswer) {
 	if m.number != l.number {
 		return
 	}
+	l.limit.Observe(batchsize.Call{
+		Size: len(l.batch()), Took: ctx.Now().Sub(l.sentAt), Timeout: g.Params.RenewInterval, Failed: m.Err != nil,
+	})
 	if m.Err != nil {
 		l.names = nil
 		g.joinFailed(ctx, m.Err)
