@@ -119,3 +119,35 @@ func TestBackupHidesNoLoss(t *testing.T) {
 		})
 	}
 }
+
+// A backup does not start the time without grants again. A second restart does.
+func TestBackupWhileWithholding(t *testing.T) {
+	t.Parallel()
+	server, s, session := openUsed(t)
+	end := func() any {
+		drivertest.Eventually(t, "the store has reconnected", func() bool {
+			_, err := s.info(s.Ctx)
+			return err == nil
+		})
+		if o := s.TryAcquire(session, "name"); o.Withheld == 0 {
+			t.Fatalf("got %+v, want the lease withheld", o)
+		}
+		return s.admin("HGET", s.key("meta"), "until")
+	}
+	s.admin("SAVE")
+	restart(t, server)
+	first := end()
+	for range 2 {
+		s.dropBacklog()
+		s.backUp(server)
+		if got := end(); got != first {
+			t.Errorf("a backup has moved the end from %v to %v", first, got)
+		}
+	}
+	s.dropBacklog()
+	s.admin("SAVE")
+	restart(t, server)
+	if end() == first {
+		t.Error("the second restart has not moved the end")
+	}
+}

@@ -49,7 +49,7 @@ local function plan_withholding(duration, limit)
   local remaining = (ends or 0) - now
   length = tonumber(length) or 0
   -- If more remains than the whole length, the clock was set back, and the time starts again.
-  if known ~= server or remaining > length then
+  if known ~= server and not is_granting(known, 'withholder') or remaining > length then
     local sessions = redis.call('ZRANGEBYSCORE', SESSIONS, '(0', '+inf')
     length, inherited = duration, #sessions
     for _, id in ipairs(sessions) do
@@ -97,8 +97,11 @@ local function withheld_time(duration, limit)
   local remaining, length, inherited, server = plan_withholding(duration, limit)
   redis.call('HSET', META, 'withholding', server, 'until', to_text(now + remaining), 'withheld', to_text(length), 'inherited', inherited)
   redis.call('HDEL', META, 'process') -- so that no backup ends this time
-  if remaining > 0 then return remaining end
-  redis.call('HDEL', META, 'withholding')
+  if remaining > 0 then
+    redis.call('HSET', META, 'withholder', describe_process(server) or server) -- so that none starts it again
+    return remaining
+  end
+  redis.call('HDEL', META, 'withholding', 'withholder')
   redis.call('HSET', LEASES, '#granting', server, '#before', redis.call('HGET', LEASES, '#last') or 0)
   record_process(server)
   return 0

@@ -17,17 +17,19 @@ local function describe_process(server)
   return received and server .. ' ' .. run .. ' ' .. received
 end
 
--- Returns whether this server may grant leases. server is the field #granting.
+-- Returns whether this server may grant leases. server is the field #granting, whose process is
+-- described in the field 'process' of META. plan_withholding passes a different pair of fields, to
+-- learn whether this is still the server that has begun to withhold them.
 --
 -- A master without a replication backlog takes a new master_replid when a replica or a backup
 -- connects, and again when it drops the backlog. It has lost nothing if it is still the same process
 -- and has not been a replica since. A promotion sets master_replid2, and those two events clear it.
-local function is_granting(server)
+local function is_granting(server, field)
   if not (is_master() and server) then return false end
   if string.find(replication, server, 1, true) or not string.find(replication, 'master_replid:', 1, true) then
     return true
   end
-  local process = string.find(replication, 'master_replid2:0+%s') and redis.call('HGET', PREFIX .. 'meta', 'process')
+  local process = string.find(replication, 'master_replid2:0+%s') and redis.call('HGET', PREFIX .. 'meta', field or 'process')
   return process and process == describe_process(server)
 end
 
