@@ -24,7 +24,8 @@ var (
 	ErrPrivilege = backend.NewError(backend.ErrPermission, "the user lacks a privilege; docs/backends/mysql.md lists the privileges that it needs")
 	// ErrReadOnly means that the server is a replica, or refuses writes for another reason.
 	ErrReadOnly = errors.New("the server is read-only; connect to the primary")
-	// ErrLocked means that another transaction has kept a row locked for too long. The call had no effect.
+	// ErrLocked means that another transaction has kept a row locked for too long, or that the call
+	// has exceeded [Timeout]. The call had no effect.
 	ErrLocked = errors.New("not done, because another transaction keeps a row locked; look for it in information_schema.innodb_trx")
 	// ErrClock means that the server was started with --sysdate-is-now. Then its clock stops while a
 	// statement waits.
@@ -107,9 +108,16 @@ func (s *Store) wrapErr(err error) error {
 	return fmt.Errorf("simba: mysql: %s: %w", s.database, err)
 }
 
+// lateMessage is the error of a procedure that has exceeded [Timeout], for whatever reason.
+const lateMessage = "simba: the call waited too long for locks"
+
 // explain adds the matching error of this package to an error of the server.
 func explain(err error) error {
 	var e *mysql.MySQLError
+	if errors.As(err, &e) && e.Message == lateMessage && !errors.Is(err, ErrLocked) {
+		return backend.NewError(errors.Join(ErrLocked, err),
+			fmt.Sprintf("not done, because the call took more than %v: the server is slow, or rows were locked", Timeout))
+	}
 	if errors.As(err, &e) && errorsByNumber[e.Number] != nil && !errors.Is(err, errorsByNumber[e.Number]) {
 		return fmt.Errorf("%w (%w)", errorsByNumber[e.Number], err)
 	}

@@ -58,7 +58,11 @@ func TestManyRowsAreLocked(t *testing.T) {
 		}
 		lock.MustExec("ROLLBACK")
 	}
-	wantError(t, (<-done).Err, ErrLocked)
+	err = (<-done).Err
+	wantError(t, err, ErrLocked)
+	if !strings.Contains(err.Error(), "the server is slow, or") { // the procedure knows only the time
+		t.Errorf("got %q, want both possible causes", err)
+	}
 	for _, name := range names {
 		if h := s.Holder(name); h.Held {
 			t.Errorf("a call that failed had an effect: %+v", h)

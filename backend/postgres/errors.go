@@ -33,8 +33,10 @@ var (
 )
 
 var (
-	errLogin   = backend.NewError(backend.ErrPermission, "the server has refused the login")
-	errSetting = backend.NewError(backend.ErrURL, "a parameter of the URL is unknown to the driver and the server; remove it")
+	// errNoPrimary gives no advice: the driver has looked for a primary, which may be down.
+	errNoPrimary = backend.NewError(ErrReadOnly, "found no server that accepts writes")
+	errLogin     = backend.NewError(backend.ErrPermission, "the server has refused the login")
+	errSetting   = backend.NewError(backend.ErrURL, "a parameter of the URL is unknown to the driver and the server; remove it")
 )
 
 // errorsBySQLState maps the codes of the server to the errors of this package.
@@ -87,7 +89,7 @@ func (s *Store) wrapErr(err error) error {
 func explain(err error) error {
 	err = shortConnectError(err)
 	if errors.Is(err, pgconn.ErrReadOnlyConnection) && !errors.Is(err, ErrReadOnly) {
-		return fmt.Errorf("%w (%w)", ErrReadOnly, err)
+		return fmt.Errorf("%w (%w)", errNoPrimary, err)
 	}
 	var e *pgconn.PgError
 	if !errors.As(err, &e) {

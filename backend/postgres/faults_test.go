@@ -140,6 +140,9 @@ func TestReplica(t *testing.T) {
 	openStore(t, withHosts(replica.Addr, primary.Addr))
 	_, err = Open(drivertest.Context(t), withHosts(replica.Addr, "127.0.0.1:1"))
 	wantError(t, err, ErrReadOnly)
+	if contains(err, ErrReadOnly.Error()) || !contains(err, "refused (127.0.0.1:1)") {
+		t.Errorf("with a dead primary: got %q, want the reason of each host and no advice", err)
+	}
 
 	connect(t, primary).MustExec("ALTER SYSTEM SET default_transaction_read_only = on")
 	connect(t, primary).MustExec("SELECT pg_reload_conf()")

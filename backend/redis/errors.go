@@ -30,7 +30,7 @@ var (
 	// ErrPermission means that the user lacks a permission that the store needs.
 	ErrPermission = backend.NewError(backend.ErrPermission, "the user lacks a permission")
 	// ErrReplica means that the server is a replica, which accepts no writes.
-	ErrReplica = errors.New("the server is a replica; connect to the master, or through Sentinel")
+	ErrReplica = errors.New("the server is a replica; unless a failover is in progress, connect to the master, or through Sentinel")
 	// ErrInherited means that [Store.Migrate] cannot declare the namespace new, because it has older sessions.
 	ErrInherited = errors.New("the namespace has sessions from before this server started or took over, and their leases may still be valid")
 	// ErrReplicas means that too few replicas have confirmed a write. The outcome of the call is unknown.
