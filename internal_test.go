@@ -163,7 +163,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.RequestsFailed{Err: bad}, "WARN|requests of operators|name= err=bad"},
 		{observe.KeyForgotten{Name: "n"}, "WARN|forgotten an old key|name=n"},
 		{observe.StoreWarning{Cause: "data", Text: "lost"}, "WARN|needs attention|cause=data detail=lost"},
-		{observe.HolderExpired{Name: "n", Holder: "h"}, "WARN|not released in time|name=n holder=h"},
+		{observe.HolderExpired{Name: "n", Holder: "h"}, "WARN|without notice of a release|name=n holder=h"},
 		{time.Minute - 1, ""},
 		{observe.CallFailed{Operation: observe.Acquire}, ""}, {observe.CallFailed{Operation: observe.Acquire}, ""},
 		{observe.KeyForgotten{Name: "m"}, ""}, {observe.StoreWarning{Cause: "data"}, ""}, {observe.HolderExpired{Name: "m"}, ""},

@@ -30,7 +30,7 @@ func (l *eventLog) leaseEvent(r observe.Record) {
 	case observe.Revoked:
 		l.revoked(r.Kind, e)
 	case observe.HolderExpired:
-		l.warnLimited(r.Time, warning{"simba: took over a lease that was not released in time; its holder has probably died, or lost the store", clientWide},
+		l.warnLimited(r.Time, warning{"simba: took over a lease without notice of a release; its holder may have died, lost the store, or released it just now", clientWide},
 			"name", e.Name, "holder", e.Holder)
 	case observe.GroupBlocked:
 		l.warnings.begin(r.Time, blockedGroup(r))

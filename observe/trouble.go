@@ -22,7 +22,8 @@ type (
 	// CallsResumed says that a call of Operation has succeeded after a failure. There is none for [Watch].
 	CallsResumed struct{ Operation Operation }
 	// HolderExpired says that this client has won the lease Name no earlier than the session of its
-	// last Holder, a label, was due to expire. That process has probably died, or lost the store.
+	// last Holder, a label, was due to expire. That process may have died or lost the store,
+	// or may have released the lease since this client last polled.
 	// A client cannot tell each expiry from a release, so not each one has this event.
 	HolderExpired struct{ Name, Holder string }
 	// GroupUnblocked says that the cause of the last [GroupBlocked] is gone.

@@ -255,7 +255,7 @@ func describeClient(set func(level, string, error) (event, bool), e observe.Even
 	case observe.CallsResumed:
 		return set(good, "calls to the store succeed again: "+string(v.Operation), nil)
 	case observe.HolderExpired:
-		return set(warning, fmt.Sprintf("took over a lease that %q did not release in time; that process has probably died, or lost the store", v.Holder), nil)
+		return set(warning, fmt.Sprintf("took over a lease from %q without notice of a release; that process may have died, lost the store, or released it just now", v.Holder), nil)
 	case observe.GrantsWithheld:
 		return set(warning, fmt.Sprintf("the store grants no lease for %s, because earlier ones may still be valid", seconds(v.For)), nil)
 	case observe.EngineFailed:

@@ -225,7 +225,7 @@ var situations = []struct {
 		},
 	},
 	{
-		name: "the leader is killed every minute", alerts: "SimbaLeaderKeepsChanging", warning: "has probably died", mark: "has probably died",
+		name: "the leader is killed every minute", alerts: "SimbaLeaderKeepsChanging", warning: "may have died", mark: "may have died",
 		play: func(f *fleet) {
 			for i := range 24 {
 				f.must(f.start(fmt.Sprint("p", i)).Run("mailer", works))
