@@ -112,3 +112,13 @@ func TestCreatingTheDefaultFileWarnsOnce(t *testing.T) {
 		}
 	}
 }
+
+// A headless Service has no address while its server restarts.
+func TestTimeoutOutlastsAMissingHostName(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.hold("other", "x", time.Hour)
+		e.fail("Connect", &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "db", IsNotFound: true}})
+		time.AfterFunc(30*time.Second, func() { e.fail("", nil) })
+		e.expectAfter(time.Minute, "lock x --timeout 1m -- true", 75, "! WARN …no such host…", `! simba: …held by "other"…`)
+	})
+}

@@ -2,6 +2,7 @@ package stores
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/postgres"
+	"github.com/simba-go/simba/backend/sqlite"
 )
 
 func TestAClosedConnectionIsAnOutage(t *testing.T) {
@@ -62,12 +64,17 @@ func TestOutagesAndMistakes(t *testing.T) {
 		{"postgres", sqlState("3D000"), false},
 		{"postgres", postgres.ErrNoSchema, false},
 		{"postgres", noFile, false},
-		{"redis", &net.OpError{Err: &net.DNSError{IsNotFound: true}}, false},
+		{"redis", &net.OpError{Err: &net.DNSError{IsNotFound: true}}, true},
+		{"redis", errors.New("the Sentinel does not know the master_name"), true},
+		{"postgres", sqlState("53200"), true},
+		{"postgres", sqlState("XX000"), true},
+		{"mysql", errors.New("Error 1226: User has exceeded the 'max_user_connections' resource"), true},
 		{"redis", &net.OpError{Err: &net.DNSError{IsTimeout: true}}, true},
 		{"etcd", backend.ErrPermission, false},
 		{"nats", backend.ErrVersion, false},
 		{"s3", httpStatus(503), true},
 		{"s3", httpStatus(404), false},
+		{"sqlite", sqlite.ErrFull, true},
 		{"sqlite", context.DeadlineExceeded, false},
 	} {
 		if got := (Location{Kind: c.kind}).IsOutage(fmt.Errorf("wrapped: %w", c.err)); got != c.outage {
