@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testprocess"
 )
 
 // asCommand is the variable that makes the test binary the command.
@@ -157,3 +158,5 @@ func checkFree(t *testing.T, url string) {
 		t.Errorf("the holder ended with %v, want the exit code 76", err)
 	}
 }
+
+func TestGuardInitializesNoStore(t *testing.T) { testprocess.CheckLightGuard(t, os.Args[0]) }

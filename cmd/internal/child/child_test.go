@@ -28,6 +28,14 @@ const testTimeout = 30 * time.Second
 // roles has the programs that the test binary can be, by the value of roleVar.
 var roles = map[string]func(*testing.M){roleParent: func(*testing.M) { parentMain() }}
 
+// Variables are initialized before init runs, so a fake guard can hide its arguments from it.
+var _ = func() bool {
+	if os.Getenv(guardVar) != "" {
+		os.Args = os.Args[:1]
+	}
+	return true
+}()
+
 func TestMain(m *testing.M) {
 	if fake := roles[os.Getenv(guardVar)]; fake != nil {
 		fake(m)

@@ -4,15 +4,11 @@ import (
 	"encoding/binary"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
-
-// willTimeout limits how long the function of OnDeath keeps a guard alive.
-const willTimeout = 10 * time.Second
 
 // A groupCount counts the commands of one process that may still have a process. It is an eventfd that
 // all guards share, or -1. A command counts from before its start until its end is proven: by this
@@ -41,18 +37,14 @@ func (c groupCount) isZero() bool {
 	}
 }
 
-// executeWill calls the function of OnDeath if this guard is the last one of a process that has died.
-// The control socket has closed, and the guard has no child left.
-func (l launch) executeWill() {
+// claimWill reports whether this guard has a will, and is the last one of a process that has died.
+// Call it once, when the control socket has closed and the guard has no child left.
+func (l launch) claimWill() bool {
 	if !isSubreaper() || !becomesOrphan(l.Parent) {
-		return
+		return false
 	}
 	l.count.remove()
-	if afterDeath == nil || len(l.Will) == 0 || !l.count.isZero() {
-		return
-	}
-	time.AfterFunc(willTimeout, func() { _ = syscall.Kill(0, syscall.SIGKILL) })
-	afterDeath(l.Will)
+	return len(l.Will) > 0 && l.count.isZero()
 }
 
 // isSubreaper reports whether having no child proves that no descendant is left.

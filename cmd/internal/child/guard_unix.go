@@ -20,26 +20,41 @@ const (
 	guardArg  = "__guard-process-group-for"
 
 	guardMisuse = 64
+
+	// willTimeout limits how long the function of OnDeath keeps a guard alive.
+	willTimeout = 10 * time.Second
 )
 
-// RunGuard makes this process the guard of a command's process group if it was started as one, and then never returns. Programs
-// that use [Start] must call it first in main, and tests first in TestMain.
-//
-// The guard starts the command, and survives the signals that the terminal and [Process.Stop] send to
-// their group. When the control socket closes or the deadline passes, it kills the command's
-// processes and itself.
-func RunGuard() {
+// Guards and keepers do their work here, so that they do not initialize the packages of the stores.
+// Go initializes a package soon after its imports, so this one must import few; a test of each
+// command checks the order.
+func init() {
 	if len(os.Args) == 3 && os.Args[1] == guardArg {
-		guard()
+		dueWill = guard()
 	}
 	if len(os.Args) == 2 && os.Args[1] == keeperArg {
 		keepPipes()
 	}
-	canBeKeeper = true
 }
 
-// guard does the work of RunGuard.
-func guard() {
+// dueWill is the argument for the function of OnDeath, if this process is a guard that must call it.
+var dueWill []byte
+
+// RunGuard finishes the work of a guard if this process was started as one, and then never returns.
+// Programs that use [Start] must call it first in main, and tests first in TestMain.
+func RunGuard() {
+	if dueWill != nil {
+		if afterDeath != nil {
+			afterDeath(dueWill)
+		}
+		killOwnGroup()
+	}
+}
+
+// guard starts the command, and survives the signals that the terminal and [Process.Stop] send to
+// their group. When the control socket closes or the deadline passes, it kills the command's
+// processes and itself. It returns only if a will is due, which needs the other packages.
+func guard() (will []byte) {
 	renameSelf(guardName)
 	report{Kind: guardReady}.send()
 	l, streams, err := receiveLaunch()
@@ -70,9 +85,15 @@ func guard() {
 	for end := time.Now().Add(killTimeout); !isClosed(childless) && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		killDescendants(os.Getpid(), pid)
 	}
-	if !expired && isClosed(childless) {
-		l.executeWill()
+	if expired || !isClosed(childless) || !l.claimWill() {
+		killOwnGroup()
 	}
+	time.AfterFunc(willTimeout, killOwnGroup)
+	return l.Will
+}
+
+// killOwnGroup does not return.
+func killOwnGroup() {
 	for {
 		_ = syscall.Kill(0, syscall.SIGKILL) // the group, which includes this process
 	}

@@ -51,13 +51,7 @@ func (k *PipeKeeper) Keep(readers ...*os.File) error {
 	return k.send(readers)
 }
 
-// canBeKeeper says that this program calls [RunGuard]. Any other would start copies of itself.
-var canBeKeeper bool
-
 func (k *PipeKeeper) start() error {
-	if !canBeKeeper {
-		return errors.New("simba: this program has not called RunGuard, so it cannot keep pipes")
-	}
 	theirs, ours, err := controlSockets()
 	if err != nil {
 		return err

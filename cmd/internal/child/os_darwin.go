@@ -74,5 +74,5 @@ func groupProcs(pgid int) []proc {
 	return procs
 }
 
-// executeWill does nothing: a process that has left the group may still work.
-func (launch) executeWill() {}
+// claimWill is always false: a process that has left the group may still work.
+func (launch) claimWill() bool { return false }

@@ -195,3 +195,5 @@ func (w *testEnv) waitFor(what string, ok func() bool) {
 	w.t.Helper()
 	testprocess.Eventually(w.t, what, ok)
 }
+
+func TestGuardInitializesNoStore(t *testing.T) { testprocess.CheckLightGuard(t, binary) }
