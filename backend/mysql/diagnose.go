@@ -29,6 +29,8 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 		"SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Slaves_connected', " +
 			"'Rpl_semi_sync_master_status', 'Rpl_semi_sync_source_status')",
 		"SELECT 'replicas', COUNT(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'",
+		"SELECT 'user_limit', @@max_user_connections", // that of the account, if it has one
+		"SELECT 'user_connections', COUNT(*) FROM information_schema.processlist WHERE user = SUBSTRING_INDEX(USER(), '@', 1)",
 		replicaStatus,
 	} {
 		if err := s.readSettings(ctx, settings, statement); err != nil {
@@ -102,12 +104,17 @@ func diagnose(settings map[string]string, migrated bool) []backend.Finding {
 	}
 	used, _ := strconv.Atoi(settings["Threads_connected"])
 	limit, _ := strconv.Atoi(settings["max_connections"])
+	advice := "raise max_connections"
+	usedByUser, _ := strconv.Atoi(settings["user_connections"])
+	if userLimit, _ := strconv.Atoi(settings["user_limit"]); userLimit > 0 && usedByUser*limit > used*userLimit {
+		used, limit, advice = usedByUser, userLimit, "raise MAX_USER_CONNECTIONS"
+	}
 	connections := backend.Finding{
 		Check: "connections", Status: backend.OK,
 		Text: fmt.Sprintf("%d of %d in use; each process needs up to %d", used, limit, mainConns+renewalConns),
 	}
 	if used > limit*8/10 {
-		connections.Status, connections.Advice = backend.Warning, "raise max_connections"
+		connections.Status, connections.Advice = backend.Warning, advice
 	}
 	return append(findings, connections)
 }

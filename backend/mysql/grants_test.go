@@ -80,3 +80,11 @@ func TestMigrationKeepsGrants(t *testing.T) {
 		})
 	}
 }
+
+func TestDoctorKnowsTheLimitOfTheUser(t *testing.T) {
+	url := newDatabase(t, server.For(t))
+	userURL := newUser(t, url, "ALL ON *")
+	user, _, _ := strings.Cut(strings.TrimPrefix(userURL, scheme), "@")
+	connect(t, url).MustExec("ALTER USER " + user + " WITH MAX_USER_CONNECTIONS 2")
+	openStore(t, userURL).WantFinding("connections", backend.Warning)
+}

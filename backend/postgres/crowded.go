@@ -30,11 +30,22 @@ const (
 	fullPatience = 5 * time.Second
 )
 
-// crowdedSQL returns whether less than a tenth of the connections are free, and fewer than 10.
-const crowdedSQL = `SELECT total - reserved - used < least(total / 10, 10) FROM (
-	SELECT current_setting('max_connections')::int AS total, count(*) AS used,
-		current_setting('superuser_reserved_connections')::int AS reserved
-	FROM pg_catalog.pg_stat_get_activity(NULL) WHERE datid IS NOT NULL) c`
+// limitsSQL is a table of the limits on connections: the server's, the role's and the database's.
+// The last two are -1 if they are not set, and do not apply to a superuser.
+const limitsSQL = `(SELECT l.* FROM pg_catalog.pg_roles r, pg_catalog.pg_database d,
+	LATERAL (SELECT count(*) AS of_server,
+			count(*) FILTER (WHERE usesysid = r.oid) AS of_role,
+			count(*) FILTER (WHERE datid = d.oid) AS of_database
+		FROM pg_catalog.pg_stat_get_activity(NULL) WHERE datid IS NOT NULL) c,
+	LATERAL (VALUES
+		('', current_setting('max_connections')::int, current_setting('superuser_reserved_connections')::int, of_server),
+		('role', r.rolconnlimit, 0, of_role),
+		('database', d.datconnlimit, 0, of_database)) l (account, total, reserved, used)
+	WHERE r.rolname = session_user AND d.datname = current_database()
+		AND (account = '' OR total >= 0 AND NOT r.rolsuper)) limits`
+
+// crowdedSQL returns whether a limit leaves no connection free, or less than a tenth and fewer than 10.
+const crowdedSQL = `SELECT bool_or(total - reserved - used < greatest(1, least(total / 10, 10))) FROM ` + limitsSQL
 
 // isCrowded reports whether the server has few free connections. It is false if the query fails.
 func isCrowded(ctx context.Context, conn *pgx.Conn) (crowded bool) {

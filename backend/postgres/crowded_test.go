@@ -2,8 +2,10 @@ package postgres
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,4 +82,34 @@ func TestDoctorWarnsOfACrowdedServer(t *testing.T) {
 	if err != nil || f.Status != backend.Warning || f.Advice == "" {
 		t.Errorf("got %+v, %v; want a warning with advice", f, err)
 	}
+}
+
+// Waiting processes leave room for a further one, within the limit of the role or of the database.
+func TestCrowdedAccount(t *testing.T) {
+	for name, limit := range map[string]int{"ROLE app": 20, "DATABASE postgres": 8} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db, err := servers.Postgres()
+			servers.Check(t, err)
+			t.Cleanup(func() { db.Stop() })
+			url, o := newSchema(t, db)
+			admin := connect(t, db)
+			admin.MustExec(o.expand(`CREATE ROLE app LOGIN; GRANT USAGE ON SCHEMA {{schema}} TO app;
+				GRANT ALL ON ALL TABLES IN SCHEMA {{schema}} TO app`))
+			admin.MustExec(fmt.Sprintf("ALTER %s CONNECTION LIMIT %d", name, limit))
+			admin.Close(t.Context())
+			url = strings.Replace(url, "postgres@", "app@", 1)
+			for range limit / 2 {
+				s := openStore(t, url)
+				s.listener.options.Logger = slog.New(slog.DiscardHandler)
+				s.StartWatch("free").Expect("free")
+			}
+			openStore(t, url).OpenSession(time.Hour)
+		})
+	}
+}
+
+func TestDoctorKnowsTheLimitOfTheRole(t *testing.T) {
+	t.Parallel()
+	limitedStore(t, 1).WantFinding("connections", backend.Warning)
 }

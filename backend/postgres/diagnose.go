@@ -17,9 +17,10 @@ type configuration struct {
 	unlogged                     int // tables that a crash empties
 	fullPageWrites               bool
 	standbys                     int
-	slots                        int // physical replication slots that no replica uses now
-	used, limit                  int // connections
-	needed                       int // connections of a process
+	slots                        int    // physical replication slots that no replica uses now
+	used, limit                  int    // connections
+	account                      string // "role" or "database" if the limit is not that of the server
+	needed                       int    // connections of a process
 }
 
 const readConfiguration = `SELECT split_part(current_setting('server_version'), ' ', 1), current_setting('fsync'), current_setting('synchronous_standby_names'),
@@ -37,6 +38,9 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	if err != nil {
 		return nil, err
 	}
+	// If the user may not read these catalogs, the limit of the server stays.
+	_, _ = s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&c.account, &c.used, &c.limit) },
+		"SELECT account, used, total FROM "+limitsSQL+" ORDER BY used::float / greatest(total, 1) DESC LIMIT 1")
 	c.needed = int(s.mainPool.Config().MaxConns) + renewalConns + 1
 	notifications, err := s.diagnoseNotifications(ctx)
 	if err != nil {
@@ -143,6 +147,9 @@ func (c configuration) connections() backend.Finding {
 		Text: fmt.Sprintf("%d of %d in use; each process needs up to %d", c.used, c.limit, c.needed)}
 	if c.used > c.limit*8/10 {
 		f.Status, f.Advice = backend.Warning, "raise max_connections, or use a pooler"
+		if c.account != "" {
+			f.Advice = "raise the CONNECTION LIMIT of the " + c.account + ", or use a pooler"
+		}
 	}
 	return f
 }
