@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 const (
@@ -27,6 +29,7 @@ const (
 type login struct {
 	store          *Store
 	user, password string
+	file           *passwordfile.File        // replaces password, unless it is nil
 	token          atomic.Pointer[authToken] // nil before the first login
 
 	mu   sync.Mutex
@@ -138,9 +141,13 @@ func (l *login) refresh(old *authToken) *loginAttempt {
 func (l *login) authenticate(ctx context.Context) (token string, err error) {
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, loggingIn{}, true), loginTimeout)
 	defer cancel()
+	password := l.password
+	if l.file != nil {
+		password = l.file.Password()
+	}
 	err = l.store.repeat(ctx, func() error {
 		return l.store.send(ctx, func(ctx context.Context) error {
-			answer, err := l.store.client.Authenticate(ctx, l.user, l.password)
+			answer, err := l.store.client.Authenticate(ctx, l.user, password)
 			if err == nil {
 				token = answer.Token
 			}

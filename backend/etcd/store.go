@@ -27,6 +27,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/pace"
 	"github.com/simba-go/simba/backend/internal/room"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // Store stores the leases of one namespace in an etcd cluster. It is safe for concurrent use, and all clients of a process can share
@@ -83,7 +84,8 @@ type Options struct {
 	// waits for its own lease duration. In a URL, it is max_lease.
 	MaxLease time.Duration
 
-	tlsFiles *hosturl.TLSFiles // from which TLS was loaded, if the options come from a URL
+	tlsFiles     *hosturl.TLSFiles  // from which TLS was loaded, if the options come from a URL
+	passwordFile *passwordfile.File // from which Password was read; may be nil
 }
 
 // Open opens a namespace of the cluster at a URL:
@@ -101,6 +103,7 @@ func Open(ctx context.Context, url string) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("simba: etcd: %w", err)
 	}
+	options.passwordFile = passwordfile.FromContext(ctx)
 	return New(ctx, endpoints, options)
 }
 
@@ -173,7 +176,7 @@ func newStore(endpoints []string, options Options) (*Store, error) {
 	}
 	s.tokens.wall = func() int64 { return time.Now().UnixMicro() }
 	if options.User != "" && options.Password != "" {
-		s.login = &login{store: s, user: options.User, password: options.Password}
+		s.login = &login{store: s, user: options.User, password: options.Password, file: options.passwordFile}
 		dial = append(dial, grpc.WithPerRPCCredentials(s.login))
 	}
 	if options.TLS != nil {

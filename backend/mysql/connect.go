@@ -12,6 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // Timeout is the server's time limit for one call. The driver does not cancel a call at the server when
@@ -41,7 +42,9 @@ func seconds(d time.Duration) string { return fmt.Sprint(int(d.Seconds())) }
 // connector opens connections with the settings and the isolation level that the procedures need.
 type connector struct {
 	driver.Connector
-	timeout time.Duration // for connecting and logging in; the driver's own timeout does not include the login
+	config       *mysql.Config
+	passwordFile *passwordfile.File // may be nil
+	timeout      time.Duration      // for connecting and logging in; the driver's own timeout does not include the login
 
 	connected atomic.Bool // set by each new connection; see Store.checkWitnessAfterConnect
 }
@@ -69,14 +72,14 @@ func newConnector(config *mysql.Config, options ...mysql.Option) (*connector, er
 	}
 	c.Params = params
 	inner, err := mysql.NewConnector(c)
-	return &connector{Connector: inner, timeout: c.Timeout}, err
+	return &connector{Connector: inner, config: c, timeout: c.Timeout}, err
 }
 
 // Connect implements [driver.Connector].
 func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	conn, err := c.Connector.Connect(ctx)
+	conn, err := c.logIn(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -87,4 +90,18 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	}
 	c.connected.Store(true)
 	return conn, nil
+}
+
+// logIn connects with the current password. The driver has only one hook, which reads the files for TLS.
+func (c *connector) logIn(ctx context.Context) (driver.Conn, error) {
+	if c.passwordFile == nil {
+		return c.Connector.Connect(ctx)
+	}
+	config := c.config.Clone()
+	config.Passwd = c.passwordFile.Password()
+	current, err := mysql.NewConnector(config)
+	if err != nil {
+		return nil, err
+	}
+	return current.Connect(ctx)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // Store keeps leases in a MySQL or MariaDB database. It is safe for concurrent use. All clients of a
@@ -86,6 +87,7 @@ func New(ctx context.Context, config *mysql.Config) (*Store, error) {
 	if err != nil {
 		return nil, invalid(err)
 	}
+	c.passwordFile = passwordfile.FromContext(ctx)
 	s := &Store{database: databaseOf(config), connector: c, mainPool: newPool(c, mainConns), renewPool: newPool(c, renewalConns)}
 	s.acquire, s.release = &statement{sql: placeholders.Replace(acquireSQL)}, &statement{sql: releaseSQL}
 	s.lifetime, s.end = context.WithCancelCause(context.Background())

@@ -158,3 +158,30 @@ func TestThreeReplicas(t *testing.T) {
 		t.Errorf("30 names were won %d times", won)
 	}
 }
+
+// account accepts one user with a password, or a token if user is empty.
+type account struct {
+	user   string
+	secret atomic.Value
+}
+
+func (a *account) Check(c server.ClientAuthentication) bool {
+	if a.user == "" {
+		return c.GetOpts().Token == a.secret.Load()
+	}
+	return c.GetOpts().Username == a.user && c.GetOpts().Password == a.secret.Load()
+}
+
+func TestPasswordFile(t *testing.T) {
+	t.Parallel()
+	for prefix, user := range map[string]string{"nats://app@": "app", "nats://": ""} {
+		options, a := serverOptions(t.TempDir(), -1), &account{user: user}
+		a.secret.Store(drivertest.FirstPassword)
+		options.CustomClientAuthentication = a
+		network := drivertest.NewProxy(t, startWith(t, options).Addr().String())
+		drivertest.CheckRotation(t, prefix+network.Addr+"?", func() {
+			a.secret.Store(drivertest.SecondPassword)
+			network.Cut()
+		})
+	}
+}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	neturl "net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
 	"github.com/simba-go/simba/backend/internal/lifetime"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // answerTimeout is how long a server has for a handshake, a ping, or the first attempt of a request.
@@ -29,6 +32,9 @@ func connect(ctx context.Context, url string) (*nats.Conn, Options, error) {
 	servers, settings, options, err := parseURL(url)
 	if err != nil {
 		return nil, options, fmt.Errorf("simba: nats: %w: %w", ErrURL, err)
+	}
+	if file := passwordfile.FromContext(ctx); file != nil {
+		servers, settings = usePasswordFile(file, servers, settings)
 	}
 	settings = append(settings, nats.Name("simba"), nats.MaxReconnects(-1),
 		nats.ReconnectWait(250*time.Millisecond), nats.ReconnectJitter(250*time.Millisecond, 500*time.Millisecond),
@@ -52,6 +58,21 @@ func connect(ctx context.Context, url string) (*nats.Conn, Options, error) {
 
 // userInfo matches the credentials in the result of parseServers.
 var userInfo = regexp.MustCompile(`//[^,]*@`)
+
+// usePasswordFile replaces the credentials in servers with a setting that reads the file for each
+// connection. The library has one such setting, so servers with different users keep theirs.
+func usePasswordFile(file *passwordfile.File, servers string, settings []nats.Option) (string, []nats.Option) {
+	first, _, _ := strings.Cut(servers, ",")
+	u, err := neturl.Parse(first)
+	if err != nil || len(slices.Compact(userInfo.FindAllString(servers, -1))) != 1 {
+		return servers, settings
+	}
+	login := nats.TokenHandler(file.Password)
+	if _, hasPassword := u.User.Password(); hasPassword {
+		login = nats.UserInfoHandler(func() (string, string) { return u.User.Username(), file.Password() })
+	}
+	return userInfo.ReplaceAllString(servers, "//"), append(settings, login)
+}
 
 // dial is [nats.Connect] with a context. A connection that succeeds too late is closed.
 func dial(ctx context.Context, servers string, settings []nats.Option) (*nats.Conn, error) {

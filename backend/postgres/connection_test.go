@@ -217,7 +217,7 @@ func TestSettingsOfConnections(t *testing.T) {
 	if c := withMaxConns(config, 2); c.MaxConns != 2 || c.MinConns+c.MinIdleConns != 0 || config.MaxConns != 9 {
 		t.Errorf("got %+v from %+v", c, config)
 	}
-	l := newListener(config, Options{Direct: "postgres://u@127.0.0.1:2/d?pgbouncer=true"})
+	l, _ := newListener(config, Options{Direct: "postgres://u@127.0.0.1:2/d?pgbouncer=true"}, nil)
 	if got := fmt.Sprint(l.config.Port, l.config.RuntimeParams, l.config.DefaultQueryExecMode); got != "2 map[application_name:simba] exec" {
 		t.Errorf("the direct connection has %s", got)
 	}
@@ -269,7 +269,7 @@ func TestExplainedErrors(t *testing.T) {
 		{&connectError{"x", fromServer("42704", "no such setting", "")}, errSetting, "%v (%v)"},
 		{&connectError{"x", fromServer("53300", "too many clients", "")}, nil, "%v"},
 		{fromServer("40P01", "deadlock", ""), ErrLocked, "%v (%v)"},
-		{pgconn.ErrReadOnlyConnection, ErrReadOnly, "%v (%v)"},
+		{pgconn.ErrReadOnlyConnection, errNoPrimary, "%v (%v)"},
 		{&tls.CertificateVerificationError{Err: io.EOF}, nil, "%v; use the host name in the server's certificate, and name its CA with sslrootcert=FILE"},
 	} {
 		want := fmt.Sprintf(tt.text, tt.err)

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // rereadCredentials returns a hook that reads the files of passwords and CAs for each connection,
@@ -45,6 +47,35 @@ func rereadCredentials(url string) beforeConnect {
 		}
 		return nil
 	}
+}
+
+// withPasswordFile returns a hook that calls before, and then sets the current password of the
+// file, unless that is nil.
+func withPasswordFile(before beforeConnect, file *passwordfile.File) beforeConnect {
+	return func(ctx context.Context, c *pgx.ConnConfig) error {
+		err := before(ctx, c)
+		if file != nil {
+			c.Password = file.Password()
+		}
+		return err
+	}
+}
+
+// parseDirect returns the configuration of the direct URL, and the hook for its
+// connections. A direct URL with the main user and no password shares the file of the main URL.
+func parseDirect(url, mainUser string, mainFile *passwordfile.File) (*pgx.ConnConfig, beforeConnect, error) {
+	url, file, err := passwordfile.Resolve("postgres", url)
+	if err != nil {
+		return nil, nil, err
+	}
+	config, err := parseWithCAs(url, pgx.ParseConfig)
+	if err != nil {
+		return nil, nil, invalid(withoutURL(err))
+	}
+	if config.Password == "" && config.User == mainUser {
+		file = mainFile
+	}
+	return config, withPasswordFile(rereadCredentials(url), file), adoptParameters(config)
 }
 
 // tlsConfigs returns the TLS configurations of all hosts.

@@ -18,6 +18,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // Store keeps leases in a PostgreSQL database. It is safe for concurrent use. All clients of a process
@@ -81,7 +82,7 @@ func Open(ctx context.Context, url string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.BeforeConnect = rereadCredentials(url)
+	config.BeforeConnect = withPasswordFile(rereadCredentials(url), passwordfile.FromContext(ctx))
 	return newStore(ctx, config, options, nil)
 }
 
@@ -100,12 +101,16 @@ func New(ctx context.Context, p *pgxpool.Pool, options Options) (*Store, error) 
 
 // newStore returns a connected store. callerPool is nil for a store that opens all of its pools itself.
 func newStore(ctx context.Context, config *pgxpool.Config, options Options, callerPool *pgxpool.Pool) (*Store, error) {
+	listener, err := newListener(config, options, passwordfile.FromContext(ctx))
+	if err != nil {
+		return nil, err
+	}
 	c := config.ConnConfig
 	s := &Store{database: fmt.Sprintf("%s:%d/%s", c.Host, c.Port, c.Database), options: options, ignoredSchema: ignoredSchema(c, options)}
 	s.lifetime, s.end = context.WithCancelCause(context.Background())
 	s.acquireAgain = strings.ReplaceAll(acquireAgain, "SCHEMA", options.quotedSchema())
 	s.releaseAgain = strings.ReplaceAll(releaseAgain, "SCHEMA", options.quotedSchema())
-	s.listener = newListener(config, options)
+	s.listener = listener
 	s.notifier = newNotifier(s.sendNotify)
 	s.handovers = newNotifier(s.sendHandovers)
 	s.handovers.delay = 0

@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/pollwatch"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // Watch implements [backend.Watcher]. It reports a release by any process when the server's
@@ -81,19 +82,21 @@ type listener struct {
 	warned    sync.Once
 }
 
-func newListener(config *pgxpool.Config, o Options) *listener {
+func newListener(config *pgxpool.Config, o Options, file *passwordfile.File) (*listener, error) {
 	l := &listener{
 		config: config.ConnConfig.Copy(), beforeConnect: useFirstHost(config.BeforeConnect), options: o,
 		deliveryTimeout: deliveryTimeout, pingAfter: pingAfter, pingTimeout: Timeout, crowdedTime: crowdedTime,
 	}
 	if o.Direct != "" {
-		l.config, _ = parseWithCAs(o.Direct, pgx.ParseConfig) // options.check has parsed it before
-		_ = adoptParameters(l.config)
-		l.beforeConnect = useFirstHost(rereadCredentials(o.Direct)) // the caller's hook belongs to the main URL
+		direct, before, err := parseDirect(o.Direct, l.config.User, file)
+		if err != nil {
+			return nil, err
+		}
+		l.config, l.beforeConnect = direct, useFirstHost(before) // the caller's hook belongs to the main URL
 	}
 	setDefaults(l.config, nil)
 	l.config.DefaultQueryExecMode = pgx.QueryExecModeExec
-	return l
+	return l, nil
 }
 
 // errNotDelivered means that the connection does not receive notifications.

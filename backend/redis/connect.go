@@ -8,6 +8,8 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // renewalConns is the size of the connection pool for renewals. One connection would do, but a renewal whose answer is lost
@@ -21,6 +23,21 @@ type clientConfig struct {
 	single   *goredis.Options
 	sentinel *goredis.FailoverOptions
 	cluster  *goredis.ClusterOptions
+}
+
+// usePasswordFile makes each connection to a server log in with the current password of the file.
+func (config clientConfig) usePasswordFile(file *passwordfile.File) {
+	provider := func(user string) func() (string, string) {
+		return func() (string, string) { return user, file.Password() }
+	}
+	switch {
+	case config.sentinel != nil:
+		config.sentinel.CredentialsProvider = provider(config.sentinel.Username)
+	case config.cluster != nil:
+		config.cluster.CredentialsProvider = provider(config.cluster.Username)
+	default:
+		config.single.CredentialsProvider = provider(config.single.Username)
+	}
 }
 
 // failoverAddr is the address in the options of a client from [goredis.NewFailoverClient].

@@ -16,6 +16,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/maxlease"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // Store stores the leases of one namespace. It is safe for concurrent use, and all clients of a process can share one.
@@ -162,6 +163,9 @@ func open(ctx context.Context, config clientConfig) (*Store, error) {
 	}
 	s.keys = []string{s.key(""), s.key("leases")}
 	s.lifetime, s.cancel = context.WithCancel(context.Background())
+	if file := passwordfile.FromContext(ctx); file != nil {
+		config.usePasswordFile(file)
+	}
 	s.router = config.newRouter(s.lifetime, namespace)
 	if err := s.checkServer(ctx, config.cluster != nil, config.options.OptionalFailoverDetection); err != nil {
 		return nil, errors.Join(err, s.Close())

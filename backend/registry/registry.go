@@ -10,7 +10,7 @@
 // a file with the literal name exists, it stays in use, with a warning to slog.Default().
 //
 // The parameter password_file=PATH takes the password from a file with one line, as in
-// "redis://app@cache:6379?password_file=/run/secrets/redis". The file is read when the store is opened.
+// "redis://app@cache:6379?password_file=/run/secrets/redis". Simba's stores read it again for each login.
 //
 // The URL "memory:" always works. It opens a new store that no other process can see.
 package registry
@@ -93,11 +93,11 @@ func Usages() []string {
 // Open opens the store at url. ctx bounds this call only. The error does not show the password, and
 // matches [backend.ErrURL] if the URL is invalid.
 func Open(ctx context.Context, url string) (Store, error) {
-	s, url, err := resolve(url)
+	s, url, file, err := resolve(url)
 	if err != nil {
 		return nil, err
 	}
-	store, err := s.Open(ctx, url)
+	store, err := s.Open(passwordfile.NewContext(ctx, file), url)
 	if err != nil {
 		return nil, redact.Error(err, url)
 	}
@@ -107,7 +107,7 @@ func Open(ctx context.Context, url string) (Store, error) {
 // Migrate prepares the store at url or brings it up to date, like simba migrate. Its errors are like
 // those of [Open].
 func Migrate(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
-	s, url, err := resolve(url)
+	s, url, _, err := resolve(url)
 	if err != nil || s.Migrate == nil {
 		return backend.Migration{}, err
 	}
@@ -115,15 +115,16 @@ func Migrate(ctx context.Context, url string, options backend.MigrateOptions) (b
 	return m, redact.Error(err, url)
 }
 
-// resolve returns the kind of store that a URL names, and the URL to give it.
-func resolve(url string) (Scheme, string, error) {
+// resolve returns the kind of store that a URL names, the URL to give it, and its password_file.
+func resolve(url string) (Scheme, string, *passwordfile.File, error) {
 	url, warning := setting.StoreURL(url)
 	if warning != "" {
 		slog.Warn(warning)
 	}
 	s, err := Lookup(url)
-	if err == nil {
-		url, err = passwordfile.Resolve(s.Names[0], url)
+	if err != nil {
+		return s, "", nil, err
 	}
-	return s, url, err
+	url, file, err := passwordfile.Resolve(s.Names[0], url)
+	return s, url, file, err
 }

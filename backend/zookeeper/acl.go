@@ -34,18 +34,34 @@ func newACL(user, password string) (acl, error) {
 	return acl{list: zk.DigestACL(zk.PermAll, user, password), auth: auth}, nil
 }
 
+// rereadPassword gives new clients the current password of the file, and reports whether that differs
+// from the refused one. The password is a part of each node's list, so it must not change before the
+// servers have refused it.
+func (s *Store) rereadPassword(refused *acl) (changed bool) {
+	if s.passwordFile == nil || refused.auth == nil {
+		return false
+	}
+	user, _, _ := strings.Cut(string(refused.auth()), ":")
+	current, err := newACL(user, s.passwordFile.Password())
+	if err != nil || slices.Equal(current.list, refused.list) {
+		return false
+	}
+	s.acl.Store(&current)
+	return true
+}
+
 // nodeACL returns the access control list for sessions, leases and notes.
 func (s *Store) nodeACL() []zk.ACL {
 	if list := s.readers.Load(); list != nil {
 		return *list
 	}
-	return s.acl.list
+	return s.acl.Load().list
 }
 
 // loadReaders finds the users to whom an operator has given read-only access to the leases.
 // ZooKeeper does not pass access rights on to new nodes, so nodeACL does.
 func (s *Store) loadReaders(ctx context.Context, cl *client) error {
-	if s.acl.auth == nil {
+	if s.acl.Load().auth == nil {
 		return nil
 	}
 	list, err := do(ctx, cl, func(c *zk.Conn) ([]zk.ACL, error) {
@@ -55,7 +71,7 @@ func (s *Store) loadReaders(ctx context.Context, cl *client) error {
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return err
 	}
-	list = append(slices.DeleteFunc(list, func(a zk.ACL) bool { return a.Perms != zk.PermRead }), s.acl.list...)
+	list = append(slices.DeleteFunc(list, func(a zk.ACL) bool { return a.Perms != zk.PermRead }), s.acl.Load().list...)
 	s.readers.Store(&list)
 	return nil
 }

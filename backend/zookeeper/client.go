@@ -26,6 +26,7 @@ type client struct {
 	events <-chan zk.Event
 
 	hasCredentials bool         // the library sends them on each new connection
+	refused        func()       // called when the servers deny access
 	deleting       namelock.Set // see deleteEntries and writeNotes
 
 	mu            sync.Mutex
@@ -48,9 +49,16 @@ const maxTimeout = math.MaxInt32 * time.Millisecond
 // onEvent with each event; onEvent must not block.
 func (s *Store) newClient(timeout time.Duration, singleConn bool, onEvent func(zk.Event)) (*client, error) {
 	timeout = min(max(timeout, time.Millisecond), maxTimeout)
+	acl := s.acl.Load()
 	cl := &client{
 		connManager:   newConnManager(s.servers, s.delays, s.dial, s.clock, timeout, singleConn),
-		authenticated: make(chan struct{}), done: make(chan struct{}), hasCredentials: s.acl.auth != nil,
+		authenticated: make(chan struct{}), done: make(chan struct{}), hasCredentials: acl.auth != nil,
+	}
+	cl.refused = func() {
+		// The store replaces a reader that has ended. A session must expire, because it may hold leases.
+		if s.rereadPassword(acl) && singleConn {
+			cl.end(errLost)
+		}
 	}
 	var err error
 	cl.lib, cl.events, err = zk.Connect(s.servers, timeout, zk.WithDialer(cl.dial), zk.WithHostProvider(cl.connManager),
@@ -59,11 +67,11 @@ func (s *Store) newClient(timeout time.Duration, singleConn bool, onEvent func(z
 		cl.cancel()
 		return nil, err
 	}
-	if s.acl.auth == nil {
+	if acl.auth == nil {
 		close(cl.authenticated)
 		return cl, nil
 	}
-	cl.start(func() { cl.authenticate(s.acl.auth()) })
+	cl.start(func() { cl.authenticate(acl.auth()) })
 	return cl, nil
 }
 
@@ -160,6 +168,9 @@ func do[T any](ctx context.Context, cl *client, f func(*zk.Conn) (T, error)) (va
 		value, err := f(cl.lib)
 		if errors.Is(err, zk.ErrSessionExpired) {
 			cl.end(backend.ErrExpired)
+		}
+		if errors.Is(err, zk.ErrNoAuth) {
+			cl.refused()
 		}
 		answers <- reply[T]{value, err}
 	}); err != nil {

@@ -40,11 +40,11 @@ func TestReadOnlyUser(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: newNamespace(), User: "app", Password: "p"})
 	c := s.rawClient()
-	if err := c.AddAuth("digest", s.acl.auth()); err != nil {
+	if err := c.AddAuth("digest", s.acl.Load().auth()); err != nil {
 		t.Fatal(err)
 	}
 	for _, node := range []string{s.tree.root, s.tree.sessions(), s.tree.leases(), s.tree.notes()} {
-		if _, err := c.SetACL(node, append(zk.DigestACL(zk.PermRead, "viewer", "p"), s.acl.list...), -1); err != nil {
+		if _, err := c.SetACL(node, append(zk.DigestACL(zk.PermRead, "viewer", "p"), s.acl.Load().list...), -1); err != nil {
 			t.Fatal(err)
 		}
 	}

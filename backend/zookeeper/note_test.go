@@ -104,7 +104,7 @@ func TestSplitNotes(t *testing.T) {
 				data, _, _ := c.Get(s.tree.note(name))
 				return string(data)
 			},
-			WritePermanent: func(name, json string) { must(c.Create(s.tree.note(name), []byte(json), 0, s.acl.list)) },
+			WritePermanent: func(name, json string) { must(c.Create(s.tree.note(name), []byte(json), 0, s.acl.Load().list)) },
 			DeleteTimed:    func(name string) { must(0, c.Delete(s.tree.timedNote(name), -1)) },
 			Timed: func() (n int) {
 				for _, parent := range []string{s.tree.ends(), s.tree.timed() + "/notes"} {

@@ -524,9 +524,9 @@ func TestLongQueueOfEndedSessions(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, []string{sharedServer.For(t).Addr}, Options{Namespace: newNamespace()})
 	session := s.OpenSession(10 * time.Minute)
-	operations := []any{&zk.CreateRequest{Path: s.tree.lease("name"), Acl: s.acl.list}}
+	operations := []any{&zk.CreateRequest{Path: s.tree.lease("name"), Acl: s.acl.Load().list}}
 	for i := range maxOperations + 10 {
-		operations = append(operations, &zk.CreateRequest{Path: s.tree.entry("name", fmt.Sprintf("ended%d.%010d", i, i)), Acl: s.acl.list})
+		operations = append(operations, &zk.CreateRequest{Path: s.tree.entry("name", fmt.Sprintf("ended%d.%010d", i, i)), Acl: s.acl.Load().list})
 	}
 	if _, err := s.rawClient().Multi(operations...); err != nil {
 		t.Fatal(err)

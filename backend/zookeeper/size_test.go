@@ -55,7 +55,7 @@ func TestLargestTransactions(t *testing.T) {
 	}
 	// Another session takes all names over from an ended session.
 	c := s.rawClient()
-	if err := c.AddAuth("digest", s.acl.auth()); err != nil {
+	if err := c.AddAuth("digest", s.acl.Load().auth()); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Delete(s.tree.session(session), -1); err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/pace"
 	"github.com/simba-go/simba/backend/internal/room"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // Store stores the leases of one namespace in an ensemble. It is safe for concurrent use, and all clients of a process can share
@@ -31,13 +32,14 @@ import (
 //
 // A call returns soon after its context is done. The servers may still execute it after that.
 type Store struct {
-	servers  []string // host:port
-	delays   *serverDelays
-	tree     tree
-	acl      acl
-	dial     dialer
-	clock    actor.Clock
-	maxLease time.Duration
+	servers      []string // host:port
+	delays       *serverDelays
+	tree         tree
+	acl          atomic.Pointer[acl]
+	passwordFile *passwordfile.File // may be nil
+	dial         dialer
+	clock        actor.Clock
+	maxLease     time.Duration
 
 	lastNumber uint32 // the constant lastNumber, except in tests
 	manyNotes  int    // likewise
@@ -87,7 +89,8 @@ type Options struct {
 	// 17 seconds. Give every client the same value. The default is 0: no limit.
 	MaxLease time.Duration
 
-	tlsFiles *hosturl.TLSFiles // from which TLS was loaded, if the options come from a URL
+	tlsFiles     *hosturl.TLSFiles  // from which TLS was loaded, if the options come from a URL
+	passwordFile *passwordfile.File // from which Password was read; may be nil
 }
 
 // Open opens a namespace of the ensemble at a URL:
@@ -106,6 +109,7 @@ func Open(ctx context.Context, url string) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("simba: zookeeper: %w: %w", ErrURL, err)
 	}
+	options.passwordFile = passwordfile.FromContext(ctx)
 	return New(ctx, servers, options)
 }
 
@@ -152,11 +156,13 @@ func newStore(servers []string, options Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{
-		servers: addresses, tree: tree{root}, acl: acl, dial: newDialer(options), clock: actor.SystemClock{}, lastNumber: lastNumber,
+	s := &Store{
+		servers: addresses, tree: tree{root}, passwordFile: options.passwordFile, dial: newDialer(options), clock: actor.SystemClock{}, lastNumber: lastNumber,
 		sessions: make(map[string]*session), listeners: make(map[*eventPaths]bool),
 		delays: newServerDelays(), maxLease: options.MaxLease, lifetime: lifetime.New(), manyNotes: manyNotes,
-	}, nil
+	}
+	s.acl.Store(&acl)
+	return s, nil
 }
 
 // Behavior implements [backend.Store].

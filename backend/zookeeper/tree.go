@@ -102,7 +102,7 @@ func (s *Store) createNamespace(ctx context.Context, cl *client) error {
 		case s.tree.sessions():
 			data = currentFormat.Encode()
 		}
-		_, err := do(ctx, cl, func(c *zk.Conn) (string, error) { return c.Create(p, data, zk.FlagPersistent, s.acl.list) })
+		_, err := do(ctx, cl, func(c *zk.Conn) (string, error) { return c.Create(p, data, zk.FlagPersistent, s.acl.Load().list) })
 		if err != nil && !errors.Is(err, zk.ErrNodeExists) {
 			return fmt.Errorf("creating the node %s: %w", p, err)
 		}

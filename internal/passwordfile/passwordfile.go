@@ -25,34 +25,39 @@ var otherCredentials = map[string]string{
 var errTwoPasswords = errors.New("the URL also has a password; remove one of them")
 
 // Resolve replaces the parameter password_file of a URL with the password in that file. kind is the
-// usual scheme of the store. Errors match [backend.ErrURL], and show no password.
-func Resolve(kind, url string) (string, error) {
+// usual scheme of the store. The file is nil if the URL names none. Errors match [backend.ErrURL],
+// and show no password.
+func Resolve(kind, url string) (string, *File, error) {
 	address, query, _ := strings.Cut(url, "?")
 	parameters := strings.Split(query, "&")
 	i := index(parameters, parameter)
 	if i < 0 {
-		return url, nil
+		return url, nil, nil
 	}
 	path := parameters[i][len(parameter+"="):]
-	url, err := resolve(kind, address, slices.Delete(parameters, i, i+1), path)
-	if err != nil {
-		return "", backend.NewError(backend.ErrURL, fmt.Sprintf("simba: %s: %v", parameter, err))
+	parameters = slices.Delete(parameters, i, i+1)
+	file, err := openParameter(kind, path, parameters)
+	if err == nil {
+		url, err = withPassword(kind, address, parameters, file.recent[0])
 	}
-	return url, nil
+	if err != nil {
+		return "", nil, backend.NewError(backend.ErrURL, fmt.Sprintf("simba: %s: %v", parameter, err))
+	}
+	return url, file, nil
 }
 
-func resolve(kind, address string, parameters []string, escapedPath string) (string, error) {
+func openParameter(kind, escapedPath string, others []string) (*File, error) {
 	if advice, ok := otherCredentials[kind]; ok {
-		return "", fmt.Errorf("the store %s has no password; %s", kind, advice)
+		return nil, fmt.Errorf("the store %s has no password; %s", kind, advice)
 	}
 	path, err := neturl.PathUnescape(escapedPath)
-	if err != nil || path == "" || index(parameters, parameter) >= 0 {
-		return "", errors.New("want the path of one file, with %25 for % and %26 for &")
+	if err != nil || path == "" || index(others, parameter) >= 0 {
+		return nil, errors.New("want the path of one file, with %25 for % and %26 for &")
 	}
-	password, err := read(path)
-	if err != nil {
-		return "", err
-	}
+	return Open(path)
+}
+
+func withPassword(kind, address string, parameters []string, password string) (string, error) {
 	password = strings.ReplaceAll(neturl.QueryEscape(password), "+", "%20")
 	// Behind Sentinel, the password before the @ is that of Sentinel.
 	behindSentinel := kind == "redis" && index(parameters, "master_name") >= 0

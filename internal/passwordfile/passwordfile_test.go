@@ -17,7 +17,8 @@ func withFile(t *testing.T, url, content string) (string, error) {
 		t.Fatal(err)
 	}
 	kind, _, _ := strings.Cut(url, ":")
-	return Resolve(kind, strings.ReplaceAll(url, "FILE", "password_file="+path))
+	url, _, err := Resolve(kind, strings.ReplaceAll(url, "FILE", "password_file="+path))
+	return url, err
 }
 
 func TestPlaceOfThePassword(t *testing.T) {

@@ -21,11 +21,12 @@ type redactedError struct {
 }
 
 // Error hides the secrets of rawURL in the text of err. errors.Is and errors.As still find the errors that err wraps.
-func Error(err error, rawURL string) error {
+// It also hides the further passwords.
+func Error(err error, rawURL string, further ...string) error {
 	if err == nil {
 		return nil
 	}
-	return &redactedError{err, secretsOf(rawURL)}
+	return &redactedError{err, secretsOf(rawURL, further...)}
 }
 
 func (e *redactedError) Error() string {
@@ -50,8 +51,11 @@ func Text(text string) string { return hide.Text(text) }
 
 // secretsOf returns the secrets of a URL in each spelling that a driver may use, the longest first. It also works for
 // malformed URLs, since the mistake may be in the password.
-func secretsOf(rawURL string) []string {
+func secretsOf(rawURL string, further ...string) []string {
 	var found []string
+	for _, password := range further {
+		found = append(found, strings.ReplaceAll(url.QueryEscape(password), "+", "%20"))
+	}
 	if m := userInfo.FindStringSubmatch(rawURL); m != nil {
 		user, password, ok := strings.Cut(m[1], ":")
 		if scheme, _, _ := strings.Cut(strings.ToLower(rawURL), ":"); !ok && (scheme == "nats" || scheme == "tls") {

@@ -37,6 +37,8 @@ type Location struct {
 	URL  string // may hold a password
 	// Warning is for the log, if the URL does not name the store that the user probably means.
 	Warning string
+	// PasswordFile has the current password, and URL its first one. It is nil without password_file.
+	PasswordFile *passwordfile.File
 
 	scheme registry.Scheme
 }
@@ -49,13 +51,14 @@ func Parse(url string) (Location, error) {
 	if missing, ok := errors.AsType[*registry.NotImportedError](err); ok {
 		err = backend.NewError(backend.ErrURL, fmt.Sprintf("this command does not support %s:// URLs; use simba-all, which is simba with more stores", missing.Scheme))
 	}
+	var file *passwordfile.File
 	if err == nil {
-		url, err = passwordfile.Resolve(s.Names[0], url)
+		url, file, err = passwordfile.Resolve(s.Names[0], url)
 	}
 	if err != nil {
 		return Location{}, err
 	}
-	return Location{s.Names[0], url, warning, s}, nil
+	return Location{s.Names[0], url, warning, file, s}, nil
 }
 
 // Private reports whether no other process can see the store.
@@ -63,7 +66,7 @@ func (l Location) Private() bool { return l.Kind == "memory" }
 
 // Hide returns text without the password of the store.
 func (l Location) Hide(text string) string {
-	text = redact.Error(errors.New(text), l.URL).Error()
+	text = redact.Error(errors.New(text), l.URL, l.PasswordFile.Recent()...).Error()
 	for _, name := range []string{"PGPASSWORD", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
 		if secret := os.Getenv(name); secret != "" {
 			text = strings.ReplaceAll(text, secret, "xxxxx")
@@ -100,6 +103,7 @@ func (l Location) WithFewConnections() Location {
 
 // Open opens the store.
 func (l Location) Open(ctx context.Context) (registry.Store, error) {
+	ctx = passwordfile.NewContext(ctx, l.PasswordFile)
 	store, err := l.scheme.Open(ctx, l.URL) // registry.Open would repeat the warning
 	if err != nil {
 		return nil, l.explain(err)
@@ -145,7 +149,7 @@ func (l Location) Script() (string, error) {
 
 // explain hides the password, and adds the remedy to the error of a common mistake.
 func (l Location) explain(err error) error {
-	err = redact.Error(err, l.URL)
+	err = redact.Error(err, l.URL, l.PasswordFile.Recent()...)
 	if name := namespaceInPath(l.URL); name != "" && errors.Is(err, redis.ErrURL) {
 		return fmt.Errorf("%w; for the namespace %s, write ?namespace=%s instead of /%s", err, name, name, name)
 	}

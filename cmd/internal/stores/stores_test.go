@@ -142,3 +142,21 @@ func TestWithFewConnections(t *testing.T) {
 		}
 	}
 }
+
+func TestRotatedPasswordsAreHidden(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "secret")
+	var l Location
+	var text, want string
+	for i, password := range []string{"tiger", "tiger &+lily", "100%rose"} {
+		if err := os.WriteFile(path, []byte(password), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 {
+			l = mustParse(t, "redis://db?password_file="+path)
+		}
+		text, want = text+password+",", want+"xxxxx,"
+		if got := l.Hide(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

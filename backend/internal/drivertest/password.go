@@ -1,0 +1,60 @@
+package drivertest
+
+import (
+	"context"
+	"net/url"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/registry"
+)
+
+// The passwords before and after a rotation.
+const FirstPassword, SecondPassword = "first-word", "second&word@"
+
+// PasswordFile creates a file with [FirstPassword]. It returns the parameter for a URL, and a
+// function that writes [SecondPassword].
+func PasswordFile(t *testing.T) (parameter string, rotate func()) {
+	path := filepath.Join(t.TempDir(), "password")
+	write := func(password string) {
+		if err := os.WriteFile(path, []byte(password+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(FirstPassword)
+	return "password_file=" + url.PathEscape(path), func() { write(SecondPassword) }
+}
+
+// CheckRotation checks that an open store follows its password_file. address ends with ? or &.
+// change makes the server demand [SecondPassword] instead of [FirstPassword], and ends all logins.
+func CheckRotation(t *testing.T, address string, change func()) {
+	parameter, rotate := PasswordFile(t)
+	store, err := registry.Open(Context(t), address+parameter)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	driver := store.(backend.Driver)
+	works := func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		grant, err := driver.Open(ctx, time.Minute, "")
+		if err == nil {
+			_, err = driver.Renew(ctx, grant.Session, 0, false)
+		}
+		if err == nil {
+			_, err = driver.Inspect(ctx, nil)
+		}
+		return err == nil
+	}
+	Eventually(t, "the store works with the first password", works)
+	change()
+	if works() {
+		t.Fatal("the server still accepts the first password")
+	}
+	rotate()
+	Eventually(t, "the store works with the second password", works)
+}
