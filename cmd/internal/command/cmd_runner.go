@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/cmd/internal/stores"
 )
 
 // cmdRunner runs CMD during terms. It can run CMD for several terms at once.
@@ -23,7 +24,7 @@ type cmdRunner struct {
 	signals       *signals
 	log           *slog.Logger
 	renewInterval func() time.Duration // the current one, which may be shorter than --renew-interval
-	storeURL      string               // for the guard; empty if it must not close the session
+	store         stores.Location      // for the guard; empty if it must not close the session
 	descendants   child.Descendants
 	recordStderr  bool                // a failure has the end of CMD's standard error
 	hidePassword  func(string) string // of the store
@@ -62,7 +63,7 @@ func (a *app) newCmdRunner(cmd []string, grace nonNegative, c *connection) *cmdR
 	r.descendants, r.recordStderr, r.hidePassword = a.descendants.mode(), a.recordStderr, c.location.Hide
 	r.spareAfterFailure = a.descendants.spareAfterFailure
 	if !a.global.awaitExpiry && !c.location.Private() {
-		r.storeURL = c.location.URL
+		r.store = c.location
 	}
 	r.renewInterval = func() time.Duration { return c.SessionSnapshot().Interval }
 	subscribe(make(chan os.Signal, 1))                      // discards signals that arrive while CMD is not running

@@ -7,21 +7,23 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/stores"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // A will tells the guard of CMD which session to close if simba dies (ADR 57). It travels through the
 // guard's socket, because the URL may hold a password.
 type will struct {
-	URL     []byte // a path need not be UTF-8
-	Session string
+	URL          []byte // a path need not be UTF-8
+	PasswordFile []byte // its password replaces that in URL; may be empty
+	Session      string
 }
 
 // will returns the will for a run of CMD during t, or nil if the lease must expire.
 func (r *cmdRunner) will(t *simba.Term) []byte {
-	if r.storeURL == "" {
+	if r.store.URL == "" {
 		return nil
 	}
-	text, _ := json.Marshal(will{[]byte(r.storeURL), t.Session()}) // cannot fail for these types
+	text, _ := json.Marshal(will{[]byte(r.store.URL), []byte(r.store.PasswordFile.Path()), t.Session()}) // cannot fail for these types
 	return text
 }
 
@@ -36,6 +38,7 @@ func closeDeadSession(text []byte) {
 	if err != nil {
 		return
 	}
+	l.PasswordFile, _ = passwordfile.Open(string(w.PasswordFile)) // without it, the URL counts
 	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
 	store, err := l.OpenExisting(ctx)
