@@ -97,8 +97,10 @@ func TestCrowdedAccount(t *testing.T) {
 			admin.MustExec(o.expand(`CREATE ROLE app LOGIN; GRANT USAGE ON SCHEMA {{schema}} TO app;
 				GRANT ALL ON ALL TABLES IN SCHEMA {{schema}} TO app`))
 			admin.MustExec(fmt.Sprintf("ALTER %s CONNECTION LIMIT %d", name, limit))
-			admin.Close(t.Context())
 			url = strings.Replace(url, "postgres@", "app@", 1)
+			if name != "ROLE app" {
+				limit -= 2 // for admin, and the connection of newSchema
+			}
 			for range limit / 2 {
 				s := openStore(t, url)
 				s.listener.options.Logger = slog.New(slog.DiscardHandler)
