@@ -11,6 +11,9 @@ import (
 // handoverInterval bounds the time for which the next owner of a lock does not notice its release.
 const handoverInterval = 50 * time.Millisecond
 
+// callsPerTurn is about how many calls a session needs to receive a lease and pass it on.
+const callsPerTurn = 4
+
 // joinQueues records that the session waits for names. They may have stayed in the set since an
 // earlier wait, and would then be polled only after each Interval.
 func (w *watch) joinQueues(names []string) {
@@ -64,8 +67,8 @@ func (w *watch) confirmHandovers(ctx context.Context, session string, leases []L
 // interval returns the time until the next poll, after one that took the time took.
 //
 // The next owner of a lease polls after a quarter of the time for which the lease was held so far. So it notices a release
-// soon, compared with how long it waited. The second one polls half as often, and so on: all waiting sessions together
-// make few polls for each lease that passes on. At least half of the time, a watch does not poll.
+// soon, compared with how long it waited. A later session adds a short turn for each one ahead,
+// because those may release much sooner than this owner. At least half of the time, a watch does not poll.
 //
 // While a lease is younger than about a minute, the next owner polls at least every handoverInterval.
 // Then it slows down, because the standby of an election may wait for weeks.
@@ -73,8 +76,9 @@ func (w *watch) interval(took time.Duration, leases []Lease) time.Duration {
 	interval := w.source.Interval
 	for _, l := range leases {
 		if l.Place > 0 {
-			next := min(l.HeldFor/4, max(handoverInterval, l.HeldFor/1000))
-			interval = min(interval, time.Duration(l.Place)*max(next, w.source.MinInterval))
+			next := max(min(l.HeldFor/4, max(handoverInterval, l.HeldFor/1000)), w.source.MinInterval)
+			turn := min(next, max(next/4, callsPerTurn*took, w.source.MinInterval))
+			interval = min(interval, next+time.Duration(l.Place-1)*turn)
 		}
 	}
 	return min(max(interval, took), w.source.Interval)
