@@ -11,6 +11,9 @@ import (
 // p99Wait is the time that 99% of the calls of lock take at most.
 const p99Wait = "p99 ms"
 
+// longestWait is the time of the slowest call of lock.
+const longestWait = "longest ms"
+
 // busy describes clients whose goroutines lock and unlock names without a pause.
 type busy struct {
 	clients, each int           // each is the number of goroutines in a client
@@ -74,5 +77,6 @@ func (f figures) setP99(waits []time.Duration) {
 	if len(waits) > 0 {
 		slices.Sort(waits)
 		f[p99Wait] = waits[(len(waits)*99-1)/100].Seconds() * 1000
+		f[longestWait] = milliseconds(waits[len(waits)-1])
 	}
 }

@@ -51,7 +51,7 @@ func (c config) disk(waits, doesNotWait string) string {
 }
 
 // usualRuns are the measurements that run unless others are chosen.
-const usualRuns = "alone,names,names256,fresh,hot1,hot20,work,command,contend,queue8,queue100,queue1000," +
+const usualRuns = "alone,names,names256,fresh,hot1,hot20,work,work50,command,contend,queue8,queue10,queue100,queue1000," +
 	"unlock,killed,cutoff,crash,held100,held10000,clients100,clients1000,clients10000,once,ticks"
 
 func main() {

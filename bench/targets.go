@@ -36,18 +36,19 @@ var targets = slices.Concat([]target{
 	{Store: "postgres", Measurement: "once", Peer: "INSERT, UPDATE", Want: 1, Fsync: true},
 	{Store: "mariadb", Measurement: "names", Peer: "advisory lock", Want: 0.7},
 	{Store: "mysql", Measurement: "names", Peer: "advisory lock", Want: 0.7},
-}, aheadOfTable("postgres"), aheadOfTable("mariadb"), aheadOfTable("mysql"), aheadOfTable("sqlite"))
+}, againstTable("postgres"), againstTable("mariadb"), againstTable("mysql"), againstTable("sqlite"))
 
-// aheadOfTable returns the targets against the lockTable of a store that waits for the disk.
-func aheadOfTable(store string) (rows []target) {
+// againstTable returns the rows for the lockTable of a store that waits for the disk. Most are only
+// reported, because the table gains speed by ignoring the order of waiters.
+func againstTable(store string) (rows []target) {
 	innoDB := store == "mariadb" || store == "mysql"
-	for _, name := range []string{"alone", "names", "fresh", "work", "hot20", "hot1", "queue100", "unlock", "command"} {
-		t := target{Store: store, Measurement: name, Peer: tableName, Fsync: true, Want: 1}
+	for _, name := range []string{"alone", "names", "fresh", "work", "work50", "hot20", "hot1", "queue10", "queue100", "unlock", "command"} {
+		t := target{Store: store, Measurement: name, Peer: tableName, Fsync: true}
 		switch {
 		case innoDB && name == "fresh":
 			t.Want = 1.2
 		case innoDB && name == "unlock":
-			t.Within = 50 * time.Millisecond
+			t.Want, t.Within = 1, 50*time.Millisecond
 		}
 		rows = append(rows, t)
 	}
@@ -75,8 +76,8 @@ func runTargets(ctx context.Context, w io.Writer, c config, storeNames, runNames
 		return err
 	}
 	if !asJSON {
-		fmt.Fprintln(w, "| workload | peer | locks/s: Simba, peer | p99 ms: Simba, peer | calls/lock | ratio | target |")
-		fmt.Fprintln(w, "|---|---|---|---|---|---|---|")
+		fmt.Fprintln(w, "| workload | peer | locks/s: Simba, peer | p99 ms: Simba, peer | longest ms | calls/lock | ratio | target |")
+		fmt.Fprintln(w, "|---|---|---|---|---|---|---|---|")
 	}
 	peers := c.peers
 	var verdicts []verdict
@@ -129,6 +130,6 @@ func (v verdict) print(w io.Writer) {
 	if _, ok := v.OfSimba[perSecond]; !ok {
 		speeds = both(perLock) + " ms"
 	}
-	fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %.2f | %s |\n",
-		workload, v.Peer, speeds, both(p99Wait), both(callsPerLock), v.OfPeer[ratio], goal)
+	fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %.2f | %s |\n",
+		workload, v.Peer, speeds, both(p99Wait), both(longestWait), both(callsPerLock), v.OfPeer[ratio], goal)
 }
