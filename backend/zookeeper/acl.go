@@ -34,26 +34,28 @@ func newACL(user, password string) (acl, error) {
 	return acl{list: zk.DigestACL(zk.PermAll, user, password), auth: auth}, nil
 }
 
-// rereadPassword gives new clients the current password of the file, and reports whether that differs
-// from the refused one. The password is a part of each node's list, so it must not change before the
-// servers have refused it.
-func (s *Store) rereadPassword(refused *acl) (changed bool) {
+// logInAgain adds the current password of the file to a client that the servers have refused, if it
+// has changed. The password is a part of each new node's list, so it must not change any earlier.
+func (s *Store) logInAgain(cl *client) {
+	refused := cl.login.Load()
 	if s.passwordFile == nil || refused.auth == nil {
-		return false
+		return
 	}
 	user, _, _ := strings.Cut(string(refused.auth()), ":")
 	current, err := newACL(user, s.passwordFile.Password())
 	if err != nil || slices.Equal(current.list, refused.list) {
-		return false
+		return
 	}
 	s.acl.Store(&current)
-	return true
+	if cl.lib.AddAuth("digest", current.auth()) == nil { // otherwise after the next refusal
+		cl.login.Store(&current)
+	}
 }
 
 // nodeACL returns the access control list for sessions, leases and notes.
 func (s *Store) nodeACL() []zk.ACL {
 	if list := s.readers.Load(); list != nil {
-		return *list
+		return slices.Concat(*list, s.acl.Load().list)
 	}
 	return s.acl.Load().list
 }
@@ -71,7 +73,7 @@ func (s *Store) loadReaders(ctx context.Context, cl *client) error {
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return err
 	}
-	list = append(slices.DeleteFunc(list, func(a zk.ACL) bool { return a.Perms != zk.PermRead }), s.acl.Load().list...)
+	list = slices.DeleteFunc(list, func(a zk.ACL) bool { return a.Perms != zk.PermRead })
 	s.readers.Store(&list)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -25,9 +26,10 @@ type client struct {
 	lib    *zk.Conn
 	events <-chan zk.Event
 
-	hasCredentials bool         // the library sends them on each new connection
-	refused        func()       // called when the servers deny access
-	deleting       namelock.Set // see deleteEntries and writeNotes
+	hasCredentials bool                // the library sends them on each new connection
+	login          atomic.Pointer[acl] // the newest credentials of this client
+	refused        func()              // called when the servers deny access
+	deleting       namelock.Set        // see deleteEntries and writeNotes
 
 	mu            sync.Mutex
 	closeReason   error          // the reason given to close, nil while the client is open
@@ -54,12 +56,8 @@ func (s *Store) newClient(timeout time.Duration, singleConn bool, onEvent func(z
 		connManager:   newConnManager(s.servers, s.delays, s.dial, s.clock, timeout, singleConn),
 		authenticated: make(chan struct{}), done: make(chan struct{}), hasCredentials: acl.auth != nil,
 	}
-	cl.refused = func() {
-		// The store replaces a reader that has ended. A session must expire, because it may hold leases.
-		if s.rereadPassword(acl) && singleConn {
-			cl.end(errLost)
-		}
-	}
+	cl.login.Store(acl)
+	cl.refused = func() { s.logInAgain(cl) }
 	var err error
 	cl.lib, cl.events, err = zk.Connect(s.servers, timeout, zk.WithDialer(cl.dial), zk.WithHostProvider(cl.connManager),
 		zk.WithLogger(discardLogger{}), zk.WithLogInfo(false), zk.WithEventCallback(onEvent))

@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -31,13 +30,5 @@ func TestPasswordFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var session string
-	drivertest.CheckRotation(t, "zookeeper://app@"+address+options.Namespace+"?", func() {
-		session = s.OpenSession(2 * time.Second)
-		setACL(options.Namespace)
-	})
-	drivertest.Eventually(t, "a session with the first password has expired", func() bool {
-		_, err := s.Renew(s.Ctx, session, 0, false)
-		return isExpired(err)
-	})
+	drivertest.CheckRotation(t, "zookeeper://app@"+address+options.Namespace+"?", func() { setACL(options.Namespace) })
 }

@@ -51,10 +51,17 @@ func CheckRotation(t *testing.T, address string, change func()) {
 		return err == nil
 	}
 	Eventually(t, "the store works with the first password", works)
+	session := NewClient(t, driver).OpenSession(time.Minute)
 	change()
 	if works() {
 		t.Fatal("the server still accepts the first password")
 	}
 	rotate()
 	Eventually(t, "the store works with the second password", works)
+	Eventually(t, "the session from before the rotation continues", func() bool {
+		_, renewed := driver.Renew(Context(t), session, 0, false)
+		_, acquired := driver.Acquire(Context(t), session, []string{"name"}, backend.Each)
+		return renewed == nil && acquired == nil
+	})
+	Eventually(t, "the store can read what that session has written", works)
 }
