@@ -34,18 +34,36 @@ func newACL(user, password string) (acl, error) {
 	return acl{list: zk.DigestACL(zk.PermAll, user, password), auth: auth}, nil
 }
 
+// logInAgain adds the current password of the file to a client that the servers have refused, if it
+// has changed. The password is a part of each new node's list, so it must not change any earlier.
+func (s *Store) logInAgain(cl *client) {
+	refused := cl.login.Load()
+	if s.passwordFile == nil || refused.auth == nil {
+		return
+	}
+	user, _, _ := strings.Cut(string(refused.auth()), ":")
+	current, err := newACL(user, s.passwordFile.Password())
+	if err != nil || slices.Equal(current.list, refused.list) {
+		return
+	}
+	s.acl.Store(&current)
+	if cl.lib.AddAuth("digest", current.auth()) == nil { // otherwise after the next refusal
+		cl.login.Store(&current)
+	}
+}
+
 // nodeACL returns the access control list for sessions, leases and notes.
 func (s *Store) nodeACL() []zk.ACL {
 	if list := s.readers.Load(); list != nil {
-		return *list
+		return slices.Concat(*list, s.acl.Load().list)
 	}
-	return s.acl.list
+	return s.acl.Load().list
 }
 
 // loadReaders finds the users to whom an operator has given read-only access to the leases.
 // ZooKeeper does not pass access rights on to new nodes, so nodeACL does.
 func (s *Store) loadReaders(ctx context.Context, cl *client) error {
-	if s.acl.auth == nil {
+	if s.acl.Load().auth == nil {
 		return nil
 	}
 	list, err := do(ctx, cl, func(c *zk.Conn) ([]zk.ACL, error) {
@@ -55,7 +73,7 @@ func (s *Store) loadReaders(ctx context.Context, cl *client) error {
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return err
 	}
-	list = append(slices.DeleteFunc(list, func(a zk.ACL) bool { return a.Perms != zk.PermRead }), s.acl.list...)
+	list = slices.DeleteFunc(list, func(a zk.ACL) bool { return a.Perms != zk.PermRead })
 	s.readers.Store(&list)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -25,8 +26,10 @@ type client struct {
 	lib    *zk.Conn
 	events <-chan zk.Event
 
-	hasCredentials bool         // the library sends them on each new connection
-	deleting       namelock.Set // see deleteEntries and writeNotes
+	hasCredentials bool                // the library sends them on each new connection
+	login          atomic.Pointer[acl] // the newest credentials of this client
+	refused        func()              // called when the servers deny access
+	deleting       namelock.Set        // see deleteEntries and writeNotes
 
 	mu            sync.Mutex
 	closeReason   error          // the reason given to close, nil while the client is open
@@ -48,10 +51,13 @@ const maxTimeout = math.MaxInt32 * time.Millisecond
 // onEvent with each event; onEvent must not block.
 func (s *Store) newClient(timeout time.Duration, singleConn bool, onEvent func(zk.Event)) (*client, error) {
 	timeout = min(max(timeout, time.Millisecond), maxTimeout)
+	acl := s.acl.Load()
 	cl := &client{
 		connManager:   newConnManager(s.servers, s.delays, s.dial, s.clock, timeout, singleConn),
-		authenticated: make(chan struct{}), done: make(chan struct{}), hasCredentials: s.acl.auth != nil,
+		authenticated: make(chan struct{}), done: make(chan struct{}), hasCredentials: acl.auth != nil,
 	}
+	cl.login.Store(acl)
+	cl.refused = func() { s.logInAgain(cl) }
 	var err error
 	cl.lib, cl.events, err = zk.Connect(s.servers, timeout, zk.WithDialer(cl.dial), zk.WithHostProvider(cl.connManager),
 		zk.WithLogger(discardLogger{}), zk.WithLogInfo(false), zk.WithEventCallback(onEvent))
@@ -59,11 +65,11 @@ func (s *Store) newClient(timeout time.Duration, singleConn bool, onEvent func(z
 		cl.cancel()
 		return nil, err
 	}
-	if s.acl.auth == nil {
+	if acl.auth == nil {
 		close(cl.authenticated)
 		return cl, nil
 	}
-	cl.start(func() { cl.authenticate(s.acl.auth()) })
+	cl.start(func() { cl.authenticate(acl.auth()) })
 	return cl, nil
 }
 
@@ -160,6 +166,9 @@ func do[T any](ctx context.Context, cl *client, f func(*zk.Conn) (T, error)) (va
 		value, err := f(cl.lib)
 		if errors.Is(err, zk.ErrSessionExpired) {
 			cl.end(backend.ErrExpired)
+		}
+		if errors.Is(err, zk.ErrNoAuth) {
+			cl.refused()
 		}
 		answers <- reply[T]{value, err}
 	}); err != nil {

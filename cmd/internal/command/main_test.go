@@ -16,11 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/testprocess"
-	"go.uber.org/goleak"
 )
 
 // testTimeout is how long a test waits for an expected event. No test depends on it being short.
@@ -196,3 +197,5 @@ func (w *testEnv) waitFor(what string, ok func() bool) {
 	w.t.Helper()
 	testprocess.Eventually(w.t, what, ok)
 }
+
+func TestGuardInitializesNoStore(t *testing.T) { testprocess.CheckLightGuard(t, binary) }

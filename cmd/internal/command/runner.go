@@ -15,7 +15,8 @@ func (a *app) newRunner(c *connection, grace nonNegative, job runner.Job) *runne
 	return runner.New(runner.Config{
 		Job: job, Grace: time.Duration(grace.duration), Signals: a.signals, Log: a.global.logger(),
 		RenewInterval: func() time.Duration { return c.SessionSnapshot().Interval },
-		StoreURL:      storeURL, RecordStderr: a.recordStderr, HidePassword: c.location.Hide,
+		StoreURL:      storeURL, PasswordFile: c.location.PasswordFile,
+		RecordStderr: a.recordStderr, HidePassword: c.location.Hide,
 		Descendants: a.descendants.mode(), SpareAfterFailure: a.descendants.spareAfterFailure,
 		Settle: a.settle, Spread: a.spread,
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/cmd/internal/stores"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // closeDeadSession runs in the guard, when simba and all processes of its CMDs are gone. After any
@@ -20,6 +21,7 @@ func closeDeadSession(text []byte) {
 	if err != nil {
 		return
 	}
+	l.PasswordFile, _ = passwordfile.Open(string(w.PasswordFile)) // without it, the URL counts
 	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
 	store, err := l.OpenExisting(ctx)

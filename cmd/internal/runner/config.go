@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/child"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // Kind decides whether a signal near the end of CMD makes its work unfinished.
@@ -40,6 +41,7 @@ type Config struct {
 	Log           *slog.Logger         // gets warnings about CMD
 	RenewInterval func() time.Duration // the current one, which may be shorter than --renew-interval
 	StoreURL      string               // for the guard; empty if it must not close the session
+	PasswordFile  *passwordfile.File   // of that URL; may be nil
 	RecordStderr  bool                 // a failure has the end of CMD's standard error
 	HidePassword  func(string) string  // of the store
 

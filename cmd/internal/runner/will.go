@@ -9,8 +9,9 @@ import (
 // A Will tells the guard of CMD which session to close if simba dies (ADR 57). It travels through the
 // guard's socket, because the URL may hold a password.
 type Will struct {
-	URL     []byte // a path need not be UTF-8
-	Session string // of the dead process
+	URL          []byte // a path need not be UTF-8
+	PasswordFile []byte // its password replaces that in URL; may be empty
+	Session      string // of the dead process
 }
 
 // Will returns the will for a run of CMD during t, or nil if the lease must expire.
@@ -18,6 +19,6 @@ func (r *Runner) Will(t *simba.Term) []byte {
 	if r.StoreURL == "" {
 		return nil
 	}
-	text, _ := json.Marshal(Will{[]byte(r.StoreURL), t.Session()}) // cannot fail for these types
+	text, _ := json.Marshal(Will{[]byte(r.StoreURL), []byte(r.PasswordFile.Path()), t.Session()}) // cannot fail for these types
 	return text
 }
