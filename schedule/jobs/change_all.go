@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 // changesPerBatch is the number of controls that changeAll locks at the same time.
@@ -39,7 +40,7 @@ func (s *session) changeAll(ctx context.Context, n notes, names []string, change
 func (s *session) changeBatch(ctx context.Context, n notes, names []string, change job.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	answers, underWay := make(reply, len(names)), make(map[actor.Ref]string)
+	answers, underWay := make(storecall.Replies, len(names)), make(map[actor.Ref]string)
 	defer func() {
 		for ref := range underWay {
 			ref.Tell(job.Close{})

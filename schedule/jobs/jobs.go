@@ -20,6 +20,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 var (
@@ -117,7 +118,7 @@ func (s *session) by() string {
 
 // change changes the control of name, tells its leader, and returns the new control.
 func (s *session) change(ctx context.Context, name string, change job.Change) (job.Control, error) {
-	done := make(reply, 1)
+	done := make(storecall.Replies, 1)
 	ref := s.parts.System.Spawn("request "+name, job.NewRequest(s.parts.Env, name, func(c *job.Control) {
 		change(c)
 		c.MakeRoom()

@@ -2,9 +2,7 @@ package jobs
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
@@ -12,6 +10,7 @@ import (
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 // reader reads notes and holders from the actor of a store.
@@ -27,36 +26,16 @@ func readerOf(c *simba.Client) reader {
 	return reader{store: parts.Store, closed: parts.Closed}
 }
 
-// reply is an [actor.Ref] that keeps as many messages as its buffer holds.
-type reply chan actor.Message
-
-func (r reply) Tell(answer actor.Message) {
-	select {
-	case r <- answer:
-	default:
-	}
-}
-
-func (reply) String() string { return "operator" }
-
 // call sends the store a request, and returns its answer of type *A.
 func call[A any](ctx context.Context, r reader, request func(backend.Call) actor.Message, errOf func(*A) error) (*A, error) {
-	answers := make(reply, 1)
-	r.store.Tell(request(backend.Call{ID: 1, ReplyTo: answers, Timeout: callTimeout}))
-	select {
-	case answer := <-answers:
-		a, ok := answer.(*A)
-		if !ok {
-			return nil, fmt.Errorf("simba: the store has answered with %T; want %T", answer, a)
-		}
-		return a, errOf(a)
-	case <-time.After(callTimeout):
-		return nil, fmt.Errorf("simba: the store did not answer within %v", callTimeout)
-	case <-r.closed:
+	a, err := storecall.Do[A](ctx, storecall.Store{Ref: r.store, Timeout: callTimeout, Closed: r.closed}, request)
+	switch err {
+	case nil:
+		return &a, errOf(&a)
+	case storecall.ErrClosed:
 		return nil, simba.ErrClosed
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
 	}
+	return nil, err
 }
 
 // notes has notes by the names of their leases.

@@ -114,7 +114,7 @@ var layers = []layer{
 	{pkg: ".", core: true, project: "actor term observe backend session election lock group task schedule internal/job internal/access internal/liveness internal/redact/hide permit internal/durations internal/setting internal/assembly " +
 		"internal/eventlog internal/lifecycle internal/scheduleset internal/storecall internal/taskresult"},
 	{pkg: "simbatest", project: ". actor backend backend/memory fence group internal/job internal/statemodel internal/testseed observe sim sim/timeline", outside: "pgregory.net/rapid"},
-	{pkg: "schedule/jobs", project: ". internal/cronnote actor backend group schedule internal/access internal/job internal/redact internal/redact/hide"},
+	{pkg: "schedule/jobs", project: ". internal/cronnote actor backend group schedule internal/access internal/job internal/redact internal/redact/hide internal/storecall"},
 	{pkg: "status", project: ". schedule/jobs backend internal/redact/hide group observe", tests: "actor simbatest"},
 	{pkg: "test/api", tests: ". backend/cas schedule/jobs actor backend election group internal/job internal/liveness lock observe permit schedule session simbatest task term"},
 	{pkg: "test/oracle", tests: ". backend backend/postgres backend/registry internal/servers"},
@@ -154,10 +154,10 @@ var layers = []layer{
 	{pkg: "cmd/internal/doctor", project: "backend session cmd/internal/human"},
 	{pkg: "cmd/internal/crontab", project: ". schedule internal/durations"},
 	{pkg: "cmd/internal/failover",
-		project: ". actor backend observe schedule term internal/access internal/cronnote internal/job",
+		project: ". actor backend observe schedule term internal/access internal/cronnote internal/job internal/storecall",
 		tests:   "schedule/jobs"},
 	{pkg: "cmd/internal/cron",
-		project: ". schedule cmd/internal/failover internal/job internal/redact cmd/internal/child cmd/internal/crontab cmd/internal/human " +
+		project: ". schedule cmd/internal/failover internal/job internal/redact cmd/internal/child cmd/internal/crontab cmd/internal/human internal/storecall " +
 			"cmd/internal/listing cmd/internal/output schedule/jobs observe internal/redact/hide actor backend internal/access"},
 	{pkg: "cmd/internal/demo", project: ". cmd/internal/child cmd/internal/tty"},
 	{pkg: "cmd/internal/command", project: ". cmd/internal/runner cmd/internal/exit cmd/internal/failover internal/cronnote schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/cron cmd/internal/crontab cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice internal/passwordfile",

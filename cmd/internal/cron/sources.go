@@ -1,9 +1,7 @@
 package cron
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -14,6 +12,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/crontab"
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 const (
@@ -64,16 +63,14 @@ func (t *Table) writeSources(ctx context.Context, client access.Parts) error {
 func writeChangedSources(ctx context.Context, client access.Parts, byLease map[string]job.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, sourcesTimeout)
 	defer cancel()
-	replies := make(sourceReplies, len(byLease))
-	client.Store.Tell(&backend.ReadNotesRequest{
-		Call:  backend.Call{ID: 1, ReplyTo: replies, Timeout: sourcesTimeout},
-		Names: slices.Sorted(maps.Keys(byLease)),
+	store := storecall.Store{Ref: client.Store, Timeout: sourcesTimeout}
+	stored, err := storecall.Do[backend.ReadNotesAnswer](ctx, store, func(c backend.Call) actor.Message {
+		return &backend.ReadNotesRequest{Call: c, Names: slices.Sorted(maps.Keys(byLease))}
 	})
-	stored, err := awaitSourceReply[*backend.ReadNotesAnswer](ctx, replies)
 	if err != nil {
 		return err
 	}
-	writes := 0
+	writes, replies := 0, make(storecall.Replies, len(byLease))
 	for _, e := range stored.Entries {
 		if _, changed := byLease[e.Name].Apply(e.Note.Text); changed {
 			note := job.NoteConfig{Env: client.Env, Name: e.Name, ReplyTo: replies}
@@ -83,35 +80,14 @@ func writeChangedSources(ctx context.Context, client access.Parts, byLease map[s
 		}
 	}
 	for range writes {
-		result, err := awaitSourceReply[job.Amended](ctx, replies)
-		if err := cmp.Or(err, result.Err); err != nil {
-			return err
+		select {
+		case m := <-replies:
+			if err := m.(job.Amended).Err; err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 	return stored.Err
-}
-
-// sourceReplies is an [actor.Ref] that keeps as many messages as its buffer holds.
-type sourceReplies chan actor.Message
-
-// Tell implements [actor.Ref].
-func (r sourceReplies) Tell(m actor.Message) {
-	select {
-	case r <- m:
-	default:
-	}
-}
-
-func (sourceReplies) String() string { return "sources" }
-
-func awaitSourceReply[M any](ctx context.Context, replies sourceReplies) (none M, err error) {
-	select {
-	case m := <-replies:
-		if reply, ok := m.(M); ok {
-			return reply, nil
-		}
-		return none, errors.ErrUnsupported
-	case <-ctx.Done():
-		return none, ctx.Err()
-	}
 }

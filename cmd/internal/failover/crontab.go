@@ -59,7 +59,7 @@ func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
 func (c *Crontab) lead(ctx context.Context, t *simba.Term) error {
 	if c.defersToFormer(ctx) {
 		<-c.elected
-		return c.election.StepDown(ctx, settleRounds*c.store.timeout)
+		return c.election.StepDown(ctx, settleRounds*c.store.actor.Timeout)
 	}
 	left := make(chan struct{})
 	c.dispatcher.Tell(lead{(*term.Term)(t), left})

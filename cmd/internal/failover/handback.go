@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/storecall"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -129,7 +130,7 @@ func (h *handback) convert(ctx context.Context, claims cronnote.Claims) error {
 // apply edits notes, which are given by their leases.
 func (h *handback) apply(ctx context.Context, edits map[string]job.Edit) error {
 	for leases := range slices.Chunk(slices.Sorted(maps.Keys(edits)), maxWrites) {
-		answers := make(reply, len(leases))
+		answers := make(storecall.Replies, len(leases))
 		for _, lease := range leases {
 			note := job.NoteConfig{Env: h.parts.Env, Name: lease, ReplyTo: answers}
 			h.parts.System.Spawn("amend "+lease, job.NewAmend(note, edits[lease]))

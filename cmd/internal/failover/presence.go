@@ -19,7 +19,7 @@ func (c *Crontab) showPresence(client *simba.Client) {
 		case err != nil:
 			time.Sleep(time.Second)
 		default:
-			settled := time.AfterFunc(settleRounds*c.store.timeout, func() { c.returning.Store(false) })
+			settled := time.AfterFunc(settleRounds*c.store.actor.Timeout, func() { c.returning.Store(false) })
 			<-lock.Done()
 			settled.Stop()
 			c.returning.Store(true)

@@ -3,9 +3,7 @@ package failover
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
@@ -13,18 +11,18 @@ import (
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 // store reads the notes and leases of one crontab. Its calls block.
 type store struct {
-	name    string
-	ref     actor.Ref
-	timeout time.Duration // of one call
+	name  string
+	actor storecall.Store
 }
 
 func newStore(client *simba.Client, name string) store {
 	parts := access.Client(client)
-	return store{name, parts.Store, parts.Env.Timeout}
+	return store{name, storecall.Store{Ref: parts.Store, Timeout: parts.Env.Timeout}}
 }
 
 // notes has notes by the names of their leases.
@@ -36,7 +34,7 @@ const pageSize = 250
 func (s store) read(ctx context.Context, leases ...string) (notes, error) {
 	found := notes{}
 	for page := range slices.Chunk(leases, pageSize) {
-		answer, err := call[backend.ReadNotesAnswer](ctx, s, func(c backend.Call) actor.Message {
+		answer, err := storecall.Do[backend.ReadNotesAnswer](ctx, s.actor, func(c backend.Call) actor.Message {
 			return &backend.ReadNotesRequest{Call: c, Names: page}
 		})
 		if err := cmp.Or(err, answer.Err); err != nil {
@@ -54,7 +52,7 @@ func (s store) list(ctx context.Context) (notes, error) {
 	found := notes{}
 	query := backend.NoteQuery{Prefix: job.InSet(s.name, ""), Permanent: true, Limit: pageSize}
 	for {
-		answer, err := call[backend.ListNotesAnswer](ctx, s, func(c backend.Call) actor.Message {
+		answer, err := storecall.Do[backend.ListNotesAnswer](ctx, s.actor, func(c backend.Call) actor.Message {
 			return &backend.ListNotesRequest{Call: c, Query: query}
 		})
 		if err := cmp.Or(err, answer.Err); err != nil {
@@ -93,7 +91,7 @@ func (s store) held(ctx context.Context, leases ...string) ([]backend.Holder, er
 	if len(leases) == 0 {
 		return nil, nil
 	}
-	answer, err := call[backend.InspectAnswer](ctx, s, func(c backend.Call) actor.Message {
+	answer, err := storecall.Do[backend.InspectAnswer](ctx, s.actor, func(c backend.Call) actor.Message {
 		return &backend.InspectRequest{Call: c, Names: leases}
 	})
 	isVacant := func(h backend.Holder) bool { return !h.Held }
@@ -114,32 +112,3 @@ func (s store) spreaders(ctx context.Context, count int) ([]backend.Holder, erro
 	}
 	return s.held(ctx, seats...)
 }
-
-// call sends the store a request, and waits for its answer of type *A.
-func call[A any](ctx context.Context, s store, request func(backend.Call) actor.Message) (none A, err error) {
-	answers := make(reply, 1)
-	s.ref.Tell(request(backend.Call{ID: 1, ReplyTo: answers, Timeout: s.timeout}))
-	select {
-	case answer := <-answers:
-		if a, ok := answer.(*A); ok {
-			return *a, nil
-		}
-		return none, fmt.Errorf("the store has answered with %T; want %T", answer, &none)
-	case <-time.After(s.timeout):
-		return none, fmt.Errorf("the store did not answer within %v", s.timeout)
-	case <-ctx.Done():
-		return none, context.Cause(ctx)
-	}
-}
-
-// reply is an [actor.Ref] that keeps as many messages as its buffer holds.
-type reply chan actor.Message
-
-func (r reply) Tell(answer actor.Message) {
-	select {
-	case r <- answer:
-	default:
-	}
-}
-
-func (reply) String() string { return "crontab" }
