@@ -90,6 +90,9 @@ func (a *attempts) forgetOpenWork(ctx actor.Context) {
 func (a *attempts) forgetUnwritten(last Moment) {
 	if r := &a.record; r.Running && last < r.Tick {
 		r.Running, r.Next = false, r.Tick
+		if next, ok := a.Plan.Next(last); r.Plan == a.Plan.id && (!ok || next > r.Tick) {
+			r.Plan = "" // the tick is one of earlier times, so findEdit must owe it again
+		}
 	}
 }
 

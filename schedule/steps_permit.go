@@ -24,6 +24,19 @@ func (s *schedule) awaitPermit(ctx actor.Context, due Moment) bool {
 	return true
 }
 
+// awaitPermitForTick is awaitPermit for the ticks from first to last. One that is too late needs no
+// permit, because startTick only reports it.
+func (s *schedule) awaitPermitForTick(ctx actor.Context, first, last Moment) bool {
+	if s.Plan.timeLeft(s.Plan.StartWithin, s.since(ctx, last)) < 0 {
+		s.limiter.release(ctx)
+		return false
+	}
+	if s.limiter.isWaiting() && s.Plan.StartWithin > 0 {
+		s.timetable.readAgainLater(ctx)
+	}
+	return s.awaitPermit(ctx, first)
+}
+
 func (s *schedule) permitAnswered(ctx actor.Context, m permitAnswer) {
 	if !s.limiter.awaits(m) {
 		return

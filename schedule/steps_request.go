@@ -36,8 +36,8 @@ func (s *schedule) followOrders(ctx actor.Context) bool {
 		s.orders.awaitRun(ctx)
 		return false
 	default:
-		if s.Plan.Durable && !s.resumed {
-			s.readWallNow(ctx) // the timetable has not read it yet
+		if s.Plan.Durable {
+			s.readWallNow(ctx) // the timetable may not have read it yet, or not since before a pause
 		}
 		if s.awaitPermit(ctx, s.wallNow(ctx)) {
 			break

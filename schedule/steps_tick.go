@@ -54,7 +54,7 @@ func (s *schedule) takeTick(ctx actor.Context, m clockReading) {
 	due, isDue := s.timetable.dueByWallClock(ctx, m)
 	if !isDue {
 		s.forgoPermit(ctx)
-	} else if !s.awaitPermit(ctx, min(m.tick, due.tick)) {
+	} else if !s.awaitPermitForTick(ctx, min(m.tick, due.tick), due.tick) {
 		s.timetable.take(due)
 		s.beginTick(ctx, due)
 	}

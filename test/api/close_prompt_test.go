@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/teststore"
 )
 
 // Work that watches only its lock is told to stop, and keeps the lock until it has returned.
@@ -101,10 +100,7 @@ func TestRunWithoutRetryKeepsItsTermForTheDrainOfOnce(t *testing.T) {
 // The last result of a plain schedule takes calls, which must not use up the time of a deferred Close.
 func TestCloseHasTimeForTheLastResult(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
-		distant := teststore.Intercept(env.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
-			time.Sleep(400 * time.Millisecond)
-			return do(ctx)
-		})
+		distant := distantStore(env, 400*time.Millisecond)
 		c := must(env.open(t.Context(), distant, simba.WithRenewInterval(time.Second), simba.WithLogger(discardLogs)))
 		defer c.Close(t.Context())
 		must(c.Schedule("plain", simba.Every(time.Hour), func(ctx context.Context, _ *simba.Term) error {

@@ -15,6 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -22,7 +24,6 @@ import (
 	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
-	"go.uber.org/goleak"
 )
 
 // The default parameters, for tests in virtual time.
@@ -207,6 +208,14 @@ func newFaultyStore(store *memory.Store) *faultyStore {
 	s := &faultyStore{faults: make(map[string]fault), counts: make(map[string]int), healed: make(chan struct{})}
 	s.Driver = teststore.InterceptBasic(store, s.intercept)
 	return s
+}
+
+// distantStore returns the store with a delay before each call.
+func distantStore(env *testEnv, delay time.Duration) simba.Store {
+	return teststore.Intercept(env.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
+		time.Sleep(delay)
+		return do(ctx)
+	})
 }
 
 // inject applies f to the calls ops from now on, or to all calls.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -49,10 +48,7 @@ const daily = "1 0 * * *"
 func TestLimitedRoundIsNearTheIdeal(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		ts := &tenants{setRuns: newSetRuns()}
-		distant := teststore.Intercept(env.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
-			time.Sleep(20 * time.Millisecond)
-			return do(ctx)
-		})
+		distant := distantStore(env, 20*time.Millisecond)
 		for range 3 {
 			p := env.startSetOn(distant)
 			defer p.wantQuietLog()
@@ -189,5 +185,40 @@ func TestInvalidLimitsOfRuns(t *testing.T) {
 				t.Errorf("LimitRuns(%q, %d): %v", name, n, err)
 			}
 		}
+	})
+}
+
+// The handover comes at each moment from the permit to the run, when the old times are gone already.
+func TestTickOfOldTimesSurvivesAHandoverBeforeItsRun(t *testing.T) {
+	for after := 25 * time.Millisecond; after < 600*time.Millisecond; after += 50 * time.Millisecond {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			ts := &tenants{setRuns: newSetRuns()}
+			opts := []simba.ScheduleOption{simba.LimitRuns("vendor", 1), simba.Drain(time.Minute)}
+			release := blockVendor(t, env.startSet())
+			p := env.startSetOn(distantStore(env, 50*time.Millisecond), ts.list(1, daily, opts...)...)
+			sleepUntil(t, "00:02:00")
+			edited := ts.list(1, "40 * * * *", opts...)
+			p.update(edited...)
+			sleepUntil(t, "00:03:00")
+			release()
+			time.Sleep(after)
+			p.close()
+			env.startSet(edited...)
+			sleepUntil(t, "00:05:00")
+			ts.wantDone(t, 1, 1)
+		})
+	}
+}
+
+func TestLateTickIsReportedWithoutAPermit(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		ts := &tenants{setRuns: newSetRuns()}
+		p := env.startSet(ts.list(1, daily, simba.LimitRuns("vendor", 1), simba.StartWithin(5*time.Minute))...)
+		defer blockVendor(t, p)()
+		sleepUntil(t, "00:05:50")
+		p.wantState("reports.c0", "waiting")
+		sleepUntil(t, "00:07:10")
+		p.wantState("reports.c0", "failed")
+		ts.want(t, "c0", "")
 	})
 }

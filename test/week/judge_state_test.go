@@ -172,7 +172,7 @@ func (w *world) judgeConsumers(v view) {
 		wasPaused := w.operator.mayBePaused(m.job) || w.operator.resumed.After(m.at)
 		// A task that has worked for a renew interval may count as healthy, even if it only hangs.
 		isAtWork := w.longWork[m.piece].After(m.at) || slices.ContainsFunc(w.efforts, func(e *effort) bool {
-			return e.piece == m.piece && time.Since(e.began) >= w.renewInterval()
+			return e.job == m.job && time.Since(e.began) >= w.renewInterval() // after a rewind, on an earlier message
 		})
 		if w.done[m.piece] == nil && !isAtWork && time.Since(m.at) > 2*v.lag() && v.isCalmSince(m.at) && !wasPaused {
 			v.expect(v.NeedsAttention(), m.String()+" has failed and is not done")

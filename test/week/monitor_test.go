@@ -96,6 +96,9 @@ func (m *monitor) report(a alarm) {
 			return // frequent jobs would fill the story, and prevent each rest
 		}
 		m.w.tell(m.process, "%v", a)
+		if a.attr("reason") == "STOPPED" && strings.HasPrefix(a.attr("name"), "exports.") {
+			m.w.stayAwake(m.w.renewInterval()*3/2 + time.Second) // the next round of the set may mark it
+		}
 		if a.level >= slog.LevelWarn {
 			m.w.stayAwake(4*backoff + m.w.renewInterval())
 			m.w.judgeAlarm(a)

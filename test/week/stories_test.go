@@ -52,6 +52,10 @@ func TestStories(t *testing.T) {
 			heavyLoad{tuesdayNight - time.Second, 20}, deploy, pause{At: tuesdayNight + time.Minute, For: time.Hour, Job: "exports.0"},
 			crash{At: tuesdayNight + 3*time.Minute, Machine: everyMachine},
 		}},
+		"a requested run fails after a long pause": {Lease: time.Minute, Events: []event{
+			defect{day, 2 * day, everyMachine}, heavyLoad{tuesdayNight - time.Second, 5}, rerun{At: tuesdayNight + time.Second, DaysBack: 3},
+			pause{At: tuesdayNight + 2*time.Second, For: 10 * time.Hour, Job: "report"},
+		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},
 			pause{At: 2 * day, For: 2 * day, Job: "report"},

@@ -35,7 +35,7 @@ func AwaitEnd(ctx context.Context, client *simba.Client, name string, lines []Li
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(h.timeout):
+		case <-time.After(h.actor.Timeout):
 		}
 	}
 }

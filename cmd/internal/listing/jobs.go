@@ -82,7 +82,8 @@ func cells(j jobs.Job) []string {
 
 // details returns what the table cannot say about a job. routine adds facts that need no action.
 func details(j jobs.Job, routine bool) (lines []string) {
-	if j.Reason != "" && (j.State != jobs.OK || j.Reason == j.Error) { // a line tells of dropped times
+	isRoutine := j.State == jobs.Waiting                                                          // hundreds may wait for one limit
+	if j.Reason != "" && (routine || !isRoutine) && (j.State != jobs.OK || j.Reason == j.Error) { // a line tells of dropped times
 		lines = append(lines, string(j.State)+": "+Printable(j.Reason))
 	}
 	unresolved := j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess)
