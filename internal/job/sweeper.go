@@ -85,7 +85,7 @@ func (s *sweeper) begin(ctx actor.Context) {
 // answered warns of a failure. It loses nothing, but the store fills up if no later sweep succeeds.
 func (s *sweeper) answered(ctx actor.Context, more bool, err error) {
 	wasSlow := s.slow
-	s.slow = err == errNoAnswer || errors.Is(err, context.DeadlineExceeded)
+	s.slow = err == errNoAnswer || errors.Is(err, context.DeadlineExceeded) //deterministic:ignore it compares with a constant error
 	switch {
 	case s.slow && !wasSlow: // the store may only have stalled
 	case errors.Is(err, backend.ErrNoExtendedNotes): // before its migration, the store has nothing to sweep

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/internal/servers"
 )
@@ -34,7 +35,7 @@ func TestWillFollowsThePasswordFile(t *testing.T) {
 	defer store.Close()
 	client := must(simba.Open(ctx, store))
 	defer client.Close(ctx)
-	will := (&cmdRunner{store: l}).will(must(client.Lock(ctx, "x")).Term)
+	will := (&runner.Runner{Config: runner.Config{StoreURL: l.URL, PasswordFile: l.PasswordFile}}).Will(must(client.Lock(ctx, "x")).Term)
 	setPassword("second")
 	closeDeadSession(will)
 	if must(client.Holders(ctx, "x"))[0].Held {
