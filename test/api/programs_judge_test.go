@@ -384,7 +384,7 @@ func (j *judge) checkRun(r *run) {
 // firstPhaseOf returns how long a closing client waits at most before it cancels the functions under
 // locks. All goroutines must be waiting.
 func firstPhaseOf(c *simba.Client) time.Duration {
-	return time.Duration(reflect.ValueOf(c).Elem().FieldByName("firstPhase").Int())
+	return time.Duration(reflect.ValueOf(c).Elem().FieldByName("life").Elem().FieldByName("firstPhase").Int())
 }
 
 // expiry returns when a term ends without a further renewal. It does not read the client's clock, which may lag.
