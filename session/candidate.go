@@ -32,6 +32,7 @@ type owner struct {
 	queuedInRenewal  uint64 // nameTable.renewalNumber at that time
 	heldBy           string // the session behind which it waits in the queue of its only name, or empty
 	sampled          bool   // its attempt stands for the other names of that session; see sampleQueues
+	skips            uint8  // the samples without it since its last attempt
 	collecting       collecting
 	predecessor      predecessor
 

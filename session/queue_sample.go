@@ -28,7 +28,8 @@ func (n *nameTable) sampleQueues(ctx actor.Context) {
 		o := n.candidates[name]
 		switch {
 		case !o.queued || !o.waiting() || o.heldBy == "":
-		case covered[o.heldBy] && i%sampleRounds != n.queues.round:
+		case covered[o.heldBy] && i%sampleRounds != n.queues.round && o.skips < sampleRounds-1:
+			o.skips++                     // its place in the order may change
 			o.predecessor = predecessor{} // it would be too old to tell of an expiry
 			continue
 		default:
@@ -48,6 +49,6 @@ func (o *owner) noteHolder(outcomes []backend.Outcome) (sampleDiffers bool) {
 		holder = outcomes[0].Holder.Session
 	}
 	sampleDiffers = o.sampled && holder != o.heldBy
-	o.heldBy, o.sampled = holder, false
+	o.heldBy, o.sampled, o.skips = holder, false, 0
 	return sampleDiffers
 }

@@ -27,6 +27,7 @@ type namesContract struct {
 	releasing []backend.Lease // of the last call, until one succeeds
 	renewing  bool            // a renewal is under way
 	wasSlow   bool            // a large call has failed, after which the session may limit its calls
+	samples   bool            // it has had so many candidates that it may check only a sample (R26)
 }
 
 // nameState is what the messages of a session actor say about a name.
@@ -82,6 +83,17 @@ const maxAttempts = 4
 
 // maxHold is for how long a call may keep others back at a store with exchanges (R70).
 const maxHold = 3 * time.Millisecond
+
+// A session with more than manyCandidates may leave one out of maxSkips checks in a row (R26).
+const manyCandidates, maxSkips = 256, 7
+
+// latestAttempt returns retryAt, plus the checks that the owner may miss.
+func (c *namesContract) latestAttempt(o *claim) actor.Instant {
+	if p := c.client.cluster.Params; c.samples && o.inQueue {
+		return o.retryAt.Add(maxSkips * (p.Lease + p.RetryJitter + timerRounding))
+	}
+	return o.retryAt
+}
 
 // touch returns the state of a name, and marks it as changed.
 func (c *namesContract) touch(name string) *nameState {
@@ -140,6 +152,7 @@ func (c *namesContract) check(s *step) {
 		c.onEvent(s, e)
 	}
 	c.onReceived(s)
+	c.samples = c.samples || len(c.contended) > manyCandidates
 	for _, m := range s.sent {
 		c.onSent(s, m)
 	}
@@ -390,7 +403,7 @@ func (c *namesContract) onSent(s *step, sent sentMessage) {
 		}
 		arrived := s.actor.node.arrivalTime() // the actor has handled all earlier timers, unless the renewal overtook them
 		for _, o := range c.contended {
-			if o.retryAt != 0 && o.retryAt < arrived && !s.monitor.cluster.overtook {
+			if o.retryAt != 0 && c.latestAttempt(o) < arrived && !s.monitor.cluster.overtook {
 				c.makeDue(o, "the time for the next attempt has passed")
 			}
 		}
