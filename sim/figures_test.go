@@ -84,7 +84,9 @@ func TestTenThousandElections(t *testing.T) {
 	t.Logf("in %d intervals with %d names: %d renewals by the leader; %d renewals and %d attempts by the follower",
 		rounds, elections, leads.renewals, follows.renewals, follows.attempts)
 
-	// The follower takes over all names at once.
+	// The follower takes over all names at once. After a renewal, each grant needs an attempt (R28),
+	// which can share a call only with those whose notifications arrive at the same time.
+	c.Net.Faults.Delay = sim.Constant(10 * time.Millisecond)
 	*leads, *follows = callCounts{}, callCounts{}
 	closed := leader.Close()
 	if !c.RunUntil(time.Second, func() bool { return follower.Snapshot().Leases == elections && closed.Done() }) {
