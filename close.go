@@ -35,7 +35,8 @@ import (
 // the call, Close still waits for the longest [Drain], plus one renew interval for each phase that has
 // work, so that a deferred Close frees all leases even when SIGTERM has cancelled ctx. If that is not
 // enough, Close returns an error that matches the cause of ctx, and the work continues; call Close again
-// to wait for it. From within a callback, a task or a function under a lock, Close starts the work and
+// to wait for it. The last results of schedules that are not durable may add a second to that wait.
+// From within a callback, a task or a function under a lock, Close starts the work and
 // returns nil.
 func (c *Client) Close(ctx context.Context) error {
 	c.startClosing()
@@ -55,7 +56,7 @@ func (c *Client) startClosing() {
 		defer c.mu.Unlock()
 		last := c.params.RenewInterval
 		if c.reporters.Load() > 0 { // up to a second goes into their last results
-			last = max(last, min(2*last, 2*time.Second))
+			last += min(last, time.Second)
 		}
 		c.closeGrace = c.life.BeginClosing() + last
 		c.interruptLocks()
