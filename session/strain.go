@@ -5,6 +5,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/batchsize"
+	"github.com/simba-go/simba/observe"
 )
 
 // strain keeps a slow store working. It has no effect until a large call has timed out. From then
@@ -75,11 +76,15 @@ func (n *nameTable) resumeDeferred() {
 // observeAttempt adapts the size of attempts to one that has ended. An owner of several names
 // counts as one, because its call cannot be split.
 func (n *nameTable) observeAttempt(a *attempt, took time.Duration, err error) {
-	n.strain.attempts.Observe(batchsize.Call{Size: len(a.owners), Took: took, Timeout: n.interval, Failed: err != nil})
+	failed := isUnknown(err)
+	n.strain.attempts.Observe(batchsize.Call{Size: len(a.owners), Took: took, Timeout: n.interval, Failed: failed})
 }
 
 // observeRelease adapts the size of releases to the call that has just ended.
 func (n *nameTable) observeRelease(took time.Duration, err error) {
 	size := len(n.releases.sent)
-	n.strain.releases.Observe(batchsize.Call{Size: size, Took: took, Timeout: n.interval, Failed: err != nil})
+	n.strain.releases.Observe(batchsize.Call{Size: size, Took: took, Timeout: n.interval, Failed: isUnknown(err)})
 }
+
+// isUnknown is false if the store has answered that the session has expired: that is no timeout.
+func isUnknown(err error) bool { return resultOf(err) == observe.Unknown }

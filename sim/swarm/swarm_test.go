@@ -50,3 +50,10 @@ func TestReplay(t *testing.T) {
 		}
 	}
 }
+
+// With this seed, the store answers a large attempt late, and says that the session has expired.
+func TestExpiryIsNoTimeout(t *testing.T) {
+	if err := swarm.New(sim.Random(7321764)).Run(); err != nil {
+		t.Error(err)
+	}
+}
