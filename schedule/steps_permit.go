@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/lock"
@@ -24,17 +25,17 @@ func (s *schedule) awaitPermit(ctx actor.Context, due Moment) bool {
 	return true
 }
 
-// awaitPermitForTick is awaitPermit for the ticks from first to last. One that is too late needs no
-// permit, because startTick only reports it.
-func (s *schedule) awaitPermitForTick(ctx actor.Context, first, last Moment) bool {
-	if s.Plan.timeLeft(s.Plan.StartWithin, s.since(ctx, last)) < 0 {
+// awaitPermitWithin is awaitPermit for an attempt that must start within a time after its tick; zero
+// means any time. A late attempt needs no permit, because startTick only reports it.
+func (s *schedule) awaitPermitWithin(ctx actor.Context, due, tick Moment, within time.Duration) bool {
+	if s.Plan.timeLeft(within, s.since(ctx, tick)) < 0 {
 		s.limiter.release(ctx)
 		return false
 	}
-	if s.limiter.isWaiting() && s.Plan.StartWithin > 0 {
+	if s.limiter.isWaiting() && within > 0 {
 		s.timetable.readAgainLater(ctx)
 	}
-	return s.awaitPermit(ctx, first)
+	return s.awaitPermit(ctx, due)
 }
 
 func (s *schedule) permitAnswered(ctx actor.Context, m permitAnswer) {

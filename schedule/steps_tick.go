@@ -54,7 +54,7 @@ func (s *schedule) takeTick(ctx actor.Context, m clockReading) {
 	due, isDue := s.timetable.dueByWallClock(ctx, m)
 	if !isDue {
 		s.forgoPermit(ctx)
-	} else if !s.awaitPermitForTick(ctx, min(m.tick, due.tick), due.tick) {
+	} else if !s.awaitPermitWithin(ctx, min(m.tick, due.tick), due.tick, s.Plan.StartWithin) {
 		s.timetable.take(due)
 		s.beginTick(ctx, due)
 	}
@@ -109,9 +109,10 @@ func (s *schedule) beginTick(ctx actor.Context, due dueTick) {
 
 // beginRetry prepares a later attempt for the tick of the record.
 func (s *schedule) beginRetry(ctx actor.Context) {
+	r := &s.attempts.record
 	if skipped := s.skipRetry(ctx); skipped {
 		s.saveRecord(ctx, planning)
-	} else if s.term.Valid() && !s.awaitPermit(ctx, s.attempts.record.RetryAt) {
+	} else if s.term.Valid() && !s.awaitPermitWithin(ctx, r.RetryAt, r.Tick, s.Plan.RetryWithin) {
 		s.attempts.beginRetry(ctx)
 		s.machine.Apply(ctx, Note)
 		s.saveRecord(ctx, beginning)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -220,5 +221,22 @@ func TestLateTickIsReportedWithoutAPermit(t *testing.T) {
 		sleepUntil(t, "00:07:10")
 		p.wantState("reports.c0", "failed")
 		ts.want(t, "c0", "")
+	})
+}
+
+func TestLateRetryIsGivenUpWithoutAPermit(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.startSet()
+		s := must(p.Schedule("job", simba.Cron(daily, "UTC"), func(context.Context, *simba.Term) error { return errUnavailable },
+			simba.LimitRuns("vendor", 1), simba.Retry(3, time.Minute), simba.RetryWithin(5*time.Minute)))
+		sleepUntil(t, "00:01:30")
+		defer blockVendor(t, p)()
+		sleepUntil(t, "00:05:50")
+		p.wantState("job", "waiting")
+		sleepUntil(t, "00:07:10")
+		p.wantState("job", "failed")
+		if runs, log := s.Snapshot().Runs, p.log.String(); runs != 1 || !strings.Contains(log, "giving up") {
+			t.Errorf("want one run and an error in the log; got %d runs, and:\n%s", runs, log)
+		}
 	})
 }
