@@ -83,20 +83,20 @@ func (a *attempt) candidacy(name string) uint64 {
 // actorRecord is what the monitor knows about an election, a lock or a schedule. Elections
 // and locks are the owners of terms.
 type actorRecord struct {
-	election       *Election                   // nil for locks and schedules
-	schedule       *rhythm                     // nil for elections and locks
-	lock           bool                        // it is a lock
-	join           session.Join                // the names that it has joined, or waits for
-	won            bool                        // the lock has had a term
-	stepDownAsked  bool                        // StepDown was called
-	stopAsked      bool                        // Stop or Release was called
-	taskExited     bool                        // a task has returned, so the election's policy may have ended the term
-	callbackFailed bool                        // a callback has failed or was refused, so the election has stepped down
-	contending     bool                        // it has told its session to contend
-	candidacy      uint64                      // the last one that it has told its session, or 0 after a withdrawal
-	cooldownEnd    actor.Instant               // by its node's clock
-	note           sentCall                    // the last call of a schedule for a note
-	awaited        map[actor.Ref][]*termRecord // the terms whose end a caller of Stop, StepDown or Release waits for
+	election       *Election                     // nil for locks and schedules
+	schedule       *rhythm                       // nil for elections and locks
+	lock           bool                          // it is a lock
+	join           session.Join                  // the names that it has joined, or waits for
+	won            bool                          // the lock has had a term
+	stepDownAsked  bool                          // StepDown was called
+	stopAsked      bool                          // Stop or Release was called
+	taskExited     bool                          // a task has returned, so the election's policy may have ended the term
+	callbackFailed bool                          // a callback has failed or was refused, so the election has stepped down
+	contending     bool                          // it has told its session to contend
+	candidacy      uint64                        // the last one that it has told its session, or 0 after a withdrawal
+	cooldownEnd    actor.Instant                 // by its node's clock
+	note           sentCall                      // the last call of a schedule for a note
+	awaited        map[actor.Ref][][]*termRecord // for each request, the terms whose end a caller of Stop, StepDown or Release waits for
 	status         election.Status
 }
 

@@ -40,17 +40,16 @@ func (m *Monitor) onUserRequest(owner *simActor, r *actor.Request) {
 // wait for that.
 func (rec *nodeRecord) awaitTerms(owner *simActor, caller actor.Ref) {
 	a := rec.actorRecord(owner)
-	if len(a.awaited[caller]) > 0 {
-		return // a set asks again without waiting, and the next answer is to its first request
-	}
+	var terms []*termRecord
 	for _, t := range rec.terms {
 		if t.owner == owner && t.accepted {
-			if a.awaited == nil {
-				a.awaited = make(map[actor.Ref][]*termRecord)
-			}
-			a.awaited[caller] = append(a.awaited[caller], t)
+			terms = append(terms, t)
 		}
 	}
+	if a.awaited == nil {
+		a.awaited = make(map[actor.Ref][][]*termRecord)
+	}
+	a.awaited[caller] = append(a.awaited[caller], terms) // a set may have several requests under way
 }
 
 // checkFreeAfterReturn checks that the leases of a caller's terms are free when Stop,
@@ -59,17 +58,20 @@ func (rec *nodeRecord) awaitTerms(owner *simActor, caller actor.Ref) {
 func (m *Monitor) checkFreeAfterReturn(owner *simActor, caller actor.Ref) {
 	rec := m.nodeRecord(owner.node)
 	a := rec.actors[owner]
-	if a == nil {
+	if a == nil || len(a.awaited[caller]) == 0 {
 		return
 	}
-	for _, t := range a.awaited[caller] {
+	for _, t := range a.awaited[caller][0] {
 		lost := t.reason != term.None && !t.reason.Voluntary()
 		lost = lost || m.store.removed[backend.Lease{Name: t.term.Name(), Token: t.token}]
 		if !lost && !rec.endedSessions[t.term.Session()] && m.isLeased(t) {
 			m.violate(FreeAfterReturn, "Stop, StepDown or Release of %s has returned, but the store still has the lease of %s", owner, describeTerm(t.term))
 		}
 	}
-	delete(a.awaited, caller)
+	a.awaited[caller] = a.awaited[caller][1:]
+	if len(a.awaited[caller]) == 0 {
+		delete(a.awaited, caller)
+	}
 }
 
 // onContend checks that an election does not contend after Stop, during a cooldown, or
