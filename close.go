@@ -36,8 +36,7 @@ import (
 // work, so that a deferred Close frees all leases even when SIGTERM has cancelled ctx. If that is not
 // enough, Close returns an error that matches the cause of ctx, and the work continues; call Close again
 // to wait for it. The last results of schedules that are not durable may add a second to that wait.
-// From within a callback, a task or a function under a lock, Close starts the work and
-// returns nil.
+// From within a callback, a task or a function under a lock, Close starts the work and returns nil.
 func (c *Client) Close(ctx context.Context) error {
 	c.startClosing()
 	if c.callers.InCallback(ctx) {
@@ -55,7 +54,7 @@ func (c *Client) startClosing() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		last := c.params.RenewInterval
-		if c.reporters.Load() > 0 { // up to a second goes into their last results
+		if c.reporters.Load() > 0 { // schedules that are not durable write their last results first
 			last += min(last, time.Second)
 		}
 		c.closeGrace = c.life.BeginClosing() + last

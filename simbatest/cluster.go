@@ -53,7 +53,8 @@ type TB interface {
 }
 
 // NewCluster is like [New], with any store that uses no network; nil means one in memory. It also
-// accepts the *rapid.T of rapid.SyncTest.
+// accepts the *rapid.T of rapid.SyncTest. Leases expire only if the store's clock follows virtual
+// time, as with memory.WithClock(actor.NewGoClock()).
 func NewCluster(t TB, store simba.Store) *Cluster {
 	t.Helper()
 	if !timeIsVirtual() {
