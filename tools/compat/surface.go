@@ -25,7 +25,7 @@ var (
 	metricName   = regexp.MustCompile(`^simba\.[a-z_.]+$`)
 	exitCodeName = regexp.MustCompile(`^(exit|code)[A-Z]`)
 
-	helpCommand = regexp.MustCompile(`(?m)^([a-z-]+)\t`)
+	helpCommand = regexp.MustCompile(`(?m)^([a-z][a-z-]*)\t`)
 	helpFlag    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[a-z0-9-]+)( \S)?`)
 )
 
@@ -120,21 +120,36 @@ func commandSurface(temp string) ([]string, error) {
 		if _, err := repo.Run(".", nil, "go", "build", "-buildvcs=false", "-o", program, "./cmd/"+name); err != nil {
 			return nil, err
 		}
-		completions, err := repo.Run(temp, nil, program, "__complete", "")
+		surface, err := treeSurface(program, name, "")
 		if err != nil {
 			return nil, err
 		}
-		commands := []string{name}
-		for _, m := range helpCommand.FindAllStringSubmatch(completions, -1) {
-			commands = append(commands, name+" "+m[1])
+		found = append(found, surface...)
+	}
+	return found, nil
+}
+
+// treeSurface returns the surface of a command, such as "simba jobs", and of all commands below it.
+func treeSurface(program, command, parentHelp string) ([]string, error) {
+	folder, args := filepath.Dir(program), strings.Fields(command)[1:]
+	help, err := repo.Run(folder, nil, program, slices.Concat(args, []string{"--help"})...)
+	if err != nil {
+		return nil, err
+	}
+	if help == parentHelp { // the last word is only an argument
+		return nil, nil
+	}
+	completions, err := repo.Run(folder, nil, program, slices.Concat([]string{"__complete"}, args, []string{""})...)
+	if err != nil {
+		return nil, err
+	}
+	found := helpSurface(command, help)
+	for _, m := range helpCommand.FindAllStringSubmatch(completions, -1) {
+		below, err := treeSurface(program, command+" "+m[1], help)
+		if err != nil {
+			return nil, err
 		}
-		for _, command := range commands {
-			help, err := repo.Run(temp, nil, program, append(strings.Fields(command)[1:], "--help")...)
-			if err != nil {
-				return nil, err
-			}
-			found = append(found, helpSurface(command, help)...)
-		}
+		found = append(found, below...)
 	}
 	return found, nil
 }
