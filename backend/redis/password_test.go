@@ -22,3 +22,24 @@ func TestPasswordFile(t *testing.T) {
 		})
 	}
 }
+
+// The store finds out by itself that the URL of one node leads to a cluster.
+func (c *cluster) passwordFile(t *testing.T) {
+	onEachNode := func(command ...any) {
+		for _, node := range c.nodes {
+			if err := rawClient(t, node).Do(t.Context(), command...).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	oneNode := "redis://rotated@" + c.nodes[0].Addr + "?"
+	for _, url := range []string{oneNode, oneNode + "addr=" + c.nodes[1].Addr + "&"} {
+		namespace := newNamespace()
+		allowGrants(t, c, namespace)
+		onEachNode("ACL", "SETUSER", "rotated", "reset", "on", "~*", "&*", "+@all", ">"+drivertest.FirstPassword)
+		drivertest.CheckRotation(t, url+"namespace="+namespace+"&", func() {
+			onEachNode("ACL", "SETUSER", "rotated", "resetpass", ">"+drivertest.SecondPassword)
+			onEachNode("CLIENT", "KILL", "USER", "rotated")
+		})
+	}
+}

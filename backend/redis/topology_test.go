@@ -84,6 +84,7 @@ func TestCluster(t *testing.T) {
 	t.Run("URL of one node", func(t *testing.T) { c.openByOneNode(t) })
 	t.Run("New", func(t *testing.T) { c.newWithClient(t) })
 	t.Run("documented permissions", func(t *testing.T) { c.documentedPermissions(t) })
+	t.Run("password_file", func(t *testing.T) { c.passwordFile(t) })
 	t.Run("slot moves", func(t *testing.T) { c.slotMoves(t) })
 	t.Run("no retries", func(t *testing.T) { c.noRetries(t) })
 	t.Run("restart without data", func(t *testing.T) { c.restart(t) })
