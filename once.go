@@ -76,7 +76,6 @@ type OnceResult struct {
 }
 
 // OnceWith is [Client.Once] with options. Each of the two sees the keys that the other has completed.
-// Processes of v0.3 do not see kept keys.
 func (c *Client) OnceWith(ctx context.Context, name, key string, options OnceOptions, fn TaskFunc) (OnceResult, error) {
 	return c.newOnceCall(name, key, options).do(ctx, fn)
 }

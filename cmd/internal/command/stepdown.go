@@ -29,7 +29,7 @@ stepdown returns when the lease has been released.
 A scheduled run may first finish within its drain, which is 24h by default for
 simba cron. --now cancels the run, even if its drain is already under way. A job
 with further attempts then repeats that run, so pause it first. --now always
-goes through the store. A leader of v0.4 ignores it, and drains.
+goes through the store.
 
 For a partition of simba share, NAME is GROUP:3. Its CMD starts again in a new
 term, here or at another member, and --for is 0s by default. To hand over all
