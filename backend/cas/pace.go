@@ -1,18 +1,22 @@
 package cas
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 const (
-	// firstPlaces is the number of calls that paced has in flight at first.
+	// firstPlaces is the number of calls that paced has in flight at first, and at least.
 	firstPlaces = 4
-	// minPrompt is a time in which a call is prompt, however short the leases are.
+	// minPrompt is a time in which a call may be prompt, however short the leases are.
 	minPrompt = 250 * time.Millisecond
 )
 
 // paced is like parallel, for work that must leave room for renewals and records. It begins with a
-// few calls at a time, and allows one more for each that is prompt.
+// few calls at a time, and allows one more for each that is prompt, and one fewer for each other.
 func (s *Store) paced(n int, f func(i int) error) error {
-	prompt := max(minPrompt, s.shortestLease()/16)
+	limit := max(minPrompt, s.shortestLease()/16)
+	p := pacer{prompt: limit, maxDelay: limit / 2}
 	places := make(chan struct{}, firstPlaces+n) // has room for all that are ever added
 	for range firstPlaces {
 		places <- struct{}{}
@@ -21,12 +25,36 @@ func (s *Store) paced(n int, f func(i int) error) error {
 		<-places
 		began := time.Now()
 		err := f(i)
-		places <- struct{}{}
-		if time.Since(began) < prompt {
+		for range p.placesAfter(time.Since(began)) {
 			places <- struct{}{}
 		}
 		return err
 	})
+}
+
+// pacer decides how many calls of paced are in flight. It is safe for concurrent use.
+type pacer struct {
+	maxDelay time.Duration // of a prompt call, compared with the fastest; other calls wait as long
+
+	mu     sync.Mutex
+	prompt time.Duration // the time in which a call is prompt
+	added  int           // places beyond firstPlaces
+}
+
+// placesAfter returns the number of calls that may begin after one that took this long.
+func (p *pacer) placesAfter(took time.Duration) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.prompt = min(p.prompt, took+p.maxDelay)
+	switch {
+	case took < p.prompt:
+		p.added++
+		return 2
+	case p.added > 0:
+		p.added--
+		return 0
+	}
+	return 1
 }
 
 // shortestLease returns the shortest lease of the store's sessions, or 0 if it has none.

@@ -147,3 +147,45 @@ func TestPromptDeletionsGrowToSixtyFourAtATime(t *testing.T) {
 		}
 	})
 }
+
+// tiringKV becomes slow after some deletions, like a server that allows a burst.
+type tiringKV struct {
+	queueKV
+	burst atomic.Int64
+}
+
+func (k *tiringKV) Delete(ctx context.Context, key, version string) error {
+	if k.burst.Add(-1) == 0 {
+		k.slow.Store(true)
+	}
+	return k.queueKV.Delete(ctx, key, version)
+}
+
+func TestDeletionsYieldWhenTheStoreBecomesSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lease, names = 6 * time.Second, 257
+		kv := &tiringKV{queueKV: queueKV{KV: cas.NewMemory(), worker: make(chan struct{}, 1)}}
+		d := openDriver(t, kv, lease)
+		var leases []backend.Lease
+		for i := range names {
+			leases = append(leases, d.acquire(fmt.Sprint("name-", i))...)
+		}
+		kv.burst.Store(30)
+		d.release(leases...)
+		time.Sleep(3 * time.Second) // the deletions that began together have ended
+		for range 10 {
+			began := time.Now()
+			d.renew(0)
+			if took := time.Since(began); took > lease/16 {
+				t.Errorf("a renewal took %v", took)
+			}
+			time.Sleep(time.Second)
+		}
+		if !kv.slow.Swap(false) {
+			t.Error("the store has not become slow")
+		}
+		if n := count(t, kv, ""); n > names/2 {
+			t.Errorf("%d records are left", n)
+		}
+	})
+}
