@@ -324,7 +324,10 @@ func manyNames(s *stage) {
 	s.begin(s.d.Open)
 	store := s.openDriver(s.d.Open)
 	batch := min(300, max(maxGrowth, s.d.Spare))
-	for used := 0; used < 4*max(batch, s.d.Spare); {
+	// SQLite keeps the names of the last 100 ms, so its number of records depends on their rate.
+	const namesPerSecond = 10_000
+	turn := time.Tick(time.Duration(batch) * time.Second / namesPerSecond)
+	for used := 0; used < 4*max(batch, s.d.Spare); <-turn {
 		names := make([]string, batch)
 		for i := range names {
 			used++

@@ -5,8 +5,12 @@ import "time"
 // A link carries few keys, and a service asks for three times as many.
 func slowStore(s *stage) {
 	keysPerSecond, crowds := 40, []int{24, 48}
+	keys, rounds := 192, 3 // for the best rate, and of the overload
 	if s.d.OneByOne { // each key takes many requests, so the processors would be the limit instead of the link
 		keysPerSecond, crowds = 16, []int{24}
+		// Package cas puts off a quarter of the work for up to 256 keys, and a sweep changes when it
+		// catches up. The rate of fewer keys may be one that the store cannot keep up.
+		keys, rounds = 3*keys, 2*rounds
 	}
 	link, open := s.d.NewLink()
 	l := s.startLoad(open, time.Hour)
@@ -17,20 +21,16 @@ func slowStore(s *stage) {
 	link.Throttle((link.Carried() - before) / int(max(sample.succeeded.Load(), 1)) * keysPerSecond)
 	defer link.Throttle(0)
 
-	// Package cas puts off a part of the work for each key, and catches up every 192 keys. The
-	// rate of fewer keys may be one that the store cannot keep up.
-	const cycle = 192
 	var best float64
 	for _, callers := range crowds {
-		rate, _ := l.inTurn(callers, stagePatience, cycle-int64(callers)) // those under way complete it
+		rate, _ := l.inTurn(callers, stagePatience, int64(keys-callers)) // those under way complete them
 		best = max(best, rate)
 	}
 	// A server that is still warming up may do more later. The load then rises with it.
-	const rounds = 3
 	capacity, overloaded := best, 0.0
 	for range rounds {
 		rate, _ := l.steady(3*capacity, 2*stageLease)
-		capacity, overloaded = max(capacity, rate), overloaded+rate/rounds
+		capacity, overloaded = max(capacity, rate), overloaded+rate/float64(rounds)
 	}
 	l.steady(best/2, 2*stageLease)
 	_, after := l.steady(best/2, stageLease)

@@ -104,7 +104,8 @@ func (k *controlPlane) openAs(user, name string, http2 bool) (*kubernetes.Store,
 }
 
 func (k *controlPlane) openAt(server, user, name string, http2 bool) (*kubernetes.Store, error) {
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: k.roots}, MaxIdleConnsPerHost: 32, ForceAttemptHTTP2: http2}
+	const idle = 128 // as in the store's own transport; with fewer, handshakes fill a slow link
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: k.roots}, MaxIdleConnsPerHost: idle, ForceAttemptHTTP2: http2}
 	client := &http.Client{Transport: Bearer{transport, k.tokens[user]}}
 	return kubernetes.New(kubernetes.Options{Namespace: name, Server: server, Client: client})
 }
