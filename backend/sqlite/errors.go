@@ -52,6 +52,7 @@ const (
 const (
 	codeShortRead = codeIO | 2<<8
 	codeShmSize   = codeIO | 19<<8 // -shm cannot grow
+	codeShmFault  = codeIO | 34<<8 // the mapped -shm cannot be read
 )
 
 // code returns the primary result code of SQLite in err, or 0 if there is none.
@@ -82,6 +83,9 @@ func explain(err error) error {
 	case codeIO:
 		if extended(err) == codeShmSize {
 			return withCause(ErrFull, err)
+		}
+		if extended(err) == codeShmFault {
+			return fmt.Errorf("the -shm file cannot be read; it was truncated, or the disk has failed: %w", err)
 		}
 		if extended(err) == codeShortRead {
 			return fmt.Errorf("the file is shorter than SQLite expects; if the database was deleted or replaced, stop everything that uses it, and remove its -wal and -shm: %w", err)

@@ -114,15 +114,24 @@ func contendRole(p *roleProcess) error {
 	return c.Run(ctx)
 }
 
-// A careless copy over the folder truncates the mapped -shm file. Calls fail, and the process lives.
+// A careless copy over the folder truncates the mapped -shm file. Calls fail, the process lives, and
+// a later session works with the same data.
 func TestTruncatedSharedMemory(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases.db")
 	s := openStore(t, path, systemEnvironment())
 	session := s.OpenSession(time.Hour)
+	token := s.MustAcquire(session, "held")
 	if err := os.Truncate(path+"-shm", 0); err != nil {
 		t.Fatal(err)
 	}
 	if r := <-s.StartAcquire(s.Ctx, session, "name"); r.Err == nil {
 		t.Error("the call has succeeded")
+	}
+	if _, err := s.Store.Open(s.Ctx, time.Hour, ""); err != nil && !strings.Contains(err.Error(), "-shm") {
+		t.Errorf("got %q, want the name of the file", err)
+	}
+	s.MustRenew(s.OpenSession(time.Hour))
+	if holders, err := s.Store.Inspect(s.Ctx, []string{"held"}); err != nil || holders[0].Token != token {
+		t.Errorf("got %+v, %v; want the token %d", holders, err, token)
 	}
 }

@@ -53,6 +53,9 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 			return s.detectRestore(t)
 		})
 	})
+	if extended(err) == codeShmFault {
+		s.disconnect(ctx)
+	}
 	if err != nil {
 		return backend.Grant{}, err
 	}

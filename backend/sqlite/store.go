@@ -132,6 +132,14 @@ func (s *Store) connect(ctx context.Context) error {
 	return nil
 }
 
+// disconnect closes the connections until their next use. They share one mapping of -shm, which
+// SQLite rebuilds only after all of them were closed.
+func (s *Store) disconnect(ctx context.Context) {
+	for _, sc := range []*serialConn{s.writer, s.renewer, s.reader} {
+		_ = sc.use(ctx, sc.disconnect) // the next attempt to open a session repeats it
+	}
+}
+
 // openFairLocks opens the lock files for the two connections that write. Both use the file -next, and each opens it
 // separately, because the locks must also work between the connections of one process.
 func (s *Store) openFairLocks() error {
