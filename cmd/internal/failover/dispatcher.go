@@ -95,6 +95,8 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.serve(ctx, m.line)
 	case locked:
 		d.locked(ctx, m)
+	case runOverdue:
+		d.recordOverdue(ctx, m.run)
 	case runEnded:
 		d.runEnded(ctx, m)
 	case drainOver:

@@ -84,7 +84,8 @@ func (c *cluster) until(moment string) {
 type entry struct {
 	name, times, zone string
 	takes             time.Duration
-	failures          int // the attempts for each time that fail
+	grace             time.Duration // for which a stopped run goes on
+	failures          int           // the attempts for each time that fail
 	exclusive         bool
 	options           schedule.Options
 }
@@ -193,6 +194,7 @@ func (m *machine) execute(ctx context.Context, e entry, r Run) error {
 	c.mu.Unlock()
 	select {
 	case <-ctx.Done():
+		time.Sleep(e.grace)
 		return context.Cause(ctx)
 	case <-time.After(e.takes + time.Millisecond):
 	}

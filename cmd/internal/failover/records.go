@@ -1,6 +1,8 @@
 package failover
 
 import (
+	"fmt"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
@@ -92,6 +94,13 @@ func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 			r.Tick, r.Attempt, r.By = tick, attempt, label
 		}
 	})
+}
+
+// recordOverdue records the failure of a run before its end, which a long grace period may delay.
+func (d *dispatcher) recordOverdue(ctx actor.Context, overdue *run) {
+	tick, now, label := overdue.tick, d.Wall(), d.label
+	text := fmt.Sprintf("the run ignores its timeout of %v", overdue.version.Plan.RunTimeout)
+	d.change(ctx, overdue.line, func(r *cronnote.Record) { r.Fail(now, tick, label, text) })
 }
 
 func (d *dispatcher) recordResult(ctx actor.Context, m runEnded) {

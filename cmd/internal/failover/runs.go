@@ -26,6 +26,7 @@ type run struct {
 	late    *lateTime   // nil unless later times wait for it
 	started bool
 	lock    *simba.Lock // of an exclusive line, once the run has started
+	overdue actor.Timer // of a run with a time limit, once it has started
 	ctx     context.Context
 	stop    context.CancelCauseFunc
 }
@@ -40,6 +41,9 @@ type (
 		lock *simba.Lock
 		err  error
 	}
+
+	// runOverdue is the timer of a run that goes on after its time limit.
+	runOverdue struct{ run *run }
 
 	runEnded struct {
 		run  *run
@@ -103,6 +107,7 @@ func (d *dispatcher) locked(ctx actor.Context, m locked) {
 
 func (d *dispatcher) removeRun(ctx actor.Context, r *run) {
 	r.stop(nil)
+	stopTimer(&r.overdue)
 	r.line.runs = slices.DeleteFunc(r.line.runs, func(other *run) bool { return other == r })
 	d.runs--
 	d.releaseLate(ctx, &r.late)
@@ -130,6 +135,9 @@ func (d *dispatcher) serve(ctx actor.Context, l *line) {
 func (d *dispatcher) start(ctx actor.Context, r *run) {
 	l := r.line
 	r.started = true
+	if limit := r.version.Plan.RunTimeout; limit > 0 {
+		r.overdue = ctx.After(limit+d.env.Timeout, runOverdue{r})
+	}
 	l.totals.runs++
 	l.totals.last = d.Wall()
 	d.Events(observe.RunStarted{Name: l.Name, Token: r.term.Token(), Tick: int64(r.tick)})

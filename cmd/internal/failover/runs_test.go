@@ -25,6 +25,24 @@ func TestTimeLimits(t *testing.T) {
 	}
 }
 
+func TestRunPastItsTimeLimitNeedsAttention(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		limit := schedule.Options{RunTimeout: time.Minute}
+		c.start("a",
+			entry{name: "stuck", times: "1 0 * * *", takes: time.Hour, grace: time.Minute, options: limit},
+			entry{name: "quick", times: "1 0 * * *", options: limit})
+		c.until("1m59s")
+		c.wantJob("stuck", jobs.Running, "")
+		c.until("2m10s")
+		if j := c.wantJob("stuck", jobs.Running, "ignores its timeout of 1m0s"); !j.NeedsAttention() {
+			c.Errorf("%+v needs no attention", j)
+		}
+		c.until("4m")
+		c.wantJob("stuck", jobs.Failed, "longer than 1m0s")
+		c.wantJob("quick", jobs.OK, "")
+	})
+}
+
 func TestExclusiveLineNeverOverlaps(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		line := entry{name: "sync", times: "* * * * *", takes: 130 * time.Second, exclusive: true}
