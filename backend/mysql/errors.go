@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // The errors of a database. An error that matches one of them also names the database, and has the
@@ -37,7 +38,7 @@ var errToken = errors.New("the next token would be too large: the clock of the s
 var (
 	errLogin    = backend.NewError(backend.ErrPermission, "the server has refused the login")
 	errFull     = errors.New("the server has no space left; free some, and calls succeed again")
-	errNeedsTLS = errors.New("the server requires TLS; " + tlsSpelling)
+	errNeedsTLS = setting.Mismatch(errors.New("the server requires TLS; " + tlsSpelling))
 	errVariable = backend.NewError(backend.ErrURL, "a parameter of the URL is unknown to the driver and the server; remove it")
 )
 
@@ -120,6 +121,9 @@ func explain(err error) error {
 	}
 	if errors.As(err, &e) && errorsByNumber[e.Number] != nil && !errors.Is(err, errorsByNumber[e.Number]) {
 		return fmt.Errorf("%w (%w)", errorsByNumber[e.Number], err)
+	}
+	if errors.Is(err, mysql.ErrNoTLS) {
+		return setting.Mismatch(err)
 	}
 	return sqlstore.ExplainTLS(err, "ssl-ca")
 }

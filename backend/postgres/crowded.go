@@ -64,7 +64,7 @@ func (s *Store) announceCrowded(ctx context.Context) {
 
 // pollWhileCrowded polls for a random time, so that the processes do not connect again together.
 func (s *Store) pollWhileCrowded(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
-	s.listener.warnOnce(s.database, errCrowded.Error()+": raise max_connections or the limit of the role, or use a pooler")
+	s.listener.warnOnce(s.database, errCrowded.Error()+": raise max_connections or the CONNECTION LIMIT of the role or database, or use a pooler")
 	ctx, cancel := context.WithTimeout(ctx, s.listener.crowdedTime+rand.N(s.listener.crowdedTime))
 	defer cancel()
 	return pollwatch.Watch(ctx, sqlstore.PollSource(s.readLeases), set, vacated)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // The errors of a database. An error that matches one of them also names the database, and has the
@@ -144,7 +145,13 @@ func shortConnectError(err error) error {
 	if errors.As(err, &server) { // the errors of the other attempts, with and without TLS, add nothing
 		return &connectError{server.Error(), err}
 	}
-	e := newConnectError(rootCauses(long.Unwrap()))
+	// With sslmode=prefer, an attempt without TLS follows the refusal, and has the real cause.
+	const refusedTLS = "server refused TLS connection"
+	causes := slices.DeleteFunc(rootCauses(long.Unwrap()), func(cause error) bool { return cause.Error() == refusedTLS })
+	if len(causes) == 0 {
+		return &connectError{refusedTLS, setting.Mismatch(err)}
+	}
+	e := newConnectError(causes)
 	e.err = err
 	return e
 }

@@ -138,9 +138,9 @@ func TestReplica(t *testing.T) {
 		return strings.Replace(url, primary.Addr, first+","+second, 1)
 	}
 	openStore(t, withHosts(replica.Addr, primary.Addr))
-	_, err = Open(drivertest.Context(t), withHosts(replica.Addr, "127.0.0.1:1"))
+	_, err = Open(drivertest.Context(t), strings.Replace(withHosts(replica.Addr, "127.0.0.1:1"), "sslmode=disable", "sslmode=prefer", 1))
 	wantError(t, err, ErrReadOnly)
-	if contains(err, ErrReadOnly.Error()) || !contains(err, "refused (127.0.0.1:1)") {
+	if contains(err, ErrReadOnly.Error()) || contains(err, "TLS") || !contains(err, "refused (127.0.0.1:1)") {
 		t.Errorf("with a dead primary: got %q, want the reason of each host and no advice", err)
 	}
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // checkServer returns an error if the store cannot use the server.
@@ -115,7 +117,7 @@ func explainOpenError(err error, asCluster bool) error {
 	case goredis.HasErrorPrefix(serverErr, "MOVED"), goredis.HasErrorPrefix(serverErr, "CLUSTERDOWN"):
 		return fmt.Errorf("%w: %w", ErrCluster, err)
 	case strings.Contains(serverErr.Error(), "unknown command"):
-		return fmt.Errorf("%w; if this is a Sentinel, the URL needs the parameter master_name", err)
+		return setting.Mismatch(fmt.Errorf("%w; if this is a Sentinel, the URL needs the parameter master_name", err))
 	}
 	return err
 }

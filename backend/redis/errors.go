@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // Errors of this package. Errors that match one of them also name the server, and quote its answer.
@@ -62,6 +63,8 @@ func explain(err error) error {
 	case strings.Contains(message, echoedArgs):
 		before, _, _ := strings.Cut(message, echoedArgs)
 		return redactedError(before)
+	case strings.Contains(message, "DB index is out of range"), strings.Contains(message, "SELECT is not allowed"):
+		return setting.Mismatch(err)
 	case strings.HasPrefix(message, "READONLY"), strings.Contains(message, "-READONLY "): // the latter in Redis 6.2
 		return fmt.Errorf("%w (%w)", ErrReplica, err)
 	case strings.Contains(message, "WRONGPASS"), strings.Contains(message, "NOAUTH"), strings.Contains(message, "unauthenticated"):

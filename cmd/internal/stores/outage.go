@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/backend/mysql"
 	"github.com/simba-go/simba/backend/postgres"
 	"github.com/simba-go/simba/backend/sqlite"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // IsOutage reports whether an error of opening the store may end by itself, as during a restart or
@@ -39,7 +40,7 @@ func isMistake(err error) bool {
 		plainText   tls.RecordHeaderError
 	)
 	switch {
-	case isAny(err, backend.ErrURL, backend.ErrPermission, backend.ErrVersion, http.ErrSchemeMismatch):
+	case isAny(err, backend.ErrURL, setting.ErrMismatch, backend.ErrPermission, backend.ErrVersion, http.ErrSchemeMismatch):
 		return true
 	case errors.As(err, &file), errors.As(err, &certificate), errors.As(err, &plainText):
 		return true
