@@ -25,6 +25,10 @@ const (
 
 var errTaskAborted = errors.New("the task called runtime.Goexit")
 
+// ErrNotRenewed says that a task was stopped shortly before the deadline of its term. Like the end of
+// that term, it is no result.
+var ErrNotRenewed = errors.New("could not be renewed in time")
+
 // Client has the parts of a client that this package uses.
 type Client struct {
 	Label         string              // of the process
@@ -65,8 +69,8 @@ func (r *Recorder) Run(ctx context.Context, t *term.Term, fn func() error) (err 
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		ended = true
-		if ctx.Err() != nil {
-			return // a handover has stopped the task, so it has no result
+		if ctx.Err() != nil || errors.Is(err, ErrNotRenewed) {
+			return // the task was stopped, so it has no result
 		}
 		if err != nil {
 			r.FailedAfter.Store(int64(time.Since(began)))

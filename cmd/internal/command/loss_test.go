@@ -12,6 +12,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/sqlite"
+	"github.com/simba-go/simba/internal/servers"
 	"github.com/simba-go/simba/internal/testtier"
 )
 
@@ -144,4 +145,21 @@ func (w *testEnv) checkJournal() {
 		}
 		last = token
 	}
+}
+
+// simba stops CMD shortly before the deadline. Like a lost term, that is no failure of the task.
+func TestOutageIsNoFailureOfATask(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	w, server := startRedis(t)
+	w.mustRun("migrate")
+	p := w.start(append(strings.Fields("run x "+longNotice), "--", "sh", "-c", exitsOnTerm)...)
+	p.beginToken()
+	servers.Check(t, server.Pause())
+	p.expectLine("asked")
+	servers.Check(t, server.Resume())
+	p.beginToken()
+	p.signal(syscall.SIGTERM)
+	p.wait() // its results are written
+	w.mustRun("jobs")
 }

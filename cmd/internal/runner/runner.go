@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/internal/taskresult"
 )
 
 // Runner runs CMD during terms. It can run CMD for several terms at the same time.
@@ -108,7 +109,7 @@ func (r *Runner) RunWith(ctx context.Context, t *simba.Term, prepare func(*child
 		why = endedByHandover
 	}
 	if o.Lost = limit.lost(); o.Lost == nil && why == endedNotRenewed {
-		o.Lost = fmt.Errorf("the term of %q with token %d could not be renewed in time", t.Name(), t.Token())
+		o.Lost = fmt.Errorf("the term of %q with token %d %w", t.Name(), t.Token(), taskresult.ErrNotRenewed)
 	}
 	if o.Handover = o.Lost == nil && why == endedByHandover; o.Handover {
 		o.Cause = cmp.Or(context.Cause(ctx), r.stopCause())
