@@ -6,6 +6,7 @@ import "time"
 func slowStore(s *stage) {
 	keysPerSecond, crowds := 40, []int{24, 48}
 	keys, rounds := 192, 3 // for the best rate, and of the overload
+
 	if s.d.OneByOne { // each key takes many requests, so the processors would be the limit instead of the link
 		keysPerSecond, crowds = 16, []int{24}
 		// Package cas puts off a quarter of the work for up to 256 keys, and a sweep changes when it
