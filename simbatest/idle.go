@@ -160,6 +160,7 @@ func (t *trial) checkTick(in *instance, name string, deliver func()) {
 		e.run = func() {
 			if !e.cancelled {
 				e.cancelled = true
+				in.endPostponement(name)
 				deliver()
 			}
 		}
@@ -170,6 +171,13 @@ func (t *trial) checkTick(in *instance, name string, deliver func()) {
 	} else {
 		deliver()
 	}
+	in.waits[name] = w
+}
+
+// endPostponement records that a schedule relies on its own timer again, so no time may be skipped.
+func (in *instance) endPostponement(name string) {
+	w := in.waits[name]
+	w.wake = nil
 	in.waits[name] = w
 }
 

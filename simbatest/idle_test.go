@@ -2,6 +2,7 @@ package simbatest
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -38,6 +39,19 @@ func TestIdleTimeIsNearlyFree(t *testing.T) {
 	// The two days have 69,000 renewals.
 	if want := []int{3 * 60, 27 * 60}; !slices.Equal(minutes, want) || steps > 30_000 {
 		t.Errorf("got runs at the minutes %v in %d steps, want %v in at most 30,000", minutes, steps, want)
+	}
+}
+
+// The last wait before a tick has a different length for each of these times.
+func TestIdleTimeSkipsNoTick(t *testing.T) {
+	for minute := 1; minute < 6*60; minute += 7 {
+		minutes, _ := idleRun(t, 48*time.Hour, func(_ context.Context, p *Process, work simba.TaskFunc) error {
+			_, err := p.Schedule("nightly", simba.Cron(fmt.Sprint(minute%60, minute/60, " * * *"), "UTC"), work)
+			return err
+		})
+		if want := []int{minute, minute + 24*60}; len(minutes) < 2 || !slices.Equal(minutes[:2], want) {
+			t.Errorf("got runs at the minutes %v, want %v", minutes, want)
+		}
 	}
 }
 
