@@ -86,5 +86,10 @@ func TestDoctorKnowsTheLimitOfTheUser(t *testing.T) {
 	userURL := newUser(t, url, "ALL ON *")
 	user, _, _ := strings.Cut(strings.TrimPrefix(userURL, scheme), "@")
 	connect(t, url).MustExec("ALTER USER " + user + " WITH MAX_USER_CONNECTIONS 2")
-	openStore(t, userURL).WantFinding("connections", backend.Warning)
+	s := openStore(t, userURL)
+	s.connector.connected.Store(false)
+	s.WantFinding("connections", backend.Warning)
+	if s.connector.connected.Load() {
+		t.Error("the store has connected again, which the server may refuse at the limit")
+	}
 }

@@ -100,6 +100,7 @@ func TestFloorNeverDrops(t *testing.T) {
 	s, conn := newTestStore(t)
 	for _, row := range []string{"'high', 9e15", "'low', 1"} {
 		conn.MustExec("INSERT INTO simba_lease (name, token) VALUES (" + row + ")")
+		conn.MustExec("DELETE FROM simba_sweep_pause") // after a slow scan, the next sweep is skipped
 		conn.MustExec("CALL simba_sweep()")
 	}
 	rows := conn.QueryNumber("SELECT COUNT(*) FROM simba_lease")

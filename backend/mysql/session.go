@@ -40,7 +40,9 @@ func queryOnce(ctx context.Context, db *sql.DB, scan scanFunc, query string, arg
 	}
 	defer conn.Close()
 	answered, err = scanAll(ctx, conn, scan, query, args...)
-	if err != nil {
+	// A refused SELECT leaves no transaction, and a user at the limit may get no new connection.
+	isRefusedRead := err != nil && strings.HasPrefix(query, "SELECT ") && errors.Is(explain(err), ErrPrivilege)
+	if err != nil && !isRefusedRead {
 		// The connection may be inside a transaction: after KILL QUERY, MySQL does not run the handler
 		// that rolls it back. This closes the connection.
 		_ = conn.Raw(func(any) error { return driver.ErrBadConn })
