@@ -9,7 +9,7 @@ import (
 // leases of a holder expire together, so one of its names tells about all.
 const (
 	// manyCandidates is the largest number of candidates that are all checked each time.
-	manyCandidates = 128
+	manyCandidates = 256
 	// sampleRounds is the number of checks after which each name has had one. That finds a lost place in
 	// a queue, and a holder that is new.
 	sampleRounds = 8

@@ -85,7 +85,7 @@ const maxAttempts = 4
 const maxHold = 3 * time.Millisecond
 
 // A session with more than manyCandidates may leave one out of maxSkips checks in a row (R26).
-const manyCandidates, maxSkips = 128, 7
+const manyCandidates, maxSkips = 256, 7
 
 // latestAttempt returns retryAt, plus the checks that the owner may miss.
 func (c *namesContract) latestAttempt(o *claim) actor.Instant {
