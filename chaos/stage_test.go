@@ -66,11 +66,7 @@ func newStage(t *testing.T, d *deployment.Deployment) *stage {
 			text, failed := os.ReadFile(calls.file.Name()) // the folder ends with the test
 			t.Errorf("%v\nthe calls, as kind, record, value, token, begun and ended:\n%s", errors.Join(err, failed), text)
 		}
-		limit := s.records + s.jobRecords() + maxGrowth
-		if strings.Contains(s.log.String(), "simba: session ended") {
-			s.sweepLostSessions(limit)
-		}
-		if n := s.countRecords(); n > limit {
+		if n, limit := s.countRecords(), s.records+s.jobRecords()+maxGrowth; n > limit {
 			t.Errorf("the store has %d records, want at most %d", n, limit)
 		}
 		if strings.Contains(s.log.String(), deployment.Password) {
@@ -81,25 +77,6 @@ func newStage(t *testing.T, d *deployment.Deployment) *stage {
 		}
 	})
 	return s
-}
-
-// sweepLostSessions runs one more client if the store has more than limit records. A session that
-// ends during an outage cannot remove its records, so the next sweep or process does that.
-func (s *stage) sweepLostSessions(limit int) {
-	n := s.countRecords()
-	if n <= limit {
-		return
-	}
-	s.Logf("after a lost session, the store has %d records too many; a new client starts", n-limit)
-	ctx, cancel := context.WithTimeout(context.Background(), stagePatience) // that of the test has ended
-	defer cancel()
-	store, err := s.d.Open(ctx)
-	must(s, err)
-	defer store.Close()
-	client, err := simba.Open(ctx, store, simba.WithLease(stageLease))
-	must(s, err)
-	time.Sleep(2 * stageLease)
-	must(s, client.Close(ctx))
 }
 
 // jobRecords returns the number of records that the store may keep for the scenario's checkpoints and keys.
