@@ -46,6 +46,7 @@ func TestCallersTakeTurnsUntilSuccess(t *testing.T) {
 		if callers.Wait(); runs.Load() != 3 || failed.Load() != 2 || skipped.Load() != 6 {
 			t.Errorf("%d runs, %d failed, %d skipped", runs.Load(), failed.Load(), skipped.Load())
 		}
+		synctest.Wait() // the last callers release their leases
 		s.calls.Store(0)
 		if wantOnce(t, clients[0], "任何 key", false); s.calls.Load() > 3 {
 			t.Errorf("a completed key took %d calls", s.calls.Load())
