@@ -324,6 +324,32 @@ func TestSlowStoreRecordsABurst(t *testing.T) {
 	}
 }
 
+// The first records need the leases of their buckets, which come after the attempts for all other
+// keys. The store needs over two lease durations for those.
+func TestRecordOutlastsTheAttemptsAheadOfIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 600
+		server := slowServer{perWrite: time.Second, worker: make(chan struct{}, 1)}
+		l := newStore().link(0)
+		l.pool = make(chan struct{}, 100)
+		l.server = func(ctx context.Context, x backend.NoteExchange) error {
+			if len(x.Acquire) == 0 {
+				time.Sleep(time.Millisecond) // all callers arrive before the first answer
+				return nil
+			}
+			return server.serve(ctx, backend.NoteExchange{Acquire: x.Acquire})
+		}
+		w := &webhooks{client: l.open(t), deadline: time.Hour}
+		for range keys {
+			w.request(new(latency))
+		}
+		w.calls.Wait()
+		if w.recorded.Load() != keys {
+			t.Errorf("%d of %d keys were recorded, and %d refused", w.recorded.Load(), keys, w.refused.Load())
+		}
+	})
+}
+
 func TestFailingSweepWarns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newStore().link(0)

@@ -29,7 +29,8 @@ type (
 		call     actor.Ref
 		answered bool // the store has done the step, so its duration shows how busy the store is
 	}
-	// keepTrying tells a call whose record is late that the store is working off such records.
+	// keepTrying tells a call whose record is late that the store is working off such records, or
+	// the attempts ahead of them.
 	keepTrying struct{}
 
 	checkThrottle struct{}
@@ -89,6 +90,7 @@ type throttlePeriod struct {
 	slowest      time.Duration // of those
 	recordedLate bool          // a record has taken over a Timeout
 	recordedLong bool          // the same, even if round trips explain it
+	grantedAhead bool          // the store has answered a late attempt for which a record had to wait
 	hadWaiters   bool
 }
 
@@ -191,7 +193,18 @@ func (t *throttle) stepEnded(ctx actor.Context, m stepEnded) {
 		t.period.slowest = max(t.period.slowest, took)
 		t.period.recordedLate = t.period.recordedLate || isRecord && took > t.Timeout
 		t.period.recordedLong = t.period.recordedLong || isRecord && ctx.Now().Sub(call.since) > t.Timeout
+		t.period.grantedAhead = t.period.grantedAhead || isStart && took > t.Timeout && t.isAheadOfRecords(call)
 	}
+}
+
+// isAheadOfRecords reports whether the oldest record had to wait for a start. Such a record needs the
+// lease of its bucket, and the session sends attempts in their order.
+func (t *throttle) isAheadOfRecords(start listedCall) bool {
+	if t.recording.len() == 0 {
+		return false
+	}
+	oldest := t.recording.oldest()
+	return oldest.inBucket && start.since <= oldest.since
 }
 
 func (t *throttle) turnOn(ctx actor.Context) {
@@ -245,7 +258,7 @@ func (t *throttle) check(ctx actor.Context) {
 		t.Sink(observe.StoreWarning{Cause: "overload", Text: "the store is behind with the records of finished work, " +
 			"so new calls of Once wait; lower the load, or give the store more capacity"})
 	}
-	if period.recordedLong {
+	if period.recordedLong || period.grantedAhead {
 		for call := range t.recording.all {
 			ctx.Send(call.ref, keepTrying{})
 		}
