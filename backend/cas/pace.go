@@ -6,14 +6,14 @@ import (
 )
 
 const (
-	// firstPlaces is the number of calls that paced has in flight at first, and at least.
+	// firstPlaces is the number of calls that paced has in flight at first. It never allows fewer.
 	firstPlaces = 4
-	// minPrompt is a time in which a call may be prompt, however short the leases are.
+	// minPrompt is the time limit of a prompt call if the leases are very short.
 	minPrompt = 250 * time.Millisecond
 )
 
 // paced is like parallel, for work that must leave room for renewals and records. It begins with a
-// few calls at a time, and allows one more for each that is prompt, and one fewer for each other.
+// few calls at a time. A prompt call raises that number by one, and a slow call lowers it.
 func (s *Store) paced(n int, f func(i int) error) error {
 	limit := max(minPrompt, s.shortestLease()/16)
 	p := pacer{prompt: limit, maxDelay: limit / 2}
@@ -34,7 +34,7 @@ func (s *Store) paced(n int, f func(i int) error) error {
 
 // pacer decides how many calls of paced are in flight. It is safe for concurrent use.
 type pacer struct {
-	maxDelay time.Duration // of a prompt call, compared with the fastest; other calls wait as long
+	maxDelay time.Duration // how much longer than the fastest call a prompt one may take
 
 	mu     sync.Mutex
 	prompt time.Duration // the time in which a call is prompt

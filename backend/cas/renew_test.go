@@ -148,13 +148,13 @@ func TestPromptDeletionsGrowToSixtyFourAtATime(t *testing.T) {
 	})
 }
 
-// tiringKV becomes slow after some deletions, like a server that allows a burst.
-type tiringKV struct {
+// burstKV becomes slow after some deletions, like a server that allows a burst.
+type burstKV struct {
 	queueKV
 	burst atomic.Int64
 }
 
-func (k *tiringKV) Delete(ctx context.Context, key, version string) error {
+func (k *burstKV) Delete(ctx context.Context, key, version string) error {
 	if k.burst.Add(-1) == 0 {
 		k.slow.Store(true)
 	}
@@ -164,7 +164,7 @@ func (k *tiringKV) Delete(ctx context.Context, key, version string) error {
 func TestDeletionsYieldWhenTheStoreBecomesSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lease, names = 6 * time.Second, 257
-		kv := &tiringKV{queueKV: queueKV{KV: cas.NewMemory(), worker: make(chan struct{}, 1)}}
+		kv := &burstKV{queueKV: queueKV{KV: cas.NewMemory(), worker: make(chan struct{}, 1)}}
 		d := openDriver(t, kv, lease)
 		var leases []backend.Lease
 		for i := range names {

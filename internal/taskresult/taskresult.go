@@ -25,8 +25,8 @@ const (
 
 var errTaskAborted = errors.New("the task called runtime.Goexit")
 
-// ErrNotRenewed says that a task was stopped shortly before the deadline of its term. Like the end of
-// that term, it is no result.
+// ErrNotRenewed says that a task was stopped shortly before the deadline of its term. A [Recorder]
+// does not count that as a failure.
 var ErrNotRenewed = errors.New("could not be renewed in time")
 
 // Client has the parts of a client that this package uses.
