@@ -145,5 +145,8 @@ func (s *Store) recordEnd(id string) {
 	}
 	s.ended[id] = true
 	delete(s.seen, id)
+	if sess := s.sessions[id]; sess != nil {
+		s.lost.add(sess)
+	}
 	delete(s.sessions, id)
 }

@@ -82,6 +82,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	}
 	s.opened.Store(true)
 	s.sweepSoon()
+	s.deleteLostSoon()
 	return backend.Grant{Session: sess.id, Remaining: lease}, nil
 }
 
@@ -152,6 +153,7 @@ func (s *Store) Renew(ctx context.Context, id string, known uint64, full bool) (
 	if err := s.withRoom(ctx, func() error { return sess.renew(ctx) }); err != nil {
 		return backend.Renewal{}, err
 	}
+	s.deleteLostSoon()
 	sess.mu.Lock()
 	alerted := sess.alerted > 0
 	sess.mu.Unlock()
@@ -270,8 +272,12 @@ func (s *Store) CloseSession(ctx context.Context, id string) error {
 		err = s.end(ctx, id)
 	}
 	if err != nil {
+		if sess != nil {
+			s.lost.add(sess)
+		}
 		return err
 	}
+	s.lost.remove(id)
 	// The leases are free now. What follows gives them to waiting sessions, and removes records that are not needed. If it
 	// fails, other clients do that later.
 	if owned, err := sess.ownedLeases(ctx); err == nil {

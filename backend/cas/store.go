@@ -29,6 +29,7 @@ type Store struct {
 	newNotes atomic.Int64  // above 0 if it is time to check the capacity
 	deleting chan struct{} // has a value for each record of a free name that is being deleted
 	room     roomMaker
+	lost     lostSessions
 
 	mu       sync.Mutex
 	sessions map[string]*session    // those that this store has opened, and that have not ended

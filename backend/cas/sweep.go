@@ -44,7 +44,8 @@ func (s *Store) sweepSoon() {
 // sweepGrace is how long closing a session waits for a sweep.
 const sweepGrace = time.Second
 
-// awaitSweep lets the first pass of a sweep finish, which a short-lived process would cancel.
+// awaitSweep lets the first pass of a sweep finish, and the deletion of lost sessions. A short-lived
+// process would cancel them.
 func (s *Store) awaitSweep(ctx context.Context) {
 	s.mu.Lock()
 	swept := s.swept
@@ -56,6 +57,7 @@ func (s *Store) awaitSweep(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	s.waitFor(ctx, swept)
+	s.waitFor(ctx, s.lost.deleted())
 }
 
 // sweep deletes what dead processes have left: expired sessions, and the records of their names. It
