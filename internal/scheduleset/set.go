@@ -15,6 +15,7 @@ func New(c Config) actor.Behavior {
 		Config:  c,
 		machine: actor.NewMachine(Table),
 		entries: entries{running: make(map[string]*entry), unlisted: make(map[string]bool)},
+		left:    make(map[string]bool),
 	})
 }
 
@@ -31,6 +32,10 @@ type set struct {
 	seat     seat
 	members  []string // the sessions that hold seats, in the order of the seats
 	mustScan bool     // the members have changed since the last search for unlisted jobs
+
+	left      map[string]bool // the unlisted jobs whose schedules have just ended
+	nextRound actor.Instant   // 0 during a round
+	pause     actor.Timer     // until nextRound
 }
 
 // roundDue is the timer for the next round.
@@ -43,6 +48,9 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 		s.request(ctx, m)
 	case Ended:
 		s.entries.ended(ctx, m.Name)
+		if !s.entries.isListed(m.Name) {
+			s.left[m.Name] = true
+		}
 	case roundDue:
 		s.beginRound(ctx)
 	case counted:
@@ -56,6 +64,9 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 			s.endRound(ctx, m.Err)
 		}
 	}
+	if s.machine.State() == Resting && len(s.left) > 0 {
+		s.retireLeft(ctx)
+	}
 	if s.isStopping() && s.step == nil {
 		s.seat.leave(ctx)
 		if len(s.entries.running) == 0 {
@@ -65,6 +76,11 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 }
 
 func (s *set) isStopping() bool { return s.machine.State() == Stopping }
+
+func (s *set) isLive() bool {
+	view := s.Session.Load()
+	return view != nil && view.State == session.Live
+}
 
 func (s *set) request(ctx actor.Context, r *actor.Request) {
 	switch m := r.Message.(type) {
@@ -95,7 +111,8 @@ func (s *set) beginRound(ctx actor.Context) {
 	if s.isStopping() || !s.machine.Apply(ctx, Count) {
 		return
 	}
-	if view := s.Session.Load(); view == nil || view.State != session.Live {
+	s.nextRound = 0
+	if !s.isLive() {
 		s.endRound(ctx, nil) // the session reports that
 		return
 	}
@@ -131,10 +148,25 @@ func (s *set) retire(ctx actor.Context) {
 		s.endRound(ctx, nil)
 		return
 	}
+	s.beginRetirement(ctx, s.entries.unlisted)
+}
+
+// retireLeft marks jobs between two rounds. A job that this process was the last to list would be
+// overdue until the next one.
+func (s *set) retireLeft(ctx actor.Context) {
+	maps.DeleteFunc(s.left, func(name string, _ bool) bool { return s.entries.isListed(name) })
+	if s.isLive() && s.Session.Load().ExtendedNotes && ctx.Now().Before(s.nextRound) {
+		s.pause.Stop()
+		s.beginRetirement(ctx, s.left)
+	}
+	clear(s.left)
+}
+
+func (s *set) beginRetirement(ctx actor.Context, names map[string]bool) {
 	s.machine.Apply(ctx, Retire)
 	s.step = ctx.Spawn("retirement "+s.Name, &retirement{
 		Config: s.Config, set: ctx.Self(),
-		wanted: s.entries.wanted, mustScan: s.mustScan, open: maps.Clone(s.entries.unlisted),
+		wanted: s.entries.wanted, mustScan: s.mustScan, open: maps.Clone(names),
 	})
 }
 
@@ -146,10 +178,13 @@ func (s *set) endRound(ctx actor.Context, err error) {
 	if err != nil {
 		s.Log(RoundFailed{Set: s.Name, Err: err})
 	}
-	// The pause varies by the golden ratio, so that the rounds do not always meet the runs of a job.
-	permille := time.Duration(500 + s.round%1000*618%1000)
-	ctx.After(s.Env.Timeout/1000*permille, roundDue{})
-	s.round++
+	if s.nextRound == 0 {
+		// The pause varies by the golden ratio, so that the rounds do not always meet the runs of a job.
+		permille := time.Duration(500 + s.round%1000*618%1000)
+		s.nextRound = ctx.Now().Add(s.Env.Timeout / 1000 * permille)
+		s.round++
+	}
+	s.pause = ctx.After(max(s.nextRound.Sub(ctx.Now()), 0), roundDue{})
 }
 
 // Abort stops the schedules after a bug, so that the other processes continue them.

@@ -33,7 +33,7 @@ const (
 	FirstList Event = iota
 	// Count: a round begins.
 	Count
-	// Retire: the jobs above the share were offered, and some jobs may be unlisted.
+	// Retire: a round has found that some jobs may be unlisted, or the schedule of such a job has ended.
 	Retire
 	// RoundOver: the round is complete, or has failed.
 	RoundOver
@@ -50,7 +50,7 @@ func (e Event) String() string {
 var Table = actor.NewTable("set", Empty,
 	actor.Row[State, Event]{From: []State{Empty}, On: FirstList, To: Resting},
 	actor.Row[State, Event]{From: []State{Resting}, On: Count, To: Counting},
-	actor.Row[State, Event]{From: []State{Counting}, On: Retire, To: Retiring},
+	actor.Row[State, Event]{From: []State{Resting, Counting}, On: Retire, To: Retiring},
 	actor.Row[State, Event]{From: []State{Counting, Retiring}, On: RoundOver, To: Resting},
 	actor.Row[State, Event]{From: []State{Empty, Resting, Counting, Retiring, Stopping}, On: StopAsked, To: Stopping},
 )
