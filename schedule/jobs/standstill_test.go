@@ -259,3 +259,22 @@ func TestRemovedJobDoesNotBecomeOverdue(t *testing.T) {
 		}
 	})
 }
+
+func TestRunOfAnEarlierTickDoesNotHideAFailedOne(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		p, failing := f.start("a"), time.Now().Add(30*time.Minute)
+		f.hourly(p, func(ctx context.Context) error {
+			if simba.TickOf(ctx).Time.Equal(failing) {
+				return errors.New("disk full")
+			}
+			return nil
+		}, simba.Durable(), simba.Retry(2, 5*time.Minute))
+		time.Sleep(31 * time.Minute)
+		must(f.Run(ctx, "report", jobs.RunOptions{Tick: failing.Add(-time.Hour), Wait: true}))
+		time.Sleep(30 * time.Minute)
+		f.wantAttention("report")
+		if s := p.Snapshot().Schedules[0]; !s.Due.Equal(failing) || !s.LastSuccess.After(failing) {
+			t.Errorf("got %+v, want the failed tick to be due despite the later success", s)
+		}
+	})
+}

@@ -154,8 +154,15 @@ func (w *world) judgeGauges() {
 }
 
 func (w *world) judgeOverdue(s simba.ScheduleSnapshot) {
+	// A requested run of a different tick does not replace the attempts that follow it.
+	lastAttempt := s.Due
+	for _, r := range w.runsOf(s.Name, s.Due) {
+		if r.err != nil {
+			lastAttempt = r.began
+		}
+	}
 	isResolved := slices.ContainsFunc(w.runs, func(r *run) bool {
-		return r.job == s.Name && r.err == nil && r.began.After(s.Due) && w.isRecorded(r.by, r.ended)
+		return r.job == s.Name && r.err == nil && r.began.After(lastAttempt) && w.isRecorded(r.by, r.ended)
 	})
 	hasFailed := slices.ContainsFunc(w.runs, func(r *run) bool {
 		return r.job == s.Name && (r.failedByItself() || r.isCutShort()) && r.ended.After(s.Due)
