@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -15,11 +16,18 @@ import (
 // maxRetirements is the number of records that a set marks at the same time.
 const maxRetirements = 100
 
+// When processes drop a job together, its lease passes through those that were waiting for it. So
+// the holder of a job that has just left is read again a few times.
+const (
+	maxRereads  = 4
+	rereadPause = 100 * time.Millisecond
+)
+
 // retired is the result of a retirement.
 type retired struct {
-	open     map[string]bool // false for the jobs that need no further look
-	mustScan bool            // the search is not complete
-	err      error
+	open    map[string]bool // false for the jobs that need no further look
+	scanned bool            // the search is complete
+	err     error
 }
 
 // retirement is an actor that marks the jobs that no process lists any more, so that they do not
@@ -31,8 +39,10 @@ type retirement struct {
 	wanted   Update
 	mustScan bool // the store has yet to be searched for unlisted jobs
 	open     map[string]bool
+	justLeft bool // the schedules of these jobs have just ended
 
-	wait uint64 // identifies what the actor waits for
+	rereads int
+	wait    uint64 // identifies what the actor waits for
 
 	// A job passes these lists in order, unless it drops out.
 	unchecked []string
@@ -50,11 +60,17 @@ type marking struct {
 // waitTimeUp is the timer for a wait of a retirement.
 type waitTimeUp struct{ wait uint64 }
 
+// rereadDue is the timer for the next read of the holders.
+type rereadDue struct{}
+
+// graceOver ends a retirement that has continued after [Stop].
+type graceOver struct{}
+
 // Receive handles one message.
 func (r *retirement) Receive(ctx actor.Context, msg actor.Message) {
 	var err error
 	switch m := msg.(type) {
-	case actor.Started:
+	case actor.Started, rereadDue:
 		r.scan(ctx, "")
 	case *backend.ListNotesAnswer:
 		if m.ID == r.wait {
@@ -73,6 +89,12 @@ func (r *retirement) Receive(ctx actor.Context, msg actor.Message) {
 			err = r.timeUp(ctx)
 		}
 	case Stop:
+		if r.justLeft { // no round may follow in any process
+			ctx.After(min(r.Env.Timeout/8, time.Second), graceOver{})
+		} else {
+			r.finish(ctx, nil)
+		}
+	case graceOver:
 		r.finish(ctx, nil)
 	case error:
 		err = m
@@ -105,12 +127,16 @@ func (r *retirement) timeUp(ctx actor.Context) error {
 // scan lists the next notes whose names begin like the jobs of the set.
 func (r *retirement) scan(ctx actor.Context, cursor string) {
 	if !r.mustScan {
-		r.unchecked = slices.Sorted(maps.Keys(r.open))
+		r.unchecked = r.stillOpen()
 		r.advance(ctx)
 		return
 	}
 	query := backend.NoteQuery{Prefix: job.InSet(r.Name, ""), Permanent: true, Limit: backend.MaxBatch, Cursor: cursor}
 	ctx.Send(r.Store, &backend.ListNotesRequest{Call: r.newCall(ctx), Query: query})
+}
+
+func (r *retirement) stillOpen() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.open)), func(name string) bool { return !r.open[name] })
 }
 
 func (r *retirement) listed(ctx actor.Context, a *backend.ListNotesAnswer) error {
@@ -139,6 +165,9 @@ func (r *retirement) advance(ctx actor.Context) {
 		}
 	case len(r.unchecked) > 0:
 		request(ctx, r.Env.Session, session.Inspect{Names: takeFirst(&r.unchecked, backend.MaxBatch)})
+	case r.justLeft && r.rereads < maxRereads && len(r.stillOpen()) > 0:
+		r.rereads++
+		ctx.After(min(rereadPause, r.Env.Timeout/2), rereadDue{})
 	default:
 		r.finish(ctx, nil)
 	}
@@ -213,6 +242,6 @@ func (r *retirement) stopMarking(ctx actor.Context) {
 
 func (r *retirement) finish(ctx actor.Context, err error) {
 	r.stopMarking(ctx)
-	ctx.Send(r.set, retired{open: r.open, mustScan: r.mustScan, err: err})
+	ctx.Send(r.set, retired{open: r.open, scanned: !r.justLeft && !r.mustScan, err: err})
 	ctx.Stop()
 }

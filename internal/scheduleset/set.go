@@ -48,7 +48,7 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 		s.request(ctx, m)
 	case Ended:
 		s.entries.ended(ctx, m.Name)
-		if !s.entries.isListed(m.Name) {
+		if s.entries.unlisted[m.Name] {
 			s.left[m.Name] = true
 		}
 	case roundDue:
@@ -56,15 +56,17 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 	case counted:
 		s.counted(ctx, m)
 	case retired:
-		s.mustScan = m.mustScan
-		s.entries.retired(m.open)
+		if !s.isStopping() { // or no job would count as listed
+			s.mustScan = s.mustScan && !m.scanned
+			s.entries.retired(m.open)
+		}
 		s.endRound(ctx, m.err)
 	case actor.Exited:
 		if m.Ref == s.step { // it has panicked before it had a result
 			s.endRound(ctx, m.Err)
 		}
 	}
-	if s.machine.State() == Resting && len(s.left) > 0 {
+	if s.step == nil && len(s.left) > 0 {
 		s.retireLeft(ctx)
 	}
 	if s.isStopping() && s.step == nil {
@@ -148,26 +150,32 @@ func (s *set) retire(ctx actor.Context) {
 		s.endRound(ctx, nil)
 		return
 	}
-	s.beginRetirement(ctx, s.entries.unlisted)
-}
-
-// retireLeft marks jobs between two rounds. A job that this process was the last to list would be
-// overdue until the next one.
-func (s *set) retireLeft(ctx actor.Context) {
-	maps.DeleteFunc(s.left, func(name string, _ bool) bool { return s.entries.isListed(name) })
-	if s.isLive() && s.Session.Load().ExtendedNotes && ctx.Now().Before(s.nextRound) {
-		s.pause.Stop()
-		s.beginRetirement(ctx, s.left)
-	}
-	clear(s.left)
-}
-
-func (s *set) beginRetirement(ctx actor.Context, names map[string]bool) {
 	s.machine.Apply(ctx, Retire)
 	s.step = ctx.Spawn("retirement "+s.Name, &retirement{
 		Config: s.Config, set: ctx.Self(),
-		wanted: s.entries.wanted, mustScan: s.mustScan, open: maps.Clone(names),
+		wanted: s.entries.wanted, mustScan: s.mustScan, open: maps.Clone(s.entries.unlisted),
 	})
+}
+
+// retireLeft marks jobs between two rounds, and at the end of the set. A job that this process was
+// the last to list would be overdue until the next round, or forever.
+func (s *set) retireLeft(ctx actor.Context) {
+	if s.isStopping() && len(s.entries.running) > 0 || !s.isStopping() && !ctx.Now().Before(s.nextRound) {
+		return // the schedules end first, or the round that is due
+	}
+	open := s.left
+	s.left = make(map[string]bool)
+	maps.DeleteFunc(open, func(name string, _ bool) bool { return !s.entries.unlisted[name] })
+	if !s.isLive() || !s.Session.Load().ExtendedNotes {
+		return
+	}
+	s.step = ctx.Spawn("retirement "+s.Name, &retirement{Config: s.Config, set: ctx.Self(), open: open, justLeft: true})
+	if s.isStopping() {
+		ctx.Send(s.step, Stop{})
+	} else {
+		s.machine.Apply(ctx, Retire)
+		s.pause.Stop()
+	}
 }
 
 func (s *set) endRound(ctx actor.Context, err error) {

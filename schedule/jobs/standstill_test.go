@@ -242,24 +242,6 @@ func TestPlainSchedulesWriteChangesPromptlyAndTheRestRarely(t *testing.T) {
 	}
 }
 
-// The removals fall into different parts of the set's rounds, and each job's next tick follows soon.
-func TestRemovedJobDoesNotBecomeOverdue(t *testing.T) {
-	inFleet(t, func(t *testing.T, f *fleet) {
-		set := must(f.startPatient().ScheduleSet("shop"))
-		entries := make([]simba.ScheduleEntry, 10)
-		for i := range entries {
-			entries[i] = simba.ScheduleEntry{Name: fmt.Sprint("tenant", i), When: simba.Rate(5 * time.Second), Func: lasts(time.Second)}
-		}
-		must(0, set.Update(entries))
-		time.Sleep(time.Minute)
-		for i, removed := range entries {
-			must(0, set.Update(entries[i+1:]))
-			time.Sleep(7 * time.Second)
-			f.wantState("shop."+removed.Name, jobs.Removed)
-		}
-	})
-}
-
 func TestRunOfAnEarlierTickDoesNotHideAFailedOne(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		p, failing := f.start("a"), time.Now().Add(30*time.Minute)

@@ -1,0 +1,79 @@
+package jobs_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// shop is three replicas of a set, whose rounds are about a minute apart.
+type shop struct {
+	clients []*simba.Client
+	sets    []*simba.ScheduleSet
+	entries []simba.ScheduleEntry
+}
+
+func (f *fleet) startShop() *shop {
+	store := teststore.Intercept(f.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
+		time.Sleep(5 * time.Millisecond)
+		return do(ctx)
+	})
+	s := &shop{}
+	for i := range 12 {
+		s.entries = append(s.entries, simba.ScheduleEntry{Name: fmt.Sprint("tenant", i), When: simba.Rate(5 * time.Second), Func: lasts(time.Second)})
+	}
+	for _, label := range []string{"a", "b", "c"} {
+		c := must(simba.Open(ctx, store, append(options(label), simba.WithLease(3*time.Minute))...))
+		s.clients, s.sets = append(s.clients, c), append(s.sets, must(c.ScheduleSet("shop")))
+	}
+	f.t.Cleanup(s.close)
+	s.update(s.entries)
+	time.Sleep(2 * time.Minute)
+	return s
+}
+
+func (s *shop) update(entries []simba.ScheduleEntry) {
+	for _, set := range s.sets {
+		must(0, set.Update(entries))
+	}
+}
+
+func (s *shop) close() {
+	var closing sync.WaitGroup
+	for _, c := range s.clients {
+		closing.Go(func() { must(0, c.Close(ctx)) })
+	}
+	closing.Wait()
+	time.Sleep(time.Minute) // the last calls end, and each job is due
+}
+
+// The removals fall into different parts of the rounds and of the runs.
+func TestRemovedJobDoesNotBecomeOverdue(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		s := f.startShop()
+		for i, removed := range s.entries {
+			s.update(s.entries[i+1:])
+			time.Sleep(7 * time.Second)
+			f.wantState("shop."+removed.Name, jobs.Removed)
+		}
+	})
+}
+
+func TestCloseAfterARemovalMarksOnlyTheRemovedJobs(t *testing.T) {
+	for _, gap := range []time.Duration{0, 12 * time.Millisecond, 50 * time.Millisecond} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			s := f.startShop()
+			time.Sleep(2 * time.Second) // between two runs
+			s.update(s.entries[:2])
+			time.Sleep(gap)
+			s.close()
+			f.wantAttention("shop.tenant0", "shop.tenant1")
+		})
+	}
+}
