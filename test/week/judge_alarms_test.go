@@ -2,6 +2,7 @@ package week_test
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -94,11 +95,19 @@ func (w *world) judgeSilence() {
 		if !r.failedByItself() && (r.err != errCrashed || !isReported) {
 			continue
 		}
-		if !w.hasAlarm(func(a alarm) bool { return a.attr("name") == r.job && !a.at.Before(r.ended) }) {
+		if !w.hasAlarm(r.isReportedBy) {
 			w.fail("silence: no warning says that attempt %d of %v has ended with: %v",
 				r.tick.Attempt, tickPiece(r.job, r.tick.Time), r.err)
 		}
 	}
+}
+
+// isReportedBy reports whether an alarm tells of the end of the run. If its process has lost the lease
+// before it crashed, the next leader may have reported this attempt earlier.
+func (r *run) isReportedBy(a alarm) bool {
+	isInterruption := r.err == errCrashed && a.at.After(r.began) && strings.Contains(a.text, "was interrupted") &&
+		a.tick().Equal(r.tick.Time) && a.attr("attempt") == strconv.Itoa(r.tick.Attempt)
+	return a.attr("name") == r.job && (!a.at.Before(r.ended) || isInterruption)
 }
 
 // judgeOutage expects a warning from each process that has been without the store for a lease.
