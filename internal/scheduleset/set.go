@@ -15,7 +15,6 @@ func New(c Config) actor.Behavior {
 		Config:  c,
 		machine: actor.NewMachine(Table),
 		entries: entries{running: make(map[string]*entry), unlisted: make(map[string]bool)},
-		left:    make(map[string]bool),
 	})
 }
 
@@ -33,9 +32,9 @@ type set struct {
 	members  []string // the sessions that hold seats, in the order of the seats
 	mustScan bool     // the members have changed since the last search for unlisted jobs
 
-	left      map[string]bool // the unlisted jobs whose schedules have just ended
-	nextRound actor.Instant   // 0 during a round
-	pause     actor.Timer     // until nextRound
+	left      []string      // the unlisted jobs whose schedules have just ended
+	nextRound actor.Instant // 0 during a round
+	pause     actor.Timer   // until nextRound
 }
 
 // roundDue is the timer for the next round.
@@ -49,7 +48,7 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 	case Ended:
 		s.entries.ended(ctx, m.Name)
 		if s.entries.unlisted[m.Name] {
-			s.left[m.Name] = true
+			s.left = append(s.left, m.Name)
 		}
 	case roundDue:
 		s.beginRound(ctx)
@@ -163,9 +162,13 @@ func (s *set) retireLeft(ctx actor.Context) {
 	if s.isStopping() && len(s.entries.running) > 0 || !s.isStopping() && !ctx.Now().Before(s.nextRound) {
 		return // the schedules end first, or the round that is due
 	}
-	open := s.left
-	s.left = make(map[string]bool)
-	maps.DeleteFunc(open, func(name string, _ bool) bool { return !s.entries.unlisted[name] })
+	open := make(map[string]bool)
+	for _, name := range s.left {
+		if s.entries.unlisted[name] { // it may have returned meanwhile
+			open[name] = true
+		}
+	}
+	s.left = nil
 	if !s.isLive() || !s.Session.Load().ExtendedNotes {
 		return
 	}
