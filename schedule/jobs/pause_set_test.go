@@ -17,10 +17,7 @@ import (
 // distantSet starts the set shop, whose jobs run at 0:02, and returns an operator. The store is
 // 20 ms away from both.
 func (f *fleet) distantSet(size int) (*jobs.Operator, *atomic.Int64) {
-	store := teststore.Intercept(f.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
-		time.Sleep(20 * time.Millisecond)
-		return do(ctx)
-	})
+	store := f.distantStore(20 * time.Millisecond)
 	c, runs := must(simba.Open(ctx, store, options("a")...)), new(atomic.Int64)
 	f.t.Cleanup(func() {
 		c.Close(ctx)
@@ -37,6 +34,14 @@ func (f *fleet) distantSet(size int) (*jobs.Operator, *atomic.Int64) {
 	must(0, must(c.ScheduleSet("shop")).Update(entries))
 	time.Sleep(time.Minute)
 	return jobs.New(store, options("alice")...), runs
+}
+
+// distantStore returns the fleet's store with a delay before each call.
+func (f *fleet) distantStore(delay time.Duration) *teststore.Driver {
+	return teststore.Intercept(f.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
+		time.Sleep(delay)
+		return do(ctx)
+	})
 }
 
 func TestPauseOfALargeSet(t *testing.T) {

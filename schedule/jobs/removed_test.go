@@ -1,14 +1,12 @@
 package jobs_test
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -20,10 +18,7 @@ type shop struct {
 }
 
 func (f *fleet) startShop() *shop {
-	store := teststore.Intercept(f.store, func(ctx context.Context, _ *teststore.Call, do func(context.Context) error) error {
-		time.Sleep(5 * time.Millisecond)
-		return do(ctx)
-	})
+	store := f.distantStore(5 * time.Millisecond)
 	s := &shop{}
 	for i := range 12 {
 		s.entries = append(s.entries, simba.ScheduleEntry{Name: fmt.Sprint("tenant", i), When: simba.Rate(5 * time.Second), Func: lasts(time.Second)})

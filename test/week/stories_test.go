@@ -52,10 +52,11 @@ func TestStories(t *testing.T) {
 			heavyLoad{tuesdayNight - time.Second, 20}, deploy, pause{At: tuesdayNight + time.Minute, For: time.Hour, Job: "exports.0"},
 			crash{At: tuesdayNight + 3*time.Minute, Machine: everyMachine},
 		}},
-		"exports are removed while they wait for their limit": {Lease: time.Minute, Limit: 1, Events: []event{
+		"exports are removed while they wait for their limit": {Lease: 5 * time.Minute, Limit: 1, Events: []event{
 			heavyLoad{tuesdayNight - time.Second, 20},
 			exportTime{At: tuesdayNight + time.Second, Customer: 0, Minute: noExport},
-			exportTime{At: tuesdayNight + 30*time.Second, Customer: 1, Minute: noExport},
+			exportTime{At: tuesdayNight + 2*time.Second, Customer: 1, Minute: noExport},
+			exportTime{At: tuesdayNight + 3*time.Second, Customer: 2, Minute: noExport},
 		}},
 		"a requested run fails after a long pause": {Lease: time.Minute, Events: []event{
 			defect{day, 2 * day, everyMachine}, heavyLoad{tuesdayNight - time.Second, 5}, rerun{At: tuesdayNight + time.Second, DaysBack: 3},
