@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/simba-go/simba => ../..
 
 require (
-	github.com/simba-go/simba v0.0.0-20261227235904-e5beb8893409
+	github.com/simba-go/simba v0.0.0-20261228025610-6519aa0ae4fa
 	k8s.io/apimachinery v0.37.2
 	k8s.io/client-go v0.37.2
 )
