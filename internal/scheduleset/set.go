@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/session"
 )
 
@@ -15,6 +16,7 @@ func New(c Config) actor.Behavior {
 		Config:  c,
 		machine: actor.NewMachine(Table),
 		entries: entries{running: make(map[string]*entry), unlisted: make(map[string]bool)},
+		watched: make(map[string]bool),
 	})
 }
 
@@ -32,9 +34,10 @@ type set struct {
 	members  []string // the sessions that hold seats, in the order of the seats
 	mustScan bool     // the members have changed since the last search for unlisted jobs
 
-	left      []string      // the unlisted jobs whose schedules have just ended
-	nextRound actor.Instant // 0 during a round
-	pause     actor.Timer   // until nextRound
+	left      []string        // the unlisted jobs whose schedules have just ended, here or elsewhere
+	watched   map[string]bool // see watch.go
+	nextRound actor.Instant   // 0 during a round
+	pause     actor.Timer     // until nextRound
 }
 
 // roundDue is the timer for the next round.
@@ -50,15 +53,14 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 		if s.entries.unlisted[m.Name] {
 			s.left = append(s.left, m.Name)
 		}
+	case *backend.Freed:
+		s.left = append(s.left, m.Names...)
 	case roundDue:
 		s.beginRound(ctx)
 	case counted:
 		s.counted(ctx, m)
 	case retired:
-		if !s.isStopping() { // or no job would count as listed
-			s.mustScan = s.mustScan && !m.scanned
-			s.entries.retired(m.open)
-		}
+		s.retired(ctx, m)
 		s.endRound(ctx, m.err)
 	case actor.Exited:
 		if m.Ref == s.step { // it has panicked before it had a result
@@ -90,6 +92,7 @@ func (s *set) request(ctx actor.Context, r *actor.Request) {
 		ctx.Send(r.ReplyTo(), session.Done{})
 	case Stop:
 		s.machine.Apply(ctx, StopAsked)
+		s.endWatches(ctx)
 		if s.step != nil {
 			ctx.Send(s.step, Stop{})
 		}
@@ -102,6 +105,7 @@ func (s *set) update(ctx actor.Context, list Update) {
 		return
 	}
 	s.entries.update(ctx, list)
+	s.adjustWatches(ctx, s.watched)
 	if s.machine.State() == Empty {
 		s.machine.Apply(ctx, FirstList)
 		s.beginRound(ctx)
@@ -169,7 +173,7 @@ func (s *set) retireLeft(ctx actor.Context) {
 		}
 	}
 	s.left = nil
-	if !s.isLive() || !s.Session.Load().ExtendedNotes {
+	if len(open) == 0 || !s.isLive() || !s.Session.Load().ExtendedNotes {
 		return
 	}
 	s.step = ctx.Spawn("retirement "+s.Name, &retirement{Config: s.Config, set: ctx.Self(), open: open, justLeft: true})
@@ -178,6 +182,19 @@ func (s *set) retireLeft(ctx actor.Context) {
 	} else {
 		s.machine.Apply(ctx, Retire)
 		s.pause.Stop()
+	}
+}
+
+func (s *set) retired(ctx actor.Context, m retired) {
+	if s.isStopping() { // no job counts as listed any more
+		return
+	}
+	s.mustScan = s.mustScan && !m.scanned
+	s.entries.retired(m.open)
+	if m.err == nil {
+		s.adjustWatches(ctx, m.open)
+	} else { // it has not read all holders
+		s.adjustWatches(ctx, s.watched)
 	}
 }
 
@@ -201,6 +218,7 @@ func (s *set) endRound(ctx actor.Context, err error) {
 // Abort stops the schedules after a bug, so that the other processes continue them.
 func (s *set) Abort(ctx actor.Context) {
 	s.entries.stop(ctx)
+	s.endWatches(ctx)
 	s.seat.leave(ctx)
 }
 

@@ -72,3 +72,19 @@ func TestCloseAfterARemovalMarksOnlyTheRemovedJobs(t *testing.T) {
 		})
 	}
 }
+
+// As in a deployment, the last replica with the old list exits without ever seeing the new one.
+func TestJobIsMarkedWhenItsLastReplicaExits(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		s := f.startShop()
+		for _, set := range s.sets[1:] {
+			must(0, set.Update(s.entries[:2]))
+		}
+		time.Sleep(2 * time.Second)
+		must(0, s.clients[0].Close(ctx))
+		time.Sleep(time.Second)
+		for _, removed := range s.entries[2:] {
+			f.wantState("shop."+removed.Name, jobs.Removed)
+		}
+	})
+}
