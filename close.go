@@ -67,7 +67,7 @@ func (c *Client) startClosing() {
 func (c *Client) shutDown() {
 	defer close(c.closed)
 	ended := c.life.EndAll(max(c.params.Lease, c.SessionSnapshot().Granted))
-	c.flushSummaries()
+	c.flushSummaries(context.Background())
 	// If the store does not answer, the session gives up when it would have expired anyway.
 	if _, err := c.ask(context.Background(), c.session, session.Close{}); err == nil {
 		// The actors of elections must run until they have called OnRevoked for each OnElected. After a
@@ -91,13 +91,13 @@ func (c *Client) discard() {
 	c.Close(ctx)
 }
 
-// flushSummaries writes the last results of Once before the session closes. It does not wait long
+// flushSummaries writes the last results of Once, tasks and groups. It does not wait long
 // for a store that fails.
-func (c *Client) flushSummaries() {
+func (c *Client) flushSummaries(ctx context.Context) {
 	if !c.summarized.Load() || c.view.Load().State != session.Live {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), min(c.params.RenewInterval/2, 2*time.Second))
+	ctx, cancel := context.WithTimeout(ctx, min(c.params.RenewInterval/2, 2*time.Second))
 	defer cancel()
 	_, _ = actor.Ask(ctx, c.summarizer, job.Flush{})
 }

@@ -241,7 +241,11 @@ func (g *Group) Leave(ctx context.Context) error {
 		return nil
 	}
 	g.presence.Leave()
-	return ignoreClosed(g.client.askToDrain(ctx, g.drainTime(), g.ref, group.Leave{}, "leaving the group", g.name))
+	err := g.client.askToDrain(ctx, g.drainTime(), g.ref, group.Leave{}, "leaving the group", g.name)
+	if err == nil {
+		g.client.flushSummaries(ctx) // until the store has the mark, this member counts as dead
+	}
+	return ignoreClosed(err)
 }
 
 // Term returns the term of a partition, or nil if this process does not own it.

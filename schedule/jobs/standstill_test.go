@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -258,5 +259,28 @@ func TestRunOfAnEarlierTickDoesNotHideAFailedOne(t *testing.T) {
 		if s := p.Snapshot().Schedules[0]; !s.Due.Equal(failing) || !s.LastSuccess.After(failing) {
 			t.Errorf("got %+v, want the failed tick to be due despite the later success", s)
 		}
+	})
+}
+
+func TestGroupNeedsNoAttentionIfItsProcessExitsAfterLeave(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		var exited atomic.Bool
+		slowNotes := teststore.Before(func(_ context.Context, call *teststore.Call) error {
+			if call.Method == "PutNote" || call.Method == "WriteNotes" {
+				time.Sleep(100 * time.Millisecond)
+			}
+			if exited.Load() {
+				return errors.New("the process has exited")
+			}
+			return nil
+		})
+		c := must(simba.Open(ctx, teststore.Intercept(f.store, slowNotes), options("a")...))
+		group := must(c.Share("orders", 1, consumeForever))
+		time.Sleep(time.Minute)
+		must(0, group.Leave(ctx))
+		exited.Store(true)
+		time.Sleep(time.Minute)
+		f.wantAttention()
+		must(0, c.Close(ctx))
 	})
 }
