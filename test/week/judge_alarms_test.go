@@ -2,7 +2,6 @@ package week_test
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -95,19 +94,11 @@ func (w *world) judgeSilence() {
 		if !r.failedByItself() && (r.err != errCrashed || !isReported) {
 			continue
 		}
-		if !w.hasAlarm(r.isReportedBy) {
+		if !w.hasAlarm(func(a alarm) bool { return a.attr("name") == r.job && !a.at.Before(r.ended) }) {
 			w.fail("silence: no warning says that attempt %d of %v has ended with: %v",
 				r.tick.Attempt, tickPiece(r.job, r.tick.Time), r.err)
 		}
 	}
-}
-
-// isReportedBy reports whether an alarm tells of the end of the run. If its process has lost the lease
-// before it crashed, the next leader may have reported this attempt earlier.
-func (r *run) isReportedBy(a alarm) bool {
-	isInterruption := r.err == errCrashed && a.at.After(r.began) && strings.Contains(a.text, "was interrupted") &&
-		a.tick().Equal(r.tick.Time) && a.attr("attempt") == strconv.Itoa(r.tick.Attempt)
-	return a.attr("name") == r.job && (!a.at.Before(r.ended) || isInterruption)
 }
 
 // judgeOutage expects a warning from each process that has been without the store for a lease.
@@ -163,15 +154,8 @@ func (w *world) judgeGauges() {
 }
 
 func (w *world) judgeOverdue(s simba.ScheduleSnapshot) {
-	// A requested run of a different tick does not replace the attempts that follow it.
-	lastAttempt := s.Due
-	for _, r := range w.runsOf(s.Name, s.Due) {
-		if r.err != nil {
-			lastAttempt = r.began
-		}
-	}
 	isResolved := slices.ContainsFunc(w.runs, func(r *run) bool {
-		return r.job == s.Name && r.err == nil && r.began.After(lastAttempt) && w.isRecorded(r.by, r.ended)
+		return r.job == s.Name && r.err == nil && r.began.After(s.Due) && w.isRecorded(r.by, r.ended)
 	})
 	hasFailed := slices.ContainsFunc(w.runs, func(r *run) bool {
 		return r.job == s.Name && (r.failedByItself() || r.isCutShort()) && r.ended.After(s.Due)
