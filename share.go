@@ -235,6 +235,8 @@ func (g *Group) Err() error { return g.view.Load().Refusal }
 // Leave hands over all partitions, and leaves the group. It gives the other members a few seconds to get ready, so
 // that a partition is free for only a moment. It waits until the tasks have returned; ctx bounds the wait as in
 // [Client.Close]. From within a callback or a task it starts the work and returns nil.
+//
+// Unless ctx is done, Leave then waits for up to 2 s until the store has recorded that the member has left.
 func (g *Group) Leave(ctx context.Context) error {
 	if g.client.callers.InCallback(ctx) {
 		g.requestStop()

@@ -44,7 +44,7 @@ func (s *Store) sweepSoon() {
 // sweepGrace is how long closing a session waits for a sweep.
 const sweepGrace = time.Second
 
-// awaitSweep lets the first pass of a sweep finish, and the deletion of lost sessions. A short-lived
+// awaitSweep waits for the first pass of a sweep, and for the deletion of lost sessions. A short-lived
 // process would cancel them.
 func (s *Store) awaitSweep(ctx context.Context) {
 	s.mu.Lock()

@@ -89,7 +89,7 @@ func (r *retirement) Receive(ctx actor.Context, msg actor.Message) {
 			err = r.timeUp(ctx)
 		}
 	case Stop:
-		if r.justLeft { // no round may follow in any process
+		if r.justLeft { // this may be the last process that can mark these jobs
 			ctx.After(min(r.Env.Timeout/8, time.Second), graceOver{})
 		} else {
 			r.finish(ctx, nil)

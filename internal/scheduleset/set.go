@@ -35,7 +35,7 @@ type set struct {
 	mustScan bool     // the members have changed since the last search for unlisted jobs
 
 	left      []string        // the unlisted jobs whose schedules have just ended, here or elsewhere
-	watched   map[string]bool // see watch.go
+	watched   map[string]bool // the unlisted jobs whose release the session reports
 	nextRound actor.Instant   // 0 during a round
 	pause     actor.Timer     // until nextRound
 }
@@ -164,7 +164,7 @@ func (s *set) retire(ctx actor.Context) {
 // the last to list would be overdue until the next round, or forever.
 func (s *set) retireLeft(ctx actor.Context) {
 	if s.isStopping() && len(s.entries.running) > 0 || !s.isStopping() && !ctx.Now().Before(s.nextRound) {
-		return // the schedules end first, or the round that is due
+		return // Receive calls this again when the schedules have ended, or after the due round
 	}
 	open := make(map[string]bool)
 	for _, name := range s.left {
@@ -193,7 +193,7 @@ func (s *set) retired(ctx actor.Context, m retired) {
 	s.entries.retired(m.open)
 	if m.err == nil {
 		s.adjustWatches(ctx, m.open)
-	} else { // it has not read all holders
+	} else { // the retirement has not read all holders
 		s.adjustWatches(ctx, s.watched)
 	}
 }
