@@ -38,7 +38,7 @@ func NewBatcher(c BatcherConfig) actor.Behavior {
 		BatcherConfig: c,
 		calls:         make(map[uint64]*batch),
 		sweeper:       sweeper{BatcherConfig: c},
-		throttle:      throttle{BatcherConfig: c},
+		throttle:      throttle{BatcherConfig: c, buckets: make(map[string]*bucketQueue)},
 	}
 }
 

@@ -22,12 +22,13 @@ func (o *once) returned(ctx actor.Context, m Returned) {
 	o.machine.Apply(ctx, Succeed)
 	o.result.Err = errNoAnswer
 	o.counted, o.patience = true, ctx.After(o.Patience, recordTimeout{})
-	ctx.Send(o.Store, recordBegan{call: ctx.Self(), inBucket: o.Keep == 0})
 	if o.Keep == 0 {
+		ctx.Send(o.Store, recordBegan{call: ctx.Self(), bucket: o.notes.names[ofBucket]})
 		o.openBucket(ctx, o.notes.fingerprint)
 		o.bucket.writer = o.bucket.open
 		return
 	}
+	ctx.Send(o.Store, recordBegan{call: ctx.Self()})
 	write := &backend.NoteWrite{
 		Lease:    backend.Lease{Name: o.term.Name(), Token: o.term.Token()},
 		Note:     backend.Note{Version: o.notes.key.Version + 1, Text: m.Record.Text()},

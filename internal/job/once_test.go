@@ -120,12 +120,7 @@ func TestOnceErrors(t *testing.T) {
 // TestOneBucket: keys of one bucket do not wait for each other, and exactly the newest 62 are kept.
 func TestOneBucket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var keys []string
-		for i := 0; len(keys) < 63; i++ {
-			if job.BucketName("job", fmt.Sprint(i)) == job.BucketName("job", "0") {
-				keys = append(keys, fmt.Sprint(i))
-			}
-		}
+		keys := keysOfOneBucket("job", 63)
 		c := newStore().open(t)
 		_, err := c.Once(t.Context(), "job", keys[62], func(context.Context, *simba.Term) error {
 			for _, key := range keys[:62] {

@@ -22,6 +22,7 @@ import (
 // other calls. A call that runs out of time is undone, but has used the worker until then.
 type slowServer struct {
 	perWrite time.Duration // acquiring, releasing or reading a name costs a tenth of that
+	minCall  time.Duration // a smaller call is answered after this time, without using the worker
 	worker   chan struct{}
 	down     atomic.Bool // writes fail
 }
@@ -30,6 +31,8 @@ func (s *slowServer) serve(ctx context.Context, x backend.NoteExchange) error {
 	if len(x.Writes) > 0 && s.down.Load() {
 		return errBroken
 	}
+	earliest := time.Now().Add(s.minCall)
+	defer func() { time.Sleep(time.Until(earliest)) }()
 	select {
 	case s.worker <- struct{}{}:
 		defer func() { <-s.worker }()
@@ -68,7 +71,12 @@ type webhooks struct {
 
 // startWebhooks also takes a lock, and checks at the end that the load has not cost that lock or a record.
 func startWebhooks(t *testing.T, perWrite, keep time.Duration) *webhooks {
+	return startWebhooksWith(t, perWrite, 0, keep)
+}
+
+func startWebhooksWith(t *testing.T, perWrite, minCall, keep time.Duration) *webhooks {
 	w := &webhooks{keep: keep, deadline: time.Minute}
+	w.server.minCall = minCall
 	w.server.perWrite, w.server.worker = perWrite, make(chan struct{}, 1)
 	l := newStore().link(0)
 	l.pool = make(chan struct{}, 100)
@@ -172,16 +180,19 @@ func TestOverloadedStoreRecordsMostOfItsBestAndRecovers(t *testing.T) {
 		name                 string
 		keep, work, deadline time.Duration
 		cost                 float64 // of a key, in writes, if a call cost nothing by itself
+		minCall              time.Duration
 	}{
-		{"kept keys", keep, 0, defaultLease, 1.6},
-		{"kept keys without a deadline", keep, 0, never, 1.6},
-		{"kept keys that take a while", keep, time.Second, time.Minute, 1.6},
-		{"plain keys", 0, 0, time.Minute, 1.8},
-		{"plain keys without a deadline", 0, 0, never, 1.8},
+		{"kept keys", keep, 0, defaultLease, 1.6, 0},
+		{"kept keys without a deadline", keep, 0, never, 1.6, 0},
+		{"kept keys that take a while", keep, time.Second, time.Minute, 1.6, 0},
+		{"plain keys", 0, 0, time.Minute, 1.8, 0},
+		{"plain keys without a deadline", 0, 0, never, 1.8, 0},
+		// A client that is busy from its start sees no fast call either.
+		{"plain keys without a fast call", 0, 0, time.Minute, 1.8, 90 * time.Millisecond},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, capacity := startWebhooks(t, perWrite, c.keep), 1/(c.cost*perWrite.Seconds())
+				w, capacity := startWebhooksWith(t, perWrite, c.minCall, c.keep), 1/(c.cost*perWrite.Seconds())
 				best := w.best()
 				w.work, w.deadline = c.work, c.deadline
 				rate, overload := w.load(3*capacity, 3*time.Minute)

@@ -21,8 +21,8 @@ type (
 	attemptBegan struct{ call actor.Ref }
 	// recordBegan says that the function of a call has succeeded.
 	recordBegan struct {
-		call     actor.Ref
-		inBucket bool
+		call   actor.Ref
+		bucket string // empty for a kept key
 	}
 	// stepEnded follows throttled, attemptBegan or recordBegan.
 	stepEnded struct {
@@ -48,7 +48,7 @@ const (
 	// overloadPeriods is how long the store must be behind before a warning. Catching up after an
 	// outage takes less.
 	overloadPeriods = 3
-	// The round trips that a step may take on an idle store. Keys that share a bucket take turns.
+	// The round trips that a step may take on an idle store. Processes take turns at a bucket.
 	stepTrips, bucketTrips = 4, 32
 )
 
@@ -78,6 +78,8 @@ type throttle struct {
 
 	waiting, starting, recording callList
 	admitted                     int // calls that have waited
+
+	buckets map[string]*bucketQueue // of the recording calls, by name
 
 	timer  actor.Timer // ends the period, which is half of a Timeout; or nil
 	period throttlePeriod
@@ -116,12 +118,12 @@ func (t *throttle) oldestRecord(ctx actor.Context) time.Duration {
 
 // delayOf returns for how long a step has been under way, or 0 if its round trips explain that.
 func (t *throttle) delayOf(ctx actor.Context, call listedCall) time.Duration {
-	trips := time.Duration(stepTrips)
-	if call.inBucket {
-		trips = bucketTrips
+	trips, since := time.Duration(stepTrips), call.since
+	if call.bucket != "" {
+		trips, since = bucketTrips, max(since, t.buckets[call.bucket].lastRecord)
 	}
-	if took := ctx.Now().Sub(call.since); took > trips*t.roundTrip {
-		return took
+	if now := ctx.Now(); now.Sub(since) > trips*t.roundTrip {
+		return now.Sub(call.since)
 	}
 	return 0
 }
@@ -164,7 +166,11 @@ func (t *throttle) attemptBegan(ctx actor.Context, call actor.Ref) {
 }
 
 func (t *throttle) recordBegan(ctx actor.Context, m recordBegan) {
-	t.recording.add(listedCall{ref: m.call, since: ctx.Now(), inBucket: m.inBucket})
+	call := listedCall{ref: m.call, since: ctx.Now(), bucket: m.bucket}
+	if m.bucket != "" {
+		t.joinBucket(call)
+	}
+	t.recording.add(call)
 	t.planCheck(ctx)
 }
 
@@ -174,6 +180,9 @@ func (t *throttle) stepEnded(ctx actor.Context, m stepEnded) {
 	isRecord := false
 	if !isStart {
 		call, isRecord = t.recording.remove(m.call)
+	}
+	if call.bucket != "" {
+		defer t.leaveBucket(ctx, call, m.answered) // delayOf needs the queue
 	}
 	if !m.answered || !isStart && !isRecord {
 		return
@@ -185,6 +194,7 @@ func (t *throttle) stepEnded(ctx actor.Context, m stepEnded) {
 	case t.waiting.len() == 0: // the window is large enough
 	case isStart: // a prompt start means nothing while records are stuck
 		t.window += t.growth(ctx, max(took, t.oldestRecord(ctx)))
+	case call.bucket != "" && t.hasOnlyBacklog(ctx): // bucketTrips may hide a delay; the starts show it
 	default:
 		t.window += t.growth(ctx, took)
 	}
@@ -204,7 +214,7 @@ func (t *throttle) isAheadOfRecords(start listedCall) bool {
 		return false
 	}
 	oldest := t.recording.oldest()
-	return oldest.inBucket && start.since <= oldest.since
+	return oldest.bucket != "" && start.since <= oldest.since
 }
 
 func (t *throttle) turnOn(ctx actor.Context) {

@@ -19,7 +19,7 @@ type listedCall struct {
 	since actor.Instant
 	read  *backend.ReadNotesRequest // of a call that waits
 
-	inBucket bool // the call records a key without a lifetime
+	bucket string // in which the call records its key; empty for a kept key
 }
 
 func (l *callList) len() int { return len(l.byRef) }
