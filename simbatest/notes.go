@@ -47,6 +47,10 @@ func (t *trial) onNote(in *instance, w backend.NoteWrite) {
 		tell("checkpoints", "saves the checkpoint %.40q of %s", value, t.leaseName(lease))
 	} else if _, complete := job.ParseCompletion(text); complete && t.keys[lease] != nil && t.keys[lease].record != w.Note {
 		t.keys[lease].record = w.Note
+		if w.Lifetime == 0 {
+			tell(lease, "records %v as complete, while it waits for its bucket", t.keys[lease])
+			return
+		}
 		tell(lease, "records %v as complete, for %v", t.keys[lease], w.Lifetime)
 	} else if open := t.buckets[lease]; open != nil {
 		t.buckets[lease] = slices.DeleteFunc(open, func(k *onceKey) bool {

@@ -99,6 +99,10 @@ func (b *batcher) Receive(ctx actor.Context, msg actor.Message) {
 		b.throttle.recordBegan(ctx, m)
 	case stepEnded:
 		b.throttle.stepEnded(ctx, m)
+	case bucketIsTaken:
+		b.throttle.bucketIsTaken(ctx, m.bucket)
+	case bucketIsBlocked:
+		m.queue.block(ctx)
 	case checkThrottle:
 		b.throttle.check(ctx)
 	default:

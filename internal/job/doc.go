@@ -16,7 +16,7 @@
 //   - [NewCheckpoint] keeps the checkpoint of a term. Its callers check [MaxCheckpoint].
 //   - [NewOnce] is one call of Once. once_table.go has its states, once_throttle.go waits for the
 //     throttle, once_read.go finds out whether the key is complete, and once_record.go records a
-//     success. They reach the store through once_notes.go and once_bucket.go.
+//     success. They reach the store through once_notes.go, once_bucket.go and once_spare.go.
 //   - [NewSummarizer] writes the last results of each name of Once and of each task, for
 //     operators. It also removes those of names whose kept keys have expired (cleaner.go and
 //     cleanup.go).

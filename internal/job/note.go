@@ -26,6 +26,8 @@ type NoteConfig struct {
 	// Retry repeats an update that has failed, after a back-off. Each failure still has a [Result].
 	Retry   bool
 	ReplyTo actor.Ref // receives the results
+
+	isBucket bool // the batcher wants to know when the lease is taken
 }
 
 // Edit changes the text of a note.
@@ -151,7 +153,11 @@ func (n *note) attempt(ctx actor.Context) {
 	}
 	n.timer = ctx.After(n.Timeout, leaseTimeout{})
 	if n.lock == nil {
-		n.lock = acquire(ctx, n.Session, n.Name, n.Sink)
+		l := lock.New(lock.Config{Names: []string{n.Name}, Session: n.Session, Sink: n.Sink})
+		if n.isBucket {
+			l = &reportingLock{l, n.Store, bucketIsTaken{n.Name}}
+		}
+		n.lock = startLock(ctx, n.Name, l)
 	}
 }
 

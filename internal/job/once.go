@@ -45,6 +45,7 @@ type (
 	}
 
 	retryRead      struct{ id uint64 }
+	recordIsLate   struct{} // half of Patience is over
 	recordTimeout  struct{}
 	releaseTimeout struct{}
 )
@@ -69,6 +70,7 @@ type once struct {
 	machine  actor.Machine[State, Event]
 	notes    keyNotes
 	bucket   bucketAccess
+	spare    spareRecord
 	basic    bool        // a read locks the bucket, because the store has no extended notes
 	lock     actor.Ref   // of the key, or nil
 	term     *term.Term  // of lock, once it has won
@@ -76,7 +78,7 @@ type once struct {
 	failures int         // of that call
 	children int         // actors that may still hold a lease
 	counted  bool        // the throttle waits for stepEnded
-	patience actor.Timer // for recordTimeout
+	patience actor.Timer // for recordIsLate, and then for recordTimeout
 	result   Finished    // Err is the last failure while Recording
 }
 
@@ -98,8 +100,15 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 	case keepTrying:
 		if state == Recording {
 			o.patience.Stop()
-			o.patience = ctx.After(o.Patience, recordTimeout{})
+			o.patience = ctx.After(o.Patience/2, recordIsLate{})
 		}
+	case recordIsLate:
+		o.patience = ctx.After(o.Patience/2, recordTimeout{})
+		if errors.Is(o.result.Err, errWaiting) {
+			o.writeSpare(ctx)
+		}
+	case writeSpare:
+		o.writeSpare(ctx)
 	case retryRead:
 		if m.id == o.callID && state != Over {
 			o.sendRead(ctx)
@@ -109,7 +118,9 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 			o.readAnswered(ctx, m)
 		}
 	case Result:
-		if m.ID == o.callID && o.bucket.open != nil {
+		if m.ID == spareID {
+			o.spare.confirmed = m.Err == nil
+		} else if m.ID == o.callID && o.bucket.open != nil {
 			o.bucketAnswered(ctx, m)
 		}
 	case lock.Acquired:
@@ -156,7 +167,7 @@ func (o *once) lockKey(ctx actor.Context, event Event) {
 		c.Notes = o.notes.names
 	}
 	o.beginAttempt(ctx)
-	o.lock = startLock(ctx, c.Names[0], &keyLock{lock.New(c), ctx.Self()})
+	o.lock = startLock(ctx, c.Names[0], &reportingLock{lock.New(c), ctx.Self(), keyIsTaken{}})
 	o.children++
 }
 
@@ -202,13 +213,17 @@ func (o *once) end(ctx actor.Context, err error) {
 	}
 	o.machine.Apply(ctx, End)
 	o.endStep(ctx, err == nil)
+	deletion := o.closeSpare(ctx, err == nil)
+	if o.spare.confirmed {
+		err = nil
+	}
 	o.result.Err = err
 	if err != nil {
 		o.result.Record = Completion{}
 	}
 	o.bucket.close(ctx)
-	if o.bucket.writer == nil && !released {
-		release(ctx, o.lock)
+	if o.bucket.writer == nil && !released && o.lock != nil {
+		ctx.Send(o.lock, actor.NewRequest(lock.Release{Note: deletion}, ctx.Self()))
 	}
 	if o.children > 0 && !(released && err == nil) {
 		ctx.After(o.Timeout, releaseTimeout{})

@@ -27,6 +27,7 @@ func (o *once) openBucket(ctx actor.Context, edit Edit) {
 	name := o.notes.names[ofBucket]
 	o.bucket.open = ctx.Spawn("note "+name, NewNote(NoteConfig{
 		Env: o.Env, Name: name, Guard: o.term, Known: o.notes.bucket, Retry: true, ReplyTo: ctx.Self(),
+		isBucket: true,
 	}))
 	o.children++
 	o.callID++
@@ -43,6 +44,6 @@ func (o *once) bucketAnswered(ctx actor.Context, m Result) {
 	if isFull(m.Replaced) {
 		o.KeySink(observe.KeyForgotten{Name: o.Name})
 	}
-	o.notes.key, o.notes.bucket = backend.Note{}, backend.Note{Version: m.Version, Text: m.Text}
+	o.notes.key.Text, o.notes.bucket = "", backend.Note{Version: m.Version, Text: m.Text}
 	o.decide(ctx)
 }

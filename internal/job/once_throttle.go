@@ -26,18 +26,19 @@ func (o *once) endStep(ctx actor.Context, answered bool) {
 // may last long, and says nothing about the store's load.
 type keyIsTaken struct{}
 
-// keyLock is the lock of a key. It sends [keyIsTaken] to its call.
-type keyLock struct {
-	lock actor.Behavior
-	call actor.Ref
+// reportingLock is a lock that sends a message after each attempt that finds its lease taken.
+type reportingLock struct {
+	lock  actor.Behavior
+	to    actor.Ref
+	taken actor.Message
 }
 
 // Receive handles one message.
-func (k *keyLock) Receive(ctx actor.Context, msg actor.Message) {
+func (l *reportingLock) Receive(ctx actor.Context, msg actor.Message) {
 	if m, ok := msg.(session.NotWon); ok {
 		if _, withheld := m.Err.(*backend.WithheldError); withheld || m.Err == nil {
-			ctx.Send(k.call, keyIsTaken{})
+			ctx.Send(l.to, l.taken)
 		}
 	}
-	k.lock.Receive(ctx, msg)
+	l.lock.Receive(ctx, msg)
 }

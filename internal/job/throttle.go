@@ -168,7 +168,7 @@ func (t *throttle) attemptBegan(ctx actor.Context, call actor.Ref) {
 func (t *throttle) recordBegan(ctx actor.Context, m recordBegan) {
 	call := listedCall{ref: m.call, since: ctx.Now(), bucket: m.bucket}
 	if m.bucket != "" {
-		t.joinBucket(call)
+		t.joinBucket(ctx, call)
 	}
 	t.recording.add(call)
 	t.planCheck(ctx)

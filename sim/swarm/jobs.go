@@ -65,7 +65,7 @@ func (s *Simulation) drawJobs() {
 		switch m := msg.(type) {
 		case *backend.NoteAnswer, *backend.WriteNotesAnswer, *backend.ReleaseAnswer, *backend.ReadNotesAnswer, *backend.AcquireAnswer:
 			for _, w := range s.jobs.keys {
-				w.recorded = w.recorded || s.isListed(w) || s.Monitor.HadLifetime(w.keyName)
+				w.recorded = w.recorded || s.isListed(w) || s.isKept(w) || s.Monitor.HadLifetime(w.keyName)
 			}
 		case *backend.ReleaseRequest:
 			s.checkLifetimes(m.Notes)

@@ -1,0 +1,49 @@
+package job
+
+import (
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+)
+
+// spareRecord protects finished work while its bucket is out of reach, for example because a process
+// has died with the bucket's lease. It is an empty [Completion] without a lifetime in the key's own
+// note, so it needs no further lease. It is deleted only when the bucket lists the key.
+type spareRecord struct {
+	note      actor.Ref // the actor of the key's note; nil if the call has needed no spare record
+	confirmed bool
+}
+
+// writeSpare tells a call that its bucket is blocked.
+type writeSpare struct{}
+
+// spareID is the ID of the spare record's [Update]. Those of the bucket count from 1.
+const spareID = 0
+
+// writeSpare does nothing on a store without extended notes, where no caller reads the key's note.
+func (o *once) writeSpare(ctx actor.Context) {
+	if o.machine.State() != Recording || o.basic || o.spare.note != nil {
+		return
+	}
+	name := o.term.Name()
+	o.spare.note = ctx.Spawn("note "+name, NewNote(NoteConfig{
+		Env: o.Env, Name: name, Guard: o.term, Known: o.notes.key, Retry: true, ReplyTo: ctx.Self(),
+	}))
+	o.children++
+	ctx.Send(o.spare.note, Update{ID: spareID, Edit: Replace(Completion{}.Text())})
+}
+
+// closeSpare stops writing the spare record, and returns the write that deletes it, if one is due.
+func (o *once) closeSpare(ctx actor.Context, inBucket bool) *backend.NoteWrite {
+	if o.spare.note == nil {
+		return nil
+	}
+	ctx.Send(o.spare.note, Close{})
+	if !inBucket {
+		return nil
+	}
+	return &backend.NoteWrite{
+		Lease:  backend.Lease{Name: o.term.Name(), Token: o.term.Token()},
+		Note:   backend.Note{Version: o.notes.key.Version + checkpointVersions},
+		Delete: true,
+	}
+}

@@ -1,0 +1,123 @@
+package job_test
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/simbatest"
+)
+
+func noteOf(t *testing.T, s *store, name string) string {
+	entries, err := s.ReadNotes(t.Context(), []string{name})
+	must(t, err)
+	return entries[0].Note.Text
+}
+
+// The second key waits behind the first one, and the third comes when the bucket is known to be blocked.
+func TestFinishedKeysSurviveACrashWhileTheirBucketIsBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, keys := newStore(), keysOfOneBucket("job", 3)
+		other := s.link(0).open(t)
+		bucket := lock(t, other, job.BucketName("job", "0"))
+		p := simbatest.NewCluster(t, s.Store).Start("worker", simba.WithLogger(slog.New(slog.DiscardHandler)))
+		go p.Once(t.Context(), "job", keys[0], succeed)
+		go p.Once(t.Context(), "job", keys[1], succeed)
+		time.Sleep(900 * time.Millisecond)
+		go p.Once(t.Context(), "job", keys[2], succeed)
+		time.Sleep(100 * time.Millisecond)
+		p.Crash()
+		must(t, bucket.Release(t.Context()))
+		for _, key := range keys {
+			result, err := other.OnceWith(t.Context(), "job", key, simba.OnceOptions{}, succeed)
+			if result != (simba.OnceResult{}) || err != nil {
+				t.Errorf("key %q: got %+v, %v; want a key that was completed without Keep", key, result, err)
+			}
+		}
+	})
+}
+
+func TestSpareRecordGoesWhenTheBucketHasTheKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore()
+		c, bucket := s.link(time.Millisecond).open(t), lock(t, s.link(0).open(t), job.BucketName("job", "k"))
+		var call sync.WaitGroup
+		call.Go(func() {
+			_, err := c.Once(t.Context(), "job", "k", func(ctx context.Context, term *simba.Term) error {
+				return term.SaveCheckpoint(ctx, []byte("half"))
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(time.Second)
+		if _, complete := job.ParseCompletion(noteOf(t, s, job.KeyName("job", "k"))); !complete {
+			t.Error("the key has no spare record")
+		}
+		must(t, bucket.Release(t.Context()))
+		call.Wait()
+		if text := noteOf(t, s, job.KeyName("job", "k")); text != "" {
+			t.Errorf("the note %q is left", text)
+		}
+		wantOnce(t, c, "k", false)
+	})
+}
+
+func TestKeyCompletesIfItsBucketStaysOutOfReach(t *testing.T) {
+	bucket := job.BucketName("job", "k")
+	for name, block := range map[string]func(*testing.T, *link){
+		"held": func(t *testing.T, l *link) { lock(t, l.store.link(0).open(t), bucket) },
+		"attempts fail": func(_ *testing.T, l *link) {
+			l.intercept = func(x backend.NoteExchange) (before, after error) {
+				if slices.Contains(x.Acquire, bucket) {
+					return errBroken, nil
+				}
+				return nil, nil
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newStore().link(time.Millisecond)
+				block(t, l)
+				wantOnce(t, l.open(t), "k", true)
+				wantOnce(t, l.store.link(0).open(t), "k", false)
+			})
+		})
+	}
+}
+
+func TestOrdinaryTurnsAtABucketNeedNoSpareRecord(t *testing.T) {
+	for _, trip := range []time.Duration{time.Millisecond, 20 * time.Millisecond, 200 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			var spares atomic.Int64
+			var clients []*webhooks
+			s := newStore()
+			for range 3 {
+				l := s.link(trip)
+				l.intercept = func(x backend.NoteExchange) (before, after error) {
+					for _, w := range x.Writes {
+						if _, complete := job.ParseCompletion(w.Note.Text); complete {
+							spares.Add(1)
+						}
+					}
+					return nil, nil
+				}
+				clients = append(clients, &webhooks{client: l.open(t)})
+			}
+			together(1000, func(i int) { clients[i%3].once(strconv.Itoa(i), never) })
+			if n := spares.Load(); n > 0 {
+				t.Errorf("with a round trip of %v, %d keys have had a spare record", trip, n)
+			}
+		})
+	}
+}
