@@ -90,8 +90,12 @@ func (a *attempts) forgetOpenWork(ctx actor.Context) {
 func (a *attempts) forgetUnwritten(last Moment) {
 	if r := &a.record; r.Running && last < r.Tick {
 		r.Running, r.Next = false, r.Tick
+		if a.Plan.when.kind == cron {
+			last = r.Tick - 1 // the run may make up for earlier ticks of this plan
+		}
 		if next, ok := a.Plan.Next(last); r.Plan == a.Plan.id && (!ok || next > r.Tick) {
 			r.Plan = "" // the tick is one of earlier times, so findEdit must owe it again
+			r.Owed, r.OwedSkipped = r.Tick, r.Skipped
 		}
 	}
 }
@@ -131,6 +135,7 @@ func (a *attempts) planAfter(m Moment) {
 		next = never
 	}
 	a.record.Plan, a.record.Next = a.Plan.id, next
+	a.record.Owed, a.record.OwedSkipped = 0, 0
 }
 
 func (a *attempts) hasRetry() bool { return a.record.RetryAt != 0 }

@@ -4,8 +4,8 @@ import "time"
 
 // edit says how a schedule continues after its times were changed.
 type edit struct {
-	from Moment // ticks of the new times count from this moment
-	owed bool   // from is a tick of the old times that has had no run
+	from Moment  // ticks of the new times count from this moment
+	owed dueTick // the last missed tick of the old times, if from is the first one; otherwise zero
 }
 
 // findEdit reports whether the last leader had different times than this plan. r and last are its
@@ -19,15 +19,32 @@ func (p *Plan) findEdit(r Record, last, listed, termStart Moment) (e edit, edite
 	}
 	switch {
 	case p.when.kind != cron: // a rate continues from the last tick, so only a missed one matters
-		return edit{from: r.Next, owed: true}, isCurrent(r, last) && r.Plan != p.id && r.Next <= oldUntil
+		return edit{from: r.Next, owed: dueTick{tick: r.Next}}, isCurrent(r, last) && r.Plan != p.id && r.Next <= oldUntil
 	case !isCurrent(r, last):
 		// Only the last tick is known. The note from before the first tick is not a whole minute.
 		tick, _ := p.Next(last - 1)
 		return edit{from: termStart}, last%Moment(time.Minute) == 0 && tick != last
-	case r.Plan == p.id:
+	case r.Plan == p.id && r.Owed == 0:
 		return edit{}, false
-	case r.Next <= oldUntil:
-		return edit{from: r.Next, owed: true}, true
+	case r.Plan == p.id, r.Next <= oldUntil: // the first case has gone back to earlier times
+		return edit{from: r.Next, owed: r.lastMissed(oldUntil, termStart)}, true
 	}
 	return edit{from: oldUntil}, true
+}
+
+// lastMissed returns the last tick that earlier leaders have missed, from r.Next on. The cron
+// expression of the record counts up to oldUntil. A rate or a shortened expression adds no tick.
+func (r Record) lastMissed(oldUntil, now Moment) dueTick {
+	last := dueTick{tick: r.Next}
+	if r.Next <= r.Owed && r.Owed <= now {
+		last = dueTick{r.Owed, r.OwedSkipped}
+	}
+	old, err := NewPlan("", Cron(r.When, r.Zone), Options{})
+	if err != nil {
+		return last
+	}
+	if m := old.nextTicks(oldUntil, r.Next-1, false); last.tick < m.last && m.last <= oldUntil {
+		return dueTick{m.last, m.missed}
+	}
+	return last
 }

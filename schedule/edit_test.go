@@ -85,3 +85,42 @@ func TestEditFromNeverMakesUpForNoTick(t *testing.T) {
 		f.wantNoFailure()
 	})
 }
+
+// The job is paused, and a process with different times takes over each 10 minutes from 00:25 on.
+func TestRunAfterEditsIsForTheLastMissedTick(t *testing.T) {
+	for _, c := range []struct {
+		edits   []string // the minutes of each expression
+		tick    string
+		skipped int
+	}{
+		{[]string{"1/10"}, "00:23", 2},
+		{[]string{"4/10"}, "00:24", 2},
+		{[]string{"59"}, "00:23", 2},
+		{[]string{"59", "58"}, "00:23", 2},
+		{[]string{"4/10", "1/10"}, "00:34", 3},
+		{[]string{"4/10", "3/10"}, "00:34", 3},
+	} {
+		t.Run(fmt.Sprint(c.edits), func(t *testing.T) {
+			inFleet(t, func(f *fleet) {
+				checksSkipped := func(ctx context.Context) error {
+					if got := simba.TickOf(ctx).Skipped; got != c.skipped {
+						t.Errorf("the run makes up for %d earlier ticks, want %d", got, c.skipped)
+					}
+					return nil
+				}
+				p, now := f.start("first", eachTenMinutes, succeeds, simba.Durable()), 15*minute
+				f.pause()
+				for i, minutes := range c.edits {
+					now += 10 * minute
+					f.until(now)
+					p.Close(ctx)
+					p = f.start(fmt.Sprint(i+1), simba.Cron(minutes+" * * * *", "UTC"), checksSkipped, simba.Durable())
+				}
+				f.resume()
+				f.until(now + 2*minute)
+				f.wantRuns(fmt.Sprintf("%s %d %s #1", clock(at(now)), len(c.edits), c.tick))
+				f.wantNoFailure()
+			})
+		})
+	}
+}

@@ -18,6 +18,11 @@ type Record struct {
 	Plan string `json:"plan"` // identifies the times from which Next follows
 	Next Moment `json:"next"` // the first tick whose run has not begun
 
+	// Owed is the last missed tick from before an edit of the times, until its run begins.
+	Owed Moment `json:"owed,omitempty"`
+	// OwedSkipped counts the missed ticks before it.
+	OwedSkipped int `json:"owed_skipped,omitempty"`
+
 	Tick    Moment `json:"tick"`    // of the last run
 	Attempt int    `json:"attempt"` // of the last run, from 1
 	Skipped int    `json:"skipped"` // earlier ticks that the last run makes up for
@@ -115,7 +120,7 @@ func parseRecord(text string) (r Record, ok bool) {
 		return r, true
 	}
 	const maxPlan = 16
-	if json.Unmarshal([]byte(text), &r) != nil || len(r.Plan) > maxPlan || r.Skipped < 0 ||
+	if json.Unmarshal([]byte(text), &r) != nil || len(r.Plan) > maxPlan || r.Skipped < 0 || r.OwedSkipped < 0 ||
 		r.Handovers < 0 || r.Handovers > r.Attempt ||
 		r.Attempt < 0 || r.Attempt > maxAttempts || r.Attempt == 0 && (r.Running || r.RetryAt != 0) ||
 		min(r.Next, r.Tick, r.RetryAt, r.Unfinished, r.Success, r.Failure) < 0 {

@@ -85,8 +85,10 @@ func (s *schedule) resume(ctx actor.Context, m clockReading) {
 		s.retryHandover.passedOn = found.Failure
 		s.retryHandover.plan(ctx, s.attempts.idleTime(ctx))
 	}
-	if s.timetable.owed == 0 {
+	if owed := s.timetable.owed; owed.tick == 0 {
 		s.attempts.planAfter(last)
+	} else { // the record now describes the new times
+		s.attempts.record.Owed, s.attempts.record.OwedSkipped = owed.tick, owed.skipped
 	}
 	s.saveRecord(ctx, planning)
 }

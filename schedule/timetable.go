@@ -31,7 +31,7 @@ type timetable struct {
 	delayEnd      actor.Instant // a durable schedule takes no tick before it
 	fresh         bool          // no earlier tick is known
 	after         Moment        // ticks up to this moment need no run any more
-	owed          Moment        // a missed tick from before an edit of the times, or zero
+	owed          dueTick       // the last missed tick from before an edit of the times, or zero
 	jitterFor     Moment        // the tick for which jitter was drawn
 	aheadReported bool          // an event has said that the last tick is in the future
 	stalled       bool          // an event has said that there is no next tick
@@ -185,8 +185,8 @@ func (t *timetable) stall(ctx actor.Context) {
 // dueByWallClock returns the last tick of a reading if it is due, and otherwise waits.
 func (t *timetable) dueByWallClock(ctx actor.Context, m clockReading) (due dueTick, ok bool) {
 	t.stalled = false
-	if t.owed != 0 && m.tick > m.now {
-		m.tick, m.last = t.owed, t.owed
+	if t.owed.tick != 0 && (m.tick > m.now || m.last < t.owed.tick) {
+		m.tick, m.last, m.missed = t.owed.tick, t.owed.tick, t.owed.skipped
 	}
 	if m.tick == never {
 		t.snapshot.Next = 0
@@ -204,7 +204,7 @@ func (t *timetable) dueByWallClock(ctx actor.Context, m clockReading) (due dueTi
 
 // take takes the tick that dueByWallClock has returned.
 func (t *timetable) take(due dueTick) {
-	t.after, t.owed = due.tick, 0
+	t.after, t.owed = due.tick, dueTick{}
 	if !t.Plan.Durable { // otherwise the record has it
 		t.next, _ = t.Plan.Next(due.tick)
 	}
@@ -217,14 +217,14 @@ func (t *timetable) takeUntil(m clockReading, until Moment) (last Moment, ok boo
 		return 0, false
 	case m.tick <= until:
 		last = t.Plan.lastTick(m.tick, until)
-	case t.owed != 0 && t.owed <= until:
-		last = t.owed
+	case t.owed.tick != 0 && t.owed.tick <= until:
+		last = t.owed.tick
 	default:
 		return 0, false
 	}
 	t.after = last
-	if t.owed <= until {
-		t.owed = 0
+	if t.owed.tick <= until {
+		t.owed = dueTick{}
 	}
 	return last, true
 }
@@ -256,11 +256,11 @@ func (t *timetable) firstNote(ctx actor.Context, m clockReading, last Moment) Mo
 // applyEdit keeps the tick that an edit owes. It reports whether the note of the last tick must
 // move forward, because ticks before the edit would count otherwise.
 func (t *timetable) applyEdit(e edit, m clockReading) (mustSkip bool) {
-	if e.owed {
-		t.owed = e.from
+	if e.owed.tick != 0 {
+		t.owed = e.owed
 	}
 	if t.Plan.when.kind == rate {
 		return false
 	}
-	return m.tick < e.from || t.owed != 0 && t.after < e.from-1
+	return m.tick < e.from || t.owed.tick != 0 && t.after < e.from-1
 }

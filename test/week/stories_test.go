@@ -58,6 +58,9 @@ func TestStories(t *testing.T) {
 			exportTime{At: tuesdayNight + 2*time.Second, Customer: 1, Minute: noExport},
 			exportTime{At: tuesdayNight + 3*time.Second, Customer: 2, Minute: noExport},
 		}},
+		"the time of a paused export changes twice": {Lease: time.Minute, Events: []event{
+			exportTime{At: time.Hour, Minute: 2}, pause{At: day, For: 2 * day, Job: "exports.0"}, exportTime{At: 3*day - time.Hour},
+		}},
 		"a requested run fails after a long pause": {Lease: time.Minute, Events: []event{
 			defect{day, 2 * day, everyMachine}, heavyLoad{tuesdayNight - time.Second, 5}, rerun{At: tuesdayNight + time.Second, DaysBack: 3},
 			pause{At: tuesdayNight + 2*time.Second, For: 10 * time.Hour, Job: "report"},
