@@ -1,12 +1,17 @@
 package jobs_test
 
 import (
+	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -87,4 +92,79 @@ func TestJobIsMarkedWhenItsLastReplicaExits(t *testing.T) {
 			f.wantState("shop."+removed.Name, jobs.Removed)
 		}
 	})
+}
+
+func TestSetEndsItsWatchOfARemovedJob(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			s, watched := f.startShop(), backend.NewNameSet()
+			store := teststore.Observe(f.store, func(msg actor.Message) {
+				if m, ok := msg.(*backend.WatchRequest); ok {
+					watched.Update(m.Add, m.Remove)
+				}
+			})
+			c := must(simba.Open(ctx, store, options("d")...))
+			defer c.Close(ctx)
+			set := must(c.ScheduleSet("shop"))
+			must(0, set.Update(s.entries))
+			must(0, set.Update(s.entries[1:]))
+			time.Sleep(time.Minute)
+			if !watched.Has("shop.tenant0") {
+				t.Fatal("the job is not watched while other replicas list it")
+			}
+			if stops {
+				must(0, set.Stop(ctx))
+			} else {
+				s.update(s.entries[1:])
+			}
+			time.Sleep(time.Minute)
+			if watched.Has("shop.tenant0") {
+				t.Errorf("the job is still watched; the set has stopped: %t", stops)
+			}
+		})
+	}
+}
+
+func TestCloseWaitsBrieflyForTheMarkOfARemovedJob(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		c, hang := f.openWithHangingWrites()
+		set := must(c.ScheduleSet("shop"))
+		must(0, set.Update([]simba.ScheduleEntry{{Name: "tenant", When: simba.Rate(time.Hour), Func: lasts(time.Second)}}))
+		time.Sleep(time.Minute)
+		hang.Store(true)
+		must(0, set.Update(nil))
+		wantBriefWait(t, c.Close)
+	})
+}
+
+func TestLeaveWaitsBrieflyForItsMark(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		c, hang := f.openWithHangingWrites()
+		defer c.Close(ctx)
+		group := must(c.Share("orders", 1, consumeForever))
+		time.Sleep(time.Minute)
+		hang.Store(true)
+		wantBriefWait(t, group.Leave)
+	})
+}
+
+// openWithHangingWrites returns a client whose writes of notes get no answer while hang is set.
+func (f *fleet) openWithHangingWrites() (c *simba.Client, hang *atomic.Bool) {
+	hang = new(atomic.Bool)
+	store := teststore.Filter(f.store, func(msg actor.Message) bool {
+		switch msg.(type) {
+		case *backend.NoteRequest, *backend.WriteNotesRequest:
+			return !hang.Load()
+		}
+		return true
+	})
+	return must(simba.Open(ctx, store, append(options("a"), simba.WithLease(3*time.Minute))...)), hang
+}
+
+func wantBriefWait(t *testing.T, call func(context.Context) error) {
+	began := time.Now()
+	must(0, call(ctx))
+	if took := time.Since(began); took < time.Second || took > 2*time.Second {
+		t.Errorf("the call has taken %v, want 1s to 2s", took)
+	}
 }
