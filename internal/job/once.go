@@ -45,7 +45,6 @@ type (
 	}
 
 	retryRead      struct{ id uint64 }
-	recordIsLate   struct{} // half of Patience is over
 	recordTimeout  struct{}
 	releaseTimeout struct{}
 )
@@ -78,7 +77,7 @@ type once struct {
 	failures int         // of that call
 	children int         // actors that may still hold a lease
 	counted  bool        // the throttle waits for stepEnded
-	patience actor.Timer // for recordIsLate, and then for recordTimeout
+	patience actor.Timer // for recordTimeout
 	result   Finished    // Err is the last failure while Recording
 }
 
@@ -100,12 +99,7 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 	case keepTrying:
 		if state == Recording {
 			o.patience.Stop()
-			o.patience = ctx.After(o.Patience/2, recordIsLate{})
-		}
-	case recordIsLate:
-		o.patience = ctx.After(o.Patience/2, recordTimeout{})
-		if errors.Is(o.result.Err, errWaiting) {
-			o.writeSpare(ctx)
+			o.patience = ctx.After(o.Patience, recordTimeout{})
 		}
 	case writeSpare:
 		o.writeSpare(ctx)
@@ -119,7 +113,7 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 		}
 	case Result:
 		if m.ID == spareID {
-			o.spare.confirmed = m.Err == nil
+			o.spareAnswered(ctx, m.Err)
 		} else if m.ID == o.callID && o.bucket.open != nil {
 			o.bucketAnswered(ctx, m)
 		}
@@ -144,7 +138,7 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 		o.result.Last = m.(error)
 	case recordTimeout:
 		if state == Recording {
-			o.end(ctx, o.notRecorded(o.result.Err))
+			o.giveUpRecord(ctx)
 		}
 	case actor.Exited:
 		o.childExited(ctx, m)
@@ -214,7 +208,7 @@ func (o *once) end(ctx actor.Context, err error) {
 	o.machine.Apply(ctx, End)
 	o.endStep(ctx, err == nil)
 	deletion := o.closeSpare(ctx, err == nil)
-	if o.spare.confirmed {
+	if o.spare.confirmed { // the key is complete even without its bucket
 		err = nil
 	}
 	o.result.Err = err

@@ -21,7 +21,7 @@ func (o *once) returned(ctx actor.Context, m Returned) {
 	}
 	o.machine.Apply(ctx, Succeed)
 	o.result.Err = errNoAnswer
-	o.counted, o.patience = true, ctx.After(o.Patience/2, recordIsLate{})
+	o.counted, o.patience = true, ctx.After(o.Patience, recordTimeout{})
 	if o.Keep == 0 {
 		ctx.Send(o.Store, recordBegan{call: ctx.Self(), bucket: o.notes.names[ofBucket]})
 		o.openBucket(ctx, o.notes.fingerprint)

@@ -1,6 +1,9 @@
 package job
 
 import (
+	"cmp"
+	"errors"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 )
@@ -11,6 +14,7 @@ import (
 type spareRecord struct {
 	note      actor.Ref // the actor of the key's note; nil if the call has needed no spare record
 	confirmed bool
+	isLast    bool // Patience is over, so the next answer for it ends the call
 }
 
 // writeSpare tells a call that its bucket is blocked.
@@ -30,6 +34,24 @@ func (o *once) writeSpare(ctx actor.Context) {
 	}))
 	o.children++
 	ctx.Send(o.spare.note, Update{ID: spareID, Edit: Replace(Completion{}.Text())})
+}
+
+// giveUpRecord ends the call, after one attempt at a spare record if it lacks the bucket's lease. An
+// earlier attempt would add to the load of a store that is only slow.
+func (o *once) giveUpRecord(ctx actor.Context) {
+	if o.basic || o.spare.confirmed || !errors.Is(o.result.Err, errWaiting) {
+		o.end(ctx, o.notRecorded(o.result.Err))
+		return
+	}
+	o.spare.isLast = true
+	o.writeSpare(ctx)
+}
+
+func (o *once) spareAnswered(ctx actor.Context, err error) {
+	o.spare.confirmed = err == nil
+	if o.machine.State() == Recording && (o.spare.isLast || isFinal(err)) {
+		o.end(ctx, o.notRecorded(cmp.Or(err, o.result.Err)))
+	}
 }
 
 // closeSpare stops writing the spare record, and returns the write that deletes it, if one is due.

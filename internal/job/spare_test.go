@@ -2,6 +2,7 @@ package job_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -120,4 +121,25 @@ func TestOrdinaryTurnsAtABucketNeedNoSpareRecord(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOutcomeIsUnknownWithoutBucketAndSpareRecord(t *testing.T) {
+	bothKinds(t, func(t *testing.T, basic bool) {
+		l := newStore().link(time.Millisecond)
+		l.basic = basic
+		l.intercept = func(x backend.NoteExchange) (before, after error) {
+			if len(x.Writes) > 0 && !basic {
+				return errBroken, nil
+			}
+			return nil, nil
+		}
+		began := time.Now()
+		_, err := l.open(t).Once(t.Context(), "job", "k", func(context.Context, *simba.Term) error {
+			lock(t, l.store.link(0).open(t), job.BucketName("job", "k"))
+			return nil
+		})
+		if took := time.Since(began); !errors.Is(err, simba.ErrUnknownOutcome) || took > 3*defaultLease {
+			t.Errorf("got %v after %v, want an unknown outcome", err, took)
+		}
+	})
 }
