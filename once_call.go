@@ -102,7 +102,7 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceRe
 		_, checkpointed := o.client.checkpoints.Load(t)
 		record := job.Completion{AtMilli: time.Now().UnixMilli(), By: o.client.label, Outcome: o.outcome}
 		o.ref.Tell(job.Returned{Err: hideSuccess(err, ErrUnknownOutcome), Checkpointed: checkpointed, Record: record})
-		result, err = o.finished(result.Ran, (<-o.replies).(job.Finished))
+		result, err = o.finished(result.Ran, o.awaitRecord())
 		if result.Ran {
 			o.summarize(ctx, err)
 		}
@@ -127,6 +127,17 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceRe
 	defer context.AfterFunc(ended, func() { cancel(context.Cause(ended)) })()
 	result.Ran = true
 	return result, o.client.callLocked(ctx, t, fn)
+}
+
+// awaitRecord returns the actor's answer to job.Returned.
+func (o *onceCall) awaitRecord() job.Finished {
+	select {
+	case reply := <-o.replies:
+		return reply.(job.Finished)
+	case <-o.client.life.Closing.Done():
+		o.ref.Tell(job.Closing{})
+		return (<-o.replies).(job.Finished)
+	}
 }
 
 // hideSuccess keeps the error of a failed run from matching success, an error that as the result

@@ -37,6 +37,8 @@ type (
 	}
 	// GiveUp ends the call with Err, unless [Run] was sent.
 	GiveUp struct{ Err error }
+	// Closing follows [Returned] if the client closes. The call then needs only a spare record.
+	Closing struct{}
 	// Finished is the last message to the caller. Err is nil if the store lists the key as complete.
 	Finished struct {
 		Err    error
@@ -100,6 +102,11 @@ func (o *once) Receive(ctx actor.Context, msg actor.Message) {
 		if state == Recording {
 			o.patience.Stop()
 			o.patience = ctx.After(o.Patience, recordTimeout{})
+		}
+	case Closing:
+		o.spare.isEnough = true
+		if o.spare.confirmed {
+			o.spareAnswered(ctx, nil)
 		}
 	case writeSpare:
 		o.writeSpare(ctx)

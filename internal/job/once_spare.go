@@ -14,6 +14,7 @@ import (
 type spareRecord struct {
 	note      actor.Ref // the actor of the key's note; nil if the call has needed no spare record
 	confirmed bool
+	isEnough  bool // the client closes, so the call ends when it is confirmed
 	isLast    bool // Patience is over, so the next answer for it ends the call
 }
 
@@ -49,7 +50,8 @@ func (o *once) giveUpRecord(ctx actor.Context) {
 
 func (o *once) spareAnswered(ctx actor.Context, err error) {
 	o.spare.confirmed = err == nil
-	if o.machine.State() == Recording && (o.spare.isLast || isFinal(err)) {
+	isOver := o.spare.isLast || isFinal(err) || o.spare.confirmed && o.spare.isEnough
+	if isOver && o.machine.State() == Recording {
 		o.end(ctx, o.notRecorded(cmp.Or(err, o.result.Err)))
 	}
 }

@@ -143,3 +143,22 @@ func TestOutcomeIsUnknownWithoutBucketAndSpareRecord(t *testing.T) {
 		}
 	})
 }
+
+func TestCloseDoesNotWaitForABlockedBucket(t *testing.T) {
+	for _, closeAt := range []time.Duration{time.Second / 10, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStore()
+			c, other := s.link(time.Millisecond).open(t), s.link(0).open(t)
+			lock(t, other, job.BucketName("job", "k"))
+			go c.Once(t.Context(), "job", "k", succeed)
+			time.Sleep(closeAt)
+			began := time.Now()
+			err := c.Close(t.Context())
+			summary, _ := job.ParseSummary(noteOf(t, s, job.SummaryName("job")))
+			if took := time.Since(began); err != nil || took > time.Second || summary.Success == 0 {
+				t.Errorf("Close has returned %v after %v, and operators see %+v", err, took, summary)
+			}
+			wantOnce(t, other, "k", false)
+		})
+	}
+}
