@@ -29,13 +29,15 @@ func (s *Store) overdue(ctx context.Context, e Entry, written uint64, d time.Dur
 
 // abandoned reports whether a session had expired before this store could watch it for a whole
 // lease. For a session that it has seen being renewed, the store relies only on its own clock.
+// The exception is a viewer that looks rarely, which would show a dead holder for three leases.
 //
 // A client of format 1 does not record its wall clock, and the store's clock alone must not end a
 // session. If mayEnd is set, abandoned therefore adds this client's time to such a record, for a
 // later process. That is not a renewal, and the owner's next renewal removes it.
 func (s *Store) abandoned(ctx context.Context, id, version string, record sessionRecord, mayEnd bool) (expired, changed bool) {
 	s.mu.Lock()
-	watched := s.seen[id].renewed || s.sessions[id] != nil
+	seen := s.seen[id]
+	watched := seen.renewed && (mayEnd || !seen.afterGap) || s.sessions[id] != nil
 	s.mu.Unlock()
 	if watched {
 		return false, false

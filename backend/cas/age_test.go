@@ -115,6 +115,25 @@ func TestInspectionWithoutSessionOnlyReads(t *testing.T) {
 	})
 }
 
+// The viewer finds a new renewal, which is already older than the lease.
+func TestViewerThatLooksRarelySeesADeadHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := cas.NewMemory()
+		store := open(t, kv)
+		store.SetClocks(actor.NewGoClock(), func() uint64 { return uint64(time.Now().UnixMicro()) })
+		viewer := drivertest.NewClient(t, store)
+		dead := machine{t, kv, 0}.start()
+		dead.acquire("job")
+		held := viewer.Holder("job").Held
+		dead.renew(0)
+		dead.Close()
+		time.Sleep(jobLease + 6*time.Second)
+		if h := viewer.Holder("job"); !held || h.Held {
+			t.Errorf("held at first: %t, then %+v", held, h)
+		}
+	})
+}
+
 // sweptKV deletes a record just before its age is read, as the sweep of any process may.
 type sweptKV struct{ *cas.Memory }
 

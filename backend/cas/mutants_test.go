@@ -27,7 +27,7 @@ var mutants = []mutant{
 		{"observe.go", "e, err := s.kv.Get(ctx, key)", "asked := s.clock.Now()\n\t\te, err := s.kv.Get(ctx, key)"},
 		{"observe.go", "if remaining := s.observe(id, record); ", "if remaining := s.observe(id, record, asked); "},
 		{"observe.go", "record sessionRecord) (remaining", "record sessionRecord, asked ...actor.Instant) (remaining"},
-		{"observe.go", "last = observation{record.Renewals, now, watched}", "last = observation{record.Renewals, append(asked, now)[0], watched}"},
+		{"observe.go", "last = observation{record.Renewals, now, watched, afterGap}", "last = observation{record.Renewals, append(asked, now)[0], watched, afterGap}"},
 	}, twoOwners + "|" + revived},
 	{"an observer does not notice renewals, and deletes any version", []edit{
 		{"observe.go", "if !known || record.Renewals > last.renewals {", "if !known {"},

@@ -14,6 +14,7 @@ type observation struct {
 	renewals uint64
 	since    actor.Instant
 	renewed  bool // the store has also seen an earlier renewal, less than two leases before
+	afterGap bool // that was over a lease before, so the session may have expired in between
 }
 
 // maxSeen limits the number of observations. When there are more, all begin again: sessions then expire later.
@@ -34,7 +35,8 @@ func (s *Store) observe(id string, record sessionRecord) (remaining time.Duratio
 			clear(s.seen)
 		}
 		watched := known && now.Sub(last.since)/2 < record.Lease
-		last = observation{record.Renewals, now, watched}
+		afterGap := now.Sub(last.since) > record.Lease
+		last = observation{record.Renewals, now, watched, afterGap}
 		s.seen[id] = last
 	}
 	return record.Lease - now.Sub(last.since)
