@@ -141,10 +141,14 @@ func (b *bucket) Put(ctx context.Context, key string, value []byte, version stri
 	return strconv.FormatUint(written, 10), nil
 }
 
+// maxReopenings limits the wait for a bucket that exists, but that writes do not reach yet, as in a
+// new cluster. The library tries each write for half a second.
+const maxReopenings = 8
+
 // create creates a record. If the servers have lost the bucket, it creates that again first. Each session begins with a new record.
 func (b *bucket) create(ctx context.Context, key string, value []byte) (revision uint64, err error) {
 	revision, err = b.update(ctx, key, value, 0)
-	if errors.Is(err, jetstream.ErrNoStreamResponse) {
+	for i := 0; i < maxReopenings && errors.Is(err, jetstream.ErrNoStreamResponse); i++ {
 		reopen := func(ctx context.Context) (jetstream.Stream, error) { return openStream(ctx, b.js, b.config) }
 		if _, err := call(ctx, b.link, reopen); err != nil {
 			return 0, fmt.Errorf("opening the bucket again: %w", err)

@@ -100,3 +100,29 @@ func TestBucketWithTTL(t *testing.T) {
 		t.Error("Close has closed the connection of the caller")
 	}
 }
+
+// In a cluster that has just started, a new bucket can exist before writes reach it.
+func TestMigrateWaitsUntilTheBucketTakesWrites(t *testing.T) {
+	t.Parallel()
+	ctx, address := drivertest.Context(t), startServer(t, t.TempDir(), -1).Addr().String()
+	store := must(nats.Open(ctx, "nats://"+address+"/?bucket=late"))
+	defer store.Close()
+	conn := must(natsgo.Connect(address))
+	defer conn.Close()
+	js := must(jetstream.New(conn))
+	config := must(js.Stream(ctx, "KV_late")).CachedInfo().Config
+	elsewhere := config
+	elsewhere.Subjects = []string{"elsewhere"}
+	must(js.UpdateStream(ctx, elsewhere))
+
+	lookups := 0 // the store looks for its bucket after each write without a response
+	must(conn.Subscribe("$JS.API.STREAM.INFO.KV_late", func(*natsgo.Msg) {
+		if lookups++; lookups == 2 {
+			js.UpdateStream(ctx, config) // otherwise Migrate fails
+		}
+	}))
+	must(0, conn.Flush())
+	if err := store.Migrate(ctx); err != nil {
+		t.Error(err)
+	}
+}
