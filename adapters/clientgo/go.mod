@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/simba-go/simba => ../..
 
 require (
-	github.com/simba-go/simba v0.0.0-20261228065342-6cc5e1aee3f5
+	github.com/simba-go/simba v0.0.0-20261228071544-0ee47eb674ed
 	k8s.io/apimachinery v0.37.2
 	k8s.io/client-go v0.37.2
 )
