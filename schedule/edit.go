@@ -26,7 +26,7 @@ func (p *Plan) findEdit(r Record, last, listed, termStart Moment) (e edit, edite
 		return edit{from: termStart}, last%Moment(time.Minute) == 0 && tick != last
 	case r.Plan == p.id && r.Owed == 0:
 		return edit{}, false
-	case r.Plan == p.id, r.Next <= oldUntil: // the first case has gone back to earlier times
+	case r.Plan == p.id, r.Next <= oldUntil: // with the same plan, a second edit has undone the first
 		return edit{from: r.Next, owed: r.lastMissed(oldUntil, termStart)}, true
 	}
 	return edit{from: oldUntil}, true

@@ -134,6 +134,26 @@ func TestViewerThatLooksRarelySeesADeadHolder(t *testing.T) {
 	})
 }
 
+func TestContenderThatLooksRarelyTrustsOnlyItsOwnClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := &jumpingKV{KV: cas.NewMemory()}
+		open(t, kv)
+		owner, standby := machine{t, kv, 0}.start(), machine{t, kv, time.Hour}.start()
+		owner.acquire("job")
+		standby.acquire("job")
+		for range 4 {
+			time.Sleep(jobLease / 3)
+			owner.renew(0)
+			standby.renew(0)
+		}
+		synctest.Wait()
+		kv.jump.Store(int64(time.Hour))
+		if len(standby.acquire("job")) > 0 {
+			t.Error("a process that has seen a renewal took a valid lease")
+		}
+	})
+}
+
 // sweptKV deletes a record just before its age is read, as the sweep of any process may.
 type sweptKV struct{ *cas.Memory }
 

@@ -14,7 +14,7 @@ type observation struct {
 	renewals uint64
 	since    actor.Instant
 	renewed  bool // the store has also seen an earlier renewal, less than two leases before
-	afterGap bool // that was over a lease before, so the session may have expired in between
+	afterGap bool // the store saw the earlier renewal over a lease before this one
 }
 
 // maxSeen limits the number of observations. When there are more, all begin again: sessions then expire later.

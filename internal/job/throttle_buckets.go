@@ -20,7 +20,7 @@ const minBlocked = 500 * time.Millisecond
 // bucketQueue has the calls of this process that record their keys in one bucket. They take turns.
 type bucketQueue struct {
 	calls      callList
-	lastRecord actor.Instant // or when the first call came
+	lastRecord actor.Instant // when a key was last recorded here, or when the queue began
 	timer      actor.Timer   // for bucketIsBlocked; nil unless the bucket was taken since lastRecord
 	blocked    bool          // that timer has fired
 }
