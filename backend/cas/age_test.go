@@ -139,12 +139,12 @@ func TestContenderThatLooksRarelyTrustsOnlyItsOwnClock(t *testing.T) {
 		kv := &jumpingKV{KV: cas.NewMemory()}
 		open(t, kv)
 		owner, standby := machine{t, kv, 0}.start(), machine{t, kv, time.Hour}.start()
+		standby.open(time.Hour) // it makes no call between its two attempts
 		owner.acquire("job")
 		standby.acquire("job")
 		for range 4 {
 			time.Sleep(jobLease / 3)
 			owner.renew(0)
-			standby.renew(0)
 		}
 		synctest.Wait()
 		kv.jump.Store(int64(time.Hour))
