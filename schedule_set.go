@@ -203,19 +203,14 @@ func (s *ScheduleSet) version(name string, e ScheduleEntry) (scheduleset.Version
 		return s.wanted[name], err
 	}
 	if s.wanted != nil && next != previous {
-		next.plan.EditedAt = previous.editedAt(e.When)
+		var old *schedule.Plan
+		if previous != nil {
+			old = previous.plan
+		}
+		next.plan.Replace(old, schedule.WallClock())
 	}
 	next.fn.Store(&e.Func)
 	return next, nil
-}
-
-// editedAt returns since when the times of the version that replaces v have been wanted. v is nil
-// if the entry was missing from the last list.
-func (v *setVersion) editedAt(when When) schedule.Moment {
-	if v != nil && when == v.when {
-		return v.plan.EditedAt
-	}
-	return schedule.WallClock()
 }
 
 func checkEntryName(name string, e ScheduleEntry) error {

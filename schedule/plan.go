@@ -17,6 +17,7 @@ type Plan struct {
 	Options
 	// EditedAt is when a set of this process has received these times, or zero if it began with them.
 	EditedAt Moment
+	replaced replacedTimes
 
 	calendar *calendar // of a cron line
 	id       string    // see Record.Plan

@@ -58,6 +58,7 @@ type Record struct {
 	Volatile bool `json:"volatile,omitempty"`
 
 	Set     string `json:"set,omitempty"`     // the set of schedules that has the job, if any
+	Listed  Moment `json:"listed,omitempty"`  // when that set has received the times of the Writer
 	Retired Moment `json:"retired,omitempty"` // when that set or the program ended the job; no further run is due
 
 	WaitsFor string `json:"waits,omitempty"` // the name of the Limit for whose permit the Writer waits

@@ -36,7 +36,7 @@ func New(c Config) actor.Behavior {
 // Unless the schedule is durable, its record then goes.
 type End struct{}
 
-// Established tells the schedule of a set that the store has worked for a while since it was made.
+// Established tells the schedule of a set that the store has worked for a while since it was listed.
 // If it then finds no note, the job is not a new one that could not start: the store has lost the note.
 type Established struct{}
 

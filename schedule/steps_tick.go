@@ -71,7 +71,9 @@ func (s *schedule) resume(ctx actor.Context, m clockReading) {
 		s.findWork(ctx)
 		return
 	}
-	e, edited := s.Plan.findEdit(s.attempts.record, last, s.timetable.listedByWall(ctx), s.timetable.termStartByWall(ctx))
+	listed, termStart := s.timetable.listedByWall(ctx), s.timetable.termStartByWall(ctx)
+	s.Plan.replaced.addMissed(&s.attempts.record, last, termStart)
+	e, edited := s.Plan.findEdit(s.attempts.record, last, listed, termStart)
 	if edited && s.timetable.applyEdit(e, m) {
 		s.Sink(observe.ScheduleChanged{Name: s.Name, Token: s.term.Token()})
 		s.tickNote.write(ctx, e.from-1)
@@ -81,6 +83,9 @@ func (s *schedule) resume(ctx actor.Context, m clockReading) {
 	s.skipRetry(ctx)
 	found := s.attempts.record
 	s.attempts.resume(ctx, last)
+	if s.Plan.Set != "" {
+		s.attempts.record.Listed = listed
+	}
 	if !found.Running && s.attempts.retriesFailure() && s.retryHandover.isBackFromOthers(found) {
 		s.retryHandover.passedOn = found.Failure
 		s.retryHandover.plan(ctx, s.attempts.idleTime(ctx))

@@ -250,6 +250,9 @@ func (t *timetable) firstNote(ctx actor.Context, m clockReading, last Moment) Mo
 	if !t.isNew || t.Plan.when.kind != cron {
 		return m.after
 	}
+	if missed, ok := t.Plan.replaced.ticksAfter(last, m.now); ok {
+		return missed.tick - 1
+	}
 	return min(max(t.listedByWall(ctx)-1, last), m.after)
 }
 

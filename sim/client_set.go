@@ -40,7 +40,7 @@ func (s *Set) Update(entries map[string]*UserCode) {
 	ask(s.ref, list, nil)
 }
 
-// Wall reads the wall clock of the set's machine, for [schedule.Plan.EditedAt].
+// Wall reads the wall clock of the set's machine, for [schedule.Plan.Replace].
 func (s *Set) Wall() schedule.Moment { return s.client.wallClock() }
 
 func (s *Set) stop(onEnded func()) {

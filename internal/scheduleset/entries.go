@@ -18,8 +18,9 @@ type entries struct {
 	wanted   Update
 	running  map[string]*entry // the schedules that have not ended, by job name
 	unlisted map[string]bool   // jobs that may need to be marked as removed; all values are true
-	// young has the schedules that were not told [schedule.Established] yet, by their age in rounds.
-	young [youngRounds][]actor.Ref
+	// young has the age in rounds of the jobs that are not [schedule.Established] yet. An edit does
+	// not make a job young again.
+	young map[string]int
 }
 
 // youngRounds is the number of rounds with a working store after which each job has had a leader.
@@ -45,6 +46,9 @@ func (es *entries) update(ctx actor.Context, list Update) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(list)) {
 		delete(es.unlisted, name)
+		if before[name] == nil {
+			es.young[name] = 0
+		}
 		es.match(ctx, name)
 	}
 }
@@ -61,7 +65,9 @@ func (es *entries) match(ctx actor.Context, name string) {
 	case current == nil && wanted != nil:
 		if j, ok := wanted.Start(name, ctx.Self()); ok {
 			es.running[name] = &entry{Job: j, name: name, version: wanted}
-			es.young[0] = append(es.young[0], j.Schedule)
+			if _, isYoung := es.young[name]; !isYoung {
+				ctx.Send(j.Schedule, schedule.Established{})
+			}
 		}
 	case current != nil && current.version != wanted && !current.ending:
 		current.ending = true
@@ -80,11 +86,15 @@ func (es *entries) ended(ctx actor.Context, name string) {
 
 // age counts a round in which the store has worked.
 func (es *entries) age(ctx actor.Context) {
-	for _, ref := range es.young[youngRounds-1] {
-		ctx.Send(ref, schedule.Established{})
+	for _, name := range slices.Sorted(maps.Keys(es.young)) {
+		if es.young[name]++; es.young[name] < youngRounds {
+			continue
+		}
+		delete(es.young, name)
+		if e := es.running[name]; e != nil {
+			ctx.Send(e.Schedule, schedule.Established{})
+		}
 	}
-	copy(es.young[1:], es.young[:])
-	es.young[0] = nil
 }
 
 // stop ends all schedules, and returns their longest drain.

@@ -15,7 +15,7 @@ func New(c Config) actor.Behavior {
 	return actor.AbortOnPanic(&set{
 		Config:  c,
 		machine: actor.NewMachine(Table),
-		entries: entries{running: make(map[string]*entry), unlisted: make(map[string]bool)},
+		entries: entries{running: make(map[string]*entry), unlisted: make(map[string]bool), young: make(map[string]int)},
 		watched: make(map[string]bool),
 	})
 }

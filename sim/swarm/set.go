@@ -119,11 +119,10 @@ func (s *Simulation) newVersion(r *setReplica, name string) *sim.UserCode {
 	if err != nil {
 		panic(err)
 	}
-	switch {
-	case row.when == r.rows[name].when:
-		plan.EditedAt = r.list[name].Plan.EditedAt
-	case r.rows != nil:
-		plan.EditedAt = r.Wall()
+	if old := r.list[name]; old != nil {
+		plan.Replace(old.Plan, r.Wall())
+	} else if r.rows != nil {
+		plan.Replace(nil, r.Wall())
 	}
 	return &sim.UserCode{Plan: plan, Task: func(t *term.Term) sim.TaskRun {
 		r.running = append(r.running, t)

@@ -61,6 +61,10 @@ func TestStories(t *testing.T) {
 		"the time of a paused export changes twice": {Lease: time.Minute, Events: []event{
 			exportTime{At: time.Hour, Minute: 2}, pause{At: day, For: 2 * day, Job: "exports.0"}, exportTime{At: 3*day - time.Hour},
 		}},
+		"the time of an export changes twice during its run": {Lease: time.Minute, Events: []event{
+			heavyLoad{tuesdayNight - time.Second, 20},
+			exportTime{At: tuesdayNight + time.Second, Minute: 1}, exportTime{At: tuesdayNight + 70*time.Second},
+		}},
 		"a requested run fails after a long pause": {Lease: time.Minute, Events: []event{
 			defect{day, 2 * day, everyMachine}, heavyLoad{tuesdayNight - time.Second, 5}, rerun{At: tuesdayNight + time.Second, DaysBack: 3},
 			pause{At: tuesdayNight + 2*time.Second, For: 10 * time.Hour, Job: "report"},

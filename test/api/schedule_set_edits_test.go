@@ -1,0 +1,164 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// atMinutes returns the entry acme, with ticks at some minutes of the first hour of each day.
+func (r *setRuns) atMinutes(minutes string, takes time.Duration, opts ...simba.ScheduleOption) simba.ScheduleEntry {
+	return r.entry("", "acme", minutes+" 0 * * *", takes, opts...)
+}
+
+// A run takes from 00:05 to 00:25. The entry is edited at 00:06, and then each five minutes.
+func TestTimesThatNeverLeadKeepTheirTick(t *testing.T) {
+	at := func(minutes string) simba.When { return simba.Cron(minutes+" 0 * * *", "UTC") }
+	for name, c := range map[string]struct {
+		edits   []simba.When
+		ticks   string
+		skipped int
+	}{
+		"then earlier":      {[]simba.When{at("8"), at("2")}, "00:05:00 00:08:00", 0},
+		"then later":        {[]simba.When{at("8"), at("50")}, "00:05:00 00:08:00 00:50:00", 0},
+		"then undone":       {[]simba.When{at("8"), at("5")}, "00:05:00 00:08:00", 0},
+		"then switched off": {[]simba.When{at("8"), simba.Cron("@never", "UTC")}, "00:05:00 00:08:00", 0},
+		"then a rate":       {[]simba.When{at("8"), simba.Rate(time.Hour)}, "00:05:00 00:08:00", 0},
+		"then two more":     {[]simba.When{at("8"), at("2"), at("3")}, "00:05:00 00:08:00", 0},
+		"then a delay":      {[]simba.When{at("8"), at("2"), at("2")}, "00:05:00 00:08:00", 0},
+		"then another tick": {[]simba.When{at("8"), at("13"), at("3")}, "00:05:00 00:13:00", 0},
+		"several ticks":     {[]simba.When{at("8-10,12"), at("2")}, "00:05:00 00:10:00", 2},
+		"replaced in time":  {[]simba.When{at("12"), at("2")}, "00:05:00", 0},
+		"listed too late":   {[]simba.When{at("2"), at("8"), at("3")}, "00:05:00", 0},
+	} {
+		for _, replicas := range []int{1, 3} {
+			t.Run(fmt.Sprint(name, "/", replicas), func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					runs := newSetRuns()
+					var processes []*setProcess
+					for range replicas {
+						processes = append(processes, env.startSet(runs.atMinutes("5", 20*time.Minute)))
+					}
+					edited := runs.atMinutes("5", 0)
+					record := edited.Func
+					edited.Func = func(ctx context.Context, term *simba.Term) error {
+						if got := simba.TickOf(ctx).Skipped; got != c.skipped {
+							t.Errorf("the run makes up for %d earlier ticks, want %d", got, c.skipped)
+						}
+						return record(ctx, term)
+					}
+					sleepUntil(t, "00:06:00")
+					for i, when := range c.edits {
+						edited.When = when
+						edited.Options = []simba.ScheduleOption{simba.InitialDelay(time.Duration(i) * time.Second)}
+						for _, p := range processes {
+							p.update(edited)
+						}
+						time.Sleep(5 * time.Minute)
+					}
+					sleepUntil(t, "00:55:00")
+					for _, p := range processes { // no later leader repeats the tick
+						p.close()
+						p.wantQuietLog()
+						time.Sleep(time.Minute)
+					}
+					runs.want(t, "acme", c.ticks)
+				})
+			})
+		}
+	}
+}
+
+func TestTickSurvivesAnEditWhileTheJobCannotStart(t *testing.T) {
+	for _, obstacle := range []string{"outage", "delay"} {
+		for _, before := range []string{"cron", "rate", "missing"} {
+			t.Run(obstacle+"/"+before, func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					runs, store := newSetRuns(), newFaultyStore(env.store)
+					p, first, want := env.startSetOn(store), runs.atMinutes("1", 0), "00:08:00"
+					if before == "rate" {
+						first.When = simba.Rate(time.Hour)
+					}
+					sleepUntil(t, "00:01:00")
+					if before != "missing" {
+						p.update(first)
+						want = "00:01:00 " + want
+					}
+					sleepUntil(t, "00:05:00")
+					var delay time.Duration
+					if obstacle == "outage" {
+						store.inject(fail, "Open", "Renew", "Acquire")
+					} else {
+						delay = 10 * time.Minute
+					}
+					p.update(runs.atMinutes("8", 0, simba.InitialDelay(delay)))
+					sleepUntil(t, "00:10:00")
+					p.update(first)
+					sleepUntil(t, "00:11:00")
+					store.heal()
+					sleepUntil(t, "00:30:00")
+					runs.want(t, "acme", want)
+				})
+			})
+		}
+	}
+}
+
+// The record keeps the tick for a process that has seen none of the edits.
+func TestTickOfReplacedTimesSurvivesADeployment(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		p := env.startSet(runs.atMinutes("5", 20*time.Minute))
+		sleepUntil(t, "00:06:00")
+		p.update(runs.atMinutes("8", 0))
+		sleepUntil(t, "00:10:00")
+		p.update(runs.atMinutes("2", 0))
+		operator := jobs.New(env.store, simba.WithClock(env.clock), simba.WithLogger(discardLogs))
+		must(operator.Pause(t.Context(), "reports.acme", jobs.PauseOptions{}))
+		sleepUntil(t, "00:30:00")
+		p.close()
+		env.startSet(runs.atMinutes("2", 0))
+		must(operator.Resume(t.Context(), "reports.acme"))
+		sleepUntil(t, "00:31:00")
+		runs.want(t, "acme", "00:05:00 00:08:00")
+	})
+}
+
+// The tick passes while a leader has later times, and only a standby still lists it.
+func TestLateListOfAStandbyCausesNoRun(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs, store := newSetRuns(), newFaultyStore(env.store)
+		leader, standby := env.startSet(), env.startSetOn(store)
+		store.inject(fail, "Acquire")
+		leader.update(runs.atMinutes("8", 0))
+		standby.update(runs.atMinutes("8", 0))
+		sleepUntil(t, "00:07:00")
+		leader.update(runs.atMinutes("2", 0))
+		sleepUntil(t, "00:09:00")
+		standby.update(runs.atMinutes("2", 0))
+		store.heal()
+		sleepUntil(t, "00:20:00")
+		leader.close()
+		standby.update(runs.atMinutes("30", 0))
+		sleepUntil(t, "00:31:00")
+		runs.want(t, "acme", "00:30:00")
+	})
+}
+
+// The job has no note, as after a loss of the store's data. Its last tick may have had a run.
+func TestEditOfAnOldEntryWithoutANoteMakesUpForNothing(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		holder, p := must(env.startSet().Lock(t.Context(), "reports.acme")), env.startSet()
+		p.update(runs.atMinutes("5", 0))
+		sleepUntil(t, "00:06:00")
+		p.update(runs.atMinutes("30", 0))
+		holder.Release(t.Context())
+		sleepUntil(t, "00:31:00")
+		runs.want(t, "acme", "00:30:00")
+	})
+}
