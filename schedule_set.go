@@ -207,7 +207,7 @@ func (s *ScheduleSet) version(name string, e ScheduleEntry) (scheduleset.Version
 		if previous != nil {
 			old = previous.plan
 		}
-		next.plan.Replace(old, schedule.WallClock())
+		next.plan.Replace(old, schedule.WallClock(), s.client.view.Load())
 	}
 	next.fn.Store(&e.Func)
 	return next, nil

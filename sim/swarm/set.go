@@ -105,14 +105,15 @@ func (s *Simulation) readTable(cl *sim.Client) {
 	for _, name := range slices.Sorted(maps.Keys(s.set.table)) {
 		list[name] = r.list[name]
 		if s.set.table[name] != r.rows[name] {
-			list[name] = s.newVersion(r, name)
+			list[name] = s.newVersion(cl, name)
 		}
 	}
 	r.rows, r.list = maps.Clone(s.set.table), list
 	r.Update(list)
 }
 
-func (s *Simulation) newVersion(r *setReplica, name string) *sim.UserCode {
+func (s *Simulation) newVersion(cl *sim.Client, name string) *sim.UserCode {
+	r, view := s.set.replicas[cl], cl.Snapshot()
 	row := s.set.table[name]
 	options := schedule.Options{Durable: true, Set: setName, Drain: row.drain, Limit: s.set.limit}
 	plan, err := schedule.NewPlan(name, row.when, options)
@@ -120,9 +121,9 @@ func (s *Simulation) newVersion(r *setReplica, name string) *sim.UserCode {
 		panic(err)
 	}
 	if old := r.list[name]; old != nil {
-		plan.Replace(old.Plan, r.Wall())
+		plan.Replace(old.Plan, r.Wall(), view)
 	} else if r.rows != nil {
-		plan.Replace(nil, r.Wall())
+		plan.Replace(nil, r.Wall(), view)
 	}
 	return &sim.UserCode{Plan: plan, Task: func(t *term.Term) sim.TaskRun {
 		r.running = append(r.running, t)

@@ -98,9 +98,9 @@ func TestTickSurvivesAnEditWhileTheJobCannotStart(t *testing.T) {
 					p.update(runs.atMinutes("8", 0, simba.InitialDelay(delay)))
 					sleepUntil(t, "00:10:00")
 					p.update(first)
-					sleepUntil(t, "00:11:00")
+					sleepUntil(t, "00:40:00")
 					store.heal()
-					sleepUntil(t, "00:30:00")
+					sleepUntil(t, "00:50:00")
 					runs.want(t, "acme", want)
 				})
 			})
@@ -141,12 +141,65 @@ func TestLateListOfAStandbyCausesNoRun(t *testing.T) {
 		sleepUntil(t, "00:09:00")
 		standby.update(runs.atMinutes("2", 0))
 		store.heal()
-		sleepUntil(t, "00:20:00")
+		sleepUntil(t, "00:10:00")
 		leader.close()
 		standby.update(runs.atMinutes("30", 0))
 		sleepUntil(t, "00:31:00")
 		runs.want(t, "acme", "00:30:00")
 	})
+}
+
+func TestUndoneEditOfAStandbyCausesNoRunMuchLater(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs, store := newSetRuns(), newFaultyStore(env.store)
+		leader, standby := env.startSet(runs.atMinutes("2", 0)), env.startSetOn(store)
+		store.inject(fail, "Acquire")
+		sleepUntil(t, "00:07:00")
+		standby.update(runs.atMinutes("8", 0))
+		sleepUntil(t, "00:09:00")
+		standby.update(runs.atMinutes("2", 0))
+		sleepUntil(t, "00:20:00")
+		store.heal()
+		leader.close()
+		sleepUntil(t, "00:30:00")
+		runs.want(t, "acme", "00:02:00")
+	})
+}
+
+func TestTickOfReplacedTimesOutlastsARunWithoutSuccess(t *testing.T) {
+	for _, end := range []string{"failure", "lost term", "handover"} {
+		t.Run(end, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				runs, store := newSetRuns(), newFaultyStore(env.store)
+				first := runs.atMinutes("5", 0, simba.Retry(1, time.Second))
+				first.Func = func(ctx context.Context, _ *simba.Term) error {
+					select {
+					case <-ctx.Done():
+						return ctx.Err()
+					case <-time.After(30 * time.Minute):
+						return errUnavailable
+					}
+				}
+				leader, standby := env.startSetOn(store, first), env.startSet()
+				sleepUntil(t, "00:06:00")
+				for _, minute := range []string{"8", "2"} {
+					leader.update(runs.atMinutes(minute, 0))
+					standby.update(runs.atMinutes(minute, 0))
+					time.Sleep(5 * time.Minute)
+				}
+				sleepUntil(t, "00:30:00")
+				switch end {
+				case "lost term":
+					store.inject(fail)
+				case "handover":
+					leader.close()
+				}
+				sleepUntil(t, "00:40:00")
+				store.heal()
+				runs.want(t, "acme", "00:08:00")
+			})
+		})
+	}
 }
 
 // The job has no note, as after a loss of the store's data. Its last tick may have had a run.
