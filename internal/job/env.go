@@ -33,6 +33,9 @@ var (
 	errNotHeld  = errors.New("simba: the store does not list this client as the holder")
 )
 
+// IsWaiting reports whether the error of a [Result] says that the lease of its note was not won in time.
+func IsWaiting(err error) bool { return errors.Is(err, errWaiting) }
+
 // isFinal reports whether no retry follows the error of a [Result].
 func isFinal(err error) bool {
 	_, ended := err.(*term.EndedError)

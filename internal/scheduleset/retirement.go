@@ -218,7 +218,7 @@ func (r *retirement) recordsRead(ctx actor.Context, a *backend.ReadNotesAnswer) 
 
 func (r *retirement) marked(ctx actor.Context, a job.Amended) error {
 	i := slices.IndexFunc(r.marking, func(m marking) bool { return m.amend == a.From })
-	if i < 0 {
+	if i < 0 || job.IsWaiting(a.Err) { // timeUp follows, and skips the record
 		return nil
 	}
 	if a.Err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -291,6 +292,23 @@ func TestJobThatADeploymentRemovesIsNotOverdue(t *testing.T) {
 		p.wantState("reports.gone", "removed")
 		p.wantState("reports.broken", "overdue")
 		p.wantState("reports.plain", "overdue")
+	})
+}
+
+// A job that finds a leader just after it was seen without one has a locked record.
+func TestLockedRecordOfARemovedJobIsNoWarning(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.startSet(newSetRuns().entry("", "acme", "0 12 * * *", 0))
+		p.close()
+		other := must(env.open(t.Context(), env.store))
+		defer other.Close(context.Background())
+		record := must(other.Lock(t.Context(), job.RunsName("reports.acme")))
+		p = env.startSet()
+		time.Sleep(30 * time.Minute)
+		record.Release(t.Context())
+		time.Sleep(time.Minute)
+		p.wantState("reports.acme", "removed")
+		p.wantQuietLog()
 	})
 }
 
