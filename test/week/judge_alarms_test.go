@@ -94,11 +94,24 @@ func (w *world) judgeSilence() {
 		if !r.failedByItself() && (r.err != errCrashed || !isReported) {
 			continue
 		}
-		if !w.hasAlarm(func(a alarm) bool { return a.attr("name") == r.job && !a.at.Before(r.ended) }) {
+		if !w.hasAlarm(r.isReportedBy) {
 			w.fail("silence: no warning says that attempt %d of %v has ended with: %v",
 				r.tick.Attempt, tickPiece(r.job, r.tick.Time), r.err)
 		}
 	}
+}
+
+// isReportedBy reports whether a says how r has ended. A run can lose its term before it crashes, so
+// the warning about that attempt may come first.
+func (r *run) isReportedBy(a alarm) bool {
+	if a.attr("name") != r.job {
+		return false
+	}
+	if r.err != errCrashed {
+		return !a.at.Before(r.ended)
+	}
+	return strings.Contains(a.text, "interrupted") && a.tick().Equal(r.tick.Time) &&
+		a.attrs["attempt"].Int64() == int64(r.tick.Attempt) && !a.at.Before(r.began)
 }
 
 // judgeOutage expects a warning from each process that has been without the store for a lease.
@@ -138,7 +151,11 @@ func (w *world) judgeGauges() {
 			owned += len(g.Owned)
 		}
 		for _, s := range snapshot.Schedules {
-			if s.Token != 0 && !s.Paused && !s.Due.IsZero() && time.Since(s.Due) > time.Hour {
+			if s.Token == 0 || s.Paused {
+				continue
+			}
+			w.judgeUnfinished(s)
+			if !s.Due.IsZero() && time.Since(s.Due) > time.Hour {
 				w.judgeOverdue(s)
 			}
 		}
@@ -153,9 +170,30 @@ func (w *world) judgeGauges() {
 	}
 }
 
+// judgeUnfinished expects that a durable schedule whose last attempt has failed counts as due.
+func (w *world) judgeUnfinished(s simba.ScheduleSnapshot) {
+	runs := filter(w.runs, func(r *run) bool { return r.job == s.Name })
+	if len(runs) == 0 || s.Name == "cleanup" {
+		return
+	}
+	last := runs[len(runs)-1]
+	isGivenUp := last.failedByItself() && !last.isRequested() &&
+		!w.operator.hasDropped(s.Name, last.tick.Time) && !w.wasRemoved(s.Name, last.began)
+	if isGivenUp && (s.Due.IsZero() || s.Due.After(last.tick.Time)) {
+		w.fail("silence: SimbaScheduleOverdue misses %v: %+v", tickPiece(s.Name, last.tick.Time), s)
+	}
+}
+
+// judgeOverdue expects a cause for the alert. A requested run resolves it, except for a tick that
+// was waiting for that run and has had an attempt afterwards.
 func (w *world) judgeOverdue(s simba.ScheduleSnapshot) {
+	heldUpATick := func(r *run) bool {
+		return r.isRequested() && slices.ContainsFunc(w.runs, func(next *run) bool {
+			return next.job == r.job && !next.isRequested() && next.tick.Time.Before(r.ended) && next.began.After(r.began)
+		})
+	}
 	isResolved := slices.ContainsFunc(w.runs, func(r *run) bool {
-		return r.job == s.Name && r.err == nil && r.began.After(s.Due) && w.isRecorded(r.by, r.ended)
+		return r.job == s.Name && r.err == nil && r.began.After(s.Due) && w.isRecorded(r.by, r.ended) && !heldUpATick(r)
 	})
 	hasFailed := slices.ContainsFunc(w.runs, func(r *run) bool {
 		return r.job == s.Name && (r.failedByItself() || r.isCutShort()) && r.ended.After(s.Due)

@@ -181,6 +181,9 @@ func (r *run) failedByItself() bool {
 	return ok && !r.cancelled
 }
 
+// isRequested reports whether the run is that of a [rerun], whose tick is not a whole second.
+func (r *run) isRequested() bool { return r.tick.Time.Nanosecond() != 0 }
+
 // isCutShort reports whether the run has outlasted its drain, and is not repeated.
 func (r *run) isCutShort() bool {
 	return r.job == "cleanup" && r.cancelled && r.ended.Sub(r.began) >= cleanupDrain

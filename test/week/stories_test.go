@@ -69,6 +69,10 @@ func TestStories(t *testing.T) {
 			defect{day, 2 * day, everyMachine}, heavyLoad{tuesdayNight - time.Second, 5}, rerun{At: tuesdayNight + time.Second, DaysBack: 3},
 			pause{At: tuesdayNight + 2*time.Second, For: 10 * time.Hour, Job: "report"},
 		}},
+		"a tick waits for a requested run, and then fails": {Lease: time.Minute, Events: []event{
+			rerun{At: tuesdayNight - 7*time.Second, DaysBack: 3}, rerun{At: tuesdayNight - 3*time.Second, DaysBack: 3},
+			defect{tuesdayNight + 75*time.Second, 3 * time.Hour, everyMachine},
+		}},
 		"an operator uses each command": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			stepDown{tuesdayNight + 10*time.Second, "report"},
 			pause{At: 2 * day, For: 2 * day, Job: "report"},
