@@ -14,6 +14,9 @@ func (g *group) balance(ctx actor.Context, v View) {
 	g.recuperate(ctx, owned[g.me()])
 	g.atLimit = g.isAtLimit(v, len(owned[g.me()]))
 	g.showHealth(ctx)
+	if g.full == nil { // the look may have read the flag that was just released
+		delete(v.Full, g.me())
+	}
 	g.spread(ctx, v, owned)
 	mine := g.limit(ctx, v, g.wanted(ctx, v))
 	g.snapshot.Members, g.snapshot.Partitions = len(g.peers), mine
