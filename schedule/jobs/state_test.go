@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -225,6 +226,31 @@ func TestRemovedJobIsNeverOverdue(t *testing.T) {
 			t.Errorf("got %+v, and the list %+v", j, all)
 		}
 	})
+}
+
+// The leader has yet to see the operator's last command: a second pause, or a resume.
+func TestTickOfAPauseIsNotOverdue(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			leads := "tab.report"
+			if failover {
+				leads = cronnote.ActiveName("tab")
+			}
+			f.put("tab.report", job.TickText(int64(in(0))))
+			f.put(job.RunsName("tab.report"), cronnote.Record{Failover: failover, Record: schedule.Record{
+				Set: "tab", When: "0 * * * *", Zone: "UTC", Success: in(0), Next: in(time.Hour),
+				Writer: must(f.start("a").Lock(ctx, leads)).Token(),
+			}})
+			time.Sleep(2 * time.Hour)
+			now := time.Now().UnixMilli()
+			for _, c := range []job.Control{{Pause: job.Pause{ID: 2, Since: now}}, {Resumed: now}} {
+				f.put(job.ControlName("tab.report"), c)
+				f.wantAttention()
+			}
+			time.Sleep(7 * time.Minute)
+			f.wantState("tab.report", jobs.Overdue)
+		})
+	}
 }
 
 // No process leads, so none can move the next tick in the record.
