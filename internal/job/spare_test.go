@@ -105,14 +105,7 @@ func TestOrdinaryTurnsAtABucketNeedNoSpareRecord(t *testing.T) {
 			s := newStore()
 			for range 3 {
 				l := s.link(trip)
-				l.intercept = func(x backend.NoteExchange) (before, after error) {
-					for _, w := range x.Writes {
-						if _, complete := job.ParseCompletion(w.Note.Text); complete {
-							spares.Add(1)
-						}
-					}
-					return nil, nil
-				}
+				l.intercept = countSpares(&spares)
 				clients = append(clients, &webhooks{client: l.open(t)})
 			}
 			together(1000, func(i int) { clients[i%3].once(strconv.Itoa(i), never) })
@@ -160,5 +153,38 @@ func TestCloseDoesNotWaitForABlockedBucket(t *testing.T) {
 			}
 			wantOnce(t, other, "k", false)
 		})
+	}
+}
+
+// Turns at a bucket are slow then, and spare records would take the capacity that they need.
+func TestOverloadCausesFewSpareRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var spares, recorded atomic.Int64
+		s, server := newStore(), slowServer{perWrite: 20 * time.Millisecond, worker: make(chan struct{}, 1)}
+		var clients []*webhooks
+		for range 3 {
+			l := s.link(0)
+			l.server, l.intercept = server.serve, countSpares(&spares)
+			clients = append(clients, &webhooks{client: l.open(t), deadline: time.Minute, lastKey: len(clients) << 20})
+		}
+		together(len(clients), func(i int) {
+			clients[i].load(30, time.Minute)
+			recorded.Add(clients[i].recorded.Load())
+			clients[i].calls.Wait()
+		})
+		if spares.Load() >= recorded.Load()/10 {
+			t.Errorf("%d spare records for %d keys, want less than a tenth", spares.Load(), recorded.Load())
+		}
+	})
+}
+
+func countSpares(spares *atomic.Int64) func(backend.NoteExchange) (before, after error) {
+	return func(x backend.NoteExchange) (before, after error) {
+		for _, w := range x.Writes {
+			if _, complete := job.ParseCompletion(w.Note.Text); complete {
+				spares.Add(1)
+			}
+		}
+		return nil, nil
 	}
 }

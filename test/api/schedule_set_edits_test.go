@@ -15,7 +15,7 @@ func (r *setRuns) atMinutes(minutes string, takes time.Duration, opts ...simba.S
 	return r.entry("", "acme", minutes+" 0 * * *", takes, opts...)
 }
 
-// A run takes from 00:05 to 00:25. The entry is edited at 00:06, and then each five minutes.
+// A run takes from 00:05 to 00:25. The entry is edited at 00:06:30, and then each five minutes.
 func TestTimesThatNeverLeadKeepTheirTick(t *testing.T) {
 	at := func(minutes string) simba.When { return simba.Cron(minutes+" 0 * * *", "UTC") }
 	for name, c := range map[string]struct {
@@ -31,7 +31,9 @@ func TestTimesThatNeverLeadKeepTheirTick(t *testing.T) {
 		"then two more":     {[]simba.When{at("8"), at("2"), at("3")}, "00:05:00 00:08:00", 0},
 		"then a delay":      {[]simba.When{at("8"), at("2"), at("2")}, "00:05:00 00:08:00", 0},
 		"then another tick": {[]simba.When{at("8"), at("13"), at("3")}, "00:05:00 00:13:00", 0},
-		"several ticks":     {[]simba.When{at("8-10,12"), at("2")}, "00:05:00 00:10:00", 2},
+		"several ticks":     {[]simba.When{at("6,8-10,12"), at("2")}, "00:05:00 00:10:00", 2},
+		"a delay between":   {[]simba.When{at("8"), at("8")}, "00:05:00 00:08:00", 0},
+		"a rate between":    {[]simba.When{simba.Rate(time.Minute), at("2")}, "00:05:00", 0},
 		"replaced in time":  {[]simba.When{at("12"), at("2")}, "00:05:00", 0},
 		"listed too late":   {[]simba.When{at("2"), at("8"), at("3")}, "00:05:00", 0},
 	} {
@@ -51,7 +53,7 @@ func TestTimesThatNeverLeadKeepTheirTick(t *testing.T) {
 						}
 						return record(ctx, term)
 					}
-					sleepUntil(t, "00:06:00")
+					sleepUntil(t, "00:06:30")
 					for i, when := range c.edits {
 						edited.When = when
 						edited.Options = []simba.ScheduleOption{simba.InitialDelay(time.Duration(i) * time.Second)}
@@ -171,7 +173,10 @@ func TestTickOfReplacedTimesOutlastsARunWithoutSuccess(t *testing.T) {
 		t.Run(end, func(t *testing.T) {
 			virtualTime(t, func(t *testing.T, env *testEnv) {
 				runs, store := newSetRuns(), newFaultyStore(env.store)
-				first := runs.atMinutes("5", 0, simba.Retry(1, time.Second))
+				first := runs.atMinutes("5", 0)
+				if end == "handover" { // so that it is no failure
+					first.Options = append(first.Options, simba.Retry(2, time.Second))
+				}
 				first.Func = func(ctx context.Context, _ *simba.Term) error {
 					select {
 					case <-ctx.Done():
@@ -200,6 +205,31 @@ func TestTickOfReplacedTimesOutlastsARunWithoutSuccess(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestEditRepeatsNoTickOfTimesThatHaveLed(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		p := env.startSet()
+		p.update(runs.atMinutes("5,8", 4*time.Minute))
+		sleepUntil(t, "00:08:30")
+		p.update(runs.atMinutes("2", 0))
+		sleepUntil(t, "00:15:00")
+		runs.want(t, "acme", "00:05:00 00:08:00")
+	})
+}
+
+func TestEditMakesUpForNoTickFromBeforeTheStart(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		holder := must(env.startSet().Lock(t.Context(), "reports.acme"))
+		p := env.startSet(runs.atMinutes("5", 0))
+		p.update(runs.atMinutes("8", 0))
+		env.wait()
+		holder.Release(t.Context())
+		sleepUntil(t, "00:10:00")
+		runs.want(t, "acme", "00:08:00")
+	})
 }
 
 // The job has no note, as after a loss of the store's data. Its last tick may have had a run.
