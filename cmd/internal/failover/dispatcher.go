@@ -43,6 +43,7 @@ type dispatcher struct {
 
 	file     []Line            // the newest version
 	loadedAt map[string]moment // by loadKey, since when the file has had a line
+	unloaded []unloadedLine    // the oldest first
 	lines    map[string]*line  // by name
 	claims   cronnote.Claims   // the last ones of this process that the store has confirmed
 	doubtful *dueTime          // its term has ended before the store answered its claim; or nil
@@ -183,6 +184,7 @@ func (d *dispatcher) update(ctx actor.Context, file []Line) {
 		key := loadKey(l)
 		loadedAt[key] = min(cmp.Or(d.loadedAt[key], now), now)
 	}
+	d.unload(loadedAt, now)
 	d.file, d.loadedAt, d.outdated = file, loadedAt, true
 	d.advance(ctx)
 }

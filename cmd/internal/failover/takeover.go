@@ -49,6 +49,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 	} else {
 		d.Log.Info("simba: this process is active, and runs the crontab", "name", d.Name)
 	}
+	wasActive := d.active || d.claims.Former.Process == d.process
 	d.active = true
 	replaced := map[moment]bool{} // the first times of the lines that are new
 	continued := map[string]bool{}
@@ -62,9 +63,10 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 		l.next = l.after(max(min(from, now), d.claimedFor(l)))
 		replaced[l.next] = replaced[l.next] || last == nil
 	}
+	removedInTime := d.settleUnloaded(ctx, now, wasActive)
 	for _, name := range slices.Sorted(maps.Keys(d.lines)) {
 		l := d.lines[name]
-		d.reconcile(ctx, l, now, continued[name] || replaced[l.record.Next])
+		d.reconcile(ctx, l, now, continued[name] || replaced[l.record.Next] || removedInTime[name])
 	}
 	d.inheritLateRuns(ctx, now)
 	d.clearTicks(ctx)
@@ -146,7 +148,7 @@ func (d *dispatcher) predecessor(l *line) *line {
 }
 
 // reconcile brings the record of a line up to date, and reports what the takeover or the new file
-// leaves undone. covered says that a current line takes the record's next time.
+// leaves undone. covered says that a current line takes the record's next time, or that it needs no run.
 func (d *dispatcher) reconcile(ctx actor.Context, l *line, now moment, covered bool) {
 	was := l.record
 	wasListed := was.Set == d.Name && was.Retired == 0

@@ -89,7 +89,7 @@ func (l *line) tooLate() string {
 
 // drop reports a time that gets no run.
 func (d *dispatcher) drop(ctx actor.Context, l *line, tick moment, why string) {
-	now, text := d.Wall(), fmt.Sprintf("the run for %s was dropped: %s", format(tick), why)
+	now, text := d.Wall(), droppedText(tick, why)
 	d.Events(observe.TickMissed{Name: l.Name, Token: d.claims.Token, Late: time.Duration(now - tick)})
 	d.notify(l, "%s", text)
 	d.change(ctx, l, func(r *cronnote.Record) {
@@ -97,4 +97,8 @@ func (d *dispatcher) drop(ctx actor.Context, l *line, tick moment, why string) {
 			r.Dropped = true
 		}
 	})
+}
+
+func droppedText(tick moment, why string) string {
+	return fmt.Sprintf("the run for %s was dropped: %s", format(tick), why)
 }
