@@ -66,6 +66,9 @@ type setVersion struct {
 
 func (v *setVersion) run(ctx context.Context, t *Term) error { return (*v.fn.Load())(ctx, t) }
 
+// Plan implements [scheduleset.Version].
+func (v *setVersion) Plan() *schedule.Plan { return v.plan }
+
 // Start implements [scheduleset.Version].
 func (v *setVersion) Start(name string, set actor.Ref) (scheduleset.Job, bool) {
 	s, err := v.client.startSchedule(name, v.plan, v.run, set)
@@ -203,14 +206,19 @@ func (s *ScheduleSet) version(name string, e ScheduleEntry) (scheduleset.Version
 		return s.wanted[name], err
 	}
 	if s.wanted != nil && next != previous {
-		var old *schedule.Plan
-		if previous != nil {
-			old = previous.plan
-		}
-		next.plan.Replace(old, schedule.WallClock(), s.client.view.Load())
+		next.plan.EditedAt = previous.editedAt(e.When)
 	}
 	next.fn.Store(&e.Func)
 	return next, nil
+}
+
+// editedAt returns since when the times of the version that replaces v have been wanted. v is nil
+// if the entry was missing from the last list.
+func (v *setVersion) editedAt(when When) schedule.Moment {
+	if v != nil && when == v.when {
+		return v.plan.EditedAt
+	}
+	return schedule.WallClock()
 }
 
 func checkEntryName(name string, e ScheduleEntry) error {

@@ -1,6 +1,10 @@
 package schedule
 
-import "time"
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+)
 
 // edit says how a schedule continues after its times were changed.
 type edit struct {
@@ -47,4 +51,24 @@ func (r Record) lastMissed(oldUntil, now Moment) dueTick {
 		return dueTick{m.last, m.missed}
 	}
 	return last
+}
+
+// recordEdit writes a cron expression that has to wait for the current run into the record. The next
+// leader may be a new process, which does not know when the times have changed.
+func (s *schedule) recordEdit(ctx actor.Context, next *Plan) {
+	r, at := &s.attempts.record, next.EditedAt
+	if !s.runner.running || !s.resumed || !s.recorder.isOpen() || next.when.kind != cron || next.id == r.Plan {
+		return
+	}
+	if r.Next <= at {
+		owed := r.lastMissed(at, at)
+		r.Owed, r.OwedSkipped = owed.tick, owed.skipped
+	} else if tick, ok := next.Next(max(at-1, s.tickNote.kept)); ok {
+		r.Next = tick
+	} else {
+		r.Next = never
+	}
+	r.Plan, r.Listed = "", at // without a plan, the next leader counts from r.Next
+	r.describeTimes(next)
+	s.recorder.save(ctx, *r, noUpdate)
 }

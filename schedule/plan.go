@@ -18,6 +18,7 @@ type Plan struct {
 	// EditedAt is when a set of this process has received these times, or zero if it began with them.
 	EditedAt Moment
 	replaced replacedTimes
+	wasLed   bool // an earlier version of the entry was Established
 
 	calendar *calendar // of a cron line
 	id       string    // see Record.Plan

@@ -92,6 +92,10 @@ func (r *Record) describe(name string, p *Plan, token uint64) {
 	r.Job, r.Writer = job.HiddenName(name, job.RunsName(name)), token
 	r.Volatile, r.Retired, r.Slack = !p.Durable, 0, p.Jitter+p.Delay
 	r.Set, r.Limit = p.Set, p.RunTimeout
+	r.describeTimes(p)
+}
+
+func (r *Record) describeTimes(p *Plan) {
 	r.When, r.Zone = fmt.Sprintf("%s %v", strings.ToLower(p.when.kind.String()), p.when.interval), ""
 	if p.calendar != nil {
 		r.When, r.Zone = strings.Join(strings.Fields(p.when.line), " "), p.calendar.zoneName

@@ -1,47 +1,29 @@
 package schedule
 
-import (
-	"time"
-
-	"github.com/simba-go/simba/session"
-)
-
-// replacedTimes are the last earlier times of a set's entry under which a tick has passed. They may
-// never have led, for example because of a long run or an outage. No record has that tick then.
+// replacedTimes are the last earlier times of a set's entry under which a tick has passed. If the job
+// had no leader then, for example during an outage, no record has that tick.
 type replacedTimes struct {
 	plan  *Plan  // a cron expression that was listed from its EditedAt; nil if there is none
 	until Moment // when it was replaced
-	// patience is how long after that, or after the run that was in the way, a term may begin and
-	// still make up for the tick.
-	patience time.Duration
 }
 
-// maxListLag is how long the other processes may take to follow an edit.
-const maxListLag = 10 * time.Minute
-
-// Replace says that a set lists p instead of old from now on. old is nil if the entry was missing.
-// view is the session of the process, or nil. p must not be in use yet. Programs do not call it.
-func (p *Plan) Replace(old *Plan, now Moment, view *session.Snapshot) {
-	p.EditedAt = now
-	if old == nil {
-		return
+// Replace says that a set lists p instead of old, and whether old was [Established]. It reports
+// whether p may have to make up for a tick of earlier times. p must not be in use yet. Programs do
+// not call it.
+func (p *Plan) Replace(old *Plan, established bool) (hasTick bool) {
+	p.wasLed = old.wasLed || established
+	if !established {
+		p.replaced = old.replaced
 	}
-	p.replaced = old.replaced
-	if p.when == old.when {
-		p.EditedAt = old.EditedAt
-		return
-	}
-	if old.EditedAt == 0 || old.when.kind != cron { // those ticks count only once the plan leads
-		return
-	}
-	if tick, ok := old.Next(old.EditedAt - 1); ok && tick <= now {
-		times := *old
-		times.replaced = replacedTimes{} // or each edit would stay in memory
-		p.replaced = replacedTimes{&times, now, unlimited}
-		if view != nil && view.State == session.Live { // an outage can last for any time
-			p.replaced.patience = maxListLag + view.Granted
+	// The ticks of a rate, and of the times that a process began with, count only once they lead.
+	if p.when != old.when && old.when.kind == cron && old.EditedAt != 0 {
+		if tick, ok := old.Next(old.EditedAt - 1); ok && tick <= p.EditedAt {
+			times := *old
+			times.replaced = replacedTimes{} // or each edit would stay in memory
+			p.replaced = replacedTimes{&times, p.EditedAt}
 		}
 	}
+	return p.replaced.plan != nil
 }
 
 // ticksAfter returns the ticks that have passed under these times after last, if there are any.
@@ -53,10 +35,11 @@ func (t replacedTimes) ticksAfter(last, now Moment) (m clockReading, ok bool) {
 	return m, !m.noTick && m.tick <= m.now
 }
 
-// addMissed adds the ticks after last to r, as if a leader with these times had missed them.
+// addMissed adds the ticks after last to r, as if a leader with these times had missed them. If the
+// leader of r has had later times, this process was only late with its list, and no tick was due.
 func (t replacedTimes) addMissed(r *Record, last, now Moment) {
 	m, ok := t.ticksAfter(last, now)
-	if !ok || t.wereOverruled(*r, now) {
+	if !ok || r.Listed > t.plan.EditedAt {
 		return
 	}
 	r.Plan = ""
@@ -66,11 +49,4 @@ func (t replacedTimes) addMissed(r *Record, last, now Moment) {
 	if m.last > r.Owed {
 		r.Owed, r.OwedSkipped = m.last, m.missed
 	}
-}
-
-// wereOverruled reports whether the job has followed a different list, so that no tick of these
-// times was due. The leader of r has then had later times, or has been idle without ever getting these.
-func (t replacedTimes) wereOverruled(r Record, now Moment) bool {
-	idleSince := max(t.until, r.Success, r.Failure, r.RetryAt)
-	return r.Listed > t.plan.EditedAt || !r.Running && time.Duration(now-idleSince) > t.patience
 }

@@ -36,9 +36,13 @@ func New(c Config) actor.Behavior {
 // Unless the schedule is durable, its record then goes.
 type End struct{}
 
-// Established tells the schedule of a set that the store has worked for a while since it was listed.
+// Established tells the schedule of a set that the store has worked for a while since it was made.
 // If it then finds no note, the job is not a new one that could not start: the store has lost the note.
+// A leader has had time for the ticks of earlier versions, so they do not count any more.
 type Established struct{}
+
+// Edited tells the schedule of a set, which is about to end, the Next version of its entry.
+type Edited struct{ Next *Plan }
 
 // schedule is the actor. It decides which part works next.
 //
@@ -77,9 +81,12 @@ func (s *schedule) Receive(ctx actor.Context, msg actor.Message) {
 func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
-		s.timetable.started, s.timetable.isNew = ctx.Now(), s.Plan.Set != ""
+		s.timetable.started, s.timetable.isNew = ctx.Now(), s.Plan.Set != "" && !s.Plan.wasLed
+		s.timetable.replaced = s.Plan.replaced
 	case Established:
-		s.timetable.isNew = false
+		s.timetable.isNew, s.timetable.replaced = false, replacedTimes{}
+	case Edited:
+		s.recordEdit(ctx, m.Next)
 	case election.StartTask:
 		s.beginTerm(ctx, m)
 	case election.DrainTask:

@@ -40,7 +40,7 @@ func (s *Set) Update(entries map[string]*UserCode) {
 	ask(s.ref, list, nil)
 }
 
-// Wall reads the wall clock of the set's machine, for [schedule.Plan.Replace].
+// Wall reads the wall clock of the set's machine, for [schedule.Plan.EditedAt].
 func (s *Set) Wall() schedule.Moment { return s.client.wallClock() }
 
 func (s *Set) stop(onEnded func()) {
@@ -63,6 +63,9 @@ type setVersion struct {
 	client *Client
 	code   *UserCode
 }
+
+// Plan implements [scheduleset.Version].
+func (v setVersion) Plan() *schedule.Plan { return v.code.Plan }
 
 // Start implements [scheduleset.Version].
 func (v setVersion) Start(name string, set actor.Ref) (scheduleset.Job, bool) {

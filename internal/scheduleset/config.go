@@ -42,6 +42,8 @@ type (
 
 // Version is one version of an entry. Versions are compared with ==.
 type Version interface {
+	// Plan returns its times and options.
+	Plan() *schedule.Plan
 	// Start starts its election, which sends [Ended] to set in the end. It must not block, and
 	// returns false if the client is closing.
 	Start(name string, set actor.Ref) (Job, bool)

@@ -18,9 +18,13 @@ type entries struct {
 	wanted   Update
 	running  map[string]*entry // the schedules that have not ended, by job name
 	unlisted map[string]bool   // jobs that may need to be marked as removed; all values are true
-	// young has the age in rounds of the jobs that are not [schedule.Established] yet. An edit does
-	// not make a job young again.
-	young map[string]int
+	young    map[string]youth  // the jobs whose wanted version is not [schedule.Established] yet
+}
+
+// youth counts the rounds with a working store since a version has started.
+type youth struct {
+	rounds  int
+	hasTick bool // of earlier times, so the version stays young until a dead leader is replaced
 }
 
 // youngRounds is the number of rounds with a working store after which each job has had a leader.
@@ -46,10 +50,20 @@ func (es *entries) update(ctx actor.Context, list Update) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(list)) {
 		delete(es.unlisted, name)
-		if before[name] == nil {
-			es.young[name] = 0
+		if list[name] != nil && list[name] != before[name] {
+			es.edit(ctx, name, before[name])
 		}
 		es.match(ctx, name)
+	}
+}
+
+// edit passes the ticks of a job on to its wanted version. old is nil if the last list had none.
+func (es *entries) edit(ctx actor.Context, name string, old Version) {
+	next := es.wanted[name].Plan()
+	_, wasYoung := es.young[name]
+	es.young[name] = youth{hasTick: old != nil && next.Replace(old.Plan(), !wasYoung)}
+	if current := es.running[name]; current != nil {
+		ctx.Send(current.Schedule, schedule.Edited{Next: next})
 	}
 }
 
@@ -65,9 +79,7 @@ func (es *entries) match(ctx actor.Context, name string) {
 	case current == nil && wanted != nil:
 		if j, ok := wanted.Start(name, ctx.Self()); ok {
 			es.running[name] = &entry{Job: j, name: name, version: wanted}
-			if _, isYoung := es.young[name]; !isYoung {
-				ctx.Send(j.Schedule, schedule.Established{})
-			}
+			es.young[name] = youth{hasTick: es.young[name].hasTick}
 		}
 	case current != nil && current.version != wanted && !current.ending:
 		current.ending = true
@@ -85,13 +97,17 @@ func (es *entries) ended(ctx actor.Context, name string) {
 }
 
 // age counts a round in which the store has worked.
-func (es *entries) age(ctx actor.Context) {
+func (es *entries) age(ctx actor.Context, round, lease time.Duration) {
 	for _, name := range slices.Sorted(maps.Keys(es.young)) {
-		if es.young[name]++; es.young[name] < youngRounds {
-			continue
-		}
-		delete(es.young, name)
-		if e := es.running[name]; e != nil {
+		y, e := es.young[name], es.running[name]
+		y.rounds++
+		switch {
+		case e == nil:
+			delete(es.young, name)
+		case y.rounds < youngRounds, y.hasTick && time.Duration(y.rounds)*round < 2*lease+e.Plan.Delay:
+			es.young[name] = y
+		default:
+			delete(es.young, name)
 			ctx.Send(e.Schedule, schedule.Established{})
 		}
 	}

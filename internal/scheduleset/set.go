@@ -15,7 +15,7 @@ func New(c Config) actor.Behavior {
 	return actor.AbortOnPanic(&set{
 		Config:  c,
 		machine: actor.NewMachine(Table),
-		entries: entries{running: make(map[string]*entry), unlisted: make(map[string]bool), young: make(map[string]int)},
+		entries: entries{running: make(map[string]*entry), unlisted: make(map[string]bool), young: make(map[string]youth)},
 		watched: make(map[string]bool),
 	})
 }
@@ -138,7 +138,7 @@ func (s *set) counted(ctx actor.Context, m counted) {
 		s.forgetOffers()
 	}
 	if s.seat.isTaken() || len(s.members) == maxSeats { // otherwise the store grants no leases yet
-		s.entries.age(ctx)
+		s.entries.age(ctx, s.Env.Timeout, s.Session.Load().Granted)
 	}
 	s.spread(ctx)
 	s.retire(ctx)

@@ -105,25 +105,25 @@ func (s *Simulation) readTable(cl *sim.Client) {
 	for _, name := range slices.Sorted(maps.Keys(s.set.table)) {
 		list[name] = r.list[name]
 		if s.set.table[name] != r.rows[name] {
-			list[name] = s.newVersion(cl, name)
+			list[name] = s.newVersion(r, name)
 		}
 	}
 	r.rows, r.list = maps.Clone(s.set.table), list
 	r.Update(list)
 }
 
-func (s *Simulation) newVersion(cl *sim.Client, name string) *sim.UserCode {
-	r, view := s.set.replicas[cl], cl.Snapshot()
+func (s *Simulation) newVersion(r *setReplica, name string) *sim.UserCode {
 	row := s.set.table[name]
 	options := schedule.Options{Durable: true, Set: setName, Drain: row.drain, Limit: s.set.limit}
 	plan, err := schedule.NewPlan(name, row.when, options)
 	if err != nil {
 		panic(err)
 	}
-	if old := r.list[name]; old != nil {
-		plan.Replace(old.Plan, r.Wall(), view)
-	} else if r.rows != nil {
-		plan.Replace(nil, r.Wall(), view)
+	switch {
+	case row.when == r.rows[name].when:
+		plan.EditedAt = r.list[name].Plan.EditedAt
+	case r.rows != nil:
+		plan.EditedAt = r.Wall()
 	}
 	return &sim.UserCode{Plan: plan, Task: func(t *term.Term) sim.TaskRun {
 		r.running = append(r.running, t)

@@ -143,7 +143,6 @@ func TestLateListOfAStandbyCausesNoRun(t *testing.T) {
 		sleepUntil(t, "00:09:00")
 		standby.update(runs.atMinutes("2", 0))
 		store.heal()
-		sleepUntil(t, "00:10:00")
 		leader.close()
 		standby.update(runs.atMinutes("30", 0))
 		sleepUntil(t, "00:31:00")
@@ -151,21 +150,24 @@ func TestLateListOfAStandbyCausesNoRun(t *testing.T) {
 	})
 }
 
-func TestUndoneEditOfAStandbyCausesNoRunMuchLater(t *testing.T) {
-	virtualTime(t, func(t *testing.T, env *testEnv) {
-		runs, store := newSetRuns(), newFaultyStore(env.store)
-		leader, standby := env.startSet(runs.atMinutes("2", 0)), env.startSetOn(store)
-		store.inject(fail, "Acquire")
-		sleepUntil(t, "00:07:00")
-		standby.update(runs.atMinutes("8", 0))
-		sleepUntil(t, "00:09:00")
-		standby.update(runs.atMinutes("2", 0))
-		sleepUntil(t, "00:20:00")
-		store.heal()
-		leader.close()
-		sleepUntil(t, "00:30:00")
-		runs.want(t, "acme", "00:02:00")
-	})
+func TestUndoneEditOfAStandbyCausesNoRunLater(t *testing.T) {
+	for _, lastList := range []string{"2", "3"} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			runs, store := newSetRuns(), newFaultyStore(env.store)
+			leader, standby := env.startSet(runs.atMinutes("2", 0)), env.startSetOn(store)
+			store.inject(fail, "Acquire")
+			sleepUntil(t, "00:07:00")
+			standby.update(runs.atMinutes("8", 0))
+			sleepUntil(t, "00:09:00")
+			standby.update(runs.atMinutes("2", 0))
+			sleepUntil(t, "00:10:00")
+			standby.update(runs.atMinutes(lastList, 0))
+			store.heal()
+			leader.close()
+			sleepUntil(t, "00:30:00")
+			runs.want(t, "acme", "00:02:00")
+		})
+	}
 }
 
 func TestTickOfReplacedTimesOutlastsARunWithoutSuccess(t *testing.T) {
@@ -204,6 +206,48 @@ func TestTickOfReplacedTimesOutlastsARunWithoutSuccess(t *testing.T) {
 				runs.want(t, "acme", "00:08:00")
 			})
 		})
+	}
+}
+
+// The run takes from 00:05 to 00:25. No process that has seen the edits leads afterwards.
+func TestEditDuringARunOutlastsItsProcess(t *testing.T) {
+	for name, c := range map[string]struct {
+		minutes []string // at the start, at 00:06 and at 00:11
+		ticks   string
+	}{
+		"a new tick":      {[]string{"5", "8", "8"}, "00:05:00 00:08:00"},
+		"a removed tick":  {[]string{"5,8", "2", "2"}, "00:05:00"},
+		"a missed tick":   {[]string{"5,8,9", "5,8,9", "2"}, "00:05:00 00:09:00"},
+		"a tick between":  {[]string{"5", "8", "2"}, "00:05:00 00:08:00"},
+		"undone too late": {[]string{"5,8", "2", "5,8"}, "00:05:00"},
+		"listed too late": {[]string{"5", "5", "8"}, "00:05:00"},
+	} {
+		for _, end := range []string{"deployment", "lost term"} {
+			t.Run(name+"/"+end, func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					runs, store := newSetRuns(), newFaultyStore(env.store)
+					version := func(i int) simba.ScheduleEntry {
+						e := runs.atMinutes(c.minutes[i], 20*time.Minute, simba.Drain(time.Hour))
+						run := e.Func
+						e.Func = func(ctx context.Context, term *simba.Term) error { return run(context.WithoutCancel(ctx), term) }
+						return e
+					}
+					p := env.startSetOn(store, version(0))
+					sleepUntil(t, "00:06:00")
+					p.update(version(1))
+					sleepUntil(t, "00:11:00")
+					p.update(version(2))
+					sleepUntil(t, "00:12:00")
+					if end == "lost term" {
+						store.inject(fail)
+					}
+					p.close()
+					env.startSet(version(2))
+					sleepUntil(t, "00:50:00")
+					runs.want(t, "acme", c.ticks)
+				})
+			})
+		}
 	}
 }
 

@@ -87,7 +87,7 @@ var layers = []layer{
 	{pkg: "internal/lifecycle", core: true, project: "term task"},
 	{pkg: "internal/taskresult", core: true, project: "actor term internal/job"},
 	{pkg: "internal/access", core: true, project: "actor observe internal/job"},
-	{pkg: "schedule", core: true, project: "actor term observe backend session election lock permit internal/job internal/durations internal/notecall", tests: ". simbatest schedule/jobs"},
+	{pkg: "schedule", core: true, project: "actor term observe backend election lock permit internal/job internal/durations internal/notecall", tests: ". session simbatest schedule/jobs"},
 	{pkg: "internal/scheduleset", core: true, project: "actor term observe backend session election lock internal/job schedule"},
 	{pkg: "internal/eventlog", core: true, project: "actor term observe task internal/notice internal/redact/hide internal/scheduleset"},
 	{pkg: "internal/cronnote", project: "backend internal/job schedule"},
