@@ -83,6 +83,10 @@ func (e *evidence) addControl(c job.Control, now time.Time) {
 	}
 }
 
+// resumeSeen returns by when the leader knows that the last pause has ended. That takes up to a renew
+// interval, and a healthy leader's lease has at least as long left.
+func (e evidence) resumeSeen() time.Time { return e.resumed.Add(e.holder.Remaining) }
+
 // isSchedule reports whether a schedule has left its records, and no task has replaced it since.
 func (e evidence) isSchedule() bool {
 	if e.summary != nil && e.record != nil && e.summary.Token > e.record.Writer {

@@ -45,7 +45,7 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 		v.overdue = "a run is due, and no process leads"
 	case e.pause != Pause{}: // its leader may still obey the pause before this one
 	case r.When == "": // v0.4 records neither the times nor the slack, so its leader may just be waiting
-	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumed).Add(r.Slack)) > startGrace:
+	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumeSeen()).Add(r.Slack)) > startGrace:
 		v.overdue = "a run is due, and its leader has not recorded a start"
 	}
 }

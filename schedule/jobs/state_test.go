@@ -253,6 +253,23 @@ func TestTickOfAPauseIsNotOverdue(t *testing.T) {
 	}
 }
 
+func TestLeaderWithALongLeaseHasTimeToSeeAResume(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		c := must(simba.Open(ctx, f.store, append(options("a"), simba.WithLease(15*time.Minute))...))
+		defer c.Close(ctx)
+		f.put("report", job.TickText(int64(in(0))))
+		f.put(job.RunsName("report"), schedule.Record{
+			When: "0 * * * *", Zone: "UTC", Success: in(0), Next: in(time.Hour), Writer: must(c.Lock(ctx, "report")).Token(),
+		})
+		time.Sleep(2 * time.Hour)
+		f.put(job.ControlName("report"), job.Control{Resumed: time.Now().UnixMilli()})
+		time.Sleep(5 * time.Minute) // a renew interval
+		f.wantAttention()
+		time.Sleep(12 * time.Minute)
+		f.wantAttention("report")
+	})
+}
+
 // No process leads, so none can move the next tick in the record.
 func TestSkippedTicksAreNotOverdue(t *testing.T) {
 	for when, zone := range map[string]string{"0 * * * *": "UTC", "rate 1h0m0s": ""} {
