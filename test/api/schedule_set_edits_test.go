@@ -97,7 +97,11 @@ func TestTickSurvivesAnEditWhileTheJobCannotStart(t *testing.T) {
 					} else {
 						delay = 10 * time.Minute
 					}
-					p.update(runs.atMinutes("8", 0, simba.InitialDelay(delay)))
+					minutes := "7,8"
+					if before == "rate" { // it makes up for the first missed tick
+						minutes = "8"
+					}
+					p.update(runs.atMinutes(minutes, 0, simba.InitialDelay(delay)))
 					sleepUntil(t, "00:10:00")
 					p.update(first)
 					sleepUntil(t, "00:40:00")
@@ -108,6 +112,28 @@ func TestTickSurvivesAnEditWhileTheJobCannotStart(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The lease of the dead leader lasts for many rounds of the set.
+func TestTickSurvivesEditsWhileTheLeaderIsDead(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs, store := newSetRuns(), newFaultyStore(env.store)
+		start := func(store simba.Store) *simba.ScheduleSet {
+			c := must(env.open(t.Context(), store, simba.WithLease(10*time.Minute), simba.WithRenewInterval(5*time.Second)))
+			t.Cleanup(func() { c.Close(context.Background()) })
+			return must(c.ScheduleSet("reports"))
+		}
+		leader, standby := start(store), start(env.store)
+		must(0, leader.Update([]simba.ScheduleEntry{runs.atMinutes("30", 0)}))
+		time.Sleep(time.Second)
+		store.inject(fail)
+		for _, minute := range []string{"30", "2", "40", "50"} {
+			must(0, standby.Update([]simba.ScheduleEntry{runs.atMinutes(minute, 0)}))
+			time.Sleep(time.Minute)
+		}
+		sleepUntil(t, "00:15:00")
+		runs.want(t, "acme", "00:02:00")
+	})
 }
 
 // The record keeps the tick for a process that has seen none of the edits.
@@ -249,6 +275,23 @@ func TestEditDuringARunOutlastsItsProcess(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestJobThatIsSwitchedOffDuringARunIgnoresALateStandby(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		old, off := runs.atMinutes("5,8", 190*time.Second), runs.entry("", "acme", "@never", 0)
+		leader := env.startSet(old)
+		sleepUntil(t, "00:06:00")
+		standby := env.startSet()
+		standby.update(old)
+		sleepUntil(t, "00:07:55")
+		leader.update(off)
+		sleepUntil(t, "00:08:05")
+		standby.update(off)
+		sleepUntil(t, "00:15:00")
+		runs.want(t, "acme", "00:05:00")
+	})
 }
 
 func TestEditRepeatsNoTickOfTimesThatHaveLed(t *testing.T) {
