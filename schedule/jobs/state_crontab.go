@@ -115,7 +115,9 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 	case v.Next.IsZero():
 	case !e.holder.Held && v.Next.Before(now):
 		v.overdue = "a run is due, and no process leads"
-	case e.pause == Pause{} && now.Sub(latest(v.Next, e.resumeSeen())) > lineGrace:
+	case e.pause != Pause{} && v.Next.Before(now):
+		v.doubt = unconfirmedPause
+	case now.Sub(latest(v.Next, e.resumeSeen())) > lineGrace:
 		v.overdue = "a run is due, and the active process has not started it; see its log"
 	}
 }

@@ -18,6 +18,8 @@ const (
 	maxHeldUp = 10_000
 )
 
+const unconfirmedPause = "a run is due, and its leader has not confirmed the pause"
+
 // checkProgress finds a run that should have begun by now, with or without a leader.
 func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 	due := v.Next
@@ -44,6 +46,7 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 	case !e.holder.Held:
 		v.overdue = "a run is due, and no process leads"
 	case e.pause != Pause{}: // its leader may still obey the pause before this one
+		v.doubt = unconfirmedPause
 	case r.When == "": // v0.4 records neither the times nor the slack, so its leader may just be waiting
 	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumeSeen()).Add(r.Slack)) > startGrace:
 		v.overdue = "a run is due, and its leader has not recorded a start"

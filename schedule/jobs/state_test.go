@@ -243,10 +243,10 @@ func TestTickOfAPauseIsNotOverdue(t *testing.T) {
 			}})
 			time.Sleep(2 * time.Hour)
 			now := time.Now().UnixMilli()
-			for _, c := range []job.Control{{Pause: job.Pause{ID: 2, Since: now}}, {Resumed: now}} {
-				f.put(job.ControlName("tab.report"), c)
-				f.wantAttention()
-			}
+			f.put(job.ControlName("tab.report"), job.Control{Pause: job.Pause{ID: 2, Since: now}})
+			f.wantState("tab.report", jobs.Unknown)
+			f.put(job.ControlName("tab.report"), job.Control{Resumed: now})
+			f.wantAttention()
 			time.Sleep(7 * time.Minute)
 			f.wantState("tab.report", jobs.Overdue)
 		})
