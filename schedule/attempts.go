@@ -63,6 +63,9 @@ func (a *attempts) load(ctx actor.Context, note string) {
 	if record.Volatile { // its run may have ended after the last write
 		record.Running, record.RetryAt = false, 0
 	}
+	if record.Edited { // Next does not follow from that plan any more
+		record.Plan = ""
+	}
 	record.WaitsFor = ""
 	a.record = record
 }
@@ -105,6 +108,7 @@ func (a *attempts) forgetUnwritten(last Moment) {
 func (a *attempts) resume(ctx actor.Context, last Moment) {
 	r, maxPause := &a.record, unlimited
 	r.describe(a.Name, a.Plan, a.term.Token())
+	r.Edited = false
 	switch {
 	case r.Running:
 		r.Running = false

@@ -18,7 +18,7 @@ type edit struct {
 // process, or else from the start of the term.
 func (p *Plan) findEdit(r Record, last, listed, termStart Moment) (e edit, edited bool) {
 	oldUntil := termStart
-	if p.EditedAt != 0 || p.isNever() { // a tick may have passed while a run of the old times was finishing
+	if p.EditedAt != 0 || p.isNever() || r.Edited { // a tick may have passed while a run of the old times was finishing
 		oldUntil = min(listed, termStart)
 	}
 	switch {
@@ -53,22 +53,26 @@ func (r Record) lastMissed(oldUntil, now Moment) dueTick {
 	return last
 }
 
-// recordEdit writes a cron expression that has to wait for the current run into the record. The next
+// recordEdit writes the times that have to wait for the current run into the record. The next
 // leader may be a new process, which does not know when the times have changed.
 func (s *schedule) recordEdit(ctx actor.Context, next *Plan) {
 	r, at := &s.attempts.record, next.EditedAt
-	if !s.runner.running || !s.resumed || !s.recorder.isOpen() || next.when.kind != cron || next.id == r.Plan {
+	if !s.runner.running || !s.resumed || !s.recorder.isOpen() || next.id == r.Plan && !r.Edited {
 		return
+	}
+	after := s.tickNote.kept // a rate continues from the last tick
+	if next.when.kind == cron {
+		after = max(after, at-1)
 	}
 	if r.Next <= at {
 		owed := r.lastMissed(at, at)
 		r.Owed, r.OwedSkipped = owed.tick, owed.skipped
-	} else if tick, ok := next.Next(max(at-1, s.tickNote.kept)); ok {
+	} else if tick, ok := next.Next(after); ok {
 		r.Next = tick
 	} else {
 		r.Next = never
 	}
-	r.Plan, r.Listed = "", at // without a plan, the next leader counts from r.Next
+	r.Edited, r.Listed = true, at
 	r.describeTimes(next)
 	s.recorder.save(ctx, *r, noUpdate)
 }

@@ -22,6 +22,9 @@ type Record struct {
 	Owed Moment `json:"owed,omitempty"`
 	// OwedSkipped counts the missed ticks before it.
 	OwedSkipped int `json:"owed_skipped,omitempty"`
+	// Edited says that a set has changed the times during the last run. Next and When then follow the
+	// edit. Plan stays, so that an older version with the original times continues them.
+	Edited bool `json:"edited,omitempty"`
 
 	Tick    Moment `json:"tick"`    // of the last run
 	Attempt int    `json:"attempt"` // of the last run, from 1

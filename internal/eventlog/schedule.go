@@ -55,7 +55,7 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 		l.log.Warn("simba: a tick of a schedule is dropped, because it is too late to start",
 			"name", e.Name, "token", e.Token, "late", e.Late.Round(time.Millisecond))
 	case observe.ScheduleChanged:
-		l.log.Info("simba: the times of a durable schedule have changed, and apply to future ticks only",
+		l.log.Info("simba: the times of a durable schedule have changed",
 			"name", e.Name, "token", e.Token)
 	case observe.ScheduleStalled:
 		l.log.Error("simba: a schedule has no next tick and does not run; check its times and this machine's clock",

@@ -33,7 +33,7 @@ func TestTimesThatNeverLeadKeepTheirTick(t *testing.T) {
 		"then another tick": {[]simba.When{at("8"), at("13"), at("3")}, "00:05:00 00:13:00", 0},
 		"several ticks":     {[]simba.When{at("6,8-10,12"), at("2")}, "00:05:00 00:10:00", 2},
 		"a delay between":   {[]simba.When{at("8"), at("8")}, "00:05:00 00:08:00", 0},
-		"a rate between":    {[]simba.When{simba.Rate(time.Minute), at("2")}, "00:05:00", 0},
+		"a rate between":    {[]simba.When{simba.Rate(3 * time.Minute), at("2")}, "00:05:00 00:08:00", 0},
 		"replaced in time":  {[]simba.When{at("12"), at("2")}, "00:05:00", 0},
 		"listed too late":   {[]simba.When{at("2"), at("8"), at("3")}, "00:05:00", 0},
 	} {
@@ -275,6 +275,44 @@ func TestEditDuringARunOutlastsItsProcess(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestSuccessorWithTheOriginalTimesUndoesAnEdit(t *testing.T) {
+	for _, startsBeforeEdit := range []bool{false, true} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			runs := newSetRuns()
+			original := runs.atMinutes("5,10", 10*time.Minute, simba.Drain(time.Hour))
+			p := env.startSet(original)
+			sleepUntil(t, "00:06:00")
+			if startsBeforeEdit {
+				env.startSet(original)
+			}
+			sleepUntil(t, "00:07:00")
+			p.update(runs.atMinutes("12", 0))
+			sleepUntil(t, "00:08:00")
+			if !startsBeforeEdit {
+				env.startSet(original)
+			}
+			p.close()
+			sleepUntil(t, "00:30:00")
+			runs.want(t, "acme", "00:05:00 00:10:00")
+		})
+	}
+}
+
+func TestEditToARateDuringARunOutlastsItsProcess(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		e := runs.atMinutes("5,10", 10*time.Minute, simba.Drain(time.Hour))
+		p := env.startSet(e)
+		sleepUntil(t, "00:06:00")
+		e.When = simba.Rate(30 * time.Minute)
+		p.update(e)
+		p.close()
+		env.startSet(e)
+		sleepUntil(t, "00:50:00")
+		runs.want(t, "acme", "00:05:00 00:35:00")
+	})
 }
 
 func TestJobThatIsSwitchedOffDuringARunIgnoresALateStandby(t *testing.T) {
