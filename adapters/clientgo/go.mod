@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/simba-go/simba => ../..
 
 require (
-	github.com/simba-go/simba v0.0.0-20261228071544-0ee47eb674ed
+	github.com/simba-go/simba v0.0.0-20261228104706-793629e18de8
 	k8s.io/apimachinery v0.37.2
 	k8s.io/client-go v0.37.2
 )
