@@ -57,7 +57,8 @@ func (r Record) lastMissed(oldUntil, now Moment) dueTick {
 // leader may be a new process, which does not know when the times have changed.
 func (s *schedule) recordEdit(ctx actor.Context, next *Plan) {
 	r, at := &s.attempts.record, next.EditedAt
-	if !s.runner.running || !s.resumed || !s.recorder.isOpen() || next.id == r.Plan && !r.Edited {
+	sameTimes := next.id == s.Plan.id && !r.Edited
+	if sameTimes || !s.runner.running || !s.resumed || !s.recorder.isOpen() {
 		return
 	}
 	after := s.tickNote.kept // a rate continues from the last tick

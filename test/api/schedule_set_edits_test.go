@@ -300,6 +300,25 @@ func TestSuccessorWithTheOriginalTimesUndoesAnEdit(t *testing.T) {
 	}
 }
 
+// The tick waits behind two requested runs, and a deployment changes the times between them.
+func TestEditOfOptionsKeepsAMissedTickOfEarlierTimes(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		p := env.startSet(runs.atMinutes("5", 10*time.Minute, simba.Drain(time.Hour)))
+		operator := jobs.New(env.store, simba.WithClock(env.clock), simba.WithLogger(discardLogs))
+		for _, clock := range []string{"00:01:00", "00:02:00"} {
+			sleepUntil(t, clock)
+			must(operator.Run(t.Context(), "reports.acme", jobs.RunOptions{Tick: time.Now()}))
+		}
+		p.close()
+		p = env.startSet(runs.atMinutes("50", 10*time.Minute))
+		sleepUntil(t, "00:15:00")
+		p.update(runs.atMinutes("50", 0, simba.Drain(time.Minute)))
+		sleepUntil(t, "00:30:00")
+		runs.want(t, "acme", "00:01:00 00:02:00 00:05:00")
+	})
+}
+
 func TestEditToARateDuringARunOutlastsItsProcess(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		runs := newSetRuns()
