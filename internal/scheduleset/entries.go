@@ -24,7 +24,7 @@ type entries struct {
 // youth counts the rounds with a working store since a version has started.
 type youth struct {
 	rounds  int
-	hasTick bool // of earlier times, so the version stays young until a dead leader is replaced
+	hasTick bool // a tick of earlier times may need a run, so the count must outlast a takeover
 }
 
 // youngRounds is the number of rounds with a working store after which each job has had a leader.
