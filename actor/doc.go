@@ -10,7 +10,8 @@
 //
 //   - [System] gives each actor an unbounded mailbox, and a goroutine that also does the actor's blocking work.
 //     An actor from [System.SpawnOn] shares both with another one, as a client's store, locks,
-//     semaphores and the spreader of its groups do with its session.
+//     semaphores and the spreader of its groups do with its session. An actor from
+//     [System.SpawnResting], such as a schedule, has no goroutine while it is idle.
 //   - A simulator implements [Context] with a virtual clock and a heap of events.
 //
 // # Communicating with actors
@@ -28,14 +29,17 @@
 //     previous one has written.
 //   - A send never blocks the sender, and keeps the order of the messages from one sender to one
 //     receiver, except for those that [WithUrgent] selects: in a client, the steps of a renewal.
+//     In a simulator, this holds only within one machine: the network between machines may delay,
+//     reorder or lose messages.
 //     Mailboxes are unbounded: an actor that may get more messages than it can handle
 //     must limit its senders by a protocol of its own.
-//   - No message is dropped silently. A message to an actor that has ended is counted and reported
-//     as a dead letter, and if it is a [Request], it is answered.
+//   - No other message is dropped silently. A message to an actor that has ended is counted and
+//     reported as a dead letter, and if it is a [Request], it is answered.
 //   - A timer that was stopped never delivers its message, even if it had fired already and the
 //     message was in the mailbox.
 //   - A panic in a behaviour is caught and reported, and ends that actor only. The actor is not
-//     restarted: its parent is sent [Exited] and decides.
+//     restarted: its parent is sent [Exited] and decides. A System logs the panic, unless it has
+//     [WithErrors].
 //   - [System.Shutdown] ends every actor, and every goroutine with it.
 //
 // # Time

@@ -163,3 +163,16 @@ func ExampleTable() {
 	// <nil> GREEN
 	// actor: machine light has no event go on in state GREEN GREEN
 }
+
+func ExampleSystem_SpawnResting() {
+	system := actor.NewSystem()
+	defer system.Shutdown(context.Background())
+
+	device := system.SpawnResting("device", actor.BehaviorFunc(func(_ actor.Context, msg actor.Message) {
+		if reading, ok := msg.(float64); ok {
+			fmt.Println("temperature:", reading)
+		}
+	}))
+	device.Tell(21.5) // the actor gets a goroutine for this message
+	// Output: temperature: 21.5
+}

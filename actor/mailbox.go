@@ -72,6 +72,17 @@ func (m *mailbox) leave() bool {
 	return m.away
 }
 
+// rest is like leave, and also frees the buffer of an empty queue.
+func (m *mailbox) rest() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.away = len(m.queue) == 0
+	if m.away {
+		m.queue = nil
+	}
+	return m.away
+}
+
 // comeBack makes the caller, which has left, the consumer again. It returns false if there is another one.
 func (m *mailbox) comeBack() bool {
 	m.mu.Lock()

@@ -37,6 +37,7 @@ type runner struct {
 	batch  []letter   // taken from the mailbox
 	next   int        // index in batch of the next letter
 	work   work       // to do on this goroutine when the mailbox is empty; see Go
+	rests  bool       // the actor has a goroutine only while it has messages
 }
 
 var _ Context = (*process)(nil)
@@ -76,7 +77,7 @@ func (p *process) String() string { return p.name }
 // run handles messages until the actor ends. Then it cleans up, even if the behaviour panics or calls runtime.Goexit.
 //
 // If there is work to do and no message to handle, run returns the work, and left is true. From then on, another goroutine may run
-// the actor.
+// the actor. An actor that rests also leaves without work.
 func (p *process) run() (w work, left bool) {
 	defer func() {
 		if !left {
@@ -104,6 +105,9 @@ func (p *process) loop() (w work, left bool) {
 		}
 		handled := p.batch
 		p.batch, p.next = nil, 0 // so that take can free a large slice while it waits
+		if p.rests && p.mailbox.rest() {
+			return work{}, true
+		}
 		p.batch = p.mailbox.take(handled, p.bufferLimit())
 		for p.next < len(p.batch) && !p.stopping {
 			p.next++
@@ -211,7 +215,7 @@ func (p *process) Random(n int64) int64 { return p.system.random(n) }
 func (p *process) yield() { runtime.Gosched() }
 
 func (p *process) Spawn(name string, b Behavior) Ref {
-	return p.system.spawn(name, b, p)
+	return p.system.spawn(name, b, p, p.goroutine().rests)
 }
 
 // Go leaves the work to the actor's own goroutine if no message waits, because it takes long to wake another one. If a message arrives

@@ -4,7 +4,9 @@ package actor
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -51,14 +53,23 @@ func WithDeadLetters(f func(to Ref, msg Message)) Option {
 // WithErrors sets a function that is called for each panic that has ended an actor, with a
 // [*PanicError], and for each error that a behaviour passes to [Context.Report]. The call is made
 // on the actor's goroutine. So f must be safe for concurrent use, and must not block or panic.
+//
+// Without this option, panics go to [slog.Default], and other errors are discarded.
 func WithErrors(f func(err error)) Option { return func(s *System) { s.onError = f } }
+
+// logPanic logs err with its stack, if it is a panic.
+func logPanic(err error) {
+	if p, ok := errors.AsType[*PanicError](err); ok {
+		slog.Error(p.Error(), "stack", string(p.Stack))
+	}
+}
 
 // NewSystem returns a system without actors.
 func NewSystem(options ...Option) *System {
 	s := &System{
 		clock:        SystemClock{},
 		onDeadLetter: func(Ref, Message) {},
-		onError:      func(error) {},
+		onError:      logPanic,
 		live:         make(map[*process]struct{}),
 		drained:      make(chan struct{}),
 	}
@@ -81,7 +92,11 @@ func (s *System) DeadLetters() uint64 { return s.dead.Load() }
 
 // Spawn starts an actor. The name appears in errors and need not be unique. After Shutdown, Spawn
 // starts no actor, and messages to the address that it returns are dead letters.
-func (s *System) Spawn(name string, b Behavior) Ref { return s.spawn(name, b, nil) }
+func (s *System) Spawn(name string, b Behavior) Ref { return s.spawn(name, b, nil, false) }
+
+// SpawnResting is like Spawn, but the actor and its descendants have a goroutine only while they
+// have messages. That saves the stacks of many idle actors, and makes it slower to wake one.
+func (s *System) SpawnResting(name string, b Behavior) Ref { return s.spawn(name, b, nil, true) }
 
 // SpawnWith starts an actor whose behaviour needs the actor's own address, for example to start others on its
 // goroutine first; see [System.SpawnOn].
@@ -102,9 +117,10 @@ func (s *System) SpawnOn(host Ref, name string, b Behavior) Ref {
 	return p
 }
 
-func (s *System) spawn(name string, b Behavior, parent Ref) *process {
+func (s *System) spawn(name string, b Behavior, parent Ref, rests bool) *process {
 	p := s.newProcess(name, parent)
 	p.behavior = b
+	p.rests = rests
 	s.start(p)
 	return p
 }

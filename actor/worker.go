@@ -49,11 +49,11 @@ func (w work) deliver(answer Message) {
 	}
 }
 
-// runActor runs an actor until it ends, or until another goroutine runs it.
+// runActor runs an actor until it ends or rests, or until another goroutine runs it.
 func (p *process) runActor() {
 	for stay := true; stay; {
 		w, left := p.run()
-		if !left {
+		if !left || w.f == nil {
 			return
 		}
 		answer := w.run()
