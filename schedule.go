@@ -322,7 +322,7 @@ func (s *Schedule) part(plan *schedule.Plan) *assembly.Schedule {
 		Plan: plan, Wall: schedule.WallClock, View: &s.view, Progress: &s.progress, Permits: c.permits,
 		Label: c.label, Reporters: &c.reporters, ExtendedNotes: func() bool { return c.view.Load().ExtendedNotes },
 		Spawn: func(name string, behavior actor.Behavior) actor.Ref {
-			s.ref = c.system.Spawn(name, behavior)
+			s.ref = c.system.SpawnResting(name, behavior)
 			return s.ref
 		},
 	}
