@@ -36,6 +36,9 @@ type Ticket struct {
 	Request
 	// Rank lets a ticket pass the waiters of its client that ask for the same and have a greater
 	// rank. Zero neither passes nor is passed. Set it before the first message.
+	//
+	// The runs of schedules have a rank. A turn takes only a part of the slots for them, and they
+	// obey a lower limit without waiting until the slots beyond it are free.
 	Rank int64
 
 	manager actor.Ref
@@ -69,6 +72,8 @@ func (t *Ticket) Tell(msg actor.Message) {
 func (t *Ticket) String() string { return string(t.Kind) + " " + t.Name }
 
 func (t *Ticket) waiting() bool { return t.caller != nil }
+
+func (t *Ticket) isScheduled() bool { return t.Rank > 0 }
 
 func (t *Ticket) passes(other *Ticket) bool {
 	return t.Rank > 0 && t.Rank < other.Rank && t.Request == other.Request

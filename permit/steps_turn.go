@@ -89,7 +89,7 @@ func (r *resource) searched(ctx actor.Context, slots []backend.Holder, raise bac
 		r.signs.showAlone(ctx)
 		r.take(ctx)
 	case free >= 0:
-		r.take(ctx, r.acquireFree(ctx, slots[free:])...)
+		r.take(ctx, r.acquireFree(ctx, slots[free:], r.wantedSlots())...)
 	case t.Kind == Read && r.span() < MaxSlots:
 		r.checkLimit(ctx, r.limit.next(min(2*r.span(), MaxSlots)))
 	case t.Kind == Read:
@@ -101,16 +101,34 @@ func (r *resource) searched(ctx actor.Context, slots []backend.Holder, raise bac
 
 // changeLimit puts the limit of t in force, unless permits are in the way.
 func (r *resource) changeLimit(ctx actor.Context, t *Ticket, slots []backend.Holder) {
+	inTheWay := slots
 	if t.Change {
-		slots = slots[min(t.Limit, len(slots)):] // the other permits remain valid under the new limit
+		inTheWay = slots[min(t.Limit, len(slots)):] // the other permits remain valid under the new limit
 	}
 	switch {
-	case !slices.ContainsFunc(slots, isHeld):
+	case !slices.ContainsFunc(inTheWay, isHeld):
 		r.checkLimit(ctx, r.limit.next(t.Limit))
+	case t.Change && t.isScheduled():
+		r.takeWithin(ctx, t.Limit, slots)
 	case t.Change:
-		r.waitUntilFree(ctx, slots)
+		r.waitUntilFree(ctx, inTheWay)
 	default:
 		r.refuseTurn(ctx, &LimitError{Name: t.Name, Mine: t.Limit, Limit: r.limit.inForce})
+	}
+}
+
+// takeWithin obeys a lower limit that cannot be put in force yet, by counting all held slots. If
+// the limit falls from 5 to 3 while slot 4 is held, it takes slots 0 and 1. The note stays at 5, so
+// that other clients still read slot 4.
+func (r *resource) takeWithin(ctx actor.Context, limit int, slots []backend.Holder) {
+	held := slices.DeleteFunc(slices.Clone(slots), isFree)
+	if room := limit - len(held); room > 0 {
+		r.take(ctx, r.acquireFree(ctx, slots, min(room, r.wantedSlots()))...)
+		return
+	}
+	r.waitFor(ctx, held)
+	if r.needsAllSlots() {
+		r.signs.showAlone(ctx)
 	}
 }
 
@@ -146,17 +164,24 @@ func (r *resource) waitFor(ctx actor.Context, slots []backend.Holder) {
 	}
 }
 
+// turnsToFill is the number of turns over which the runs of schedules take all slots. They come due
+// in all clients at the same time, so a single turn would start them all in one process. More turns
+// would spread them more evenly, and leave slots unused between short runs.
+const turnsToFill = 6
+
 // wantedSlots returns how many slots the turn can use.
 func (r *resource) wantedSlots() int {
-	if r.isSemaphore {
-		return r.waiters.sharingTurn(r.span())
+	if !r.isSemaphore {
+		return 1
 	}
-	return 1
+	if t := r.waiters.first(); t.isScheduled() {
+		return r.waiters.sharingTurn((t.Limit + turnsToFill - 1) / turnsToFill)
+	}
+	return r.waiters.sharingTurn(r.span())
 }
 
-// acquireFree contends for as many of the free slots as the turn can use, in one call.
-func (r *resource) acquireFree(ctx actor.Context, slots []backend.Holder) (taken []*lease) {
-	wanted := r.wantedSlots()
+// acquireFree contends for the first free slots, up to wanted, in one call.
+func (r *resource) acquireFree(ctx actor.Context, slots []backend.Holder, wanted int) (taken []*lease) {
 	for _, h := range slots {
 		if !h.Held && len(taken) < wanted {
 			taken = append(taken, r.leases.acquire(ctx, h.Name))
