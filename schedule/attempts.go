@@ -64,9 +64,11 @@ func (a *attempts) load(ctx actor.Context, note string) {
 		record.Running, record.RetryAt = false, 0
 	}
 	if record.Edited { // Next does not follow from that plan any more
-		record.Plan = ""
+		record.Plan = editedPlan
 	}
-	record.WaitsFor = ""
+	if record.WaitsFor != "" { // the work goes on waiting, unless this plan has no limit
+		record.WaitsFor = a.Plan.Limit.Name
+	}
 	a.record = record
 }
 
@@ -97,7 +99,7 @@ func (a *attempts) forgetUnwritten(last Moment) {
 			last = r.Tick - 1 // the run may make up for earlier ticks of this plan
 		}
 		if next, ok := a.Plan.Next(last); r.Plan == a.Plan.id && (!ok || next > r.Tick) {
-			r.Plan = "" // the tick is one of earlier times, so findEdit must owe it again
+			r.Plan = editedPlan // the tick is one of earlier times, so findEdit must owe it again
 			r.Owed, r.OwedSkipped = r.Tick, r.Skipped
 		}
 	}

@@ -38,7 +38,8 @@
 //
 // # Plans
 //
-// These files have no state. plan.go has the options and the arithmetic of ticks, and edit.go finds
-// where to continue after the times were changed. when.go, cron.go, calendar.go and relative.go
-// parse times. record.go has the stored format of the Record.
+// plan.go has the options and the arithmetic of ticks. edit.go has the rule for changed times: it
+// applies edits to the Record, and finds where to continue. when.go, cron.go, calendar.go and
+// relative.go parse times. record.go has the stored format of the Record, and config.go has the
+// actor's configuration.
 package schedule

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -11,6 +12,9 @@ type edit struct {
 	from Moment  // ticks of the new times count from this moment
 	owed dueTick // the last missed tick of the old times, if from is the first one; otherwise zero
 }
+
+// editedPlan is a [Record.Plan] that no plan has, so that findEdit finds an edit.
+const editedPlan = ""
 
 // findEdit reports whether the last leader had different times than this plan. r and last are its
 // record and its last tick, and listed is when this process got the plan. The ticks of a new cron
@@ -53,27 +57,65 @@ func (r Record) lastMissed(oldUntil, now Moment) dueTick {
 	return last
 }
 
-// recordEdit writes the times that have to wait for the current run into the record. The next
-// leader may be a new process, which does not know when the times have changed.
-func (s *schedule) recordEdit(ctx actor.Context, next *Plan) {
-	r, at := &s.attempts.record, next.EditedAt
-	sameTimes := next.id == s.Plan.id && !r.Edited
-	if sameTimes || !s.runner.running || !s.resumed || !s.recorder.isOpen() {
-		return
+// edit makes the record follow the times of next from its EditedAt on. last is the tick at the
+// store. A leader calls it during its run, and otherwise the next term does.
+//
+// A tick is due if the list has it when it passes. If a job for 03:00 is moved to 05:00 at 04:00,
+// during an outage, the tick of 03:00 stays owed. If it is moved at 02:00, that tick has no run.
+func (r *Record) edit(next *Plan, last Moment) {
+	at := next.EditedAt
+	if next.when.kind == cron { // a rate continues from the last tick
+		last = max(last, at-1)
 	}
-	after := s.tickNote.kept // a rate continues from the last tick
-	if next.when.kind == cron {
-		after = max(after, at-1)
-	}
-	if r.Next <= at {
+	if r.Next != 0 && r.Next <= at {
 		owed := r.lastMissed(at, at)
 		r.Owed, r.OwedSkipped = owed.tick, owed.skipped
-	} else if tick, ok := next.Next(after); ok {
+	} else if tick, ok := next.Next(last); ok {
 		r.Next = tick
 	} else {
 		r.Next = never
 	}
 	r.Edited, r.Listed = true, at
 	r.describeTimes(next)
-	s.recorder.save(ctx, *r, noUpdate)
+}
+
+// replay applies the edits that this process has received after those of the last leader.
+func (r *Record) replay(edits []*Plan, last Moment) {
+	for _, p := range edits {
+		if p.EditedAt > r.Listed && (p.id != r.Plan || r.Next == 0) {
+			r.edit(p, last)
+			r.Plan = editedPlan
+		}
+	}
+}
+
+// recordEdit writes the times that have to wait for the current run into the record. The next
+// leader may be a new process, which does not know when the times have changed.
+func (s *schedule) recordEdit(ctx actor.Context, next *Plan) {
+	r := &s.attempts.record
+	sameTimes := next.id == s.Plan.id && !r.Edited
+	if !sameTimes && s.runner.running && s.resumed && s.recorder.isOpen() {
+		r.edit(next, s.tickNote.kept)
+		s.recorder.save(ctx, *r, noUpdate)
+	}
+}
+
+// maxEdits limits the earlier times that a plan remembers. It forgets the oldest.
+const maxEdits = 64
+
+// Replace says that a set lists p instead of old, and whether old was [Established]. It reports
+// whether p may have to make up for a tick of earlier times. p must not be in use yet. Programs do
+// not call it.
+func (p *Plan) Replace(old *Plan, established bool) (hasTick bool) {
+	p.wasLed = old.wasLed || established
+	if !established {
+		p.edits = slices.Clone(old.edits)
+	}
+	if p.when != old.when && old.EditedAt != 0 { // the first times of a process count only once they lead
+		times := *old
+		times.edits = nil // or each edit would stay in memory
+		p.edits = append(p.edits, &times)
+	}
+	p.edits = p.edits[max(len(p.edits)-maxEdits, 0):]
+	return len(p.edits) > 0
 }

@@ -64,7 +64,7 @@ type Record struct {
 	Listed  Moment `json:"listed,omitempty"`  // when that set has received the times of the Writer
 	Retired Moment `json:"retired,omitempty"` // when that set or the program ended the job; no further run is due
 
-	WaitsFor string `json:"waits,omitempty"` // the name of the Limit for whose permit the Writer waits
+	WaitsFor string `json:"waits,omitempty"` // the name of the Limit for whose permit due work waits
 }
 
 // Retire is the edit of a [Record] with which a set marks a job that it has removed. It leaves the

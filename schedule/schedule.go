@@ -82,9 +82,9 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
 		s.timetable.started, s.timetable.isNew = ctx.Now(), s.Plan.Set != "" && !s.Plan.wasLed
-		s.timetable.replaced = s.Plan.replaced
+		s.timetable.edits = s.Plan.edits
 	case Established:
-		s.timetable.isNew, s.timetable.replaced = false, replacedTimes{}
+		s.timetable.isNew, s.timetable.edits = false, nil
 	case Edited:
 		s.recordEdit(ctx, m.Next)
 	case election.StartTask:

@@ -53,10 +53,11 @@ func (s *schedule) permitAnswered(ctx actor.Context, m permitAnswer) {
 	s.timetable.readAgainLater(ctx)
 }
 
-// forgoPermit is called when findWork has found nothing that may start now.
+// forgoPermit is called when findWork has found nothing that may start now. Work that has
+// waited under the last leader counts as waiting until this one has looked at the ticks.
 func (s *schedule) forgoPermit(ctx actor.Context) {
 	s.limiter.release(ctx)
-	if s.attempts.record.WaitsFor != "" {
+	if s.resumed && s.attempts.record.WaitsFor != "" {
 		s.attempts.record.WaitsFor = ""
 		s.timetable.forgetTimers()
 		s.saveRecord(ctx, planning)

@@ -72,7 +72,7 @@ func (s *schedule) resume(ctx actor.Context, m clockReading) {
 		return
 	}
 	listed, termStart := s.timetable.listedByWall(ctx), s.timetable.termStartByWall(ctx)
-	s.timetable.replaced.addMissed(&s.attempts.record, last, termStart)
+	s.attempts.record.replay(s.timetable.edits, last)
 	e, edited := s.Plan.findEdit(s.attempts.record, last, listed, termStart)
 	if edited && s.timetable.applyEdit(e, m) {
 		s.Sink(observe.ScheduleChanged{Name: s.Name, Token: s.term.Token()})

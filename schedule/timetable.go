@@ -21,7 +21,7 @@ type timetable struct {
 	generation uint64
 	started    actor.Instant // when the schedule was made
 	isNew      bool          // a set has just added the entry, so no process may have led it yet
-	replaced   replacedTimes // of the plan, until the schedule is Established
+	edits      []*Plan       // of the plan, until the schedule is Established
 	termStart  actor.Instant
 	next       Moment        // the next tick by the clock of the plan, for operators; zero or never if none is known
 	jitter     time.Duration // delay of the next run after its tick
@@ -57,7 +57,7 @@ func (p *Plan) usesWallClock() bool { return p.when.kind == cron || p.Durable }
 
 // beginTerm forgets the ticks of earlier terms, because other leaders may have come in between.
 func (t *timetable) beginTerm(ctx actor.Context) {
-	*t = timetable{env: t.env, generation: t.generation, started: t.started, isNew: t.isNew, replaced: t.replaced}
+	*t = timetable{env: t.env, generation: t.generation, started: t.started, isNew: t.isNew, edits: t.edits}
 	t.termStart, t.fresh, t.jitterFor = ctx.Now(), true, math.MinInt64
 	if t.Plan.Durable {
 		t.delayEnd = t.termStart.Add(t.Plan.Delay)
@@ -251,10 +251,11 @@ func (t *timetable) firstNote(ctx actor.Context, m clockReading, last Moment) Mo
 	if !t.isNew || t.Plan.when.kind != cron {
 		return m.after
 	}
-	if missed, ok := t.replaced.ticksAfter(last, m.now); ok {
-		return missed.tick - 1
+	added := t.listedByWall(ctx)
+	if len(t.edits) > 0 {
+		added = t.edits[0].EditedAt
 	}
-	return min(max(t.listedByWall(ctx)-1, last), m.after)
+	return min(max(added-1, last), m.after)
 }
 
 // applyEdit keeps the tick that an edit owes. It reports whether the note of the last tick must

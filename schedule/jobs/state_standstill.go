@@ -31,7 +31,7 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 		lag = r.Slack
 	}
 	isDue := !due.IsZero() && now.After(due.Add(lag))
-	waits := r.WaitsFor != "" && e.holder.Held && r.Writer == e.holder.Token
+	waits := r.WaitsFor != "" && e.holder.Held // a new leader writes nothing in its initial delay
 	switch {
 	case v.Running && isDue:
 		v.checkHoldUp(e, r, due, now)
@@ -39,6 +39,12 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 		v.describeRun(now)
 	case waits && (isDue || v.Requests > 0): // the request may have been cancelled
 		v.waiting = fmt.Sprintf("a run waits for a permit of %q", r.WaitsFor)
+		if isDue {
+			v.HeldUp = countTicksAfter(r, due, now)
+		}
+		if v.HeldUp > 0 {
+			v.waiting += "; " + v.describeHeldUp()
+		}
 		if isDue && now.Sub(latest(due, v.LastSuccess, e.resumed)) > maxHoldUp {
 			v.overdue = v.waiting
 		}
@@ -55,7 +61,7 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 
 // checkHoldUp judges a run that keeps the ticks from due on waiting.
 func (v *verdict) checkHoldUp(e evidence, r schedule.Record, due, now time.Time) {
-	v.HeldUp = countTicks(r, due, now)
+	v.HeldUp = min(1+countTicksAfter(r, due, now), maxHeldUp)
 	v.describeRun(now)
 	if now.Sub(latest(due, v.Began, e.resumed)) > maxHoldUp && now.Sub(v.Began) > r.Limit {
 		v.overdue = v.running
@@ -68,18 +74,22 @@ func (v *verdict) describeRun(now time.Time) {
 	if age := now.Sub(v.Began).Round(time.Second); !v.Began.IsZero() && age >= time.Minute {
 		facts = append(facts, fmt.Sprintf("the run began %v ago", age))
 	}
-	switch {
-	case v.HeldUp == maxHeldUp:
-		facts = append(facts, fmt.Sprintf("ticks held up: %d or more", v.HeldUp))
-	case v.HeldUp > 0:
-		facts = append(facts, fmt.Sprintf("ticks held up: %d", v.HeldUp))
+	if v.HeldUp > 0 {
+		facts = append(facts, v.describeHeldUp())
 	}
 	v.running = strings.Join(facts, "; ")
 }
 
-// countTicks returns the number of ticks from first until now, at least 1.
-func countTicks(r schedule.Record, first, now time.Time) int {
-	tickAfter, count := timesOf(r, first), 1
+func (v *verdict) describeHeldUp() string {
+	if v.HeldUp == maxHeldUp {
+		return fmt.Sprintf("ticks held up: %d or more", v.HeldUp)
+	}
+	return fmt.Sprintf("ticks held up: %d", v.HeldUp)
+}
+
+// countTicksAfter returns the number of ticks between first and now, up to maxHeldUp.
+func countTicksAfter(r schedule.Record, first, now time.Time) int {
+	tickAfter, count := timesOf(r, first), 0
 	for t := tickAfter(first); !t.IsZero() && t.Before(now) && count < maxHeldUp; t = tickAfter(t) {
 		count++
 	}
