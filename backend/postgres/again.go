@@ -61,7 +61,7 @@ func (s *Store) tryAcquireAgain(ctx context.Context, session, name string) (toke
 	if !s.uncontended.has(session, name) {
 		return 0, nil
 	}
-	_, err = s.query(ctx, s.grantPool(), func(row sqlstore.Row) error { return row.Scan(&token) }, s.acquireAgain, session, name)
+	_, err = s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&token) }, s.acquireAgain, session, name)
 	if token == 0 {
 		s.uncontended.remove(name)
 	}
@@ -74,7 +74,7 @@ func (s *Store) tryReleaseAgain(ctx context.Context, session string, lease backe
 	if !s.uncontended.has(session, lease.Name) {
 		return false, false, nil
 	}
-	repeated, err = s.query(ctx, s.releasePool, func(sqlstore.Row) error { released = true; return nil },
+	repeated, err = s.query(ctx, s.mainPool, func(sqlstore.Row) error { released = true; return nil },
 		s.releaseAgain, session, lease.Name, int64(lease.Token))
 	if !released {
 		s.uncontended.remove(lease.Name)

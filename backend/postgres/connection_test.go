@@ -329,10 +329,13 @@ func TestConnectionsAreClosed(t *testing.T) {
 	}
 	ctx := drivertest.Context(t)
 	callers := newCallerPool(t, config)
-	for _, p := range []*pgxpool.Pool{nil, callers} {
-		_, err := newStore(ctx, config, Options{Schema: "absent"}, p)
+	for _, open := range []func(Options) (*Store, error){
+		func(o Options) (*Store, error) { return newStore(ctx, config, o) },
+		func(o Options) (*Store, error) { return New(ctx, callers, o) },
+	} {
+		_, err := open(Options{Schema: "absent"})
 		wantError(t, err, ErrNoSchema)
-		opened, err := newStore(ctx, config, o, p)
+		opened, err := open(o)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -53,7 +53,7 @@ func isCrowded(ctx context.Context, conn *pgx.Conn) (crowded bool) {
 }
 
 // isQuiet reports whether all calls of the store share the connection for renewals.
-func (s *Store) isQuiet() bool { return s.mainPool.own && s.mainPool.Stat().TotalConns() == 0 }
+func (s *Store) isQuiet() bool { return s.mainPool.Stat().TotalConns() == 0 }
 
 // announceCrowded asks the other quiet processes to close their connections for notifications.
 func (s *Store) announceCrowded(ctx context.Context) {

@@ -67,7 +67,7 @@ func TestOpenWaitsForAConnection(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
-	opened, err := newStore(drivertest.Context(t), config, first.options, nil)
+	opened, err := newStore(drivertest.Context(t), config, first.options)
 	if err != nil {
 		t.Fatal(err)
 	}

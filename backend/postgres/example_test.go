@@ -22,7 +22,7 @@ func ExampleOpen() {
 	defer store.Close() // after closing the clients that use it
 }
 
-// New uses the program's own pool. This program also has its own schema.
+// New takes the configuration of the program's own pool. This program also has its own schema.
 func ExampleNew() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 
 // Exchange implements [backend.Exchanger].
 func (s *Store) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) ([]backend.Outcome, error) {
-	if outcomes, done, err := s.tryExchange(ctx, s.grantPool(), session, release, names, mode); done {
+	if outcomes, done, err := s.tryExchange(ctx, session, release, names, mode); done {
 		return outcomes, err
 	}
 	if err := s.release(ctx, session, release); err != nil {
@@ -23,10 +23,10 @@ func (s *Store) Exchange(ctx context.Context, session string, release []backend.
 
 // tryExchange calls the function lease_exchange. If done is false, the caller must release and
 // acquire the leases separately.
-func (s *Store) tryExchange(ctx context.Context, p *pool, session string, release []backend.Lease, names []string, mode backend.Mode) (
+func (s *Store) tryExchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) (
 	outcomes []backend.Outcome, done bool, err error,
 ) {
-	result, _, err := s.callExchange(ctx, p, "lease_exchange($1, $2, $3, $4, $5)", session, release, names, mode)
+	result, _, err := s.callExchange(ctx, "lease_exchange($1, $2, $3, $4, $5)", session, release, names, mode)
 	if result == nil {
 		return nil, err != nil, err
 	}
@@ -36,7 +36,7 @@ func (s *Store) tryExchange(ctx context.Context, p *pool, session string, releas
 
 // callExchange calls a function whose arguments are those of lease_exchange, and then more. If the
 // result and the error are nil, the function cannot do the work. repeated is as in query.
-func (s *Store) callExchange(ctx context.Context, p *pool, function, session string, release []backend.Lease, names []string, mode backend.Mode,
+func (s *Store) callExchange(ctx context.Context, function, session string, release []backend.Lease, names []string, mode backend.Mode,
 	more ...any,
 ) (result *acquireResult, repeated bool, err error) {
 	if s.revision.Load() < 1 || mode == backend.AllOrNone && len(names) > 1 {
@@ -46,7 +46,7 @@ func (s *Store) callExchange(ctx context.Context, p *pool, function, session str
 	if !ok {
 		return nil, false, nil
 	}
-	result, repeated, err = s.callAcquire(ctx, p, function, session, append([]any{all, tokens, wanted, mode == backend.EachOrQueue}, more...)...)
+	result, repeated, err = s.callAcquire(ctx, function, session, append([]any{all, tokens, wanted, mode == backend.EachOrQueue}, more...)...)
 	if (err != nil || repeated) && len(release) > 0 {
 		s.notifier.notify(all) // any of them may have become free, or have passed on
 	}
@@ -103,7 +103,7 @@ func (s *Store) sendHandovers(ctx context.Context, payloads []string) error {
 		add(s.options.observerChannel(), names...)
 	}
 	return retryOnce(func(isRetry bool) error {
-		return s.releasePool.query(ctx, isRetry, ignoreRow,
+		return s.mainPool.query(ctx, isRetry, ignoreRow,
 			"SELECT pg_notify(pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[]))", channels, messages)
 	})
 }

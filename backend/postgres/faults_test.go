@@ -62,31 +62,14 @@ func TestStressBatches(t *testing.T) {
 	}
 }
 
-// When the caller's pool is exhausted, calls that use it must wait, but renewals, releases and
-// notifications continue.
+// When the store's main pool is exhausted, its calls wait and have no effect, but renewals continue.
 func TestExhaustedPool(t *testing.T) {
 	t.Parallel()
-	db := server.For(t)
-	url, options := newSchema(t, db)
-	config, _, err := ParseURL(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	config.MaxConns = 1
-	p := newCallerPool(t, config)
-	withPool, err := New(drivertest.Context(t), p, options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, other := closeAfter(t, withPool), openStore(t, url)
-	closed := s.OpenSession(time.Hour)
-	released := s.MustAcquire(closed, "released")
-	s.MustAcquire(closed, "closed")
-	w := other.StartWatch("free", "released", "closed")
-	w.Expect("free")
+	url, _ := newSchema(t, server.For(t))
+	s, other := openStore(t, url+"&pool_max_conns=1"), openStore(t, url)
 	session := s.OpenSession(time.Second)
 	token := s.MustAcquire(session, "name")
-	conn, err := p.Acquire(drivertest.Context(t)) // the only connection of the pool
+	conn, err := s.mainPool.Acquire(drivertest.Context(t)) // the only connection of the pool
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,12 +89,6 @@ func TestExhaustedPool(t *testing.T) {
 	if h := other.Holder("name"); h.Token != token {
 		t.Errorf("the holder is %+v, want token %d", h, token)
 	}
-	s.MustRelease(closed, "released", released)
-	w.Expect("released")
-	if err := s.CloseSession(s.Ctx, closed); err != nil {
-		t.Error(err)
-	}
-	w.Expect("closed")
 	conn.Release()
 	if h := s.Holder("other"); h.Held {
 		t.Errorf("a call without a connection had an effect: %+v", h)

@@ -18,7 +18,7 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 	}
 	// lease_exchange locks and so writes each row. A client that only waits for names must not do that.
 	if len(names) > 1 && s.mayWin(session, names) {
-		if outcomes, done, err := s.tryExchange(ctx, s.grantPool(), session, nil, names, mode); done {
+		if outcomes, done, err := s.tryExchange(ctx, session, nil, names, mode); done {
 			return outcomes, err
 		}
 	}
@@ -35,7 +35,7 @@ func (s *Store) acquire(ctx context.Context, session string, names []string, mod
 	sorted := append([]string{}, names...) // not nil, which would be NULL
 	slices.Sort(sorted)                    // the functions lock leases in this order
 	for {
-		result, _, err := s.callAcquire(ctx, s.grantPool(), "lease_acquire($1, $2, $3, $4)",
+		result, _, err := s.callAcquire(ctx, "lease_acquire($1, $2, $3, $4)",
 			session, sorted, mode == backend.AllOrNone, mode == backend.EachOrQueue)
 		switch {
 		case err != nil:
@@ -52,7 +52,7 @@ func (s *Store) acquire(ctx context.Context, session string, names []string, mod
 			}
 		}
 		if len(result.vacant) > 0 {
-			if err := s.passOn(ctx, s.grantPool(), result.vacant); err != nil {
+			if err := s.passOn(ctx, result.vacant); err != nil {
 				return nil, err
 			}
 		}
@@ -60,9 +60,9 @@ func (s *Store) acquire(ctx context.Context, session string, names []string, mod
 }
 
 // passOn gives leases that have no owner to the first waiting sessions. The names are sorted.
-func (s *Store) passOn(ctx context.Context, p *pool, names []string) error {
+func (s *Store) passOn(ctx context.Context, names []string) error {
 	var owners []*string
-	err := s.call(ctx, p, func(row sqlstore.Row) error { return row.Scan(&owners) }, "lease_pass_on($1, NULL)", names)
+	err := s.call(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&owners) }, "lease_pass_on($1, NULL)", names)
 	if err == nil {
 		s.notifier.notify(withoutOwner(names, owners))
 	}
@@ -82,7 +82,7 @@ func withoutOwner(names []string, owners []*string) (free []string) {
 // Release implements [backend.Driver].
 func (s *Store) Release(ctx context.Context, session string, leases []backend.Lease) error {
 	if len(leases) > 1 && !s.synchronous.Load() { // a release must not wait for a standby
-		if _, done, err := s.tryExchange(ctx, s.releasePool, session, leases, nil, backend.Each); done {
+		if _, done, err := s.tryExchange(ctx, session, leases, nil, backend.Each); done {
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ func (s *Store) release(ctx context.Context, session string, leases []backend.Le
 	}
 	var released []string
 	var owners []*string
-	repeated, err := s.query(ctx, s.releasePool, func(row sqlstore.Row) error { return row.Scan(&released, &owners) },
+	repeated, err := s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&released, &owners) },
 		s.statement("lease_release($1, $2, $3)"), session, names, tokens)
 	if err != nil || repeated || unsure {
 		released = names // any of them may have become free
@@ -136,7 +136,7 @@ func (s *Store) readLeases(ctx context.Context, names []string, scan func(sqlsto
 // PutNote implements [backend.NoteStore].
 func (s *Store) PutNote(ctx context.Context, session string, lease backend.Lease, note backend.Note) (kept backend.Note, held bool, err error) {
 	var result sqlstore.NoteResult
-	err = s.call(ctx, s.grantPool(), result.Scan, "note_keep($1, $2, $3, $4, $5)",
+	err = s.call(ctx, s.mainPool, result.Scan, "note_keep($1, $2, $3, $4, $5)",
 		session, lease.Name, int64(lease.Token), int64(note.Version), []byte(note.Text))
 	if err != nil {
 		return backend.Note{}, false, err

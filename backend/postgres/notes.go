@@ -170,12 +170,12 @@ func (s *Store) WriteNotes(ctx context.Context, session string, writes []backend
 	if err := s.requireNotes(ctx); err != nil {
 		return nil, err
 	}
-	return s.writeNotes(ctx, s.grantPool(), session, writes)
+	return s.writeNotes(ctx, session, writes)
 }
 
-func (s *Store) writeNotes(ctx context.Context, p *pool, session string, writes []backend.NoteWrite) ([]backend.NoteResult, error) {
+func (s *Store) writeNotes(ctx context.Context, session string, writes []backend.NoteWrite) ([]backend.NoteResult, error) {
 	c, rows := newNoteColumns(writes), make(noteRows)
-	if err := s.call(ctx, p, rows.scan, "note_write($1, $2, $3, $4, $5, $6)", session, c.names, c.tokens, c.versions, c.texts, c.lifetimes); err != nil {
+	if err := s.call(ctx, s.mainPool, rows.scan, "note_write($1, $2, $3, $4, $5, $6)", session, c.names, c.tokens, c.versions, c.texts, c.lifetimes); err != nil {
 		return nil, err
 	}
 	if _, expired := rows[""]; expired {
@@ -207,21 +207,17 @@ func (s *Store) ExchangeNotes(ctx context.Context, session string, x backend.Not
 	if err := s.requireNotes(ctx); err != nil {
 		return r, err
 	}
-	p := s.grantPool()
-	if len(x.Release) > 0 {
-		p = s.releasePool
-	}
 	if len(x.Release) == 0 && !s.mayWin(session, x.Acquire) || !releasesAll(x) {
-		return s.exchangeInSteps(ctx, p, session, x)
+		return s.exchangeInSteps(ctx, session, x)
 	}
 	c := newNoteColumns(x.Writes)
-	result, repeated, err := s.callExchange(ctx, p, "note_exchange($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)",
+	result, repeated, err := s.callExchange(ctx, "note_exchange($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)",
 		session, x.Release, x.Acquire, x.Mode, c.names, c.versions, c.texts, c.lifetimes, slices.Concat(c.names, x.Read))
 	switch {
 	case err != nil:
 		return r, err
 	case result == nil:
-		r, err = s.exchangeInSteps(ctx, p, session, x)
+		r, err = s.exchangeInSteps(ctx, session, x)
 	default:
 		r.Results, r.Entries = result.ofWrites(x.Writes), result.notes.inOrder(x.Read)
 		r.Outcomes, err = result.inOrder(x.Acquire)
@@ -245,12 +241,12 @@ func releasesAll(x backend.NoteExchange) bool {
 	return !slices.ContainsFunc(x.Writes, func(w backend.NoteWrite) bool { return !released[w.Lease] })
 }
 
-// exchangeInSteps handles every state of the leases. It writes over a connection of p.
-func (s *Store) exchangeInSteps(ctx context.Context, p *pool, session string, x backend.NoteExchange) (backend.NoteExchangeResult, error) {
+// exchangeInSteps handles every state of the leases.
+func (s *Store) exchangeInSteps(ctx context.Context, session string, x backend.NoteExchange) (backend.NoteExchangeResult, error) {
 	var results []backend.NoteResult
 	if len(x.Writes) > 0 {
 		var err error
-		if results, err = s.writeNotes(ctx, p, session, x.Writes); err != nil {
+		if results, err = s.writeNotes(ctx, session, x.Writes); err != nil {
 			return backend.NoteExchangeResult{}, err
 		}
 	}

@@ -59,7 +59,7 @@ func TestExchangeNotesIsOneStatement(t *testing.T) {
 	config, o, _ := ParseURL(url)
 	var statements queryCounter
 	config.ConnConfig.Tracer = &statements
-	opened, err := newStore(drivertest.Context(t), config, o, nil)
+	opened, err := newStore(drivertest.Context(t), config, o)
 	if err != nil {
 		t.Fatal(err)
 	}

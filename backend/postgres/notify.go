@@ -149,7 +149,7 @@ func unpackNames(payload string) []string {
 // sendNotify sends a notification for each payload, in one transaction.
 func (s *Store) sendNotify(ctx context.Context, payloads []string) error {
 	return retryOnce(func(isRetry bool) error {
-		return s.releasePool.query(ctx, isRetry, func(sqlstore.Row) error { return nil },
+		return s.mainPool.query(ctx, isRetry, func(sqlstore.Row) error { return nil },
 			"SELECT pg_notify($1, p) FROM pg_catalog.unnest($2::text[]) p", s.options.channel(), payloads)
 	})
 }

@@ -54,10 +54,22 @@ func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseco
 // pool is a pool of connections.
 type pool struct {
 	*pgxpool.Pool
-	own bool // the store has created the pool, not the caller
 	// hasTimeouts says that the connections have the timeouts in settings. Otherwise each call sets them.
 	hasTimeouts bool
-	spare       *spare // nil for the caller's pool
+	// hasHooks says that the caller's code may change those settings, so each call sets them too.
+	hasHooks bool
+	spare    *spare // nil while the store connects
+
+	// For a full server; see acquireWithinLimit.
+	refused  atomic.Pointer[refusal]
+	handover chan *pgxpool.Conn // to a call that waits; nil in the pool for renewals
+}
+
+// hasHooks reports whether the caller's code gets the connections of a pool.
+func hasHooks(c *pgxpool.Config) bool {
+	//lint:ignore SA1019 the pool still calls this hook
+	beforeAcquire := c.BeforeAcquire != nil || c.PrepareConn != nil
+	return beforeAcquire || c.AfterConnect != nil || c.ConnConfig.AfterConnect != nil || c.AfterRelease != nil
 }
 
 // newPool opens a pool for the store. It first opens connections with the settings of the store. If they
@@ -151,7 +163,7 @@ func openPool(ctx context.Context, config *pgxpool.Config) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &pool{Pool: opened, own: true, hasTimeouts: true}
+	p := &pool{Pool: opened, hasTimeouts: true}
 	var got, source string
 	// pg_settings has the value in milliseconds; SHOW would choose a unit. The role may have the same value.
 	err = p.query(ctx, false, func(row sqlstore.Row) error { return row.Scan(&got, &source) },
@@ -163,6 +175,7 @@ func openPool(ctx context.Context, config *pgxpool.Config) (*pool, error) {
 		p.Close()
 		return nil, shortConnectError(err)
 	}
+	p.hasHooks = hasHooks(config)
 	return p, nil
 }
 
@@ -181,12 +194,15 @@ func (p *pool) sibling(ctx context.Context, size *pgxpool.Config) (*pool, error)
 	if err != nil {
 		return nil, err
 	}
-	return &pool{Pool: opened, own: true, hasTimeouts: p.hasTimeouts, spare: p.spare}, nil
+	return &pool{
+		Pool: opened, hasTimeouts: p.hasTimeouts, hasHooks: p.hasHooks,
+		spare: p.spare, handover: make(chan *pgxpool.Conn),
+	}, nil
 }
 
-// close closes the pool unless it is the caller's.
+// close closes the pool unless it is nil.
 func (p *pool) close() {
-	if p != nil && p.own {
+	if p != nil {
 		p.Close()
 	}
 }
@@ -205,8 +221,7 @@ const (
 	maxIdle = time.Second
 	// pingTimeout bounds a ping. After it, a renewal must have time left for another connection.
 	pingTimeout = time.Second
-	// idleKey is the key in the custom data of a connection for how long it was idle. Connections of a
-	// caller's pool do not have it.
+	// idleKey is the key in the custom data of a connection for how long it was idle.
 	idleKey = "simba_idle"
 )
 
@@ -214,7 +229,7 @@ const (
 // acquire pings the server first. If that fails, it tries another connection.
 func (p *pool) acquire(ctx context.Context, ping bool) (*pgxpool.Conn, error) {
 	for attempt := int32(0); ; attempt++ {
-		conn, err := p.Acquire(ctx)
+		conn, err := p.acquireWithinLimit(ctx)
 		if err != nil {
 			return nil, shortConnectError(err)
 		}
@@ -241,21 +256,24 @@ func pingConn(ctx context.Context, conn *pgxpool.Conn) error {
 
 // release returns a connection to the pool.
 func (p *pool) release(conn *pgxpool.Conn) {
-	if p.own && conn.Conn().IsClosed() {
+	if conn.Conn().IsClosed() {
 		conn.Hijack() // otherwise pgxpool would keep its place in the pool for up to 15 s, if the server is silent
 		return
 	}
-	conn.Release()
+	delete(conn.Conn().PgConn().CustomData(), idleKey)
+	select {
+	case p.handover <- conn:
+	default:
+		conn.Release()
+	}
 }
 
-// discard releases a connection that is broken. In the store's own pools it also closes the idle
-// connections, which are probably broken too.
+// discard releases a connection that is broken. It also closes the idle connections, which are
+// probably broken too.
 func (p *pool) discard(ctx context.Context, conn *pgxpool.Conn) {
 	p.release(conn)
-	if p.own {
-		for _, idle := range p.AcquireAllIdle(ctx) {
-			closeConn(idle.Hijack())
-		}
+	for _, idle := range p.AcquireAllIdle(ctx) {
+		closeConn(idle.Hijack())
 	}
 }
 
@@ -315,7 +333,7 @@ func (p *pool) queryOwn(ctx context.Context, ping bool, scan func(sqlstore.Row) 
 // run runs a statement over one connection. If the connection does not have the timeouts in settings, run
 // sends them with the statement.
 func (p *pool) run(ctx context.Context, conn *pgx.Conn, scan func(sqlstore.Row) error, sql string, args ...any) error {
-	if p.hasTimeouts {
+	if p.hasTimeouts && !p.hasHooks {
 		if countUse(conn, sql) < usesToPrepare {
 			args = append([]any{pgx.QueryExecModeExec}, args...)
 		}

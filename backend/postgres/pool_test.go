@@ -100,7 +100,7 @@ func TestAnswerIsLost(t *testing.T) {
 	// Make each call often, so that its statement is prepared. Otherwise the answer to the preparation
 	// would be lost.
 	session := s.OpenSession(time.Hour)
-	s.releasePool.fill(t)
+	s.mainPool.fill(t)
 	for range usesToPrepare + 1 { // the first release has a different statement
 		s.MustRelease(session, "name", s.MustAcquire(session, "name"))
 		s.MustRenew(session)

@@ -97,7 +97,7 @@ func TestSilentServerBehindPooler(t *testing.T) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 		return silentConn{conn, func() { silent.Store(1); cancel() }, unblock}, err
 	}
-	_, err := newStore(ctx, config, o, nil)
+	_, err := newStore(ctx, config, o)
 	wantError(t, err, context.Canceled)
 	unblock <- struct{}{} // pgx ends the connection after its request to cancel
 	if dials.Load() > 0 {

@@ -33,10 +33,10 @@ type acquireResult struct {
 var errIncomplete = errors.New("the result of the acquisition is incomplete")
 
 // callAcquire calls one of these functions. repeated has the same meaning as in query.
-func (s *Store) callAcquire(ctx context.Context, p *pool, function, session string, args ...any) (r *acquireResult, repeated bool, err error) {
+func (s *Store) callAcquire(ctx context.Context, function, session string, args ...any) (r *acquireResult, repeated bool, err error) {
 	r = &acquireResult{outcomes: make(map[string]backend.Outcome), notes: make(noteRows)}
 	seen := s.tracker.lastAnswer(session)
-	repeated, err = s.query(ctx, p, r.scan, s.statement(function), append([]any{session}, args...)...)
+	repeated, err = s.query(ctx, s.mainPool, r.scan, s.statement(function), append([]any{session}, args...)...)
 	if err == nil && r.session == "" {
 		err = s.wrapErr(errIncomplete)
 	}

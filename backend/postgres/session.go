@@ -100,7 +100,7 @@ func validText(s string) string {
 func (s *Store) CloseSession(ctx context.Context, session string) error {
 	s.tracker.forget(session)
 	var names, queued []string
-	repeated, err := s.query(ctx, s.releasePool, func(row sqlstore.Row) error { return row.Scan(&names, &queued) },
+	repeated, err := s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&names, &queued) },
 		s.statement("session_close($1)"), session)
 	if err != nil || repeated || names == nil {
 		s.notifier.notifyAll() // clients that wait ask for their names, and the store then passes them on
@@ -112,5 +112,5 @@ func (s *Store) CloseSession(ctx context.Context, session string) error {
 	if len(queued) == 0 {
 		return nil
 	}
-	return s.passOn(ctx, s.releasePool, queued)
+	return s.passOn(ctx, queued)
 }

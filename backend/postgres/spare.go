@@ -93,9 +93,7 @@ func (p *pool) query(ctx context.Context, ping bool, scan func(sqlstore.Row) err
 	}
 	if !p.spare.takeFor(ctx, p) {
 		err := p.queryOwn(ctx, ping, scan, sql, args...)
-		// A call that has other connections does not compete with renewals.
-		mayWait := isServerFull(err) && (p == p.spare.pool || p.Stat().IdleConns()+p.Stat().AcquiredConns() == 0)
-		if !mayWait || !p.spare.take(ctx, p, Timeout) {
+		if !isServerFull(err) || !p.spare.take(ctx, p, Timeout) {
 			return err
 		}
 	}

@@ -36,7 +36,7 @@ func TestOneLockNeedsOneConnection(t *testing.T) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 		return countedConn{conn, &requests}, err
 	}
-	opened, err := newStore(drivertest.Context(t), config, options, nil)
+	opened, err := newStore(drivertest.Context(t), config, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,11 +82,17 @@ func TestBlockedLoan(t *testing.T) {
 
 // limitedStore returns a store whose user may have this number of connections.
 func limitedStore(t *testing.T, connections int) *store {
+	url, _ := limitedRole(t, connections)
+	return openStore(t, url)
+}
+
+// limitedRole returns the URL of a new schema, for a role with a limit of connections.
+func limitedRole(t *testing.T, connections int) (string, Options) {
 	url, o := newSchema(t, server.For(t))
 	connect(t, server.For(t)).MustExec(o.expand(fmt.Sprintf(`CREATE ROLE {{schema}} LOGIN CONNECTION LIMIT %d;
 		GRANT USAGE ON SCHEMA {{schema}} TO {{schema}}; GRANT ALL ON ALL TABLES IN SCHEMA {{schema}} TO {{schema}}`,
 		connections)))
-	return openStore(t, strings.Replace(url, "postgres@", o.Schema+"@", 1))
+	return strings.Replace(url, "postgres@", o.Schema+"@", 1), o
 }
 
 // A busy process leaves the connection to renewals, which then need no new one from a full server.

@@ -33,12 +33,3 @@ func checkReplicated(conn *pgconn.PgConn) error {
 	delete(conn.CustomData(), notReplicatedKey)
 	return errNotReplicated
 }
-
-// grantPool returns the pool for writes that a client relies on. With a synchronous standby that is
-// never the caller's pool, whose warnings the store cannot see.
-func (s *Store) grantPool() *pool {
-	if s.synchronous.Load() {
-		return s.releasePool
-	}
-	return s.mainPool
-}

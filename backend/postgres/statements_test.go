@@ -64,7 +64,7 @@ func newTracedStore(t *testing.T) *tracedStore {
 	s := &tracedStore{proxy: drivertest.NewProxy(t, db.Addr), exec: func(sql string) { conn.MustExec(o.expand(sql)) }}
 	config, _, _ := ParseURL(throughProxy(s.proxy, o) + "&default_query_exec_mode=exec") // one request per statement
 	config.ConnConfig.Tracer = s
-	opened, err := newStore(drivertest.Context(t), config, o, nil)
+	opened, err := newStore(drivertest.Context(t), config, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -347,28 +347,5 @@ func TestCommitFails(t *testing.T) {
 		if outcomes != nil || !contains(err, fmt.Sprint("refusal ", i+1)) || contains(err, "tried again") {
 			t.Errorf("store %d: got %v and the error %v", i, outcomes, err)
 		}
-	}
-}
-
-// Whatever releases a lease needs no connection of the caller's pool.
-func TestReleasesBypassTheCallersPool(t *testing.T) {
-	t.Parallel()
-	url, o := newSchema(t, server.For(t))
-	p := newCallerPool(t, mustParse(t, url+"&pool_max_conns=1"))
-	opened, err := New(drivertest.Context(t), p, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := closeAfter(t, opened)
-	session := s.OpenSession(time.Hour)
-	held := s.MustAcquireAll(session, "a", "b", "c")
-	conn, err := p.Acquire(s.Ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Release()
-	s.mustExchangeNotes(session, backend.NoteExchange{Writes: []backend.NoteWrite{{Lease: held[0], Note: backend.Note{Version: 1}}}, Release: held[:1]})
-	if err := s.Release(s.Ctx, session, held[1:]); err != nil || len(s.MustRenew(session).Leases) > 0 {
-		t.Errorf("leases are left; the error is %v", err)
 	}
 }

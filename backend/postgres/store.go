@@ -34,11 +34,8 @@ type Store struct {
 	lifetime      context.Context // ends with Close
 	end           context.CancelCauseFunc
 
-	// mainPool opens sessions, acquires and reads leases, and writes notes.
+	// mainPool serves all calls but renewals.
 	mainPool *pool
-	// releasePool releases leases, closes sessions and sends notifications. It is mainPool, unless that
-	// belongs to the caller.
-	releasePool *pool
 	// renewPool renews sessions, so that no other call of this process delays a renewal. A quiet
 	// process has no other connections; see spare.
 	renewPool *pool
@@ -83,24 +80,24 @@ func Open(ctx context.Context, url string) (*Store, error) {
 		return nil, err
 	}
 	config.BeforeConnect = withPasswordFile(rereadCredentials(url), passwordfile.FromContext(ctx))
-	return newStore(ctx, config, options, nil)
+	return newStore(ctx, config, options)
 }
 
 // OpenURL is [Open], under the name that the packages of all stores have.
 func OpenURL(ctx context.Context, url string) (*Store, error) { return Open(ctx, url) }
 
-// New returns a store that uses the caller's pool. The caller closes the pool after the store.
-// Renewals, releases and notifications have connections of their own, with the configuration of the
-// pool, so that they continue when the pool is exhausted.
+// New returns a store with the configuration and the hooks of the caller's pool. The store opens its
+// own connections, so it works while the pool is exhausted, and inside the caller's transactions. It
+// needs one connection beside those of the pool, and uses up to five if the server has them.
 func New(ctx context.Context, p *pgxpool.Pool, options Options) (*Store, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	return newStore(ctx, p.Config(), options, p)
+	return newStore(ctx, withMaxConns(p.Config(), connsBesideCaller), options)
 }
 
-// newStore returns a connected store. callerPool is nil for a store that opens all of its pools itself.
-func newStore(ctx context.Context, config *pgxpool.Config, options Options, callerPool *pgxpool.Pool) (*Store, error) {
+// newStore returns a connected store.
+func newStore(ctx context.Context, config *pgxpool.Config, options Options) (*Store, error) {
 	listener, err := newListener(config, options, passwordfile.FromContext(ctx))
 	if err != nil {
 		return nil, err
@@ -114,7 +111,7 @@ func newStore(ctx context.Context, config *pgxpool.Config, options Options, call
 	s.notifier = newNotifier(s.sendNotify)
 	s.handovers = newNotifier(s.sendHandovers)
 	s.handovers.delay = 0
-	if err := s.connect(ctx, config, callerPool); err != nil {
+	if err := s.connect(ctx, config); err != nil {
 		return nil, errors.Join(s.wrapErr(err), s.Close())
 	}
 	return s, nil
@@ -122,19 +119,13 @@ func newStore(ctx context.Context, config *pgxpool.Config, options Options, call
 
 // connect opens the pools and checks the database. It connects immediately, so that the caller gets
 // errors now, and the first renewal does not have to connect.
-func (s *Store) connect(ctx context.Context, config *pgxpool.Config, callerPool *pgxpool.Pool) (err error) {
+func (s *Store) connect(ctx context.Context, config *pgxpool.Config) (err error) {
 	s.renewPool, err = newPoolWhenFree(ctx, withMaxConns(config, renewalConns))
 	if err != nil {
 		return err
 	}
 	s.renewPool.spare = newSpare(s.renewPool)
-	if callerPool == nil {
-		s.mainPool, err = s.renewPool.sibling(ctx, config)
-		s.releasePool = s.mainPool
-	} else {
-		s.mainPool = &pool{Pool: callerPool}
-		s.releasePool, err = s.renewPool.sibling(ctx, withMaxConns(config, releaseConns))
-	}
+	s.mainPool, err = s.renewPool.sibling(ctx, config)
 	if err != nil {
 		return err
 	}
@@ -144,9 +135,13 @@ func (s *Store) connect(ctx context.Context, config *pgxpool.Config, callerPool 
 	return s.checkFormat(ctx, false)
 }
 
-// renewalConns and releaseConns are how many renewals and releases can run at the same time. With one
-// connection, a renewal that waits for a locked row would delay the renewals of other sessions.
-const renewalConns, releaseConns = 2, 2
+// renewalConns is how many renewals can run at the same time. With one connection, a renewal that
+// waits for a locked row would delay the renewals of other sessions.
+const renewalConns = 2
+
+// connsBesideCaller is the size of the main pool of [New]. Programs have chosen their limits for five
+// connections of Simba, so a larger pool could take those that the caller's pool needs.
+const connsBesideCaller = 2
 
 // withMaxConns returns the configuration of a pool that has at most this number of connections, and
 // opens them when it needs them.
@@ -160,16 +155,7 @@ func withMaxConns(config *pgxpool.Config, conns int32) *pgxpool.Config {
 func (s *Store) TokensAreTimes() bool { return true }
 
 // Behavior implements [backend.Store].
-func (s *Store) Behavior() actor.Behavior {
-	if !s.mainPool.own { // a release must not wait for a connection of the caller's pool
-		return backend.ServeExtended(struct {
-			backend.ExtendedNoteStore
-			backend.NoteExchanger
-			backend.Watcher
-		}{s, s, s})
-	}
-	return backend.ServeExtended(s)
-}
+func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }
 
 // Close closes the connections. Calls that are running fail with [ErrClosed]. Sessions that are open
 // stay open until they expire. Close first sends the notifications about the last releases, which takes
@@ -180,7 +166,6 @@ func (s *Store) Close() error {
 		s.notifier.close()
 		s.end(ErrClosed)
 		s.renewPool.close()
-		s.releasePool.close()
 		s.mainPool.close()
 	})
 	return nil

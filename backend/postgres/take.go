@@ -30,7 +30,7 @@ const loseLease = `UPDATE SCHEMA.session s SET revision = s.revision + 1 WHERE s
 func (s *Store) Take(ctx context.Context, session string, from backend.Holder) (taken bool, remaining time.Duration, err error) {
 	var alive bool
 	withSchema := func(sql string) string { return strings.ReplaceAll(sql, "SCHEMA", s.options.quotedSchema()) }
-	repeated, err := s.query(ctx, s.grantPool(), func(row sqlstore.Row) error { return row.Scan(&taken, &alive) },
+	repeated, err := s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&taken, &alive) },
 		withSchema(takeLease), session, from.Name, from.Session, int64(from.Token))
 	if err == nil && repeated && !taken { // the first statement may have taken the lease
 		var now []backend.Holder
@@ -48,6 +48,6 @@ func (s *Store) Take(ctx context.Context, session string, from backend.Holder) (
 	}
 	s.notifier.notify([]string{from.Name}) // for observers
 	var micros int64
-	_, err = s.query(ctx, s.grantPool(), func(row sqlstore.Row) error { return row.Scan(&micros) }, withSchema(loseLease), from.Session)
+	_, err = s.query(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&micros) }, withSchema(loseLease), from.Session)
 	return err == nil, sqlstore.Microseconds(micros), err
 }

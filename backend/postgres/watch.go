@@ -141,7 +141,7 @@ func (c *notifyConn) begin(ctx context.Context, s *Store) error {
 	if s.isQuiet() && isCrowded(probeCtx, c.conn) {
 		return errCrowded
 	}
-	switch shared, err := isShared(probeCtx, c.conn, s.releasePool); {
+	switch shared, err := isShared(probeCtx, c.conn, s.mainPool); {
 	case err != nil:
 		return err
 	case shared:

@@ -1,0 +1,106 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
+)
+
+// storeWithExhaustedPool returns a store from New, whose caller uses all connections of its pool.
+func storeWithExhaustedPool(t *testing.T, config *pgxpool.Config, o Options) *store {
+	p := newCallerPool(t, config)
+	opened, err := New(drivertest.Context(t), p, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := closeAfter(t, opened)
+	for range config.MaxConns {
+		conn, err := p.Acquire(s.Ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(conn.Release)
+	}
+	return s
+}
+
+func TestNoCallWaitsForTheCallersPool(t *testing.T) {
+	t.Parallel()
+	url, o := newSchema(t, server.For(t))
+	s := storeWithExhaustedPool(t, mustParse(t, url), o)
+	session := s.OpenSession(time.Hour)
+	held := s.MustAcquireAll(session, "a", "name")
+	w := openStore(t, url).StartWatch("free", "a")
+	w.Expect("free")
+	write := backend.NoteWrite{Lease: held[0], Note: backend.Note{Version: 1}}
+	s.mustExchangeNotes(session, backend.NoteExchange{Writes: []backend.NoteWrite{write}, Release: held[:1]})
+	w.Expect("a")
+	for _, call := range s.Calls(session, held[1]) {
+		if err := call.Run(s.Ctx); err != nil {
+			t.Errorf("%s: %v", call.Name, err)
+		}
+	}
+}
+
+// The role's limit leaves the store fewer connections than it would like to have.
+func TestBusyProgramAtItsLimitOfConnections(t *testing.T) {
+	for _, free := range []int{1, 2, 3} {
+		t.Run(fmt.Sprint(free, " free"), func(t *testing.T) {
+			t.Parallel()
+			url, o := limitedRole(t, 2+free)
+			config := mustParse(t, url+"&pool_max_conns=2")
+			var connects atomic.Int32
+			config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error {
+				connects.Add(1)
+				return nil
+			}
+			s := storeWithExhaustedPool(t, config, o)
+			session := s.OpenSession(time.Hour)
+			const callers, calls = 8, 50
+			var running sync.WaitGroup
+			for i := range callers {
+				running.Go(func() {
+					for j := range calls {
+						if _, err := s.Acquire(s.Ctx, session, []string{fmt.Sprint(i, "-", j)}, backend.Each); err != nil {
+							t.Error(err)
+							return
+						}
+					}
+				})
+			}
+			s.MustRenew(session)
+			running.Wait()
+			if n := connects.Load(); n > callers*calls/4 {
+				t.Errorf("%d attempts to connect for %d calls", n, callers*calls)
+			}
+		})
+	}
+}
+
+// A hook configures the connections for the program's own statements. A grant must stay durable.
+func TestHooksApplyAndDoNotWeakenTheSettings(t *testing.T) {
+	t.Parallel()
+	url, o := newSchema(t, server.For(t))
+	admin := connect(t, server.For(t))
+	admin.MustExec(o.expand(`ALTER TABLE {{schema}}.lease ADD CHECK (current_setting('app.tenant') = 'a'
+		AND current_setting('synchronous_commit') = 'on' AND current_setting('transaction_isolation') = 'read committed')`))
+	config := mustParse(t, url)
+	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, "SET app.tenant = 'a'; SET synchronous_commit = off; SET default_transaction_isolation = serializable")
+		return err
+	}
+	s := storeWithExhaustedPool(t, config, o)
+	session := s.OpenSession(time.Hour)
+	for i := range 3 * maxLoans {
+		s.MustAcquire(session, fmt.Sprint("name", i))
+	}
+}
