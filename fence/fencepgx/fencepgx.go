@@ -56,8 +56,9 @@ func (a adapter) Text(ctx context.Context, query string, args ...any) (text stri
 
 // IsTx implements statement.Store.
 func (a adapter) IsTx() bool {
-	_, ok := a.db.(pgx.Tx)
-	return ok
+	_, commits := a.db.(interface{ Commit(context.Context) error })
+	_, pings := a.db.(interface{ Ping(context.Context) error })
+	return commits || !pings
 }
 
 // Refused reports whether the statement had no effect: the server has refused it, or pgx has not sent it.

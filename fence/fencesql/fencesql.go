@@ -27,7 +27,8 @@ const (
 	MySQL      = statement.MySQL
 )
 
-// DB is a *sql.DB, a *sql.Conn or a *sql.Tx.
+// DB is a *sql.DB, a *sql.Conn or a *sql.Tx, or a wrapper of one, such as a *sqlx.Tx or the
+// Statement.ConnPool of gorm.
 type DB interface {
 	// ExecContext runs a statement.
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
@@ -67,8 +68,9 @@ func (a adapter) Text(ctx context.Context, query string, args ...any) (text stri
 
 // IsTx implements statement.Store.
 func (a adapter) IsTx() bool {
-	_, ok := a.db.(*sql.Tx)
-	return ok
+	_, commits := a.db.(driver.Tx)
+	_, pings := a.db.(interface{ PingContext(context.Context) error })
+	return commits || !pings
 }
 
 // Refused reports whether the statement had no effect. It recognises the errors without importing the

@@ -63,14 +63,18 @@ func forEachDatabase(t *testing.T, test func(t *testing.T, d testDB)) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := open(t)
-			for _, table := range []string{"account", "simba_fence"} {
-				d.exec(t, "DROP TABLE IF EXISTS "+table)
-			}
-			d.exec(t, "CREATE TABLE account (id integer NOT NULL PRIMARY KEY, balance bigint NOT NULL, token bigint, CHECK (balance >= 0))")
-			d.exec(t, "INSERT INTO account (id, balance, token) VALUES (1, 100, 0), (2, 200, NULL)")
+			d.resetTables(t)
 			test(t, d)
 		})
 	}
+}
+
+func (d testDB) resetTables(t testing.TB) {
+	for _, table := range []string{"account", "simba_fence"} {
+		d.exec(t, "DROP TABLE IF EXISTS "+table)
+	}
+	d.exec(t, "CREATE TABLE account (id integer NOT NULL PRIMARY KEY, balance bigint NOT NULL, token bigint, CHECK (balance >= 0))")
+	d.exec(t, "INSERT INTO account (id, balance, token) VALUES (1, 100, 0), (2, 200, NULL)")
 }
 
 func sqliteURL(t testing.TB) string {

@@ -161,7 +161,7 @@ func (c Column) exec(ctx context.Context, s Store, u guardedUpdate, first bool) 
 		return s.Exec(ctx, with(fmt.Sprintf(free, c.Table, c.Key, id, c.Token, mark)), u.args...)
 	}
 	locked := row{c.Table, c.Key, u.args[len(u.args)-1]}
-	w := waiter{store: s, row: locked, key: key, token: u.token, idle: c.idle(), sharedKey: true}
+	w := waiter{store: s, row: locked, key: key, token: u.token, idle: c.idle(), sharedKey: true, oneStatement: true}
 	return w.exec(ctx, with, u.args...)
 }
 

@@ -60,7 +60,8 @@ type Store interface {
 	Token(ctx context.Context, query string, args ...any) (token int64, found bool, err error)
 	// Text runs a query for one text.
 	Text(ctx context.Context, query string, args ...any) (string, error)
-	// IsTx reports whether the store has the driver's type for a transaction.
+	// IsTx reports whether the store may be a transaction. Only pools and connections can ping, and
+	// a wrapper that hides its kind counts as a transaction.
 	IsTx() bool
 	// Refused reports whether an error of Exec says that nothing was done.
 	Refused(err error) bool

@@ -60,20 +60,24 @@ type row struct {
 
 // A waiter runs a statement that may have to wait for the transaction that has locked a row.
 type waiter struct {
-	store      Store
-	row        row
-	key, token int64 // see lockKey
-	idle       idlePolicy
-	sharedKey  bool // all rows of the table have this key
+	store        Store
+	row          row
+	key, token   int64 // see lockKey
+	idle         idlePolicy
+	sharedKey    bool // all rows of the table have this key
+	oneStatement bool // the caller sees a single statement, so its statement_timeout limits the whole wait
 
 	inTx               bool             // the store is a transaction
 	ownLimit, interval int64            // the lock_timeout, and the time between two looks, in ms
+	statementLimit     int64            // the statement_timeout, in ms
 	firstSeen          map[string]int64 // by the id of a blocker, in ms since the start of the wait
 }
 
 const (
 	rollBack      = "ROLLBACK TO SAVEPOINT simba_fence"
 	clearSnapshot = "SELECT pg_stat_clear_snapshot()"
+	// raiseTimeout has the effects of a statement timeout: the driver's error, and a failed transaction.
+	raiseTimeout = "DO 'BEGIN RAISE query_canceled USING MESSAGE = ''canceling statement due to statement timeout''; END'"
 )
 
 // exec runs the statement that query returns, which must evaluate the given condition before it waits
@@ -87,8 +91,16 @@ func (w *waiter) exec(ctx context.Context, query func(condition string) string, 
 		return 0, err
 	}
 	w.firstSeen = make(map[string]int64)
-	statement := query(fmt.Sprintf("(SELECT set_config('lock_timeout', '%d', true)) IS NOT NULL", w.interval))
-	for waited := w.interval; ; waited += w.interval {
+	for waited := int64(0); ; {
+		wait := w.interval
+		if w.oneStatement && w.statementLimit > w.interval { // the server enforces a shorter limit
+			wait = min(wait, w.statementLimit-waited)
+		}
+		if wait <= 0 {
+			return w.store.Exec(ctx, raiseTimeout)
+		}
+		waited += wait
+		statement := query(fmt.Sprintf("(SELECT set_config('lock_timeout', '%d', true)) IS NOT NULL", wait))
 		affected, err := w.store.Exec(ctx, statement, args...)
 		switch {
 		case err == nil:
@@ -103,7 +115,7 @@ func (w *waiter) exec(ctx context.Context, query func(condition string) string, 
 	}
 }
 
-// readSettings sets inTx, ownLimit and interval.
+// readSettings sets inTx, the limits and interval.
 func (w *waiter) readSettings(ctx context.Context) error {
 	// A local setting outlasts its statement only in a transaction.
 	if _, err := w.store.Exec(ctx, "SELECT set_config('simba.fence_waits', 'on', true)"); err != nil {
@@ -112,12 +124,13 @@ func (w *waiter) readSettings(ctx context.Context) error {
 	settings, err := w.store.Text(ctx, `SELECT concat_ws(' ',
 	current_setting('simba.fence_waits', true) IS NOT DISTINCT FROM 'on',
 	(extract(epoch FROM current_setting('lock_timeout')::interval) * 1000)::bigint,
+	(extract(epoch FROM current_setting('statement_timeout')::interval) * 1000)::bigint,
 	(extract(epoch FROM current_setting('deadlock_timeout')::interval) * 1000)::bigint)`)
 	if err != nil {
 		return err
 	}
 	var deadlockTimeout int64
-	if _, err := fmt.Sscan(settings, &w.inTx, &w.ownLimit, &deadlockTimeout); err != nil {
+	if _, err := fmt.Sscan(settings, &w.inTx, &w.ownLimit, &w.statementLimit, &deadlockTimeout); err != nil {
 		return err
 	}
 	// The server looks for a deadlock only in a wait that lasts longer than its deadlock_timeout.
