@@ -86,6 +86,9 @@ type Config struct {
 	Descendants Descendants
 	// SpareAfterFailure lets the same processes live on after any normal exit as after exit code 0.
 	SpareAfterFailure bool
+	// SpareDaemons lets the processes with a separate session outlive an exit code other than 0. It
+	// suits a command whose failed work is not repeated.
+	SpareDaemons bool
 	// Will is the argument for the function of [OnDeath]. If it is empty, this guard does not call it.
 	Will []byte
 }
@@ -114,6 +117,7 @@ type Process struct {
 	remaining func() time.Duration
 
 	spareAfterFailure bool
+	spareDaemons      bool
 
 	descendants Descendants
 	awaited     chan struct{} // closed when the wait for the descendants is over; nil if there is none
@@ -162,6 +166,7 @@ func Start(ctx context.Context, cfg Config) (*Process, error) {
 		stop: make(chan struct{}), kill: make(chan struct{}), done: make(chan struct{}),
 	}
 	p.descendants, p.spareAfterFailure = cfg.Descendants, cfg.SpareAfterFailure
+	p.spareDaemons = cfg.SpareDaemons
 	if p.descendants.awaited() {
 		p.awaited = make(chan struct{})
 	}
@@ -257,9 +262,7 @@ func (p *Process) supervise() {
 		p.waitUntilGone(time.After(min(p.grace/2, detachTime)), p.kill)
 	}
 	if normal && p.group.exit().Code != 0 && !p.spareAfterFailure {
-		// Failed work is repeated, so a process that lives on would overlap with the next run.
-		p.ending.StoppedDaemons = p.group.daemons()
-		p.group.spare(AwaitAll)
+		p.includeWorkers()
 	}
 	if byItself {
 		p.examineEnding(settled)

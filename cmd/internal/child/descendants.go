@@ -4,7 +4,8 @@ import "time"
 
 // Descendants says what happens to the processes that a command leaves behind when it exits
 // normally. If it is stopped, or a signal ends it, all of them are stopped. After an exit code
-// other than 0, those that would live on are stopped too; see [Config.SpareAfterFailure].
+// other than 0, those that would live on are stopped too; see [Config.SpareDaemons] and
+// [Config.SpareAfterFailure].
 type Descendants int
 
 const (
@@ -40,6 +41,18 @@ func (p *Process) awaitDescendants() bool {
 		return false
 	}
 	return true
+}
+
+// includeWorkers adds to the processes that have to end after a failure, because they would overlap
+// with the next run.
+func (p *Process) includeWorkers() {
+	outside := p.group.daemons()
+	if p.spareDaemons && !p.cutShort {
+		p.group.spare(StopSession)
+	} else {
+		p.group.spare(AwaitAll)
+	}
+	p.ending.StoppedDaemons = max(outside-p.group.daemons(), 0)
 }
 
 // descendantsEnded looks twice, because one look can miss a process whose parent is just exiting.

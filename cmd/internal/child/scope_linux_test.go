@@ -70,13 +70,14 @@ func signalGuard(t *testing.T, p *Process, sig syscall.Signal) {
 	})
 }
 
-// TestWhichProcessesEnd: a daemon survives a failure only with SpareAfterFailure, and only after a
+// TestWhichProcessesEnd: a daemon survives a failure only if the Config says so, and only after a
 // normal exit. A nested guard is not asked, but killed.
 func TestWhichProcessesEnd(t *testing.T) {
 	for how, want := range map[string]Ending{
 		"exit":      {Leftovers: 1, Daemons: 3},
 		"strict":    {Leftovers: 3, Daemons: 1},
 		"failure":   {Leftovers: 4, StoppedDaemons: 3},
+		"no retry":  {Leftovers: 3, Daemons: 1, StoppedDaemons: 2},
 		"crash":     {Leftovers: 4},
 		"interrupt": {Leftovers: 4, Signal: syscall.SIGINT},
 		"stop":      {},
@@ -84,7 +85,8 @@ func TestWhichProcessesEnd(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			in, input := newPipe(t)
 			cfg := Config{Grace: time.Hour, Stdin: in.f, Descendants: map[string]Descendants{"strict": StopSession}[how]}
-			cfg.SpareAfterFailure = how != "failure"
+			cfg.SpareAfterFailure = how != "failure" && how != "no retry"
+			cfg.SpareDaemons = how != "failure"
 			p, out := start(t, cfg, "trap '' USR1; "+workers("group", "session", "daemon", "nested")+"read line; exit 1")
 			pids := out.ready(4)
 			p.Signal(syscall.SIGUSR1)
@@ -97,7 +99,7 @@ func TestWhichProcessesEnd(t *testing.T) {
 			case "interrupt":
 				signalGuard(t, p, syscall.SIGINT)
 				fallthrough
-			case "exit", "strict", "failure":
+			case "exit", "strict", "failure", "no retry":
 				input.Close()
 			case "stop":
 				go p.Stop(context.Background())

@@ -19,22 +19,28 @@ exit 1`
 func TestDaemonOfAFailedCommand(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	for command, args := range map[string]string{
-		"run":      "x -- sh script",
-		"lock":     "x -- sh script",
-		"once":     "x --key k -- sh script",
-		"schedule": "x --rate 24h -- sh script",
-		"share":    "x --partitions 1 -- sh script",
-		"cron":     "crontab",
+	for name, tt := range map[string]struct {
+		args     string
+		repeated bool
+	}{
+		"run":              {"run x -- sh script", true},
+		"lock":             {"lock x -- sh script", false},
+		"once":             {"once x --key k -- sh script", true},
+		"schedule":         {"schedule x --rate 24h -- sh script", false},
+		"retried schedule": {"schedule x --rate 24h --attempts 2 -- sh script", true},
+		"share":            {"share x --partitions 1 -- sh script", true},
+		"cron":             {"cron crontab", false},
+		"retried cron":     {"cron retried", true},
 	} {
-		for flag, warning := range map[string]string{
-			"":                      "use --spare-after-failure",
-			"--spare-after-failure": "run on without the lease",
-		} {
-			t.Run(command+flag, func(t *testing.T) {
+		command, args, _ := strings.Cut(tt.args, " ")
+		for _, flag := range []string{"", "--spare-after-failure"} {
+			lives := flag != "" || !tt.repeated
+			warning := map[bool]string{true: "run on without the lease", false: "use --spare-after-failure"}[lives]
+			t.Run(name+flag, func(t *testing.T) {
 				w := newTestEnv(t)
 				crontab := "HOME=" + w.home + "\n@every 1s sh script\n"
-				for name, text := range map[string]string{"script": failsWithDaemon, "crontab": crontab} {
+				retried := strings.Replace(crontab, "@every", "# simba: attempts=2\n@every", 1)
+				for name, text := range map[string]string{"script": failsWithDaemon, "crontab": crontab, "retried": retried} {
 					if err := os.WriteFile(w.path(name), []byte(text), 0o600); err != nil {
 						t.Fatal(err)
 					}
@@ -42,7 +48,7 @@ func TestDaemonOfAFailedCommand(t *testing.T) {
 				p := w.start(strings.Fields(command + " " + flag + " " + args)...)
 				w.waitFor("a warning", func() bool { return strings.Contains(p.stderr.String(), "processes=") })
 				pid := must(strconv.Atoi(strings.TrimSpace(string(must(os.ReadFile(w.path("daemon")))))))
-				expectEqual(t, "the daemon lives", syscall.Kill(pid, syscall.SIGKILL) == nil, flag != "")
+				expectEqual(t, "the daemon lives", syscall.Kill(pid, syscall.SIGKILL) == nil, lives)
 				if log := p.stderr.String(); !strings.Contains(log, warning) {
 					t.Errorf("got the log %q, want %q", log, warning)
 				}

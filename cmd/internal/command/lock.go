@@ -91,7 +91,7 @@ func (a *app) lock(ctx context.Context, name string, cmd []string, f *lockFlags)
 	if err != nil {
 		return err
 	}
-	r := a.newRunner(c, f.grace, runner.Job{Kind: runner.Lock, Args: cmd})
+	r := a.newRunner(c, f.grace, runner.Job{Kind: runner.Lock, Args: cmd, NoRetry: true})
 	err = a.runLocked(ctx, c, r, name, f)
 	if closing := c.disconnect(a.signals); closing != nil {
 		a.global.logger().Warn("simba: the lock was not released and remains held until it expires", "name", name, "err", closing)

@@ -216,6 +216,7 @@ func (a *app) schedule(ctx context.Context, name string, cmd []string, f *schedu
 		return err
 	}
 	job := runner.Job{Args: cmd, Drains: f.drain.duration > 0, Interval: time.Duration(max(f.every, f.rate))}
+	job.NoRetry = f.attempts <= 1
 	r := &scheduleRunner{
 		Runner:      a.newRunner(c, f.grace, job),
 		interrupted: make(chan struct{}),

@@ -27,6 +27,7 @@ type Launch struct {
 	Tick simba.Tick
 
 	args, env             []string
+	retried               bool // a failed run is repeated
 	dir                   string
 	user                  *child.User
 	stdin, stdout, stderr *os.File
@@ -51,6 +52,7 @@ func (l *Launch) Apply(c *child.Config) {
 	c.Env, c.OwnEnv = slices.Concat(l.env, c.Env), true
 	c.Stdin, c.Stdout, c.Stderr = l.stdin, l.stdout, l.stderr
 	c.NoTerminal = true
+	c.SpareDaemons = !l.retried
 	c.Descendants = child.AwaitSession // cron does not stop the x of "x &"
 }
 
@@ -92,6 +94,7 @@ func (t *Table) launchAs(a *account, j *crontab.Job) *Launch {
 	variables["SHELL"], variables["LOGNAME"] = shellOf(j), a.name
 
 	l := &Launch{args: []string{shellOf(j), "-c", j.Command}, dir: variables["HOME"], user: a.user}
+	l.retried = j.Options.Attempts > 1
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		l.env = append(l.env, name+"="+variables[name])
 	}

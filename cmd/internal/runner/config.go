@@ -31,6 +31,7 @@ type Job struct {
 	Stdin    *os.File      // of CMD, nil for that of simba
 	Drains   bool          // simba does not stop CMD after a signal
 	Interval time.Duration // between the runs of a schedule, or zero
+	NoRetry  bool          // the work of a failed run is not repeated, so its daemons may live on
 }
 
 // Config configures a [Runner].

@@ -83,6 +83,7 @@ func (r *Runner) RunWith(ctx context.Context, t *simba.Term, prepare func(*child
 	config := child.Config{
 		Args: r.Args, Env: append(environment(t), env...), Stdin: r.Stdin, Grace: r.Grace, Remaining: limit.remaining, Settle: r.settle,
 		Will: r.Will(t), Stderr: stderr, Descendants: r.Descendants, SpareAfterFailure: r.SpareAfterFailure,
+		SpareDaemons: r.NoRetry,
 	}
 	if prepare != nil {
 		prepare(&config)
