@@ -1,9 +1,11 @@
 // Service relays an outbox on one of the replicas that use the store in SIMBA_STORE, while the others
-// stand by. It is the program of docs/recipes/one-instance.md and docs/recipes/kubernetes.md.
+// stand by. All replicas serve requests, even while that store is down. It is the program of
+// docs/recipes/one-instance.md and docs/recipes/kubernetes.md.
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -11,10 +13,12 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	_ "github.com/simba-go/simba/backend/postgres"
 	"github.com/simba-go/simba/backend/registry"
 	_ "github.com/simba-go/simba/backend/sqlite"
@@ -22,9 +26,9 @@ import (
 )
 
 func main() {
-	address := flag.String("http", "127.0.0.1:0", "the address of the status page and the probes")
+	address := flag.String("http", "127.0.0.1:0", "the address of the service, the status page and the probes")
 	flag.Parse()
-	if err := run(*address); err != nil {
+	if err := run(*address); err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }
@@ -32,7 +36,19 @@ func main() {
 func run(address string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	store, err := registry.Open(ctx, os.Getenv("SIMBA_STORE"))
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	var routes atomic.Pointer[http.ServeMux]
+	routes.Store(routesWhileConnecting())
+	// The server runs until the process exits, so that the probes answer during Close.
+	go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		routes.Load().ServeHTTP(w, r)
+	}))
+	fmt.Printf("serving at http://%s\n", listener.Addr())
+
+	store, err := openStore(ctx, os.Getenv("SIMBA_STORE"))
 	if err != nil {
 		return err
 	}
@@ -50,18 +66,47 @@ func run(address string) error {
 		return err
 	}
 
-	mux := http.NewServeMux()
+	mux := serviceRoutes()
 	mux.Handle("/livez", status.Live(client))
 	mux.Handle("/readyz", status.Ready(client))
 	mux.Handle("/leases", status.Page(client))
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		return err
-	}
-	go http.Serve(listener, mux) // until the process exits, so that the probes answer during Close
+	routes.Store(mux)
 	fmt.Printf("status page at http://%s/leases\n", listener.Addr())
 	<-ctx.Done()
 	return nil
+}
+
+// serviceRoutes has the requests that need no lease.
+func serviceRoutes() *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello") })
+	return mux
+}
+
+// routesWhileConnecting reports the process as alive, because a restart would not bring the store back.
+func routesWhileConnecting() *http.ServeMux {
+	mux := serviceRoutes()
+	mux.HandleFunc("/livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "connecting to the store", http.StatusServiceUnavailable)
+	})
+	return mux
+}
+
+// openStore tries until the store answers or ctx is done. An invalid URL is an immediate error.
+func openStore(ctx context.Context, url string) (registry.Store, error) {
+	for pause := 250 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
+		store, err := registry.Open(ctx, url)
+		if err == nil || errors.Is(err, backend.ErrURL) {
+			return store, err
+		}
+		log.Printf("waiting for the store: %v", err)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // relay runs while this process leads.

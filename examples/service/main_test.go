@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -59,4 +60,28 @@ func TestStandbyIsReadyAndTakesOver(t *testing.T) {
 	if second := awaitToken(standby); second <= first {
 		t.Errorf("the token %d follows %d", second, first)
 	}
+}
+
+func TestServesBeforeItsStoreIsUp(t *testing.T) {
+	volume := filepath.Join(t.TempDir(), "volume")
+	if err := os.WriteFile(volume, nil, 0o600); err != nil { // no folder can have this name yet
+		t.Fatal(err)
+	}
+	t.Setenv("SIMBA_STORE", "sqlite:"+filepath.Join(volume, "leases.db"))
+	p := testprocess.Start(t, testprocess.Self(roleVariable+"=1"))
+	server := strings.TrimSpace(p.SkipTo("serving at "))
+	for path, want := range map[string]int{"/": 200, "/livez": 200, "/readyz": 503} {
+		answer, err := http.Get(server + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		if answer.StatusCode != want {
+			t.Errorf("%s: got %s, want %d", path, answer.Status, want)
+		}
+	}
+	if err := errors.Join(os.Remove(volume), os.MkdirAll(volume, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	p.SkipTo("active with token ")
 }
