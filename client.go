@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/eventlog"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/internal/liveness"
 	"github.com/simba-go/simba/observe"
@@ -55,6 +56,9 @@ type Client struct {
 	closeGrace time.Duration // how long Close waits with a cancelled context; set by closeOnce
 	closed     chan struct{} // closed when the client has closed
 
+	closeDeadline time.Time    // of the first Close, or zero; set by closeOnce
+	interruptions atomic.Int64 // of work under locks, which Close has made or may still make
+
 	members  members   // of all groups
 	spreader actor.Ref // of all groups
 	permits  actor.Ref // of all semaphores and read-write locks
@@ -64,12 +68,17 @@ type Client struct {
 	summarizer actor.Ref   // of the results of Once and of tasks
 	summarized atomic.Bool // the summarizer has received one
 
+	stops    actor.Ref   // see [job.NewStops]
+	hasStops atomic.Bool // the program has stopped a schedule
+
 	reporters atomic.Int64 // see [schedule.Config]
+	budget    job.Budget   // of those reporters
 
 	mu       sync.Mutex              // also guards life
 	services services                // the elections and groups among the resources
 	keys     map[nameAndKey]*keyTurn // for which calls of Once are under way
 	locks    map[string]*Locks       // the latest lock of each name that was acquired
+	tries    map[string]*sharedTry   // the attempts of TryLock; nil unless a further call waits
 
 	otherSchedules atomic.Value // see access.Parts.ShowSchedules
 }

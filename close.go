@@ -6,9 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/session"
-	"github.com/simba-go/simba/term"
 )
 
 // Close hands over the client's work, and frees all its leases. It has two phases:
@@ -23,8 +21,9 @@ import (
 // it may make new calls, from any goroutine that has its context. It cannot start an election, a
 // schedule or a group. All other calls fail with [ErrClosed] from the start, including those that wait.
 //
-// The context of a lock is cancelled with the function whose context was passed to take it. For other
-// locks, that happens half a renew interval after the last drain, unless they are released by then.
+// Work that watches only the context of a lock gets time to finish. Close cancels that context 5 s
+// (with the default timing) after the function whose context was passed to take the lock. For other
+// locks, that time counts from the last drain. A deadline of ctx shortens or extends the time.
 //
 // Close returns nil when all of that is done, all callbacks and tasks have returned, and the logger and
 // the functions for events have received all events. It waits for a function that ignores its cancelled
@@ -36,26 +35,43 @@ import (
 // work, so that a deferred Close frees all leases even when SIGTERM has cancelled ctx. If that is not
 // enough, Close returns an error that matches the cause of ctx, and the work continues; call Close again
 // to wait for it. The last results of schedules that are not durable may add a second to that wait.
+// A recent [Schedule.Stop] may add two more, and work under the context of a lock adds its time.
 // From within a callback, a task or a function under a lock, Close starts the work and returns nil.
 func (c *Client) Close(ctx context.Context) error {
-	c.startClosing()
+	deadline, _ := ctx.Deadline()
+	if !deadline.After(time.Now()) {
+		deadline = time.Time{} // see await
+	}
+	c.startClosingUntil(deadline)
 	if c.callers.InCallback(ctx) {
 		return nil
 	}
-	if _, ok := await(ctx, c.closed, c.closeGrace); !ok {
+	_, closed := await(ctx, c.closed, c.closeGrace)
+	if !closed && c.interruptions.Load() > 0 && (deadline.IsZero() || deadline.After(time.Now())) {
+		_, closed = await(ctx, c.closed, c.lockPatience())
+	}
+	if !closed {
 		return inProgress(ctx, "closing the client")
 	}
 	return nil
 }
 
-// startClosing refuses the callers outside of functions, fixes the times of Close, and starts its work.
-func (c *Client) startClosing() {
+// startClosing starts the work of a Close without a deadline.
+func (c *Client) startClosing() { c.startClosingUntil(time.Time{}) }
+
+// startClosingUntil refuses the callers outside of functions, fixes the times of Close, and starts its
+// work. The deadline may be zero.
+func (c *Client) startClosingUntil(deadline time.Time) {
 	c.closeOnce.Do(func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
+		c.closeDeadline = deadline
 		last := c.params.RenewInterval
 		if c.reporters.Load() > 0 { // schedules that are not durable write their last results first
 			last += min(last, time.Second)
+		}
+		if c.hasStops.Load() {
+			last += maxFlushTime
 		}
 		c.closeGrace = c.life.BeginClosing() + last
 		c.interruptLocks()
@@ -67,6 +83,7 @@ func (c *Client) startClosing() {
 func (c *Client) shutDown() {
 	defer close(c.closed)
 	ended := c.life.EndAll(max(c.params.Lease, c.SessionSnapshot().Granted))
+	c.flushStops()
 	c.flushSummaries(context.Background())
 	// If the store does not answer, the session gives up when it would have expired anyway.
 	if _, err := c.ask(context.Background(), c.session, session.Close{}); err == nil {
@@ -91,73 +108,26 @@ func (c *Client) discard() {
 	c.Close(ctx)
 }
 
+// maxFlushTime limits the wait for records that only inform operators.
+const maxFlushTime = 2 * time.Second
+
+// flushStops brings back the jobs that the program has stopped as part of this shutdown.
+func (c *Client) flushStops() {
+	if !c.hasStops.Load() || c.view.Load().State != session.Live {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), maxFlushTime)
+	defer cancel()
+	_, _ = actor.Ask(ctx, c.stops, job.Flush{})
+}
+
 // flushSummaries writes the last results of Once, tasks and groups. It does not wait long
 // for a store that fails.
 func (c *Client) flushSummaries(ctx context.Context) {
 	if !c.summarized.Load() || c.view.Load().State != session.Live {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(c.params.RenewInterval/2, 2*time.Second))
+	ctx, cancel := context.WithTimeout(ctx, min(c.params.RenewInterval/2, maxFlushTime))
 	defer cancel()
 	_, _ = actor.Ask(ctx, c.summarizer, job.Flush{})
-}
-
-// Work may watch nothing but the context of a lock, which Close releases only after that work has
-// returned. So Close cancels that context first. The callers of these methods hold the client's mutex.
-
-// interruptWith cancels the contexts of l when the function that has taken it is cancelled.
-func (l *Locks) interruptWith(f *lifecycle.Function) {
-	afterFuncUntil(f, l.terms[0].engine().Context(), func() {
-		l.client.mu.Lock()
-		defer l.client.mu.Unlock()
-		if !f.HasReturned() {
-			l.interrupt()
-		}
-	})
-}
-
-// interruptIfClosing is for a lock that a call with ctx has just acquired. It spares a lock that a
-// cancelled function takes for its cleanup.
-func (l *Locks) interruptIfClosing(ctx context.Context) {
-	if l.client.life.Closing.Err() == nil {
-		return
-	}
-	if f := l.client.life.FunctionOf(ctx); f.IsActive() && (f.Err() == nil || ctx.Err() != nil) {
-		l.interruptWith(f)
-	}
-}
-
-// interruptLocks plans the cancellation for the locks that are held when Close begins. Any function
-// may depend on a lock whose call had no function's context, so those come after all drains.
-func (c *Client) interruptLocks() {
-	var others []*Locks
-	for r, from := range c.life.All() {
-		switch l, ok := r.(*Locks); {
-		case !ok || !l.isHeldWithoutFunction():
-		case from.Function.IsActive():
-			l.interruptWith(from.Function)
-		default:
-			others = append(others, l)
-		}
-	}
-	if len(others) == 0 {
-		return
-	}
-	c.running.Go(func() {
-		if c.life.AwaitDrains(c.life.Stopped, c.params.RenewInterval/2) {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			for _, l := range others {
-				l.interrupt()
-			}
-		}
-	})
-}
-
-func (l *Locks) interrupt() {
-	if l.isHeldWithoutFunction() {
-		for _, t := range l.terms {
-			term.Interrupt(t.engine(), ErrHandover)
-		}
-	}
 }

@@ -2,7 +2,6 @@ package simba
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -144,18 +143,6 @@ func (c *Client) abandonEnded(names []string) {
 // [ErrClosed] and [ErrInline].
 func (c *Client) Lock(ctx context.Context, name string) (*Lock, error) {
 	return firstLock(c.acquire(ctx, lock.Acquire{}, c.newLocks(name)))
-}
-
-// errNoAnswer is the Cause in the error of TryLock when the store is slow or unavailable.
-var errNoAnswer = errors.New("the store did not answer within a renew interval")
-
-// TryLock tries once. If another client holds name, or another lock or election of this client uses it,
-// the error is a [*HeldError]. If the store does not answer within a renew interval, it is a
-// [*NotAcquiredError]. Other errors are those of [Client.Lock].
-func (c *Client) TryLock(ctx context.Context, name string) (*Lock, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.params.RenewInterval, errNoAnswer)
-	defer cancel()
-	return firstLock(c.acquire(ctx, lock.Acquire{Once: true}, c.newLocks(name)))
 }
 
 func firstLock(l *Locks, err error) (*Lock, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/assembly"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 )
@@ -320,7 +321,8 @@ func (s *Schedule) part(plan *schedule.Plan) *assembly.Schedule {
 	c := s.election.client
 	return &assembly.Schedule{
 		Plan: plan, Wall: schedule.WallClock, View: &s.view, Progress: &s.progress, Permits: c.permits,
-		Label: c.label, Reporters: &c.reporters, ExtendedNotes: func() bool { return c.view.Load().ExtendedNotes },
+		Label: c.label, Reporters: &c.reporters, Budget: &c.budget,
+		ExtendedNotes: func() bool { return c.view.Load().ExtendedNotes },
 		Spawn: func(name string, behavior actor.Behavior) actor.Ref {
 			s.ref = c.system.Spawn(name, behavior)
 			return s.ref
@@ -342,9 +344,13 @@ func (s *Schedule) Done() <-chan struct{} { return s.election.Done() }
 // task, after the time of [Drain].
 //
 // If this client leads a schedule that is not durable, the job leaves the list of jobs until a
-// different client leads it. After [Client.Close] alone, it stays there, and becomes overdue.
+// different client leads it. If ctx is done already, that happens a minute later. A shutdown does not
+// remove the job: if [Client.Close] follows within a minute, it stays in the list, and becomes overdue.
 func (s *Schedule) Stop(ctx context.Context) error {
-	s.ref.Tell(schedule.End{})
+	if c := s.election.client; c.life.Closing.Err() == nil {
+		c.hasStops.Store(true)
+		s.ref.Tell(job.Stop{Signalled: ctx.Err() != nil, ReportTo: c.stops})
+	}
 	return s.election.Stop(ctx)
 }
 

@@ -43,6 +43,7 @@ func newClient(o *options, params session.Params) *Client {
 		callers:  task.NewCallerTracker(),
 		closed:   make(chan struct{}),
 		locks:    make(map[string]*Locks),
+		tries:    make(map[string]*sharedTry),
 		keys:     make(map[nameAndKey]*keyTurn),
 
 		locksAreQuiet: events.IgnoresLocks,
@@ -61,6 +62,9 @@ func (c *Client) start(store Store, o *options) {
 	c.system = actor.NewSystem(actor.WithClock(o.clock), actor.WithErrors(c.engineError), actor.WithUrgent(session.Urgent))
 	c.storeKeepsNotes = func() bool { return c.probeNotes(store) }
 	c.storeName, c.tokensAreTimes = packageName(store), backend.TokensAreTimes(store)
+	if costly, ok := store.(backend.CostlyStore); ok {
+		c.budget.Costly = costly.WritesAreCostly()
+	}
 	c.session = c.system.SpawnWith(sessionActor, func(self actor.Ref) actor.Behavior {
 		// The session sends most messages to the store, and the store's actor never blocks.
 		c.store = c.system.SpawnOn(self, storeActor, store.Behavior())
@@ -147,6 +151,7 @@ func (c *Client) startOperatorActors() {
 	env := c.jobEnv()
 	summaries := job.SummarizerConfig{Env: env, Wall: wallNanos, Events: c.events.Sink(eventlog.AboutClient)}
 	c.summarizer = c.system.Spawn("summarizer", job.NewSummarizer(summaries))
+	c.stops = c.system.SpawnOn(c.summarizer, "stops", job.NewStops(env))
 	env.Sink = summaries.Events
 	c.listener = c.system.Spawn("listener", job.NewListener(env))
 }

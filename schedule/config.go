@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -35,9 +36,10 @@ type Config struct {
 	// ExtendedNotes reports whether the store has them, so that operators can read the record. A plan
 	// that is not durable then writes it too, which needs Session. Nil means that it has none.
 	ExtendedNotes func() bool
-	// Reporters counts the schedules of the process that write such records, and so share a budget of
-	// writes. It may be nil.
+	// Reporters counts the schedules of the process that write such records. It may be nil.
 	Reporters *atomic.Int64
+	// Budget spaces their routine writes. If it is nil, the schedule has its own.
+	Budget *job.Budget
 	// HandsRetriesOver makes the election step down after a failed run that will be repeated.
 	HandsRetriesOver bool
 	Permits          actor.Ref // the manager of package permit; needed if the plan has a Limit

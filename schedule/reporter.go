@@ -18,11 +18,12 @@ import (
 // handover. One write is under way at a time.
 type reporter struct {
 	*env
-	active bool      // the store allows reports, and the term has not ended
-	ends   bool      // the last write of the term retires the record
-	note   actor.Ref // has the record; nil before the first write of a term
-	before Record    // of this process, when the term began
-	sent   status    // in the last write
+	active   bool      // the store allows reports, and the term has not ended
+	frequent bool      // it counts among the users of the budget
+	stop     *job.Stop // nil unless the program has stopped the schedule
+	note     actor.Ref // has the record; nil before the first write of a term
+	before   Record    // of this process, when the term began
+	sent     status    // in the last write
 
 	id        uint64 // of the last write
 	writing   bool
@@ -47,26 +48,32 @@ type reportDue struct{}
 // It is also the longest time for which a report delays a handover.
 const maxReportWait = time.Second
 
-const (
-	// routineEvery is the time between two routine writes of a process, in timeouts.
-	routineEvery = 3
-	// maxRoutinePause limits how far a record is behind, however many schedules a process leads.
-	maxRoutinePause = 10 * time.Minute
-)
-
-// count adds to the number of active reporters in the process, and returns it.
-func (r *reporter) count(change int64) int64 {
-	if r.Reporters == nil {
-		return 1
+// count adds to the number of active reporters in the process.
+func (r *reporter) count(change int64) {
+	if r.Reporters != nil {
+		r.Reporters.Add(change)
 	}
-	return r.Reporters.Add(change)
+}
+
+// setFrequent joins or leaves the users of the budget.
+func (r *reporter) setFrequent(frequent bool) {
+	switch {
+	case frequent && !r.frequent:
+		r.Budget.Users.Add(1)
+	case !frequent && r.frequent:
+		r.Budget.Users.Add(-1)
+	}
+	r.frequent = frequent
 }
 
 func (r *reporter) wait() time.Duration { return min(maxReportWait, r.Timeout/2) }
 
 // beginTerm plans the first write. record is the one that this process has from its earlier terms.
 func (r *reporter) beginTerm(ctx actor.Context, record Record) {
-	*r = reporter{env: r.env, id: r.id, ends: r.ends, before: record, sent: status{record: record}}
+	*r = reporter{env: r.env, id: r.id, stop: r.stop, before: record, sent: status{record: record}}
+	if r.Budget == nil {
+		r.Budget = new(job.Budget)
+	}
 	r.active = r.hasExtendedNotes()
 	if r.active {
 		r.count(1)
@@ -76,6 +83,9 @@ func (r *reporter) beginTerm(ctx actor.Context, record Record) {
 
 // plan makes sure that a write follows if s is new.
 func (r *reporter) plan(ctx actor.Context, s status) {
+	if r.active && s.next != 0 && s.record.Tick != 0 {
+		r.setFrequent(time.Duration(s.next-s.record.Tick) < job.MaxRoutinePause)
+	}
 	if !r.active || r.writing || s == r.sent {
 		return
 	}
@@ -97,7 +107,7 @@ func (r *reporter) isRoutine(s status) bool {
 		return false // this term has written no result yet
 	case now.Tick == sent.Tick, sent.Running && !now.Running:
 		return false
-	case time.Duration(now.Tick-sent.Tick) >= maxRoutinePause:
+	case time.Duration(now.Tick-sent.Tick) >= job.MaxRoutinePause:
 		return false // even if the wall clock has jumped
 	case sent.Failure > sent.Success:
 		return now.Failure > now.Success
@@ -122,14 +132,12 @@ func (r *reporter) write(ctx actor.Context, s status) {
 	}
 	r.id++
 	r.sent, r.writing, r.notBefore = s, true, ctx.Now().Add(r.Timeout)
-	pause := min(time.Duration(r.count(0))*min(routineEvery*r.Timeout, maxRoutinePause), maxRoutinePause)
-	r.routineAt = ctx.Now().Add(pause)
-	edit := r.newReport(ctx, s)
-	var lifetime time.Duration
-	if r.flushing && r.ends { // a leader that follows within the lifetime keeps the results
-		edit.news.Retired, lifetime = r.Wall(), minRemoval
+	r.routineAt = ctx.Now().Add(r.Budget.Pause(r.Timeout))
+	if edit := r.newReport(ctx, s); r.flushing && r.stop != nil {
+		ctx.Send(r.note, r.lastUpdate(ctx, edit))
+	} else {
+		ctx.Send(r.note, job.Update{ID: r.id, Edit: edit})
 	}
-	ctx.Send(r.note, job.Update{ID: r.id, Edit: edit, Lifetime: lifetime})
 }
 
 // newReport returns the edit with the news of this term, in moments of the wall clock.
@@ -181,7 +189,7 @@ func (r *reporter) mustFlush(s status) bool {
 	if !r.active || r.flushing || r.failing || !r.term.Valid() {
 		return false
 	}
-	return r.ends || s.record != r.sent.record || r.writing && s.record != r.before
+	return r.stop != nil || s.record != r.sent.record || r.writing && s.record != r.before
 }
 
 // flush begins the last write of a term. Its result or a [reportDue] ends the wait for it.
@@ -195,6 +203,7 @@ func (r *reporter) flush(ctx actor.Context, s status) {
 func (r *reporter) close(ctx actor.Context) {
 	if r.active {
 		r.count(-1)
+		r.setFrequent(false)
 	}
 	r.active, r.writing, r.flushing = false, false, false
 	stopTimer(&r.timer)

@@ -124,7 +124,9 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.recorderAnswered(ctx, m)
 		s.reporterAnswered(ctx, m)
 	case End:
-		s.reporter.ends = true
+		s.reporter.stop = &job.Stop{}
+	case job.Stop:
+		s.reporter.stop = &m
 	case reportDue:
 		s.reportDue(ctx)
 

@@ -33,6 +33,7 @@ type Schedule struct {
 	Label         string                             // of the process
 	ExtendedNotes func() bool                        // reports whether the store has them
 	Reporters     *atomic.Int64                      // shared by the schedules of the process
+	Budget        *job.Budget                        // for their routine writes
 	Permits       actor.Ref                          // of the process; needed if the plan has a limit
 	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
 	// That of a partition always does, because its group decides where it runs.
@@ -77,7 +78,8 @@ func (e Election) spawnSchedule() actor.Ref {
 		Name: e.Name, Plan: s.Plan, Host: e.Host, Wall: s.Wall, Sink: e.Sink, View: s.View, Progress: s.Progress,
 		Store: e.Env.Store, Paced: e.Env.Paced, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
 		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label, ExtendedNotes: s.ExtendedNotes,
-		Reporters: s.Reporters, Permits: s.Permits, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
+		Reporters: s.Reporters, Budget: s.Budget,
+		Permits: s.Permits, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
 	}))
 }
 

@@ -10,12 +10,14 @@ type Amended struct {
 
 // NewAmend returns an actor that locks a note, applies one edit, and releases the lease. It sends
 // [Amended] for each [Result]. [Close] ends it early.
-func NewAmend(c NoteConfig, edit Edit) actor.Behavior { return &amend{NoteConfig: c, edit: edit} }
+func NewAmend(c NoteConfig, edit Edit) actor.Behavior {
+	return &amend{NoteConfig: c, update: Update{Edit: edit}}
+}
 
 type amend struct {
 	NoteConfig
-	edit Edit
-	note actor.Ref
+	update Update
+	note   actor.Ref
 }
 
 // Receive handles one message.
@@ -25,7 +27,7 @@ func (a *amend) Receive(ctx actor.Context, msg actor.Message) {
 		c := a.NoteConfig
 		c.ReplyTo = ctx.Self()
 		a.note = ctx.Spawn("note "+a.Name, NewNote(c))
-		ctx.Send(a.note, Update{Edit: a.edit})
+		ctx.Send(a.note, a.update)
 	case Result:
 		if m.Err == nil || !a.Retry || isFinal(m.Err) {
 			ctx.Send(a.note, Close{})

@@ -20,6 +20,8 @@
 //   - [NewSummarizer] writes the last results of each name of Once and of each task, for
 //     operators. It also removes those of names whose kept keys have expired (cleaner.go and
 //     cleanup.go).
+//   - [NewStops] corrects the records of schedules that the program has stopped, and a [Budget]
+//     spaces the writes of their repeated results.
 //
 // # Requests of operators
 //

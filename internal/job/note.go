@@ -27,7 +27,8 @@ type NoteConfig struct {
 	Retry   bool
 	ReplyTo actor.Ref // receives the results
 
-	isBucket bool // the batcher wants to know when the lease is taken
+	isBucket   bool // the batcher wants to know when the lease is taken
+	onlyIfFree bool // the actor closes if a different client holds the lease
 }
 
 // Edit changes the text of a note.
@@ -156,6 +157,9 @@ func (n *note) attempt(ctx actor.Context) {
 		l := lock.New(lock.Config{Names: []string{n.Name}, Session: n.Session, Sink: n.Sink})
 		if n.isBucket {
 			l = &reportingLock{l, n.Store, bucketIsTaken{n.Name}}
+		}
+		if n.onlyIfFree {
+			l = &reportingLock{l, ctx.Self(), Close{}}
 		}
 		n.lock = startLock(ctx, n.Name, l)
 	}

@@ -217,7 +217,7 @@ func TestPlainSchedulesWriteChangesPromptlyAndTheRestRarely(t *testing.T) {
 		inFleet(t, func(t *testing.T, f *fleet) {
 			const schedules = 20
 			var broken atomic.Bool
-			a := f.start("a")
+			a := f.startCostly()
 			for i := range schedules {
 				must(a.Schedule(fmt.Sprint("poll-", i), simba.Rate(5*time.Second), func(ctx context.Context, _ *simba.Term) error {
 					if i == 0 && broken.Load() {

@@ -1,8 +1,10 @@
 package api_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -22,10 +24,10 @@ func TestCloseStopsWorkUnderTheContextOfALock(t *testing.T) {
 		drain, lockAfter, want time.Duration
 		detached               bool
 	}{
-		"no drain":            {},
-		"before a drain":      {drain: time.Hour, want: time.Hour},
-		"during a drain":      {drain: time.Hour, lockAfter: time.Minute, want: time.Hour},
-		"a different context": {detached: true, want: interval / 2},
+		"no drain":            {want: interval},
+		"before a drain":      {drain: time.Hour, want: time.Hour + interval},
+		"during a drain":      {drain: time.Hour, lockAfter: time.Minute, want: time.Hour + interval},
+		"a different context": {detached: true, want: interval},
 	} {
 		for call, lock := range lockers {
 			t.Run(name+"/"+call, func(t *testing.T) {
@@ -51,6 +53,55 @@ func TestCloseStopsWorkUnderTheContextOfALock(t *testing.T) {
 					began := time.Now()
 					if err := c.Close(canceledContext); err != nil || time.Since(began) != tt.want {
 						t.Errorf("Close returned %v after %v, want nil after %v", err, time.Since(began), tt.want)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestCloseSucceedsWithWorkUnderTheContextOfALock(t *testing.T) {
+	const endless = time.Hour
+	for name, tt := range map[string]struct {
+		work, cleanup time.Duration // the cleanup ignores all contexts
+		deadline      time.Duration // of Close; zero means a cancelled context
+		renew         time.Duration
+	}{
+		"a flush":                   {work: 200 * time.Millisecond},
+		"a short run":               {work: 4900 * time.Millisecond},
+		"frequent renewals":         {work: 3 * time.Second, renew: time.Second},
+		"a short deadline":          {work: 3 * time.Second, deadline: 5 * time.Second},
+		"a long deadline":           {work: 8 * time.Second, deadline: 20 * time.Second},
+		"endless, a long cleanup":   {work: endless, cleanup: 4 * time.Second},
+		"endless, a short deadline": {work: endless, cleanup: 200 * time.Millisecond, deadline: time.Second},
+		"endless, a long deadline":  {work: endless, cleanup: time.Second, deadline: time.Minute},
+	} {
+		for _, detached := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, "/", detached), func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					p := env.start(simba.WithRenewInterval(cmp.Or(tt.renew, interval)))
+					must(p.Run("task", func(ctx context.Context, term *simba.Term) error {
+						handover := ctx.Done()
+						if detached {
+							ctx = context.Background()
+						}
+						lock := must(p.Lock(ctx, "n"))
+						defer lock.Release(ctx)
+						<-handover
+						if err := workFor(lock.Context(), tt.work); (err != nil) != (tt.work == endless) {
+							t.Errorf("the work has returned %v", err)
+						}
+						time.Sleep(tt.cleanup)
+						if !lock.Valid() || !term.Valid() {
+							t.Error("a term has ended before the task")
+						}
+						return nil
+					}))
+					time.Sleep(interval - time.Second) // little of the lease is left
+					ctx, cancel := context.WithTimeout(t.Context(), tt.deadline)
+					defer cancel()
+					if err := p.Close(ctx); err != nil {
+						t.Error(err)
 					}
 				})
 			})

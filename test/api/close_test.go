@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 )
@@ -312,6 +313,32 @@ func TestDrainEndsWithTheLockAroundIt(t *testing.T) {
 				if err := within(t, lease, "the end of the function", result); !errors.As(err, new(*simba.EndedError)) {
 					t.Errorf("got %v", err)
 				}
+			})
+		})
+	}
+}
+
+func TestDrainEndsWithEachOfTheLocksAroundIt(t *testing.T) {
+	locks := []string{"inner", "middle", "outer"}
+	for _, lost := range locks {
+		t.Run(lost, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				c := env.openDirectly()
+				work := func(ctx context.Context, _ *simba.Term) error {
+					return onceWithDrain(time.Hour)(ctx, c, "item", untilDone)
+				}
+				for _, lock := range locks {
+					inner := work
+					work = func(ctx context.Context, _ *simba.Term) error { return c.WithLock(ctx, lock, inner) }
+				}
+				ctx, cancel := context.WithCancel(t.Context())
+				result := async(func() error { return work(ctx, nil) })
+				time.Sleep(time.Second)
+				cancel() // from now on, the contexts cannot pass on the loss of a lock
+				time.Sleep(time.Minute)
+				h := env.holder(lost)
+				must(0, env.store.Release(t.Context(), h.Session, []backend.Lease{{Name: lost, Token: h.Token}}))
+				within(t, lease, "the end of the function", result)
 			})
 		})
 	}

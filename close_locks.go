@@ -1,0 +1,94 @@
+package simba
+
+import (
+	"context"
+	"time"
+
+	"github.com/simba-go/simba/internal/lifecycle"
+	"github.com/simba-go/simba/term"
+)
+
+// Work may watch nothing but the context of a lock, which Close releases only after that work has
+// returned. So Close gives the work time to finish, and then cancels that context.
+
+// lockPatience returns for how long work under a lock may continue if its function is cancelled now.
+// With the default timing, that is 5 s. A deadline in 2 s makes it 1.5 s, and one in 20 s makes it
+// 8.75 s, because a term can end 9.8 s after its handover has begun.
+func (c *Client) lockPatience() time.Duration {
+	session := c.view.Load()
+	interval, lease := session.RenewInterval, session.Granted
+	patience := max(interval, min(lease, DefaultLease)/3)
+	if c.closeDeadline.IsZero() {
+		return patience
+	}
+	left := time.Until(c.closeDeadline)
+	patience = max(patience, min(left/2, (lease-interval)/8*7))
+	return min(patience, left/4*3)
+}
+
+// interruptLocks plans the cancellation for the locks that are held when Close begins. Any function
+// may depend on a lock whose call had no function's context, so those come after all drains. The
+// caller holds the client's mutex.
+func (c *Client) interruptLocks() {
+	var others []*Locks
+	for r, from := range c.life.All() {
+		switch l, ok := r.(*Locks); {
+		case !ok || !l.isHeldWithoutFunction():
+		case from.Function.IsActive():
+			l.interruptAfter(from.Function)
+		default:
+			others = append(others, l)
+		}
+	}
+	if len(others) == 0 {
+		return
+	}
+	patience := c.lockPatience()
+	c.running.Go(func() {
+		c.interruptIf(func() bool { return c.life.AwaitDrains(c.life.Stopped, patience) }, others...)
+	})
+}
+
+// interruptIfClosing is for a lock that a call with ctx has just acquired. It spares a lock that a
+// cancelled function takes for its cleanup. The caller holds the client's mutex.
+func (l *Locks) interruptIfClosing(ctx context.Context) {
+	if l.client.life.Closing.Err() == nil {
+		return
+	}
+	if f := l.client.life.FunctionOf(ctx); f.IsActive() && (f.Err() == nil || ctx.Err() != nil) {
+		l.interruptAfter(f)
+	}
+}
+
+// interruptAfter cancels the contexts of l if the function that has taken it is cancelled, and does
+// not return in time.
+func (l *Locks) interruptAfter(f *lifecycle.Function) {
+	held := l.terms[0].engine().Context()
+	isLate := func() bool {
+		select {
+		case <-time.After(l.client.lockPatience()):
+			return !f.HasReturned()
+		case <-held.Done():
+			return false
+		}
+	}
+	afterFuncUntil(f, held, func() { l.client.interruptIf(isLate, l) })
+}
+
+// interruptIf waits for isLate, and cancels the contexts of the locks if it returns true.
+func (c *Client) interruptIf(isLate func() bool, locks ...*Locks) {
+	c.interruptions.Add(1) // before the wait, which may end at the same time as that of Close
+	if !isLate() {
+		c.interruptions.Add(-1)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range locks {
+		if l.isHeldWithoutFunction() {
+			for _, t := range l.terms {
+				term.Interrupt(t.engine(), ErrHandover)
+			}
+		}
+	}
+}
