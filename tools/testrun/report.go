@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -150,13 +149,8 @@ func (o outcome) repetition(tests []string) string {
 
 // conclude prints the totals, and returns an error if a job has failed.
 func (r *report) conclude() error {
-	if len(r.omitted) > 0 {
-		r.printf("test: left out, with the number of tests:\n")
-	}
-	for _, reason := range slices.Sorted(maps.Keys(r.omitted)) {
-		r.printf("%7d %s\n", r.omitted[reason], reason)
-	}
-	r.printf("test: %d passed, %d failed, %d skipped\n", r.counts[passed], r.counts[failed], r.counts[skipped])
+	unexpected := r.printOmitted(*omitted)
+	r.printf("test: %d passed, %d failed, %d skipped\n", r.counts[passed], r.counts[failed], unexpected)
 	if len(r.failures) > 0 {
 		return errors.New("to repeat:\n  " + strings.Join(r.failures, "\n  "))
 	}

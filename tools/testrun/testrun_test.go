@@ -80,6 +80,22 @@ func TestReportNamesFailuresAndOmissions(t *testing.T) {
 	}
 }
 
+func TestReportSumsUpWhatIsLeftOutByDesign(t *testing.T) {
+	for _, details := range []bool{false, true} {
+		var out strings.Builder
+		r := newReport(&out)
+		r.omitted = map[string]int{"a long test: later": 7, "the store has no Peer": 2, "the driver keeps no notes": 3, "no mariadbd": 1}
+		if n := r.printOmitted(details); n != 1 {
+			t.Errorf("%d tests count as skipped, want the one without its server", n)
+		}
+		for text, want := range map[string]bool{"7 longer tests": true, "5 checks": true, "1 no mariadbd": true, "no Peer": details} {
+			if strings.Contains(out.String(), text) != want {
+				t.Errorf("%q must appear: %t; got:\n%s", text, want, &out)
+			}
+		}
+	}
+}
+
 func TestCloseEndsOnlyTheProcessesOfItsRun(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux lists the environments of processes")
