@@ -21,6 +21,7 @@ func TestLinuxArchive(t *testing.T) {
 	if testing.Short() || runtime.GOOS != "linux" {
 		t.Skip("builds and runs the command for Linux")
 	}
+	t.Setenv("GOFLAGS", "-buildvcs=false")
 	dir := t.TempDir()
 	r := release{root: "../..", out: dir, version: "v9.9.9", commands: []string{"simba"}, platforms: []string{"linux/" + runtime.GOARCH}}
 	if err := r.build(); err != nil {
@@ -33,6 +34,9 @@ func TestLinuxArchive(t *testing.T) {
 	out, err := cmd.Output()
 	if err != nil || !strings.HasPrefix(string(out), "simba v9.9.9") || strings.Count(string(out), "settled") != 1 {
 		t.Errorf("got %v and\n%s", err, out)
+	}
+	if git, err := os.Stat("../../.git"); err == nil && git.IsDir() && !strings.Contains(string(out), ", revision ") {
+		t.Errorf("the version names no commit:\n%s", out)
 	}
 	binary, err := elf.Open(filepath.Join(dir, "simba"))
 	if err != nil {

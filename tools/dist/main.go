@@ -103,6 +103,7 @@ func (r release) compile(temp, command, goos, goarch string) (string, error) {
 		path += ".exe"
 	}
 	_, err := repo.Run(filepath.Join(r.root, "cmd", command), []string{"CGO_ENABLED=0", "GOOS=" + goos, "GOARCH=" + goarch},
-		"go", "build", "-o", path, "-ldflags=-s -w -X "+repo.Path+"/cmd/internal/command.releaseVersion="+r.version)
+		"go", "build", "-buildvcs=auto", "-o", path, // GOFLAGS must not hide the commit
+		"-ldflags=-s -w -X "+repo.Path+"/cmd/internal/command.releaseVersion="+r.version)
 	return path, err
 }
