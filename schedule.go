@@ -344,8 +344,8 @@ func (s *Schedule) Done() <-chan struct{} { return s.election.Done() }
 // task, after the time of [Drain].
 //
 // If this client leads a schedule that is not durable, the job leaves the list of jobs until a
-// different client leads it. If ctx is done already, that happens a minute later. A shutdown does not
-// remove the job: if [Client.Close] follows within a minute, it stays in the list, and becomes overdue.
+// different client leads it. If ctx is done already, that happens 40 s later. A shutdown does not
+// remove the job: if [Client.Close] follows within 40 s, it stays in the list, and becomes overdue.
 func (s *Schedule) Stop(ctx context.Context) error {
 	if c := s.election.client; c.life.Closing.Err() == nil {
 		c.hasStops.Store(true)

@@ -9,8 +9,8 @@ import (
 // cannot know that yet, so it records what is likely, and [job.NewStops] corrects it:
 //
 //	the context of Stop  the last write   the correction
-//	is live              marks the job    Close within a minute clears the mark
-//	is done              leaves the job   a client that is still open after a minute marks it
+//	is live              marks the job    Close within 40 s clears the mark
+//	is done              leaves the job   a client that is still open after 40 s marks it
 
 // lastUpdate returns the last write of a term that Stop has ended, and plans its correction.
 func (r *reporter) lastUpdate(ctx actor.Context, edit report) job.Update {

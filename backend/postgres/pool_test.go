@@ -91,6 +91,7 @@ func TestAnswerIsLost(t *testing.T) {
 			defer s.notifier.mu.Unlock()
 			return !s.notifier.running
 		})
+		s.mainPool.fill(t)
 		lost := p.CutNextAnswer("")
 		call()
 		if !lost() {

@@ -10,8 +10,8 @@ const (
 	routineEvery = 3
 	// MaxRoutinePause limits how far a record is behind on a store with costly writes.
 	MaxRoutinePause = 10 * time.Minute
-	// maxCheapPause is that limit on the other stores.
-	maxCheapPause = 30 * time.Second
+	// maxCheapPause is that limit on the other stores. Each result of a minutely job is written.
+	maxCheapPause = 45 * time.Second
 )
 
 // Budget spaces the routine writes of a process's schedules, which only say that a further run has

@@ -9,7 +9,8 @@ import (
 )
 
 // ShutdownTime is for how long after Stop a call of Close shows that both belong to a shutdown.
-const ShutdownTime = time.Minute
+// It exceeds the 30 s that services commonly wait for their requests.
+const ShutdownTime = 40 * time.Second
 
 // Stop tells a schedule, before its election stops, that the program has called Stop.
 type Stop struct {

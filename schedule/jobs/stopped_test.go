@@ -31,7 +31,7 @@ func (p *process) pollForAWhile() *simba.Schedule {
 }
 
 func TestShutdownDoesNotRemoveAJob(t *testing.T) {
-	for _, cleanup := range []time.Duration{0, 45 * time.Second} {
+	for _, cleanup := range []time.Duration{0, 35 * time.Second} {
 		withEachStop(t, func(t *testing.T, f *fleet, stopCtx context.Context) {
 			p := f.start("a")
 			must(0, p.pollForAWhile().Stop(stopCtx))
