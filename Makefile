@@ -45,7 +45,7 @@ stress: testrun ## repeat tests with new seeds, beside a busy core: PKG=./group 
 week: ## let a service live through drawn weeks on two stores: WEEKS=2000, SEED=1 for the same ones each time
 	go test -count=1 -v -timeout 0 -run '^TestWeek$$' ./test/week -rapid.checks $(WEEKS) -rapid.seed $(SEED) $(ARGS)
 
-oracle: ## check that programs and scripts work no worse than with the last release: OLD=commit NEW=commit ONLY=regexp
+oracle: ## check that programs and scripts work no worse than with the last two releases: OLD=commit NEW=commit ONLY=regexp
 	go test -count=1 -v -timeout 0 -run '^TestOracle$$' ./test/oracle -old '$(OLD)' -new '$(NEW)' -only '$(value ONLY)' $(ARGS)
 
 clientgo: bin ## check what uses client-go, which takes minutes to build: the adapter, with its tests, and the comparison

@@ -3,6 +3,7 @@
 package oracle_test
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -16,6 +17,7 @@ import (
 // compare runs the scenarios that match a regexp, and returns what is worse in the new version.
 // Results vary, so it repeats a scenario with new seeds for as long as a measure stays worse.
 func compare(t *testing.T, old, next version, only string, accepted ...correction) []difference {
+	postgres.For(t)
 	seeds := testseed.New("oracle")
 	before, after := runBoth(t, old, next, only, seeds.Uint64())
 	all := differences(before, after)
@@ -51,10 +53,16 @@ func runBoth(t *testing.T, old, next version, only string, seed uint64) (before,
 	return before, after
 }
 
+// finishedRounds lets the comparisons with several releases share the rounds of the working tree.
+var finishedRounds sync.Map
+
 func (v version) run(t *testing.T, only string, seed uint64) results {
-	r := v.runScripts(t, only)
-	maps.Copy(r, v.runPrograms(t, only, seed))
-	return r
+	round, _ := finishedRounds.LoadOrStore(fmt.Sprintln(v, only, seed), sync.OnceValue(func() results {
+		r := v.runScripts(t, only)
+		maps.Copy(r, v.runPrograms(t, only, seed))
+		return r
+	}))
+	return round.(func() results)()
 }
 
 // scenariosOf returns a regexp for the scenarios of the differences.

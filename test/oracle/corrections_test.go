@@ -7,8 +7,28 @@ import (
 	"slices"
 )
 
-// corrections lists the results that look worse than in the last release, but are right.
-var corrections = []correction{
+// corrections lists the results that look worse than in a release, but are right.
+var corrections = map[string][]correction{"130a2857": sinceV05, "72b83594": sinceV06}
+
+var sinceV06 = []correction{
+	{
+		scenarios: `close/(short|endless) run|((plain|durable)\+lock|lock\+\w+)/deployment|(task|share)\+lock/.*`,
+		measures:  `seconds of Close`,
+		reason:    "Close lets work under a lock's context finish, instead of aborting it immediately",
+	},
+}
+
+var sinceV05 = []correction{
+	{
+		scenarios: `lock\+(distant|timing)/deployment|share\+lock/.*`,
+		measures:  `seconds of Close`,
+		reason:    "Close ends long work under a lock's context and succeeds, instead of failing earlier",
+	},
+	{
+		scenarios: `monitor/busy jobs, cas`,
+		measures:  `false outages`,
+		reason:    "a store with costly writes keeps the budget of v0.6, which 20 minutely jobs exceed",
+	},
 	{
 		scenarios: `(task|share)\+once/.*`,
 		measures:  `work done: .*`,
@@ -27,12 +47,12 @@ var corrections = []correction{
 	{
 		scenarios: `((plain|durable)\+lock|lock\+(cas|delay|distant|semaphore|set|timing))/deployment`,
 		measures:  `seconds to resume: .*`,
-		reason:    "Close promptly stops work under a lock's context, so the next tick is further away",
+		reason:    "Close stops long work under a lock's context, so the next tick is further away",
 	},
 	{
 		scenarios: `((frequent|batch)\+lock|lock\+timing)/deployment|(task|share)\+lock/failure`,
 		measures:  `work done: .*|warnings`,
-		reason:    "Close promptly stops work under a lock's context, and reports the stopped run",
+		reason:    "Close stops long work under a lock's context, and reports the stopped run",
 	},
 	{
 		scenarios: `task\+share/failure`,

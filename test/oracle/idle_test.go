@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -31,9 +30,7 @@ type idleFleet struct {
 }
 
 func startIdleFleet(b *testing.B, source string) *idleFleet {
-	program := filepath.Join(b.TempDir(), "idle")
-	execute(b, source, "go", "build", "-modfile", filepath.Join(root, "go.mod"), "-o", program,
-		filepath.Join(root, "test/oracle/idle/main.go"))
+	program := buildProgram(b, source, "idle")
 	f := &idleFleet{server: must(servers.Postgres())}
 	b.Cleanup(func() { f.server.Stop() })
 	must(registry.Migrate(b.Context(), f.server.URL, backend.MigrateOptions{}))

@@ -44,6 +44,7 @@ var rules = map[string]rule{
 	"errors of Close":    more,
 	"exit code":          changed,
 	"false outages":      more,
+	"ignored timeouts":   more,
 	"attention":          more,
 	"failures noticed":   fewer,
 	"warnings":           more,

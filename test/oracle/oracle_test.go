@@ -1,35 +1,55 @@
 //go:build linux
 
-// Package oracle_test checks that programs and scripts work no worse than with the last release.
+// Package oracle_test checks that programs and scripts work no worse than with the last two releases.
 // See docs/internals/oracle.md.
 package oracle_test
 
 import (
-	"cmp"
 	"flag"
+	"os"
 	"slices"
 	"testing"
 
+	"github.com/simba-go/simba/internal/servers"
 	"github.com/simba-go/simba/internal/testtier"
 )
 
 var (
-	oldCommit = flag.String("old", "", "the commit that is the oracle (default: the last release)")
+	oldCommit = flag.String("old", "", "the commit that is the oracle (default: the last two releases)")
 	newCommit = flag.String("new", "", "the commit to check (default: the working tree)")
 	only      = flag.String("only", "", "a regexp of the scenarios to run")
 	rounds    = flag.Int("rounds", 12, "in how many rounds a result must be worse")
 	story     = flag.Bool("story", false, "log the runs and warnings of both versions")
 )
 
-// TestOracle applies the corrections only if no flag chooses a commit.
+var postgres = servers.Share(servers.Postgres)
+
+func TestMain(m *testing.M) { os.Exit(servers.StopAfter(m, postgres).Run()) }
+
+// TestOracle applies the corrections only to the working tree.
 func TestOracle(t *testing.T) {
 	testtier.Long(t)
-	old, next := build(t, cmp.Or(*oldCommit, lastRelease())), build(t, *newCommit)
-	t.Parallel() // after the builds, which the other test reuses
-	var accepted []correction
-	if *oldCommit == "" && *newCommit == "" {
-		accepted = corrections
+	commits := lastReleases(2)
+	if *oldCommit != "" {
+		commits = []string{resolve(t, *oldCommit)}
 	}
+	next, olds := build(t, *newCommit), map[string]version{}
+	for _, commit := range commits {
+		olds[commit[:8]] = build(t, commit)
+	}
+	t.Parallel() // after the builds, which the other test reuses
+	for commit, old := range olds {
+		t.Run(commit, func(t *testing.T) {
+			var accepted []correction
+			if *newCommit == "" {
+				accepted = corrections[commit]
+			}
+			expectNoWorse(t, old, next, accepted)
+		})
+	}
+}
+
+func expectNoWorse(t *testing.T, old, next version, accepted []correction) {
 	regressions, unused := accept(compare(t, old, next, *only, accepted...), accepted)
 	for _, d := range regressions {
 		t.Error(d)
@@ -41,11 +61,13 @@ func TestOracle(t *testing.T) {
 	}
 }
 
-// TestFindsKnownRegressions checks that the oracle reports what is worse in v0.5 than in v0.4.
+// TestFindsKnownRegressions checks that the oracle reports what is worse in v0.5 than in v0.4,
+// and in v0.6 than in v0.5.
 func TestFindsKnownRegressions(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
-	known := []difference{
+	v4, v5, v6 := build(t, "ffcc0800"), build(t, "130a2857"), build(t, "72b83594")
+	expectWorse(t, v4, v5, []difference{
 		{scenario: "durable+timing/stall", measure: "work done: durable"},
 		{scenario: "simba/run+once/failure", measure: "overlaps"},
 		{scenario: "frequent+cas/deployment", measure: "store calls: writes"},
@@ -53,8 +75,17 @@ func TestFindsKnownRegressions(t *testing.T) {
 		{scenario: "waiter+drain/deployment", measure: "seconds of Close"},
 		{scenario: "retry+delay/failure", measure: "seconds to resume: plain"},
 		{scenario: "plain+stopped/deployment", measure: "attention: at the end"},
-	}
-	worse := compare(t, build(t, "ffcc0800"), build(t, "130a2857"), scenariosOf(known))
+	})
+	expectWorse(t, v5, v6, []difference{
+		{scenario: "stop/shutdown", measure: "failures noticed"},
+		{scenario: "simba/lock/daemon", measure: "work done: daemon"},
+		{scenario: "close/flush", measure: "work done: flush"},
+		{scenario: "monitor/idle jobs", measure: "false outages"},
+	})
+}
+
+func expectWorse(t *testing.T, old, next version, known []difference) {
+	worse := compare(t, old, next, scenariosOf(known))
 	for _, want := range known {
 		found := slices.ContainsFunc(worse, func(d difference) bool {
 			return d.scenario == want.scenario && d.measure == want.measure

@@ -15,7 +15,7 @@ import (
 func (v version) runPrograms(t *testing.T, only string, seed uint64) (r results) {
 	output := filepath.Join(t.TempDir(), "results.json")
 	cmd := exec.CommandContext(t.Context(), v.path("programs"),
-		"-output", output, "-only", only, "-seed", fmt.Sprint(seed),
+		"-output", output, "-only", only, "-seed", fmt.Sprint(seed), "-postgres", must(postgres.Get()).URL,
 		"-test.timeout=10m", fmt.Sprint("-test.v=", *story))
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400") // the fastest way to run virtual time
 	out, err := cmd.CombinedOutput()

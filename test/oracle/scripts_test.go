@@ -32,7 +32,11 @@ var commands = map[string]string{
 
 // scripts returns the file in testdata and its arguments, for each scenario.
 func scripts() map[string][]string {
-	all := map[string][]string{"simba/calls": {"calls.sh"}}
+	all := map[string][]string{
+		"simba/calls":       {"calls.sh"},
+		"simba/lock/daemon": {"daemon.sh", "lock"},
+		"simba/cron/daemon": {"daemon.sh", "cron"},
+	}
 	for name, args := range commands {
 		for _, trouble := range []string{"deployment", "stall", "failure"} {
 			all["simba/"+name+"/"+trouble] = append([]string{"handover.sh", trouble}, strings.Fields(args)...)

@@ -21,9 +21,11 @@ type version string
 
 func (v version) path(program string) string { return filepath.Join(string(v), program) }
 
-func lastRelease() string {
+func lastRelease() string { return lastReleases(1)[0] }
+
+func lastReleases(n int) []string {
 	releases := strings.Fields(string(must(os.ReadFile(filepath.Join(root, ".ci/releases")))))
-	return releases[len(releases)-1]
+	return releases[len(releases)-n:]
 }
 
 // resolve returns the full hash of a commit.

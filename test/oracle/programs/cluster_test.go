@@ -53,21 +53,28 @@ func newCluster(p program) *cluster {
 
 // run runs the program with a trouble, and returns the measures.
 func (c *cluster) run(trouble func(*cluster)) map[string]float64 {
+	return c.measure(func() {
+		c.sleepUntil(2 * time.Second)
+		c.start("a")
+		c.sleepUntil(12 * time.Second)
+		c.start("b")
+		c.sleepUntil(troubleTime - 15*time.Second)
+		c.ledger.add("attention: before the trouble", float64(len(c.needAttention())))
+		trouble(c)
+		c.sleepUntil(endTime)
+		c.ledger.add("attention: at the end", float64(len(c.needAttention())))
+	})
+}
+
+// measure lets the events happen beside a monitor, closes the replicas, and returns the measures.
+func (c *cluster) measure(events func()) map[string]float64 {
 	store, disconnect := c.connect(nil)
 	defer disconnect()
 	c.monitor = c.open(store, slog.DiscardHandler, simba.WithLease(time.Minute))
 	defer c.monitor.Close(context.Background())
 	must(c.monitor.Lock(context.Background(), takenLock))
 
-	c.sleepUntil(2 * time.Second)
-	c.start("a")
-	c.sleepUntil(12 * time.Second)
-	c.start("b")
-	c.sleepUntil(troubleTime - 15*time.Second)
-	c.ledger.add("attention: before the trouble", float64(len(c.needAttention())))
-	trouble(c)
-	c.sleepUntil(endTime)
-	c.ledger.add("attention: at the end", float64(len(c.needAttention())))
+	events()
 
 	for _, label := range slices.Sorted(maps.Keys(c.replicas)) {
 		c.stop(label)
@@ -103,10 +110,8 @@ func (c *cluster) stop(label string) {
 	logf("replica %s closes", label)
 	c.closing.Go(func() {
 		defer r.disconnect()
-		ctx, sigterm := context.WithCancel(context.Background())
-		sigterm()
 		began := time.Now()
-		if r.Close(ctx) != nil {
+		if r.Close(cancelled()) != nil {
 			c.ledger.add("errors of Close", 1)
 		}
 		c.ledger.add("seconds of Close", time.Since(began).Seconds())

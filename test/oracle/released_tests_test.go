@@ -1,0 +1,117 @@
+//go:build linux
+
+package oracle_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/simba-go/simba/internal/testtier"
+)
+
+// publicFolders have the tests and programs that use Simba as its users do.
+var publicFolders = []string{"test/api", "test/outside", "examples"}
+
+// outdatedTests lists the tests of the last release that fail with the working tree, and why that is right.
+var outdatedTests = map[string]string{
+	"TestCloseStopsWorkUnderTheContextOfALock": "it demands that Close cancels a lock's context immediately, " +
+		"which aborts short work; Close still succeeds, 5 s later",
+}
+
+// TestReleasedTests runs the public tests of the last release, unchanged, with the working tree.
+func TestReleasedTests(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	overlay := overlayOf(t, extract(t, resolve(t, cmp.Or(*oldCommit, lastRelease()))))
+	failed := slices.Concat(
+		runReleased(t, overlay, ".", "./test/api", "./examples/..."),
+		runReleased(t, overlay, "test/outside", "./..."),
+	)
+	for name := range outdatedTests {
+		if *oldCommit == "" && !slices.Contains(failed, name) {
+			t.Errorf("%s does not fail; remove it from outdatedTests", name)
+		}
+	}
+}
+
+// overlayOf returns a file for go test -overlay, which replaces the Go files of the public folders
+// with those in source. All other packages keep their paths, so Go does not compile them again.
+func overlayOf(t *testing.T, source string) string {
+	replace := map[string]string{}
+	for _, file := range publicGoFiles(root) {
+		replace[filepath.Join(root, file)] = ""
+	}
+	for _, file := range publicGoFiles(source) {
+		replace[filepath.Join(root, file)] = filepath.Join(source, file)
+	}
+	overlay := filepath.Join(t.TempDir(), "overlay.json")
+	check(os.WriteFile(overlay, must(json.Marshal(map[string]any{"Replace": replace})), 0o600))
+	return overlay
+}
+
+func publicGoFiles(source string) (files []string) {
+	for _, folder := range publicFolders {
+		check(fs.WalkDir(os.DirFS(source), folder, func(path string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(path, ".go") {
+				files = append(files, path)
+			}
+			return err
+		}))
+	}
+	return files
+}
+
+// runReleased runs all tests of the packages, and returns the outdated ones that have failed. Any other
+// failure fails t.
+func runReleased(t *testing.T, overlay, module string, packages ...string) (outdated []string) {
+	args := append([]string{"test", "-json", "-count=1", "-vet=off", "-p=1", "-run=."}, packages...)
+	cmd := exec.CommandContext(t.Context(), "go", args...)
+	cmd.Dir = filepath.Join(root, module)
+	// Tests that build a program must see the overlay too.
+	cmd.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false -overlay="+overlay)
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+
+	type test struct{ Package, Test string }
+	logs := map[test]string{}
+	explained, finished := map[string]bool{}, map[string]bool{} // by package
+	passed := 0
+	for line := range strings.Lines(string(out)) {
+		var e struct {
+			test
+			Action, Output string
+		}
+		check(json.Unmarshal([]byte(line), &e))
+		top, _, isSubtest := strings.Cut(e.Test, "/")
+		if !strings.HasPrefix(e.Output, "=== ") {
+			logs[test{e.Package, top}] += e.Output
+		}
+		switch {
+		case isSubtest:
+		case e.Test == "" && e.Output == "FAIL\n": // a panic or a timeout does not get this far
+			finished[e.Package] = true
+		case e.Action == "pass" && e.Test != "":
+			passed++
+		case e.Action == "skip" && e.Test != "":
+			t.Logf("%s", logs[e.test])
+		case e.Action != "fail" && e.Action != "build-fail":
+		case outdatedTests[e.Test] != "":
+			outdated = append(outdated, e.Test)
+			explained[e.Package] = true
+		case e.Test != "" || !explained[e.Package] || !finished[e.Package]:
+			t.Errorf("%s %s fails:\n%s", e.Package, e.Test, logs[e.test])
+		}
+	}
+	t.Logf("%s: %d tests have passed", module, passed)
+	if passed == 0 || err != nil && len(outdated) == 0 {
+		t.Errorf("%v: %v", cmd, err)
+	}
+	return outdated
+}
