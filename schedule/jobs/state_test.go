@@ -374,3 +374,13 @@ func TestRunThatNeverBeganIsNoFailure(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupFailsWhileAPartitionRetries(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		fail := func(context.Context, int, *simba.Term) error { return errors.New("no such topic") }
+		must(f.start("a").Share("orders", 1, fail, simba.OnSchedule(simba.Rate(24*time.Hour), simba.Retry(3, time.Hour))))
+		time.Sleep(time.Minute)
+		f.wantState("orders:0", jobs.Retrying)
+		f.wantState("orders", jobs.Failed)
+	})
+}
