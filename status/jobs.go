@@ -30,6 +30,7 @@ type jobList struct {
 	Unknown   int `json:"unknown"`
 	Paused    int `json:"paused"`
 
+	heldUp   int             // ticks behind runs that wait for a permit
 	recorded map[string]bool // the jobs for which the store has a record of runs
 }
 
@@ -101,6 +102,9 @@ func newJobList(all []jobs.Job, at time.Time) jobList {
 	list := jobList{Rows: all, Time: at, Total: len(all), recorded: make(map[string]bool, len(all))}
 	for _, j := range all {
 		list.recorded[j.Name] = j.Kind != jobs.KindOther
+		if j.State == jobs.Waiting {
+			list.heldUp += j.HeldUp
+		}
 		switch {
 		case j.NeedsAttention():
 			list.Attention++
@@ -127,7 +131,7 @@ func rank(j jobs.Job) int {
 		return 2
 	case !j.Pause.Since.IsZero():
 		return 3
-	case j.State == jobs.Unknown:
+	case j.State == jobs.Unknown, j.HeldUp > 0:
 		return 4
 	}
 	return 5

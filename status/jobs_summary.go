@@ -33,6 +33,9 @@ func (v *view) JobsSummary() summary {
 	}
 	facts = append([]string{number(list.Total) + " in all"}, facts...)
 	text := strings.Join(facts, ", ")
+	if list.heldUp > 0 {
+		text += "; ticks held up by a limit: " + number(list.heldUp)
+	}
 	switch {
 	case list.Attention == 1:
 		return summary{Level: bad, Title: "1 job needs attention", Text: text}
@@ -66,7 +69,7 @@ func (v *view) JobLevel(j jobs.Job) level {
 	switch {
 	case j.State == jobs.Overdue, j.State == jobs.Failed:
 		return bad
-	case j.NeedsAttention(), !j.Pause.Since.IsZero() && !j.Pause.Confirmed:
+	case j.NeedsAttention(), !j.Pause.Since.IsZero() && !j.Pause.Confirmed, j.State == jobs.Waiting && j.HeldUp > 0:
 		return warning
 	case j.State == jobs.Paused, j.State == jobs.Unknown:
 		return neutral

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -110,5 +111,33 @@ func TestLeaderShowsWhatTheStoreCannotRecord(t *testing.T) {
 		time.Sleep(time.Minute)
 		expect(t, get(status.Page(p.Client), "/").Body.String(), "1 job needs attention",
 			"report 1 of 1 runs failed disk full This process ran 1 min ago")
+	})
+}
+
+func TestPageShowsTheTicksThatALimitHoldsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := simbatest.New(t).Start("web-1")
+		p.Semaphore("vendor", 1).Acquire(t.Context())
+		for _, name := range []string{"a", "b"} {
+			p.Schedule(name, simba.Rate(time.Minute), func(context.Context, *simba.Term) error { return nil }, simba.LimitRuns("vendor", 1))
+		}
+		time.Sleep(150 * time.Second)
+		expect(t, get(status.Page(p.Client), "/").Body.String(),
+			"No job needs attention 2 in all; ticks held up by a limit: 4", `"vendor"; ticks held up: 2`)
+	})
+}
+
+func TestPageOfAFailoverCrontabShowsItsRole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := simbatest.New(t)
+		for _, role := range []string{"active", "standby"} {
+			p := cluster.Start(role)
+			p.Run(cronnote.ActiveName("shop"), func(ctx context.Context, _ *simba.Term) error {
+				<-ctx.Done()
+				return nil
+			})
+			time.Sleep(time.Second)
+			expect(t, get(status.Page(p.Client), "/").Body.String(), "Crontab "+role+" Locks")
+		}
 	})
 }

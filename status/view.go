@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/cronnote"
 )
 
 // maxRows is the number of rows of each table. The page says how many more there are, and can search for names.
@@ -41,6 +42,9 @@ type totals struct {
 	Groups    int `json:"groups"`
 	Owned     int `json:"partitions_owned"`
 	Locks     int `json:"locks"`
+
+	// Role is "active" or "standby" for simba cron --failover, whose lines have no elections.
+	Role string `json:"-"`
 }
 
 // leader says who leads a name.
@@ -143,6 +147,12 @@ func list(s simba.Snapshot, query string) (simba.Snapshot, totals) {
 		}
 		if e.Remaining > 0 {
 			total.Leading++
+		}
+		if strings.HasSuffix(e.Name, cronnote.ActiveName("")) {
+			total.Role = "standby"
+			if e.Remaining > 0 {
+				total.Role = "active"
+			}
 		}
 		return scheduled[e.Name]
 	})

@@ -22,13 +22,25 @@ import (
 // the records of durable schedules are current; the others show a changed result within a renew
 // interval, and a repeated one within ten minutes.
 func (o *Operator) List(ctx context.Context, names ...string) (jobs []Job, err error) {
+	return o.list(ctx, names, reader.jobsOf)
+}
+
+// ListWithSets is like [Operator.List], but a name may also be that of a set of schedules or a
+// crontab, and then stands for its jobs. Each name without a record of runs costs a search by prefix.
+func (o *Operator) ListWithSets(ctx context.Context, names ...string) ([]Job, error) {
+	return o.list(ctx, names, reader.jobsOrSetOf)
+}
+
+func (o *Operator) list(
+	ctx context.Context, names []string, jobsOf func(reader, context.Context, string) ([]Job, error),
+) (jobs []Job, err error) {
 	err = o.read(ctx, names, func(r reader) (err error) {
 		if len(names) == 0 {
 			jobs, _, err = r.allJobs(ctx)
 			return err
 		}
 		for _, name := range names {
-			found, err := r.jobsOf(ctx, name)
+			found, err := jobsOf(r, ctx, name)
 			if err != nil {
 				return err
 			}
@@ -127,7 +139,7 @@ func (r reader) jobsOf(ctx context.Context, name string) ([]Job, error) {
 	}
 	hasNote := n[name].Text != "" || n[job.ControlName(name)].Text != ""
 	if j := jobs[0]; j.Kind == KindOther && j.Leader == "" && !hasNote && !j.NeedsAttention() {
-		return nil, errorf(ErrNotFound, "the store has no job %q; simba jobs lists those that it has", name)
+		return nil, errorf(ErrNotFound, "the store has no job %q; simba jobs lists those that it has, and simba status what is held", name)
 	}
 	return slices.DeleteFunc(jobs, func(j Job) bool {
 		hasResult := !j.LastSuccess.IsZero() || !j.LastFailure.IsZero()

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -114,6 +115,25 @@ func (n notes) pausedJobs(set string, names []string) SetChange {
 func (n notes) isRetired(name string) bool {
 	record, _ := schedule.ParseRecord(n[job.RunsName(name)].Text)
 	return record.Retired != 0
+}
+
+// jobsOrSetOf is like jobsOf, but returns the jobs of the set name if no job has recorded runs
+// under that name.
+func (r reader) jobsOrSetOf(ctx context.Context, name string) ([]Job, error) {
+	own, ownErr := r.jobsOf(ctx, name)
+	mayBeSet := errors.Is(ownErr, ErrNotFound) || ownErr == nil && own[0].Kind == KindOther
+	if !mayBeSet {
+		return own, ownErr
+	}
+	n, names, err := r.jobsOfSet(ctx, name)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return own, ownErr
+	case err != nil:
+		return nil, err
+	}
+	jobs, err := r.describe(ctx, n, names)
+	return listed(append(own, jobs...)), err
 }
 
 // jobsOfSet returns the notes and the sorted names of a set's jobs, including removed ones.

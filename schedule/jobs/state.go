@@ -46,7 +46,7 @@ func derive(e evidence, now time.Time) Job {
 		v.addOnce(e, now)
 	default:
 		v.addRequests(e, false)
-		v.doubt = "it records no runs: it is a task or a lock, or runs an older release"
+		v.doubt = "it records no runs, which is normal for a task or a lock; simba status shows its holders"
 	}
 	if e.isPartition {
 		v.Kind = KindPartition

@@ -17,8 +17,9 @@ import (
 const jobsHelp = `Show the schedules, their partitions, the names of simba once, and other jobs
 that have failed or are paused. Those that need attention come first. Below the
 table, each unresolved failure has its process, its tick or key, and its error.
-With names, show those jobs or groups; a job with the name of a command below
-needs "simba jobs -- NAME". SOURCE is the file and line of a job of simba cron.
+With names, show those jobs, groups, sets or crontabs; a job with the name of a
+command below needs "simba jobs -- NAME". SOURCE is the file and line of a job
+of simba cron.
 
 This only reads from the store, and works while all processes are down. A job
 is overdue if a due run does not start, a run has held up the next for 12 hours,
@@ -40,7 +41,7 @@ func (j *jobsCommands) listCommand() *cobra.Command {
 
 func (j *jobsCommands) list(ctx context.Context, names []string, onlyTroubled bool) error {
 	return j.operate(ctx, func(op *jobs.Operator) error {
-		all, err := op.List(ctx, names...)
+		all, err := op.ListWithSets(ctx, names...)
 		if err == nil {
 			err = op.AddSources(ctx, all)
 		}

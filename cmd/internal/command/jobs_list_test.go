@@ -31,6 +31,6 @@ func TestJobsSuggestsAName(t *testing.T) {
 		e.expect("jobs billing reprot", 66, `! simba: the store has no job "reprot"; …; did you mean "report"?`)
 		e.expect("jobs run Report", 68, `! simba: no process leads "Report"; did you mean "report"?`)
 		e.expect("jobs pause bill", 0, `"bill" is paused …`, `! simba: …; did you mean "billing"?`)
-		e.expect("jobs other", 66, `! simba: the store has no job "other"; simba jobs lists those that it has`)
+		e.expect("jobs other", 66, `! simba: the store has no job "other"; simba jobs lists those that it has, and simba status what is held`)
 	})
 }

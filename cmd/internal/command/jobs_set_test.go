@@ -48,7 +48,7 @@ func TestPauseOfASetNamesItsJobs(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		e.addSet("a", "b")
 		e.expect("jobs pause shop", 64, `! simba: nothing was paused: "shop" is a crontab …one by one: shop.a, shop.b`)
-		e.expect("jobs shop", 66, `! simba: the store has no job "shop"; …`)
+		e.expect("jobs shop", 0, "NAME …", "shop.a … ok …", "shop.b … ok …")
 	})
 }
 

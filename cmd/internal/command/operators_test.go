@@ -52,7 +52,7 @@ func object(fields ...string) string { return "{\n  " + strings.Join(fields, ",\
 
 func TestJobsCommands(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
-		e.expect("jobs", 0, "The store has no jobs.")
+		e.expect("jobs", 0, "The store has no runs to list. simba status shows the tasks and locks that are held.")
 		e.expect("jobs --json", 0, "[]")
 		e.addJobs()
 		e.expect("jobs", 0, "NAME…", "billing  once…", "report   schedule  ok…web…")

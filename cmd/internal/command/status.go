@@ -3,11 +3,13 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/spf13/cobra"
 )
 
@@ -20,6 +22,8 @@ REMAINING is how long the holder keeps the lease if it does not renew it.
 A group of simba share has one line, which says how many partitions each member
 owns. simba status GROUP:3 shows the holder of partition 3. A semaphore or
 read-write lock has one line too, with its holders and the first waiter.
+So has a set of schedules or a crontab. With cron --failover, the holder of a
+crontab is its active process, and the line names the standbys.
 The reserved names of a job, such as NAME:simba.runs, appear as that job.
 
 --json prints an array of objects with the fields name, held, holder, token,
@@ -60,16 +64,40 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 	}
 	holders, err := queryHolders(ctx, c, names)
 	all := holders
-	if err == nil && !asJSON && len(names) > 0 { // a name may be that of a group, a semaphore or a read-write lock
+	if err == nil && len(names) > 0 && (!asJSON || slices.ContainsFunc(holders, isVacant)) { // to resolve the names
 		all, err = queryHolders(ctx, c, nil)
 	}
 	if err := errors.Join(err, c.disconnect(a.signals)); err != nil {
 		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	if asJSON {
+		resolveVacant(holders, listing.Arrange(all))
 		return c.format.WriteStatusJSON(os.Stdout, names, holders)
 	}
 	return c.format.WriteStatus(os.Stdout, names, holders, all)
+}
+
+func isVacant(h simba.Holder) bool { return !h.Held }
+
+// resolveVacant gives each crontab its active process, and explains other names that are in use
+// without a holder.
+func resolveVacant(holders []simba.Holder, leases listing.Leases) {
+	for i, h := range holders {
+		if h.Held {
+			continue
+		}
+		kind := leases.Resolve(h.Name)
+		if kind == listing.KindCrontab {
+			holders[i] = leases.Active(h.Name)
+		}
+		printHint(kind, h.Name)
+	}
+}
+
+func printHint(kind listing.Kind, name string) {
+	if hint := kind.Hint(name); hint != "" {
+		fmt.Fprintln(os.Stderr, "simba:", hint)
+	}
 }
 
 // queryHolders returns the holders of names, or of all leases that are held if there are no names.

@@ -9,6 +9,8 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
 
@@ -20,7 +22,8 @@ This only reads from the store and never acquires a lease. It can miss a holder
 that had the lease very briefly.
 
 For a group of simba share, it shows how many partitions each member owns. For
-one partition, write simba watch GROUP:3.
+one partition, write simba watch GROUP:3. A set of schedules or a crontab is like
+a group of jobs. With cron --failover, it shows the active process.
 
 --json prints one object per line, with the time at which simba watch has
 noticed the change, and the fields of simba status --json. For a group, it is
@@ -57,22 +60,44 @@ func (a *app) watch(ctx context.Context, name string, asJSON bool) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.disconnect(a.signals)) }()
-	g, err := groupOf(ctx, c, name)
+	kind, err := kindOf(ctx, c, name)
+	lease := name
 	switch {
 	case err != nil:
 		return exit.SignalOr(ctx, toUnavailable(err))
-	case g != nil:
-		return a.watchGroup(ctx, c, name, asJSON)
-	case asJSON:
-		write := func(at time.Time, h simba.Holder) error { return c.format.WriteEvent(os.Stdout, at, h) }
-		return a.observe(ctx, c, name, write, func(time.Time) {})
+	case kind == listing.KindGroup, kind == listing.KindSet:
+		return a.watchMembers(ctx, c, name, kind, asJSON)
+	case kind == listing.KindCrontab:
+		lease = cronnote.ActiveName(name)
+	}
+	printHint(kind, name)
+	if asJSON {
+		write := func(at time.Time, h simba.Holder) error {
+			h.Name = name
+			return c.format.WriteEvent(os.Stdout, at, h)
+		}
+		return a.observe(ctx, c, lease, write, func(time.Time) {})
 	}
 	h := listing.NewHistory(os.Stdout, c.format)
 	if err := h.WriteHeader(); err != nil {
 		return err
 	}
-	err = a.observe(ctx, c, name, h.Add, h.Interrupt)
+	err = a.observe(ctx, c, lease, h.Add, h.Interrupt)
 	return errors.Join(err, h.WriteSummary(time.Now()))
+}
+
+// kindOf returns what a name stands for.
+func kindOf(ctx context.Context, c *connection, name string) (listing.Kind, error) {
+	all, err := queryHolders(ctx, c, nil)
+	kind := listing.Arrange(all).Resolve(name)
+	if err != nil || kind != listing.KindLease {
+		return kind, err
+	}
+	// Between its runs, Once holds no lease. Only a hint depends on this, so an error is ignored.
+	if found, err := jobs.Lookup(ctx, c.Client, name); err == nil && found[0].Kind == jobs.KindOnce {
+		return listing.KindOnce, nil
+	}
+	return kind, nil
 }
 
 // observe calls changed for each change of the holder, and failed when the store does not answer, until ctx is done.

@@ -19,13 +19,18 @@ func groupOf(ctx context.Context, c *connection, name string) (*listing.Group, e
 	return listing.FindGroup(holders, name), nil
 }
 
-// watchGroup reads the owners of all partitions again and again, and writes each change, until ctx is done.
-func (a *app) watchGroup(ctx context.Context, c *connection, name string, asJSON bool) error {
+// watchMembers polls the owners of a group's partitions or a set's jobs, and writes each change,
+// until ctx is done.
+func (a *app) watchMembers(ctx context.Context, c *connection, name string, kind listing.Kind, asJSON bool) error {
 	const interval = time.Second
-	if !asJSON {
-		fmt.Printf("%-12s  %-5s  %s\n", "TIME", "OWNED", "PARTITIONS OF EACH MEMBER")
+	parts := "PARTITIONS"
+	if kind == listing.KindSet {
+		parts = "JOBS"
 	}
-	owners := make(map[string]simba.Holder) // of partitions
+	if !asJSON {
+		fmt.Printf("%-12s  %-5s  %s\n", "TIME", "OWNED", parts+" OF EACH MEMBER")
+	}
+	owners := make(map[string]simba.Holder)
 	last, failing := "-", false
 	for {
 		holders, err := queryHolders(ctx, c, nil)
@@ -35,15 +40,16 @@ func (a *app) watchGroup(ctx context.Context, c *connection, name string, asJSON
 			a.logReadError(name, err)
 		case err != nil:
 		case asJSON:
-			err = c.format.WriteMoves(os.Stdout, name, owners, holders)
+			if kind == listing.KindSet {
+				err = c.format.WriteChanges(os.Stdout, owners, listing.Arrange(holders).Members(name).Owners())
+			} else {
+				err = c.format.WriteMoves(os.Stdout, name, owners, holders)
+			}
 			if err != nil {
 				return err
 			}
 		default:
-			g := listing.FindGroup(holders, name)
-			if g == nil {
-				g = &listing.Group{}
-			}
+			g := listing.Arrange(holders).Members(name)
 			if members := g.String(); members != last {
 				last = members
 				if _, err := fmt.Printf("%-12s  %-5d  %s\n", time.Now().Format("15:04:05.000"), g.Owned(), members); err != nil {

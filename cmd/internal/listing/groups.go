@@ -14,10 +14,10 @@ import (
 	"github.com/simba-go/simba/group"
 )
 
-// Group says how many partitions of a group each member owns.
+// Group says how many partitions of a group, or jobs of a set, each member owns.
 type Group struct {
 	name    string
-	owned   int // partitions that have an owner
+	owned   []simba.Holder
 	members []*memberStatus
 }
 
@@ -43,8 +43,7 @@ func findGroups(holders []simba.Holder) (groups []*Group, others []simba.Holder)
 		case !ok || g == nil:
 			others = append(others, h)
 		case l.Role == group.RolePartition:
-			g.owned++
-			g.member(h).owned++
+			g.add(h)
 		case l.Role == group.RoleSeat:
 			g.member(h)
 		}
@@ -55,22 +54,22 @@ func findGroups(holders []simba.Holder) (groups []*Group, others []simba.Holder)
 
 // FindGroup returns the group with this name, or nil if there is none or a lease has the name.
 func FindGroup(holders []simba.Holder, name string) *Group {
-	groups, others := findGroups(holders)
-	for _, h := range others {
-		if h.Name == name {
-			return nil
-		}
-	}
-	for _, g := range groups {
-		if g.name == name {
-			return g
-		}
+	if l := Arrange(holders); l.Resolve(name) == KindGroup {
+		return l.Members(name)
 	}
 	return nil
 }
 
-// Owned returns the number of partitions that have an owner.
-func (g *Group) Owned() int { return g.owned }
+// Owned returns the number of partitions or jobs that have an owner.
+func (g *Group) Owned() int { return len(g.owned) }
+
+// Owners returns the holders of the partitions or jobs.
+func (g *Group) Owners() []simba.Holder { return g.owned }
+
+func (g *Group) add(h simba.Holder) {
+	g.owned = append(g.owned, h)
+	g.member(h).owned++
+}
 
 // member returns the member that holds a lease of the group.
 func (g *Group) member(h simba.Holder) *memberStatus {
@@ -85,11 +84,11 @@ func (g *Group) member(h simba.Holder) *memberStatus {
 }
 
 // writeGroups writes a line for each group.
-func writeGroups(w io.Writer, groups []*Group) error {
+func writeGroups(w io.Writer, header string, groups []*Group) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "GROUP\tOWNED\tPARTITIONS OF EACH MEMBER")
+	fmt.Fprintln(t, header)
 	for _, g := range groups {
-		fmt.Fprintf(t, "%s\t%d\t%v\n", g.name, g.owned, g)
+		fmt.Fprintf(t, "%s\t%d\t%v\n", g.name, g.Owned(), g)
 	}
 	return t.Flush()
 }
@@ -122,12 +121,18 @@ func withoutMemberFlags(holders []simba.Holder) []simba.Holder {
 
 // WriteMoves writes the partitions whose owners have changed, and updates owners.
 func (s Format) WriteMoves(w io.Writer, groupName string, owners map[string]simba.Holder, holders []simba.Holder) error {
+	partitions := slices.DeleteFunc(slices.Clone(holders), func(h simba.Holder) bool {
+		l, ok := group.ParseName(h.Name)
+		return !ok || l.Group != groupName || l.Role != group.RolePartition
+	})
+	return s.WriteChanges(w, owners, partitions)
+}
+
+// WriteChanges writes the leases whose holders differ from owners, and updates owners.
+func (s Format) WriteChanges(w io.Writer, owners map[string]simba.Holder, holders []simba.Holder) error {
 	now := time.Now()
 	held := make(map[string]bool)
 	for _, h := range holders {
-		if l, ok := group.ParseName(h.Name); !ok || l.Group != groupName || l.Role != group.RolePartition {
-			continue
-		}
 		held[h.Name] = true
 		if last := owners[h.Name]; last.Session == h.Session && last.Token == h.Token {
 			continue

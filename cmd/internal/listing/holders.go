@@ -88,7 +88,7 @@ func (s Format) writeTable(w io.Writer, rows []row) error {
 	fmt.Fprintln(t, "NAME\tHOLDER\tTOKEN\tSINCE\tREMAINING")
 	for _, h := range rows {
 		if !h.Held {
-			fmt.Fprintln(t, h.Name+"\t(vacant)\t-\t-\t-")
+			fmt.Fprintln(t, h.Name+"\t(vacant)\t-\t-\t-"+h.remark())
 			continue
 		}
 		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%v%s\n", h.Name, Printable(h.Label), h.Token,

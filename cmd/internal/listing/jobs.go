@@ -20,7 +20,7 @@ const manyJobs = 20
 // attention come first.
 func WriteJobs(w io.Writer, all []jobs.Job) error {
 	if len(all) == 0 {
-		_, err := fmt.Fprintln(w, "The store has no jobs.")
+		_, err := fmt.Fprintln(w, "The store has no runs to list. simba status shows the tasks and locks that are held.")
 		return err
 	}
 	troubled := NeedingAttention(all)
@@ -43,6 +43,9 @@ func WriteJobs(w io.Writer, all []jobs.Job) error {
 			lines = append(lines, j.Name+": "+detail)
 		}
 	}
+	if line := backlog(all); line != "" && len(all) > manyJobs {
+		lines = append(lines, line)
+	}
 	switch {
 	case len(all) <= manyJobs:
 	case len(troubled) == 0:
@@ -56,6 +59,21 @@ func WriteJobs(w io.Writer, all []jobs.Job) error {
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", strings.Join(lines, "\n"))
 	return err
+}
+
+// backlog sums up the jobs that wait for a permit, or returns "" if they hold up no tick.
+func backlog(all []jobs.Job) string {
+	var waiting, heldUp int
+	for _, j := range all {
+		if j.State == jobs.Waiting {
+			waiting++
+			heldUp += j.HeldUp
+		}
+	}
+	if heldUp == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Jobs that wait for a permit: %d; ticks held up: %d. The limit may be too small.", waiting, heldUp)
 }
 
 // NeedingAttention returns the jobs that need attention, in the same order.

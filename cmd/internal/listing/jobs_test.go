@@ -28,7 +28,7 @@ func TestJobsTable(t *testing.T) {
 		unknown := jobs.Job{Name: "b", State: jobs.Unknown, Reason: "no record"}
 		keyFailed := jobs.Job{Name: "c", State: jobs.Failed, LastFailure: day(2, 3), Error: "busy", FailedKey: "7"}
 		for want, shown := range map[string][]jobs.Job{
-			"The store has no jobs.\n": nil,
+			"The store has no runs to list. simba status shows the tasks and locks that are held.\n": nil,
 			`
 NAME  KIND  STATE    LEADER  SUCCESS   FAILURE   ATTEMPT  NEXT  WHEN
 c           failed   -       -         03:04:05  -        -     -
@@ -72,5 +72,19 @@ func TestLongListEndsWithWhatIsWrong(t *testing.T) {
 		"Jobs that need attention: 1 of 500. simba jobs --attention shows only these.\n"
 	if got := out.String(); err != nil || !strings.HasSuffix(got, want) {
 		t.Errorf("got %v and ...%s", err, got[len(got)-200:])
+	}
+}
+
+func TestLongListSumsUpItsBacklog(t *testing.T) {
+	for heldUp, want := range []int{0, 1} {
+		all := make([]jobs.Job, 30)
+		for i := range 25 {
+			all[i] = jobs.Job{State: jobs.Waiting, HeldUp: 2 * heldUp}
+		}
+		var out strings.Builder
+		err := WriteJobs(&out, all)
+		if got := out.String(); err != nil || strings.Count(got, "held up") != want || strings.Count(got, "25; ticks held up: 50.") != want {
+			t.Errorf("got %v and\n%s", err, got)
+		}
 	}
 }

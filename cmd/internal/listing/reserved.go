@@ -12,23 +12,19 @@ import (
 // A row is one line of the table of holders.
 type row struct {
 	simba.Holder
-	keys int // the number of keys of Once that the holder runs
+	keys   int    // the number of keys of Once that the holder runs
+	detail string // what else the row says
 }
 
 // remark returns the text at the end of the row, or "".
 func (r row) remark() string {
+	if r.detail != "" {
+		return "\t" + r.detail
+	}
 	if r.keys == 0 {
 		return ""
 	}
 	return "\trunning keys: " + strconv.Itoa(r.keys)
-}
-
-func rowsOf(holders []simba.Holder) []row {
-	rows := make([]row, len(holders))
-	for i, h := range holders {
-		rows[i].Holder = h
-	}
-	return rows
 }
 
 // foldReserved returns rows in which each process appears once for a job, under the name of that

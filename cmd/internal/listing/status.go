@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/job"
@@ -20,50 +19,61 @@ func (s Format) WriteStatusJSON(w io.Writer, names []string, holders []simba.Hol
 }
 
 // WriteStatus writes the holders of names, or without names those of all leases, as tables. It
-// finds the leases of groups, semaphores and read-write locks in all.
+// resolves the names with all.
 func (s Format) WriteStatus(w io.Writer, names []string, holders, all []simba.Holder) (err error) {
-	groups, leases := findGroups(all)
-	permits, leases := findPermits(leases)
-	if len(names) > 0 {
-		groups = slices.DeleteFunc(groups, func(g *Group) bool { return !slices.Contains(names, g.name) })
-		permits = slices.DeleteFunc(permits, func(p *permitStatus) bool { return !slices.Contains(names, p.name) })
-		leases = slices.DeleteFunc(withRunningKeys(holders, leases), func(h simba.Holder) bool {
-			return isFree(h) && slices.ContainsFunc(groups, func(g *Group) bool { return g.name == h.Name }) ||
-				slices.ContainsFunc(permits, func(p *permitStatus) bool { return p.name == h.Name && (isFree(h) || p.claim(h)) })
-		})
-	}
-	rows := rowsOf(leases)
+	l := Arrange(all)
+	var rows []row
 	if len(names) == 0 {
-		rows = foldReserved(leases, all)
+		rows = foldReserved(l.others, all)
+		for _, c := range l.crontabs {
+			rows = append(rows, c.row())
+		}
+	} else {
+		for _, h := range holders {
+			rows = append(rows, l.rowsOf(h)...)
+		}
+		isUnwanted := func(g *Group) bool { return !slices.Contains(names, g.name) }
+		l.groups = slices.DeleteFunc(l.groups, isUnwanted)
+		l.sets = slices.DeleteFunc(l.sets, isUnwanted)
+		l.permits = slices.DeleteFunc(l.permits, func(p *permitStatus) bool { return !slices.Contains(names, p.name) })
 	}
-	if len(groups)+len(permits)+len(rows) == 0 {
+	if len(l.groups)+len(l.sets)+len(l.permits)+len(rows) == 0 {
 		_, err := fmt.Fprintln(w, "No lease is held.")
 		return err
 	}
 	if len(rows) > 0 {
 		err = s.writeTable(w, rows)
 	}
-	if len(permits) > 0 {
-		err = errors.Join(err, writePermits(w, permits))
+	if len(l.permits) > 0 {
+		err = errors.Join(err, writePermits(w, l.permits))
 	}
-	if len(groups) > 0 {
-		err = errors.Join(err, writeGroups(w, groups))
+	if len(l.groups) > 0 {
+		err = errors.Join(err, writeGroups(w, "GROUP\tOWNED\tPARTITIONS OF EACH MEMBER", l.groups))
+	}
+	if len(l.sets) > 0 {
+		err = errors.Join(err, writeGroups(w, "SET\tOWNED\tJOBS OF EACH MEMBER", l.sets))
 	}
 	return err
 }
 
-// withRunningKeys adds the leases under which simba once runs keys of the holders' names. They
-// replace a name that is free.
-func withRunningKeys(holders, all []simba.Holder) (found []simba.Holder) {
-	running := slices.DeleteFunc(slices.Clone(all), func(h simba.Holder) bool { return !strings.Contains(h.Name, ":simba.key.") })
-	for _, h := range holders {
-		keys := slices.DeleteFunc(slices.Clone(running), func(key simba.Holder) bool { return !job.IsKeyName(key.Name, h.Name) })
-		if h.Held || len(keys) == 0 {
-			found = append(found, h)
-		}
-		found = append(found, keys...)
+// rowsOf returns the rows for the name of h, including its running keys of Once. It leaves out
+// what a different table shows.
+func (l Leases) rowsOf(h simba.Holder) (rows []row) {
+	hasPermit := func(p *permitStatus) bool { return p.name == h.Name && p.claim(h) }
+	switch kind := l.Resolve(h.Name); {
+	case h.Held && slices.ContainsFunc(l.permits, hasPermit):
+	case h.Held, kind == KindLease:
+		rows = append(rows, row{Holder: h})
+	case kind == KindLine:
+		rows = append(rows, row{Holder: h, detail: kind.Hint(h.Name)})
 	}
-	return found
+	if c := l.crontab(h.Name); c != nil {
+		rows = append(rows, c.row())
+	}
+	for _, key := range l.others {
+		if job.IsKeyName(key.Name, h.Name) {
+			rows = append(rows, row{Holder: key})
+		}
+	}
+	return rows
 }
-
-func isFree(h simba.Holder) bool { return !h.Held }
