@@ -50,6 +50,7 @@ type Ticket struct {
 	caller    actor.Ref     // of Acquire, until it is answered
 	lease     *lease        // nil unless the ticket is granted
 	term      *term.Term
+	granted   actor.Instant
 	ended     bool
 	releasing int // leases whose release the store has not confirmed
 	releasers []actor.Ref

@@ -73,6 +73,7 @@ func (r *resource) advance(ctx actor.Context) {
 	switch {
 	case r.turn.is(Idle) && r.waiters.count() > 0:
 		r.apply(ctx, Arrive)
+		r.turn.shortRuns = 0
 		r.turn.queue = r.leases.acquire(ctx, r.prefix+queueWord)
 	case r.turn.is(Writing):
 		r.refuseTries(ctx, &session.InUseError{Name: r.name})

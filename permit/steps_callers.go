@@ -48,6 +48,7 @@ func (r *resource) grant(ctx actor.Context, s *lease) {
 	r.leases.markGranted(s)
 	t := r.waiters.first()
 	t.lease, t.term = s, s.term
+	t.granted = ctx.Now()
 	if t.Kind != Write {
 		t.term = term.Fork(s.term) // readers share the lease, and a slot may outlast the caller's term
 	}
@@ -70,6 +71,9 @@ func (r *resource) end(ctx actor.Context, t *Ticket, err error) {
 	case t.lease != nil:
 		term.End(t.term, term.Stopped)
 		t.lease.users.Remove(t.place)
+		if ctx.Now().Sub(t.granted) < shortRun {
+			r.turn.shortRuns++
+		}
 		r.releaseIfUnused(ctx, t.lease, t)
 		if t.Kind == Write {
 			r.endTurn(ctx, t)

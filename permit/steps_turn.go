@@ -3,6 +3,7 @@ package permit
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -166,8 +167,12 @@ func (r *resource) waitFor(ctx actor.Context, slots []backend.Holder) {
 
 // turnsToFill is the number of turns over which the runs of schedules take all slots. They come due
 // in all clients at the same time, so a single turn would start them all in one process. More turns
-// would spread them more evenly, and leave slots unused between short runs.
+// would spread them more evenly, and take longer.
 const turnsToFill = 6
+
+// shortRun is the length below which runs may end faster than such turns start them. A turn replaces
+// them in addition to its part. Doing that for all runs would gather them in one process over time.
+const shortRun = time.Second
 
 // wantedSlots returns how many slots the turn can use.
 func (r *resource) wantedSlots() int {
@@ -175,7 +180,7 @@ func (r *resource) wantedSlots() int {
 		return 1
 	}
 	if t := r.waiters.first(); t.isScheduled() {
-		return r.waiters.sharingTurn((t.Limit + turnsToFill - 1) / turnsToFill)
+		return r.waiters.sharingTurn((t.Limit+turnsToFill-1)/turnsToFill + r.turn.shortRuns)
 	}
 	return r.waiters.sharingTurn(r.span())
 }

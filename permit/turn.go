@@ -15,6 +15,7 @@ type turn struct {
 	queue     *lease
 	slots     []*lease // those that the turn takes, in order; none for a writer
 	clearance clearance
+	shortRuns int // permits that were given back within shortRun, since the turn joined the queue
 }
 
 func (t *turn) state() State    { return t.machine.State() }

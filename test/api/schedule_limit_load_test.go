@@ -116,6 +116,18 @@ func TestLimitedRunsSpreadOverReplicas(t *testing.T) {
 	}
 }
 
+func TestRunsShorterThanATurnStillFillTheLimit(t *testing.T) {
+	inLoadedSet(t, func(t *testing.T, s *loadedSet) {
+		s.start("a", 60, "1 0 * * *", 10*time.Millisecond, simba.LimitRuns("vendor", 12))
+		time.Sleep(2 * time.Minute)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if got := s.peak[allReplicas]; got < 6 {
+			t.Errorf("got at most %d runs together, want half of the limit or more", got)
+		}
+	})
+}
+
 func TestLoweredLimitCountsThePermitsBeyondIt(t *testing.T) {
 	for beyond, room := range []int{3, 2, 1, 0, 0} {
 		inLoadedSet(t, func(t *testing.T, s *loadedSet) {
