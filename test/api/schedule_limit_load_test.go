@@ -100,14 +100,18 @@ func TestLimitedRunsSpreadOverReplicas(t *testing.T) {
 			for _, replica := range []string{"a", "b", "c"} {
 				s.start(replica, rounds*limit, "1 0 * * *", takes, simba.LimitRuns("vendor", limit))
 			}
-			time.Sleep(2 * time.Minute)
+			// Near the end, one replica may be the only one with jobs left, and rightly gets all permits.
+			time.Sleep(time.Until(tick.Add(rounds / 2 * takes)))
+			s.mu.Lock()
+			most := max(s.peak["a"], s.peak["b"], s.peak["c"])
+			s.mu.Unlock()
+			time.Sleep(time.Minute)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if len(s.ended) != rounds*limit || s.peak[allReplicas] != limit {
 				t.Fatalf("limit %d: got %d runs, and the peaks %v", limit, len(s.ended), s.peak)
 			}
 			ratio := float64(s.ended[len(s.ended)-1].Sub(tick)) / float64(rounds*takes)
-			most := max(s.peak["a"], s.peak["b"], s.peak["c"])
 			t.Logf("limit %d: %.3f times the ideal, with up to %d runs on a replica", limit, ratio, most)
 			if ratio > 1.1 || most > 2*limit/3 {
 				t.Error("want at most 1.1 times the ideal, and two thirds of the limit on a replica")
