@@ -120,7 +120,10 @@ func (s *System) SpawnOn(host Ref, name string, b Behavior) Ref {
 func (s *System) spawn(name string, b Behavior, parent Ref, rests bool) *process {
 	p := s.newProcess(name, parent)
 	p.behavior = b
-	p.rests = rests
+	if rests {
+		p.rests = true
+		p.mailbox.wake = nil // it never waits for a message
+	}
 	s.start(p)
 	return p
 }

@@ -102,10 +102,13 @@ func (s *System) assign(j job) {
 // when the system shuts down.
 func (s *System) runWorker(j job) {
 	defer s.workerDone()
-	next := make(chan job, 1)
+	var next chan job // made late, because many workers stay with their first actor
 	for ok := true; ok; j, ok = <-next {
 		j.run()
 		j = job{} // so that the idle worker does not keep the actor in memory
+		if next == nil {
+			next = make(chan job, 1)
+		}
 		if !s.addIdle(next) {
 			return
 		}
