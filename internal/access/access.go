@@ -3,6 +3,8 @@
 package access
 
 import (
+	"context"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
@@ -24,3 +26,8 @@ type Parts struct {
 
 // Client returns the parts of a *simba.Client. Package simba sets it when it is initialised.
 var Client func(client any) Parts
+
+// ListWithSets is like the method List of a *jobs.Operator, and returns a []jobs.Job. The name of a
+// set or crontab stands for its jobs. List cannot do that, because its callers take the first job
+// for the one that they have named. Package jobs sets it when it is initialised.
+var ListWithSets func(ctx context.Context, operator any, names []string) (any, error)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
 )
 
@@ -25,10 +26,10 @@ func (o *Operator) List(ctx context.Context, names ...string) (jobs []Job, err e
 	return o.list(ctx, names, reader.jobsOf)
 }
 
-// ListWithSets is like [Operator.List], but a name may also be that of a set of schedules or a
-// crontab, and then stands for its jobs. Each name without a record of runs costs a search by prefix.
-func (o *Operator) ListWithSets(ctx context.Context, names ...string) ([]Job, error) {
-	return o.list(ctx, names, reader.jobsOrSetOf)
+func init() {
+	access.ListWithSets = func(ctx context.Context, operator any, names []string) (any, error) {
+		return operator.(*Operator).list(ctx, names, reader.jobsOrSetOf)
+	}
 }
 
 func (o *Operator) list(

@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
+	inner "github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -41,7 +42,8 @@ func (j *jobsCommands) listCommand() *cobra.Command {
 
 func (j *jobsCommands) list(ctx context.Context, names []string, onlyTroubled bool) error {
 	return j.operate(ctx, func(op *jobs.Operator) error {
-		all, err := op.ListWithSets(ctx, names...)
+		found, err := inner.ListWithSets(ctx, op, names)
+		all := found.([]jobs.Job)
 		if err == nil {
 			err = op.AddSources(ctx, all)
 		}
