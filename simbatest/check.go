@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,9 +44,14 @@ type Spec struct {
 	Timeout time.Duration
 }
 
-// Check looks for faults under which a service violates its properties. For each of rapid's cases it
+// Check looks for faults under which a service violates its properties. For each case it
 // calls setup, which creates new fake resources and may draw from rapid. It then runs the service on
-// several processes in virtual time, with up to 12 faults.
+// several processes in virtual time.
+//
+// The first case has no faults. Check then tries each kind of fault at each effect of that case. Above
+// 100 effects, or -rapid.checks if that is greater, it takes the first and last effect of each kind
+// and a sample of the rest. Then rapid draws cases with up to 12 faults. A check that passes logs
+// what it has covered.
 //
 // If a schedule has had no run in a case, Check calls setup again and repeats the case shortly before
 // that schedule's next tick. A schedule that never runs fails the test.
@@ -63,20 +69,38 @@ func Check(t *testing.T, setup func(*rapid.T) Spec) {
 	}
 }
 
-// check runs rapid, and returns what it has found without failing t.
+// check runs the sweep and rapid, and returns what they have found without failing t.
 func check(t *testing.T, setup func(*rapid.T) Spec) *report {
 	t.Helper()
-	r := &report{TB: t, schedules: make(coverage)}
-	cases := newSearch()
+	return checkWithBudget(t, setup, sweepBudget())
+}
+
+func checkWithBudget(t *testing.T, setup func(*rapid.T) Spec, budget int) *report {
+	t.Helper()
+	swept := runSweep(t, setup, budget)
+	r := &report{TB: t, schedules: make(coverage), story: swept.story, fatal: swept.fatal, sweepDraws: swept.draws}
+	cases := search{passed: make(map[string]bool)}
 	rapid.Check(r, func(rt *rapid.T) {
 		if r.fatal != nil {
 			return // there is nothing to shrink
 		}
-		s, err := runCase(t, rt, setup, cases, nil)
+		var late lateStart
+		if swept.failing != nil {
+			late = swept.failing.late
+		}
+		s, err := runCase(t, rt, setup, late, func(spec Spec, steps *atomic.Uint64) *story {
+			if swept.failing != nil {
+				return cases.run(spec, *swept.failing, steps) // rapid only shrinks what the test draws
+			}
+			return cases.run(spec, drawPlan(rt, spec), steps)
+		})
 		if err == nil && s.again != nil {
 			r.effects += s.effects
 			r.schedules.add(s)
-			s, err = runCase(t, rt, setup, cases, s.again)
+			again := *s.again
+			s, err = runCase(t, rt, setup, again.late, func(spec Spec, steps *atomic.Uint64) *story {
+				return cases.run(spec, again, steps)
+			})
 		}
 		if r.fatal = err; err != nil {
 			return
@@ -87,12 +111,14 @@ func check(t *testing.T, setup func(*rapid.T) Spec) *report {
 			rt.FailNow()
 		}
 	})
+	if r.story == nil && r.problem() == "" {
+		t.Log(swept.summary(budget))
+	}
 	return r
 }
 
-// runCase draws and runs one case in a new synctest bubble. An error means that the test is wrong.
-// If late is not nil, that plan runs instead of a new one.
-func runCase(t *testing.T, rt *rapid.T, setup func(*rapid.T) Spec, cases *search, late *plan) (*story, error) {
+// runCase calls setup and then run in a new synctest bubble. An error means that the test is wrong.
+func runCase(t *testing.T, rt *rapid.T, setup func(*rapid.T) Spec, late lateStart, run func(Spec, *atomic.Uint64) *story) (*story, error) {
 	var (
 		s        *story
 		err      = errors.New("a property or a fake has ended the test; return an error instead")
@@ -112,15 +138,20 @@ func runCase(t *testing.T, rt *rapid.T, setup func(*rapid.T) Spec, cases *search
 				watchdog.steps.Add(1) // publishes the results, even if goroutines are left in the bubble
 			}()
 			watchdog.enter()
-			if late != nil {
-				time.Sleep(time.Until(late.late.at))
+			if late.schedule != "" {
+				time.Sleep(time.Until(late.at))
 			}
 			spec := setup(rt)
 			if invalid := spec.complete(); invalid != nil {
 				err = invalid
 				return
 			}
-			s, err = cases.run(rt, spec, late, &watchdog.steps), nil
+			spec.Always = orErrorf(rt, spec.Always)
+			s = run(spec, &watchdog.steps)
+			err = nil
+			if s.discard != nil {
+				panic(s.discard)
+			}
 		})
 	}()
 	if stuck := watchdog.await(done); stuck != nil {

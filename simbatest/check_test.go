@@ -41,7 +41,15 @@ func findIn(t *testing.T, seed, cases int, spec func() Spec) *report {
 	setRapid(t, "nofailfile", true)
 	setRapid(t, "seed", seed*1_000_003)
 	setRapid(t, "checks", map[bool]int{false: cases, true: 5 * cases}[testing.Short()]) // rapid divides by 5 with -short
-	return check(t, func(*rapid.T) Spec { return spec() })
+	return checkWithBudget(t, func(*rapid.T) Spec { return spec() }, budgetOr(4))
+}
+
+// budgetOr returns the budget that users have with -thorough, and otherwise a cheaper one.
+func budgetOr(cheap int) int {
+	if *thorough {
+		return minBudget
+	}
+	return cheap
 }
 
 func TestCheckFindsTypicalBugs(t *testing.T) {
@@ -78,7 +86,12 @@ func TestCheckPassesCorrectedServices(t *testing.T) {
 		setRapid(t, "checks", map[bool]int{false: 20, true: 10_000}[*thorough])
 	}
 	for name, service := range services {
-		t.Run(name, func(t *testing.T) { Check(t, func(*rapid.T) Spec { return service(false) }) })
+		t.Run(name, func(t *testing.T) {
+			setup := func(*rapid.T) Spec { return service(false) }
+			if problem := checkWithBudget(t, setup, budgetOr(1)).problem(); problem != "" {
+				t.Error(problem)
+			}
+		})
 	}
 }
 

@@ -11,8 +11,14 @@ import (
 )
 
 // runStep waits for the moment of a step, and injects its fault. If the effect for which it waits
-// does not come, the fault hits a leader.
+// does not come, a drawn fault hits a leader.
 func (t *trial) runStep(s step) {
+	if s.aim.set {
+		t.waiting = new(s)
+		t.runForPeriod(s.aim.at, func() bool { return t.waiting == nil || t.failed() })
+		t.waiting = nil
+		return
+	}
 	t.runFor(time.Duration(s.periods * float64(t.period())))
 	if s.moment == beforeEffect || s.moment == afterEffect {
 		t.waiting = new(s)

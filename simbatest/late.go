@@ -15,8 +15,20 @@ type lateStart struct {
 	wait     time.Duration // for the run, before the first fault
 }
 
-// planLateStart returns the plan that reaches a schedule which has had no run, or nil.
-func (t *trial) planLateStart() *plan {
+// lead says how long before a tick a case begins, and how long it waits for the run, in leases.
+type lead struct{ ahead, wait time.Duration }
+
+var (
+	shortLead = lead{2, 4}
+	longLead  = lead{maxDefaultPeriod, 2 * maxDefaultPeriod} // allows for jitter
+)
+
+func (l lead) before(tick lateStart, lease time.Duration) lateStart {
+	return lateStart{schedule: tick.schedule, at: tick.at.Add(-l.ahead * lease), wait: l.wait * lease}
+}
+
+// nextTicks returns a start right at the next tick of each schedule that has had no run.
+func (t *trial) nextTicks() []lateStart {
 	if t.failed() || t.plan.late.schedule != "" {
 		return nil
 	}
@@ -31,14 +43,19 @@ func (t *trial) planLateStart() *plan {
 			}
 		}
 	}
-	if starts == nil {
+	return starts
+}
+
+// planLateStart returns the plan that reaches a schedule which has had no run, or nil.
+func (t *trial) planLateStart() *plan {
+	ticks := t.nextTicks()
+	if ticks == nil {
 		return nil
 	}
-	// Most faults meet the run. Others come before the tick, and a long lead allows for jitter.
-	leads := []struct{ lead, wait time.Duration }{{2, 4}, {2, 4}, {2, 0}, {maxDefaultPeriod, 2 * maxDefaultPeriod}}
+	// Most faults meet the run. Others come before the tick.
+	leads := []lead{shortLead, shortLead, {ahead: shortLead.ahead}, longLead}
 	p, n := t.plan, uint64(len(leads))
-	p.late = starts[p.seed/n%uint64(len(starts))]
-	p.late.at, p.late.wait = p.late.at.Add(-leads[p.seed%n].lead*t.lease), leads[p.seed%n].wait*t.lease
+	p.late = leads[p.seed%n].before(ticks[p.seed/n%uint64(len(ticks))], t.lease)
 	return &p
 }
 

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"math/bits"
 	"slices"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -38,13 +39,17 @@ var allFaults = []Fault{Crash, Pause, LostAnswer, Disconnect, Deploy, Drift, Out
 
 // plan has all random decisions of one case. rapid shrinks each field towards its first choice.
 type plan struct {
-	processes int
+	processes int // unless the Spec has a number
 	steps     []step
 	seed      uint64 // of latencies, jitter and ids
 	// unrelatedTokens gives each name its own range of tokens. With one counter for all names, the
 	// token of a wrong name would often work by chance.
 	unrelatedTokens bool
 	late            lateStart
+
+	// Only the sweep sets these:
+	survey bool          // the case records its effects, and continues until they end
+	work   time.Duration // how long the effects took without faults; a repetition gets as long
 }
 
 // tokenOffset is the start of the range of a name's tokens.
@@ -69,6 +74,14 @@ type step struct {
 	variant bool
 	// overtakenBy, if above zero, ends a pause after that number of effects of the next leader.
 	overtakenBy int
+	aim         aim
+}
+
+// aim makes a step of the sweep wait for an effect of a survey. skip then counts only that kind.
+type aim struct {
+	set  bool
+	kind string
+	at   time.Duration // in the survey
 }
 
 // moment says when a fault comes, and so which process it hits.
@@ -124,10 +137,6 @@ func drawPlan(t *rapid.T, spec Spec) plan {
 		// rapid cannot remove an element from a slice that has the greatest length of a SliceOfN.
 		p.steps = rapid.SliceOf(steps).Draw(t, "steps")
 		p.steps = p.steps[:min(len(p.steps), maxSteps)]
-		if rapid.Bool().Draw(t, "opening") && len(p.steps) > 0 { // see opening
-			first := &p.steps[0]
-			first.leases, first.periods, first.moment, first.kind = lengths[0], 0, first.moment%atLeader, 0
-		}
 		for i, s := range p.steps {
 			if s.fault == Pause && s.moment == beforeEffect && s.leases >= 2 {
 				p.steps[i].overtakenBy = overtakings[p.seed>>5]

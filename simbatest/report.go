@@ -25,7 +25,8 @@ type report struct {
 	effects int    // of all cases
 	fatal   error
 
-	schedules coverage
+	schedules  coverage
+	sweepDraws bool // a failure of the sweep may need values that rapid does not draw again
 }
 
 func (r *report) Errorf(format string, args ...any) { r.verdict = fmt.Sprintf(format, args...) }
@@ -33,7 +34,11 @@ func (r *report) Failed() bool                      { return r.verdict != "" }
 func (r *report) FailNow()                          {}
 
 func (r *report) Logf(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !strings.Contains(text, planLabel) && r.fatal == nil {
+	text := fmt.Sprintf(format, args...)
+	if r.story != nil && strings.HasPrefix(text, "[rapid] OK") {
+		return // the sweep has failed
+	}
+	if !strings.Contains(text, planLabel) && r.fatal == nil {
 		r.Log(text)
 	}
 }
@@ -62,7 +67,9 @@ func (r *report) tell() string {
 		command += " " + flags[len(flags)-1]
 	}
 	text := fmt.Sprintf("simbatest: the smallest failing case:\n%sReplay: %s\n", r.story, command)
-	if r.verdict == "" || strings.Contains(r.verdict, "flaky test") {
+	if r.verdict == "" && r.sweepDraws {
+		text += "This failure did not repeat with other drawn values, so it was not shrunk.\n"
+	} else if r.verdict == "" || strings.Contains(r.verdict, "flaky test") {
 		text += "This failure did not repeat, so it was not shrunk: the service depends on something other than the seed.\n"
 	}
 	folder := os.Getenv(timelineVar)

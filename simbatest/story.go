@@ -25,6 +25,7 @@ type story struct {
 	preface string          // a line before the entries, or nothing
 	ran     map[string]bool // by the name of each schedule that has had a leader
 	again   *plan           // reaches a schedule that has had no run; nil if there is none
+	survey  *survey         // nil unless the plan asks for one
 	discard any             // the panic with which rapid has given the case up
 }
 

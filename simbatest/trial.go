@@ -1,6 +1,7 @@
 package simbatest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime/debug"
@@ -50,13 +51,23 @@ func runTrial(spec Spec, p plan, steps *atomic.Uint64) *story {
 		store.call(func() { t.fail("the store has failed: %v", err) })
 	})}
 	t.startAll()
+	if p.survey {
+		t.story.survey = new(survey)
+	}
 	t.awaitLateTick()
 	for _, s := range p.steps {
 		if t.runStep(s); s.fault == Pause && s.variant {
 			t.awaitEndOfFaults()
 		}
 	}
+	t.awaitEndOfFaults()
+	healed := t.now()
 	t.settle()
+	if p.survey {
+		t.finishSurvey()
+	} else if left := healed + p.work + t.lease - t.now(); p.work > 0 && left > 0 {
+		t.runFor(left)
+	}
 	t.story.again = t.planLateStart()
 	t.shutDown()
 	return &t.story
@@ -64,7 +75,7 @@ func runTrial(spec Spec, p plan, steps *atomic.Uint64) *story {
 
 // startAll starts the processes, and learns their lease duration from the first request.
 func (t *trial) startAll() {
-	for i := range t.plan.processes {
+	for i := range cmp.Or(t.spec.Processes, t.plan.processes) {
 		t.startProcess(string(rune('a' + i)))
 	}
 	t.runFor(0)
@@ -119,10 +130,9 @@ func (t *trial) awaitEndOfFaults() {
 	t.runUntil(century, func() bool { return t.active == 0 || t.failed() })
 }
 
-// settle waits until all faults have ended and their consequences had time to appear, and then for
-// the property Eventually.
+// settle waits until the consequences of the faults had time to appear, and then for the property
+// Eventually.
 func (t *trial) settle() {
-	t.awaitEndOfFaults()
 	start := t.now()
 	if t.spec.Period == 0 && t.spec.Timeout == 0 {
 		t.runForPeriod(0, t.failed)

@@ -130,6 +130,9 @@ func (t *trial) perform(e *pendingEffect) {
 	}
 	t.record(e.instance, entry)
 	t.story.effects++
+	if s := t.story.survey; s != nil {
+		s.effects = append(s.effects, surveyedEffect{e.what, t.now()})
+	}
 	t.checkAlways()
 	t.overtake(e.instance)
 	lost := &t.losesAnswer[t.kindOf(e.what)]
@@ -172,6 +175,9 @@ func (t *trial) takeStep(m moment, e *pendingEffect) *step {
 	if s == nil || s.moment != m || s.kind > 0 && s.kind%len(t.effectKinds) != kind {
 		return nil
 	}
+	if s.aim.set && s.aim.kind != kindName(e.what) {
+		return nil
+	}
 	if s.skip > 0 {
 		s.skip--
 		return nil
@@ -180,11 +186,17 @@ func (t *trial) takeStep(m moment, e *pendingEffect) *step {
 	return s
 }
 
-// kindOf numbers the kinds of effects. A description up to its first digit or "=" is the kind.
-func (t *trial) kindOf(what string) int {
+// kindName returns the kind of an effect: its description up to the first digit or "=".
+func kindName(what string) string {
 	if i := strings.IndexFunc(what, func(r rune) bool { return unicode.IsDigit(r) || r == '=' }); i >= 0 {
-		what = what[:i]
+		return what[:i]
 	}
+	return what
+}
+
+// kindOf numbers the kinds of effects.
+func (t *trial) kindOf(what string) int {
+	what = kindName(what)
 	if i := slices.Index(t.effectKinds, what); i >= 0 {
 		return i
 	}
