@@ -8,7 +8,7 @@ import (
 
 // ErrNoExtendedNotes is the answer of a store that cannot read notes without a lease, or give them
 // a lifetime. Nothing has changed at the store. A driver may wrap it, to say that it needs a migration.
-var ErrNoExtendedNotes = errors.New("simba: this store does not have extended notes (backend.ExtendedNoteStore)")
+var ErrNoExtendedNotes = errors.New("simba: this store does not have extended notes (backend.ExtendedNoteStore, served with backend.ServeExtended)")
 
 // MaxNoteLifetime is the longest lifetime of a note: ten years.
 const MaxNoteLifetime = 10 * 366 * 24 * time.Hour
