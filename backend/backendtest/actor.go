@@ -26,14 +26,23 @@ func FromActor(tb testing.TB, b actor.Behavior, options ...actor.Option) backend
 			tb.Errorf("the store's actor did not stop: %v", err)
 		}
 	})
-	return &actorDriver{store: system.Spawn("store", b)}
+	driver := new(actorDriver)
+	driver.store = system.Spawn("store", actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		if o := driver.observer.Load(); o != nil {
+			o.observe(func() { b.Receive(ctx, msg) })
+		} else {
+			b.Receive(ctx, msg)
+		}
+	}))
+	return driver
 }
 
 // actorDriver is a driver that sends its calls to an actor as requests.
 type actorDriver struct {
 	store    actor.Ref
 	ids      atomic.Uint64
-	extended atomic.Bool // from the last OpenAnswer
+	extended atomic.Bool              // from the last OpenAnswer
+	observer atomic.Pointer[observer] // of Receive; usually nil
 }
 
 // reply receives the answer to one request. It has a buffer of one.

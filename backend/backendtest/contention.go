@@ -27,15 +27,8 @@ func cancelledCallsReturn(s *suite) {
 		"CloseSession": func() error { return c.driver.CloseSession(cancelled, "no-such-session") },
 	}
 	for name, call := range calls {
-		done := make(chan error, 1)
-		go func() { done <- call() }()
-		select {
-		case err := <-done:
-			if errors.Is(err, backend.ErrExpired) {
-				s.Fatalf("%s with a cancelled context returned ErrExpired for a session that is alive", name)
-			}
-		case <-time.After(s.config.Patience):
-			s.Fatalf("%s did not return within %v after its context was cancelled", name, s.config.Patience)
+		if errors.Is(s.returns(name, call), backend.ErrExpired) {
+			s.Fatalf("%s with a cancelled context returned ErrExpired for a session that is alive", name)
 		}
 	}
 	c.expectOwner(s.holder("a"), "a", token)

@@ -180,9 +180,9 @@ func TestRows(t *testing.T) {
 		NoQueues: true,
 		Lease:    200 * time.Millisecond,
 		Open: func(testing.TB) backendtest.Store {
-			return backendtest.Store{Driver: &Rows{
-				sessions: make(map[string]sessionRow), leases: make(map[string]leaseRow),
-			}}
+			rows := &Rows{sessions: make(map[string]sessionRow), leases: make(map[string]leaseRow)}
+			connect := func(testing.TB) backend.Driver { return rows } // a real store opens a new connection
+			return backendtest.Store{Driver: rows, Peer: connect}
 		},
 	})
 }

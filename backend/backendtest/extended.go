@@ -55,6 +55,9 @@ func (s *suite) hasExtendedNotes() bool {
 func (s *suite) openExtended() *client {
 	s.Helper()
 	if !s.hasExtendedNotes() {
+		if _, ok := s.drivers[0].(backend.ExtendedNoteStore); ok {
+			s.Skip("the store has no extended notes; if its driver has them, serve it with backend.ServeExtended")
+		}
 		s.Skip("the store has no extended notes")
 	}
 	return s.open()
@@ -240,6 +243,8 @@ func notesAreListedByPrefix(s *suite) {
 		{Prefix: "a_", Limit: 1}:                  "a_ a_1 a_2 a_3:x.y a_kept",
 		{Prefix: "a_", Limit: 2, Permanent: true}: "a_ a_1 a_2 a_3:x.y",
 		{Prefix: "a_3:x.", Limit: 2}:              "a_3:x.y",
+		{Prefix: "a.", Limit: 2}:                  "", // a prefix is not a pattern
+		{Prefix: "_1", Limit: 2}:                  "",
 		{Prefix: "c", Limit: 2}:                   "",
 		{Limit: backend.MaxBatch}:                 "A_1 a_ a_1 a_2 a_3:x.y a_kept ab1 b",
 	} {

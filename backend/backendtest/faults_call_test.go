@@ -13,6 +13,30 @@ import (
 
 func callFaults() []fault {
 	return []fault{{
+		name:    "waits for its server without the context",
+		foundBy: []string{"CancelledCallsDoNotWait"},
+		inject: func(d *faultyStore) {
+			d.renew = func(_ context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
+				time.Sleep(time.Millisecond)
+				return d.Store.Renew(context.Background(), session, known, full)
+			}
+		},
+	}, {
+		name:    "reports an error as a conflict",
+		foundBy: []string{"ErrorsAreNotAnswers"},
+		inject: func(d *faultyStore) {
+			d.acquire = func(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+				if ctx.Err() != nil {
+					return []backend.Outcome{{Name: names[0], Holder: backend.Holder{Name: names[0]}}}, nil
+				}
+				return d.Store.Acquire(ctx, session, names, mode)
+			}
+		},
+	}, {
+		name:    "waits for its server in Receive",
+		foundBy: []string{"ReceiveDoesNotBlock"},
+		inject:  func(d *faultyStore) { d.blocks = true },
+	}, {
 		name:     "ignores its context",
 		foundBy:  []string{"CancelledCallsReturn"},
 		patience: shortPatience,

@@ -3,6 +3,7 @@ package backendtest
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -56,6 +57,12 @@ func (d *faultyStore) ExchangeNotes(ctx context.Context, session string, x backe
 
 func extendedFaults() []fault {
 	return []fault{{
+		name:    "takes a dot at the end of a prefix for any character",
+		foundBy: []string{"NotesAreListedByPrefix"},
+		inject: func(d *faultyStore) {
+			d.editQuery = func(q *backend.NoteQuery) { q.Prefix = strings.TrimSuffix(q.Prefix, ".") }
+		},
+	}, {
 		name:    "reads only the notes of held names",
 		foundBy: []string{"NotesAreReadWithoutALease", "LifetimesOutliveTheLease", modelCheck},
 		inject: func(d *faultyStore) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 )
@@ -29,7 +30,7 @@ func (f fault) config() Config {
 	c.Open = func(tb testing.TB) Store {
 		model := memory.NewModel(memory.Config{Wall: wall})
 		store, clock := newHealthyStore(model)
-		result := Store{Advance: clock.advance}
+		result := Store{Advance: clock.advance, SetBack: clock.setBack}
 		if f.realTime {
 			store, result.Advance = memory.New(), nil
 		}
@@ -54,6 +55,11 @@ func (f fault) config() Config {
 				return peer
 			}
 		}
+		result.SkewedPeer = func(_ testing.TB, skew time.Duration) backend.Driver {
+			peer := &faultyStore{Store: store, skew: skew}
+			f.inject(peer)
+			return peer
+		}
 		result.Driver = d
 		return result
 	}
@@ -68,7 +74,9 @@ type faultyStore struct {
 	checkEnded chan struct{} // closed when the check has ended
 	mu         sync.Mutex    // for the faults' own state
 
-	acquiresFirst bool // in Exchange
+	skew          time.Duration // of the client's clock
+	blocks        bool          // in Receive, for an AcquireRequest
+	acquiresFirst bool          // in Exchange
 	extendedHooks
 
 	open         func(ctx context.Context, lease time.Duration, label string) (backend.Grant, error)
@@ -80,6 +88,16 @@ type faultyStore struct {
 	watch        func(ctx context.Context, set *backend.NameSet, vacated func(...string)) error
 	note         func(ctx context.Context, session string, l backend.Lease, note backend.Note) (backend.Note, bool, error)
 	take         func(ctx context.Context, session string, from backend.Holder) (bool, time.Duration, error)
+}
+
+func (d *faultyStore) Behavior() actor.Behavior {
+	healthy := d.Store.Behavior()
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		if _, ok := msg.(*backend.AcquireRequest); ok && d.blocks {
+			time.Sleep(time.Millisecond)
+		}
+		healthy.Receive(ctx, msg)
+	})
 }
 
 func (d *faultyStore) Open(ctx context.Context, lease time.Duration, label string) (backend.Grant, error) {
@@ -155,5 +173,5 @@ func (d *faultyStore) currentToken(name string) uint64 {
 const shortPatience = 300 * time.Millisecond
 
 func faults() []fault {
-	return slices.Concat(sessionFaults(), leaseFaults(), queueFaults(), inspectFaults(), callFaults(), watchFaults(), restartFaults(), noteFaults(), extendedFaults(), takeFaults(), busyFaults())
+	return slices.Concat(sessionFaults(), leaseFaults(), queueFaults(), inspectFaults(), callFaults(), watchFaults(), restartFaults(), noteFaults(), extendedFaults(), takeFaults(), busyFaults(), clockFaults())
 }

@@ -73,12 +73,13 @@ func runCheck(t *testing.T, name string, c Config) (failures string) {
 			compareWithModel(r, c)
 			return
 		}
-		i := slices.IndexFunc(checks(), func(c check) bool { return c.name == name })
+		all := append(checks(), kvChecks()...)
+		i := slices.IndexFunc(all, func(c check) bool { return c.name == name })
 		if i < 0 {
 			t.Errorf("there is no check %q", name)
 			return
 		}
-		checks()[i].run(newSuite(r, c))
+		all[i].run(newSuite(r, c))
 	}()
 	<-done
 	return strings.Join(r.log, "; ")
@@ -88,6 +89,7 @@ type clock struct{ now atomic.Int64 }
 
 func (c *clock) Now() actor.Instant      { return actor.Instant(c.now.Load()) }
 func (c *clock) advance(d time.Duration) { c.now.Add(int64(d)) }
+func (c *clock) setBack(d time.Duration) { c.advance(-d) }
 
 func wall(now actor.Instant) uint64 { return uint64(1735689600_000_000 + int64(now)/1000) }
 
@@ -117,7 +119,11 @@ func TestEachCheckFindsItsFaults(t *testing.T) {
 		if !found[name] {
 			t.Errorf("no fault is found by %s", name)
 		}
-		if failures := runCheck(t, name, Config{Open: func(testing.TB) Store { return healthyStore() }}); failures != "" {
+		config := Config{Open: func(testing.TB) Store { return healthyStore() }}
+		if name == "RenewalOrTakeover" {
+			config = fault{realTime: true}.config()
+		}
+		if failures := runCheck(t, name, config); failures != "" {
 			t.Errorf("%s fails for a store without a fault: %s", name, failures)
 		}
 	}
@@ -137,8 +143,9 @@ func healthyStore() Store {
 		return memory.New(memory.WithModel(model), memory.WithClock(clock))
 	}
 	return Store{
-		Driver: store, Advance: clock.advance, Reopen: reopen,
-		Peer: func(testing.TB) backend.Driver { return store },
+		Driver: store, Advance: clock.advance, Reopen: reopen, SetBack: clock.setBack,
+		SkewedPeer: func(testing.TB, time.Duration) backend.Driver { return store },
+		Peer:       func(testing.TB) backend.Driver { return store },
 		Save: func(testing.TB) func(testing.TB) backend.Driver {
 			saved := model.Clone()
 			return func(testing.TB) backend.Driver {

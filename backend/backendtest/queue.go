@@ -208,7 +208,8 @@ func queuesAreJoinedTogether(s *suite) {
 			owner := c[k]
 			outcomes := owner.acquire(backend.EachOrQueue, names[0]...)
 			if i := slices.IndexFunc(outcomes, func(o backend.Outcome) bool { return !o.Won }); i >= 0 {
-				s.Fatalf("two sessions wait for each other: %q has %q and waits for %+v", id, "a", outcomes[i])
+				s.Fatalf("two sessions wait for each other: %q has %q and waits for %+v; "+
+					"if the store takes names one at a time, as a cas.Store does, set Config.OneByOne", id, "a", outcomes[i])
 			}
 			owner.release(wins(outcomes)...)
 		}

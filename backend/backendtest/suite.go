@@ -3,23 +3,28 @@
 //	func TestConformance(t *testing.T) {
 //		backendtest.Run(t, backendtest.Config{
 //			Open: func(tb testing.TB) backendtest.Store {
-//				return backendtest.Store{Driver: mystore.Open(tb.TempDir())}
+//				folder := tb.TempDir()
+//				connect := func(testing.TB) backend.Driver { return mystore.Open(folder) }
+//				return backendtest.Store{Driver: connect(tb), Peer: connect}
 //			},
 //		})
 //	}
 //
 // Each check tests one promise. The last one runs random sequences of operations and compares the answers with the
 // reference model of package memory. To test a store that implements the protocol as an actor, use [FromActor].
+// If the driver is a cas.Store or embeds one, the suite also tests the contract of its KV.
 //
 // The suite waits for conditions and does not rely on the speed of the machine. If it can move the store's time, it
 // tests without waiting and in more depth; see [Store].
 package backendtest
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/cas"
 )
 
 // Config configures [Run].
@@ -37,7 +42,7 @@ type Config struct {
 	// NoQueues says that the store has no queues: it treats [backend.EachOrQueue] like [backend.Each].
 	NoQueues bool
 	// OneByOne says that the store cannot acquire several names in one step. Two sessions that want several names may
-	// then wait for each other, until one of them gives way.
+	// then wait for each other, until one of them gives way. Set it for a cas.Store.
 	OneByOne bool
 	// Notifies makes notifications mandatory. Otherwise the suite skips their checks for a driver that
 	// is no [backend.Watcher], and for an actor that ignores [backend.WatchRequest].
@@ -63,6 +68,11 @@ type Store struct {
 	// Wipe closes the driver and opens the store again without its data. Set it for stores whose new tokens are above
 	// those that were lost.
 	Wipe func(tb testing.TB) backend.Driver
+	// SkewedPeer is like Peer, for a process whose wall clock is ahead by skew, which may be negative.
+	// Set it if the driver reads the time of its process.
+	SkewedPeer func(tb testing.TB, skew time.Duration) backend.Driver
+	// SetBack sets the store's clock back by d.
+	SetBack func(d time.Duration)
 }
 
 // check is the test of one promise.
@@ -73,8 +83,18 @@ type check struct {
 
 // Run tests a store. Each check is a subtest.
 func Run(t *testing.T, c Config) {
+	var noKV atomic.Bool // Open may make the checks parallel
 	for _, check := range checks() {
-		t.Run(check.name, func(t *testing.T) { check.run(newSuite(t, c)) })
+		t.Run(check.name, func(t *testing.T) {
+			s := newSuite(t, c)
+			noKV.Store(cas.KVOf(s.store.Driver) == nil)
+			check.run(s)
+		})
+	}
+	if !noKV.Load() {
+		for _, check := range kvChecks() {
+			t.Run(check.name, func(t *testing.T) { check.run(newSuite(t, c)) })
+		}
 	}
 	t.Run(modelCheck, func(t *testing.T) { compareWithModel(t, c) })
 }
@@ -97,6 +117,9 @@ func checks() []check {
 		{"ExpiredAcquiresNothing", expiredAcquiresNothing},
 		{"ExpiredReleasesNothing", expiredReleasesNothing},
 		{"ExpiryIsNeverEarly", expiryIsNeverEarly},
+		{"ExpiredOwnerIsEnded", expiredOwnerIsEnded},
+		{"RenewalOrTakeover", renewalOrTakeover},
+		{"ClientClocksDoNotMatter", clientClocksDoNotMatter},
 
 		{"AcquireAnswersForEachName", acquireAnswersForEachName},
 		{"AcquireAgainKeepsTheToken", acquireAgainKeepsTheToken},
@@ -112,6 +135,9 @@ func checks() []check {
 		{"InspectKeepsTheOrder", inspectKeepsTheOrder},
 
 		{"CancelledCallsReturn", cancelledCallsReturn},
+		{"CancelledCallsDoNotWait", cancelledCallsDoNotWait},
+		{"ErrorsAreNotAnswers", errorsAreNotAnswers},
+		{"ReceiveDoesNotBlock", receiveDoesNotBlock},
 		{"RenewalRevealsUnknownOutcomes", renewalRevealsUnknownOutcomes},
 		{"OneWinner", oneWinner},
 		{"OneOwnerAtATime", oneOwnerAtATime},

@@ -66,6 +66,12 @@ func TestConformanceInVirtualTime(t *testing.T) {
 			Driver:  open(tb),
 			Advance: clock.advance,
 			Reopen:  open,
+			SetBack: func(d time.Duration) { clock.advance(-d) },
+			SkewedPeer: func(tb testing.TB, skew time.Duration) backend.Driver {
+				store := open(tb).(*cas.Store)
+				store.SetClocks(clock, func() uint64 { return clock.wall() + uint64(skew.Microseconds()) })
+				return store
+			},
 			Save: func(testing.TB) func(testing.TB) backend.Driver {
 				saved := kv.Clone()
 				return func(tb testing.TB) backend.Driver {

@@ -27,3 +27,10 @@ func ExampleNew() {
 	fmt.Println(outcomes[0].Name, outcomes[0].Won, err)
 	// Output: reports true <nil>
 }
+
+func ExampleKVOf() {
+	store := cas.New(cas.NewMemory())
+	defer store.Close()
+	fmt.Printf("%T\n", cas.KVOf(store))
+	// Output: *cas.Memory
+}

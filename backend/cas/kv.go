@@ -35,8 +35,10 @@ type Entry struct {
 	Key string
 	// Value is a JSON object, of up to some kilobytes.
 	Value []byte
-	// Version changes whenever the value changes. It can be a number, or a hash of the value. It is empty if there is
-	// no record.
+	// Version is empty if there is no record. A key must never have the same version for two values,
+	// even after its record was deleted and created again. Use a random text, a hash of the value, or
+	// one counter for the whole store. A counter in each record is unsafe: it begins again after a
+	// Delete, so a client with an old version can overwrite the next holder of a lock.
 	Version string
 }
 
@@ -48,17 +50,20 @@ type Entry struct {
 //
 // An error other than [ErrChanged] means that the outcome is unknown. If a client library sends a write again after
 // its answer was lost, the second one may return ErrChanged because of the first one: the callers expect that.
+// Never report a failed call as ErrChanged, or as a missing record.
 //
 // All methods are safe for concurrent use, and return soon after their context is done.
 type KV interface {
 	// Get returns the record of a key. If there is none, the Entry has no Version.
 	Get(ctx context.Context, key string) (Entry, error)
 	// Put writes a record if it still has this version, and returns the new version. The empty version creates the
-	// record. Put returns [ErrChanged] if the record has another version.
+	// record. Put returns [ErrChanged] if the record has another version, or was deleted.
 	Put(ctx context.Context, key string, value []byte, version string) (string, error)
 	// Delete deletes a record if it still has this version, which is not empty. It returns [ErrChanged] if not.
+	// If there is no record, it may also return nil.
 	Delete(ctx context.Context, key, version string) error
-	// List returns the records whose keys begin with prefix, in any order.
+	// List returns the records whose keys begin with prefix, in any order. A prefix is literal
+	// text, not a pattern. That of List ends with the slash of the keys.
 	List(ctx context.Context, prefix string) ([]Entry, error)
 }
 

@@ -58,6 +58,17 @@ func New(kv KV) *Store {
 	}
 }
 
+// KVOf returns the KV of a driver that is a [Store] or embeds one, and otherwise nil. The conformance
+// suite uses it to test that KV.
+func KVOf(driver backend.Driver) KV {
+	if s, ok := driver.(interface{ records() KV }); ok {
+		return s.records()
+	}
+	return nil
+}
+
+func (s *Store) records() KV { return s.kv }
+
 // Options configure a store. The zero value is ready to use.
 type Options struct {
 	// MaxLease is the longest lease duration that the store accepts, and the time for which it

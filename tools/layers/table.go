@@ -44,7 +44,7 @@ var layers = []layer{
 	{pkg: "internal/teststore", project: "actor backend backend/memory"},
 	{pkg: "internal/passwordfile", project: "backend"},
 	{pkg: "backend/registry", project: "backend backend/memory internal/passwordfile internal/redact internal/setting", tests: ". backend/sqlite"},
-	{pkg: "backend/backendtest", project: "actor backend backend/memory internal/testseed", outside: "pgregory.net/rapid"},
+	{pkg: "backend/backendtest", project: "actor backend backend/cas backend/memory internal/testseed", outside: "pgregory.net/rapid"},
 	{pkg: "backend/internal/namelock"},
 	{pkg: "backend/internal/pace", project: "actor"},
 	{pkg: "backend/internal/maxlease", project: "backend"},
