@@ -87,6 +87,10 @@ func (n *Node) String() string { return n.name }
 // Now reads the node's clock.
 func (n *Node) Now() actor.Instant { return n.machine.clock.read(n.world.now) }
 
+// TrueTime returns the true instant at which the node's clock reaches local, unless its rate changes
+// or it jumps before. The result is never in the past.
+func (n *Node) TrueTime(local actor.Instant) actor.Instant { return n.instantAfter(local.Sub(n.Now())) }
+
 // timerTime returns the time that timers count: the node's clock without sleep and jumps.
 func (n *Node) timerTime() actor.Instant { return n.Now().Add(-n.machine.untimed) }
 

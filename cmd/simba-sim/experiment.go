@@ -60,7 +60,7 @@ func experimentCommand() *cobra.Command {
 	f.StringVar(&o.by, "by", "", "a second parameter with up to 6 values, such as lease=5s,10s")
 	f.IntVar(&o.Seeds, "seeds", 100, "the number of simulations for each value")
 	f.Uint64Var(&o.From, "from", 0, "the first seed; the same seeds give the same result")
-	f.StringVar(&o.out, "out", "", "write CSV, JSON and a figure (SVG) for each experiment into this folder")
+	f.StringVar(&o.out, "out", "", "write CSV, all samples, JSON and a figure (SVG) for each experiment into this folder")
 	f.BoolVar(&o.json, "json", false, "print the result as JSON")
 	for _, p := range experiment.Parameters() {
 		cmd.Long += fmt.Sprintf("\n  %-8s %s", p.Name, p.About)

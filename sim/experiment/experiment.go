@@ -71,6 +71,7 @@ func (e Experiment) Run(ctx context.Context) (*Result, error) {
 	r := &Result{
 		Kind: e.X.Parameter, By: e.By.Parameter, Seed: e.From, Version: version(),
 		Parameters: e.Setup.recorded(e.Steps != nil), parameter: g.x, base: e.Setup,
+		simulations: make(map[pointKey][]measure),
 	}
 	delete(r.Parameters, r.Kind)
 	delete(r.Parameters, r.By)
@@ -84,17 +85,18 @@ func (e Experiment) Run(ctx context.Context) (*Result, error) {
 		}
 	}
 	for _, c := range g.cells {
-		p, err := e.runCell(ctx, c, progress)
+		p, measures, err := e.runCell(ctx, c, progress)
 		if err != nil {
 			return nil, err
 		}
 		r.Points = append(r.Points, p)
+		r.simulations[pointKey{p.Value, p.By}] = measures
 	}
 	return r, nil
 }
 
 // runCell adds the simulations up in the order of their seeds, so that rounding is the same each time.
-func (e Experiment) runCell(ctx context.Context, c cell, progress func()) (Point, error) {
+func (e Experiment) runCell(ctx context.Context, c cell, progress func()) (Point, []measure, error) {
 	measures, errs := make([]measure, e.Seeds), make([]error, e.Seeds)
 	var workers errgroup.Group
 	workers.SetLimit(runtime.GOMAXPROCS(0))
@@ -106,18 +108,18 @@ func (e Experiment) runCell(ctx context.Context, c cell, progress func()) (Point
 		})
 	}
 	if workers.Wait(); ctx.Err() != nil {
-		return Point{}, ctx.Err()
+		return Point{}, nil, ctx.Err()
 	}
 	var all measure
 	for i, err := range errs {
 		if err != nil {
-			return Point{}, &Failure{e.X.Parameter, e.describe(c), e.From + uint64(i), err}
+			return Point{}, nil, &Failure{e.X.Parameter, e.describe(c), e.From + uint64(i), err}
 		}
 		all.add(&measures[i])
 	}
 	p := all.point()
 	p.Value, p.X, p.By, p.Outside = c.x.text, c.x.number, c.by.text, c.setup.Outside()
-	return p, nil
+	return p, measures, nil
 }
 
 // describe returns the values of a cell.

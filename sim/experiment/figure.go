@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// chart is one of the four charts of a figure.
+// chart is one of the charts of a figure.
 type chart struct {
 	title, unit string
 	lines       []line
@@ -17,25 +17,38 @@ type chart struct {
 
 // line is a line of a chart.
 type line struct {
-	name string // in the legend; empty if the chart has no other line
-	y    func(p *Point) float64
+	name     string // in the legend; empty if the chart has no other line
+	y        func(p *Point) float64
+	recorded bool // it shows a metric of [Trial.Record]
 }
 
 var (
 	failover = chart{"Failover after a crash", "s", []line{
-		{"longest", func(p *Point) float64 { return p.FailoverMax }},
-		{"99th percentile", func(p *Point) float64 { return p.FailoverP99 }},
-		{"median", func(p *Point) float64 { return p.FailoverP50 }},
+		{name: "longest", y: func(p *Point) float64 { return ifMeasured(p.Failovers, p.FailoverMax) }},
+		{name: "99th percentile", y: func(p *Point) float64 { return ifMeasured(p.Failovers, p.FailoverP99) }},
+		{name: "median", y: func(p *Point) float64 { return ifMeasured(p.Failovers, p.FailoverP50) }},
 	}}
-	leaderless = chart{"Time without a leader", "% of the time", []line{{"", func(p *Point) float64 { return 100 * p.Leaderless }}}}
-	needless   = chart{"Terms lost without need", "per hour", []line{{"", func(p *Point) float64 { return p.NeedlessPerHour }}}}
-	calls      = chart{"Calls to the store", "per second", []line{{"", func(p *Point) float64 { return p.CallsPerSecond }}}}
-	pauses     = chart{"Pauses that cost the term", "% of the pauses", []line{{"", func(p *Point) float64 { return 100 * p.PausesLost }}}}
-	overlaps   = chart{"Faults that led to two leaders at once", "% of the faults", []line{{"", func(p *Point) float64 { return 100 * p.OverlapsPerFault }}}}
-	overlap    = chart{"Time with two leaders, after such a fault", "s, mean", []line{{"", func(p *Point) float64 { return p.Overlap }}}}
-	stale      = chart{"Accepted stale writes", "per hour", []line{
-		{"without a check of tokens", func(p *Point) float64 { return ratio(float64(p.StaleAccepted), p.Hours) }},
-		{"with a check", func(*Point) float64 { return 0 }}, // otherwise the experiment would have failed
+	leaderless = chart{"Time without a leader", "% of the time", []line{
+		{y: func(p *Point) float64 { return ifMeasured(p.Hours, 100*p.Leaderless) }},
+	}}
+	needless = chart{"Terms lost without need", "per hour", []line{
+		{y: func(p *Point) float64 { return ifMeasured(p.Hours, p.NeedlessPerHour) }},
+	}}
+	calls = chart{"Calls to the store", "per second", []line{
+		{y: func(p *Point) float64 { return ifMeasured(p.Hours, p.CallsPerSecond) }},
+	}}
+	pauses = chart{"Pauses that cost the term", "% of the pauses", []line{
+		{y: func(p *Point) float64 { return ifMeasured(p.Pauses, 100*p.PausesLost) }},
+	}}
+	overlaps = chart{"Faults that led to two leaders at once", "% of the faults", []line{
+		{y: func(p *Point) float64 { return ifMeasured(p.Faults, 100*p.OverlapsPerFault) }},
+	}}
+	overlap = chart{"Time with two leaders, after such a fault", "s, mean", []line{
+		{y: func(p *Point) float64 { return ifMeasured(p.Overlaps, p.Overlap) }},
+	}}
+	stale = chart{"Accepted stale writes", "per hour", []line{
+		{name: "without a check of tokens", y: func(p *Point) float64 { return ifMeasured(p.Hours, ratio(float64(p.StaleAccepted), p.Hours)) }},
+		{name: "with a check", y: func(p *Point) float64 { return ifMeasured(p.Hours, 0) }}, // otherwise the experiment would have failed
 	}}
 )
 
@@ -55,6 +68,7 @@ const figureHead = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1000 72
 	.c3 { stroke: #009e73; marker: url(#m3) }
 	.c4 { stroke: #cc79a7; marker: url(#m4) }
 	.c5 { stroke: #000; marker: url(#m5) }
+	.spread { marker: none; opacity: 0.6 }
 </style>
 <marker id="m0" viewBox="-5 -5 10 10" markerWidth="4" markerHeight="4"><circle r="4" fill="#0072b2"/></marker>
 <marker id="m1" viewBox="-5 -5 10 10" markerWidth="4" markerHeight="4"><path d="M-4-4h8v8h-8z" fill="#e69f00"/></marker>
@@ -71,12 +85,12 @@ var symbols = []string{
 	`<tspan fill="#009e73">◆</tspan>`, `<tspan fill="#cc79a7">▼</tspan>`, `<tspan fill="#000">►</tspan>`,
 }
 
-// figure returns the four charts of an experiment as an SVG image.
+// figure returns the charts of an experiment as an SVG image.
 func (r *Result) figure() string {
 	var b strings.Builder
 	b.WriteString(figureHead)
 	fmt.Fprintf(&b, "<text x=\"500\" y=\"32\" text-anchor=\"middle\" font-size=\"20\">%s</text>\n", html.EscapeString(r.parameter.title))
-	text(&b, 500, 54, "middle", fmt.Sprintf("%d simulations for each value; seed %d; %s", r.Points[0].Simulations, r.Seed, "Simba "+r.Version))
+	text(&b, 500, 54, "middle", fmt.Sprintf("%d simulations for each value; bars: 5th to 95th percentile; seed %d; %s", r.Points[0].Simulations, r.Seed, "Simba "+r.Version))
 	text(&b, 500, 706, "middle", r.others())
 	for i, c := range r.charts() {
 		fmt.Fprintf(&b, "<g transform=\"translate(%d %d)\">\n", 70+i%2*490, 120+i/2*310)
@@ -87,20 +101,33 @@ func (r *Result) figure() string {
 	return b.String()
 }
 
-// noValue is the value of a line at a point that does not belong to it.
+// noValue is the value of a line at a point that does not belong to it, or has no measurement.
 const noValue = -1
 
-// charts returns the four charts of the figure, those of the user's metrics first.
+// ifMeasured returns value, or noValue if the count or time on which it is based is zero.
+func ifMeasured[T int | float64](basis T, value float64) float64 {
+	if basis == 0 {
+		return noValue
+	}
+	return value
+}
+
+// charts returns up to four charts that have values, those of the user's metrics first.
 func (r *Result) charts() (all []chart) {
 	for _, name := range r.metrics() {
-		all = append(all, chart{name, "mean", []line{{"", func(p *Point) float64 {
+		all = append(all, chart{name, "mean", []line{{recorded: true, y: func(p *Point) float64 {
 			if mean, ok := p.Metrics[name]; ok {
 				return mean
 			}
 			return noValue
 		}}}})
 	}
-	all = append(all, r.parameter.charts...)[:4]
+	for _, c := range r.parameter.charts {
+		if slices.ContainsFunc(r.Points, func(p Point) bool { return c.lines[0].y(&p) != noValue }) {
+			all = append(all, c)
+		}
+	}
+	all = all[:min(len(all), 4)]
 	if r.By != "" {
 		for i := range all {
 			all[i] = r.split(all[i])
@@ -116,7 +143,7 @@ func (r *Result) split(c chart) chart {
 		c.title += ", " + first.name
 	}
 	for _, of := range slices.CompactFunc(slices.Clone(r.Points), func(a, b Point) bool { return a.By == b.By }) {
-		c.lines = append(c.lines, line{of.By, func(p *Point) float64 {
+		c.lines = append(c.lines, line{name: of.By, recorded: first.recorded, y: func(p *Point) float64 {
 			if p.By != of.By {
 				return noValue
 			}
@@ -150,7 +177,8 @@ func (r *Result) draw(b *strings.Builder, c chart) {
 	top := 0.0
 	for _, l := range c.lines {
 		for i := range r.Points {
-			top = max(top, l.y(&r.Points[i]))
+			_, high := r.spread(l, &r.Points[i])
+			top = max(top, high, l.y(&r.Points[i]))
 		}
 	}
 	if top == 0 {
@@ -171,6 +199,12 @@ func (r *Result) draw(b *strings.Builder, c chart) {
 		}
 	}
 	for i, l := range slices.Backward(c.lines) { // the first line on top
+		for _, p := range r.Points {
+			if low, high := r.spread(l, &p); low < high {
+				fmt.Fprintf(b, `<path class="c%d spread" d="M%.1f %.1fm-4 0h8m-4 0V%.1fm-4 0h8"/>`,
+					i, x(p.X*r.parameter.unit.scale), y(low), y(high))
+			}
+		}
 		fmt.Fprintf(b, `<polyline class="c%d" points="`, i)
 		for j := range r.Points {
 			p := &r.Points[j]

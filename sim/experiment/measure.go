@@ -101,12 +101,14 @@ func (m *measure) point() Point {
 }
 
 // quantile returns the q-quantile of sorted durations in seconds, 0 if there are none.
-func quantile(sorted []time.Duration, q float64) float64 {
+func quantile(sorted []time.Duration, q float64) float64 { return percentile(sorted, q).Seconds() }
+
+func percentile[T time.Duration | float64](sorted []T, q float64) T {
 	if len(sorted) == 0 {
 		return 0
 	}
 	rank := int(math.Ceil(q*float64(len(sorted)))) - 1
-	return sorted[max(0, rank)].Seconds()
+	return sorted[max(0, rank)]
 }
 
 // ratio returns a/b, and 0 for b = 0.

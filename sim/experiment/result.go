@@ -28,8 +28,9 @@ type Result struct {
 	Parameters map[string]string `json:"parameters"`   // those that do not vary
 	Points     []Point           `json:"points"`       // by their values
 
-	parameter *parameter
-	base      Setup
+	parameter   *parameter
+	base        Setup
+	simulations map[pointKey][]measure
 }
 
 // version returns the version of Simba's module in this program.
@@ -56,23 +57,42 @@ func (r *Result) metrics() []string {
 // Save writes the result into a folder as CSV, JSON and SVG, and returns the path of these files
 // without the extension. They are named after the parameters. If a different result has that name,
 // a number is added, so no result is overwritten.
+//
+// A fourth file, with the extension .samples.csv, has each sample with the seed of its simulation.
 func (r *Result) Save(folder string) (path string, err error) {
-	var table bytes.Buffer
+	var table, samples bytes.Buffer
 	asJSON, err := json.MarshalIndent(r, "", "  ")
-	if err := errors.Join(err, r.WriteCSV(&table), os.MkdirAll(folder, 0o777)); err != nil {
+	if err := errors.Join(err, r.WriteCSV(&table), r.writeSamples(&samples), os.MkdirAll(folder, 0o777)); err != nil {
 		return "", err
 	}
 	name := regexp.MustCompile(`[^\pL\pN]+`).ReplaceAllString(strings.TrimSpace(r.Kind+" "+r.By), "-")
 	path = filepath.Join(folder, name)
+	files := map[string][]byte{
+		".csv": table.Bytes(), ".samples.csv": samples.Bytes(), ".json": append(asJSON, '\n'), ".svg": []byte(r.figure()),
+	}
 	for n := 2; ; n++ {
-		if err := writeNew(path+".csv", table.Bytes()); err == nil {
-			break
+		if err := writeAllNew(path, files); err == nil {
+			return path, nil
 		} else if !errors.Is(err, fs.ErrExist) {
 			return "", err
 		}
 		path = filepath.Join(folder, fmt.Sprint(name, "-", n))
 	}
-	return path, errors.Join(writeNew(path+".json", append(asJSON, '\n')), writeNew(path+".svg", []byte(r.figure())))
+}
+
+// writeAllNew calls writeNew for each extension. It adds no file to those of a different result.
+func writeAllNew(path string, files map[string][]byte) error {
+	for extension, data := range files {
+		if old, err := os.ReadFile(path + extension); err == nil && !bytes.Equal(old, data) {
+			return fs.ErrExist
+		}
+	}
+	for _, extension := range slices.Sorted(maps.Keys(files)) {
+		if err := writeNew(path+extension, files[extension]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeNew creates a file. The error matches [fs.ErrExist] if one exists with different data.
@@ -88,7 +108,8 @@ func writeNew(path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// WriteSVG writes a figure with four charts.
+// WriteSVG writes a figure with up to four charts. It leaves out what was never measured. Bars show
+// the 5th to 95th percentile of the simulations, or of the samples of [Trial.Record].
 func (r *Result) WriteSVG(w io.Writer) error {
 	_, err := io.WriteString(w, r.figure())
 	return err

@@ -76,7 +76,7 @@ func (s *simulation) addNode(name string) {
 		rate = 1 + s.setup.Drift
 	}
 	client := s.NewClient(name, s.Draw("offset", sim.Uniform(0, time.Hour)), rate)
-	s.terms.add(client, rate)
+	s.terms.add(client)
 	s.elect(client)
 }
 

@@ -22,7 +22,7 @@ var allColumns = []column{
 	{"pauses lost", func(p *Point) string { return unlessZero(p.Pauses, "%.0f%%", 100*p.PausesLost) }},
 	{"calls/s", func(p *Point) string { return fmt.Sprintf("%.2f", p.CallsPerSecond) }},
 	{"overlaps", func(p *Point) string { return unlessZero(p.Overlaps, "%v", p.Overlaps) }},
-	{"per fault", func(p *Point) string { return unlessZero(p.Overlaps, "%.0f%%", 100*p.OverlapsPerFault) }},
+	{"per fault", func(p *Point) string { return unlessZero(min(p.Overlaps, p.Faults), "%.0f%%", 100*p.OverlapsPerFault) }},
 	{"mean", func(p *Point) string { return formatSeconds(p.Overlap) }},
 	{"stale refused", func(p *Point) string { return fmt.Sprint(p.StaleRefused) }},
 	{"accepted", func(p *Point) string { return fmt.Sprint(p.StaleAccepted) }},

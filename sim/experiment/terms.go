@@ -1,8 +1,6 @@
 package experiment
 
 import (
-	"time"
-
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/sim"
@@ -25,9 +23,6 @@ type termTracker struct {
 
 type trackedClient struct {
 	*sim.Client
-	rate             float64 // of its clock
-	term             *term.Term
-	deadline         actor.Instant // of the term, by the client's clock
 	end              actor.Instant // of the term, in true time; zero for no term
 	disturbed        bool          // it is paused or cut off
 	undisturbedSince actor.Instant // the end of the last disturbance
@@ -39,8 +34,8 @@ func newTermTracker(s *simulation) *termTracker {
 	return t
 }
 
-func (t *termTracker) add(client *sim.Client, rate float64) {
-	c := &trackedClient{Client: client, rate: rate}
+func (t *termTracker) add(client *sim.Client) {
+	c := &trackedClient{Client: client}
 	t.clients = append(t.clients, c)
 	client.Sink = func(e observe.Event) { t.event(c, e) }
 }
@@ -64,7 +59,7 @@ func (t *termTracker) look() {
 	}
 	t.last = now
 	for _, c := range t.clients {
-		c.look(now)
+		c.look()
 		if t.simulation.setup.steps != nil && !c.Connected() { // a scenario does not call disturb
 			c.undisturbedSince = now
 		}
@@ -105,27 +100,23 @@ func (t *termTracker) measure(now actor.Instant) {
 }
 
 // look computes when the client's term will end unless it is extended.
-func (c *trackedClient) look(now actor.Instant) {
+func (c *trackedClient) look() {
 	var held *term.Term
 	if e := c.Elections[job]; e != nil {
 		held = e.Term()
 	}
 	if held == nil {
-		c.term, c.end = nil, 0
+		c.end = 0
 		return
 	}
-	if deadline := term.ExpiresAt(held); held != c.term || deadline != c.deadline {
-		c.term, c.deadline = held, deadline
-		left := max(0, deadline.Sub(c.Now()))
-		c.end = now.Add(time.Duration(float64(left) / c.rate))
-	}
+	c.end = c.TrueTime(term.ExpiresAt(held))
 }
 
 // leaderCrashes starts to measure a failover. The caller crashes the leader right after it.
 func (t *termTracker) leaderCrashes(client *sim.Client) {
 	t.look()
 	t.crashed, t.crashedAt = t.find(client), t.simulation.Now()
-	t.crashed.term, t.crashed.end = nil, 0
+	t.crashed.end = 0
 }
 
 // recovered ends the measurement of a failover, if one is under way.
@@ -157,7 +148,7 @@ func (t *termTracker) find(client *sim.Client) *trackedClient {
 // connected, for a lease at least.
 func (t *termTracker) event(c *trackedClient, e observe.Event) {
 	r, ok := e.(observe.Revoked)
-	if !ok || !t.measuring || r.Reason.Voluntary() {
+	if !ok || r.Name != job || !t.measuring || r.Reason.Voluntary() {
 		return
 	}
 	if !c.disturbed && (c.undisturbedSince == 0 || t.simulation.Now().Sub(c.undisturbedSince) > t.simulation.setup.Lease) {

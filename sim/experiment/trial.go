@@ -3,6 +3,7 @@ package experiment
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/simba-go/simba/sim"
 )
@@ -18,6 +19,27 @@ type Trial struct {
 	simulation *simulation
 }
 
+// RunFor is [sim.World.RunFor]. A fault that the steps have just caused counts from now on, and not
+// from the next event.
+func (t Trial) RunFor(d time.Duration) {
+	t.look()
+	t.Cluster.RunFor(d)
+	t.look()
+}
+
+// RunUntil is [sim.World.RunUntil], and measures like [Trial.RunFor].
+func (t Trial) RunUntil(limit time.Duration, cond func() bool) bool {
+	t.look()
+	defer t.look()
+	return t.Cluster.RunUntil(limit, cond)
+}
+
+func (t Trial) look() {
+	if t.simulation != nil { // a user may wrap a cluster in a Trial
+		t.simulation.terms.look()
+	}
+}
+
 // Value returns the value that the parameter of an axis has in this simulation. Durations are in
 // seconds, and 5% is 0.05.
 func (t *Trial) Value(parameter string) float64 {
@@ -29,7 +51,8 @@ func (t *Trial) Value(parameter string) float64 {
 }
 
 // Record adds a sample of a metric, which must be finite and not negative. The result has the mean of
-// each metric in the table and the CSV, and of the first four in the figure.
+// each metric in the table and the CSV, and of the first four in the figure. [Result.Save] also
+// writes each sample.
 func (t *Trial) Record(metric string, value float64) {
 	if !(value >= 0) || math.IsInf(value, 0) {
 		t.Fail(fmt.Errorf("the metric %q has the value %v, want a finite one that is not negative", metric, value))
