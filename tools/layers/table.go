@@ -107,7 +107,8 @@ var layers = []layer{
 	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule internal/job permit"},
 	{pkg: "sim/scenario", project: "actor backend session sim term"},
 	{pkg: "sim/timeline", project: "sim", tests: "sim/scenario internal/servers"},
-	{pkg: "sim/experiment", project: "actor backend observe session sim sim/timeline term", outside: "golang.org/x/sync"},
+	{pkg: "sim/experiment", project: "actor backend observe session sim sim/timeline term", outside: "golang.org/x/sync",
+		tests: ". backend/redis backend/registry internal/proxy internal/servers"},
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
 	{pkg: "docs", tests: "permit session election lock group schedule sim internal/job internal/scheduleset"},
@@ -121,6 +122,7 @@ var layers = []layer{
 	{pkg: "test/oracle/idle", project: ". backend/postgres"},
 	{pkg: "test/oracle/programs", tests: ". actor backend backend/cas schedule/jobs"},
 	{pkg: "test/processes", tests: ". actor backend backend/postgres backend/redis backend/registry backend/sqlite fence fence/fencefile internal/servers"},
+	{pkg: "test/tutorials"},
 	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory backend/postgres backend/registry internal/servers observe schedule/jobs term"},
 	{pkg: "examples/tutorial", project: ". backend/registry backend/postgres backend/sqlite"},
 	{pkg: "examples/nightly", project: ". backend/registry backend/postgres backend/sqlite", tests: "simbatest"},
@@ -163,6 +165,7 @@ var layers = []layer{
 	{pkg: "cmd/internal/command", project: ". cmd/internal/runner cmd/internal/exit cmd/internal/failover internal/cronnote schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/cron cmd/internal/crontab cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice internal/passwordfile",
 		outside: "github.com/spf13/cobra github.com/spf13/pflag", tests: "actor backend/sqlite internal/servers", drivers: "github.com/redis/go-redis/v9 golang.org/x/sys"},
 	{pkg: "cmd/simba", project: "cmd/internal/command"},
+	{pkg: "cmd/simbacmd", project: "cmd/internal/command", tests: "backend/registry"},
 	{pkg: "cmd/simba-sim", project: "sim sim/scenario sim/swarm sim/experiment sim/timeline", outside: "golang.org/x/text github.com/spf13/cobra"},
 }
 

@@ -1,0 +1,20 @@
+// Command mysimba is the command simba with a custom store.
+package main
+
+import (
+	"context"
+
+	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/cmd/simbacmd"
+)
+
+func open(ctx context.Context, url string) (registry.Store, error) {
+	store := cas.New(cas.NewMemory()) // connect your store to url instead
+	return store, store.Migrate(ctx)
+}
+
+func main() {
+	registry.Register(registry.Scheme{Names: []string{"mystore"}, Usage: "mystore:", Open: open})
+	simbacmd.Main()
+}
