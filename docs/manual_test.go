@@ -78,6 +78,7 @@ func TestCodeIsThatOfTheExamples(t *testing.T) {
 func TestProgramsAreWhole(t *testing.T) {
 	for page, file := range map[string]string{
 		"getting-started.md":                "../examples/tutorial/main.go",
+		"internals/custom-store.md":         "../test/outside/mysimba/main.go",
 		"testing.md":                        "../test/outside/check_test.go",
 		"internals/custom-store-testing.md": "../test/outside/conformance_test.go",
 	} {
@@ -85,6 +86,14 @@ func TestProgramsAreWhole(t *testing.T) {
 		if !strings.Contains(source(t, page), "```go\npackage "+program+"```") {
 			t.Errorf("%s does not have all of %s", page, file)
 		}
+	}
+}
+
+func TestActorsOfTheManualAreTested(t *testing.T) {
+	_, section, _ := strings.Cut(source(t, "experiments.md"), "## Your own actors")
+	code := indentation.ReplaceAllString(goBlock.FindStringSubmatch(section)[1], "")
+	if !strings.Contains(indentation.ReplaceAllString(source(t, "../test/outside/actor_test.go"), ""), code) {
+		t.Errorf("experiments.md has code that is not in its example:\n%s", code)
 	}
 }
 
