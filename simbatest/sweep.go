@@ -71,17 +71,18 @@ func runSweep(t *testing.T, setup func(*rapid.T) Spec, budget int) *sweep {
 		}
 	}
 	faults := slices.DeleteFunc(slices.Clone(singleFaults), func(f step) bool { return !slices.Contains(s.faults, f.fault) })
-	for _, target := range sample(s.targets, budget) {
-		before := s.runs
-		for _, fault := range faults {
+	targets := sample(s.targets, budget)
+	missed := make(map[int]bool)
+	for _, fault := range faults { // the outer loop, so that a failure has the simplest fault
+		for i, target := range targets {
 			if result := s.run(target.with(fault)); result != nil && result.faults > 0 {
 				s.runs++
+			} else {
+				missed[i] = true
 			}
 		}
-		if s.runs-before == len(faults) {
-			s.covered++
-		}
 	}
+	s.covered = len(targets) - len(missed)
 	return s
 }
 

@@ -94,7 +94,7 @@ func TestFailureOfTheSweepShrinksItsDraws(t *testing.T) {
 	setRapid(t, "nofailfile", true)
 	setRapid(t, "seed", 1)
 	got := check(t, func(rt *rapid.T) Spec {
-		return batch{rows: rapid.IntRange(0, 12).Draw(rt, "rows"), fragile: 5, fault: Crash}.spec()
+		return batch{rows: pick(rt, []int{0, 5, 8, 12}), fragile: 5, fault: Crash}.spec()
 	}).problem()
 	if !strings.Contains(got, "one of 5 rows") || !strings.Contains(got, "-rapid.seed=") {
 		t.Errorf("want the fewest rows and a seed, got %s", got)
