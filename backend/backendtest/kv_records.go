@@ -152,10 +152,10 @@ func kvErrorsAreNotAnswers(s *kvSuite) {
 // readsOrFails returns an error if Get or List succeeds without the record of a lease.
 func (s *kvSuite) readsOrFails(ctx context.Context, key string) error {
 	if e, err := s.kv.Get(ctx, key); err == nil && e.Version == "" {
-		return fmt.Errorf("Get hides %q", ctx.Err())
+		return fmt.Errorf("the result of Get hides %q", ctx.Err())
 	}
 	if all, err := s.kv.List(ctx, "lease/"); err == nil && byKey(all)[key].Version == "" {
-		return fmt.Errorf("List hides %q", ctx.Err())
+		return fmt.Errorf("the result of List hides %q", ctx.Err())
 	}
 	return nil
 }

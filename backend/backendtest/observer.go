@@ -44,11 +44,14 @@ func (o *observer) sample(stop <-chan struct{}, states []string) string {
 	const samples, enough = 40, 3
 	dump := make([]byte, 4<<20)
 	found := 0
-	for range samples {
+	for i := range samples {
 		select {
 		case <-stop:
 			return ""
 		case <-time.After(500 * time.Microsecond):
+		}
+		for range i { // a timer of the store may have fired together with this one
+			runtime.Gosched()
 		}
 		for stack := range strings.SplitSeq(string(dump[:runtime.Stack(dump, true)]), "\n\n") {
 			goroutine, state, _ := strings.Cut(stack, " [")

@@ -44,7 +44,6 @@ var layers = []layer{
 	{pkg: "internal/teststore", project: "actor backend backend/memory"},
 	{pkg: "internal/passwordfile", project: "backend"},
 	{pkg: "backend/registry", project: "backend backend/memory internal/passwordfile internal/redact internal/setting", tests: ". backend/sqlite"},
-	{pkg: "backend/backendtest", project: "actor backend backend/cas backend/memory internal/testseed", outside: "pgregory.net/rapid"},
 	{pkg: "backend/internal/namelock"},
 	{pkg: "backend/internal/pace", project: "actor"},
 	{pkg: "backend/internal/maxlease", project: "backend"},
@@ -61,6 +60,7 @@ var layers = []layer{
 
 	{pkg: "backend/cas", project: "actor backend backend/internal/namelock backend/internal/pollwatch backend/internal/backoff backend/internal/lifetime backend/internal/dataformat backend/internal/fanout backend/internal/maxlease backend/internal/room",
 		tests: ". term backend/internal/drivertest"},
+	{pkg: "backend/backendtest", project: "actor backend backend/cas backend/memory internal/testseed", outside: "pgregory.net/rapid"},
 	{pkg: "internal/servers", project: "internal/testprogram internal/testtier", outside: "github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql"},
 	{pkg: "internal/servers/install", project: "internal/testprogram"},
 	{pkg: "backend/kubernetes", project: "backend backend/cas backend/internal/hosturl backend/internal/maxlease backend/registry backend/internal/pemfile", tests: "backend/internal/drivertest internal/proxy internal/servers"},
