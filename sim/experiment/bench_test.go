@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ import (
 )
 
 // BenchmarkFailover prints the failover times of the simulator and of a local Redis server. In both,
-// the leader of three candidates disappears at moments that are spread over a renew interval.
+// the leader of three candidates disappears at a random moment between two renewals.
 func BenchmarkFailover(b *testing.B) {
 	const failovers, lease = 100, 6 * time.Second
 	server, err := servers.Redis()
@@ -33,7 +34,7 @@ func BenchmarkFailover(b *testing.B) {
 			name := fmt.Sprint("job-", len(measured)+i)
 			group.Go(func() (err error) {
 				time.Sleep(time.Duration(i) * 20 * time.Millisecond)
-				times[i], err = realFailover(b.Context(), server.Addr, name, lease, lease+lease/3*time.Duration(i)/failovers)
+				times[i], err = realFailover(b.Context(), server.Addr, name, lease, lease+rand.N(lease/3))
 				return err
 			})
 		}
