@@ -68,11 +68,11 @@ func (b batch) setup(*rapid.T) Spec { return b.spec() }
 
 func TestSweepFindsASingleFaultAnywhere(t *testing.T) {
 	batches := map[string]batch{
-		"last row":         {rows: 50, fragile: 50, fault: Crash},
-		"slow job":         {rows: 8, fragile: 6, fault: Crash, pace: 20 * time.Second},
-		"beside a poller":  {rows: 5, fragile: 4, fault: Crash, pace: 15 * time.Second, poller: true},
-		"frequent job":     {rows: 10, fragile: 7, fault: Crash, cron: "* * * * *"},
-		"nightly job":      {rows: 10, fragile: 7, fault: Crash, cron: "0 3 * * *"},
+		"last row":        {rows: 50, fragile: 50, fault: Crash},
+		"slow job":        {rows: 8, fragile: 6, fault: Crash, pace: 20 * time.Second},
+		"beside a poller": {rows: 5, fragile: 4, fault: Crash, pace: 15 * time.Second, poller: true},
+		"frequent job":    {rows: 10, fragile: 7, fault: Crash, cron: "* * * * *"},
+		"nightly job":     {rows: 10, fragile: 7, fault: Crash, cron: "0 3 * * *"},
 	}
 	for _, fault := range []Fault{Pause, LostAnswer, Deploy, Outage} {
 		batches[string(fault)] = batch{rows: 6, fragile: 4, fault: fault}
