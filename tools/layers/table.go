@@ -44,7 +44,6 @@ var layers = []layer{
 	{pkg: "internal/teststore", project: "actor backend backend/memory"},
 	{pkg: "internal/passwordfile", project: "backend"},
 	{pkg: "backend/registry", project: "backend backend/memory internal/passwordfile internal/redact internal/setting", tests: ". backend/sqlite"},
-	{pkg: "backend/backendtest", project: "actor backend backend/memory internal/testseed", outside: "pgregory.net/rapid"},
 	{pkg: "backend/internal/namelock"},
 	{pkg: "backend/internal/pace", project: "actor"},
 	{pkg: "backend/internal/maxlease", project: "backend"},
@@ -61,6 +60,7 @@ var layers = []layer{
 
 	{pkg: "backend/cas", project: "actor backend backend/internal/namelock backend/internal/pollwatch backend/internal/backoff backend/internal/lifetime backend/internal/dataformat backend/internal/fanout backend/internal/maxlease backend/internal/room",
 		tests: ". term backend/internal/drivertest"},
+	{pkg: "backend/backendtest", project: "actor backend backend/cas backend/memory internal/testseed", outside: "pgregory.net/rapid"},
 	{pkg: "internal/servers", project: "internal/testprogram internal/testtier", outside: "github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql"},
 	{pkg: "internal/servers/install", project: "internal/testprogram"},
 	{pkg: "backend/kubernetes", project: "backend backend/cas backend/internal/hosturl backend/internal/maxlease backend/registry backend/internal/pemfile", tests: "backend/internal/drivertest internal/proxy internal/servers"},
@@ -107,7 +107,8 @@ var layers = []layer{
 	{pkg: "sim/swarm", core: true, project: "actor term observe backend backend/memory session election group sim schedule internal/job permit"},
 	{pkg: "sim/scenario", project: "actor backend session sim term"},
 	{pkg: "sim/timeline", project: "sim", tests: "sim/scenario internal/servers"},
-	{pkg: "sim/experiment", project: "actor backend observe session sim sim/timeline term", outside: "golang.org/x/sync"},
+	{pkg: "sim/experiment", project: "actor backend observe session sim sim/timeline term", outside: "golang.org/x/sync",
+		tests: ". backend/redis backend/registry internal/proxy internal/servers"},
 	{pkg: "props_test", tests: "actor backend session sim/swarm"},
 
 	{pkg: "docs", tests: "permit session election lock group schedule sim internal/job internal/scheduleset"},
@@ -122,6 +123,7 @@ var layers = []layer{
 	{pkg: "test/oracle/idle", project: ". backend/postgres"},
 	{pkg: "test/oracle/programs", tests: ". actor backend backend/cas fence/fencesql schedule/jobs", drivers: "github.com/jackc/pgx/v5"},
 	{pkg: "test/processes", tests: ". actor backend backend/postgres backend/redis backend/registry backend/sqlite fence fence/fencefile internal/servers"},
+	{pkg: "test/tutorials"},
 	{pkg: "test/week", tests: ". actor backend backend/cas backend/memory backend/postgres backend/registry internal/servers observe schedule/jobs term"},
 	{pkg: "examples/tutorial", project: ". backend/registry backend/postgres backend/sqlite"},
 	{pkg: "examples/nightly", project: ". backend/registry backend/postgres backend/sqlite", tests: "simbatest"},
@@ -164,6 +166,7 @@ var layers = []layer{
 	{pkg: "cmd/internal/command", project: ". cmd/internal/runner cmd/internal/exit cmd/internal/failover internal/access internal/cronnote schedule/jobs group backend session backend/registry cmd/internal/stores cmd/internal/child cmd/internal/control cmd/internal/cron cmd/internal/crontab cmd/internal/output cmd/internal/relay cmd/internal/demo cmd/internal/doctor cmd/internal/human cmd/internal/listing cmd/internal/tty internal/durations internal/redact internal/redact/hide status permit internal/setting observe internal/job internal/notice internal/passwordfile",
 		outside: "github.com/spf13/cobra github.com/spf13/pflag", tests: "schedule actor backend/sqlite internal/servers", drivers: "github.com/redis/go-redis/v9 golang.org/x/sys"},
 	{pkg: "cmd/simba", project: "cmd/internal/command"},
+	{pkg: "cmd/simbacmd", project: "cmd/internal/command", tests: "backend/registry"},
 	{pkg: "cmd/simba-sim", project: "sim sim/scenario sim/swarm sim/experiment sim/timeline", outside: "golang.org/x/text github.com/spf13/cobra"},
 }
 
