@@ -21,7 +21,7 @@ import (
 // It works while all processes are down. With names, its cost does not depend on other jobs.
 // Without, it goes through all notes without a lifetime, so use a [Poller] to ask repeatedly. Only
 // the records of durable schedules are current; the others show a changed result within a renew
-// interval, and a repeated one within ten minutes.
+// interval, and a repeated one within 45 s, or ten minutes on a [backend.CostlyStore].
 func (o *Operator) List(ctx context.Context, names ...string) (jobs []Job, err error) {
 	return o.list(ctx, names, reader.jobsOf)
 }

@@ -27,7 +27,7 @@ func TestTutorialsWorkAsPrinted(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("CLONE", clone)
 	// Unlike git clone, this includes changes that are not committed.
-	shell(t, "../..", `mkdir "$CLONE"; tar -c --exclude=./.git --exclude=./bin --exclude=./dist -f - . | tar -x -f - -C "$CLONE"`)
+	shell(t, "../..", `mkdir "$CLONE"; tar -c --exclude=./.git --exclude=./bin --exclude=./.tmp -f - . | tar -x -f - -C "$CLONE"`)
 
 	for _, page := range []struct{ path, until, want string }{
 		{"getting-started.md", "## Start two replicas", ""}, // the rest needs three terminals
