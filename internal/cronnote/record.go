@@ -21,6 +21,8 @@ type Record struct {
 	Lost uint64 `json:"lost,omitempty"`
 	// Dropped says that the last failure is about times that got no run.
 	Dropped bool `json:"dropped,omitempty"`
+	// HoldUntil is the moment up to which times wait for a late run without a result, or 0.
+	HoldUntil schedule.Moment `json:"hold,omitempty"`
 }
 
 // A Runner is a process with runs of a line that have no result yet.

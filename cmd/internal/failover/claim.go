@@ -126,6 +126,7 @@ func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims) {
 // startTime starts the lines of a time that this process has claimed.
 func (d *dispatcher) startTime(ctx actor.Context, due *dueTime) {
 	now := d.Wall()
+	isLate := now-due.tick >= minLate
 	for _, l := range due.lines {
 		l.next = l.after(due.tick)
 		d.recordPlan(ctx, l)
@@ -141,15 +142,19 @@ func (d *dispatcher) startTime(ctx actor.Context, due *dueTime) {
 			continue
 		}
 		r := &run{line: l, tick: due.tick, attempt: 1, term: due.term}
-		if l.Plan.Jitter == 0 && now-due.tick >= minLate {
+		isDelayed := l.listed && d.startDelay(ctx, l, due.tick, now) > 0
+		if l.Plan.Jitter == 0 && (isLate || isDelayed) {
 			r.late = d.late.add(due.tick, ctx.Now())
 		}
-		if d.mustWait(l) {
+		if isDelayed || d.mustWait(l, due.tick, now) {
 			d.postpone(ctx, r)
 		} else {
 			d.addRun(ctx, r)
 		}
 		d.serve(ctx, l)
+	}
+	if isLate { // a successor needs the holds
+		d.writer.flush(ctx)
 	}
 	if late := time.Duration(now - due.tick); late >= time.Minute {
 		d.Log.Warn("simba: a time starts in a later minute; a line that reads the clock does the work of that minute; "+

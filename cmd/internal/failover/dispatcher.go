@@ -94,6 +94,8 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.claimsAnswered(ctx, m)
 	case serveLine:
 		d.serve(ctx, m.line)
+	case lateTimeOver:
+		d.lateTimeOver(ctx)
 	case locked:
 		d.locked(ctx, m)
 	case runOverdue:

@@ -10,15 +10,21 @@ import (
 // lateRuns keeps times apart that a delay has brought together. Under cron, a line may rely on an
 // earlier one having finished in the gap between their times. So a time waits for the runs that
 // have started late, until they have ended or have had nearly that gap.
+//
+// A missed time waits before its claim. But times are claimed in order, so that must end when the
+// first new time is due. From then on, only the lines that may rely on a late run wait, each with a
+// pending time.
 type lateRuns struct {
 	times     []*lateTime
 	inherited *lateTime // the one of times whose runs belong to a different process, or nil
+	firstNew  moment    // the first time of any line after the takeover
 }
 
 // A lateTime is a time that has started late, and still has runs.
 type lateTime struct {
 	tick    moment
-	started actor.Instant
+	claimed actor.Instant
+	started actor.Instant // of its last run; in the future while that waits for earlier times
 	runs    int
 }
 
@@ -35,7 +41,7 @@ const (
 
 func (o *lateRuns) add(tick moment, now actor.Instant) *lateTime {
 	if n := len(o.times); n == 0 || o.times[n-1].tick != tick {
-		o.times = append(o.times, &lateTime{tick: tick, started: now})
+		o.times = append(o.times, &lateTime{tick: tick, claimed: now, started: now})
 	}
 	last := o.times[len(o.times)-1]
 	last.runs++
@@ -54,16 +60,27 @@ func (o *lateRuns) remove(t *lateTime) bool {
 
 // releaseLate ends the wait of later times for one run, and clears *t, which may be nil.
 func (d *dispatcher) releaseLate(ctx actor.Context, t **lateTime) {
-	if d.late.remove(*t) && d.machine.State() == Waiting {
-		d.wakeAfter(ctx, 0)
+	if d.late.remove(*t) {
+		ctx.Send(ctx.Self(), lateTimeOver{})
 	}
 	*t = nil
 }
 
+// lateTimeOver says that later times may have less to wait for.
+type lateTimeOver struct{}
+
+func (d *dispatcher) lateTimeOver(ctx actor.Context) {
+	for _, l := range d.listed {
+		if l.record.Pending.Waits() {
+			d.serve(ctx, l)
+		}
+	}
+	d.advance(ctx)
+}
+
 // inheritLateRuns makes later times wait for the late runs of a process that was active before.
 func (d *dispatcher) inheritLateRuns(ctx actor.Context, now moment) {
-	d.late.remove(d.late.inherited)
-	d.late.inherited = nil
+	d.releaseLate(ctx, &d.late.inherited)
 	tick, age := d.claims.LateTick, time.Duration(max(now-d.claims.LateAt, 0))
 	for _, l := range d.lines {
 		for _, r := range l.record.Runners {
@@ -75,19 +92,48 @@ func (d *dispatcher) inheritLateRuns(ctx actor.Context, now moment) {
 	}
 }
 
-// delay returns how long a time must still wait. It does not wait until it would be dropped.
-func (o *lateRuns) delay(due *dueTime, now actor.Instant, wall moment) (delay time.Duration) {
+// holdFor returns how long the runs of t may hold a later time back.
+func (t *lateTime) holdFor(tick moment) time.Duration {
+	// With the whole gap, lines that always run long would never catch up.
+	return min(maxHold, time.Duration(tick-t.tick)/10*9)
+}
+
+// delay returns how long a time of a line should wait for the late runs on which it may rely.
+func (o *lateRuns) delay(l *line, tick moment, now actor.Instant) (delay time.Duration) {
 	for _, t := range o.times {
-		hold := shortHold
-		if slices.ContainsFunc(due.lines, func(l *line) bool { return l.after(t.tick-1) != t.tick }) {
-			hold = maxHold
+		left := t.started.Add(t.holdFor(tick)).Sub(now)
+		if t.tick < tick && left > delay && l.after(t.tick-1) != t.tick {
+			delay = left
 		}
-		// With the whole gap, lines that always run long would never catch up.
-		hold = min(hold, time.Duration(due.tick-t.tick)/10*9)
-		delay = max(delay, t.started.Add(hold).Sub(now))
-	}
-	for _, l := range due.lines {
-		delay = min(delay, time.Duration(due.tick-l.oldestAllowed(wall))-claimMargin)
 	}
 	return delay
+}
+
+// patience returns how long a time of the line can wait without being dropped.
+func (l *line) patience(tick, now moment) time.Duration {
+	return time.Duration(tick-l.oldestAllowed(now)) - claimMargin
+}
+
+// claimDelay returns how long the claim of a time must still wait. It may be negative.
+func (d *dispatcher) claimDelay(ctx actor.Context, due *dueTime, now moment) (delay time.Duration) {
+	for _, t := range d.late.times {
+		delay = max(delay, t.claimed.Add(min(shortHold, t.holdFor(due.tick))).Sub(ctx.Now()))
+	}
+	for _, l := range due.lines {
+		delay = max(delay, d.late.delay(l, due.tick, ctx.Now()))
+	}
+	for _, l := range d.listed {
+		delay = min(delay, l.patience(l.next, now))
+	}
+	return min(delay, time.Duration(d.late.firstNew-now))
+}
+
+// startDelay returns how long a claimed time of a line must still wait. It may be negative. The
+// wait ends halfway to the line's next time, which would replace this one.
+func (d *dispatcher) startDelay(ctx actor.Context, l *line, tick, now moment) time.Duration {
+	delay := d.late.delay(l, tick, ctx.Now())
+	if delay == 0 {
+		return 0
+	}
+	return min(delay, l.patience(tick, now), time.Duration(tick+l.gapAfter(tick)/2-now))
 }

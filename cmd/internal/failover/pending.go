@@ -9,8 +9,9 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-// A claimed time may have to wait for its jitter, or for the earlier work of an exclusive line. It
-// waits in the line's record, and belongs to no process until the active one takes it from there.
+// A claimed time may have to wait for its jitter, for late runs, or for the earlier work of an
+// exclusive line. It waits in the line's record, and belongs to no process until the active one
+// takes it from there.
 
 const whyRemoved = "the line was changed or removed before it could start"
 
@@ -31,12 +32,16 @@ func (d *dispatcher) hasEarlierWork(l *line) bool {
 }
 
 // mustWait reports whether a time that was just claimed becomes the pending one.
-func (d *dispatcher) mustWait(l *line) bool {
-	hasPending := l.record.Pending.Waits() || l.taking != 0
-	if !l.Exclusive { // each of its times gets a run, so none may replace the pending one
-		return l.Plan.Jitter > 0 && l.listed && !hasPending
+func (d *dispatcher) mustWait(l *line, tick, now moment) bool {
+	pending, jitter := l.record.Pending, moment(l.Plan.Jitter)
+	hasPending := pending.Waits() || l.taking != 0
+	switch {
+	case l.Exclusive:
+		return jitter > 0 || hasPending || d.hasEarlierWork(l) || !d.mayStart(l)
+	case hasPending: // a time that is still within its jitter keeps its own run
+		return jitter == 0 || now-pending.Tick-jitter >= minLate
 	}
-	return l.Plan.Jitter > 0 || hasPending || d.hasEarlierWork(l) || !d.mayStart(l)
+	return jitter > 0 && l.listed || l.holdLeft(now) > 0
 }
 
 // postpone makes the time of r the pending one. Its run also makes up for the one that it replaces.
@@ -46,10 +51,7 @@ func (d *dispatcher) postpone(ctx actor.Context, r *run) {
 		pending.NotBefore = d.Wall() + moment(ctx.Random(int64(l.Plan.Jitter)))
 	}
 	if old := l.record.Pending; old.Waits() {
-		d.Log.Warn("simba: a time of an exclusive line is skipped, because its earlier work is not done",
-			"name", l.Name, "tick", timeOf(old.Tick))
-		d.Events(observe.TicksSkipped{Name: l.Name, Token: r.term.Token(), Ticks: 1})
-		l.totals.skipped++
+		d.countShared(l, old.Tick)
 		pending.NotBefore = min(pending.NotBefore, old.NotBefore)
 	}
 	d.releaseLate(ctx, &l.late)
@@ -72,6 +74,13 @@ func (d *dispatcher) servePending(ctx actor.Context, l *line, now moment) (again
 	case now < p.NotBefore && l.Plan.Jitter > 0:
 		return ctx.Now().Add(min(time.Duration(p.NotBefore-now), time.Minute))
 	case d.mayStart(l) && !d.hasEarlierWork(l):
+		delay := max(0, l.holdLeft(now), d.startDelay(ctx, l, p.Tick, now))
+		if l.late != nil {
+			l.late.started = ctx.Now().Add(delay)
+		}
+		if delay > 0 {
+			return ctx.Now().Add(min(delay, time.Minute))
+		}
 		d.takePending(ctx, l)
 	}
 	return actor.MaxInstant
@@ -86,7 +95,10 @@ func (d *dispatcher) takePending(ctx actor.Context, l *line) {
 		edit: cronnote.Change(func(r *cronnote.Record) { r.Pending.Take(tick, process) }),
 		done: func(ctx actor.Context, text string) {
 			l.taking, l.record = 0, cronnote.ParseRecord(d.writer.expected(lease))
-			if cronnote.ParseRecord(text).Pending.IsTaken(tick, process) {
+			switch stored := cronnote.ParseRecord(text).Pending; {
+			case stored.Tick > tick:
+				d.countShared(l, tick)
+			case stored.IsTaken(tick, process):
 				r := &run{line: l, tick: tick, attempt: 1, term: t, late: l.late}
 				l.late = nil
 				d.startOrReturn(ctx, r)
@@ -119,7 +131,11 @@ func (d *dispatcher) dropLatePending(ctx actor.Context, l *line, now moment) {
 	if d.isOccupied(l) || l.control.FirstOpen() != nil || l.skips(r.Pending.Tick, now) {
 		return
 	}
-	if max(r.Pending.Tick, r.Pending.NotBefore, r.Success, r.Failure) < l.oldestAllowed(now) {
+	ready := max(r.Pending.Tick, r.Pending.NotBefore)
+	if l.Exclusive {
+		ready = max(ready, r.Success, r.Failure)
+	}
+	if ready < l.oldestAllowed(now) {
 		d.dropPending(ctx, l, l.tooLate())
 	}
 }
@@ -130,6 +146,8 @@ func (d *dispatcher) giveBack(ctx actor.Context, r *run) {
 	if request := r.request; request.ID != 0 {
 		request.State, request.Attempt = job.RequestAccepted, request.Attempt-1
 		d.changeControl(ctx, l, nil, func(c *job.Control) { c.Settle(request, process) })
+	} else if l.record.Pending.Tick > tick {
+		d.countShared(l, tick)
 	} else {
 		d.change(ctx, l, func(r *cronnote.Record) { r.Pending.Return(tick, process) })
 	}

@@ -26,6 +26,9 @@ func (d *dispatcher) recordPlan(ctx actor.Context, l *line) {
 	version, id, next, latest := l.Line, l.planID(), l.next, d.Wall()+smallStep
 	pending := l.record.Pending.Tick
 	d.changeAsActive(ctx, l, func(r *cronnote.Record) {
+		if r.Plan != id || r.Began > latest { // an edit, or the clock was set back
+			r.HoldUntil = 0
+		}
 		r.Plan, r.When, r.Zone = id, job.Shorten(version.Times, maxTimes), version.Zone
 		r.Next, r.Retired = next, 0
 		if pending >= next && r.Pending.Tick == pending { // the clock was set back
@@ -84,11 +87,14 @@ func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 	l, tick, attempt, label := started.line, started.tick, started.attempt, d.label
 	now, limit := d.Wall(), started.version.Plan.RunTimeout
 	var taken cronnote.Pending
-	if l.Exclusive && started.request.ID == 0 { // no earlier time may follow this one
+	exclusive := l.Exclusive
+	if (exclusive || l.Plan.Jitter == 0) && started.request.ID == 0 { // no earlier time may follow this one
 		taken = cronnote.Pending{Tick: tick, Taker: d.process}
 	}
 	d.change(ctx, l, func(r *cronnote.Record) {
-		r.Pending.Advance(taken)
+		if exclusive || r.Pending.Waits() {
+			r.Pending.Advance(taken)
+		}
 		r.Began, r.Limit = now, limit
 		if tick >= r.Tick {
 			r.Tick, r.Attempt, r.By = tick, attempt, label

@@ -29,6 +29,8 @@ type run struct {
 	overdue actor.Timer // of a run with a time limit, once it has started
 	ctx     context.Context
 	stop    context.CancelCauseFunc
+
+	holdUntil moment // zero unless the next time of its line waits for it
 }
 
 type (
@@ -73,6 +75,7 @@ func (d *dispatcher) addRun(ctx actor.Context, r *run) {
 	l, client := r.line, d.Client
 	r.version = l.Line
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
+	d.beginHold(ctx, r)
 	l.runs = append(l.runs, r)
 	d.runs++
 	d.limitToDrain(ctx, r)
@@ -171,6 +174,7 @@ func (d *dispatcher) runEnded(ctx actor.Context, m runEnded) {
 	d.Events(observe.RunEnded{Name: l.Name, Token: r.term.Token(), Took: m.took, Err: m.err})
 	d.removeRun(ctx, r)
 	d.recordResult(ctx, m)
+	d.endHold(ctx, r)
 	if r.request.ID == 0 && m.err != nil {
 		d.retryTime(ctx, l, r.tick, m.err)
 	}

@@ -47,6 +47,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 	if d.active {
 		newFrom = 0
 	} else {
+		d.late.firstNew = never
 		d.Log.Info("simba: this process is active, and runs the crontab", "name", d.Name)
 	}
 	wasActive := d.active || d.claims.Former.Process == d.process
@@ -61,8 +62,10 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 			from, continued[last.Name] = last.record.Next-1, true
 		}
 		l.next = l.after(max(min(from, now), d.claimedFor(l)))
+		d.late.firstNew = min(d.late.firstNew, l.after(now))
 		replaced[l.next] = replaced[l.next] || last == nil
 	}
+	d.inheritLateRuns(ctx, now) // for the pending times; reconcile may find further runs
 	removedInTime := d.settleUnloaded(ctx, now, wasActive)
 	for _, name := range slices.Sorted(maps.Keys(d.lines)) {
 		l := d.lines[name]
@@ -191,9 +194,14 @@ func (d *dispatcher) expectResult(ctx actor.Context, l *line) {
 	if former.Process == d.process || l.record.Next > former.Through {
 		return
 	}
+	var holdUntil moment
+	if l.listed && !l.Exclusive && l.record.Next <= d.claims.LateTick {
+		holdUntil = d.claims.LateAt + l.gapAfter(l.record.Next)
+	}
 	d.change(ctx, l, func(r *cronnote.Record) {
 		if _, ok := r.Runner(former.Process); !ok && r.Writer < token && r.Next <= former.Through {
 			r.SetRunner(cronnote.Runner{Process: former.Process, By: former.By, Tick: r.Next})
+			r.HoldUntil = max(r.HoldUntil, holdUntil)
 		}
 	})
 }

@@ -190,8 +190,9 @@ func TestEachTimeRunsOnceThroughOutagesAndDeployments(t *testing.T) {
 			runs[strings.Fields(start)[1]]++
 		}
 		for tick := 10 * time.Second; tick <= time.Hour; tick += 10 * time.Second {
-			if n := runs[tick.String()]; n != 1 {
-				c.Errorf("%v has %d runs", tick, n)
+			shared := strings.Count(c.logged(), "name=shop.tick tick="+c.midnight.Add(tick).UTC().Format("2006-01-02T15:04:05"))
+			if n := runs[tick.String()]; n+shared != 1 {
+				c.Errorf("%v has %d runs, and shares %d", tick, n, shared)
 			}
 		}
 	})

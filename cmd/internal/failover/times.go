@@ -42,7 +42,7 @@ func (d *dispatcher) advance(ctx actor.Context) {
 	}
 	pause := time.Duration(due.tick - now)
 	if pause <= 0 {
-		pause = d.late.delay(due, ctx.Now(), now)
+		pause = d.claimDelay(ctx, due, now)
 	}
 	if pause > 0 {
 		d.wakeAfter(ctx, min(pause, maxSleep))

@@ -1,0 +1,68 @@
+package failover
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/observe"
+)
+
+// A run that starts late holds the next time of its line back for as long as it would have been
+// alone under cron. The hold is in the line's record, so it outlasts a handover.
+//
+// A line runs each minute, and its run for 03:01 starts at 03:05:10. The times up to 03:05 share
+// one run, which starts when the first one ends, or at 03:06:10 at the latest.
+
+// gapAfter returns the distance from a time of the line to the next one, or zero for the last.
+func (l *Line) gapAfter(tick moment) moment {
+	if next := l.after(tick); next != never {
+		return next - tick
+	}
+	return 0
+}
+
+// holdLeft returns how long the times of the line still wait for a late run. It may be negative.
+func (l *line) holdLeft(now moment) time.Duration {
+	return time.Duration(l.record.HoldUntil - now)
+}
+
+// beginHold makes later times wait for r, if that is late. r must not be among the runs yet.
+func (d *dispatcher) beginHold(ctx actor.Context, r *run) {
+	l, now := r.line, d.Wall()
+	if l.Exclusive || r.request.ID != 0 || now-r.tick-moment(l.Plan.Jitter) < minLate {
+		return
+	}
+	// A run has outlasted its hold, so the line overlaps under cron too. Holds would keep it late.
+	if r.tick < l.record.HoldUntil && (len(l.runs) > 0 || len(d.otherRunners(l)) > 0) {
+		return
+	}
+	until, plan := now+l.gapAfter(r.tick), l.planID()
+	r.holdUntil = until
+	d.change(ctx, l, func(r *cronnote.Record) {
+		if r.Plan == plan && r.Began <= now {
+			r.HoldUntil = until
+		}
+	})
+}
+
+// endHold ends the hold of a run that has a result.
+func (d *dispatcher) endHold(ctx actor.Context, ended *run) {
+	until := ended.holdUntil
+	d.change(ctx, ended.line, func(r *cronnote.Record) {
+		if r.HoldUntil == until {
+			r.HoldUntil = 0
+		}
+	})
+}
+
+// countShared reports a time for which the run of a later one makes up.
+func (d *dispatcher) countShared(l *line, tick moment) {
+	text := "simba: a late time shares the run of a later one, so that its line does not overlap itself"
+	if l.Exclusive {
+		text = "simba: a time of an exclusive line is skipped, because its earlier work is not done"
+	}
+	d.Log.Warn(text, "name", l.Name, "tick", timeOf(tick))
+	d.Events(observe.TicksSkipped{Name: l.Name, Token: d.claims.Token, Ticks: 1})
+	l.totals.skipped++
+}
