@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -102,11 +103,7 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 		v.Reason = "no run has been due yet"
 	}
 	if v.Running && l.Began >= max(l.Success, l.Failure, 1) { // the last start has no result
-		v.Began = fromMoment(l.Began)
-		v.describeRun(now)
-		if due := timesOf(l.Record.Record, v.Tick)(v.Began); !due.IsZero() && now.Sub(due) > lineGrace {
-			v.checkHoldUp(e, l.Record.Record, due, now)
-		}
+		v.addLineRuns(e, now)
 	}
 	if p := l.Pending; p.Waits() && !v.Running && v.Requests == 0 {
 		v.Next = fromMoment(max(p.Tick, p.NotBefore, l.Success, l.Failure))
@@ -119,5 +116,31 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 		v.doubt = unconfirmedPause
 	case now.Sub(latest(v.Next, e.resumeSeen())) > lineGrace:
 		v.overdue = "a run is due, and the active process has not started it; see its log"
+	}
+}
+
+// addLineRuns judges the runs that a line has started since its last result. An older run does not
+// count: it may be a worker whose later starts return.
+func (v *verdict) addLineRuns(e evidence, now time.Time) {
+	l := e.line
+	first := fromMoment(l.Runners[0].Tick)
+	tickAfter := timesOf(l.Record.Record, first)
+	if result := latest(v.LastSuccess, v.LastFailure); first.Before(result) {
+		first = tickAfter(result)
+	}
+	if first.IsZero() || !first.Before(v.Tick) { // there is only one such run
+		v.Began = fromMoment(l.Began)
+		v.describeRun(now)
+		if due := tickAfter(v.Began); !due.IsZero() && now.Sub(due) > lineGrace {
+			v.checkHoldUp(e, l.Record.Record, due, now)
+		}
+		return
+	}
+	v.Began = first
+	age := now.Sub(first).Round(time.Second)
+	v.running = fmt.Sprintf("its runs pile up without a result; the first began %v ago", age)
+	second := tickAfter(first)
+	if now.Sub(latest(first, e.resumed)) > maxHoldUp && age > l.Limit && now.Sub(second) > lineGrace {
+		v.overdue = v.running
 	}
 }

@@ -165,7 +165,27 @@ func TestHungLineNeedsAttentionIfItHoldsOthersUp(t *testing.T) {
 		}
 		c.until("13h30m")
 		c.wantJob("sync", jobs.Overdue, "")
-		c.wantJob("overlap", jobs.Running, "")
+		c.wantJob("overlap", jobs.Overdue, "")
+	})
+}
+
+func TestWorkerIsHealthyWhileItsLaterStartsReturn(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		hangs := entry{name: "worker", times: "1 * * * *", takes: 100 * time.Hour}
+		returns := entry{name: "worker", times: hangs.times, takes: 10 * time.Minute}
+		a := c.start("a", hangs)
+		c.until("30m")
+		a.Update(a.lines(returns))
+		c.until("13h9m")
+		c.wantJob("worker", jobs.Running, "")
+		a.Update(a.lines(hangs))
+		c.until("25h30m")
+		first := c.midnight.Add(14*time.Hour + time.Minute)
+		if j, due := c.wantJob("worker", jobs.Running, ""), a.Schedules()[0].Due; !j.Began.Equal(first) || !due.Equal(first) {
+			c.Errorf("the runs began at %v, and are due since %v; want %v", j.Began, due, first)
+		}
+		c.until("26h30m")
+		c.wantJob("worker", jobs.Overdue, "")
 	})
 }
 

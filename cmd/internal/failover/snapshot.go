@@ -33,6 +33,8 @@ func (d *dispatcher) publish(l *line) {
 	for _, runner := range r.Runners {
 		if runner.Tick > r.Success {
 			due = min(due, runner.Tick)
+		} else if r.Began > r.Success { // later runs have no result either
+			due = min(due, l.after(r.Success))
 		}
 	}
 	if r.Pending.Waits() {
