@@ -23,6 +23,8 @@ type Record struct {
 	Dropped bool `json:"dropped,omitempty"`
 	// HoldUntil is the moment up to which times wait for a late run without a result, or 0.
 	HoldUntil schedule.Moment `json:"hold,omitempty"`
+	// Left is when a process has last ended without waiting for a run, or 0.
+	Left schedule.Moment `json:"left,omitempty"`
 }
 
 // A Runner is a process with runs of a line that have no result yet.

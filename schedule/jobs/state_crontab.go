@@ -97,6 +97,8 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 		v.Running, v.failed, v.LastFailure = false, true, time.Time{}
 		v.Error, v.FailedBy, v.FailedTick = cronnote.NoResult, runner.By, fromMoment(runner.Tick)
 	case v.failed:
+	case l.Left > max(l.Success, l.Failure):
+		v.doubt = "a run was left running when simba ended, so its result is unknown"
 	case l.Dropped && now.Sub(v.LastFailure) < dropShown:
 		v.Reason = l.Error
 	case l.Success == 0:

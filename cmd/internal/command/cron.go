@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -51,7 +52,9 @@ The other options are retry-within, start-within, jitter and drain. With
 
 simba reads FILE again when it changes, and after SIGHUP. If it has errors, the
 former jobs continue. SIGTERM and SIGINT start no new run, and let the current
-ones finish. A second signal kills them.`
+ones finish. A second signal kills them. With --failover --leave-runs, simba
+waits only 5s for a line that is not exclusive. Its run then lives on, as after
+a restart of cron, but its result and further output are lost.`
 
 const cronExamples = `  simba cron --check /etc/shop/crontab
   simba cron --name shop --failover /etc/shop/crontab
@@ -71,7 +74,7 @@ type cronFlags struct {
 	keepEnv                               []string
 	startWithin, runTimeout, drain, grace nonNegative
 	http                                  httpAddress
-	passthrough                           bool
+	passthrough, leaveRuns                bool
 }
 
 func (a *app) cronCommand() *cobra.Command {
@@ -108,6 +111,7 @@ func (a *app) cronCommand() *cobra.Command {
 	flags.Var(&f.startWithin, "start-within", "drop a run that would start later than this")
 	flags.Var(&f.runTimeout, "run-timeout", "stop a job after this time, and count the run as failed")
 	flags.Var(&f.drain, "drain", drainUsage)
+	flags.BoolVar(&f.leaveRuns, "leave-runs", false, "with --failover, exit 5s after SIGTERM, and let the runs live on")
 	flags.Var(&f.grace, "grace", "how long a job may take to exit after SIGTERM, before it is killed")
 	flags.BoolVar(&f.passthrough, "passthrough-logs", false, "write the jobs' output unchanged to standard output and error")
 	a.descendants.addSpare(cmd)
@@ -128,6 +132,9 @@ func (f *cronFlags) file(path string) (*cron.File, error) {
 	}
 	if f.json && !f.check {
 		return nil, exit.Usagef("--json applies to --check only")
+	}
+	if f.leaveRuns && (!f.failover || runtime.GOOS == "windows") {
+		return nil, exit.Usagef("--leave-runs needs --failover, and Linux or macOS")
 	}
 	if err := crontab.CheckName(f.name); err != nil {
 		return nil, exit.Usagef("--name: %w", err)

@@ -47,3 +47,22 @@ func TestFailoverReportsAndMoves(t *testing.T) {
 	w.mustRun("stepdown", "cron.hang")
 	w.waitForLog(b, "no longer active")
 }
+
+func TestFailoverLeavesItsRuns(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.stubSendmail()
+	w.writeFile("worker", "#!/bin/sh\necho ready\nwhile [ -e ~/crontab -a ! -e ~/go ]; do sleep 0.1; done\n"+
+		"seq 100000 && echo yes > ~/alive\n")
+	w.writeFile("crontab", "MAILTO=ops\n# simba: name=worker\n@never ~/worker\n")
+	w.start("cron", "crontab", "--leave-runs").expectExit(64)
+	p := w.startCron("--failover", "--leave-runs", "--drain", "10ms")
+	w.requestRun("cron.worker")
+	w.waitForLog(p, "text=ready")
+	p.signal(syscall.SIGTERM)
+	p.expectExit(143)
+	wantParts(t, "the mail", w.contentOf("mails"), "left it running", "\nready\n")
+	wantParts(t, "the list", w.mustRun("jobs"), "its result is unknown")
+	w.writeFile("go", "")
+	w.waitFor("the worker's output", func() bool { return w.contentOf("alive") != "" })
+}

@@ -20,7 +20,7 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 	r := &cronRunner{Runner: a.newRunner(c, f.grace, runner.Job{Kind: runner.Crontab, Drains: true}), failover: f.failover}
 	service := &cron.Service{
 		Client: c.Client, Log: a.global.cronLogger(), Execute: r.execute, Hide: c.location.Hide,
-		Reload: reload, Abort: a.signals.KillRequested, Grace: r.Grace,
+		Reload: reload, Abort: a.signals.KillRequested, Grace: r.Grace, LeaveRuns: f.leaveRuns,
 	}
 	if f.passthrough {
 		service.Stdout, service.Stderr = os.Stdout, os.Stderr

@@ -27,7 +27,7 @@ func (m *failoverMode) start(ctx context.Context, t *Table) (err error) {
 	parts := access.Client(m.Client)
 	m.crontab, err = failover.Start(ctx, failover.Config{
 		Client: m.Client, Name: t.file.Name, Log: m.Log, Events: parts.ScheduleEvents,
-		Wall: schedule.WallClock, Notify: m.mailNotices,
+		Wall: schedule.WallClock, Notify: m.mailNotices, LeaveRuns: m.LeaveRuns,
 	}, t.lines(m.execute))
 	if err != nil {
 		return err

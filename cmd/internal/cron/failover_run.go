@@ -2,6 +2,7 @@ package cron
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime/debug"
@@ -65,9 +66,11 @@ func (m *failoverMode) execute(ctx context.Context, t *Table, j *crontab.Job, r 
 
 // await returns the result of a run, with the end of its standard error.
 func (m *failoverMode) await(ctx context.Context, p *child.Unguarded, l *Launch) error {
-	exit, err := p.Wait(ctx, m.Abort)
+	exit, err := m.waitOrLeave(ctx, p)
 	l.Finish()
 	switch {
+	case errors.Is(err, failover.ErrLeft):
+		return err
 	case err != nil:
 		l.Stopped, err = true, fmt.Errorf("the job was stopped: %w", err)
 	case exit.Code != 0:
@@ -79,6 +82,29 @@ func (m *failoverMode) await(ctx context.Context, p *child.Unguarded, l *Launch)
 		return fmt.Errorf("%w: %s", err, end)
 	}
 	return err
+}
+
+// waitOrLeave is like p.Wait, but lets the command live on if ctx ends with [failover.ErrLeft].
+func (m *failoverMode) waitOrLeave(ctx context.Context, p *child.Unguarded) (child.Exit, error) {
+	type result struct {
+		exit child.Exit
+		err  error
+	}
+	results := make(chan result, 2)
+	stopping, stop := context.WithCancelCause(context.Background())
+	defer context.AfterFunc(ctx, func() {
+		if cause := context.Cause(ctx); errors.Is(cause, failover.ErrLeft) {
+			results <- result{err: cause}
+		} else {
+			stop(cause)
+		}
+	})()
+	go func() {
+		exit, err := p.Wait(stopping, m.Abort)
+		results <- result{exit, err}
+	}()
+	r := <-results
+	return r.exit, r.err
 }
 
 // exitCode is the failure of a command.

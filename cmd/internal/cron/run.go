@@ -2,11 +2,13 @@ package cron
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/cmd/internal/failover"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/output"
 	"github.com/simba-go/simba/internal/redact/hide"
@@ -35,7 +37,7 @@ func (s *Service) run(t *Table, j *crontab.Job, log *slog.Logger, execute func(*
 		log.Info("simba: the job has succeeded", "took", human.Duration(time.Since(start)))
 	}
 	text := body.take(s.Hide)
-	if err != nil && l.Stopped {
+	if err != nil && l.Stopped || text != "" && errors.Is(err, failover.ErrLeft) {
 		text = s.notice("the run has not finished: "+hide.ErrorText(err)) + "\n" + text
 	}
 	s.mailInBackground(t, j, l, log, text)

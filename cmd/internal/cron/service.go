@@ -33,6 +33,8 @@ type Service struct {
 	Abort context.Context
 	// Grace is how long the command of an @reboot line may take to end after SIGTERM.
 	Grace time.Duration
+	// LeaveRuns lets the runs of File.Failover live on when Run returns, unless they are exclusive.
+	LeaveRuns bool
 
 	mode  mode
 	table atomic.Pointer[Table] // the version that applies
@@ -62,7 +64,11 @@ func (s *Service) Run(ctx context.Context, t *Table) (err error) {
 		go s.followFile(ctx) // not awaited, because a read from a network file system can hang
 		select {
 		case <-ctx.Done():
-			s.Log.Info("simba: stopping after the current runs; a second signal kills them")
+			if s.LeaveRuns {
+				s.Log.Info("simba: stopping; runs that are not exclusive live on, unless a second signal kills them")
+			} else {
+				s.Log.Info("simba: stopping after the current runs; a second signal kills them")
+			}
 		case <-s.mode.aborted():
 		}
 	} else if ctx.Err() != nil {

@@ -13,7 +13,7 @@ import (
 // DefaultStartWithin is how late a time may start, unless the user has chosen a limit.
 const DefaultStartWithin = 5 * time.Minute
 
-// Config configures a [Crontab]. All fields are required.
+// Config configures a [Crontab]. All fields but LeaveRuns are required.
 type Config struct {
 	Client *simba.Client          // contends for the crontab
 	Name   string                 // of the crontab
@@ -22,6 +22,8 @@ type Config struct {
 	Wall   func() schedule.Moment // reads the wall clock
 	// Notify receives notices that belong together, after they were logged. It must not block.
 	Notify func([]Notice)
+	// LeaveRuns makes Stop wait only briefly for lines that are not exclusive; see [ErrLeft].
+	LeaveRuns bool
 }
 
 // A Line is a job of the crontab. It must not change once a [Crontab] has it.

@@ -78,7 +78,7 @@ func (c *Crontab) lead(ctx context.Context, t *simba.Term) error {
 func (c *Crontab) Update(lines []Line) { c.dispatcher.Tell(update{lines}) }
 
 // Stop hands the crontab over immediately. It then waits for the runs, each for up to its drain,
-// and for their records. When abort is done, it stops the runs.
+// and for their records; but see Config.LeaveRuns. When abort is done, it stops the runs.
 func (c *Crontab) Stop(abort context.Context) error {
 	go func() { _ = c.election.Stop(abort) }() // Close reports a lease that was not released
 	c.dispatcher.Tell(stop{})

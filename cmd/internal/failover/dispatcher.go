@@ -103,7 +103,7 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 	case runEnded:
 		d.runEnded(ctx, m)
 	case drainOver:
-		m.run.stop(errDrained)
+		m.run.stop(m.cause)
 	case watchRound:
 		d.watch(ctx)
 	case watched:

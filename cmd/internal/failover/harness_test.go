@@ -28,10 +28,11 @@ import (
 // That time begins at midnight, and tests name moments by their distance from it.
 type cluster struct {
 	*testing.T
-	clock    actor.Clock
-	store    *memory.Store
-	operator *jobs.Operator
-	midnight time.Time
+	clock     actor.Clock
+	store     *memory.Store
+	operator  *jobs.Operator
+	midnight  time.Time
+	leaveRuns bool // for the machines that start from now on
 
 	mu      sync.Mutex
 	starts  []string // such as "dump 2m0s a"
@@ -137,7 +138,7 @@ func (c *cluster) start(name string, file ...entry) *machine {
 	m := c.connect(name)
 	var err error
 	m.Crontab, err = Start(c.Context(), Config{
-		Client: m.client, Name: "shop", Log: m.log, Events: observe.Discard, Notify: m.notify,
+		Client: m.client, Name: "shop", Log: m.log, Events: observe.Discard, Notify: m.notify, LeaveRuns: c.leaveRuns,
 		Wall: func() moment { return schedule.WallClock() + moment(m.skew.Load()) },
 	}, m.lines(file...))
 	c.check(err)

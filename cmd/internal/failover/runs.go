@@ -171,6 +171,10 @@ func (r *run) execute() error {
 
 func (d *dispatcher) runEnded(ctx actor.Context, m runEnded) {
 	r, l := m.run, m.run.line
+	if errors.Is(m.err, ErrLeft) {
+		d.runLeft(ctx, r)
+		return
+	}
 	d.Events(observe.RunEnded{Name: l.Name, Token: r.term.Token(), Took: m.took, Err: m.err})
 	d.removeRun(ctx, r)
 	d.recordResult(ctx, m)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
 )
 
 // How long a process without runs waits for the store to take its results.
@@ -13,6 +14,13 @@ const (
 	abortedPatience = 2 * time.Second
 )
 
+// leaveAfter is the longest drain with Config.LeaveRuns. It lets short runs report their results.
+const leaveAfter = 5 * time.Second
+
+// ErrLeft ends the context of a run that must live on without this process. Line.Execute then
+// returns it, and does not stop the command.
+var ErrLeft = errors.New("simba has ended and left it running, so its result and further output are unknown")
+
 var (
 	errDrained = errors.New("simba was told to end, and the drain is over")
 	errAborted = errors.New("simba has received a second signal")
@@ -20,7 +28,10 @@ var (
 
 // The timers of a shutdown.
 type (
-	drainOver      struct{ run *run }
+	drainOver struct {
+		run   *run
+		cause error
+	}
 	recordsOverdue struct{}
 )
 
@@ -29,6 +40,7 @@ type shutdown struct {
 	begun, aborted    bool
 	timer             actor.Timer // sends recordsOverdue, or nil
 	overdue, finished bool
+	vacantRounds      int // of watch in a row, without an active process
 }
 
 func (d *dispatcher) stop(ctx actor.Context, now bool) {
@@ -47,18 +59,50 @@ func (d *dispatcher) limitToDrain(ctx actor.Context, r *run) {
 	switch {
 	case d.shutdown.aborted:
 		r.stop(errAborted)
-	case d.shutdown.begun:
-		ctx.After(r.version.Plan.Drain, drainOver{r})
+	case !d.shutdown.begun:
+	case d.LeaveRuns && !r.version.Exclusive:
+		ctx.After(min(r.version.Plan.Drain, leaveAfter), drainOver{r, ErrLeft})
+	default:
+		ctx.After(r.version.Plan.Drain, drainOver{r, errDrained})
+	}
+}
+
+// runLeft records that a run will have no result. That is no failure, and its hold stays.
+func (d *dispatcher) runLeft(ctx actor.Context, r *run) {
+	l, now := r.line, d.Wall()
+	d.Log.Warn("simba: the run is left running, and its result will be unknown", "name", l.Name, "tick", timeOf(r.tick))
+	d.removeRun(ctx, r)
+	d.change(ctx, l, func(r *cronnote.Record) { r.Left = max(r.Left, now) })
+	d.recordRuns(ctx, l)
+	if r.request.ID != 0 {
+		d.settle(ctx, l, r.request, ErrLeft)
+	}
+}
+
+func (d *dispatcher) isDraining() bool { return d.shutdown.begun && d.runs > 0 }
+
+// checkSuccessor takes the result of a round of watch, and warns once if a drain stops all lines.
+func (d *dispatcher) checkSuccessor(isVacant bool) {
+	if !isVacant || !d.isDraining() {
+		d.shutdown.vacantRounds = 0
+		return
+	}
+	d.shutdown.vacantRounds++
+	if d.shutdown.vacantRounds == settleRounds {
+		d.Log.Warn("simba: no machine is active, so no line starts while this process waits for its runs; "+
+			"start a standby, or see --leave-runs", "name", d.Name, "runs", d.runs)
 	}
 }
 
 // finishStop lets Stop return once the runs have ended and the store has their results.
 func (d *dispatcher) finishStop(ctx actor.Context) {
 	s := &d.shutdown
-	if !s.begun || s.finished || d.runs > 0 {
+	if !s.begun || s.finished {
 		return
 	}
 	switch {
+	case d.runs > 0: // a claim that was under way may have added one
+		stopTimer(&s.timer)
 	case d.writer.isIdle() && d.doubtful == nil && d.machine.State() == Standby:
 		d.finish(nil)
 	case s.overdue:

@@ -23,6 +23,7 @@ type watched struct {
 	processes map[string]uint64 // those processes, by the lease of their presence
 	present   []backend.Holder
 	notes     notes // the records of lines, and the claims if one is doubtful
+	isVacant  bool  // this process drains, and no process is active
 	err       error
 }
 
@@ -48,8 +49,12 @@ func (d *dispatcher) watch(ctx actor.Context) {
 			m.lines, leases = append(m.lines, l), append(leases, job.RunsName(l.Name))
 		}
 	}
-	s := d.crontab.store
+	s, isDraining := d.crontab.store, d.isDraining()
 	ctx.Go(func(ctx context.Context) actor.Message {
+		if isDraining {
+			active, err := s.held(ctx, cronnote.ActiveName(s.name))
+			m.isVacant = err == nil && len(active) == 0
+		}
 		// In this order, the records have all that a process has written before it left.
 		if m.present, m.err = s.held(ctx, slices.Collect(maps.Keys(m.processes))...); m.err == nil {
 			m.notes, m.err = s.read(ctx, leases...)
@@ -71,6 +76,7 @@ func (d *dispatcher) otherRunners(l *line) (processes []uint64) {
 
 func (d *dispatcher) watched(ctx actor.Context, m watched) {
 	ctx.After(d.env.Timeout, watchRound{})
+	d.checkSuccessor(m.isVacant)
 	if note, ok := m.notes[cronnote.ActiveName(d.Name)]; ok {
 		d.resolveDoubt(ctx, cronnote.ParseClaims(note.Text))
 	}

@@ -1,0 +1,58 @@
+package failover
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+func TestRestartLeavesLongRuns(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.leaveRuns = true
+		file := []entry{
+			{name: "worker", times: "1,3 0 * * *", takes: time.Minute},
+			{name: "short", times: "1 0 * * *", takes: 3 * time.Second},
+			{name: "sync", times: "1 0 * * *", takes: 20 * time.Second, exclusive: true},
+		}
+		a := c.start("a", file...)
+		c.until("1m1s")
+		a.terminate()
+		if ended := time.Since(c.midnight); ended > 81*time.Second {
+			c.Errorf("the process has ended at %v, want it to wait only for the exclusive line", ended)
+		}
+		c.start("a", file...)
+		c.until("2m30s")
+		c.wantJob("worker", jobs.Unknown, "")
+		c.wantJob("short", jobs.OK, "")
+		c.wantJob("sync", jobs.OK, "")
+		c.until("5m")
+		c.wantJob("worker", jobs.OK, "")
+		c.wantNotices()
+	})
+}
+
+func TestDrainWithoutAnActiveMachineWarns(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a, b := c.start("a", backup), c.start("b", backup)
+		c.until("1m5s")
+		for want, m := range []*machine{a, b} {
+			go m.terminate()
+			time.Sleep(time.Minute)
+			if got := strings.Count(c.logged(), "no machine is active"); got != want {
+				c.Errorf("%d warnings after the signal for %s, want %d", got, m.name, want)
+			}
+		}
+	})
+}
+
+func TestRunThatIsClaimedDuringTheSignalKeepsItsResult(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", backup)
+		c.until("1m30ms")
+		a.terminate()
+		c.wantStarts("backup 1m0s a")
+		c.wantJob("backup", jobs.OK, "")
+	})
+}
