@@ -49,9 +49,6 @@ type group struct {
 	killing bool
 }
 
-// guards has the process ids of the guards that close has yet to reap, and of unguarded commands.
-var guards sync.Map
-
 // spared has the process ids of the daemons that commands have left behind.
 var spared sync.Map
 
@@ -99,13 +96,12 @@ func (g *group) startGuard() (reports *os.File, err error) {
 		Path: ownExecutable(), Args: []string{guardName, guardArg, strconv.Itoa(os.Getpid())},
 		Stdin: guardEnd, Stdout: out, SysProcAttr: &syscall.SysProcAttr{Setpgid: !g.detached, Setsid: g.detached},
 	}
-	if err := g.guard.Start(); err != nil {
+	if err := startAwaited(g.guard, g.guard.Start); err != nil {
 		control.Close()
 		reports.Close()
 		return nil, err
 	}
 	g.id, g.pgid, g.control = g.guard.Process.Pid, g.guard.Process.Pid, control
-	guards.Store(g.id, nil)
 	return reports, nil
 }
 

@@ -76,3 +76,6 @@ func groupProcs(pgid int) []proc {
 
 // claimWill is always false: a process that has left the group may still work.
 func (launch) claimWill() bool { return false }
+
+// hasExited reports whether a child has ended. It may miss one that was not reaped yet.
+func hasExited(pid int) bool { return unix.Kill(pid, 0) == unix.ESRCH }

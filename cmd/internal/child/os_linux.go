@@ -52,13 +52,34 @@ func AdoptOrphans() {
 		for ; ; <-ended {
 			children := childFinder()(os.Getpid())
 			// A store's client may have started a program, and must find its status.
-			time.Sleep(200 * time.Millisecond)
-			for _, p := range children {
-				if _, isGuard := guards.Load(p.pid); p.zombie && !isGuard {
-					_, _ = syscall.Wait4(p.pid, nil, syscall.WNOHANG, nil)
-					spared.Delete(p.pid)
-				}
+			time.Sleep(reapDelay)
+			for !reapOrphans(children) {
+				time.Sleep(reapDelay)
 			}
 		}
 	}()
+}
+
+const reapDelay = 200 * time.Millisecond
+
+// reapOrphans reaps those of children that have ended and are not awaited. During the start of a
+// process it cannot tell them apart, and returns false.
+func reapOrphans(children []proc) bool {
+	if starting.Load() > 0 {
+		return false
+	}
+	for _, p := range children {
+		if _, isGuard := guards.Load(p.pid); p.zombie && !isGuard {
+			_, _ = syscall.Wait4(p.pid, nil, syscall.WNOHANG, nil)
+			spared.Delete(p.pid)
+		}
+	}
+	return true
+}
+
+// hasExited reports whether a child has ended. It does not take its status.
+func hasExited(pid int) bool {
+	var info unix.Siginfo
+	err := unix.Waitid(unix.P_PID, pid, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
+	return err == unix.ECHILD || err == nil && info.Signo != 0
 }

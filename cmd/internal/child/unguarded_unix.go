@@ -32,10 +32,9 @@ func StartUnguarded(cfg Config) (*Unguarded, error) {
 	}
 	Detach(cmd)
 	hasUnguarded.Store(true)
-	if err := cmd.Start(); err != nil {
+	if err := startAwaited(cmd, cmd.Start); err != nil {
 		return nil, startError(cfg.Args[0], err)
 	}
-	guards.Store(cmd.Process.Pid, nil)
 	return &Unguarded{cmd, cfg.Grace}, nil
 }
 
@@ -43,15 +42,17 @@ func StartUnguarded(cfg Config) (*Unguarded, error) {
 // before, Wait stops the command's processes: with SIGTERM, and with SIGKILL after the grace or when
 // kill is done. The error is then the cause of ctx.
 func (u *Unguarded) Wait(ctx, kill context.Context) (Exit, error) {
-	stopped := make(chan struct{})
+	stopped := make(chan bool, 1)
 	keepRunning := context.AfterFunc(ctx, func() {
-		defer close(stopped)
-		u.stop(kill)
+		isRunning := !hasExited(u.cmd.Process.Pid)
+		if isRunning {
+			u.stop(kill)
+		}
+		stopped <- isRunning
 	})
 	err := u.cmd.Wait()
 	guards.Delete(u.cmd.Process.Pid)
-	if !keepRunning() {
-		<-stopped
+	if !keepRunning() && <-stopped {
 		return Exit{}, context.Cause(ctx)
 	}
 	if u.cmd.ProcessState == nil {

@@ -139,7 +139,7 @@ func (s *Service) mail(t *Table, j *crontab.Job, l *Launch, body string) error {
 	}
 	child.Detach(cmd)
 	// A sendmail that delivers in the background keeps its streams open.
-	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+	if err := child.RunHelper(cmd); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return fmt.Errorf("%s: %w: %s", sendmail, cmp.Or(ctx.Err(), err), complaint.Text(500))
 	}
 	return nil
