@@ -1,6 +1,7 @@
 package command
 
 import (
+	"strings"
 	"syscall"
 	"testing"
 
@@ -65,4 +66,18 @@ func TestFailoverLeavesItsRuns(t *testing.T) {
 	wantParts(t, "the list", w.mustRun("jobs"), "its result is unknown")
 	w.writeFile("go", "")
 	w.waitFor("the worker's output", func() bool { return w.contentOf("alive") != "" })
+}
+
+func TestFailoverMailsARefusedEdit(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.stubSendmail()
+	w.writeFile("crontab", "@never a\nMAILTO=ops\n@never b\n@never c\n")
+	p := w.startCron("--failover")
+	w.writeFile("crontab", "MAILTO=other\n0 24 * * * a\n")
+	w.waitFor("the mail", func() bool { return w.contentOf("mails") != "" })
+	p.signal(syscall.SIGTERM)
+	p.expectExit(143)
+	wantParts(t, "the mail", w.contentOf("mails"), "To: ops\n", "crontab was not reloaded\n", "crontab:2: ")
+	expectEqual(t, "the mails", strings.Count(w.contentOf("mails"), "Subject:"), 1)
 }

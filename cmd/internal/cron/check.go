@@ -34,7 +34,41 @@ func (t *Table) Print(w io.Writer, now time.Time) error {
 	if len(t.Jobs) > 0 && !t.file.Failover {
 		fmt.Fprintln(table, "\n"+differences)
 	}
+	if notes := t.notes(); len(notes) > 0 {
+		fmt.Fprintln(table, "\nnote: "+strings.Join(t.describe(notes), "\nnote: "))
+	}
 	return table.Flush()
+}
+
+// notes says what the jobs would silently lose in a move from cron to --failover.
+func (t *Table) notes() (notes []crontab.Problem) {
+	if !t.file.Failover {
+		return nil
+	}
+	if j := t.firstWithout("MAILTO"); j != nil {
+		notes = append(notes, crontab.Problem{Line: j.Line, Text: "without MAILTO, cron mails the output to the user, " +
+			`but simba only logs it; set MAILTO above the line, or MAILTO="" for no mail`})
+	}
+	keepsLocale := slices.Contains(t.file.KeepEnv, "LANG") || slices.Contains(t.file.KeepEnv, "LC_ALL")
+	if j := t.firstWithout("LANG", "LC_ALL"); j != nil && !keepsLocale {
+		notes = append(notes, crontab.Problem{Line: j.Line, Text: "cron passes the machine's LANG, " +
+			"but simba does not; set it above the line, as in LANG=C.UTF-8"})
+	}
+	return notes
+}
+
+// firstWithout returns the first job for which the file sets none of the variables, or nil.
+func (t *Table) firstWithout(variables ...string) *crontab.Job {
+	for _, j := range t.Jobs {
+		isSet := func(name string) bool {
+			_, ok := j.Variables[name]
+			return ok
+		}
+		if !slices.ContainsFunc(variables, isSet) {
+			return j
+		}
+	}
+	return nil
 }
 
 func nextRun(j *crontab.Job, now time.Time) string {
@@ -76,6 +110,7 @@ type jsonTable struct {
 	Jobs     []jsonJob     `json:"jobs"`
 	Warnings []jsonProblem `json:"warnings"`
 	Errors   []jsonProblem `json:"errors"`
+	Notes    []jsonProblem `json:"notes,omitempty"`
 }
 
 type jsonJob struct {
@@ -98,6 +133,7 @@ type jsonProblem struct {
 // PrintJSON is like Print, for programs. It includes the errors.
 func (t *Table) PrintJSON(w io.Writer, now time.Time) error {
 	out := jsonTable{File: t.file.Path, Jobs: []jsonJob{}, Warnings: toJSON(t.Warnings), Errors: toJSON(t.Errors)}
+	out.Notes = toJSON(t.notes())
 	for _, j := range t.Jobs {
 		row := jsonJob{
 			Line: j.Line, Name: t.nameOf(j), Times: j.Times, Zone: j.Zone, Next: j.Next(now), User: j.User,

@@ -2,7 +2,9 @@ package cron
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,4 +34,30 @@ func TestSnapshotHasTheLinesOfTheActiveProcess(t *testing.T) {
 			t.Errorf("got %+v, want shop.report at 5:00", all)
 		}
 	})
+}
+
+func TestCheckMentionsMailAndLocale(t *testing.T) {
+	for _, c := range []struct{ text, keep, want string }{
+		{"@daily a\nMAILTO=\nLANG=C\n@daily b\n", "", "MAILTO LANG"},
+		{"MAILTO=\"\"\n@daily a\n", "", "LANG"},
+		{"@daily a\n", "LANG", "MAILTO"},
+		{"MAILTO=\nLC_ALL=C\n@daily a\n", "", ""},
+	} {
+		file := newFile(t)
+		file.Failover = true
+		file.KeepEnv = strings.Fields(c.keep)
+		table := file.Check([]byte(c.text))
+		var text, json strings.Builder
+		err := errors.Join(table.Err(), table.Print(&text, time.Now()), table.PrintJSON(&json, time.Now()))
+		if err != nil || len(table.Warnings) > 0 {
+			t.Errorf("%q: got %v and the warnings %v", c.text, err, table.Warnings)
+		}
+		for _, out := range []string{text.String(), json.String()} {
+			for _, name := range []string{"MAILTO", "LANG"} {
+				if strings.Contains(out, name) != strings.Contains(c.want, name) {
+					t.Errorf("%q: want notes about %q, got:\n%s", c.text, c.want, out)
+				}
+			}
+		}
+	}
 }

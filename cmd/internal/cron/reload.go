@@ -111,6 +111,9 @@ func (s *Service) reload(r reading) {
 	}
 	if err != nil {
 		log.Error("simba: the crontab was not reloaded, and its former jobs continue", "err", err)
+		if old.file.Failover {
+			s.mailRefusal(old, err)
+		}
 		return
 	}
 	t.LogWarnings(s.Log)
@@ -132,6 +135,22 @@ func (s *Service) reload(r reading) {
 	}
 	log.Info("simba: the crontab was reloaded", "jobs", len(t.Jobs))
 	s.warnOfPauses(removed)
+}
+
+// mailRefusal tells each MAILTO of the version that still applies why the file was refused.
+func (s *Service) mailRefusal(t *Table, err error) {
+	subject := t.file.Path + " was not reloaded"
+	text := subject + ", and its former jobs continue. Correct it before simba cron restarts, " +
+		"because a file with errors does not start.\n\n" + withoutPasswords(err.Error())
+	told := map[string]bool{}
+	for _, j := range t.Jobs {
+		if to := j.Variables["MAILTO"]; !told[to] {
+			told[to] = true
+			sender := *j
+			sender.Command = subject
+			s.notify(t, &sender, text)
+		}
+	}
 }
 
 // warnOfPauses warns of the removed jobs that are paused, because an edit can rename a job.
