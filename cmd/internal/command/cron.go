@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"os/signal"
 	"runtime"
@@ -175,7 +174,6 @@ func (a *app) cron(ctx context.Context, path string, f *cronFlags) error {
 	if err := a.refuseCrontab(table); err != nil {
 		return err
 	}
-	table.LogWarnings(a.global.logger())
 	return a.runCrontab(ctx, table, reload, f)
 }
 
@@ -222,12 +220,4 @@ func (a *app) refuseCrontab(table *cron.Table) error {
 		return exit.With(exit.BadCrontab, nil)
 	}
 	return nil
-}
-
-// cronLogger returns the log for the output of jobs, whose default level is info.
-func (g *globalFlags) cronLogger() *slog.Logger {
-	if g.flags.Changed("log-level") {
-		return g.logger()
-	}
-	return slog.New(g.logFormat.handler(slog.LevelInfo))
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -80,4 +81,21 @@ func TestFailoverMailsARefusedEdit(t *testing.T) {
 	p.expectExit(143)
 	wantParts(t, "the mail", w.contentOf("mails"), "To: ops\n", "crontab was not reloaded\n", "crontab:2: ")
 	expectEqual(t, "the mails", strings.Count(w.contentOf("mails"), "Subject:"), 1)
+}
+
+func TestFailoverOutlastsABlockedLog(t *testing.T) {
+	testtier.Long(t)
+	t.Parallel()
+	for _, flags := range []string{"--log-format text", "--log-format json --passthrough-logs"} {
+		t.Run(flags, func(t *testing.T) {
+			t.Parallel()
+			w := newTestEnv(t)
+			w.writeFile("crontab", `@every 1s seq -f '\%1000g' 1000; echo >> ~/runs`+"\n")
+			script := `mkfifo log && exec "$0" cron crontab --failover ` + flags + ` 2<>log >&2`
+			p := w.startCommand(exec.Command("sh", "-c", script, binary))
+			w.waitFor("five runs", func() bool { return len(w.contentOf("runs")) >= 5 })
+			p.signal(syscall.SIGTERM)
+			p.expectExit(143)
+		})
+	}
 }

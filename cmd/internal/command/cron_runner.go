@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 
 	"github.com/simba-go/simba"
@@ -12,6 +13,13 @@ import (
 
 // runCrontab runs the jobs until a signal stops them.
 func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan os.Signal, f *cronFlags) error {
+	var stdout, stderr io.Writer = os.Stdout, os.Stderr
+	if f.failover { // the active process would keep its lease while it waits for its log
+		var flush func()
+		stdout, stderr, flush = a.global.queueLogs()
+		defer flush()
+	}
+	table.LogWarnings(a.global.logger())
 	a.fewConnections = true
 	c, err := a.serveWhileConnected(f.http, func() (*connection, error) { return a.connectForRuns(ctx) })
 	if err != nil {
@@ -19,11 +27,12 @@ func (a *app) runCrontab(ctx context.Context, table *cron.Table, reload <-chan o
 	}
 	r := &cronRunner{Runner: a.newRunner(c, f.grace, runner.Job{Kind: runner.Crontab, Drains: true}), failover: f.failover}
 	service := &cron.Service{
-		Client: c.Client, Log: a.global.cronLogger(), Execute: r.execute, Hide: c.location.Hide,
+		Client: c.Client, Execute: r.execute, Hide: c.location.Hide,
+		Log: a.global.cronLogger(a.global.logFormat.output()), OutputLog: a.global.cronLogger(stderr),
 		Reload: reload, Abort: a.signals.KillRequested, Grace: r.Grace, LeaveRuns: f.leaveRuns,
 	}
 	if f.passthrough {
-		service.Stdout, service.Stderr = os.Stdout, os.Stderr
+		service.Stdout, service.Stderr = stdout, stderr
 	}
 	if err = c.Subscribe(r.draining.note); err == nil {
 		err = service.Run(ctx, table)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,7 +10,10 @@ import (
 )
 
 // logFormat is the value of --log-format.
-type logFormat struct{ json bool }
+type logFormat struct {
+	json bool
+	to   io.Writer // replaces standard error, unless nil
+}
 
 // Set implements [pflag.Value].
 func (f *logFormat) Set(s string) error {
@@ -31,12 +35,14 @@ func (f *logFormat) String() string {
 // Type implements [pflag.Value].
 func (f *logFormat) Type() string { return "format" }
 
+func (f *logFormat) output() io.Writer { return cmp.Or[io.Writer](f.to, os.Stderr) }
+
 // handler returns a handler that writes to standard error.
 func (f *logFormat) handler(level slog.Level) slog.Handler {
 	if f.json {
-		return slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level, ReplaceAttr: asText})
+		return slog.NewJSONHandler(f.output(), &slog.HandlerOptions{Level: level, ReplaceAttr: asText})
 	}
-	return slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})
+	return slog.NewTextHandler(f.output(), &slog.HandlerOptions{Level: level})
 }
 
 // asText keeps the unit of a duration, and keeps JSON from showing what a String method hides.
@@ -50,7 +56,8 @@ func asText(_ []string, a slog.Attr) slog.Attr {
 // errorOutput returns the writer for the errors with which simba exits.
 func (f *logFormat) errorOutput() io.Writer {
 	if f.json {
-		return slog.NewLogLogger(f.handler(slog.LevelError), slog.LevelError).Writer()
+		direct := logFormat{json: true} // the exit would not wait for a queue
+		return slog.NewLogLogger(direct.handler(slog.LevelError), slog.LevelError).Writer()
 	}
 	return os.Stderr
 }

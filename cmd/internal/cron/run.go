@@ -1,6 +1,7 @@
 package cron
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -49,7 +50,7 @@ const flushTimeout = 5 * time.Second
 
 // connect gives a launch its streams.
 func (s *Service) connect(l *Launch, j *crontab.Job, body *mailBody) (err error) {
-	log := s.Log.With("name", s.nameOf(j))
+	log := cmp.Or(s.OutputLog, s.Log).With("name", s.nameOf(j))
 	var pipes []*output.Pipe
 	outLog, errLog := newLineLog(log, "stdout", s.Hide), newLineLog(log, "stderr", s.Hide)
 	outLog.passTo, errLog.passTo = s.Stdout, s.Stderr

@@ -20,6 +20,8 @@ import (
 type Service struct {
 	Client *simba.Client // the caller closes it after Run
 	Log    *slog.Logger  // also gets the jobs' output, at the level info
+	// OutputLog, unless nil, gets that output instead, so that a wait for it does not hold Log up.
+	OutputLog *slog.Logger
 	// Stdout and Stderr, unless nil, get the jobs' output instead of Log, with one write for each
 	// line. They must be safe for concurrent use.
 	Stdout, Stderr io.Writer
