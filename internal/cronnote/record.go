@@ -82,6 +82,18 @@ func (r *Record) Fail(at, tick schedule.Moment, by, text string) bool {
 	return true
 }
 
+// WithdrawLoss removes the last failure if it is the silence of a process, which was only cut off.
+func (r *Record) WithdrawLoss(process uint64) {
+	if r.Lost != process {
+		return
+	}
+	r.Lost = 0
+	r.Failure = 0
+	r.FailedTick = 0
+	r.FailedBy = ""
+	r.Error = ""
+}
+
 // Change is a [job.Edit] of a [Record]. It must be harmless if it is applied twice.
 type Change func(*Record)
 

@@ -86,7 +86,7 @@ func (d *dispatcher) claimsAnswered(ctx actor.Context, m job.Result) {
 	if d.machine.State() == Opening {
 		d.takeOver(ctx)
 	} else {
-		d.startTime(ctx, d.due)
+		d.startTime(ctx, d.due, d.due.tick)
 	}
 	if d.machine.State() == Leaving {
 		d.endTerm(ctx)
@@ -110,7 +110,7 @@ func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims) {
 	}
 	switch {
 	case own.Token == token && own.Through == due.tick:
-		d.startTime(ctx, due)
+		d.startTime(ctx, due, claims.Through)
 	case claims.Token <= token:
 		return // the write may still arrive
 	case own.Token > token:
@@ -123,13 +123,15 @@ func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims) {
 	d.doubtful = nil
 }
 
-// startTime starts the lines of a time that this process has claimed.
-func (d *dispatcher) startTime(ctx actor.Context, due *dueTime) {
+// startTime starts the lines of a time that this process has claimed. lastClaimed is a later
+// time if a different process has continued while the claim was in doubt.
+func (d *dispatcher) startTime(ctx actor.Context, due *dueTime, lastClaimed moment) {
 	now := d.Wall()
 	isLate := now-due.tick >= minLate
 	for _, l := range due.lines {
 		l.next = l.after(due.tick)
 		d.recordPlan(ctx, l)
+		d.refreshRecord(ctx, l)
 		if due.tick < l.oldestAllowed(now) && !l.skips(due.tick, now) {
 			d.drop(ctx, l, due.tick, l.tooLate())
 			continue
@@ -139,6 +141,10 @@ func (d *dispatcher) startTime(ctx actor.Context, due *dueTime) {
 		}
 		if l.skips(due.tick, now) {
 			d.Events(observe.PausedTickSkipped{Name: l.Name, Token: due.term.Token(), Tick: int64(due.tick)})
+			continue
+		}
+		if l.next <= lastClaimed {
+			d.countShared(l, due.tick)
 			continue
 		}
 		r := &run{line: l, tick: due.tick, attempt: 1, term: due.term}

@@ -104,6 +104,8 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.runEnded(ctx, m)
 	case drainOver:
 		m.run.stop(m.cause)
+	case present:
+		d.present(ctx)
 	case watchRound:
 		d.watch(ctx)
 	case watched:

@@ -34,6 +34,7 @@ type line struct {
 
 	controlStale bool      // a different process may have added a retry, and the listener is reading it
 	taking       moment    // the pending time that this process is taking, or zero
+	postponed    moment    // the last time that this process has made the pending one
 	retrying     moment    // the time whose retry this process is storing, or zero
 	late         *lateTime // of the pending time, or nil
 }

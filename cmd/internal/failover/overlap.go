@@ -34,7 +34,7 @@ func (d *dispatcher) beginHold(ctx actor.Context, r *run) {
 		return
 	}
 	// A run has outlasted its hold, so the line overlaps under cron too. Holds would keep it late.
-	if r.tick < l.record.HoldUntil && (len(l.runs) > 0 || len(d.otherRunners(l)) > 0) {
+	if r.tick < l.record.HoldUntil && len(l.runs) > 0 {
 		return
 	}
 	until, plan := now+l.gapAfter(r.tick), l.planID()

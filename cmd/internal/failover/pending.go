@@ -56,6 +56,7 @@ func (d *dispatcher) postpone(ctx actor.Context, r *run) {
 	}
 	d.releaseLate(ctx, &l.late)
 	l.late = r.late
+	l.postponed = r.tick
 	d.change(ctx, l, func(r *cronnote.Record) { r.Pending.Advance(pending) })
 	d.writer.flush(ctx)
 }
@@ -89,6 +90,7 @@ func (d *dispatcher) servePending(ctx actor.Context, l *line, now moment) (again
 // takePending starts the pending time once the store shows that this process has taken it.
 func (d *dispatcher) takePending(ctx actor.Context, l *line) {
 	lease, tick, process, t := job.RunsName(l.Name), l.record.Pending.Tick, d.process, d.term
+	ready := max(tick, l.record.Pending.NotBefore)
 	l.taking = tick
 	l.record.Pending.Take(tick, process)
 	d.writer.add(ctx, lease, write{
@@ -96,9 +98,13 @@ func (d *dispatcher) takePending(ctx actor.Context, l *line) {
 		done: func(ctx actor.Context, text string) {
 			l.taking, l.record = 0, cronnote.ParseRecord(d.writer.expected(lease))
 			switch stored := cronnote.ParseRecord(text).Pending; {
-			case stored.Tick > tick:
+			case stored.Tick > tick && stored.Tick <= l.postponed: // one write has taken and replaced it
 				d.countShared(l, tick)
-			case stored.IsTaken(tick, process):
+			case !stored.IsTaken(tick, process):
+			case !t.Valid() && !l.Exclusive && ready < l.oldestAllowed(d.Wall()): // the write took an outage
+				d.drop(ctx, l, tick, l.tooLate())
+				d.recordRuns(ctx, l)
+			default:
 				r := &run{line: l, tick: tick, attempt: 1, term: t, late: l.late}
 				l.late = nil
 				d.startOrReturn(ctx, r)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/cronnote"
 )
 
@@ -19,11 +20,24 @@ func (c *Crontab) showPresence(client *simba.Client) {
 		case err != nil:
 			time.Sleep(time.Second)
 		default:
+			c.dispatcher.Tell(present{})
 			settled := time.AfterFunc(settleRounds*c.store.actor.Timeout, func() { c.returning.Store(false) })
 			<-lock.Done()
 			settled.Stop()
 			c.returning.Store(true)
 			_ = lock.Release(context.Background()) // the release continues after an error
+		}
+	}
+}
+
+// present says that this process holds its presence, possibly after an outage.
+type present struct{}
+
+// present records the current runs again, because the active process may have reported their loss.
+func (d *dispatcher) present(ctx actor.Context) {
+	for _, l := range d.lines {
+		if len(l.runs) > 0 {
+			d.recordRuns(ctx, l)
 		}
 	}
 }

@@ -16,9 +16,28 @@ const maxTimes = 120
 
 // change changes the record of a line: in memory now, and at the store when that is possible.
 func (d *dispatcher) change(ctx actor.Context, l *line, change cronnote.Change) {
-	change(&l.record)
-	d.writer.add(ctx, job.RunsName(l.Name), write{edit: change})
+	process := d.process
+	edit := cronnote.Change(func(r *cronnote.Record) {
+		r.WithdrawLoss(process) // first, because it would hide an earlier failure
+		change(r)
+	})
+	edit(&l.record)
+	d.writer.add(ctx, job.RunsName(l.Name), write{edit: edit})
 	d.publish(l)
+}
+
+// refreshRecord learns from the next write of a record what other processes have added to it.
+func (d *dispatcher) refreshRecord(ctx actor.Context, l *line) {
+	lease := job.RunsName(l.Name)
+	d.writer.add(ctx, lease, write{
+		edit: cronnote.Change(func(*cronnote.Record) {}),
+		done: func(ctx actor.Context, _ string) {
+			if len(d.otherRunners(l)) == 0 { // otherwise watch reads it
+				l.record = cronnote.ParseRecord(d.writer.expected(lease))
+				d.serve(ctx, l)
+			}
+		},
+	})
 }
 
 // recordPlan records the times of a line, and the next one that has no claim.
@@ -77,9 +96,6 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 			runner.Tick = taking
 		}
 		r.SetRunner(runner)
-		if r.Lost == own.Process { // it was only cut off from the store
-			r.Lost, r.Failure, r.FailedTick, r.FailedBy, r.Error = 0, 0, 0, "", ""
-		}
 	})
 }
 

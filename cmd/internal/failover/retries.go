@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -28,20 +29,33 @@ func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err erro
 		d.giveUp(l, r)
 		return
 	}
-	r.Error = "" // the record has it
+	r.Error = ""   // the record has it
+	wall := d.Wall // a retry in the future is from before a step of the clock
+	// While this process was cut off, the active one has retried the time, and gone on to later ones.
+	isOutdated := func(c *job.Control) bool {
+		return slices.ContainsFunc(c.Runs, func(other job.Request) bool {
+			return other.By == retryLabel && other.Tick > r.Tick && moment(other.Tick) <= wall()
+		})
+	}
 	announce := func(ctx actor.Context) {
 		l.retrying = 0
 		d.recordRuns(ctx, l)
 		d.writer.flush(ctx)
-		if l.control.Find(r.ID) == nil {
+		switch {
+		case isOutdated(&l.control):
+		case l.control.Find(r.ID) == nil:
 			d.giveUp(l, r) // too many requests are waiting
-		} else {
+		default:
 			d.announceRetry(l, r)
 		}
 	}
 	l.retrying = tick
 	d.recordRuns(ctx, l)
-	d.changeControl(ctx, l, announce, func(c *job.Control) { c.Enqueue(r) })
+	d.changeControl(ctx, l, announce, func(c *job.Control) {
+		if !isOutdated(c) {
+			c.Enqueue(r)
+		}
+	})
 }
 
 // withResult returns a request after an attempt. It stays open if a retry follows.

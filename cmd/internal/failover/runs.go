@@ -67,6 +67,7 @@ func (d *dispatcher) startOrReturn(ctx actor.Context, r *run) {
 		d.giveBack(ctx, r)
 	} else {
 		d.addRun(ctx, r)
+		d.writer.flush(ctx) // the claims do not tell a successor of this run
 	}
 }
 

@@ -1,0 +1,72 @@
+package failover
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// These tests are about a machine that returns after the active one has reported its runs as lost.
+
+func (m *machine) cutOffBetween(from, to string) {
+	m.cluster.until(from)
+	m.cutOff.Store(true)
+	m.cluster.until(to)
+	m.cutOff.Store(false)
+}
+
+func TestLateFailureReplacesTheReportOfItsLoss(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := backup
+		line.failures = 1
+		a := c.start("a", line)
+		c.start("b", line)
+		a.cutOffBetween("3m59s", "6m")
+		c.until("7m")
+		c.wantJob("backup", jobs.Failed, "disk full")
+	})
+}
+
+func TestRunOfAMachineThatReturnsIsWatchedAgain(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", entry{name: "tick", times: minutely.times, takes: time.Hour})
+		c.start("b", minutely)
+		a.cutOffBetween("1m10s", "3m")
+		c.until("3m40s")
+		c.wantJob("tick", jobs.Running, "")
+		a.kill()
+		c.until("5m10s")
+		c.wantJob("tick", jobs.OK, "no result")
+	})
+}
+
+func TestMachineThatReturnsDoesNotRepeatARetry(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := retried(1)
+		line.times = minutely.times
+		line.options.Backoff = time.Second
+		a := c.start("a", line)
+		c.start("b", line)
+		a.cutOffBetween("1m5s", "15m")
+		c.takeStarts()
+		c.until("17m")
+		if starts := c.takeStarts(); slices.Contains(starts, "sync 1m0s b") {
+			c.Errorf("got the runs %q", starts)
+		}
+		c.wantNotices("no result")
+	})
+}
+
+func TestUnansweredClaimSharesALaterRun(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", halfMinute)
+		c.start("b", halfMinute)
+		a.onClaim.Store(new(func(write func() error) error { return errors.Join(write(), errCutOff) }))
+		a.cutOffBetween("1m50ms", "2m5s")
+		c.until("2m50s")
+		c.wantStarts("sync 2m0s b")
+	})
+}
