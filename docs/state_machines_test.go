@@ -45,6 +45,10 @@ func TestStateMachines(t *testing.T) {
 	section("Once", "A call of Once holds the lease of its key from RECHECKING to RECORDING.", job.Table.Mermaid())
 	section("Group", "A member of a group owns partitions while it is JOINED. It loses its seat when its session ends, and joins again. LEFT is "+
 		"final.", group.Table.Mermaid())
+	// This package cannot import the command's table, so a test beside that table checks the copy.
+	section("Crontab", "With `simba cron --failover`, the elected process claims each due time. Runs go on, and results are recorded, in each state.\n"+
+		"After a change of this table, first run `go test ./cmd/internal/failover -run Diagram -update`.",
+		source(t, "../cmd/internal/failover/testdata/table.mmd"))
 
 	const file = "internals/state-machines.md"
 	if *update {

@@ -69,6 +69,7 @@ func TestRecipesOfACrontab(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
+			w.stubSendmail()
 			w.writeFile("crontab", strings.Replace(recipePart(t, "crontab.md", "(?s)```crontab\n(.*?)```"),
 				"30 2 * * *", "@never", 1)) // the backup must not run here, at any time of day
 			p := w.startRecipe(strings.Replace(line, "/etc/shop/", "", 1) + " --log-level info")
@@ -77,7 +78,7 @@ func TestRecipesOfACrontab(t *testing.T) {
 			w.waitForLog(p, `text="hello from `)
 			w.waitFor("the job's source on the page", func() bool {
 				_, body := fetch(t, page)
-				return strings.Contains(body, "/crontab:7</small>")
+				return strings.Contains(body, "/crontab:9</small>")
 			})
 			for _, probe := range []string{"/livez", "/readyz"} {
 				if code, body := fetch(t, page.JoinPath(probe)); code != http.StatusOK {
@@ -108,5 +109,7 @@ func TestRecipeOfACronJob(t *testing.T) {
 
 func TestTheUnitOfACrontabAwaitsMountsAndSurvivesAJob(t *testing.T) {
 	wantParts(t, "After", recipePart(t, "crontab.md", "\nAfter=(.*)"), "remote-fs.target", "nss-user-lookup.target")
+	wantParts(t, "ExecStart", recipePart(t, "crontab.md", "\nExecStart=(.*)"), "--leave-runs")
+	expectEqual(t, "KillMode", recipePart(t, "crontab.md", "\nKillMode=(.*)"), "process")
 	expectEqual(t, "OOMPolicy", recipePart(t, "crontab.md", "\nOOMPolicy=(.*)"), "continue")
 }

@@ -8,15 +8,30 @@
 //	dispatcher.go  begins and ends terms
 //	survey.go      reads the notes of the crontab, and finds processes without --failover
 //	takeover.go    continues from those notes, with this process's version of the lines
+//	unloaded.go    reports the times of lines that were edited during an outage
 //	times.go       finds the next time, and drops those that are too late
 //	clock.go       handles steps of the wall clock
-//	order.go       keeps late times apart
+//	order.go       keeps the late times of different lines in order
+//	overlap.go     keeps a line from overlapping itself while it catches up
 //	claim.go       claims a time, and resolves a claim whose outcome is unknown
 //	pending.go     keeps a time that must wait in the store, for the process that is active then
 //	runs.go        starts runs, and takes their results
-//	requests.go    obeys operators; a retry is stored as a requested run
+//	requests.go    obeys operators
+//	retries.go     stores a retry as a requested run
 //	watch.go       reports the runs of processes that have disappeared
-//	records.go     changes the record of a line, through writer.go
+//	records.go     changes the record of a line
+//	snapshot.go    shows the lines to the status page and the metrics
+//	shutdown.go    drains the runs, or leaves them running
 //
-// handback.go is the part that a process without --failover calls.
+// The other files are:
+//
+//	config.go      what the caller provides
+//	crontab.go     what the caller calls, and the task of the election
+//	presence.go    the lease that shows that this process lives
+//	table.go       the states and events
+//	line.go        what the dispatcher knows about a line
+//	store.go       the reads of notes and leases
+//	writer.go      the writes of notes, in the background
+//	edits.go       the combination of several changes into one write
+//	handback.go    the part that a process without --failover calls
 package failover
