@@ -17,6 +17,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
@@ -39,6 +40,11 @@ type cluster struct {
 	began   map[string]time.Duration
 	notices []string
 	log     strings.Builder
+
+	// onNotice and onLog, unless nil, are told what living machines report.
+	onNotice   func(Notice)
+	onLog      func(*machine, slog.Record)
+	afterClaim func(tick time.Time) // unless nil
 }
 
 func simulate(t *testing.T, story func(*cluster)) {
@@ -89,6 +95,8 @@ type entry struct {
 	failures          int           // the attempts for each time that fail
 	exclusive         bool
 	options           schedule.Options
+	// command, unless nil, replaces takes, grace and failures.
+	command func(context.Context, *machine, Run) error
 }
 
 var minutely = entry{name: "tick", times: "* * * * *"}
@@ -102,6 +110,7 @@ type machine struct {
 
 	cutOff, dead atomic.Bool
 	skew, writes atomic.Int64
+	lag          atomic.Int64 // is added to each call
 	// onClaim, unless nil, replaces each write of the claims.
 	onClaim atomic.Pointer[func(write func() error) error]
 }
@@ -109,12 +118,15 @@ type machine struct {
 var errCutOff = errors.New("the network is down")
 
 func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
-	time.Sleep(20 * time.Millisecond)
+	time.Sleep(20*time.Millisecond + time.Duration(m.lag.Load()))
 	if m.cutOff.Load() {
 		return errCutOff
 	}
 	if call.Method == "PutNote" || call.Method == "WriteNotes" {
 		m.writes.Add(1)
+	}
+	if m.cluster.afterClaim != nil && strings.Contains(call.Note.Text, `"through"`) {
+		defer m.cluster.afterClaim(timeOf(cronnote.ParseClaims(call.Note.Text).Through))
 	}
 	if hook := m.onClaim.Load(); hook != nil && strings.Contains(call.Note.Text, `"through"`) {
 		return (*hook)(func() error { return do(ctx) })
@@ -122,9 +134,23 @@ func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(c
 	return do(ctx)
 }
 
+// A machineLog also passes its records to onLog.
+type machineLog struct {
+	slog.Handler
+	machine *machine
+}
+
+func (l machineLog) Handle(ctx context.Context, r slog.Record) error {
+	if m := l.machine; m.cluster.onLog != nil && !m.dead.Load() {
+		m.cluster.onLog(m, r)
+	}
+	return l.Handler.Handle(ctx, r)
+}
+
 // connect returns a machine that runs nothing yet.
 func (c *cluster) connect(name string) *machine {
-	m := &machine{cluster: c, name: name, log: slog.New(slog.NewTextHandler(c, nil)).With("machine", name)}
+	m := &machine{cluster: c, name: name}
+	m.log = slog.New(machineLog{slog.New(slog.NewTextHandler(c, nil)).With("machine", name).Handler(), m})
 	var err error
 	m.client, err = simba.Open(c.Context(), teststore.Intercept(c.store, m.intercept),
 		simba.WithClock(c.clock), simba.WithLabel(name), simba.WithLogger(m.log))
@@ -135,7 +161,11 @@ func (c *cluster) connect(name string) *machine {
 
 // start starts a machine, and waits for a second.
 func (c *cluster) start(name string, file ...entry) *machine {
-	m := c.connect(name)
+	return c.connect(name).start(file...)
+}
+
+func (m *machine) start(file ...entry) *machine {
+	c := m.cluster
 	var err error
 	m.Crontab, err = Start(c.Context(), Config{
 		Client: m.client, Name: "shop", Log: m.log, Events: observe.Discard, Notify: m.notify, LeaveRuns: c.leaveRuns,
@@ -168,6 +198,9 @@ func (m *machine) notify(notices []Notice) {
 	for _, n := range notices {
 		if !m.dead.Load() {
 			m.cluster.notices = append(m.cluster.notices, n.Name+": "+n.Text)
+			if m.cluster.onNotice != nil {
+				m.cluster.onNotice(n)
+			}
 		}
 	}
 }
@@ -187,6 +220,9 @@ func (m *machine) lines(file ...entry) (lines []Line) {
 }
 
 func (m *machine) execute(ctx context.Context, e entry, r Run) error {
+	if e.command != nil {
+		return e.command(ctx, m, r)
+	}
 	c := m.cluster
 	c.mu.Lock()
 	if start := fmt.Sprint(e.name, " ", r.Tick.Sub(c.midnight), " ", m.name); !m.dead.Load() {

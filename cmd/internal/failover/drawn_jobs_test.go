@@ -1,0 +1,142 @@
+package failover
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+// judgeJobs applies the second rule: when things have settled, simba jobs agrees with the runs.
+func (s *story) judgeJobs() {
+	if s.settledFile() == nil {
+		return
+	}
+	all, err := s.operator.List(s.Context())
+	s.check(err)
+	now := time.Now()
+	time.Sleep(time.Second / 2) // a run may be in its record just before it starts
+	s.seen.Lock()
+	defer s.seen.Unlock()
+	listed := 0
+	for _, j := range all {
+		problem := ""
+		if v := s.current().lines[j.Name]; v != nil {
+			listed++
+			problem = s.wrongJob(v, j, now)
+		} else if j.State != jobs.Removed {
+			problem = "the active file lacks the line"
+		}
+		if problem != "" {
+			s.fault(j.Name, now, fmt.Sprintf("%s; simba jobs shows %+v", problem, j))
+		}
+	}
+	if want := len(s.current().lines); listed != want {
+		s.fault("shop", now, fmt.Sprintf("simba jobs shows %d of %d lines", listed, want))
+	}
+}
+
+// results is what the runs of a line did, without the results that a crash may have taken along.
+type results struct {
+	running, changing      bool
+	success, failure, left time.Time // the last ones
+	tick                   time.Time // the greatest one that has started
+}
+
+func raise(last *time.Time, t time.Time) {
+	if t.After(*last) {
+		*last = t
+	}
+}
+
+func (s *story) resultsOf(name string) (r results) {
+	recently := around(time.Now(), reactionTime)
+	for _, e := range s.runs[name] {
+		r.changing = r.changing || recently.has(e.from) || recently.has(e.to)
+		switch {
+		case e.to == forever:
+			r.running = r.running || e.process.died == forever
+			continue
+		case s.uncertain(e.to).has(e.process.died):
+			continue
+		case e.err == nil:
+			raise(&r.success, e.to)
+		case e.err == ErrLeft:
+			raise(&r.left, e.to)
+		default:
+			raise(&r.failure, e.to)
+		}
+		raise(&r.tick, e.Tick)
+	}
+	for _, report := range s.reports[name] {
+		r.changing = r.changing || recently.has(report.at)
+		mayBeUnwritten := false
+		for _, p := range s.processes {
+			mayBeUnwritten = mayBeUnwritten || p.isAbsent(around(report.at, reactionTime)) && (span{report.at, s.uncertain(report.at).to}).has(p.died)
+		}
+		lost := s.lostProcess(report)
+		if !mayBeUnwritten && (report.says("start-within") || lost != nil && lost.died.Before(report.at)) {
+			raise(&r.failure, report.at)
+		}
+	}
+	return r
+}
+
+// endsAt reports whether t is the end of a run, which includes the release of an exclusive line.
+func (e *execution) endsAt(t time.Time) bool {
+	if e.version.exclusive {
+		return span{e.to, e.to.Add(recoveryTime)}.has(t)
+	}
+	return e.to.Equal(t)
+}
+
+// wrongJob says what is wrong with the entry of a line, or returns "".
+func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
+	did := s.resultsOf(j.Name)
+	isSuccess := func(e *execution) bool { return e.err == nil && e.endsAt(j.LastSuccess) }
+	isFailure := func(e *execution) bool {
+		return e.err != nil && e.err != ErrLeft && e.endsAt(j.LastFailure) &&
+			e.Tick.Equal(j.FailedTick) && e.process.name == j.FailedBy && e.err.Error() == j.Error
+	}
+	isReport := func(r report) bool { return r.at.Equal(j.LastFailure) && r.says(j.Error) }
+	switch {
+	case j.Leader != s.current().process.name, j.When != v.times:
+		return "the leader or the times are wrong"
+	case did.changing, !v.after(now.Add(-reactionTime)).After(now):
+		return ""
+	case j.LastSuccess.Before(did.success), j.Tick.Before(did.tick):
+		return "the last run is missing"
+	case !j.LastSuccess.IsZero() && !slices.ContainsFunc(s.runs[j.Name], isSuccess):
+		return "no run has had that success"
+	case !j.LastFailure.IsZero() && !slices.ContainsFunc(s.runs[j.Name], isFailure) && !slices.ContainsFunc(s.reports[j.Name], isReport):
+		return "no run has had that failure"
+	case did.failure.After(j.LastSuccess) && j.LastFailure.Before(did.failure) && !did.running:
+		return "the last failure is missing"
+	case j.Running != did.running:
+		return fmt.Sprint("running should be ", did.running)
+	case around(now, remoteTime).meetsAny(s.pauses[j.Name]):
+		return ""
+	case j.Next.After(v.after(now)) && v.options.Jitter == 0, now.Sub(j.Next) > reactionTime && !s.mayWait(v, j.Next):
+		return "the next time is wrong"
+	}
+	if want := wantedState(v, j, did); j.State != want {
+		return fmt.Sprint("the state should be ", want)
+	}
+	return ""
+}
+
+// wantedState returns the state of a job whose results are right.
+func wantedState(v *version, j jobs.Job, did results) jobs.State {
+	switch {
+	case did.running:
+		return jobs.Running
+	case j.State == jobs.Retrying && v.options.Attempts > 1: // the first rule demands the retry
+		return jobs.Retrying
+	case j.LastFailure.After(j.LastSuccess):
+		return jobs.Failed
+	case did.left.After(j.LastSuccess):
+		return jobs.Unknown
+	}
+	return jobs.OK
+}

@@ -1,0 +1,215 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+)
+
+func (s *story) fault(name string, t time.Time, problem string) {
+	s.Helper()
+	s.Fatalf("%s at %s: %s", name, t.UTC().Format(time.TimeOnly), problem)
+}
+
+// judgeStarts applies the first rule: each due time starts once, with the active file's command, or
+// is reported for a reason that the manual names.
+func (s *story) judgeStarts() {
+	s.seen.Lock()
+	defer s.seen.Unlock()
+	for name, runs := range s.runs {
+		for i, e := range runs {
+			for _, problem := range []string{s.wrongStart(e), s.wrongCompany(e, runs[:i]), s.wrongEnd(e)} {
+				if problem != "" {
+					s.fault(name, e.Tick, problem)
+				}
+			}
+		}
+	}
+	for _, p := range s.periods {
+		for name, v := range p.lines {
+			for _, r := range s.reports[name] {
+				if p.has(r.ticks.from) && !s.isTrue(v, r) {
+					s.fault(name, r.ticks.from, "the report has no reason: "+r.text)
+				}
+			}
+			for _, tick := range s.dueTimes(p, v) {
+				if !s.hasStarted(name, around(tick, 0), 1) && !s.isExcused(v, tick) {
+					s.fault(name, tick, "the time has neither started nor been reported")
+				}
+			}
+		}
+	}
+}
+
+// dueTimes returns the times of a line in a period, without those that may still be waiting.
+func (s *story) dueTimes(p period, v *version) (ticks []time.Time) {
+	for tick := v.after(p.from); p.has(tick) && time.Since(tick) > longestWait; tick = v.after(tick) {
+		if s.keepsItsTimes(v, s.uncertain(tick)) {
+			ticks = append(ticks, tick)
+		}
+	}
+	for _, tick := range s.requests[v.job()] {
+		if p.has(tick) && s.keepsItsTimes(v, span{tick, forever}) {
+			ticks = append(ticks, tick)
+		}
+	}
+	return ticks
+}
+
+func (s *story) hasStarted(name string, ticks span, attempt int) bool {
+	return slices.ContainsFunc(s.runs[name], func(e *execution) bool { return ticks.has(e.Tick) && e.Attempt == attempt })
+}
+
+// mayWait reports whether the manual lets a time start later than its jitter.
+func (s *story) mayWait(v *version, tick time.Time) bool {
+	isEarlierWork := func(e *execution) bool {
+		return e.Tick.Before(tick) && tick.Sub(e.alive().to) < v.options.Backoff+remoteTime
+	}
+	return !s.isCalm(tick) || (span{tick, tick.Add(v.options.Jitter)}).meetsAny(s.troubles) ||
+		v.exclusive && slices.ContainsFunc(s.runs[v.job()], isEarlierWork) || s.isCatchingUp(tick)
+}
+
+// isExcused reports whether the user was told why a time has no run.
+func (s *story) isExcused(v *version, tick time.Time) bool {
+	waiting := span{tick, tick.Add(v.options.Jitter + reactionTime)}
+	if s.mayWait(v, tick) {
+		waiting.to = s.uncertain(tick.Add(longestWait)).to
+	}
+	claim := s.claimedAt(tick)
+	mayBePending := v.exclusive || v.options.Jitter > 0 || s.isCatchingUp(claim)
+	if mayBePending && s.isInterrupted(claim) && s.hasStarted(v.job(), waiting, 1) {
+		return true
+	}
+	return waiting.meetsAny(s.pauses[v.job()]) || slices.ContainsFunc(s.reports[v.job()], func(r report) bool {
+		if p := s.lostProcess(r); p != nil { // it names only the oldest time
+			return (span{r.ticks.from, r.at}).has(tick) && p.isAbsent(waiting)
+		}
+		return r.ticks.has(tick)
+	})
+}
+
+// lostProcess returns the process whose runs have no result according to r, or nil.
+func (s *story) lostProcess(r report) *process {
+	for _, p := range s.processes {
+		if r.says("no result") && r.says(strconv.Quote(p.name)) {
+			return p
+		}
+	}
+	return nil
+}
+
+// isTrue reports whether the reason of a report applies.
+func (s *story) isTrue(v *version, r report) bool {
+	tick := r.ticks.from
+	waiting := span{s.uncertain(tick).from, r.at}
+	switch {
+	case r.says("no result"):
+		return s.lostProcess(r).isAbsent(waiting)
+	case r.says("may have been left out"):
+		return !s.isCalm(tick)
+	case r.says("given up after attempt 2"):
+		return v.options.Attempts == 2
+	case s.hasStarted(v.job(), around(tick, 0), 1):
+		return r.says("shared") && s.isInterrupted(r.at)
+	case r.says("start-within"):
+		return r.at.Sub(r.ticks.to) >= v.options.StartWithin && s.mayWait(v, tick) && !s.isCalm(r.at)
+	case r.says("changed or removed"):
+		return !s.keepsItsTimes(v, waiting)
+	case r.says("shared"):
+		return s.mayWait(v, tick) && (waiting.meetsAny(s.troubles) || v.exclusive || !s.keepsItsTimes(v, waiting) ||
+			slices.ContainsFunc(s.runs[v.job()], func(e *execution) bool { return e.meets(around(r.at, remoteTime)) && e.Tick.Before(tick) }))
+	}
+	return false
+}
+
+// wrongStart says what is wrong with the command or the moment of a run, or returns "".
+func (s *story) wrongStart(e *execution) string {
+	v, late := e.version, e.from.Sub(e.Tick)-e.version.options.Jitter
+	hasCommand := func(p period) bool {
+		return p.process == e.process && p.lines[v.job()] == v && p.meets(span{s.uncertain(e.from).from, e.from})
+	}
+	hasTime := func(p period) bool {
+		listed := p.lines[v.job()]
+		return listed != nil && listed.isDue(e.Tick) && p.meets(s.uncertain(e.Tick))
+	}
+	isPaused := func(pause span) bool {
+		return e.Tick.Sub(pause.from) > remoteTime && pause.to.Sub(e.Tick) > time.Second
+	}
+	switch {
+	case !slices.ContainsFunc(s.periods, hasCommand):
+		return "the command is not that of the active file"
+	case e.from.Sub(e.process.signalled) > reactionTime && !e.process.isAbsent(span{e.Tick, e.from}):
+		return "the run has started after SIGTERM"
+	case e.Attempt > max(v.options.Attempts, 1):
+		return "the time has too many attempts"
+	case e.Attempt > 1, s.isRequested(v.job(), e.Tick):
+	case e.from.Before(e.Tick), !slices.ContainsFunc(s.periods, hasTime):
+		return "the time was not due"
+	case slices.ContainsFunc(s.pauses[v.job()], isPaused):
+		return "the line was paused"
+	case late > v.options.StartWithin+reactionTime && !v.exclusive && v.options.Jitter == 0:
+		return "the run has started later than start-within"
+	case late > reactionTime && !s.mayWait(v, e.Tick):
+		return "the run has started late on a healthy system"
+	}
+	return ""
+}
+
+// wrongCompany says how a run repeats or overlaps the earlier ones of its line, or returns "".
+func (s *story) wrongCompany(e *execution, earlier []*execution) string {
+	v := e.version
+	overlaps, overlapsUnderCron := false, false
+	for _, other := range earlier {
+		gap := other.version.after(other.Tick).Sub(other.Tick) - v.options.Jitter - time.Second
+		switch {
+		case other.Tick.Equal(e.Tick) && other.Attempt == e.Attempt:
+			return "the time has started twice"
+		case other.Tick.Equal(e.Tick) && other.err == nil && !other.process.isAbsent(span{other.from, e.from}):
+			return "the time was retried without a failure"
+		case v.exclusive && other.alive().has(e.from):
+			return "the exclusive line overlaps itself"
+		case s.isRequested(v.job(), e.Tick), s.isRequested(v.job(), other.Tick):
+		case other.to.Sub(other.from) >= gap && e.from.Sub(other.from) >= gap:
+			overlapsUnderCron = overlapsUnderCron || e.from.Sub(other.to) < gap+remoteTime
+		case other.process != e.process && slices.ContainsFunc([]time.Time{s.claimedAt(other.Tick), other.from, s.claimedAt(e.Tick)}, s.isInterrupted):
+		case other.alive().has(e.from) && s.keepsItsTimes(v, span{other.Tick, e.from}):
+			overlaps = true
+		}
+	}
+	if overlaps && !overlapsUnderCron {
+		return "catching up makes the line overlap itself"
+	}
+	return ""
+}
+
+// wrongEnd says why a run should not have been stopped, or what should have followed, or returns "".
+func (s *story) wrongEnd(e *execution) string {
+	v, p := e.version, e.process
+	deadline, cause := p.signalled.Add(v.options.Drain), errDrained
+	if s.leaveRuns && !v.exclusive {
+		deadline, cause = p.signalled.Add(5*time.Second), ErrLeft
+	}
+	if e.from.After(p.signalled) {
+		deadline = deadline.Add(e.from.Sub(p.signalled))
+	}
+	if limit := v.options.RunTimeout; limit > 0 && e.from.Add(limit).Before(deadline) {
+		deadline, cause = e.from.Add(limit), context.DeadlineExceeded
+	}
+	isReported := func(r report) bool { return r.says("no result") && r.at.After(e.from) }
+	stays := s.keepsItsTimes(v, span{e.Tick, forever})
+	switch overdue := deadline.Add(time.Second); {
+	case e.alive().has(overdue) && time.Now().After(overdue):
+		return "the run has outlasted its time limit or drain"
+	case e.has(p.died) && p.died != forever && stays && !slices.ContainsFunc(s.reports[v.job()], isReported):
+		return "the run has died with its process, and was not reported"
+	case e.err == nil, v.exclusive && p.isAbsent(around(e.to, reactionTime)):
+	case e.err != errCommand && !(errors.Is(e.err, cause) && around(deadline, time.Second).has(e.to)):
+		return "the run was stopped without a reason: " + e.err.Error()
+	case e.Attempt < v.options.Attempts && stays && time.Since(e.to) > longestWait &&
+		!s.hasStarted(v.job(), around(e.Tick, 0), e.Attempt+1) && !slices.ContainsFunc(s.reports[v.job()], isReported):
+		return "the failure was not retried"
+	}
+	return ""
+}

@@ -1,0 +1,345 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+var stories = flag.Int("stories", 40, "the number of stories that TestDrawnStories draws")
+
+// TestDrawnStories draws what happens to a crontab, and judges what its users see by two rules:
+//
+//  1. Each due time starts once, with the active file's command, or is reported for a reason that
+//     the manual names (drawn_starts_test.go).
+//  2. When things have settled, simba jobs agrees with what the runs did (drawn_jobs_test.go).
+//
+// The seed does not order goroutines, so a failure may need -count to appear again.
+func TestDrawnStories(t *testing.T) {
+	for i := range *stories {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(c *cluster) {
+				s := newStory(c)
+				if i%30 == 0 {
+					s.play(200, 5)
+				} else {
+					s.play(2+s.random.IntN(5), 12)
+				}
+			})
+		})
+	}
+}
+
+// A story draws events, and keeps their history.
+type story struct {
+	*cluster
+	*history
+	random   testseed.Rand
+	narrator *slog.Logger
+	file     file       // the newest
+	machines []*machine // that have not been told to end
+	serial   int        // of the last machine or version
+}
+
+func newStory(c *cluster) *story {
+	s := &story{cluster: c, history: newHistory(), random: testseed.New(c.Name())}
+	s.narrator = slog.New(slog.NewTextHandler(c, nil))
+	c.onLog = s.noteLog
+	c.onNotice = s.noteNotice
+	c.afterClaim = s.noteClaim
+	c.leaveRuns = s.oneIn(3)
+	return s
+}
+
+func pick[T any](random testseed.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+func (s *story) oneIn(n int) bool { return s.random.IntN(n) == 0 }
+
+func (s *story) play(lines, events int) {
+	for range lines {
+		s.file = append(s.file, s.newLine())
+	}
+	end := s.disturb(handoverTime)
+	for range 1 + s.random.IntN(3) {
+		s.machines = append(s.machines, s.boot())
+	}
+	end()
+	for range events {
+		s.rest(s.random.Duration(pick(s.random, 10*time.Second, 2*time.Minute)))
+		if s.oneIn(2) { // near a claim, or near the write of its results
+			offset := pick(s.random, 0, 0, time.Second) + s.random.Duration(200*time.Millisecond) - 50*time.Millisecond
+			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute + offset)))
+		}
+		pick(s.random, s.edit, s.edit, s.rollout, s.restart, s.downtime, s.crash, s.outage, s.outage,
+			s.unansweredClaim, s.slowStore, s.stepDown, s.pauseLine, s.request)()
+	}
+	s.rest(recoveryTime + longestWait)
+	s.judgeStarts()
+}
+
+// rest lets time pass, and looks at simba jobs meanwhile.
+func (s *story) rest(length time.Duration) {
+	interval := 13*time.Second + time.Duration(len(s.file))*time.Second/4
+	for ; length > 0; length -= interval {
+		time.Sleep(min(length, interval))
+		s.judgeJobs()
+	}
+}
+
+func (s *story) newLine() *version {
+	e := entry{name: fmt.Sprint("line", s.serial), times: s.drawTimes()}
+	e.options.StartWithin = pick(s.random, 50*time.Second, DefaultStartWithin, DefaultStartWithin, time.Hour)
+	e.options.Drain = pick(s.random, 20*time.Second, 3*time.Minute)
+	switch s.random.IntN(8) {
+	case 0:
+		e.options.Jitter = 10 * time.Second
+	case 1:
+		e.options.RunTimeout = 45 * time.Second
+	case 2:
+		e.options.Attempts = 2
+		e.options.Backoff = 10 * time.Second
+		fallthrough
+	case 3:
+		e.exclusive = true
+		e.options.RunTimeout = 80 * time.Second
+	}
+	return s.newVersion(e)
+}
+
+func (s *story) drawTimes() string {
+	rare := fmt.Sprintf("%d-59/%d * * * *", s.random.IntN(7), 3+s.random.IntN(9))
+	if len(s.file) > 30 && !s.oneIn(10) {
+		return pick(s.random, rare, "*/5 * * * *", "*/5 * * * *", "*/5 * * * *")
+	}
+	return pick(s.random, "@every 20s", "* * * * *", "* * * * *", "*/2 * * * *", rare, rare)
+}
+
+// newVersion gives a line a new command.
+func (s *story) newVersion(e entry) *version {
+	s.serial++
+	plan, err := schedule.NewPlan("", schedule.Cron(e.times, "UTC"), schedule.Options{})
+	s.check(err)
+	v := &version{entry: e, plan: plan}
+	usual := pick(s.random, time.Millisecond, time.Second, time.Second, 8*time.Second, 35*time.Second, 70*time.Second)
+	failures, hangs := pick(s.random, 0, 0.3, 0.9), pick(s.random, 0, 0, 0.15)
+	v.command = func(ctx context.Context, m *machine, r Run) (err error) {
+		random := testseed.New(fmt.Sprint(s.Name(), e.name, r.Tick.Unix(), r.Attempt))
+		takes := usual + random.Duration(100*time.Millisecond) // after a second, its start is being written
+		if random.Float64() < hangs {
+			takes = 100 * time.Hour
+		}
+		log := m.log.With("name", v.job(), "tick", r.Tick, "attempt", r.Attempt)
+		log.Info("start")
+		ended := s.noteRun(m, v, r)
+		select {
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		case <-time.After(takes):
+			if random.Float64() < failures {
+				err = errCommand
+			}
+		}
+		log.Info("end", "err", err)
+		ended(err)
+		return err
+	}
+	s.narrator.Info("STORY: new command", "name", v.job(), "times", e.times, "exclusive", e.exclusive, "options", e.options)
+	return v
+}
+
+var errCommand = errors.New("exit code 1")
+
+func (s *story) changeFile() {
+	s.file = slices.Clone(s.file)
+	for range 1 + len(s.file)/3 {
+		i := s.random.IntN(len(s.file))
+		switch e, change := s.file[i].entry, s.random.IntN(6); {
+		case change == 0:
+			s.file = append(s.file, s.newLine())
+		case change == 1 && len(s.file) > 1:
+			s.narrator.Info("STORY: removed", "name", s.file[i].job())
+			s.file = slices.Delete(s.file, i, i+1)
+		case change == 2:
+			e.times = s.drawTimes()
+			fallthrough
+		default:
+			s.file[i] = s.newVersion(e)
+		}
+	}
+}
+
+func (s *story) boot() *machine {
+	s.serial++
+	m := s.connect(fmt.Sprint("m", s.serial))
+	m.log.Info("STORY: boot")
+	s.noteFile(m, s.file)
+	return m.start(s.file.entries()...)
+}
+
+func (s *story) signal(m *machine) {
+	m.log.Info("STORY: SIGTERM")
+	s.noteProcess(m, func(p *process) { p.signalled = time.Now() })
+	go m.terminate()
+}
+
+// victim returns the index of a machine, usually of the active one.
+func (s *story) victim() int {
+	i := slices.IndexFunc(s.machines, func(m *machine) bool { return len(m.Schedules()) > 0 })
+	if i < 0 || s.oneIn(5) {
+		return s.random.IntN(len(s.machines))
+	}
+	return i
+}
+
+// edit changes the file. A machine may keep its former version.
+func (s *story) edit() {
+	s.changeFile()
+	for _, m := range s.machines {
+		if !s.oneIn(6) {
+			m.log.Info("STORY: reload")
+			s.noteFile(m, s.file)
+			m.Update(m.lines(s.file.entries()...))
+		}
+	}
+}
+
+func (s *story) rollout() {
+	s.changeFile()
+	for i := range s.machines {
+		s.replace(i)
+		s.rest(s.random.Duration(30 * time.Second))
+	}
+}
+
+func (s *story) restart() { s.replace(s.victim()) }
+
+func (s *story) replace(i int) {
+	defer s.disturb(handoverTime)()
+	s.signal(s.machines[i])
+	s.machines[i] = s.boot()
+}
+
+func (s *story) drawLength() time.Duration {
+	return s.random.Duration(pick(s.random, 20*time.Second, 3*time.Minute, 8*time.Minute))
+}
+
+func (s *story) downtime() {
+	defer s.disturb(handoverTime)()
+	for _, m := range s.machines {
+		s.signal(m)
+	}
+	time.Sleep(s.drawLength())
+	for i := range s.machines {
+		s.machines[i] = s.boot()
+	}
+}
+
+func (s *story) crash() {
+	defer s.disturb(recoveryTime)()
+	i := s.victim()
+	m := s.machines[i]
+	m.log.Info("STORY: crash")
+	m.kill()
+	s.noteProcess(m, func(p *process) { p.died = time.Now() })
+	aborted, abort := context.WithCancel(s.Context())
+	abort()
+	go m.stop(aborted)
+	s.machines[i] = s.boot()
+}
+
+func (s *story) outage() {
+	s.cutOff(pick(s.random, s.machines, []*machine{s.machines[s.victim()]})...)
+}
+
+// cutOff keeps machines from the store for a while, in which the file may change.
+func (s *story) cutOff(machines ...*machine) {
+	defer s.disturb(recoveryTime)()
+	from, length := time.Now(), s.drawLength()
+	for _, m := range machines {
+		m.log.Info("STORY: cut off", "for", length)
+		m.cutOff.Store(true)
+		s.noteProcess(m, func(p *process) { p.outages = append(p.outages, span{from, from.Add(length + recoveryTime)}) })
+	}
+	time.Sleep(length / 2)
+	if s.oneIn(4) {
+		s.edit()
+	}
+	time.Sleep(length / 2)
+	for _, m := range machines {
+		m.cutOff.Store(false)
+	}
+}
+
+// unansweredClaim begins an outage just after the store has taken a claim.
+func (s *story) unansweredClaim() {
+	m, claimed := s.machines[s.victim()], make(chan struct{})
+	defer m.onClaim.Store(nil)
+	m.onClaim.Store(new(func(write func() error) error {
+		err := write()
+		select {
+		case claimed <- struct{}{}:
+			return errCutOff
+		default:
+			return err
+		}
+	}))
+	select {
+	case <-claimed:
+		s.cutOff(m)
+	case <-time.After(time.Minute):
+	}
+}
+
+func (s *story) slowStore() {
+	defer s.disturb(recoveryTime)()
+	m, lag := s.machines[s.victim()], s.random.Duration(800*time.Millisecond)
+	m.log.Info("STORY: slow store", "lag", lag)
+	m.lag.Store(int64(lag))
+	time.Sleep(time.Minute)
+	m.lag.Store(0)
+}
+
+func (s *story) stepDown() {
+	defer s.disturb(handoverTime)()
+	m := s.machines[s.victim()]
+	m.log.Info("STORY: step down")
+	_ = m.election.StepDown(s.Context(), time.Second) // it may be a standby
+}
+
+// pauseLine pauses a line, while the story goes on.
+func (s *story) pauseLine() {
+	if f := s.settledFile(); f != nil {
+		v, length := pick(s.random, f...), 2*time.Minute
+		s.narrator.Info("STORY: pause", "name", v.job())
+		s.pauses[v.job()] = append(s.pauses[v.job()], span{time.Now(), time.Now().Add(length)})
+		s.pause(v.name, length)
+	}
+}
+
+// request asks for a further time of a line.
+func (s *story) request() {
+	f := s.settledFile()
+	if f == nil {
+		return
+	}
+	name, tick := pick(s.random, f...).job(), time.Now().Truncate(time.Second).Add(-time.Second/2)
+	if len(s.pauses[name]) > 0 || s.isRequested(name, tick) {
+		return
+	}
+	s.narrator.Info("STORY: request", "name", name)
+	s.requests[name] = append(s.requests[name], tick)
+	_, err := s.operator.Run(s.Context(), name, jobs.RunOptions{Tick: tick})
+	if err != nil && !errors.Is(err, jobs.ErrRunFailed) {
+		s.Error(err)
+	}
+}
