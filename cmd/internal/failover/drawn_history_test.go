@@ -23,7 +23,8 @@ const (
 // A version is a line with one command.
 type version struct {
 	entry
-	plan *schedule.Plan
+	plan     *schedule.Plan
+	replaced time.Time // in the newest file; or forever
 }
 
 func (v *version) job() string { return "shop." + v.name }
@@ -112,6 +113,7 @@ type history struct {
 	periods   []period
 	claimed   map[int64]time.Time // by the Unix time of a tick
 	runs      map[string][]*execution
+	lateRuns  []*execution // of all jobs
 	reports   map[string][]report
 }
 
@@ -166,8 +168,12 @@ func (h *history) noteRun(m *machine, v *version, r Run) (ended func(error)) {
 	e := &execution{span: span{time.Now(), forever}, Run: r, version: v}
 	h.noteProcess(m, func(p *process) {
 		e.process = p
-		if !m.dead.Load() {
-			h.runs[v.job()] = append(h.runs[v.job()], e)
+		if m.dead.Load() {
+			return
+		}
+		h.runs[v.job()] = append(h.runs[v.job()], e)
+		if e.from.Sub(e.Tick) >= time.Second+v.options.Jitter {
+			h.lateRuns = append(h.lateRuns, e)
 		}
 	})
 	return func(err error) {
@@ -250,10 +256,15 @@ func (h *history) uncertain(t time.Time) span {
 	return s
 }
 
-// isInterrupted reports whether a process has died or lost the store before it could record what it
+// isInterrupted reports whether a process has stopped being active before it could record what it
 // did at t. The manual's limits then allow an overlap, and a wrong count of shared times.
 func (h *history) isInterrupted(t time.Time) bool {
 	writing := span{t, t.Add(300 * time.Millisecond)}
+	for i, p := range h.periods[1:] {
+		if writing.has(p.from) && p.process != h.periods[i].process && h.isCatchingUp(t) {
+			return true
+		}
+	}
 	for _, p := range h.processes {
 		if writing.has(p.died) || slices.ContainsFunc(p.outages, func(s span) bool { return writing.has(s.from) }) {
 			return true
@@ -275,13 +286,8 @@ func (h *history) isRequested(name string, tick time.Time) bool {
 
 // isCatchingUp reports whether a run that has started late may hold up a time at t.
 func (h *history) isCatchingUp(t time.Time) bool {
-	for _, runs := range h.runs {
-		for _, e := range runs {
-			if e.from.Sub(e.Tick) >= time.Second+e.version.options.Jitter && e.Tick.Before(t) && t.Sub(e.from) < longestWait &&
-				(t.Sub(e.to) < remoteTime || e.err == ErrLeft) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(h.lateRuns, func(e *execution) bool {
+		isOver := t.Sub(e.to) >= remoteTime && e.err != ErrLeft
+		return !isOver && e.Tick.Before(t) && t.Sub(e.from) < longestWait
+	})
 }

@@ -39,9 +39,9 @@ func (s *story) judgeJobs() {
 
 // results is what the runs of a line did, without the results that a crash may have taken along.
 type results struct {
-	running, changing      bool
-	success, failure, left time.Time // the last ones
-	tick                   time.Time // the greatest one that has started
+	running, changing            bool
+	success, failure, loss, left time.Time // the last ones
+	tick                         time.Time // the greatest one that has started
 }
 
 func raise(last *time.Time, t time.Time) {
@@ -71,16 +71,25 @@ func (s *story) resultsOf(name string) (r results) {
 	}
 	for _, report := range s.reports[name] {
 		r.changing = r.changing || recently.has(report.at)
-		mayBeUnwritten := false
-		for _, p := range s.processes {
-			mayBeUnwritten = mayBeUnwritten || p.isAbsent(around(report.at, reactionTime)) && (span{report.at, s.uncertain(report.at).to}).has(p.died)
-		}
-		lost := s.lostProcess(report)
-		if !mayBeUnwritten && (report.says("start-within") || lost != nil && lost.died.Before(report.at)) {
+		switch lost := s.lostProcess(report); {
+		case s.mayBeUnwritten(report.at):
+		case report.says("start-within"):
 			raise(&r.failure, report.at)
+		case lost != nil && lost.died.Before(report.at):
+			raise(&r.loss, report.at)
 		}
 	}
 	return r
+}
+
+// mayBeUnwritten reports whether a process has died before it could record what it knew at t.
+func (s *story) mayBeUnwritten(t time.Time) bool {
+	for _, p := range s.processes {
+		if p.isAbsent(around(t, reactionTime)) && (span{t, s.uncertain(t).to}).has(p.died) {
+			return true
+		}
+	}
+	return false
 }
 
 // endsAt reports whether t is the end of a run, which includes the release of an exclusive line.
@@ -99,6 +108,10 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		return e.err != nil && e.err != ErrLeft && e.endsAt(j.LastFailure) &&
 			e.Tick.Equal(j.FailedTick) && e.process.name == j.FailedBy && e.err.Error() == j.Error
 	}
+	isLostAgain := func(e *execution) bool { // the active machine learns that at the line's next time
+		p := e.process
+		return p.name == j.FailedBy && p.died.Before(now) && e.has(p.died) && e.meetsAny(p.outages)
+	}
 	isReport := func(r report) bool { return r.at.Equal(j.LastFailure) && r.says(j.Error) }
 	switch {
 	case j.Leader != s.current().process.name, j.When != v.times:
@@ -111,6 +124,8 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		return "no run has had that success"
 	case !j.LastFailure.IsZero() && !slices.ContainsFunc(s.runs[j.Name], isFailure) && !slices.ContainsFunc(s.reports[j.Name], isReport):
 		return "no run has had that failure"
+	case j.State == jobs.Failed && j.LastFailure.IsZero() && slices.ContainsFunc(s.runs[j.Name], isLostAgain):
+		return ""
 	case did.failure.After(j.LastSuccess) && j.LastFailure.Before(did.failure) && !did.running:
 		return "the last failure is missing"
 	case j.Running != did.running:
@@ -133,7 +148,7 @@ func wantedState(v *version, j jobs.Job, did results) jobs.State {
 		return jobs.Running
 	case j.State == jobs.Retrying && v.options.Attempts > 1: // the first rule demands the retry
 		return jobs.Retrying
-	case j.LastFailure.After(j.LastSuccess):
+	case j.LastFailure.After(j.LastSuccess), did.loss.After(j.LastSuccess):
 		return jobs.Failed
 	case did.left.After(j.LastSuccess):
 		return jobs.Unknown

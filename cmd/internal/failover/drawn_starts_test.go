@@ -20,7 +20,7 @@ func (s *story) judgeStarts() {
 	defer s.seen.Unlock()
 	for name, runs := range s.runs {
 		for i, e := range runs {
-			for _, problem := range []string{s.wrongStart(e), s.wrongCompany(e, runs[:i]), s.wrongEnd(e)} {
+			for _, problem := range []string{s.wrongStart(e), s.wrongCompany(e, runs[:i]), s.wrongOrder(e), s.wrongEnd(e), s.wrongSequel(e)} {
 				if problem != "" {
 					s.fault(name, e.Tick, problem)
 				}
@@ -46,7 +46,7 @@ func (s *story) judgeStarts() {
 // dueTimes returns the times of a line in a period, without those that may still be waiting.
 func (s *story) dueTimes(p period, v *version) (ticks []time.Time) {
 	for tick := v.after(p.from); p.has(tick) && time.Since(tick) > longestWait; tick = v.after(tick) {
-		if s.keepsItsTimes(v, s.uncertain(tick)) {
+		if s.keepsItsTimes(v, s.uncertain(tick)) || s.isOwedDespiteEdit(v, tick) {
 			ticks = append(ticks, tick)
 		}
 	}
@@ -58,6 +58,20 @@ func (s *story) dueTimes(p period, v *version) (ticks []time.Time) {
 	return ticks
 }
 
+// isOwedDespiteEdit reports whether tick is the first missed time of a line that was edited after
+// it, and no new line takes its place.
+func (s *story) isOwedDespiteEdit(v *version, tick time.Time) bool {
+	missed := s.uncertain(tick)
+	for _, p := range s.periods {
+		for _, other := range p.lines {
+			if p.meets(missed) && other.isDue(tick) && !s.keepsItsTimes(other, span{missed.from, p.from}) {
+				return false
+			}
+		}
+	}
+	return v.replaced.After(tick) && v.after(missed.from).Equal(tick) && s.keepsItsTimes(v, span{missed.from, tick})
+}
+
 func (s *story) hasStarted(name string, ticks span, attempt int) bool {
 	return slices.ContainsFunc(s.runs[name], func(e *execution) bool { return ticks.has(e.Tick) && e.Attempt == attempt })
 }
@@ -67,8 +81,13 @@ func (s *story) mayWait(v *version, tick time.Time) bool {
 	isEarlierWork := func(e *execution) bool {
 		return e.Tick.Before(tick) && tick.Sub(e.alive().to) < v.options.Backoff+remoteTime
 	}
+	isLateRun := func(e *execution) bool { // it has not had its period yet
+		mayRun := e.to.After(tick) || e.err == ErrLeft
+		return e.version.name == v.name && mayRun && e.Tick.Before(tick) && tick.Sub(e.from) < v.after(e.Tick).Sub(e.Tick)
+	}
 	return !s.isCalm(tick) || (span{tick, tick.Add(v.options.Jitter)}).meetsAny(s.troubles) ||
-		v.exclusive && slices.ContainsFunc(s.runs[v.job()], isEarlierWork) || s.isCatchingUp(tick)
+		v.exclusive && slices.ContainsFunc(s.runs[v.job()], isEarlierWork) ||
+		s.isCatchingUp(tick) || slices.ContainsFunc(s.lateRuns, isLateRun)
 }
 
 // isExcused reports whether the user was told why a time has no run.
@@ -184,7 +203,24 @@ func (s *story) wrongCompany(e *execution, earlier []*execution) string {
 	return ""
 }
 
-// wrongEnd says why a run should not have been stopped, or what should have followed, or returns "".
+// wrongOrder names a late run for which e should have waited, or returns "".
+func (s *story) wrongOrder(e *execution) string {
+	v := e.version
+	patience := min(v.options.StartWithin-remoteTime, v.after(e.Tick).Sub(e.Tick)/2)
+	if e.from.Sub(e.Tick) >= patience || e.Attempt > 1 || !s.isCalm(e.from) || !v.isDue(e.Tick) {
+		return ""
+	}
+	for _, late := range s.lateRuns {
+		hold := min(e.Tick.Sub(late.Tick)*8/10, 4*time.Minute)
+		if late.has(e.from) && late.process == e.process && e.from.Sub(late.from) < hold && !v.isDue(late.Tick) &&
+			!late.version.exclusive && late.version.options.Jitter == 0 && late.from.Equal(s.claimedAt(late.Tick)) {
+			return "the run has not waited for " + late.version.job()
+		}
+	}
+	return ""
+}
+
+// wrongEnd says why a run should or should not have been stopped, or returns "".
 func (s *story) wrongEnd(e *execution) string {
 	v, p := e.version, e.process
 	deadline, cause := p.signalled.Add(v.options.Drain), errDrained
@@ -197,19 +233,37 @@ func (s *story) wrongEnd(e *execution) string {
 	if limit := v.options.RunTimeout; limit > 0 && e.from.Add(limit).Before(deadline) {
 		deadline, cause = e.from.Add(limit), context.DeadlineExceeded
 	}
-	isReported := func(r report) bool { return r.says("no result") && r.at.After(e.from) }
-	stays := s.keepsItsTimes(v, span{e.Tick, forever})
 	switch overdue := deadline.Add(time.Second); {
 	case e.alive().has(overdue) && time.Now().After(overdue):
 		return "the run has outlasted its time limit or drain"
-	case e.has(p.died) && p.died != forever && stays && !slices.ContainsFunc(s.reports[v.job()], isReported):
-		return "the run has died with its process, and was not reported"
 	case e.err == nil, v.exclusive && p.isAbsent(around(e.to, reactionTime)):
 	case e.err != errCommand && !(errors.Is(e.err, cause) && around(deadline, time.Second).has(e.to)):
 		return "the run was stopped without a reason: " + e.err.Error()
-	case e.Attempt < v.options.Attempts && stays && time.Since(e.to) > longestWait &&
-		!s.hasStarted(v.job(), around(e.Tick, 0), e.Attempt+1) && !slices.ContainsFunc(s.reports[v.job()], isReported):
+	}
+	return ""
+}
+
+// wrongSequel says what should have followed a run that has failed or died, or returns "".
+func (s *story) wrongSequel(e *execution) string {
+	v, p := e.version, e.process
+	hasDied := e.to == forever && p.died != forever
+	isReported := func(r report) bool {
+		return s.lostProcess(r) == p && (!r.ticks.from.After(e.Tick) || len(s.requests[v.job()]) > 0)
+	}
+	switch {
+	case !hasDied && e.err == nil, time.Since(e.alive().to) < longestWait:
+	case !s.keepsItsTimes(v, span{e.Tick, forever}), s.isRequested(v.job(), e.Tick) && s.isInterrupted(e.from):
+	case hasDied && !slices.ContainsFunc(s.reports[v.job()], isReported):
+		return "the run has died with its process, and was not reported"
+	case e.Attempt < v.options.Attempts && !s.hasStarted(v.job(), around(e.Tick, 0), e.Attempt+1) && !s.isGivenUp(e):
 		return "the failure was not retried"
 	}
 	return ""
+}
+
+// isGivenUp reports whether the user was told that the time of a run gets no further attempt.
+func (s *story) isGivenUp(e *execution) bool {
+	return slices.ContainsFunc(s.reports[e.version.job()], func(r report) bool {
+		return r.says("given up") && r.ticks.has(e.Tick.Truncate(time.Second))
+	})
 }

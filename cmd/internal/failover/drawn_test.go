@@ -31,7 +31,7 @@ func TestDrawnStories(t *testing.T) {
 			simulate(t, func(c *cluster) {
 				s := newStory(c)
 				if i%30 == 0 {
-					s.play(200, 5)
+					s.play(270, 5) // more than one page of notes
 				} else {
 					s.play(2+s.random.IntN(5), 12)
 				}
@@ -129,7 +129,7 @@ func (s *story) newVersion(e entry) *version {
 	s.serial++
 	plan, err := schedule.NewPlan("", schedule.Cron(e.times, "UTC"), schedule.Options{})
 	s.check(err)
-	v := &version{entry: e, plan: plan}
+	v := &version{entry: e, plan: plan, replaced: forever}
 	usual := pick(s.random, time.Millisecond, time.Second, time.Second, 8*time.Second, 35*time.Second, 70*time.Second)
 	failures, hangs := pick(s.random, 0, 0.3, 0.9), pick(s.random, 0, 0, 0.15)
 	v.command = func(ctx context.Context, m *machine, r Run) (err error) {
@@ -163,8 +163,10 @@ func (s *story) changeFile() {
 	s.file = slices.Clone(s.file)
 	for range 1 + len(s.file)/3 {
 		i := s.random.IntN(len(s.file))
+		s.file[i].replaced = time.Now()
 		switch e, change := s.file[i].entry, s.random.IntN(6); {
 		case change == 0:
+			s.file[i] = s.newVersion(e)
 			s.file = append(s.file, s.newLine())
 		case change == 1 && len(s.file) > 1:
 			s.narrator.Info("STORY: removed", "name", s.file[i].job())
@@ -239,6 +241,9 @@ func (s *story) downtime() {
 		s.signal(m)
 	}
 	time.Sleep(s.drawLength())
+	if s.oneIn(2) {
+		s.changeFile()
+	}
 	for i := range s.machines {
 		s.machines[i] = s.boot()
 	}

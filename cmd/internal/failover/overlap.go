@@ -56,6 +56,14 @@ func (d *dispatcher) endHold(ctx actor.Context, ended *run) {
 	})
 }
 
+// limitHold shortens the hold of a run that may go on, but whose end no process will report.
+// Otherwise a daily line would start late again on the next day.
+func limitHold(r *cronnote.Record, now moment) {
+	if len(r.Runners) == 0 {
+		r.HoldUntil = min(r.HoldUntil, now+moment(maxHold))
+	}
+}
+
 // countShared reports a time for which the run of a later one makes up.
 func (d *dispatcher) countShared(l *line, tick moment) {
 	text := "simba: a late time shares the run of a later one, so that its line does not overlap itself"

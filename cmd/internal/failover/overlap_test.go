@@ -98,3 +98,15 @@ func TestCatchingUpKeepsItsOrderAndRunsNewTimes(t *testing.T) {
 		}
 	})
 }
+
+func TestLostLateRunDoesNotDelayARareLine(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := entry{name: "report", times: "1,21 0 * * *", takes: time.Minute}
+		c.start("a", line).terminate()
+		c.until("4m")
+		c.start("a", line).kill()
+		c.start("b", line)
+		c.until("21m1s")
+		c.wantStarts("report 1m0s a", "report 21m0s b")
+	})
+}

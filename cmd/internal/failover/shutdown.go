@@ -67,13 +67,16 @@ func (d *dispatcher) limitToDrain(ctx actor.Context, r *run) {
 	}
 }
 
-// runLeft records that a run will have no result. That is no failure, and its hold stays.
+// runLeft records that a run will have no result. That is no failure.
 func (d *dispatcher) runLeft(ctx actor.Context, r *run) {
 	l, now := r.line, d.Wall()
 	d.Log.Warn("simba: the run is left running, and its result will be unknown", "name", l.Name, "tick", timeOf(r.tick))
 	d.removeRun(ctx, r)
-	d.change(ctx, l, func(r *cronnote.Record) { r.Left = max(r.Left, now) })
 	d.recordRuns(ctx, l)
+	d.change(ctx, l, func(r *cronnote.Record) {
+		r.Left = max(r.Left, now)
+		limitHold(r, now)
+	})
 	if r.request.ID != 0 {
 		d.settle(ctx, l, r.request, ErrLeft)
 	}

@@ -128,10 +128,13 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 	})
 	d.notify(l, "%s (%s, on %q)", err, format(runner.Tick), runner.By)
 	d.change(ctx, l, func(r *cronnote.Record) {
-		if _, owes := r.Runner(process); owes && r.Fail(now, runner.Tick, runner.By, cronnote.NoResult) {
+		// The failure of a later time stays, because it would vanish if this report is withdrawn.
+		hasFailedSince := r.Failure > r.Success && r.FailedTick > runner.Tick
+		if _, owes := r.Runner(process); owes && !hasFailedSince && r.Fail(now, runner.Tick, runner.By, cronnote.NoResult) {
 			r.Lost = process
 		}
 		r.SetRunner(cronnote.Runner{Process: process})
+		limitHold(r, now)
 	})
 	if !requested && l.listed && l.hasRetries() {
 		taken := cronnote.Pending{Tick: runner.Tick, Taker: d.process}

@@ -34,9 +34,10 @@ type write struct {
 
 // A backlog has the writes of one note that the store has not confirmed.
 type backlog struct {
-	lease  string
-	writes []write
-	sent   int // the number of those that are under way
+	lease   string
+	writes  []write
+	sent    int  // the number of those that are under way
+	flushed bool // the others must not wait for the timer
 }
 
 type flushWrites struct{}
@@ -98,6 +99,9 @@ func (w *writer) postpone(ctx actor.Context, b *backlog) {
 // flush ends the wait of all writes.
 func (w *writer) flush(ctx actor.Context) {
 	stopTimer(&w.timer)
+	for _, b := range w.underWay {
+		b.flushed = len(b.writes) > b.sent
+	}
 	w.ready, w.waiting = append(w.ready, w.waiting...), nil
 	w.send(ctx)
 }
@@ -143,6 +147,10 @@ func (w *writer) amended(ctx actor.Context, m job.Amended) (failing string) {
 		w.postpone(ctx, b)
 	} else {
 		delete(w.backlogs, b.lease)
+	}
+	if b.flushed {
+		b.flushed = false
+		w.flush(ctx)
 	}
 	for _, change := range written {
 		if change.done != nil {
