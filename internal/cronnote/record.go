@@ -21,6 +21,10 @@ type Record struct {
 	Lost uint64 `json:"lost,omitempty"`
 	// Dropped says that the last failure is about times that got no run.
 	Dropped bool `json:"dropped,omitempty"`
+	// HoldUntil is the moment up to which times wait for a late run without a result, or 0.
+	HoldUntil schedule.Moment `json:"hold,omitempty"`
+	// Left is when a process has last ended without waiting for a run, or 0.
+	Left schedule.Moment `json:"left,omitempty"`
 }
 
 // A Runner is a process with runs of a line that have no result yet.
@@ -76,6 +80,18 @@ func (r *Record) Fail(at, tick schedule.Moment, by, text string) bool {
 		r.Unfinished = cmp.Or(r.Unfinished, tick)
 	}
 	return true
+}
+
+// WithdrawLoss removes the last failure if it is the silence of a process, which was only cut off.
+func (r *Record) WithdrawLoss(process uint64) {
+	if r.Lost != process {
+		return
+	}
+	r.Lost = 0
+	r.Failure = 0
+	r.FailedTick = 0
+	r.FailedBy = ""
+	r.Error = ""
 }
 
 // Change is a [job.Edit] of a [Record]. It must be harmless if it is applied twice.

@@ -1,12 +1,15 @@
 package cron
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/cmd/internal/failover"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/output"
 	"github.com/simba-go/simba/internal/redact/hide"
@@ -35,7 +38,7 @@ func (s *Service) run(t *Table, j *crontab.Job, log *slog.Logger, execute func(*
 		log.Info("simba: the job has succeeded", "took", human.Duration(time.Since(start)))
 	}
 	text := body.take(s.Hide)
-	if err != nil && l.Stopped {
+	if err != nil && l.Stopped || text != "" && errors.Is(err, failover.ErrLeft) {
 		text = s.notice("the run has not finished: "+hide.ErrorText(err)) + "\n" + text
 	}
 	s.mailInBackground(t, j, l, log, text)
@@ -47,7 +50,7 @@ const flushTimeout = 5 * time.Second
 
 // connect gives a launch its streams.
 func (s *Service) connect(l *Launch, j *crontab.Job, body *mailBody) (err error) {
-	log := s.Log.With("name", s.nameOf(j))
+	log := cmp.Or(s.OutputLog, s.Log).With("name", s.nameOf(j))
 	var pipes []*output.Pipe
 	outLog, errLog := newLineLog(log, "stdout", s.Hide), newLineLog(log, "stderr", s.Hide)
 	outLog.passTo, errLog.passTo = s.Stdout, s.Stderr

@@ -20,6 +20,8 @@ import (
 type Service struct {
 	Client *simba.Client // the caller closes it after Run
 	Log    *slog.Logger  // also gets the jobs' output, at the level info
+	// OutputLog, unless nil, gets that output instead, so that a wait for it does not hold Log up.
+	OutputLog *slog.Logger
 	// Stdout and Stderr, unless nil, get the jobs' output instead of Log, with one write for each
 	// line. They must be safe for concurrent use.
 	Stdout, Stderr io.Writer
@@ -33,6 +35,8 @@ type Service struct {
 	Abort context.Context
 	// Grace is how long the command of an @reboot line may take to end after SIGTERM.
 	Grace time.Duration
+	// LeaveRuns lets the runs of File.Failover live on when Run returns, unless they are exclusive.
+	LeaveRuns bool
 
 	mode  mode
 	table atomic.Pointer[Table] // the version that applies
@@ -62,7 +66,11 @@ func (s *Service) Run(ctx context.Context, t *Table) (err error) {
 		go s.followFile(ctx) // not awaited, because a read from a network file system can hang
 		select {
 		case <-ctx.Done():
-			s.Log.Info("simba: stopping after the current runs; a second signal kills them")
+			if s.LeaveRuns {
+				s.Log.Info("simba: stopping; runs that are not exclusive live on, unless a second signal kills them")
+			} else {
+				s.Log.Info("simba: stopping after the current runs; a second signal kills them")
+			}
 		case <-s.mode.aborted():
 		}
 	} else if ctx.Err() != nil {

@@ -94,6 +94,8 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.claimsAnswered(ctx, m)
 	case serveLine:
 		d.serve(ctx, m.line)
+	case lateTimeOver:
+		d.lateTimeOver(ctx)
 	case locked:
 		d.locked(ctx, m)
 	case runOverdue:
@@ -101,7 +103,9 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 	case runEnded:
 		d.runEnded(ctx, m)
 	case drainOver:
-		m.run.stop(errDrained)
+		m.run.stop(m.cause)
+	case present:
+		d.present(ctx)
 	case watchRound:
 		d.watch(ctx)
 	case watched:

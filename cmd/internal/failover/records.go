@@ -16,9 +16,28 @@ const maxTimes = 120
 
 // change changes the record of a line: in memory now, and at the store when that is possible.
 func (d *dispatcher) change(ctx actor.Context, l *line, change cronnote.Change) {
-	change(&l.record)
-	d.writer.add(ctx, job.RunsName(l.Name), write{edit: change})
+	process := d.process
+	edit := cronnote.Change(func(r *cronnote.Record) {
+		r.WithdrawLoss(process) // first, because it would hide an earlier failure
+		change(r)
+	})
+	edit(&l.record)
+	d.writer.add(ctx, job.RunsName(l.Name), write{edit: edit})
 	d.publish(l)
+}
+
+// refreshRecord learns from the next write of a record what other processes have added to it.
+func (d *dispatcher) refreshRecord(ctx actor.Context, l *line) {
+	lease := job.RunsName(l.Name)
+	d.writer.add(ctx, lease, write{
+		edit: cronnote.Change(func(*cronnote.Record) {}),
+		done: func(ctx actor.Context, _ string) {
+			if len(d.otherRunners(l)) == 0 { // otherwise watch reads it
+				l.record = cronnote.ParseRecord(d.writer.expected(lease))
+				d.serve(ctx, l)
+			}
+		},
+	})
 }
 
 // recordPlan records the times of a line, and the next one that has no claim.
@@ -26,6 +45,9 @@ func (d *dispatcher) recordPlan(ctx actor.Context, l *line) {
 	version, id, next, latest := l.Line, l.planID(), l.next, d.Wall()+smallStep
 	pending := l.record.Pending.Tick
 	d.changeAsActive(ctx, l, func(r *cronnote.Record) {
+		if r.Plan != id || r.Began > latest { // an edit, or the clock was set back
+			r.HoldUntil = 0
+		}
 		r.Plan, r.When, r.Zone = id, job.Shorten(version.Times, maxTimes), version.Zone
 		r.Next, r.Retired = next, 0
 		if pending >= next && r.Pending.Tick == pending { // the clock was set back
@@ -74,9 +96,6 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 			runner.Tick = taking
 		}
 		r.SetRunner(runner)
-		if r.Lost == own.Process { // it was only cut off from the store
-			r.Lost, r.Failure, r.FailedTick, r.FailedBy, r.Error = 0, 0, 0, "", ""
-		}
 	})
 }
 
@@ -84,11 +103,14 @@ func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 	l, tick, attempt, label := started.line, started.tick, started.attempt, d.label
 	now, limit := d.Wall(), started.version.Plan.RunTimeout
 	var taken cronnote.Pending
-	if l.Exclusive && started.request.ID == 0 { // no earlier time may follow this one
+	exclusive := l.Exclusive
+	if (exclusive || l.Plan.Jitter == 0) && started.request.ID == 0 { // no earlier time may follow this one
 		taken = cronnote.Pending{Tick: tick, Taker: d.process}
 	}
 	d.change(ctx, l, func(r *cronnote.Record) {
-		r.Pending.Advance(taken)
+		if exclusive || r.Pending.Waits() {
+			r.Pending.Advance(taken)
+		}
 		r.Began, r.Limit = now, limit
 		if tick >= r.Tick {
 			r.Tick, r.Attempt, r.By = tick, attempt, label

@@ -29,6 +29,8 @@ type run struct {
 	overdue actor.Timer // of a run with a time limit, once it has started
 	ctx     context.Context
 	stop    context.CancelCauseFunc
+
+	holdUntil moment // zero unless the next time of its line waits for it
 }
 
 type (
@@ -65,6 +67,7 @@ func (d *dispatcher) startOrReturn(ctx actor.Context, r *run) {
 		d.giveBack(ctx, r)
 	} else {
 		d.addRun(ctx, r)
+		d.writer.flush(ctx) // the claims do not tell a successor of this run
 	}
 }
 
@@ -73,6 +76,7 @@ func (d *dispatcher) addRun(ctx actor.Context, r *run) {
 	l, client := r.line, d.Client
 	r.version = l.Line
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
+	d.beginHold(ctx, r)
 	l.runs = append(l.runs, r)
 	d.runs++
 	d.limitToDrain(ctx, r)
@@ -168,9 +172,14 @@ func (r *run) execute() error {
 
 func (d *dispatcher) runEnded(ctx actor.Context, m runEnded) {
 	r, l := m.run, m.run.line
+	if errors.Is(m.err, ErrLeft) {
+		d.runLeft(ctx, r)
+		return
+	}
 	d.Events(observe.RunEnded{Name: l.Name, Token: r.term.Token(), Took: m.took, Err: m.err})
 	d.removeRun(ctx, r)
 	d.recordResult(ctx, m)
+	d.endHold(ctx, r)
 	if r.request.ID == 0 && m.err != nil {
 		d.retryTime(ctx, l, r.tick, m.err)
 	}
