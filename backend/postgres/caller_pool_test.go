@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/servers"
 )
 
 // storeWithExhaustedPool returns a store from New, whose caller uses all connections of its pool.
@@ -102,5 +103,23 @@ func TestHooksApplyAndDoNotWeakenTheSettings(t *testing.T) {
 	session := s.OpenSession(time.Hour)
 	for i := range 3 * maxLoans {
 		s.MustAcquire(session, fmt.Sprint("name", i))
+	}
+}
+
+func TestNewLeavesScarceConnectionsToTheCaller(t *testing.T) {
+	t.Parallel()
+	db, err := servers.Postgres("-c", "max_connections=100")
+	servers.Check(t, err)
+	t.Cleanup(func() { db.Stop() })
+	url, o := newSchema(t, db)
+	for size, want := range map[int]int32{10: enoughConns, 90: fewConns} {
+		p := newCallerPool(t, mustParse(t, fmt.Sprint(url, "&pool_max_conns=", size)))
+		opened, err := New(drivertest.Context(t), p, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := closeAfter(t, opened).mainPool.Stat().MaxConns(); got != want {
+			t.Errorf("beside a pool of %d, the store's pool has the size %d, want %d", size, got, want)
+		}
 	}
 }

@@ -52,6 +52,13 @@ func isCrowded(ctx context.Context, conn *pgx.Conn) (crowded bool) {
 	return conn.QueryRow(ctx, crowdedSQL).Scan(&crowded) == nil && crowded
 }
 
+// freeConnections returns how many more connections the limits allow, or 0 if the query fails.
+func (s *Store) freeConnections(ctx context.Context) (free int32) {
+	_ = s.mainPool.query(ctx, false, func(row sqlstore.Row) error { return row.Scan(&free) },
+		"SELECT min(total - reserved - used)::int FROM "+limitsSQL)
+	return free
+}
+
 // isQuiet reports whether all calls of the store share the connection for renewals.
 func (s *Store) isQuiet() bool { return s.mainPool.Stat().TotalConns() == 0 }
 

@@ -88,12 +88,21 @@ func OpenURL(ctx context.Context, url string) (*Store, error) { return Open(ctx,
 
 // New returns a store with the configuration and the hooks of the caller's pool. The store opens its
 // own connections, so it works while the pool is exhausted, and inside the caller's transactions. It
-// needs one connection beside those of the pool, and uses up to five if the server has them.
+// needs one connection beside those of the pool, and uses up to five, or seven on a server with room.
 func New(ctx context.Context, p *pgxpool.Pool, options Options) (*Store, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	return newStore(ctx, withMaxConns(p.Config(), connsBesideCaller), options)
+	config := p.Config()
+	s, err := newStore(ctx, withMaxConns(config, fewConns), options)
+	if err != nil || s.freeConnections(ctx) < config.MaxConns+ampleRoom {
+		return s, err
+	}
+	s.mainPool.close()
+	if s.mainPool, err = s.renewPool.sibling(ctx, withMaxConns(config, enoughConns)); err != nil {
+		return nil, errors.Join(s.wrapErr(err), s.Close())
+	}
+	return s, nil
 }
 
 // newStore returns a connected store.
@@ -139,9 +148,14 @@ func (s *Store) connect(ctx context.Context, config *pgxpool.Config) (err error)
 // waits for a locked row would delay the renewals of other sessions.
 const renewalConns = 2
 
-// connsBesideCaller is the size of the main pool of [New]. Programs have chosen their limits for five
-// connections of Simba, so a larger pool could take those that the caller's pool needs.
-const connsBesideCaller = 2
+// The sizes of the main pool of [New]. Programs have chosen their limits for five connections of Simba,
+// so a larger pool could take those that the caller's pool needs. But with fewConns, Once has half its
+// speed on a distant server.
+const (
+	fewConns    = 2
+	enoughConns = 4
+	ampleRoom   = 40 // the free connections, beyond the caller's pool, that allow enoughConns
+)
 
 // withMaxConns returns the configuration of a pool that has at most this number of connections, and
 // opens them when it needs them.

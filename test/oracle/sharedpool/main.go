@@ -44,7 +44,7 @@ func run(ctx context.Context, url string, callers int, once bool) error {
 	}
 	defer client.Close(ctx)
 
-	const warmUp, measured = time.Second, time.Second
+	const warmUp, measured = 2 * time.Second, 2 * time.Second
 	var count atomic.Int64
 	began := time.Now().Add(warmUp)
 	work := func(context.Context, *simba.Term) error {
