@@ -108,14 +108,24 @@ const maxEdits = 64
 // not call it.
 func (p *Plan) Replace(old *Plan, established bool) (hasTick bool) {
 	p.wasLed = old.wasLed || established
+	var edits []*Plan
 	if !established {
-		p.edits = slices.Clone(old.edits)
+		edits = slices.Clone(old.earlierTimes())
 	}
 	if p.when != old.when && old.EditedAt != 0 { // the first times of a process count only once they lead
 		times := *old
 		times.edits = nil // or each edit would stay in memory
-		p.edits = append(p.edits, &times)
+		edits = append(edits, &times)
 	}
-	p.edits = p.edits[max(len(p.edits)-maxEdits, 0):]
-	return len(p.edits) > 0
+	edits = edits[max(len(edits)-maxEdits, 0):]
+	p.edits = &edits
+	return len(edits) > 0
+}
+
+// earlierTimes returns the versions of a set's entry that may have had no leader, the oldest first.
+func (p *Plan) earlierTimes() []*Plan {
+	if p.edits == nil {
+		return nil
+	}
+	return *p.edits
 }

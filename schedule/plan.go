@@ -17,8 +17,8 @@ type Plan struct {
 	Options
 	// EditedAt is when a set of this process has received these times, or zero if it began with them.
 	EditedAt Moment
-	edits    []*Plan // earlier times of the entry, which may have had no leader; the oldest first
-	wasLed   bool    // an earlier version of the entry was Established
+	edits    *[]*Plan // see earlierTimes; a pointer, because programs may compare plans
+	wasLed   bool     // an earlier version of the entry was Established
 
 	calendar *calendar // of a cron line
 	id       string    // see Record.Plan

@@ -82,7 +82,7 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
 		s.timetable.started, s.timetable.isNew = ctx.Now(), s.Plan.Set != "" && !s.Plan.wasLed
-		s.timetable.edits = s.Plan.edits
+		s.timetable.edits = s.Plan.earlierTimes()
 	case Established:
 		s.timetable.isNew, s.timetable.edits = false, nil
 	case Edited:
