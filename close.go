@@ -21,9 +21,10 @@ import (
 // it may make new calls, from any goroutine that has its context. It cannot start an election, a
 // schedule or a group. All other calls fail with [ErrClosed] from the start, including those that wait.
 //
-// Work that watches only the context of a lock gets time to finish. Close cancels that context 5 s
+// A function that watches only the context of a lock gets time to finish. Close cancels that context 5 s
 // (with the default timing) after the function whose context was passed to take the lock. For other
 // locks, that time counts from the last drain. A deadline of ctx shortens or extends the time.
+// Close does not wait for your own goroutines: end those first, or let them use [Client.WithLock].
 //
 // Close returns nil when all of that is done, all callbacks and tasks have returned, and the logger and
 // the functions for events have received all events. It waits for a function that ignores its cancelled

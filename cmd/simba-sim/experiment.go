@@ -103,7 +103,7 @@ func (o *experimentOptions) run(ctx context.Context, names []string, out, progre
 			if err != nil {
 				return fmt.Errorf("--out: %w", err)
 			}
-			fmt.Fprintf(progress, "experiment %s: saved as %s.csv, .json and .svg\n", r.Kind, path)
+			fmt.Fprintf(progress, "experiment %s: saved as %s.csv, .samples.csv, .json and .svg\n", r.Kind, path)
 		}
 		if !o.json {
 			r.Print(out)

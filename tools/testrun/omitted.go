@@ -16,7 +16,7 @@ var byDesign = []struct {
 		"longer tests belong to other targets: make test-all, mutants or matrix",
 	},
 	{
-		regexp.MustCompile(`^the (store|driver|actor|KV)\b`), // the reasons of package backendtest
+		regexp.MustCompile(`^the ([sS]tore|driver|actor|KV)\b`), // the reasons of package backendtest
 		"checks of optional features do not apply to their store",
 	},
 }
