@@ -31,6 +31,7 @@ type jobs struct {
 type work struct {
 	key                 string
 	keep                time.Duration // with which most callers ask for the key, or 0
+	ranPlain            bool          // a call without keep has run the key, so it may have a spare record
 	keyName, bucketName string
 	skipped             int // earlier ticks that a tick makes up for
 	runs                int
@@ -244,6 +245,7 @@ func (s *Simulation) callOnce(cl *sim.Client, w *work) *sim.Reply {
 		}
 		run := s.drawJobRun()
 		w.succeeded = w.succeeded || run.Err == nil
+		w.ranPlain = w.ranPlain || keep == 0
 		return run
 	})
 	reply.Then(func(actor.Message) {
@@ -278,8 +280,12 @@ func (s *Simulation) checkGoneNotesLeave() {
 		return
 	}
 	s.Clients[0].OnceKept(onceName, "last", time.Hour, func(*term.Term) sim.TaskRun { return sim.TaskRun{} })
-	s.within(time.Minute+2*lease, func() bool { return s.Model.ReadNotes(s.Store.Now(), []string{w.keyName})[0].Note.Version == 0 },
-		sim.GoneStaysGone, "the expired record of key %q stays in the store", w.key)
+	isSweptOrSpare := func() bool {
+		entry := s.Model.ReadNotes(s.Store.Now(), []string{w.keyName})[0]
+		isSpare := w.ranPlain && entry.Note.Text != "" && entry.Remaining == 0
+		return entry.Note.Version == 0 || isSpare
+	}
+	s.within(time.Minute+2*lease, isSweptOrSpare, sim.GoneStaysGone, "the expired record of key %q stays in the store", w.key)
 }
 
 // checkTicksFinish waits for a new tick, which shows that all earlier ones are finished. A handover
