@@ -294,3 +294,15 @@ func TestHandlersOnlyRead(t *testing.T) {
 		}
 	})
 }
+
+// An election keeps its last error after it has recovered, so the page must not show it as current.
+func TestPageLabelsTheLastFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := simbatest.New(t).Start("a")
+		p.Run("x", func(context.Context, *simba.Term) error { return errors.New("disk full") })
+		time.Sleep(time.Second)
+		if got := get(status.Page(p.Client), "/").Body.String(); !strings.Contains(got, "last failure: disk full") {
+			t.Errorf("the error has no label:\n%s", got)
+		}
+	})
+}
