@@ -19,6 +19,7 @@
 //	ticknote.go        the last tick of a durable schedule, at the store
 //	recorder.go        the Record, at the store
 //	reporter.go        the same for a schedule that is not durable, in the background
+//	stop.go            its last write after Stop: a removal, or a shutdown
 //	orders.go          what operators want: a pause, or a run
 //	retry_handover.go  the step-down that lets a different process make a retry
 //
