@@ -52,7 +52,8 @@ If simba is killed, CMD is killed too. simba forwards SIGUSR1 and SIGUSR2 to
 CMD. When CMD exits, its exit code decides. simba stops what is left in its
 process group, lets other processes live on, and warns of both. To change that,
 use --wait-descendants or --strict-descendants. If the code is not 0, simba
-stops the other processes too, unless --spare-after-failure is set.
+stops the other processes too, unless --spare-after-failure is set. Daemons
+still live on under lock, and under schedule with a single attempt.
 
 CMD finds SIMBA_NAME, SIMBA_TOKEN and SIMBA_SESSION in its environment, and can
 keep its progress with simba checkpoint.`
