@@ -8,56 +8,13 @@ import (
 )
 
 // corrections lists the results that look worse than in a release, but are right.
-var corrections = map[string][]correction{"130a2857": sinceV05, "72b83594": sinceV06}
+var corrections = map[string][]correction{"72b83594": sinceV06}
 
 var sinceV06 = []correction{
 	{
 		scenarios: `close/(short|endless) run|((plain|durable)\+lock|lock\+\w+)/deployment|(task|share)\+lock/.*`,
 		measures:  `seconds of Close`,
 		reason:    "Close lets work under a lock's context finish, instead of aborting it immediately",
-	},
-}
-
-var sinceV05 = []correction{
-	{
-		scenarios: `lock\+(distant|timing)/deployment|share\+lock/.*`,
-		measures:  `seconds of Close`,
-		reason:    "Close ends long work under a lock's context and succeeds, instead of failing earlier",
-	},
-	{
-		scenarios: `monitor/busy jobs, cas`,
-		measures:  `false outages`,
-		reason:    "a store with costly writes keeps the budget of v0.6, which 20 minutely jobs exceed",
-	},
-	{
-		scenarios: `(task|share)\+once/.*`,
-		measures:  `work done: .*`,
-		reason:    "a draining Once ends with its task's term, instead of overlapping with the next leader",
-	},
-	{
-		scenarios: `durable\+timing/stall`,
-		measures:  `warnings`,
-		reason:    "the jobs repeat their calls and report their recovery, instead of stopping silently",
-	},
-	{
-		scenarios: `batch\+timing/stall`,
-		measures:  `store calls: .*`,
-		reason:    "the batch does its work, instead of waiting forever",
-	},
-	{
-		scenarios: `((plain|durable)\+lock|lock\+(cas|delay|distant|semaphore|set|timing))/deployment`,
-		measures:  `seconds to resume: .*`,
-		reason:    "Close stops long work under a lock's context, so the next tick is further away",
-	},
-	{
-		scenarios: `((frequent|batch)\+lock|lock\+timing)/deployment|(task|share)\+lock/failure`,
-		measures:  `work done: .*|warnings`,
-		reason:    "Close stops long work under a lock's context, and reports the stopped run",
-	},
-	{
-		scenarios: `task\+share/failure`,
-		measures:  `store calls: writes`,
-		reason:    "the failures of a task and the members of a group are recorded for simba jobs",
 	},
 }
 
