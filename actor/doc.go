@@ -53,5 +53,6 @@
 //
 // An actor with named states moves a [Machine] through a [Table] of rows. An event that the table
 // does not have in the current state is an [UndefinedError]. The same table generates a diagram
-// ([Table.Mermaid]) and a machine of looplab/fsm ([Table.FSM]), with which tests compare it.
+// ([Table.Mermaid]) and a machine of looplab/fsm ([Table.FSM]), which drives sessions and
+// elections in place of a Machine.
 package actor

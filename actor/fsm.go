@@ -1,12 +1,12 @@
-//deterministic:ignore it uses another library, for tests and tools only
+//deterministic:ignore looplab/fsm uses locks, but its results depend on the events alone
 
 package actor
 
 import "github.com/looplab/fsm"
 
-// FSM returns a machine of looplab/fsm with the same transitions. Tests compare the table with it,
-// and that library's tools can use it. It is too slow for hot paths. Its Event method needs a
-// context that is never cancelled, because v1.0.3 stays locked for ever after a cancellation.
+// FSM returns a machine of looplab/fsm with the same transitions. Sessions and elections run in
+// one. An event allocates, so actors on hot paths use a [Machine]. Its Event method needs a
+// context that is never cancelled, because v1.0.3 stays locked forever after a cancellation.
 func (t *Table[S, E]) FSM() *fsm.FSM {
 	var events fsm.Events
 	for _, row := range t.rows {
