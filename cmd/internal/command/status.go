@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
+	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/spf13/cobra"
 )
 
@@ -24,6 +25,7 @@ owns. simba status GROUP:3 shows the holder of partition 3. A semaphore or
 read-write lock has one line too, with its holders and the first waiter.
 So has a set of schedules or a crontab. With cron --failover, the holder of a
 crontab is its active process, and the line names the standbys.
+In a pipe or file, each job of a set also has its own line.
 The reserved names of a job, such as NAME:simba.runs, appear as that job.
 
 --json prints an array of objects with the fields name, held, holder, token,
@@ -74,6 +76,7 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 		resolveVacant(holders, listing.Arrange(all))
 		return c.format.WriteStatusJSON(os.Stdout, names, holders)
 	}
+	c.format.FoldSets = tty.IsTerminal(os.Stdout)
 	return c.format.WriteStatus(os.Stdout, names, holders, all)
 }
 

@@ -16,6 +16,7 @@ import (
 // Format writes the holders of one store.
 type Format struct {
 	TokensAreTimes bool // see [backend.TokenClock]
+	FoldSets       bool // the table of all leases leaves out the jobs that the line of their set counts
 }
 
 // holderJSON is the JSON form of a holder. If the lease is free, only the name is set.

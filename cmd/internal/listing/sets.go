@@ -42,3 +42,14 @@ func setOf(sets []*Group, name string) *Group {
 	}
 	return nil
 }
+
+// withoutJobsOf removes the rows of the jobs that the sets count.
+func withoutJobsOf(sets []*Group, rows []row) []row {
+	counted := make(map[simba.Holder]bool)
+	for _, set := range sets {
+		for _, h := range set.owned {
+			counted[h] = true
+		}
+	}
+	return slices.DeleteFunc(rows, func(r row) bool { return counted[r.Holder] })
+}

@@ -25,6 +25,9 @@ func (s Format) WriteStatus(w io.Writer, names []string, holders, all []simba.Ho
 	var rows []row
 	if len(names) == 0 {
 		rows = foldReserved(l.others, all)
+		if s.FoldSets {
+			rows = withoutJobsOf(l.sets, rows)
+		}
 		for _, c := range l.crontabs {
 			rows = append(rows, c.row())
 		}

@@ -58,3 +58,20 @@ func TestStatusHidesSummaries(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusFoldsASetOnlyAtATerminal(t *testing.T) {
+	var all []simba.Holder
+	for _, name := range []string{"tenants.acme", "tenants.acme:simba.runs", "tenants.lock", "tenants:simba.seat.0"} {
+		all = append(all, simba.Holder{Name: name, Held: true, Session: "s", Label: "web-1"})
+	}
+	for _, fold := range []bool{false, true} {
+		var out strings.Builder
+		if err := (Format{FoldSets: fold}).WriteStatus(&out, nil, all, all); err != nil {
+			t.Fatal(err)
+		}
+		text := out.String()
+		if strings.Contains(text, "acme") == fold || !strings.Contains(text, "tenants.lock") || !strings.Contains(text, "web-1: 1") {
+			t.Errorf("with FoldSets %v:\n%s", fold, text)
+		}
+	}
+}
