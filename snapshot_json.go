@@ -74,11 +74,12 @@ func (s Snapshot) MarshalJSON() ([]byte, error) {
 		Locks           []LockSnapshot     `json:"locks"`
 		CallError       string             `json:"call_error,omitempty"`
 		Warnings        []StoreWarning     `json:"warnings,omitempty"`
+		ConfigErrors    []ConfigError      `json:"config_errors,omitempty"`
 	}{
 		s.Label, s.Store, s.Session, s.State, newJSONRemaining(s.Remaining),
 		readable(s.Lease), seconds(s.Lease), readable(s.Interval), seconds(s.Interval),
 		s.Leases, hide.ErrorText(s.LastErr), s.Dropped, list(s.Elections), list(s.Schedules), list(s.Groups), list(s.Locks),
-		hide.ErrorText(s.CallErr), s.Warnings,
+		hide.ErrorText(s.CallErr), s.Warnings, s.ConfigErrors,
 	})
 }
 
@@ -94,9 +95,10 @@ func (s ElectionSnapshot) MarshalJSON() ([]byte, error) {
 		Running         bool    `json:"running"`
 		Restarts        int     `json:"restarts"`
 		LastError       string  `json:"last_error"`
+		Hanging         bool    `json:"hanging,omitempty"`
 	}{
 		s.Name, s.Status, s.Token, newJSONRemaining(s.Remaining), readable(s.Cooldown), seconds(s.Cooldown),
-		s.Running, s.Restarts, hide.ErrorText(s.LastErr),
+		s.Running, s.Restarts, hide.ErrorText(s.LastErr), s.Hanging,
 	})
 }
 

@@ -130,6 +130,14 @@ type (
 		Token uint64
 		Err   error
 	}
+	// CallbackHanging says that Callback, which is "OnRevoked", has not returned after the time Took.
+	// The election does not contend until it does.
+	CallbackHanging struct {
+		Name     string
+		Token    uint64
+		Callback string
+		Took     time.Duration
+	}
 	// TaskStarted says that the task has started.
 	TaskStarted struct {
 		Name  string

@@ -45,6 +45,8 @@ func About(e Event) (name string, token uint64) {
 		return e.Name, e.Token
 	case CallbackRefused:
 		return e.Name, e.Token
+	case CallbackHanging:
+		return e.Name, e.Token
 	case TaskStarted:
 		return e.Name, e.Token
 	case TaskEnded:

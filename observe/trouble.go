@@ -26,6 +26,12 @@ type (
 	// or may have released the lease since this client last polled.
 	// A client cannot tell each expiry from a release, so not each one has this event.
 	HolderExpired struct{ Name, Holder string }
+	// TaskResumed says that the task or partition Name has been running for a renew interval under
+	// Token, after a failure in any process. Its record has the kind [KindClient].
+	TaskResumed struct {
+		Name  string
+		Token uint64
+	}
 	// GroupUnblocked says that the cause of the last [GroupBlocked] is gone.
 	GroupUnblocked struct{}
 )

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -163,10 +164,16 @@ func describe(r observe.Record) (event, bool) {
 		if v.Err != nil {
 			return set(warning, "the task has failed", v.Err)
 		}
+	case observe.TaskResumed:
+		partition, _ := group.ParseName(v.Name)
+		e.Name, e.Token = cmp.Or(partition.Group, v.Name), v.Token
+		return set(good, "the task runs again", nil)
 	case observe.TaskOverrunning:
 		return set(bad, "the task still runs although its term has ended", nil)
 	case observe.CallbackFailed:
 		return set(bad, "a callback has panicked", v.Err)
+	case observe.CallbackHanging:
+		return set(bad, v.Callback+" has not returned within "+duration(v.Took), nil)
 	case observe.CallbackRefused:
 		return set(warning, "the executor has refused a callback", v.Err)
 	case observe.RunDraining:

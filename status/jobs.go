@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -142,10 +141,6 @@ func printableJob(j jobs.Job) jobs.Job {
 	for _, text := range []*string{&j.Leader, &j.Reason, &j.When, &j.Zone, &j.FailedBy, &j.FailedKey, &j.Source} {
 		*text = printable(*text)
 	}
-	lines := strings.Split(strings.TrimSpace(j.Error), "\n")
-	for i, line := range lines {
-		lines[i] = printable(line)
-	}
-	j.Error = strings.Join(lines, "\n")
+	j.Error = printableLines(j.Error)
 	return j
 }

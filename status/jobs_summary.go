@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -41,6 +42,8 @@ func (v *view) JobsSummary() summary {
 		return summary{Level: bad, Title: "1 job needs attention", Text: text}
 	case list.Attention > 1:
 		return summary{Level: bad, Title: number(list.Attention) + " jobs need attention", Text: text}
+	case v.Total.ConfigErrors > 0:
+		return summary{Level: warning, Title: "The configuration needs attention", Text: text}
 	case list.Error != "":
 		return summary{Level: warning, Title: "The state of jobs is not known"}
 	case list.Total == 0:
@@ -81,4 +84,21 @@ func (v *view) JobLevel(j jobs.Job) level {
 // it only repeats the error of a partition.
 func (v *view) Unresolved(j jobs.Job) bool {
 	return j.Error != "" && j.Kind != jobs.KindGroup && (j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess))
+}
+
+// SameErrorAs returns the first listed partition of j's group that has j's error, or "" if that is j.
+func (v *view) SameErrorAs(j jobs.Job) string {
+	if j.Kind != jobs.KindPartition || !v.Unresolved(j) {
+		return ""
+	}
+	own, _ := group.ParseName(j.Name)
+	for _, other := range v.Jobs.Rows {
+		if other.Name == j.Name {
+			break
+		}
+		if lease, _ := group.ParseName(other.Name); lease.Group == own.Group && other.Error == j.Error && v.Unresolved(other) {
+			return other.Name
+		}
+	}
+	return ""
 }

@@ -189,7 +189,8 @@ func (v *view) NotListed(total, listed int, what string) string {
 // Searchable reports whether the page offers to search: it does if some rows are not listed.
 func (v *view) Searchable() bool {
 	all, c := v.Total, v.Client
-	return v.Query != "" || v.Jobs.Total > len(v.Jobs.Rows) || all.Elections+all.Schedules+all.Groups+all.Locks > len(c.Elections)+len(c.Schedules)+len(c.Groups)+len(c.Locks)
+	return v.Query != "" || v.Jobs.Total > len(v.Jobs.Rows) || all.ConfigErrors > len(c.ConfigErrors) ||
+		all.Elections+all.Schedules+all.Groups+all.Locks > len(c.Elections)+len(c.Schedules)+len(c.Groups)+len(c.Locks)
 }
 
 // End says how the last term of this process ended.

@@ -23,6 +23,15 @@ func errorText(err error) string {
 // printable replaces characters that could change how the text around them is shown.
 func printable(s string) string { return hide.Controls(s) }
 
+// printableLines is like printable, but keeps the lines.
+func printableLines(text string) string {
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	for i, line := range lines {
+		lines[i] = printable(line)
+	}
+	return strings.Join(lines, "\n")
+}
+
 // seconds returns a short duration like "9.8 s", for numbers that people watch.
 func seconds(d time.Duration) string {
 	if d >= time.Minute {

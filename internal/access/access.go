@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 )
@@ -22,6 +23,8 @@ type Parts struct {
 	ScheduleEvents observe.Sink
 	// ShowSchedules adds such schedules to its snapshots. list is a func() []simba.ScheduleSnapshot.
 	ShowSchedules func(list any)
+	// Refusals takes the invalid configuration that its snapshots show.
+	Refusals *eventlog.Refusals
 }
 
 // Client returns the parts of a *simba.Client. Package simba sets it when it is initialised.

@@ -1,13 +1,17 @@
 package eventlog
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
 	"time"
 
+	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/scheduleset"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/term"
 )
 
 const (
@@ -45,11 +49,15 @@ type burst struct {
 	kind  burstKind
 	ctx   context.Context
 	first slog.Record
-	count int
+	names map[string]bool // of the leases; one can have several lines
 }
 
 // burstKind is what the lines of a burst have in common.
-type burstKind struct{ set, message, detail string }
+type burstKind struct {
+	set             string
+	whole           string // the group, or the name from which reserved names are derived
+	message, detail string
+}
 
 // follow takes in the events that change which lines are held.
 func (b *bursts) follow(event observe.Event) {
@@ -70,48 +78,70 @@ func (b *bursts) follow(event observe.Event) {
 	}
 }
 
-// write writes or holds the line for an event. A log with the level debug gets each line.
+// write writes or holds the line for an event. A log with the level debug gets each line, but the
+// further lines of a warning only at that level.
 func (b *bursts) write(ctx context.Context, line slog.Record, about observe.Record) error {
-	set, detail, folds := b.classify(about)
-	if !folds || b.out.Enabled(context.Background(), slog.LevelDebug) {
+	kind, folds := b.classify(about, line.Level)
+	wantsAll := folds && b.out.Enabled(context.Background(), slog.LevelDebug)
+	if !folds || wantsAll && line.Level < slog.LevelWarn {
 		return b.out.Handle(ctx, line)
 	}
 	b.startTimer()
-	kind := burstKind{set, line.Message, detail}
-	if i := slices.IndexFunc(b.held, func(h *burst) bool { return h.kind == kind }); i >= 0 {
-		b.held[i].count++
-	} else {
-		b.held = append(b.held, &burst{kind, ctx, line, 1})
+	kind.message = line.Message
+	name := about.Name
+	switch e := about.Event.(type) { // the records of these have no name
+	case observe.TaskResumed:
+		name = e.Name
+	case scheduleset.Retired:
+		name = e.Name
 	}
-	return nil
+	i := slices.IndexFunc(b.held, func(h *burst) bool { return h.kind == kind })
+	if i < 0 {
+		b.held = append(b.held, &burst{kind, ctx, line, map[string]bool{name: true}})
+		return nil
+	}
+	b.held[i].names[name] = true
+	if !wantsAll {
+		return nil
+	}
+	line.Level = slog.LevelDebug
+	return b.out.Handle(ctx, line)
 }
 
 // classify reports whether the line for an event may be part of a burst. A line about failed or lost
 // work never is, because the operator needs the name of each job.
-func (b *bursts) classify(about observe.Record) (set, detail string, folds bool) {
-	set = b.largeSetOf(about.Name)
+func (b *bursts) classify(about observe.Record, level slog.Level) (kind burstKind, folds bool) {
+	kind.set = b.largeSetOf(about.Name)
 	switch e := about.Event.(type) {
 	case observe.Revoked:
-		if set == "" && !e.Reason.Voluntary() {
-			b.startTimer()
-			b.losses++
-			return "", e.Reason.String(), b.losses > fewLines
+		kind.detail = e.Reason.String()
+		if kind.set != "" || level < slog.LevelWarn {
+			break
 		}
-		detail = e.Reason.String()
+		stem, _ := job.Stem(e.Name)
+		if kind.whole = cmp.Or(about.Group, stem); kind.whole != "" && e.Reason != term.TakenOver {
+			return kind, true
+		}
+		b.startTimer()
+		b.losses++
+		return kind, b.losses > fewLines
+	case observe.TaskResumed:
+		partition, ok := group.ParseName(e.Name)
+		return burstKind{whole: partition.Group}, ok
 	case observe.RunEnded:
-		return set, "", set != "" && e.Err == nil
+		return kind, kind.set != "" && e.Err == nil
 	case observe.CronAmbiguous:
-		detail = e.Reading
+		kind.detail = e.Reading
 	case observe.JobPaused:
-		detail = e.By + " " + e.Reason
+		kind.detail = e.By + " " + e.Reason
 	case scheduleset.Retired:
-		set = b.largeSetOf(e.Name)
-	case observe.Elected, observe.NoteFailed, observe.RequestsFailed, observe.JobResumed,
+		kind.set = b.largeSetOf(e.Name)
+	case observe.Elected, observe.RequestsFailed, observe.JobResumed,
 		observe.ScheduleChanged, observe.TickAhead, observe.TicksSkipped, observe.PausedTickSkipped:
 	default:
-		return "", "", false
+		return kind, false
 	}
-	return set, detail, set != ""
+	return kind, kind.set != ""
 }
 
 // largeSetOf returns the large set that has a job, or "".
@@ -130,16 +160,16 @@ func (b *bursts) startTimer() {
 	}
 }
 
-// flush writes the first line of each burst, with the number of lines that it stands for.
+// flush writes the first line of each burst, with the number of leases that it stands for.
 func (b *bursts) flush() {
 	held := b.held
 	b.held = nil // even if the user's logger panics
 	for _, h := range held {
-		if h.count > 1 {
+		if len(h.names) > 1 {
 			if h.kind.set != "" {
 				h.first.AddAttrs(slog.String("set", h.kind.set))
 			}
-			h.first.AddAttrs(slog.Int("count", h.count))
+			h.first.AddAttrs(slog.Int("count", len(h.names)))
 		}
 		_ = b.out.Handle(h.ctx, h.first) // as slog.Logger does
 	}

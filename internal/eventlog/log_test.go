@@ -19,7 +19,8 @@ import (
 // The log forgets the warnings about a partition when the client has left its group.
 func TestWarningsAboutPartitionsAreForgotten(t *testing.T) {
 	l := newEventLog(slog.New(slog.DiscardHandler), nil)
-	l.receive(observe.Record{Kind: observe.KindPartition, Group: "g", Event: observe.RequestsFailed{Name: "g:0"}})
+	l.receive(observe.Record{Time: time.Now(), Kind: observe.KindPartition, Group: "g", Event: observe.RequestsFailed{Name: "g:0"}})
+	l.writeHeldCalls()
 	if l.warnings["g"] == nil {
 		t.Fatalf("the log remembers %v", l.warnings)
 	}
@@ -75,7 +76,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.SessionOpened{Session: "s", Remaining: time.Second}, "DEBUG|session opened|session=s remaining=1s"},
 		{observe.SessionShortened{Session: "s", Asked: 3, Granted: 2, Interval: 1}, "WARN|less of a lease|session=s asked=3ns granted=2ns interval=1ns"},
 		{observe.SessionSuspended{Session: "s", Err: bad}, "WARN|a renewal failed|session=s err=bad"},
-		{observe.SessionResumed{Session: "s"}, "WARN|renewals succeed again|session=s"},
+		{observe.SessionResumed{Session: "s"}, "WARN|renewals succeed again|session=s after=0s"},
 		{observe.SessionEnded{Session: "s", Reason: term.SessionExpired}, "WARN|session ended|session=s reason=SESSION_EXPIRED"},
 		{observe.SessionOpened{Session: "s"}, "WARN|session opened|session=s remaining=0s"},
 		{observe.SessionEnded{Session: "s", Reason: term.Stopped}, "DEBUG|session closed|session=s"},
@@ -91,11 +92,12 @@ func TestLineOfEachEvent(t *testing.T) {
 		{receiverPanicked{1, 2}, "ERROR|function for events panicked|event=1 panic=2"},
 		{observe.Renewed{}, ""}, {observe.Attempted{}, ""}, {observe.Released{}, ""},
 
+		{outageMargin, ""},
 		{observe.CallsResumed{Operation: observe.Acquire}, ""},
 		{observe.CallFailed{Operation: observe.Acquire, Err: bad}, "WARN|cannot acquire|err=bad"},
 		{observe.CallFailed{Operation: observe.Release, Err: bad}, "WARN|cannot release|err=bad"},
 		{observe.CallFailed{Operation: observe.Watch, Err: bad}, "WARN|notifications|err=bad"},
-		{observe.RequestsFailed{Err: bad}, "WARN|requests of operators|name= err=bad"},
+		{observe.RequestsFailed{Err: bad}, "WARN|requests of simba jobs|err=bad"},
 		{observe.KeyForgotten{Name: "n"}, "WARN|forgotten an old key|name=n"},
 		{observe.StoreWarning{Cause: "data", Text: "lost"}, "WARN|needs attention|cause=data detail=lost"},
 		{observe.HolderExpired{Name: "n", Holder: "h"}, "WARN|without notice of a release|name=n holder=h"},
@@ -141,7 +143,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.RunEnded{Name: "n", Token: 7}, "DEBUG|returned|" + n + " took=0s"},
 		{observe.RunEnded{Name: "n", Token: 7, Err: panicked}, "ERROR|schedule panicked|" + n + oh},
 		{observe.RunEnded{Name: "n", Token: 7}, "WARN|succeed again|" + n},
-		{observe.NoteFailed{Name: "n", Token: 7, Err: bad}, "WARN|its note|" + n + " err=bad"},
+		{observe.NoteFailed{Name: "n", Token: 7, Err: bad}, "WARN|its job record|" + n + " err=bad"},
 		{observe.RunEnded{Name: "n", Token: 7}, "WARN|succeed again|" + n},
 		{observe.TickAhead{Name: "n", Token: 7, Ahead: odd}, "WARN|does not run until then|" + n + " ahead=1s"},
 		{observe.TickAhead{Name: "n", Token: 7, Ahead: odd, Ignored: true}, "WARN|is ignored|" + n + " ahead=1s"},
@@ -152,7 +154,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.TickLost{Name: "n", Token: 7}, "WARN|ended before a tick|" + n + " " + epoch},
 		{observe.PausedTickSkipped{Name: "n", Token: 7}, "INFO|during a pause|" + n + " " + epoch},
 		{observe.RunDraining{Name: "n", Token: 7, Limit: 1}, "INFO|waits for a run|" + n + " limit=1ns"},
-		{observe.RunDraining{Name: "n", Token: 7}, "INFO|waits for a run|" + n + " limit=none"},
+		{observe.RunDraining{Name: "n", Token: 7}, "INFO|waits for a run|" + n + " cause=its set moves, edits or removes the job; Drain applies only if the set stops meanwhile"},
 		{observe.RunOverdue{Name: "n", Token: 7, Took: odd}, "ERROR|ignores its timeout|" + n + " took=1.235s"},
 		{observe.TickMissed{Name: "n", Token: 7, Late: odd}, "WARN|too late|" + n + " late=1.235s"},
 		{observe.ScheduleChanged{Name: "n", Token: 7}, "INFO|have changed|" + n},
@@ -162,8 +164,8 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.JobResumed{Name: "n", Token: 7}, "INFO|pause of the job has ended|" + n},
 		{observe.RunRequested{Name: "n", Token: 7, By: "a", Attempt: 2}, "INFO|starting a run|" + n + " by=a " + epoch + " attempt=2"},
 		{observe.StepDownRequested{Name: "n", Token: 7, By: "a", Cooldown: 1}, "INFO|stepping down|" + n + " by=a for=1ns"},
-		{observe.RequestsFailed{Name: "n", Err: bad}, "WARN|requests of operators|name=n err=bad"},
-		{observe.RequestsFailed{Name: "m", Err: bad}, "WARN|requests of operators|name=m err=bad"},
+		{observe.RequestsFailed{Name: "n", Err: bad}, "WARN|requests of simba jobs|name=n err=bad"},
+		{observe.RequestsFailed{Name: "m", Err: bad}, "WARN|requests of simba jobs|name=m err=bad"},
 
 		{seat, ""},
 		{observe.Elected{Name: "n", Token: 7}, "INFO|joined the group|" + n + " group=g"},
@@ -171,7 +173,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.GroupBlocked{Name: "n", Err: bad}, "WARN|do not run|name=n err=bad group=g"},
 		{observe.GroupUnblocked{}, "WARN|can run again|group=g"}, {observe.GroupUnblocked{}, ""},
 		{partition, ""},
-		{observe.RequestsFailed{Name: "g:0", Err: bad}, "WARN|requests of operators|name=g:0 err=bad group=g"},
+		{observe.RequestsFailed{Name: "g:0", Err: bad}, "WARN|requests of simba jobs|name=g:0 err=bad group=g"},
 		{observe.RequestsFailed{Name: "g:1", Err: bad}, ""},
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -186,6 +188,7 @@ func TestLineOfEachEvent(t *testing.T) {
 				time.Sleep(event)
 			default:
 				e.Sink(about)(event)
+				e.Emit(&AboutClient, observe.Renewed{Result: observe.Succeeded}) // failed calls wait for it
 			}
 			log.expect(t, step.event, step.want)
 		}

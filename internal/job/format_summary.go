@@ -34,6 +34,11 @@ type Summary struct {
 	Expires int64 `json:"expires,omitempty"`
 
 	Members Members `json:"members,omitempty"` // of a group without a schedule
+
+	// Restarted is since when a failed task runs again under Token, while it is on probation.
+	Restarted int64 `json:"restarted,omitempty"`
+	// Runs says that the task was running at its last result. It is not stored.
+	Runs bool `json:"-"`
 }
 
 // maxFailedKey is the size of [Summary.FailedKey], in bytes.
@@ -81,14 +86,33 @@ func (s Summary) with(next Summary) Summary {
 		s.Failure, s.Error = next.Failure, next.Error
 		s.FailedBy, s.FailedKey = ShortLabel(next.FailedBy), Shorten(next.FailedKey, maxFailedKey)
 	}
+	s.Restarted = max(s.Restarted, next.Restarted)
+	if s.Restarted < max(s.Success, s.Failure) {
+		s.Restarted = 0
+	}
+	s.Runs = next.Runs
 	s.Members = cmp.Or(next.Members, s.Members)
 	s.FailedLast = failing && s.Failure == s.Success
 	return s
 }
 
+// showsRecovery reports whether s is the first to say that a task runs after its last failure.
+// old is the text that s has replaced.
+func (s Summary) showsRecovery(old string) bool {
+	if !s.Runs {
+		return false
+	}
+	stored, _ := ParseSummary(old)
+	return s.Failure != 0 || stored.IsFailingTask() && stored.Restarted == 0
+}
+
 // Apply implements [Edit].
 func (s Summary) Apply(old string) (string, bool) {
 	stored, _ := ParseSummary(old)
+	isOnlyRestart := s.Restarted != 0 && s.Success == 0 && s.Failure == 0
+	if isOnlyRestart && !stored.IsFailing() {
+		return old, false
+	}
 	s = stored.with(s)
 	text := EncodeWithin(backend.MaxNote, &s, &s.Error, &s.FailedKey, &s.FailedBy)
 	return text, text != old

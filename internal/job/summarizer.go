@@ -15,7 +15,7 @@ import (
 type SummarizerConfig struct {
 	Env
 	Wall   func() int64 // reads the wall clock, in nanoseconds since 1970
-	Events observe.Sink // receives the failures to remove obsolete summaries
+	Events observe.Sink // receives the recoveries of tasks, and the failures to remove obsolete summaries
 }
 
 // Flush, sent as an [actor.Request], makes a summarizer write what it has. The answer comes when
@@ -32,6 +32,7 @@ const maxSummaryWrites = 32
 func NewSummarizer(c SummarizerConfig) actor.Behavior {
 	return &summarizer{
 		Env:        c.Env,
+		events:     c.Events,
 		pending:    make(map[string]Summary),
 		writing:    make(map[string]Summary),
 		writers:    make(map[actor.Ref]string),
@@ -46,6 +47,7 @@ func NewSummarizer(c SummarizerConfig) actor.Behavior {
 // that it keeps no notes. Each name has one write at a time, so its results arrive in order.
 type summarizer struct {
 	Env
+	events     observe.Sink
 	pending    map[string]Summary
 	queue      []string // the names of the current round
 	writing    map[string]Summary
@@ -102,7 +104,11 @@ func (s *summarizer) add(result Summary) {
 }
 
 func (s *summarizer) amended(ctx actor.Context, m Amended) {
-	switch summary := s.writing[s.writers[m.From]]; {
+	summary := s.writing[s.writers[m.From]]
+	if m.Err == nil && summary.showsRecovery(m.Replaced) {
+		s.events(observe.TaskResumed{Name: summary.Name, Token: summary.Token})
+	}
+	switch {
 	case m.Err == nil && summary.Expires != 0:
 		s.cleaner.summaryWritten(ctx, summary.Name, m.Replaced == "")
 	case m.Err != nil && !isFinal(m.Err):

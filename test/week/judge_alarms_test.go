@@ -50,7 +50,7 @@ func (w *world) hasCause(a alarm) bool {
 // isAboutOthers reports whether the trouble of a different process can cause an alarm.
 func isAboutOthers(a alarm) bool {
 	texts := []string{
-		"interrupted", "giving up on a tick", "SimbaTickAbandoned", // it was making an attempt
+		"interrupted", "giving up on a tick", "SimbaRunInterrupted", "SimbaTickAbandoned", // it was making an attempt
 		"still waiting for the lease", "partitions of a group do not run", // it still holds a lease
 	}
 	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(a.String(), text) })

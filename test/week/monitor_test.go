@@ -78,6 +78,8 @@ func (m *monitor) count(r observe.Record) {
 		alert = "SimbaTickAbandoned"
 	case observe.CallFailed, observe.RequestsFailed, observe.NoteFailed:
 		alert = "SimbaStoreCallsFail"
+	case observe.RunInterrupted:
+		alert = "SimbaRunInterrupted"
 	case observe.TaskOverrunning:
 		alert = "SimbaTaskOverran"
 	}
