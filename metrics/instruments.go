@@ -21,11 +21,12 @@ type instruments struct {
 	eventsDropped                                                    metric.Int64ObservableCounter
 
 	runsInterrupted, runsStopped, ticksAbandoned metric.Int64Counter
-	keysForgotten                                metric.Int64Counter
+	keysForgotten, termsUnrenewed                metric.Int64Counter
 	lastSuccess, lastFailure, nextRun, due       metric.Int64ObservableGauge
 
 	storeFailures                          metric.Int64Counter
 	failedTasks                            metric.Int64UpDownCounter
+	configErrors                           metric.Int64ObservableGauge
 	paused, groupSize, token, storeWarning metric.Int64ObservableGauge
 }
 
@@ -65,6 +66,7 @@ func (m *meter) create() error {
 	counter(&m.openFailures, "simba.session.open.failures", "{failure}", "Failed attempts to open a session at the store.")
 	counter(&m.sessionsEnded, "simba.session.ended", "{session}", "Sessions that have ended, by reason.")
 	counter(&m.termsEnded, "simba.term.ended", "{term}", "Terms that have ended, by reason.")
+	counter(&m.termsUnrenewed, "simba.term.unrenewed", "{term}", "Terms whose command was stopped shortly before the deadline, because renewals had failed.")
 	counter(&m.taskFailures, "simba.task.failures", "{failure}", "Tasks and callbacks that returned an error or panicked.")
 	counter(&m.taskOverruns, "simba.task.overruns", "{task}", "Tasks that still ran after their term had ended.")
 	counter(&m.ticksSkipped, "simba.schedule.ticks.skipped", "{tick}", "Ticks without a run of their own.")
@@ -88,6 +90,7 @@ func (m *meter) create() error {
 	gauge(&m.groupSize, "simba.group.size", "{partition}", "Partitions that the group has.")
 	gauge(&m.token, "simba.term.token", "{token}", "The token of the term that this process leads.")
 	gauge(&m.storeWarning, "simba.store.warning.timestamp", "s", "When the store last warned that it may lose or repeat work.")
+	gauge(&m.configErrors, "simba.config.errors", "{error}", "Invalid entries of a set of schedules, or 1 for a crontab whose edit was refused.")
 	var err error
 	m.failedTasks, err = meter.Int64UpDownCounter("simba.task.failed", metric.WithUnit("{task}"), metric.WithDescription("Terms whose task has failed, and has not started again."))
 	broken = append(broken, err)

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/taskresult"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -145,6 +146,9 @@ func (m *meter) recordLease(r observe.Record) {
 		m.forgetFailure(term)
 	case observe.TaskEnded:
 		m.failure(kind, name, e.Err)
+		if isUnrenewed(e.Err) {
+			m.termsUnrenewed.Add(background, 1, m.with(termKeys, kind, name, "NOT_RENEWED"))
+		}
 		if e.Err != nil && m.terms[term] {
 			m.failed[term] = m.with(nameKeys, kind, name)
 			m.failedTasks.Add(background, 1, m.failed[term])
@@ -218,6 +222,13 @@ func (m *meter) forgetFailure(term termKey) {
 	}
 }
 
+// isUnrenewed reports whether the command has stopped a task's program for lack of a renewal. Such a
+// term ends as a step-down, so its reason does not show the loss.
+func isUnrenewed(err error) (yes bool) {
+	defer func() { _ = recover() }() // the methods of the user's errors may panic
+	return errors.Is(err, taskresult.ErrNotRenewed)
+}
+
 // errorType does not unwrap err, because the methods of the user's errors may panic.
 func errorType(err error) string {
 	switch err.(type) {
@@ -241,6 +252,7 @@ func (m *meter) observe(_ context.Context, o metric.Observer) error {
 	}
 	m.names.setRunning(s)
 	m.observeSchedules(o, s.Schedules)
+	m.observeConfig(o, s.ConfigErrors)
 	// Several elections or groups of the client may have the same name, and so the same series.
 	leads := make(map[string]bool)
 	for _, e := range s.Elections {

@@ -32,5 +32,16 @@ func (m *meter) observeSchedules(o metric.Observer, schedules []simba.ScheduleSn
 	}
 }
 
+// observeConfig counts the errors by set, because the name of an invalid entry may be any text.
+func (m *meter) observeConfig(o metric.Observer, refused []simba.ConfigError) {
+	counts := make(map[string]int64)
+	for _, e := range refused {
+		counts[e.Set]++
+	}
+	for set, count := range counts {
+		o.ObserveInt64(m.configErrors, count, metric.WithAttributes(attribute.String("simba.name", set)))
+	}
+}
+
 // timestamp returns seconds since 1970, and 0 for the zero time.
 func timestamp(t time.Time) int64 { return max(t.Unix(), 0) }
