@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,6 +25,8 @@ const preface = `# State machines
 
 Each session, election, lock, schedule and member of a group has a table of all its state transitions. The diagrams on this page are generated from
 these tables. ` + "`go test ./docs -update`" + ` writes the page, and the test fails if it is out of date.
+
+[How it works](../how-it-works.md) has the diagrams of the session and the election.
 `
 
 // TestStateMachines compares docs/internals/state-machines.md with the tables.
@@ -33,10 +36,6 @@ func TestStateMachines(t *testing.T) {
 	section := func(title, text, mermaid string) {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n```mermaid\n%s```\n", title, text, mermaid)
 	}
-	section("Session", "A client has one session. It acquires leases while it is LIVE or SUSPENDED. When its deadline passes, or the "+
-		"store reports it as expired,\nall its terms end, and the client opens a new one.", session.Table.Mermaid())
-	section("Election", "A client has one election for each name that it contends for. The election has a term in the states LEADER and "+
-		"STEPPING_DOWN.\nDuring a voluntary handover, it waits in STEPPING_DOWN for the task to return.", election.Table.Mermaid())
 	section("Lock", "A lock takes one term of a name, or one term of each of several names together. OVER is final.", lock.Table.Mermaid())
 	section("Semaphore and read-write lock", "A client takes one turn at a time for each name. From CHECKING on, it holds the lease of the queue.", permit.Table.Mermaid())
 	section("Schedule", "A schedule runs a function repeatedly while its election leads. For the election, the schedule is a task, which "+
@@ -50,9 +49,23 @@ func TestStateMachines(t *testing.T) {
 		"After a change of this table, first run `go test ./cmd/internal/failover -run Diagram -update`.",
 		source(t, "../cmd/internal/failover/testdata/table.mmd"))
 
-	const file = "internals/state-machines.md"
+	expectGenerated(t, "internals/state-machines.md", b.String())
+}
+
+func TestDiagramsOfTheSessionAndTheElection(t *testing.T) {
+	const file = "how-it-works.md"
+	text := regexp.MustCompile("(?s)```mermaid\n.*?```").Split(source(t, file), -1)
+	if len(text) != 3 {
+		t.Fatalf("%s has %d diagrams, want 2", file, len(text)-1)
+	}
+	const format = "%s```mermaid\n%s```%s```mermaid\n%s```%s"
+	expectGenerated(t, file, fmt.Sprintf(format, text[0], session.Table.Mermaid(), text[1], election.Table.Mermaid(), text[2]))
+}
+
+func expectGenerated(t *testing.T, file, want string) {
+	t.Helper()
 	if *update {
-		if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -60,7 +73,7 @@ func TestStateMachines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(got) != b.String() {
+	if string(got) != want {
 		t.Errorf("%s differs from the tables; run go test ./docs -update and look at the difference", file)
 	}
 }
