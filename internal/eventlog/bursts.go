@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/scheduleset"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/term"
 )
 
@@ -55,7 +56,7 @@ type burst struct {
 // burstKind is what the lines of a burst have in common.
 type burstKind struct {
 	set             string
-	whole           string // the group, or the name from which reserved names are derived
+	whole           string // the group, the semaphore, or the name from which reserved names are derived
 	message, detail string
 }
 
@@ -119,6 +120,9 @@ func (b *bursts) classify(about observe.Record, level slog.Level) (kind burstKin
 			break
 		}
 		stem, _ := job.Stem(e.Name)
+		if slot, ok := permit.ParseName(e.Name); ok {
+			stem = slot.Name
+		}
 		if kind.whole = cmp.Or(about.Group, stem); kind.whole != "" && e.Reason != term.TakenOver {
 			return kind, true
 		}

@@ -92,7 +92,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{receiverPanicked{1, 2}, "ERROR|function for events panicked|event=1 panic=2"},
 		{observe.Renewed{}, ""}, {observe.Attempted{}, ""}, {observe.Released{}, ""},
 
-		{outageMargin, ""},
+		{2 * time.Minute, ""}, // the outage is over
 		{observe.CallsResumed{Operation: observe.Acquire}, ""},
 		{observe.CallFailed{Operation: observe.Acquire, Err: bad}, "WARN|cannot acquire|err=bad"},
 		{observe.CallFailed{Operation: observe.Release, Err: bad}, "WARN|cannot release|err=bad"},

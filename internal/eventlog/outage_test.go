@@ -47,6 +47,7 @@ func TestWarningsAroundAnOutage(t *testing.T) {
 			[]any{unopened, unopened, time.Minute, unopened, observe.SessionOpened{}, observe.HolderExpired{}, unopened},
 			[]string{"cannot open", "suppressed=1", "after=1m0s", "cannot open"},
 		},
+		"lost permits": {[]any{lost("reports:slot.0"), lost("reports:slot.1"), burstTime}, []string{"permit_of=reports count=2"}},
 		"lost locks": {
 			[]any{lost("tenants:simba.seat.0"), lost("order"), key("a"), key("b"), key("b"), burstTime},
 			[]string{"unlocked|name=order", "Once has lost its lease|name=hooks token=0 reason=DEADLINE_PASSED count=2"},
