@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -35,6 +36,8 @@ type Service struct {
 	Abort context.Context
 	// Grace is how long the command of an @reboot line may take to end after SIGTERM.
 	Grace time.Duration
+	// StopSignal is that of [child.Config], for the commands that do not go through Execute.
+	StopSignal syscall.Signal
 	// LeaveRuns lets the runs of File.Failover live on when Run returns, unless they are exclusive.
 	LeaveRuns bool
 
@@ -124,7 +127,7 @@ func (s *Service) runStartJobs(t *Table) (stop func()) {
 
 // executeAlone runs a command without a lease, until it ends or ctx is done.
 func (s *Service) executeAlone(ctx context.Context, l *Launch) error {
-	config := child.Config{Grace: s.Grace}
+	config := child.Config{Grace: s.Grace, StopSignal: s.StopSignal}
 	l.Apply(&config)
 	p, err := child.Start(ctx, config)
 	if err != nil {
