@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/cmd/internal/listing"
 )
 
 const differences = "note: unlike cron, simba spreads the lines over the machines, lets no line overlap with itself, " +
@@ -23,7 +25,7 @@ func (t *Table) Print(w io.Writer, now time.Time) error {
 		fmt.Fprintln(table, "LINE\tNAME\tTIMES\tNEXT RUN\tCOMMAND")
 	}
 	for _, j := range t.Jobs {
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", j.Line, t.nameOf(j), j.Times, nextRun(j, now), t.summary(j))
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", j.Line, listing.Printable(t.nameOf(j)), j.Times, nextRun(j, now), t.summary(j))
 	}
 	if len(t.Jobs) > 0 && len(t.Warnings) > 0 {
 		fmt.Fprintln(table)
@@ -144,11 +146,21 @@ func (t *Table) PrintJSON(w io.Writer, now time.Time) error {
 		}
 		out.Jobs = append(out.Jobs, row)
 	}
-	encoder := json.NewEncoder(w)
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", "  ")
-	return encoder.Encode(out)
+	if err := encoder.Encode(out); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, highControl.ReplaceAllStringFunc(text.String(), func(c string) string {
+		return fmt.Sprintf(`\u%04x`, []rune(c)[0])
+	}))
+	return err
 }
+
+// highControl matches the control characters that package json does not escape.
+var highControl = regexp.MustCompile(`[\x7f-\x9f]`)
 
 func toJSON(problems []crontab.Problem) []jsonProblem {
 	out := []jsonProblem{}
