@@ -33,7 +33,7 @@ func (g *globalFlags) queueLogs() (stdout, stderr io.Writer, flush func()) {
 	if g.logFormat.json { // the stores use the default logger
 		slog.SetDefault(logger)
 	} else {
-		log.SetOutput(errQueue)
+		log.SetOutput(withPriorities(errQueue))
 	}
 	return outQueue.Paced(), errQueue.Paced(), func() {
 		outQueue.Finish()

@@ -39,10 +39,11 @@ func (f *logFormat) output() io.Writer { return cmp.Or[io.Writer](f.to, os.Stder
 
 // handler returns a handler that writes to standard error.
 func (f *logFormat) handler(level slog.Level) slog.Handler {
+	w := withPriorities(f.output())
 	if f.json {
-		return slog.NewJSONHandler(f.output(), &slog.HandlerOptions{Level: level, ReplaceAttr: asText})
+		return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: asText})
 	}
-	return slog.NewTextHandler(f.output(), &slog.HandlerOptions{Level: level})
+	return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
 }
 
 // asText keeps the unit of a duration, and keeps JSON from showing what a String method hides.
@@ -59,7 +60,7 @@ func (f *logFormat) errorOutput() io.Writer {
 		direct := logFormat{json: true} // the exit would not wait for a queue
 		return slog.NewLogLogger(direct.handler(slog.LevelError), slog.LevelError).Writer()
 	}
-	return os.Stderr
+	return withPriorities(os.Stderr)
 }
 
 // withoutTaskFailures drops the library's warning about a failed task. logOutcome reports the same

@@ -122,3 +122,31 @@ func TestTimeoutOutlastsAMissingHostName(t *testing.T) {
 		e.expectAfter(time.Minute, "lock x --timeout 1m -- true", 75, "! WARN …no such host…", `! simba: …held by "other"…`)
 	})
 }
+
+func TestAwaitStoreOutlastsAnyOutage(t *testing.T) {
+	for _, line := range []string{"run x", "schedule x --every 1s", "share x --partitions 1"} {
+		inVirtualTime(t, func(e *localEnv) {
+			cmd := e.vanishingCommand(0) // it fails when its turn has come
+			vanish := e.before
+			e.fail("Connect", errRefused)
+			time.AfterFunc(150*time.Second, func() { e.onCall(vanish) })
+			_, out := e.start(line + " --await-store -- " + cmd).stopAfter(3 * time.Minute).wait()
+			if strings.Count(out, "trying again") != 3 || !strings.Contains(out, "no such file") {
+				e.t.Errorf("%s: got\n%s\nwant a warning each minute, and an attempt to start CMD", line, out)
+			}
+		})
+	}
+}
+
+func TestAwaitStoreEndsAfterAMistakeOrASignal(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		const line = "run x --await-store -- true"
+		for err, code := range map[error]int{backend.ErrURL: 64, backend.ErrPermission: 69, backend.ErrVersion: 69} {
+			e.fail("Connect", err)
+			e.expectAfter(0, line, code, "! "+err.Error())
+		}
+		e.expectAfter(0, "--store test:?max_lease=2s "+line, 64, "! simba: --lease 15s is longer than …")
+		e.fail("Connect", errRefused)
+		e.start(line).stopAfter(30*time.Second).expect(143, triesAgain)
+	})
+}

@@ -256,3 +256,23 @@ func TestOnlyOtherHoldersArePrinted(t *testing.T) {
 		expectEqual(e.t, "the output", e.output(), "")
 	})
 }
+
+func TestWaitingLockLogsTheHolder(t *testing.T) {
+	for _, flag := range []string{"", "--limit 1", "--shared", "--exclusive"} {
+		inVirtualTime(t, func(e *localEnv) {
+			switch other := e.client("pipeline-41"); flag {
+			case "":
+				must(other.Lock(e.t.Context(), "x"))
+			case "--limit 1":
+				must(other.Semaphore("x", 1).Acquire(e.t.Context()))
+			case "--shared":
+				must(other.RWLock("x").Lock(e.t.Context()))
+			case "--exclusive":
+				must(other.RWLock("x").RLock(e.t.Context()))
+			}
+			_, out := e.start("lock x --log-level info " + flag + " -- true").stopAfter(time.Minute).wait()
+			expectEqual(e.t, flag+": "+out, strings.Count(out, `INFO "simba: waiting for the lock" name=x holder=pipeline-41`), 1)
+			e.start("lock x " + flag + " -- true").stopAfter(time.Minute).expect(143)
+		})
+	}
+}
