@@ -1,6 +1,7 @@
 package command
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // recipePart returns the first group of a pattern in a page of docs/recipes.
@@ -112,4 +114,63 @@ func TestTheUnitOfACrontabAwaitsMountsAndSurvivesAJob(t *testing.T) {
 	wantParts(t, "ExecStart", recipePart(t, "crontab.md", "\nExecStart=(.*)"), "--leave-runs")
 	expectEqual(t, "KillMode", recipePart(t, "crontab.md", "\nKillMode=(.*)"), "process")
 	expectEqual(t, "OOMPolicy", recipePart(t, "crontab.md", "\nOOMPolicy=(.*)"), "continue")
+}
+
+func TestTheUnitOfACrontabShowsFailures(t *testing.T) {
+	expectEqual(t, "Type", recipePart(t, "crontab.md", "\nType=(.*)"), "notify")
+	expectEqual(t, "final exit codes", recipePart(t, "crontab.md", "\nRestartPreventExitStatus=(.*)"), "64 65")
+	expectEqual(t, "the zone of --check",
+		recipePart(t, "crontab.md", `cron --check .*--tz (\S+)`), recipePart(t, "crontab.md", `ExecStart=.*--tz (\S+)`))
+}
+
+func TestARebootFailsTheRunsOfTheUnit(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeFile("crontab", "# simba: name=backup\n@never echo begun; sleep 30\n")
+	p := w.startRecipe(recipePart(t, "crontab.md", "ExecStart=/usr/local/bin/(.*)/etc/shop/crontab") + "crontab")
+	w.requestRun("shop.backup")
+	w.waitForLog(p, "text=begun")
+
+	w.writeScripts(map[string]string{"systemctl": "echo stopping"})
+	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"), fmt.Sprint("MAINPID=", p.cmd.Process.Pid))
+	w.startCommand(exec.Command("sh", "-c", recipePart(t, "crontab.md", `ExecStop=\+(.*)`))).expectExit(0)
+	p.signal(syscall.SIGTERM)
+	p.expectExit(143)
+	code, out, _ := w.run("jobs")
+	expectEqual(t, out, code, 1)
+}
+
+func TestSupervisorsOfTheRecipesOutlastTheDrain(t *testing.T) {
+	for _, c := range []struct{ page, supervisor, limit, unit string }{
+		{"nightly-job.md", "nightly-job.md", `TimeoutStopSec=(\d+)`, "s"},
+		{"nightly-job.md", "../deployment.md", `TimeoutStopSec=(\d+)\n`, "s"},
+		{"crontab.md", "crontab.md", `TimeoutStopSec=(\d+)min`, "m"},
+		{"kubernetes.md", "kubernetes.md", `GracePeriodSeconds: (\d+) # --drain`, "s"},
+	} {
+		drain := must(time.ParseDuration(recipePart(t, c.page, `--drain[ =](\d+\w)`)))
+		limit := must(time.ParseDuration(recipePart(t, c.supervisor, c.limit) + c.unit))
+		if limit <= drain+time.Duration(defaultGrace.duration) {
+			t.Errorf("%s kills after %v, but %s drains for %v", c.supervisor, limit, c.page, drain)
+		}
+	}
+}
+
+func TestRecipeOfALockOverSeveralSteps(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeScripts(map[string]string{"simba": "exec " + binary + ` "$@"`, "deploy.sh": "true"})
+	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"))
+	steps := strings.Split(recipePart(t, "../deployment.md", "(?s)(# First step.*?)```"), "\n\n")
+	run := func(step, want int) {
+		t.Helper()
+		p := w.startCommand(exec.Command("sh", "-ec", steps[step]))
+		p.readRest() // a runner waits for the end of the output
+		p.expectExit(want)
+	}
+	run(0, 0)
+	run(1, 0)
+	expectEqual(t, "held between the steps", w.status("deploy").Held, true)
+	run(2, 0)
+	w.waitFor("the release", func() bool { return w.vacant("deploy") })
+	run(1, 1)
 }
