@@ -23,7 +23,7 @@ func firstEntry(session string) string { return fmt.Sprintf("%s.%010d", session,
 // parseEntry returns the entry with this node. The number is 0 for a node that an operator has created without one.
 func parseEntry(node string) entry {
 	session, digits, _ := strings.Cut(node, ".")
-	// The servers count with 32 bits, and continue after the highest number with the lowest negative one.
+	// At the end of the counter (see lastNumber), entries that are created together can get negative numbers.
 	number, _ := strconv.ParseInt(digits, 10, 32)
 	return entry{node: node, session: session, number: uint32(number)}
 }

@@ -190,7 +190,7 @@ func TestQueueNumbersEnd(t *testing.T) {
 		t.Errorf("the outcome is %+v", o)
 	}
 	s.newQueued("name")
-	// After the highest positive number, the servers continue with negative ones.
+	// After the highest positive number, a server may give negative ones.
 	if a, b := parseEntry("A.2147483647"), parseEntry("B.-2147483648"); a.number+1 != b.number || compareEntries(a, b) >= 0 {
 		t.Errorf("%+v is not before %+v", a, b)
 	}
