@@ -2,15 +2,18 @@ package nats
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/simba-go/simba/backend"
 )
 
-// Diagnose implements [backend.Diagnoser]. It checks the settings of the bucket.
+// Diagnose implements [backend.Diagnoser]. It checks the settings of the bucket, and the permission
+// for flow control.
 func (b *bucket) Diagnose(ctx context.Context) (findings []backend.Finding, err error) {
 	info, err := b.info(ctx)
 	if err != nil {
@@ -39,7 +42,35 @@ func (b *bucket) Diagnose(ctx context.Context) (findings []backend.Finding, err 
 	if text := nearlyFull(info); text != "" {
 		add("capacity", backend.Warning, text, capacityAdvice)
 	}
+	denied, err := call(ctx, b.link, b.deniedFlowControl)
+	if err != nil {
+		return nil, err
+	}
+	if len(denied) > 0 {
+		add("notifications", backend.Warning,
+			"the user may not answer flow control: a watch can stall after some thousand changes, and handovers then take seconds",
+			"allow the user to publish to "+strings.Join(denied, " and "))
+	}
 	return append(findings, crashFinding(config), failoverFinding(config)), nil
+}
+
+// deniedFlowControl returns the subjects of flow control that the user may not use. A setting of the
+// server chooses one of two forms. The test messages go to a consumer that does not exist.
+func (b *bucket) deniedFlowControl(ctx context.Context) (denied []string, err error) {
+	for _, prefix := range []string{"$JS.FC.", "$JS.FC.*.*."} {
+		pattern := prefix + b.config.Name + ".>"
+		subject := strings.NewReplacer("*", "_", ">", "doctor."+rand.Text()).Replace(pattern)
+		if err := b.conn.Publish(subject, nil); err != nil {
+			return nil, err
+		}
+		if err := b.conn.FlushWithContext(ctx); err != nil { // a refusal arrives before this answer
+			return nil, err
+		}
+		if last := b.conn.LastError(); last != nil && strings.Contains(last.Error(), subject) {
+			denied = append(denied, pattern)
+		}
+	}
+	return denied, nil
 }
 
 // crashFinding is never OK: only the system account can read the sync_interval of a server, and the
