@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"regexp"
 	"testing"
 	"time"
 
@@ -57,5 +58,35 @@ func TestStatementTimeoutEndsABlockedUpdate(t *testing.T) {
 		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "57014" || ctx.Err() != nil {
 			t.Errorf("%T: got %v, want the error of a statement timeout", db, err)
 		}
+	}
+}
+
+// waitCounter adds up the values of lock_timeout in the statements that have exceeded it.
+type waitCounter struct {
+	fencesql.DB
+	waited time.Duration
+}
+
+var setsLockTimeout = regexp.MustCompile(`'lock_timeout', '(\d+)'`)
+
+func (c *waitCounter) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
+	result, err := c.DB.ExecContext(ctx, query, args...)
+	if m := setsLockTimeout.FindStringSubmatch(query); m != nil && err != nil {
+		wait, _ := time.ParseDuration(m[1] + "ms")
+		c.waited += wait
+	}
+	return result, err
+}
+
+func TestLockTimeoutLimitsTheSumOfAllWaits(t *testing.T) {
+	d := openDB(t, fencesql.PostgreSQL, "pgx", postgres.For(t).URL+"&lock_timeout=300&deadlock_timeout=50")
+	d.resetTables(t)
+	if _, err := d.begin(t).Exec("UPDATE account SET balance = 0"); err != nil {
+		t.Fatal(err)
+	}
+	db := &waitCounter{DB: d.begin(t)}
+	err := accounts(d).Update(t.Context(), db, 1, 1, "balance = 110")
+	if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "55P03" || db.waited != 300*time.Millisecond {
+		t.Errorf("got %v after waits of %v, want a lock timeout after 300ms", err, db.waited)
 	}
 }
