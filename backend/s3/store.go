@@ -41,8 +41,8 @@ type Options struct {
 //	s3://bucket/prefix?region=eu-central-1
 //	s3://bucket/prefix?endpoint=https://minio:9000
 //
-// The credentials, and the region if the URL has none, come from the environment, the files in ~/.aws or the machine, as for the
-// command aws. ctx limits the opening.
+// The credentials come from the environment, the files in ~/.aws or the machine's role. If the URL has
+// no region, it comes from the environment or ~/.aws, but not from the machine. ctx limits the opening.
 func Open(ctx context.Context, url string) (*Store, error) {
 	client, options, err := clientOf(ctx, url)
 	if err != nil {
