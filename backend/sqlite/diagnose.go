@@ -18,7 +18,7 @@ const maxWAL = 64 << 20
 // Diagnose implements [backend.Diagnoser].
 func (s *Store) Diagnose(context.Context) ([]backend.Finding, error) {
 	findings := []backend.Finding{
-		{Check: "file", Status: backend.OK, Text: s.path + ", on a disk of this machine"},
+		s.fileFinding(),
 		crashFinding(runtime.GOOS),
 		{Check: "failover", Status: backend.OK, Text: "a file has no replicas, so there is no failover that could lose leases or job records"},
 	}

@@ -45,6 +45,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		if err := s.reopenIfReplaced(ctx); err != nil {
 			return err
 		}
+		s.warnIfShared(ctx)
 		defer s.warnIfRestored(ctx)
 		return s.writer.writeInTurn(ctx, false, func(t *tx) error {
 			if err := t.open(id, lease, label); err != nil {

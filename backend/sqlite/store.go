@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -39,6 +40,8 @@ type Store struct {
 	relief sqlstore.Relief
 
 	restored string // why notes may be missing, until a client was warned; guarded by the writer's turn
+
+	onDockerDesktop atomic.Bool // checkPath has found the file in one of its shared folders
 
 	mu    sync.Mutex
 	files fileSet // the files that the connections should have open

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"runtime"
 	"strings"
 
 	"github.com/simba-go/simba/backend"
@@ -37,5 +38,13 @@ func parseURL(url string) (path string, err error) {
 	case path == ":memory:" || path == "/:memory:":
 		return invalid("the store sqlite::memory: exists in this process only; write sqlite:PATH")
 	}
-	return path, nil
+	return localPath(runtime.GOOS, path), nil
+}
+
+// localPath removes the slash that a URL has before a drive of Windows, as in sqlite:///C:/leases.db.
+func localPath(goos, path string) string {
+	if goos == "windows" && len(path) > 2 && path[0] == '/' && path[2] == ':' {
+		return path[1:]
+	}
+	return path
 }

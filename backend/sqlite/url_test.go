@@ -25,3 +25,17 @@ func FuzzParseURL(f *testing.F) {
 		}
 	})
 }
+
+func TestDriveInAURL(t *testing.T) {
+	for _, c := range []struct{ goos, path, want string }{
+		{"windows", "/C:/x.db", "C:/x.db"},
+		{"windows", `C:\x.db`, `C:\x.db`},
+		{"windows", "/data/x.db", "/data/x.db"},
+		{"windows", "/x", "/x"},
+		{"linux", "/C:/x.db", "/C:/x.db"},
+	} {
+		if got := localPath(c.goos, c.path); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
