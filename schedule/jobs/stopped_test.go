@@ -105,3 +105,41 @@ func TestStopDoesNotRemoveTheJobOfALaterLeader(t *testing.T) {
 		f.wantState("poll", jobs.Overdue)
 	})
 }
+
+func TestShutdownWithALongDrainDoesNotRemoveAJob(t *testing.T) {
+	for _, run := range []time.Duration{3 * time.Minute, 90 * time.Minute} { // a removed record lasts an hour
+		withEachStop(t, func(t *testing.T, f *fleet, stopCtx context.Context) {
+			p := f.start("a")
+			must(p.Schedule("export", simba.Rate(24*time.Hour), lasts(run), simba.Drain(run)))
+			must(0, p.pollForAWhile().Stop(stopCtx))
+			must(0, p.Close(stopCtx))
+			time.Sleep(5 * time.Minute)
+			f.wantState("poll", jobs.Overdue)
+		})
+	}
+}
+
+func TestRunRemovesOnlyItsOwnJobBeforeAShutdown(t *testing.T) {
+	for _, detached := range []bool{false, true} {
+		withEachStop(t, func(t *testing.T, f *fleet, stopCtx context.Context) {
+			p := f.start("a")
+			other := p.pollForAWhile()
+			self := make(chan *simba.Schedule)
+			backfill := must(p.Schedule("backfill", simba.Rate(time.Minute), func(ctx context.Context, _ *simba.Term) error {
+				defer time.Sleep(2 * time.Second)
+				if detached {
+					ctx = context.Background()
+				}
+				must(0, other.Stop(ctx))
+				return (<-self).Stop(ctx)
+			}))
+			self <- backfill
+			time.Sleep(time.Second)
+			must(0, backfill.Stop(stopCtx)) // as a deferred call would
+			must(0, p.Close(stopCtx))
+			time.Sleep(5 * time.Minute)
+			f.wantState("backfill", jobs.Removed)
+			f.wantState("poll", jobs.Overdue)
+		})
+	}
+}

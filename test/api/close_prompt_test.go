@@ -166,3 +166,73 @@ func TestCloseHasTimeForTheLastResult(t *testing.T) {
 		}
 	})
 }
+
+// The time for which Close spares a lock's context does not count against the handover.
+func TestTermOutlastsTheWaitOfCloseForALock(t *testing.T) {
+	starters := map[string]func(*simba.Client, simba.TaskFunc){
+		"task": func(c *simba.Client, work simba.TaskFunc) { must(c.Run("job", work)) },
+		"a different context": func(c *simba.Client, work simba.TaskFunc) {
+			must(c.Run("job", func(_ context.Context, term *simba.Term) error { return work(context.Background(), term) }))
+		},
+		"within WithLock": func(c *simba.Client, work simba.TaskFunc) {
+			must(c.Run("job", func(ctx context.Context, term *simba.Term) error {
+				return c.WithLock(ctx, "outer", func(ctx context.Context, _ *simba.Term) error { return work(ctx, term) })
+			}))
+		},
+		"OnElected": func(c *simba.Client, work simba.TaskFunc) {
+			must(c.Elect("job", simba.Listener{OnElected: func(ctx context.Context, term *simba.Term) { work(ctx, term) }}))
+		},
+		"partition": func(c *simba.Client, work simba.TaskFunc) {
+			must(c.Share("job", 1, func(ctx context.Context, _ int, term *simba.Term) error { return work(ctx, term) }))
+		},
+		"run": func(c *simba.Client, work simba.TaskFunc) { must(c.Schedule("job", simba.Rate(time.Hour), work)) },
+		"run with Retry and Drain": func(c *simba.Client, work simba.TaskFunc) {
+			must(c.Schedule("job", simba.Rate(time.Hour), work, simba.Retry(3, time.Second), simba.Drain(time.Second)))
+		},
+	}
+	for name, start := range starters {
+		for phase := time.Second / 2; phase < interval; phase += 2 * time.Second {
+			t.Run(fmt.Sprint(name, "/", phase), func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					c := env.openDirectly()
+					saved := errors.New("the work has not ended")
+					start(c, func(ctx context.Context, term *simba.Term) error {
+						lock := must(c.Lock(ctx, "n"))
+						defer lock.Release(ctx)
+						<-lock.Context().Done()
+						time.Sleep(6 * time.Second)
+						saved = term.SaveCheckpoint(context.WithoutCancel(ctx), []byte("7"))
+						return nil
+					})
+					time.Sleep(time.Minute + phase)
+					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+					defer cancel()
+					must(0, c.Close(ctx))
+					if saved != nil {
+						t.Errorf("the last checkpoint: %v", saved)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestLockOfADifferentTaskDoesNotExtendAHandover(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := env.openDirectly()
+		must(c.Run("locks", func(ctx context.Context, _ *simba.Term) error {
+			<-must(c.Lock(ctx, "n")).Done()
+			return nil
+		}))
+		must(c.Run("overruns", func(ctx context.Context, term *simba.Term) error {
+			<-ctx.Done()
+			time.Sleep(term.Remaining() + time.Millisecond)
+			if term.Valid() {
+				t.Error("the term has outlasted the time of its handover")
+			}
+			return nil
+		}))
+		time.Sleep(interval - time.Second)
+		must(0, c.Close(t.Context()))
+	})
+}
