@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -51,6 +52,7 @@ type demoNode struct {
 	*child.Process
 	stopping bool // the demo has killed it or asked it to end
 	ended    bool
+	killed   bool // it has ended by force
 }
 
 // Run shows the demo on the standard output. It returns an error if a check fails.
@@ -109,12 +111,15 @@ func (d *demo) crash(ctx context.Context) error {
 // handover asks the leader to end.
 func (d *demo) handover(ctx context.Context) error {
 	name, token := d.check.node, d.check.token
-	d.check.handover = true
 	asked := time.Now()
 	d.stopNode(name)
 	d.print(name, "asked to end (SIGTERM): it stops its CMD and releases the lease")
 	if err := d.waitForLeader(ctx, token); err != nil {
 		return err
+	}
+	if !d.check.orderly {
+		d.print(name, "its CMD was killed instead of ending its work, so there was no handover")
+		return nil
 	}
 	d.result("handover in %v, %v of it without a leader", rounded(time.Since(asked)), rounded(d.gap))
 	d.result("the work of %s had ended before %s began", name, d.check.node)
@@ -140,6 +145,10 @@ func (d *demo) end(ctx context.Context) error {
 	holders, err := d.Holders(ctx)
 	if err != nil {
 		return err
+	}
+	if n := d.nodes[holders[0].Label]; n != nil && n.killed {
+		d.print("all", "ended; %s had to be killed, so its lease has to expire", holders[0].Label)
+		return nil
 	}
 	if holders[0].Held {
 		return fmt.Errorf("all processes have ended, but %q is still held by %s", d.Name, holders[0].Label)
@@ -220,6 +229,7 @@ func (d *demo) startNode(ctx context.Context, name string) error {
 		exit, err := p.Wait()
 		d.send(ctx, func() error {
 			n.ended = true
+			n.killed = exit.Code == 128+int(syscall.SIGKILL)
 			if n.stopping {
 				return err
 			}

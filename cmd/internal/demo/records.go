@@ -19,13 +19,13 @@ const (
 
 // leaderCheck checks the records of all leaders. They come from one pipe, so no clock is needed to order them.
 type leaderCheck struct {
-	node     string // the newest leader
-	token    uint64
-	written  int  // the number of its records
-	ended    bool // it has written recordEnd
-	handover bool // it must write recordEnd before another process leads
-	records  int  // of all leaders
-	tokens   []uint64
+	node    string // the newest leader
+	token   uint64
+	written int  // the number of its records
+	ended   bool // it has written recordEnd
+	orderly bool // the leader before it had written recordEnd, which a killed one cannot
+	records int  // of all leaders
+	tokens  []uint64
 }
 
 // add returns an error if two processes lead at the same time.
@@ -38,10 +38,8 @@ func (c *leaderCheck) add(line string) error {
 	switch {
 	case kind == recordBegin && token <= c.token:
 		return fmt.Errorf("tokens must grow, but %s leads with token %d after %s with token %d", node, token, c.node, c.token)
-	case kind == recordBegin && c.handover && !c.ended:
-		return fmt.Errorf("two leaders at once: %s began with token %d before %s with token %d had handed over", node, token, c.node, c.token)
 	case kind == recordBegin:
-		*c = leaderCheck{node: node, token: token, records: c.records, tokens: append(c.tokens, token)}
+		*c = leaderCheck{node: node, token: token, orderly: c.ended, records: c.records, tokens: append(c.tokens, token)}
 	case token != c.token:
 		return fmt.Errorf("two leaders at once: %s wrote with token %d after %s had begun with token %d", node, token, c.node, c.token)
 	case c.ended:

@@ -8,8 +8,8 @@ import (
 func TestLeaderCheck(t *testing.T) {
 	for _, c := range []struct{ records, want string }{
 		{"begin 1 a, work 1 a, work 1 a, begin 2 b, work 2 b, end 2 b, begin 5 a, work 5 a", ""},
-		{"begin 1 a, handover, end 1 a, begin 2 b", ""},
-		{"begin 1 a, handover, begin 2 b", "two leaders at once: b began with token 2 before a with token 1 had handed over"},
+		{"begin 1 a, end 1 a, begin 2 b", ""},
+		{"begin 1 a, begin 2 b, end 1 a", "two leaders at once: a wrote with token 1"},
 		{"begin 1 a, begin 2 b, work 1 a", "two leaders at once: a wrote with token 1 after b had begun with token 2"},
 		{"begin 1 a, end 1 a, begin 2 b, end 1 a", "two leaders at once: a wrote with token 1"},
 		{"begin 1 a, end 1 a, work 1 a", "a wrote with token 1 after it had ended its work"},
@@ -22,9 +22,7 @@ func TestLeaderCheck(t *testing.T) {
 		var check leaderCheck
 		var err error
 		for record := range strings.SplitSeq(c.records, ", ") {
-			if record == "handover" {
-				check.handover = true
-			} else if err = check.add(record); err != nil {
+			if err = check.add(record); err != nil {
 				break
 			}
 		}
