@@ -5,6 +5,7 @@ package command
 import (
 	"context"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -105,6 +106,53 @@ func TestEachKindOfNameWorksInEachCommand(t *testing.T) {
 					}
 				}
 			})
+		})
+	}
+}
+
+func TestTaskWithTheNameOfACrontab(t *testing.T) {
+	const task, crontab = `"name":"x","held":true,"holder":"web"[^}]*\d}`, `"holder":"a"[^}]*"kind":"crontab"}`
+	startSet := func(e *localEnv, c *simba.Client) {
+		entry := simba.ScheduleEntry{Name: "1", When: simba.Cron("0 3 * * *", "UTC"), Func: untilStopped}
+		must(0, must(c.ScheduleSet("x")).Update([]simba.ScheduleEntry{entry}))
+	}
+	startLimitedSet := func(e *localEnv, c *simba.Client) {
+		startSet(e, c)
+		must(c.Semaphore("x", 2).Acquire(e.t.Context()))
+	}
+	for _, c := range []struct {
+		start      func(*localEnv, *simba.Client)
+		taskFirst  bool // the task leads before the command starts
+		line, want string
+	}{
+		{startFailover, false, "watch x --json", `^{[^}]*` + crontab + ` {[^}]*` + task},
+		{startFailover, false, "watch x", ` a .* web .*\(not the crontab\)`},
+		{startFailover, false, "status x --json", `"holder": "a".*"kind": "crontab"`},
+		{startFailover, true, "watch x --json", `^[^{]*{[^}]*` + task + `[^{]*$`},
+		{startFailover, true, "watch x", ` web .* a .*\(the crontab\)`},
+		{startFailover, true, "status x --json", `"holder": "web".*"remaining_ms": \d+ }`},
+		{startFailover, true, "jobs x --json", `"leader": "web".*"name": "x.1"`},
+		{startSet, false, "watch x --json", `"name":"x.1".*` + task},
+		{startSet, false, "watch x", `a: 1; web holds x`},
+		{startSet, true, "jobs x --json", `"leader": "web".*"name": "x.1"`},
+		{startLimitedSet, false, "jobs x --json", `^\[ { "name": "x.1"`},
+	} {
+		inVirtualTime(t, func(e *localEnv) {
+			c.start(e, e.client("a"))
+			web := e.client("web")
+			if c.taskFirst {
+				must(web.Run("x", untilStopped))
+			}
+			time.Sleep(time.Minute)
+			command := e.start(c.line)
+			time.Sleep(time.Second)
+			if !c.taskFirst {
+				must(web.Run("x", untilStopped))
+			}
+			<-command.stopAfter(10 * time.Second).code
+			if got := strings.Join(strings.Fields(e.output()), " "); !regexp.MustCompile(c.want).MatchString(got) {
+				e.t.Errorf("simba %s: got %s, want %s", c.line, got, c.want)
+			}
 		})
 	}
 }

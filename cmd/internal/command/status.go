@@ -28,7 +28,8 @@ The reserved names of a job, such as NAME:simba.runs, appear as that job.
 
 --json prints an array of objects with the fields name, held, holder, token,
 session, since and remaining_ms. For a lease that is free, held is false and the
-other fields are empty or 0. The array has all leases of groups and jobs.`
+other fields are empty or 0. The array has all leases of groups and jobs. If an
+object describes the active process of a crontab, it also has "kind": "crontab".`
 
 func (a *app) statusCommand() *cobra.Command {
 	var asJSON bool
@@ -71,7 +72,7 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	if asJSON {
-		resolveVacant(holders, listing.Arrange(all))
+		c.format.Crontabs = resolveVacant(holders, listing.Arrange(all))
 		return c.format.WriteStatusJSON(os.Stdout, names, holders)
 	}
 	return c.format.WriteStatus(os.Stdout, names, holders, all)
@@ -80,8 +81,8 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 func isVacant(h simba.Holder) bool { return !h.Held }
 
 // resolveVacant gives each crontab its active process, and explains other names that are in use
-// without a holder.
-func resolveVacant(holders []simba.Holder, leases listing.Leases) {
+// without a holder. It returns the names of those crontabs.
+func resolveVacant(holders []simba.Holder, leases listing.Leases) (crontabs []string) {
 	for i, h := range holders {
 		if h.Held {
 			continue
@@ -89,9 +90,11 @@ func resolveVacant(holders []simba.Holder, leases listing.Leases) {
 		kind := leases.Resolve(h.Name)
 		if kind == listing.KindCrontab {
 			holders[i] = leases.Active(h.Name)
+			crontabs = append(crontabs, h.Name)
 		}
 		printHint(kind, h.Name)
 	}
+	return crontabs
 }
 
 func printHint(kind listing.Kind, name string) {

@@ -3,7 +3,9 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -23,7 +25,8 @@ that had the lease very briefly.
 
 For a group of simba share, it shows how many partitions each member owns. For
 one partition, write simba watch GROUP:3. A set of schedules or a crontab is like
-a group of jobs. With cron --failover, it shows the active process.
+a group of jobs. With cron --failover, it shows the active process. A task with
+the name of a set or crontab is shown too.
 
 --json prints one object per line, with the time at which simba watch has
 noticed the change, and the fields of simba status --json. For a group, it is
@@ -60,44 +63,89 @@ func (a *app) watch(ctx context.Context, name string, asJSON bool) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.disconnect(a.signals)) }()
-	kind, err := kindOf(ctx, c, name)
-	lease := name
-	switch {
-	case err != nil:
+	all, err := queryHolders(ctx, c, nil)
+	if err != nil {
 		return exit.SignalOr(ctx, toUnavailable(err))
-	case kind == listing.KindGroup, kind == listing.KindSet:
+	}
+	leases := listing.Arrange(all)
+	kind := kindOf(ctx, c, leases, name)
+	if kind == listing.KindGroup || kind == listing.KindSet {
 		return a.watchMembers(ctx, c, name, kind, asJSON)
-	case kind == listing.KindCrontab:
-		lease = cronnote.ActiveName(name)
 	}
 	printHint(kind, name)
-	if asJSON {
-		write := func(at time.Time, h simba.Holder) error {
-			h.Name = name
-			return c.format.WriteEvent(os.Stdout, at, h)
+	own := watched{lease: name, format: c.format}
+	active := watched{lease: cronnote.ActiveName(name), format: c.format}
+	active.format.Crontabs = []string{name}
+	switch {
+	case kind == listing.KindCrontab:
+		own.remark = "  (not the crontab)"
+		return a.watchLeases(ctx, c, name, asJSON, active, own)
+	case leases.HasCrontab(name) && asJSON: // scripts take each line for the holder of the task
+		fmt.Fprintf(os.Stderr, "simba: %q is also a crontab; simba watch %s shows its active process\n", name, active.lease)
+	case leases.HasCrontab(name):
+		active.remark = "  (the crontab)"
+		return a.watchLeases(ctx, c, name, asJSON, own, active)
+	}
+	return a.watchLeases(ctx, c, name, asJSON, own)
+}
+
+// watched is one of the leases that a name stands for.
+type watched struct {
+	lease  string
+	format listing.Format
+	remark string // marks its lines in the table
+}
+
+// watchLeases writes the holders of leases under one name, until ctx is done. The first line is about
+// the first lease. A further one appears only once it has had a holder.
+func (a *app) watchLeases(ctx context.Context, c *connection, name string, asJSON bool, leases ...watched) error {
+	if !asJSON {
+		if err := listing.NewHistory(os.Stdout, c.format).WriteHeader(); err != nil {
+			return err
 		}
-		return a.observe(ctx, c, lease, write, func(time.Time) {})
 	}
-	h := listing.NewHistory(os.Stdout, c.format)
-	if err := h.WriteHeader(); err != nil {
-		return err
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var observers sync.WaitGroup
+	var histories []*listing.History
+	for i, w := range leases {
+		history := listing.NewHistory(os.Stdout, w.format)
+		history.Remark = w.remark
+		histories = append(histories, history)
+		shown := i == 0
+		firstAnswer, answered := context.WithCancel(ctx)
+		write := func(at time.Time, h simba.Holder) error {
+			defer answered()
+			h.Name = name
+			switch shown = shown || h.Held; {
+			case !shown:
+				return nil
+			case asJSON:
+				return w.format.WriteEvent(os.Stdout, at, h)
+			}
+			return history.Add(at, h)
+		}
+		observers.Go(func() { cancel(a.observe(ctx, c, w.lease, write, history.Interrupt)) })
+		<-firstAnswer.Done()
 	}
-	err = a.observe(ctx, c, lease, h.Add, h.Interrupt)
-	return errors.Join(err, h.WriteSummary(time.Now()))
+	observers.Wait()
+	err := context.Cause(ctx)
+	for _, history := range histories { // they are empty with JSON
+		err = errors.Join(err, history.WriteSummary(time.Now()))
+	}
+	return err
 }
 
 // kindOf returns what a name stands for.
-func kindOf(ctx context.Context, c *connection, name string) (listing.Kind, error) {
-	all, err := queryHolders(ctx, c, nil)
-	kind := listing.Arrange(all).Resolve(name)
-	if err != nil || kind != listing.KindLease {
-		return kind, err
+func kindOf(ctx context.Context, c *connection, leases listing.Leases, name string) listing.Kind {
+	if kind := leases.Resolve(name); kind != listing.KindLease {
+		return kind
 	}
 	// Between its runs, Once holds no lease. Only a hint depends on this, so an error is ignored.
 	if found, err := jobs.Lookup(ctx, c.Client, name); err == nil && found[0].Kind == jobs.KindOnce {
-		return listing.KindOnce, nil
+		return listing.KindOnce
 	}
-	return kind, nil
+	return listing.KindLease
 }
 
 // observe calls changed for each change of the holder, and failed when the store does not answer, until ctx is done.

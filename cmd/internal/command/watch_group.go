@@ -34,6 +34,13 @@ func (a *app) watchMembers(ctx context.Context, c *connection, name string, kind
 	last, failing := "-", false
 	for {
 		holders, err := queryHolders(ctx, c, nil)
+		leases := listing.Arrange(holders)
+		g, task := leases.Members(name), leases.Plain(name)
+		owned, members := g.Owners(), g.String()
+		if kind == listing.KindSet && task.Held {
+			owned = append(owned, task)
+			members += fmt.Sprintf("; %s holds %s itself", listing.Printable(task.Label), name)
+		}
 		switch {
 		case ctx.Err() != nil:
 		case err != nil && !failing:
@@ -41,7 +48,7 @@ func (a *app) watchMembers(ctx context.Context, c *connection, name string, kind
 		case err != nil:
 		case asJSON:
 			if kind == listing.KindSet {
-				err = c.format.WriteChanges(os.Stdout, owners, listing.Arrange(holders).Members(name).Owners())
+				err = c.format.WriteChanges(os.Stdout, owners, owned)
 			} else {
 				err = c.format.WriteMoves(os.Stdout, name, owners, holders)
 			}
@@ -49,8 +56,7 @@ func (a *app) watchMembers(ctx context.Context, c *connection, name string, kind
 				return err
 			}
 		default:
-			g := listing.Arrange(holders).Members(name)
-			if members := g.String(); members != last {
+			if members != last {
 				last = members
 				if _, err := fmt.Printf("%-12s  %-5d  %s\n", time.Now().Format("15:04:05.000"), g.Owned(), members); err != nil {
 					return err

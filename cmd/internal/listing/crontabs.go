@@ -48,6 +48,9 @@ func (l Leases) crontab(name string) *crontab {
 	return nil
 }
 
+// HasCrontab reports whether processes of simba cron --failover use a name, even if a task has it too.
+func (l Leases) HasCrontab(name string) bool { return l.crontab(name) != nil }
+
 // Active returns the active process of a name with [KindCrontab], as the holder of that name.
 func (l Leases) Active(name string) simba.Holder { return l.crontab(name).row().Holder }
 

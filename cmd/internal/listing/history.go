@@ -15,6 +15,8 @@ import (
 
 // History writes the holders of one lease as simba watch sees them, and remembers how long each had it.
 type History struct {
+	Remark string // ends each line and the title of the summary, if two histories share a writer
+
 	w       io.Writer
 	format  Format
 	begun   time.Time // when the first holder was seen
@@ -59,7 +61,7 @@ func (h *History) Add(at time.Time, next simba.Holder) error {
 	if next.Held {
 		token = next.Token
 	}
-	return h.writeRow(at.Format("15:04:05.000"), holderName(next), token, h.change(at, next))
+	return h.writeRow(at.Format("15:04:05.000"), holderName(next), token, h.change(at, next)+h.Remark)
 }
 
 // change makes next the current holder, and describes what was before.
@@ -125,7 +127,7 @@ func (h *History) WriteSummary(at time.Time) error {
 	}
 	h.end(at.Sub(h.since))
 	t := tabwriter.NewWriter(h.w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "\nIN %s\tTIMES\tTOTAL\tLONGEST\n", short(at.Sub(h.begun)))
+	fmt.Fprintf(t, "\nIN %s\tTIMES\tTOTAL\tLONGEST%s\n", short(at.Sub(h.begun)), h.Remark)
 	names := slices.SortedFunc(maps.Keys(h.seen), func(a, b string) int {
 		return cmp.Or(cmp.Compare(h.seen[b].total, h.seen[a].total), cmp.Compare(a, b))
 	})

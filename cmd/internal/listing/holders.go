@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -16,6 +17,8 @@ import (
 // Format writes the holders of one store.
 type Format struct {
 	TokensAreTimes bool // see [backend.TokenClock]
+	// Crontabs are the names whose holders stand for the active processes of simba cron --failover.
+	Crontabs []string
 }
 
 // holderJSON is the JSON form of a holder. If the lease is free, only the name is set.
@@ -27,6 +30,7 @@ type holderJSON struct {
 	Session     string `json:"session"`
 	Since       string `json:"since"`
 	RemainingMS int64  `json:"remaining_ms"`
+	Kind        string `json:"kind,omitempty"` // "crontab", or empty for the lease of that name
 }
 
 // GrantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
@@ -45,6 +49,9 @@ func (s Format) toJSON(h simba.Holder) holderJSON {
 	}
 	if t := s.GrantedAt(h); !t.IsZero() {
 		o.Since = t.UTC().Format(timeJSON)
+	}
+	if slices.Contains(s.Crontabs, h.Name) {
+		o.Kind = "crontab"
 	}
 	return o
 }

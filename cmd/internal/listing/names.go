@@ -45,7 +45,7 @@ func Arrange(all []simba.Holder) Leases {
 // Resolve returns what a name stands for. A plain lease of that name comes first.
 func (l Leases) Resolve(name string) Kind {
 	switch {
-	case slices.ContainsFunc(l.others, func(h simba.Holder) bool { return h.Name == name }):
+	case l.Plain(name).Held:
 		return KindLease
 	case l.crontab(name) != nil:
 		return KindCrontab
@@ -61,6 +61,16 @@ func (l Leases) Resolve(name string) Kind {
 		return KindLine
 	}
 	return KindLease
+}
+
+// Plain returns the holder of the lock, task or schedule with this name.
+func (l Leases) Plain(name string) simba.Holder {
+	for _, h := range l.others {
+		if h.Name == name {
+			return h
+		}
+	}
+	return simba.Holder{Name: name}
 }
 
 // Members returns the group or set with this name, which is empty if it has no members.
