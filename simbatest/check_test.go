@@ -45,12 +45,14 @@ func findIn(t *testing.T, seed, cases int, spec func() Spec) *report {
 }
 
 // budgetOr returns the budget that users have with -thorough, and otherwise a cheaper one.
-func budgetOr(cheap int) int {
+func budgetOr(effects int) budget {
 	if *thorough {
-		return minBudget
+		return usualBudget
 	}
-	return cheap
+	return budget{first: effects, surveyed: maxFinite}
 }
+
+var usualBudget = newBudget(defaultCases, false)
 
 func TestCheckFindsTypicalBugs(t *testing.T) {
 	seeds := 10 // and as much time for shrinking as a user has

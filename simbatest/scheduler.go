@@ -3,8 +3,6 @@ package simbatest
 import (
 	"cmp"
 	"container/heap"
-	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -209,13 +207,6 @@ func (s *scheduler) admit() (started bool, immediate []*event) {
 	default:
 	}
 	return started, immediate
-}
-
-// goroutineID returns the id of the calling goroutine, or 0 if its stack trace has an unknown form.
-func goroutineID() (id uint64) {
-	var trace [32]byte
-	_, _ = fmt.Sscanf(string(trace[:runtime.Stack(trace[:], false)]), "goroutine %d", &id)
-	return id
 }
 
 // eventQueue is a heap with the earliest event first.
