@@ -221,9 +221,22 @@ func largestBatchOfNotes(s *suite) {
 			s.Fatalf("write %d of %d has the result %s, and is read as %s", i, len(writes), short(results[i]), short(entries[i]))
 		}
 	}
-	if got := c.list(backend.NoteQuery{Limit: 300}); !maps.Equal(got, want) {
-		s.Fatalf("ListNotes returned %d notes, want the %d that were written", len(got), len(want))
+	writes = nil
+	extra := make(map[string]backend.Note)
+	for _, l := range c.winAll(extraNames()...) {
+		extra[l.Name] = note(1, l.Name)
+		writes = append(writes, backend.NoteWrite{Lease: l, Note: extra[l.Name]})
 	}
+	c.write(writes...)
+	maps.Copy(want, extra)
+	expectList := func(q backend.NoteQuery, want map[string]backend.Note) {
+		if got := c.list(q); !maps.Equal(got, want) {
+			s.Fatalf("ListNotes %s: the pages of %+v have %d notes, want the %d that were written", pageRule, q, len(got), len(want))
+		}
+	}
+	expectList(backend.NoteQuery{Limit: 300}, want)
+	expectList(backend.NoteQuery{Limit: backend.MaxBatch}, want)
+	expectList(backend.NoteQuery{Limit: 300, Prefix: "extra", Permanent: true}, extra)
 }
 
 // A list has the notes with the prefix, taken literally, and none that are empty or gone.

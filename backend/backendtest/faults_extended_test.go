@@ -13,6 +13,7 @@ import (
 type extendedHooks struct {
 	editWrite  func(w *backend.NoteWrite)
 	editQuery  func(q *backend.NoteQuery)
+	editPage   func(p *backend.NotePage)
 	editEntry  func(e *backend.NoteEntry)
 	editWrites func(w []backend.NoteWrite)
 	exchange   func(ctx context.Context, session string, x backend.NoteExchange) (backend.NoteExchangeResult, error)
@@ -45,7 +46,11 @@ func (d *faultyStore) ListNotes(ctx context.Context, q backend.NoteQuery) (backe
 	if d.editQuery != nil {
 		d.editQuery(&q)
 	}
-	return d.Store.ListNotes(ctx, q)
+	page, err := d.Store.ListNotes(ctx, q)
+	if d.editPage != nil {
+		d.editPage(&page)
+	}
+	return page, err
 }
 
 func (d *faultyStore) ExchangeNotes(ctx context.Context, session string, x backend.NoteExchange) (backend.NoteExchangeResult, error) {
@@ -80,6 +85,16 @@ func extendedFaults() []fault {
 		name:    "writes only the first 256 notes of a batch",
 		foundBy: []string{"LargestBatchOfNotes"},
 		inject:  func(d *faultyStore) { d.editWrites = func(w []backend.NoteWrite) { clear(w[min(len(w), 256):]) } },
+	}, {
+		name:    "ends a list of notes after a full page",
+		foundBy: []string{"LargestBatchOfNotes"},
+		inject: func(d *faultyStore) {
+			d.editPage = func(p *backend.NotePage) {
+				if len(p.Entries) >= 1000 {
+					p.Next = ""
+				}
+			}
+		},
 	}, {
 		name:    "lists notes with a lifetime as permanent",
 		foundBy: []string{"NotesAreListedByPrefix"},

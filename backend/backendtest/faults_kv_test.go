@@ -53,6 +53,15 @@ func (k *tableKV) Get(ctx context.Context, key string) (cas.Entry, error) {
 }
 
 func (k *tableKV) Put(ctx context.Context, key string, value []byte, version string) (string, error) {
+	version, err := k.write(ctx, key, value, version)
+	if err == nil && k.has("reads its version back") {
+		e, err := k.Get(ctx, key)
+		return e.Version, err
+	}
+	return version, err
+}
+
+func (k *tableKV) write(ctx context.Context, key string, value []byte, version string) (string, error) {
 	if err := k.send(ctx); err != nil {
 		return "", err
 	}
@@ -67,6 +76,8 @@ func (k *tableKV) Put(ctx context.Context, key string, value []byte, version str
 	case k.has("counts versions for each record"):
 		n, _ := strconv.Atoi(version)
 		e.Version = strconv.Itoa(n + 1)
+	case k.has("makes versions of the time"):
+		e.Version = fmt.Sprint(time.Now().Unix())
 	case k.has("hashes values"):
 		e.Version = fmt.Sprintf("%x", sha256.Sum256(value))
 	case k.has("compares and writes in two steps"):
@@ -103,6 +114,9 @@ func (k *tableKV) List(ctx context.Context, prefix string) (entries []cas.Entry,
 		if pattern.MatchString(key) {
 			entries = append(entries, e)
 		}
+	}
+	if k.has("lists one page") {
+		entries = entries[:min(len(entries), 1024)]
 	}
 	return entries, err
 }
@@ -155,6 +169,9 @@ func TestEachKVCheckNamesItsRule(t *testing.T) {
 		{"deletes any version", "KVComparesVersions", "Delete must refuse"},
 		{"recreates a deleted record", "KVDeletedStaysDeleted", "must not recreate"},
 		{"counts versions for each record", "KVVersionsNeverReturn", "even after a Delete"},
+		{"makes versions of the time", "KVVersionsNeverReturn", "made of the time"},
+		{"reads its version back", "KVPutReturnsItsOwnVersion", "a second request"},
+		{"lists one page", "KVListsManyRecords", "first page"},
 		{"compares and writes in two steps", "KVWritesAreAtomic", "must be atomic"},
 		{"does not escape a prefix", "KVListsByPrefix", "escape it"},
 		{"reports an error as a conflict", "KVErrorsAreNotAnswers", "only for a different version"},

@@ -162,6 +162,36 @@ func leaseFaults() []fault {
 			mapNames(d, func(name string) string { return strings.ReplaceAll(name, "x", "_") })
 		},
 	}, {
+		name:    "inspects one page",
+		foundBy: []string{"LargestBatch"},
+		inject: func(d *faultyStore) {
+			d.inspect = func(ctx context.Context, names []string) ([]backend.Holder, error) {
+				all, err := d.Store.Inspect(ctx, names)
+				return all[:min(len(all), 1024)], err
+			}
+		},
+	}, {
+		name:    "lists one page in a renewal",
+		foundBy: []string{"LargestBatch"},
+		inject: func(d *faultyStore) {
+			d.renew = func(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
+				r, err := d.Store.Renew(ctx, session, known, full)
+				r.Leases = r.Leases[:min(len(r.Leases), 1024)]
+				return r, err
+			}
+		},
+	}, {
+		name:    "frees one page of a closed session",
+		foundBy: []string{"LargestBatch"},
+		inject: func(d *faultyStore) {
+			d.closeSession = func(ctx context.Context, session string) error {
+				if r, _ := d.Store.Renew(ctx, session, 0, true); len(r.Leases) > 1000 {
+					return d.Store.Release(ctx, session, r.Leases[:1000])
+				}
+				return d.Store.CloseSession(ctx, session)
+			}
+		},
+	}, {
 		name:    "accepts at most 999 names",
 		foundBy: []string{"LargestBatch"},
 		inject: func(d *faultyStore) {

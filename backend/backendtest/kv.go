@@ -20,8 +20,10 @@ func kvChecks() []check {
 		{"KVComparesVersions", onKV(kvComparesVersions)},
 		{"KVDeletedStaysDeleted", onKV(kvDeletedStaysDeleted)},
 		{"KVVersionsNeverReturn", onKV(kvVersionsNeverReturn)},
+		{"KVPutReturnsItsOwnVersion", onKV(kvPutReturnsItsOwnVersion)},
 		{"KVWritesAreAtomic", onKV(kvWritesAreAtomic)},
 		{"KVListsByPrefix", onKV(kvListsByPrefix)},
+		{"KVListsManyRecords", onKV(kvListsManyRecords)},
 		{"KVErrorsAreNotAnswers", onKV(kvErrorsAreNotAnswers)},
 		{"KVCancelledCallsDoNotWait", onKV(kvCancelledCallsDoNotWait)},
 
@@ -88,6 +90,9 @@ func (s *kvSuite) put(kv cas.KV, e cas.Entry, value []byte) cas.Entry {
 		s.Fatalf("Put must write a record that has the given version, and return the new one: "+
 			"Put(%q, version %q) returned %q, %v", e.Key, e.Version, version, err)
 	}
+	if version == e.Version {
+		s.Fatalf(repeatedVersion, e.Key, version)
+	}
 	return cas.Entry{Key: e.Key, Value: value, Version: version}
 }
 
@@ -151,11 +156,16 @@ func byKey(entries []cas.Entry) map[string]cas.Entry {
 	return records
 }
 
-// sameRecord compares versions and values. A store may format JSON differently.
+// sameRecord compares versions and values.
 func sameRecord(a, b cas.Entry) bool {
 	if a.Version == "" || a.Version != b.Version {
 		return a.Version == b.Version
 	}
+	return sameValue(a, b)
+}
+
+// sameValue allows a store to format JSON differently.
+func sameValue(a, b cas.Entry) bool {
 	var x, y map[string]string
 	return json.Unmarshal(a.Value, &x) == nil && json.Unmarshal(b.Value, &y) == nil && maps.Equal(x, y)
 }

@@ -26,21 +26,24 @@ func optional[T any](s *kvSuite) T {
 func kvPager(s *kvSuite) {
 	pager := optional[cas.Pager](s)
 	records := s.createAll(similarKeys...)
-	allPages := func(ctx context.Context, prefix string) (all []cas.Entry, err error) {
-		for cursor := ""; ctx.Err() == nil; {
-			var page []cas.Entry
-			page, cursor, err = pager.ListPage(ctx, prefix, cursor, 3)
-			all = append(all, page...)
-			if err != nil || cursor == "" {
-				return all, err
-			}
-		}
-		return nil, errors.New("the pages do not end")
-	}
+	allPages := func(ctx context.Context, prefix string) ([]cas.Entry, error) { return listPages(ctx, pager, prefix, 3) }
 	s.expectList("ListPage must return each record on at least one page", "note/", records, allPages)
 	for _, prefix := range similarPrefixes {
 		s.expectList("the prefix of ListPage is literal text, so escape it in a pattern", prefix, records, allPages)
 	}
+}
+
+// listPages returns the records on all pages.
+func listPages(ctx context.Context, pager cas.Pager, prefix string, limit int) (all []cas.Entry, err error) {
+	for cursor := ""; ctx.Err() == nil; {
+		var page []cas.Entry
+		page, cursor, err = pager.ListPage(ctx, prefix, cursor, limit)
+		all = append(all, page...)
+		if err != nil || cursor == "" {
+			return all, err
+		}
+	}
+	return nil, errors.New("the pages do not end")
 }
 
 func kvNotifier(s *kvSuite) {

@@ -2,9 +2,11 @@ package backendtest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/cas"
 )
 
 func acquireAnswersForEachName(s *suite) {
@@ -186,7 +188,8 @@ func largestBatch(s *suite) {
 	for i, name := range names {
 		leases[i] = backend.Lease{Name: name, Token: tokens[i]}
 	}
-	c.expectLeases(leases...)
+	extra := c.winAll(extraNames()...)
+	c.expectAllListed(slices.Concat(leases, extra))
 	for i, o := range other.acquire(backend.Each, names...) {
 		if o.Won {
 			s.Fatalf("%q was won, but another session owns it", o.Name)
@@ -196,12 +199,17 @@ func largestBatch(s *suite) {
 	for i, h := range s.inspect(names...) {
 		c.expectOwner(h, names[i], tokens[i])
 	}
-	if all := s.inspect(); len(all) != len(names) {
-		s.Fatalf("Inspect returned %d of %d leases", len(all), len(names))
-	}
 	c.release(leases...)
 	s.expectVacant(names...)
-	c.expectLeases()
+	c.expectLeases(extra...)
+	if cas.KVOf(c.driver) != nil {
+		return // it needs a write for each name, and KVListsManyRecords has checked its lists
+	}
+	c.winAll(names...)
+	c.close()
+	if left := s.inspect(); len(left) > 0 {
+		s.Fatalf("CloseSession %s: %d of %d leases are still held", pageRule, len(left), manyRows)
+	}
 }
 
 func inspectReturnsTheHolder(s *suite) {
