@@ -1,8 +1,8 @@
 // Package testtier lets a test declare when it runs. A test without a declaration is quick: it needs
 // only Go, and runs in plain go test and in make test.
 //
-// The command tools/testrun looks for [Core], [Alone] and [Race] in the source, so these calls must
-// be statements of the test function itself. [Long] also works in helpers and subtests.
+// The command tools/testrun looks for [Core], [Alone], [Race] and [NoRace] in the source, so these calls
+// must be statements of the test function itself. [Long] also works in helpers and subtests.
 package testtier
 
 import (
@@ -49,3 +49,7 @@ func Alone(tb testing.TB) {
 
 // Race asks for the race detector in a package that is too slow to run all its tests with it.
 func Race(testing.TB) {}
+
+// NoRace runs a test without the race detector, in a package that has it. It is for a slow test that
+// only computes, or whose goroutines share nothing that cheaper tests do not cover.
+func NoRace(testing.TB) {}

@@ -23,8 +23,11 @@ func TestCloseStopsWorkUnderTheContextOfALock(t *testing.T) {
 	for name, tt := range map[string]struct {
 		drain, lockAfter, want time.Duration
 		detached               bool
+		firstUse               time.Duration // of the lock's context
 	}{
 		"no drain":            {want: interval},
+		"first used in Close": {firstUse: 2 * time.Second, want: interval},
+		"first used too late": {firstUse: interval + 2*time.Second, want: interval + time.Second},
 		"before a drain":      {drain: time.Hour, want: time.Hour + interval},
 		"during a drain":      {drain: time.Hour, lockAfter: time.Minute, want: time.Hour + interval},
 		"a different context": {detached: true, want: interval},
@@ -39,6 +42,7 @@ func TestCloseStopsWorkUnderTheContextOfALock(t *testing.T) {
 						}
 						time.Sleep(tt.lockAfter)
 						held := lock(ctx, c)
+						time.Sleep(tt.firstUse)
 						<-held.Done()
 						err := held.EnsureValid(0)
 						if call != "RLock" {

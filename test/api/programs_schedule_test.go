@@ -80,7 +80,7 @@ func (c *programClient) ownPlan(key string) (jobPlan, simba.When, []simba.Schedu
 		opts = append(opts, draw(simba.Durable)())
 	}
 	if plan.durable && c.seed%3 == 0 { // a permit is always free, so the judge expects the same runs
-		opts = append(opts, draw(simba.LimitRuns)("limit", 40))
+		opts = append(opts, draw(simba.LimitRuns)("limit", []int{40, 16, 17, 500}[c.seed/3%4]))
 	}
 	switch plan.times {
 	case 0:

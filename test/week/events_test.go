@@ -18,6 +18,7 @@ type week struct {
 
 	Patience time.Duration // of the sender of a webhook, at its first try; 0 for no limit
 	Frequent int           // the number of jobs that run each minute or more often
+	Exports  int           // the jobs of the set beyond one for each customer
 	Limit    int           // of the exports that run at the same time; 0 for none
 }
 

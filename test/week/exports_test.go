@@ -50,7 +50,7 @@ func (w *world) exportHistory(customer int) []exportTime {
 // readExportTimes returns the table, and a channel that is closed when it changes.
 func (r *replica) readExportTimes() (rows []exportTime, changed <-chan struct{}) {
 	r.w.do(func() {
-		for customer := range customers {
+		for customer := range customers + r.w.Exports {
 			history := r.w.exportHistory(customer)
 			rows = append(rows, history[len(history)-1])
 		}

@@ -24,7 +24,7 @@ func (w *world) judgeDueWork() {
 		w.expectTick("stock:0", night)
 		w.expectTick("stock:1", night)
 	}
-	for customer := range customers {
+	for customer := range customers + w.Exports {
 		w.expectExport(w.exportHistory(customer))
 	}
 	for _, tick := range w.operator.accepted {

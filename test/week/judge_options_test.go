@@ -80,7 +80,7 @@ func (w *world) judgeSpread() {
 				led++
 			}
 		}
-		if led < customers {
+		if led < customers+w.Exports {
 			r.crowdedRests = 0
 		} else if r.crowdedRests++; r.crowdedRests > 3 && len(w.alarms) == 0 {
 			w.fail("no spreading: %s keeps all exports", r.label)

@@ -104,9 +104,10 @@ func (r report) says(part string) bool { return strings.Contains(r.text, part) }
 // A history has what the users of a crontab could have seen. Its maps of strings are by job.
 type history struct {
 	// Only the goroutine of the story uses these.
-	troubles []span // in which the crontab may lack a healthy active machine; by their start
-	pauses   map[string][]span
-	requests map[string][]time.Time
+	troubles    []span // in which the crontab may lack a healthy active machine; by their start
+	wrongClocks []span // in which the clocks were behind by about the length of the span
+	pauses      map[string][]span
+	requests    map[string][]time.Time
 
 	seen      sync.Mutex
 	processes map[*machine]*process
@@ -236,6 +237,26 @@ func (h *history) settledFile() file {
 		return nil
 	}
 	return h.current().process.file
+}
+
+// hasSettledClaim reports whether things have settled, and a time of the active file was claimed. A
+// clock that is set back then makes no earlier time due.
+func (h *history) hasSettledClaim() bool {
+	if h.settledFile() == nil {
+		return false
+	}
+	h.seen.Lock()
+	defer h.seen.Unlock()
+	for tick := range h.claimed {
+		if tick > h.current().from.Unix() {
+			return true
+		}
+	}
+	return false
+}
+
+func (h *history) hadWrongClock(t time.Time) bool {
+	return around(t, reactionTime).meetsAny(h.wrongClocks)
 }
 
 func (h *history) isCalm(t time.Time) bool { return !around(t, reactionTime).meetsAny(h.troubles) }

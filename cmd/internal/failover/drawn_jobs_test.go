@@ -118,6 +118,8 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		return "the leader or the times are wrong"
 	case did.changing, !v.after(now.Add(-reactionTime)).After(now):
 		return ""
+	case j.Running == did.running && slices.ContainsFunc([]time.Time{did.success, did.failure, did.left}, s.hadWrongClock):
+		return "" // a last result has the time of that clock
 	case j.LastSuccess.Before(did.success), j.Tick.Before(did.tick):
 		return "the last run is missing"
 	case !j.LastSuccess.IsZero() && !slices.ContainsFunc(s.runs[j.Name], isSuccess):

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -90,11 +91,37 @@ func (s *story) mayWait(v *version, tick time.Time) bool {
 		s.isCatchingUp(tick) || slices.ContainsFunc(s.lateRuns, isLateRun)
 }
 
+// startWithin returns how late a time may start. A time of day is not late for a step of the clock
+// that has skipped it.
+func (s *story) startWithin(v *version, tick time.Time) time.Duration {
+	limit := v.options.StartWithin
+	for _, wrong := range s.wrongClocks {
+		if wrong.has(tick) && strings.Contains(v.times, " 0-23 ") {
+			limit += wrong.to.Sub(wrong.from)
+		}
+	}
+	return limit
+}
+
+// isHeldByStep reports whether a time was claimed punctually, and has then waited for a late run of
+// its line, which a step of the clock has made later still.
+func (s *story) isHeldByStep(e *execution) bool {
+	isHolder := func(late *execution) bool {
+		return late.version.name == e.version.name && late.Tick.Before(e.Tick) && (span{late.Tick, e.from}).meetsAny(s.wrongClocks)
+	}
+	return around(e.Tick, e.version.options.StartWithin).has(s.claimedAt(e.Tick)) && slices.ContainsFunc(s.lateRuns, isHolder)
+}
+
 // isExcused reports whether the user was told why a time has no run.
 func (s *story) isExcused(v *version, tick time.Time) bool {
 	waiting := span{tick, tick.Add(v.options.Jitter + reactionTime)}
 	if s.mayWait(v, tick) {
 		waiting.to = s.uncertain(tick.Add(longestWait)).to
+	}
+	for _, wrong := range s.wrongClocks {
+		if around(tick, reactionTime).has(wrong.from) { // the clock may have returned into a pause
+			waiting.from = tick.Add(-wrong.to.Sub(wrong.from) - reactionTime)
+		}
 	}
 	claim := s.claimedAt(tick)
 	mayBePending := v.exclusive || v.options.Jitter > 0 || s.isCatchingUp(claim)
@@ -133,7 +160,7 @@ func (s *story) isTrue(v *version, r report) bool {
 	case s.hasStarted(v.job(), around(tick, 0), 1):
 		return r.says("shared") && s.isInterrupted(r.at)
 	case r.says("start-within"):
-		return r.at.Sub(r.ticks.to) >= v.options.StartWithin && s.mayWait(v, tick) && !s.isCalm(r.at)
+		return r.at.Sub(r.ticks.to) >= s.startWithin(v, tick) && s.mayWait(v, tick) && !s.isCalm(r.at)
 	case r.says("changed or removed"):
 		return !s.keepsItsTimes(v, waiting)
 	case r.says("shared"):
@@ -168,7 +195,7 @@ func (s *story) wrongStart(e *execution) string {
 		return "the time was not due"
 	case slices.ContainsFunc(s.pauses[v.job()], isPaused):
 		return "the line was paused"
-	case late > v.options.StartWithin+reactionTime && !v.exclusive && v.options.Jitter == 0:
+	case late > s.startWithin(v, e.Tick)+reactionTime && !v.exclusive && v.options.Jitter == 0 && !s.isHeldByStep(e):
 		return "the run has started later than start-within"
 	case late > reactionTime && !s.mayWait(v, e.Tick):
 		return "the run has started late on a healthy system"

@@ -70,6 +70,21 @@ func TestClockSteps(t *testing.T) {
 	}
 }
 
+func TestClockStepExcusesOnlyTheTimesThatItSkips(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", entry{name: "daily", times: "3 0,1 * * *"})
+		a.skew.Store(int64(time.Hour))
+		c.until("2m")
+		c.wantStarts("daily 3m0s a")
+		a.cutOff.Store(true)
+		c.until("9m")
+		a.cutOff.Store(false)
+		c.until("10m")
+		c.wantStarts()
+		c.wantNotices("01:03:00 UTC was dropped")
+	})
+}
+
 func TestTimeOfDayRunsOnceWhenSummerTimeChanges(t *testing.T) {
 	for _, day := range []time.Time{
 		time.Date(2000, 3, 26, 0, 0, 0, 0, time.UTC), time.Date(2000, 10, 29, 0, 0, 0, 0, time.UTC),
