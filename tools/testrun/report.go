@@ -44,13 +44,14 @@ type report struct {
 	mu          sync.Mutex
 	done, total int // jobs
 	counts      map[action]int
-	omitted     map[string]int // the number of skipped tests for each reason
-	failures    []string       // the commands that repeat them
+	omitted     map[string]int           // the number of skipped tests for each reason
+	failures    []string                 // the commands that repeat them
+	took        map[string]time.Duration // by the folder of a package
 	results     strings.Builder
 }
 
 func newReport(out io.Writer) *report {
-	return &report{out: out, counts: make(map[action]int), omitted: make(map[string]int)}
+	return &report{out: out, counts: make(map[action]int), omitted: make(map[string]int), took: make(map[string]time.Duration)}
 }
 
 func (r *report) printf(format string, args ...any) { fmt.Fprintf(r.out, format, args...) }
@@ -99,6 +100,7 @@ func (r *report) add(o outcome) {
 			}
 		}
 	}
+	r.took[o.dir] += o.took
 	r.done++
 	r.printf("[%3d/%d] %s %5.1fs  %s%s\n", r.done, r.total, verdict, o.took.Seconds(), o.dir, o.remark())
 }
@@ -149,6 +151,7 @@ func (o outcome) repetition(tests []string) string {
 
 // conclude prints the totals, and returns an error if a job has failed.
 func (r *report) conclude() error {
+	r.printSlowest()
 	unexpected := r.printOmitted(*omitted)
 	r.printf("test: %d passed, %d failed, %d skipped\n", r.counts[passed], r.counts[failed], unexpected)
 	if len(r.failures) > 0 {

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 )
 
 // inProject makes a module with one test file in dir the working directory.
@@ -27,17 +29,27 @@ func TestTiersBecomeJobs(t *testing.T) {
 		func TestCore(t *testing.T)  { testtier.Core(t) }
 		func TestRace(t *testing.T)  { testtier.Race(t) }
 		func TestAlone(t *testing.T) { testtier.Alone(t) }`)
-	jobs, err := plan(parts)
-	var got []string
-	for _, j := range jobs {
-		got = append(got, string(j.part)+" "+strings.Join(j.flags(), " ")+map[bool]string{true: " alone"}[j.alone])
-	}
-	want := []string{
-		"quick -short",
-		"quick -run=^(TestCore)$",
+	expectJobs(t, []part{quick}, "quick -short", "quick -run=^(TestCore)$")
+	expectJobs(t, parts,
 		"long -run=^(TestAlone)$ alone",
 		"races -race -run=^(TestRace)$ -skip=^(TestAlone)$",
 		"long -run=. -skip=^(TestAlone|TestRace)$",
+	)
+}
+
+func TestNoRaceRunsOnce(t *testing.T) {
+	inProject(t, "p", `func TestSlow(t *testing.T) { testtier.NoRace(t) }`)
+	const raced = "races -race -run=. -skip=^(TestSlow)$"
+	expectJobs(t, parts, "quick -short -skip=^(TestSlow)$", "long -run=^(TestSlow)$", raced)
+	expectJobs(t, []part{quick, races}, "quick -short", raced)
+}
+
+func expectJobs(t *testing.T, chosen []part, want ...string) {
+	t.Helper()
+	jobs, err := plan(chosen)
+	var got []string
+	for _, j := range jobs {
+		got = append(got, string(j.part)+" "+strings.Join(j.flags(), " ")+map[bool]string{true: " alone"}[j.alone])
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v\nwant %q", got, err, want)
@@ -93,6 +105,18 @@ func TestReportSumsUpWhatIsLeftOutByDesign(t *testing.T) {
 				t.Errorf("%q must appear: %t; got:\n%s", text, want, &out)
 			}
 		}
+	}
+}
+
+func TestReportListsTheTenSlowestPackages(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out)
+	for i := range 24 {
+		r.add(outcome{job: job{testPackage: testPackage{dir: fmt.Sprint("p", i/2)}}, took: time.Duration(i) * time.Second})
+	}
+	err := r.conclude()
+	if got := out.String(); err != nil || !strings.Contains(got, "packages:\n   45.0s p11\n") || !strings.Contains(got, "9.0s p2\ntest:") {
+		t.Errorf("want p11 to p2 with the sums of their jobs, got %v:\n%s", err, got)
 	}
 }
 
