@@ -8,7 +8,15 @@ import (
 )
 
 // corrections lists the results that look worse than in a release, but are right.
-var corrections = map[string][]correction{"72b83594": sinceV06}
+var corrections = map[string][]correction{"72b83594": slices.Concat(sinceV06, sinceV07), "8bafa2b2": sinceV07}
+
+var sinceV07 = []correction{
+	{
+		scenarios: `(\w+\+share|share\+\w+)/failure`,
+		measures:  `failures noticed`,
+		reason:    "after a single failure, a partition is ok once it has run for a renew interval",
+	},
+}
 
 var sinceV06 = []correction{
 	{
