@@ -2,6 +2,7 @@ package jobs_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -142,4 +143,19 @@ func TestRunRemovesOnlyItsOwnJobBeforeAShutdown(t *testing.T) {
 			f.wantState("poll", jobs.Overdue)
 		})
 	}
+}
+
+func TestRunThatGivesUpStillNeedsAttention(t *testing.T) {
+	withEachStop(t, func(t *testing.T, f *fleet, stopCtx context.Context) {
+		p := f.start("a")
+		self := make(chan *simba.Schedule)
+		self <- must(p.Schedule("sync", simba.Rate(time.Minute), func(ctx context.Context, _ *simba.Term) error {
+			must(0, (<-self).Stop(ctx))
+			return errors.New("the credentials were revoked")
+		}))
+		time.Sleep(time.Second)
+		must(0, p.Close(stopCtx))
+		time.Sleep(5 * time.Minute)
+		f.wantState("sync", jobs.Overdue)
+	})
 }
