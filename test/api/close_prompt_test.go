@@ -240,3 +240,20 @@ func TestLockOfADifferentTaskDoesNotExtendAHandover(t *testing.T) {
 		must(0, c.Close(t.Context()))
 	})
 }
+
+func TestUnwatchedLockDoesNotExtendAHandover(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := env.openDirectly()
+		must(c.Lock(context.Background(), "worker-id"))
+		must(c.Run("job", func(_ context.Context, term *simba.Term) error {
+			<-term.Done()
+			return nil
+		}))
+		time.Sleep(interval - time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), lease-time.Second)
+		defer cancel()
+		if err := c.Close(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}
