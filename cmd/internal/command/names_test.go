@@ -168,3 +168,19 @@ func startFailover(e *localEnv, c *simba.Client) {
 	crontab := must(failover.Start(e.t.Context(), config, []failover.Line{line}))
 	e.t.Cleanup(func() { crontab.Stop(context.Background()) })
 }
+
+func TestEndOfALockDoesNotShowACrontabAsVacant(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		startFailover(e, e.client("a"))
+		time.Sleep(time.Minute)
+		command := e.start("watch x --json")
+		time.Sleep(time.Second)
+		lock := must(e.client("web").Lock(e.t.Context(), "x"))
+		time.Sleep(10 * time.Second)
+		must(0, lock.Release(e.t.Context()))
+		<-command.stopAfter(10 * time.Second).code
+		if got := e.output(); strings.Contains(got, `"held":false`) || strings.Count(got, `"holder":"a"`) != 2 {
+			e.t.Errorf("want the crontab before and after the lock, got:\n%s", got)
+		}
+	})
+}

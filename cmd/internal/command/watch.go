@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -107,6 +108,7 @@ func (a *app) watchLeases(ctx context.Context, c *connection, name string, asJSO
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var observers sync.WaitGroup
+	var first atomic.Pointer[simba.Holder] // the current holder of the first lease
 	var histories []*listing.History
 	for i, w := range leases {
 		history := listing.NewHistory(os.Stdout, w.format)
@@ -117,9 +119,14 @@ func (a *app) watchLeases(ctx context.Context, c *connection, name string, asJSO
 		write := func(at time.Time, h simba.Holder) error {
 			defer answered()
 			h.Name = name
+			if i == 0 {
+				first.Store(&h)
+			}
 			switch shown = shown || h.Held; {
 			case !shown:
 				return nil
+			case asJSON && !h.Held && first.Load() != nil: // the name stands for the first lease again
+				return leases[0].format.WriteEvent(os.Stdout, at, *first.Load())
 			case asJSON:
 				return w.format.WriteEvent(os.Stdout, at, h)
 			}
