@@ -35,6 +35,8 @@ type Summary struct {
 
 	Members Members `json:"members,omitempty"` // of a group without a schedule
 
+	// Previous is when a task failed before Failure, or 0.
+	Previous int64 `json:"previous,omitempty"`
 	// Restarted is since when a failed task runs again under Token, while it is on probation.
 	Restarted int64 `json:"restarted,omitempty"`
 	// Runs says that the task was running at its last result. It is not stored.
@@ -82,6 +84,10 @@ func (s Summary) with(next Summary) Summary {
 		s.Expires = max(s.Expires, next.Expires)
 	}
 	s.Name, s.Success, s.Token = next.Name, max(s.Success, next.Success), max(s.Token, next.Token)
+	s.Previous = max(s.Previous, next.Previous)
+	if next.Token != 0 && next.Failure > s.Failure {
+		s.Previous = max(s.Previous, s.Failure)
+	}
 	if next.Failure >= s.Failure {
 		s.Failure, s.Error = next.Failure, next.Error
 		s.FailedBy, s.FailedKey = ShortLabel(next.FailedBy), Shorten(next.FailedKey, maxFailedKey)

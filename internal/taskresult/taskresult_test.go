@@ -67,3 +67,31 @@ func TestProbation(t *testing.T) {
 		}
 	}
 }
+
+// Each replica sees a failure only every 44 minutes.
+func TestTaskThatFailsOnEachReplicaInTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := simbatest.New(t)
+		operator := cluster.Start("operator")
+		for _, name := range []string{"a", "b", "c", "d"} {
+			_, err := cluster.Start(name).Run("outbox", func(ctx context.Context, _ *simba.Term) error {
+				select {
+				case <-ctx.Done():
+					return nil
+				case <-time.After(11 * time.Minute):
+					return errors.New("out of memory")
+				}
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(48 * time.Minute)
+		for range 3 {
+			if found, err := jobs.Lookup(t.Context(), operator.Client, "outbox"); err != nil || !found[0].NeedsAttention() {
+				t.Errorf("four minutes after a failure: %+v, %v", found, err)
+			}
+			time.Sleep(11 * time.Minute)
+		}
+	})
+}
