@@ -24,8 +24,8 @@ func drawWeek(t *rapid.T) week {
 		Limit:    oneOf(t, "limit", 0, 0, 1, 2),
 	}
 	// Above a limit of 6, one turn takes several permits. Above 16, one read does not cover them all.
-	if w.Limit == 2 && w.Seed%2 == 1 {
-		w.Limit = []int{7, 17}[w.Seed/2%2]
+	if w.Limit == 2 && w.Seed%3 > 0 {
+		w.Limit = []int{7, 17}[w.Seed%3-1]
 		w.Exports = w.Limit - 1
 	}
 	if rapid.Bool().Draw(t, "unusual timing") {
