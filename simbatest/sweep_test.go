@@ -113,7 +113,7 @@ func TestSweepSaysWhatItHasCovered(t *testing.T) {
 	for want, setup := range map[string]func(*rapid.T) Spec{
 		"3 effects in that time.\nIn 6 runs, tried each single fault at 3 of them.":                 batch{rows: 3, fault: Crash}.setup,
 		"In 8 runs, tried each single fault at 4 of them.\nTo try the rest, use -rapid.checks=120 ": batch{rows: 120, fault: Crash}.setup,
-		"for 1m15s of virtual time. To reach later work, raise Spec.Period.\nIt had 1 effect in":    batch{rows: 2, pace: time.Hour, fault: Crash}.setup,
+		"for 1m15s of virtual time. To reach later work, raise Spec.Period.\nIt had 1 effect in":    batch{rows: 2, pace: 4 * time.Minute, fault: Crash}.setup,
 		"Its effects did not end": batch{poller: true, fault: Crash}.setup,
 		"the values that the test draws": func(rt *rapid.T) Spec {
 			return batch{rows: rapid.IntRange(1, 3).Draw(rt, "rows"), fault: Crash}.spec()
