@@ -161,11 +161,11 @@ func sameRecord(a, b cas.Entry) bool {
 	if a.Version == "" || a.Version != b.Version {
 		return a.Version == b.Version
 	}
-	return sameValue(a, b)
+	return sameValue(a.Value, b.Value)
 }
 
 // sameValue allows a store to format JSON differently.
-func sameValue(a, b cas.Entry) bool {
+func sameValue(a, b []byte) bool {
 	var x, y map[string]string
-	return json.Unmarshal(a.Value, &x) == nil && json.Unmarshal(b.Value, &y) == nil && maps.Equal(x, y)
+	return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && maps.Equal(x, y)
 }

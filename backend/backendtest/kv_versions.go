@@ -76,7 +76,7 @@ func (s *kvSuite) overtakePut(ctx context.Context, old cas.Entry) cas.Entry {
 			return nil
 		}
 		for ; seen == "" && !returned.Load(); runtime.Gosched() {
-			if got, err := s.peer.Get(peerCtx, old.Key); err == nil && sameValue(got, first) {
+			if got, err := s.peer.Get(peerCtx, old.Key); err == nil && sameValue(got.Value, first.Value) {
 				seen = got.Version
 				second.Version, secondErr = s.peer.Put(peerCtx, old.Key, second.Value, seen)
 			}

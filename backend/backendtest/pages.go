@@ -66,7 +66,9 @@ func (s *kvSuite) createMany() []cas.Entry {
 			e := &records[i]
 			e.Key = fmt.Sprint("note/", i)
 			e.Value = fmt.Appendf(nil, `{"test":"%d%s"}`, i, strings.Repeat("x", backend.MaxNote))
-			version, err := s.kv.Put(s.ctx(), e.Key, e.Value, "")
+			ctx, cancel := s.callContext()
+			version, err := s.kv.Put(ctx, e.Key, e.Value, "")
+			cancel()
 			if err != nil {
 				return nil // a busy store may refuse a write
 			}
