@@ -54,6 +54,9 @@ func (g *group) interruptedWithUs() bool {
 // process group. Call it after the command has exited.
 func (g *group) interruptedAlone() bool { return g.interrupted && g.exit().Code != 0 }
 
+// sawInterrupt is like interruptedAlone, whatever the exit code.
+func (g *group) sawInterrupt() bool { return g.interrupted }
+
 // missedInterrupt says that a command had the terminal when ^C ended it.
 var missedInterrupt atomic.Bool
 

@@ -3,7 +3,9 @@ package command
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
+	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +21,14 @@ type stopSignal syscall.Signal
 func (s *stopSignal) add(cmd *cobra.Command) {
 	cmd.Flags().Var(s, "stop-signal",
 		"stop CMD alone with this signal, such as TERM or QUIT, and its other processes when it has exited")
+}
+
+// warnIfIgnored warns of a signal that CMD inherits as ignored, as after & in a script, or nohup.
+func (s *stopSignal) warnIfIgnored(log *slog.Logger) {
+	if *s != 0 && signal.Ignored(syscall.Signal(*s)) {
+		log.Warn("simba: CMD may ignore --stop-signal, because simba was started with that signal ignored; "+
+			"start simba with env --default-signal", "signal", s.String())
+	}
 }
 
 // Set implements [pflag.Value]. Like kill(1), it accepts QUIT, SIGQUIT, quit and 3.

@@ -115,6 +115,27 @@ func TestStopSignalIsNotTakenForATypedInterrupt(t *testing.T) {
 	p.expectExit(130)
 }
 
+func TestWorkersEndAfterAnInterruptWithStopSignal(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeScripts(map[string]string{"await": shellHelpers["await"], "server": `trap 'exit 0' INT
+setsid sh -c 'trap "echo stopped >>log; exit" TERM; echo ready >>log; ./await never' &
+./await never`})
+	p := w.startInScript(binary + " run x --stop-signal TERM -- ./server")
+	w.waitForContent("log", "ready")
+	must(io.WriteString(p.in, "\x03"))
+	p.wait()
+	expectEqual(t, "the log", w.contentOf("log"), "ready\nstopped\n")
+}
+
+func TestAnIgnoredStopSignalIsReported(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	p := w.startCommand(exec.Command("sh", "-c", `trap "" INT; exec "$0" lock x --stop-signal INT -- true 2>&1`, binary))
+	p.awaitText("may ignore --stop-signal")
+	p.expectExit(0)
+}
+
 func TestValuesOfStopSignal(t *testing.T) {
 	for text, want := range map[string]string{
 		"QUIT": "QUIT", "SIGWINCH": "WINCH", "term": "TERM", "2": "INT",
