@@ -61,7 +61,12 @@ func (b budget) require(targets []target) {
 	if finite < len(targets) {
 		limit = maxFiniteBesideEndless
 	}
+	left := 2*limit - finite // beyond the limit, the number falls gradually
 	for i, t := range targets {
-		targets[i].required = i < b.first || b.finite && !t.endless && finite <= limit
+		targets[i].required = i < b.first
+		if b.finite && !t.endless && left > 0 {
+			targets[i].required = true
+			left--
+		}
 	}
 }

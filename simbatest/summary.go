@@ -19,7 +19,7 @@ func (s *sweep) summary() string {
 	case len(s.targets) == 0:
 		add("It had no effect in that time.")
 	case s.endless:
-		add("Its effects did not end, so only the first %s could get a single fault.", plural(len(s.targets), "effect"))
+		add("Its effects did not end in that time, so only the first %s could get a single fault.", plural(len(s.targets), "effect"))
 	default:
 		add("It had %s in that time.", plural(len(s.targets), "effect"))
 	}

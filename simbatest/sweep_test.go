@@ -228,3 +228,19 @@ func TestSweepContinuesAfterTheRandomCases(t *testing.T) {
 		t.Errorf("got %q, want damage that repeats", got)
 	}
 }
+
+func TestCoverageOfLongerWorkFallsGradually(t *testing.T) {
+	for effects, want := range map[int]int{100: 100, 101: 99, 150: 50, 300: 0} {
+		targets := make([]target, effects)
+		newBudget(defaultCases, false).require(targets)
+		got := 0
+		for _, target := range targets {
+			if target.required {
+				got++
+			}
+		}
+		if got != want {
+			t.Errorf("of %d effects, %d get each fault; want %d", effects, got, want)
+		}
+	}
+}
