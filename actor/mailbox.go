@@ -10,6 +10,9 @@ import (
 // mailbox is an unbounded queue with one consumer. The consumer takes the whole queue at once, so
 // that a burst costs one lock. While the queue is empty, it waits on a channel, so that an idle
 // actor costs a parked goroutine and nothing more.
+//
+// A bounded channel would block senders or drop messages. Timers and stops are ordinary messages,
+// because a second select case would double the cost of a receive.
 type mailbox struct {
 	mu      sync.Mutex
 	queue   []letter

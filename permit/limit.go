@@ -23,6 +23,9 @@ const (
 // Invariant: it calls the store only while the turn is Checking. Only the holder of the queue
 // changes the note, so inForce is exact from then until the turn ends. A reader that has not read
 // the note knows a lower bound.
+//
+// The readers' limit begins at 16, because Kubernetes, NATS and S3 need a request for each slot
+// that a writer reads.
 type limit struct {
 	*env
 	inForce int    // 0 if the note is not valid

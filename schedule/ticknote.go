@@ -9,6 +9,15 @@ import (
 	"github.com/simba-go/simba/internal/notecall"
 )
 
+// Without retries, no tick begins twice. Suppose that the store has confirmed the tick t. Later
+// notes of that leader have greater versions and ticks from t on, because a revert restores the
+// last confirmed tick. A later leader reads while it owns the lease, when the store refuses all
+// earlier tokens. It therefore reads t or a later tick, and runs only ticks after that. This
+// assumes that the store keeps its data, and that clocks stay within aheadLimit.
+//
+// The tick cannot serve as the version, because a handover reverts a tick whose run has not begun.
+// The first leader writes a note immediately, so that the first tick survives its death.
+
 // tickNote reads and writes the note of a durable schedule's own name. That note is the last tick
 // that needs no run any more. It is written before the run begins, so that no later leader runs the
 // tick again.

@@ -7,6 +7,10 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
+// Candidates that are due together share calls (R26), and one retry timer. At most four attempts
+// and one release are pending. With a [backend.Exchanger] (R70), the session keeps one call in
+// flight, and yields the processor so that the callers it has just answered join the next.
+
 // batching is the state for stores that release and acquire leases in one round trip.
 type batching struct {
 	exchanges bool // the store is of this kind; see [backend.OpenAnswer]

@@ -8,6 +8,9 @@ import (
 // tracking lets a large session do without the list of its leases at a store whose renewals are
 // Tracked (R24). Such a store sends the list by itself if the session may have lost a lease. The
 // session checks only the number of its leases, within the bounds that calls in flight leave.
+//
+// A Tracked revision ignores the session's own changes. A digest of the leases would rarely match
+// while calls are in flight.
 type tracking struct {
 	active    bool   // the last renewal was Tracked
 	recheckAt uint64 // the renewal that looks for wins of failed attempts that the store carried out late

@@ -19,6 +19,9 @@ import (
 // seen invalid stays invalid (R10).
 //
 // This file dispatches messages and events to the checks. Those are in the files monitor_*.go and contract_*.go.
+//
+// It records the answers of the reference store instead of asking it, which would hide a forgotten
+// check of expiry.
 type Monitor struct {
 	// Occurred counts the situations that have occurred.
 	Occurred Counts

@@ -15,6 +15,9 @@ import (
 // scheduler gives the messages, timers and effects of all processes one repeatable order. It runs
 // one event, waits until all goroutines are blocked, and sorts what they have submitted meanwhile.
 // Other goroutines call only now, leaseTime and submit.
+//
+// Each task starts, and continues after a call, at its own nanosecond, so equal timers of two tasks
+// never race.
 type scheduler struct {
 	start  time.Time
 	queue  eventQueue

@@ -29,6 +29,10 @@ var ErrInline = errors.New("simba: blocking call from a callback that runs inlin
 // The value stays in the context after the callback has returned, because OnRevoked may wait for a
 // goroutine that uses the context of OnElected. The tracker does not recognize a goroutine that was started
 // without the context, even if the callback waits for it.
+//
+// The id comes from the stack trace because pprof labels cannot be read back. A test fails if Go
+// changes that format. The executor is called on a separate goroutine, because a callback may end
+// its goroutine.
 type CallerTracker struct {
 	number uint64       // for Call
 	calls  atomic.Int64 // of Call that run

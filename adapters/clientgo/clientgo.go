@@ -117,6 +117,10 @@ func (l *Lock) Create(ctx context.Context, record resourcelock.LeaderElectionRec
 
 // Update acquires or renews the lease, or releases it if the record has no holder. It fails unless the term is valid for the
 // LeaseDuration of the record. A renewal does not call the store, because the client renews its session by itself.
+//
+// After a lost term, it fails until the elector reports "stopped leading", because a timer would
+// not survive a freeze of the process. An elector that stops without releasing loses the lease
+// after LeaseDuration.
 func (l *Lock) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
 	lead := l.lead.Load()
 	switch {

@@ -19,7 +19,7 @@ import (
 	"github.com/simba-go/simba/backend/cas"
 )
 
-// cluster has the processes of a script and their KV. It checks each write against ADR 30.
+// cluster has the processes of a script and their KV. It checks each write against store.go.
 type cluster struct {
 	t          *testing.T
 	ctx        context.Context

@@ -12,6 +12,21 @@ import (
 	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
+// A note is written into its lease's record. After an unknown outcome, the owner rewrites the
+// record before it confirms any note. A note with a lifetime moves to note/NAME before that record
+// is deleted, and after its expiry was entered under due.
+//
+// No note goes back, if reads are current:
+//
+//   - A note in lease/NAME counts before a moved one, even if v0.2 or v0.3 wrote it. Readers look
+//     there first, so they miss no move.
+//   - A late write fails, because each change of owner changes the record.
+//   - A late move revives nothing; see moveNote. A newer note leaves lease/ only after note/NAME
+//     was replaced or deleted, so the late move either fails or is hidden by the newer note.
+//
+// A sweep checks that a name is free, and then deletes its expired note. A session that acquires
+// the name in between can see the version drop to 0.
+
 // readMoved reads the moved note of a name. The version is empty if there is no such record.
 func (s *Store) readMoved(ctx context.Context, name string) (moved movedRecord, version string, err error) {
 	e, err := s.kv.Get(ctx, notePrefix+name)

@@ -13,6 +13,52 @@ import (
 	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
+// The algorithm (ADR 30):
+//
+//  1. An observer measures expiry on its own clock, from when it received the last renewal. A
+//     short-lived process cannot. So until an observer has seen a session renew, it also accepts
+//     the record's age by the server's clock, less 5 s, if the clients' wall clocks agree with
+//     that. It adds its own time to a record that has none. An observer that only reads also
+//     accepts the age if it has seen no renewal for over a lease duration.
+//  2. It ends an expired session first, by deleting the version that it read.
+//  3. Only a write proves that a session has ended. If a read finds no record, the observer creates
+//     an expired one and deletes it.
+//  4. A lease is taken by a conditional write. The driver then checks its own session, unless it
+//     sent an answered renewal within half a lease duration.
+//  5. Only a write proves ownership. After a lost answer or a handover, the owner rewrites the
+//     record.
+//  6. Deleting free names first raises a floor to their greatest token. The creator of a record
+//     reads the floor afterwards, and corrects its token.
+//  7. An empty store withholds leases. Earlier sessions get none, and new ones reuse no version,
+//     because versions may repeat.
+//  8. Taking a lease away also changes the owner's session record, so its next renewal reads all
+//     its leases.
+//  9. A session lists a name in its index before it writes the name's record. Sweeps and Inspect
+//     read the indexes. A process that has lost a session sweeps that index itself, when the store
+//     answers again.
+//
+// No lease has two owners. Assume that writes are atomic and see the latest version, that reads may
+// be stale, and that clock rates differ by at most the drift d:
+//
+//   - An ended session stays ended. A renewal needs an earlier version of its record, and none
+//     returns, because each has a new count.
+//   - No session ends while its client relies on it. The client sent its last answered renewal at
+//     s, and relies on it for less than 1 - d lease durations (R7, R8). A deletion succeeds only
+//     for that version or a later one, which the server stamped and the observer received after s.
+//     A whole lease duration has passed since then on the observer's clock, or on both the server's
+//     clock and the clients' wall clocks. The time at which the observer asked could be before s.
+//   - A lease is taken only from a session that has ended or released it (2, 3, 4). A term ends
+//     before its release (R23).
+//   - A late call takes effect only on an unchanged record. At worst the session gains a lease,
+//     which a renewal lists and the client releases (R25). A late release cannot free a lease that
+//     was claimed again (5).
+//   - Tokens increase because of 6. If the read of the floor is stale, they still do while wall
+//     clocks are about right: no token is below the time in microseconds.
+//
+// TestInterleavings checks exclusion, tokens and progress with three clients under random delays,
+// lost answers, stale reads and drift, and must find eleven planted bugs. Expiry by the server's
+// clock, and notes, have separate tests.
+
 // ErrClosed is the error of calls to a closed [Store].
 var ErrClosed = backend.NewError(backend.ErrClosed, "simba: cas: the store is closed")
 

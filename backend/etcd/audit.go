@@ -15,6 +15,8 @@ const minBump = 1000
 
 // audit returns ErrRestored if a restore has brought back entries that the session has deleted.
 // They would hold their names for as long as the session is renewed. header is that of a renewal.
+//
+// The other signs of a restore are a lower revision, and an offset that was created again.
 func (sess *session) audit(ctx context.Context, header *pb.ResponseHeader) error {
 	suspect, err := sess.suspectsRestore(ctx, header)
 	if err == nil && suspect {

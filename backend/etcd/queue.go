@@ -127,6 +127,8 @@ func (a *attempt) visit(names []string) (again []string, err error) {
 
 // withdraw deletes entries that the client has not won. Unlike a release, it uses a transaction that settle can stop: if the request is
 // delayed, a later attempt may win a name with the same entry.
+//
+// A release needs no such transaction, because a released token is never used again.
 func (a *attempt) withdraw(names []string) error {
 	for deletes := a.deleteOps(names); len(deletes) > 0; {
 		results, revision, err := a.store.transact(a.ctx, a.session, func(clockData) []step { return []step{{then: deletes}} })

@@ -19,7 +19,10 @@ import (
 // while the cluster keeps its data.
 //
 // The offset is a key. It only grows. When tokens reach the wall clock, in microseconds since 1970, the next transaction moves them ahead of it. So
-// tokens also increase (R19) if the cluster has lost its data, or has data that are older than headStart. ADR 32 has the proof.
+// tokens also increase (R19) if the cluster has lost its data, or has data that are older than headStart.
+//
+// That holds because revisions grow more slowly than microseconds. Each change of the offset costs
+// every client two requests, so headStart is not shorter.
 const headStart = time.Minute
 
 // maxOffset limits the offset, so that tokens stay below 2^53 for a trillion revisions.

@@ -83,6 +83,9 @@ func splitAddresses(ctx context.Context, host *pgx.ConnConfig) []*pgx.ConnConfig
 // firstHost returns the first host that accepts a connection and is writable. It tries the hosts in
 // order, and begins with the next one when one has failed, or has not answered within nextHostDelay;
 // attempts that have begun continue. It does the same with the addresses of a host.
+//
+// A timeout for each host would be too short for a slow server. The price is that opening a
+// connection takes two.
 func firstHost(ctx context.Context, hosts []*pgx.ConnConfig) (*pgx.ConnConfig, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -8,6 +8,13 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
+// Each acquisition checks for lost data with INFO. A check for each connection would miss a server
+// that was a replica in between.
+//
+// Where scripts cannot call INFO, the store calls it around each script on the same connection. If
+// a proxy changes the server in between, the answer is discarded, but that one script may have
+// passed a lease to a waiting session.
+
 // identitySource says how scripts learn the role and the master_replid of their server.
 type identitySource int
 

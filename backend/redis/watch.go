@@ -35,6 +35,8 @@ const expiryDelay = 10 * time.Millisecond
 //   - when the name joins the set, and the server has confirmed the subscriptions,
 //   - after each reconnection,
 //   - and when the session of the owner should have expired.
+//
+// It avoids the Go channels of go-redis, which drop messages and hide refused subscriptions.
 type watch struct {
 	store   *Store
 	set     *backend.NameSet

@@ -37,6 +37,8 @@ const otherETag = `"00000000000000000000000000000000"`
 
 // check returns an error if the server ignores the conditions of writes, as some servers do: two clients could then own the same lease. It
 // tries them on an object that no other client uses, and finds out whether the server also has conditions for deletions.
+//
+// Other servers check conditions in a separate step, or let If-Match create an object.
 func (b *bucket) check(ctx context.Context) error {
 	key := "check/" + rand.Text()
 	defer b.remove(ctx, key, nil)

@@ -6,7 +6,7 @@ import (
 	"github.com/simba-go/simba/actor"
 )
 
-// How long a session lives with the negotiated timeout T. ADR 20 has the proof.
+// How long a session lives with the negotiated timeout T, in ZooKeeper 3.8 (ADR 20).
 //
 // The leader lets a session expire T after the last contact of the client that it knows of. If the client is connected to a
 // follower, the follower reports the contacts in its answers to the leader's pings. The leader sends two pings in each tick, and T is
@@ -34,6 +34,16 @@ type answeredRequest struct{ sent, answered actor.Instant }
 
 // grant returns how long the session lives at least, counted from the time at which the last write was sent. Renewals in regular
 // intervals get maxGrant. After a gap, for example because the process was stopped, the result is less, and can be zero or below.
+//
+// Let the write be sent at s. Take the latest request on the same connection that was sent at r and
+// answered at least T/4 before s, or else the handshake. One connection means one server and one
+// leader, and a new leader grants the full T again. Within T/4 the leader pinged that server, whose
+// answer reported the session ahead of the write. So the session lives until at least r + T, and
+// the grant is T - (s - r).
+//
+// The usual fixed bound, T - T/3 - T/4, fails for a client that was frozen and sent no pings. The
+// rule alone would allow 0.6 T; what exceeds maxGrant is a reserve for late pings. A client cannot
+// detect a frozen leader, and observer masters add a second hop.
 func (b *expiryBound) grant(conn *conn, write answeredRequest) time.Duration {
 	if b.conn != conn {
 		b.conn, b.answered = conn, append(b.answered[:0], answeredRequest{sent: conn.sent, answered: conn.sent})

@@ -37,6 +37,9 @@ var ErrContent = errors.New("the file does not contain a token")
 // Only the user who created these files can read and write them, so all writers must run as the same
 // user. They must also use the same path: the guard treats a link as another file, and WriteFile
 // replaces the link.
+//
+// The kernel frees the lock after a crash. The first write with a new token needs two more syncs
+// than a write without a guard, and later ones none.
 type Guard struct{ path string }
 
 // New returns the guard of the file with the path.

@@ -11,6 +11,11 @@ import (
 // spareRecord protects finished work while its bucket is out of reach, for example because a process
 // has died with the bucket's lease. It is an empty [Completion] without a lifetime in the key's own
 // note, so it needs no further lease. It is deleted only when the bucket lists the key.
+//
+// A call writes it when a different process has had the bucket for half a second and 32 round
+// trips. Doing that for each key would triple the writes. With the spare record, the call returns
+// nil when the client closes or its Patience is over. In these cases and after a crash, the record
+// stays until an operator forgets the key.
 type spareRecord struct {
 	note      actor.Ref // the actor of the key's note; nil if the call has needed no spare record
 	confirmed bool

@@ -24,6 +24,8 @@ const (
 // sweeper is the part of the batcher that removes notes that are gone.
 //
 // Invariant: exactly one timer runs, for the next sweep or for the timeout of the one under way.
+//
+// It sweeps at the client's first kept key, after every 1,000, and at the intervals above.
 type sweeper struct {
 	BatcherConfig
 	timer     actor.Timer

@@ -5,6 +5,9 @@
 // the lock when the last thread of the process has ended. The file also describes itself: the boot of
 // the kernel, the file system and the inode. The system does not give these to a second file while the
 // first is open, so an unlocked file that fits its description has no living owner. A copy does not fit.
+//
+// Only local file systems and files of the same user count. Clients poll, because a blocking flock
+// cannot be cancelled.
 package liveness
 
 import (

@@ -5,6 +5,9 @@
 // Only the process whose term belongs to that session steps down. Session ids are never reused, so no other process can be
 // mistaken for the leader: a process that has ended does not answer, and one that has opened a new session since then does not
 // match. ADR 17 has the reasons.
+//
+// A process that has just started may not listen yet. The next process removes dead sockets that
+// are older than a minute.
 package control
 
 import (

@@ -14,6 +14,9 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
+// Each process holds a presence lease. The active one reports the runs of a process that has lacked
+// it for three rounds. A late result corrects that.
+
 // watchRound is the timer of watch. It comes a renew interval after the end of the last round.
 type watchRound struct{}
 

@@ -8,6 +8,10 @@ import (
 
 // A Will tells the guard of CMD which session to close if simba dies (ADR 57). It travels through the
 // guard's socket, because the URL may hold a password.
+//
+// The guard closes the session only if three facts hold: it has a new parent, it is a subreaper
+// without children, and a count that all guards of that simba share is zero. A killed guard or a
+// surviving process keeps the count above zero.
 type Will struct {
 	URL          []byte // a path need not be UTF-8
 	PasswordFile []byte // its password replaces that in URL; may be empty
