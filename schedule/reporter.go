@@ -16,6 +16,10 @@ import (
 //
 // Invariant: no run waits for it. It begins at most one write per Timeout, and one more at a
 // handover. One write is under way at a time.
+//
+// A repeated result is written within 45 s, or a renew interval if that is longer. On a
+// [backend.CostlyStore], it waits three renew intervals for each frequent schedule that the process
+// leads, up to ten minutes.
 type reporter struct {
 	*env
 	active   bool      // the store allows reports, and the term has not ended

@@ -36,6 +36,9 @@ func (sess *session) audit(ctx context.Context, header *pb.ResponseHeader) error
 // suspectsRestore reports whether the cluster may have been restored since the last renewal,
 // although its revision has not gone back. A restore resets the raft term. One that bumps the
 // revision also marks all earlier ones as compacted, while routine compaction spares recent ones.
+//
+// It costs a renewal a second read if the cluster has made 1,000 revisions since the last one. A
+// smaller bump may go unnoticed.
 func (sess *session) suspectsRestore(ctx context.Context, header *pb.ResponseHeader) (bool, error) {
 	if header.RaftTerm < sess.term.Load() {
 		return true, nil

@@ -18,6 +18,9 @@ import (
 // that is never renewed, and a key that records how far the lease had run down. A new leader starts
 // the lease again, and the stopwatch then continues from its last record. So it can fall behind,
 // but never runs faster than the leader's monotonic clock (ADR 32).
+//
+// An election or a restart delays it by the time since a client last used a lifetime, and up to a
+// minute more.
 const (
 	// stopwatchLease is the etcd lease of all namespaces: "simba" in ASCII. It has no keys.
 	stopwatchLease = 0x73696d6261

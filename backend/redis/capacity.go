@@ -79,6 +79,8 @@ func (c capacity) nearLimit(bytes int64) bool {
 
 // evictable estimates the memory that the server can free by itself. The server reports only how
 // many keys have an expiry, so all keys except the notes are assumed to have the same size.
+//
+// That misses one very large key without an expiry beside many cache keys.
 func (c capacity) evictable() int64 {
 	if !c.evicts() {
 		return 0

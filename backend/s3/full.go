@@ -67,6 +67,8 @@ func (r quickWhenFull) RetryDelay(attempt int, err error) (time.Duration, error)
 
 // deleteUnchecked is Delete on a bucket that is too full for check. It never deletes without a
 // condition, which could remove a job record that was written since the caller has read it.
+//
+// So it deletes only if the server answers 412 to a conditional deletion of a missing object.
 func (b *bucket) deleteUnchecked(ctx context.Context, key, version string) error {
 	remove := func(key, etag string) error { // b.remove reads a field that check may be writing
 		_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: b.object(key), IfMatch: &etag})

@@ -26,6 +26,8 @@ type listTimeout struct{}
 //
 // Invariant: it works on one page at a time, which it lists, then checks, and then deletes from.
 // It stops at the first failed call, because the next cleanup repeats the work.
+//
+// A name also stays if it has keys without Keep, a checkpoint, or the record of a period.
 type cleanup struct {
 	SummarizerConfig
 	callID  uint64
