@@ -7,6 +7,11 @@ import (
 	"time"
 )
 
+// These workloads read the server's CPU time and memory from Linux's /proc. "clients/core" is the
+// number of clients that would fill a core, and "KB/client" the growth of the server's memory. "%
+// late" counts renewals more than half a lease duration apart. 10,000 clients need two free cores,
+// and are skipped on ZooKeeper, whose client reserves 3 MB per session.
+
 // processes is how many sets of connections the clients of the measurement clients share. A server cannot carry a set for each of 10,000
 // clients on a small machine.
 const processes = 100

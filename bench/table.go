@@ -14,6 +14,11 @@ const tableName = "table with an expiry"
 
 // lockTable is the lock that users write themselves on a SQL store: a row with an owner and an
 // expiry, for which waiters poll. It has no fencing tokens, and does not serve waiters in order.
+//
+// An upsert takes a name that is free or has expired, and a DELETE frees it. Waiters poll with a
+// SELECT, at intervals that vary by half. The statements are prepared, and the clients have one
+// open connection for each goroutine, up to 32 in all. On PostgreSQL and SQLite, unlocking does not
+// wait for the disk, as with Simba.
 type lockTable struct {
 	create string
 	// lock changes a row if the name was free or had expired. Its parameters are the name, the owner

@@ -13,6 +13,27 @@ import (
 	"github.com/simba-go/simba/chaos/deployment"
 )
 
+// The scenarios of the matrix are:
+//
+//   - a killed, moved or silent primary, other silent nodes, and killed calls,
+//   - calls that time out without replicas and are repeated, before the primary dies,
+//   - short-lived clients, and a restart that only they see,
+//   - a restored backup, a restored text dump, and the vendor's default settings for durability and
+//     replication,
+//   - a store that expired keys have filled, which must serve a new client within two lease
+//     durations. On etcd and S3, a refused client must remove the keys, and an operator then lifts
+//     the limit. PostgreSQL and SQLite have no limit that a test can set,
+//   - a slow link with three times the load that it carries: at least 80% of the best rate is
+//     recorded, and calls are normal two lease durations afterwards. The link carries about 40 keys
+//     a second, or 16 for a store that takes many requests for a key,
+//   - the vendor's backup beside running clients,
+//   - a single address, the user's own client, restricted and read-only users, refused credentials,
+//     and many names.
+//
+// The target for a leader is one lease duration of 4 s after the store serves again, plus the time
+// for which it withholds leases. A scenario fails if the leader is late by more than a further
+// lease duration.
+
 type needs = []deployment.Ability
 
 // All scenarios use TLS and the privileges that the store's manual lists.

@@ -16,6 +16,10 @@ import (
 	"github.com/simba-go/simba"
 )
 
+// A worker uses only the public API. It contends for two elections, and locks three names alone and
+// in pairs. One lock in five gives up while it waits. It also advances a checkpoint, and asks for
+// new and earlier keys of Once, plain and kept.
+
 const (
 	// workerCommand is the first argument of a worker. The others are the name and the URL of the store, the path of the journal and
 	// the lease duration.

@@ -4,6 +4,12 @@ import (
 	"github.com/simba-go/simba/actor"
 )
 
+// Tasks of valid terms never overlap (ADR 7). Take a task T, and a task U of a later term. In the
+// same process, T has returned before the next attempt. Otherwise the store grants U's lease after
+// the release, which follows T's return or the end of its handover time, or after the expiry, which
+// follows the local deadline. In each case T has returned, or its term is invalid. A late release
+// cannot affect U (R23), and an unwanted win is released (R29).
+
 // Status is the state of an election.
 type Status uint8
 

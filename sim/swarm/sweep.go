@@ -14,6 +14,15 @@ import (
 	"github.com/simba-go/simba/sim"
 )
 
+// Most seeds have three clients with elections, locks and schedules. Others have up to 30 clients
+// with many locks, or groups, jobs, sets with differing lists, semaphores and read-write locks. In
+// seven of eight seeds, elections have all the parts that they have in a program, including the
+// gate for operators; the others are those of Lead.
+//
+// Each class of faults occurs in half of the seeds, because some faults hide others. In the end the
+// faults stop, and everything must recover: sessions open, each name gets a leader, all calls
+// return, and one dropped renewal costs no term.
+
 // Sweep runs random simulations with many seeds, several at once, until one of them
 // violates an invariant.
 type Sweep struct {
@@ -22,6 +31,9 @@ type Sweep struct {
 	// Workers is the number of simulations at once; zero means one per processor.
 	Workers int
 	// Twice runs each simulation twice and compares the hashes.
+	//
+	// They cover the order and types of all messages, and the contents of those between sessions,
+	// elections, locks and the store.
 	Twice bool
 	// Config is the configuration of all simulations; nil means the zero value.
 	Config *Config

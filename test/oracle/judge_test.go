@@ -16,9 +16,15 @@ type results map[string]map[string]float64
 // A rule says which changes of a value are worse.
 type rule struct {
 	increase, decrease bool
-	fraction, amount   float64 // tolerated together; docs/internals/oracle.md derives them
+	fraction, amount   float64 // tolerated together
 }
 
+// The tolerances come from the variation of one version over 8 seeds:
+//
+//   - Work done, noticed failures and exit codes do not vary.
+//   - Other counts vary by up to 4 warnings and 1 error, in under 5% of the scenarios.
+//   - Times vary by up to 0.8 s for 99% of the measures, and at most by 2.1 s.
+//   - Reads and writes vary by up to 12 calls for 95% of the measures, and at most by 55.
 var (
 	more     = rule{increase: true}
 	fewer    = rule{decrease: true}

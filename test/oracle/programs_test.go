@@ -11,6 +11,9 @@ import (
 	"testing"
 )
 
+// A program uses only the public API, and runs on two replicas for nine minutes of virtual time.
+// Its store stalls for 6 s. One more program runs a guard on PostgreSQL.
+
 // runPrograms runs the scenarios of package programs that match a regexp.
 func (v version) runPrograms(t *testing.T, only string, seed uint64) (r results) {
 	output := filepath.Join(t.TempDir(), "results.json")

@@ -1,6 +1,10 @@
 // Command mutants tests the simulator: it builds the module with one known bug at a time and checks that the simulator finds
 // it. It fails if the invariant that a mutant names does not catch it within -seeds seeds, or if rapid shrinks too few of them
 // to a world that is small enough to understand. See docs/internals/mutants.md.
+//
+// For each mutant, TestSafety tries the seeds, and TestWorld lets rapid shrink a failure. A mutant
+// must apply exactly once, and compile. Unless -shrink is 0, three in four must shrink to at most
+// 15 decisions.
 package main
 
 import (
