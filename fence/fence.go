@@ -1,7 +1,7 @@
 // Package fence has guards that protect a resource from writes of earlier owners of a lease. A
 // guard refuses a fencing token that is lower than the highest one that it has seen.
 //
-// A lease cannot stop a process that was paused after it had checked its term and before it
+// A lease cannot stop a process that was frozen after it had checked its term and before it
 // writes. The resource can. Each write carries the token of its term, and tokens increase from
 // term to term. So a write with a lower token than an earlier write comes from a process that has
 // lost the lease. One term may write many times with the same token.

@@ -18,8 +18,9 @@ const experimentHelp = `Varies one parameter, runs many simulations for each of 
 a failover takes, how long there is no leader, how many terms are lost without need, and
 how many calls the store gets.
 
-In each simulation the leader crashes, is cut off from the store for two leases, and is
-paused, in turn. In the experiments pause, drift and jump, all faults are of one kind.
+In each simulation the leader crashes, is cut off from the store for two lease durations,
+and is frozen, in turn. In the experiments pause, drift and jump, all faults are
+of one kind.
 
 The clocks drift by --drift. As long as that is at most --bound and the store's clock
 does not jump, all invariants are checked, and a violation ends the experiment. Beyond

@@ -40,8 +40,8 @@ crontab moves, and its runs go on. --now cancels those of the named job.
 
 A simba process of your user on this machine obeys immediately, and others within
 their renew interval. A lock cannot step down, nor can an older release on a
-different machine: simba then exits with 68, after about a lease. Send those
-SIGTERM, or take the lease away with simba free.`
+different machine: simba then exits with 68, after about one lease duration.
+Send those SIGTERM, or take the lease away with simba free.`
 
 func (a *app) stepDownCommand() *cobra.Command {
 	cooldown := nonNegative{duration(simba.DefaultLease)}
