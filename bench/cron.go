@@ -14,6 +14,10 @@ import (
 	"time"
 )
 
+// The lines are due at different times ("apart") and at the same time ("together"), and the
+// processes are then idle. Before that, one process with --failover and a bare loop start the same
+// 100 shells in turns.
+
 const (
 	cronLines     = 100
 	cronProcesses = 3

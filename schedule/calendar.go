@@ -128,6 +128,8 @@ func (e *expression) matchesDay(t time.Time) bool {
 //   - If it is set back, some local times come twice. Only the first time has ticks.
 //
 // Hourly lines follow real time in both cases.
+//
+// TestCronMatchesModel checks all zones up to 2100 against a minute-by-minute model.
 func (c *calendar) next(after Moment) (Moment, bool) {
 	if c.never {
 		return 0, false

@@ -15,6 +15,8 @@ import (
 // earlier tokens. It therefore reads t or a later tick, and runs only ticks after that. This
 // assumes that the store keeps its data, and that clocks stay within aheadLimit.
 //
+// The simulator checks this with wall clocks up to 40 seconds apart.
+//
 // The tick cannot serve as the version, because a handover reverts a tick whose run has not begun.
 // The first leader writes a note immediately, so that the first tick survives its death.
 

@@ -4,6 +4,8 @@
 //
 //	versions check         fail if a module needs more than the versions that it requires
 //	versions set [v1.2.3]  require the current commit, commit that, and print the tags of a release
+//
+// set begins with the libraries, because simba-all requires them.
 package main
 
 import (
