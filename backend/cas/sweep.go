@@ -13,6 +13,9 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
+// A session keeps the records of up to 256 released names until it closes. A sweep deletes those of
+// dead processes. Names with a permanent note stay.
+
 // sweepInterval is the time between two sweeps of a store.
 const sweepInterval = time.Hour
 
