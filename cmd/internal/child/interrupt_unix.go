@@ -47,7 +47,7 @@ func notifyUnlessIgnored(signals ...os.Signal) chan os.Signal {
 // interruptedWithUs reports whether the command is in our process group, and ^C or ^\ may have
 // reached both. Call it once.
 func (g *group) interruptedWithUs() bool {
-	return g.ownInterrupts != nil && g.ownInterrupts(isClosed(g.exited) && g.interrupted)
+	return g.ownInterrupts != nil && g.ownInterrupts(isClosed(g.exited) && (g.interrupted || g.expectInterrupt))
 }
 
 // interruptedAlone reports whether the command has failed after ^C or ^\ had reached its own

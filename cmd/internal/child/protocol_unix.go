@@ -30,6 +30,8 @@ type launch struct {
 	Dir  string
 	User *syscall.Credential // nil for that of the guard
 
+	ExpectInterrupt bool // see group.expectInterrupt
+
 	count groupCount // sent as a descriptor after the streams, if there is one
 }
 

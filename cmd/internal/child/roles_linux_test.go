@@ -23,7 +23,7 @@ func init() {
 		cmd := exec.Command("sleep", "1000")
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 		sharedCount().add()
-		g, _ := startGroup(context.Background(), cmd, nil, []byte("close"))
+		g, _ := startGroup(context.Background(), cmd, Config{Will: []byte("close")})
 		g.control.Close()
 		<-g.childless
 		fmt.Println("childless")

@@ -14,7 +14,7 @@ var preforkScripts = map[string]string{
 	"await": shellHelpers["await"],
 	"server": `trap 'echo reopened >>log' USR1
 trap 'sleep ${CLEANUP:-0}; : >finish; wait $worker; echo server >>log; exit' QUIT INT
-sh -c 'trap "echo helper >>log; exit" TERM; : >helping; ./await never' &
+sh -c 'trap "echo helper >>log; exit" TERM; : >helping; while [ -e await ]; do sleep 0.02; done' &
 $DETACH env --default-signal sh -c './await helping; echo ready >>log; ./await finish && echo worker >>log' &
 worker=$!
 while [ -e await ]; do sleep 0.02; done`,
@@ -117,15 +117,28 @@ func TestStopSignalIsNotTakenForATypedInterrupt(t *testing.T) {
 
 func TestWorkersEndAfterAnInterruptWithStopSignal(t *testing.T) {
 	t.Parallel()
-	w := newTestEnv(t)
-	w.writeScripts(map[string]string{"await": shellHelpers["await"], "server": `trap 'exit 0' INT
-setsid sh -c 'trap "echo stopped >>log; exit" TERM; echo ready >>log; ./await never' &
-./await never`})
-	p := w.startInScript(binary + " run x --stop-signal TERM -- ./server")
-	w.waitForContent("log", "ready")
-	must(io.WriteString(p.in, "\x03"))
-	p.wait()
-	expectEqual(t, "the log", w.contentOf("log"), "ready\nstopped\n")
+	// A shell runs a trap only when its current command has ended, and a command that is just
+	// starting can miss the signal. So both scripts wait in short steps.
+	scripts := map[string]string{
+		"server": `trap 'exit 0' INT
+setsid ./worker &
+while [ -e server ]; do sleep 0.02; done`,
+		"worker": `trap 'echo stopped >>log; exit' TERM
+echo ready >>log
+while [ -e worker ]; do sleep 0.02; done`,
+	}
+	for name, input := range map[string]string{"terminal": "", "redirected": " </dev/null"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newTestEnv(t)
+			w.writeScripts(scripts)
+			p := w.startInScript(binary + " run x --stop-signal TERM -- ./server" + input)
+			w.waitForContent("log", "ready")
+			must(io.WriteString(p.in, "\x03"))
+			p.wait()
+			expectEqual(t, "the log", w.contentOf("log"), "ready\nstopped\n")
+		})
+	}
 }
 
 func TestAnIgnoredStopSignalIsReported(t *testing.T) {
