@@ -21,7 +21,13 @@ func (c *Crontab) showPresence(client *simba.Client) {
 			time.Sleep(time.Second)
 		default:
 			c.dispatcher.Tell(present{})
-			settled := time.AfterFunc(settleRounds*c.store.actor.Timeout, func() { c.returning.Store(false) })
+			hasReturned := c.returning.Load()
+			settled := time.AfterFunc(settleRounds*c.store.actor.Timeout, func() {
+				c.returning.Store(false)
+				if hasReturned { // the report of a loss may have been on its way
+					c.dispatcher.Tell(present{})
+				}
+			})
 			<-lock.Done()
 			settled.Stop()
 			c.returning.Store(true)

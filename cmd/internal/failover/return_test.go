@@ -43,6 +43,22 @@ func TestRunOfAMachineThatReturnsIsWatchedAgain(t *testing.T) {
 	})
 }
 
+// The report of a loss can reach the store just after the machine has recorded its run again.
+func TestMachineThatReturnsDuringTheReportOfItsLoss(t *testing.T) {
+	for back := 80 * time.Second; back < 100*time.Second; back += time.Second / 2 {
+		t.Run(back.String(), func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				line := entry{name: "dump", times: "1 * * * *", takes: time.Hour}
+				a := c.start("a", line)
+				c.start("b", line).lag.Store(int64(time.Second / 2))
+				a.cutOffBetween("1m5s", back.String())
+				c.until("3m")
+				c.wantJob("dump", jobs.Running, "")
+			})
+		})
+	}
+}
+
 func TestMachineThatReturnsDoesNotRepeatARetry(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		line := retried(1)
