@@ -8,21 +8,13 @@ import (
 )
 
 // corrections lists the results that look worse than in a release, but are right.
-var corrections = map[string][]correction{"72b83594": slices.Concat(sinceV06, sinceV07), "8bafa2b2": sinceV07}
+var corrections = map[string][]correction{"8bafa2b2": sinceV07}
 
 var sinceV07 = []correction{
 	{
 		scenarios: `(\w+\+share|share\+\w+)/failure`,
 		measures:  `failures noticed`,
 		reason:    "after a single failure, a partition is ok once it has run for a renew interval",
-	},
-}
-
-var sinceV06 = []correction{
-	{
-		scenarios: `close/(short|endless) run|((plain|durable)\+lock|lock\+\w+)/deployment|(task|share)\+lock/.*`,
-		measures:  `seconds of Close`,
-		reason:    "Close lets work under a lock's context finish, instead of aborting it immediately",
 	},
 }
 
