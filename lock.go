@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
+	"github.com/simba-go/simba/term"
 )
 
 // Lock is a lock that this client holds: one term of a name, with the methods of [Term]. When the
@@ -31,7 +32,8 @@ type Locks struct {
 	names  []string
 
 	// The client's mutex guards these. The terms are set once, before the user gets l.
-	terms []*Term
+	terms  []*Term
+	values context.Context // of the call that has acquired the terms, for their contexts
 	// cancelFunc cancels the function that [Client.WithLock] runs; nil if there is none.
 	cancelFunc context.CancelCauseFunc
 	ended      bool // the client has unregistered l
@@ -217,6 +219,7 @@ func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquir
 func (c *Client) callLocked(ctx context.Context, t *Term, fn TaskFunc) error {
 	f := c.life.NewFunction(ctx, t.engine())
 	defer f.End()
+	term.SetValues(t.engine(), &f.Context)
 	return c.callers.Call(f, func(ctx context.Context) error { return fn(ctx, t) })
 }
 
@@ -260,7 +263,9 @@ func (c *Client) acquire(ctx context.Context, how lock.Acquire, l *Locks) (*Lock
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	l.values = ctx
 	for _, t := range answer.(lock.Acquired).Terms {
+		term.SetValues(t, &l.values)
 		l.terms = append(l.terms, (*Term)(t))
 		if !l.ended { // all terms may have ended by now
 			c.locks[t.Name()] = l

@@ -49,6 +49,9 @@ func NewCallerTracker() *CallerTracker {
 
 type callbackKey struct{ of *CallerTracker }
 
+// IdentifiesCaller implements term.CallerKey.
+func (callbackKey) IdentifiesCaller() {}
+
 // Enter records that the calling goroutine runs a callback or task, until leave is called. It returns the
 // context for that callback or task.
 func (c *CallerTracker) Enter(ctx context.Context) (marked context.Context, leave func()) {

@@ -44,6 +44,9 @@ type Function struct {
 // functionKey is the key under which a context has the innermost function of a client.
 type functionKey struct{ gate *Gate }
 
+// IdentifiesCaller implements [term.CallerKey].
+func (functionKey) IdentifiesCaller() {}
+
 // NewFunction returns the context for the user's code. Call End when that code has returned.
 func (g *Gate) NewFunction(ctx context.Context, lock *term.Term) *Function {
 	return &Function{Context: ctx, gate: g, Lock: lock}

@@ -8,12 +8,15 @@ import (
 )
 
 // BeginClosing refuses the callers outside of functions, and returns how long the first phase may
-// take. It needs the mutex.
-func (g *Registry[R]) BeginClosing() time.Duration {
+// take. lease is the lease duration of the session. It needs the mutex.
+func (g *Registry[R]) BeginClosing(lease time.Duration) time.Duration {
 	g.Closing.reach()
 	var hasWork [Release + 1]bool
 	for r, from := range g.resources {
-		g.drain = max(g.drain, g.config.Drain(r))
+		if drain := g.config.Drain(r); drain > 0 {
+			g.drain = max(g.drain, drain)
+			g.draining++
+		}
 		if !from.isInside() {
 			hasWork[g.config.Phase(r)] = true
 		}
@@ -22,17 +25,38 @@ func (g *Registry[R]) BeginClosing() time.Duration {
 	if hasWork[HandOver] && hasWork[Cancel] {
 		g.firstPhase += g.config.RenewInterval
 	}
+	g.patience = g.firstPhase - g.drain + lease
+	g.planGivingUp()
 	return g.firstPhase
+}
+
+// planGivingUp computes when EndAll stops waiting for functions. If that time moves closer, it is
+// still a lease duration away, so it breaks no promise that a term has made. It needs the mutex.
+func (g *Registry[R]) planGivingUp() {
+	drained := g.drainsUntil
+	if now := time.Now(); g.draining == 0 && now.Before(drained) {
+		drained = now
+	}
+	g.givesUp.Store(new(drained.Add(g.patience)))
+}
+
+// TimeLeft limits d to the time until Close stops waiting for functions and frees their leases. While
+// work drains, it assumes the longest drain. Before Close, it returns d.
+func (g *Registry[R]) TimeLeft(d time.Duration) time.Duration {
+	if at := g.givesUp.Load(); at != nil {
+		return min(d, time.Until(*at))
+	}
+	return d
 }
 
 // EndAll runs the phases, after BeginClosing. It stops waiting one lease duration after the first
 // phase, when every handover has ended. What is left then are tasks that ignore their contexts and
 // callbacks that do not return. The channel is closed when those have ended too.
-func (g *Registry[R]) EndAll(lease time.Duration) <-chan struct{} {
+func (g *Registry[R]) EndAll() <-chan struct{} {
 	// No function drains for longer, even if it starts later.
 	defer time.AfterFunc(g.drain, g.Drained.reach).Stop()
 	defer g.Drained.reach()
-	ctx, cancel := g.untilAfterDrains(context.Background(), g.firstPhase-g.drain+lease)
+	ctx, cancel := g.untilAfterDrains(context.Background(), g.patience)
 	defer cancel()
 
 	g.handOver(ctx)
@@ -117,11 +141,8 @@ func (g *Registry[R]) sinceDrains() time.Duration {
 	g.config.Mutex.Lock()
 	defer g.config.Mutex.Unlock()
 	since := time.Since(g.drainEnded)
-	for r := range g.resources {
-		if g.config.Drain(r) > 0 {
-			since = 0
-			break
-		}
+	if g.draining > 0 {
+		since = 0
 	}
 	return max(since, time.Since(g.drainsUntil))
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/task"
@@ -43,10 +44,14 @@ type Registry[R comparable] struct {
 	// These are zero until Close begins.
 	drain       time.Duration  // the longest one
 	firstPhase  time.Duration  // how long the second phase waits for the first
+	patience    time.Duration  // how long Close waits for functions after the last drain
 	drainsUntil time.Time      // when the longest drain is over
+	draining    int            // the number of resources that have a drain
 	drainEnded  time.Time      // when a resource with a drain has last ended
 	stopping    map[R]struct{} // the resources for which Close waits
 	allStopped  chan struct{}  // closed when none of those is left
+
+	givesUp atomic.Pointer[time.Time] // see TimeLeft
 }
 
 // New returns an empty registry.
@@ -61,6 +66,10 @@ func (g *Registry[R]) Add(from Caller, r R) bool {
 		return false
 	}
 	g.resources[r] = from
+	if !g.drainsUntil.IsZero() && g.config.Drain(r) > 0 {
+		g.draining++
+		g.planGivingUp()
+	}
 	return true
 }
 
@@ -72,6 +81,8 @@ func (g *Registry[R]) Remove(r R) bool {
 	delete(g.resources, r)
 	if !g.drainsUntil.IsZero() && g.config.Drain(r) > 0 {
 		g.drainEnded = time.Now()
+		g.draining--
+		g.planGivingUp()
 	}
 	if _, ok := g.stopping[r]; ok {
 		delete(g.stopping, r)

@@ -59,6 +59,8 @@ type run struct {
 	ctx  context.Context
 	term *simba.Term
 	late int // number of checks in a row at which the context should have been cancelled
+
+	promised actor.Instant // the latest end of the term that Remaining has announced during the run
 }
 
 func (r *run) String() string { return fmt.Sprintf("%s of %v", r.what, leaseOf(r.term)) }
@@ -169,7 +171,7 @@ func (j *judge) countEvent(c *programClient, n int) {
 func (j *judge) enter(u *user, what string, ctx context.Context, t *simba.Term) (leave func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	c, r := u.client, &run{user: u, what: what, ctx: ctx, term: t}
+	c, r := u.client, &run{user: u, what: what, ctx: ctx, term: t, promised: actor.MinInstant}
 	j.logf(c, "%v begins", r)
 	if u.ended {
 		j.violate(sim.PairedCallbacks, "%s: %v begins after the end", c.id, r)
@@ -308,6 +310,7 @@ func (j *judge) check() {
 	j.checkTerms()
 	for r := range j.runs {
 		j.checkRun(r)
+		j.checkPromise(r)
 	}
 	for _, c := range j.clients {
 		if c.record.idle {
@@ -379,6 +382,19 @@ func (j *judge) checkRun(r *run) {
 	default:
 		r.late++
 	}
+}
+
+// checkPromise checks that a client does not choose to end a term under running code sooner than
+// Remaining has said. The caller holds mu.
+func (j *judge) checkPromise(r *run) {
+	if r.what == "OnRevoked" || j.p.lag > 0 { // the judge must not wait for a lagging clock
+		return
+	}
+	now := r.user.client.exact()
+	if r.term.Reason().Voluntary() && r.promised > now.Add(checkInterval) {
+		j.violate(sim.HandoverInOrder, "%s: the term has ended while %v runs, %v sooner than promised", r.user.client.id, r, r.promised.Sub(now))
+	}
+	r.promised = max(r.promised, now.Add(r.term.Remaining()))
 }
 
 // firstPhaseOf returns how long a closing client waits at most before it cancels the functions under

@@ -1,0 +1,54 @@
+package term
+
+import "context"
+
+// WorkContext returns a context that ends with [Term.Context], or earlier with [Interrupt]. It has the
+// values of [SetValues].
+func WorkContext(t *Term) context.Context { return t.workContext() }
+
+// Interrupt cancels the [WorkContext] of t. The term stays valid.
+func Interrupt(t *Term, cause error) { t.workContext().cancel(cause) }
+
+// HasWorkContext reports whether [WorkContext] or [Interrupt] has been called for t.
+func HasWorkContext(t *Term) bool { return t.work.Load() != nil }
+
+// SetValues gives the [WorkContext] of t the values of *from, except those of a [CallerKey]. It takes
+// a pointer, so that a lock needs no allocation for it. *from must not change afterwards.
+func SetValues(t *Term, from *context.Context) {
+	if work, ok := (*from).(*workContext); ok {
+		// Otherwise a loop that takes each lock with the context of the last would keep all of them.
+		from = work.term.values.Load()
+	}
+	t.values.Store(from)
+}
+
+// CallerKey is the key of a value by which a client recognizes the calls of one of its functions. A
+// term may outlast that function, so its context does not get such values.
+type CallerKey interface{ IdentifiesCaller() }
+
+type workContext struct {
+	context.Context
+	cancel context.CancelCauseFunc
+	term   *Term
+}
+
+func (t *Term) workContext() *workContext {
+	parent := t.Context()
+	if t.work.Load() == nil {
+		ctx, cancel := context.WithCancelCause(parent)
+		t.work.CompareAndSwap(nil, &workContext{ctx, cancel, t})
+	}
+	return t.work.Load()
+}
+
+// Value implements [context.Context].
+func (c *workContext) Value(key any) any {
+	if v := c.Context.Value(key); v != nil { // the cause of the cancellation is the term's own
+		return v
+	}
+	values := c.term.values.Load()
+	if _, hidden := key.(CallerKey); hidden || values == nil {
+		return nil
+	}
+	return (*values).Value(key)
+}
