@@ -19,12 +19,24 @@ type Record struct {
 	Pending  Pending  `json:"pending,omitzero"`  // the time that may wait for its start
 	// Lost is the process whose silence is the last failure, or 0. It may still report a result.
 	Lost uint64 `json:"lost,omitempty"`
+	// Earlier is the failure that the report of that silence has replaced, if it fits into the note.
+	Earlier Failure `json:"earlier,omitzero"`
 	// Dropped says that the last failure is about times that got no run.
 	Dropped bool `json:"dropped,omitempty"`
 	// HoldUntil is the moment up to which times wait for a late run without a result, or 0.
 	HoldUntil schedule.Moment `json:"hold,omitempty"`
 	// Left is when a process has last ended without waiting for a run, or 0.
 	Left schedule.Moment `json:"left,omitempty"`
+}
+
+// A Failure has the fields of a [Record] that describe its last failure.
+type Failure struct {
+	At      schedule.Moment `json:"at"`
+	Tick    schedule.Moment `json:"tick"`
+	By      string          `json:"by"`
+	Error   string          `json:"error"`
+	Lost    uint64          `json:"lost,omitempty"`
+	Dropped bool            `json:"dropped,omitempty"`
 }
 
 // A Runner is a process with runs of a line that have no result yet.
@@ -74,24 +86,43 @@ func (r *Record) Fail(at, tick schedule.Moment, by, text string) bool {
 	if at < r.Failure {
 		return false
 	}
-	r.Failure, r.FailedTick, r.FailedBy, r.Error = at, tick, by, text
-	r.Lost, r.Dropped = 0, false
+	r.setFailure(Failure{At: at, Tick: tick, By: by, Error: text})
 	if at >= r.Success {
 		r.Unfinished = cmp.Or(r.Unfinished, tick)
 	}
 	return true
 }
 
-// WithdrawLoss removes the last failure if it is the silence of a process, which was only cut off.
-func (r *Record) WithdrawLoss(process uint64) {
-	if r.Lost != process {
-		return
+func (r *Record) setFailure(f Failure) {
+	r.Failure = f.At
+	r.FailedTick = f.Tick
+	r.FailedBy = f.By
+	r.Error = f.Error
+	r.Lost = f.Lost
+	r.Dropped = f.Dropped
+	r.Earlier = Failure{}
+}
+
+// ReportLoss records the silence of a runner as a failure, which [Record.WithdrawLoss] can undo.
+func (r *Record) ReportLoss(at schedule.Moment, runner Runner) {
+	earlier := Failure{At: r.Failure, Tick: r.FailedTick, By: r.FailedBy, Error: r.Error, Lost: r.Lost, Dropped: r.Dropped}
+	if r.Lost == runner.Process {
+		earlier = r.Earlier
 	}
-	r.Lost = 0
-	r.Failure = 0
-	r.FailedTick = 0
-	r.FailedBy = ""
-	r.Error = ""
+	if r.Fail(at, runner.Tick, runner.By, NoResult) {
+		r.Lost = runner.Process
+		r.Earlier = earlier
+	}
+}
+
+// WithdrawLoss undoes the report of the silence of a process, which was only cut off.
+func (r *Record) WithdrawLoss(process uint64) {
+	switch process {
+	case r.Lost:
+		r.setFailure(r.Earlier)
+	case r.Earlier.Lost:
+		r.Earlier = Failure{}
+	}
 }
 
 // Change is a [job.Edit] of a [Record]. It must be harmless if it is applied twice.
@@ -103,6 +134,9 @@ func (change Change) Apply(old string) (string, bool) {
 	change(&r)
 	if !r.Failover {
 		return old, false
+	}
+	if r.Earlier.At != 0 && len(job.EncodeWithin(backend.MaxNote, &r, &r.Earlier.Error)) > backend.MaxNote {
+		r.Earlier = Failure{}
 	}
 	texts := []*string{&r.Error, &r.By, &r.FailedBy}
 	for i := range r.Runners {

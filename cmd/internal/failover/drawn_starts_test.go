@@ -103,6 +103,17 @@ func (s *story) startWithin(v *version, tick time.Time) time.Duration {
 	return limit
 }
 
+// hasTakeover reports whether more than one process was active during a span.
+func (s *story) hasTakeover(during span) bool {
+	active := map[*process]bool{}
+	for _, p := range s.periods {
+		if p.meets(during) {
+			active[p.process] = true
+		}
+	}
+	return len(active) > 1
+}
+
 // isHeldByStep reports whether a time was claimed punctually, and has then waited for a late run of
 // its line, which a step of the clock has made later still.
 func (s *story) isHeldByStep(e *execution) bool {
@@ -160,7 +171,11 @@ func (s *story) isTrue(v *version, r report) bool {
 	case s.hasStarted(v.job(), around(tick, 0), 1):
 		return r.says("shared") && s.isInterrupted(r.at)
 	case r.says("start-within"):
-		return r.at.Sub(r.ticks.to) >= s.startWithin(v, tick) && s.mayWait(v, tick) && !s.isCalm(r.at)
+		limit := s.startWithin(v, tick)
+		if s.hasTakeover(span{tick, r.at}) { // the next process knows nothing of a step of the clock
+			limit = v.options.StartWithin
+		}
+		return r.at.Sub(r.ticks.to) >= limit && s.mayWait(v, tick) && !s.isCalm(r.at)
 	case r.says("changed or removed"):
 		return !s.keepsItsTimes(v, waiting)
 	case r.says("shared"):

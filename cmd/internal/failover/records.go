@@ -55,6 +55,7 @@ func (d *dispatcher) recordPlan(ctx actor.Context, l *line) {
 		}
 		if max(r.Tick, r.Success, r.Failure) > latest { // they would hide all new results
 			r.Tick, r.Success, r.Failure, r.Error = 0, 0, 0, ""
+			r.Earlier = cronnote.Failure{}
 		}
 	})
 }

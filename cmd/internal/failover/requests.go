@@ -153,7 +153,12 @@ func (d *dispatcher) settle(ctx actor.Context, l *line, r job.Request, err error
 			d.announceRetry(l, *stored)
 		}
 	}
-	d.changeControl(ctx, l, announce, func(c *job.Control) { c.Settle(r, process) })
+	d.changeControl(ctx, l, announce, func(c *job.Control) {
+		c.Settle(r, process)
+		if r.State == job.RequestSucceeded {
+			dropRetry(c, r.Tick)
+		}
+	})
 }
 
 // changeControl changes the control of a line, and announces that to the active process. It calls

@@ -58,6 +58,15 @@ func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err erro
 	})
 }
 
+// dropRetry cancels the waiting retry of a time for which a requested run has succeeded.
+func dropRetry(c *job.Control, tick int64) {
+	for i, r := range c.Runs {
+		if r.By == retryLabel && r.Tick == tick && r.State == job.RequestAccepted {
+			c.Runs[i].Cancel()
+		}
+	}
+}
+
 // withResult returns a request after an attempt. It stays open if a retry follows.
 func (l *line) withResult(r job.Request, now moment, err error) job.Request {
 	r.State, r.Ended, r.Error, r.Code = job.RequestSucceeded, milli(now), "", 0

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -84,5 +85,28 @@ func TestUnansweredClaimSharesALaterRun(t *testing.T) {
 		a.cutOffBetween("1m50ms", "2m5s")
 		c.until("2m50s")
 		c.wantStarts("sync 2m0s b")
+	})
+}
+
+func TestWithdrawnLossRestoresTheEarlierFailure(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := entry{name: "dump", times: "1,3 0 * * *"}
+		line.command = func(ctx context.Context, m *machine, r Run) error {
+			if r.Tick.Minute() == 1 {
+				return errors.New("disk full")
+			}
+			return m.execute(ctx, entry{takes: time.Hour}, r)
+		}
+		a := c.start("a", line)
+		c.start("b", line)
+		c.until("2m")
+		before := c.wantJob("dump", jobs.Failed, "disk full")
+		a.cutOffBetween("3m5s", "4m")
+		c.wantJob("dump", jobs.Failed, "no result")
+		c.until("5m")
+		after := c.wantJob("dump", jobs.Running, "disk full")
+		if !after.LastFailure.Equal(before.LastFailure) || !after.FailedTick.Equal(before.FailedTick) || after.FailedBy != "a" {
+			c.Errorf("got %+v, want the failure of %+v", after, before)
+		}
 	})
 }

@@ -1,8 +1,10 @@
 package failover
 
 import (
+	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -202,6 +204,34 @@ func TestStartInALaterMinuteIsLogged(t *testing.T) {
 			if got := strings.Count(c.logged(), "reads the clock"); got != want {
 				c.Errorf("%d warnings, want %d:\n%s", got, want, c.logged())
 			}
+		})
+	}
+}
+
+func TestSuccessfulRerunReplacesTheRetryOfItsTime(t *testing.T) {
+	for tick, want := range map[time.Duration][]string{
+		time.Minute: {"sync 1m0s a", "sync 1m0s a"},
+		0:           {"sync 1m0s a", "sync 0s a", "sync 1m0s a"}, // the retry of a different time stays
+	} {
+		simulate(t, func(c *cluster) {
+			var repaired atomic.Bool
+			line := retried(0)
+			line.command = func(ctx context.Context, m *machine, r Run) error {
+				if repaired.Load() {
+					return m.execute(ctx, retried(0), r)
+				}
+				return m.execute(ctx, retried(9), r)
+			}
+			c.start("a", line)
+			c.until("1m20s")
+			c.wantJob("sync", jobs.Retrying, "disk full")
+			repaired.Store(true)
+			_, err := c.operator.Run(c.Context(), "shop.sync", jobs.RunOptions{Tick: c.midnight.Add(tick), Wait: true})
+			c.check(err)
+			c.until("10m")
+			c.wantStarts(want...)
+			c.wantJob("sync", jobs.OK, "disk full")
+			c.wantNotices()
 		})
 	}
 }

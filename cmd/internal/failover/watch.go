@@ -131,10 +131,10 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 	})
 	d.notify(l, "%s (%s, on %q)", err, format(runner.Tick), runner.By)
 	d.change(ctx, l, func(r *cronnote.Record) {
-		// The failure of a later time stays, because it would vanish if this report is withdrawn.
+		// The failure of a later time stays, because it says more about the line.
 		hasFailedSince := r.Failure > r.Success && r.FailedTick > runner.Tick
-		if _, owes := r.Runner(process); owes && !hasFailedSince && r.Fail(now, runner.Tick, runner.By, cronnote.NoResult) {
-			r.Lost = process
+		if _, owes := r.Runner(process); owes && !hasFailedSince {
+			r.ReportLoss(now, runner)
 		}
 		r.SetRunner(cronnote.Runner{Process: process})
 		limitHold(r, now)
