@@ -1,0 +1,60 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testseed"
+)
+
+// The limit of a set changes while its runs wait, and others have permits of the old limit. No run
+// starts that would exceed the limit of its own entry.
+func TestDrawnChangesOfALimit(t *testing.T) {
+	for i := range 12 {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			random := testseed.New(t.Name())
+			inLoadedSet(t, func(t *testing.T, s *loadedSet) {
+				// A turn takes a sixth of the limit, so only larger limits take several permits at a time.
+				limit := 2 + random.IntN(30)
+				set, err := s.open().ScheduleSet("sync")
+				s.check(err)
+				for range 4 {
+					t.Log("the limit is", limit)
+					s.check(set.Update(s.limitedEntries(random, 40, limit)))
+					time.Sleep(time.Minute + random.Duration(time.Minute))
+					limit = max(1, limit+random.IntN(20)-13)
+				}
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				if len(s.ended) == 0 {
+					t.Error("no run has ended")
+				}
+			})
+		})
+	}
+}
+
+// limitedEntries returns n minutely entries, whose runs take up to 100 s and check their limit.
+func (s *loadedSet) limitedEntries(random testseed.Rand, n, limit int) (list []simba.ScheduleEntry) {
+	for i := range n {
+		takes := time.Second + random.Duration(100*time.Second)
+		work := func(ctx context.Context, _ *simba.Term) error {
+			s.count("a", 1)
+			defer s.count("a", -1)
+			s.mu.Lock()
+			if running := s.running[allReplicas]; running > limit {
+				s.t.Errorf("a run with the limit %d has started as one of %d", limit, running)
+			}
+			s.mu.Unlock()
+			return workFor(ctx, takes)
+		}
+		list = append(list, simba.ScheduleEntry{
+			Name: fmt.Sprint(i), When: simba.Cron("* * * * *", "UTC"), Func: work,
+			Options: []simba.ScheduleOption{simba.LimitRuns("vendor", limit)},
+		})
+	}
+	return list
+}
