@@ -1,8 +1,10 @@
 package cas
 
 import (
-	"sync"
+	"context"
 	"time"
+
+	"github.com/simba-go/simba/backend/internal/fanout"
 )
 
 const (
@@ -13,48 +15,13 @@ const (
 )
 
 // paced is like parallel, for work that must leave room for renewals and records. It begins with a
-// few calls at a time. A prompt call raises that number by one, and a slow call lowers it.
+// few calls at a time, and makes more while they are prompt.
 func (s *Store) paced(n int, f func(i int) error) error {
 	limit := max(minPrompt, s.shortestLease()/16)
-	p := pacer{prompt: limit, maxDelay: limit / 2}
-	places := make(chan struct{}, firstPlaces+n) // has room for all that are ever added
-	for range firstPlaces {
-		places <- struct{}{}
-	}
+	window := fanout.NewWindow(fanout.WindowConfig{Least: firstPlaces, Most: maxParallel, MaxTime: limit, MaxDelay: limit / 2})
 	return parallel(n, func(i int) error {
-		<-places
-		began := time.Now()
-		err := f(i)
-		for range p.placesAfter(time.Since(began)) {
-			places <- struct{}{}
-		}
-		return err
+		return window.Do(context.Background(), func() error { return f(i) })
 	})
-}
-
-// pacer decides how many calls of paced are in flight. It is safe for concurrent use.
-type pacer struct {
-	maxDelay time.Duration // how much longer than the fastest call a prompt one may take
-
-	mu     sync.Mutex
-	prompt time.Duration // the time in which a call is prompt
-	added  int           // places beyond firstPlaces
-}
-
-// placesAfter returns the number of calls that may begin after one that took this long.
-func (p *pacer) placesAfter(took time.Duration) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.prompt = min(p.prompt, took+p.maxDelay)
-	switch {
-	case took < p.prompt:
-		p.added++
-		return 2
-	case p.added > 0:
-		p.added--
-		return 0
-	}
-	return 1
 }
 
 // shortestLease returns the shortest lease of the store's sessions, or 0 if it has none.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/fanout"
 )
 
 // api is a client for the Lease objects of one namespace.
@@ -23,8 +24,14 @@ type api struct {
 	client    *http.Client
 	namespace string
 	leases    *neturl.URL
-	timedOut  atomic.Bool // the last request had no answer in time
+	timedOut  atomic.Bool    // the last request had no answer in time
+	answers   atomic.Uint64  // counts those of the server
+	window    *fanout.Window // of the calls that are not for sessions
 }
+
+// callWindow lets a burst begin with few requests. Each further request in flight needs a TLS handshake,
+// and on a slow link the renewal would wait behind all of them.
+var callWindow = fanout.WindowConfig{Least: 32, Most: 1024, MaxTime: time.Minute, MaxDelay: 125 * time.Millisecond}
 
 // lease is a Lease object, with the fields that this package uses.
 type lease struct {
@@ -132,11 +139,17 @@ var methods = map[string]string{"get": "GET", "list": "GET", "watch": "GET", "cr
 
 // call sends a request and decodes the answer. The name is empty for the verbs create, list and watch.
 func (a *api) call(ctx context.Context, verb, name string, query neturl.Values, body, answer any) error {
-	response, err := a.send(ctx, verb, name, query, body)
-	if err != nil {
-		return err
+	exchange := func() error {
+		response, err := a.send(ctx, verb, name, query, body)
+		if err != nil {
+			return err
+		}
+		return decodeAnswer(response, answer)
 	}
-	return decodeAnswer(response, answer)
+	if isSession(name) || isSessionRecord(body) {
+		return exchange()
+	}
+	return a.window.Do(ctx, exchange)
 }
 
 // maxAnswer limits the size of an answer in bytes. It is enough for a list of 200,000 leases.
@@ -174,7 +187,11 @@ func (a *api) send(ctx context.Context, verb, name string, query neturl.Values, 
 		// A client of the caller may speak HTTP/2, and a watch keeps its only connection busy.
 		// Close retires that connection, which may lead to a silent server.
 		request.Close = a.timedOut.Swap(false)
+		answers := a.answers.Load()
 		response, err := a.client.Do(request)
+		if err != nil && ctx.Err() != nil && a.answers.Load() != answers && !isSession(name) {
+			return nil, err // the server is only slow, and new connections would make it slower
+		}
 		if err != nil {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) && !request.Close {
 				a.timedOut.Store(true)
@@ -182,6 +199,7 @@ func (a *api) send(ctx context.Context, verb, name string, query neturl.Values, 
 			a.client.CloseIdleConnections() // they may be broken too
 			return nil, err
 		}
+		a.answers.Add(1)
 		if response.StatusCode < 300 {
 			return response, nil
 		}

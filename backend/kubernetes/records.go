@@ -53,6 +53,15 @@ func objectName(key string) string {
 	return fmt.Sprintf("simba.%s-hash.%x", kind, sha256.Sum256([]byte(key)))
 }
 
+// isSession reports whether an object is the record of a session.
+func isSession(name string) bool { return strings.HasPrefix(name, "simba.session") }
+
+// isSessionRecord is isSession for the body of a request. A request to create an object has no name.
+func isSessionRecord(body any) bool {
+	l, ok := body.(lease)
+	return ok && isSession(l.Metadata.Name)
+}
+
 func version(m metadata) string { return m.ResourceVersion + "/" + m.UID }
 
 func entry(l lease) cas.Entry {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/fanout"
 	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/backend/internal/maxlease"
 )
@@ -138,7 +139,7 @@ func openRecords(options Options, account string) (*records, error) {
 		options.Client = &http.Client{Transport: newTransport(nil)}
 	}
 	a := &api{
-		client: options.Client, namespace: options.Namespace,
+		client: options.Client, namespace: options.Namespace, window: fanout.NewWindow(callWindow),
 		leases: server.JoinPath("apis/coordination.k8s.io/v1/namespaces", options.Namespace, "leases"),
 	}
 	return &records{api: a, labels: make(map[string]string)}, nil

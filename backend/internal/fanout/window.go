@@ -1,0 +1,70 @@
+package fanout
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// WindowConfig configures a [Window].
+type WindowConfig struct {
+	Least, Most int           // calls in flight; the window begins with Least
+	MaxTime     time.Duration // that a prompt call may take
+	MaxDelay    time.Duration // how much longer than the fastest call a prompt one may take
+}
+
+// Window limits the calls that are in flight to what a store answers promptly. A prompt call widens a
+// full window by one, and any other call narrows it. It is safe for concurrent use.
+type Window struct {
+	config WindowConfig
+	places chan struct{} // has an element for each call that may begin
+
+	mu     sync.Mutex
+	prompt time.Duration // the time in which a call is prompt
+	size   int
+}
+
+// NewWindow returns a window without calls.
+func NewWindow(c WindowConfig) *Window {
+	w := &Window{config: c, places: make(chan struct{}, c.Most), prompt: c.MaxTime, size: c.Least}
+	for range c.Least {
+		w.places <- struct{}{}
+	}
+	return w
+}
+
+// Do waits for a place, and returns the error of call. If ctx is done first, it returns that error.
+func (w *Window) Do(ctx context.Context, call func() error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	select {
+	case <-w.places:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	began := time.Now()
+	err := call()
+	for range w.placesAfter(time.Since(began), err == nil) {
+		w.places <- struct{}{}
+	}
+	return err
+}
+
+// placesAfter returns the number of calls that may begin after one that took this long.
+func (w *Window) placesAfter(took time.Duration, succeeded bool) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if succeeded { // a failure may be faster than any answer
+		w.prompt = min(w.prompt, took+w.config.MaxDelay)
+	}
+	switch {
+	case took >= w.prompt && w.size > w.config.Least:
+		w.size--
+		return 0
+	case took < w.prompt && w.size < w.config.Most && len(w.places) == 0:
+		w.size++
+		return 2
+	}
+	return 1
+}
