@@ -112,7 +112,7 @@ func TestEndedNamesAreForgotten(t *testing.T) {
 			checkpoints++
 		}
 		s := c.services
-		left := []int{len(maps.Collect(c.life.All())), len(s.all), len(s.uses), len(s.latest), len(c.members.all), len(c.keys), len(c.locks), checkpoints, len(c.events.WarnedNames()) - 1}
+		left := []int{len(maps.Collect(c.life.All())), len(s.all), len(s.names), len(c.members.all), len(c.keys), len(c.locks), checkpoints, len(c.events.WarnedNames()) - 1}
 		if slices.Max(left) > 0 || strings.Count(log.String(), "already") != 1 {
 			t.Errorf("the sizes are %v, and the log is %q", left, log)
 		}

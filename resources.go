@@ -78,37 +78,50 @@ func (c *Client) unregister(r resource) {
 
 // services are the elections and groups of a client. The client's mutex guards them.
 type services struct {
-	all    map[resource]serviceName
-	uses   map[serviceName]int
-	latest map[serviceName]resource
+	all   map[resource]struct{}
+	names map[serviceName]nameUse
 }
 
 // serviceName is zero for the election of Lead, whose calls are meant to take turns.
 type serviceName = eventlog.Service
 
-// add adds r if it is an election or a group, and reports whether another one has its name.
-func (s *services) add(r resource) (name serviceName, again bool) {
+// nameUse describes the services that have one name.
+type nameUse struct {
+	count  int
+	latest resource // nil if it was removed
+}
+
+// serviceNameOf returns the name of r, and whether r is an election or a group.
+func serviceNameOf(r resource) (name serviceName, ok bool) {
 	switch r := r.(type) {
 	case *Election:
 		if !r.oneRun {
 			name.Name = r.name
 		}
+		return name, true
 	case *Group:
-		name = serviceName{Name: r.name, Group: true}
-	default:
+		return serviceName{Name: r.name, Group: true}, true
+	}
+	return name, false
+}
+
+// add adds r if it is an election or a group, and reports whether another one has its name.
+func (s *services) add(r resource) (name serviceName, again bool) {
+	name, ok := serviceNameOf(r)
+	if !ok {
 		return name, false
 	}
 	if s.all == nil {
-		s.latest = make(map[serviceName]resource)
-		s.all, s.uses = make(map[resource]serviceName), make(map[serviceName]int)
+		s.all = make(map[resource]struct{})
+		s.names = make(map[serviceName]nameUse)
 	}
-	s.all[r] = name
-	others := s.uses[name]
-	if last := s.latest[name]; hasStopped(last) {
+	s.all[r] = struct{}{}
+	use := s.names[name]
+	others := use.count
+	if hasStopped(use.latest) {
 		others-- // Stop and Leave return a moment before remove is called
 	}
-	s.uses[name]++
-	s.latest[name] = r
+	s.names[name] = nameUse{count: use.count + 1, latest: r}
 	return name, name.Name != "" && others > 0
 }
 
@@ -124,18 +137,20 @@ func hasStopped(r resource) bool {
 
 // remove removes r, and reports whether it was the last one of its name.
 func (s *services) remove(r resource) (name serviceName, last bool) {
-	name, ok := s.all[r]
-	if !ok {
+	if _, ok := s.all[r]; !ok {
 		return name, false
 	}
 	delete(s.all, r)
-	if s.latest[name] == r {
-		delete(s.latest, name)
+	name, _ = serviceNameOf(r)
+	use := s.names[name]
+	if use.latest == r {
+		use.latest = nil
 	}
-	if s.uses[name]--; s.uses[name] > 0 {
+	if use.count--; use.count > 0 {
+		s.names[name] = use
 		return name, false
 	}
-	delete(s.uses, name)
+	delete(s.names, name)
 	return name, name.Name != ""
 }
 

@@ -307,8 +307,11 @@ func BenchmarkIdleCandidates(b *testing.B) {
 		}
 		b.StopTimer()
 		size := (memoryInUse() - before) / n
-		if size > 6<<10 {
-			b.Errorf("a candidate takes %.0f bytes, more than 6 KB", size)
+		// Each election has a goroutine. Its first messages pass the gate for operators' requests, which
+		// grows its stack from 2 to 4 KB, and Go does not shrink such a stack. The heap has the other
+		// half, of which that gate takes 0.5 KB.
+		if size > 8<<10 {
+			b.Errorf("a candidate takes %.0f bytes, more than 8 KB", size)
 		}
 		b.StartTimer()
 		begin = time.Now()
