@@ -246,3 +246,22 @@ func ExampleOperator_StepDown() {
 	fmt.Println(former.Label, err)
 	// Output: web-1 <nil>
 }
+
+func ExampleCopy() {
+	from, to := memory.New(), memory.New()
+	quiet := simba.WithLogger(slog.New(slog.DiscardHandler))
+	client := must(simba.Open(ctx, from, quiet))
+	must(client.OnceWith(ctx, "payments", "order-17", simba.OnceOptions{Keep: time.Hour}, succeed))
+	client.Close(ctx)
+
+	result := must(jobs.Copy(ctx, from, to, jobs.CopyOptions{Client: []simba.Option{quiet}}))
+	fmt.Println("kept keys:", result.KeptKeys)
+
+	client = must(simba.Open(ctx, to, quiet))
+	defer client.Close(ctx)
+	again := must(client.OnceWith(ctx, "payments", "order-17", simba.OnceOptions{Keep: time.Hour}, succeed))
+	fmt.Println("has run again:", again.Ran)
+	// Output:
+	// kept keys: 1
+	// has run again: false
+}

@@ -234,11 +234,9 @@ func (s *session) rewrite(ctx context.Context, locks *simba.Locks, edit func(not
 	if len(writes) == 0 {
 		return 0, nil
 	}
-	a, err := call(ctx, s.reader, func(c backend.Call) actor.Message {
-		return &backend.WriteNotesRequest{Call: c, Session: terms[0].Session(), Writes: writes}
-	}, func(a *backend.WriteNotesAnswer) error { return a.Err })
+	results, err := s.write(ctx, terms[0].Session(), writes)
 	for i := 0; err == nil && i < len(writes); i++ {
-		if r := a.Results[i]; !r.Held || r.Note.Text != writes[i].Note.Text {
+		if r := results[i]; !r.Held || r.Note.Text != writes[i].Note.Text {
 			err = fmt.Errorf("the store has kept the note of %q", writes[i].Lease.Name)
 		}
 	}

@@ -95,19 +95,32 @@ func (o *Operator) write(ctx context.Context, name string, f func(*session) erro
 	if err := o.check(name); err != nil {
 		return err
 	}
-	opening, cancel := context.WithTimeout(ctx, callTimeout)
-	client, err := simba.Open(opening, o.store, o.options...)
-	cancel()
-	if e, ok := errors.AsType[*simba.OpenError](err); ok && e.Last != nil && ctx.Err() == nil { // the user has set no deadline
-		return errorf(err, "cannot open a session, which this request needs: %s (tried for %v)", strings.TrimPrefix(e.Last.Error(), "simba: "), callTimeout)
-	}
+	client, err := openClient(ctx, o.store, o.options)
 	if err != nil {
 		return err
 	}
-	defer client.Close(opening) // waits for a renew interval at most; the leases expire if it fails
+	defer closeClient(ctx, client)
 	r := readerOf(client)
 	r.lineLeaders = make(map[string]string)
 	return f(&session{r, client, access.Client(client)})
+}
+
+// openClient opens a client, and gives up after the time of one call.
+func openClient(ctx context.Context, store simba.Store, options []simba.Option) (*simba.Client, error) {
+	opening, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	client, err := simba.Open(opening, store, options...)
+	if e, ok := errors.AsType[*simba.OpenError](err); ok && e.Last != nil && ctx.Err() == nil { // the user has set no deadline
+		return nil, errorf(err, "cannot open a session, which this request needs: %s (tried for %v)", strings.TrimPrefix(e.Last.Error(), "simba: "), callTimeout)
+	}
+	return client, err
+}
+
+// closeClient waits for a renew interval at most. The leases expire if it fails.
+func closeClient(ctx context.Context, client *simba.Client) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	cancel()
+	client.Close(ctx)
 }
 
 // by returns the name of the operator, short enough for a note.

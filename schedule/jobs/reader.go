@@ -74,16 +74,36 @@ func (r reader) notes(ctx context.Context, leases ...string) (notes, error) {
 	leases = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(leases))), func(name string) bool { return backend.CheckName(name) != nil })
 	found := make(notes, len(leases))
 	for batch := range slices.Chunk(leases, backend.MaxBatch) {
-		a, err := call(ctx, r, func(c backend.Call) actor.Message { return &backend.ReadNotesRequest{Call: c, Names: batch} },
-			func(a *backend.ReadNotesAnswer) error { return a.Err })
+		entries, err := r.entries(ctx, batch)
 		if err != nil {
 			return nil, err
 		}
-		for _, e := range a.Entries {
+		for _, e := range entries {
 			found[e.Name] = e.Note
 		}
 	}
 	return found, nil
+}
+
+// entries reads the notes of up to [backend.MaxBatch] different leases, in their order.
+func (r reader) entries(ctx context.Context, leases []string) ([]backend.NoteEntry, error) {
+	a, err := call(ctx, r, func(c backend.Call) actor.Message { return &backend.ReadNotesRequest{Call: c, Names: leases} },
+		func(a *backend.ReadNotesAnswer) error { return a.Err })
+	if err != nil {
+		return nil, err
+	}
+	return a.Entries, nil
+}
+
+// write writes up to [backend.MaxBatch] notes, whose leases a session holds.
+func (r reader) write(ctx context.Context, session string, writes []backend.NoteWrite) ([]backend.NoteResult, error) {
+	a, err := call(ctx, r, func(c backend.Call) actor.Message {
+		return &backend.WriteNotesRequest{Call: c, Session: session, Writes: writes}
+	}, func(a *backend.WriteNotesAnswer) error { return a.Err })
+	if err != nil {
+		return nil, err
+	}
+	return a.Results, nil
 }
 
 // jobNotes reads the notes that describe jobs.

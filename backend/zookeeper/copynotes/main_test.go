@@ -45,9 +45,7 @@ func TestCopy(t *testing.T) {
 		entries = append(entries, backend.NoteEntry{Name: fmt.Sprintf("tenant-%d:simba.once.%d", i/256, i%256), Note: backend.Note{Version: 7, Text: fmt.Sprint(i)}})
 	}
 	for part := range slices.Chunk(entries, backend.MaxBatch) {
-		if err := write(source, part); err != nil {
-			t.Fatal(err)
-		}
+		write(t, source, part)
 	}
 	expectError("simba migrate")
 	target := open(to)
@@ -71,5 +69,31 @@ func TestCopy(t *testing.T) {
 				t.Fatalf("got %+v, want %+v", got[i], want)
 			}
 		}
+	}
+}
+
+// write writes notes in a session that it closes again.
+func write(t *testing.T, to *zookeeper.Store, entries []backend.NoteEntry) {
+	ctx := drivertest.Context(t)
+	grant, err := to.Open(ctx, time.Minute, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer to.CloseSession(ctx, grant.Session)
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.Name)
+	}
+	outcomes, err := to.Acquire(ctx, grant.Session, names, backend.Each)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var writes []backend.NoteWrite
+	for i, o := range outcomes {
+		lease := backend.Lease{Name: o.Name, Token: o.Token}
+		writes = append(writes, backend.NoteWrite{Lease: lease, Note: entries[i].Note, Lifetime: entries[i].Remaining})
+	}
+	if _, err := to.WriteNotes(ctx, grant.Session, writes); err != nil {
+		t.Fatal(err)
 	}
 }

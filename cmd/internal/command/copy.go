@@ -1,0 +1,207 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/human"
+	"github.com/simba-go/simba/cmd/internal/stores"
+	"github.com/simba-go/simba/schedule/jobs"
+	"github.com/spf13/cobra"
+)
+
+const copyHelp = `Copy all job records from the store to a different one, of any kind: completed
+keys with the rest of their lifetimes, checkpoints, ticks, waiting retries,
+pauses, requests, sets and crontabs. A new SQLite file as the target is a backup.
+
+Stop all processes that use the store, and run simba migrate for the target
+first. simba copy changes no record of the source, and reads the result back. It
+is safe to interrupt and to repeat.
+
+Fencing tokens must go on growing, so simba copy takes a lease in each store and
+compares their tokens, even with --dry-run. It waits for up to two minutes if
+the target is behind.
+
+To keep the target's password out of the command line, set ` + targetVar + `
+instead of --to, or add password_file to the URL.
+
+--json prints an object with the fields from, to, dry_run, records, kept_keys,
+missing (the records that the target lacked) and written.
+
+Exit codes: 64 if both stores are the same, or the target has different records;
+66 if the source has no records; 69 if a store fails, lacks its migration or has
+lower tokens; 75 if a process still holds a lease.`
+
+// targetVar has the default of --to.
+const targetVar = "SIMBA_COPY_TO"
+
+type copyFlags struct {
+	to           string
+	dryRun, json bool
+	lastToken    uint64
+}
+
+func (a *app) copyCommand() *cobra.Command {
+	f := new(copyFlags)
+	cmd := &cobra.Command{
+		Use:     "copy --to URL",
+		Short:   "Copy the job records to a different store",
+		Long:    copyHelp,
+		Example: "  simba copy --store sqlite:leases.db --to postgres://app@db/app\n  simba copy --to sqlite:backup.db",
+		GroupID: groupMore,
+		Args:    noArgs,
+		RunE:    runE(func(ctx context.Context, _ []string) error { return a.copyRecords(ctx, f) }),
+	}
+	cmd.Flags().StringVar(&f.to, "to", "", "the `URL` of the target (default $"+targetVar+")")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "make all checks, and write no record")
+	cmd.Flags().BoolVar(&f.json, "json", false, "print a JSON object")
+	cmd.Flags().Uint64Var(&f.lastToken, "last-token", 0, "the greatest `TOKEN` that the source has granted; without it, simba takes a new one there")
+	return cmd
+}
+
+func (a *app) copyRecords(ctx context.Context, f *copyFlags) error {
+	from, to, err := a.copyLocations(f)
+	if err != nil {
+		return err
+	}
+	opening, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
+	defer cancel()
+	source, err := from.OpenExisting(opening)
+	if err != nil {
+		return exit.SignalOr(ctx, openError("source", err))
+	}
+	defer source.Close()
+	openTarget := to.Open
+	if f.dryRun {
+		openTarget = to.OpenForDryRun
+	}
+	target, err := openTarget(opening)
+	if err != nil {
+		return exit.SignalOr(ctx, openError("target", err))
+	}
+	defer target.Close()
+
+	lease := from.LimitLease(to.LimitLease(a.global.lease))
+	result, err := jobs.Copy(ctx, source, target, jobs.CopyOptions{
+		DryRun: f.dryRun, LastToken: f.lastToken, Progress: newCopyPrinter().print,
+		Client: append(a.global.options(), simba.WithLease(lease)),
+	})
+	if err != nil {
+		text := from.Hide(to.Hide(err.Error())) + copyAdvice(err, result, backend.TokensAreTimes(source))
+		return exit.SignalOr(ctx, exit.With(copyExitCode(err), errors.New(text)))
+	}
+	return f.writeResult(from.Kind, to.Kind, result)
+}
+
+func (a *app) copyLocations(f *copyFlags) (from, to stores.Location, err error) {
+	url := cmp.Or(f.to, os.Getenv(targetVar))
+	if url == "" {
+		return from, to, exit.Usagef("the target is missing; add --to URL, or set %s", targetVar)
+	}
+	if to, err = stores.Parse(url); err != nil {
+		return from, to, openError("target", exit.With(exit.Usage, err))
+	}
+	if to.Warning != "" {
+		a.global.logger().Warn(to.Warning)
+	}
+	if from, err = a.selectedStore(); err == nil && (from.Private() || to.Private()) {
+		err = errPrivate
+	}
+	return from, to, err
+}
+
+// openError says which of the two stores cannot be opened.
+func openError(store string, err error) error {
+	code := exit.From(toUnavailable(err)).Code
+	return exit.With(code, fmt.Errorf("the %s: %s", store, strings.TrimPrefix(err.Error(), "simba: ")))
+}
+
+func copyExitCode(err error) int {
+	switch {
+	case errors.Is(err, jobs.ErrInvalid):
+		return exit.Usage
+	case errors.Is(err, jobs.ErrNotFound):
+		return exit.NotFound
+	case errors.Is(err, jobs.ErrBusy):
+		return exit.NotAcquired
+	}
+	return exit.Unavailable
+}
+
+// copyAdvice returns what the error of a copy lacks for a user of the command, or "".
+func copyAdvice(err error, r jobs.CopyResult, tokensAreTimes bool) string {
+	behind, ok := errors.AsType[*jobs.TokenError](err)
+	switch {
+	case r.Written > 0:
+		return fmt.Sprintf("\nthe copy is incomplete (%d of %d records), so do not use the target yet; the same command continues it", r.Written, r.Missing)
+	case !ok || behind.Recorded:
+		return ""
+	case behind.StandsStill && tokensAreTimes:
+		created := time.UnixMicro(int64(behind.Target)).Format("2006-01-02 15:04:05 MST")
+		return fmt.Sprintf("\nif the service had stopped before %s, add --last-token %d", created, behind.Target)
+	}
+	return fmt.Sprintf("\nif your resources have seen no token above %d, add --last-token %[1]d", behind.Target)
+}
+
+// copyPrinter prints the progress of a copy: each wait, and the state of long work every two seconds.
+type copyPrinter struct {
+	printed time.Time
+	step    jobs.CopyStep
+}
+
+func newCopyPrinter() *copyPrinter { return &copyPrinter{printed: time.Now()} }
+
+func (c *copyPrinter) print(p jobs.CopyProgress) {
+	waits := p.Step == jobs.CopyAwaitsLease || p.Step == jobs.CopyAwaitsTokens
+	isNew := p.Step != c.step
+	c.step = p.Step
+	switch {
+	case waits && isNew:
+		fmt.Fprintf(os.Stderr, "simba: %s, for about %s\n", p.Step, human.Duration(max(p.Wait.Round(time.Second), time.Second)))
+	case waits, p.Done == 0, time.Since(c.printed) < 2*time.Second:
+		return
+	case p.Total == 0:
+		fmt.Fprintf(os.Stderr, "simba: %s: %d records\n", p.Step, p.Done)
+	default:
+		fmt.Fprintf(os.Stderr, "simba: %s: %d of %d records\n", p.Step, p.Done, p.Total)
+	}
+	c.printed = time.Now()
+}
+
+type copyJSON struct {
+	From     string `json:"from"`
+	To       string `json:"to"`
+	DryRun   bool   `json:"dry_run"`
+	Records  int    `json:"records"`
+	KeptKeys int    `json:"kept_keys"`
+	Missing  int    `json:"missing"`
+	Written  int    `json:"written"`
+}
+
+func (f *copyFlags) writeResult(from, to string, r jobs.CopyResult) error {
+	if f.json {
+		return json.NewEncoder(os.Stdout).Encode(copyJSON{from, to, f.dryRun, r.Records, r.KeptKeys, r.Missing, r.Written})
+	}
+	verb := "copied and verified"
+	next := "set " + storeVar + " to the target for all processes, and then start them; none may use the source any more"
+	if to == "sqlite" {
+		next = "keep the file as a backup, or " + next
+	}
+	if f.dryRun {
+		verb = "would copy"
+		next = "no record was written; remove --dry-run to copy"
+	}
+	_, err := fmt.Printf("%s the job records from %s to %s\n  records: %d\n  kept keys among them: %d\n  already in the target: %d\n",
+		verb, from, to, r.Records, r.KeptKeys, r.Records-r.Missing)
+	fmt.Fprintln(os.Stderr, "simba: "+next)
+	return err
+}

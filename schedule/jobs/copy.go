@@ -1,0 +1,313 @@
+package jobs
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// CopyOptions change what [Copy] does. The zero value is ready to use.
+type CopyOptions struct {
+	// DryRun makes all checks, and writes no record.
+	DryRun bool
+	// LastToken is the greatest fencing token that the source has granted, or that your resources have
+	// seen. With 0, Copy takes a lease at the source and uses its token.
+	LastToken uint64
+	// Unchecked is for a damaged source. Copy then ignores its holders and all tokens. Of two different
+	// records with one name, the one with the greater version stays.
+	Unchecked bool
+	// Progress, unless it is nil, is called for each step and each batch, on the goroutine of Copy.
+	Progress func(CopyProgress)
+	// Client has the options of the clients that Copy opens, such as a logger or a lease duration.
+	Client []simba.Option
+}
+
+// CopyStep is a part of the work of [Copy].
+type CopyStep string
+
+// The steps of a copy.
+const (
+	CopyChecking     CopyStep = "checking"           // it compares the records of both stores
+	CopyAwaitsLease  CopyStep = "waiting for leases" // of a different copy, or that the source withholds
+	CopyAwaitsTokens CopyStep = "waiting for tokens" // of the target, which are behind
+	CopyWriting      CopyStep = "writing"            // it writes the records that the target lacks
+	CopyVerifying    CopyStep = "verifying"          // it reads all records back
+)
+
+// CopyProgress says how far [Copy] is.
+type CopyProgress struct {
+	Step        CopyStep      // the current one
+	Done, Total int           // records in this step; Total is 0 until they have been counted
+	Wait        time.Duration // that is expected, in the steps that wait
+}
+
+// CopyResult counts the records of a copy. A store may list a record twice, which then counts twice.
+type CopyResult struct {
+	Records  int // of the source
+	KeptKeys int // those of them that are keys of Once with a lifetime
+	Missing  int // those that the target lacked at the start
+	Written  int // those that this call has written
+}
+
+// Copy copies all job records from one store to a different one, of any kind: completed keys with
+// their values and the rest of their lifetimes, checkpoints, ticks, retries, pauses and requests. Stop
+// all processes that use either store first. Copy changes no record of the source, and returns nil
+// only after it has read all records back. It is safe to interrupt and to repeat.
+//
+// Before it writes, it refuses these cases:
+//
+//   - A process holds a lease in either store: [ErrBusy]. Copy cannot see a process without leases.
+//   - The source has no records: [ErrNotFound].
+//   - Both are the same store, or the target has a different record of the same name: [ErrInvalid].
+//   - The target withholds leases, because it has not been migrated: a [*backend.WithheldError].
+//   - The target's tokens are lower, and do not catch up within two minutes: a [*TokenError].
+//
+// Records that only the target has stay. After an error, the result counts the work so far.
+func Copy(ctx context.Context, from, to simba.Store, options CopyOptions) (CopyResult, error) {
+	c := &copier{CopyOptions: options, batch: firstCopyBatch}
+	err := New(from).read(ctx, nil, func(source reader) error {
+		return New(to).read(ctx, nil, func(target reader) error {
+			c.source = source
+			c.target = target
+			return c.run(ctx, from, to)
+		})
+	})
+	return c.result, err
+}
+
+// copier is one call of Copy.
+type copier struct {
+	CopyOptions
+	source, target reader
+	client         *simba.Client // of the target
+	batch          int           // the size of the next one
+	recordedToken  uint64        // the greatest one in the source's records
+	result         CopyResult
+}
+
+func (c *copier) run(ctx context.Context, from, to simba.Store) (err error) {
+	if err := c.checkUnused(ctx); err != nil {
+		return err
+	}
+	if err := c.checkNotEmpty(ctx); err != nil {
+		return err
+	}
+	if c.client, err = c.open(ctx, to); err != nil {
+		return atTarget(err)
+	}
+	defer closeClient(ctx, c.client)
+	if err := c.claimTarget(ctx); err != nil {
+		return err
+	}
+	if err := c.eachBatch(ctx, CopyChecking, c.check); err != nil {
+		return err
+	}
+	if err := c.awaitTokens(ctx, from); err != nil || c.DryRun {
+		return err
+	}
+	if err := c.eachBatch(ctx, CopyWriting, c.write); err != nil {
+		return err
+	}
+	if err := c.eachBatch(ctx, CopyVerifying, c.verify); err != nil {
+		return err
+	}
+	return c.checkUnused(ctx) // a process may have started meanwhile
+}
+
+func (c *copier) report(p CopyProgress) {
+	if c.Progress != nil {
+		c.Progress(p)
+	}
+}
+
+// recordPair has the records of one name in both stores.
+type recordPair struct {
+	source, target backend.NoteEntry
+	listed         time.Time // just before the source was read
+}
+
+func (p recordPair) isEqual() bool {
+	return p.source.Note.Text == p.target.Note.Text && (p.source.Remaining == 0) == (p.target.Remaining == 0)
+}
+
+// mayHaveExpired reports whether the lifetime of the source's record may be over by now.
+func (p recordPair) mayHaveExpired() bool {
+	const precision = 5 * time.Second // some servers give their time in whole seconds
+	return p.source.Remaining > 0 && p.source.Remaining < time.Since(p.listed)+precision
+}
+
+// needsWrite reports whether the source's record must replace what the target has.
+func (c *copier) needsWrite(p recordPair) bool {
+	isNewer := c.Unchecked && p.source.Note.Version > p.target.Note.Version
+	return p.target.Note.Text == "" || isNewer
+}
+
+// eachBatch calls f with all records of the source, and those of the same names in the target.
+func (c *copier) eachBatch(ctx context.Context, step CopyStep, f func(context.Context, []recordPair) error) error {
+	progress := CopyProgress{Step: step, Total: c.result.Records}
+	c.report(progress)
+	var failure error // of f or the target
+	listed := time.Now()
+	err := c.source.pages(ctx, backend.NoteQuery{}, func(page []backend.NoteEntry) error {
+		page = withoutRepetitions(page)
+		for len(page) > 0 && failure == nil {
+			size := min(c.batch, len(page))
+			failure = c.doBatch(ctx, page[:size], listed, f)
+			page = page[size:]
+			progress.Done += size
+			c.report(progress)
+		}
+		listed = time.Now()
+		return failure
+	})
+	if err != nil && failure == nil {
+		return atSource(err)
+	}
+	c.batch = firstCopyBatch // the next step may cost more for each record
+	return failure
+}
+
+const (
+	// firstCopyBatch is small enough for a store that needs several requests for each record.
+	firstCopyBatch = 32
+	// copyBatchTime is how long a batch should take. Its calls then stay far below their timeouts.
+	copyBatchTime = time.Second
+)
+
+// doBatch reads the target's records, calls f, and adapts the size of the next batch.
+func (c *copier) doBatch(ctx context.Context, entries []backend.NoteEntry, listed time.Time, f func(context.Context, []recordPair) error) error {
+	began := time.Now()
+	names := make([]string, len(entries))
+	for i, e := range entries {
+		names[i] = e.Name
+	}
+	found, err := c.target.entries(ctx, names)
+	if err != nil {
+		return atTarget(err)
+	}
+	pairs := make([]recordPair, len(entries))
+	for i, e := range entries {
+		pairs[i] = recordPair{source: e, target: found[i], listed: listed}
+	}
+	err = f(ctx, pairs)
+	switch took := time.Since(began); {
+	case took < copyBatchTime && len(entries) == c.batch:
+		c.batch = min(2*c.batch, backend.MaxBatch)
+	case took > 2*copyBatchTime:
+		c.batch = max(c.batch/2, firstCopyBatch)
+	}
+	return err
+}
+
+func withoutRepetitions(page []backend.NoteEntry) []backend.NoteEntry {
+	sorted := slices.SortedFunc(slices.Values(page), func(a, b backend.NoteEntry) int { return strings.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(sorted, func(a, b backend.NoteEntry) bool { return a.Name == b.Name })
+}
+
+// check counts records, notes their tokens, and refuses one that the target has with a different content.
+func (c *copier) check(_ context.Context, pairs []recordPair) error {
+	for _, p := range pairs {
+		c.result.Records++
+		if p.source.Remaining > 0 {
+			c.result.KeptKeys++
+		}
+		c.recordedToken = max(c.recordedToken, tokenIn(p.source))
+		switch {
+		case c.needsWrite(p):
+			c.result.Missing++
+		case !p.isEqual() && !c.Unchecked:
+			return errorf(ErrInvalid, "the target has a different record %q, so it was used or has an older copy; "+
+				"copy to a new namespace or file", p.source.Name)
+		}
+	}
+	return nil
+}
+
+// tokenIn returns the token of the leader that has written a record, or 0. Later leaders compare it with
+// their own, so those must be greater.
+func tokenIn(e backend.NoteEntry) uint64 {
+	var fields struct{ Token, Writer uint64 }
+	if _, isDerived := job.Stem(e.Name); !isDerived || !strings.HasPrefix(e.Note.Text, "{") {
+		return 0
+	}
+	if json.Unmarshal([]byte(e.Note.Text), &fields) != nil {
+		return 0
+	}
+	return max(fields.Token, fields.Writer)
+}
+
+// write locks the names of the records that the target lacks, and writes them.
+func (c *copier) write(ctx context.Context, pairs []recordPair) error {
+	pairs = slices.DeleteFunc(pairs, func(p recordPair) bool { return !c.needsWrite(p) })
+	if len(pairs) == 0 {
+		return nil
+	}
+	names := make([]string, len(pairs))
+	for i, p := range pairs {
+		names[i] = p.source.Name
+	}
+	waiting, cancel := context.WithTimeout(ctx, c.leaseWait())
+	defer cancel()
+	locks, err := c.client.LockAll(waiting, names...)
+	if err != nil {
+		return atTarget(err)
+	}
+	defer locks.Release(waiting) // Close frees the leases if this fails
+	terms := locks.Terms()
+	writes := make([]backend.NoteWrite, len(pairs))
+	for i, p := range pairs {
+		// A deleted record keeps its version for a while, and would refuse a lower one.
+		version := max(p.source.Note.Version, p.target.Note.Version+1)
+		writes[i] = backend.NoteWrite{
+			Lease:    backend.Lease{Name: names[i], Token: terms[i].Token()},
+			Note:     backend.Note{Version: version, Text: p.source.Note.Text},
+			Lifetime: min(p.source.Remaining, backend.MaxNoteLifetime),
+		}
+	}
+	results, err := readerOf(c.client).write(ctx, terms[0].Session(), writes)
+	if err != nil {
+		return atTarget(err)
+	}
+	for i, r := range results {
+		if !r.Held {
+			return atTarget(fmt.Errorf("the lease %q was lost before its record was written; copy again", names[i]))
+		}
+		c.result.Written++
+	}
+	return nil
+}
+
+// verify checks that the target has each record.
+func (c *copier) verify(_ context.Context, pairs []recordPair) error {
+	for _, p := range pairs {
+		isKept := c.Unchecked && !c.needsWrite(p) && p.target.Note.Version >= p.source.Note.Version
+		hasExpired := p.target.Note.Text == "" && p.mayHaveExpired()
+		if !p.isEqual() && !isKept && !hasExpired {
+			return fmt.Errorf("simba: after the copy, the record %q differs: a process has used one of the stores, "+
+				"or the target has lost data; stop all clients, and copy to a new namespace or file", p.source.Name)
+		}
+	}
+	return nil
+}
+
+// storeError says which of the two stores has failed.
+type storeError struct {
+	store string
+	err   error
+}
+
+func atSource(err error) error { return &storeError{"source", err} }
+func atTarget(err error) error { return &storeError{"target", err} }
+
+func (e *storeError) Error() string {
+	return "simba: the " + e.store + ": " + strings.TrimPrefix(e.err.Error(), "simba: ")
+}
+
+func (e *storeError) Unwrap() error { return e.err }
