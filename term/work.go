@@ -24,7 +24,10 @@ func SetValues(t *Term, from *context.Context) {
 
 // CallerKey is the key of a value by which a client recognizes the calls of one of its functions. A
 // term may outlast that function, so its context does not get such values.
-type CallerKey interface{ IdentifiesCaller() }
+type CallerKey interface {
+	// IdentifiesCaller only marks the type.
+	IdentifiesCaller()
+}
 
 type workContext struct {
 	context.Context

@@ -31,12 +31,12 @@ type Record struct {
 
 // A Failure has the fields of a [Record] that describe its last failure.
 type Failure struct {
-	At      schedule.Moment `json:"at"`
-	Tick    schedule.Moment `json:"tick"`
-	By      string          `json:"by"`
-	Error   string          `json:"error"`
-	Lost    uint64          `json:"lost,omitempty"`
-	Dropped bool            `json:"dropped,omitempty"`
+	At      schedule.Moment `json:"at"`                // when it was noticed
+	Tick    schedule.Moment `json:"tick"`              // of the run
+	By      string          `json:"by"`                // the label of its process
+	Error   string          `json:"error"`             // its text
+	Lost    uint64          `json:"lost,omitempty"`    // see [Record.Lost]
+	Dropped bool            `json:"dropped,omitempty"` // see [Record.Dropped]
 }
 
 // A Runner is a process with runs of a line that have no result yet.
