@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -44,24 +43,44 @@ func readCatalog(ctx context.Context, tx pgx.Tx, o Options) (*catalog, error) {
 	var name, text string
 	var n int
 	err := each(selectObjects, []any{&name, &text}, func() { c.objects[name] = text }, o.schema())
+	if err == nil {
+		err = c.checkNames()
+	}
 	if err == nil && c.has("table version") {
 		err = each("SELECT "+formatColumns+" FROM {{schema}}.version", []any{&n, &text}, func() { c.format = sqlstore.ParseFormat(n, text) })
 	}
 	if err == nil && c.has("table forgotten") {
 		err = each("SELECT 1 FROM {{schema}}.forgotten", []any{&n}, func() { c.objects["row of forgotten"] = "" })
 	}
-	if err == nil && c.isForeign() {
-		err = errors.New("another application has a table with a name that Simba needs; choose a different schema")
-	}
 	return c, err
 }
 
-// isForeign reports whether Simba was never installed, although one of its table names is in use.
-func (c *catalog) isForeign() bool {
-	if c.has("function session_open") || c.has("column session.revision") && c.has("column lease.token") {
-		return false
+// checkNames returns an error if a different application uses a name that Simba needs.
+func (c *catalog) checkNames() error {
+	if name := c.nameInUse(); name != "" {
+		return fmt.Errorf("another application has the %s, whose name Simba needs; choose a different schema", name)
 	}
-	return c.has("table version") || c.has("table session") || c.has("table lease") || c.has("table note") || c.has("table forgotten")
+	if err := sqlstore.CheckTables(sqlstore.Objects(tablesSQL), c.has); err != nil {
+		return fmt.Errorf("%w; Simba needs its name, so rename that table, or move it to a different schema", err)
+	}
+	return nil
+}
+
+// nameInUse returns the name of an object that exists although Simba was never installed, or "".
+func (c *catalog) nameInUse() string {
+	if c.has("function session_open") || c.has("column session.revision") && c.has("column lease.token") {
+		return ""
+	}
+	objects := sqlstore.Objects(tablesSQL)
+	for _, f := range (Options{}).functions() {
+		objects = append(objects, f.Object)
+	}
+	for _, object := range objects {
+		if c.has(object.Name) {
+			return object.Name
+		}
+	}
+	return ""
 }
 
 // plan returns the steps that bring the schema to the format of this package.

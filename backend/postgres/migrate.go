@@ -21,7 +21,8 @@ type TxBeginner interface {
 
 // Migrate compares the tables and functions with those of this package, and creates or replaces
 // what differs, in one transaction. New objects get the owner and the grants of the existing ones.
-// Several processes may call it at the same time, while others hold leases.
+// Several processes may call it at the same time, while others hold leases. It refuses a schema in
+// which a different application uses a name that Simba needs.
 //
 // It leaves the schema of a newer program as it is. The error matches [ErrVersion] if this program
 // cannot use that schema, or if processes that need an older [Version] are running. If the schema is

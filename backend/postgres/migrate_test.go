@@ -190,7 +190,7 @@ func TestForeignTables(t *testing.T) {
 		for object := range strings.SplitSeq(objects, ",") {
 			c.objects[object] = ""
 		}
-		if c.isForeign() != want {
+		if foreign := c.nameInUse() != ""; foreign != want {
 			t.Errorf("%s: foreign is not %v", objects, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -102,8 +103,15 @@ func (s *Store) plan(c *conn) (sqlstore.Plan, error) {
 	}
 	objects := make(map[string]bool)
 	add := func(r row) { objects[r.text(0)] = true }
-	err = c.query(add, `SELECT type || ' ' || name FROM sqlite_schema
-		UNION ALL SELECT 'column notes.' || name FROM pragma_table_info('notes')`)
+	err = c.query(add, `SELECT type || ' ' || name FROM sqlite_schema`)
+	for _, object := range schema {
+		if table, ok := strings.CutPrefix(object.Name, "table "); ok && err == nil {
+			err = c.query(add, fmt.Sprintf(`SELECT 'column %s.' || name FROM pragma_table_info('%[1]s')`, table))
+		}
+	}
+	if err == nil {
+		err = checkTables(have, objects)
+	}
 	if err == nil && objects["table tokens"] {
 		err = c.query(add, `SELECT 'row of tokens' FROM tokens`)
 	}
@@ -111,6 +119,18 @@ func (s *Store) plan(c *conn) (sqlstore.Plan, error) {
 		err = s.refuseOldProcesses(c)
 	}
 	return planFor(have, objects), err
+}
+
+// checkTables returns an error if an application has added a table whose name Simba needs.
+func checkTables(have fileFormat, objects map[string]bool) error {
+	err := sqlstore.CheckTables(schema, func(name string) bool {
+		isReplaced := isOlderVersion(have) && name == "table leases"
+		return objects[name] && !isReplaced
+	})
+	if err != nil {
+		return fmt.Errorf("%w; Simba needs its name, so rename that table, or move it to a different file", err)
+	}
+	return nil
 }
 
 func isOlderVersion(f fileFormat) bool { return f.Version > 0 && f.Version < schemaVersion }

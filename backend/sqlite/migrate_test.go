@@ -118,3 +118,17 @@ func TestLaterRevision(t *testing.T) {
 	_, err = MigrateURL(s.Ctx, "sqlite:"+s.path, backend.MigrateOptions{})
 	s.expectErr(err, backend.ErrVersion)
 }
+
+// An upgrade adds the table format, whose rows it replaces.
+func TestUpgradeRefusesTableOfApplication(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "leases.db")
+	c := testConn(t, path)
+	c.mustRun(t, format2...)
+	c.mustRun(t, `CREATE TABLE format (width INTEGER, height INTEGER)`, `INSERT INTO format VALUES (210, 297)`)
+	_, err := MigrateURL(t.Context(), "sqlite:"+path, backend.MigrateOptions{})
+	if err == nil || !strings.Contains(err.Error(), "the table format belongs to another application") {
+		t.Fatalf("got the error %v", err)
+	}
+	c.mustRun(t, `ALTER TABLE format RENAME TO paper`)
+	openStore(t, path, systemEnvironment()).WantWorking()
+}
