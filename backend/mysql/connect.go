@@ -85,11 +85,24 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	}
 	// This is not one of the settings, because the variable has different names in MySQL and MariaDB.
 	_, err = conn.(driver.ExecerContext).ExecContext(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", nil)
+	if err == nil {
+		err = disableSnapshotIsolation(ctx, conn)
+	}
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	c.connected.Store(true)
 	return conn, nil
+}
+
+// disableSnapshotIsolation lets a statement that has waited for a row continue with its new version.
+// By default, MariaDB 11.8 refuses that statement. MySQL and older MariaDB lack the variable.
+func disableSnapshotIsolation(ctx context.Context, conn driver.Conn) error {
+	_, err := conn.(driver.ExecerContext).ExecContext(ctx, "SET SESSION innodb_snapshot_isolation = OFF", nil)
+	if errors.Is(explain(err), errVariable) {
+		return nil
+	}
+	return err
 }
 
 // logIn connects with the current password. The driver has only one hook, which reads the files for TLS.

@@ -40,7 +40,8 @@ func (c Column) inner() statement.Column { return statement.Column(c) }
 // set must have a placeholder for each of args: $1 and so on in PostgreSQL, and ? in the other databases.
 //
 // If the error matches [fence.ErrUnknown], the database did not answer, or the answer is ambiguous, and
-// it may have written. With MySQL, every error of the driver is of this kind. After any other error,
+// it may have written. With MySQL, every error of the driver is of this kind, except a deadlock, a
+// lock timeout and a conflict with the transaction's snapshot (error 1020). After any other error,
 // nothing was written: [fence.ErrStale] means that the row has a higher token, and [fence.ErrNotFound]
 // that it does not exist. If db is a transaction, the write takes effect when you commit it.
 func (c Column) Update(ctx context.Context, db DB, token uint64, key any, set string, args ...any) error {

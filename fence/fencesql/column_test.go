@@ -97,7 +97,7 @@ func TestColumnTokens(t *testing.T) {
 }
 
 // If the database refuses a write, the error does not match ErrUnknown. With MySQL it does, because
-// package fencesql does not import the driver, and so cannot recognise its errors.
+// package fencesql does not import the driver, and recognises only its errors about conflicts.
 func TestColumnRefusedByDatabase(t *testing.T) {
 	forEachDatabase(t, func(t *testing.T, d testDB) {
 		err := accounts(d).Update(t.Context(), d.db, 3, 1, "balance = "+d.placeholder(1), -5)
@@ -167,6 +167,8 @@ func TestColumnInAnOldSnapshot(t *testing.T) {
 			if err == nil || errors.Is(err, fence.ErrUnknown) {
 				t.Errorf("got the error %v, want one of SQLite", err)
 			}
+		} else if d.hasSnapshotIsolation() {
+			wantRefusal(t, err, 1020)
 		} else if !errors.Is(err, fence.ErrStale) {
 			t.Errorf("got the error %v, want ErrStale", err)
 		}

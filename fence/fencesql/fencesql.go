@@ -83,6 +83,9 @@ func (a adapter) Refused(err error) bool {
 		var e interface{ Code() int } // of modernc.org/sqlite
 		return errors.As(err, &e) && statement.RefusedByCode(e.Code())
 	}
+	if a.dialect == MySQL {
+		return statement.RefusedByMySQL(err)
+	}
 	return a.refusedByPostgreSQL(err)
 }
 

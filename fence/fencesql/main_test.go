@@ -17,9 +17,15 @@ import (
 var (
 	postgres = servers.Share(servers.Postgres)
 	mariadb  = servers.Share(servers.MariaDB)
+	// olderMariaDB treats concurrent writes as MySQL does, and MariaDB before 11.6.
+	olderMariaDB = servers.Share(func(args ...string) (*servers.Server, error) {
+		return servers.MariaDB(append(args, "--loose-innodb-snapshot-isolation=OFF")...)
+	})
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(servers.StopAfter(m, postgres, mariadb)) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(servers.StopAfter(m, postgres, mariadb, olderMariaDB))
+}
 
 // testDB is a database for one test.
 type testDB struct {
@@ -58,7 +64,7 @@ func forEachDatabase(t *testing.T, test func(t *testing.T, d testDB)) {
 		"PostgreSQL": func(t testing.TB) testDB { return openDB(t, fencesql.PostgreSQL, "pgx", postgres.For(t).URL) },
 		"MariaDB":    func(t testing.TB) testDB { return openDB(t, fencesql.MySQL, "mysql", mariadb.For(t).URL) },
 		"MariaDB, found rows": func(t testing.TB) testDB {
-			return openDB(t, fencesql.MySQL, "mysql", mariadb.For(t).URL+"?clientFoundRows=true")
+			return openDB(t, fencesql.MySQL, "mysql", olderMariaDB.For(t).URL+"?clientFoundRows=true")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

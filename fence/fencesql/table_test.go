@@ -274,7 +274,9 @@ func TestTableInAnOldSnapshot(t *testing.T) {
 			// SQLite refuses all writes with an old snapshot. PostgreSQL does so in serializable
 			// transactions.
 			refuses := d.dialect == fencesql.SQLite || d.dialect == fencesql.PostgreSQL && level == sql.LevelSerializable
-			if err == nil || errors.Is(err, fence.ErrStale) == refuses {
+			if d.hasSnapshotIsolation() {
+				wantRefusal(t, err, 1020)
+			} else if err == nil || errors.Is(err, fence.ErrStale) == refuses {
 				t.Errorf("%v: %v", level, err)
 			}
 			tx.Rollback()

@@ -5,7 +5,9 @@ import (
 	"database/sql"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -24,6 +26,7 @@ func MariaDB(args ...string) (*Server, error) {
 		args: func(s *Server) []string {
 			return append(mariaDBOptions(s), append([]string{
 				"--port=" + strconv.Itoa(s.port), "--bind-address=127.0.0.1", "--skip-name-resolve",
+				"--loose-innodb-snapshot-isolation=ON", // the default of 11.8, for each version that has it
 				"--socket=" + filepath.Join(s.dir, "socket"), "--pid-file=" + filepath.Join(s.dir, "pid"),
 			}, args...)...)
 		},
@@ -55,7 +58,7 @@ func initMariaDB(ctx context.Context, s *Server) error {
 	// The server executes one statement per line in bootstrap mode.
 	scripts := []io.Reader{strings.NewReader("CREATE DATABASE mysql;\nUSE mysql;\nSET @auth_root_socket = NULL;\n")}
 	for _, pattern := range mariaDBScripts {
-		text, err := readFirst(filepath.Join(filepath.Dir(s.binary), "../share/mysql", pattern))
+		text, err := readMariaDBScript(s.binary, pattern)
 		if err != nil {
 			return err
 		}
@@ -65,16 +68,22 @@ func initMariaDB(ctx context.Context, s *Server) error {
 	return s.run(ctx, io.MultiReader(scripts...), s.binary, append(mariaDBOptions(s), "--bootstrap")...)
 }
 
-func readFirst(pattern string) (string, error) {
-	paths, err := filepath.Glob(pattern)
+// readMariaDBScript reads a script of the installation to which a server belongs. Its folder is
+// share/mysql up to MariaDB 10, and share/mariadb since 11.
+func readMariaDBScript(server, pattern string) (string, error) {
+	server, err := filepath.EvalSymlinks(server)
 	if err != nil {
 		return "", err
 	}
-	if len(paths) == 0 {
-		return "", fmt.Errorf("the file %s of the server is missing", pattern)
+	share := filepath.Join(filepath.Dir(server), "..", "share")
+	files := os.DirFS(share)
+	for _, folder := range []string{"mariadb", "mysql", "."} {
+		if names, _ := fs.Glob(files, path.Join(folder, pattern)); len(names) > 0 {
+			text, err := fs.ReadFile(files, names[0])
+			return string(text), err
+		}
 	}
-	text, err := os.ReadFile(paths[0])
-	return string(text), err
+	return "", fmt.Errorf("the script %s of the server is missing below %s", pattern, share)
 }
 
 func pingMariaDB(ctx context.Context, s *Server) error {
