@@ -4,6 +4,11 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/simba-go/simba/internal/testmachine"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testmachine.UseUTC() // the page shows local times
+	goleak.VerifyTestMain(m)
+}

@@ -7,10 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/testprocess"
@@ -32,7 +35,24 @@ func inNamespaces(tb testing.TB, script, role string, args ...any) *exec.Cmd {
 
 func init() {
 	roles["open"] = openRole
+	roles["open unprivileged"] = unprivilegedOpenRole
 	roles["fill"] = fillRole
+}
+
+// unprivilegedOpenRole is openRole without capabilities, so that the mode bits apply to root as well.
+func unprivilegedOpenRole(p *roleProcess) error {
+	if os.Geteuid() != 0 || os.Getenv("WITHOUT_CAPABILITIES") != "" {
+		return openRole(p)
+	}
+	// Capabilities belong to a thread, and the store uses several. So the process starts again.
+	runtime.LockOSThread()
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	var none [2]unix.CapUserData
+	err := errors.Join(unix.Capset(&header, &none[0]), unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
+	if err != nil {
+		return err
+	}
+	return unix.Exec("/proc/self/exe", os.Args, append(os.Environ(), "WITHOUT_CAPABILITIES=1"))
 }
 
 // openRole has the argument PATH. It opens a store and a session, and reports "ok", or whether the error is ErrReadOnly and the
@@ -49,7 +69,7 @@ func openRole(p *roleProcess) error {
 
 // If a file or its folder is not writable, Open returns an error, not only the first write.
 func TestReadOnly(t *testing.T) {
-	const readOnly = "mount --bind %[1]s %[1]s && mount -o remount,bind,ro %[1]s"
+	const readOnly = "mount --bind %[1]q %[1]q && mount -o remount,bind,ro %[1]q"
 	for _, c := range []struct {
 		name         string
 		file, folder os.FileMode
@@ -77,10 +97,7 @@ func TestReadOnly(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer os.Chmod(folder, 0o700)
-			// In a user namespace that does not map root, the mode bits apply to root as well.
-			cmd := command("open", path)
-			cmd.Args = append([]string{"unshare", "--user"}, cmd.Args...)
-			cmd.Path, _ = exec.LookPath("unshare")
+			cmd := command("open unprivileged", path)
 			if c.mounted {
 				cmd = inNamespaces(t, fmt.Sprintf(readOnly, folder), "open", path)
 			}

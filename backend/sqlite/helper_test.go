@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/testmachine"
 	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
 )
 
@@ -20,6 +21,7 @@ func TestMain(m *testing.M) {
 	if role := os.Getenv(roleVariable); role != "" {
 		os.Exit(runRole(role))
 	}
+	testmachine.UsePlainSettings()
 	goleak.VerifyTestMain(m)
 }
 

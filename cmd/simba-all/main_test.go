@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/internal/testprocess"
 )
 
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asCommand) != "" {
 		main()
 	}
+	testmachine.UsePlainSettings()
 	os.Exit(m.Run())
 }
 

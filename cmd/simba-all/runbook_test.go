@@ -16,6 +16,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -151,11 +152,7 @@ func newShell(t *testing.T, url string) *shell {
 }
 
 func (s *shell) command(args []string) *exec.Cmd {
-	sockets, err := os.MkdirTemp("", "") // the path of a socket must be short
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { os.RemoveAll(sockets) })
+	sockets := testmachine.ShortDir(s.t)
 	cmd := exec.Command(s.exe, args...)
 	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), asCommand+"=1", "SIMBA_STORE="+s.url, "SIMBA_RUNTIME_DIR="+sockets, "GORACE=atexit_sleep_ms=0")

@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/internal/testprogram"
 	"github.com/simba-go/simba/internal/testtier"
 )
@@ -150,7 +151,10 @@ func (s *Server) configure() error {
 		return nil
 	}
 	name, text := s.spec.config(s)
-	return os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o644) // readable for the user of the server
+	if err := os.WriteFile(s.Path(name), []byte(text), 0o644); err != nil {
+		return err
+	}
+	return os.Chmod(s.Path(name), 0o644) // readable for the user of the server, with any umask
 }
 
 // Start starts the server and waits until it answers. After Kill, it uses the same port and data as before.
@@ -343,7 +347,7 @@ func (s *Server) log() string {
 
 // folder creates a temporary folder that belongs to the user of the server.
 func folder(user bool) (string, error) {
-	dir, err := os.MkdirTemp("", "simba-server-")
+	dir, err := os.MkdirTemp(testmachine.TempRoot(), "simba-server-")
 	if err != nil {
 		return "", err
 	}

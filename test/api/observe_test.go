@@ -301,6 +301,7 @@ func TestSnapshotAsJSON(t *testing.T) {
 		must(p.Share("group", 1, func(ctx context.Context, _ int, _ *simba.Term) error { <-ctx.Done(); return nil }))
 		must(p.Lock(t.Context(), "lock"))
 		time.Sleep(interval + time.Minute)
+		next := time.Date(2000, 1, 1, 1, 0, 1, 0, time.UTC).Local()
 		text, err := json.Marshal(p.Snapshot())
 		if err != nil {
 			t.Fatal(err)
@@ -308,7 +309,7 @@ func TestSnapshotAsJSON(t *testing.T) {
 		for _, want := range []string{
 			`{"label":"web-1","store":"api_test","session":"`, `"state":"LIVE","remaining":"`, `"lease":"15s","lease_seconds":15,"interval":"5s","interval_seconds":5,`,
 			`"last_error":"","dropped_events":0,`, `{"name":"task","status":"LEADER","token":`, `"last_error":"api_test.panickingError, whose method Error panicked"`,
-			`"next":"2000-01-01T01:00:01`, `"took":"1.5s","took_seconds":1.5,"runs":1,`,
+			`"next":"` + next.Format("2006-01-02T15:04:05"), `"took":"1.5s","took_seconds":1.5,"runs":1,`,
 			`"groups":[{"name":"group","state":"JOINED","partitions":1,"members":1,"owned":[0],"wanted":[0],"last_error":""}]`,
 			`"locks":[{"name":"lock","token":`,
 		} {

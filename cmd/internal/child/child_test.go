@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/simba-go/simba/internal/testmachine"
 )
 
 // testTimeout is how long a test waits for an expected event. No test depends on it being short.
@@ -47,6 +49,7 @@ func TestMain(m *testing.M) {
 		role(m)
 		return
 	}
+	testmachine.UsePlainSettings()
 	// nohup ignores SIGHUP, and child processes inherit that.
 	if signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -167,9 +168,23 @@ func stopGroup(t *testing.T, p *Process) {
 	testprocess.Eventually(t, "the command to stop", p.group.commandStopped)
 }
 
+// withoutGroup, followed by a call of sh, continues a script in a new session. It replaces the
+// program setsid, which macOS lacks.
+var withoutGroup = fmt.Sprintf("export %s=setsid; exec '%s' ", roleVar, testprocess.Self("").Path)
+
+func init() {
+	roles["setsid"] = func(*testing.M) {
+		_, err := syscall.Setsid()
+		if err == nil {
+			err = syscall.Exec("/bin/sh", os.Args[1:], os.Environ())
+		}
+		panic(err)
+	}
+}
+
 // TestCommandThatLeavesTheGroup: a command that leaves the group, like an interactive shell, gets the signal itself.
 func TestCommandThatLeavesTheGroup(t *testing.T) {
-	p, out := start(t, Config{Grace: time.Hour}, `exec setsid sh -c 'trap "exit 3" TERM; echo ready; while :; do sleep 0.01; done'`)
+	p, out := start(t, Config{Grace: time.Hour}, withoutGroup+`sh -c 'trap "exit 3" TERM; echo ready; while :; do sleep 0.01; done'`)
 	out.expect("ready")
 	if pgid, _ := syscall.Getpgid(p.PID()); pgid == p.group.id {
 		t.Fatal("the command did not leave the group")
@@ -189,7 +204,7 @@ func TestTimeUpOutsideTheGroup(t *testing.T) {
 			return 0
 		}
 		return 4 * time.Second // enough to start the command on a busy machine
-	}}, `exec setsid sh -c 'trap "" TERM; echo ready; read never'`)
+	}}, withoutGroup+`sh -c 'trap "" TERM; echo ready; read never'`)
 	out.expect("ready")
 	over.Store(true)
 	if exit := wait(t, p); exit.Signal != syscall.SIGKILL {

@@ -21,6 +21,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/runner"
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/internal/testprocess"
 )
 
@@ -54,6 +55,7 @@ func patientMain(delay time.Duration) int {
 }
 
 func testMain(m *testing.M) int {
+	testmachine.UsePlainSettings()
 	folder, err := os.MkdirTemp("", "simba-test-")
 	if err != nil {
 		panic(err)
@@ -112,15 +114,7 @@ func newTestEnv(t *testing.T) *testEnv {
 }
 
 // shortDir returns a folder whose path is short enough for sockets.
-func shortDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
-}
+func shortDir(t *testing.T) string { return testmachine.ShortDir(t) }
 
 func (w *testEnv) path(name string) string { return filepath.Join(w.home, name) }
 

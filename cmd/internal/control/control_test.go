@@ -15,10 +15,14 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/internal/testtier"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testmachine.UsePlainSettings()
+	goleak.VerifyTestMain(m)
+}
 
 // testTimeout is how long a test waits for an expected event.
 const testTimeout = 30 * time.Second
@@ -59,12 +63,7 @@ func (f *fakeLeader) calls() int {
 // newFolder returns the path of a folder that does not exist. It is short enough for sockets on every system.
 func newFolder(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return filepath.Join(dir, "run")
+	return filepath.Join(testmachine.ShortDir(t), "run")
 }
 
 func listen(t *testing.T, folder, name string, f *fakeLeader) *Listener {

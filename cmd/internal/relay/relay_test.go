@@ -13,9 +13,14 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/simba-go/simba/internal/testmachine"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testmachine.UsePlainSettings()
+	goleak.VerifyTestMain(m)
+}
 
 func TestRelay(t *testing.T) {
 	address, stop, err := Serve(strings.ToUpper)

@@ -22,6 +22,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/internal/teststore"
 )
 
@@ -32,6 +33,7 @@ var errBoom = errors.New("boom")
 func TestMain(m *testing.M) {
 	child.RunGuard()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // starts the goroutines of that package in real time
+	testmachine.UsePlainSettings()
 	os.Exit(m.Run())
 }
 

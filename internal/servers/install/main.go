@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/internal/testprogram"
 )
 
@@ -20,6 +21,7 @@ var all = []string{
 }
 
 func main() {
+	testmachine.UseDefaultUmask() // under root, some servers run as a different user
 	names := os.Args[1:]
 	if len(names) == 0 {
 		names = all
