@@ -100,6 +100,7 @@ func (s realServer) newNamespace(tb testing.TB) kubernetes.Options {
 	}
 	s.create(tb, "/apis/rbac.authorization.k8s.io/v1/namespaces/"+namespace+"/roles", role)
 	s.create(tb, "/apis/rbac.authorization.k8s.io/v1/namespaces/"+namespace+"/rolebindings", binding)
+	s.waitForRole(tb, namespace)
 
 	var request struct{ Status struct{ Token string } }
 	answer := s.create(tb, accounts+"/default/token", "apiVersion: authentication.k8s.io/v1\nkind: TokenRequest\nspec: {audiences: []}")
@@ -115,6 +116,25 @@ func (s realServer) newNamespace(tb testing.TB) kubernetes.Options {
 		tb.Fatal(err)
 	}
 	return kubernetes.Options{Namespace: namespace, Server: s.URL, Client: kubernetes.PodClient(certificate, token)}
+}
+
+// waitForRole waits until the service account of a namespace may use leases. The server authorizes
+// from a cache, which learns of a new role and its binding a moment later.
+func (s realServer) waitForRole(tb testing.TB, namespace string) {
+	tb.Helper()
+	review := fmt.Sprintf(`apiVersion: authorization.k8s.io/v1
+kind: SubjectAccessReview
+spec:
+  user: system:serviceaccount:%[1]s:default
+  resourceAttributes: {namespace: %[1]s, group: coordination.k8s.io, resource: leases, verb: create}`, namespace)
+	drivertest.Eventually(tb, "the role is in effect", func() bool {
+		var result struct{ Status struct{ Allowed bool } }
+		answer := s.create(tb, "/apis/authorization.k8s.io/v1/subjectaccessreviews", review)
+		if err := json.Unmarshal(answer, &result); err != nil {
+			tb.Fatal(err)
+		}
+		return result.Status.Allowed
+	})
 }
 
 func (s realServer) create(tb testing.TB, path, object string) (answer []byte) {
