@@ -55,8 +55,8 @@ func mySQLOptions(s *Server, data string) []string {
 	return []string{
 		"--no-defaults", "--user=root", // the user is ignored unless root starts the server
 		"--datadir=" + data, "--tmpdir=" + s.dir, "--loose-mysqlx=0", "--skip-log-bin", "--sync-binlog=0",
-		"--innodb-redo-log-capacity=32M", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=OFF",
-		"--innodb-flush-method=nosync", "--innodb-use-native-aio=OFF", "--innodb-log-writer-threads=OFF",
+		"--loose-innodb-redo-log-capacity=32M", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=OFF",
+		"--innodb-flush-method=nosync", "--innodb-use-native-aio=OFF", "--loose-innodb-log-writer-threads=OFF",
 	}
 }
 

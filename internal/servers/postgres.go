@@ -37,7 +37,7 @@ func postgresData(s *Server) string { return filepath.Join(s.dir, "data") }
 
 func initPostgres(ctx context.Context, s *Server) error {
 	return s.RunTool(ctx, "initdb",
-		"-D", postgresData(s), "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync", "--no-instructions")
+		"-D", postgresData(s), "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync")
 }
 
 // pingPostgres returns a ping that appends parameters to the URL.
