@@ -12,6 +12,7 @@ import (
 // TestConformance runs the conformance suite. To restart the store, it kills the server and starts it again.
 func TestConformance(t *testing.T) {
 	testtier.Core(t)
+	testtier.Race(t)
 	t.Parallel()
 	db := ownServer(t)
 	backendtest.Run(t, backendtest.Config{Open: func(tb testing.TB) backendtest.Store {

@@ -47,7 +47,8 @@ func Alone(tb testing.TB) {
 	Long(tb)
 }
 
-// Race asks for the race detector in a package that is too slow to run all its tests with it.
+// Race asks for the race detector in a package that is too slow to run all its tests with it. For a
+// [Core] test, it asks CI for a second run with the detector.
 func Race(testing.TB) {}
 
 // NoRace runs a test without the race detector, in a package that has it. It is for a slow test that

@@ -27,6 +27,7 @@ const seedVariable = "SIMBA_TEST_SEED"
 var (
 	limit   = flag.Int("p", runtime.GOMAXPROCS(0)+1, "how many packages run at the same time")
 	results = flag.String("results", "", "append the result and duration of each test to this `file`")
+	after   = flag.String("after", "", "skip the tests that have passed as a whole in this `file` of -results")
 	omitted = flag.Bool("omitted", false, "list each reason for which tests did not run")
 	stress  = flag.Bool("stress", false, "take the arguments as folders of packages, and repeat their tests")
 	rounds  = flag.Int("rounds", 10, "with -stress, how often the tests run")

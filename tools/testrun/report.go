@@ -73,6 +73,7 @@ func (r *report) add(o outcome) {
 	defer r.mu.Unlock()
 	events := parseEvents(o.events)
 	ends, lastLog := make(map[string]action), make(map[string]string)
+	shortened := o.shortenedTests(events)
 	var failedTests []string
 	for _, e := range events {
 		if match := logLine.FindStringSubmatch(e.Output); match != nil {
@@ -83,7 +84,11 @@ func (r *report) add(o outcome) {
 		}
 		ends[e.Test] = e.Action
 		r.counts[e.Action]++
-		fmt.Fprintf(&r.results, "%s\t%s\t%s\trace=%t\t%s\t%.2f\n", o.part, o.dir, e.Test, o.race, e.Action, e.Elapsed)
+		fmt.Fprintf(&r.results, "%s\t%s\t%s\trace=%t\t%s\t%.2f", o.part, o.dir, e.Test, o.race, e.Action, e.Elapsed)
+		if e.Action == passed && !strings.Contains(e.Test, "/") && !shortened[e.Test] {
+			r.results.WriteString("\t" + whole)
+		}
+		r.results.WriteString("\n")
 		if e.Action == skipped {
 			r.omit(lastLog[e.Test])
 		} else if e.Action == failed && !strings.Contains(e.Test, "/") {
@@ -139,6 +144,7 @@ func (o outcome) repetition(tests []string) string {
 	if len(tests) > 0 {
 		o.run, o.skip = anyOf(tests), ""
 	}
+	o.finished = ""
 	command := fmt.Sprintf("%s=%s go -C %s test -count=1 %s", seedVariable, o.seed, o.module, o.target())
 	for _, flag := range o.flags() {
 		if name, value, ok := strings.Cut(flag, "="); ok {

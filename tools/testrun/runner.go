@@ -47,6 +47,9 @@ func (r *runner) runParts(ctx context.Context, names []string) error {
 		chosen = append(chosen, part(name))
 	}
 	jobs, err := plan(chosen)
+	if err == nil && *after != "" {
+		err = skipFinished(jobs, *after)
+	}
 	if err != nil {
 		return err
 	}
