@@ -14,9 +14,9 @@ WHERE name = ? AND session = ? AND token = ? AND NOT released
 	AND (SELECT COUNT(*) FROM simba_session WHERE id IN (?, ?) AND expires_at > {{now}}) = 2 AND ` + isWritable
 
 // takenSQL returns whether a session owns a lease, and when another session expires. A renewal of that session which still lists
-// the lease has set this time already.
+// the lease has set this time already. Without the conversion, MySQL 8.0.19 cannot compare the names.
 const takenSQL = `SELECT COALESCE(l.session = ? AND NOT l.released, FALSE), COALESCE(o.expires_at - {{now}}, 0), s.id IS NOT NULL, ` + isWritable + `
-FROM (SELECT ? AS name) n LEFT JOIN simba_lease l ON l.name = n.name
+FROM (SELECT CONVERT(? USING ascii) COLLATE ascii_bin AS name) n LEFT JOIN simba_lease l ON l.name = n.name
 	LEFT JOIN simba_session o ON o.id = ? LEFT JOIN simba_session s ON s.id = ? AND s.expires_at > {{now}}`
 
 // Take implements [backend.Taker].
