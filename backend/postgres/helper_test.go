@@ -16,6 +16,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/proxy"
 	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testmachine"
 	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
 )
 
@@ -33,6 +34,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	testmachine.UsePlainSettings() // tests write paths into connection strings
 	drivertest.RunInParallel()
 	goleak.VerifyTestMain(servers.StopAfter(m, pooler, server, quietServer))
 }
