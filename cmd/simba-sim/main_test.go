@@ -13,11 +13,15 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/swarm"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testmachine.UsePlainSettings() // tests split command lines with paths at spaces
+	goleak.VerifyTestMain(m)
+}
 
 // commandResult is the result of a command line.
 type commandResult struct {
