@@ -73,10 +73,7 @@ func TestS3(t *testing.T) {
 // checkCommands runs commands on the store at url.
 func checkCommands(t *testing.T, url string) {
 	t.Helper()
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	exe := testmachine.Executable(t)
 	for _, c := range []struct{ args, want string }{
 		{"migrate", "simba: the store is ready"},
 		{"lock job --timeout 0 -- " + exe + " status", "job "},

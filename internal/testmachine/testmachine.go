@@ -59,3 +59,21 @@ func ShortDir(tb testing.TB) string {
 	tb.Cleanup(func() { os.RemoveAll(dir) })
 	return dir
 }
+
+// Executable returns a path of the test binary that needs no quotes. The binary itself is in the
+// temporary folder of the go command.
+func Executable(tb testing.TB) string {
+	tb.Helper()
+	target, err := os.Executable()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	if runtime.GOOS == "windows" { // links need a privilege
+		return target
+	}
+	link := filepath.Join(ShortDir(tb), filepath.Base(target))
+	if err := os.Symlink(target, link); err != nil {
+		tb.Fatal(err)
+	}
+	return link
+}

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/internal/testprocess"
 )
 
@@ -46,10 +47,7 @@ func newConsole(t *testing.T, args ...string) *console {
 		t.Fatal(err)
 	}
 	defer tty.Close()
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	exe := testmachine.Executable(t)
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "PS1=", "ENV=", "PARENT="+exe, roleVar+"="+roleParent, quickExit)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
