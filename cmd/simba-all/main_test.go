@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testmachine"
 	"github.com/simba-go/simba/internal/testprocess"
 )
 
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asCommand) != "" {
 		main()
 	}
+	testmachine.UsePlainSettings()
 	os.Exit(m.Run())
 }
 
@@ -71,10 +73,7 @@ func TestS3(t *testing.T) {
 // checkCommands runs commands on the store at url.
 func checkCommands(t *testing.T, url string) {
 	t.Helper()
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	exe := testmachine.Executable(t)
 	for _, c := range []struct{ args, want string }{
 		{"migrate", "simba: the store is ready"},
 		{"lock job --timeout 0 -- " + exe + " status", "job "},
