@@ -24,7 +24,9 @@ simba cron or simba share, or a Go program, on any machine.
 
 The leader stops its CMD, releases the lease, and contends again after the time
 in --for. Another process that waits for the lease takes over at once. simba
-stepdown returns when the lease has been released.
+stepdown returns when the lease has been released. A Go function that hangs
+loses the lease within a lease duration, but its process does not contend before
+the function has returned. The status page of that process shows this.
 
 A scheduled run may first finish within its drain, which is 24h by default for
 simba cron. --now cancels the run, even if its drain is already under way. A job

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -12,14 +13,15 @@ import (
 
 // Outcome says how CMD has ended. Its methods decide what that means, for all commands.
 type Outcome struct {
-	Exit     child.Exit   // of CMD itself
-	Ending   child.Ending // what its guard has seen
-	Err      error        // why CMD did not start, or could not be stopped properly
-	Lost     error        // why the term was lost, or would have been lost soon
-	Handover bool         // CMD was stopped because of a signal to simba, simba stepdown or a time limit
-	Cause    error        // of the handover
-	Strict   bool         // a run that leaves processes behind is unfinished
-	Stderr   *output.Tail // nil unless a failure is recorded with it
+	Exit      child.Exit   // of CMD itself
+	Ending    child.Ending // what its guard has seen
+	Err       error        // why CMD did not start, or could not be stopped properly
+	Lost      error        // why the term was lost, or would have been lost soon
+	Handover  bool         // CMD was stopped because of a signal to simba, simba stepdown or a time limit
+	Cause     error        // of the handover
+	Unhealthy error        // why CMD was stopped, if its health check has failed
+	Strict    bool         // a run that leaves processes behind is unfinished
+	Stderr    *output.Tail // nil unless a failure is recorded with it
 }
 
 // Unfinished returns nil only if CMD has done its work. Many programs exit with 0 after SIGTERM, so
@@ -49,6 +51,8 @@ func (o Outcome) ExitError() error {
 	switch {
 	case o.Lost != nil:
 		return exit.With(exit.TermLost, o.Lost)
+	case o.Unhealthy != nil: // many programs exit with 0 after SIGTERM
+		return exit.With(cmp.Or(o.Exit.Code, 128+int(syscall.SIGTERM)), errors.Join(o.Unhealthy, o.Err))
 	case errors.As(o.Err, &start):
 		return exit.With(start.Code, o.Err)
 	case o.Err != nil && o.Exit.Code == 0:
