@@ -1,0 +1,93 @@
+package simba
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/schedule"
+)
+
+// ScheduleOption configures [Client.Schedule].
+type ScheduleOption func(*scheduleOptions)
+
+type scheduleOptions = schedule.Options
+
+// InitialDelay skips ticks in the first d of each term. With [Durable], one run makes up for them
+// when d is over. Requested runs and the retry of a failed run do not wait for it. There is no
+// delay by default. d must not be negative, nor above a hundred years.
+func InitialDelay(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Delay = d } }
+
+// Jitter delays each run by a random time below d, so that schedules with the same times do not all
+// run at the same moment. With [Rate] d must be below the interval, and the rhythm stays. d must not
+// be negative, nor above a hundred years.
+func Jitter(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Jitter = d } }
+
+// Durable records each tick at the store, under the leader's token, before its run begins. The next
+// leader continues from there. Without [Retry] it does not repeat a tick whose run has begun, but
+// it reports an interrupted run. One run makes up for all ticks that came while no client led.
+//
+// It works with [Cron], and with [Rate], whose rhythm then continues from term to term and follows the
+// wall clock. All stores of this module keep such notes; your own must answer backend.NoteRequest.
+//
+// If the wall clocks of two leaders differ by too much, ticks may run again: see observe.TickAhead.
+func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = true } }
+
+// Retry repeats a tick whose run has failed, was cancelled or has died, on whichever client leads,
+// until a run returns nil or the tick has had this many attempts (1 to 1,000,000). The pause starts
+// at backoff and doubles up to 32 times backoff. Later ticks wait meanwhile. Giving up is logged as
+// an error. Retry implies [Durable].
+//
+// After a failed attempt the client steps down, so that a waiting client makes the next one. If none
+// waits, it leads again before the pause is over. The partitions of a group stay where they are.
+//
+// A run that a handover stops in time does not count towards the limit, and the next leader repeats it
+// without a pause. The exception is a limit of 1, with which the run of a tick begins at most once.
+//
+// A run that stops early must return an error, such as ctx.Err(). A crash between the work and its
+// record repeats the tick, so use [Tick.Time] as the work's idempotency key.
+func Retry(attempts int, backoff time.Duration) ScheduleOption {
+	return func(o *scheduleOptions) { o.Durable, o.Retry, o.Attempts, o.Backoff = true, true, attempts, backoff }
+}
+
+// RetryWithin gives a tick up, with an error in the log, if its next attempt cannot start within d
+// plus the [Jitter] after the tick, or after the first attempt of a requested run. It needs
+// [Retry]. Zero, the default, means no limit.
+func RetryWithin(d time.Duration) ScheduleOption {
+	return func(o *scheduleOptions) { o.RetryWithin = d }
+}
+
+// Drain lets a run finish before a handover. After Stop, StepDown or Close, or when a partition is to
+// move, no new run starts, and the current one keeps its context and its renewed lease for up to d.
+// The usual handover follows. A lost term still cancels the run immediately. The default is zero.
+// A run that returns [ErrHandover] during the drain counts as stopped by the handover.
+//
+// These calls wait d longer if their context is cancelled; see [Client.Close]. Meanwhile the run
+// keeps its locks and permits, and may make new calls of the client.
+func Drain(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Drain = d } }
+
+// RunTimeout cancels the context of a run after d. The next run still waits until it has returned; if
+// that takes over a renew interval, the log and the snapshot have an error.
+// Zero, the default, means no limit.
+func RunTimeout(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.RunTimeout = d } }
+
+// StartWithin drops a tick of [Cron] or [Rate], with a warning, if its first attempt cannot start
+// within d plus the [Jitter]. A tick that has passed in a pause is dropped without one. Zero, the
+// default, means no limit.
+func StartWithin(d time.Duration) ScheduleOption {
+	return func(o *scheduleOptions) { o.StartWithin = d }
+}
+
+// LimitRuns lets at most n runs (1 to 500) go on at the same time, among all schedules in all processes
+// that name the same limit. Each attempt first waits for a permit of the [Client.Semaphore] with that
+// name. LimitRuns implies [Durable].
+//
+// Work that waits has not begun: it uses up neither [RunTimeout] nor an attempt, does not delay a
+// handover, survives a crash, and obeys a pause. [StartWithin] and [RetryWithin] still count from the
+// tick. Processes take turns, and each starts the work first that has been due longest.
+//
+// A new n takes effect as with [Semaphore.ChangingLimit]. The function must not wait for a further
+// permit of the same name.
+func LimitRuns(name string, n int) ScheduleOption {
+	return func(o *scheduleOptions) {
+		o.Durable, o.Limited, o.Limit = true, true, schedule.Limit{Name: name, Runs: n}
+	}
+}

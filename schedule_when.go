@@ -1,0 +1,35 @@
+package simba
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/schedule"
+)
+
+// When says when a scheduled function runs. [Every], [Rate] and [Cron] return one.
+type When schedule.When
+
+// String returns the schedule as it was written, for example Every(30s).
+func (w When) String() string { return schedule.When(w).String() }
+
+// Every is a fixed delay: each run begins an interval after the end of the previous one. The first
+// run begins with the term. The interval is at least 100µs.
+func Every(interval time.Duration) When { return When(schedule.Every(interval)) }
+
+// Rate is a fixed rate: ticks come an interval apart, however long a run takes. One run makes up for
+// all ticks that pass during a run, and later ticks keep to the rhythm. The first tick comes when
+// the term begins. The interval is at least 100µs.
+func Rate(interval time.Duration) When { return When(schedule.Rate(interval)) }
+
+// Cron follows a cron line by the wall clock of a time zone of the tz database, such as
+// "Europe/Berlin" or "UTC". The line has five fields (minute, hour, day of month, month, day of
+// week), or is one of @hourly, @daily, @weekly, @monthly, @yearly, "@every DURATION" and "@never",
+// which runs only when an operator asks for it. A prefix CRON_TZ=ZONE overrides zone, which may
+// then be empty. The day of month may be L (the last day), L-3, LW or 15W (the nearest day from
+// Monday to Friday), and the day of week FRIL (the last Friday) or FRI#3 (the third). Where
+// dialects disagree, cron(8) decides, and the client logs how it has read the expression.
+//
+// On a day on which the zone's clock changes, a time that is skipped runs right after the gap, and a
+// time that comes twice runs the first time. Lines with ticks in each hour of the day go by real time
+// instead.
+func Cron(line, zone string) When { return When(schedule.Cron(line, zone)) }
