@@ -14,6 +14,8 @@ type scheduleOptions = schedule.Options
 // InitialDelay skips ticks in the first d of each term. With [Durable], one run makes up for them
 // when d is over. Requested runs and the retry of a failed run do not wait for it. There is no
 // delay by default. d must not be negative, nor above a hundred years.
+//
+// Each term begins the delay again, so keep d well below the time between two deployments.
 func InitialDelay(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Delay = d } }
 
 // Jitter delays each run by a random time below d, so that schedules with the same times do not all
@@ -43,7 +45,8 @@ func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = tr
 // without a pause. The exception is a limit of 1, with which the run of a tick begins at most once.
 //
 // A run that stops early must return an error, such as ctx.Err(). A crash between the work and its
-// record repeats the tick, so use [Tick.Time] as the work's idempotency key.
+// record repeats the tick, so use [Tick.Time] as the work's idempotency key. A run can decide about
+// its retry with [Permanent] and [RetryAfter].
 func Retry(attempts int, backoff time.Duration) ScheduleOption {
 	return func(o *scheduleOptions) { o.Durable, o.Retry, o.Attempts, o.Backoff = true, true, attempts, backoff }
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -16,7 +17,8 @@ type Tick struct {
 	Skipped int       // number of earlier ticks that this run makes up for; at most 10,000 with Cron
 }
 
-type tickKey struct{}
+// tickKey is the key of the [Tick] in a context.
+type tickKey = job.TickKey
 
 // TickOf returns the tick of the run to which ctx belongs, or the zero Tick outside of a schedule.
 func TickOf(ctx context.Context) Tick {

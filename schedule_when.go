@@ -1,16 +1,28 @@
 package simba
 
 import (
+	"fmt"
 	"time"
 
+	"github.com/simba-go/simba/internal/localzone"
 	"github.com/simba-go/simba/schedule"
 )
 
-// When says when a scheduled function runs. [Every], [Rate] and [Cron] return one.
+// When says when a scheduled function runs. [Every], [Rate], [Cron] and [CronWithSeconds] return
+// one.
 type When schedule.When
 
 // String returns the schedule as it was written, for example Every(30s).
 func (w When) String() string { return schedule.When(w).String() }
+
+// NextTimes returns the first n ticks after a time, for example for the preview in a form. n is 0 to
+// 10,000. The times of a cron expression are in its zone, and "@never" has none. For [Every] and
+// [Rate], whose ticks depend on the term, it assumes an instant run at the time after.
+//
+// If w is invalid, the error is that of [CheckSchedule].
+func (w When) NextTimes(after time.Time, n int) ([]time.Time, error) {
+	return schedule.When(w).NextTimes(after, n)
+}
 
 // Every is a fixed delay: each run begins an interval after the end of the previous one. The first
 // run begins with the term. The interval is at least 100µs.
@@ -33,3 +45,21 @@ func Rate(interval time.Duration) When { return When(schedule.Rate(interval)) }
 // time that comes twice runs the first time. Lines with ticks in each hour of the day go by real time
 // instead.
 func Cron(line, zone string) When { return When(schedule.Cron(line, zone)) }
+
+// CronWithSeconds is [Cron] for a line with six fields, as in Spring, Quartz and robfig/cron with
+// its option WithSeconds. The first field has the seconds, from 0 to 59. The other fields, the
+// shorthands such as @daily, and all options work as with Cron.
+func CronWithSeconds(line, zone string) When { return When(schedule.CronWithSeconds(line, zone)) }
+
+// LocalZone returns the name of this machine's time zone, for [Cron]. It looks at the variable TZ,
+// /etc/localtime and /etc/timezone, and fails if none names a zone that agrees with [time.Local].
+//
+// All processes of a schedule must have the same zone: a different one counts as a change of the
+// times. Prefer a fixed name where you can.
+func LocalZone() (string, error) {
+	name, err := localzone.Name()
+	if err != nil {
+		return "", fmt.Errorf("simba: %w; set TZ to a name such as Europe/Berlin", err)
+	}
+	return name, nil
+}

@@ -62,10 +62,10 @@ func TestPagesForUsersAreShort(t *testing.T) {
 // TestCodeIsThatOfTheExamples makes sure that the Go code which readers copy is compiled and tested.
 func TestCodeIsThatOfTheExamples(t *testing.T) {
 	var programs string
-	for _, path := range glob(t, "../examples/*/main.go") {
+	for _, path := range glob(t, "../examples/*/main.go", "../examples/patterns/patterns.go") {
 		programs += indentation.ReplaceAllString(source(t, path), "")
 	}
-	for _, page := range glob(t, "../README.md", "getting-started.md", "recipes/*.md") {
+	for _, page := range glob(t, "../README.md", "getting-started.md", "schedule-patterns.md", "recipes/*.md") {
 		for _, block := range goBlock.FindAllStringSubmatch(source(t, page), -1) {
 			if !strings.Contains(programs, indentation.ReplaceAllString(block[1], "")) {
 				t.Errorf("%s has code that is in no example:\n%s", page, block[1])

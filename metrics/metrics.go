@@ -169,6 +169,8 @@ func (m *meter) recordLease(r observe.Record) {
 		reason := "attempts"
 		if e.TooLate {
 			reason = "late"
+		} else if e.Permanent {
+			reason = "permanent"
 		}
 		m.ticksAbandoned.Add(background, 1, m.with(runKeys, name, reason))
 	case observe.TickMissed:

@@ -181,7 +181,8 @@ type (
 		Took  time.Duration
 		Err   error
 		// Stopped says that a handover has cancelled the run, and that Err is the error of its context.
-		// Such a run has neither succeeded nor failed.
+		// If the schedule repeats the run, any Err counts as that, such as "signal: killed". Such a run
+		// has neither succeeded nor failed.
 		Stopped bool
 		// Repeats says that the run was Stopped, and that its schedule has retries, so no work is lost.
 		Repeats bool

@@ -28,6 +28,8 @@ type (
 		Tick     int64
 		Attempts int
 		TooLate  bool // attempts are left, but the next one would start later than the schedule allows
+		// Permanent says that the run has returned an error from simba.Permanent.
+		Permanent bool
 	}
 	// TickLost says that a term of a cron schedule that is not durable has ended without a run for Tick,
 	// which was due, and for the ticks after it. No later term makes up for them.

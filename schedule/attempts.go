@@ -108,9 +108,10 @@ func (a *attempts) forgetUnwritten(last Moment) {
 // resume reports a run that the last leader has left without a result, and plans the next attempt of
 // an unfinished tick. last is the tick at the store.
 func (a *attempts) resume(ctx actor.Context, last Moment) {
-	r, maxPause := &a.record, unlimited
+	r, maxPause := &a.record, job.Unlimited
 	r.describe(a.Name, a.Plan, a.term.Token())
 	r.Edited = false
+	r.DelayEnd = 0
 	switch {
 	case r.Running:
 		r.Running = false
@@ -121,12 +122,12 @@ func (a *attempts) resume(ctx actor.Context, last Moment) {
 	default:
 		return
 	}
-	next := a.decide(ctx, maxPause)
+	next := a.decide(ctx, maxPause, job.Advice{Pause: r.RetryAfter})
 	switch {
-	case next.step != moveOn && !isCurrent(*r, last):
-		next = decision{step: giveUp}
-	case next.step == moveOn && a.hasRetry() && !a.retriesFailure(): // an edit has removed the retries
-		next = decision{step: giveUp}
+	case next.Step != job.MoveOn && !isCurrent(*r, last):
+		next = job.Decision{Step: job.GiveUpSpent}
+	case next.Step == job.MoveOn && a.hasRetry() && !a.retriesFailure(): // an edit has removed the retries
+		next = job.Decision{Step: job.GiveUpSpent}
 	}
 	a.follow(ctx, next)
 }
@@ -175,6 +176,7 @@ func (a *attempts) beginRetry(ctx actor.Context) {
 func (a *attempts) beginAttempt(ctx actor.Context) {
 	r := &a.record
 	r.Began, r.WaitsFor = a.wallNow(ctx), ""
+	r.RetryAfter = 0
 	r.Attempt, r.Running, r.RetryAt, r.By = r.Attempt+1, true, 0, a.Label
 	if r.Unfinished == 0 {
 		r.Unfinished = max(r.Tick, 1)
@@ -204,7 +206,7 @@ func (a *attempts) drop(ctx actor.Context) {
 	r.Running = false
 	if r.Attempt > 1 {
 		r.Attempt--
-		a.follow(ctx, decision{step: giveUpLate})
+		a.follow(ctx, job.Decision{Step: job.GiveUpLate})
 		return
 	}
 	late := a.age(ctx)
@@ -228,7 +230,9 @@ func (a *attempts) endWithoutResult() { a.record.Running = false }
 func (a *attempts) failed(ctx actor.Context, err error) {
 	a.record.Running = false
 	a.failTick(ctx, job.ErrorText(err), a.Label)
-	a.follow(ctx, a.decide(ctx, unlimited))
+	advice := job.AdviceOf(err)
+	a.record.RetryAfter = advice.Pause
+	a.follow(ctx, a.decide(ctx, job.Unlimited, advice))
 }
 
 // recordFailure replaces the last failure, which need not be that of a tick.
@@ -273,23 +277,24 @@ func (a *attempts) requestSucceeded(ctx actor.Context, tick Moment) {
 }
 
 // decide returns what follows the last attempt, which has had no success.
-func (a *attempts) decide(ctx actor.Context, maxPause time.Duration) decision {
-	return followUp(a.Plan.Options, setback{
-		attempt:   a.record.Attempt,
-		handovers: a.record.Handovers,
-		timeLeft:  a.Plan.timeLeft(a.Plan.RetryWithin, a.age(ctx)),
-		maxPause:  maxPause,
+func (a *attempts) decide(ctx actor.Context, maxPause time.Duration, advice job.Advice) job.Decision {
+	return a.Plan.retries().FollowUp(job.Setback{
+		Attempt:   a.record.Attempt,
+		Handovers: a.record.Handovers,
+		TimeLeft:  a.Plan.timeLeft(a.Plan.RetryWithin, a.age(ctx)),
+		MaxPause:  maxPause,
+		Advice:    advice,
 	})
 }
 
 // follow puts a decision into the record, and announces it.
-func (a *attempts) follow(ctx actor.Context, d decision) {
+func (a *attempts) follow(ctx actor.Context, d job.Decision) {
 	r := &a.record
 	r.RetryAt = 0
 	switch {
-	case d.step == retry:
-		r.RetryAt, a.notBefore = a.wallNow(ctx)+Moment(d.pause), ctx.Now().Add(d.pause)
-	case d.step != moveOn && r.Failure < r.Tick: // handovers have stopped all attempts
+	case d.Step == job.Retry:
+		r.RetryAt, a.notBefore = a.wallNow(ctx)+Moment(d.Pause), ctx.Now().Add(d.Pause)
+	case d.Step != job.MoveOn && r.Failure < r.Tick: // handovers have stopped all attempts
 		a.failTick(ctx, "the tick was given up after a handover had stopped its run", r.By)
 	}
 	a.announce(d, r.Tick, r.Attempt)

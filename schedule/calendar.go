@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"reflect"
 	"sync"
 	"time"
@@ -27,11 +28,12 @@ type calendar struct {
 const searchYears = 41
 
 // newCalendar parses a cron line and loads a time zone.
-func newCalendar(line, zone string) (*calendar, []*Error) {
+func newCalendar(w When) (*calendar, []*Error) {
+	zone := w.zone
 	var problems []*Error
-	e, err := parse(line)
+	e, err := parse(w.line, w.seconds)
 	if err == nil && !e.anyZone && e.nextLocal(time.Unix(0, 0).UTC()).IsZero() {
-		err = fmt.Errorf("%s never runs: the month has no such day", quote(line))
+		err = fmt.Errorf("%s never runs: the month has no such day", quote(w.line))
 	}
 	if err != nil {
 		problems = append(problems, &Error{Field: FieldCron, Problem: err.Error()})
@@ -72,7 +74,8 @@ func loadZone(name string, load func(string) (*time.Location, error)) (*time.Loc
 	case "":
 		return nil, errors.New(`missing: want the name of a time zone, such as "Europe/Berlin" or "UTC"`)
 	case "Local", "localtime":
-		return nil, fmt.Errorf(`%q depends on the machine, and the next leader may have another one: want a name, such as "Europe/Berlin" or "UTC"`, name)
+		return nil, fmt.Errorf(`%q depends on the machine, and the next leader may have another one: want a name, such as "Europe/Berlin" or "UTC"; `+
+			"in Go, simba.LocalZone returns that of this machine", name)
 	}
 	if loc, err := load(name); err == nil {
 		return loc, nil
@@ -86,7 +89,7 @@ func loadZone(name string, load func(string) (*time.Location, error)) (*time.Loc
 // nextLocal returns the first matching local time after from, or the zero time if there is none.
 // Local times are represented in UTC.
 func (e *expression) nextLocal(from time.Time) time.Time {
-	t := from.Truncate(time.Minute).Add(time.Minute)
+	t := from.Truncate(time.Second).Add(time.Second)
 	for limit := from.AddDate(searchYears, 0, 0); t.Before(limit); {
 		switch year, month, day := t.Date(); {
 		case !e.months.has(int(month)):
@@ -96,7 +99,10 @@ func (e *expression) nextLocal(from time.Time) time.Time {
 		case !e.hours.has(t.Hour()):
 			t = t.Truncate(time.Hour).Add(time.Hour)
 		case !e.minutes.has(t.Minute()):
-			t = t.Add(time.Minute)
+			t = t.Truncate(time.Minute).Add(time.Minute)
+		case !e.seconds.has(t.Second()):
+			const nextMinute = 1 << 60
+			t = t.Add(time.Duration(bits.TrailingZeros64(uint64(e.seconds|nextMinute)>>t.Second())) * time.Second)
 		default:
 			return t
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 func mustCalendar(t interface{ Fatal(...any) }, line, zone string) *calendar {
-	c, problems := newCalendar(line, zone)
+	c, problems := newCalendar(Cron(line, zone))
 	if len(problems) > 0 {
 		t.Fatal(problems[0])
 	}

@@ -14,12 +14,15 @@ import (
 // maxExpression is the limit of a cron expression, in bytes.
 const maxExpression = 1024
 
-const cronFormat = `want minute, hour, day of month, month and day of week, such as "0 3 * * *", ` +
-	`or one of @hourly, @daily, @weekly, @monthly, @yearly, @never and "@every 90m"`
+const cronFormat = `want minute, hour, day of month, month and day of week, such as "0 3 * * *", ` + orShorthand
+
+const secondsFormat = `want second, minute, hour, day of month, month and day of week, such as "30 0 3 * * *", ` + orShorthand
+
+const orShorthand = `or one of @hourly, @daily, @weekly, @monthly, @yearly, @never and "@every 90m"`
 
 // expression is a parsed cron expression.
 type expression struct {
-	minutes, hours, days, months, weekdays valueSet
+	seconds, minutes, hours, days, months, weekdays valueSet
 
 	relative  []relativeDay // further days and weekdays, sorted
 	eitherDay bool          // a date needs to match only one of days and weekdays
@@ -35,7 +38,10 @@ type valueSet uint64
 
 func (s valueSet) has(value int) bool { return s&(1<<value) != 0 }
 
-// cronField describes one of the five fields.
+// onlySecondZero is the seconds of an expression that has no field for them.
+const onlySecondZero = valueSet(1)
+
+// cronField describes one field.
 type cronField struct {
 	name     string
 	min, max int
@@ -51,24 +57,28 @@ var cronFields = [...]cronField{
 	{"day of week", 0, 7, 7, strings.Fields("sunday monday tuesday wednesday thursday friday saturday")},
 }
 
+// secondField comes before the five others, in an expression that has it.
+var secondField = cronField{"second", 0, 59, 60, nil}
+
 var shorthands = map[string]string{
 	"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
 	"@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
 }
 
 // parse reads a cron expression. After an error, only zoneName and anyZone are meaningful.
-func parse(line string) (e expression, err error) {
+func parse(line string, withSeconds bool) (e expression, err error) {
 	if len(line) > maxExpression {
 		return e, fmt.Errorf("%s has %d bytes: want at most %d", quote(line), len(line), maxExpression)
 	}
-	fields := strings.Fields(line)
-	if len(fields) > 0 {
-		if key, zone, ok := strings.Cut(fields[0], "="); ok && (key == "CRON_TZ" || key == "TZ") {
-			e.zoneName, fields = strings.Trim(zone, `"'`), fields[1:]
-		}
+	zone, fields := splitLine(line)
+	e.zoneName = zone
+	e.seconds = onlySecondZero
+	format := cronFormat
+	if withSeconds {
+		format = secondsFormat
 	}
 	if len(fields) == 0 {
-		return e, errors.New("empty: " + cronFormat)
+		return e, errors.New("empty: " + format)
 	}
 	switch first := strings.ToLower(fields[0]); {
 	case first == "@every":
@@ -81,10 +91,11 @@ func parse(line string) (e expression, err error) {
 	case len(fields) == 1 && shorthands[first] != "":
 		err = e.parseFields(strings.Fields(shorthands[first]))
 	case first[0] == '@':
-		err = errors.New(cronFormat)
-	case len(fields) != len(cronFields):
-		return e, fmt.Errorf("%s has %d instead of 5 fields: %s", quote(line), len(fields), cronFormat)
+		err = errors.New(format)
 	default:
+		if err := checkCount(len(fields), withSeconds); err != nil {
+			return e, fmt.Errorf("%s %w", quote(line), err)
+		}
 		if err := checkLists(fields); err != nil {
 			return e, fmt.Errorf("%s %w", quote(line), err)
 		}
@@ -94,6 +105,32 @@ func parse(line string) (e expression, err error) {
 		return e, fmt.Errorf("%s: %w", quote(line), err)
 	}
 	return e, nil
+}
+
+// splitLine returns the zone in the prefix of a line, if it has one, and the other fields.
+func splitLine(line string) (zone string, fields []string) {
+	fields = strings.Fields(line)
+	if len(fields) > 0 {
+		if key, zone, ok := strings.Cut(fields[0], "="); ok && (key == "CRON_TZ" || key == "TZ") {
+			return strings.Trim(zone, `"'`), fields[1:]
+		}
+	}
+	return "", fields
+}
+
+// checkCount checks the number of fields. The error names the call that accepts it, if there is one.
+func checkCount(fields int, withSeconds bool) error {
+	switch {
+	case withSeconds && fields == 5:
+		return fmt.Errorf("has 5 instead of 6 fields: %s; without seconds, use simba.Cron", secondsFormat)
+	case withSeconds && fields != 6:
+		return fmt.Errorf("has %d instead of 6 fields: %s", fields, secondsFormat)
+	case !withSeconds && fields == 6:
+		return fmt.Errorf("has 6 instead of 5 fields: %s; in Go, simba.CronWithSeconds takes seconds first", cronFormat)
+	case !withSeconds && fields != 5:
+		return fmt.Errorf("has %d instead of 5 fields: %s", fields, cronFormat)
+	}
+	return nil
 }
 
 // checkLists names two typing errors that would otherwise be reported as invalid values.
@@ -120,7 +157,15 @@ func (e *expression) parseInterval(text string) (err error) {
 	return nil
 }
 
+// parseFields reads five fields, or six with the seconds.
 func (e *expression) parseFields(fields []string) error {
+	withSeconds := len(fields) > len(cronFields)
+	if withSeconds {
+		if err := e.parseSeconds(fields[0]); err != nil {
+			return err
+		}
+		fields = fields[1:]
+	}
 	for i, set := range []*valueSet{&e.minutes, &e.hours, &e.days, &e.months, &e.weekdays} {
 		earlier := len(e.relative)
 		for item := range strings.SplitSeq(fields[i], ",") {
@@ -143,6 +188,21 @@ func (e *expression) parseFields(fields []string) error {
 	slices.SortFunc(e.relative, relativeDay.compare) //deterministic:ignore it reads no clock
 	e.relative = slices.Compact(e.relative)
 	e.combineDays(fields[2], fields[4])
+	if withSeconds && e.eitherDay {
+		e.warn("a date must match the day of month OR the day of week; Spring requires both")
+	}
+	return nil
+}
+
+func (e *expression) parseSeconds(field string) error {
+	e.seconds = 0
+	for item := range strings.SplitSeq(field, ",") {
+		values, err := e.parseItem(secondField, item)
+		if err != nil {
+			return err
+		}
+		e.seconds |= values
+	}
 	return nil
 }
 
@@ -185,8 +245,8 @@ func (e *expression) parseItem(f cronField, item string) (set valueSet, err erro
 	if step > last-first+1 {
 		e.warn("%s matches only the %s %d, as in cron(8), because the step exceeds the range; for an interval use @every", quote(item), f.name, first)
 	}
-	if f.name == "day of week" && hasStep && !strings.Contains(span, "-") && 0 < first && first < last && (last-first)%step == 0 {
-		e.warn("%s includes Sunday, because the days of the week go up to 7, as in cron(8); Kubernetes stops at Saturday", quote(item))
+	if f.name == "day of week" && hasStep && !strings.ContainsAny(span, "-*?") && step <= last-first+1 {
+		e.warnOfStepFromDay(item, first, step)
 	}
 	for value := first; value <= last; value++ {
 		if (value-first)%step == 0 {
@@ -194,6 +254,21 @@ func (e *expression) parseItem(f cronField, item string) (set valueSet, err erro
 		}
 	}
 	return set, nil
+}
+
+// warnOfStepFromDay warns about an item such as THU/2, which may seem to mean each second Thursday.
+func (e *expression) warnOfStepFromDay(item string, first, step int) {
+	const sunday = 7
+	var readings []string
+	if 0 < first && first < sunday && (sunday-first)%step == 0 {
+		readings = append(readings, "includes Sunday, because the days of the week go up to 7, as in cron(8); Kubernetes stops at Saturday")
+	}
+	if 1 < step && step < 7 {
+		readings = append(readings, "runs in each week, because a step counts days and not weeks")
+	}
+	if len(readings) > 0 {
+		e.warn("%s %s", quote(item), strings.Join(readings, "; it "))
+	}
 }
 
 // parseRange returns the bounds of a range. If it wraps around, last is in the next cycle.

@@ -23,9 +23,9 @@
 //	orders.go          what operators want: a pause, or a run
 //	retry_handover.go  the step-down that lets a different process make a retry
 //
-// The pure function followUp (followup.go) has the back-off and the count of attempts, which ticks
-// and requests share. A limit that depends on the time, such as when a run is too late, is chosen
-// in attempts.go or requests.go, which pass it to followUp.
+// The pure function [job.RetryPolicy.FollowUp] has the back-off and the count of attempts, which
+// ticks and requests share. A limit that depends on the time, such as when a run is too late, is
+// chosen in attempts.go or requests.go, which pass it on. followup.go announces the decision.
 //
 // # Steps
 //
@@ -36,6 +36,7 @@
 //	steps_request.go  from a request to its result
 //	steps_permit.go   waiting for a permit, before either
 //	steps_skip.go     leaving out what has passed in a pause
+//	steps_delay.go    showing operators an initial delay
 //
 // # Plans
 //

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/permit"
 )
 
@@ -67,7 +68,7 @@ const (
 	// minInterval is the shortest interval, back-off and timeout. A smaller value lacks its unit:
 	// even the seconds of a day are less.
 	minInterval = 100 * time.Microsecond
-	maxAttempts = 1_000_000
+	maxAttempts = job.MaxAttempts
 )
 
 // NewPlan returns a plan, or an error that holds an [*Error] for each invalid field.
@@ -85,7 +86,7 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 			addProblem(FieldInterval, "invalid value %v: want at least %v; is the unit missing?", w.interval, minInterval)
 		}
 	case cron:
-		p.calendar, problems = newCalendar(w.line, w.zone) //deterministic:ignore a calendar depends on the cron line and the time zone only
+		p.calendar, problems = newCalendar(w) //deterministic:ignore a calendar depends on the cron line and the time zone only
 	default:
 		addProblem(FieldWhen, "missing: use Every, Rate or Cron")
 	}

@@ -22,12 +22,13 @@ import (
 // leads, up to ten minutes.
 type reporter struct {
 	*env
-	active   bool      // the store allows reports, and the term has not ended
-	frequent bool      // it counts among the users of the budget
-	stop     *job.Stop // nil unless the program has stopped the schedule
-	note     actor.Ref // has the record; nil before the first write of a term
-	before   Record    // of this process, when the term began
-	sent     status    // in the last write
+	active   bool          // the store allows reports, and the term has not ended
+	frequent bool          // it counts among the users of the budget
+	stop     *job.Stop     // nil unless the program has stopped the schedule
+	note     actor.Ref     // has the record; nil before the first write of a term
+	delayEnd actor.Instant // of the initial delay
+	before   Record        // of this process, when the term began
+	sent     status        // in the last write
 
 	id        uint64 // of the last write
 	writing   bool
@@ -75,6 +76,7 @@ func (r *reporter) wait() time.Duration { return min(maxReportWait, r.Timeout/2)
 // beginTerm plans the first write. record is the one that this process has from its earlier terms.
 func (r *reporter) beginTerm(ctx actor.Context, record Record) {
 	*r = reporter{env: r.env, id: r.id, stop: r.stop, before: record, sent: status{record: record}}
+	r.delayEnd = ctx.Now().Add(r.Plan.Delay)
 	if r.Budget == nil {
 		r.Budget = new(job.Budget)
 	}
@@ -163,6 +165,9 @@ func (r *reporter) newReport(ctx actor.Context, s status) report {
 		return max(m+offset, 0)
 	}
 	news.Next, news.Unfinished = byWall(s.next), byWall(own.Unfinished)
+	if left := r.delayEnd.Sub(ctx.Now()); left > 0 {
+		news.DelayEnd = byWall(r.wallNow(ctx) + Moment(left))
+	}
 	if own.Tick != r.before.Tick || own.Attempt != r.before.Attempt {
 		news.Tick, news.Attempt, news.Skipped = max(own.Tick+offset, 1), own.Attempt, own.Skipped
 		news.Running, news.By, news.Began = own.Running, own.By, byWall(own.Began)

@@ -28,7 +28,7 @@ type requests struct {
 // outcome is the end of an attempt. It takes effect unless the request was cancelled meanwhile.
 type outcome struct {
 	request    job.Request
-	next       decision
+	next       job.Decision
 	failure    failure // for the record; zero if there is none, or the record has it already
 	failedHere bool    // the function has failed in this process
 }
@@ -56,8 +56,11 @@ func (t claimTime) backoffEnd(r job.Request) actor.Instant {
 	if r.Ended <= 0 {
 		return t.now
 	}
-	last := setback{attempt: r.Attempt, handovers: r.Handovers, timeLeft: unlimited, maxPause: unlimited}
-	whole := followUp(t.options, last).pause
+	last := job.Setback{
+		Attempt: r.Attempt, Handovers: r.Handovers, TimeLeft: job.Unlimited, MaxPause: job.Unlimited,
+		Advice: job.Advice{Pause: max(time.Duration(r.After)*time.Millisecond, 0)},
+	}
+	whole := t.options.retries().FollowUp(last).Pause
 	nowMilli := int64(t.wall) / int64(time.Millisecond)
 	waited := time.Duration(max(nowMilli-r.Ended, 0)) * time.Millisecond // the last leader's clock may be ahead
 	return t.now.Add(max(whole-waited, 0))
@@ -101,7 +104,7 @@ func began(r job.Request) Moment { return Moment(r.Began) * Moment(time.Second) 
 // timeLeft returns how long a retry of r may still start.
 func (q *requests) timeLeft(ctx actor.Context, r job.Request) time.Duration {
 	if r.Began == 0 {
-		return unlimited
+		return job.Unlimited
 	}
 	return q.Plan.timeLeft(q.Plan.RetryWithin, q.since(ctx, began(r)))
 }
@@ -141,7 +144,7 @@ func (q *requests) drop(ctx actor.Context, r job.Request, paused bool) {
 		q.settle(ctx, outcome{request: r})
 		return
 	}
-	o := outcome{request: r, next: decision{step: giveUpLate}}
+	o := outcome{request: r, next: job.Decision{Step: job.GiveUpLate}}
 	o.request.State = job.RequestFailed
 	if r.Ended == 0 { // handovers have stopped all attempts
 		o.failure = failure{text: "the requested run was given up after a handover had stopped it", tick: Moment(r.Tick)}
@@ -152,6 +155,7 @@ func (q *requests) drop(ctx actor.Context, r job.Request, paused bool) {
 
 func (q *requests) succeeded(ctx actor.Context, r job.Request) {
 	r.State, r.Error, r.Code, r.Ended = job.RequestSucceeded, "", 0, q.unixMilli(ctx)
+	r.After = 0
 	q.settle(ctx, outcome{request: r})
 }
 
@@ -177,12 +181,15 @@ func (q *requests) failed(ctx actor.Context, r job.Request, err error) {
 
 // decide returns the outcome of an attempt without success, and begins the back-off of a retry.
 func (q *requests) decide(ctx actor.Context, r job.Request, err error) outcome {
-	next := followUp(q.Plan.Options, setback{
-		attempt: r.Attempt, handovers: r.Handovers, timeLeft: q.timeLeft(ctx, r), maxPause: unlimited,
+	advice := job.AdviceOf(err)
+	next := q.Plan.retries().FollowUp(job.Setback{
+		Attempt: r.Attempt, Handovers: r.Handovers, TimeLeft: q.timeLeft(ctx, r), MaxPause: job.Unlimited, Advice: advice,
 	})
+	r.After = 0
 	r.State, r.Error, r.Code, r.Ended = job.RequestFailed, job.ErrorText(err), job.ExitCode(err), q.unixMilli(ctx)
-	if next.step == retry {
-		r.State, q.backoff = job.RequestAccepted, backoff{r.ID, r.Attempt, ctx.Now().Add(next.pause)}
+	if next.Step == job.Retry {
+		r.State, q.backoff = job.RequestAccepted, backoff{r.ID, r.Attempt, ctx.Now().Add(next.Pause)}
+		r.After = advice.Pause.Milliseconds()
 	}
 	return outcome{request: r, next: next}
 }

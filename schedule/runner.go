@@ -77,14 +77,16 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 	r.running = false
 	stopTimer(&r.overdue)
 	r.snapshot.Took = r.elapsed(ctx)
-	if m.Err != nil && !obeyed {
+	stopped := r.stopped || obeyed && was == Draining
+	repeats := m.Err != nil && stopped && r.Plan.retries().RepeatsStopped()
+	noFailure := obeyed || repeats && r.term.Valid() // as the record will say
+	if m.Err != nil && !noFailure {
 		r.snapshot.Failed++
 		r.snapshot.LastErr = m.Err
 	}
-	stopped := r.stopped || obeyed && was == Draining
 	r.Sink(observe.RunEnded{
 		Name: r.Name, Token: r.term.Token(), Took: r.snapshot.Took, Err: m.Err,
-		Stopped: obeyed, Repeats: obeyed && stopped && r.Plan.Attempts > 1,
+		Stopped: noFailure, Repeats: noFailure && repeats,
 	})
 	return runEnd{err: m.Err, stopped: stopped, obeyed: obeyed}
 }

@@ -189,6 +189,7 @@ func (s *schedule) findWork(ctx actor.Context) {
 		start := s.earliestStart(ctx)
 		s.timetable.readWallClock(ctx, start) // continues in clockRead
 		if ctx.Now().Before(start) {
+			s.recordDelay(ctx)
 			s.forgoPermit(ctx)
 		}
 		return

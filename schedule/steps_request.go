@@ -127,7 +127,7 @@ func (s *schedule) finishRequest(ctx actor.Context, end runEnd) {
 	case end.err == nil:
 		s.attempts.requestSucceeded(ctx, Moment(r.Tick))
 		s.requests.succeeded(ctx, r)
-	case end.stopped && s.Plan.repeatsStopped():
+	case end.stopped && s.Plan.retries().RepeatsStopped():
 		s.requests.stopped(ctx, r)
 	case end.stopped:
 		s.requests.interrupted(ctx, r, s.Label)
@@ -147,7 +147,7 @@ func (s *schedule) resultWritten(ctx actor.Context, control job.Control) {
 			s.attempts.recordFailure(ctx, o.failure)
 		}
 		s.announce(o.next, Moment(o.request.Tick), o.request.Attempt)
-		if o.failedHere && o.next.step == retry { // ticks may run during the back-off
+		if o.failedHere && o.next.Step == job.Retry { // ticks may run during the back-off
 			s.retryHandover.plan(ctx, min(s.requests.backoff.until.Sub(ctx.Now()), s.attempts.idleTime(ctx)))
 		}
 	}

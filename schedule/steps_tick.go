@@ -64,6 +64,7 @@ func (s *schedule) takeTick(ctx actor.Context, m clockReading) {
 // a call to the store, which a new reading of the clock follows.
 func (s *schedule) resume(ctx actor.Context, m clockReading) {
 	last := s.tickNote.kept
+	s.attempts.record.forgetPending()
 	s.attempts.forgetUnwritten(last)
 	if s.attempts.wasRemoved(ctx) {
 		s.attempts.forgetOpenWork(ctx)
@@ -148,7 +149,7 @@ func (s *schedule) finishTick(ctx actor.Context, end runEnd) {
 	switch {
 	case end.err == nil:
 		s.attempts.succeeded(ctx)
-	case end.stopped && canRecord && s.Plan.repeatsStopped():
+	case end.stopped && canRecord && s.Plan.retries().RepeatsStopped():
 		s.attempts.stopped(ctx)
 	case (end.stopped || !canRecord) && s.recorder.isOpen():
 		// The next leader finds a run without a result, and reports it.

@@ -30,6 +30,7 @@ type timetable struct {
 
 	// The other fields are about the wall clock.
 	delayEnd      actor.Instant // a durable schedule takes no tick before it
+	delayRecorded bool          // operators can see that
 	fresh         bool          // no earlier tick is known
 	after         Moment        // ticks up to this moment need no run any more
 	owed          dueTick       // the last missed tick from before an edit of the times, or zero

@@ -31,6 +31,7 @@ type When struct {
 	kind       kind
 	interval   time.Duration
 	line, zone string
+	seconds    bool // line begins with a field for them
 }
 
 // Every starts each run an interval after the end of the run before. The first run starts when the
@@ -48,10 +49,18 @@ func Rate(interval time.Duration) When { return When{kind: rate, interval: inter
 // runs only when an operator requests it. A prefix CRON_TZ=ZONE overrides zone.
 func Cron(line, zone string) When { return When{kind: cron, line: line, zone: zone} }
 
+// CronWithSeconds is [Cron] for a line with six fields, of which the first has the seconds.
+func CronWithSeconds(line, zone string) When {
+	return When{kind: cron, line: line, zone: zone, seconds: true}
+}
+
 // String returns the value as Go code, for example Every(30s).
 func (w When) String() string {
 	switch w.kind {
 	case cron:
+		if w.seconds {
+			return fmt.Sprintf("CronWithSeconds(%q, %q)", w.line, w.zone)
+		}
 		return fmt.Sprintf("Cron(%q, %q)", w.line, w.zone)
 	case every, rate:
 		return fmt.Sprintf("%v(%v)", w.kind, w.interval)

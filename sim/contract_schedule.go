@@ -26,6 +26,8 @@ type scheduleContract struct {
 	lastErr   error
 	term      *term.Term
 	cancelled bool
+	stopped   bool // the first cancellation of the run was a handover, before its timeout
+	halted    bool // the run was cancelled
 	running   bool
 	note      *backend.NoteRequest // the call under way, or nil
 	failures  int                  // of such calls, in a row
@@ -49,12 +51,19 @@ func (c *scheduleContract) check(s *step) {
 			s.violate(RunDrains, "cancels a run that may drain")
 		}
 	case election.CancelTask:
+		if c.running && m.Term == c.term && !c.halted {
+			c.halted = true
+			c.stopped = m.Reason.Voluntary() && (c.plan.RunTimeout == 0 || s.now.Sub(c.want.Last) < c.plan.RunTimeout)
+		}
 		c.cancelled = c.cancelled || m.Term == c.term
 		if (c.running || m.Term != c.term) && !sends[election.CancelTask](s) {
 			s.violate(HandoverInOrder, "does not pass on the cancellation of %s", describeTerm(m.Term))
 		}
 	case election.TaskExited:
-		s.wantEvent(observe.RunEnded{Name: m.Term.Name(), Token: m.Term.Token(), Took: s.now.Sub(c.want.Last), Err: m.Err})
+		want := observe.RunEnded{Name: m.Term.Name(), Token: m.Term.Token(), Took: s.now.Sub(c.want.Last), Err: m.Err}
+		want.Stopped = m.Err != nil && c.stopped && c.plan.Attempts > 1 && m.Term.Valid()
+		want.Repeats = want.Stopped
+		s.wantEvent(want)
 	}
 	c.checkNotes(s)
 	c.followEvents(s)
@@ -109,12 +118,13 @@ func (c *scheduleContract) followEvents(s *step) {
 			skipped = e.Ticks
 		case observe.RunStarted:
 			c.running, c.want.Last = true, s.now
+			c.halted, c.stopped = false, false
 			c.want.Runs++
 			c.want.Skipped += skipped
 			c.checkRun(s, skipped)
 		case observe.RunEnded:
 			c.running, c.want.Took = false, e.Took
-			if e.Err != nil {
+			if e.Err != nil && !e.Stopped {
 				c.want.Failed++
 				c.lastErr = e.Err
 			}

@@ -19,6 +19,10 @@ type Request struct {
 	Code  int    `json:"code,omitempty"`  // its exit code, if it was a command
 	Error string `json:"error,omitempty"` // the start of its error
 
+	// After is the pause that the last attempt with a result has chosen instead of the back-off, in
+	// milliseconds, or 0. v0.8 ignores the field, and drops it.
+	After int64 `json:"after,omitempty"`
+
 	// Finishing is the token of the leader whose attempt was under way at the cancellation, until
 	// that attempt ends. v0.4 drops the field.
 	Finishing uint64 `json:"finishing,omitempty"`

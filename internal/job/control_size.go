@@ -100,10 +100,20 @@ func (c Control) text() string {
 		if text := encode(c); len(text) <= backend.MaxNote {
 			return text
 		}
-		if !c.shortenResults() && !c.shortenText() { // only after an edit by hand
+		if !c.shortenResults() && !c.dropPause() && !c.shortenText() { // only after an edit by hand
 			c.Runs, c.Name = c.Runs[:max(0, len(c.Runs)-1)], halve(c.Name)
 		}
 	}
+}
+
+// dropPause removes a [Request.After], for which operators leave no room, and reports whether there
+// was one. The next leader then uses the back-off.
+func (c *Control) dropPause() bool {
+	i := slices.IndexFunc(c.Runs, func(r Request) bool { return r.After != 0 })
+	if i >= 0 {
+		c.Runs[i].After = 0
+	}
+	return i >= 0
 }
 
 // shortenResults shortens an error or drops the oldest result, and reports whether there was one.

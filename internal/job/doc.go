@@ -22,6 +22,7 @@
 //     cleanup.go).
 //   - [NewStops] corrects the records of schedules that the program has stopped, and a [Budget]
 //     spaces the writes of their repeated results.
+//   - [RetryPolicy.FollowUp] decides whether and when a failed attempt is repeated.
 //
 // # Requests of operators
 //

@@ -64,3 +64,7 @@ func release(ctx actor.Context, ref actor.Ref) {
 		ctx.Send(ref, actor.NewRequest(lock.Release{}, ctx.Self()))
 	}
 }
+
+// TickKey is the key under which the context of a run has its simba.Tick. Package simbatest sets it
+// too.
+type TickKey struct{}

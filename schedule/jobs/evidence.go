@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -59,6 +60,10 @@ func (n notes) evidence(name string, holders map[string]backend.Holder, now time
 	}
 	if record, ok := schedule.ParseRecord(n[job.RunsName(name)].Text); ok {
 		e.record = &record
+		if record.Pending { // the schedule is durable, and may have no tick yet
+			record.Volatile = false
+			e.tick = cmp.Or(e.tick, new(schedule.Moment))
+		}
 	}
 	if period, ok := job.ParsePeriodRun(n[job.PeriodName(name)].Text); ok {
 		e.period, e.runner = &period, holders[job.KeyName(name, period.Key)]

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/simba-go/simba/internal/job"
@@ -59,6 +60,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	case v.LastSuccess.IsZero() && !v.failed:
 		v.Reason = "no run has been due yet"
 	}
+	v.Reason = cmp.Or(describeDelay(e, r, now), v.Reason)
 	v.checkProgress(e, r, now)
 }
 

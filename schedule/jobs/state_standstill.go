@@ -31,7 +31,7 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 		lag = r.Slack
 	}
 	isDue := !due.IsZero() && now.After(due.Add(lag))
-	waits := r.WaitsFor != "" && e.holder.Held // a new leader writes nothing in its initial delay
+	waits := r.WaitsFor != "" && e.holder.Held // a new leader keeps the field in its initial delay
 	switch {
 	case v.Running && isDue:
 		v.checkHoldUp(e, r, due, now)
@@ -56,7 +56,19 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 	case r.When == "": // v0.4 records neither the times nor the slack, so its leader may just be waiting
 	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumeSeen()).Add(r.Slack)) > startGrace:
 		v.overdue = "a run is due, and its leader has not recorded a start"
+		if delay := describeDelay(e, r, now); delay != "" {
+			v.overdue = "a run is due, but each change of leader begins the delay again: " + delay
+		}
 	}
+}
+
+// describeDelay says until when the leader is in its initial delay, or returns "" if it is in none.
+func describeDelay(e evidence, r schedule.Record, now time.Time) string {
+	end := fromMoment(r.DelayEnd)
+	if !e.holder.Held || !now.Before(end) {
+		return ""
+	}
+	return "its leader is in its initial delay until " + end.Format(time.RFC3339)
 }
 
 // checkHoldUp judges a run that keeps the ticks from due on waiting.
@@ -112,7 +124,7 @@ func timesOf(r schedule.Record, known time.Time) func(time.Time) time.Time {
 	if interval := intervalOf(r); interval > 0 {
 		return func(t time.Time) time.Time { return known.Add(t.Sub(known).Truncate(interval)).Add(interval) }
 	}
-	plan, err := schedule.NewPlan("", schedule.Cron(r.When, r.Zone), schedule.Options{})
+	plan, err := schedule.NewPlan("", r.Cron(), schedule.Options{})
 	return func(t time.Time) time.Time {
 		if err != nil { // v0.4 records no expression
 			return time.Time{}

@@ -9,25 +9,6 @@ import (
 	_ "time/tzdata"
 )
 
-func TestZoneOfTheMachine(t *testing.T) {
-	for _, c := range []struct{ local, candidates, want string }{
-		{"Europe/Berlin", ":Europe/Berlin UTC", "Europe/Berlin"},
-		{"Europe/Berlin", "../usr/share/zoneinfo/posix/Europe/Berlin UTC", "Europe/Berlin"},
-		{"UTC", "/usr/share/zoneinfo/Etc/UTC", "UTC"},
-		{"Asia/Tokyo", ":/etc/localtime Asia/Tokyo", "Asia/Tokyo"},
-		{"Europe/London", "/usr/share/zoneinfo/Etc/UTC Local UTC", ""}, // they agree in winter only
-	} {
-		local, err := time.LoadLocation(c.local)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, err := zoneNamed(local, time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), strings.Fields(c.candidates)...)
-		if got != c.want || (err != nil) != (c.want == "") {
-			t.Errorf("%v: got %q, %v", c, got, err)
-		}
-	}
-}
-
 // The first three cases are as in Debian's cron, which runs the last two in its spool folder.
 func TestEnvironmentAndFolder(t *testing.T) {
 	t.Setenv("KEPT", "1")

@@ -1,0 +1,84 @@
+package patterns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/simbatest"
+)
+
+const day = 24 * time.Hour
+
+// runFor runs a process with a schedule for the time d.
+func runFor(t *testing.T, c *simbatest.Cluster, d time.Duration, when simba.When, fn simba.TaskFunc, opt simba.ScheduleOption) {
+	t.Helper()
+	p := c.Start(fmt.Sprint("p", time.Now().Unix()), simba.WithLease(day))
+	if _, err := p.Schedule("job", when, fn, opt); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(d)
+	if err := p.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func want(t *testing.T, got []string, want ...string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestClassify(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		responses := []*http.Response{
+			{StatusCode: 429, Header: http.Header{"Retry-After": {"600"}}}, {StatusCode: 500}, {StatusCode: 403}, {StatusCode: 200},
+		}
+		var runs []string
+		runFor(t, simbatest.New(t), 90*time.Minute, simba.Rate(time.Hour), func(context.Context, *simba.Term) error {
+			runs = append(runs, time.Now().UTC().Format("15:04"))
+			return classify(responses[len(runs)-1])
+		}, simba.Retry(9, time.Minute))
+		want(t, runs, "00:00", "00:10", "00:12", "01:00")
+	})
+}
+
+func TestEverySecondWeek(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var runs []string
+		fn := everySecondWeek(time.Date(1999, time.July, 8, 6, 0, 0, 0, time.UTC), func(context.Context, *simba.Term) error {
+			runs = append(runs, time.Now().UTC().Format("Jan 2"))
+			return nil
+		})
+		cluster, weekly := simbatest.New(t), simba.Cron("0 8 * * THU", "Europe/Berlin")
+		runFor(t, cluster, 14*day, weekly, fn, simba.Durable())
+		time.Sleep(14 * day) // an outage covers 20 and 27 January
+		runFor(t, cluster, 7*day, weekly, fn, simba.Durable())
+		want(t, runs, "Jan 6", "Jan 29", "Feb 3")
+	})
+}
+
+func TestForEachDay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var days []string
+		fn := forEachDay(time.UTC, func(_ context.Context, day time.Time) error {
+			if time.Now().UTC().Day() == 1 {
+				return errors.New("down")
+			}
+			days = append(days, day.Format("Jan 2"))
+			return nil
+		})
+		cluster, nightly := simbatest.New(t), simba.Cron("0 3 * * *", "UTC")
+		runFor(t, cluster, day, nightly, fn, simba.Durable())
+		time.Sleep(2 * day)
+		runFor(t, cluster, day, nightly, fn, simba.Durable())
+		want(t, days, "Jan 1", "Jan 2", "Jan 3", "Jan 4")
+	})
+}

@@ -1,0 +1,110 @@
+package job
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"time"
+)
+
+// RetryPolicy says how often, and after which pauses, work without success is repeated.
+type RetryPolicy struct {
+	Attempts int           // the limit; 0 means that nothing is repeated or given up
+	Backoff  time.Duration // the pause before the second attempt
+	Longest  time.Duration // limits each pause
+}
+
+// Setback describes an attempt that has had no success.
+type Setback struct {
+	Attempt   int           // from 1
+	Handovers int           // the attempts so far that do not count, because a handover has stopped them
+	TimeLeft  time.Duration // in which the next attempt may start, or Unlimited
+	MaxPause  time.Duration // the rest of a pause that an earlier term has begun, or Unlimited
+	Advice    Advice        // of the run
+}
+
+// Unlimited is a duration of a [Setback] that sets no limit.
+const Unlimited = time.Duration(math.MaxInt64)
+
+// MaxAttempts limits the attempts for one tick, including those that a handover has stopped.
+const MaxAttempts = 1_000_000
+
+// Step is what follows a [Setback].
+type Step uint8
+
+// The steps.
+const (
+	MoveOn          Step = iota // the policy has no retries
+	Retry                       // another attempt follows
+	GiveUpSpent                 // the attempts are used up
+	GiveUpLate                  // the next attempt could not start in time
+	GiveUpPermanent             // the run has said that a retry is useless
+)
+
+// Decision is a step, and the pause before it if it is [Retry].
+type Decision struct {
+	Step  Step
+	Pause time.Duration
+}
+
+// maxDoublings limits the back-off to 32 times [RetryPolicy.Backoff].
+const maxDoublings = 5
+
+// FollowUp decides what follows an attempt without success. It depends on nothing but its arguments.
+func (p RetryPolicy) FollowUp(s Setback) Decision {
+	used := s.Attempt - s.Handovers
+	backoff := Backoff(p.Backoff, p.Longest, min(max(used-1, 0), maxDoublings))
+	pause := min(cmp.Or(s.Advice.Pause, backoff), p.Longest, s.MaxPause)
+	switch {
+	case p.Attempts == 0:
+		return Decision{Step: MoveOn}
+	case s.Advice.Permanent:
+		return Decision{Step: GiveUpPermanent}
+	case used >= p.Attempts, s.Attempt >= MaxAttempts, !p.RepeatsStopped():
+		return Decision{Step: GiveUpSpent}
+	case pause > s.TimeLeft:
+		return Decision{Step: GiveUpLate}
+	}
+	return Decision{Retry, pause}
+}
+
+// RepeatsStopped reports whether a run that a handover has stopped is left to the next leader. With
+// a limit of one attempt, a run begins at most once.
+func (p RetryPolicy) RepeatsStopped() bool { return p.Attempts > 1 }
+
+// Advice is what a failed run says about its retry. The zero value says nothing.
+type Advice struct {
+	Permanent bool          // a retry is useless
+	Pause     time.Duration // replaces the next back-off, if it is above zero
+}
+
+// PermanentError is the error of a run whose retry is useless.
+type PermanentError struct{ Err error }
+
+// Error returns the text of Err.
+func (e *PermanentError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *PermanentError) Unwrap() error { return e.Err }
+
+// RetryAfterError is the error of a run that chooses the Pause before its retry.
+type RetryAfterError struct {
+	Pause time.Duration
+	Err   error
+}
+
+// Error returns the text of Err.
+func (e *RetryAfterError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *RetryAfterError) Unwrap() error { return e.Err }
+
+// AdviceOf returns the advice in the error of a run.
+func AdviceOf(err error) (a Advice) {
+	defer func() { _ = recover() }() // the methods of the user's errors may panic
+	_, a.Permanent = errors.AsType[*PermanentError](err)
+	if e, ok := errors.AsType[*RetryAfterError](err); ok {
+		a.Pause = max(e.Pause, time.Millisecond) // a request stores milliseconds, and zero means none
+	}
+	return a
+}

@@ -1,0 +1,86 @@
+package schedule
+
+import (
+	"github.com/simba-go/simba/actor"
+)
+
+// This file shows operators that a durable schedule is in its initial delay. The term takes over the
+// record only after the delay, so nothing here may decide which ticks get a run.
+
+// recordDelay writes the delay to the record, once in a term. The schedule does not wait for that.
+func (s *schedule) recordDelay(ctx actor.Context) {
+	t := &s.timetable
+	if s.resumed || t.delayRecorded || !t.inDelay(ctx) || !s.recorder.isOpen() {
+		return
+	}
+	t.delayRecorded = true
+	s.readWallNow(ctx)
+	d := delay{
+		name: s.Name, plan: s.Plan, token: s.term.Token(),
+		end: s.wallNow(ctx) + Moment(t.delayEnd.Sub(ctx.Now())), fresh: t.fresh, last: t.after,
+	}
+	d.addTo(&s.attempts.record)
+	s.recorder.update(ctx, s.recorder.note, d, noUpdate)
+}
+
+// delay is a [job.Edit] that adds the initial delay of a term to a [Record].
+type delay struct {
+	name  string
+	plan  *Plan
+	token uint64
+	end   Moment
+	fresh bool   // the store has no tick
+	last  Moment // otherwise that tick
+}
+
+// Apply implements [job.Edit].
+func (d delay) Apply(old string) (string, bool) {
+	r, _ := parseRecord(old)
+	d.addTo(&r)
+	text := r.text()
+	return text, text != old
+}
+
+// addTo sets the end of the delay. It also describes the job, unless a durable leader has done so.
+func (d delay) addTo(r *Record) {
+	r.DelayEnd = d.end
+	isNew := r.Pending || r.Next == 0 || d.fresh && r.Volatile
+	if !isNew || r.Running || r.RetryAt != 0 {
+		return
+	}
+	if !d.fresh || !r.Pending || r.Plan != d.plan.id { // otherwise each term would postpone it
+		r.Next = d.firstTick()
+	}
+	retired := r.Retired
+	r.describe(d.name, d.plan, d.token)
+	r.Plan = d.plan.id
+	r.Volatile = true
+	r.Pending = true
+	if d.plan.Set != "" { // see wasRemoved
+		r.Retired = retired
+	}
+}
+
+// firstTick returns the first tick that gets a run if the term outlasts its delay.
+func (d delay) firstTick() Moment {
+	after := d.last
+	switch {
+	case d.fresh && d.plan.when.kind == rate:
+		return d.end
+	case d.fresh:
+		after = d.end - 1
+	}
+	if tick, ok := d.plan.Next(after); ok {
+		return tick
+	}
+	return never
+}
+
+// forgetPending removes from a pending record what was meant only for operators.
+func (r *Record) forgetPending() {
+	if r.Pending {
+		r.Pending = false
+		r.Plan = ""
+		r.Next = 0
+	}
+}
