@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
+	"github.com/simba-go/simba/task"
 	"github.com/simba-go/simba/term"
 )
 
@@ -216,9 +217,15 @@ func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquir
 
 // callLocked calls fn as a function of the client, which runs under the lock t. Close serves its calls,
 // and does not wait for it when it calls Close.
-func (c *Client) callLocked(ctx context.Context, t *Term, fn TaskFunc) error {
+func (c *Client) callLocked(ctx context.Context, t *Term, fn TaskFunc) (err error) {
 	f := c.life.NewFunction(ctx, t.engine())
-	defer f.End()
+	term.BeginWork(f.Lock, term.UnknownGoroutine)
+	defer func() {
+		f.End()
+		if stalled := term.EndWork(f.Lock); stalled {
+			err = task.StalledResult(err, !t.Valid())
+		}
+	}()
 	term.SetValues(t.engine(), &f.Context)
 	return c.callers.Call(f, func(ctx context.Context) error { return fn(ctx, t) })
 }

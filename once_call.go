@@ -30,6 +30,13 @@ type onceCall struct {
 	outcome   job.Outcome    // of the function, for its record
 	record    job.Completion // of the key, if it is complete and kept
 	outOfTime atomic.Bool    // the function has outlasted a drain that was not part of a handover
+
+	// term is set while the function runs, unless it has stalled and its time is over. The one that
+	// clears it sends job.Returned.
+	term      atomic.Pointer[Term]
+	cancelRun context.CancelCauseFunc // of the function's context; set before term
+	stalled   atomic.Bool
+	abandoned bool // the function has returned after abandon, which has passed the turn on
 }
 
 // requestStop implements resource.
@@ -96,9 +103,13 @@ var errAborted = errors.New("the function panicked, or called runtime.Goexit")
 // run runs fn, and waits until the actor has recorded the result and released the key.
 func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceResult, err error) {
 	o.turn.running.Store(t)
-	defer o.turn.running.Store(nil)
+	defer o.turn.running.CompareAndSwap(t, nil)
 	err = errAborted // unless fn returns
 	defer func() {
+		if o.abandoned = result.Ran && o.term.Swap(nil) == nil; o.abandoned {
+			result, err = o.finished(true, o.awaitRecord())
+			return
+		}
 		_, checkpointed := o.client.checkpoints.Load(t)
 		record := job.Completion{AtMilli: time.Now().UnixMilli(), By: o.client.label, Outcome: o.outcome}
 		o.ref.Tell(job.Returned{Err: hideSuccess(err, ErrUnknownOutcome), Checkpointed: checkpointed, Record: record})
@@ -126,6 +137,8 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceRe
 	ended := t.engine().Context()
 	defer context.AfterFunc(ended, func() { cancel(context.Cause(ended)) })()
 	result.Ran = true
+	o.cancelRun = cancel
+	o.term.Store(t)
 	return result, o.client.callLocked(ctx, t, fn)
 }
 
@@ -188,7 +201,7 @@ func (o *onceCall) takeTurn(ctx context.Context, fn TaskFunc) (result OnceResult
 		if complete {
 			turn.record = o.record
 			close(turn.complete)
-		} else if hasTurn {
+		} else if hasTurn && !o.abandoned {
 			<-turn.busy
 		}
 	}()
@@ -264,7 +277,7 @@ func (o *onceCall) summarize(ctx context.Context, err error) {
 	case o.outOfTime.Load():
 		err = fmt.Errorf("the run was stopped %v after its caller had given up: %w", o.options.Drain, err)
 		fallthrough
-	case isFailure(ctx, err) || ctx.Err() == context.DeadlineExceeded:
+	case o.stalled.Load() || isFailure(ctx, err) || ctx.Err() == context.DeadlineExceeded:
 		s.Failure, s.Error = now.UnixMilli(), job.ErrorText(err)
 		s.FailedBy, s.FailedKey = c.label, hide.Text(o.key)
 	default:

@@ -36,7 +36,7 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 			return // drained ends at the same time, so there is no drain to report
 		}
 		cause := context.Cause(ctx)
-		if _, lost := cause.(*EndedError); !lost {
+		if _, lost := cause.(*EndedError); !lost && cause != ErrStalled {
 			for f := o.client.life.FunctionOf(ctx); f != nil; f = f.Outer() {
 				endWith(f, f.Leads) // only now, because a leader may have detached ctx on purpose
 			}

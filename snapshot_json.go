@@ -75,11 +75,12 @@ func (s Snapshot) MarshalJSON() ([]byte, error) {
 		CallError       string             `json:"call_error,omitempty"`
 		Warnings        []StoreWarning     `json:"warnings,omitempty"`
 		ConfigErrors    []ConfigError      `json:"config_errors,omitempty"`
+		Hung            []HungFunction     `json:"hung,omitempty"`
 	}{
 		s.Label, s.Store, s.Session, s.State, newJSONRemaining(s.Remaining),
 		readable(s.Lease), seconds(s.Lease), readable(s.Interval), seconds(s.Interval),
 		s.Leases, hide.ErrorText(s.LastErr), s.Dropped, list(s.Elections), list(s.Schedules), list(s.Groups), list(s.Locks),
-		hide.ErrorText(s.CallErr), s.Warnings, s.ConfigErrors,
+		hide.ErrorText(s.CallErr), s.Warnings, s.ConfigErrors, s.Hung,
 	})
 }
 

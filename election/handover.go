@@ -2,8 +2,10 @@ package election
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/watchdog"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -131,19 +133,27 @@ func (e *election) drainTimedOut(ctx actor.Context, m drainTimeout) {
 func (e *election) revoke(ctx actor.Context) {
 	reason := e.handover.reason
 	e.handover.drainUntil, e.handover.unlimited = 0, false
-	now := ctx.Now() // read before Remaining, so that D0 is never after the deadline
-	left := e.term.Remaining()
-	if left > 0 && e.Extension != nil {
-		left += e.Extension()
-	}
-	term.CapDeadline(e.term, now.Add(left))
+	left := e.capTerm(ctx)
 	e.Sink(observe.HandoverStarted{Name: e.Name, Token: e.term.Token(), Remaining: left})
 	e.cancelTask(reason)
-	if e.runningTerm() == nil {
+	if e.hasStalledWorkers() {
+		e.sendLater(e.Host, CancelTask{Term: e.term, Reason: reason})
+	} else if e.runningTerm() == nil {
 		e.endTerm(ctx)
 		return
 	}
 	ctx.After(left, handoverTimeout{e.term})
+}
+
+// capTerm fixes the end of the term, and returns the time until then. Stalled work gets no extension.
+func (e *election) capTerm(ctx actor.Context) time.Duration {
+	now := ctx.Now() // read before Remaining, so that D0 is never after the deadline
+	left := e.term.Remaining()
+	if left > 0 && e.Extension != nil && !term.HasStalled(e.term) {
+		left += e.Extension()
+	}
+	term.CapDeadline(e.term, now.Add(left))
+	return left
 }
 
 // handoverTimedOut ends the term if OnElected or the task has not returned by D0.
@@ -155,6 +165,9 @@ func (e *election) handoverTimedOut(ctx actor.Context, m handoverTimeout) {
 		// The timer fired early. Until D0 the user's code may rely on its term.
 		ctx.After(left, m)
 		return
+	}
+	if term.HasStalled(e.term) {
+		e.lastErr = watchdog.ErrStalled
 	}
 	e.Sink(observe.HandoverTimedOut{Name: e.Name, Token: e.term.Token()})
 	e.endTerm(ctx)

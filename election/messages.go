@@ -86,6 +86,8 @@ type (
 		Late bool
 		// Stopped says that Err is only the task's answer to the cancellation by a handover.
 		Stopped bool
+		// Stalled says that the task's watchdog had expired. Err is nil only if it has succeeded in time.
+		Stalled bool
 	}
 )
 
@@ -142,6 +144,7 @@ type Snapshot struct {
 	Term        *term.Term    // while LEADER or STEPPING_DOWN
 	CooldownEnd actor.Instant // end of the cooldown; 0 if there is none
 	Running     bool          // the task runs; it may belong to an earlier term
+	Overrunning bool          // OnElected or the task still runs although its term has ended
 	Restarts    int           // number of restarts of the task, in all terms
 	LastErr     error         // error of the last task, callback or attempt that failed
 }

@@ -38,6 +38,7 @@ func (e *election) cancelTask(reason term.Reason) {
 // checkOverrun reports an OnElected or a task that still runs after its term has ended.
 func (e *election) checkOverrun(m overrunCheck) {
 	if m.term == e.runningTerm() {
+		e.overrun = m.term
 		e.Sink(observe.TaskOverrunning{Name: e.Name, Token: m.term.Token()})
 	}
 }
@@ -63,16 +64,22 @@ func (e *election) taskExited(ctx actor.Context, m TaskExited) {
 	case e.machine.State() != Stopped && !m.Late:
 		e.applyPolicy(ctx, m, lasted)
 	}
+	if m.Stalled && e.policyFor(m.Err) == PolicyStop { // the stall has taken the place of the other policies
+		e.stop(ctx, Stop{})
+	}
+}
+
+func (e *election) policyFor(err error) Policy {
+	if err != nil {
+		return e.AfterFailure
+	}
+	return e.AfterReturn
 }
 
 // applyPolicy applies the policy for a task that has returned while its term was valid, even if the
 // term has been lost since then (R44).
 func (e *election) applyPolicy(ctx actor.Context, m TaskExited, lasted time.Duration) {
-	policy := e.AfterReturn
-	if m.Err != nil {
-		policy = e.AfterFailure
-	}
-	switch policy {
+	switch e.policyFor(m.Err) {
 	case PolicyRestart:
 		ctx.After(e.restartDelay(m.Err, lasted), restartTask{m.Term})
 	case PolicyStepDown:

@@ -71,7 +71,7 @@ func New(c Config) actor.Behavior {
 	g := &group{
 		Config: c, machine: actor.NewMachine(Table),
 		running: make(map[int]bool), watched: make(map[string]bool),
-		health: health{failures: make(map[int]failures)},
+		health: health{failures: make(map[int]failures), overruns: make(map[int]actor.Instant)},
 	}
 	g.Weight = max(g.Weight, 1)
 	g.joining.calls = notecall.Client{Store: c.Store, Timeout: c.Params.RenewInterval}
@@ -126,8 +126,8 @@ func (g *group) Receive(ctx actor.Context, msg actor.Message) {
 		ctx.Stop()
 	}
 	switch msg.(type) { // two messages come for each partition, so they must not copy the list of all
-	case Stopped:
-	case taskFailed:
+	case Stopped, taskOverruns:
+	case taskFailed, taskStalled:
 		if g.View != nil {
 			g.show(g.View.Load().Partitions)
 		}
@@ -158,6 +158,10 @@ func (g *group) handle(ctx actor.Context, msg actor.Message) {
 		}
 	case taskFailed:
 		g.taskFailed(ctx, m)
+	case taskStalled:
+		g.taskStalled(ctx, m)
+	case taskOverruns:
+		g.taskOverruns(ctx, m)
 	case claimFrom:
 		g.claimFrom(ctx, m.session)
 	case lockAnswer:
@@ -175,6 +179,7 @@ func (g *group) handle(ctx actor.Context, msg actor.Message) {
 		}
 	case Stopped:
 		delete(g.running, m.Partition)
+		delete(g.health.overruns, m.Partition)
 	case *actor.Request: // Leave
 		g.leavers = append(g.leavers, m.ReplyTo())
 		g.leave(ctx)

@@ -3,6 +3,7 @@ package group
 import (
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -45,7 +46,7 @@ func (h *host) Tell(msg actor.Message) {
 
 // Gate is the part of an election's actor that connects it to a group. It holds back the task until
 // the member has a seat in the session of the term (R46), and tells the member when the task fails
-// and when the election has ended. Use both of its methods once, to build that actor.
+// and when the election has ended. Use each of its methods once, to build that actor.
 type Gate struct {
 	member    actor.Ref
 	partition int
@@ -55,6 +56,9 @@ type Gate struct {
 	seat      string     // the session in which the member has a seat, or empty
 	open      *term.Term // the last term whose task has started; it may start again
 	startedAt actor.Instant
+
+	view     *atomic.Pointer[election.Snapshot] // of the election, or nil
+	overruns bool                               // as the member was told last
 }
 
 // taskFailed tells a member that the task or a callback of a partition has failed.
@@ -69,6 +73,9 @@ func (g *Gate) Host(host actor.Ref) actor.Ref {
 	g.tasks.Host = host
 	return &g.tasks
 }
+
+// Watch lets the gate see the snapshots of the election, which show a function that outlasts its term.
+func (g *Gate) Watch(view *atomic.Pointer[election.Snapshot]) { g.view = view }
 
 // Around returns the behaviour of the actor, given that of the election.
 func (g *Gate) Around(election actor.Behavior) actor.Behavior {
@@ -94,8 +101,16 @@ func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
 		if m.Err != nil {
 			ctx.Send(g.member, taskFailed{g.partition, m.Err, 0})
 		}
+	case election.Stall:
+		if m.Term.Valid() {
+			ctx.Send(g.member, taskStalled{g.partition})
+		}
 	}
 	g.election.Receive(ctx, msg)
+	if g.view != nil && g.view.Load().Overrunning != g.overruns {
+		g.overruns = !g.overruns
+		ctx.Send(g.member, taskOverruns{g.partition, g.overruns})
+	}
 	g.tasks.Admit(ctx, seated{g})
 	_, ended = msg.(actor.Stopping)
 }

@@ -152,6 +152,15 @@ type (
 		// failure, so Err is nil.
 		Stopped bool
 	}
+	// WorkStalled says that the work under a term has not called Term.Watchdog again within Limit, so
+	// it is handed over. Stack shows where it is blocked. It is empty if the client has taken stacks in
+	// the last minute.
+	WorkStalled struct {
+		Name  string
+		Token uint64
+		Limit time.Duration
+		Stack string
+	}
 	// TaskOverrunning says that OnElected or the task still runs although its term has ended.
 	TaskOverrunning struct {
 		Name  string

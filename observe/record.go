@@ -51,6 +51,8 @@ func About(e Event) (name string, token uint64) {
 		return e.Name, e.Token
 	case TaskEnded:
 		return e.Name, e.Token
+	case WorkStalled:
+		return e.Name, e.Token
 	case TaskOverrunning:
 		return e.Name, e.Token
 	case RunStarted:

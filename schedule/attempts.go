@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,6 +31,8 @@ type failure struct {
 	by   string // the label of the process; empty if none is to blame, or it is not known
 	tick Moment // by the wall clock
 }
+
+var errRunInterrupted = errors.New("the run was interrupted: it was cancelled, or its process died")
 
 // beginTerm forgets what only the last term knew. A durable schedule loads its record next.
 func (a *attempts) beginTerm() {
@@ -115,7 +118,7 @@ func (a *attempts) resume(ctx actor.Context, last Moment) {
 	switch {
 	case r.Running:
 		r.Running = false
-		a.failTick(ctx, "the run was interrupted: it was cancelled, or its process died", r.By)
+		a.failTick(ctx, a.whyInterrupted(errRunInterrupted).Error(), r.By)
 		a.Sink(observe.RunInterrupted{Name: a.Name, Token: a.term.Token(), Tick: int64(r.Tick), Attempt: r.Attempt})
 	case a.hasRetry():
 		maxPause = max(0, time.Duration(r.RetryAt-a.wallNow(ctx)))

@@ -166,8 +166,8 @@ func (q *requests) stopped(ctx actor.Context, r job.Request) {
 }
 
 // interrupted ends an attempt that the process with the label by has left without a result.
-func (q *requests) interrupted(ctx actor.Context, r job.Request, by string) {
-	o := q.decide(ctx, r, errRequestInterrupted)
+func (q *requests) interrupted(ctx actor.Context, r job.Request, by string, why error) {
+	o := q.decide(ctx, r, why)
 	o.failure = failure{o.request.Error, by, Moment(r.Tick)}
 	q.settle(ctx, o)
 }

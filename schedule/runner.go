@@ -18,6 +18,7 @@ type runner struct {
 	running bool
 	stopped bool        // a handover has cancelled the run, before its timeout
 	overdue actor.Timer // reports the run if it ignores its timeout; nil if there is none
+	stall   *stall      // nil unless the run has stalled
 }
 
 // runEnd says how a run has ended.
@@ -77,11 +78,13 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 	r.running = false
 	stopTimer(&r.overdue)
 	r.snapshot.Took = r.elapsed(ctx)
-	stopped := r.stopped || obeyed && was == Draining
+	stopped := r.stopped && !m.Stalled || obeyed && was == Draining
 	repeats := m.Err != nil && stopped && r.Plan.retries().RepeatsStopped()
 	noFailure := obeyed || repeats && r.term.Valid() // as the record will say
 	if m.Err != nil && !noFailure {
-		r.snapshot.Failed++
+		if r.stall == nil || !r.stall.counted {
+			r.snapshot.Failed++
+		}
 		r.snapshot.LastErr = m.Err
 	}
 	r.Sink(observe.RunEnded{

@@ -101,6 +101,8 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.permitAnswered(ctx, m)
 	case runOverdue:
 		s.runOverdue(ctx)
+	case stalledTermOver:
+		s.awaitStalledTerm(ctx, m)
 
 	case tickTimer:
 		if s.awaits(m.generation) {
@@ -218,6 +220,7 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 		return
 	}
 	end := s.runner.exited(ctx, m, was)
+	s.endStall(end)
 	s.limiter.release(ctx)
 	if !s.isLeaving() {
 		s.timetable.runEnded(ctx)
@@ -231,7 +234,14 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 
 // runOverdue records a failure for a run that ignores its timeout.
 func (s *schedule) runOverdue(ctx actor.Context) {
-	text := s.runner.reportOverdue(ctx).Error()
+	err := s.runner.reportOverdue(ctx)
+	if s.runner.stall == nil { // the next leader needs the failure that says so
+		s.recordRunFailure(ctx, err.Error())
+	}
+}
+
+// recordRunFailure records a failure for a run that has not returned.
+func (s *schedule) recordRunFailure(ctx actor.Context, text string) {
 	if s.requests.isRunning() {
 		s.attempts.recordFailure(ctx, failure{text, s.Label, Moment(s.requests.current.Tick)})
 	} else {
@@ -278,6 +288,7 @@ func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
 		s.endTask(ctx)
 	case s.runner.running:
 		s.runner.cancel(ctx, m, was)
+		s.noticeStall(ctx)
 	case s.requests.isWriting(), s.recorder.purpose == ending, s.reporter.flushing:
 		if !s.term.Valid() { // otherwise the write goes on, and its answer decides what is left to do
 			s.leave(ctx)

@@ -100,7 +100,7 @@ func (s *schedule) claimAnswered(ctx actor.Context, r *job.Request) {
 	case r.Adopted:
 		s.machine.Apply(ctx, Finish)
 		s.Sink(observe.RunInterrupted{Name: s.Name, Token: s.term.Token(), Tick: r.Tick, Attempt: r.Attempt})
-		s.requests.interrupted(ctx, *r, s.attempts.lastRunner())
+		s.requests.interrupted(ctx, *r, s.attempts.lastRunner(), s.attempts.whyInterrupted(errRequestInterrupted))
 	case s.isLeaving():
 		s.requests.giveBack(ctx, *r)
 	case s.requests.isLate(ctx, *r):
@@ -130,7 +130,7 @@ func (s *schedule) finishRequest(ctx actor.Context, end runEnd) {
 	case end.stopped && s.Plan.retries().RepeatsStopped():
 		s.requests.stopped(ctx, r)
 	case end.stopped:
-		s.requests.interrupted(ctx, r, s.Label)
+		s.requests.interrupted(ctx, r, s.Label, errRequestInterrupted)
 	default:
 		s.attempts.recordFailure(ctx, failure{job.ErrorText(end.err), s.Label, Moment(r.Tick)})
 		s.requests.failed(ctx, r, end.err)

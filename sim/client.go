@@ -203,6 +203,7 @@ type electionOwner struct {
 func (c *Client) elect(name string, code UserCode, owner electionOwner) *Election {
 	e := &Election{name: name, client: c, partition: owner.gate != nil}
 	e.host = NewFakeHost(c.cluster, name, code)
+	e.host.election = e
 	parts := assembly.Election{
 		Config: election.Config{
 			Name: name, Session: c.Session, Host: c.Spawn("host of "+name, e.host),

@@ -20,6 +20,12 @@ func (c *UserCode) drain() time.Duration {
 // checkDrain checks that an election neither cancels its task nor limits its term while the task may
 // drain, and does both when that time is over. It reports whether the drain continues.
 func (c *electionContract) checkDrain(s *step, v *election.Snapshot) bool {
+	if m, ok := s.received.(election.Stall); ok && m.Term == c.before.Term {
+		s.wantAction(RunDrains, sends[election.DrainTask](s), false, "drain", "a task that has stalled")
+		s.wantAction(RunDrains, sends[election.CancelTask](s), c.working != nil, "cancel", "a task that has stalled")
+		c.drainUntil, c.finishing = 0, false
+		return false
+	}
 	leaves := c.taskRuns && c.before.Status == election.Leader && v.Status != election.Leader
 	_, lost := s.received.(session.TermLost)
 	lost = lost && v.Term == nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/watchdog"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -68,6 +69,11 @@ func (c *electionContract) onReceived(s *step) {
 		if m.Cooldown >= 0 {
 			c.stepDown(s, m.Cooldown)
 		}
+	case election.Stall:
+		draining := c.drainUntil != 0 || c.finishing
+		if m.Term == c.before.Term && (c.before.Status == election.Leader || draining) {
+			c.stepDown(s, c.nextPause(s, watchdog.ErrStalled))
+		}
 	case session.Won:
 		c.contends = c.contends && m.Candidacy != c.candidacy
 	case session.NotWon:
@@ -107,6 +113,7 @@ func (c *electionContract) onReceived(s *step) {
 		if !m.Late && !c.stopping && c.before.Status != election.SteppingDown { // R44
 			c.applyPolicy(s, policy, m)
 		}
+		c.stopping = c.stopping || m.Stalled && policy == election.PolicyStop
 	}
 }
 
@@ -207,6 +214,10 @@ func (c *electionContract) checkHandover(s *step, v *election.Snapshot) {
 			}
 			if c.working != nil {
 				s.wantTimer(HandoverInOrder, "the end of the handover", e.Remaining, e.Remaining)
+			}
+		case observe.HandoverTimedOut:
+			if term.HasStalled(c.before.Term) {
+				c.lastErr = watchdog.ErrStalled
 			}
 		case observe.Revoked:
 			if c.working != nil {

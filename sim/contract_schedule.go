@@ -29,6 +29,8 @@ type scheduleContract struct {
 	stopped   bool // the first cancellation of the run was a handover, before its timeout
 	halted    bool // the run was cancelled
 	running   bool
+	stalled   bool                 // the schedule has seen that the run has stalled
+	counted   bool                 // the term of that run is over, which counts as its failure
 	note      *backend.NoteRequest // the call under way, or nil
 	failures  int                  // of such calls, in a row
 	covered   schedule.Moment      // ticks of a cron line up to this moment need no run
@@ -61,7 +63,7 @@ func (c *scheduleContract) check(s *step) {
 		}
 	case election.TaskExited:
 		want := observe.RunEnded{Name: m.Term.Name(), Token: m.Term.Token(), Took: s.now.Sub(c.want.Last), Err: m.Err}
-		want.Stopped = m.Err != nil && c.stopped && c.plan.Attempts > 1 && m.Term.Valid()
+		want.Stopped = m.Err != nil && c.stopped && !m.Stalled && c.plan.Attempts > 1 && m.Term.Valid()
 		want.Repeats = want.Stopped
 		s.wantEvent(want)
 	}
@@ -77,6 +79,7 @@ func (c *scheduleContract) check(s *step) {
 		s.violate(KeepsRhythm, "sets timers of %v, want at most %v", s.timers, most)
 	}
 	v := *c.view.Load()
+	c.followStall(s, v)
 	wantShown(s, "idle", v.State == schedule.Idle, c.term == nil)
 	if c.cancelled || c.running {
 		wantShown(s, "Next", v.Next, 0)
@@ -84,6 +87,17 @@ func (c *scheduleContract) check(s *step) {
 	wantLastErr(s, v.LastErr, c.lastErr)
 	v.State, v.Next, v.LastErr = 0, 0, nil
 	wantShown(s, "runs", v, c.want)
+}
+
+// followStall allows one failure for a run that has stalled, when its term is over.
+func (c *scheduleContract) followStall(s *step, v schedule.Snapshot) {
+	if _, cancelled := s.received.(election.CancelTask); cancelled && c.running && term.HasStalled(c.term) {
+		c.stalled = true
+	}
+	if c.running && c.stalled && !c.counted && v.Failed > c.want.Failed && s.now >= term.ExpiresAt(c.term) {
+		c.counted, c.lastErr = true, v.LastErr
+		c.want.Failed++
+	}
 }
 
 // checkNotes checks that a durable schedule runs only when the store has confirmed its note, and that it retries with a back-off.
@@ -119,14 +133,17 @@ func (c *scheduleContract) followEvents(s *step) {
 		case observe.RunStarted:
 			c.running, c.want.Last = true, s.now
 			c.halted, c.stopped = false, false
+			c.stalled, c.counted = false, false
 			c.want.Runs++
 			c.want.Skipped += skipped
 			c.checkRun(s, skipped)
 		case observe.RunEnded:
 			c.running, c.want.Took = false, e.Took
 			if e.Err != nil && !e.Stopped {
-				c.want.Failed++
 				c.lastErr = e.Err
+			}
+			if e.Err != nil && !e.Stopped && !c.counted {
+				c.want.Failed++
 			}
 		case observe.NoteFailed:
 			c.lastErr = e.Err

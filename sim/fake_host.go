@@ -55,6 +55,9 @@ type TaskRun struct {
 	WriteEvery time.Duration
 	// OnStart is called first, for example to call Stop from within the task; it may be nil.
 	OnStart func()
+	// Watchdog, unless zero, is the limit with which the task of an election calls its watchdog, again
+	// and again. After HangsAfter, unless that is zero, it makes no more calls.
+	Watchdog, HangsAfter time.Duration
 }
 
 // InstantCallback describes a listener whose callbacks return immediately.
@@ -92,6 +95,9 @@ type FakeHost struct {
 	exitTimer       actor.Timer      // fires when the task returns
 	cancelled       bool             // the context of the task is cancelled
 	replyTo         actor.Ref        // gets the end of the task
+
+	election *Election   // that uses the host; nil in a test of the host alone
+	watched  *watchedRun // nil unless the task runs with a watchdog
 }
 
 // NewFakeHost returns a host for an election of name.
@@ -127,7 +133,11 @@ func (h *FakeHost) Receive(ctx actor.Context, msg actor.Message) {
 		h.write(ctx, m)
 	case taskReturned:
 		h.taskTerm = nil
-		ctx.Send(h.replyTo, election.TaskExited{Term: m.term, Err: h.taskRun.Err, Late: !m.term.Valid()})
+		ctx.Send(h.replyTo, h.exit(m.term))
+	case nextProgress:
+		h.progress(ctx, m)
+	case stallDue:
+		h.awaitStall(ctx, m)
 	}
 }
 
@@ -205,6 +215,9 @@ func (h *FakeHost) startTask(ctx actor.Context, m election.StartTask) {
 	}
 	if h.taskRun.Duration > 0 {
 		h.exitTimer = ctx.After(h.taskRun.Duration, taskReturned{m.Term})
+	}
+	if h.taskRun.Watchdog > 0 {
+		h.startWatchdog(ctx)
 	}
 	if h.taskRun.WriteEvery > 0 {
 		h.write(ctx, nextWrite{h.runNumber})

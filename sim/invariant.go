@@ -108,6 +108,9 @@ var (
 	RunsWithinLimit = Invariant{94, "runs within the limit", "Schedules that share a limit never have more runs under valid terms than it allows."}
 )
 
+// OnlyHangsStall is the invariant of the watchdog. The others also apply to work that has stalled.
+var OnlyHangsStall = Invariant{95, "only hangs stall", "A watchdog expires if its run hangs under a term that was not lost, never before its time, and not because of a pause."}
+
 // Invariants returns all invariants.
 func Invariants() []Invariant {
 	return []Invariant{
@@ -122,6 +125,7 @@ func Invariants() []Invariant {
 		PartitionsRun, SharesFollowWeights, PartitionsStay, NoIdleProcess, BlockerNamed, WithinLimit, WriterAlone, WaitersServed, PlainLockExcludes,
 		PauseHolds, RequestRunsOnce, RequestsObeyed, CheapListening,
 		SetCancelsNoRun, SetFollowsList, SetComesToRest, EditKeepsTicks, RunsWithinLimit,
+		OnlyHangsStall,
 	}
 }
 

@@ -30,6 +30,8 @@ type Monitor struct {
 	Tolerated map[int]int
 	// Moves counts how often a partition of a group got another owner.
 	Moves int
+	// Stalls counts the watchdogs that have expired.
+	Stalls int
 
 	cluster       *Cluster
 	handler       *simActor     // the actor that handles a message in this step, or nil
@@ -162,6 +164,8 @@ func (m *Monitor) onDeliver(to actor.Ref, msg actor.Message) {
 			m.nodeRecord(receiver.node).actorRecord(j.Owner).join = j
 		}
 		m.onUserRequest(receiver, msg)
+	case election.Stall:
+		m.nodeRecord(receiver.node).actorRecord(receiver).stepDownAsked = true
 	case *backend.RenewAnswer:
 		m.onRenewAnswer(receiver, msg)
 		m.awaitResult(m.nodeRecord(receiver.node), receiver, msg)

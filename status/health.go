@@ -40,6 +40,21 @@ func Ready(c *simba.Client) http.Handler {
 	})
 }
 
+// NotHung returns a probe for liveness that is stricter than [Live]. It also fails while a function
+// still runs although its term has ended; see [simba.HungFunction]. Only a restart ends such a function,
+// but it also interrupts the other work of the process.
+//
+// A function may just be slow to return, so let the process be restarted after several failures in a row.
+func NotHung(c *simba.Client) http.Handler {
+	return probe(func() error {
+		s := c.SnapshotWithoutLocks()
+		if len(s.Hung) > 0 {
+			return fmt.Errorf("the function of %q has not returned, although its term has ended", s.Hung[0].Name)
+		}
+		return alive(s)
+	})
+}
+
 func alive(s simba.Snapshot) error {
 	switch {
 	case s.State == simba.StateClosed:

@@ -168,6 +168,8 @@ func describe(r observe.Record) (event, bool) {
 		partition, _ := group.ParseName(v.Name)
 		e.Name, e.Token = cmp.Or(partition.Group, v.Name), v.Token
 		return set(good, "the task runs again", nil)
+	case observe.WorkStalled:
+		return set(bad, "the work has stalled: its watchdog of "+duration(v.Limit)+" has expired", nil)
 	case observe.TaskOverrunning:
 		return set(bad, "the task still runs although its term has ended", nil)
 	case observe.CallbackFailed:

@@ -55,7 +55,11 @@ func (callbackKey) IdentifiesCaller() {}
 // Enter records that the calling goroutine runs a callback or task, until leave is called. It returns the
 // context for that callback or task.
 func (c *CallerTracker) Enter(ctx context.Context) (marked context.Context, leave func()) {
-	id := goroutine()
+	return c.enter(ctx, goroutine())
+}
+
+// enter is Enter for a caller that knows its id.
+func (c *CallerTracker) enter(ctx context.Context, id uint64) (marked context.Context, leave func()) {
 	c.mu.Lock()
 	c.userCode[id]++
 	c.mu.Unlock()
@@ -112,8 +116,12 @@ func (c *CallerTracker) OnEngineLoop() bool {
 // "goroutine 42 [running]:".
 func goroutine() uint64 {
 	var buf [64]byte
-	line := buf[:runtime.Stack(buf[:], false)]
-	line = bytes.TrimPrefix(line, []byte("goroutine "))
+	return goroutineOf(buf[:runtime.Stack(buf[:], false)])
+}
+
+// goroutineOf returns the id at the start of a stack trace.
+func goroutineOf(stack []byte) uint64 {
+	line := bytes.TrimPrefix(stack, []byte("goroutine "))
 	line, _, _ = bytes.Cut(line, []byte(" "))
 	id, _ := strconv.ParseUint(string(line), 10, 64)
 	return id

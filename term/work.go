@@ -26,6 +26,14 @@ func SetValues(t *Term, from *context.Context) {
 // term may outlast that function, so its context does not get such values.
 type CallerKey interface{ IdentifiesCaller() }
 
+// workKey is the key under which the work context of a term has itself.
+type workKey struct{ term *Term }
+
+// IsUnder reports whether ctx, which may be nil, has the values of the [WorkContext] of t.
+func IsUnder(ctx context.Context, t *Term) bool {
+	return ctx != nil && HasWorkContext(t) && ctx.Value(workKey{t}) != nil
+}
+
 type workContext struct {
 	context.Context
 	cancel context.CancelCauseFunc
@@ -43,6 +51,9 @@ func (t *Term) workContext() *workContext {
 
 // Value implements [context.Context].
 func (c *workContext) Value(key any) any {
+	if key == (workKey{c.term}) {
+		return c
+	}
 	if v := c.Context.Value(key); v != nil { // the cause of the cancellation is the term's own
 		return v
 	}

@@ -64,6 +64,7 @@ func (e Election) Behavior() actor.Behavior {
 	}
 	behavior := election.New(config)
 	if e.GroupGate != nil {
+		e.GroupGate.Watch(e.View)
 		behavior = e.GroupGate.Around(behavior)
 	}
 	if operators != nil {

@@ -116,7 +116,7 @@ func (j *jobs) tick(m schedule.Moment) *work {
 func (s *Simulation) drawJobCode(cl *sim.Client, name string) sim.UserCode {
 	code := sim.UserCode{AfterReturn: election.PolicyStepDown, AfterFailure: election.PolicyRestart, Task: func(t *term.Term) sim.TaskRun {
 		s.useCheckpoint(cl, t)
-		return s.drawJobRun()
+		return s.drawWatchdog(s.drawJobRun())
 	}}
 	options := schedule.Options{Durable: true}
 	if name == retriedName {

@@ -65,7 +65,7 @@ func (s *Simulation) drawObeyingCode(cl *sim.Client, name string) sim.UserCode {
 			if s.recovering || s.yes("task runs until it is cancelled") {
 				return sim.TaskRun{Cleanup: cleanup}
 			}
-			return s.drawJobRun()
+			return s.drawWatchdog(s.drawJobRun())
 		}
 		return code
 	}
@@ -80,7 +80,7 @@ func (s *Simulation) drawObeyingCode(cl *sim.Client, name string) sim.UserCode {
 	if err != nil {
 		panic(err)
 	}
-	code.Plan, code.Task = plan, func(*term.Term) sim.TaskRun { return s.drawJobRun() }
+	code.Plan, code.Task = plan, func(*term.Term) sim.TaskRun { return s.drawWatchdog(s.drawJobRun()) }
 	return code
 }
 

@@ -21,6 +21,7 @@ type scheduleSet struct {
 	replicas map[*sim.Client]*setReplica
 	runTime  time.Duration  // of each run after the end of all faults
 	runs     map[string]int // by job name
+	stalled  map[*term.Term]bool
 }
 
 // setRow has the settings of a job.
@@ -47,7 +48,7 @@ const (
 func (s *Simulation) drawSet() {
 	s.set = &scheduleSet{
 		table: make(map[string]setRow), replicas: make(map[*sim.Client]*setReplica), runs: make(map[string]int),
-		runTime: 100 * time.Millisecond,
+		runTime: 100 * time.Millisecond, stalled: make(map[*term.Term]bool),
 	}
 	if s.OneIn("jobs are never idle", 3) {
 		s.set.runTime += maxSetInterval
@@ -134,6 +135,6 @@ func (s *Simulation) newVersion(r *setReplica, name string) *sim.UserCode {
 		}
 		run := s.drawJobRun()
 		run.Duration *= 4 // so that ticks, edits and moves often meet a run
-		return run
+		return s.drawWatchdog(run)
 	}}
 }

@@ -16,8 +16,11 @@ import (
 
 // checkCancellation checks that only Close and the loss of a term cancel a run.
 func (s *Simulation) checkCancellation(to actor.Ref, msg actor.Message) {
+	if m, ok := msg.(election.Stall); ok {
+		s.set.stalled[m.Term] = true
+	}
 	m, ok := msg.(election.CancelTask)
-	if !ok || !m.Reason.Voluntary() || !strings.Contains(to.String(), "/host of ") {
+	if !ok || s.set.stalled[m.Term] || !m.Reason.Voluntary() || !strings.Contains(to.String(), "/host of ") {
 		return
 	}
 	for _, cl := range s.Clients {

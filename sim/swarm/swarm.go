@@ -53,7 +53,7 @@ type faults struct {
 	outages, dataLosses, leaseRemovals, otherServers bool
 	clockRates, closes, locks, drops                 bool
 	panics, reentrantCalls, refusals, ignoredCancels bool
-	writes                                           bool
+	writes, hangs                                    bool
 }
 
 // pendingCall is a call of a user that must return.
@@ -144,7 +144,9 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 		s.drawJobs()
 	}
 	// The harmless choice is the election of Lead, without the gate for operators. Older traces have it.
-	s.RealElections = s.Choose("real elections", 8) > 0
+	// Hangs share that choice, so that the seeds of all other simulations keep their meaning.
+	elections := s.Choose("real elections", 8)
+	s.RealElections, s.faults.hangs = elections > 0, elections >= 6
 	if log != nil {
 		s.Cluster.Log(log)
 	}

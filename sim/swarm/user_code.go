@@ -123,7 +123,7 @@ func (s *Simulation) drawTaskRun(cl *sim.Client, name string) sim.TaskRun {
 		run.Err = errTask
 		run.Panics = s.faults.panics && s.yes("task panics")
 	}
-	return run
+	return s.drawWatchdog(run)
 }
 
 // drawReentrantCall draws a call of StepDown, Stop or Close from within a callback or task.

@@ -1,0 +1,151 @@
+// Package watchdog decides when work has stalled. The work moves a due time with [Watchdog.Set], and
+// an actor compares that time with the clock. What follows a stall is up to the caller.
+package watchdog
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+)
+
+// ErrStalled is the failure of work whose watchdog has expired.
+var ErrStalled = errors.New("simba: the work has stalled: its watchdog has expired")
+
+const (
+	// checksPerLimit is how often the actor wakes within the limit. A check that comes late shows
+	// that the process was frozen, so only a freeze between two checks counts against the work.
+	checksPerLimit = 8
+	// shortestPeriod keeps a tiny limit from using up a core.
+	shortestPeriod = time.Millisecond
+	// lateness is how late a check may come in a process that runs.
+	lateness = 50 * time.Millisecond
+)
+
+// Config configures a watchdog. All fields are required, and no function may block.
+type Config struct {
+	Clock actor.Clock                    // of the actors
+	Spawn func(actor.Behavior) actor.Ref // starts the actor
+	// Lost reports whether the work has lost its term. It then cannot stall any more.
+	Lost func() bool
+	// Stalled is called by the actor, at most once, with the limit that the work has exceeded.
+	Stalled func(ctx actor.Context, limit time.Duration)
+}
+
+// Watchdog watches one run of the user's code. All methods are safe for concurrent use.
+//
+// Invariant: it stalls only before Stop, so the result of Stop is final.
+type Watchdog struct {
+	config Config
+
+	mu      sync.Mutex
+	limit   time.Duration // zero while it is off
+	due     actor.Instant
+	checkAt actor.Instant // of the next check; MaxInstant if none is planned
+	actor   actor.Ref     // nil before the first Set
+	stalled bool
+	over    bool // it has stalled, or was stopped
+}
+
+// New returns a watchdog that is off. Call Stop in the end, which ends its actor.
+func New(c Config) *Watchdog { return &Watchdog{config: c, checkAt: actor.MaxInstant} }
+
+// NewStalled returns a watchdog for work that has stalled as a part of other work.
+func NewStalled() *Watchdog { return &Watchdog{stalled: true, over: true} }
+
+// Set gives the work the time limit, counted from now. Zero or less turns the watchdog off. Set sends
+// a message only if the planned check would come too late.
+func (w *Watchdog) Set(limit time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.limit = max(limit, 0)
+	if w.over || w.limit == 0 {
+		return
+	}
+	now := w.config.Clock.Now()
+	w.due = now.Add(limit)
+	if now.Add(period(limit)) >= w.checkAt {
+		return
+	}
+	w.checkAt = now
+	if w.actor == nil {
+		w.actor = w.config.Spawn(&checker{Watchdog: w, last: now})
+		return
+	}
+	w.actor.Tell(check{})
+}
+
+func period(limit time.Duration) time.Duration { return max(limit/checksPerLimit, shortestPeriod) }
+
+// Stop ends the watchdog, and reports whether the work has stalled.
+func (w *Watchdog) Stop() (stalled bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.over && w.actor != nil {
+		w.actor.Tell(check{})
+	}
+	w.over = true
+	return w.stalled
+}
+
+// HasStalled reports whether the work has stalled.
+func (w *Watchdog) HasStalled() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.stalled
+}
+
+// check makes the actor look at the watchdog.
+type check struct{}
+
+// checker is the actor of a watchdog.
+type checker struct {
+	*Watchdog
+	last  actor.Instant // the process is known to have run then
+	timer actor.Timer   // for the next check, or nil
+}
+
+// Receive handles one message.
+func (c *checker) Receive(ctx actor.Context, msg actor.Message) {
+	switch msg.(type) {
+	case actor.Started, check:
+		if limit, stalled := c.check(ctx); stalled {
+			c.config.Stalled(ctx, limit)
+		}
+	}
+}
+
+// check plans the next check, or ends the actor.
+func (c *checker) check(ctx actor.Context) (limit time.Duration, stalled bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	now := ctx.Now()
+	c.excuseFreeze(now)
+	switch {
+	case c.over, c.config.Lost():
+		c.over = true
+		ctx.Stop()
+	case c.limit == 0:
+		c.checkAt = actor.MaxInstant
+	case now < c.due:
+		c.checkAt = min(c.due, now.Add(period(c.limit)))
+		c.timer = ctx.After(c.checkAt.Sub(now), check{})
+	default:
+		c.over, c.stalled = true, true
+		ctx.Stop()
+		return c.limit, true
+	}
+	return 0, false
+}
+
+// excuseFreeze gives the time since the last check back to the work, if this check is late.
+func (c *checker) excuseFreeze(now actor.Instant) {
+	if now.Sub(c.checkAt) > lateness {
+		c.due = min(c.due.Add(now.Sub(c.last)), now.Add(c.limit))
+	}
+	c.last = now
+}

@@ -1,0 +1,71 @@
+package schedule
+
+import (
+	"errors"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/term"
+)
+
+// A run that has stalled may still succeed while its term is valid, but nothing can be recorded after
+// that. So the record gets a provisional failure immediately, and the run stays marked as running. Its
+// result replaces that failure. If there is none in time, the next leader makes it final.
+
+// stalledRunText is the text of the provisional failure.
+const stalledRunText = "the run has stalled: its watchdog has expired"
+
+var errNeverReturned = errors.New("the run has stalled, and did not return before its term was over")
+
+// stall is the state of a run that has stalled, until it returns.
+type stall struct {
+	before  Record // has the failure that the provisional one has replaced
+	counted bool   // the term is over, and the snapshot has the failure
+}
+
+// stalledTermOver is the timer for the end of a stalled run's term.
+type stalledTermOver struct{ stall *stall }
+
+// noticeStall records the provisional failure, if the run that is being cancelled has stalled.
+func (s *schedule) noticeStall(ctx actor.Context) {
+	if s.runner.stall != nil || !term.HasStalled(s.term) {
+		return
+	}
+	s.runner.stall = &stall{before: s.attempts.record}
+	if s.term.Valid() {
+		s.recordRunFailure(ctx, stalledRunText)
+	}
+	s.awaitStalledTerm(ctx, stalledTermOver{s.runner.stall})
+}
+
+// awaitStalledTerm gives up the permit of a stalled run when its term is over.
+func (s *schedule) awaitStalledTerm(ctx actor.Context, m stalledTermOver) {
+	if m.stall != s.runner.stall {
+		return
+	}
+	if left := s.term.Remaining(); left > 0 {
+		ctx.After(left, m)
+		return
+	}
+	m.stall.counted = true
+	s.snapshot.Failed++
+	s.snapshot.LastErr = errNeverReturned
+	s.limiter.release(ctx)
+}
+
+// endStall takes back the provisional failure of a run that has succeeded after all.
+func (s *schedule) endStall(end runEnd) {
+	st, r := s.runner.stall, &s.attempts.record
+	s.runner.stall = nil
+	if st != nil && end.err == nil {
+		r.Failure, r.Error = st.before.Failure, st.before.Error
+		r.FailedBy, r.FailedTick = st.before.FailedBy, st.before.FailedTick
+	}
+}
+
+// whyInterrupted returns the error for the run that an earlier leader has left without a result.
+func (a *attempts) whyInterrupted(usual error) error {
+	if a.record.Error == stalledRunText {
+		return errNeverReturned
+	}
+	return usual
+}
