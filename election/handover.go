@@ -18,6 +18,7 @@ type handover struct {
 	// drainUntil is when the task is cancelled, while it drains; otherwise zero.
 	drainUntil actor.Instant
 	unlimited  bool // the task drains, and no request has limited that yet
+	extended   bool // the term lasts beyond D0
 }
 
 // waiter is a caller of Stop or StepDown. It is answered when the term has ended, the lease is
@@ -149,9 +150,12 @@ func (e *election) revoke(ctx actor.Context) {
 func (e *election) capTerm(ctx actor.Context) time.Duration {
 	now := ctx.Now() // read before Remaining, so that D0 is never after the deadline
 	left := e.term.Remaining()
+	var extension time.Duration
 	if left > 0 && e.Extension != nil && !term.HasStalled(e.term) {
-		left += e.Extension()
+		extension = e.Extension()
 	}
+	left += extension
+	e.handover.extended = extension > 0
 	term.CapDeadline(e.term, now.Add(left))
 	return left
 }

@@ -18,7 +18,9 @@ func (e *election) stall(ctx actor.Context, m Stall) {
 		}
 	case e.machine.State() == SteppingDown && !e.handover.draining():
 		// The task is cancelled already. Its term loses the extension, and the host learns why.
-		ctx.After(e.capTerm(ctx), handoverTimeout{e.term})
+		if e.handover.extended {
+			ctx.After(e.capTerm(ctx), handoverTimeout{e.term})
+		}
 		e.cancelTask(e.handover.reason)
 	default:
 		cooldown := e.restartDelay(watchdog.ErrStalled, ctx.Now().Sub(e.task.startedAt))

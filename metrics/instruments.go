@@ -25,6 +25,8 @@ type instruments struct {
 	lastSuccess, lastFailure, nextRun, due       metric.Int64ObservableGauge
 
 	storeFailures                          metric.Int64Counter
+	stalls                                 metric.Int64Counter
+	hungFunctions                          metric.Int64ObservableGauge
 	failedTasks                            metric.Int64UpDownCounter
 	configErrors                           metric.Int64ObservableGauge
 	paused, groupSize, token, storeWarning metric.Int64ObservableGauge
@@ -69,6 +71,7 @@ func (m *meter) create() error {
 	counter(&m.termsUnrenewed, "simba.term.unrenewed", "{term}", "Terms whose command was stopped shortly before the deadline, because renewals had failed.")
 	counter(&m.taskFailures, "simba.task.failures", "{failure}", "Tasks and callbacks that returned an error or panicked.")
 	counter(&m.taskOverruns, "simba.task.overruns", "{task}", "Tasks that still ran after their term had ended.")
+	counter(&m.stalls, "simba.work.stalls", "{stall}", "Work that was handed over because its watchdog had expired.")
 	counter(&m.ticksSkipped, "simba.schedule.ticks.skipped", "{tick}", "Ticks without a run of their own.")
 	counter(&m.runsStopped, "simba.schedule.runs.stopped", "{run}", "Runs that a handover has stopped. They are neither successes nor failures.")
 	counter(&m.runsInterrupted, "simba.schedule.runs.interrupted", "{run}", "Runs of earlier terms that were cancelled or have died.")
@@ -90,6 +93,7 @@ func (m *meter) create() error {
 	gauge(&m.groupSize, "simba.group.size", "{partition}", "Partitions that the group has.")
 	gauge(&m.token, "simba.term.token", "{token}", "The token of the term that this process leads.")
 	gauge(&m.storeWarning, "simba.store.warning.timestamp", "s", "When the store last warned that it may lose or repeat work.")
+	gauge(&m.hungFunctions, "simba.functions.hung", "{function}", "Functions that still run although their terms have ended.")
 	gauge(&m.configErrors, "simba.config.errors", "{error}", "Invalid entries of a set of schedules, or 1 for a crontab whose edit was refused.")
 	var err error
 	m.failedTasks, err = meter.Int64UpDownCounter("simba.task.failed", metric.WithUnit("{task}"), metric.WithDescription("Terms whose task has failed, and has not started again."))

@@ -155,6 +155,8 @@ func (m *meter) recordLease(r observe.Record) {
 		}
 	case observe.CallbackFailed:
 		m.failure(kind, name, e.Err)
+	case observe.WorkStalled:
+		m.stalls.Add(background, 1, m.with(nameKeys, kind, name))
 	case observe.TaskOverrunning:
 		m.taskOverruns.Add(background, 1, m.with(nameKeys, kind, name))
 	case observe.RunEnded:
@@ -249,6 +251,7 @@ func (m *meter) observe(_ context.Context, o metric.Observer) error {
 	o.ObserveFloat64(m.sessionTimeLeft, s.Remaining.Seconds())
 	o.ObserveInt64(m.leases, int64(s.Leases))
 	o.ObserveInt64(m.eventsDropped, int64(s.Dropped))
+	o.ObserveInt64(m.hungFunctions, int64(len(s.Hung)))
 	for _, w := range s.Warnings {
 		o.ObserveInt64(m.storeWarning, timestamp(w.Time), metric.WithAttributes(attribute.String("simba.reason", w.Cause)))
 	}

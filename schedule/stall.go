@@ -4,15 +4,13 @@ import (
 	"errors"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/term"
 )
 
 // A run that has stalled may still succeed while its term is valid, but nothing can be recorded after
 // that. So the record gets a provisional failure immediately, and the run stays marked as running. Its
 // result replaces that failure. If there is none in time, the next leader makes it final.
-
-// stalledRunText is the text of the provisional failure.
-const stalledRunText = "the run has stalled: its watchdog has expired"
 
 var errNeverReturned = errors.New("the run has stalled, and did not return before its term was over")
 
@@ -32,7 +30,7 @@ func (s *schedule) noticeStall(ctx actor.Context) {
 	}
 	s.runner.stall = &stall{before: s.attempts.record}
 	if s.term.Valid() {
-		s.recordRunFailure(ctx, stalledRunText)
+		s.recordRunFailure(ctx, job.StalledRun)
 	}
 	s.awaitStalledTerm(ctx, stalledTermOver{s.runner.stall})
 }
@@ -64,7 +62,7 @@ func (s *schedule) endStall(end runEnd) {
 
 // whyInterrupted returns the error for the run that an earlier leader has left without a result.
 func (a *attempts) whyInterrupted(usual error) error {
-	if a.record.Error == stalledRunText {
+	if a.record.Error == job.StalledRun {
 		return errNeverReturned
 	}
 	return usual

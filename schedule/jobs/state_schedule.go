@@ -47,6 +47,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	tied := r.Failure != 0 && v.LastFailure.Equal(v.LastSuccess) && r.Unfinished != 0
 	v.failed = v.LastFailure.After(v.LastSuccess) || tied
 	switch {
+	case interrupted && r.Error == job.StalledRun: // the record has that run's failure
 	case interrupted && v.Durable:
 		v.failed, v.FailedBy, v.FailedTick = true, r.By, fromMoment(r.Tick)
 		v.Error = "the run was interrupted: it has no result, and its process does not lead"

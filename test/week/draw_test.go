@@ -49,7 +49,21 @@ func drawWeek(t *rapid.T) week {
 	for _, events := range rapid.SliceOfN(incident, 1, 6).Draw(t, "incidents") {
 		w.Events = append(w.Events, events...)
 	}
+	if rapid.Bool().Draw(t, "deadlock") {
+		w.Events = append(w.Events, drawDeadlock(t, w.Lease)...)
+	}
 	return w
+}
+
+// drawDeadlock draws a deadlock at night. With a deployment, it meets a drain or a Close.
+func drawDeadlock(t *rapid.T, lease time.Duration) []event {
+	at := time.Duration(rapid.IntRange(0, 6).Draw(t, "day"))*day + reportHour - time.Second
+	job := oneOf(t, "job", "invoices", "invoices", "cleanup", "exports.0", "stock:0", "outbox", "orders:0", "webhooks")
+	events := []event{deadlock{at, between(t, "length", time.Second, 3*lease), job}}
+	if rapid.Bool().Draw(t, "deployment") {
+		events = append(events, deployment{At: at + between(t, "offset", 0, time.Minute), First: oneOf(t, "first", 0, 1, 2)})
+	}
+	return events
 }
 
 // drawTiming draws any valid timing with a lease of up to five minutes, and a renew interval of at

@@ -11,6 +11,7 @@ import (
 // Rule 3: deployments and operators cause no failure, warning or alert. Real trouble causes one.
 
 func (w *world) judgeAlarm(a alarm) {
+	w.judgeStall(a)
 	if !w.hasCause(a) {
 		w.fail("false alarm of %s: %v", a.process, a)
 	}

@@ -10,7 +10,7 @@ import (
 func (w *world) judgeOverlap(e *effort) {
 	for _, other := range w.efforts {
 		for _, name := range e.held {
-			if slices.Contains(other.held, name) {
+			if slices.Contains(other.held, name) && !w.isFenced(other) {
 				w.fail("overlap: %s and %s both work under %q", e.by.label, other.by.label, name)
 			}
 		}

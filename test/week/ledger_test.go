@@ -14,6 +14,7 @@ import (
 // their callers hold w.mu.
 type ledger struct {
 	efforts   []*effort         // work in progress
+	blocked   []*effort         // work that has met a deadlock
 	done      map[piece]*effect // the last one of each piece
 	mishaps   []mishap
 	timeouts  []mishap // of webhooks whose function has outlasted its drain
@@ -38,6 +39,7 @@ type effort struct {
 	piece
 	by     *replica
 	held   []string
+	term   *simba.Term // whose watchdog it calls, or nil
 	began  time.Time
 	hangUp time.Time // when the sender of a webhook gives up
 }

@@ -114,16 +114,24 @@ func (r *replica) work(ctx context.Context, p piece, d time.Duration, held ...st
 		return ctx.Err()
 	}
 	var e *effort
-	r.do(func() { e, d = r.w.beginEffort(r, p, held), r.w.durationOf(d) })
+	var stuck *deadlock
+	r.do(func() {
+		e, d = r.w.beginEffort(r, p, held), r.w.durationOf(d)
+		e.term, _ = ctx.Value(termKey{}).(*simba.Term)
+		stuck = r.w.takeDeadlock(p.job)
+	})
 	if e == nil {
 		return errCrashed
 	}
+	if e.term != nil {
+		e.term.Watchdog(d + watchdogSlack)
+		defer e.term.Watchdog(0)
+	}
 	var err error
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-		err = ctx.Err()
-	case <-r.alive.Done():
+	if stuck != nil {
+		err = r.block(ctx, e, d+watchdogSlack, stuck.For)
+	} else {
+		err = r.spend(ctx, d)
 	}
 	e.hangUp, _ = ctx.Value(hangUpKey{}).(time.Time)
 	if !r.do(func() { err = r.w.endEffort(e, err) }) {
@@ -132,13 +140,24 @@ func (r *replica) work(ctx context.Context, p piece, d time.Duration, held ...st
 	return err
 }
 
+// spend waits for d, unless ctx ends or the process crashes before.
+func (r *replica) spend(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-r.alive.Done():
+	}
+	return nil
+}
+
 func (r *replica) recorded(job string, fn simba.TaskFunc) simba.TaskFunc {
 	return func(ctx context.Context, t *simba.Term) error {
 		var run *run
 		if !r.do(func() { run = r.w.beginRun(r, job, simba.TickOf(ctx)) }) {
 			return errCrashed
 		}
-		err := fn(ctx, t)
+		err := fn(watched(ctx, t), t)
 		r.do(func() { r.w.endRun(run, err, ctx.Err() == context.Canceled) })
 		return err
 	}

@@ -171,8 +171,8 @@ func (s *service) writeInvoices(ctx context.Context, tick time.Time, customer in
 // handleWebhook books a payment. Its sender repeats it until the result is nil, or longer.
 func (s *service) handleWebhook(ctx context.Context, p piece, customer int) error {
 	options := simba.OnceOptions{Keep: keepWebhooks, Drain: s.drain}
-	_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, _ *simba.Term) error {
-		return s.client.WithLock(ctx, customerLock(customer), func(ctx context.Context, _ *simba.Term) error {
+	_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, t *simba.Term) error {
+		return s.client.WithLock(watched(ctx, t), customerLock(customer), func(ctx context.Context, _ *simba.Term) error {
 			return s.useWarehouse(ctx, p, customerLock(customer))
 		})
 	})
@@ -201,7 +201,7 @@ func (s *service) consume(ctx context.Context, t *simba.Term) error {
 		if err != nil {
 			return err
 		}
-		if err := s.work(ctx, p, 4*time.Second, t.Name()); err != nil {
+		if err := s.work(watched(ctx, t), p, 4*time.Second, t.Name()); err != nil {
 			return err
 		}
 		if err := t.SaveCheckpoint(ctx, []byte(strconv.Itoa(offset+1))); err != nil {

@@ -14,6 +14,11 @@ func TestStories(t *testing.T) {
 	for name, plan := range map[string]week{
 		"a deployment lets the report finish": {Lease: simba.DefaultLease, Drain: time.Hour, Events: []event{deploy}},
 		"a deployment stops the report":       {Lease: time.Minute, Events: []event{deploy}},
+		"work deadlocks, also during a deployment": {Lease: time.Minute, Drain: time.Hour, Events: []event{
+			deadlock{reportHour - time.Second, 5 * time.Minute, "invoices"},
+			deadlock{reportHour - time.Second, 5 * time.Minute, "stock:0"},
+			deadlock{tuesdayNight - time.Second, 5 * time.Minute, "invoices"}, deploy,
+		}},
 		"each machine has a full disk for a day": {Lease: time.Minute, Events: []event{
 			defect{0, day, 0}, defect{day, day, 1}, defect{2 * day, day, 2},
 		}},

@@ -33,9 +33,10 @@ type world struct {
 
 	mu sync.Mutex // guards the rest
 	ledger
-	replicas     []*replica // all that were started
-	outages      []*outage  // the current ones
-	causes       []*cause   // the current ones
+	replicas     []*replica  // all that were started
+	outages      []*outage   // the current ones
+	causes       []*cause    // the current ones
+	deadlocks    []*deadlock // that wait for work
 	queues       map[string]int
 	queuesGrown  chan struct{}
 	exportTimes  []exportTime // the edits so far
