@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/pgkeywords"
 )
 
 // rereadCredentials returns a hook that reads the files of passwords and CAs for each connection,
@@ -64,6 +65,10 @@ func withPasswordFile(before beforeConnect, file *passwordfile.File) beforeConne
 // parseDirect returns the configuration of the direct URL, and the hook for its
 // connections. A direct URL with the main user and no password shares the file of the main URL.
 func parseDirect(url, mainUser string, mainFile *passwordfile.File) (*pgx.ConnConfig, beforeConnect, error) {
+	url, err := pgkeywords.ToURL(url)
+	if err != nil {
+		return nil, nil, invalid(err)
+	}
 	url, file, err := passwordfile.Resolve("postgres", url)
 	if err != nil {
 		return nil, nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/internal/pgkeywords"
 )
 
 // DefaultSchema is the database schema of the tables unless [Options] name another one.
@@ -75,8 +76,9 @@ const (
 	directParameter = "simba_direct"
 )
 
-// ParseURL parses the URL that [Open] takes. It accepts what pgxpool.ParseConfig accepts, and in a URL
-// two more parameters: simba_schema and simba_direct set the fields Schema and Direct of [Options].
+// ParseURL parses the URL that [Open] takes. It accepts what pgxpool.ParseConfig accepts, including
+// the form host=HOST dbname=DATABASE, and two more parameters: simba_schema and simba_direct set the
+// fields Schema and Direct of [Options].
 //
 // ParseURL refuses a text with a host that pgx would ignore, because pgx would then connect to the
 // local server. It ignores the parameters that only configure other clients, but refuses those that may
@@ -129,7 +131,11 @@ func splitURL(text string) (parts urlParts, isURL bool) {
 // cutOptions removes Simba's own parameters from a URL, and returns them as options. It does not change
 // the other parameters.
 func cutOptions(text string) (rest string, o Options, err error) {
-	parts, _ := splitURL(text)
+	parts, isURL := splitURL(text)
+	if !isURL {
+		rest, o = cutKeywordOptions(text)
+		return rest, o, nil
+	}
 	if parts.parameters == "" {
 		return text, o, nil
 	}
@@ -157,6 +163,26 @@ func cutOptions(text string) (rest string, o Options, err error) {
 	return rest, o, nil
 }
 
+// cutKeywordOptions is cutOptions for the form host=HOST. It leaves an invalid text to checkURL.
+func cutKeywordOptions(text string) (rest string, o Options) {
+	pairs, _ := pgkeywords.Split(text)
+	var others []string
+	for _, p := range pairs {
+		switch p.Name {
+		case schemaParameter:
+			o.Schema = p.Value
+		case directParameter:
+			o.Direct = p.Value
+		default:
+			others = append(others, p.Text)
+		}
+	}
+	if len(others) == len(pairs) {
+		return text, o
+	}
+	return strings.Join(others, " "), o
+}
+
 var (
 	// keyValueStart matches the beginning of a text like host=HOST dbname=DATABASE. It also matches the
 	// empty text: pgx then takes the host from environment variables.
@@ -174,6 +200,9 @@ func checkURL(text string) error {
 	parts, isURL := splitURL(text)
 	if !isURL && !keyValueStart.MatchString(text) {
 		return errors.New("the host would be ignored: want postgres://HOST/DATABASE, or host=HOST dbname=DATABASE")
+	}
+	if _, err := pgkeywords.Split(text); !isURL && err != nil { // pgx would quote a part of the password
+		return err
 	}
 	if strings.Contains(parts.hosts, "@") { // the rest of the password would be looked up as a host
 		return errors.New("there is a second @ before the host: in the user and the password, write %40 for @")

@@ -61,6 +61,16 @@ func (o Options) functions() (functions []function) {
 // Script returns the SQL that creates the tables and functions, for administrators who run it
 // themselves. It is one transaction, and fails if the schema exists.
 func Script(options Options) (string, error) {
+	sql, err := ScriptWithoutTransaction(options)
+	if err != nil {
+		return "", err
+	}
+	return "BEGIN;\n" + sql + "COMMIT;\n", nil
+}
+
+// ScriptWithoutTransaction is [Script] without BEGIN and COMMIT, for a migration tool that runs it
+// in its own transaction, such as goose.
+func ScriptWithoutTransaction(options Options) (string, error) {
 	if err := options.check(); err != nil {
 		return "", err
 	}
@@ -68,7 +78,7 @@ func Script(options Options) (string, error) {
 	for _, step := range new(catalog).plan(options) {
 		sql.WriteString(options.expand(strings.Join(step.SQL, "\n")) + "\n\n")
 	}
-	return "BEGIN;\n" + sql.String() + "COMMIT;\n", nil
+	return sql.String(), nil
 }
 
 // formatColumns are the arguments of [sqlstore.ParseFormat], in a query of the table version.

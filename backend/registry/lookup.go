@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/pgkeywords"
 	"github.com/simba-go/simba/internal/setting"
 )
 
@@ -15,6 +16,8 @@ var schemeName = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)
 // splitPassword matches a URL after its scheme if its password seems to contain an @ and then one of
 // / ? #. A part of the password would be looked up as a host, and appear in errors.
 var splitPassword = regexp.MustCompile(`^//[^/?#,]*@[^/?#,]*(?:[?#][^=,]*@|/[^=?,]*@[^=?,]*[:/])`)
+
+const backendPath = "github.com/simba-go/simba/backend/"
 
 // packages maps the schemes of Simba's stores to their folders in backend.
 var packages = map[string]string{
@@ -49,6 +52,11 @@ func (e *NotImportedError) Unwrap() error { return backend.ErrURL }
 // hold a password.
 func Lookup(url string) (Scheme, error) {
 	url = setting.Trim(url)
+	hasKeywords := pgkeywords.Match(url)
+	url, err := pgkeywords.ToURL(url)
+	if err != nil {
+		return Scheme{}, invalidURL("postgres: %v", err)
+	}
 	name, rest, ok := strings.Cut(url, ":")
 	name = strings.ToLower(name)
 	mu.RLock()
@@ -67,10 +75,12 @@ func Lookup(url string) (Scheme, error) {
 		return Scheme{}, invalidURL("the URL of the store has an @ after its host; in the user and the password, write %%40 for @, %%2F for /, %%3F for ? and %%23 for #")
 	case known:
 		return s, nil
+	case hasKeywords:
+		return Scheme{}, invalidURL("the URL of the store has no scheme; for PostgreSQL's form host=HOST, add import _ %q", backendPath+"postgres")
 	case mayBePath && name == "file":
 		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; for a SQLite file, write sqlite:%s", name, strings.TrimPrefix(rest, "//"))
 	case packages[name] != "":
-		return Scheme{}, &NotImportedError{name, "github.com/simba-go/simba/backend/" + packages[name]}
+		return Scheme{}, &NotImportedError{name, backendPath + packages[name]}
 	case spellings[kind] != "":
 		return Scheme{}, invalidURL("the URL of the store has the unknown scheme %q; write %s instead", name, spellings[kind])
 	case strings.Contains(name, "sentinel"):

@@ -12,6 +12,8 @@
 // The parameter password_file=PATH takes the password from a file with one line, as in
 // "redis://app@cache:6379?password_file=/run/secrets/redis". Simba's stores read it again for each login.
 //
+// PostgreSQL's form "host=db dbname=app" works like a URL, with the same parameters.
+//
 // The URL "memory:" always works. It opens a new store that no other process can see.
 package registry
 
@@ -26,6 +28,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/pgkeywords"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/internal/setting"
 )
@@ -125,6 +128,7 @@ func resolve(url string) (Scheme, string, *passwordfile.File, error) {
 	if err != nil {
 		return s, "", nil, err
 	}
+	url, _ = pgkeywords.ToURL(url) // Lookup has checked it
 	url, file, err := passwordfile.Resolve(s.Names[0], url)
 	return s, url, file, err
 }

@@ -8,11 +8,16 @@ import (
 	"github.com/simba-go/simba/internal/redact/hide"
 )
 
+// keywordPassword matches a password in PostgreSQL's form host=HOST password=SECRET, which allows
+// more than [hide.Parameter]: spaces around the =, escapes, & and ;.
+var keywordPassword = regexp.MustCompile(`(?s)(?:^|[\s=])\w*password\s*=\s*('(?:\\.|[^'\\])*'?|(?:\\.|\S)+)`)
+
 // secretsInArgument match the secrets within an argument of a command, as their first group.
 var secretsInArgument = []*regexp.Regexp{
 	regexp.MustCompile(`(?s)://[^:/?#]*:(.+)@`),
 	regexp.MustCompile(`(?i)\b(?:nats|tls)://([^:/?#]+)@`), // a token
 	regexp.MustCompile(`(?s)^[^:/]*:([^/].*)@`),            // the notation of MySQL's driver
+	keywordPassword,
 	hide.Parameter,
 }
 

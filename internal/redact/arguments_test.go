@@ -9,7 +9,8 @@ import (
 func TestArguments(t *testing.T) {
 	for _, arg := range []string{
 		"postgres://app:QZQZ@db/app", "-store=redis://:QZ@QZ/Q@db", `mysql://a:Q"Z'Q\Z@db`, "nats://QZQZ@db", "app:QZQZ@tcp(db)/app",
-		"host=db password='QZ QZ'", "redis://a:QZ@db?x=1&password=ZQ&sentinel_password=QQ", "'redis://üüü:QZäQZ@db'\r",
+		"host=db password='QZ QZ'", `host=db password = 'Q\'Z QZ'`, `host=db password=Q&Z;Q\ Z`,
+		"redis://a:QZ@db?x=1&password=ZQ&sentinel_password=QQ", "'redis://üüü:QZäQZ@db'\r",
 	} {
 		texts := []string{"got " + arg + " and " + arg}
 		for n := range len(arg) + 1 {

@@ -6,9 +6,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	exporter "go.opentelemetry.io/otel/exporters/prometheus"
-	sdk "go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/exemplar"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/metrics"
@@ -21,18 +18,10 @@ import (
 //
 // A request never waits for the store, and one that hangs disturbs neither the client nor other requests. The options are
 // those of [metrics.Register]. If the program already exports metrics with OpenTelemetry, use that function instead.
+// If it already serves a registry of Prometheus, use [Register].
 func Handler(c *simba.Client, options ...metrics.Option) (http.Handler, error) {
 	registry := prometheus.NewRegistry()
-	reader, err := exporter.New(exporter.WithRegisterer(registry), exporter.WithoutScopeInfo(), exporter.WithoutTargetInfo())
-	if err != nil {
-		return nil, err
-	}
-	provider := sdk.NewMeterProvider(
-		sdk.WithReader(reader),
-		sdk.WithCardinalityLimit(0),                      // there is one series for each election
-		sdk.WithExemplarFilter(exemplar.AlwaysOffFilter), // no event belongs to a trace
-	)
-	if err := metrics.Register(c, append([]metrics.Option{metrics.WithMeterProvider(provider)}, options...)...); err != nil {
+	if err := Register(c, registry, options...); err != nil {
 		return nil, err
 	}
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{}), nil

@@ -20,7 +20,8 @@ the previous release keep working. If older ones must stop first, it says so.
 
 PostgreSQL and MySQL: this needs a user that may create tables; processes that
 use leases need fewer privileges. --print prints the SQL without connecting to
-the database, for administrators who run it themselves.
+the database, for administrators who run it themselves. For PostgreSQL, add
+--no-transaction if a tool such as goose wraps the SQL in its own transaction.
 
 Other servers, such as Redis: it also declares an empty namespace new, so that
 the first lock does not have to wait. Otherwise the store grants no leases there
@@ -33,6 +34,7 @@ steps is empty if the store was up to date.`
 
 type migrateFlags struct {
 	print, dryRun, json bool
+	noTransaction       bool
 	timeout             nonNegative
 }
 
@@ -50,6 +52,7 @@ func (a *app) migrateCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the steps that are needed, and change nothing")
 	cmd.Flags().BoolVar(&f.json, "json", false, "print a JSON object")
 	cmd.Flags().BoolVar(&f.print, "print", false, "print the SQL without running it")
+	cmd.Flags().BoolVar(&f.noTransaction, "no-transaction", false, "with --print: leave out BEGIN and COMMIT (PostgreSQL)")
 	cmd.Flags().Var(&f.timeout, "timeout", "give up after this time; 0 for no limit")
 	return cmd
 }
@@ -63,8 +66,10 @@ func (a *app) migrate(ctx context.Context, f *migrateFlags) error {
 		return errPrivate
 	case f.print && (f.dryRun || f.json):
 		return exit.Usagef("--print cannot be combined with --dry-run or --json: it prints all SQL without connecting")
+	case f.noTransaction && (!f.print || l.Kind != "postgres"):
+		return exit.Usagef("--no-transaction needs --print and a PostgreSQL store")
 	case f.print:
-		return printScript(l)
+		return printScript(l, !f.noTransaction)
 	}
 	if !f.dryRun {
 		a.warnOfNewDefaultFile(l)
@@ -85,8 +90,8 @@ func (a *app) migrate(ctx context.Context, f *migrateFlags) error {
 	return f.writeResult(l.Kind, m.Steps)
 }
 
-func printScript(l stores.Location) error {
-	script, err := l.Script()
+func printScript(l stores.Location, inTransaction bool) error {
+	script, err := l.Script(inTransaction)
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/simba-go/simba/backend/sqlite"
 	_ "github.com/simba-go/simba/backend/zookeeper"
 	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/pgkeywords"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/internal/setting"
 )
@@ -54,6 +55,7 @@ func Parse(url string) (Location, error) {
 	}
 	var file *passwordfile.File
 	if err == nil {
+		url, _ = pgkeywords.ToURL(url) // Lookup has checked it
 		url, file, err = passwordfile.Resolve(s.Names[0], url)
 	}
 	if err != nil {
@@ -133,8 +135,9 @@ func (l Location) Migrate(ctx context.Context, options backend.MigrateOptions) (
 	return m, l.explain(err)
 }
 
-// Script returns the SQL that prepares the store, or "" if an administrator cannot run any.
-func (l Location) Script() (string, error) {
+// Script returns the SQL that prepares the store, or "" if an administrator cannot run any. Only
+// PostgreSQL's has a transaction to leave out.
+func (l Location) Script(inTransaction bool) (string, error) {
 	switch l.Kind {
 	case "mysql":
 		return mysql.Script(), nil
@@ -142,6 +145,9 @@ func (l Location) Script() (string, error) {
 		_, options, err := postgres.ParseURL(l.URL)
 		if err != nil {
 			return "", redact.Error(err, l.URL)
+		}
+		if !inTransaction {
+			return postgres.ScriptWithoutTransaction(options)
 		}
 		return postgres.Script(options)
 	}

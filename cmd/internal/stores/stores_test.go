@@ -93,11 +93,11 @@ func TestErrorsHideThePasswordAndSuggestANamespace(t *testing.T) {
 
 func TestScript(t *testing.T) {
 	for url, want := range map[string]string{"mysql://db/x": mysql.Script(), "postgres://db/x?simba_schema=shop": `"shop".`, "memory:": ""} {
-		if got, err := mustParse(t, url).Script(); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+		if got, err := mustParse(t, url).Script(true); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %v and the script %.100q", url, err, got)
 		}
 	}
-	if got, err := mustParse(t, "postgres://user:hunter2@db:port/x").Script(); got != "" || !errors.Is(err, backend.ErrURL) || strings.Contains(err.Error(), "hunter2") {
+	if got, err := mustParse(t, "postgres://user:hunter2@db:port/x").Script(true); got != "" || !errors.Is(err, backend.ErrURL) || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("an invalid URL gives %v and the script %.100q", err, got)
 	}
 }

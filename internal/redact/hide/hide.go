@@ -7,7 +7,7 @@ import (
 )
 
 // Parameter matches parameters whose names suggest a secret, in the query of a URL or in the key=value notation of a driver.
-var Parameter = regexp.MustCompile(`(?i)[a-z_-]*(?:pass|pwd|secret|token|key)[a-z_-]*=('[^']*'|[^&\s;]+)`)
+var Parameter = regexp.MustCompile(`(?i)[a-z_-]*(?:pass|pwd|secret|token|key)[a-z_-]*=('(?:\\.|[^'\\])*'|'[^']*'|[^&\s;]+)`)
 
 // anyURL matches a URL, whose password may contain spaces and quotes.
 var anyURL = regexp.MustCompile(`(?i)\b[a-z][a-z0-9+.-]*://(?:[^\s:/@"]*:[^@/\n]{1,64}@)?[^\s"` + "`]+")
