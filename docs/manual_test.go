@@ -62,7 +62,8 @@ func TestPagesForUsersAreShort(t *testing.T) {
 // TestCodeIsThatOfTheExamples makes sure that the Go code which readers copy is compiled and tested.
 func TestCodeIsThatOfTheExamples(t *testing.T) {
 	var programs string
-	for _, path := range glob(t, "../examples/*/main.go", "../examples/patterns/patterns.go") {
+	others := []string{"../examples/patterns/patterns.go", "../examples/switching/switching.go", "../adapters/switching_test.go"}
+	for _, path := range append(glob(t, "../examples/*/main.go"), others...) {
 		programs += indentation.ReplaceAllString(source(t, path), "")
 	}
 	for _, page := range glob(t, "../README.md", "getting-started.md", "schedule-patterns.md", "recipes/*.md") {

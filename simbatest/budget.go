@@ -29,6 +29,8 @@ type budget struct {
 	// These targets get each fault, whatever that costs:
 	first  int  // this number of the most important ones
 	finite bool // those of work that ends
+
+	unpausedStatements bool // see [plan]
 }
 
 // budgetOfFlags returns the budget for -rapid.checks and -short.

@@ -194,3 +194,13 @@ func TestAllPartitionsAreTakenOver(t *testing.T) {
 		}
 	})
 }
+
+func ExampleNewTerm() {
+	var t *testing.T // of your test
+	monday := time.Date(2027, time.March, 1, 3, 0, 0, 0, time.UTC)
+	ctx := simbatest.WithTick(t.Context(), simba.Tick{Time: monday})
+	err := sendReport(ctx, simbatest.NewTerm(t, "report"))
+	if err != nil {
+		t.Error(err)
+	}
+}

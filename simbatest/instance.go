@@ -30,7 +30,7 @@ type instance struct {
 	lastRun    map[string]time.Time // when the last run of each schedule began, or else its term
 	faults     map[Fault]bool
 	waits      map[string]tickWait // by the name of the schedule
-	statements []*pendingEffect    // under way; see [calledUnderSQLLock]
+	statements []*pendingEffect    // under way; see [sqlStatement]
 	burst      int                 // the number of statements since burstAt
 	burstAt    time.Duration
 	overtaken  *overtaking // of its pause, or nil

@@ -12,19 +12,27 @@ import (
 type lateStart struct {
 	schedule string
 	at       time.Time
+	tick     time.Time
 	wait     time.Duration // for the run, before the first fault
+	early    bool          // the wait ends when the tick is planned
 }
 
 // lead says how long before a tick a case begins, and how long it waits for the run, in leases.
-type lead struct{ ahead, wait time.Duration }
+type lead struct {
+	ahead, wait time.Duration
+	early       bool
+}
 
 var (
-	shortLead = lead{2, 4}
-	longLead  = lead{maxDefaultPeriod, 2 * maxDefaultPeriod} // allows for jitter
+	shortLead = lead{ahead: 2, wait: 4}
+	earlyLead = lead{ahead: 2, wait: 4, early: true}
+	longLead  = lead{ahead: maxDefaultPeriod, wait: 2 * maxDefaultPeriod} // allows for jitter
 )
 
 func (l lead) before(tick lateStart, lease time.Duration) lateStart {
-	return lateStart{schedule: tick.schedule, at: tick.at.Add(-l.ahead * lease), wait: l.wait * lease}
+	return lateStart{
+		schedule: tick.schedule, at: tick.at.Add(-l.ahead * lease), tick: tick.at, wait: l.wait * lease, early: l.early,
+	}
 }
 
 // nextTicks returns a start right at the next tick of each schedule that has had no run.
@@ -53,7 +61,7 @@ func (t *trial) planLateStart() *plan {
 		return nil
 	}
 	// Most faults meet the run. Others come before the tick.
-	leads := []lead{shortLead, shortLead, {ahead: shortLead.ahead}, longLead}
+	leads := []lead{shortLead, shortLead, earlyLead, longLead}
 	p, n := t.plan, uint64(len(leads))
 	p.late = leads[p.seed%n].before(ticks[p.seed/n%uint64(len(ticks))], t.lease)
 	return &p
@@ -61,10 +69,33 @@ func (t *trial) planLateStart() *plan {
 
 // awaitLateTick waits for the run before which the case has begun, if any.
 func (t *trial) awaitLateTick() {
-	if late := t.plan.late; late.schedule != "" {
-		t.story.preface = fmt.Sprintf("The case begins at %s UTC, before a tick of %q.\n", t.start.UTC().Format(time.DateTime), late.schedule)
-		t.runUntil(late.wait, func() bool { return t.story.ran[late.schedule] || t.failed() })
+	late := t.plan.late
+	if late.schedule == "" {
+		return
 	}
+	t.story.preface = fmt.Sprintf("The case begins at %s UTC, before a tick of %q.\n", t.start.UTC().Format(time.DateTime), late.schedule)
+	hasRun := func() bool { return t.story.ran[late.schedule] || t.failed() }
+	if late.early || t.plan.survey {
+		t.runUntil(late.wait, func() bool { return hasRun() || t.isPlanned(late) })
+	}
+	if t.plan.survey {
+		t.story.survey.planned = t.now()
+	}
+	if !late.early {
+		t.runUntil(max(late.wait-t.now(), 0), hasRun)
+	}
+}
+
+// isPlanned reports whether a leader waits for the tick of a late start. The store is empty at first,
+// so an earlier fault could lose that tick for any service.
+func (t *trial) isPlanned(late lateStart) bool {
+	return slices.ContainsFunc(t.instances, func(in *instance) bool {
+		if in.Client == nil {
+			return false
+		}
+		left := in.untilTick(late.schedule)
+		return left > 0 && left > time.Until(late.tick)-time.Second // or it is the end of an initial delay
+	})
 }
 
 // coverage says which schedules the cases of a check have exercised.

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -109,4 +110,44 @@ func TestPollingWithoutASleepLetsTimePass(t *testing.T) {
 			t.Error("the loop has not seen a second pass")
 		}
 	})
+}
+
+func (l *ledger) QueryContext(_ context.Context, query string, _ []driver.NamedValue) (driver.Rows, error) {
+	return noRows{}, l.process.Effect(query, func() error { return nil })
+}
+
+type noRows struct{}
+
+func (noRows) Columns() []string         { return nil }
+func (noRows) Close() error              { return nil }
+func (noRows) Next([]driver.Value) error { return io.EOF }
+
+// database/sql does not defer the release of its locks after a query, nor after a commit.
+func TestCrashLeavesNoLockOfDatabaseSQL(t *testing.T) {
+	read := func(ctx context.Context, conn *sql.Conn) error {
+		defer conn.Close()
+		tx, err := conn.BeginTx(ctx, nil)
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		if err := tx.QueryRowContext(ctx, "select").Scan(); err != sql.ErrNoRows {
+			return err
+		}
+		return tx.Commit()
+	}
+	problem := findIn(t, 1, 1, func() Spec {
+		return Spec{Faults: []Fault{Crash}, Always: func() error { return nil }, Start: func(ctx context.Context, p *Process) error {
+			db := sql.OpenDB(&ledger{process: p, sum: new(int)})
+			defer db.Close()
+			conn, err := db.Conn(ctx)
+			if err != nil {
+				return err
+			}
+			return read(ctx, conn)
+		}}
+	}).problem()
+	if problem != "" {
+		t.Error(problem)
+	}
 }

@@ -12,13 +12,13 @@ type traceBuffer [16 << 10]byte
 
 var traceBuffers = sync.Pool{New: func() any { return new(traceBuffer) }}
 
-// inspectCaller returns [goroutineID] and [calledUnderSQLLock] from one stack trace, which is the
+// inspectCaller returns [goroutineID] and [sqlCallOf] from one stack trace, which is the
 // most expensive part of an effect.
-func inspectCaller() (goroutine uint64, underSQLLock bool) {
+func inspectCaller() (goroutine uint64, call sqlCall) {
 	buffer := traceBuffers.Get().(*traceBuffer)
 	defer traceBuffers.Put(buffer)
 	trace := buffer[:runtime.Stack(buffer[:], false)]
-	return parseGoroutineID(trace), calledUnderSQLLock(trace)
+	return parseGoroutineID(trace), sqlCallOf(trace)
 }
 
 // goroutineID returns the id of the calling goroutine, or 0 if its stack trace has an unknown form.
@@ -33,16 +33,29 @@ func parseGoroutineID(trace []byte) uint64 {
 	return id
 }
 
-// calledUnderSQLLock reports whether a trace is that of a driver that database/sql has called for a
-// transaction, or for rows. A commit is not among them: the end of a context does not wait for it.
-func calledUnderSQLLock(trace []byte) bool {
+// sqlCall says which locks database/sql holds for the caller of an effect.
+type sqlCall uint8
+
+const (
+	noSQLLock    sqlCall = iota
+	sqlStatement         // of a transaction, a connection or rows; the end of a context waits for it
+	sqlCommit            // only the connection's Close waits for it
+)
+
+// sqlCallOf says for what database/sql has called the driver whose trace this is.
+func sqlCallOf(trace []byte) sqlCall {
 	for line := range bytes.Lines(trace) {
-		if method, ok := bytes.CutPrefix(line, []byte("database/sql.(*")); ok {
-			switch receiver, _, _ := bytes.Cut(method, []byte(")")); string(receiver) {
-			case "Tx", "Stmt", "Rows":
-				return !bytes.HasPrefix(method, []byte("Tx).Commit"))
-			}
+		method, ok := bytes.CutPrefix(line, []byte("database/sql.(*"))
+		if !ok {
+			continue
+		}
+		if bytes.HasPrefix(method, []byte("Tx).Commit")) {
+			return sqlCommit
+		}
+		switch receiver, _, _ := bytes.Cut(method, []byte(")")); string(receiver) {
+		case "Tx", "Stmt", "Rows", "Conn":
+			return sqlStatement
 		}
 	}
-	return false
+	return noSQLLock
 }

@@ -1,6 +1,7 @@
 package simbatest
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"runtime"
@@ -15,6 +16,8 @@ type watchdog struct {
 	steps  atomic.Uint64 // counts the progress within the bubble
 	bubble atomic.Value  // its name in stack traces, such as "synctest bubble 7"
 }
+
+var errSQLWaits = errors.New("virtual time cannot pass, because database/sql waits for a statement that is blocked")
 
 var bubbleName = regexp.MustCompile(`synctest bubble \d+`)
 
@@ -45,8 +48,8 @@ func (w *watchdog) await(done <-chan struct{}) error {
 		}
 		stacks, onlyMutexes := w.obstacles()
 		if onlyMutexes && strings.Contains(stacks, "database/sql.(*") {
-			return fmt.Errorf("virtual time cannot pass, because database/sql waits for a statement that is blocked in an effect; "+
-				"begin the transaction or query with context.WithoutCancel(ctx) and use it on one goroutine, or leave Pause out of Spec.Faults:\n\n%s", stacks)
+			return fmt.Errorf("%w; use each transaction or connection on one goroutine, "+
+				"and let the driver block only in effects:\n\n%s", errSQLWaits, stacks)
 		} else if onlyMutexes {
 			return fmt.Errorf("virtual time cannot pass, because a goroutine waits for a mutex that another one holds "+
 				"during an effect, a call of the client or a sleep; use a channel with one slot in its place:\n\n%s", stacks)

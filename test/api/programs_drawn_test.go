@@ -16,6 +16,7 @@ import (
 // notDrawn has the exported calls and options that the programs leave out, and why.
 var notDrawn = map[string]string{
 	"simba.HeldError.As":     "for errors.As",
+	"simba.LocalZone":        "it depends on the machine",
 	"simba.WithFastTakeover": "it waits for files of other processes, which virtual time cannot do",
 }
 

@@ -86,6 +86,9 @@ func (c *programClient) ownPlan(key string) (jobPlan, simba.When, []simba.Schedu
 	case 0:
 		return plan, draw(simba.Rate)(plan.period), append(opts, draw(simba.StartWithin)(plan.startIn))
 	case 1:
+		if plan.cron == "" && c.roll(key+" seconds", 2) == 0 { // a shorthand means the same in both calls
+			return plan, draw(simba.CronWithSeconds)(fmt.Sprint("@every ", plan.period), "UTC"), append(opts, simba.StartWithin(plan.startIn))
+		}
 		return plan, draw(simba.Cron)(cmp.Or(plan.cron, fmt.Sprint("@every ", plan.period)), cmp.Or(plan.zone, "UTC")), append(opts, simba.StartWithin(plan.startIn))
 	}
 	return plan, draw(simba.Every)(plan.period), opts
@@ -156,6 +159,9 @@ func (c *programClient) schedule(key string) {
 	plan, when, opts := c.ownPlan(key)
 	if err := draw(simba.CheckSchedule)(when, opts...); err != nil {
 		c.t.Error(err)
+	}
+	if times, err := draw(when.NextTimes)(time.Now(), 2); err != nil || times[1].Sub(times[0]) != plan.period && plan.cron == "" {
+		c.t.Errorf("%s: %v has the next times %v, %v", c.id, when, times, err)
 	}
 	m := &member{programClient: c, own: plan, key: key, running: make(map[string]bool), idle: make(map[string]time.Time)}
 	if c.groups && c.roll(key, 2) == 0 {
@@ -272,6 +278,17 @@ func groupOf(name string) string {
 	return group
 }
 
+// mark gives the error of a run advice that agrees with the plan, so the judge expects the same runs.
+func (m *member) mark(err error, tick simba.Tick) error {
+	switch {
+	case m.own.attempts <= 1:
+		return draw(simba.Permanent)(err)
+	case tick.Attempt == 1:
+		return draw(simba.RetryAfter)(m.own.backoff, err)
+	}
+	return err
+}
+
 // run is the function of the schedule.
 func (m *member) run(ctx context.Context, t *simba.Term) (err error) {
 	began, tick, key := time.Now(), draw(simba.TickOf)(ctx), m.key+" "+t.Name()
@@ -280,6 +297,7 @@ func (m *member) run(ctx context.Context, t *simba.Term) (err error) {
 	var model *tickModel
 	m.judge.locked(func() { model = m.checkStart(ctx, t, tick) })
 	err = errPanic
+	defer func() { err = m.mark(err, tick) }()
 	defer func() {
 		m.judge.logf(m.programClient, "the run of %v returns %v", leaseOf(t), err)
 		m.judge.locked(func() {

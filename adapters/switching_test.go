@@ -1,0 +1,72 @@
+package adapters_test
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/robfig/cron/v3"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/simbatest"
+)
+
+// These two functions are in docs/recipes/switching.md.
+
+func reportWithRobfig(report func(context.Context) error) (*cron.Cron, error) {
+	c := cron.New(cron.WithSeconds())
+	_, err := c.AddFunc("0 30 3 * * *", func() {
+		if err := report(context.Background()); err != nil {
+			slog.Error("the report has failed", "err", err)
+		}
+	})
+	c.Start()
+	return c, err
+}
+
+func reportWithSimba(client *simba.Client, report func(context.Context) error) error {
+	zone, err := simba.LocalZone() // as in robfig/cron; a name such as "Europe/Berlin" is safer
+	if err != nil {
+		return err
+	}
+	_, err = client.Schedule("report", simba.CronWithSeconds("0 30 3 * * *", zone),
+		func(ctx context.Context, _ *simba.Term) error { return report(ctx) },
+		simba.Durable(), simba.Drain(20*time.Second))
+	return err
+}
+
+func TestTwoReplicasReportOnceAfterTheSwitch(t *testing.T) {
+	if _, err := simba.LocalZone(); err != nil {
+		t.Skip(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		var before, after atomic.Int32
+		counting := func(runs *atomic.Int32) func(context.Context) error {
+			return func(context.Context) error {
+				if now := time.Now().Format(time.TimeOnly); now != "03:30:00" {
+					t.Errorf("a run begins at %s", now)
+				}
+				runs.Add(1)
+				return nil
+			}
+		}
+		cluster := simbatest.New(t)
+		for _, name := range []string{"a", "b"} {
+			c, err := reportWithRobfig(counting(&before))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Stop()
+			if err := reportWithSimba(cluster.Start(name, simba.WithLease(time.Hour)).Client, counting(&after)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(48*time.Hour + time.Second)
+		if before.Load() != 4 || after.Load() != 2 {
+			t.Errorf("two days have had %d runs before and %d after, want 4 and 2", before.Load(), after.Load())
+		}
+	})
+}

@@ -1,0 +1,72 @@
+// Package switching has code of docs/recipes/switching.md: parts of a service before and after its
+// move to Simba. The part for robfig/cron is among the tests of the module adapters.
+package switching
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/postgres"
+)
+
+func openSimba(ctx context.Context, dsn string) (client *simba.Client, closeAll func(), err error) {
+	if _, err := postgres.MigrateURL(ctx, dsn, backend.MigrateOptions{}); err != nil {
+		return nil, nil, err
+	}
+	store, err := postgres.Open(ctx, dsn)
+	if err != nil {
+		return nil, nil, err
+	}
+	client, err = simba.Open(ctx, store, simba.WithBaseContext(ctx))
+	if err != nil {
+		return nil, nil, errors.Join(err, store.Close())
+	}
+	return client, func() {
+		client.Close(ctx) // hands the jobs over, even if ctx is done
+		store.Close()
+	}, nil
+}
+
+func cleanUpWithTicker(ctx context.Context, cleanUp func(context.Context) error) {
+	ticker := time.NewTicker(24 * time.Hour)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			if err := cleanUp(ctx); err != nil {
+				slog.Error("the cleanup has failed", "err", err)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func cleanUpWithSimba(client *simba.Client, cleanUp func(context.Context) error) error {
+	_, err := client.Schedule("cleanup", simba.Rate(24*time.Hour),
+		func(ctx context.Context, _ *simba.Term) error { return cleanUp(ctx) }, simba.Durable())
+	return err
+}
+
+func settleWithAdvisoryLock(ctx context.Context, db *sql.DB, account int, settle func(context.Context) error) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() // releases the lock
+	if _, err := tx.ExecContext(ctx, "SELECT pg_advisory_xact_lock($1)", account); err != nil {
+		return err
+	}
+	return settle(ctx)
+}
+
+func settleWithSimba(ctx context.Context, client *simba.Client, account int, settle func(context.Context) error) error {
+	return client.WithLock(ctx, fmt.Sprint("account-", account),
+		func(ctx context.Context, _ *simba.Term) error { return settle(ctx) })
+}
