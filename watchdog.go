@@ -116,7 +116,7 @@ func (c *Client) findWork(t *Term) (owner holder, parts []heldBy) {
 			continue
 		}
 		switch terms := h.heldTerms(); {
-		case slices.Contains(terms, t):
+		case slices.Contains(terms, t), isOverrunning(h, t):
 			owner = h
 		case len(terms) > 0 && (runsUnder(from.Function, t) || term.IsUnder(h.callContext(), t.engine())):
 			parts = append(parts, heldBy{h, terms})
@@ -126,6 +126,13 @@ func (c *Client) findWork(t *Term) (owner holder, parts []heldBy) {
 		parts = nil
 	}
 	return owner, parts
+}
+
+// isOverrunning reports whether h is the election whose OnElected has outlasted t. Until that returns,
+// nothing else in the client can use the name.
+func isOverrunning(h holder, t *Term) bool {
+	e, ok := h.(*Election)
+	return ok && e.name == t.Name() && e.view.Load().Overrunning
 }
 
 // runsUnder reports whether f, or a function that has called it, works under t.

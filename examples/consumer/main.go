@@ -73,6 +73,7 @@ func run(delay time.Duration) error {
 
 	group, err := client.Share("orders", 4, func(ctx context.Context, part int, t *simba.Term) error {
 		for {
+			t.Watchdog(2*time.Minute + delay) // if a round takes longer, the partition moves
 			if err := consumeNext(ctx, db, part, t); err != nil {
 				return cmp.Or(ctx.Err(), err) // a handover is no failure
 			}

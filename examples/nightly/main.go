@@ -57,7 +57,7 @@ func printInvoice(_ context.Context, key string) error {
 }
 
 func scheduleInvoices(client *simba.Client, send sendFunc) error {
-	sendAll := func(ctx context.Context, _ *simba.Term) error {
+	sendAll := func(ctx context.Context, t *simba.Term) error {
 		night, err := nightOf(simba.TickOf(ctx).Time) // the same in each attempt
 		if err != nil {
 			return err
@@ -68,6 +68,7 @@ func scheduleInvoices(client *simba.Client, send sendFunc) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
+			t.Watchdog(10 * time.Minute) // for a call that ignores its timeout
 			key := night + "/" + customer
 			_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, _ *simba.Term) error {
 				ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)

@@ -60,7 +60,7 @@ func run(address string) error {
 	defer client.Close(ctx)
 
 	_, err = client.Run("outbox", func(ctx context.Context, t *simba.Term) error {
-		return relay(ctx, t.Token())
+		return relay(ctx, t)
 	})
 	if err != nil {
 		return err
@@ -110,10 +110,11 @@ func openStore(ctx context.Context, url string) (registry.Store, error) {
 }
 
 // relay runs while this process leads.
-func relay(ctx context.Context, token uint64) error {
-	fmt.Println("active with token", token)
+func relay(ctx context.Context, t *simba.Term) error {
+	fmt.Println("active with token", t.Token())
 	defer fmt.Println("no longer active")
 	for {
+		t.Watchdog(time.Minute) // if a round takes longer, a standby takes over
 		select {
 		case <-time.After(time.Second):
 			// Send the next messages here.

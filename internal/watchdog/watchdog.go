@@ -21,6 +21,9 @@ const (
 	shortestPeriod = time.Millisecond
 	// lateness is how late a check may come in a process that runs.
 	lateness = 50 * time.Millisecond
+	// maxExcuses is how many checks that are late by less than a period count as a freeze, from one Set
+	// to the next. In a process that is short of CPU, all checks are that late.
+	maxExcuses = 2
 )
 
 // Config configures a watchdog. All fields are required, and no function may block.
@@ -42,6 +45,7 @@ type Watchdog struct {
 	mu      sync.Mutex
 	limit   time.Duration // zero while it is off
 	due     actor.Instant
+	excuses int           // since the last Set
 	checkAt actor.Instant // of the next check; MaxInstant if none is planned
 	actor   actor.Ref     // nil before the first Set
 	stalled bool
@@ -65,6 +69,7 @@ func (w *Watchdog) Set(limit time.Duration) {
 	}
 	now := w.config.Clock.Now()
 	w.due = now.Add(limit)
+	w.excuses = 0
 	if now.Add(period(limit)) >= w.checkAt {
 		return
 	}
@@ -144,7 +149,9 @@ func (c *checker) check(ctx actor.Context) (limit time.Duration, stalled bool) {
 
 // excuseFreeze gives the time since the last check back to the work, if this check is late.
 func (c *checker) excuseFreeze(now actor.Instant) {
-	if now.Sub(c.checkAt) > lateness {
+	late := now.Sub(c.checkAt)
+	if late > lateness && (late > period(c.limit) || c.excuses < maxExcuses) {
+		c.excuses++
 		c.due = min(c.due.Add(now.Sub(c.last)), now.Add(c.limit))
 	}
 	c.last = now

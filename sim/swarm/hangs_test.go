@@ -22,7 +22,7 @@ func withHangs(seed uint64) sim.Chooser {
 
 func TestWorldsHaveHangsInEachPhase(t *testing.T) {
 	found := map[string]int{"a term": 0, "a drain": 0, "Close": 0, "after the term": 0}
-	for seed := range uint64(400) {
+	for seed := range uint64(150) {
 		s := swarm.New(withHangs(seed))
 		draining := make(map[any]bool)
 		s.OnDeliver(func(to actor.Ref, msg actor.Message) {

@@ -566,6 +566,24 @@ func TestStallDuringAHandover(t *testing.T) {
 	}
 }
 
+func TestOnElectedThatStallsAfterItsTermGivesUpItsLocks(t *testing.T) {
+	testStall(t, func(s *stallTest) {
+		c := s.start("a").Client
+		locks := make(chan *simba.Lock, 1)
+		e := must(c.Elect("job", simba.Listener{OnElected: func(ctx context.Context, t *simba.Term) {
+			locks <- must(c.Lock(ctx, "inner"))
+			s.hang(ctx, t)
+		}}))
+		inner := <-locks
+		go e.Stop(s.Context())
+		time.Sleep(movesWithin)
+		if inner.Valid() {
+			s.Error("the lock is still valid")
+		}
+		s.wantStalls(1)
+	})
+}
+
 func TestFreezeAndLostTermAreNoStall(t *testing.T) {
 	for name, fault := range map[string]func(*stallTest, *simbatest.Process){
 		"short freeze": func(_ *stallTest, p *simbatest.Process) {
