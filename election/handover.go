@@ -139,7 +139,10 @@ func (e *election) revoke(ctx actor.Context) {
 	e.cancelTask(reason)
 	if e.hasStalledWorkers() {
 		e.sendLater(e.Host, CancelTask{Term: e.term, Reason: reason})
-	} else if e.runningTerm() == nil {
+		ctx.After(left, handoverTimeout{e.term})
+		return
+	}
+	if e.runningTerm() == nil {
 		e.endTerm(ctx)
 		return
 	}

@@ -49,7 +49,7 @@ func (s *scheduler) skipIdleTime(timer *time.Timer, end time.Duration) bool {
 		case e.cancelled:
 		case !e.timer:
 			end = min(end, e.at)
-		case e.at > from+quiet && !e.sweep: // no other routine timer is that long
+		case e.watchdog, e.at > from+quiet && !e.sweep: // no other routine timer is that long
 			return false
 		}
 	}

@@ -69,6 +69,15 @@ func TestIdleTimeDelaysNothing(t *testing.T) {
 			}, simba.Retry(2, pause))
 			return err
 		},
+		"Watchdog": func(_ context.Context, p *Process, work simba.TaskFunc) error {
+			_, err := p.Run("job", func(ctx context.Context, t *simba.Term) error {
+				t.Watchdog(pause)
+				work(ctx, t)
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			return err
+		},
 		"Keep": func(ctx context.Context, p *Process, work simba.TaskFunc) error {
 			p.OnceWith(ctx, "job", "key", simba.OnceOptions{Keep: pause}, work)
 			time.Sleep(pause + time.Second)

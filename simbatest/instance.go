@@ -189,6 +189,8 @@ func (t *trial) onEvent(in *instance, r observe.Record) {
 	case observe.TaskEnded:
 		err = e.Err
 		record(sim.KindTask, "exited", "its task of %q returns %s", r.Name, outcome(err))
+	case observe.WorkStalled:
+		record(sim.KindCallback, "failed", "its work under %s stalls", t.leaseName(r.Name))
 	case observe.RunDraining:
 		in.drainUntil = max(in.drainUntil, t.now()+e.Limit)
 		record(sim.KindCallback, "draining", "its run of %q may finish within %v", r.Name, e.Limit)

@@ -67,6 +67,7 @@ func (n *node) Schedule(d actor.Delivery) (cancel func()) {
 	if n.intercept != nil { // the node of a process
 		e.run, e.wakesCode = n.intercept(d), !e.timer && !slices.Contains(innerActors, d.To.String())
 		e.sweep = d.Delay > tickCheckInterval && slices.Contains(sweepTimers, messageType(d))
+		e.watchdog = messageType(d) == "watchdog.check"
 	}
 	sub := submission{event: e, source: fromCaller, receiver: d.To}
 	if _, ok := d.Message.(actor.Started); ok {

@@ -42,6 +42,7 @@ type event struct {
 	cancelled bool
 	timer     bool // of an actor, so it follows the lease clocks
 	sweep     bool // the timer only removes notes that are gone, so it may be late
+	watchdog  bool // the timer watches the user's code, whose silence is no idle time
 	wakesCode bool // a call of the client may return because of it
 	run       func()
 }
