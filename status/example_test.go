@@ -37,3 +37,18 @@ func Example() {
 	// /livez 200
 	// /readyz 200
 }
+
+// With this liveness probe, Kubernetes restarts a process in which a function has outlasted its term.
+func ExampleNotHung() {
+	ctx := context.Background()
+	client, err := simba.Open(ctx, memory.New())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	w := httptest.NewRecorder()
+	status.NotHung(client).ServeHTTP(w, httptest.NewRequest("GET", "/livez", nil))
+	fmt.Print(w.Code, " ", w.Body)
+	// Output: 200 ok
+}
