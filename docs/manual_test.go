@@ -62,10 +62,11 @@ func TestPagesForUsersAreShort(t *testing.T) {
 // TestCodeIsThatOfTheExamples makes sure that the Go code which readers copy is compiled and tested.
 func TestCodeIsThatOfTheExamples(t *testing.T) {
 	var programs string
-	for _, path := range glob(t, "../examples/*/main.go") {
+	others := []string{"../examples/patterns/patterns.go", "../examples/switching/switching.go", "../adapters/switching_test.go"}
+	for _, path := range append(glob(t, "../examples/*/main.go"), others...) {
 		programs += indentation.ReplaceAllString(source(t, path), "")
 	}
-	for _, page := range glob(t, "../README.md", "getting-started.md", "recipes/*.md") {
+	for _, page := range glob(t, "../README.md", "getting-started.md", "schedule-patterns.md", "recipes/*.md") {
 		for _, block := range goBlock.FindAllStringSubmatch(source(t, page), -1) {
 			if !strings.Contains(programs, indentation.ReplaceAllString(block[1], "")) {
 				t.Errorf("%s has code that is in no example:\n%s", page, block[1])

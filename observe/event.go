@@ -152,6 +152,15 @@ type (
 		// failure, so Err is nil.
 		Stopped bool
 	}
+	// WorkStalled says that the work under a term has not called Term.Watchdog again within Limit, so
+	// it is handed over. Stack shows where it is blocked. It is empty if the client has taken stacks in
+	// the last minute.
+	WorkStalled struct {
+		Name  string
+		Token uint64
+		Limit time.Duration
+		Stack string
+	}
 	// TaskOverrunning says that OnElected or the task still runs although its term has ended.
 	TaskOverrunning struct {
 		Name  string
@@ -181,7 +190,8 @@ type (
 		Took  time.Duration
 		Err   error
 		// Stopped says that a handover has cancelled the run, and that Err is the error of its context.
-		// Such a run has neither succeeded nor failed.
+		// If the schedule repeats the run, any Err counts as that, such as "signal: killed". Such a run
+		// has neither succeeded nor failed.
 		Stopped bool
 		// Repeats says that the run was Stopped, and that its schedule has retries, so no work is lost.
 		Repeats bool

@@ -18,6 +18,7 @@ type runner struct {
 	running bool
 	stopped bool        // a handover has cancelled the run, before its timeout
 	overdue actor.Timer // reports the run if it ignores its timeout; nil if there is none
+	stall   *stall      // nil unless the run has stalled
 }
 
 // runEnd says how a run has ended.
@@ -77,14 +78,18 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 	r.running = false
 	stopTimer(&r.overdue)
 	r.snapshot.Took = r.elapsed(ctx)
-	if m.Err != nil && !obeyed {
-		r.snapshot.Failed++
+	stopped := r.stopped && !m.Stalled || obeyed && was == Draining
+	repeats := m.Err != nil && stopped && r.Plan.retries().RepeatsStopped()
+	noFailure := obeyed || repeats && r.term.Valid() // as the record will say
+	if m.Err != nil && !noFailure {
+		if r.stall == nil || !r.stall.counted {
+			r.snapshot.Failed++
+		}
 		r.snapshot.LastErr = m.Err
 	}
-	stopped := r.stopped || obeyed && was == Draining
 	r.Sink(observe.RunEnded{
 		Name: r.Name, Token: r.term.Token(), Took: r.snapshot.Took, Err: m.Err,
-		Stopped: obeyed, Repeats: obeyed && stopped && r.Plan.Attempts > 1,
+		Stopped: noFailure, Repeats: noFailure && repeats,
 	})
 	return runEnd{err: m.Err, stopped: stopped, obeyed: obeyed}
 }

@@ -100,7 +100,7 @@ func (s *schedule) claimAnswered(ctx actor.Context, r *job.Request) {
 	case r.Adopted:
 		s.machine.Apply(ctx, Finish)
 		s.Sink(observe.RunInterrupted{Name: s.Name, Token: s.term.Token(), Tick: r.Tick, Attempt: r.Attempt})
-		s.requests.interrupted(ctx, *r, s.attempts.lastRunner())
+		s.requests.interrupted(ctx, *r, s.attempts.lastRunner(), s.attempts.whyInterrupted(errRequestInterrupted))
 	case s.isLeaving():
 		s.requests.giveBack(ctx, *r)
 	case s.requests.isLate(ctx, *r):
@@ -127,10 +127,10 @@ func (s *schedule) finishRequest(ctx actor.Context, end runEnd) {
 	case end.err == nil:
 		s.attempts.requestSucceeded(ctx, Moment(r.Tick))
 		s.requests.succeeded(ctx, r)
-	case end.stopped && s.Plan.repeatsStopped():
+	case end.stopped && s.Plan.retries().RepeatsStopped():
 		s.requests.stopped(ctx, r)
 	case end.stopped:
-		s.requests.interrupted(ctx, r, s.Label)
+		s.requests.interrupted(ctx, r, s.Label, errRequestInterrupted)
 	default:
 		s.attempts.recordFailure(ctx, failure{job.ErrorText(end.err), s.Label, Moment(r.Tick)})
 		s.requests.failed(ctx, r, end.err)
@@ -147,7 +147,7 @@ func (s *schedule) resultWritten(ctx actor.Context, control job.Control) {
 			s.attempts.recordFailure(ctx, o.failure)
 		}
 		s.announce(o.next, Moment(o.request.Tick), o.request.Attempt)
-		if o.failedHere && o.next.step == retry { // ticks may run during the back-off
+		if o.failedHere && o.next.Step == job.Retry { // ticks may run during the back-off
 			s.retryHandover.plan(ctx, min(s.requests.backoff.until.Sub(ctx.Now()), s.attempts.idleTime(ctx)))
 		}
 	}

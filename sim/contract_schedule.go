@@ -26,7 +26,11 @@ type scheduleContract struct {
 	lastErr   error
 	term      *term.Term
 	cancelled bool
+	stopped   bool // the first cancellation of the run was a handover, before its timeout
+	halted    bool // the run was cancelled
 	running   bool
+	stalled   bool                 // the schedule has seen that the run has stalled
+	counted   bool                 // the term of that run is over, which counts as its failure
 	note      *backend.NoteRequest // the call under way, or nil
 	failures  int                  // of such calls, in a row
 	covered   schedule.Moment      // ticks of a cron line up to this moment need no run
@@ -49,12 +53,19 @@ func (c *scheduleContract) check(s *step) {
 			s.violate(RunDrains, "cancels a run that may drain")
 		}
 	case election.CancelTask:
+		if c.running && m.Term == c.term && !c.halted {
+			c.halted = true
+			c.stopped = m.Reason.Voluntary() && (c.plan.RunTimeout == 0 || s.now.Sub(c.want.Last) < c.plan.RunTimeout)
+		}
 		c.cancelled = c.cancelled || m.Term == c.term
 		if (c.running || m.Term != c.term) && !sends[election.CancelTask](s) {
 			s.violate(HandoverInOrder, "does not pass on the cancellation of %s", describeTerm(m.Term))
 		}
 	case election.TaskExited:
-		s.wantEvent(observe.RunEnded{Name: m.Term.Name(), Token: m.Term.Token(), Took: s.now.Sub(c.want.Last), Err: m.Err})
+		want := observe.RunEnded{Name: m.Term.Name(), Token: m.Term.Token(), Took: s.now.Sub(c.want.Last), Err: m.Err}
+		want.Stopped = m.Err != nil && c.stopped && !m.Stalled && c.plan.Attempts > 1 && m.Term.Valid()
+		want.Repeats = want.Stopped
+		s.wantEvent(want)
 	}
 	c.checkNotes(s)
 	c.followEvents(s)
@@ -68,6 +79,7 @@ func (c *scheduleContract) check(s *step) {
 		s.violate(KeepsRhythm, "sets timers of %v, want at most %v", s.timers, most)
 	}
 	v := *c.view.Load()
+	c.followStall(s, v)
 	wantShown(s, "idle", v.State == schedule.Idle, c.term == nil)
 	if c.cancelled || c.running {
 		wantShown(s, "Next", v.Next, 0)
@@ -75,6 +87,17 @@ func (c *scheduleContract) check(s *step) {
 	wantLastErr(s, v.LastErr, c.lastErr)
 	v.State, v.Next, v.LastErr = 0, 0, nil
 	wantShown(s, "runs", v, c.want)
+}
+
+// followStall allows one failure for a run that has stalled, when its term is over.
+func (c *scheduleContract) followStall(s *step, v schedule.Snapshot) {
+	if _, cancelled := s.received.(election.CancelTask); cancelled && c.running && term.HasStalled(c.term) {
+		c.stalled = true
+	}
+	if c.running && c.stalled && !c.counted && v.Failed > c.want.Failed && s.now >= term.ExpiresAt(c.term) {
+		c.counted, c.lastErr = true, v.LastErr
+		c.want.Failed++
+	}
 }
 
 // checkNotes checks that a durable schedule runs only when the store has confirmed its note, and that it retries with a back-off.
@@ -109,14 +132,18 @@ func (c *scheduleContract) followEvents(s *step) {
 			skipped = e.Ticks
 		case observe.RunStarted:
 			c.running, c.want.Last = true, s.now
+			c.halted, c.stopped = false, false
+			c.stalled, c.counted = false, false
 			c.want.Runs++
 			c.want.Skipped += skipped
 			c.checkRun(s, skipped)
 		case observe.RunEnded:
 			c.running, c.want.Took = false, e.Took
-			if e.Err != nil {
-				c.want.Failed++
+			if e.Err != nil && !e.Stopped {
 				c.lastErr = e.Err
+			}
+			if e.Err != nil && !e.Stopped && !c.counted {
+				c.want.Failed++
 			}
 		case observe.NoteFailed:
 			c.lastErr = e.Err

@@ -30,7 +30,7 @@ type instance struct {
 	lastRun    map[string]time.Time // when the last run of each schedule began, or else its term
 	faults     map[Fault]bool
 	waits      map[string]tickWait // by the name of the schedule
-	statements []*pendingEffect    // under way; see [calledUnderSQLLock]
+	statements []*pendingEffect    // under way; see [sqlStatement]
 	burst      int                 // the number of statements since burstAt
 	burstAt    time.Duration
 	overtaken  *overtaking // of its pause, or nil
@@ -189,6 +189,8 @@ func (t *trial) onEvent(in *instance, r observe.Record) {
 	case observe.TaskEnded:
 		err = e.Err
 		record(sim.KindTask, "exited", "its task of %q returns %s", r.Name, outcome(err))
+	case observe.WorkStalled:
+		record(sim.KindCallback, "failed", "its work under %s stalls", t.leaseName(r.Name))
 	case observe.RunDraining:
 		in.drainUntil = max(in.drainUntil, t.now()+e.Limit)
 		record(sim.KindCallback, "draining", "its run of %q may finish within %v", r.Name, e.Limit)

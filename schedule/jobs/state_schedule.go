@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/simba-go/simba/internal/job"
@@ -46,6 +47,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	tied := r.Failure != 0 && v.LastFailure.Equal(v.LastSuccess) && r.Unfinished != 0
 	v.failed = v.LastFailure.After(v.LastSuccess) || tied
 	switch {
+	case interrupted && r.Error == job.StalledRun: // the record has that run's failure
 	case interrupted && v.Durable:
 		v.failed, v.FailedBy, v.FailedTick = true, r.By, fromMoment(r.Tick)
 		v.Error = "the run was interrupted: it has no result, and its process does not lead"
@@ -59,6 +61,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	case v.LastSuccess.IsZero() && !v.failed:
 		v.Reason = "no run has been due yet"
 	}
+	v.Reason = cmp.Or(describeDelay(e, r, now), v.Reason)
 	v.checkProgress(e, r, now)
 }
 
