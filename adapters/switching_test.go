@@ -11,7 +11,8 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/simbatest"
+	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testclock"
 )
 
 // These two functions are in docs/recipes/switching.md.
@@ -53,14 +54,20 @@ func TestTwoReplicasReportOnceAfterTheSwitch(t *testing.T) {
 				return nil
 			}
 		}
-		cluster := simbatest.New(t)
-		for _, name := range []string{"a", "b"} {
+		clock := testclock.New(t)
+		store := memory.New(memory.WithClock(clock))
+		for range 2 {
 			c, err := reportWithRobfig(counting(&before))
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer c.Stop()
-			if err := reportWithSimba(cluster.Start(name, simba.WithLease(time.Hour)).Client, counting(&after)); err != nil {
+			client, err := simba.Open(t.Context(), store, simba.WithClock(clock), simba.WithLease(time.Hour))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close(t.Context())
+			if err := reportWithSimba(client, counting(&after)); err != nil {
 				t.Fatal(err)
 			}
 		}
