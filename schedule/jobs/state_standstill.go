@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -68,7 +69,7 @@ func describeDelay(e evidence, r schedule.Record, now time.Time) string {
 	if !e.holder.Held || !now.Before(end) {
 		return ""
 	}
-	return "its leader is in its initial delay until " + end.Format(time.RFC3339)
+	return job.InDelay + end.Format(time.RFC3339)
 }
 
 // checkHoldUp judges a run that keeps the ticks from due on waiting.

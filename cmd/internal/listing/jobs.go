@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -100,8 +101,10 @@ func cells(j jobs.Job) []string {
 
 // details returns what the table cannot say about a job. routine adds facts that need no action.
 func details(j jobs.Job, routine bool) (lines []string) {
-	isRoutine := j.State == jobs.Waiting                                                          // hundreds may wait for one limit
-	if j.Reason != "" && (routine || !isRoutine) && (j.State != jobs.OK || j.Reason == j.Error) { // a line tells of dropped times
+	inDelay := j.State == jobs.OK && strings.HasPrefix(j.Reason, job.InDelay)
+	isRoutine := j.State == jobs.Waiting || inDelay                // hundreds may wait for one limit, or one delay
+	isNews := j.State != jobs.OK || inDelay || j.Reason == j.Error // a line tells of dropped times
+	if j.Reason != "" && (routine || !isRoutine) && isNews {
 		lines = append(lines, string(j.State)+": "+Printable(j.Reason))
 	}
 	unresolved := j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess)
