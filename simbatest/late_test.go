@@ -70,3 +70,40 @@ func TestFaultsWaitUntilARareTickIsPlanned(t *testing.T) {
 		}
 	}
 }
+
+// Eventually cannot hold in a case that begins before the tick of a job which it does not ask about.
+func TestEventuallyMayNeedOneOfTwoRareJobs(t *testing.T) {
+	setRapid(t, "shrinktime", time.Nanosecond)
+	for _, tt := range []struct {
+		needs  string
+		option simba.ScheduleOption
+		passes bool
+	}{
+		{"archive", simba.Retry(20, time.Second), true},
+		{"billing", simba.Retry(20, time.Second), true},
+		{"billing", simba.Durable(), false}, // a crash loses the tick
+		{"a third job", simba.Retry(20, time.Second), false},
+	} {
+		problem := findIn(t, 1, minCases, func() Spec {
+			var db KV[bool]
+			return Spec{
+				Faults: []Fault{Crash},
+				Start: func(_ context.Context, p *Process) error {
+					work := func(_ context.Context, t *simba.Term) error { return db.Unfenced(p).Put(t.Name(), true) }
+					_, first := p.Schedule("archive", simba.Cron("0 5 * * SUN", "UTC"), work, tt.option)
+					_, second := p.Schedule("billing", simba.Cron("0 3 * * *", "UTC"), work, tt.option)
+					return errors.Join(first, second)
+				},
+				Eventually: func() error {
+					if !db.Value(tt.needs) {
+						return errors.New("not done")
+					}
+					return nil
+				},
+			}
+		}).problem()
+		if tt.passes && problem != "" || !tt.passes && !strings.Contains(problem, "not done") {
+			t.Errorf("%s, passes=%v: got %q", tt.needs, tt.passes, problem)
+		}
+	}
+}
