@@ -41,7 +41,7 @@ const (
 	GiveUpPermanent             // the run has said that a retry is useless
 )
 
-// Decision is a step, and the pause before it if it is [Retry].
+// Decision is a Step, and the Pause before it if it is [Retry].
 type Decision struct {
 	Step  Step
 	Pause time.Duration
@@ -78,7 +78,7 @@ type Advice struct {
 	Pause     time.Duration // replaces the next back-off, if it is above zero
 }
 
-// PermanentError is the error of a run whose retry is useless.
+// PermanentError wraps Err, the error of a run whose retry is useless.
 type PermanentError struct{ Err error }
 
 // Error returns the text of Err.
@@ -87,7 +87,7 @@ func (e *PermanentError) Error() string { return e.Err.Error() }
 // Unwrap returns Err.
 func (e *PermanentError) Unwrap() error { return e.Err }
 
-// RetryAfterError is the error of a run that chooses the Pause before its retry.
+// RetryAfterError wraps Err, the error of a run that chooses the Pause before its retry.
 type RetryAfterError struct {
 	Pause time.Duration
 	Err   error

@@ -11,7 +11,7 @@ import (
 
 // Pair is one NAME=VALUE of a connection string.
 type Pair struct {
-	Name  string
+	Name  string // before the =
 	Value string // without quotes and escapes
 	Text  string // as it was written
 }
