@@ -24,6 +24,7 @@ type instruments struct {
 	keysForgotten, termsUnrenewed                metric.Int64Counter
 	lastSuccess, lastFailure, nextRun, due       metric.Int64ObservableGauge
 
+	lastEvent                              metric.Int64Gauge
 	storeFailures                          metric.Int64Counter
 	stalls                                 metric.Int64Counter
 	hungFunctions                          metric.Int64ObservableGauge
@@ -98,6 +99,8 @@ func (m *meter) create() error {
 	var err error
 	m.failedTasks, err = meter.Int64UpDownCounter("simba.task.failed", metric.WithUnit("{task}"), metric.WithDescription("Terms whose task has failed, and has not started again."))
 	broken = append(broken, err)
+	m.lastEvent, err = meter.Int64Gauge("simba.last_event.timestamp", metric.WithUnit("s"), metric.WithDescription("When an event that needs an alert has last happened in this process."))
+	broken = append(broken, err)
 	m.sessionTimeLeft, err = meter.Float64ObservableGauge("simba.session.time_left", metric.WithUnit("s"), metric.WithDescription("Time until all leases of the process end, unless a renewal succeeds."))
 	broken, gauges = append(broken, err), append(gauges, m.sessionTimeLeft)
 	m.eventsDropped, err = meter.Int64ObservableCounter("simba.events.dropped", metric.WithUnit("{event}"), metric.WithDescription("Events that the logger and the functions for events were too slow for."))
@@ -122,6 +125,7 @@ var (
 	nameKeys     = &[maxKeys]attribute.Key{"simba.kind", "simba.name"}
 	handoverKeys = &[maxKeys]attribute.Key{"simba.kind", "error.type"}
 	failureKeys  = &[maxKeys]attribute.Key{"simba.kind", "simba.name", "error.type"}
+	eventKeys    = &[maxKeys]attribute.Key{"simba.event", "simba.name", "simba.reason"}
 	runKeys      = &[maxKeys]attribute.Key{"simba.name", "error.type"}
 )
 

@@ -81,6 +81,7 @@ type handover struct {
 
 // record measures an event.
 func (m *meter) record(r observe.Record) {
+	m.recordTime(r)
 	switch e := r.Event.(type) {
 	case observe.Renewed:
 		m.call("renew", e.Result, e.Took)

@@ -59,6 +59,9 @@ type (
 	SessionEnded struct {
 		Session string
 		Reason  term.Reason
+		// Frozen is zero, unless the deadline has passed while the process did not run, for example
+		// because its machine was paused. It has then not run for at least this long.
+		Frozen time.Duration
 	}
 	// OpenFailed says that the store did not open a session, because of Err. The client tries again.
 	OpenFailed struct {

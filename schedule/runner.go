@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -19,6 +20,8 @@ type runner struct {
 	stopped bool        // a handover has cancelled the run, before its timeout
 	overdue actor.Timer // reports the run if it ignores its timeout; nil if there is none
 	stall   *stall      // nil unless the run has stalled
+
+	overdueAt actor.Instant // when the first report is due; zero after its timer has fired
 }
 
 // runEnd says how a run has ended.
@@ -54,6 +57,7 @@ func (r *runner) start(ctx actor.Context, noted Moment) {
 	r.running, r.stopped = true, false
 	if r.Plan.RunTimeout > 0 {
 		// The host cancels the run at its timeout. It has as long to return as a call of the store has.
+		r.overdueAt = ctx.Now().Add(r.Plan.RunTimeout + r.Timeout)
 		r.overdue = ctx.After(r.Plan.RunTimeout+r.Timeout, runOverdue{})
 	}
 	r.snapshot.Next, r.snapshot.Last = 0, ctx.Now()
@@ -95,6 +99,17 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 }
 
 func (r *runner) elapsed(ctx actor.Context) time.Duration { return ctx.Now().Sub(r.snapshot.Last) }
+
+// excuseFreeze gives the run its time to return once more, if the process was frozen during that
+// time. It reports whether it has.
+func (r *runner) excuseFreeze(ctx actor.Context) bool {
+	excused := r.overdueAt != 0 && job.MissedTimer(ctx, r.overdueAt)
+	r.overdueAt = 0
+	if excused {
+		r.overdue = ctx.After(r.Timeout, runOverdue{})
+	}
+	return excused
+}
 
 // reportOverdue reports a run that ignores its timeout, and returns the error for that. The schedule
 // keeps its lease, because the run of another leader would overlap with this one.

@@ -234,6 +234,9 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 
 // runOverdue records a failure for a run that ignores its timeout.
 func (s *schedule) runOverdue(ctx actor.Context) {
+	if s.runner.excuseFreeze(ctx) {
+		return
+	}
 	err := s.runner.reportOverdue(ctx)
 	if s.runner.stall == nil { // the next leader needs the failure that says so
 		s.recordRunFailure(ctx, err.Error())

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/simba-go/simba"
 )
@@ -72,9 +74,9 @@ func noSession(err error) error {
 	return fmt.Errorf("no session at the store: %s", errorText(err))
 }
 
-// probe answers with 200, or with 503 and the reason.
+// probe answers with 200, or with 503 and the reason. HAProxy's checks use OPTIONS by default.
 func probe(check func() error) http.Handler {
-	return readOnly(func(w http.ResponseWriter, _ *http.Request) {
+	return only("GET, HEAD, OPTIONS", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("Cache-Control", "no-store")
 		if err := check(); err != nil {
@@ -86,12 +88,13 @@ func probe(check func() error) http.Handler {
 	})
 }
 
-// readOnly refuses all methods except GET and HEAD.
-func readOnly(h http.HandlerFunc) http.Handler {
+// only refuses all methods except those of a list, which has the form of the header Allow.
+func only(methods string, h http.HandlerFunc) http.Handler {
+	allowed := strings.Split(methods, ", ")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet && r.Method != http.MethodHead {
-			w.Header().Set("Allow", "GET, HEAD")
-			http.Error(w, "only GET and HEAD are possible", http.StatusMethodNotAllowed)
+		if !slices.Contains(allowed, r.Method) {
+			w.Header().Set("Allow", methods)
+			http.Error(w, "only these methods are possible: "+methods, http.StatusMethodNotAllowed)
 			return
 		}
 		h(w, r)

@@ -20,10 +20,11 @@ const maxEvents = 50
 type history struct {
 	client *simba.Client
 
-	mu     sync.Mutex
-	events []event // the newest last
-	terms  map[string]termTimes
-	limit  int // number of terms at which those of elections that have stopped are removed
+	mu            sync.Mutex
+	events        []event // the newest last
+	terms         map[string]termTimes
+	failedAttempt event // the last one to acquire leases
+	limit         int   // number of terms at which those of elections that have stopped are removed
 }
 
 // termTimes are about one election. Times that are not known are zero.
@@ -32,6 +33,7 @@ type termTimes struct {
 	began  time.Time
 	ended  time.Time // when the last term that has ended did so
 	reason simba.Reason
+	failed time.Time // when its task, run or callback last did so
 }
 
 func newHistory(c *simba.Client) *history {
@@ -43,6 +45,7 @@ func (h *history) record(r observe.Record) {
 	if r.Kind == observe.KindElection || r.Kind == observe.KindSchedule {
 		h.recordTerm(r)
 	}
+	h.recordFailure(r)
 	if e, ok := describe(r); ok {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -82,10 +85,15 @@ func (h *history) recordTerm(r observe.Record) {
 	default:
 		return
 	}
+	h.setTerm(r.Name, t)
+}
+
+// setTerm needs the lock.
+func (h *history) setTerm(name string, t termTimes) {
 	if len(h.terms) >= h.limit {
 		h.removeStopped()
 	}
-	h.terms[r.Name] = t
+	h.terms[name] = t
 }
 
 // removeStopped removes the terms of elections that have stopped. Programs may start any number of them.
@@ -255,6 +263,9 @@ func describeClient(set func(level, string, error) (event, bool), e observe.Even
 	case observe.SessionEnded:
 		if v.Reason.Voluntary() {
 			return set(neutral, "the session is closed", nil)
+		}
+		if v.Frozen > 0 {
+			return set(bad, "the session has ended: this process did not run for at least "+duration(v.Frozen.Truncate(time.Second)), nil)
 		}
 		return set(bad, "the session has ended: "+reasonText(v.Reason), nil)
 	case observe.OpenFailed:

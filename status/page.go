@@ -33,7 +33,7 @@ type page struct {
 func Page(c *simba.Client) http.Handler {
 	p := &page{client: c, history: newHistory(c), holders: holders{client: c}, jobs: newJobFacts(c)}
 	_ = c.Subscribe(p.history.record) // fails only if the client is closed, and the page says that
-	return readOnly(p.serve)
+	return only("GET, HEAD", p.serve)
 }
 
 func (p *page) serve(w http.ResponseWriter, r *http.Request) {

@@ -285,11 +285,25 @@ func TestPageWithManyNames(t *testing.T) {
 func TestHandlersOnlyRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := simbatest.New(t).Start("a")
-		for _, h := range []http.Handler{status.Page(p.Client), status.Live(p.Client), status.Ready(p.Client)} {
+		for _, c := range []struct {
+			handler http.Handler
+			allow   string
+			options int // the answer to that method
+		}{
+			{status.Page(p.Client), "GET, HEAD", http.StatusMethodNotAllowed},
+			{status.Live(p.Client), "GET, HEAD, OPTIONS", http.StatusOK},
+			{status.Ready(p.Client), "GET, HEAD, OPTIONS", http.StatusOK},
+			{status.Leader(p.Client, "x"), "GET, HEAD, OPTIONS", http.StatusServiceUnavailable},
+		} {
 			w := httptest.NewRecorder()
-			h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", nil))
-			if w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != "GET, HEAD" {
+			c.handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", nil))
+			if w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != c.allow {
 				t.Errorf("%d %v", w.Code, w.Header())
+			}
+			w = httptest.NewRecorder()
+			c.handler.ServeHTTP(w, httptest.NewRequest(http.MethodOptions, "/", nil))
+			if w.Code != c.options {
+				t.Errorf("the answer to OPTIONS is %d, want %d", w.Code, c.options)
 			}
 		}
 	})

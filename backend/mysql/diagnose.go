@@ -51,7 +51,11 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	if err := s.checkFormat(ctx); err != nil {
 		return nil, err
 	}
-	return diagnose(settings, s.revision.Load() >= notesRevision), nil
+	missing, err := s.missingRights(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return append(diagnose(settings, s.revision.Load() >= notesRevision), sqlstore.RightsFindings(missing)...), nil
 }
 
 // readSettings adds the names and values that a statement returns.

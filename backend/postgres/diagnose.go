@@ -52,7 +52,35 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	if s.ignoredSchema != "" {
 		findings = append(findings, backend.Finding{Check: "schema", Status: backend.Warning, Text: s.ignoredSchemaText(), Advice: schemaAdvice})
 	}
-	return s.diagnoseData(ctx, findings)
+	rights, err := s.diagnoseRights(ctx)
+	if err != nil {
+		return nil, err
+	}
+	findings, err = s.diagnoseData(ctx, findings)
+	return append(findings, rights...), err
+}
+
+// missingGrants lists the privileges that a client needs and the user lacks, for each table that exists.
+const missingGrants = `SELECT string_agg(p, ', ') || ' ON ' || c.oid::regclass
+	FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) p
+	WHERE n.nspname = $1 AND NOT has_table_privilege(c.oid, p)
+		AND (c.relname IN ('session', 'lease', 'note') OR c.relname = 'forgotten' AND p IN ('SELECT', 'UPDATE'))
+	GROUP BY c.oid ORDER BY c.oid`
+
+// diagnoseRights returns a finding if the user lacks a privilege. Some are needed only now and then,
+// so a few calls would not show that.
+func (s *Store) diagnoseRights(ctx context.Context) ([]backend.Finding, error) {
+	var missing []string
+	_, err := s.query(ctx, s.mainPool, func(row sqlstore.Row) error {
+		var grant string
+		err := row.Scan(&grant)
+		missing = append(missing, grant)
+		return err
+	}, missingGrants, s.options.schema())
+	if err != nil {
+		return nil, err
+	}
+	return sqlstore.RightsFindings(missing), nil
 }
 
 // diagnoseData adds a finding if the schema needs a migration, or the database may have lost commits.

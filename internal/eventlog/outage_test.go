@@ -47,6 +47,21 @@ func TestWarningsAroundAnOutage(t *testing.T) {
 			[]any{unopened, unopened, time.Minute, unopened, observe.SessionOpened{}, observe.HolderExpired{}, unopened},
 			[]string{"cannot open", "suppressed=1", "after=1m0s", "cannot open"},
 		},
+		"a leader dies after a stall": {
+			[]any{suspended, resumed, time.Second, observe.HolderExpired{}},
+			[]string{"a renewal failed", "succeed again", "took over"},
+		},
+		"a leader dies after a new session": {
+			[]any{
+				unopened, observe.SessionOpened{Remaining: 15 * time.Second}, 24 * time.Second, observe.HolderExpired{Name: "early"},
+				time.Second, observe.HolderExpired{Name: "late"},
+			},
+			[]string{"cannot open", "session opened", "name=late"},
+		},
+		"a freeze": {
+			[]any{observe.SessionEnded{Reason: term.DeadlinePassed, Frozen: 13500 * time.Millisecond}},
+			[]string{"did not run for at least 13s"},
+		},
 		"lost permits": {[]any{lost("reports:slot.0"), lost("reports:slot.1"), burstTime}, []string{"permit_of=reports count=2"}},
 		"lost locks": {
 			[]any{lost("tenants:simba.seat.0"), lost("order"), key("a"), key("b"), key("b"), burstTime},

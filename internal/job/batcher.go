@@ -178,6 +178,9 @@ func (b *batcher) answered(ctx actor.Context, id uint64, o outcome) {
 	l.limit.Observe(batchsize.Call{
 		Size: call.size, Took: ctx.Now().Sub(call.sentAt), Timeout: b.Timeout, Failed: o.err != nil,
 	})
+	if l == &b.writes {
+		b.throttle.writeErr = o.err
+	}
 	switch err := call.check(o); {
 	case err == nil:
 		b.throttle.callTook(ctx.Now().Sub(call.sentAt))

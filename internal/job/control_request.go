@@ -20,7 +20,8 @@ type Request struct {
 	Error string `json:"error,omitempty"` // the start of its error
 
 	// After is the pause that the last attempt with a result has chosen instead of the back-off, in
-	// milliseconds, or 0. v0.8 ignores the field, and drops it.
+	// milliseconds, or 0. For a line of simba cron --failover, it is the back-off. v0.8 ignores the
+	// field, and drops it.
 	After int64 `json:"after,omitempty"`
 
 	// Finishing is the token of the leader whose attempt was under way at the cancellation, until

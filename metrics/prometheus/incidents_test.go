@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/testtier"
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -90,6 +91,16 @@ func pause(ctx context.Context, d time.Duration) error {
 func (s *shop) setStore(err error) {
 	for _, p := range s.processes {
 		p.fail(err, allCalls...)
+	}
+}
+
+func (s *shop) setWrites(err error) {
+	for _, p := range s.processes {
+		if err == nil {
+			p.fail(nil)
+		} else {
+			p.fail(err, "write")
+		}
 	}
 }
 
@@ -215,6 +226,43 @@ var incidents = map[string]func(*shop){
 			s.run(scrapeInterval)
 		}
 		s.wantPage("it runs again since")
+	},
+	"A right to write job records is revoked": func(s *shop) {
+		s.separateDatabase = true
+		s.open()
+		s.setWrites(fmt.Errorf("%w: table note", backend.ErrPermission))
+		s.run(8 * time.Minute)
+		s.wantAttention(`nightly=overdue tenants.0=overdue tenants.1=overdue tenants.2=overdue`)
+		s.wantPage("denied permission")
+		s.wantLines("overload", 0)
+		s.setWrites(nil)
+		s.run(2 * time.Minute)
+		s.wantAllWell()
+	},
+	"The table of job records is locked": func(s *shop) {
+		s.open()
+		for _, p := range s.processes {
+			p.writesHang.Store(true)
+		}
+		s.run(90 * time.Second)
+		s.wantAttention(`(tenants.\d=overdue ?)*`)
+		s.run(time.Minute)
+		s.wantAttention(`nightly=overdue tenants.0=overdue( tenants.\d=overdue)*`)
+		s.run(6 * time.Minute)
+		s.wantPage("has not recorded a start")
+		for _, p := range s.processes {
+			p.writesHang.Store(false)
+		}
+		s.run(2 * time.Minute)
+		s.wantAllWell()
+	},
+	"A process is frozen for 40 s": func(s *shop) {
+		s.separateDatabase = true
+		s.open()
+		s.processes[0].clock.jump(40 * time.Second)
+		s.run(3 * time.Minute)
+		s.wantAllWell()
+		s.wantPage("this process did not run for at least")
 	},
 	"Wrong configuration": func(s *shop) {
 		s.open()

@@ -150,7 +150,14 @@ func (r reader) foresee(ctx context.Context, leases []string, skip bool, result 
 		if i > 0 && j.Pause.Group == "" { // the partition's own pause goes on
 			continue
 		}
-		for _, request := range n.control(j.Name).Runs {
+		control := n.control(j.Name)
+		if skip {
+			control.Skip = now.UnixMilli()
+		}
+		for _, request := range control.Runs {
+			if r.isLine(j.Name) && isSkippedRetry(request, control.Skip) {
+				continue
+			}
 			if underWay := j.Running && request.State == job.RequestStarted; request.IsOpen() && !underWay {
 				result.Requests++
 			}

@@ -87,6 +87,9 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 	}
 	v.Next, v.Running = fromMoment(l.Next), len(l.Runners) > 0
 	for _, r := range e.control.Runs {
+		if isSkippedRetry(r, e.control.Skip) {
+			continue
+		}
 		if r.IsOpen() {
 			v.Requests++
 		}
@@ -119,6 +122,25 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 	case now.Sub(latest(v.Next, e.resumeSeen())) > lineGrace:
 		v.overdue = "a run is due, and the active process has not started it; see its log"
 	}
+	v.addLineRetry(e.control)
+}
+
+// addLineRetry makes the earliest waiting retry the next run, if it precedes the next time.
+func (v *verdict) addLineRetry(c job.Control) {
+	for _, r := range c.Runs {
+		if r.State != job.RequestAccepted || r.After <= 0 || isSkippedRetry(r, c.Skip) { // older releases have no After
+			continue
+		}
+		if due := fromMilli(r.Ended + r.After); v.Next.IsZero() || due.Before(v.Next) {
+			v.Next = due
+		}
+	}
+}
+
+// isSkippedRetry reports whether r is the waiting retry of a line's time, and an operator has skipped
+// the times up to skip. The active process cancels it when it is due.
+func isSkippedRetry(r job.Request, skip int64) bool {
+	return r.By == cronnote.RetryLabel && r.State == job.RequestAccepted && time.Unix(0, r.Tick).UnixMilli() <= skip
 }
 
 // addLineRuns judges the runs that a line has started since its last result. An older run does not

@@ -67,7 +67,8 @@ func whileHealthy(health *runner.HealthCheck, leader http.Handler) http.Handler 
 		return leader
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if isRead := r.Method == http.MethodGet || r.Method == http.MethodHead; isRead && !health.IsHealthy() {
+		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
+		if isRead && !health.IsHealthy() {
 			w.Header().Set("Cache-Control", "no-store")
 			http.Error(w, "no healthy CMD runs here", http.StatusServiceUnavailable)
 			return

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/testprogram"
 	"github.com/simba-go/simba/internal/testtier"
 )
@@ -91,6 +92,25 @@ func TestHTTP(t *testing.T) {
 				t.Errorf("after the exit: %d %s", code, body)
 			}
 		})
+	}
+}
+
+func TestOnlyProbesNeedNoHost(t *testing.T) {
+	routes := localOnly(&net.TCPAddr{IP: net.IPv6loopback}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	for path, want := range map[string]int{"/leader": 200, "/livez": 200, "/readyz": 200, "/": 421, "/metrics": 421} {
+		answer, request := httptest.NewRecorder(), httptest.NewRequest("OPTIONS", path, nil)
+		request.Host = ""
+		routes.ServeHTTP(answer, request)
+		expectEqual(t, path, answer.Code, want)
+	}
+}
+
+func TestUnhealthyLeaderFailsEachKindOfCheck(t *testing.T) {
+	leader := whileHealthy(new(runner.HealthCheck), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	for _, method := range []string{"GET", "HEAD", "OPTIONS"} {
+		answer := httptest.NewRecorder()
+		leader.ServeHTTP(answer, httptest.NewRequest(method, "/leader", nil))
+		expectEqual(t, method, answer.Code, 503)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -17,7 +18,8 @@ their turn, for a retry or for the end of a pause. NAME is a schedule, a
 partition or a group. The command needs no leader.
 
 An attempt that is under way goes on, and is not repeated; simba stepdown --now
-stops it. To drop the ticks of a pause, use simba jobs resume --skip-missed.`
+stops it. To drop the ticks of a pause, use simba jobs resume --skip-missed.
+The waiting retry of a tick is cancelled only with simba cron --failover.`
 
 // jobsCancel has the flags of simba jobs cancel.
 type jobsCancel struct {
@@ -69,9 +71,22 @@ func (j *jobsCancel) run(ctx context.Context, args []string) (err error) {
 		if err != nil && len(cancelled) == 0 {
 			return err
 		}
+		if !j.asJSON {
+			defer printWaitingRetry(ctx, op, name)
+		}
 		text := describeCancelled(name, cancelled)
 		return errors.Join(err, printResult(j.asJSON, append([]jobs.Request{}, cancelled...), "%s", text))
 	})
+}
+
+// printWaitingRetry says on standard error that a retry follows, although a command has succeeded.
+func printWaitingRetry(ctx context.Context, op *jobs.Operator, name string) {
+	found, err := op.List(ctx, name)
+	if err != nil || len(found) == 0 || found[0].State != jobs.Retrying || found[0].Requests > 0 {
+		return
+	}
+	due := found[0].Next.Local().Format(time.DateTime + " MST")
+	fmt.Fprintf(os.Stderr, "simba: the retry of a tick is no requested run, and still follows at %s\n", due)
 }
 
 func describeCancelled(name string, cancelled []jobs.Request) string {

@@ -40,6 +40,16 @@ func TestJobsCancelAndResume(t *testing.T) {
 	})
 }
 
+func TestJobsCancelSaysThatARetryStillFollows(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		fail := func(context.Context, *simba.Term) error { return context.DeadlineExceeded }
+		must(e.client("web").Schedule("report", simba.Rate(time.Hour), fail, simba.Retry(2, 10*time.Minute)))
+		time.Sleep(time.Minute)
+		e.expect("jobs cancel report", 0, `"report" has no requested runs to cancel.`,
+			"! simba: the retry of a tick is no requested run, and still follows at …")
+	})
+}
+
 func TestJobsPauseSaysThatItHasChangedAReason(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		must(e.client("web").Run("mailer", untilStopped))

@@ -20,8 +20,8 @@ now is paused.
 
 A scheduled run that is under way goes on; simba stepdown --now stops it. After
 the pause, one run makes up for the ticks in between, unless you resume with
---skip-missed. A task without a schedule is stopped. simba once exits with 75,
-unless its key is complete.
+--skip-missed, or the job is a line of simba cron --failover. A task without a
+schedule is stopped. simba once exits with 75, unless its key is complete.
 
 The command returns when each leader has confirmed the pause.`
 

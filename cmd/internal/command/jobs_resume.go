@@ -18,6 +18,9 @@ the command exits with 68, and the job stays paused.
 
 Requested runs follow in both cases; simba jobs cancel removes them.
 
+A line of simba cron --failover always skips the times of a pause. Its waiting
+retry counts as a requested run, but --skip-missed drops it.
+
 With --all, it undoes pause --all. Jobs that were paused separately stay paused.`
 
 // jobsResume has the flags of simba jobs resume.
@@ -73,6 +76,8 @@ func printWhatFollows(name string, r jobs.Resumption) {
 	switch {
 	case r.Missed == jobs.MissedRuns:
 		say("a run follows, unless it is too late for the job's limits: one was due at %s", next)
+	case r.Missed == jobs.MissedSkipped && r.Requests > 0:
+		say("the missed runs are skipped")
 	case r.Missed == jobs.MissedSkipped:
 		say("the missed runs are skipped; the job waits for its next tick")
 	case r.Missed == jobs.MissedUnknown:

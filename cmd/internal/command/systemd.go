@@ -2,19 +2,37 @@ package command
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net"
 	"os"
 	"regexp"
+
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/stores"
 )
 
-// notifyReady ends the start of a systemd unit with Type=notify; see sd_notify(3). If simba exits
-// before, systemctl reports a failure.
-func notifyReady() error {
+// reportReady ends the start of a systemd unit with Type=notify, after the last checks that need no
+// server. If simba exits before, systemctl reports a failure. An outage must not cause that.
+func (a *app) reportReady(ctx context.Context, l stores.Location) error {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
 		return nil
 	}
+	if err := a.checkMaxLease(l); err != nil {
+		return err
+	}
+	if err := l.CheckURL(ctx); err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	if err := notifyReady(socket); err != nil {
+		a.global.logger().Warn("simba: cannot tell systemd that the crontab is accepted", "err", err)
+	}
+	return nil
+}
+
+// notifyReady implements sd_notify(3).
+func notifyReady(socket string) error {
 	conn, err := net.Dial("unixgram", socket)
 	if err != nil {
 		return err

@@ -64,6 +64,18 @@ func TestOnlyAnAcceptedCrontabIsReadyForSystemd(t *testing.T) {
 	expectEqual(t, "with a wrong file", firstMessage(), "none")
 
 	w.writeFile("crontab", "@never true\n")
+	for _, url := range []string{
+		"postgers://127.0.0.1:1/x", "postgres://127.0.0.1:1/x?sslmode=of", "redis://127.0.0.1:1/shop",
+		"redis://127.0.0.1:1?max_lease=2s", "mysql://127.0.0.1:1", "zookeeper://127.0.0.1:1/x?tsl=on", "sqlite:",
+	} {
+		w.start("cron", "crontab", "--store", url).expectExit(64)
+		expectEqual(t, "with "+url, firstMessage(), "none")
+	}
+	taken := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer taken.Close()
+	w.start("cron", "crontab", "--http", taken.Addr().String()).expectExit(69)
+	expectEqual(t, "with a port that is taken", firstMessage(), "none")
+
 	w.start("cron", "crontab", "--store", "sqlite:crontab/leases.db").expectExit(69)
 	expectEqual(t, "without the store", firstMessage(), "READY=1")
 }

@@ -27,7 +27,7 @@ func (f *File) Read() (Content, error) {
 		return Content{}, err
 	}
 	if info.IsDir() {
-		return Content{}, fmt.Errorf("%s is a folder; want one file, and one simba cron for each file", f.Path)
+		return Content{}, fmt.Errorf("%s is a folder; want one file; start one simba cron for each file, each with a different --name", f.Path)
 	}
 	c := Content{file: f, writers: writersOf(f.Path, info, isMountedReadOnly)}
 	c.text, err = io.ReadAll(io.LimitReader(file, crontab.MaxSize+1))

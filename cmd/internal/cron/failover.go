@@ -90,10 +90,23 @@ func (m *failoverMode) mailNotices(notices []failover.Notice) {
 	}
 }
 
+// warnIfUnrelated warns, and reports true, if the active process runs none of the jobs of this one.
+// Unlike other differences, that is hardly the result of a deployment.
+func (m *failoverMode) warnIfUnrelated(ctx context.Context) bool {
+	t := m.table.Load()
+	active, _ := m.crontab.Unrelated(ctx, t.lines(nil)) // the client logs the trouble of the store
+	if active != "" {
+		m.Log.Warn("simba: no job of this file runs, because the active process has a crontab with the same name "+
+			"and no job in common; give each crontab its own --name", "name", t.file.Name, "process", active)
+	}
+	return active != ""
+}
+
 // compareWithActive warns if the active process has different lines for long, until ctx is done.
 func (m *failoverMode) compareWithActive(ctx context.Context) {
 	var c comparison
-	for {
+	warned := m.crontab.DifferedAtStart() && m.warnIfUnrelated(ctx)
+	for isFirst := true; ; isFirst = false {
 		select {
 		case <-ctx.Done():
 			return
@@ -101,7 +114,11 @@ func (m *failoverMode) compareWithActive(ctx context.Context) {
 		}
 		t := m.table.Load()
 		// The client logs the trouble of the store.
-		if active, err := m.crontab.Differs(ctx, t.lines(nil)); err == nil && c.mustWarn(active != "", time.Now()) {
+		active, err := m.crontab.Differs(ctx, t.lines(nil))
+		if isFirst && !warned && active != "" { // both may have started at the same time
+			m.warnIfUnrelated(ctx)
+		}
+		if err == nil && c.mustWarn(active != "", time.Now()) {
 			m.Log.Warn("simba: the active process has a different crontab or time zone, and only its lines run; "+
 				"give all the same file, or give each crontab its own --name", "name", t.file.Name, "process", active)
 		}

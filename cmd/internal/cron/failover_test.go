@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,4 +61,56 @@ func TestCheckMentionsMailAndLocale(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestStandbyWarnsOfAnUnrelatedCrontab(t *testing.T) {
+	const backup, mail = "0 5 * * * backup\n", "0 6 * * * mail\n"
+	for name, c := range map[string]struct {
+		standby       string
+		after, within time.Duration // of the standby's start, and of its warning
+		warns         bool
+	}{
+		"unrelated":                 {mail, time.Minute, time.Second, true},
+		"unrelated, the same start": {mail, 0, time.Minute, true},
+		"a line was added":          {backup + mail, time.Minute, time.Minute, false},
+		"the same file":             {backup, time.Minute, time.Minute, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			clock := testclock.New(t)
+			store := memory.New(memory.WithClock(clock))
+			var warnings atomic.Int64
+			start := func(text string) {
+				client, err := simba.Open(t.Context(), store, simba.WithClock(clock), simba.WithLogger(slog.New(slog.DiscardHandler)))
+				if err != nil {
+					t.Fatal(err)
+				}
+				file := &File{Name: "cron", Failover: true, Zone: func() (string, error) { return "UTC", nil }}
+				log := slog.New(slog.NewTextHandler(counter{"no job in common", &warnings}, nil))
+				m := failoverMode{Service: &Service{Client: client, Log: log, Abort: context.Background()}}
+				m.table.Store(file.Load([]byte(text)))
+				if err := m.start(t.Context(), m.table.Load()); err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { _ = errors.Join(m.stop(), client.Close(context.Background())) })
+			}
+			start(backup)
+			time.Sleep(c.after)
+			start(c.standby)
+			time.Sleep(c.within)
+			if got := warnings.Load(); got > 1 || (got == 1) != c.warns {
+				t.Errorf("%s: got %d warnings", name, got)
+			}
+		})
+	}
+}
+
+// counter counts the lines of a log that have a text.
+type counter struct {
+	text  string
+	count *atomic.Int64
+}
+
+func (c counter) Write(line []byte) (int, error) {
+	c.count.Add(int64(strings.Count(string(line), c.text)))
+	return len(line), nil
 }

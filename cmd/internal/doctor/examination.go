@@ -75,11 +75,10 @@ func (e *examination) diagnose(ctx context.Context) error {
 	return err
 }
 
-// diagnoseInSession is like diagnose, and keeps the session alive meanwhile. A store that compares
-// the leases of its sessions thus also sees the one that the user has asked about.
-func (e *examination) diagnoseInSession(ctx context.Context) error {
+// inSession makes a check, and keeps the session alive meanwhile.
+func (e *examination) inSession(ctx context.Context, check func(context.Context) error) error {
 	done := make(chan error, 1)
-	go func() { done <- e.diagnose(ctx) }()
+	go func() { done <- check(ctx) }()
 	for {
 		select {
 		case err := <-done:
@@ -93,7 +92,8 @@ func (e *examination) diagnoseInSession(ctx context.Context) error {
 }
 
 func (e *examination) check(ctx context.Context) error {
-	if err := e.diagnoseInSession(ctx); err != nil {
+	// A store that compares the leases of its sessions also sees the one that the user has asked about.
+	if err := e.inSession(ctx, e.diagnose); err != nil {
 		return err
 	}
 	if err := e.measureCalls(ctx); err != nil {
@@ -116,12 +116,9 @@ func (e *examination) check(ctx context.Context) error {
 		return fmt.Errorf("another simba doctor uses the lease %s at the moment; run it again", e.name)
 	}
 	l := backend.Lease{Name: e.name, Token: outcomes[0].Token}
-	if notes, ok := e.driver.(backend.NoteStore); ok {
-		if _, _, err := notes.PutNote(ctx, e.session, l, backend.Note{}); err != nil { // reads the note, which does not exist
-			return fmt.Errorf("reading the note of a lease: %w", err)
-		}
+	if err := e.inSession(ctx, func(ctx context.Context) error { return e.checkRights(ctx, l) }); err != nil {
+		return err
 	}
-	e.report.OK("rights", "the user may use sessions, leases and notes")
 	e.checkWallClock(l.Token, begun, answered)
 	return e.checkClockAndRelease(ctx, l)
 }

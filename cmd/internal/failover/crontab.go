@@ -3,7 +3,9 @@ package failover
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -20,6 +22,7 @@ import (
 type Crontab struct {
 	store      store
 	process    uint64
+	differed   bool          // at the start, the last active process had different lines
 	returning  atomic.Bool   // the process has lost its session a short time ago
 	elected    chan struct{} // closed when election is set
 	dispatcher actor.Ref
@@ -34,9 +37,11 @@ type Crontab struct {
 func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
 	parts := access.Client(config.Client)
 	c := &Crontab{store: newStore(config.Client, config.Name), done: make(chan struct{})}
-	if _, err := c.store.claims(ctx); errors.Is(err, backend.ErrNoExtendedNotes) {
+	claims, err := c.store.claims(ctx)
+	if errors.Is(err, backend.ErrNoExtendedNotes) {
 		return nil, err
 	}
+	c.differed = claims.Version != "" && claims.Version != versionOf(lines)
 	d := &dispatcher{
 		Config: config, crontab: c, env: parts.Env, label: job.ShortLabel(parts.Label),
 		process: 1 + rand.Uint64N(1<<52), machine: actor.NewMachine(Table),
@@ -47,7 +52,6 @@ func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
 	c.process, c.elected = d.process, make(chan struct{})
 	defer close(c.elected)
 	go c.showPresence(config.Client)
-	var err error
 	c.election, err = config.Client.Run(cronnote.ActiveName(config.Name), c.lead)
 	if err != nil {
 		return nil, err
@@ -105,4 +109,32 @@ func (c *Crontab) Differs(ctx context.Context, lines []Line) (string, error) {
 		return "", err
 	}
 	return claims.By, nil
+}
+
+// DifferedAtStart reports whether the last active process had different lines when this one started.
+func (c *Crontab) DifferedAtStart() bool { return c.differed }
+
+// Unrelated returns the label of the active process if it runs none of lines, and otherwise "".
+func (c *Crontab) Unrelated(ctx context.Context, lines []Line) (string, error) {
+	active, err := c.store.held(ctx, cronnote.ActiveName(c.store.name))
+	if err != nil || len(active) == 0 || len(lines) == 0 {
+		return "", err
+	}
+	if t := c.election.Term(); t != nil {
+		return "", nil
+	}
+	notes, err := c.store.list(ctx)
+	if err != nil {
+		return "", err
+	}
+	records := notes.records(c.store.name)
+	maps.DeleteFunc(records, func(_ string, r cronnote.Record) bool { return r.Retired != 0 })
+	isRun := func(l Line) bool {
+		_, ok := records[l.Name]
+		return ok
+	}
+	if len(records) == 0 || slices.ContainsFunc(lines, isRun) { // it may not have written its records yet
+		return "", nil
+	}
+	return active[0].Label, nil
 }

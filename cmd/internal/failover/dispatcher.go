@@ -99,7 +99,7 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 	case locked:
 		d.locked(ctx, m)
 	case runOverdue:
-		d.recordOverdue(ctx, m.run)
+		d.runOverdue(ctx, m)
 	case runEnded:
 		d.runEnded(ctx, m)
 	case drainOver:

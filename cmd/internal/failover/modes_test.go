@@ -1,12 +1,15 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -16,13 +19,21 @@ func (c *cluster) spread(name string, waits bool, e entry) *machine {
 	set, err := m.client.ScheduleSet("shop")
 	c.check(err)
 	run := func(ctx context.Context, _ *simba.Term) error {
-		return m.execute(ctx, e, Run{Tick: simba.TickOf(ctx).Time, Attempt: 1})
+		tick := simba.TickOf(ctx)
+		return m.execute(ctx, e, Run{Tick: tick.Time, Attempt: tick.Attempt})
+	}
+	var options []simba.ScheduleOption
+	if o := e.options; o != (schedule.Options{}) {
+		options = crontab.Options{
+			Attempts: o.Attempts, Backoff: o.Backoff, RetryWithin: o.RetryWithin, RunTimeout: o.RunTimeout,
+			StartWithin: o.StartWithin, Jitter: o.Jitter, Drain: cmp.Or(o.Drain, time.Hour),
+		}.ForSchedule()
 	}
 	go func() {
 		if waits && AwaitEnd(c.Context(), m.client, "shop", m.lines(e), m.log) != nil {
 			return
 		}
-		if err := set.Update([]simba.ScheduleEntry{{Name: e.name, When: simba.Cron(e.times, "UTC"), Func: run}}); err != nil {
+		if err := set.Update([]simba.ScheduleEntry{{Name: e.name, When: simba.Cron(e.times, "UTC"), Func: run, Options: options}}); err != nil {
 			c.Error(err)
 		}
 	}()

@@ -5,16 +5,13 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 )
 
-const (
-	// retryLabel replaces the operator in a request that repeats a time.
-	retryLabel = "simba.retry"
-	// maxDoublings limits the back-off, as for a schedule.
-	maxDoublings = 5
-)
+// retryLabel replaces the operator in a request that repeats a time.
+const retryLabel = cronnote.RetryLabel
 
 // retryTime stores the retry of a time whose first attempt has failed, if the line has retries.
 func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err error) {
@@ -70,27 +67,46 @@ func dropRetry(c *job.Control, tick int64) {
 // withResult returns a request after an attempt. It stays open if a retry follows.
 func (l *line) withResult(r job.Request, now moment, err error) job.Request {
 	r.State, r.Ended, r.Error, r.Code = job.RequestSucceeded, milli(now), "", 0
-	if err != nil {
-		r.State, r.Error, r.Code = job.RequestFailed, job.ErrorText(err), job.ExitCode(err)
-		if l.hasRetries() && l.mayRetry(r, now+moment(l.backoff(r))) {
-			r.State = job.RequestAccepted
-		}
+	r.After = 0
+	if err == nil {
+		return r
+	}
+	r.State, r.Error, r.Code = job.RequestFailed, job.ErrorText(err), job.ExitCode(err)
+	if next := l.followUp(r, l.timeLeft(r, now), job.Unlimited); next.Step == job.Retry {
+		r.State = job.RequestAccepted
+		r.After = next.Pause.Milliseconds() // for operators; the back-off of the current file applies
 	}
 	return r
 }
 
 func (l *line) hasRetries() bool { return l.Plan != nil && l.Plan.Attempts > 1 }
 
-// mayRetry reports whether a further attempt of r may start at a moment.
-func (l *line) mayRetry(r job.Request, at moment) bool {
-	age := timeOf(at).Sub(time.Unix(r.Began, 0))
-	return r.Attempt < l.Plan.Attempts && (l.Plan.RetryWithin == 0 || age <= l.Plan.RetryWithin+l.Plan.Jitter)
+// followUp decides what follows the last attempt of r. Unlike a schedule, a line also counts an attempt
+// that a deployment has stopped.
+func (l *line) followUp(r job.Request, timeLeft, maxPause time.Duration) job.Decision {
+	if !l.hasRetries() {
+		return job.Decision{Step: job.MoveOn}
+	}
+	policy := job.RetryPolicy{Attempts: l.Plan.Attempts, Backoff: l.Plan.Backoff, Longest: 365 * 24 * time.Hour}
+	return policy.FollowUp(job.Setback{Attempt: r.Attempt, TimeLeft: timeLeft, MaxPause: maxPause})
 }
 
-// backoff returns the pause after the last attempt of r.
+// timeLeft returns for how long an attempt of r may still start. It is negative if it is too late.
+func (l *line) timeLeft(r job.Request, now moment) time.Duration {
+	if !l.hasRetries() || l.Plan.RetryWithin == 0 {
+		return job.Unlimited
+	}
+	return time.Unix(r.Began, 0).Add(l.Plan.RetryWithin + l.Plan.Jitter).Sub(timeOf(now))
+}
+
+// mayRetry reports whether a further attempt of r may start now, after its back-off.
+func (l *line) mayRetry(r job.Request, now moment) bool {
+	return l.followUp(r, l.timeLeft(r, now), 0).Step == job.Retry
+}
+
+// backoff returns the pause after the last attempt of r, or zero if no attempt is left.
 func (l *line) backoff(r job.Request) time.Duration {
-	const longest = 365 * 24 * time.Hour
-	return job.Backoff(l.Plan.Backoff, longest, min(r.Attempt-1, maxDoublings))
+	return l.followUp(r, job.Unlimited, job.Unlimited).Pause
 }
 
 func (l *line) backoffLeft(r job.Request, now moment) time.Duration {

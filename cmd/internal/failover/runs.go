@@ -45,7 +45,10 @@ type (
 	}
 
 	// runOverdue is the timer of a run that goes on after its time limit.
-	runOverdue struct{ run *run }
+	runOverdue struct {
+		run *run
+		due actor.Instant // zero if the timer follows a freeze
+	}
 
 	runEnded struct {
 		run  *run
@@ -140,7 +143,7 @@ func (d *dispatcher) start(ctx actor.Context, r *run) {
 	l := r.line
 	r.started = true
 	if limit := r.version.Plan.RunTimeout; limit > 0 {
-		r.overdue = ctx.After(limit+d.env.Timeout, runOverdue{r})
+		r.overdue = ctx.After(limit+d.env.Timeout, runOverdue{r, ctx.Now().Add(limit + d.env.Timeout)})
 	}
 	l.totals.runs++
 	l.totals.last = d.Wall()
@@ -151,6 +154,15 @@ func (d *dispatcher) start(ctx actor.Context, r *run) {
 		err := r.execute()
 		return runEnded{r, time.Since(start), err}
 	})
+}
+
+// runOverdue reports a run that goes on, unless a freeze has left it no time to end.
+func (d *dispatcher) runOverdue(ctx actor.Context, m runOverdue) {
+	if m.due != 0 && job.MissedTimer(ctx, m.due) {
+		m.run.overdue = ctx.After(d.env.Timeout, runOverdue{run: m.run})
+		return
+	}
+	d.recordOverdue(ctx, m.run)
 }
 
 // execute runs the line, outside of the actor.

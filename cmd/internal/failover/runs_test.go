@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -235,3 +236,51 @@ func TestSuccessfulRerunReplacesTheRetryOfItsTime(t *testing.T) {
 		})
 	}
 }
+
+func TestStalledLineIsOverdueAfterSixMinutes(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", minutely)
+		c.until("30s")
+		locked := func(func() error) error { return errCutOff }
+		a.onClaim.Store(&locked)
+		c.until("6m55s")
+		c.wantJob("tick", jobs.OK, "")
+		c.until("7m5s")
+		c.wantJob("tick", jobs.Overdue, "")
+		a.onClaim.Store(nil)
+	})
+}
+
+// To a process, a jump of its clock looks like the end of a freeze.
+func TestFrozenRunDoesNotIgnoreItsTimeout(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		simulate(t, func(c *cluster) {
+			clock := &jumpingClock{Clock: c.clock}
+			c.clock = clock
+			line := entry{name: "slow", times: "1 0 * * *", takes: time.Hour, grace: 8 * time.Second}
+			line.options.RunTimeout = time.Minute
+			if failover {
+				c.start("a", line)
+			} else {
+				c.spread("a", false, line)
+			}
+			c.until("2m4s")
+			clock.ahead.Store(int64(3 * time.Second))
+			for range 20 {
+				time.Sleep(time.Second / 2)
+				found, err := c.operator.List(c.Context(), "shop.slow")
+				c.check(err)
+				if strings.Contains(found[0].Error+c.logged(), "ignores its timeout") {
+					c.Fatalf("with failover=%t, the run is said to ignore its timeout", failover)
+				}
+			}
+		})
+	}
+}
+
+type jumpingClock struct {
+	actor.Clock
+	ahead atomic.Int64
+}
+
+func (c *jumpingClock) Now() actor.Instant { return c.Clock.Now().Add(time.Duration(c.ahead.Load())) }

@@ -62,10 +62,15 @@ func WriteJobs(w io.Writer, all []jobs.Job) error {
 	return err
 }
 
-// backlog sums up the jobs that wait for a permit, or returns "" if they hold up no tick.
+// backlog sums up the jobs that wait for a permit, or returns "" if they hold up no tick. The records
+// do not show why: the limit may be small, or the runs that have the permits may be stuck.
 func backlog(all []jobs.Job) string {
 	var waiting, heldUp int
+	var oldest jobs.Job
 	for _, j := range all {
+		if j.Running && !j.Began.IsZero() && (oldest.Name == "" || j.Began.Before(oldest.Began)) {
+			oldest = j
+		}
 		if j.State == jobs.Waiting {
 			waiting++
 			heldUp += j.HeldUp
@@ -74,7 +79,11 @@ func backlog(all []jobs.Job) string {
 	if heldUp == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Jobs that wait for a permit: %d; ticks held up: %d. The limit may be too small.", waiting, heldUp)
+	text := fmt.Sprintf("Jobs that wait for a permit: %d; ticks held up: %d.", waiting, heldUp)
+	if oldest.Name != "" {
+		text += fmt.Sprintf(" The oldest run is that of %s, since %s.", oldest.Name, Time(oldest.Began.Local()))
+	}
+	return text
 }
 
 // NeedingAttention returns the jobs that need attention, in the same order.

@@ -88,3 +88,16 @@ func TestLongListSumsUpItsBacklog(t *testing.T) {
 		}
 	}
 }
+
+func TestBacklogNamesTheOldestRunAndNoCause(t *testing.T) {
+	began := time.Date(2001, 2, 3, 4, 5, 0, 0, time.Local)
+	got := backlog([]jobs.Job{
+		{Name: "a", State: jobs.Waiting, HeldUp: 2},
+		{Name: "b", State: jobs.Running, Running: true, Began: began.Add(time.Hour)},
+		{Name: "c", State: jobs.Running, Running: true, Began: began},
+	})
+	want := "Jobs that wait for a permit: 1; ticks held up: 2. The oldest run is that of c, since 2001-02-03 04:05."
+	if got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

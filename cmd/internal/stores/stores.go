@@ -114,6 +114,21 @@ func (l Location) Open(ctx context.Context) (registry.Store, error) {
 	return store, nil
 }
 
+// CheckURL returns the error that Open has for the URL itself, which matches [backend.ErrURL]. It needs
+// no server: each store reads its URL before it uses its context, which has ended here.
+func (l Location) CheckURL(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	cancel()
+	store, err := l.OpenExisting(ctx)
+	if err == nil {
+		_ = store.Close() // the caller opens it again, and gets any error then
+	}
+	if errors.Is(err, backend.ErrURL) {
+		return err
+	}
+	return nil
+}
+
 // OpenExisting is like Open, but does not create a SQLite file.
 func (l Location) OpenExisting(ctx context.Context) (registry.Store, error) {
 	if l.Kind != "sqlite" {

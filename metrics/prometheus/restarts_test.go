@@ -1,0 +1,116 @@
+package prometheus_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testprogram"
+)
+
+// eventAlerts are those that a single event fires. The other rules judge the present state, or a rate.
+const eventAlerts = "SimbaEngineFailed SimbaKeysForgotten SimbaRunInterrupted SimbaRunsFail SimbaStoreNeedsAttention " +
+	"SimbaTaskOverran SimbaTermsLost SimbaTickAbandoned SimbaWorkStalled"
+
+// startWithEvents starts the process "a" on a new store. Before its first scrape, it has one event for
+// each of eventAlerts, and from then on it works.
+func (f *fleet) startWithEvents() *process {
+	const daily = 24 * time.Hour
+	f.store = memory.New(memory.WithClock(f.clock))
+	other := f.start("other")
+	f.must(other.Schedule("killed", simba.Rate(daily), works, simba.Durable()))
+	time.Sleep(time.Second)
+	other.kill()
+	var watched, stalled atomic.Bool
+	a := f.startWith(&connection{
+		onOpen: func(ctx context.Context) { backend.Warn(ctx, backend.StoreWarning{Cause: "data", Text: "restored"}) },
+		onWatch: func() {
+			if !watched.Swap(true) {
+				panic("index out of range")
+			}
+		},
+	}, "a")
+	f.must(a.Schedule("killed", simba.Rate(daily), works, simba.Durable()))
+	f.must(a.Schedule("failing", simba.Rate(daily), fails, simba.Retry(1, time.Second)))
+	f.must(a.Run("removed", works))
+	f.must(a.Run("stalling", func(ctx context.Context, t *simba.Term) error {
+		if stalled.Swap(true) {
+			return works(ctx, t)
+		}
+		t.Watchdog(time.Second)
+		time.Sleep(25 * time.Second)
+		return nil
+	}))
+	forgetAKey(f.t, a.Client)
+	time.Sleep(time.Second)
+	f.store.Remove("removed")
+	return a
+}
+
+func TestEventAlertsAcrossRestarts(t *testing.T) {
+	t.Parallel()
+	testprogram.Need(t, "promtool")
+	const quiet = 62 * time.Minute // the alerts have ended by then
+	var ended fleet
+	f, _, _ := playFleet(t, func(f *fleet) {
+		a := f.startWithEvents()
+		f.run(quiet + time.Minute)
+		ended = fleet{rules: f.rules, scrapes: f.scrapes, series: maps.Clone(f.series)}
+		a.kill()
+		f.startWithEvents() // at the same address, and with the same counts
+		f.run(2 * time.Minute)
+	})
+	// The schedules stay without a success, which is a state.
+	fired := func(f *fleet, from time.Duration) string {
+		return strings.Join(slices.DeleteFunc(f.fired(t, from), func(a string) bool { return a == "SimbaScheduleOverdue" }), " ")
+	}
+	if got := fired(f, quiet); got != eventAlerts {
+		t.Errorf("after a restart, the same events fire %s, want %s", got, eventAlerts)
+	}
+	if got := fired(&ended, quiet-time.Minute); got != "" {
+		t.Errorf("an hour after the events, %s still fire", got)
+	}
+	for _, samples := range ended.series {
+		maps.DeleteFunc(samples, func(scrape int, _ string) bool { return scrape < int(quiet/scrapeInterval)-2 })
+	}
+	if got := fired(&ended, 0); got != "" {
+		t.Errorf("a Prometheus that starts without data fires %s for old events", got)
+	}
+}
+
+func TestOneCriticalAlertForAnOutage(t *testing.T) {
+	t.Parallel()
+	testprogram.Need(t, "promtool")
+	for name, c := range map[string]struct {
+		cutOff int // of three processes
+		want   []string
+	}{
+		"the store is down":     {3, []string{"SimbaSessionNotLive"}},
+		"two processes lose it": {2, []string{"SimbaNoLeader", "SimbaSessionNotLive", "SimbaSessionNotLive"}},
+	} {
+		f, _, _ := playFleet(t, func(f *fleet) {
+			f.serve("a")
+			f.serve("b")
+			refused := f.start("c") // it has a session, and still cannot lead
+			refused.fail(errDenied, "acquire")
+			f.must(refused.Run("refused", works))
+			f.run(scrapeInterval)
+			for _, p := range f.processes[:c.cutOff] {
+				p.fail(errors.New("connection refused"), allCalls...)
+			}
+			f.run(4 * time.Minute)
+		})
+		got := slices.DeleteFunc(f.firedEach(t, 0), func(a string) bool { return a == "SimbaTermsLost" })
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: the alerts are %v, want %v", name, got, c.want)
+		}
+	}
+}
