@@ -89,6 +89,7 @@ func (e Experiment) Run(ctx context.Context) (*Result, error) {
 		if err != nil {
 			return nil, err
 		}
+		markOwnLatency(r.Parameters, measures...)
 		r.Points = append(r.Points, p)
 		r.simulations[pointKey{p.Value, p.By}] = measures
 	}
@@ -140,14 +141,15 @@ func (e Experiment) Timeline(w io.Writer, x, by string, seed uint64) error {
 	}
 	c := g.cells[0]
 	page := timeline.Run{Title: fmt.Sprintf("%s=%s, seed %d", e.X.Parameter, e.describe(c), seed), About: "Simba " + version()}
-	texts := c.setup.recorded(e.Steps != nil)
-	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		page.Params = append(page.Params, timeline.Param{Name: name, Value: texts[name]})
-	}
 	s := newSimulation(c.setup, seed)
 	s.Log(func(entry sim.Entry) { page.Entries = append(page.Entries, entry) })
 	if _, err := s.run(); err != nil && !errors.As(err, &page.Violation) {
 		return err
+	}
+	texts := c.setup.recorded(e.Steps != nil)
+	markOwnLatency(texts, s.measure)
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		page.Params = append(page.Params, timeline.Param{Name: name, Value: texts[name]})
 	}
 	page.Length = time.Duration(s.Now())
 	return timeline.Write(w, page)

@@ -24,11 +24,13 @@ type measure struct {
 	StaleAccepted      uint64
 	Failovers          []time.Duration // from a leader's crash to the next valid term
 	Samples            []sample        // of Trial.Record
+	OwnLatency         bool            // the steps have replaced the latency of the setup
 }
 
 // add adds another measure.
 func (m *measure) add(o *measure) {
 	m.Simulations++
+	m.OwnLatency = m.OwnLatency || o.OwnLatency
 	m.Time += o.Time
 	m.Leaderless += o.Leaderless
 	m.Overlap += o.Overlap

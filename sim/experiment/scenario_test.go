@@ -101,3 +101,24 @@ func TestFigureShowsTheSpreadOfWhatWasMeasured(t *testing.T) {
 		}
 	}
 }
+
+func TestResultDoesNotNameAReplacedLatency(t *testing.T) {
+	measured, err := sim.ReadSamples(strings.NewReader("20ms\n22ms\n180ms\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, steps := range map[string]func(*Trial){
+		",5ms,": func(t *Trial) { t.RunFor(time.Minute) },
+		",custom,": func(t *Trial) {
+			usual := t.Net.Faults.Delay
+			t.Net.Faults.Delay = sim.Empirical(measured)
+			t.RunFor(time.Minute)
+			t.Net.Faults.Delay = usual
+		},
+	} {
+		var csv strings.Builder
+		if err := runSteps(t, steps).WriteCSV(&csv); err != nil || !strings.Contains(csv.String(), want) {
+			t.Errorf("got %v and a table without %q:\n%s", err, want, &csv)
+		}
+	}
+}

@@ -82,6 +82,15 @@ func (s *Setup) recorded(scenario bool) map[string]string {
 	return all
 }
 
+// markOwnLatency replaces the latency among recorded parameters, if the steps have used their own.
+func markOwnLatency(parameters map[string]string, measures ...measure) {
+	for _, m := range measures {
+		if _, ok := parameters["latency"]; ok && m.OwnLatency {
+			parameters["latency"] = "custom"
+		}
+	}
+}
+
 func (s *Setup) texts() map[string]string {
 	all := make(map[string]string)
 	for _, p := range parameters {

@@ -45,6 +45,7 @@ func (s *simulation) run() (measure, error) {
 	s.OnSend(s.count)
 	if s.setup.steps != nil {
 		s.setup.steps(&Trial{s.Cluster, s})
+		s.checkLatency()
 	} else {
 		s.injectFaults()
 	}
@@ -52,6 +53,17 @@ func (s *simulation) run() (measure, error) {
 	s.measure.StaleRefused = s.Monitor.Occurred[sim.StaleRefused]
 	s.measure.StaleAccepted = s.Monitor.Occurred[sim.StaleAccepted]
 	return s.measure, s.Err()
+}
+
+// checkLatency notes whether the steps have replaced the distribution of latencies. Functions cannot
+// be compared, so it compares some of their values.
+func (s *simulation) checkLatency() {
+	got, want := s.Net.Faults.Delay, sim.Exponential(s.setup.Latency)
+	for _, u := range []float64{0.01, 0.5, 0.99} {
+		if got == nil || got(u) != want(u) {
+			s.measure.OwnLatency = true
+		}
+	}
 }
 
 func (s *simulation) injectFaults() {

@@ -37,6 +37,7 @@ func (t Trial) RunUntil(limit time.Duration, cond func() bool) bool {
 func (t Trial) look() {
 	if t.simulation != nil { // a user may wrap a cluster in a Trial
 		t.simulation.terms.look()
+		t.simulation.checkLatency()
 	}
 }
 
