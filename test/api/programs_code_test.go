@@ -49,11 +49,13 @@ func (u *user) revoked(ctx context.Context, t *simba.Term, r simba.Reason) {
 
 func (u *user) task(ctx context.Context, t *simba.Term) error {
 	defer u.client.judge.enter(u, "task", ctx, t)()
+	u.watch(t)
 	return u.behave(ctx)
 }
 
 func (u *user) locked(ctx context.Context, t *simba.Term) error {
 	defer u.client.judge.enter(u, "function", ctx, t)()
+	u.watch(t)
 	switch u.client.roll(u.key, 10) {
 	case 0:
 		panic("the function has a bug")
@@ -64,6 +66,13 @@ func (u *user) locked(ctx context.Context, t *simba.Term) error {
 	}
 	u.client.sleep(u.key, 5*time.Second)
 	return nil
+}
+
+// watch gives some functions a watchdog, which expires if they are slow or wait for their context.
+func (u *user) watch(t *simba.Term) {
+	if c, key := u.client, u.key+" watchdog"; c.roll(key, 8) == 0 {
+		draw(t.Watchdog)(time.Duration(1+c.roll(key, 10)) * time.Second)
+	}
 }
 
 // behave does what users do in callbacks and tasks.
