@@ -4,7 +4,7 @@ package watchdog
 
 import (
 	"errors"
-	"sync"
+	"sync" //deterministic:ignore the user's goroutines share a watchdog with its actor; the simulator has only one
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -42,32 +42,43 @@ type Config struct {
 type Watchdog struct {
 	config Config
 
-	mu      sync.Mutex
-	limit   time.Duration // zero while it is off
+	mu    sync.Mutex // not held while the clock is read, which may be the user's
+	actor actor.Ref  // nil before the first Set
+	state
+}
+
+type state struct {
+	limit   time.Duration // zero while the watchdog is off
 	due     actor.Instant
 	excuses int           // since the last Set
+	checked actor.Instant // the process is known to have run then
 	checkAt actor.Instant // of the next check; MaxInstant if none is planned
-	actor   actor.Ref     // nil before the first Set
 	stalled bool
-	over    bool // it has stalled, or was stopped
+	over    bool // the work has stalled, or the watchdog was stopped
 }
 
 // New returns a watchdog that is off. Call Stop in the end, which ends its actor.
-func New(c Config) *Watchdog { return &Watchdog{config: c, checkAt: actor.MaxInstant} }
+func New(c Config) *Watchdog {
+	return &Watchdog{config: c, state: state{checked: actor.MinInstant, checkAt: actor.MaxInstant}}
+}
 
 // NewStalled returns a watchdog for work that has stalled as a part of other work.
-func NewStalled() *Watchdog { return &Watchdog{stalled: true, over: true} }
+func NewStalled() *Watchdog { return &Watchdog{state: state{stalled: true, over: true}} }
 
 // Set gives the work the time limit, counted from now. Zero or less turns the watchdog off. Set sends
 // a message only if the planned check would come too late.
 func (w *Watchdog) Set(limit time.Duration) {
+	var now actor.Instant
+	if limit > 0 && w.config.Clock != nil { // one of NewStalled has none
+		now = w.config.Clock.Now()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.limit = max(limit, 0)
 	if w.over || w.limit == 0 {
 		return
 	}
-	now := w.config.Clock.Now()
+	now = max(now, w.checked) // the process may have been frozen since it has read the clock
 	w.due = now.Add(limit)
 	w.excuses = 0
 	if now.Add(period(limit)) >= w.checkAt {
@@ -75,7 +86,8 @@ func (w *Watchdog) Set(limit time.Duration) {
 	}
 	w.checkAt = now
 	if w.actor == nil {
-		w.actor = w.config.Spawn(&checker{Watchdog: w, last: now})
+		w.checked = now
+		w.actor = w.config.Spawn(&checker{Watchdog: w})
 		return
 	}
 	w.actor.Tell(check{})
@@ -107,52 +119,53 @@ type check struct{}
 // checker is the actor of a watchdog.
 type checker struct {
 	*Watchdog
-	last  actor.Instant // the process is known to have run then
-	timer actor.Timer   // for the next check, or nil
+	timer actor.Timer // for the next check, or nil
 }
 
-// Receive handles one message.
+// Receive plans the next check, or ends the actor.
 func (c *checker) Receive(ctx actor.Context, msg actor.Message) {
-	switch msg.(type) {
-	case actor.Started, check:
-		if limit, stalled := c.check(ctx); stalled {
-			c.config.Stalled(ctx, limit)
-		}
+	if msg == (actor.Stopping{}) {
+		return
 	}
-}
-
-// check plans the next check, or ends the actor.
-func (c *checker) check(ctx actor.Context) (limit time.Duration, stalled bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	if c.timer != nil {
 		c.timer.Stop()
 	}
 	now := ctx.Now()
-	c.excuseFreeze(now)
-	switch {
-	case c.over, c.config.Lost():
-		c.over = true
+	switch v := c.check(now, c.config.Lost()); {
+	case v.stalled:
+		c.config.Stalled(ctx, v.limit)
 		ctx.Stop()
-	case c.limit == 0:
-		c.checkAt = actor.MaxInstant
-	case now < c.due:
-		c.checkAt = min(c.due, now.Add(period(c.limit)))
-		c.timer = ctx.After(c.checkAt.Sub(now), check{})
-	default:
-		c.over, c.stalled = true, true
+	case v.over:
 		ctx.Stop()
-		return c.limit, true
+	case v.limit > 0:
+		c.timer = ctx.After(v.checkAt.Sub(now), check{})
 	}
-	return 0, false
+}
+
+// check compares the due time with now, and returns the new state.
+func (w *Watchdog) check(now actor.Instant, lost bool) state {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.excuseFreeze(now)
+	switch {
+	case w.over, lost:
+		w.over = true
+	case w.limit == 0:
+		w.checkAt = actor.MaxInstant
+	case now < w.due:
+		w.checkAt = min(w.due, now.Add(period(w.limit)))
+	default:
+		w.over, w.stalled = true, true
+	}
+	return w.state
 }
 
 // excuseFreeze gives the time since the last check back to the work, if this check is late.
-func (c *checker) excuseFreeze(now actor.Instant) {
-	late := now.Sub(c.checkAt)
-	if late > lateness && (late > period(c.limit) || c.excuses < maxExcuses) {
-		c.excuses++
-		c.due = min(c.due.Add(now.Sub(c.last)), now.Add(c.limit))
+func (w *Watchdog) excuseFreeze(now actor.Instant) {
+	late := now.Sub(w.checkAt)
+	if late > lateness && (late > period(w.limit) || w.excuses < maxExcuses) {
+		w.excuses++
+		w.due = max(w.due, min(w.due.Add(now.Sub(w.checked)), now.Add(w.limit)))
 	}
-	c.last = now
+	w.checked = now
 }

@@ -719,16 +719,23 @@ func TestRepeatedWatchdogAllocatesNothing(t *testing.T) {
 	})
 }
 
-// BenchmarkWatchdog compares a repeated call of Watchdog with one of Valid.
+// BenchmarkWatchdog compares a repeated call of Watchdog with one of Valid. Both read the clock once,
+// and Go's clock may be the cheaper one.
 func BenchmarkWatchdog(b *testing.B) {
-	l := must(openForBenchmark(b).Lock(b.Context(), "job"))
-	ratio.Report(b, 10_000, func(n int) {
-		for range n {
-			l.Watchdog(time.Minute)
-		}
-	}, func(n int) {
-		for range n {
-			l.Valid()
-		}
-	})
+	for name, clock := range map[string]actor.Clock{"system": actor.SystemClock{}, "go": actor.NewGoClock()} {
+		b.Run(name, func(b *testing.B) {
+			c := must(simba.Open(b.Context(), memory.New(), simba.WithClock(clock)))
+			defer c.Close(context.Background())
+			l := must(c.Lock(b.Context(), "job"))
+			ratio.Report(b, 10_000, func(n int) {
+				for range n {
+					l.Watchdog(time.Minute)
+				}
+			}, func(n int) {
+				for range n {
+					l.Valid()
+				}
+			})
+		})
+	}
 }
