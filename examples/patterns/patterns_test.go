@@ -51,18 +51,24 @@ func TestClassify(t *testing.T) {
 }
 
 func TestEverySecondWeek(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var runs []string
-		fn := everySecondWeek(time.Date(1999, time.July, 8, 6, 0, 0, 0, time.UTC), func(context.Context, *simba.Term) error {
-			runs = append(runs, time.Now().UTC().Format("Jan 2"))
-			return nil
-		})
-		cluster, weekly := simbatest.New(t), simba.Cron("0 8 * * THU", "Europe/Berlin")
-		runFor(t, cluster, 14*day, weekly, fn, simba.Durable())
-		time.Sleep(14 * day) // an outage covers 20 and 27 January
-		runFor(t, cluster, 7*day, weekly, fn, simba.Durable())
-		want(t, runs, "Jan 6", "Jan 29", "Feb 3")
+	var runs []string
+	summer := time.Date(1999, time.July, 8, 6, 0, 0, 0, time.UTC)
+	fn := everySecondWeek(summer, func(ctx context.Context, _ *simba.Term) error {
+		runs = append(runs, simba.TickOf(ctx).Time.Format("Jan 2"))
+		return nil
 	})
+	weeks, err := simba.Cron("0 8 * * THU", "Europe/Berlin").NextTimes(time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC), 6)
+	if err != nil {
+		t.Fatal(err)
+	}
+	term := simbatest.NewTerm(t, "job")
+	// An outage covers 20 January.
+	for _, tick := range []simba.Tick{{Time: weeks[0]}, {Time: weeks[1]}, {Time: weeks[3], Skipped: 1}, {Time: weeks[4]}, {Time: weeks[5]}} {
+		if err := fn(simbatest.WithTick(t.Context(), tick), term); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want(t, runs, "Jan 6", "Jan 27", "Feb 3")
 }
 
 func TestForEachDay(t *testing.T) {
