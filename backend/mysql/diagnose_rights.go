@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"errors"
-	"regexp"
 	"strings"
 
 	"github.com/simba-go/simba/backend/internal/sqlstore"
@@ -49,22 +48,14 @@ func (s *Store) missingRights(ctx context.Context) (missing []string, err error)
 		}
 	}
 	visible := make(map[string]string) // a user sees only the procedures for which it has a privilege
-	const procedures = "SELECT routine_name, routine_type FROM information_schema.routines WHERE routine_schema = DATABASE()"
-	if err := s.readSettings(ctx, visible, procedures); err != nil {
+	const routines = "SELECT routine_name, routine_type FROM information_schema.routines WHERE routine_schema = DATABASE()"
+	if err := s.readSettings(ctx, visible, routines); err != nil {
 		return nil, err
 	}
-	for _, name := range procedureNames() {
-		if visible[name] == "" {
-			missing = append(missing, "EXECUTE ON PROCEDURE "+name)
+	for _, p := range procedures() {
+		if visible[p.name] == "" {
+			missing = append(missing, "EXECUTE ON PROCEDURE "+p.name)
 		}
 	}
 	return missing, nil
-}
-
-// procedureNames returns the procedures that a migration creates.
-func procedureNames() (names []string) {
-	for _, m := range regexp.MustCompile(`(?m)^CREATE PROCEDURE (simba_\w+)`).FindAllStringSubmatch(Script(), -1) {
-		names = append(names, m[1])
-	}
-	return names
 }

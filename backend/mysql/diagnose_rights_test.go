@@ -15,9 +15,9 @@ func TestDiagnoseNamesMissingRights(t *testing.T) {
 	for _, table := range []string{"session", "lease", "queue", "floor", "sweep_pause", "timed_note"} {
 		a.MustExec("GRANT UPDATE, DELETE ON " + database + ".simba_" + table + " TO partial")
 	}
-	for _, name := range procedureNames() {
-		if name != "simba_notes_sweep" {
-			a.MustExec("GRANT EXECUTE ON PROCEDURE " + database + "." + name + " TO partial")
+	for _, p := range procedures() {
+		if p.name != "simba_notes_sweep" {
+			a.MustExec("GRANT EXECUTE ON PROCEDURE " + database + "." + p.name + " TO partial")
 		}
 	}
 	advice := func() string {

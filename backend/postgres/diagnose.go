@@ -61,11 +61,11 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 }
 
 // missingGrants lists the privileges that a client needs and the user lacks, for each table that exists.
-const missingGrants = `SELECT string_agg(p, ', ') || ' ON ' || c.oid::regclass
+const missingGrants = `SELECT string_agg(p, ', ') || ' ON ' || format('%I.%I', n.nspname, c.relname)
 	FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) p
 	WHERE n.nspname = $1 AND NOT has_table_privilege(c.oid, p)
 		AND (c.relname IN ('session', 'lease', 'note') OR c.relname = 'forgotten' AND p IN ('SELECT', 'UPDATE'))
-	GROUP BY c.oid ORDER BY c.oid`
+	GROUP BY n.nspname, c.relname ORDER BY c.relname`
 
 // diagnoseRights returns a finding if the user lacks a privilege. Some are needed only now and then,
 // so a few calls would not show that.
