@@ -79,6 +79,7 @@ func checkCommands(t *testing.T, url string) {
 		{"lock job --timeout 0 -- " + exe + " status", "job "},
 		{"migrate --dry-run --json", `"steps":[]`},
 		{"doctor", "the store is up to date"},
+		{"doctor --json", "the user may use sessions, leases and notes"},
 		{"status", "No lease is held."},
 	} {
 		cmd := exec.Command(exe, strings.Fields(c.args)...)
