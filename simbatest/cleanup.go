@@ -18,11 +18,13 @@ func withOwnCleanup(rt *rapid.T, catch func(), f func(*rapid.T)) {
 		rapid.Custom(func(own *rapid.T) uint64 {
 			drawBits(own, 1) // a generator must draw
 			reflect.ValueOf(own).Elem().Set(reflect.ValueOf(rt).Elem())
+			own.Cleanup(func() { // it runs last, so it also sees a mock that fails in its cleanup
+				if own.Failed() {
+					rt.Fail()
+				}
+			})
 			defer catch()
 			f(own)
-			if own.Failed() {
-				rt.Fail()
-			}
 			return 0
 		}).Draw(scratch, "case")
 	})

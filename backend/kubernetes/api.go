@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,7 +32,7 @@ type api struct {
 
 // callWindow lets a burst begin with few requests. Each further request in flight needs a TLS handshake,
 // and on a slow link the renewal would wait behind all of them.
-var callWindow = fanout.WindowConfig{Least: 32, Most: 1024, MaxTime: time.Minute, MaxDelay: 125 * time.Millisecond}
+var callWindow = fanout.WindowConfig{Least: 32, Most: 1024, MaxTime: time.Minute, MaxDelay: 125 * time.Millisecond, Adapts: true}
 
 // lease is a Lease object, with the fields that this package uses.
 type lease struct {
@@ -149,7 +150,16 @@ func (a *api) call(ctx context.Context, verb, name string, query neturl.Values, 
 	if isSession(name) || isSessionRecord(body) {
 		return exchange()
 	}
-	return a.window.Do(ctx, exchange)
+	var refusal error // it is an answer too, whose time the window needs
+	err := a.window.Do(ctx, func() error {
+		err := exchange()
+		if _, ok := err.(*statusError); ok {
+			refusal = err
+			return nil
+		}
+		return err
+	})
+	return cmp.Or(err, refusal)
 }
 
 // maxAnswer limits the size of an answer in bytes. It is enough for a list of 200,000 leases.

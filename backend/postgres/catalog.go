@@ -31,7 +31,8 @@ const selectObjects = `WITH n AS (SELECT oid FROM pg_namespace WHERE nspname = $
 	UNION ALL SELECT 'replica identity of ' || relname, '' FROM t WHERE relreplident = 'f'
 	UNION ALL SELECT 'column ' || relname || '.' || attname, '' FROM t JOIN pg_attribute ON attrelid = t.oid
 	UNION ALL SELECT 'function ' || proname, concat('SET ' || array_to_string(proconfig, ' SET '), prosrc)
-		FROM pg_proc JOIN n ON n.oid = pronamespace`
+		FROM pg_proc JOIN n ON n.oid = pronamespace
+	UNION ALL SELECT 'function ' || proname || '/' || pronargs, '' FROM pg_proc JOIN n ON n.oid = pronamespace`
 
 func readCatalog(ctx context.Context, tx pgx.Tx, o Options) (*catalog, error) {
 	c := &catalog{objects: make(map[string]string)}
@@ -71,13 +72,14 @@ func (c *catalog) nameInUse() string {
 	if c.has("function session_open") || c.has("column session.revision") && c.has("column lease.token") {
 		return ""
 	}
-	objects := sqlstore.Objects(tablesSQL)
-	for _, f := range (Options{}).functions() {
-		objects = append(objects, f.Object)
-	}
-	for _, object := range objects {
+	for _, object := range sqlstore.Objects(tablesSQL) {
 		if c.has(object.Name) {
 			return object.Name
+		}
+	}
+	for _, f := range (Options{}).functions() {
+		if c.has(fmt.Sprint(f.Name, "/", f.arguments())) { // with a different number, both can exist
+			return f.Name
 		}
 	}
 	return ""

@@ -40,6 +40,20 @@ func TestFirstMigrationRefusesEachNameInUse(t *testing.T) {
 	}
 }
 
+func TestFirstMigrationLeavesFunctionWithOtherArguments(t *testing.T) {
+	db := server.For(t)
+	o := Options{Schema: fmt.Sprint("shop_", schemas.Add(1))}
+	conn := connect(t, db)
+	conn.MustExec(o.expand("CREATE SCHEMA {{schema}}; CREATE FUNCTION {{schema}}.guard(int) RETURNS int LANGUAGE sql AS 'SELECT 7'"))
+	mustMigrate(t, db.URL+"&simba_schema="+o.Schema)
+	conn.MustExec(o.expand("SELECT {{schema}}.guard(1)"))
+	for _, f := range o.functions() { // the check must count arguments as the server does
+		name := strings.TrimPrefix(f.Name, "function ")
+		conn.MustExec(fmt.Sprintf("SELECT 1 / count(*) FROM pg_proc WHERE pronamespace = '%s'::regnamespace AND proname = '%s' AND pronargs = %d",
+			o.Schema, name, f.arguments()))
+	}
+}
+
 // Revision 3 adds the table journal.
 func TestUpgradeRefusesTableOfApplication(t *testing.T) {
 	url, app, exec := oldSchema(t, revision2)

@@ -44,7 +44,15 @@ type function struct {
 	code string // its settings and its body, as readCatalog returns them
 }
 
+// arguments returns the number of the function's input parameters.
+func (f function) arguments() int {
+	_, definition, _ := strings.Cut(f.SQL, "CREATE OR REPLACE FUNCTION")
+	signature, _, _ := strings.Cut(definition, ")")
+	return len(inputPattern.FindAllString(signature, -1))
+}
+
 var (
+	inputPattern    = regexp.MustCompile(`[(,]\s*p_`)
 	functionPattern = regexp.MustCompile(`(?:--.*\n)*CREATE OR REPLACE FUNCTION "\w+"\.(\w+)(?s:(.*?)\$\$(.*?)\$\$;)`)
 	settingPattern  = regexp.MustCompile(`SET \w+ = \w+`)
 )

@@ -11,6 +11,9 @@ type WindowConfig struct {
 	Least, Most int           // calls in flight; the window begins with Least
 	MaxTime     time.Duration // that a prompt call may take
 	MaxDelay    time.Duration // how much longer than the fastest call a prompt one may take
+	// Adapts lets a slow call in the narrowest window count as the fastest one. The window can then
+	// widen for a store that has become slower for a different reason than these calls.
+	Adapts bool
 }
 
 // Window limits the calls that are in flight to what a store answers promptly. A prompt call widens a
@@ -43,21 +46,39 @@ func (w *Window) Do(ctx context.Context, call func() error) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	wasNarrowest := w.isNarrowest()
 	began := time.Now()
 	err := call()
-	for range w.placesAfter(time.Since(began), err == nil) {
+	took := time.Since(began)
+	if err == nil { // a failure may be faster or slower than any answer
+		w.observe(took, wasNarrowest)
+	}
+	for range w.placesAfter(took) {
 		w.places <- struct{}{}
 	}
 	return err
 }
 
-// placesAfter returns the number of calls that may begin after one that took this long.
-func (w *Window) placesAfter(took time.Duration, succeeded bool) int {
+func (w *Window) isNarrowest() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if succeeded { // a failure may be faster than any answer
-		w.prompt = min(w.prompt, took+w.config.MaxDelay)
+	return w.size == w.config.Least
+}
+
+// observe adapts the time in which a call is prompt to one that has succeeded.
+func (w *Window) observe(took time.Duration, wasNarrowest bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	prompt := min(took+w.config.MaxDelay, w.config.MaxTime)
+	if prompt < w.prompt || w.config.Adapts && wasNarrowest && took >= w.prompt {
+		w.prompt = prompt
 	}
+}
+
+// placesAfter returns the number of calls that may begin after one that took this long.
+func (w *Window) placesAfter(took time.Duration) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	switch {
 	case took >= w.prompt && w.size > w.config.Least:
 		w.size--

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var testWindow = WindowConfig{Least: 4, Most: 64, MaxTime: time.Hour, MaxDelay: 100 * time.Millisecond}
+var testWindow = WindowConfig{Least: 4, Most: 64, MaxTime: time.Hour, MaxDelay: 100 * time.Millisecond, Adapts: true}
 
 // peakOfBurst makes 1,000 calls whose time depends on the calls in flight, and returns the most of those.
 func peakOfBurst(t *testing.T, w *Window, takes func(inFlight int64) time.Duration) int64 {
@@ -36,6 +36,16 @@ func peakOfBurst(t *testing.T, w *Window, takes func(inFlight int64) time.Durati
 func TestWindowWidensForADistantStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if peak := peakOfBurst(t, NewWindow(testWindow), func(int64) time.Duration { return time.Second }); peak != 64 {
+			t.Errorf("got %d calls in flight, want 64", peak)
+		}
+	})
+}
+
+func TestWindowWidensForAStoreThatHasBecomeSlower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWindow(testWindow)
+		_ = w.Do(t.Context(), func() error { return nil })
+		if peak := peakOfBurst(t, w, func(int64) time.Duration { return time.Second }); peak != 64 {
 			t.Errorf("got %d calls in flight, want 64", peak)
 		}
 	})
