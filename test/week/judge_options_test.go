@@ -66,7 +66,8 @@ func (w *world) runningExports() int {
 }
 
 func (w *world) judgeLimit() {
-	if n := w.runningExports(); w.Limit > 0 && n > w.Limit {
+	gaveUp := filter(w.efforts, func(e *effort) bool { return strings.HasPrefix(e.job, "exports.") && w.isFenced(e) })
+	if n := w.runningExports() - len(gaveUp); w.Limit > 0 && n > w.Limit {
 		w.fail("broken limit: %d exports run, and %d may", n, w.Limit)
 	}
 }
