@@ -15,6 +15,7 @@ import (
 
 // notDrawn has the exported calls and options that the programs leave out, and why.
 var notDrawn = map[string]string{
+	"jobs.Copy":              "it needs a store that no process uses",
 	"simba.HeldError.As":     "for errors.As",
 	"simba.LocalZone":        "it depends on the machine",
 	"simba.WithFastTakeover": "it waits for files of other processes, which virtual time cannot do",
