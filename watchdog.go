@@ -107,6 +107,7 @@ type heldBy struct {
 func (c *Client) findWork(t *Term) (owner holder, parts []heldBy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	var others []heldBy
 	for r, from := range c.life.All() {
 		h, ok := r.(holder)
 		if g, isGroup := r.(*Group); isGroup {
@@ -120,12 +121,33 @@ func (c *Client) findWork(t *Term) (owner holder, parts []heldBy) {
 			owner = h
 		case len(terms) > 0 && (runsUnder(from.Function, t) || term.IsUnder(h.callContext(), t.engine())):
 			parts = append(parts, heldBy{h, terms})
+		case len(terms) > 0:
+			others = append(others, heldBy{h, terms})
 		}
 	}
 	if !term.HasStalled(t.engine()) { // the function has just returned, and the next one may have begun
-		parts = nil
+		return owner, nil
 	}
-	return owner, parts
+	return owner, addNested(parts, others)
+}
+
+// addNested adds to parts those of the others that were taken with the context of a part's term.
+func addNested(parts, others []heldBy) []heldBy {
+	for i := 0; i < len(parts); i++ {
+		for _, t := range parts[i].terms {
+			if !term.HasWorkContext(t.engine()) {
+				continue
+			}
+			others = slices.DeleteFunc(others, func(other heldBy) bool {
+				isNested := term.IsUnder(other.callContext(), t.engine())
+				if isNested {
+					parts = append(parts, other)
+				}
+				return isNested
+			})
+		}
+	}
+	return parts
 }
 
 // isOverrunning reports whether h is the election whose OnElected has outlasted t. Until that returns,

@@ -15,12 +15,27 @@ func HasWorkContext(t *Term) bool { return t.work.Load() != nil }
 // SetValues gives the [WorkContext] of t the values of *from, except those of a [CallerKey]. It takes
 // a pointer, so that a lock needs no allocation for it. *from must not change afterwards.
 func SetValues(t *Term, from *context.Context) {
-	if work, ok := (*from).(*workContext); ok {
-		// Otherwise a loop that takes each lock with the context of the last would keep all of them.
-		from = work.term.values.Load()
+	outer := from
+	for range maxNesting {
+		work, ok := (*outer).Value(innermostKey{}).(*workContext)
+		if !ok {
+			t.values.Store(from)
+			return
+		}
+		if outer = work.term.values.Load(); outer == nil {
+			t.values.Store(from)
+			return
+		}
 	}
-	t.values.Store(from)
+	t.values.Store(outer)
 }
+
+// maxNesting limits the terms whose contexts one term keeps. A loop that takes each lock with the
+// context of the last would keep all of them. Beyond it, a term gets the values of the outermost one.
+const maxNesting = 16
+
+// innermostKey is the key under which a context has the nearest work context.
+type innermostKey struct{}
 
 // CallerKey is the key of a value by which a client recognizes the calls of one of its functions. A
 // term may outlast that function, so its context does not get such values.
@@ -54,7 +69,7 @@ func (t *Term) workContext() *workContext {
 
 // Value implements [context.Context].
 func (c *workContext) Value(key any) any {
-	if key == (workKey{c.term}) {
+	if key == (workKey{c.term}) || key == (innermostKey{}) {
 		return c
 	}
 	if v := c.Context.Value(key); v != nil { // the cause of the cancellation is the term's own

@@ -3,6 +3,7 @@ package api_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -123,6 +124,60 @@ func TestReadLocksHaveTheirOwnValues(t *testing.T) {
 		for i, l := range locks {
 			if got := l.Context().Value(requestKey{}); got != i {
 				t.Errorf("lock %d has the value %v", i, got)
+			}
+		}
+	})
+}
+
+// countingContext counts the lookups that pass it.
+type countingContext struct {
+	context.Context
+	lookups *int
+}
+
+func (c countingContext) Value(key any) any {
+	if key == (requestKey{}) {
+		*c.lookups++
+	}
+	return c.Context.Value(key)
+}
+
+// A loop takes each lock with a context that is derived from that of the last one.
+func TestChainOfLocksKeepsFewContexts(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := env.openDirectly()
+		held := must(c.Lock(context.WithValue(t.Context(), requestKey{}, 7), "first"))
+		lookups := 0
+		for i := range 200 {
+			next := must(c.Lock(countingContext{held.Context(), &lookups}, fmt.Sprint(i%2)))
+			must(0, held.Release(t.Context()))
+			held = next
+			lookups = 0
+			if got := held.Context().Value(requestKey{}); got != 7 || lookups > 16 {
+				t.Fatalf("lock %d has the value %v, after %d contexts; want 7, after at most 16", i, got, lookups)
+			}
+		}
+	})
+}
+
+func TestStallGivesUpLocksThatWereTakenWithTheContextsOfItsLocks(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := env.openDirectly()
+		inner, wake := make(chan []*simba.Term, 1), make(chan struct{})
+		defer close(wake)
+		go c.Lead(t.Context(), "job", func(ctx context.Context, term *simba.Term) error {
+			first := must(c.Lock(ctx, "first"))
+			second := must(c.Lock(first.Context(), "second"))
+			inner <- []*simba.Term{first.Term, second.Term, must(c.Semaphore("third", 1).Acquire(second.Context())).Term}
+			term.Watchdog(time.Minute)
+			<-wake
+			return nil
+		})
+		terms := <-inner
+		time.Sleep(time.Minute + 2*lease)
+		for _, term := range terms {
+			if env.holder(term.Name()).Held {
+				t.Errorf("%s is still held", term.Name())
 			}
 		}
 	})
