@@ -33,7 +33,7 @@ func TestDiagnoseNamesMissingRights(t *testing.T) {
 		}
 		return ""
 	}
-	if got, want := advice(), "GRANT UPDATE, DELETE ON simba_note; GRANT EXECUTE ON PROCEDURE simba_notes_sweep"; got != want {
+	if got, want := advice(), "GRANT UPDATE, DELETE ON simba_note TO <user>; GRANT EXECUTE ON PROCEDURE simba_notes_sweep TO <user>"; got != want {
 		t.Errorf("got the advice %q, want %q", got, want)
 	}
 	a.MustExec("GRANT UPDATE, DELETE, EXECUTE ON " + database + ".* TO partial")

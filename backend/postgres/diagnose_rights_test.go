@@ -20,7 +20,7 @@ func TestDiagnoseNamesMissingRights(t *testing.T) {
 		want := ""
 		if revoked != "" {
 			admin.MustExec(o.expand("REVOKE " + revoked + " FROM {{schema}}"))
-			want = "GRANT " + strings.ReplaceAll(revoked, "{{schema}}", o.Schema)
+			want = "GRANT " + strings.ReplaceAll(revoked, "{{schema}}", o.Schema) + " TO <user>"
 		}
 		findings, err := s.Diagnose(drivertest.Context(t))
 		got := ""

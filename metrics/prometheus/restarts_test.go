@@ -114,3 +114,27 @@ func TestOneCriticalAlertForAnOutage(t *testing.T) {
 		}
 	}
 }
+
+// The sessions return too often for SimbaSessionNotLive, but no process gets to lead.
+func TestFlappingOutageFiresACriticalAlert(t *testing.T) {
+	t.Parallel()
+	testprogram.Need(t, "promtool")
+	f, _, _ := playFleet(t, func(f *fleet) {
+		p := f.start("a")
+		p.fail(errDenied, "acquire")
+		f.must(p.Run("refused", works))
+		f.run(10 * time.Minute)
+	})
+	for name, samples := range f.series {
+		if strings.HasPrefix(name, "simba_session_live") {
+			for scrape := range samples {
+				if scrape%4 < 2 { // the rules are evaluated at every second scrape
+					samples[scrape] = "0"
+				}
+			}
+		}
+	}
+	if got := f.fired(t, 0); !slices.Contains(got, "SimbaNoLeader") || slices.Contains(got, "SimbaSessionNotLive") {
+		t.Errorf("the alerts are %v, want SimbaNoLeader without SimbaSessionNotLive", got)
+	}
+}

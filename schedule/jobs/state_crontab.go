@@ -125,20 +125,21 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 	v.addLineRetry(e.control)
 }
 
-// addLineRetry makes the earliest waiting retry the next run, if it precedes the next time.
+// addLineRetry makes the earliest waiting retry the next run, if it precedes the next time. Later
+// times wait for the retry of a time.
 func (v *verdict) addLineRetry(c job.Control) {
 	for _, r := range c.Runs {
 		if r.State != job.RequestAccepted || r.After <= 0 || isSkippedRetry(r, c.Skip) { // older releases have no After
 			continue
 		}
-		if due := fromMilli(r.Ended + r.After); v.Next.IsZero() || due.Before(v.Next) {
+		if due := fromMilli(r.Ended + r.After); v.Next.IsZero() || due.Before(v.Next) || r.By == cronnote.RetryLabel {
 			v.Next = due
 		}
 	}
 }
 
 // isSkippedRetry reports whether r is the waiting retry of a line's time, and an operator has skipped
-// the times up to skip. The active process cancels it when it is due.
+// the times up to skip. The active process cancels it.
 func isSkippedRetry(r job.Request, skip int64) bool {
 	return r.By == cronnote.RetryLabel && r.State == job.RequestAccepted && time.Unix(0, r.Tick).UnixMilli() <= skip
 }

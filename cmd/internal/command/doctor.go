@@ -23,7 +23,7 @@ suits all that. Each check is ok, a warning, or a problem with what to do.
 
 It is safe in production: it makes some 200 short calls within a few seconds, and
 uses only a lease and a job record of its own, named simba-doctor-N in the
-namespace of the URL, which it removes.
+namespace of the URL, which it removes. Like any client, it removes expired keys.
 
 --json prints an array of objects with the fields check, status, text and advice.
 If there is a problem, simba exits with 69.`

@@ -12,17 +12,17 @@ import (
 
 // checkRights makes each call for notes that a client makes. The other checks use sessions and leases.
 //
-// A failure is only a warning: a program that has just locks needs no job records.
+// A failure to write is only a warning: a program that has just locks needs no job records.
 func (e *examination) checkRights(ctx context.Context, l backend.Lease) error {
-	if slices.ContainsFunc(e.report.findings, func(f backend.Finding) bool { return f.Check == "rights" }) {
-		return nil // the store has named the missing rights
-	}
 	var stored backend.Note
 	if notes, ok := e.driver.(backend.NoteStore); ok {
 		var err error
 		if stored, _, err = notes.PutNote(ctx, e.session, l, backend.Note{}); err != nil { // only reads
 			return fmt.Errorf("reading the note of a lease: %w", err)
 		}
+	}
+	if slices.ContainsFunc(e.report.findings, func(f backend.Finding) bool { return f.Check == "rights" }) {
+		return nil // the store has named the missing rights
 	}
 	var err error
 	if notes, ok := e.driver.(backend.ExtendedNoteStore); ok {
@@ -33,6 +33,12 @@ func (e *examination) checkRights(ctx context.Context, l backend.Lease) error {
 		return context.Cause(ctx)
 	case err == nil, errors.Is(err, backend.ErrNoExtendedNotes): // CheckMigration reports that
 		e.report.OK("rights", "the user may use sessions, leases and notes")
+	case !errors.Is(err, backend.ErrPermission):
+		e.report.Add(backend.Finding{
+			Check: "rights", Status: backend.Warning,
+			Text:   fmt.Sprintf("durable jobs, Once and checkpoints can fail, because simba %v", err),
+			Advice: "the error is no refusal of rights; look for a locked table or a full store",
+		})
 	default:
 		e.report.Add(backend.Finding{
 			Check: "rights", Status: backend.Warning,

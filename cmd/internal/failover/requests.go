@@ -52,7 +52,7 @@ func (d *dispatcher) answerControl(ctx actor.Context, l *line, now moment) (agai
 		if r.State != job.RequestAccepted {
 			continue
 		}
-		if pause := l.backoffLeft(r, now); pause > 0 {
+		if pause := l.backoffLeft(r, now); pause > 0 && !l.isSkipped(r) {
 			again = min(again, ctx.Now().Add(pause))
 			continue
 		}
@@ -111,7 +111,7 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 	switch {
 	case waiting.Attempt == 0:
 		claimed.Began = timeOf(now).Unix()
-	case waiting.By == retryLabel && milli(moment(waiting.Tick)) <= l.control.Skip:
+	case l.isSkipped(waiting):
 		claimed = waiting
 		claimed.Cancel()
 	case !l.mayRetry(waiting, now):
@@ -137,6 +137,11 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 			*r = claimed
 		}
 	})
+}
+
+// isSkipped reports whether r is the retry of a time that an operator has skipped.
+func (l *line) isSkipped(r job.Request) bool {
+	return r.By == retryLabel && milli(moment(r.Tick)) <= l.control.Skip
 }
 
 // isRunning reports whether this process has a run for a request.

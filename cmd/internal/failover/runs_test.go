@@ -284,3 +284,22 @@ type jumpingClock struct {
 }
 
 func (c *jumpingClock) Now() actor.Instant { return c.Clock.Now().Add(time.Duration(c.ahead.Load())) }
+
+func TestTimesWaitForARetryUntilItIsSkipped(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := retried(9)
+		line.times = minutely.times
+		line.options.Backoff = time.Hour
+		c.start("a", line)
+		c.until("3m30s")
+		if next := c.wantJob("sync", jobs.Retrying, "disk full").Next.Sub(c.midnight); next < time.Hour {
+			c.Errorf("the next run is at %v, want that of the retry", next)
+		}
+		c.wantStarts("sync 1m0s a")
+		c.pause("sync", 0)
+		_, err := c.operator.ResumeWith(c.Context(), "shop.sync", jobs.ResumeOptions{SkipMissed: true})
+		c.check(err)
+		c.until("4m30s")
+		c.wantStarts("sync 4m0s a")
+	})
+}
