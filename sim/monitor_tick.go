@@ -20,6 +20,9 @@ type tickRecord struct {
 	// excused has the tokens of the terms since the last run that may have lost a tick: a
 	// term without a clean handover may end between the note of a tick and its run.
 	excused map[uint64]bool
+	// plain says that a schedule that is not durable has led since the last run. The next tick in its
+	// record does not follow from the last durable one.
+	plain bool
 }
 
 // tickRecord returns the record of a name's ticks.
@@ -107,6 +110,7 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 		m.checkNoTickLost(c, e, rec.last, skipped)
 	}
 	rec.last, rec.plans = e.Tick, nil
+	rec.plain = false
 	if r := m.scheduleOf(c); r != nil {
 		rec.plans = []*schedule.Plan{r.plan}
 	}
@@ -119,6 +123,9 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 // isOwed reports whether a run is for the tick that follows the last one by the plan of an
 // earlier leader. A leader with other times makes up for that tick if it was missed.
 func (r *tickRecord) isOwed(tick int64, skipped int) bool {
+	if skipped == 0 && r.plain {
+		return true
+	}
 	return skipped == 0 && slices.ContainsFunc(r.plans, func(p *schedule.Plan) bool {
 		next, ok := p.Next(schedule.Moment(r.last))
 		return ok && next == schedule.Moment(tick)
