@@ -134,6 +134,8 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		return fmt.Sprint("running should be ", did.running)
 	case around(now, remoteTime).meetsAny(s.pauses[j.Name]):
 		return ""
+	case j.Requests > 0 && j.Next.After(now) && j.Next.Sub(j.LastFailure) <= v.options.Backoff+reactionTime && v.options.Attempts > 1:
+		// The times wait for a retry, which is the next run.
 	case j.Next.After(v.after(now)) && v.options.Jitter == 0, now.Sub(j.Next) > reactionTime && !s.mayWait(v, j.Next):
 		return "the next time is wrong"
 	}
