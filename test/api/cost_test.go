@@ -307,9 +307,8 @@ func BenchmarkIdleCandidates(b *testing.B) {
 		}
 		b.StopTimer()
 		size := (memoryInUse() - before) / n
-		// Each election has a goroutine. Its first messages pass the gate for operators' requests, which
-		// grows its stack from 2 to 4 KB, and Go does not shrink such a stack. The heap has the other
-		// half, of which that gate takes 0.5 KB.
+		// Each election has a goroutine, whose stack takes 4 KB. The heap has the other half: the
+		// election, its host, mailbox and entries in the session, and 0.5 KB for operators' requests.
 		if size > 8<<10 {
 			b.Errorf("a candidate takes %.0f bytes, more than 8 KB", size)
 		}

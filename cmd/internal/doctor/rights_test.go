@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,4 +63,44 @@ func TestEachRightForJobRecordsIsChecked(t *testing.T) {
 			}
 		})
 	}
+}
+
+// unreadableStore names a missing right, and refuses the note of a lease.
+type unreadableStore struct{ *memory.Store }
+
+func (unreadableStore) Diagnose(context.Context) ([]backend.Finding, error) {
+	return []backend.Finding{{Check: "rights", Status: backend.Warning, Text: "the user lacks privileges"}}, nil
+}
+
+func (unreadableStore) PutNote(context.Context, string, backend.Lease, backend.Note) (backend.Note, bool, error) {
+	return backend.Note{}, false, backend.ErrPermission
+}
+
+func TestUserWhoCannotReadJobRecordsHasAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := unreadableStore{memory.New(memory.WithClock(testclock.New(t)))}
+		var r Report
+		if err := Examine(t.Context(), s, session.Defaults(15*time.Second), &r); err == nil && r.Problems == 0 {
+			t.Errorf("got no problem, and the findings %+v", r.findings)
+		}
+	})
+}
+
+// lockedStore cannot write notes, for a different reason than rights.
+type lockedStore struct{ *memory.Store }
+
+func (lockedStore) WriteNotes(context.Context, string, []backend.NoteWrite) ([]backend.NoteResult, error) {
+	return nil, errors.New("lock timeout")
+}
+
+func TestLockedTableIsNoMissingRight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := lockedStore{memory.New(memory.WithClock(testclock.New(t)))}
+		var r Report
+		err := Examine(t.Context(), s, session.Defaults(15*time.Second), &r)
+		isNamed := func(f backend.Finding) bool { return strings.Contains(f.Advice, "locked table") }
+		if err != nil || !slices.ContainsFunc(r.findings, isNamed) {
+			t.Errorf("got %v and %+v, want advice about a locked table", err, r.findings)
+		}
+	})
 }
