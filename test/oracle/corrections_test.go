@@ -8,15 +8,7 @@ import (
 )
 
 // corrections lists the results that look worse than in a release, but are right.
-var corrections = map[string][]correction{"8bafa2b2": sinceV07}
-
-var sinceV07 = []correction{
-	{
-		scenarios: `(\w+\+share|share\+\w+)/failure`,
-		measures:  `failures noticed`,
-		reason:    "after a single failure, a partition is ok once it has run for a renew interval",
-	},
-}
+var corrections = map[string][]correction{}
 
 // A correction accepts differences. Its regexps must match the whole name.
 type correction struct {
