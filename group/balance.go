@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/simba-go/simba/actor"
@@ -20,6 +21,7 @@ func (g *group) balance(ctx actor.Context, v View) {
 	g.spread(ctx, v, owned)
 	mine := g.limit(ctx, v, g.wanted(ctx, v))
 	g.restIfHung(ctx, mine)
+	g.trackLending(v)
 	g.snapshot.Members, g.snapshot.Partitions = len(g.peers), mine
 	g.publish()
 	for _, p := range mine {
@@ -30,7 +32,7 @@ func (g *group) balance(ctx actor.Context, v View) {
 	}
 	for _, p := range slices.Sorted(maps.Keys(g.running)) {
 		if _, wanted := slices.BinarySearch(mine, p); !wanted {
-			g.stop(ctx, p)
+			g.giveAway(ctx, p)
 		}
 	}
 }
@@ -65,12 +67,15 @@ func (g *group) isAtLimit(v View, owned int) bool {
 }
 
 // limit cuts the partitions down to the member's limit. It prefers those that it owns, the oldest
-// first, and takes failing ones last.
+// first, and takes failing and hung ones last.
 func (g *group) limit(ctx actor.Context, v View, mine []int) []int {
 	if g.Most == 0 || len(mine) <= g.Most {
 		return mine
 	}
 	rank := func(p int) uint64 {
+		if g.snapshot.Health == Resting && g.isHung(ctx, p) { // before the rest, restIfHung must see it
+			return math.MaxUint64
+		}
 		if v.Owners[p].Session == g.me() && !g.keepsFailing(ctx, p) {
 			return v.Owners[p].Token
 		}

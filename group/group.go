@@ -19,6 +19,8 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/notecall"
+	"github.com/simba-go/simba/internal/recovery"
+	"github.com/simba-go/simba/internal/watchdog"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -97,6 +99,7 @@ type group struct {
 	sightings []sighting // by partition; nil without a seat
 	rollCall  rollCall
 	health    health
+	stalls    stalls
 
 	look    look
 	watched map[string]bool // names for which the session notifies this actor
@@ -126,7 +129,7 @@ func (g *group) Receive(ctx actor.Context, msg actor.Message) {
 		ctx.Stop()
 	}
 	switch msg.(type) { // two messages come for each partition, so they must not copy the list of all
-	case Stopped, taskOverruns:
+	case Stopped, taskOverruns, recovery.Returned:
 	case taskFailed, taskStalled:
 		if g.View != nil {
 			g.show(g.View.Load().Partitions)
@@ -159,7 +162,10 @@ func (g *group) handle(ctx actor.Context, msg actor.Message) {
 	case taskFailed:
 		g.taskFailed(ctx, m)
 	case taskStalled:
+		g.snapshot.TaskErr = &TaskError{Name: PartitionName(g.Name, m.partition), Err: watchdog.ErrStalled}
 		g.taskStalled(ctx, m)
+	case recovery.Returned:
+		g.stalls.own.Returned(m.Began)
 	case taskOverruns:
 		g.taskOverruns(ctx, m)
 	case claimFrom:
@@ -180,6 +186,9 @@ func (g *group) handle(ctx actor.Context, msg actor.Message) {
 	case Stopped:
 		delete(g.running, m.Partition)
 		delete(g.health.overruns, m.Partition)
+		if h := g.scheduleHost(); h != nil { // a schedule that yields stops by itself
+			delete(h.elections, m.Partition)
+		}
 	case *actor.Request: // Leave
 		g.leavers = append(g.leavers, m.ReplyTo())
 		g.leave(ctx)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/recovery"
 	"github.com/simba-go/simba/internal/taskgate"
 	"github.com/simba-go/simba/term"
 )
@@ -24,6 +25,9 @@ type host struct {
 	elect     ElectFunc
 	seat      string
 	elections map[int]actor.Ref
+
+	scheduled   bool               // the elections run schedules; false before the first has started
+	supervision recovery.Supervise // as those were told last
 }
 
 func (h *host) String() string { return "host of " + h.member.String() }
@@ -32,15 +36,43 @@ func (h *host) String() string { return "host of " + h.member.String() }
 func (h *host) Tell(msg actor.Message) {
 	switch m := msg.(type) {
 	case Start:
-		h.elections[m.Partition] = h.elect(m.Partition, &Gate{member: h.member, partition: m.Partition, seat: h.seat})
+		gate := &Gate{member: h.member, partition: m.Partition, seat: h.seat}
+		h.elections[m.Partition] = h.elect(m.Partition, gate)
+		_, h.scheduled = gate.tasks.Host.(recovery.ScheduledHost)
+		if h.supervision.ReportTo != nil {
+			h.elections[m.Partition].Tell(h.supervision)
+		}
 	case Stop:
 		h.elections[m.Partition].Tell(actor.NewRequest(election.Stop{}, discard{}))
 		delete(h.elections, m.Partition)
 	case Seated:
 		h.seat = m.Session
-		for _, p := range slices.Sorted(maps.Keys(h.elections)) {
-			h.elections[p].Tell(m)
-		}
+		h.tellAll(m)
+	}
+}
+
+func (h *host) tellAll(msg actor.Message) {
+	for _, p := range slices.Sorted(maps.Keys(h.elections)) {
+		h.elections[p].Tell(msg)
+	}
+}
+
+// supervise says whether the schedules report their runs to the member.
+func (h *host) supervise(on bool) {
+	var m recovery.Supervise
+	if on {
+		m.ReportTo = h.member
+	}
+	if m != h.supervision {
+		h.supervision = m
+		h.tellAll(m)
+	}
+}
+
+// yield asks the schedule of a partition to stop between two ticks, unless it is stopping already.
+func (h *host) yield(partition int, until actor.Instant) {
+	if ref, ok := h.elections[partition]; ok {
+		ref.Tell(recovery.Yield{Until: until})
 	}
 }
 
@@ -103,8 +135,10 @@ func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
 		}
 	case election.Stall:
 		if m.Term.Valid() {
-			ctx.Send(g.member, taskStalled{g.partition})
+			ctx.Send(g.member, taskStalled{g.partition, recovery.StallOf(m.Term)})
 		}
+	case recovery.Supervise, recovery.Yield:
+		g.tasks.Host.Tell(m)
 	}
 	g.election.Receive(ctx, msg)
 	if g.view != nil && g.view.Load().Overrunning != g.overruns {

@@ -4,39 +4,15 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/watchdog"
 )
 
 // A member cannot run a partition again before the function of its last term has returned. The other
 // members would still leave that partition to it, so it rests, whatever its policy for failures is.
 
-type (
-	// taskStalled tells a member that the watchdog of a partition has expired.
-	taskStalled struct{ partition int }
-	// taskOverruns tells a member whether the function of a partition still runs after its term.
-	taskOverruns struct {
-		partition int
-		overruns  bool
-	}
-)
-
-// taskStalled begins the rest immediately, so that a different member contends when the term ends.
-func (g *group) taskStalled(ctx actor.Context, m taskStalled) {
-	g.snapshot.TaskErr = &TaskError{Name: PartitionName(g.Name, m.partition), Err: watchdog.ErrStalled}
-	if g.machine.State() != Joined {
-		return
-	}
-	h, now := &g.health, ctx.Now()
-	f := h.failures[m.partition]
-	if f.count == 0 {
-		f.first = now
-	}
-	f.count++
-	f.forgotten = now.Add(failureMemory * g.Params.Lease)
-	f.recovered = now.Add(g.Params.Lease)
-	h.failures[m.partition] = f
-	g.rest(ctx)
-	g.membersMayHaveChanged(ctx)
+// taskOverruns tells a member whether the function of a partition still runs after its term.
+type taskOverruns struct {
+	partition int
+	overruns  bool
 }
 
 func (g *group) taskOverruns(ctx actor.Context, m taskOverruns) {

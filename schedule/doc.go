@@ -32,11 +32,12 @@
 // The type schedule moves through [Table], and calls the parts in the right order. Start reading at
 // schedule.go, which begins and ends terms.
 //
-//	steps_tick.go     from a tick to its result
-//	steps_request.go  from a request to its result
-//	steps_permit.go   waiting for a permit, before either
-//	steps_skip.go     leaving out what has passed in a pause
-//	steps_delay.go    showing operators an initial delay
+//	steps_tick.go      from a tick to its result
+//	steps_request.go   from a request to its result
+//	steps_permit.go    waiting for a permit, before either
+//	steps_skip.go      leaving out what has passed in a pause
+//	steps_delay.go     showing operators an initial delay
+//	steps_recovery.go  staying away from a replica that has stalled, and returning to it
 //
 // # Plans
 //

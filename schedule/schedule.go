@@ -6,6 +6,7 @@ import (
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/notecall"
+	"github.com/simba-go/simba/internal/recovery"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -65,6 +66,7 @@ type schedule struct {
 	orders        orders
 	requests      requests
 	retryHandover retryHandover
+	supervision   supervision
 }
 
 // Receive handles one message.
@@ -103,6 +105,10 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.runOverdue(ctx)
 	case stalledTermOver:
 		s.awaitStalledTerm(ctx, m)
+	case recovery.Supervise:
+		s.supervision.Supervise = m
+	case recovery.Yield:
+		s.yieldAsked(ctx, m)
 
 	case tickTimer:
 		if s.awaits(m.generation) {
@@ -184,7 +190,7 @@ func (s *schedule) wake(ctx actor.Context) {
 // findWork starts what is due, and otherwise waits. Operators come before ticks.
 func (s *schedule) findWork(ctx actor.Context) {
 	s.timetable.forgetTimers()
-	if s.retryHandover.underWay || s.followOrders(ctx) {
+	if s.retryHandover.underWay || s.yields(ctx) || s.followOrders(ctx) {
 		return
 	}
 	if s.Plan.usesWallClock() {
@@ -221,6 +227,7 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 	}
 	end := s.runner.exited(ctx, m, was)
 	s.endStall(end)
+	s.reportReturn(m, was)
 	s.limiter.release(ctx)
 	if !s.isLeaving() {
 		s.timetable.runEnded(ctx)

@@ -211,7 +211,7 @@ func (c *Client) elect(name string, code UserCode, owner electionOwner) *Electio
 			AfterReturn: code.AfterReturn, AfterFailure: code.AfterFailure,
 			Params: c.cluster.Params, Sink: c.sink, View: &e.view,
 		},
-		Env: c.directEnv(), Group: owner.group, GroupGate: owner.gate,
+		Env: c.directEnv(), Group: owner.group, GroupGate: owner.gate, Set: owner.set,
 	}
 	obeys := code.Obeys || c.cluster.RealElections
 	if obeys || code.Plan != nil && c.cluster.BatchesTicks {

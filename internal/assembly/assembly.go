@@ -9,6 +9,7 @@ import (
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/recovery"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -22,6 +23,7 @@ type Election struct {
 	Operators *Operators  // nil if operators cannot pause the election or make it step down
 	Group     string      // the name of the group; empty unless the election is for a partition
 	GroupGate *group.Gate // nil unless the election is for a partition
+	Set       actor.Ref   // learns of stalls; nil unless the election is for an entry of a set
 }
 
 // Schedule makes the host run the task at each tick. The fields are those of [schedule.Config].
@@ -60,6 +62,9 @@ func (e Election) Behavior() actor.Behavior {
 		config.Host, config.Sink = operators.Host(config.Host), operators.Sink()
 	}
 	if e.GroupGate != nil {
+		if e.Schedule != nil {
+			config.Host = recovery.ScheduledHost{Ref: config.Host}
+		}
 		config.Host = e.GroupGate.Host(config.Host)
 	}
 	behavior := election.New(config)
@@ -70,7 +75,20 @@ func (e Election) Behavior() actor.Behavior {
 	if operators != nil {
 		behavior = operators.Around(behavior)
 	}
+	if e.Set != nil {
+		behavior = reportingStalls(e.Set, behavior)
+	}
 	return behavior
+}
+
+// reportingStalls tells a set of each stall, before the election cancels the run.
+func reportingStalls(set actor.Ref, behavior actor.Behavior) actor.Behavior {
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		if m, ok := msg.(election.Stall); ok {
+			ctx.Send(set, recovery.StallOf(m.Term))
+		}
+		behavior.Receive(ctx, msg)
+	})
 }
 
 func (e Election) spawnSchedule() actor.Ref {

@@ -50,6 +50,8 @@ type census struct {
 	seats  []backend.Holder
 	next   int       // the seat to try
 	trying actor.Ref // the lock of that seat, or nil
+
+	onlyReads bool // the process wants no seat
 }
 
 // seatTimeUp is the timer for the attempt to take a seat.
@@ -112,7 +114,7 @@ func (c *census) take(ctx actor.Context) {
 	for c.next < len(c.seats) && c.seats[c.next].Held {
 		c.next++
 	}
-	if c.seat.isTaken() || c.next == len(c.seats) {
+	if c.seat.isTaken() || c.onlyReads || c.next == len(c.seats) {
 		c.finish(ctx, nil)
 		return
 	}

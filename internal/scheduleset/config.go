@@ -3,7 +3,8 @@
 // It keeps the schedules of a process equal to a list (entries.go). About once per renew interval it
 // goes through a round of [Table] (set.go): it counts the processes (census.go), offers them the
 // jobs above its share (spread.go), and marks the jobs that no process lists (retirement.go). Safety
-// rests on the lease of each job, so a wrong count costs only moves or balance.
+// rests on the lease of each job, so a wrong count costs only moves or balance. A process whose
+// run has stalled takes no jobs for a while (stall.go).
 package scheduleset
 
 import (

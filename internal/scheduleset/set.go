@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/recovery"
 	"github.com/simba-go/simba/session"
 )
 
@@ -27,6 +28,8 @@ type set struct {
 	Config
 	machine actor.Machine[State, Event]
 	entries entries
+	health  recovery.Replica
+	intake  recovery.Intake
 
 	round    int
 	step     actor.Ref // the census or retirement that is under way, or nil
@@ -55,6 +58,10 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 		}
 	case *backend.Freed:
 		s.left = append(s.left, m.Names...)
+	case recovery.Stalled:
+		s.stalled(ctx, m)
+	case recovery.Returned:
+		s.health.Returned(m.Began)
 	case roundDue:
 		s.beginRound(ctx)
 	case counted:
@@ -121,10 +128,11 @@ func (s *set) beginRound(ctx actor.Context) {
 		s.endRound(ctx, nil) // the session reports that
 		return
 	}
-	if s.seat.isTaken() && !s.seat.term.Valid() {
+	rests := !s.wantsSeat()
+	if rests || s.seat.isTaken() && !s.seat.term.Valid() {
 		s.seat.leave(ctx)
 	}
-	s.step = ctx.Spawn("census "+s.Name, &census{Config: s.Config, set: ctx.Self(), seat: s.seat})
+	s.step = ctx.Spawn("census "+s.Name, &census{Config: s.Config, set: ctx.Self(), seat: s.seat, onlyReads: rests})
 }
 
 func (s *set) counted(ctx actor.Context, m counted) {
@@ -137,9 +145,11 @@ func (s *set) counted(ctx actor.Context, m counted) {
 		s.members, s.mustScan = m.members, true
 		s.forgetOffers()
 	}
-	if s.seat.isTaken() || len(s.members) == maxSeats { // otherwise the store grants no leases yet
+	needsNoSeat := len(s.members) == maxSeats || !s.wantsSeat()
+	if s.seat.isTaken() || needsNoSeat { // otherwise the store grants no leases yet
 		s.entries.age(ctx, s.Env.Timeout, s.Session.Load().Granted)
 	}
+	s.advanceRecovery(ctx)
 	s.spread(ctx)
 	s.retire(ctx)
 }
@@ -147,7 +157,8 @@ func (s *set) counted(ctx actor.Context, m counted) {
 func (s *set) retire(ctx actor.Context) {
 	view := s.Session.Load()
 	// A deployment may have replaced all processes that listed a job. One member looks for those.
-	s.mustScan = s.mustScan && slices.Index(s.members, view.Session) == 0
+	allRest := len(s.members) == 0 && !s.wantsSeat()
+	s.mustScan = s.mustScan && (slices.Index(s.members, view.Session) == 0 || allRest)
 	hasWork := s.mustScan || len(s.entries.unlisted) > 0
 	if !hasWork || !view.ExtendedNotes { // operators cannot list the jobs of a store without them
 		s.endRound(ctx, nil)

@@ -74,8 +74,10 @@ func (w *Watchdog) Set(limit time.Duration) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.limit = max(limit, 0)
-	if w.over || w.limit == 0 {
+	if w.over {
+		return
+	}
+	if w.limit = max(limit, 0); w.limit == 0 {
 		return
 	}
 	now = max(now, w.checked) // the process may have been frozen since it has read the clock
@@ -111,6 +113,13 @@ func (w *Watchdog) HasStalled() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.stalled
+}
+
+// Exceeded returns the limit of a watchdog that has expired.
+func (w *Watchdog) Exceeded() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.limit
 }
 
 // check makes the actor look at the watchdog.

@@ -37,6 +37,7 @@ func (h *HealthCheck) IsHealthy() bool { return h.healthy.Load() > 0 }
 type unhealthyError struct {
 	failures int
 	last     error
+	since    time.Time // of the last check that has succeeded, or the start
 }
 
 func (e *unhealthyError) Error() string {
@@ -70,14 +71,15 @@ func (h *HealthCheck) watch(ctx context.Context, check func(context.Context) err
 	}
 	h.healthy.Add(1)
 	defer h.healthy.Add(-1)
+	lastSuccess := time.Now()
 	for failures := 0; sleep(ctx, h.Interval); {
 		switch err := check(ctx); {
 		case err == nil || ctx.Err() != nil:
-			failures = 0
+			failures, lastSuccess = 0, time.Now()
 		case failures+1 < h.Retries:
 			failures++
 		default:
-			return &unhealthyError{h.Retries, err}
+			return &unhealthyError{h.Retries, err, lastSuccess}
 		}
 	}
 	return nil
@@ -86,7 +88,8 @@ func (h *HealthCheck) watch(ctx context.Context, check func(context.Context) err
 // awaitStart repeats check until it succeeds. It checks more often than watch, but counts only one
 // failure in each interval, so that CMD has as much time to start as it has in Docker.
 func (h *HealthCheck) awaitStart(ctx context.Context, check func(context.Context) error) (started bool, err error) {
-	countsFrom := time.Now().Add(max(h.StartPeriod, h.Interval))
+	began := time.Now()
+	countsFrom := began.Add(max(h.StartPeriod, h.Interval))
 	for failures := 0; sleep(ctx, min(h.Interval, startInterval)); {
 		counts := !time.Now().Before(countsFrom)
 		switch err := check(ctx); {
@@ -98,7 +101,7 @@ func (h *HealthCheck) awaitStart(ctx context.Context, check func(context.Context
 			failures++
 			countsFrom = time.Now().Add(h.Interval)
 		default:
-			return false, &unhealthyError{h.Retries, err}
+			return false, &unhealthyError{h.Retries, err, began}
 		}
 	}
 	return false, nil

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"syscall"
+	"time"
 
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/output"
+	"github.com/simba-go/simba/internal/recovery"
 )
 
 // Outcome says how CMD has ended. Its methods decide what that means, for all commands.
@@ -43,6 +45,15 @@ func (o Outcome) TaskError() error {
 		return WithStderr(err, o.Stderr)
 	}
 	return exit.With(128+int(o.Ending.Signal), fmt.Errorf("the work is unfinished, because the processes of CMD have received a signal (%v)", o.Ending.Signal))
+}
+
+// PartitionError is TaskError for share, where an unhealthy CMD moves like a task that has stalled.
+func (o Outcome) PartitionError() error {
+	err := o.TaskError()
+	if unhealthy, ok := o.Unhealthy.(*unhealthyError); ok {
+		return &recovery.UnhealthyError{Err: err, Silence: time.Since(unhealthy.since)}
+	}
+	return err
 }
 
 // ExitError returns the exit code of CMD as an error, nil for 0, unless simba has a failure to report.

@@ -1,0 +1,102 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/recovery"
+)
+
+// After a stall, a member rests by the rule of package recovery (R73), and at least as long as after
+// ordinary failures. It shows that with the same flags, so older releases respect it.
+
+// stalls is what a member knows about stalls in its group.
+type stalls struct {
+	own         recovery.Replica
+	healthyPeer bool // in the last look
+	lending     bool // a member has rested, and not all partitions have returned yet
+}
+
+// taskStalled tells a member that the watchdog of a partition has expired.
+type taskStalled struct {
+	partition int
+	recovery.Stalled
+}
+
+// taskStalled begins the rest immediately, so that a different member contends when the term ends.
+func (g *group) taskStalled(ctx actor.Context, m taskStalled) {
+	if g.machine.State() != Joined {
+		return
+	}
+	h, now := &g.health, ctx.Now()
+	f := h.failures[m.partition]
+	if f.count == 0 {
+		f.first = now
+	}
+	f.count++
+	f.forgotten = now.Add(failureMemory * g.Params.Lease)
+	f.recovered = now.Add(g.Params.Lease)
+	h.failures[m.partition] = f
+	if g.sightings != nil { // the member may win the partition again between two looks
+		g.sightings[m.partition].ownerSince = now
+	}
+	g.stalls.own.Stalled(now, m.Silence+g.Params.Lease) // the handover may take a lease
+	g.rest(ctx)
+	if _, runs := g.running[m.partition]; runs && g.stalls.healthyPeer {
+		g.stop(ctx, m.partition) // or the task would start again before the next look
+	}
+	g.membersMayHaveChanged(ctx)
+}
+
+// advanceRecovery uses a look in which the member has these partitions, and returns its phase.
+func (g *group) advanceRecovery(ctx actor.Context, owned []int) recovery.Phase {
+	s, schedules := &g.stalls, g.scheduleHost()
+	s.healthyPeer = slices.ContainsFunc(g.peers, func(p peer) bool {
+		return p.Session != g.me() && !g.isFull(p)
+	})
+	if s.own.Phase() == recovery.Healthy {
+		return recovery.Healthy
+	}
+	for _, p := range owned {
+		if g.wasSeenHere(p) {
+			s.own.Kept(ctx.Now(), g.sightings[p].ownerSince, schedules != nil)
+		}
+	}
+	phase := s.own.Advance(ctx.Now(), recovery.Situation{
+		Hung: len(g.health.overruns) > 0, HealthyPeer: s.healthyPeer,
+	})
+	if schedules != nil {
+		schedules.supervise(phase != recovery.Healthy)
+	}
+	return phase
+}
+
+func (g *group) wasSeenHere(p int) bool { return g.sightings != nil && g.sightings[p].owner == g.me() }
+
+// scheduleHost returns the host if it runs a schedule for each partition, and otherwise nil.
+func (g *group) scheduleHost() *host {
+	if h, ok := g.Host.(*host); ok && h.scheduled {
+		return h
+	}
+	return nil
+}
+
+// trackLending finds out whether a partition that moves may be returning to a member after its rest.
+func (g *group) trackLending(v View) {
+	isMoving := func(s sighting) bool { return s.owner != s.target }
+	hasRestingMember := !v.Legacy && slices.ContainsFunc(g.peers, g.isFull)
+	g.stalls.lending = hasRestingMember || g.stalls.lending && slices.ContainsFunc(g.sightings, isMoving)
+}
+
+// giveAway stops a partition that the member should not own. A schedule that may be returning to a
+// broken member first finishes its tick (R73c). It also waits until that member contends, because a
+// schedule that is not durable loses the ticks for which it has no owner.
+func (g *group) giveAway(ctx actor.Context, p int) {
+	schedules, interval := g.scheduleHost(), g.Params.RenewInterval
+	switch {
+	case schedules == nil, !g.stalls.lending, !g.wasSeenHere(p), g.keepsFailing(ctx, p):
+		g.stop(ctx, p)
+	case ctx.Now().Sub(g.sightings[p].since) >= interval:
+		schedules.yield(p, ctx.Now().Add(2*interval))
+	}
+}

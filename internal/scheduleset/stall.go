@@ -1,0 +1,75 @@
+package scheduleset
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/recovery"
+)
+
+// After a stall, a process rests by the rule of package recovery (R73). It gives up its seat, so the
+// others offer it nothing, even if they run an older release. It still contends for all jobs, because
+// it may be the only one left, but its schedules pass each new term on once. For its trial, it has a
+// seat until one job has arrived.
+
+func (s *set) stalled(ctx actor.Context, m recovery.Stalled) {
+	s.health.Stalled(ctx.Now(), m.Silence+s.Session.Load().Granted) // the handover may take a lease
+	s.applyPhase(ctx)
+}
+
+// advanceRecovery ends a rest or a trial that is over.
+func (s *set) advanceRecovery(ctx actor.Context) {
+	if s.health.Phase() != recovery.Healthy {
+		s.health.Advance(ctx.Now(), recovery.Situation{Hung: s.entries.anyHangs(), HealthyPeer: s.peers() > 0})
+		s.applyPhase(ctx)
+	}
+}
+
+// applyPhase tells the schedules which terms to keep.
+func (s *set) applyPhase(ctx actor.Context) {
+	phase := s.health.Phase()
+	if phase == recovery.Healthy {
+		s.entries.supervise(ctx, recovery.Supervise{})
+	} else {
+		s.entries.supervise(ctx, recovery.Supervise{ReportTo: ctx.Self(), Intake: &s.intake})
+	}
+	if s.peers() == 0 { // all keep trying
+		phase = recovery.Healthy
+	}
+	s.intake.Set(phase)
+}
+
+func (s *set) wantsSeat() bool {
+	phase := s.health.Phase()
+	return phase == recovery.Healthy || phase == recovery.OnTrial && !s.intake.HasTrial()
+}
+
+// peers returns the number of seats that other processes hold.
+func (s *set) peers() int {
+	if slices.Contains(s.members, s.Session.Load().Session) {
+		return len(s.members) - 1
+	}
+	return len(s.members)
+}
+
+// anyHangs reports whether a run has outlasted its term.
+func (es *entries) anyHangs() bool {
+	for _, e := range es.running { //deterministic:ignore the order does not matter
+		if e.Status.Load().Overrunning {
+			return true
+		}
+	}
+	return false
+}
+
+// supervise sends m to all schedules, and to those that start later, unless they have it already.
+func (es *entries) supervise(ctx actor.Context, m recovery.Supervise) {
+	if m == es.supervision {
+		return
+	}
+	es.supervision = m
+	for _, name := range slices.Sorted(maps.Keys(es.running)) {
+		ctx.Send(es.running[name].Schedule, m)
+	}
+}
