@@ -53,7 +53,8 @@ type (
 		Limit time.Duration
 	}
 	// RunOverdue says that a run ignores its timeout, and has been running for Took. No other run starts
-	// until it returns. The event is repeated at growing intervals, of an hour at most.
+	// until it returns, unless the leader changes. The event is repeated at growing intervals, of an hour
+	// at most, until the run returns or stalls.
 	RunOverdue struct {
 		Name  string
 		Token uint64

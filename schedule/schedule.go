@@ -244,10 +244,7 @@ func (s *schedule) runOverdue(ctx actor.Context) {
 	if s.runner.excuseFreeze(ctx) {
 		return
 	}
-	err := s.runner.reportOverdue(ctx)
-	if s.runner.stall == nil { // the next leader needs the failure that says so
-		s.recordRunFailure(ctx, err.Error())
-	}
+	s.recordRunFailure(ctx, s.runner.reportOverdue(ctx).Error())
 }
 
 // recordRunFailure records a failure for a run that has not returned.

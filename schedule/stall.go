@@ -29,6 +29,7 @@ func (s *schedule) noticeStall(ctx actor.Context) {
 		return
 	}
 	s.runner.stall = &stall{before: s.attempts.record}
+	stopTimer(&s.runner.overdue) // the run holds up no other leader any more
 	if s.term.Valid() {
 		s.recordRunFailure(ctx, job.StalledRun)
 	}

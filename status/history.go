@@ -189,7 +189,7 @@ func describe(r observe.Record) (event, bool) {
 	case observe.RunDraining:
 		return set(neutral, "the handover waits for the run", nil)
 	case observe.RunOverdue:
-		return set(bad, "a run ignores its timeout, and keeps later runs from starting", nil)
+		return set(bad, "a run ignores its timeout, and keeps later runs from starting in this process", nil)
 	case observe.TickLost:
 		return set(warning, "the term ended before a tick could run", nil)
 	case observe.RunEnded:
