@@ -2,12 +2,10 @@ package simba
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/internal/watchdog"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/task"
@@ -30,7 +28,7 @@ var ErrStalled = task.ErrStalled
 //     election steps down even with the policy [Hold] or [Restart]. [Client.Lead], [Client.WithLock]
 //     and [Client.Once] return an error that matches ErrStalled, when the function has returned.
 //   - The locks, permits and keys that the work has taken with its context are given up likewise.
-//   - The log has an error, with the stack at which the work is blocked.
+//   - The log has an error, with the stacks of the work and of the goroutines that it has started.
 //
 // Go cannot stop the function, so it may wake up while its successor runs. Protect its writes with
 // [Term.Token]. A lost term is no stall, and neither is the time for which the process was frozen.
@@ -55,29 +53,49 @@ func (c *Client) newWatchdog(t *Term) *watchdog.Watchdog {
 		Lost:  func() bool { return term.IsLost(t.engine()) },
 		Stalled: func(ctx actor.Context, limit time.Duration) {
 			ctx.Go(func(context.Context) actor.Message {
-				c.stalled(t, limit, goroutines)
+				c.stalls.Add(&stall{term: t, limit: limit, goroutines: goroutines}, c.handleStalls)
 				return nil
 			})
 		},
 	})
 }
 
-// stalled reports the work under t, and gives up all that it holds.
-func (c *Client) stalled(t *Term, limit time.Duration, goroutines []uint64) {
-	owner, parts := c.findWork(t)
-	if owner == nil {
-		return
+// stall is work whose watchdog has expired.
+type stall struct {
+	term       *Term
+	limit      time.Duration
+	goroutines []uint64
+
+	owner holder   // of the term; nil if the work has ended meanwhile
+	parts []heldBy // what the work has started
+}
+
+// handleStalls gives up stalled work, and returns how long the search for it has taken.
+func (c *Client) handleStalls(stalls []*stall) time.Duration {
+	began := time.Now()
+	c.findWork(stalls)
+	took := time.Since(began)
+	for _, s := range stalls {
+		if s.owner != nil {
+			c.stalled(s)
+		}
 	}
+	return took
+}
+
+// stalled reports the work, and gives up all that it holds.
+func (c *Client) stalled(s *stall) {
+	t := s.term
 	// The stack comes first, because the cancellation may unblock the work.
-	event := observe.WorkStalled{Name: t.Name(), Token: t.Token(), Limit: limit, Stack: c.stacks.Of(goroutines...)}
-	for _, part := range parts {
+	event := observe.WorkStalled{Name: t.Name(), Token: t.Token(), Limit: s.limit, Stack: c.stacks.Of(s.goroutines...)}
+	for _, part := range s.parts {
 		for _, inner := range part.terms {
 			term.MarkStalled(inner.engine())
 		}
 	}
-	owner.reportStall(event)
-	owner.giveUp(t)
-	for _, part := range parts {
+	s.owner.reportStall(event)
+	s.owner.giveUp(t)
+	for _, part := range s.parts {
 		part.giveUp(part.terms[0])
 	}
 }
@@ -94,77 +112,6 @@ type holder interface {
 	// giveUp cancels the stalled work under one of those terms, and frees the leases when that work
 	// has returned, or its time is over. It may be called again.
 	giveUp(t *Term)
-}
-
-// heldBy is a holder with the result of its heldTerms, which is not empty.
-type heldBy struct {
-	holder
-	terms []*Term
-}
-
-// findWork returns the holder of t, or nil, and the holders that the work under t has started. Stalls
-// are rare, so it searches all resources, and work without a watchdog needs no index.
-func (c *Client) findWork(t *Term) (owner holder, parts []heldBy) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	var others []heldBy
-	for r, from := range c.life.All() {
-		h, ok := r.(holder)
-		if g, isGroup := r.(*Group); isGroup {
-			h, ok = g.electionOf(t)
-		}
-		if !ok {
-			continue
-		}
-		switch terms := h.heldTerms(); {
-		case slices.Contains(terms, t), isOverrunning(h, t):
-			owner = h
-		case len(terms) > 0 && (runsUnder(from.Function, t) || term.IsUnder(h.callContext(), t.engine())):
-			parts = append(parts, heldBy{h, terms})
-		case len(terms) > 0:
-			others = append(others, heldBy{h, terms})
-		}
-	}
-	if !term.HasStalled(t.engine()) { // the function has just returned, and the next one may have begun
-		return owner, nil
-	}
-	return owner, addNested(parts, others)
-}
-
-// addNested adds to parts those of the others that were taken with the context of a part's term.
-func addNested(parts, others []heldBy) []heldBy {
-	for i := 0; i < len(parts); i++ {
-		for _, t := range parts[i].terms {
-			if !term.HasWorkContext(t.engine()) {
-				continue
-			}
-			others = slices.DeleteFunc(others, func(other heldBy) bool {
-				isNested := term.IsUnder(other.callContext(), t.engine())
-				if isNested {
-					parts = append(parts, other)
-				}
-				return isNested
-			})
-		}
-	}
-	return parts
-}
-
-// isOverrunning reports whether h is the election whose OnElected has outlasted t. Until that returns,
-// nothing else in the client can use the name.
-func isOverrunning(h holder, t *Term) bool {
-	e, ok := h.(*Election)
-	return ok && e.name == t.Name() && e.view.Load().Overrunning
-}
-
-// runsUnder reports whether f, or a function that has called it, works under t.
-func runsUnder(f *lifecycle.Function, t *Term) bool {
-	for ; f != nil; f = f.Outer() {
-		if (f.Leads == t.engine() || f.Lock == t.engine()) && f.IsActive() {
-			return true
-		}
-	}
-	return false
 }
 
 // heldTerms implements holder. Between the runs of a task, no work can stall.

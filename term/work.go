@@ -1,6 +1,10 @@
 package term
 
-import "context"
+import (
+	"context"
+
+	"github.com/simba-go/simba/internal/watchdog"
+)
 
 // WorkContext returns a context that ends with [Term.Context], or earlier with [Interrupt]. It has the
 // values of [SetValues].
@@ -69,6 +73,9 @@ func (t *Term) workContext() *workContext {
 
 // Value implements [context.Context].
 func (c *workContext) Value(key any) any {
+	if trail, ok := key.(*watchdog.Trail[*Term]); ok {
+		*trail = append(*trail, c.term)
+	}
 	if key == (workKey{c.term}) || key == (innermostKey{}) {
 		return c
 	}

@@ -1,0 +1,132 @@
+package simba
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/simba-go/simba/internal/watchdog"
+	"github.com/simba-go/simba/term"
+)
+
+// heldBy is a holder with the result of its heldTerms, which is not empty.
+type heldBy struct {
+	holder
+	terms []*Term
+}
+
+// workIndex says who holds each term, and what the work under it has started. It is built for a batch
+// of stalls, so that work without a watchdog pays nothing. Its user holds the client's mutex.
+type workIndex struct {
+	all         []heldBy
+	groups      []*Group
+	owners      map[*Term]holder
+	overrunning map[string]holder       // by name; see isOverrunning
+	byFunction  map[*term.Term][]heldBy // what the functions under a term have started
+	byContext   map[*term.Term][]heldBy // what was started with a term's context; nil until needed
+}
+
+// findWork sets the owner and the parts of each stall.
+func (c *Client) findWork(stalls []*stall) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	x := c.indexWork()
+	for _, s := range stalls {
+		s.owner = x.ownerOf(s.term)
+		if term.HasStalled(s.term.engine()) { // otherwise it has just returned, and the next run may have begun
+			s.parts = x.partsOf(s.term, s.owner)
+		}
+	}
+}
+
+func (c *Client) indexWork() *workIndex {
+	x := &workIndex{
+		owners:      make(map[*Term]holder),
+		overrunning: make(map[string]holder),
+		byFunction:  make(map[*term.Term][]heldBy),
+	}
+	for r, from := range c.life.All() {
+		if g, ok := r.(*Group); ok {
+			x.groups = append(x.groups, g)
+		}
+		if e, ok := r.(*Election); ok && e.isOverrunning() {
+			x.overrunning[e.name] = e
+		}
+		h, ok := r.(holder)
+		if !ok {
+			continue
+		}
+		held := heldBy{h, h.heldTerms()}
+		if len(held.terms) == 0 {
+			continue
+		}
+		x.all = append(x.all, held)
+		for _, t := range held.terms {
+			x.owners[t] = h
+		}
+		for f := from.Function; f != nil; f = f.Outer() {
+			if f.IsActive() {
+				t := cmp.Or(f.Leads, f.Lock)
+				x.byFunction[t] = append(x.byFunction[t], held)
+			}
+		}
+	}
+	return x
+}
+
+// isOverrunning reports whether OnElected or the task has outlasted its term. Until that returns,
+// nothing else in the client can use the name.
+func (e *Election) isOverrunning() bool { return e.view.Load().Overrunning }
+
+// ownerOf returns the holder of t, or nil.
+func (x *workIndex) ownerOf(t *Term) holder {
+	if h := cmp.Or(x.owners[t], x.overrunning[t.Name()]); h != nil {
+		return h
+	}
+	for _, g := range x.groups {
+		if e, ok := g.electionOf(t); ok && (slices.Contains(e.heldTerms(), t) || e.isOverrunning()) {
+			return e
+		}
+	}
+	return nil
+}
+
+// partsOf returns the holders that the work under t has started, and those that were started with the
+// contexts of their terms.
+func (x *workIndex) partsOf(t *Term, owner holder) (parts []heldBy) {
+	seen := map[holder]bool{owner: true}
+	add := func(found []heldBy) {
+		for _, held := range found {
+			if !seen[held.holder] {
+				seen[held.holder] = true
+				parts = append(parts, held)
+			}
+		}
+	}
+	add(x.byFunction[t.engine()])
+	add(x.startedWithContextOf(t))
+	for i := 0; i < len(parts); i++ {
+		for _, inner := range parts[i].terms {
+			add(x.startedWithContextOf(inner))
+		}
+	}
+	return parts
+}
+
+func (x *workIndex) startedWithContextOf(t *Term) []heldBy {
+	if !term.HasWorkContext(t.engine()) {
+		return nil
+	}
+	if x.byContext == nil {
+		x.byContext = make(map[*term.Term][]heldBy)
+		for _, held := range x.all {
+			var outer watchdog.Trail[*term.Term]
+			if ctx := held.callContext(); ctx != nil {
+				ctx.Value(&outer)
+			}
+			for _, t := range outer {
+				x.byContext[t] = append(x.byContext[t], held)
+			}
+		}
+	}
+	return x.byContext[t.engine()]
+}
