@@ -11,6 +11,7 @@ import (
 // take. lease is the lease duration of the session. It needs the mutex.
 func (g *Registry[R]) BeginClosing(lease time.Duration) time.Duration {
 	g.Closing.reach()
+	g.lease = lease
 	var hasWork [Release + 1]bool
 	for r, from := range g.resources {
 		if drain := g.config.Drain(r); drain > 0 {
@@ -151,5 +152,32 @@ func waitFor(ctx context.Context, done <-chan struct{}) {
 	select {
 	case <-done:
 	case <-ctx.Done():
+	}
+}
+
+// AwaitUnlessStuck reports whether done is closed by the time limit. It gives up earlier if isStuck has
+// been true for a lease duration. Call it after BeginClosing.
+func (g *Registry[R]) AwaitUnlessStuck(done <-chan struct{}, limit time.Time, isStuck func() bool) bool {
+	period := min(time.Second, g.config.RenewInterval)
+	end := limit
+	for {
+		if !isStuck() {
+			end = limit
+		} else if early := time.Now().Add(g.lease); early.Before(end) {
+			end = early
+		}
+		left := time.Until(end)
+		select {
+		case <-done:
+			return true
+		default:
+			if left <= 0 {
+				return false
+			}
+		}
+		select {
+		case <-done:
+		case <-time.After(min(left, period)):
+		}
 	}
 }

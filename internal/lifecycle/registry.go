@@ -42,6 +42,7 @@ type Registry[R comparable] struct {
 	resources map[R]Caller
 
 	// These are zero until Close begins.
+	lease       time.Duration  // of the session
 	drain       time.Duration  // the longest one
 	firstPhase  time.Duration  // how long the second phase waits for the first
 	patience    time.Duration  // how long Close waits for functions after the last drain
