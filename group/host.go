@@ -69,10 +69,10 @@ func (h *host) supervise(on bool) {
 	}
 }
 
-// yield asks the schedule of a partition to stop between two ticks, unless it is stopping already.
-func (h *host) yield(partition int, until actor.Instant) {
+// tell sends msg to the election of a partition, unless it is stopping already.
+func (h *host) tell(partition int, msg actor.Message) {
 	if ref, ok := h.elections[partition]; ok {
-		ref.Tell(recovery.Yield{Until: until})
+		ref.Tell(msg)
 	}
 }
 

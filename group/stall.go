@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/recovery"
 )
 
@@ -42,8 +43,9 @@ func (g *group) taskStalled(ctx actor.Context, m taskStalled) {
 	}
 	g.stalls.own.Stalled(now, m.Silence+g.Params.Lease) // the handover may take a lease
 	g.rest(ctx)
-	if _, runs := g.running[m.partition]; runs && g.stalls.healthyPeer {
-		g.stop(ctx, m.partition) // or the task would start again before the next look
+	if host, ok := g.Host.(*host); ok && g.stalls.healthyPeer {
+		// The task must not start again before the next look gives the partition away.
+		host.tell(m.partition, actor.NewRequest(election.StepDown{Cooldown: 2 * g.settleTime()}, discard{}))
 	}
 	g.membersMayHaveChanged(ctx)
 }
@@ -97,6 +99,6 @@ func (g *group) giveAway(ctx actor.Context, p int) {
 	case schedules == nil, !g.stalls.lending, !g.wasSeenHere(p), g.keepsFailing(ctx, p):
 		g.stop(ctx, p)
 	case ctx.Now().Sub(g.sightings[p].since) >= interval:
-		schedules.yield(p, ctx.Now().Add(2*interval))
+		schedules.tell(p, recovery.Yield{Until: ctx.Now().Add(2 * interval)})
 	}
 }
