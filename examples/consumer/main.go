@@ -71,18 +71,8 @@ func run(delay time.Duration) error {
 	}
 	defer client.Close(ctx)
 
-	group, err := client.Share("orders", 4, func(ctx context.Context, part int, t *simba.Term) error {
-		for {
-			t.Watchdog(2*time.Minute + delay) // if a round takes longer, the partition moves
-			if err := consumeNext(ctx, db, part, t); err != nil {
-				return cmp.Or(ctx.Err(), err) // a handover is no failure
-			}
-			select {
-			case <-time.After(delay):
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
+	group, err := shareOrders(client, delay, func(ctx context.Context, part int, t *simba.Term) error {
+		return consumeNext(ctx, db, part, t)
 	})
 	if err != nil {
 		return err
@@ -93,6 +83,23 @@ func run(delay time.Duration) error {
 	case <-group.Done(): // the other replicas use a different number of partitions
 		return group.Err()
 	}
+}
+
+// shareOrders calls next again and again for each partition of this process.
+func shareOrders(client *simba.Client, delay time.Duration, next simba.PartitionFunc) (*simba.Group, error) {
+	return client.Share("orders", 4, func(ctx context.Context, part int, t *simba.Term) error {
+		for {
+			t.Watchdog(2*time.Minute + delay) // if a round takes longer, the partition moves
+			if err := next(ctx, part, t); err != nil {
+				return cmp.Or(ctx.Err(), err) // a handover is no failure
+			}
+			select {
+			case <-time.After(delay):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	})
 }
 
 // consumeNext reads the offset, handles the next order and moves the offset, in one transaction.

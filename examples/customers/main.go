@@ -55,7 +55,19 @@ func run(ctx context.Context, reload time.Duration) error {
 		return err
 	}
 	defer client.Close(ctx)
+	return scheduleReports(ctx, client, db, reload, printReport)
+}
 
+// A sendFunc sends the report of one customer.
+type sendFunc func(ctx context.Context, customer string) error
+
+func printReport(ctx context.Context, customer string) error {
+	_, err := fmt.Println("report for", customer, "of", simba.TickOf(ctx).Time.Format(time.TimeOnly))
+	return err
+}
+
+// scheduleReports keeps the schedules equal to the table, until ctx is done.
+func scheduleReports(ctx context.Context, client *simba.Client, db *sql.DB, reload time.Duration, send sendFunc) error {
 	reports, err := client.ScheduleSetWith("reports", simba.LimitRuns("mail-server", 5),
 		simba.Retry(3, time.Minute), simba.RunTimeout(time.Hour), simba.Drain(20*time.Second))
 	if err != nil {
@@ -63,7 +75,7 @@ func run(ctx context.Context, reload time.Duration) error {
 	}
 	for {
 		// After a failed read, keep the old list: an empty one would remove all jobs.
-		if entries, err := readEntries(ctx, db); err != nil {
+		if entries, err := readEntries(ctx, db, send); err != nil {
 			log.Print(err)
 		} else {
 			_ = reports.Update(entries) // the client logs each invalid entry, and runs the others
@@ -77,7 +89,7 @@ func run(ctx context.Context, reload time.Duration) error {
 }
 
 // readEntries returns one entry for each row of the table.
-func readEntries(ctx context.Context, db *sql.DB) ([]simba.ScheduleEntry, error) {
+func readEntries(ctx context.Context, db *sql.DB, send sendFunc) ([]simba.ScheduleEntry, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	// A NULL would fail the whole read. An empty expression makes only its own entry invalid.
@@ -96,10 +108,7 @@ func readEntries(ctx context.Context, db *sql.DB) ([]simba.ScheduleEntry, error)
 		entries = append(entries, simba.ScheduleEntry{
 			Name: customer,
 			When: simba.Cron(cron, zone),
-			Func: func(ctx context.Context, _ *simba.Term) error {
-				fmt.Println("report for", customer, "of", simba.TickOf(ctx).Time.Format(time.TimeOnly))
-				return nil
-			},
+			Func: func(ctx context.Context, _ *simba.Term) error { return send(ctx, customer) },
 		})
 	}
 	return entries, rows.Err()

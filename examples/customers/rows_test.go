@@ -16,7 +16,7 @@ func TestNullBlocksNoOtherRow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if entries, err := readEntries(t.Context(), db); len(entries) != 3 || err != nil {
+	if entries, err := readEntries(t.Context(), db, printReport); len(entries) != 3 || err != nil {
 		t.Errorf("got %d entries and %v, want those of the 3 named customers", len(entries), err)
 	}
 }

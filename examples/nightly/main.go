@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 	"time"
 	_ "time/tzdata"
@@ -57,25 +58,18 @@ func printInvoice(_ context.Context, key string) error {
 }
 
 func scheduleInvoices(client *simba.Client, send sendFunc) error {
-	sendAll := func(ctx context.Context, t *simba.Term) error {
+	sendAll := func(ctx context.Context, _ *simba.Term) error {
 		night, err := nightOf(simba.TickOf(ctx).Time) // the same in each attempt
 		if err != nil {
 			return err
 		}
-		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
 		var failures []error
 		for _, customer := range customers {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			t.Watchdog(10 * time.Minute) // for a call that ignores its timeout
 			key := night + "/" + customer
-			_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, _ *simba.Term) error {
-				ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
-				defer cancel()
-				return send(ctx, key)
-			})
-			if err != nil {
+			if err := sendOnce(ctx, client, key, send); err != nil {
 				failures = append(failures, fmt.Errorf("invoice %s: %w", key, err))
 			}
 		}
@@ -84,6 +78,33 @@ func scheduleInvoices(client *simba.Client, send sendFunc) error {
 	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll,
 		simba.Retry(5, time.Minute), simba.RunTimeout(time.Hour), simba.Drain(10*time.Minute))
 	return err
+}
+
+// sendOnce waits five minutes for an invoice, even if send ignores its context. Such a call continues
+// and keeps its key, so that a retry does not send the invoice again meanwhile.
+func sendOnce(ctx context.Context, client *simba.Client, key string, send sendFunc) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		defer func() {
+			if value := recover(); value != nil {
+				result <- fmt.Errorf("panic: %v\n%s", value, debug.Stack())
+			}
+		}()
+		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
+		_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, t *simba.Term) error {
+			t.Watchdog(20 * time.Minute) // frees the key if send never returns
+			return send(ctx, key)
+		})
+		result <- err
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // nightOf returns the date of a tick in the zone of the schedule.

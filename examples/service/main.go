@@ -117,9 +117,14 @@ func relay(ctx context.Context, t *simba.Term) error {
 		t.Watchdog(time.Minute) // if a round takes longer, a standby takes over
 		select {
 		case <-time.After(time.Second):
-			// Send the next messages here.
+			if err := sendNext(ctx); err != nil {
+				return err
+			}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
+
+// sendNext is the place for the code that sends the next messages.
+var sendNext = func(context.Context) error { return nil }
