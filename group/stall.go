@@ -65,7 +65,9 @@ func (g *group) advanceRecovery(ctx actor.Context, owned []int) recovery.Phase {
 		}
 	}
 	phase := s.own.Advance(ctx.Now(), recovery.Situation{
-		Hung: len(g.health.overruns) > 0, HealthyPeer: s.healthyPeer,
+		Hung:        len(g.health.overruns) > 0,
+		HealthyPeer: s.healthyPeer,
+		NoShare:     g.snapshot.Health == OnTrial && g.sightings != nil && len(g.snapshot.Partitions) == 0,
 	})
 	if schedules != nil {
 		schedules.supervise(phase != recovery.Healthy)

@@ -51,7 +51,7 @@ var (
 	ServedInOrder         = Invariant{34, "served in order", "The store gives a free name to the session that waits longest for it. Without faults, a lock waits no longer than its position in the queue times the longest time held, plus a tenth of a second."}
 	FewCallsPerLock       = Invariant{35, "few calls per lock", "Without faults, a release wakes one client, so the number of calls for each lock does not depend on how many wait."}
 	NoPlaceLeft           = Invariant{36, "no place left behind", "After a client has given up its locks, its session is in no queue, and the store has no record of names that no session holds."}
-	EvenShares            = Invariant{37, "even shares", "Once all faults have ended, each member has its share by weight and limit, rounded up or down, within 4 leases."}
+	EvenShares            = Invariant{37, "even shares", "Once all faults and the rests after stalls have ended, each member has its share by weight and limit, rounded up or down, within 4 leases."}
 	FewMoves              = Invariant{38, "few moves", "Without faults, a partition moves only because members join or leave, and at most 1.2 times as many move as necessary."}
 	EventsTellHistory     = Invariant{39, "events tell the history", "Each term has one event at its beginning and one at its end, in order, and the events alone tell at any moment whether an election leads, and with which token."}
 	LikeNew               = Invariant{40, "like new", "A client that has given up its names is like one that has just started: no earlier session, term or fault has left a counter, a flag, an entry or a timer behind."}

@@ -83,17 +83,22 @@ func (r *Replica) Kept(now, since actor.Instant, scheduled bool) {
 type Situation struct {
 	Hung        bool // one of its functions in this process has outlasted its term
 	HealthyPeer bool // a different replica takes work
+	NoShare     bool // it is on trial, but there is too little work to give it any
 }
 
 // Advance ends a rest or a trial that is over, and returns the phase.
 func (r *Replica) Advance(now actor.Instant, s Situation) Phase {
 	hasRested := now >= r.restUntil
 	isNeeded := !s.HealthyPeer && now.Sub(r.stalledAt) >= proofTime*r.cost
+	trial := longestTrial
+	if s.NoShare {
+		trial = proofTime * r.cost
+	}
 	switch {
 	case r.phase == Healthy, s.Hung:
 	case r.worked && (hasRested || isNeeded):
 		r.enter(now, Healthy)
-	case r.phase == OnTrial && now.Sub(r.phaseSince) >= longestTrial:
+	case r.phase == OnTrial && now.Sub(r.phaseSince) >= trial:
 		r.enter(now, Healthy)
 	case hasRested:
 		r.enter(now, OnTrial)

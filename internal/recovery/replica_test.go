@@ -87,3 +87,10 @@ func TestOnlyAReplicaThatWorksEndsItsRestForOthers(t *testing.T) {
 	s.Returned(s.now)
 	s.want(recovery.Healthy, 2*time.Minute)
 }
+
+func TestTrialWithoutAShareIsShort(t *testing.T) {
+	s := stalled(t, time.Minute)
+	s.want(recovery.OnTrial, 8*time.Minute)
+	s.NoShare = true
+	s.want(recovery.Healthy, 2*time.Minute)
+}

@@ -79,6 +79,7 @@ func (s *Simulation) checkSharesOf(members []*sim.Client) bool {
 		shares, free := sim.Shares(groups)
 		s.Violate(sim.PartitionsOwned, "%d of %d partitions have no owner after %v; the members own %v", free, s.partitions, maxShareTime, shares)
 	}
+	s.awaitRests(groups)
 	even := func() bool {
 		for _, g := range groups {
 			if v := g.Snapshot(); v.State != group.Joined || v.Members != len(groups) {

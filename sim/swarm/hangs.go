@@ -1,8 +1,10 @@
 package swarm
 
 import (
+	"slices"
 	"time"
 
+	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/sim"
 )
 
@@ -25,4 +27,22 @@ func (s *Simulation) drawWatchdog(run sim.TaskRun) sim.TaskRun {
 	}
 	run.IgnoresCancel = run.IgnoresCancel || s.yes("hang ignores its context")
 	return run
+}
+
+// timeToRecover returns how long the rest and the trial after a stall may still last (R73). A rest
+// doubles only after the last one has passed.
+func (s *Simulation) timeToRecover() time.Duration {
+	if s.Monitor.Stalls == 0 {
+		return 0
+	}
+	const cost = shortestWatchdog + time.Second + lease
+	return max(8*cost, 3*time.Duration(s.Now())) + 2*cost + lease
+}
+
+// awaitRests waits until the members that have stalled take their shares again.
+func (s *Simulation) awaitRests(groups []*sim.Group) {
+	if limit := s.timeToRecover(); limit > 0 {
+		rests := func(g *sim.Group) bool { return g.Snapshot().Health != group.Healthy }
+		s.RunUntil(limit, func() bool { return !slices.ContainsFunc(groups, rests) })
+	}
 }
