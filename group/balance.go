@@ -21,7 +21,7 @@ func (g *group) balance(ctx actor.Context, v View) {
 	g.spread(ctx, v, owned)
 	mine := g.limit(ctx, v, g.wanted(ctx, v))
 	g.restIfHung(ctx, mine)
-	g.trackLending(v)
+	g.trackRests(v)
 	g.snapshot.Members, g.snapshot.Partitions = len(g.peers), mine
 	g.publish()
 	for _, p := range mine {

@@ -14,8 +14,8 @@ import (
 // stalls is what a member knows about stalls in its group.
 type stalls struct {
 	own         recovery.Replica
-	healthyPeer bool // in the last look
-	lending     bool // a member has rested, and not all partitions have returned yet
+	healthyPeer bool            // in the last look
+	rested      map[string]bool // the sessions to which partitions may be returning
 }
 
 // taskStalled tells a member that the watchdog of a partition has expired.
@@ -38,9 +38,6 @@ func (g *group) taskStalled(ctx actor.Context, m taskStalled) {
 	f.forgotten = now.Add(failureMemory * g.Params.Lease)
 	f.recovered = now.Add(g.Params.Lease)
 	h.failures[m.partition] = f
-	if g.sightings != nil { // the member may win the partition again between two looks
-		g.sightings[m.partition].ownerSince = now
-	}
 	g.stalls.own.Stalled(now, m.Silence+g.Params.Lease) // the handover may take a lease
 	g.rest(ctx)
 	if host, ok := g.Host.(*host); ok && g.stalls.healthyPeer {
@@ -60,8 +57,8 @@ func (g *group) advanceRecovery(ctx actor.Context, owned []int) recovery.Phase {
 		return recovery.Healthy
 	}
 	for _, p := range owned {
-		if g.wasSeenHere(p) {
-			s.own.Kept(ctx.Now(), g.sightings[p].ownerSince, schedules != nil)
+		if schedules == nil && g.wasSeenHere(p) { // a schedule may only have waited
+			s.own.Kept(ctx.Now(), g.sightings[p].ownerSince)
 		}
 	}
 	phase := s.own.Advance(ctx.Now(), recovery.Situation{
@@ -85,11 +82,17 @@ func (g *group) scheduleHost() *host {
 	return nil
 }
 
-// trackLending finds out whether a partition that moves may be returning to a member after its rest.
-func (g *group) trackLending(v View) {
-	isMoving := func(s sighting) bool { return s.owner != s.target }
-	hasRestingMember := !v.Legacy && slices.ContainsFunc(g.peers, g.isFull)
-	g.stalls.lending = hasRestingMember || g.stalls.lending && slices.ContainsFunc(g.sightings, isMoving)
+// trackRests remembers each member that rests, until no partition is on its way back to it.
+func (g *group) trackRests(v View) {
+	rested := make(map[string]bool)
+	for _, p := range g.peers {
+		awaited := func(s sighting) bool { return s.target == p.Session && s.owner != p.Session }
+		isReturning := g.stalls.rested[p.Session] && slices.ContainsFunc(g.sightings, awaited)
+		if isReturning || !v.Legacy && g.isFull(p) {
+			rested[p.Session] = true
+		}
+	}
+	g.stalls.rested = rested
 }
 
 // giveAway stops a partition that the member should not own. A schedule that may be returning to a
@@ -98,7 +101,7 @@ func (g *group) trackLending(v View) {
 func (g *group) giveAway(ctx actor.Context, p int) {
 	schedules, interval := g.scheduleHost(), g.Params.RenewInterval
 	switch {
-	case schedules == nil, !g.stalls.lending, !g.wasSeenHere(p), g.keepsFailing(ctx, p):
+	case schedules == nil, !g.stalls.rested[g.sightings[p].target], !g.wasSeenHere(p), g.keepsFailing(ctx, p):
 		g.stop(ctx, p)
 	case ctx.Now().Sub(g.sightings[p].since) >= interval:
 		schedules.tell(p, recovery.Yield{Until: ctx.Now().Add(2 * interval)})

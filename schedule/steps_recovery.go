@@ -26,7 +26,8 @@ func (s *schedule) hasUnfinishedWork() bool {
 func (s *schedule) passOnIfResting(ctx actor.Context) {
 	v, writer := &s.supervision, s.attempts.record.Writer
 	isBack := v.passed && v.passedWith == writer
-	v.passed = v.Intake != nil && !isBack && !v.Intake.Accept(s.term, s.hasUnfinishedWork())
+	work := recovery.Job{Unfinished: s.hasUnfinishedWork(), Failed: s.attempts.retriesFailure()}
+	v.passed = v.Intake != nil && !isBack && !v.Intake.Accept(s.term, work)
 	if v.passed {
 		v.passedWith = writer
 		s.readWallNow(ctx)

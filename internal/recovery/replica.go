@@ -11,9 +11,10 @@ import (
 
 const (
 	// Durations, as multiples of the time that the last stall has cost.
-	firstRest = 8
-	proofTime = 2  // without a stall, before the replica's work counts as healthy
-	memory    = 64 // of good health, after which a stall is no repetition
+	firstRest  = 8
+	firstTrial = 8  // at most, so that a passing stall does not upset the balance until a rare tick
+	proofTime  = 2  // without a stall, before the replica's work counts as healthy
+	memory     = 64 // of good health, after which a stall is no repetition
 
 	maxDoublings = 5
 	longestRest  = 24 * time.Hour
@@ -27,9 +28,10 @@ type Phase uint8
 
 // The phases.
 const (
-	Healthy Phase = iota // its share
-	Resting              // none
-	OnTrial              // one piece
+	Healthy  Phase = iota // its share
+	Resting               // none
+	OnTrial               // one piece
+	Unproven              // its share, but no retries: its first trial has passed without a run
 )
 
 // Replica has the stalls of one process in one group or set. The zero value is healthy.
@@ -70,12 +72,8 @@ func (r *Replica) Returned(began actor.Instant) {
 	r.worked = r.worked || began >= r.stalledAt
 }
 
-// Kept says that the replica has had a piece of work since an instant, without a stall of that work.
-// Scheduled work may only have waited, so it counts only if it is older than the rest.
-func (r *Replica) Kept(now, since actor.Instant, scheduled bool) {
-	if scheduled && (r.phase != Resting || since >= r.phaseSince) {
-		return
-	}
+// Kept says that the replica has run a task since an instant, without a stall of that task.
+func (r *Replica) Kept(now, since actor.Instant) {
 	r.worked = r.worked || now.Sub(max(since, r.stalledAt)) >= proofTime*r.cost
 }
 
@@ -98,9 +96,11 @@ func (r *Replica) Advance(now actor.Instant, s Situation) Phase {
 	case r.phase == Healthy, s.Hung:
 	case r.worked && (hasRested || isNeeded):
 		r.enter(now, Healthy)
-	case r.phase == OnTrial && now.Sub(r.phaseSince) >= trial:
+	case r.phase != Resting && now.Sub(r.phaseSince) >= trial:
 		r.enter(now, Healthy)
-	case hasRested:
+	case r.phase == OnTrial && r.doublings == 0 && now.Sub(r.phaseSince) >= firstTrial*r.cost:
+		r.enter(now, Unproven)
+	case r.phase == Resting && hasRested:
 		r.enter(now, OnTrial)
 	}
 	return r.phase

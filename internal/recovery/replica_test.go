@@ -69,14 +69,15 @@ func TestHungFunctionExtendsTheRest(t *testing.T) {
 	s.want(recovery.Healthy, 0)
 }
 
-func TestTrialWithoutARunEndsAfterADay(t *testing.T) {
+func TestOnlyARepeatedTrialWaitsForARareRun(t *testing.T) {
 	s := stalled(t, time.Minute)
 	s.Returned(s.now - 1) // it began before the stall
 	s.want(recovery.OnTrial, 8*time.Minute)
-	since := s.now
-	s.want(recovery.OnTrial, time.Hour)
-	s.Kept(s.now, since, true)
-	s.want(recovery.Healthy, 24*time.Hour)
+	s.want(recovery.Unproven, 8*time.Minute)
+	s.want(recovery.Unproven, 24*time.Hour)
+	s.Stalled(s.now, time.Minute) // the next night is a repetition
+	s.want(recovery.OnTrial, 16*time.Minute)
+	s.want(recovery.Healthy, 25*time.Hour)
 }
 
 func TestOnlyAReplicaThatWorksEndsItsRestForOthers(t *testing.T) {

@@ -31,11 +31,12 @@ type set struct {
 	health  recovery.Replica
 	intake  recovery.Intake
 
-	round    int
-	step     actor.Ref // the census or retirement that is under way, or nil
-	seat     seat
-	members  []string // the sessions that hold seats, in the order of the seats
-	mustScan bool     // the members have changed since the last search for unlisted jobs
+	round     int
+	step      actor.Ref // the census or retirement that is under way, or nil
+	seat      seat
+	members   []string // the sessions that hold seats, in the order of the seats
+	headcount headcount
+	mustScan  bool // the members have changed since the last search for unlisted jobs
 
 	left      []string        // the unlisted jobs whose schedules have just ended, here or elsewhere
 	watched   map[string]bool // the unlisted jobs whose release the session reports

@@ -34,15 +34,34 @@ func (s *set) applyPhase(ctx actor.Context) {
 	} else {
 		s.entries.supervise(ctx, recovery.Supervise{ReportTo: ctx.Self(), Intake: &s.intake})
 	}
-	if s.peers() == 0 { // all keep trying
-		phase = recovery.Healthy
-	}
-	s.intake.Set(phase)
+	s.intake.Set(phase, s.peers())
 }
 
 func (s *set) wantsSeat() bool {
 	phase := s.health.Phase()
-	return phase == recovery.Healthy || phase == recovery.OnTrial && !s.intake.HasTrial()
+	return phase != recovery.Resting && (phase != recovery.OnTrial || !s.intake.HasTrial())
+}
+
+// headcount estimates the processes that rest, which have no seats.
+type headcount struct {
+	mostSeats   int // in any census
+	fewestPeers int // since this process has given up its seat
+}
+
+// countSharers returns the number of processes among which this one divides the jobs. A resting one
+// keeps its share. To leave a newcomer enough, it assumes that the missing processes rest too.
+func (s *set) countSharers() int {
+	h, peers := &s.headcount, s.peers()
+	h.mostSeats = max(h.mostSeats, len(s.members))
+	if s.wantsSeat() {
+		h.fewestPeers = peers
+		return len(s.members)
+	}
+	if peers <= h.fewestPeers {
+		h.fewestPeers = peers
+		return peers + 1
+	}
+	return peers + h.mostSeats - h.fewestPeers
 }
 
 // peers returns the number of seats that other processes hold.
@@ -70,6 +89,7 @@ func (es *entries) supervise(ctx actor.Context, m recovery.Supervise) {
 	}
 	es.supervision = m
 	for _, name := range slices.Sorted(maps.Keys(es.running)) {
+		es.running[name].afterStall = false
 		ctx.Send(es.running[name].Schedule, m)
 	}
 }

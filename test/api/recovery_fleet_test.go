@@ -49,11 +49,16 @@ var fleetKinds = []fleetKind{
 		must(c.Share("job", fleetPieces, work, simba.MaxPartitions(f.most), simba.OnSchedule(f.when(), f.retry())))
 	}},
 	{"set", true, true, func(f *fleet, c *simba.Client, work simba.PartitionFunc) {
-		var entries []simba.ScheduleEntry
-		for i := range fleetPieces {
-			entries = append(entries, simba.ScheduleEntry{Name: fmt.Sprint(i), When: f.when(), Func: pieceOf(work, i)})
+		set := must(c.ScheduleSetWith("job", f.retry()))
+		update := func() {
+			var entries []simba.ScheduleEntry
+			for i := range fleetPieces {
+				entries = append(entries, simba.ScheduleEntry{Name: fmt.Sprint(f.prefix, i), When: f.when(), Func: pieceOf(work, i)})
+			}
+			must(0, set.Update(entries))
 		}
-		must(0, must(c.ScheduleSetWith("job", f.retry())).Update(entries))
+		update()
+		f.updates = append(f.updates, update)
 	}},
 }
 
@@ -97,6 +102,8 @@ type fleet struct {
 	symptom  fleetSymptom
 	cluster  *simbatest.Cluster
 	replicas map[string]*simbatest.Process
+	updates  []func() // of each replica's set
+	prefix   string   // of the names of its entries
 
 	// A test may change these before start.
 	cron             string
@@ -149,7 +156,7 @@ func forEachFleet(t *testing.T, wanted func(fleetKind) bool, test func(f *fleet)
 func (f *fleet) when() simba.When            { return simba.Cron(f.cron, "UTC") }
 func (f *fleet) retry() simba.ScheduleOption { return simba.Retry(3, f.backoff) }
 
-// start starts the replicas, the first one first, and returns at 00:04:55.
+// start starts the replicas, the first one first, and returns after 4:55 minutes.
 func (f *fleet) start(names ...string) {
 	settled := time.Now().Add(5*time.Minute - fleetStep/2)
 	for _, name := range names {

@@ -15,6 +15,7 @@ func anyKind(fleetKind) bool             { return true }
 func scheduledKinds(k fleetKind) bool    { return k.scheduled }
 func balancedKinds(k fleetKind) bool     { return k.balanced }
 func balancedSchedules(k fleetKind) bool { return k.balanced && k.scheduled }
+func setKind(k fleetKind) bool           { return k.name == "set" }
 func groupKinds(k fleetKind) bool        { return strings.HasSuffix(k.name, "partition") }
 
 type fleetSituation struct {
@@ -37,6 +38,7 @@ func TestRecoveryBounds(t *testing.T) {
 		{"broken replica and slow retries", scheduledKinds, brokenReplica(20 * time.Minute)},
 		{"passing stall", anyKind, passingStall},
 		{"passing stall of a nightly job", balancedSchedules, passingStallAtNight},
+		{"passing stall of all nightly jobs", balancedSchedules, passingStallOfAllAtNight},
 		{"stalled dependency", anyKind, stalledDependency},
 		{"poison input", anyKind, poisonInput},
 		{"poison input and a limit", groupKinds, poisonInputAndLimit},
@@ -51,6 +53,10 @@ func TestRecoverySteps(t *testing.T) {
 		{"healthy replica leaves", balancedKinds, healthyReplicaLeaves},
 		{"only a resting replica is left", balancedKinds, onlyRestingReplicaIsLeft},
 		{"resting replica relieves a broken one", balancedKinds, restingReplicaRelieves},
+		{"the only other replica fails", setKind, onlyOtherReplicaFails},
+		{"resting replica lists entries first", setKind, restingReplicaListsFirst},
+		{"join while two rest", balancedKinds, joinWhileTwoRest},
+		{"join during long runs", groupKinds, joinDuringLongRuns},
 	})
 }
 
@@ -62,7 +68,7 @@ func brokenReplica(backoff time.Duration) func(*fleet) {
 		fault := f.breakReplica("a")
 		f.wantWork(0, 24*time.Hour, time.Hour)
 		f.wantNoCancelledRun()
-		mostStalls := 2 + 8 // its share, and then one piece in each trial
+		mostStalls := 2*2 + 7 // its share before and after the first trial, and then one piece in each
 		if f.kind.balanced && f.symptom.name == "hangs" {
 			mostStalls = 2
 		}
@@ -215,5 +221,60 @@ func restingReplicaRelieves(f *fleet) {
 	f.observe(wait)
 	if n := f.load("b"); n != fleetPieces {
 		f.Errorf("the replica that works has %d pieces", n)
+	}
+}
+
+func passingStallOfAllAtNight(f *fleet) {
+	f.cron = "5 0 * * *"
+	stallAllOfA(f)
+	f.observe(25 * time.Minute)
+	f.wantBalance()
+}
+
+func onlyOtherReplicaFails(f *fleet) {
+	f.cron = "5,10 0 * * *"
+	f.result = func(replica string, tick simba.Tick) error {
+		if replica == "b" && tick.Time.UTC().Minute() == 10 {
+			return errors.New("the disk is full")
+		}
+		return nil
+	}
+	f.start("a", "b")
+	f.stallOnce("a")
+	f.wantWork(0, 10*time.Minute, 10*time.Minute)
+}
+
+func restingReplicaListsFirst(f *fleet) {
+	stallAllOfA(f)
+	f.prefix = "new"
+	for _, update := range f.updates {
+		update()
+		time.Sleep(20 * time.Second)
+	}
+	f.observe(3 * time.Minute)
+	if n := f.load("a"); n != 0 {
+		f.Errorf("the resting replica has kept %d new entries", n)
+	}
+}
+
+func joinWhileTwoRest(f *fleet) {
+	f.cron = "5 0 * * *"
+	f.start("a", "b")
+	f.inject(func(_ string, piece int) bool { return piece == 0 })
+	time.Sleep(4 * time.Minute)
+	f.mend()
+	f.start("c")
+	if n := f.load("c"); n < 2 {
+		f.Errorf("the new replica has %d pieces", n)
+	}
+}
+
+// Only the return to a member that has rested waits for a run.
+func joinDuringLongRuns(f *fleet) {
+	f.runTime = time.Hour
+	stallAllOfA(f)
+	f.start("d")
+	if n := f.load("d"); n != 2 {
+		f.Errorf("the new member has %d partitions", n)
 	}
 }
