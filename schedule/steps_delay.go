@@ -1,11 +1,13 @@
 package schedule
 
 import (
+	"time"
+
 	"github.com/simba-go/simba/actor"
 )
 
 // This file shows operators that a durable schedule is in its initial delay. The term takes over the
-// record only after the delay, so nothing here may decide which ticks get a run.
+// record only after the delay, so the ticks that it shows here must not decide which ones get a run.
 
 // recordDelay writes the delay to the record, once in a term. The schedule does not wait for that.
 func (s *schedule) recordDelay(ctx actor.Context) {
@@ -16,7 +18,7 @@ func (s *schedule) recordDelay(ctx actor.Context) {
 	t.delayRecorded = true
 	s.readWallNow(ctx)
 	d := delay{
-		name: s.Name, plan: s.Plan, token: s.term.Token(),
+		name: s.Name, plan: s.Plan, token: s.term.Token(), start: t.termStartByWall(ctx),
 		end: s.wallNow(ctx) + Moment(t.delayEnd.Sub(ctx.Now())), fresh: t.fresh, last: t.after,
 	}
 	d.addTo(&s.attempts.record)
@@ -28,6 +30,7 @@ type delay struct {
 	name  string
 	plan  *Plan
 	token uint64
+	start Moment
 	end   Moment
 	fresh bool   // the store has no tick
 	last  Moment // otherwise that tick
@@ -44,6 +47,9 @@ func (d delay) Apply(old string) (string, bool) {
 // addTo sets the end of the delay. It also describes the job, unless a durable leader has done so.
 func (d delay) addTo(r *Record) {
 	r.DelayEnd = d.end
+	if away := time.Duration(d.start - r.Retired); d.plan.Set != "" && away >= 0 && away <= minRemoval {
+		r.Retired = 0 // the next leader could not know that the job was back in time; see wasRemoved
+	}
 	isNew := r.Pending || r.Next == 0 || d.fresh && r.Volatile
 	if !isNew || r.Running || r.RetryAt != 0 {
 		return
