@@ -144,6 +144,9 @@ func (c *Client) abandonEnded(names []string) {
 //
 // ctx bounds this call only: cancelling it later does not end the lock. Other errors are a [*NameError],
 // [ErrClosed] and [ErrInline].
+//
+// [Term.Context] keeps asking ctx for its values. In a web handler, pass the request's own context,
+// such as c.Request.Context(): a pooled one like *gin.Context later has the next request's values.
 func (c *Client) Lock(ctx context.Context, name string) (*Lock, error) {
 	return firstLock(c.acquire(ctx, lock.Acquire{}, c.newLocks(name)))
 }

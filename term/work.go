@@ -79,5 +79,21 @@ func (c *workContext) Value(key any) any {
 	if _, hidden := key.(CallerKey); hidden || values == nil {
 		return nil
 	}
+	if passed, ok := key.(loopKey); ok {
+		if passed > 2*maxNesting {
+			return loopFound{}
+		}
+		return (*values).Value(passed + 1)
+	}
+	if (*values).Value(loopKey(0)) == (loopFound{}) {
+		return nil
+	}
 	return (*values).Value(key)
 }
+
+// loopKey has the value loopFound if a lookup would never end. It counts the work contexts that it
+// has passed. The context of a web framework forwards to that of its request, which a middleware may
+// replace with the lock's context at any time, so each lookup must check.
+type loopKey uint8
+
+type loopFound struct{}

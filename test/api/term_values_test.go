@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -181,4 +182,51 @@ func TestStallGivesUpLocksThatWereTakenWithTheContextsOfItsLocks(t *testing.T) {
 			}
 		}
 	})
+}
+
+// forwardingContext stands for the context of a web framework, such as *gin.Context. It forwards to
+// the context of its request, which a middleware may replace.
+type forwardingContext struct {
+	context.Context
+	t       *testing.T
+	request atomic.Pointer[context.Context]
+	depth   atomic.Int32
+}
+
+func (c *forwardingContext) Value(key any) any {
+	defer c.depth.Add(-1)
+	if c.depth.Add(1) > 1000 {
+		c.t.Errorf("the lookup of %T would overflow the stack", key)
+		return nil
+	}
+	return (*c.request.Load()).Value(key)
+}
+
+func TestCallerMayForwardToTheContextOfItsTerm(t *testing.T) {
+	for name, with := range withTerms {
+		t.Run(name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				c := env.openDirectly()
+				request := context.WithValue(t.Context(), requestKey{}, 7)
+				web := &forwardingContext{Context: t.Context(), t: t}
+				web.request.Store(&request)
+				must(0, with(web, c, func(_ context.Context, term *simba.Term) error {
+					web.request.Store(new(term.Context()))
+					web.Value(requestKey{})
+
+					second := must(c.Lock(web, "second")) // a second middleware
+					defer second.Release(web)
+					web.request.Store(new(second.Context()))
+					web.Value(requestKey{})
+					term.Context().Value(requestKey{})
+
+					web.request.Store(&request)
+					if got := term.Context().Value(requestKey{}); got != 7 {
+						t.Errorf("with the original request, the value is %v, want 7", got)
+					}
+					return nil
+				}))
+			})
+		})
+	}
 }
