@@ -22,7 +22,8 @@ func (lostAnswer) Unwrap() error { return fence.ErrUnknown }
 // While the process is paused, Effect blocks. If it has crashed, Effect ends the calling goroutine
 // with [runtime.Goexit]. In [Check], an effect takes 10 to 30 ms of virtual time, a fault can come
 // right before or after apply, and the error may be [ErrLostAnswer]. That error also replaces Goexit
-// in a driver that database/sql has called for a transaction, a connection or rows.
+// in a driver that database/sql has called for a transaction, a connection or rows, unless the
+// goroutine goes on for over 100 statements.
 //
 // Calls of apply never overlap, so a fake needs no lock. apply must not block or call Effect. The
 // caller must not hold a sync.Mutex that another goroutine wants: virtual time cannot pass then.

@@ -33,7 +33,8 @@ type instance struct {
 	statements []*pendingEffect    // under way; see [sqlStatement]
 	burst      int                 // the number of statements since burstAt
 	burstAt    time.Duration
-	overtaken  *overtaking // of its pause, or nil
+	refused    map[uint64]int // by goroutine: the number of its effects since the death
+	overtaken  *overtaking    // of its pause, or nil
 	models     map[actor.Ref]*statemodel.Follower
 
 	drainUntil time.Duration // when the last run that drains is cancelled; zero if none has drained
@@ -47,6 +48,7 @@ func (t *trial) startProcess(name string) {
 		Process: &Process{cluster: t.cluster, name: name, trial: t, node: newNode(t.scheduler, len(t.instances)+1, t.plan.seed)},
 		cancel:  cancel, killed: make(chan struct{}), lastRun: make(map[string]time.Time),
 		waits: make(map[string]tickWait), faults: make(map[Fault]bool), models: make(map[actor.Ref]*statemodel.Follower),
+		refused: make(map[uint64]int),
 	}
 	in.node.onTransition = func(tr actor.Transition) { t.onTransition(in, tr) }
 	in.node.onKey = t.addKey

@@ -1,0 +1,64 @@
+package services_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/simba-go/simba/fence"
+	"github.com/simba-go/simba/simbatest"
+)
+
+// untilAnswered repeats a statement after an unknown outcome, whatever any context says. It reports
+// whether an answer has come. Only a process that has crashed can use up the tries.
+func untilAnswered(statement *sql.Stmt) bool {
+	for range 300 {
+		if _, err := statement.Exec(); !errors.Is(err, fence.ErrUnknown) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkCrashes checks a service whose processes only call use.
+func checkCrashes(t *testing.T, use func(*sql.DB) error) {
+	simbatest.Check(t, func(t *rapid.T) simbatest.Spec {
+		data := newDatabase(t, `CREATE TABLE report(ready)`)
+		return simbatest.Spec{
+			Faults: []simbatest.Fault{simbatest.Crash},
+			Start:  func(_ context.Context, p *simbatest.Process) error { return use(data.open(p)) },
+			Always: func() error { return nil },
+		}
+	})
+}
+
+func TestCrashEndsALoopThatRepeatsAStatement(t *testing.T) {
+	var wentOn atomic.Bool
+	checkCrashes(t, func(db *sql.DB) error {
+		mark, err := db.Prepare(`UPDATE report SET ready = 1`)
+		if err == nil && !untilAnswered(mark) {
+			wentOn.Store(true)
+		}
+		return err
+	})
+	if wentOn.Load() {
+		t.Error("a process that had crashed has kept repeating its statement")
+	}
+}
+
+// If the crash ends this loop, the deferred Rollback waits forever for a lock of database/sql.
+func TestLoopInATransactionWithoutAContextPasses(t *testing.T) {
+	checkCrashes(t, func(db *sql.DB) error {
+		return inTransaction(context.Background(), db, func(tx *sql.Tx) error {
+			read, err := tx.Prepare(`SELECT 1`)
+			if err == nil {
+				untilAnswered(read)
+			}
+			return err
+		})
+	})
+}
