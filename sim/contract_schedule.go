@@ -43,10 +43,9 @@ func (c *scheduleContract) check(s *step) {
 	switch m := s.received.(type) {
 	case election.StartTask:
 		c.term, c.cancelled, c.covered = m.Term, false, c.wallClock+schedule.Moment(c.plan.Delay)-1
-		if ticks := s.monitor.tickRecord(m.Term.Name()); c.plan.Durable {
+		if c.plan.Durable {
+			ticks := s.monitor.tickRecord(m.Term.Name())
 			ticks.plans = append(ticks.plans, c.plan)
-		} else {
-			ticks.plain = true
 		}
 	case election.DrainTask:
 		c.cancelled = c.cancelled || m.Term == c.term

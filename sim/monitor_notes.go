@@ -69,6 +69,7 @@ func (m *Monitor) checkWrites(session string, writes []backend.NoteWrite, result
 		if w.Note.Version > want.Version && (known || got.Note.Version == w.Note.Version && (w.Delete || got.Note == w.Note)) {
 			m.store.notes[name] = storeNote{w.Note, w.Delete || w.Lifetime > 0, m.cluster.Store.Now().Add(w.Lifetime)}
 			m.store.hadLifetime[name] = m.store.hadLifetime[name] || w.Lifetime > 0
+			m.onNoteKept(name, w.Note.Text)
 		} else if !known {
 			m.store.notes[name] = storeNote{Note: got.Note}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/sim"
@@ -132,6 +133,26 @@ func TestMonitorChecksTicks(t *testing.T) {
 		runs(h, 100, 0)
 	}
 	stepDown := func(e *sim.Election) { e.StepDown(0) }
+	// afterPlain lets a schedule that is not durable lead in between, and returns its next tick.
+	afterPlain := func(h *harness) int64 {
+		h.RealElections = true // for the records of plain schedules
+		plain := code
+		plain.Plan = newPlan(t, schedule.Cron("0 3 * * *", "UTC"), schedule.Options{})
+		replace := func(next sim.UserCode) {
+			h.client.Elections["x"].Stop()
+			h.RunFor(time.Minute)
+			h.lead(next)
+		}
+		begun(h)
+		replace(plain)
+		h.RunFor(time.Minute)
+		record, _ := schedule.ParseRecord(h.Monitor.Note(job.RunsName("x")))
+		if record.Next == 0 {
+			t.Error("the plain schedule has not recorded its next tick")
+		}
+		replace(code)
+		return int64(record.Next) / int64(time.Second)
+	}
 	runViolationTests(t, newClientHarness, []violationTest{
 		{"one after the other", func(h *harness) {
 			begun(h)
@@ -167,6 +188,12 @@ func TestMonitorChecksTicks(t *testing.T) {
 			again(h, stepDown)
 			again(h, stepDown)
 			runs(h, 120, 0)
+		}, sim.NoTickLost},
+		{"the next tick of a plain schedule", func(h *harness) {
+			runs(h, afterPlain(h), 0)
+		}, sim.Invariant{}},
+		{"a different tick after a plain schedule", func(h *harness) {
+			runs(h, afterPlain(h)+60, 0)
 		}, sim.NoTickLost},
 		{"a tick that is lost in a crash", func(h *harness) {
 			begun(h)

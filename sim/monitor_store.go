@@ -18,6 +18,7 @@ type storeRecord struct {
 	queues      map[string][]string    // the sessions that wait for each name, in the order in which they came
 	notes       map[string]storeNote   // the last one that the store has confirmed for each name
 	hadLifetime map[string]bool        // by name; see Monitor.HadLifetime
+	plainNext   map[string]int64       // by the name of a record; see Monitor.onNoteKept
 	removed     map[backend.Lease]bool // leases that an operator has deleted, or that are gone or back with older data
 }
 
@@ -37,7 +38,7 @@ type storeLease struct {
 
 func newStoreRecord() storeRecord {
 	return storeRecord{
-		notes: make(map[string]storeNote), hadLifetime: make(map[string]bool),
+		notes: make(map[string]storeNote), hadLifetime: make(map[string]bool), plainNext: make(map[string]int64),
 		sessions: make(map[string]*storeSession), leases: make(map[string]storeLease),
 		queues: make(map[string][]string), removed: make(map[backend.Lease]bool),
 	}

@@ -20,9 +20,6 @@ type tickRecord struct {
 	// excused has the tokens of the terms since the last run that may have lost a tick: a
 	// term without a clean handover may end between the note of a tick and its run.
 	excused map[uint64]bool
-	// plain says that a schedule that is not durable has led since the last run. The next tick in its
-	// record does not follow from the last durable one.
-	plain bool
 }
 
 // tickRecord returns the record of a name's ticks.
@@ -106,11 +103,10 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 	if rec.last != 0 && lastToken != e.Token {
 		m.Occurred[TicksContinued]++
 	}
-	if rec.last != 0 && len(rec.excused) == 0 && !rec.isOwed(e.Tick, skipped) {
+	if rec.last != 0 && len(rec.excused) == 0 && !rec.isOwed(e.Tick, skipped) && !m.isLeftByPlainSchedule(e, skipped) {
 		m.checkNoTickLost(c, e, rec.last, skipped)
 	}
 	rec.last, rec.plans = e.Tick, nil
-	rec.plain = false
 	if r := m.scheduleOf(c); r != nil {
 		rec.plans = []*schedule.Plan{r.plan}
 	}
@@ -123,13 +119,23 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 // isOwed reports whether a run is for the tick that follows the last one by the plan of an
 // earlier leader. A leader with other times makes up for that tick if it was missed.
 func (r *tickRecord) isOwed(tick int64, skipped int) bool {
-	if skipped == 0 && r.plain {
-		return true
-	}
 	return skipped == 0 && slices.ContainsFunc(r.plans, func(p *schedule.Plan) bool {
 		next, ok := p.Next(schedule.Moment(r.last))
 		return ok && next == schedule.Moment(tick)
 	})
+}
+
+// isLeftByPlainSchedule reports whether a run is for the next tick in the last record of a schedule
+// that is not durable. That is a missed tick of the old times ("Changing the times" in schedules.md).
+func (m *Monitor) isLeftByPlainSchedule(e observe.RunStarted, skipped int) bool {
+	return skipped == 0 && m.store.plainNext[job.RunsName(e.Name)] == e.Tick
+}
+
+// onNoteKept remembers the next tick, if the note is the record of a schedule that is not durable.
+func (m *Monitor) onNoteKept(name, text string) {
+	if r, ok := schedule.ParseRecord(text); ok && r.Volatile && !r.Pending {
+		m.store.plainNext[name] = int64(r.Next)
+	}
 }
 
 // checkNoTickLost checks that the run covers all ticks since the last one.
