@@ -64,6 +64,7 @@ func config(target *servers.Shared) backendtest.Config {
 
 func TestConformance(t *testing.T) {
 	testtier.Core(t)
+	testtier.Race(t)
 	backendtest.Run(t, config(server))
 }
 

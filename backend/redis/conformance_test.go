@@ -22,6 +22,7 @@ func conformanceConfig(open func(tb testing.TB, namespace string) *store) backen
 // them after each restart.
 func TestConformance(t *testing.T) {
 	testtier.Core(t)
+	testtier.Race(t)
 	server := startServer(t, "--appendonly", "yes", "--appendfsync", "no")
 	config := conformanceConfig(func(tb testing.TB, ns string) *store { return openGranting(tb, server, ns) })
 	open := config.Open
