@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
@@ -61,6 +62,7 @@ type run struct {
 	late int // number of checks in a row at which the context should have been cancelled
 
 	promised actor.Instant // the latest end of the term that Remaining has announced during the run
+	expires  actor.Instant // the deadline of the term, at the last check before its end
 }
 
 func (r *run) String() string { return fmt.Sprintf("%s of %v", r.what, leaseOf(r.term)) }
@@ -171,7 +173,7 @@ func (j *judge) countEvent(c *programClient, n int) {
 func (j *judge) enter(u *user, what string, ctx context.Context, t *simba.Term) (leave func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	c, r := u.client, &run{user: u, what: what, ctx: ctx, term: t, promised: actor.MinInstant}
+	c, r := u.client, &run{user: u, what: what, ctx: ctx, term: t, promised: actor.MinInstant, expires: expiry(t)}
 	j.logf(c, "%v begins", r)
 	if u.ended {
 		j.violate(sim.PairedCallbacks, "%s: %v begins after the end", c.id, r)
@@ -368,7 +370,12 @@ func (j *judge) checkRun(r *run) {
 		timeUp, handover = closing.Add(c.lease), true
 		mustCancel = time.Since(*closing) >= firstPhaseOf(c.Client)
 	}
-	if r.term.Reason().Voluntary() && (!handover || time.Until(timeUp) > tolerance) {
+	// A lock has no event for its handover. After a stall, it is released when its time is over.
+	isOver := r.what == "function" && hasStalled(r.term) && c.exact().Add(tolerance) >= r.expires
+	if r.term.Reason() == simba.ReasonNone {
+		r.expires = expiry(r.term)
+	}
+	if r.term.Reason().Voluntary() && !isOver && (!handover || time.Until(timeUp) > tolerance) {
 		j.violate(sim.HandoverInOrder, "%s: the term has ended while %v runs, which had %v left", c.id, r, time.Until(timeUp))
 	}
 	var ended *simba.EndedError
@@ -405,6 +412,8 @@ func firstPhaseOf(c *simba.Client) time.Duration {
 
 // expiry returns when a term ends without a further renewal. It does not read the client's clock, which may lag.
 func expiry(t *simba.Term) actor.Instant { return term.ExpiresAt((*term.Term)(t)) }
+
+func hasStalled(t *simba.Term) bool { return term.HasStalled((*term.Term)(t)) }
 
 // checkSizes checks that nothing is left in an idle client. The caller holds mu.
 func (j *judge) checkSizes(c *programClient) {
@@ -444,7 +453,10 @@ func (j *judge) checkUnused() {
 
 // idle is called when the users of a client have stopped everything.
 func (j *judge) idle(c *programClient) {
-	time.Sleep(3 * c.lease) // for releases that have failed
+	if !c.isClosing() {
+		time.Sleep(job.ShutdownTime) // after which the client records that a job was stopped
+	}
+	time.Sleep(3 * c.lease) // for releases and records that have failed
 	j.awaitCheckSizes(c)
 }
 

@@ -102,6 +102,8 @@ func (c *programClient) once(parent context.Context, key string) {
 
 // onceForMany completes more keys than a byte can count, all at the same time, and then asks for them again.
 func (c *programClient) onceForMany(key string) {
+	c.crowded.Store(true)
+	defer c.crowded.Store(false)
 	keep := oneOf(&c.dice, key, 0, time.Hour)
 	for range 2 {
 		var calls sync.WaitGroup
