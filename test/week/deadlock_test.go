@@ -14,9 +14,21 @@ const watchdogSlack = 30 * time.Second
 
 type termKey struct{}
 
-// watched returns a context with which work calls the watchdog of t.
+// watched returns a context with which work may call the watchdog of t.
 func watched(ctx context.Context, t *simba.Term) context.Context {
 	return context.WithValue(ctx, termKey{}, t)
+}
+
+type nestedKey struct{}
+
+// under returns a context that tells the judge of a lock, key or permit that the work has taken.
+func under(ctx context.Context, t *simba.Term) context.Context {
+	return context.WithValue(ctx, nestedKey{}, append(slices.Clone(nestedTerms(ctx)), t))
+}
+
+func nestedTerms(ctx context.Context) []*simba.Term {
+	terms, _ := ctx.Value(nestedKey{}).([]*simba.Term)
+	return terms
 }
 
 // deadlock blocks the first work of a job that begins within five minutes. That work ignores its
@@ -54,6 +66,7 @@ func (r *replica) block(ctx context.Context, e *effort, limit, beyond time.Durat
 		w.troubles = append(w.troubles, hung)
 		w.blocked = append(w.blocked, e)
 	})
+	defer context.AfterFunc(ctx, func() { w.do(func() { e.cancelled = time.Now() }) })()
 	select {
 	case <-time.After(limit + beyond):
 	case <-r.alive.Done():
@@ -62,12 +75,33 @@ func (r *replica) block(ctx context.Context, e *effort, limit, beyond time.Durat
 		hung.to = time.Now()
 		w.stayAwake(w.settleTime())
 	})
-	r.do(func() {
-		if ctx.Err() == nil || beyond > w.Lease && e.term.Valid() {
-			w.fail("hung work: %s still has %v, %v after its watchdog has expired", r.label, e.piece, beyond)
-		}
-	})
+	if e.isWatched {
+		r.do(func() { w.judgeStalledWork(e, beyond) })
+	}
 	return context.Canceled
+}
+
+// judgeStalledWork expects that e is cancelled, and that it holds nothing a lease after its stall.
+func (w *world) judgeStalledWork(e *effort, stalledFor time.Duration) {
+	if e.cancelled.IsZero() || stalledFor > w.Lease && e.term.Valid() {
+		w.fail("hung work: %s still has %v, %v after its watchdog has expired", e.by.label, e.piece, stalledFor)
+	}
+	for _, t := range e.nested {
+		if stalledFor > w.Lease && t.Reason() == simba.ReasonNone {
+			w.fail("hung lock: %s still has %s, %v after the stall of %v", e.by.label, t.Name(), stalledFor, e.piece)
+		}
+	}
+}
+
+// stoppedAt returns the end of a run, or that of its context if it has ignored that in a deadlock.
+// RunTimeout only cancels the context (watchdog.md).
+func (w *world) stoppedAt(r *run) time.Time {
+	for _, e := range w.blocked {
+		if e.by == r.by && e.job == r.job && e.began.Equal(r.began) && !e.cancelled.IsZero() {
+			return e.cancelled
+		}
+	}
+	return r.ended
 }
 
 // isFenced reports whether e hangs, and its term has ended. Other work may then take its place.
@@ -75,7 +109,9 @@ func (w *world) isFenced(e *effort) bool { return slices.Contains(w.blocked, e) 
 
 // judgeStall expects that a stall is reported only for work that hangs, whatever else goes wrong.
 func (w *world) judgeStall(a alarm) {
-	hangs := func(e *effort) bool { return e.by.label == a.process && e.term.Name() == a.attr("name") }
+	hangs := func(e *effort) bool {
+		return e.isWatched && e.by.label == a.process && e.term.Name() == a.attr("name")
+	}
 	if strings.Contains(a.text, "work has stalled") && !slices.ContainsFunc(w.blocked, hangs) {
 		w.fail("healthy work was stopped in %s: %v", a.process, a)
 	}

@@ -52,6 +52,7 @@ func drawWeek(t *rapid.T) week {
 	if rapid.Bool().Draw(t, "deadlock") {
 		w.Events = append(w.Events, drawDeadlock(t, w.Lease)...)
 	}
+	w.Unwatched = oneOf(t, "unwatched", 0, 0, 50, 100)
 	return w
 }
 

@@ -20,6 +20,8 @@ type week struct {
 	Frequent int           // the number of jobs that run each minute or more often
 	Exports  int           // the jobs of the set beyond one for each customer
 	Limit    int           // of the exports that run at the same time; 0 for none
+
+	Unwatched int // the percentage of the work that has no watchdog
 }
 
 // event is something that happens to the service. Its field At counts from Monday at midnight.

@@ -56,7 +56,7 @@ func (w *world) judgeEnd(r *run) {
 	if r.cancelled {
 		w.judgeDrain(tickPiece(r.job, r.tick.Time), r.by, r.began)
 	}
-	if took := r.ended.Sub(r.began); strings.HasPrefix(r.job, "exports.") && took > exportTimeout {
+	if took := w.stoppedAt(r).Sub(r.began); strings.HasPrefix(r.job, "exports.") && took > exportTimeout {
 		w.fail("ignored timeout: %v has run for %v", tickPiece(r.job, r.tick.Time), took)
 	}
 }

@@ -37,11 +37,14 @@ func newLedger() ledger {
 // effort is work on a piece.
 type effort struct {
 	piece
-	by     *replica
-	held   []string
-	term   *simba.Term // whose watchdog it calls, or nil
-	began  time.Time
-	hangUp time.Time // when the sender of a webhook gives up
+	by        *replica
+	held      []string
+	term      *simba.Term   // of its job, or nil
+	nested    []*simba.Term // of the locks, keys and permits that it has taken under that term
+	isWatched bool          // it calls the watchdog of term
+	cancelled time.Time     // when its context has ended during a deadlock
+	began     time.Time
+	hangUp    time.Time // when the sender of a webhook gives up
 }
 
 // effect is a piece of work that was done.

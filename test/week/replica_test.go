@@ -118,12 +118,14 @@ func (r *replica) work(ctx context.Context, p piece, d time.Duration, held ...st
 	r.do(func() {
 		e, d = r.w.beginEffort(r, p, held), r.w.durationOf(d)
 		e.term, _ = ctx.Value(termKey{}).(*simba.Term)
+		e.nested = nestedTerms(ctx)
+		e.isWatched = e.term != nil && (r.w.Unwatched == 0 || r.w.random(100) >= r.w.Unwatched)
 		stuck = r.w.takeDeadlock(p.job)
 	})
 	if e == nil {
 		return errCrashed
 	}
-	if e.term != nil {
+	if e.isWatched {
 		e.term.Watchdog(d + watchdogSlack)
 		defer e.term.Watchdog(0)
 	}

@@ -140,8 +140,8 @@ func (s *service) report(ctx context.Context, t *simba.Term) error {
 		next = 0
 	}
 	for customer := next; customer < customers; customer++ {
-		err := s.client.WithLock(ctx, customerLock(customer), func(ctx context.Context, _ *simba.Term) error {
-			return s.writeInvoices(ctx, tick, customer)
+		err := s.client.WithLock(ctx, customerLock(customer), func(ctx context.Context, lock *simba.Term) error {
+			return s.writeInvoices(under(ctx, lock), tick, customer)
 		})
 		if err != nil {
 			return err
@@ -157,8 +157,8 @@ func (s *service) writeInvoices(ctx context.Context, tick time.Time, customer in
 	options := simba.OnceOptions{Keep: 30 * day, Drain: s.drain}
 	for item := range itemsPerCustomer {
 		p := invoice(tick, customer, item)
-		_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, _ *simba.Term) error {
-			return s.useWarehouse(ctx, p, "report", customerLock(customer))
+		_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, key *simba.Term) error {
+			return s.useWarehouse(under(ctx, key), p, "report", customerLock(customer))
 		})
 		if err != nil {
 			return err
@@ -172,8 +172,8 @@ func (s *service) writeInvoices(ctx context.Context, tick time.Time, customer in
 func (s *service) handleWebhook(ctx context.Context, p piece, customer int) error {
 	options := simba.OnceOptions{Keep: keepWebhooks, Drain: s.drain}
 	_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, t *simba.Term) error {
-		return s.client.WithLock(watched(ctx, t), customerLock(customer), func(ctx context.Context, _ *simba.Term) error {
-			return s.useWarehouse(ctx, p, customerLock(customer))
+		return s.client.WithLock(watched(ctx, t), customerLock(customer), func(ctx context.Context, lock *simba.Term) error {
+			return s.useWarehouse(under(ctx, lock), p, customerLock(customer))
 		})
 	})
 	if err == nil {
@@ -184,8 +184,8 @@ func (s *service) handleWebhook(ctx context.Context, p piece, customer int) erro
 
 // useWarehouse does a piece of work in a database that allows two connections.
 func (s *service) useWarehouse(ctx context.Context, p piece, held ...string) error {
-	return s.client.Semaphore("warehouse", 2).WithPermit(ctx, func(ctx context.Context, slot int, _ *simba.Term) error {
-		return s.work(ctx, p, 8*time.Second, append(held, fmt.Sprint("warehouse slot ", slot))...)
+	return s.client.Semaphore("warehouse", 2).WithPermit(ctx, func(ctx context.Context, slot int, permit *simba.Term) error {
+		return s.work(under(ctx, permit), p, 8*time.Second, append(held, fmt.Sprint("warehouse slot ", slot))...)
 	})
 }
 

@@ -19,6 +19,13 @@ func TestStories(t *testing.T) {
 			deadlock{reportHour - time.Second, 5 * time.Minute, "stock:0"},
 			deadlock{tuesdayNight - time.Second, 5 * time.Minute, "invoices"}, deploy,
 		}},
+		"an export deadlocks beyond its timeout": {Lease: time.Minute, Events: []event{
+			deadlock{reportHour - time.Second, exportTimeout, "exports.0"},
+		}},
+		"work without a watchdog deadlocks": {Lease: time.Minute, Unwatched: 100, Events: []event{
+			deadlock{reportHour - time.Second, exportTimeout, "exports.0"},
+			deadlock{tuesdayNight - time.Second, 5 * time.Minute, "invoices"}, deploy,
+		}},
 		"each machine has a full disk for a day": {Lease: time.Minute, Events: []event{
 			defect{0, day, 0}, defect{day, day, 1}, defect{2 * day, day, 2},
 		}},
