@@ -9,7 +9,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/simba-go/simba/fence"
 	"github.com/simba-go/simba/simbatest"
 )
 
@@ -17,7 +16,7 @@ import (
 // whether an answer has come. Only a process that has crashed can use up the tries.
 func untilAnswered(statement *sql.Stmt) bool {
 	for range 300 {
-		if _, err := statement.Exec(); !errors.Is(err, fence.ErrUnknown) {
+		if _, err := statement.Exec(); !errors.Is(err, simbatest.ErrLostAnswer) {
 			return true
 		}
 	}
