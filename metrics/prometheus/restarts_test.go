@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -136,5 +137,40 @@ func TestFlappingOutageFiresACriticalAlert(t *testing.T) {
 	}
 	if got := f.fired(t, 0); !slices.Contains(got, "SimbaNoLeader") || slices.Contains(got, "SimbaSessionNotLive") {
 		t.Errorf("the alerts are %v, want SimbaNoLeader without SimbaSessionNotLive", got)
+	}
+}
+
+// At every second evaluation, no process has a session. That is too short for the common alert.
+func TestSessionAlertFiresWhileADifferentProcessFlaps(t *testing.T) {
+	t.Parallel()
+	testprogram.Need(t, "promtool")
+	f, _, _ := playFleet(t, func(f *fleet) { f.run(10 * time.Minute) })
+	down, flapping := map[int]string{}, map[int]string{}
+	for scrape := range f.scrapes {
+		down[scrape], flapping[scrape] = "0", strconv.Itoa(scrape/2%2)
+	}
+	f.series[`simba_session_live{instance="a"}`] = down
+	f.series[`simba_session_live{instance="b"}`] = flapping
+	if got := f.firedEach(t, 0); !slices.Equal(got, []string{"SimbaSessionNotLive"}) {
+		t.Errorf("the alerts are %v, want one SimbaSessionNotLive", got)
+	}
+}
+
+func TestOutageThatProcessesNoticeInTurnFiresOneAlert(t *testing.T) {
+	t.Parallel()
+	testprogram.Need(t, "promtool")
+	f, _, _ := playFleet(t, func(f *fleet) {
+		f.start("a")
+		f.start("b")
+		f.run(3 * time.Minute)
+		for _, p := range f.processes {
+			p.fail(errors.New("connection refused"), allCalls...)
+			f.run(time.Minute) // one evaluation
+		}
+		f.run(3 * time.Minute)
+	})
+	got := slices.DeleteFunc(f.firedEach(t, 0), func(a string) bool { return a != "SimbaSessionNotLive" })
+	if len(got) != 1 {
+		t.Errorf("SimbaSessionNotLive fires %d times, want once", len(got))
 	}
 }
