@@ -1,6 +1,10 @@
 package cronnote
 
-import "github.com/simba-go/simba/schedule"
+import (
+	"encoding/json"
+
+	"github.com/simba-go/simba/schedule"
+)
 
 // Pending is the last time of a line that could not start with its claim, or that has replaced such
 // a time. It stays after its start, so that a repeated write cannot make it wait again.
@@ -8,6 +12,15 @@ type Pending struct {
 	Tick      schedule.Moment `json:"tick"`            // zero if the line has had none
 	NotBefore schedule.Moment `json:"at,omitempty"`    // the end of its jitter
 	Taker     uint64          `json:"taker,omitempty"` // the process that starts or drops it; 0 while it waits
+}
+
+// UnmarshalJSON ignores [schedule.Record.Pending], which is stored under the same name.
+func (p *Pending) UnmarshalJSON(data []byte) error {
+	if string(data) == "true" {
+		return nil
+	}
+	type fields Pending // without this method
+	return json.Unmarshal(data, (*fields)(p))
 }
 
 // Waits reports whether there is a time that no process has taken.

@@ -8,6 +8,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -36,5 +37,22 @@ func TestPauseOfTenThousandLines(t *testing.T) {
 		if runs := len(c.takeStarts()); runs != len(file) {
 			c.Errorf("%d lines have run after the pause", runs)
 		}
+	})
+}
+
+func TestPauseOfACrontabReachesEachKindOfLine(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.start("a", minutely, withRetry(minutely.times),
+			entry{name: "dump", times: minutely.times, exclusive: true},
+			entry{name: "poll", times: minutely.times, options: schedule.Options{Jitter: time.Second}})
+		c.until("1m30s")
+		c.takeStarts()
+		paused, err := c.operator.PauseSet(c.Context(), "shop", jobs.PauseOptions{})
+		c.check(err)
+		if len(paused.Jobs) != 4 {
+			c.Errorf("got the paused jobs %q, want all four", paused.Jobs)
+		}
+		c.until("4m")
+		c.wantStarts()
 	})
 }
