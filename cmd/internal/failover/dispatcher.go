@@ -152,7 +152,7 @@ func (d *dispatcher) leave(ctx actor.Context) {
 	case state != Claiming && state != Leaving:
 		d.endTerm(ctx)
 	case !d.term.Valid():
-		d.doubtful = d.due
+		d.beginDoubt(ctx)
 		d.endTerm(ctx)
 	case state == Claiming:
 		d.machine.Apply(ctx, Leave)

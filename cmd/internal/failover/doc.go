@@ -13,7 +13,8 @@
 //	clock.go       handles steps of the wall clock
 //	order.go       keeps the late times of different lines in order
 //	overlap.go     keeps a line from overlapping itself while it catches up
-//	claim.go       claims a time, and resolves a claim whose outcome is unknown
+//	claim.go       claims a time, and starts its lines
+//	doubt.go       resolves a claim whose outcome is unknown
 //	pending.go     keeps a time that must wait in the store, for the process that is active then
 //	runs.go        starts runs, and takes their results
 //	requests.go    obeys operators

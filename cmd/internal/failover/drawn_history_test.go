@@ -82,6 +82,7 @@ type execution struct {
 	process *process
 	version *version
 	err     error
+	skew    time.Duration // of the machine's clock at the end
 }
 
 // alive returns the span in which the run and its process have existed.
@@ -112,6 +113,7 @@ type history struct {
 	seen      sync.Mutex
 	processes map[*machine]*process
 	periods   []period
+	terms     []time.Time         // when a process has become active
 	claimed   map[int64]time.Time // by the Unix time of a tick
 	runs      map[string][]*execution
 	lateRuns  []*execution // of all jobs
@@ -183,6 +185,7 @@ func (h *history) noteRun(m *machine, v *version, r Run) (ended func(error)) {
 		if !m.dead.Load() {
 			e.to = time.Now()
 			e.err = err
+			e.skew = time.Duration(m.skew.Load())
 		}
 	}
 }
@@ -200,7 +203,10 @@ func (h *history) claimedAt(tick time.Time) time.Time { return h.claimed[tick.Un
 func (h *history) noteLog(m *machine, r slog.Record) {
 	switch {
 	case strings.Contains(r.Message, "this process is active"):
-		h.noteProcess(m, h.beginPeriod)
+		h.noteProcess(m, func(p *process) {
+			h.terms = append(h.terms, time.Now())
+			h.beginPeriod(p)
+		})
 	case strings.Contains(r.Message, "shares the run"), strings.Contains(r.Message, "exclusive line is skipped"):
 		values := map[string]slog.Value{}
 		for a := range r.Attrs {

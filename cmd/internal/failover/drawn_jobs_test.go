@@ -92,8 +92,10 @@ func (s *story) mayBeUnwritten(t time.Time) bool {
 	return false
 }
 
-// endsAt reports whether t is the end of a run, which includes the release of an exclusive line.
+// endsAt reports whether t is the end of a run by the clock of its machine. That includes the
+// release of an exclusive line.
 func (e *execution) endsAt(t time.Time) bool {
+	t = t.Add(-e.skew)
 	if e.version.exclusive {
 		return span{e.to, e.to.Add(recoveryTime)}.has(t)
 	}

@@ -143,7 +143,7 @@ func (s *story) isExcused(v *version, tick time.Time) bool {
 		if p := s.lostProcess(r); p != nil { // it names only the oldest time
 			return (span{r.ticks.from, r.at}).has(tick) && p.isAbsent(waiting)
 		}
-		return r.ticks.has(tick)
+		return r.ticks.has(tick) || s.followsEditedTime(r, tick)
 	})
 }
 
@@ -170,9 +170,11 @@ func (s *story) isTrue(v *version, r report) bool {
 		return v.options.Attempts == 2
 	case s.hasStarted(v.job(), around(tick, 0), 1):
 		return r.says("shared") && s.isInterrupted(r.at)
+	case r.says("start-within") && s.hasStarted(v.job(), around(tick, 0), 2):
+		return false
 	case r.says("start-within"):
 		limit := s.startWithin(v, tick)
-		if s.hasTakeover(span{tick, r.at}) { // the next process knows nothing of a step of the clock
+		if s.hasTakeover(span{tick, r.at}) || s.hasWaitedIntoNewTerm(v, r) { // it knows of no step
 			limit = v.options.StartWithin
 		}
 		return r.at.Sub(r.ticks.to) >= limit && s.mayWait(v, tick) && !s.isCalm(r.at)
@@ -235,6 +237,7 @@ func (s *story) wrongCompany(e *execution, earlier []*execution) string {
 		case other.to.Sub(other.from) >= gap && e.from.Sub(other.from) >= gap:
 			overlapsUnderCron = overlapsUnderCron || e.from.Sub(other.to) < gap+remoteTime
 		case other.process != e.process && slices.ContainsFunc([]time.Time{s.claimedAt(other.Tick), other.from, s.claimedAt(e.Tick)}, s.isInterrupted):
+		case s.isOvertakenByStep(other, e), s.hasLostItsHold(other, e):
 		case other.alive().has(e.from) && s.keepsItsTimes(v, span{other.Tick, e.from}):
 			overlaps = true
 		}

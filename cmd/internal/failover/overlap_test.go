@@ -110,3 +110,16 @@ func TestLostLateRunDoesNotDelayARareLine(t *testing.T) {
 		c.wantStarts("report 1m0s a", "report 21m0s b")
 	})
 }
+
+func TestReloadKeepsATimeThatWaitsForALateRun(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := entry{name: "sync", times: "2,22 0 * * *", takes: 15 * time.Minute}
+		a := c.start("a", line)
+		a.skew.Store(int64(20 * time.Minute))
+		c.until("10m") // the second time has waited for eight minutes
+		a.Update(a.lines(line))
+		c.until("16m")
+		c.wantStarts("sync 2m0s a", "sync 22m0s a")
+		c.wantNotices()
+	})
+}

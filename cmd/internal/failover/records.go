@@ -87,7 +87,7 @@ func (d *dispatcher) changeAsActive(ctx actor.Context, l *line, change cronnote.
 // stored, so that a later time cannot pass that retry.
 func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 	own := cronnote.Runner{Process: d.process, By: d.label, Tick: l.retrying}
-	taking := l.taking
+	taking, doubtful := l.taking, d.doubtfulTick(l)
 	if len(l.runs) > 0 {
 		own.Tick = l.runs[0].tick
 	}
@@ -95,6 +95,10 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 		runner := own
 		if runner.Tick == 0 && r.Pending.IsTaken(taking, own.Process) {
 			runner.Tick = taking
+		}
+		// A successor has passed the doubtful time. It reads the record only while a result is owed.
+		if runner.Tick == 0 && r.Pending.Tick < doubtful && doubtful < r.Next {
+			runner.Tick = doubtful
 		}
 		r.SetRunner(runner)
 	})

@@ -51,6 +51,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 		d.Log.Info("simba: this process is active, and runs the crontab", "name", d.Name)
 	}
 	wasActive := d.active || d.claims.Former.Process == d.process
+	isReload := d.active
 	d.active = true
 	replaced := map[moment]bool{} // the first times of the lines that are new
 	continued := map[string]bool{}
@@ -70,6 +71,10 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 	for _, name := range slices.Sorted(maps.Keys(d.lines)) {
 		l := d.lines[name]
 		d.reconcile(ctx, l, now, continued[name] || replaced[l.record.Next] || removedInTime[name])
+		if l.listed && !isReload {
+			d.dropLatePending(ctx, l, now)
+		}
+		d.serve(ctx, l)
 	}
 	d.inheritLateRuns(ctx, now)
 	d.clearTicks(ctx)
@@ -181,10 +186,6 @@ func (d *dispatcher) reconcile(ctx actor.Context, l *line, now moment, covered b
 		d.notify(l, "the time zone has changed from %s to %s, so today's run may be repeated or left out; "+
 			"give all machines the same --tz", was.Zone, l.Zone)
 	}
-	if l.listed {
-		d.dropLatePending(ctx, l, now)
-	}
-	d.serve(ctx, l)
 }
 
 // expectResult enters the former process as a runner, if it has claimed a time of the line and

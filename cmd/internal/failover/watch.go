@@ -41,6 +41,9 @@ func (d *dispatcher) watch(ctx actor.Context) {
 	if d.doubtful != nil {
 		leases = append(leases, cronnote.ActiveName(d.Name))
 	}
+	for _, l := range d.doubtfulLines() {
+		leases = append(leases, job.RunsName(l.Name))
+	}
 	for _, l := range d.lines {
 		others := d.otherRunners(l)
 		for _, process := range others {
@@ -80,6 +83,12 @@ func (d *dispatcher) otherRunners(l *line) (processes []uint64) {
 func (d *dispatcher) watched(ctx actor.Context, m watched) {
 	ctx.After(d.env.Timeout, watchRound{})
 	d.checkSuccessor(m.isVacant)
+	for _, l := range d.doubtfulLines() { // a successor may have started or retried their times
+		lease := job.RunsName(l.Name)
+		if note, ok := m.notes[lease]; ok {
+			l.record = cronnote.ParseRecord(d.writer.learn(lease, note))
+		}
+	}
 	if note, ok := m.notes[cronnote.ActiveName(d.Name)]; ok {
 		d.resolveDoubt(ctx, cronnote.ParseClaims(note.Text))
 	}
@@ -140,6 +149,9 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 		limitHold(r, now)
 	})
 	if !requested && l.listed && l.hasRetries() {
+		if p := l.record.Pending; p.Waits() && p.Tick < runner.Tick {
+			d.countShared(l, p.Tick)
+		}
 		taken := cronnote.Pending{Tick: runner.Tick, Taker: d.process}
 		d.change(ctx, l, func(r *cronnote.Record) {
 			if r.Pending.Tick <= taken.Tick { // the retry does the work, so the time must not come back

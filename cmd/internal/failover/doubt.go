@@ -1,0 +1,75 @@
+package failover
+
+import (
+	"slices"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
+)
+
+// beginDoubt remembers the time whose claim has no answer at the end of the term.
+func (d *dispatcher) beginDoubt(ctx actor.Context) {
+	d.doubtful = d.due
+	for _, l := range d.doubtfulLines() {
+		d.recordRuns(ctx, l)
+	}
+}
+
+// doubtfulLines returns the exclusive lines of the doubtful time. Only the active process may start
+// them, so they are handed over through their records.
+func (d *dispatcher) doubtfulLines() []*line {
+	if d.doubtful == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(d.doubtful.lines), func(l *line) bool { return !l.Exclusive })
+}
+
+// doubtfulTick returns the doubtful time if l is one of doubtfulLines, and otherwise zero.
+func (d *dispatcher) doubtfulTick(l *line) moment {
+	if d.doubtful == nil || !l.Exclusive || !slices.Contains(d.doubtful.lines, l) {
+		return 0
+	}
+	return d.doubtful.tick
+}
+
+// resolveDoubt learns from claims whether the write of the doubtful time has happened. If so, no
+// other process will start that time, so this one does, even if it is no longer active. It then
+// leaves only the exclusive lines to the active one.
+//
+// The note keeps the claim of the term before for this purpose. A line does not start if a later
+// time of it was claimed meanwhile.
+func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims) {
+	due := d.doubtful
+	if due == nil {
+		return
+	}
+	token, own := due.term.Token(), claims.Former
+	if claims.Token == token {
+		own = claims.Claim
+	}
+	isClaimed := own.Token == token && own.Through == due.tick
+	if !isClaimed && claims.Token <= token {
+		return // the write may still arrive
+	}
+	d.doubtful = nil
+	if isClaimed {
+		d.startTime(ctx, due, claims.Through)
+		return
+	}
+	isUnknown := own.Token > token
+	for _, l := range due.lines {
+		if isUnknown {
+			d.notify(l, "the run for %s may have been left out: the store did not answer its claim, "+
+				"and this process has not started it", format(due.tick))
+		}
+		if isUnknown || l.Exclusive {
+			d.recordRuns(ctx, l)
+		}
+	}
+}
+
+// isPassedOn reports whether a successor has retried a time whose claim was in doubt, or has
+// replaced it by a later one.
+func (l *line) isPassedOn(due *dueTime) bool {
+	return !due.term.Valid() && l.hasRetries() && l.record.Pending.Tick >= due.tick
+}

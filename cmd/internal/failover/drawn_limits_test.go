@@ -1,0 +1,39 @@
+package failover
+
+import (
+	"slices"
+	"time"
+)
+
+// Each function here recognises one limit, and quotes it from docs/cron-failover.md.
+
+// "If the clock is set forward during a run, the line's next time can overlap that run."
+func (s *story) isOvertakenByStep(earlier, e *execution) bool {
+	return slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
+		return wrong.has(earlier.from) && span{earlier.from, e.from}.has(wrong.to)
+	})
+}
+
+// "Once a late run is reported to have no result, its line waits for it for at most five more
+// minutes."
+func (s *story) hasLostItsHold(late, e *execution) bool {
+	return slices.ContainsFunc(s.reports[e.version.job()], func(r report) bool {
+		return s.lostProcess(r) == late.process && late.has(r.at) && e.from.Sub(r.at) >= 5*time.Minute
+	})
+}
+
+// "If an edit drops several late times of a line, the report names only the first."
+func (s *story) followsEditedTime(r report, tick time.Time) bool {
+	claim := s.claimedAt(tick)
+	wasUnclaimed := claim.IsZero() || claim.After(r.at)
+	return r.says("changed or removed") && span{r.ticks.from, r.at}.has(tick) && wasUnclaimed
+}
+
+// "A time that waits for a late run of its line can start later than start-within, if the clock is
+// set meanwhile. An outage or a takeover drops such a time."
+func (s *story) hasWaitedIntoNewTerm(v *version, r report) bool {
+	claim := s.claimedAt(r.ticks.from)
+	isHolder := func(e *execution) bool { return e.version.name == v.name && e.has(claim) }
+	waiting := span{claim, r.at.Add(handoverTime)} // the report may precede the term
+	return slices.ContainsFunc(s.terms, waiting.has) && slices.ContainsFunc(s.lateRuns, isHolder)
+}
