@@ -32,7 +32,10 @@ type api struct {
 
 // callWindow lets a burst begin with few requests. Each further request in flight needs a TLS handshake,
 // and on a slow link the renewal would wait behind all of them.
-var callWindow = fanout.WindowConfig{Least: 32, Most: 1024, MaxTime: time.Minute, MaxDelay: 125 * time.Millisecond, Adapts: true}
+var callWindow = fanout.WindowConfig{
+	Least: 32, Most: 1024, MaxTime: time.Minute, MaxDelay: 125 * time.Millisecond,
+	Adapts: true, Outliers: 16,
+}
 
 // lease is a Lease object, with the fields that this package uses.
 type lease struct {

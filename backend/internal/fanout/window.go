@@ -14,6 +14,9 @@ type WindowConfig struct {
 	// Adapts lets a slow call in the narrowest window count as the fastest one. The window can then
 	// widen for a store that has become slower for a different reason than these calls.
 	Adapts bool
+	// Outliers is the number of slow answers after a prompt one that still count as prompt. A queue
+	// delays all calls, so a store that answers some of them promptly is only uneven.
+	Outliers int
 }
 
 // Window limits the calls that are in flight to what a store answers promptly. A prompt call widens a
@@ -22,9 +25,10 @@ type Window struct {
 	config WindowConfig
 	places chan struct{} // has an element for each call that may begin
 
-	mu     sync.Mutex
-	prompt time.Duration // the time in which a call is prompt
-	size   int
+	mu      sync.Mutex
+	prompt  time.Duration // the time in which a call is prompt
+	size    int
+	excused int // the slow answers that may still count as prompt
 }
 
 // NewWindow returns a window without calls.
@@ -53,7 +57,7 @@ func (w *Window) Do(ctx context.Context, call func() error) error {
 	if err == nil { // a failure may be faster or slower than any answer
 		w.observe(took, wasNarrowest)
 	}
-	for range w.placesAfter(took) {
+	for range w.placesAfter(w.judge(took, err)) {
 		w.places <- struct{}{}
 	}
 	return err
@@ -75,15 +79,30 @@ func (w *Window) observe(took time.Duration, wasNarrowest bool) {
 	}
 }
 
-// placesAfter returns the number of calls that may begin after one that took this long.
-func (w *Window) placesAfter(took time.Duration) int {
+// judge reports whether a call counts as prompt.
+func (w *Window) judge(took time.Duration, err error) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case took >= w.prompt && w.size > w.config.Least:
+	case err != nil:
+	case took < w.prompt:
+		w.excused = w.config.Outliers
+	case w.excused > 0:
+		w.excused--
+		return true
+	}
+	return took < w.prompt
+}
+
+// placesAfter returns the number of calls that may begin after one has ended.
+func (w *Window) placesAfter(wasPrompt bool) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case !wasPrompt && w.size > w.config.Least:
 		w.size--
 		return 0
-	case took < w.prompt && w.size < w.config.Most && len(w.places) == 0:
+	case wasPrompt && w.size < w.config.Most && len(w.places) == 0:
 		w.size++
 		return 2
 	}

@@ -76,3 +76,14 @@ func TestWaitForTheWindowEndsWithTheContext(t *testing.T) {
 		}
 	})
 }
+
+func TestOutliersDoNotHideABusyStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := testWindow
+		config.Outliers = 4
+		queued := func(n int64) time.Duration { return time.Duration(n) * 10 * time.Millisecond }
+		if peak := peakOfBurst(t, NewWindow(config), queued); peak > 32 {
+			t.Errorf("got %d calls in flight, want at most 32", peak)
+		}
+	})
+}
