@@ -49,6 +49,7 @@ func (o *once) readAnswered(ctx actor.Context, m *backend.ReadNotesAnswer) {
 
 func (o *once) notesRead(ctx actor.Context, entries []backend.NoteEntry) {
 	o.notes.set(entries)
+	checkControl(o.KeySink, o.notes.names[ofControl], o.notes.control)
 	o.decide(ctx)
 }
 

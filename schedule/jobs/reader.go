@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/recordcheck"
 	"github.com/simba-go/simba/internal/storecall"
 )
 
@@ -92,6 +93,7 @@ func (r reader) entries(ctx context.Context, leases []string) ([]backend.NoteEnt
 	if err != nil {
 		return nil, err
 	}
+	recordcheck.FromContext(ctx).Check(a.Entries)
 	return a.Entries, nil
 }
 
@@ -133,6 +135,7 @@ func (r reader) pages(ctx context.Context, q backend.NoteQuery, f func([]backend
 		a, err := call(ctx, r, func(c backend.Call) actor.Message { return &backend.ListNotesRequest{Call: c, Query: q} },
 			func(a *backend.ListNotesAnswer) error { return a.Err })
 		if err == nil {
+			recordcheck.FromContext(ctx).Check(a.Page.Entries)
 			err = f(a.Page.Entries)
 		}
 		if err != nil || a.Page.Next == "" {

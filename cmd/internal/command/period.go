@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	inner "github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/durations"
 	"github.com/simba-go/simba/internal/job"
 )
@@ -94,7 +95,9 @@ func savePeriodRun(ctx context.Context, c *connection, name string, r job.Period
 			return err
 		}
 		var last job.PeriodRun
-		_ = json.Unmarshal(text, &last) // without a valid record, r begins a new series
+		if len(text) > 0 && json.Unmarshal(text, &last) != nil { // r then begins a new series
+			job.WarnUnreadable(inner.Client(c.Client).ScheduleEvents, t.Name())
+		}
 		text, err = json.Marshal(r.After(last))
 		if err != nil {
 			return err

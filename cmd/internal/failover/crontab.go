@@ -36,7 +36,7 @@ type Crontab struct {
 // [Crontab.Stop], and then close the client.
 func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
 	parts := access.Client(config.Client)
-	c := &Crontab{store: newStore(config.Client, config.Name), done: make(chan struct{})}
+	c := &Crontab{store: newStore(config.Client, config.Name, config.Log), done: make(chan struct{})}
 	claims, err := c.store.claims(ctx)
 	if errors.Is(err, backend.ErrNoExtendedNotes) {
 		return nil, err

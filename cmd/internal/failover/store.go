@@ -3,6 +3,7 @@ package failover
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 
 	"github.com/simba-go/simba"
@@ -11,18 +12,20 @@ import (
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/recordcheck"
 	"github.com/simba-go/simba/internal/storecall"
 )
 
 // store reads the notes and leases of one crontab. Its calls block.
 type store struct {
-	name  string
-	actor storecall.Store
+	name    string
+	actor   storecall.Store
+	checker *recordcheck.Checker
 }
 
-func newStore(client *simba.Client, name string) store {
+func newStore(client *simba.Client, name string, log *slog.Logger) store {
 	parts := access.Client(client)
-	return store{name, storecall.Store{Ref: parts.Store, Timeout: parts.Env.Timeout}}
+	return store{name, storecall.Store{Ref: parts.Store, Timeout: parts.Env.Timeout}, recordcheck.New(log)}
 }
 
 // notes has notes by the names of their leases.
@@ -40,6 +43,7 @@ func (s store) read(ctx context.Context, leases ...string) (notes, error) {
 		if err := cmp.Or(err, answer.Err); err != nil {
 			return nil, err
 		}
+		s.checker.Check(answer.Entries)
 		for _, e := range answer.Entries {
 			found[e.Name] = e.Note
 		}
@@ -58,6 +62,7 @@ func (s store) list(ctx context.Context) (notes, error) {
 		if err := cmp.Or(err, answer.Err); err != nil {
 			return nil, err
 		}
+		s.checker.Check(answer.Page.Entries)
 		for _, e := range answer.Page.Entries {
 			found[e.Name] = e.Note
 		}

@@ -1,0 +1,32 @@
+package failover
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// damage gives a lease a note that is not JSON.
+func (m *machine) damage(lease string) {
+	save := func(ctx context.Context, t *simba.Term) error { return t.SaveCheckpoint(ctx, []byte("x")) }
+	m.cluster.check(m.client.WithLock(m.cluster.Context(), lease, save))
+}
+
+func TestUnreadableRecordsAreNamed(t *testing.T) {
+	for _, lease := range []string{cronnote.ActiveName("shop"), job.RunsName("shop.tick")} {
+		simulate(t, func(c *cluster) {
+			a := c.connect("a")
+			a.damage(lease)
+			a.start(minutely)
+			c.until("1m30s")
+			c.wantStarts("tick 1m0s a")
+			if n := strings.Count(c.logged(), "record="+lease); n != 1 {
+				c.Errorf("the log names %s %d times, want once", lease, n)
+			}
+		})
+	}
+}
