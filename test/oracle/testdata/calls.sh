@@ -1,14 +1,6 @@
 # calls.sh makes the calls on whose exit codes scripts depend.
 . "$(dirname "$0")/common.sh"
 
-# call NAME ARG... measures "simba ARG...".
-call() {
-	simba "${@:2}" 2>log
-	measure "exit code: $1" $?
-	measure "warnings: $1" "$(wc -l <log)"
-	cat log
-}
-
 call "success" lock job -- true
 call "missing program" lock job -- ./missing
 call "unknown flag" lock job --unknown -- true
