@@ -41,7 +41,8 @@ func (r rule) isWorse(before, after float64) bool {
 // rules has the rule for each kind of measure.
 var rules = map[string]rule{
 	"work done":          fewer,
-	"jobs shown":         changed,
+	"jobs shown":         fewer,
+	"jobs left":          more,
 	"overlaps":           more,
 	"repeated ticks":     more,
 	"silent skips":       more,

@@ -29,6 +29,9 @@ call() {
 # shown NAME PATTERN ARG... measures how many lines of "simba jobs --json ARG..." match.
 shown() { measure "jobs shown: $1" "$(simba jobs --json "${@:3}" | grep -c "$2")"; }
 
+# left is like shown, for lines that should be gone.
+left() { measure "jobs left: $1" "$(simba jobs --json "${@:3}" | grep -c "$2")"; }
+
 # serve ARG... starts a simba that notices requests quickly, and sets $server.
 serve() {
 	simba --lease 4s --renew-interval 200ms "$@" &

@@ -24,11 +24,12 @@ served has '"last_failure"' shop.failing
 shown "of the store" '"name"'
 shown "of the crontab" '"name"' shop
 shown "with a failure" '"last_failure"' shop
-call "attention" jobs shop --attention
+simba jobs shop --attention
+measure "failures noticed" $(($? == 1))
 call "pause" jobs pause shop
 call "pause --all" jobs pause shop --all --for 1h --reason repair --json
 shown "paused by pause --all" '"repair"'
 call "resume --all" jobs resume shop --all --skip-missed --json
-shown "paused after resume --all" '"repair"'
+left "paused after resume --all" '"repair"'
 stop "$server"
 measure "exit code" $?
