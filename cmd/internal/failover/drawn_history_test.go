@@ -18,6 +18,8 @@ const (
 	recoveryTime = 45 * time.Second // for one after a crash or an outage, and the report of lost runs
 	remoteTime   = 7 * time.Second  // to learn what a different machine or an operator has done
 	longestWait  = 6 * time.Minute  // for earlier work
+
+	writeTime = 300 * time.Millisecond // for a record that is written immediately
 )
 
 // A version is a line with one command.
@@ -286,7 +288,7 @@ func (h *history) uncertain(t time.Time) span {
 // isInterrupted reports whether a process has stopped being active before it could record what it
 // did at t. The manual's limits then allow an overlap, and a wrong count of shared times.
 func (h *history) isInterrupted(t time.Time) bool {
-	writing := span{t, t.Add(300 * time.Millisecond)}
+	writing := span{t, t.Add(writeTime)}
 	for i, p := range h.periods[1:] {
 		if writing.has(p.from) && p.process != h.periods[i].process && h.isCatchingUp(t) {
 			return true

@@ -29,11 +29,18 @@ func (s *story) followsEditedTime(r report, tick time.Time) bool {
 	return r.says("changed or removed") && span{r.ticks.from, r.at}.has(tick) && wasUnclaimed
 }
 
-// "A time that waits for a late run of its line can start later than start-within, if the clock is
-// set meanwhile. An outage or a takeover drops such a time."
-func (s *story) hasWaitedIntoNewTerm(v *version, r report) bool {
+// "If the clock was set forward over a time of day that still waits for a late run or for jitter, an
+// outage makes that time late."
+func (s *story) hasWaitedIntoNewTerm(r report) bool {
 	claim := s.claimedAt(r.ticks.from)
-	isHolder := func(e *execution) bool { return e.version.name == v.name && e.has(claim) }
 	waiting := span{claim, r.at.Add(handoverTime)} // the report may precede the term
-	return slices.ContainsFunc(s.terms, waiting.has) && slices.ContainsFunc(s.lateRuns, isHolder)
+	return !claim.IsZero() && slices.ContainsFunc(s.terms, waiting.has)
+}
+
+// "A takeover just as a late run starts can make it overlap the next one, and the log can miscount
+// shared times."
+func (s *story) isMiscountedAtTakeover(r report) bool {
+	writing := span{r.at, r.at.Add(writeTime)}
+	handsOver := func(p period) bool { return p.has(r.at) && writing.has(p.process.signalled) }
+	return s.isInterrupted(r.at) || s.isCatchingUp(r.at) && slices.ContainsFunc(s.periods, handsOver)
 }

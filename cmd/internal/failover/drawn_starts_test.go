@@ -169,12 +169,12 @@ func (s *story) isTrue(v *version, r report) bool {
 	case r.says("given up after attempt 2"):
 		return v.options.Attempts == 2
 	case s.hasStarted(v.job(), around(tick, 0), 1):
-		return r.says("shared") && s.isInterrupted(r.at)
+		return r.says("shared") && s.isMiscountedAtTakeover(r)
 	case r.says("start-within") && s.hasStarted(v.job(), around(tick, 0), 2):
 		return false
 	case r.says("start-within"):
 		limit := s.startWithin(v, tick)
-		if s.hasTakeover(span{tick, r.at}) || s.hasWaitedIntoNewTerm(v, r) { // it knows of no step
+		if s.hasTakeover(span{tick, r.at}) || s.hasWaitedIntoNewTerm(r) { // it knows of no step
 			limit = v.options.StartWithin
 		}
 		return r.at.Sub(r.ticks.to) >= limit && s.mayWait(v, tick) && !s.isCalm(r.at)
