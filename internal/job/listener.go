@@ -130,7 +130,6 @@ func (l *listener) answered(ctx actor.Context, entries []backend.NoteEntry, err 
 	l.failures = 0
 	l.lockedReads.cancel(ctx)
 	for i, subscriptions := range asked {
-		checkControl(l.Sink, names[i], entries[i].Note.Text)
 		for _, s := range subscriptions {
 			s.serve(ctx, entries[i].Note)
 		}
