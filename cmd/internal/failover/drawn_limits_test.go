@@ -44,3 +44,12 @@ func (s *story) isMiscountedAtTakeover(r report) bool {
 	handsOver := func(p period) bool { return p.has(r.at) && writing.has(p.process.signalled) }
 	return s.isInterrupted(r.at) || s.isCatchingUp(r.at) && slices.ContainsFunc(s.periods, handsOver)
 }
+
+// "A time that waits for a late run can start later than start-within, if the clock is set
+// meanwhile." Here the run may be that of a different line, and the clock is still behind.
+func (s *story) hasWaitedBehindTheClock(e *execution) bool {
+	claim := s.claimedAt(e.Tick)
+	return s.isCatchingUp(claim) && slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
+		return claim.Before(wrong.from) && wrong.has(e.from)
+	})
+}

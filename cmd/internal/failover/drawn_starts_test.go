@@ -212,7 +212,8 @@ func (s *story) wrongStart(e *execution) string {
 		return "the time was not due"
 	case slices.ContainsFunc(s.pauses[v.job()], isPaused):
 		return "the line was paused"
-	case late > s.startWithin(v, e.Tick)+reactionTime && !v.exclusive && v.options.Jitter == 0 && !s.isHeldByStep(e):
+	case late > s.startWithin(v, e.Tick)+reactionTime && !v.exclusive && v.options.Jitter == 0 &&
+		!s.isHeldByStep(e) && !s.hasWaitedBehindTheClock(e):
 		return "the run has started later than start-within"
 	case late > reactionTime && !s.mayWait(v, e.Tick):
 		return "the run has started late on a healthy system"
