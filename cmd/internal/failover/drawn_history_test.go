@@ -18,6 +18,8 @@ const (
 	recoveryTime = 45 * time.Second // for one after a crash or an outage, and the report of lost runs
 	remoteTime   = 7 * time.Second  // to learn what a different machine or an operator has done
 	longestWait  = 6 * time.Minute  // for earlier work
+
+	writeTime = 300 * time.Millisecond // for a record that is written immediately
 )
 
 // A version is a line with one command.
@@ -82,6 +84,7 @@ type execution struct {
 	process *process
 	version *version
 	err     error
+	skew    time.Duration // of the machine's clock at the end
 }
 
 // alive returns the span in which the run and its process have existed.
@@ -112,6 +115,7 @@ type history struct {
 	seen      sync.Mutex
 	processes map[*machine]*process
 	periods   []period
+	terms     []time.Time         // when a process has become active
 	claimed   map[int64]time.Time // by the Unix time of a tick
 	runs      map[string][]*execution
 	lateRuns  []*execution // of all jobs
@@ -183,6 +187,7 @@ func (h *history) noteRun(m *machine, v *version, r Run) (ended func(error)) {
 		if !m.dead.Load() {
 			e.to = time.Now()
 			e.err = err
+			e.skew = time.Duration(m.skew.Load())
 		}
 	}
 }
@@ -200,7 +205,10 @@ func (h *history) claimedAt(tick time.Time) time.Time { return h.claimed[tick.Un
 func (h *history) noteLog(m *machine, r slog.Record) {
 	switch {
 	case strings.Contains(r.Message, "this process is active"):
-		h.noteProcess(m, h.beginPeriod)
+		h.noteProcess(m, func(p *process) {
+			h.terms = append(h.terms, time.Now())
+			h.beginPeriod(p)
+		})
 	case strings.Contains(r.Message, "shares the run"), strings.Contains(r.Message, "exclusive line is skipped"):
 		values := map[string]slog.Value{}
 		for a := range r.Attrs {
@@ -280,7 +288,7 @@ func (h *history) uncertain(t time.Time) span {
 // isInterrupted reports whether a process has stopped being active before it could record what it
 // did at t. The manual's limits then allow an overlap, and a wrong count of shared times.
 func (h *history) isInterrupted(t time.Time) bool {
-	writing := span{t, t.Add(300 * time.Millisecond)}
+	writing := span{t, t.Add(writeTime)}
 	for i, p := range h.periods[1:] {
 		if writing.has(p.from) && p.process != h.periods[i].process && h.isCatchingUp(t) {
 			return true

@@ -143,7 +143,7 @@ func (s *story) isExcused(v *version, tick time.Time) bool {
 		if p := s.lostProcess(r); p != nil { // it names only the oldest time
 			return (span{r.ticks.from, r.at}).has(tick) && p.isAbsent(waiting)
 		}
-		return r.ticks.has(tick)
+		return r.ticks.has(tick) || s.followsEditedTime(r, tick)
 	})
 }
 
@@ -169,10 +169,12 @@ func (s *story) isTrue(v *version, r report) bool {
 	case r.says("given up after attempt 2"):
 		return v.options.Attempts == 2
 	case s.hasStarted(v.job(), around(tick, 0), 1):
-		return r.says("shared") && s.isInterrupted(r.at)
+		return r.says("shared") && s.isMiscountedAtTakeover(r)
+	case r.says("start-within") && s.hasStarted(v.job(), around(tick, 0), 2):
+		return false
 	case r.says("start-within"):
 		limit := s.startWithin(v, tick)
-		if s.hasTakeover(span{tick, r.at}) { // the next process knows nothing of a step of the clock
+		if s.hasTakeover(span{tick, r.at}) || s.hasWaitedIntoNewTerm(r) { // it knows of no step
 			limit = v.options.StartWithin
 		}
 		return r.at.Sub(r.ticks.to) >= limit && s.mayWait(v, tick) && !s.isCalm(r.at)
@@ -210,7 +212,8 @@ func (s *story) wrongStart(e *execution) string {
 		return "the time was not due"
 	case slices.ContainsFunc(s.pauses[v.job()], isPaused):
 		return "the line was paused"
-	case late > s.startWithin(v, e.Tick)+reactionTime && !v.exclusive && v.options.Jitter == 0 && !s.isHeldByStep(e):
+	case late > s.startWithin(v, e.Tick)+reactionTime && !v.exclusive && v.options.Jitter == 0 &&
+		!s.isHeldByStep(e) && !s.hasWaitedBehindTheClock(e):
 		return "the run has started later than start-within"
 	case late > reactionTime && !s.mayWait(v, e.Tick):
 		return "the run has started late on a healthy system"
@@ -235,6 +238,7 @@ func (s *story) wrongCompany(e *execution, earlier []*execution) string {
 		case other.to.Sub(other.from) >= gap && e.from.Sub(other.from) >= gap:
 			overlapsUnderCron = overlapsUnderCron || e.from.Sub(other.to) < gap+remoteTime
 		case other.process != e.process && slices.ContainsFunc([]time.Time{s.claimedAt(other.Tick), other.from, s.claimedAt(e.Tick)}, s.isInterrupted):
+		case s.isOvertakenByStep(other, e), s.hasLostItsHold(other, e):
 		case other.alive().has(e.from) && s.keepsItsTimes(v, span{other.Tick, e.from}):
 			overlaps = true
 		}
