@@ -1,0 +1,55 @@
+package failover
+
+import (
+	"slices"
+	"time"
+)
+
+// Each function here recognises one limit, and quotes it from docs/cron-failover.md.
+
+// "If the clock is set forward during a run, the line's next time can overlap that run."
+func (s *story) isOvertakenByStep(earlier, e *execution) bool {
+	return slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
+		return wrong.has(earlier.from) && span{earlier.from, e.from}.has(wrong.to)
+	})
+}
+
+// "Once a late run is reported to have no result, its line waits for it for at most five more
+// minutes."
+func (s *story) hasLostItsHold(late, e *execution) bool {
+	return slices.ContainsFunc(s.reports[e.version.job()], func(r report) bool {
+		return s.lostProcess(r) == late.process && late.has(r.at) && e.from.Sub(r.at) >= 5*time.Minute
+	})
+}
+
+// "If an edit drops several late times of a line, the report names only the first."
+func (s *story) followsEditedTime(r report, tick time.Time) bool {
+	claim := s.claimedAt(tick)
+	wasUnclaimed := claim.IsZero() || claim.After(r.at)
+	return r.says("changed or removed") && span{r.ticks.from, r.at}.has(tick) && wasUnclaimed
+}
+
+// "If the clock was set forward over a time of day that still waits for a late run or for jitter, an
+// outage makes that time late."
+func (s *story) hasWaitedIntoNewTerm(r report) bool {
+	claim := s.claimedAt(r.ticks.from)
+	waiting := span{claim, r.at.Add(handoverTime)} // the report may precede the term
+	return !claim.IsZero() && slices.ContainsFunc(s.terms, waiting.has)
+}
+
+// "A takeover just as a late run starts can make it overlap the next one, and the log can miscount
+// shared times."
+func (s *story) isMiscountedAtTakeover(r report) bool {
+	writing := span{r.at, r.at.Add(writeTime)}
+	handsOver := func(p period) bool { return p.has(r.at) && writing.has(p.process.signalled) }
+	return s.isInterrupted(r.at) || s.isCatchingUp(r.at) && slices.ContainsFunc(s.periods, handsOver)
+}
+
+// "A time that waits for a late run can start later than start-within, if the clock is set
+// meanwhile." Here the run may be that of a different line, and the clock is still behind.
+func (s *story) hasWaitedBehindTheClock(e *execution) bool {
+	claim := s.claimedAt(e.Tick)
+	return s.isCatchingUp(claim) && slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
+		return claim.Before(wrong.from) && wrong.has(e.from)
+	})
+}
