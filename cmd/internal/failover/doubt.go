@@ -24,6 +24,17 @@ func (d *dispatcher) doubtfulLines() []*line {
 	return slices.DeleteFunc(slices.Clone(d.doubtful.lines), func(l *line) bool { return !l.Exclusive })
 }
 
+// contestedLines returns the lines of the doubtful time for which a successor may have started or
+// retried a time of this process. Their records must be read again before the doubt is resolved.
+func (d *dispatcher) contestedLines() []*line {
+	if d.doubtful == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(d.doubtful.lines), func(l *line) bool {
+		return !l.Exclusive && !l.record.Pending.Waits()
+	})
+}
+
 // doubtfulTick returns the doubtful time if l is one of doubtfulLines, and otherwise zero.
 func (d *dispatcher) doubtfulTick(l *line) moment {
 	if d.doubtful == nil || !l.Exclusive || !slices.Contains(d.doubtful.lines, l) {

@@ -11,7 +11,7 @@ import (
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
-// These tests are about an exclusive line whose claim gets no answer, so that a standby takes over.
+// These tests are about a line whose claim gets no answer, so that a standby takes over.
 
 // loseNextAnswer cuts the machine off when the store has taken its next claim, until a moment.
 func (m *machine) loseNextAnswer(until string) {
@@ -116,4 +116,25 @@ func TestReturnDoesNotCallAFinishedTimeSkipped(t *testing.T) {
 		c.wantStarts("sync 1m0s a", "sync 2m0s b", "sync 3m0s b")
 		c.wantSkipped()
 	})
+}
+
+// The second time waits for the late first one when the third is claimed. The standby then runs it.
+func TestReturnDoesNotCallAStartedTimeShared(t *testing.T) {
+	for back, third := range map[string]string{"8m": "dump 6m0s b", "10m30s": "dump 6m0s a"} {
+		simulate(t, func(c *cluster) {
+			line := entry{name: "dump", times: "1,4,6 0 * * *", takes: 170 * time.Second}
+			a := c.start("a", line)
+			a.cutOff.Store(true)
+			c.until("4m10s")
+			a.cutOff.Store(false)
+			c.until("5m")
+			c.start("b", line)
+			a.loseNextAnswer(back)
+			c.until("15m")
+			c.wantStarts("dump 1m0s a", "dump 4m0s b", third)
+			if strings.Contains(c.logged(), "shares the run") {
+				c.Error("the log calls a time shared, although each has had its own run")
+			}
+		})
+	}
 }

@@ -41,7 +41,7 @@ func (d *dispatcher) watch(ctx actor.Context) {
 	if d.doubtful != nil {
 		leases = append(leases, cronnote.ActiveName(d.Name))
 	}
-	for _, l := range d.doubtfulLines() {
+	for _, l := range d.contestedLines() {
 		leases = append(leases, job.RunsName(l.Name))
 	}
 	for _, l := range d.lines {
@@ -83,7 +83,7 @@ func (d *dispatcher) otherRunners(l *line) (processes []uint64) {
 func (d *dispatcher) watched(ctx actor.Context, m watched) {
 	ctx.After(d.env.Timeout, watchRound{})
 	d.checkSuccessor(m.isVacant)
-	for _, l := range d.doubtfulLines() { // a successor may have started or retried their times
+	for _, l := range d.contestedLines() {
 		lease := job.RunsName(l.Name)
 		if note, ok := m.notes[lease]; ok {
 			l.record = cronnote.ParseRecord(d.writer.learn(lease, note))
