@@ -53,3 +53,15 @@ func (s *story) hasWaitedBehindTheClock(e *execution) bool {
 		return claim.Before(wrong.from) && wrong.has(e.from)
 	})
 }
+
+// "If a machine is cut off just as a time begins to wait for a late run, that time can start after
+// the machine's return, and overlap the run of a later time."
+func (s *story) hasReturnedBehind(later, e *execution) bool {
+	claim := s.claimedAt(e.Tick)
+	hidesTime := func(outage span) bool {
+		return span{claim, claim.Add(writeTime)}.has(outage.from) && outage.has(later.from)
+	}
+	return later.Tick.After(e.Tick) && s.isCatchingUp(claim) && slices.ContainsFunc(s.periods, func(p period) bool {
+		return p.has(claim) && p.process != later.process && slices.ContainsFunc(p.process.outages, hidesTime)
+	})
+}

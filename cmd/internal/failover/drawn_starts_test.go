@@ -238,7 +238,7 @@ func (s *story) wrongCompany(e *execution, earlier []*execution) string {
 		case other.to.Sub(other.from) >= gap && e.from.Sub(other.from) >= gap:
 			overlapsUnderCron = overlapsUnderCron || e.from.Sub(other.to) < gap+remoteTime
 		case other.process != e.process && slices.ContainsFunc([]time.Time{s.claimedAt(other.Tick), other.from, s.claimedAt(e.Tick)}, s.isInterrupted):
-		case s.isOvertakenByStep(other, e), s.hasLostItsHold(other, e):
+		case s.isOvertakenByStep(other, e), s.hasLostItsHold(other, e), s.hasReturnedBehind(other, e):
 		case other.alive().has(e.from) && s.keepsItsTimes(v, span{other.Tick, e.from}):
 			overlaps = true
 		}
