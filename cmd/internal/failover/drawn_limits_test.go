@@ -65,3 +65,16 @@ func (s *story) hasReturnedBehind(later, e *execution) bool {
 		return p.has(claim) && p.process != later.process && slices.ContainsFunc(p.process.outages, hidesTime)
 	})
 }
+
+// "If a process dies just as a retry starts, and a second takeover follows before the report, that
+// attempt counts as failed without the report that it has no result."
+func (s *story) hasDiedUnrecorded(e *execution) bool {
+	died := e.process.died
+	if e.Attempt == 1 || died.Sub(e.from) > writeTime {
+		return false
+	}
+	return slices.ContainsFunc(s.reports[e.version.job()], func(r report) bool {
+		terms := slices.DeleteFunc(slices.Clone(s.terms), func(t time.Time) bool { return !span{died, r.at}.has(t) })
+		return r.says("given up") && r.ticks.has(e.Tick) && len(terms) > 1
+	})
+}

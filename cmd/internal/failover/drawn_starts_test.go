@@ -299,7 +299,7 @@ func (s *story) wrongSequel(e *execution) string {
 	switch {
 	case !hasDied && e.err == nil, time.Since(e.alive().to) < longestWait:
 	case !s.keepsItsTimes(v, span{e.Tick, forever}), s.isRequested(v.job(), e.Tick) && s.isInterrupted(e.from):
-	case hasDied && !slices.ContainsFunc(s.reports[v.job()], isReported):
+	case hasDied && !slices.ContainsFunc(s.reports[v.job()], isReported) && !s.hasDiedUnrecorded(e):
 		return "the run has died with its process, and was not reported"
 	case e.Attempt < v.options.Attempts && !s.hasStarted(v.job(), around(e.Tick, 0), e.Attempt+1) && !s.isGivenUp(e):
 		return "the failure was not retried"

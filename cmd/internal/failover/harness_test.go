@@ -18,6 +18,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/observe"
@@ -111,6 +112,7 @@ type machine struct {
 	cutOff, dead atomic.Bool
 	skew, writes atomic.Int64
 	lag          atomic.Int64 // is added to each call
+	losesAnswer  atomic.Bool  // a cut-off loses the answer to the next write of a request
 	// onClaim, unless nil, replaces each write of the claims.
 	onClaim atomic.Pointer[func(write func() error) error]
 }
@@ -124,6 +126,11 @@ func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(c
 	}
 	if call.Method == "PutNote" || call.Method == "WriteNotes" {
 		m.writes.Add(1)
+		if job.ParseControl(call.Note.Text).Runs != nil && m.losesAnswer.Swap(false) {
+			_ = do(ctx)
+			m.cutOff.Store(true)
+			return errCutOff
+		}
 	}
 	if m.cluster.afterClaim != nil && strings.Contains(call.Note.Text, `"through"`) {
 		defer m.cluster.afterClaim(timeOf(cronnote.ParseClaims(call.Note.Text).Through))

@@ -122,6 +122,9 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 	start := func(ctx actor.Context) {
 		r := l.control.Find(claimed.ID)
 		if r == nil || !r.RunsUnder(d.process) || r.Attempt != claimed.Attempt || l.isRunning(r.ID) {
+			if !t.Valid() {
+				d.recordRuns(ctx, l) // withdraws a successor's report that this process is lost
+			}
 			return
 		}
 		if r.By != retryLabel {

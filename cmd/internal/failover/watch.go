@@ -125,24 +125,32 @@ func (d *dispatcher) watched(ctx actor.Context, m watched) {
 func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 	err, now := errors.New(cronnote.NoResult), d.Wall()
 	runner, ok := l.record.Runner(process)
-	requested := false
+	attempt := max(l.record.Attempt, 1)
+	requested, isUnrecorded := false, false
 	for _, r := range l.control.Runs {
 		if r.RunsUnder(process) {
 			r.Token, requested = process, true
 			d.settle(ctx, l, r, err)
+			// Without a runner, only the claims have the label of the process.
+			if former := d.claims.Former; !ok && former.Process == process && l.lacksRetry(r) {
+				runner = cronnote.Runner{Process: process, By: former.By, Tick: moment(r.Tick)}
+				attempt, isUnrecorded = r.Attempt, true
+			}
 		}
 	}
-	if !ok {
+	if !ok && !isUnrecorded {
 		return
 	}
 	d.Events(observe.RunInterrupted{
-		Name: l.Name, Token: d.claims.Token, Tick: int64(runner.Tick), Attempt: max(l.record.Attempt, 1),
+		Name: l.Name, Token: d.claims.Token, Tick: int64(runner.Tick), Attempt: attempt,
 	})
 	d.notify(l, "%s (%s, on %q)", err, format(runner.Tick), runner.By)
 	d.change(ctx, l, func(r *cronnote.Record) {
 		// The failure of a later time stays, because it says more about the line.
 		hasFailedSince := r.Failure > r.Success && r.FailedTick > runner.Tick
-		if _, owes := r.Runner(process); owes && !hasFailedSince {
+		_, owes := r.Runner(process)
+		owes = owes || isUnrecorded && !showsStart(r, runner.Tick, attempt)
+		if owes && !hasFailedSince {
 			r.ReportLoss(now, runner)
 		}
 		r.SetRunner(cronnote.Runner{Process: process})
@@ -160,4 +168,15 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 		})
 		d.retryTime(ctx, l, runner.Tick, err)
 	}
+}
+
+// lacksRetry reports whether a started request is a retry of which the record shows neither the
+// start nor the loss. A retry is claimed in the control, and does not wait for the record.
+func (l *line) lacksRetry(r job.Request) bool {
+	return r.By == retryLabel && l.record.Lost != r.Token && !showsStart(&l.record, moment(r.Tick), r.Attempt)
+}
+
+// showsStart reports whether an attempt for tick, or a later one for it, is the last run in r.
+func showsStart(r *cronnote.Record, tick moment, attempt int) bool {
+	return r.Tick == tick && r.Attempt >= attempt
 }

@@ -1,0 +1,41 @@
+package failover
+
+import (
+	"context"
+	"testing"
+
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+func TestCrashAtTheStartOfARetryIsReported(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := withRetry("1 0 * * *")
+		line.command = func(_ context.Context, m *machine, r Run) error {
+			if r.Attempt == 2 {
+				m.kill()
+			}
+			return errCommand
+		}
+		c.start("a", line)
+		c.start("b", line)
+		c.until("3m")
+		c.wantNotices(`cannot reach the store (2000-01-01 00:01:00 UTC, on "a")`, "given up after attempt 2")
+		c.wantJob("sync", jobs.Failed, "no result")
+	})
+}
+
+func TestReturnWithdrawsTheLossOfAnUnansweredRetry(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := withRetry("1 0 * * *")
+		line.failures = 2
+		a := c.start("a", line)
+		c.start("b", line)
+		c.until("1m9s")
+		a.losesAnswer.Store(true)
+		c.until("3m")
+		c.wantJob("sync", jobs.Failed, "no result")
+		a.cutOff.Store(false)
+		c.until("4m")
+		c.wantJob("sync", jobs.Failed, "disk full")
+	})
+}
