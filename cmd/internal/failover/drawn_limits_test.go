@@ -53,3 +53,28 @@ func (s *story) hasWaitedBehindTheClock(e *execution) bool {
 		return claim.Before(wrong.from) && wrong.has(e.from)
 	})
 }
+
+// "If a machine is cut off just as a time begins to wait for a late run, that time can start after
+// the machine's return, and overlap the run of a later time."
+func (s *story) hasReturnedBehind(later, e *execution) bool {
+	claim := s.claimedAt(e.Tick)
+	hidesTime := func(outage span) bool {
+		return span{claim, claim.Add(writeTime)}.has(outage.from) && outage.has(later.from)
+	}
+	return later.Tick.After(e.Tick) && s.isCatchingUp(claim) && slices.ContainsFunc(s.periods, func(p period) bool {
+		return p.has(claim) && p.process != later.process && slices.ContainsFunc(p.process.outages, hidesTime)
+	})
+}
+
+// "If a process dies just as a retry starts, and a second takeover follows before the report, that
+// attempt counts as failed without the report that it has no result."
+func (s *story) hasDiedUnrecorded(e *execution) bool {
+	died := e.process.died
+	if e.Attempt == 1 || died.Sub(e.from) > writeTime {
+		return false
+	}
+	return slices.ContainsFunc(s.reports[e.version.job()], func(r report) bool {
+		terms := slices.DeleteFunc(slices.Clone(s.terms), func(t time.Time) bool { return !span{died, r.at}.has(t) })
+		return r.says("given up") && r.ticks.has(e.Tick) && len(terms) > 1
+	})
+}
