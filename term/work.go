@@ -2,6 +2,9 @@ package term
 
 import (
 	"context"
+	"runtime"
+	"strings"
+	"sync/atomic"
 
 	"github.com/simba-go/simba/internal/watchdog"
 )
@@ -60,13 +63,15 @@ type workContext struct {
 	context.Context
 	cancel context.CancelCauseFunc
 	term   *Term
+
+	lookups atomic.Int32 // that are under way in the caller's context
 }
 
 func (t *Term) workContext() *workContext {
 	parent := t.Context()
 	if t.work.Load() == nil {
 		ctx, cancel := context.WithCancelCause(parent)
-		t.work.CompareAndSwap(nil, &workContext{ctx, cancel, t})
+		t.work.CompareAndSwap(nil, &workContext{Context: ctx, cancel: cancel, term: t})
 	}
 	return t.work.Load()
 }
@@ -86,21 +91,31 @@ func (c *workContext) Value(key any) any {
 	if _, hidden := key.(CallerKey); hidden || values == nil {
 		return nil
 	}
-	if passed, ok := key.(loopKey); ok {
-		if passed > 2*maxNesting {
-			return loopFound{}
-		}
-		return (*values).Value(passed + 1)
-	}
-	if (*values).Value(loopKey(0)) == (loopFound{}) {
+	defer c.lookups.Add(-1)
+	if c.lookups.Add(1) > maxLookups && isLooping() {
 		return nil
 	}
 	return (*values).Value(key)
 }
 
-// loopKey has the value loopFound if a lookup would never end. It counts the work contexts that it
-// has passed. The context of a web framework forwards to that of its request, which a middleware may
-// replace with the lock's context at any time, so each lookup must check.
-type loopKey uint8
+// maxLookups is more than the work contexts that a lookup passes, unless it goes round in a loop. The
+// context of a web framework forwards to that of its request, which a middleware may replace with the
+// lock's context at any time.
+const maxLookups = 2 * maxNesting
 
-type loopFound struct{}
+// isLooping reports whether more than maxLookups lookups are nested on the calling goroutine. Those
+// of other goroutines must not hide a value.
+func isLooping() bool {
+	callers := make([]uintptr, 256)
+	n := runtime.Callers(0, callers)
+	for ; n == len(callers); n = runtime.Callers(0, callers) {
+		callers = make([]uintptr, 2*n)
+	}
+	nested := 0
+	for _, pc := range callers[:n] {
+		if strings.HasSuffix(runtime.FuncForPC(pc-1).Name(), ".(*workContext).Value") {
+			nested++
+		}
+	}
+	return nested > maxLookups
+}

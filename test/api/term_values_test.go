@@ -210,9 +210,13 @@ func TestCallerMayForwardToTheContextOfItsTerm(t *testing.T) {
 				request := context.WithValue(t.Context(), requestKey{}, 7)
 				web := &forwardingContext{Context: t.Context(), t: t}
 				web.request.Store(&request)
-				must(0, with(web, c, func(_ context.Context, term *simba.Term) error {
+				type userKey struct{}
+				must(0, with(context.WithValue(web, userKey{}, "ann"), c, func(_ context.Context, term *simba.Term) error {
 					web.request.Store(new(term.Context()))
 					web.Value(requestKey{})
+					if got := term.Context().Value(userKey{}); got != "ann" {
+						t.Errorf("a value in front of the loop is %v", got)
+					}
 
 					second := must(c.Lock(web, "second")) // a second middleware
 					defer second.Release(web)
