@@ -3,6 +3,7 @@ package simbatest
 import (
 	"flag"
 	"strconv"
+	"sync/atomic"
 	"testing"
 )
 
@@ -30,7 +31,8 @@ type budget struct {
 	first  int  // this number of the most important ones
 	finite bool // those of work that ends
 
-	unpausedStatements bool // see [plan]
+	unpausedStatements bool         // see [plan]
+	endedLoop          *atomic.Bool // see [plan]
 }
 
 // budgetOfFlags returns the budget for -rapid.checks and -short.

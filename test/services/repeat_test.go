@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -60,4 +61,34 @@ func TestLoopInATransactionWithoutAContextPasses(t *testing.T) {
 			return err
 		})
 	})
+}
+
+// The new start that such a loop causes must not take the pauses out of other statements.
+func TestLoopInATransactionLeavesThePauses(t *testing.T) {
+	var sparedLoop, pausedLater atomic.Bool
+	simbatest.Check(t, func(t *rapid.T) simbatest.Spec {
+		data := newDatabase(t, `CREATE TABLE report(ready)`)
+		use := func(tx *sql.Tx) error {
+			read, err := tx.Prepare(`SELECT 1`)
+			began := time.Now()
+			switch {
+			case err != nil:
+			case !untilAnswered(read):
+				sparedLoop.Store(true)
+			case time.Since(began) > time.Second && sparedLoop.Load():
+				pausedLater.Store(true)
+			}
+			return err
+		}
+		return simbatest.Spec{
+			Faults: []simbatest.Fault{simbatest.Crash, simbatest.Pause},
+			Start: func(_ context.Context, p *simbatest.Process) error {
+				return inTransaction(context.Background(), data.open(p), use)
+			},
+			Always: func() error { return nil },
+		}
+	})
+	if !pausedLater.Load() {
+		t.Errorf("no statement was paused after the new start; there was one: %v", sparedLoop.Load())
+	}
 }
