@@ -71,6 +71,9 @@ func (o *once) decide(ctx actor.Context) {
 	case pause.ID != 0:
 		o.end(ctx, &PausedError{Name: o.Name, Pause: pause})
 	case o.term.Valid(): // otherwise the lock is about to exit
+		if _, ok := ParseCheckpoint(o.notes.key.Text); !ok { // the key may have been complete
+			WarnUnreadable(o.KeySink, o.term.Name())
+		}
 		o.machine.Apply(ctx, Open)
 		o.endStep(ctx, true)
 		if o.Keep > 0 {

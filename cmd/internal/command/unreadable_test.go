@@ -39,6 +39,18 @@ func TestOperatorsLearnOfAnUnreadableRecord(t *testing.T) {
 	}
 }
 
+func TestOnceNamesAnUnreadableKey(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		lease := job.KeyName("once", "key")
+		e.damage(lease, "{")
+		c := e.client("web")
+		must(c.Once(e.t.Context(), "once", "key", func(context.Context, *simba.Term) error { return nil }))
+		if got := c.Snapshot().Warnings; len(got) != 1 || !strings.Contains(got[0].Text, lease) {
+			e.t.Errorf("got the warnings %v, want one that names %s", got, lease)
+		}
+	})
+}
+
 func TestWorkNamesAnUnreadableRecord(t *testing.T) {
 	work := func(context.Context, *simba.Term) error { return nil }
 	for lease, use := range map[string]func(context.Context, *simba.Client){
