@@ -48,9 +48,10 @@ func (d *dispatcher) beginHold(ctx actor.Context, r *run) {
 
 // endHold ends the hold of a run that has a result.
 func (d *dispatcher) endHold(ctx actor.Context, ended *run) {
-	until := ended.holdUntil
+	until, tick := ended.holdUntil, ended.tick
 	d.change(ctx, ended.line, func(r *cronnote.Record) {
-		if r.HoldUntil == until {
+		isShortened := r.HoldUntil < until && r.Tick == tick // by limitHold, and no later run has begun
+		if r.HoldUntil == until || isShortened {
 			r.HoldUntil = 0
 		}
 	})

@@ -123,3 +123,18 @@ func TestReloadKeepsATimeThatWaitsForALateRun(t *testing.T) {
 		c.wantNotices()
 	})
 }
+
+func TestLateResultEndsTheHoldOfALostRun(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := entry{name: "report", times: "1,8 0 * * *", takes: time.Minute}
+		c.start("a", line).terminate()
+		c.until("4m")
+		a := c.start("a", line)
+		c.start("b", line)
+		a.cutOff.Store(true)
+		c.until("6m")
+		a.cutOff.Store(false)
+		c.until("8m1s")
+		c.wantStarts("report 1m0s a", "report 8m0s b")
+	})
+}
