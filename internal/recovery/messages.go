@@ -15,7 +15,7 @@ type (
 		Intake   *Intake   // of a set; nil in a group, whose members contend only for their own work
 	}
 	// Yield makes the schedule stop its election when nothing runs and no retry waits. The request
-	// expires, so the sender repeats it for as long as it holds.
+	// expires at Until, so the sender repeats it for as long as it holds.
 	Yield struct{ Until actor.Instant }
 )
 
@@ -23,7 +23,7 @@ type (
 type (
 	// Stalled says that work has made no progress for the time Silence, and is being given up.
 	Stalled struct{ Silence time.Duration }
-	// Returned says that a run has returned by itself, with any result.
+	// Returned says that the run that Began then has returned by itself, with any result.
 	Returned struct{ Began actor.Instant }
 )
 
