@@ -173,6 +173,9 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 // lacksRetry reports whether a started request is a retry of which the record shows neither the
 // start nor the loss. A retry is claimed in the control, and does not wait for the record.
 func (l *line) lacksRetry(r job.Request) bool {
+	if !l.listed { // its control is not followed, so the process may have given the retry back
+		return false
+	}
 	return r.By == retryLabel && l.record.Lost != r.Token && !showsStart(&l.record, moment(r.Tick), r.Attempt)
 }
 
