@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -31,6 +32,8 @@ type run struct {
 	stop    context.CancelCauseFunc
 
 	holdUntil moment // zero unless the next time of its line waits for it
+
+	returned atomic.Bool // execute only waits for the release of the lock
 }
 
 type (
@@ -158,6 +161,9 @@ func (d *dispatcher) start(ctx actor.Context, r *run) {
 
 // runOverdue reports a run that goes on, unless a freeze has left it no time to end.
 func (d *dispatcher) runOverdue(ctx actor.Context, m runOverdue) {
+	if m.run.returned.Load() {
+		return
+	}
 	if m.due != 0 && job.MissedTimer(ctx, m.due) {
 		m.run.overdue = ctx.After(d.env.Timeout, runOverdue{run: m.run})
 		return
@@ -179,6 +185,7 @@ func (r *run) execute() error {
 		ctx, cancel = context.WithTimeoutCause(ctx, limit, cause)
 		defer cancel()
 	}
+	defer r.returned.Store(true)
 	return r.version.Execute(ctx, Run{Tick: timeOf(r.tick), Attempt: r.attempt, Term: t})
 }
 

@@ -3,6 +3,7 @@ package failover
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -37,5 +38,23 @@ func TestReturnWithdrawsTheLossOfAnUnansweredRetry(t *testing.T) {
 		a.cutOff.Store(false)
 		c.until("4m")
 		c.wantJob("sync", jobs.Failed, "disk full")
+	})
+}
+
+func TestSlowReleaseIsNoIgnoredTimeout(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line := entry{name: "sync", times: "1 0 * * *", exclusive: true, takes: 59 * time.Second}
+		line.options.RunTimeout = time.Minute
+		a := c.start("a", line)
+		c.until("1m58s")
+		a.cutOff.Store(true)
+		c.until("2m6s")
+		a.cutOff.Store(false)
+		c.until("3m")
+		all, err := c.operator.List(c.Context())
+		c.check(err)
+		if j := all[0]; j.Error != "" || j.LastSuccess.IsZero() {
+			c.Errorf("the job is %+v, want only a success", j)
+		}
 	})
 }
