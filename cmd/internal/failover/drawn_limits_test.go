@@ -78,3 +78,12 @@ func (s *story) hasDiedUnrecorded(e *execution) bool {
 		return r.says("given up") && r.ticks.has(e.Tick) && len(terms) > 1
 	})
 }
+
+// "Catching up does not make a line overlap itself." So at the end of a story, a time may still wait
+// for a late run of its line that has not had its period yet.
+func (s *story) isStillHeld(v *version, tick time.Time) bool {
+	return slices.ContainsFunc(s.lateRuns, func(e *execution) bool {
+		isWithinPeriod := time.Since(e.from) < v.after(e.Tick).Sub(e.Tick)
+		return e.version.name == v.name && e.Tick.Before(tick) && e.alive().has(time.Now()) && isWithinPeriod
+	})
+}

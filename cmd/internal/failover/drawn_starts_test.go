@@ -36,7 +36,7 @@ func (s *story) judgeStarts() {
 				}
 			}
 			for _, tick := range s.dueTimes(p, v) {
-				if !s.hasStarted(name, around(tick, 0), 1) && !s.isExcused(v, tick) {
+				if !s.hasStarted(name, around(tick, 0), 1) && !s.isExcused(v, tick) && !s.isStillHeld(v, tick) {
 					s.fault(name, tick, "the time has neither started nor been reported")
 				}
 			}
