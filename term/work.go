@@ -90,7 +90,7 @@ func (c *workContext) Value(key any) any {
 		return nil
 	}
 	defer c.lookups.Add(-1)
-	if c.lookups.Add(1) > maxLookups && isLooping() {
+	if c.lookups.Add(1) > maxLookups && isLooping() { //deterministic:ignore it depends only on the calls
 		return nil
 	}
 	return (*values).Value(key)
