@@ -242,6 +242,7 @@ func TestActorsAskActors(t *testing.T) {
 		j := &recorder{}
 		asker := s.Spawn("asker", j)
 		alive.Tell(actor.NewRequest(21, asker))
+		synctest.Wait() // messages from different senders have no order
 		request := actor.NewRequest(1, asker)
 		if request.ReplyTo() != asker {
 			t.Errorf("the answer goes to %v, want the asker itself", request.ReplyTo())
@@ -250,7 +251,7 @@ func TestActorsAskActors(t *testing.T) {
 		synctest.Wait()
 		s.shutdown()
 		equal(t, "the asker received", j.received, messages(
-			actor.Started{}, actor.Unanswered{Request: request, To: dead}, 42, actor.Stopping{}))
+			actor.Started{}, 42, actor.Unanswered{Request: request, To: dead}, actor.Stopping{}))
 	})
 }
 
