@@ -8,6 +8,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
 )
 
 // damage gives a lease a note that is not JSON.
@@ -29,4 +30,25 @@ func TestUnreadableRecordsAreNamed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestControlThatIsDamagedLaterIsNamed(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		control := job.ControlName("shop.tick")
+		a := c.connect("a")
+		a.events = func(e observe.Event) {
+			if warning, ok := e.(observe.StoreWarning); ok {
+				a.log.Warn(warning.Text)
+			}
+		}
+		a.start(minutely)
+		c.until("30s")
+		a.damage(control)
+		a.Update(a.lines(minutely)) // reads the controls again
+		c.until("2m30s")
+		c.wantStarts("tick 1m0s a", "tick 2m0s a")
+		if !strings.Contains(c.logged(), "cannot read the record "+control) {
+			c.Errorf("no warning names %s", control)
+		}
+	})
 }

@@ -58,3 +58,23 @@ func TestSlowReleaseIsNoIgnoredTimeout(t *testing.T) {
 		}
 	})
 }
+
+// A process that stops gives back the retry that it has just claimed. Its successor lacks the line.
+func TestReturnedRetryOfARemovedLineIsNotLost(t *testing.T) {
+	for signal := 72 * time.Second; signal < 76*time.Second; signal += time.Second / 4 {
+		t.Run(signal.String(), func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				line := withRetry("1 0 * * *")
+				line.failures = 1
+				a := c.start("a", line)
+				c.start("b", minutely)
+				c.until("1m8s")
+				a.lag.Store(int64(time.Second / 2))
+				c.until(signal.String())
+				a.terminate()
+				c.until("3m")
+				c.wantNotices()
+			})
+		})
+	}
+}
