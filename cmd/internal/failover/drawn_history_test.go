@@ -104,6 +104,14 @@ type report struct {
 
 func (r report) says(part string) bool { return strings.Contains(r.text, part) }
 
+// isRecordedAs reports whether text is the error that a record keeps of r. A full record leaves out
+// the middle of its error.
+func (r report) isRecordedAs(text string) bool {
+	head, tail, _ := strings.Cut(text, " ... ")
+	_, rest, found := strings.Cut(r.text, head)
+	return found && strings.Contains(rest, tail)
+}
+
 // A history has what the users of a crontab could have seen. Its maps of strings are by job.
 type history struct {
 	// Only the goroutine of the story uses these.

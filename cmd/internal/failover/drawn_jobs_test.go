@@ -114,7 +114,7 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		p := e.process
 		return p.name == j.FailedBy && p.died.Before(now) && e.has(p.died) && e.meetsAny(p.outages)
 	}
-	isReport := func(r report) bool { return r.at.Equal(j.LastFailure) && r.says(j.Error) }
+	isReport := func(r report) bool { return r.at.Equal(j.LastFailure) && r.isRecordedAs(j.Error) }
 	switch {
 	case j.Leader != s.current().process.name, j.When != v.times:
 		return "the leader or the times are wrong"
@@ -138,7 +138,8 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		return ""
 	case j.Requests > 0 && j.Next.After(now) && j.Next.Sub(j.LastFailure) <= v.options.Backoff+reactionTime && v.options.Attempts > 1:
 		// The times wait for a retry, which is the next run.
-	case j.Next.After(v.after(now)) && v.options.Jitter == 0, now.Sub(j.Next) > reactionTime && !s.mayWait(v, j.Next):
+	case j.Next.After(v.after(now)) && v.options.Jitter == 0,
+		now.Sub(j.Next) > reactionTime && !s.mayWait(v, j.Next) && !s.followsHeldTime(v, j.Next):
 		return "the next time is wrong"
 	}
 	if want := wantedState(v, j, did); j.State != want {

@@ -87,3 +87,35 @@ func (s *story) isStillHeld(v *version, tick time.Time) bool {
 		return e.version.name == v.name && e.Tick.Before(tick) && e.alive().has(time.Now()) && isWithinPeriod
 	})
 }
+
+// "If the dump itself still waits for a late run of its line, the upload waits too."
+func (s *story) followsHeldTime(v *version, tick time.Time) bool {
+	return slices.ContainsFunc(s.lateRuns, func(e *execution) bool {
+		for held := e.version.after(e.Tick); held.Before(tick); held = e.version.after(held) {
+			if !v.isDue(held) && s.isStillHeld(e.version, held) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// "As under cron, runs that take longer than the line's period still overlap." Such a run holds no
+// time back if it has started beside an earlier one.
+func (s *story) continuesOverlap(long, e *execution) bool {
+	period := e.Tick.Sub(long.Tick)
+	isBeside := func(earlier *execution) bool {
+		return earlier.Tick.Before(long.Tick) && earlier.alive().has(long.from)
+	}
+	return period > 0 && long.to.Sub(long.from) > period && slices.ContainsFunc(s.runs[e.version.job()], isBeside)
+}
+
+// "If a run fails on a formerly active machine after a later time of its line was reported to have no
+// result, only the later time is retried."
+func (s *story) hasFailedBehindLoss(e *execution) bool {
+	name := e.version.job()
+	return e.err != nil && slices.ContainsFunc(s.reports[name], func(r report) bool {
+		isLaterLoss := r.says("no result") && r.ticks.from.After(e.Tick) && e.has(r.at)
+		return isLaterLoss && s.lostProcess(r) != e.process && s.hasStarted(name, r.ticks, 2)
+	})
+}

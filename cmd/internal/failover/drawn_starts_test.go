@@ -239,6 +239,7 @@ func (s *story) wrongCompany(e *execution, earlier []*execution) string {
 			overlapsUnderCron = overlapsUnderCron || e.from.Sub(other.to) < gap+remoteTime
 		case other.process != e.process && slices.ContainsFunc([]time.Time{s.claimedAt(other.Tick), other.from, s.claimedAt(e.Tick)}, s.isInterrupted):
 		case s.isOvertakenByStep(other, e), s.hasLostItsHold(other, e), s.hasReturnedBehind(other, e):
+		case s.continuesOverlap(other, e):
 		case other.alive().has(e.from) && s.keepsItsTimes(v, span{other.Tick, e.from}):
 			overlaps = true
 		}
@@ -301,6 +302,7 @@ func (s *story) wrongSequel(e *execution) string {
 	case !s.keepsItsTimes(v, span{e.Tick, forever}), s.isRequested(v.job(), e.Tick) && s.isInterrupted(e.from):
 	case hasDied && !slices.ContainsFunc(s.reports[v.job()], isReported) && !s.hasDiedUnrecorded(e):
 		return "the run has died with its process, and was not reported"
+	case s.hasFailedBehindLoss(e):
 	case e.Attempt < v.options.Attempts && !s.hasStarted(v.job(), around(e.Tick, 0), e.Attempt+1) && !s.isGivenUp(e):
 		return "the failure was not retried"
 	}
