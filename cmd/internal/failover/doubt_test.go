@@ -138,3 +138,18 @@ func TestReturnDoesNotCallAStartedTimeShared(t *testing.T) {
 		})
 	}
 }
+
+func TestUnansweredClaimOfARemovedLineIsReported(t *testing.T) {
+	for back := 75 * time.Second; back < 80*time.Second; back += time.Second / 4 {
+		t.Run(back.String(), func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				a := c.start("a", entry{name: "sync", times: "1 0 * * *", exclusive: true})
+				c.start("b", entry{name: "dump", times: "30 0 * * *"})
+				a.loseNextAnswer(back.String())
+				c.until("3m")
+				c.wantStarts()
+				c.wantNotices("00:01:00 UTC was dropped: " + whyRemoved)
+			})
+		})
+	}
+}

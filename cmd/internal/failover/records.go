@@ -96,8 +96,9 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 		if runner.Tick == 0 && r.Pending.IsTaken(taking, own.Process) {
 			runner.Tick = taking
 		}
-		// A successor has passed the doubtful time. It reads the record only while a result is owed.
-		if runner.Tick == 0 && r.Pending.Tick < doubtful && doubtful < r.Next {
+		// A successor has passed the doubtful time, or removed its line. It reads the record only while
+		// a result is owed.
+		if runner.Tick == 0 && r.Pending.Tick < doubtful && doubtful < max(r.Next, r.Retired) {
 			runner.Tick = doubtful
 		}
 		r.SetRunner(runner)
