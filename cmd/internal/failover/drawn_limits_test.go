@@ -46,12 +46,38 @@ func (s *story) isMiscountedAtTakeover(r report) bool {
 }
 
 // "A time that waits for a late run can start later than start-within, if the clock is set
-// meanwhile." Here the run may be that of a different line, and the clock is still behind.
-func (s *story) hasWaitedBehindTheClock(e *execution) bool {
-	claim := s.claimedAt(e.Tick)
-	return s.isCatchingUp(claim) && slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
-		return claim.Before(wrong.from) && wrong.has(e.from)
+// meanwhile". Here the run may be that of a different line.
+func (s *story) hasWaitedThroughStep(e *execution) bool {
+	return s.isCatchingUp(s.claimedAt(e.Tick)) && slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
+		return span{e.Tick, e.from}.has(wrong.from)
 	})
+}
+
+// "A time that waits for a late run can start later than start-within, [...] or if its wait ends in
+// an outage that the lease outlasts."
+func (s *story) hasWaitedIntoShortOutage(e *execution) bool {
+	claim, latest := s.claimedAt(e.Tick), e.Tick.Add(e.version.options.StartWithin)
+	delaysStart := func(outage span) bool {
+		return span{claim, latest}.has(outage.from) && around(outage.to.Add(-recoveryTime), reactionTime).has(e.from)
+	}
+	keepsTerm := !slices.ContainsFunc(s.terms, span{claim, e.from}.has)
+	return s.isCatchingUp(claim) && keepsTerm && slices.ContainsFunc(e.process.outages, delaysStart)
+}
+
+// "If a run has started late, later times can also wait for other lines' runs of the same time."
+func (s *story) followsPartlyLateTime(v *version, tick time.Time) bool {
+	for _, late := range s.lateRuns {
+		if v.isDue(late.Tick) || !late.Tick.Before(tick) || tick.Sub(late.from) > tick.Sub(late.Tick)*9/10 {
+			continue
+		}
+		goesOn := func(e *execution) bool { return e.Tick.Equal(late.Tick) && e.alive().has(tick) }
+		for _, runs := range s.runs {
+			if tick.Sub(late.from) < longestWait && slices.ContainsFunc(runs, goesOn) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // "If a machine is cut off just as a time begins to wait for a late run, that time can start after

@@ -88,7 +88,7 @@ func (s *story) mayWait(v *version, tick time.Time) bool {
 	}
 	return !s.isCalm(tick) || (span{tick, tick.Add(v.options.Jitter)}).meetsAny(s.troubles) ||
 		v.exclusive && slices.ContainsFunc(s.runs[v.job()], isEarlierWork) ||
-		s.isCatchingUp(tick) || slices.ContainsFunc(s.lateRuns, isLateRun)
+		s.isCatchingUp(tick) || slices.ContainsFunc(s.lateRuns, isLateRun) || s.followsPartlyLateTime(v, tick)
 }
 
 // startWithin returns how late a time may start. A time of day is not late for a step of the clock
@@ -213,7 +213,7 @@ func (s *story) wrongStart(e *execution) string {
 	case slices.ContainsFunc(s.pauses[v.job()], isPaused):
 		return "the line was paused"
 	case late > s.startWithin(v, e.Tick)+reactionTime && !v.exclusive && v.options.Jitter == 0 &&
-		!s.isHeldByStep(e) && !s.hasWaitedBehindTheClock(e):
+		!s.isHeldByStep(e) && !s.hasWaitedThroughStep(e) && !s.hasWaitedIntoShortOutage(e):
 		return "the run has started later than start-within"
 	case late > reactionTime && !s.mayWait(v, e.Tick):
 		return "the run has started late on a healthy system"
