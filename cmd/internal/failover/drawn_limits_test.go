@@ -81,15 +81,46 @@ func (s *story) followsPartlyLateTime(v *version, tick time.Time) bool {
 }
 
 // "If a machine is cut off just as a time begins to wait for a late run, that time can start after
-// the machine's return, and overlap the run of a later time."
-func (s *story) hasReturnedBehind(later, e *execution) bool {
+// the machine's return, even later than start-within, and overlap the run of a later time."
+//
+// hiderOf returns the process that has hidden the time of e in this way at t, or nil.
+func (s *story) hiderOf(e *execution, t time.Time) *process {
 	claim := s.claimedAt(e.Tick)
 	hidesTime := func(outage span) bool {
-		return span{claim, claim.Add(writeTime)}.has(outage.from) && outage.has(later.from)
+		return span{claim, claim.Add(writeTime)}.has(outage.from) && outage.has(t)
 	}
-	return later.Tick.After(e.Tick) && s.isCatchingUp(claim) && slices.ContainsFunc(s.periods, func(p period) bool {
-		return p.has(claim) && p.process != later.process && slices.ContainsFunc(p.process.outages, hidesTime)
+	for _, p := range s.periods {
+		if p.has(claim) && s.isCatchingUp(claim) && slices.ContainsFunc(p.process.outages, hidesTime) {
+			return p.process
+		}
+	}
+	return nil
+}
+
+func (s *story) hasReturnedBehind(later, e *execution) bool {
+	hider := s.hiderOf(e, later.from)
+	return later.Tick.After(e.Tick) && hider != nil && hider != later.process
+}
+
+func (s *story) hasReturnedLate(e *execution) bool {
+	hider := s.hiderOf(e, e.from)
+	return hider != nil && hider != e.process
+}
+
+// "If the clock is set back into a pause that has ended, that pause applies again."
+func (s *story) hasReturnedIntoPause(v *version, waiting span) bool {
+	return slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
+		repeated := span{wrong.from.Add(-wrong.to.Sub(wrong.from) - reactionTime), wrong.from}
+		return around(wrong.from, reactionTime).meets(waiting) && repeated.meetsAny(s.pauses[v.job()])
 	})
+}
+
+// "A late time that an edit has dropped can still run, if a machine with the earlier file takes over
+// before the crontab has caught up."
+func (s *story) isRevivedByEarlierFile(v *version, r report) bool {
+	tick := r.ticks.from
+	return r.says("changed or removed") && !s.keepsItsTimes(v, span{tick, r.at}) &&
+		s.claimedAt(tick).After(r.at) && s.hasTakeover(span{r.at, s.claimedAt(tick)})
 }
 
 // "If a process dies just as a retry starts, and a second takeover follows before the report, that

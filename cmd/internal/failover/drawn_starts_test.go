@@ -129,10 +129,8 @@ func (s *story) isExcused(v *version, tick time.Time) bool {
 	if s.mayWait(v, tick) {
 		waiting.to = s.uncertain(tick.Add(longestWait)).to
 	}
-	for _, wrong := range s.wrongClocks {
-		if around(tick, reactionTime).has(wrong.from) { // the clock may have returned into a pause
-			waiting.from = tick.Add(-wrong.to.Sub(wrong.from) - reactionTime)
-		}
+	if s.hasReturnedIntoPause(v, waiting) {
+		return true
 	}
 	claim := s.claimedAt(tick)
 	mayBePending := v.exclusive || v.options.Jitter > 0 || s.isCatchingUp(claim)
@@ -169,7 +167,7 @@ func (s *story) isTrue(v *version, r report) bool {
 	case r.says("given up after attempt 2"):
 		return v.options.Attempts == 2
 	case s.hasStarted(v.job(), around(tick, 0), 1):
-		return r.says("shared") && s.isMiscountedAtTakeover(r)
+		return r.says("shared") && s.isMiscountedAtTakeover(r) || s.isRevivedByEarlierFile(v, r)
 	case r.says("start-within") && s.hasStarted(v.job(), around(tick, 0), 2):
 		return false
 	case r.says("start-within"):
@@ -213,7 +211,7 @@ func (s *story) wrongStart(e *execution) string {
 	case slices.ContainsFunc(s.pauses[v.job()], isPaused):
 		return "the line was paused"
 	case late > s.startWithin(v, e.Tick)+reactionTime && !v.exclusive && v.options.Jitter == 0 &&
-		!s.isHeldByStep(e) && !s.hasWaitedThroughStep(e) && !s.hasWaitedIntoShortOutage(e):
+		!s.isHeldByStep(e) && !s.hasWaitedThroughStep(e) && !s.hasWaitedIntoShortOutage(e) && !s.hasReturnedLate(e):
 		return "the run has started later than start-within"
 	case late > reactionTime && !s.mayWait(v, e.Tick):
 		return "the run has started late on a healthy system"
