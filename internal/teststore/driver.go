@@ -11,12 +11,13 @@ import (
 
 // Call describes a call of a driver. A [CallHook] may change its arguments before it makes the call.
 type Call struct {
-	Method  string           // such as "Acquire"
-	Lease   time.Duration    // of Open
-	Names   []string         // of Acquire, Exchange, Inspect and ReadNotes
-	Mode    backend.Mode     // of Acquire and Exchange
-	Note    backend.Note     // of PutNote
-	Watched *backend.NameSet // of Watch
+	Method  string              // such as "Acquire"
+	Lease   time.Duration       // of Open
+	Names   []string            // of Acquire, Exchange, Inspect and ReadNotes
+	Mode    backend.Mode        // of Acquire and Exchange
+	Note    backend.Note        // of PutNote
+	Writes  []backend.NoteWrite // of WriteNotes
+	Watched *backend.NameSet    // of Watch
 }
 
 // A CallHook gets each call of a driver in its place, and may make it with do. It runs on the
@@ -171,8 +172,9 @@ func (d *Driver) ListNotes(ctx context.Context, query backend.NoteQuery) (backen
 func (d *Driver) WriteNotes(
 	ctx context.Context, session string, writes []backend.NoteWrite,
 ) ([]backend.NoteResult, error) {
-	return through(ctx, d, &Call{Method: "WriteNotes"}, func(ctx context.Context) ([]backend.NoteResult, error) {
-		return d.Store.WriteNotes(ctx, session, writes)
+	call := &Call{Method: "WriteNotes", Writes: writes}
+	return through(ctx, d, call, func(ctx context.Context) ([]backend.NoteResult, error) {
+		return d.Store.WriteNotes(ctx, session, call.Writes)
 	})
 }
 

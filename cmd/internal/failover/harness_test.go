@@ -16,6 +16,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
@@ -127,19 +128,30 @@ func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(c
 	}
 	if call.Method == "PutNote" || call.Method == "WriteNotes" {
 		m.writes.Add(1)
-		if job.ParseControl(call.Note.Text).Runs != nil && m.losesAnswer.Swap(false) {
+		if job.ParseControl(writtenWith(call, `"runs"`)).Runs != nil && m.losesAnswer.Swap(false) {
 			_ = do(ctx)
 			m.cutOff.Store(true)
 			return errCutOff
 		}
 	}
-	if m.cluster.afterClaim != nil && strings.Contains(call.Note.Text, `"through"`) {
-		defer m.cluster.afterClaim(timeOf(cronnote.ParseClaims(call.Note.Text).Through))
+	claims := writtenWith(call, `"through"`)
+	if m.cluster.afterClaim != nil && claims != "" {
+		defer m.cluster.afterClaim(timeOf(cronnote.ParseClaims(claims).Through))
 	}
-	if hook := m.onClaim.Load(); hook != nil && strings.Contains(call.Note.Text, `"through"`) {
+	if hook := m.onClaim.Load(); hook != nil && claims != "" {
 		return (*hook)(func() error { return do(ctx) })
 	}
 	return do(ctx)
+}
+
+// writtenWith returns the text that a call writes with a field, alone or in a batch; or "".
+func writtenWith(call *teststore.Call, field string) string {
+	for _, w := range append([]backend.NoteWrite{{Note: call.Note}}, call.Writes...) {
+		if strings.Contains(w.Note.Text, field) {
+			return w.Note.Text
+		}
+	}
+	return ""
 }
 
 // A machineLog also passes its records to onLog.
