@@ -2,15 +2,22 @@ package job
 
 import (
 	"encoding/json"
-	"fmt"
+	"strings"
 
 	"github.com/simba-go/simba/observe"
 )
 
+const unreadablePrefix = "cannot read the record "
+
 // WarnUnreadable names a record that a running job takes for a missing one.
 func WarnUnreadable(sink observe.Sink, lease string) {
-	text := fmt.Sprintf("cannot read the record %s, so it counts as missing", lease)
+	text := unreadablePrefix + lease + ", so it counts as missing"
 	sink(observe.StoreWarning{Cause: "data", Text: text})
+}
+
+// IsAboutUnreadable reports whether w comes from [WarnUnreadable].
+func IsAboutUnreadable(w observe.StoreWarning) bool {
+	return strings.HasPrefix(w.Text, unreadablePrefix)
 }
 
 // checkControl warns of an unreadable control, which may have had a pause.
