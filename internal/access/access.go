@@ -30,6 +30,11 @@ type Parts struct {
 // Client returns the parts of a *simba.Client. Package simba sets it when it is initialised.
 var Client func(client any) Parts
 
+// LoadCheckpoint is like that method of a *simba.Term, but warns if it finds only a note of an unknown
+// format. The method cannot do that, because its program may have written the note. Package simba
+// sets it when it is initialised.
+var LoadCheckpoint func(ctx context.Context, term any) ([]byte, error)
+
 // ListWithSets is like the method List of a *jobs.Operator, and returns a []jobs.Job. The name of a
 // set or crontab stands for its jobs. List cannot do that, because its callers take the first job
 // for the one that they have named. Package jobs sets it when it is initialised.

@@ -11,12 +11,15 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// BatcherConfig configures the batcher of a client. All fields are required.
+// BatcherConfig configures the batcher of a client. All fields but IsReadable are required.
 type BatcherConfig struct {
 	Store   actor.Ref                // the store's own actor
 	Timeout time.Duration            // of one call to the store
 	Session func() *session.Snapshot // returns the state of the client's session; nil before it has one
-	Sink    observe.Sink             // receives the warnings about sweeps and overload
+	Sink    observe.Sink             // receives the warnings about sweeps, overload and records
+
+	// IsReadable judges the notes that the store returns. Sink learns of those that it rejects.
+	IsReadable func(lease, text string) bool
 }
 
 // extended reports whether the store has extended notes.
@@ -184,6 +187,7 @@ func (b *batcher) answered(ctx actor.Context, id uint64, o outcome) {
 	switch err := call.check(o); {
 	case err == nil:
 		b.throttle.callTook(ctx.Now().Sub(call.sentAt))
+		b.nameUnreadable(call, o)
 		call.answer(ctx, o)
 	case l == &b.writes && len(call.requests) > 1 && errors.Is(err, backend.ErrNoExtendedNotes):
 		b.singleUntil = ctx.Now().Add(singleTime) // the store waits for its migration

@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
 
@@ -19,6 +20,8 @@ const MaxCheckpoint = 700
 type (
 	// Load reads the checkpoint.
 	Load struct{}
+	// CheckedLoad is like Load, but warns Sink if it finds only a note that [HasUnknownFormat].
+	CheckedLoad struct{ Sink observe.Sink }
 	// Save replaces the checkpoint with Value, which has at most [MaxCheckpoint] bytes.
 	Save struct{ Value Value }
 	// Value is the content of a checkpoint; it is empty if none was saved.
@@ -58,6 +61,7 @@ type checkpoint struct {
 	note    actor.Ref
 	queue   []*actor.Request // the first one is under way
 	closing bool
+	unknown bool // the note of the term's lease has an unknown format
 }
 
 // Receive handles one message.
@@ -93,12 +97,13 @@ func (c *checkpoint) open(ctx actor.Context, name string) {
 }
 
 func (c *checkpoint) begin(ctx actor.Context) {
-	edit, _ := c.queue[0].Message.(Edit) // nil for Load
+	edit, _ := c.queue[0].Message.(Edit) // nil for a load
 	ctx.Send(c.note, Update{Edit: edit})
 }
 
 func (c *checkpoint) noteAnswered(ctx actor.Context, m Result) {
 	if hasOtherUse(m.Text) && c.name == c.term.Name() {
+		c.unknown = HasUnknownFormat(m.Text)
 		ctx.Send(c.note, Close{})
 		c.open(ctx, CheckpointName(c.name))
 		c.begin(ctx)
@@ -111,6 +116,9 @@ func (c *checkpoint) noteAnswered(ctx actor.Context, m Result) {
 	case !ok:
 		ctx.Send(r.ReplyTo(), fmt.Errorf("simba: the note of %q is not a valid checkpoint: %.40q", c.name, m.Text))
 	default:
+		if load, isChecked := r.Message.(CheckedLoad); isChecked && c.unknown && m.Text == "" {
+			WarnUnreadable(load.Sink, c.term.Name())
+		}
 		ctx.Send(r.ReplyTo(), value)
 	}
 	c.queue = c.queue[1:]
@@ -122,6 +130,7 @@ func (c *checkpoint) noteAnswered(ctx actor.Context, m Result) {
 // explain returns the caller's error for a failed request.
 func (c *checkpoint) explain(r *actor.Request, err error) error {
 	name := c.term.Name()
+	_, isSave := r.Message.(Save)
 	switch {
 	case isFinal(err):
 		return err
@@ -129,7 +138,7 @@ func (c *checkpoint) explain(r *actor.Request, err error) error {
 		return &term.EndedError{Name: name, Token: c.term.Token(), Reason: term.SessionExpired}
 	case errors.Is(err, errNotHeld):
 		return &term.EndedError{Name: name, Token: c.term.Token(), Reason: term.TakenOver}
-	case r.Message == Load{}:
+	case !isSave:
 		return fmt.Errorf("simba: loading the checkpoint of %q: %w", name, err)
 	}
 	return SaveUnknown(name, err)

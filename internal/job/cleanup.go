@@ -102,7 +102,10 @@ func (c *cleanup) obsoleteName(e backend.NoteEntry) (name string, ok bool) {
 	if !IsSummaryName(e.Name) {
 		return "", false
 	}
-	s, _ := ParseSummary(e.Note.Text)
+	s, ok := ParseSummary(e.Note.Text)
+	if !ok && HasRole(e.Name, SummaryName("")) { // the batcher does not see lists
+		WarnUnreadable(c.Events, e.Name)
+	}
 	return s.Name, s.IsObsolete(c.now()) && e.Name == SummaryName(s.Name)
 }
 

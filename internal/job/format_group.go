@@ -26,6 +26,9 @@ const (
 // SizeText returns the note with a group's number of partitions, a stored format.
 func SizeText(partitions int) string { return sizePrefix + strconv.Itoa(partitions) }
 
+// HasSizePrefix reports whether the text of a note begins like a [SizeText].
+func HasSizePrefix(text string) bool { return strings.HasPrefix(text, sizePrefix) }
+
 // ParseSize returns the number of partitions in the text of a note, or 0 if it has none up to limit.
 func ParseSize(text string, limit int) int {
 	size, _ := strconv.Atoi(strings.TrimPrefix(text, sizePrefix))

@@ -8,6 +8,9 @@ import (
 // BucketInfix is part of each [BucketName].
 const BucketInfix = ":simba.once."
 
+// KeyInfix is part of each [KeyName].
+const KeyInfix = ":simba.key."
+
 // Stem returns the name from which a lease is derived, and whether it is derived at all. For a long
 // name, it returns only the start.
 func Stem(lease string) (name string, ok bool) {
@@ -16,6 +19,14 @@ func Stem(lease string) (name string, ok bool) {
 		return "", false
 	}
 	return lease[:i], true
+}
+
+// HasRole reports whether a lease is derived with a suffix or an infix, such as RunsName("") or
+// [KeyInfix]. The lease of a long name has a hash after its role.
+func HasRole(lease, role string) bool {
+	stem, isDerived := Stem(lease)
+	rest, ok := strings.CutPrefix(lease[len(stem):], strings.TrimSuffix(role, "."))
+	return isDerived && ok && (rest == "" || rest[0] == '.')
 }
 
 // IsBucketName reports whether lease is the [BucketName] of name and some key.

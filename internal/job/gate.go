@@ -182,7 +182,6 @@ func (g *Gate) controlRead(m controlRead) {
 		return
 	}
 	g.changed = true
-	checkControl(g.Events, m.control, m.text)
 	c := ParseControl(m.text)
 	if m.control != ControlName(g.Name) {
 		g.controls.group = &c

@@ -54,12 +54,11 @@ func KeyName(name, key string) string { return derive(name, "key."+hexDigest(key
 
 // IsKeyName reports whether lease is the [KeyName] of name and some key.
 func IsKeyName(lease, name string) bool {
-	const infix = ":simba.key."
-	i := strings.LastIndex(lease, infix)
+	i := strings.LastIndex(lease, KeyInfix)
 	if i < 0 {
 		return false
 	}
-	hash, _, _ := strings.Cut(lease[i+len(infix):], ".")
+	hash, _, _ := strings.Cut(lease[i+len(KeyInfix):], ".")
 	return len(hash) == len(hexDigest("")) && lease == derive(name, "key."+hash)
 }
 

@@ -49,7 +49,7 @@ func (o *once) readAnswered(ctx actor.Context, m *backend.ReadNotesAnswer) {
 
 func (o *once) notesRead(ctx actor.Context, entries []backend.NoteEntry) {
 	o.notes.set(entries)
-	checkControl(o.KeySink, o.notes.names[ofControl], o.notes.control)
+	checkControl(o.KeySink, o.notes.names[ofControl], o.notes.control) // a lock reads without the batcher
 	o.decide(ctx)
 }
 

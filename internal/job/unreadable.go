@@ -2,6 +2,7 @@ package job
 
 import (
 	"encoding/json"
+	"math"
 	"strings"
 
 	"github.com/simba-go/simba/observe"
@@ -18,6 +19,41 @@ func WarnUnreadable(sink observe.Sink, lease string) {
 // IsAboutUnreadable reports whether w comes from [WarnUnreadable].
 func IsAboutUnreadable(w observe.StoreWarning) bool {
 	return strings.HasPrefix(w.Text, unreadablePrefix)
+}
+
+// HasUnknownFormat reports whether a note is none of those that a job keeps under the lease of its
+// work or its group. It is then damaged, or a program has written it directly.
+func HasUnknownFormat(text string) bool {
+	_, isTick := ParseTick(text)
+	_, isComplete := ParseCompletion(text)
+	isSize := HasSizePrefix(text) && ParseSize(text, math.MaxInt) > 0
+	return hasOtherUse(text) && !isTick && !isComplete && !isSize
+}
+
+// nameUnreadable warns of the unreadable notes in a valid outcome. It skips those that the call has
+// written.
+func (b *batcher) nameUnreadable(call *batch, o outcome) {
+	if b.IsReadable == nil {
+		return
+	}
+	for _, e := range o.entries {
+		if !b.IsReadable(e.Name, e.Note.Text) {
+			WarnUnreadable(b.Sink, e.Name)
+		}
+	}
+	if call.lane != &b.writes {
+		return
+	}
+	results := o.results
+	for _, q := range call.requests {
+		_, writes := q.content()
+		for i, w := range writes {
+			if text := results[i].Note.Text; text != w.Note.Text && !b.IsReadable(w.Lease.Name, text) {
+				WarnUnreadable(b.Sink, w.Lease.Name)
+			}
+		}
+		results = results[len(writes):]
+	}
 }
 
 // checkControl warns of an unreadable control, which may have had a pause.

@@ -128,7 +128,7 @@ func TestOnlyDamagedRecordsAreUnreadable(t *testing.T) {
 	for _, name := range []string{"shop.a", strings.Repeat("a", backend.MaxName)} {
 		for _, f := range formats {
 			for text, want := range map[string]bool{f.text: true, "": true, f.text[:len(f.text)/2]: false} {
-				if got := isReadable(f.lease(name), text); got != want {
+				if got := IsReadable(f.lease(name), text); got != want {
 					t.Errorf("%q in %s: readable is %v, want %v", text, f.lease(name), got, want)
 				}
 			}
@@ -137,7 +137,7 @@ func TestOnlyDamagedRecordsAreUnreadable(t *testing.T) {
 			name, job.CheckpointName(name), job.KeyName(name, "k"), job.BucketName(name, "k"),
 			"a:simba.runs2",
 		} {
-			if !isReadable(lease, asCheckpoint("anything")) {
+			if !IsReadable(lease, asCheckpoint("anything")) {
 				t.Errorf("a checkpoint in %s is unreadable", lease)
 			}
 		}

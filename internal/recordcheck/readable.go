@@ -2,25 +2,28 @@ package recordcheck
 
 import (
 	"encoding/json"
-	"strings"
 
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule"
 )
 
-// isReadable reports whether each reader of a lease accepts the text of its note. Programs and later
+// IsReadable reports whether each reader of a lease accepts the text of its note. Programs and later
 // releases may keep anything under other names.
-func isReadable(lease, text string) bool {
-	stem, isDerived := job.Stem(lease)
-	if !isDerived || text == "" {
+func IsReadable(lease, text string) bool {
+	if _, isDerived := job.Stem(lease); !isDerived || text == "" {
 		return true
 	}
-	// The lease of a long name has a hash after its role.
-	hasRole := func(name func(string) string) bool {
-		return strings.HasPrefix(lease[len(stem):]+".", name("")+".")
-	}
+	hasRole := func(name func(string) string) bool { return job.HasRole(lease, name("")) }
 	switch {
+	case job.HasRole(lease, job.KeyInfix):
+		_, isComplete := job.ParseCompletion(text)
+		return isComplete || isCheckpoint(text)
+	case job.HasRole(lease, job.BucketInfix):
+		const folded = "+" // see backend.NoteQuery.Fold
+		return job.IsBucket(text) || text == folded || isCheckpoint(text)
+	case hasRole(job.CheckpointName):
+		return isCheckpoint(text)
 	case hasRole(job.RunsName):
 		_, ok := schedule.ParseRecord(text)
 		return ok && decodes[cronnote.Record](text)
@@ -39,6 +42,11 @@ func isReadable(lease, text string) bool {
 		return decodes[cronnote.Claims](text)
 	}
 	return true
+}
+
+func isCheckpoint(text string) bool {
+	_, ok := job.ParseCheckpoint(text)
+	return ok
 }
 
 func decodes[T any](text string) bool { return json.Unmarshal([]byte(text), new(T)) == nil }

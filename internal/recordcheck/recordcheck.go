@@ -8,34 +8,51 @@ import (
 	"sync"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
 )
 
 // A Checker warns once of each unreadable record. It is safe for concurrent use.
 type Checker struct {
-	log    *slog.Logger
+	warn   func(lease string)
 	warned sync.Map // by lease
 }
 
 // New returns a checker that writes to log.
-func New(log *slog.Logger) *Checker { return &Checker{log: log} }
+func New(log *slog.Logger) *Checker {
+	return &Checker{warn: func(lease string) {
+		log.Warn("simba: cannot read a stored record, so its job may be left out or misjudged",
+			"record", lease)
+	}}
+}
+
+// ForEvents returns a checker that warns through the events of a client.
+func ForEvents(sink observe.Sink) *Checker {
+	return &Checker{warn: func(lease string) { job.WarnUnreadable(sink, lease) }}
+}
 
 // Check warns of those entries that are unreadable. It does nothing if c is nil.
 func (c *Checker) Check(entries []backend.NoteEntry) {
 	if c == nil {
 		return
 	}
+	notes := make(map[string]backend.Note, len(entries))
 	for _, e := range entries {
-		if !isReadable(e.Name, e.Note.Text) {
-			c.warn(e.Name)
+		notes[e.Name] = e.Note
+		if !IsReadable(e.Name, e.Note.Text) {
+			c.Warn(e.Name)
 		}
 	}
+	c.CheckRelated(notes)
 }
 
-// warn names an unreadable record. It leaves out the text, which may have secrets.
-func (c *Checker) warn(lease string) {
+// Warn names an unreadable record, unless c is nil. It leaves out the text, which may have secrets.
+func (c *Checker) Warn(lease string) {
+	if c == nil {
+		return
+	}
 	if _, isKnown := c.warned.LoadOrStore(lease, true); !isKnown {
-		c.log.Warn("simba: cannot read a stored record, so its job may be left out or misjudged",
-			"record", lease)
+		c.warn(lease)
 	}
 }
 

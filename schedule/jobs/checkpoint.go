@@ -22,6 +22,9 @@ func (o *Operator) LoadCheckpoint(ctx context.Context, name string) (value []byt
 		if text != "" && !job.IsCheckpoint(text) {
 			text = n[job.CheckpointName(name)].Text
 		}
+		if text == "" && job.HasUnknownFormat(n[name].Text) {
+			r.checker(ctx).Warn(name)
+		}
 		switch v, ok := job.ParseCheckpoint(text); {
 		case !ok:
 			return fmt.Errorf("simba: the note of %q is not a valid checkpoint: %.40q", name, text)

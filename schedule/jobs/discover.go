@@ -37,6 +37,7 @@ func (r reader) discover(ctx context.Context) (notes, discovery, error) {
 		}
 		return nil
 	})
+	r.checker(ctx).CheckRelated(n) // they may be on different pages
 	names := make(map[string]bool)
 	for name, found := range hasKeys {
 		names[name] = true

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -20,11 +21,19 @@ type reader struct {
 	closed <-chan struct{} // closed when that actor has ended; may be nil
 	// lineLeaders has the lease of the leader for each line of a crontab; nil outside of a session.
 	lineLeaders map[string]string
+	// clientChecker warns through the events of the client; nil without a client.
+	clientChecker *recordcheck.Checker
 }
 
 func readerOf(c *simba.Client) reader {
 	parts := access.Client(c)
-	return reader{store: parts.Store, closed: parts.Closed}
+	checker := recordcheck.ForEvents(parts.ScheduleEvents)
+	return reader{store: parts.Store, closed: parts.Closed, clientChecker: checker}
+}
+
+// checker returns the checker of the command, or else that of the client, or nil.
+func (r reader) checker(ctx context.Context) *recordcheck.Checker {
+	return cmp.Or(recordcheck.FromContext(ctx), r.clientChecker)
 }
 
 // call sends the store a request, and returns its answer of type *A.
@@ -83,6 +92,7 @@ func (r reader) notes(ctx context.Context, leases ...string) (notes, error) {
 			found[e.Name] = e.Note
 		}
 	}
+	r.checker(ctx).CheckRelated(found) // they may be in different batches
 	return found, nil
 }
 
@@ -93,7 +103,7 @@ func (r reader) entries(ctx context.Context, leases []string) ([]backend.NoteEnt
 	if err != nil {
 		return nil, err
 	}
-	recordcheck.FromContext(ctx).Check(a.Entries)
+	r.checker(ctx).Check(a.Entries)
 	return a.Entries, nil
 }
 
@@ -135,7 +145,7 @@ func (r reader) pages(ctx context.Context, q backend.NoteQuery, f func([]backend
 		a, err := call(ctx, r, func(c backend.Call) actor.Message { return &backend.ListNotesRequest{Call: c, Query: q} },
 			func(a *backend.ListNotesAnswer) error { return a.Err })
 		if err == nil {
-			recordcheck.FromContext(ctx).Check(a.Page.Entries)
+			r.checker(ctx).Check(a.Page.Entries)
 			err = f(a.Page.Entries)
 		}
 		if err != nil || a.Page.Next == "" {

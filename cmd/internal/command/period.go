@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	inner "github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/durations"
 	"github.com/simba-go/simba/internal/job"
 )
@@ -95,9 +94,7 @@ func savePeriodRun(ctx context.Context, c *connection, name string, r job.Period
 			return err
 		}
 		var last job.PeriodRun
-		if len(text) > 0 && json.Unmarshal(text, &last) != nil { // r then begins a new series
-			job.WarnUnreadable(inner.Client(c.Client).ScheduleEvents, t.Name())
-		}
+		_ = json.Unmarshal(text, &last) // the client names an unreadable record, and r begins a new series
 		text, err = json.Marshal(r.After(last))
 		if err != nil {
 			return err

@@ -4,6 +4,8 @@ package command
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -15,11 +17,22 @@ import (
 
 // damage replaces the note of a lease.
 func (e *localEnv) damage(name, text string) {
-	session := e.hold("editor", name, time.Second)
+	e.putNote(e.hold("editor", name, time.Second), name, text)
+	time.Sleep(2 * time.Second)
+}
+
+// putNote replaces the note of a lease that a session holds.
+func (e *localEnv) putNote(session, name, text string) {
 	lease := backend.Lease{Name: name, Token: e.holder(name).Token}
 	write := backend.NoteWrite{Lease: lease, Note: backend.Note{Version: 1000, Text: text}}
 	must(e.memory.WriteNotes(e.t.Context(), session, []backend.NoteWrite{write}))
-	time.Sleep(2 * time.Second)
+}
+
+// crontab returns the path of a new file with a text.
+func (e *localEnv) crontab(text string) string {
+	path := filepath.Join(e.t.TempDir(), "crontab")
+	expectEqual(e.t, "writing the crontab", os.WriteFile(path, []byte(text), 0o600), nil)
+	return path
 }
 
 func TestOperatorsLearnOfAnUnreadableRecord(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/relay"
+	"github.com/simba-go/simba/internal/access"
 )
 
 // CheckpointVar has the address at which CMD reaches its term, or NoRelay and the reason.
@@ -36,7 +37,7 @@ func ServeCheckpoint(t *simba.Term) (env string, stop func()) {
 		if r.Save {
 			err = t.SaveCheckpoint(context.Background(), r.Value)
 		} else {
-			a.Value, err = t.LoadCheckpoint(context.Background())
+			a.Value, err = access.LoadCheckpoint(context.Background(), t)
 		}
 		if err != nil {
 			a.Code, a.Error = exit.FromStore(err).Code, err.Error()
