@@ -91,6 +91,9 @@ func (g *group) noteAnswered(ctx actor.Context, msg actor.Message) {
 		g.joinFailed(ctx, errGateLost)
 	default:
 		g.joining.note = m.Note
+		if m.Note.Text != "" && g.joining.size() == 0 {
+			job.WarnUnreadable(g.Sink, joinName(g.Name))
+		}
 		if g.joining.size() == g.Partitions && !g.joining.written {
 			g.writeSize(ctx) // again, because a store may delete a note that was not written for a long time
 			return

@@ -123,6 +123,10 @@ func (c memberContext) Send(to actor.Ref, msg actor.Message) {
 }
 
 func (s *stage) event(e observe.Event) {
+	if w, ok := e.(observe.StoreWarning); ok {
+		s.Logf("warning: %s", w.Text)
+		return
+	}
 	blocked, ok := e.(observe.GroupBlocked)
 	if !ok {
 		s.Logf("unblocked")

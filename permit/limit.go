@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/notecall"
 	"github.com/simba-go/simba/term"
 )
@@ -91,6 +92,9 @@ func (l *limit) parse(note backend.Note) {
 		return
 	}
 	n, _ := strconv.Atoi(strings.TrimPrefix(note.Text, limitPrefix))
+	if note.Text != "" && n < 1 {
+		job.WarnUnreadable(l.Sink, l.prefix+queueWord)
+	}
 	l.inForce, l.version = min(max(n, 0), MaxSlots), note.Version
 	if !l.isSemaphore && n < firstReaders {
 		l.assumeAllSlots() // an invalid note must not hide a reader
