@@ -29,6 +29,10 @@ try() { call "$*" "$@"; }
 # A command for the leader fails during a handover.
 await_leader() { [ -z "$server" ] || served has '"leader": "[^"]' $lease; }
 
+# The doctor waits for two seconds, so it runs during the other commands.
+simba doctor --json >findings 2>doctor.log &
+doctor=$!
+
 shown "of the store" '"name"'
 shown "by name" '"name"' $job
 try jobs $job --attention
@@ -54,6 +58,14 @@ try jobs resume $job --skip-missed --json
 try jobs pause $job
 try jobs resume $job
 left "paused after resume" '"since"' $job
+# A single job is no set. crontab.sh has the calls with --all that succeed.
+try jobs pause $job --all
+try jobs resume $job --all
+
+wait $doctor
+measure "exit code: doctor" $?
+measure "warnings: doctor" "$(wc -l <doctor.log)"
+measure "work done: doctor" "$(grep -c '"rights"' findings)"
 
 await_leader
 try checkpoint save --name $lease 1200
@@ -69,6 +81,9 @@ await_leader
 try free $lease --yes --now
 
 [ -z "$server" ] || stop "$server"
+try migrate --dry-run --json --timeout 1m
+try migrate --print
+try migrate --print --no-transaction
 try migrate --store sqlite:backup.db
 # Releases before v0.9 have no copy, so its exit code may improve.
 simba copy --to sqlite:backup.db --dry-run --last-token 1 && simba copy --to sqlite:backup.db --json
