@@ -217,6 +217,26 @@ var incidents = map[string]func(*shop){
 		s.wantPage("2 jobs need attention", "the run began")
 		s.run(64 * time.Minute)
 	},
+	"A run's watchdog expires": func(s *shop) {
+		s.nightly = func(ctx context.Context, t *simba.Term) error {
+			t.Watchdog(10 * time.Second)
+			return pause(ctx, time.Hour)
+		}
+		s.open()
+		s.run(8 * time.Minute)
+		s.wantAttention("nightly=failed tenants.0=failed")
+		s.wantPage("2 jobs need attention", "stalled")
+	},
+	"A stalled run does not return": func(s *shop) {
+		s.nightly = func(_ context.Context, t *simba.Term) error {
+			t.Watchdog(10 * time.Second)
+			return pause(s.t.Context(), time.Hour)
+		}
+		s.open()
+		s.run(8 * time.Minute)
+		s.wantAttention("nightly=failed tenants.0=failed")
+		s.wantPage("not returned")
+	},
 	"A task keeps failing": func(s *shop) {
 		s.failsAfter = 4 * time.Minute
 		s.open()
