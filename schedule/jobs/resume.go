@@ -12,8 +12,9 @@ import (
 
 // ResumeOptions are the options of [Operator.ResumeWith].
 type ResumeOptions struct {
-	// SkipMissed drops the ticks that have passed and the retries of ticks that have become due, so
-	// that the job waits for its next tick. It does not affect requested runs; see [Operator.Cancel].
+	// SkipMissed drops the ticks that have passed and the retries of ticks that have become due. A
+	// retry that is not due yet still runs, except for a line of simba cron --failover. Requested
+	// runs also follow; see [Operator.Cancel].
 	SkipMissed bool
 }
 

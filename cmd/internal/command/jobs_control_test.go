@@ -50,6 +50,44 @@ func TestJobsCancelSaysThatARetryStillFollows(t *testing.T) {
 	})
 }
 
+func TestSkipMissedSaysThatARetryStillFollows(t *testing.T) {
+	fail := func(context.Context, *simba.Term) error { return context.DeadlineExceeded }
+	when, retry := simba.Rate(time.Hour), simba.Retry(3, 10*time.Minute)
+	const follows = "! simba: a waiting retry still follows for "
+
+	t.Run("a schedule", func(t *testing.T) {
+		inVirtualTime(t, func(e *localEnv) {
+			must(e.client("web").Schedule("report", when, fail, retry))
+			time.Sleep(time.Minute)
+			e.start("jobs pause report").wait()
+			e.expect("jobs resume report --skip-missed", 0, `"report" is resumed.`,
+				"! simba: no run was missed; the next one is due at …", follows+"report; …")
+
+			// The runbook's way to drop the retry: stay paused until it is due.
+			e.start("jobs pause report").wait()
+			time.Sleep(10 * time.Minute)
+			e.expect("jobs resume report --skip-missed", 0, `"report" is resumed.`,
+				"! simba: the missed runs are skipped; the job waits for its next tick")
+		})
+	})
+	t.Run("a set", func(t *testing.T) {
+		inVirtualTime(t, func(e *localEnv) {
+			succeed := func(context.Context, *simba.Term) error { return nil }
+			err := must(e.client("web").ScheduleSet("shop")).Update([]simba.ScheduleEntry{
+				{Name: "bill", When: when, Func: fail, Options: []simba.ScheduleOption{retry}},
+				{Name: "sync", When: when, Func: succeed, Options: []simba.ScheduleOption{retry}},
+			})
+			if err != nil {
+				e.t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			e.start("jobs pause shop --all").wait()
+			e.expect("jobs resume shop --all --skip-missed", 0, `Jobs of "shop" that are resumed: 2.`,
+				follows+"shop.bill; …")
+		})
+	})
+}
+
 func TestJobsPauseSaysThatItHasChangedAReason(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		must(e.client("web").Run("mailer", untilStopped))

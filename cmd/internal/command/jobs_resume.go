@@ -7,14 +7,18 @@ import (
 	"os"
 	"time"
 
+	inner "github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
 
 const jobsResumeHelp = `End the pause of NAME, and say whether a run will follow. One run makes up for
 the ticks that have passed in the pause, even outside of the job's times. With
---skip-missed, the job waits for its next tick. If a leader cannot skip runs,
-the command exits with 68, and the job stays paused.
+--skip-missed, the job waits for its next tick or retry. If a leader cannot skip
+runs, the command exits with 68, and the job stays paused.
+
+The retry of a failed tick still runs with --skip-missed if it is not due yet.
+To drop it too, leave the job paused until that retry is due.
 
 Requested runs follow in both cases; simba jobs cancel removes them.
 
@@ -44,7 +48,11 @@ func (j *jobsResume) run(ctx context.Context, args []string) error {
 	name := args[0]
 	if j.all {
 		return j.changeSet(ctx, name, "resumed", func(op *jobs.Operator) (jobs.SetChange, error) {
-			return op.ResumeSet(ctx, name, j.options)
+			change, err := op.ResumeSet(ctx, name, j.options)
+			if err == nil {
+				j.printKeptRetries(ctx, op, name)
+			}
+			return change, err
 		})
 	}
 	return j.operate(ctx, func(op *jobs.Operator) error {
@@ -65,8 +73,27 @@ func (j *jobsResume) run(ctx context.Context, args []string) error {
 		if !j.asJSON {
 			printWhatFollows(name, r)
 		}
+		j.printKeptRetries(ctx, op, name)
 		return err
 	})
+}
+
+// printKeptRetries names on standard error the jobs whose retries --skip-missed has not dropped.
+func (j *jobsResume) printKeptRetries(ctx context.Context, op *jobs.Operator, name string) {
+	if !j.options.SkipMissed || j.asJSON {
+		return
+	}
+	found, _ := inner.ListWithSets(ctx, op, []string{name}) // the pause has ended even if this fails
+	var names []string
+	for _, job := range found.([]jobs.Job) {
+		if job.State == jobs.Retrying && job.Kind != jobs.KindGroup {
+			names = append(names, job.Name)
+		}
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(os.Stderr, "simba: a waiting retry still follows for %s; see simba help jobs resume\n",
+			firstNames(names))
+	}
 }
 
 // printWhatFollows says on standard error which runs follow the end of a pause.
