@@ -25,6 +25,8 @@ func (s *Store) checkFormat(ctx context.Context) error {
 // leases immediately. Without it, an empty store withholds leases (see [Options]), because it may
 // have replaced one whose leases are still valid. So do not call Migrate just after a loss of data.
 // At any other time it is safe, even beside running clients and other calls of Migrate.
+//
+// If the store can lose data, do not call it at each start: a start may follow such a loss.
 func (s *Store) Migrate(ctx context.Context) error {
 	_, err := s.MigrateWithOptions(ctx, backend.MigrateOptions{})
 	return err

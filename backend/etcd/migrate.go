@@ -26,12 +26,16 @@ func (s *Store) checkFormat(ctx context.Context) error {
 // leases immediately. Without it, a namespace that a client has created withholds leases (see
 // [Options]), because the cluster may have lost its data. So do not call Migrate just after a loss
 // or a restore. At any other time it is safe, even beside running clients and other calls of Migrate.
+//
+// Do not call it at each start, because a process may start just after such a loss.
 func (s *Store) Migrate(ctx context.Context) error {
 	_, err := s.migrate(ctx, backend.MigrateOptions{})
 	return err
 }
 
 // MigrateURL does the work of [Store.Migrate] for the namespace of a URL, and lists the steps.
+//
+// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	s, err := Open(ctx, url)
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 
 // MigrateURL creates the bucket of a URL if it is missing, does the work of [cas.Store.Migrate],
 // and lists the steps.
+//
+// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	conn, location, err := connect(ctx, url)
 	if err != nil {

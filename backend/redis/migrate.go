@@ -11,6 +11,8 @@ import (
 // MigrateURL brings the namespace at a URL up to date, and declares it new as [Store.Migrate] does.
 // It converts keys of format 1, which [Open] refuses; while a process of that format has a session,
 // the error matches [ErrVersion]. It is safe to interrupt, to repeat and to run concurrently.
+//
+// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	s, err := openURL(ctx, url)
 	if err != nil {
@@ -29,6 +31,8 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 // data or after a failover, the server keeps withholding grants, and Migrate returns [ErrInherited].
 //
 // Migrate also brings the keys up to date, as [MigrateURL] does.
+//
+// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func (s *Store) Migrate(ctx context.Context) error {
 	_, err := s.migrate(ctx, false)
 	return err

@@ -109,6 +109,9 @@ func Open(ctx context.Context, url string) (Store, error) {
 
 // Migrate prepares the store at url or brings it up to date, like simba migrate. Its errors are like
 // those of [Open].
+//
+// Only SQL databases may be migrated at each start. On the other stores, a migration just after a
+// loss of data can give a lease two holders.
 func Migrate(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	s, url, _, err := resolve(url)
 	if err != nil || s.Migrate == nil {

@@ -14,6 +14,8 @@ import (
 // MigrateURL creates or updates the namespace at a URL, and declares it new as [Store.Migrate] does.
 // While a process of format 1 has a session, the error matches [backend.ErrVersion]. It is safe to
 // interrupt, to repeat and to run concurrently.
+//
+// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	servers, storeOptions, err := parseURL(url)
 	if err != nil {
@@ -33,6 +35,8 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 // 17 seconds, no process has used the namespace at another ensemble, or before it was deleted.
 //
 // Migrate also brings the nodes up to date, as [MigrateURL] does.
+//
+// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func (s *Store) Migrate(ctx context.Context) error {
 	_, err := s.migrate(ctx, false)
 	return s.wrapErr(err)

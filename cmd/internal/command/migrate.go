@@ -27,7 +27,8 @@ Other servers, such as Redis: it also declares an empty namespace new, so that
 the first lock does not have to wait. Otherwise the store grants no leases there
 for the duration of a lease, because clients may still hold leases from another
 server. So after a loss of data or a change of the server, wait for the longest
-lease before you run simba migrate.
+lease before you run simba migrate. Do not run it at each start of a service:
+just after a loss, it can give a lease two holders.
 
 --json prints an object with the fields store, dry_run and steps. The array
 steps is empty if the store was up to date.`
