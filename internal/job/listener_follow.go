@@ -2,7 +2,6 @@ package job
 
 import (
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
 
@@ -17,13 +16,11 @@ func Unfollow(name string, t *term.Term, to actor.Ref) actor.Message {
 	return unlisten{ControlName(name), t, to}
 }
 
-// Followed returns the lease and the content of a control, if msg answers a [Follow] with t. It warns
-// sink if the control is unreadable.
-func Followed(msg actor.Message, t *term.Term, sink observe.Sink) (lease string, c Control, ok bool) {
+// Followed returns the lease and the content of a control, if msg answers a [Follow] with t.
+func Followed(msg actor.Message, t *term.Term) (lease string, c Control, ok bool) {
 	m, ok := msg.(controlRead)
 	if !ok || m.term != t {
 		return "", Control{}, false
 	}
-	checkControl(sink, m.control, m.text)
 	return m.control, ParseControl(m.text), true
 }

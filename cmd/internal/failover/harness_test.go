@@ -109,7 +109,6 @@ type machine struct {
 	name    string
 	client  *simba.Client
 	log     *slog.Logger
-	events  observe.Sink
 
 	cutOff, dead atomic.Bool
 	skew, writes atomic.Int64
@@ -169,7 +168,7 @@ func (l machineLog) Handle(ctx context.Context, r slog.Record) error {
 
 // connect returns a machine that runs nothing yet.
 func (c *cluster) connect(name string) *machine {
-	m := &machine{cluster: c, name: name, events: observe.Discard}
+	m := &machine{cluster: c, name: name}
 	m.log = slog.New(machineLog{slog.New(slog.NewTextHandler(c, nil)).With("machine", name).Handler(), m})
 	var err error
 	m.client, err = simba.Open(c.Context(), teststore.Intercept(c.store, m.intercept),
@@ -188,7 +187,7 @@ func (m *machine) start(file ...entry) *machine {
 	c := m.cluster
 	var err error
 	m.Crontab, err = Start(c.Context(), Config{
-		Client: m.client, Name: "shop", Log: m.log, Events: m.events, Notify: m.notify, LeaveRuns: c.leaveRuns,
+		Client: m.client, Name: "shop", Log: m.log, Events: observe.Discard, Notify: m.notify, LeaveRuns: c.leaveRuns,
 		Wall: func() moment { return schedule.WallClock() + moment(m.skew.Load()) },
 	}, m.lines(file...))
 	c.check(err)

@@ -25,7 +25,7 @@ func (d *dispatcher) readControl(ctx actor.Context, l *line) {
 
 // controlRead takes a control from the listener, and ignores other messages.
 func (d *dispatcher) controlRead(ctx actor.Context, msg actor.Message) {
-	lease, control, ok := job.Followed(msg, d.term, d.Events)
+	lease, control, ok := job.Followed(msg, d.term)
 	if l := d.byControl[lease]; ok && l != nil {
 		l.control, l.controlStale = control, false
 		d.serve(ctx, l)

@@ -8,7 +8,6 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/observe"
 )
 
 // damage gives a lease a note that is not JSON.
@@ -35,13 +34,7 @@ func TestUnreadableRecordsAreNamed(t *testing.T) {
 func TestControlThatIsDamagedLaterIsNamed(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		control := job.ControlName("shop.tick")
-		a := c.connect("a")
-		a.events = func(e observe.Event) {
-			if warning, ok := e.(observe.StoreWarning); ok {
-				a.log.Warn(warning.Text)
-			}
-		}
-		a.start(minutely)
+		a := c.start("a", minutely)
 		c.until("30s")
 		a.damage(control)
 		a.Update(a.lines(minutely)) // reads the controls again
