@@ -15,6 +15,7 @@ type Call struct {
 	Lease   time.Duration       // of Open
 	Names   []string            // of Acquire, Exchange, Inspect and ReadNotes
 	Mode    backend.Mode        // of Acquire and Exchange
+	NoteOf  string              // the name of the lease of PutNote
 	Note    backend.Note        // of PutNote
 	Writes  []backend.NoteWrite // of WriteNotes
 	Watched *backend.NameSet    // of Watch
@@ -145,7 +146,7 @@ func (d *Driver) Take(
 func (d *Driver) PutNote(
 	ctx context.Context, session string, lease backend.Lease, note backend.Note,
 ) (kept backend.Note, held bool, err error) {
-	call := &Call{Method: "PutNote", Note: note}
+	call := &Call{Method: "PutNote", NoteOf: lease.Name, Note: note}
 	err = d.hook(ctx, call, func(ctx context.Context) (err error) {
 		kept, held, err = d.Store.PutNote(ctx, session, lease, call.Note)
 		return err

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -63,8 +65,15 @@ func (s span) meetsAny(others []span) bool { return slices.ContainsFunc(others, 
 type process struct {
 	name            string
 	file            file
-	signalled, died time.Time // or forever
-	outages         []span    // with their recovery
+	signalled, died time.Time          // or forever
+	outages         []span             // with their recovery
+	takes           map[take]time.Time // when it has first written each
+}
+
+// A take says that a time of a line no longer waits in its record.
+type take struct {
+	record string
+	tick   moment
 }
 
 // isAbsent reports whether the process was dead or cut off at some time in s.
@@ -150,7 +159,7 @@ func (h *history) noteProcess(m *machine, change func(*process)) {
 	h.seen.Lock()
 	defer h.seen.Unlock()
 	if h.processes[m] == nil {
-		h.processes[m] = &process{name: m.name, signalled: forever, died: forever}
+		h.processes[m] = &process{name: m.name, signalled: forever, died: forever, takes: map[take]time.Time{}}
 	}
 	change(h.processes[m])
 }
@@ -165,6 +174,10 @@ func (h *history) noteFile(m *machine, f file) {
 }
 
 func (h *history) current() *period { return &h.periods[len(h.periods)-1] }
+
+func (h *history) isActive(p *process, t time.Time) bool {
+	return slices.ContainsFunc(h.periods, func(active period) bool { return active.process == p && active.has(t) })
+}
 
 func (h *history) beginPeriod(p *process) {
 	if len(h.periods) > 0 {
@@ -206,6 +219,18 @@ func (h *history) noteClaim(tick time.Time) {
 	if h.claimedAt(tick).IsZero() {
 		h.claimed[tick.Unix()] = time.Now()
 	}
+}
+
+func (h *history) noteTake(m *machine, w backend.NoteWrite) {
+	if !strings.Contains(w.Note.Text, `"taker"`) {
+		return
+	}
+	taken := take{w.Lease.Name, cronnote.ParseRecord(w.Note.Text).Pending.Tick}
+	h.noteProcess(m, func(p *process) {
+		if p.takes[taken].IsZero() {
+			p.takes[taken] = time.Now()
+		}
+	})
 }
 
 func (h *history) claimedAt(tick time.Time) time.Time { return h.claimed[tick.Unix()] }

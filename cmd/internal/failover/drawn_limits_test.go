@@ -3,14 +3,44 @@ package failover
 import (
 	"slices"
 	"time"
+
+	"github.com/simba-go/simba/internal/job"
 )
 
 // Each function here recognises one limit, and quotes it from docs/cron-failover.md.
 
-// "If the clock is set forward during a run, the line's next time can overlap that run."
+// "If the clock is set forward during a run, the line's next times can overlap that run and each
+// other."
 func (s *story) isOvertakenByStep(earlier, e *execution) bool {
-	return slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
-		return wrong.has(earlier.from) && span{earlier.from, e.from}.has(wrong.to)
+	return slices.ContainsFunc(s.runs[e.version.job()], func(first *execution) bool {
+		return first.alive().has(earlier.from) && slices.ContainsFunc(s.wrongClocks, func(wrong span) bool {
+			return wrong.has(first.from) && span{first.from, e.from}.has(wrong.to) &&
+				(first == earlier || earlier.from.Sub(wrong.to) < first.version.after(first.Tick).Sub(first.Tick))
+		})
+	})
+}
+
+// "If an outage interrupts the start of a waiting time, and a takeover follows, the run of a later
+// time can make up for it without a line in the log."
+func (s *story) isSharedSilently(v *version, tick time.Time) bool {
+	for _, p := range s.processes {
+		taken := p.takes[take{job.RunsName(v.job()), moment(tick.UnixNano())}]
+		for _, outage := range p.outages {
+			lacksAnswer := span{taken, taken.Add(writeTime)}.has(outage.from)
+			arrivesLate := outage.has(taken) && tick.Before(outage.from) && !s.isActive(p, taken.Add(reactionTime))
+			if (lacksAnswer || arrivesLate) && s.hasTakeover(outage) && s.hasStarted(v.job(), span{tick, outage.to}, 1) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// "Once a late run is reported to have no result, its line waits for it for at most five more
+// minutes." That run may have ended just before its process did.
+func (s *story) isHeldByLostRun(late *execution, tick time.Time) bool {
+	return slices.ContainsFunc(s.reports[late.version.job()], func(r report) bool {
+		return s.lostProcess(r) == late.process && r.ticks.has(late.Tick) && tick.Sub(r.at) < 5*time.Minute
 	})
 }
 
@@ -64,17 +94,36 @@ func (s *story) hasWaitedIntoShortOutage(e *execution) bool {
 	return s.isCatchingUp(claim) && keepsTerm && slices.ContainsFunc(e.process.outages, delaysStart)
 }
 
-// "If a run has started late, later times can also wait for other lines' runs of the same time."
+// "The runs for one late time count together. Later times can wait for each of them, until five
+// minutes after the last one was to start."
 func (s *story) followsPartlyLateTime(v *version, tick time.Time) bool {
-	for _, late := range s.lateRuns {
-		if v.isDue(late.Tick) || !late.Tick.Before(tick) || tick.Sub(late.from) > tick.Sub(late.Tick)*9/10 {
-			continue
+	return slices.ContainsFunc(s.lateRuns, func(late *execution) bool {
+		if v.isDue(late.Tick) || !late.Tick.Before(tick) {
+			return false
 		}
-		goesOn := func(e *execution) bool { return e.Tick.Equal(late.Tick) && e.alive().has(tick) }
-		for _, runs := range s.runs {
-			if tick.Sub(late.from) < longestWait && slices.ContainsFunc(runs, goesOn) {
-				return true
+		hold := min(tick.Sub(late.Tick)*9/10, longestWait)
+		return tick.Sub(s.lastWaitOf(late)) < hold && s.hasLiveRun(late.Tick, tick)
+	})
+}
+
+// lastWaitOf returns the start of a run, or the later moment at which a line has shared its time.
+func (s *story) lastWaitOf(e *execution) time.Time {
+	last := e.from
+	for _, reports := range s.reports {
+		for _, r := range reports {
+			if r.ticks.has(e.Tick) && r.says("shared") {
+				raise(&last, r.at)
 			}
+		}
+	}
+	return last
+}
+
+// hasLiveRun reports whether any line's run for tick goes on at t.
+func (s *story) hasLiveRun(tick, t time.Time) bool {
+	for _, runs := range s.runs {
+		if slices.ContainsFunc(runs, func(e *execution) bool { return e.Tick.Equal(tick) && e.alive().has(t) }) {
+			return true
 		}
 	}
 	return false

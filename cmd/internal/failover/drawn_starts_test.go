@@ -83,7 +83,7 @@ func (s *story) mayWait(v *version, tick time.Time) bool {
 		return e.Tick.Before(tick) && tick.Sub(e.alive().to) < v.options.Backoff+remoteTime
 	}
 	isLateRun := func(e *execution) bool { // it has not had its period yet
-		mayRun := e.to.After(tick) || e.err == ErrLeft
+		mayRun := e.to.After(tick) || e.err == ErrLeft || s.isHeldByLostRun(e, tick)
 		return e.version.name == v.name && mayRun && e.Tick.Before(tick) && tick.Sub(e.from) < v.after(e.Tick).Sub(e.Tick)
 	}
 	return !s.isCalm(tick) || (span{tick, tick.Add(v.options.Jitter)}).meetsAny(s.troubles) ||
@@ -129,7 +129,7 @@ func (s *story) isExcused(v *version, tick time.Time) bool {
 	if s.mayWait(v, tick) {
 		waiting.to = s.uncertain(tick.Add(longestWait)).to
 	}
-	if s.hasReturnedIntoPause(v, waiting) {
+	if s.hasReturnedIntoPause(v, waiting) || s.isSharedSilently(v, tick) {
 		return true
 	}
 	claim := s.claimedAt(tick)

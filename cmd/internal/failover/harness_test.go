@@ -46,7 +46,8 @@ type cluster struct {
 	// onNotice and onLog, unless nil, are told what living machines report.
 	onNotice   func(Notice)
 	onLog      func(*machine, slog.Record)
-	afterClaim func(tick time.Time) // unless nil
+	afterClaim func(tick time.Time)              // unless nil
+	onWrite    func(*machine, backend.NoteWrite) // unless nil
 }
 
 func simulate(t *testing.T, story func(*cluster)) {
@@ -133,6 +134,11 @@ func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(c
 			return errCutOff
 		}
 	}
+	if m.cluster.onWrite != nil {
+		for _, w := range writesOf(call) {
+			m.cluster.onWrite(m, w)
+		}
+	}
 	claims := writtenWith(call, `"through"`)
 	if m.cluster.afterClaim != nil && claims != "" {
 		defer m.cluster.afterClaim(timeOf(cronnote.ParseClaims(claims).Through))
@@ -143,9 +149,17 @@ func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(c
 	return do(ctx)
 }
 
-// writtenWith returns the text that a call writes with a field, alone or in a batch; or "".
+// writesOf returns the notes that a call writes, alone or in a batch.
+func writesOf(call *teststore.Call) []backend.NoteWrite {
+	if call.Method == "PutNote" {
+		return []backend.NoteWrite{{Lease: backend.Lease{Name: call.NoteOf}, Note: call.Note}}
+	}
+	return call.Writes
+}
+
+// writtenWith returns the first text with a field that a call writes, or "".
 func writtenWith(call *teststore.Call, field string) string {
-	for _, w := range append([]backend.NoteWrite{{Note: call.Note}}, call.Writes...) {
+	for _, w := range writesOf(call) {
 		if strings.Contains(w.Note.Text, field) {
 			return w.Note.Text
 		}
