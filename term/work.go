@@ -2,7 +2,6 @@ package term
 
 import (
 	"context"
-	"sync/atomic"
 
 	"github.com/simba-go/simba/internal/watchdog"
 )
@@ -62,7 +61,7 @@ type workContext struct {
 	cancel context.CancelCauseFunc
 	term   *Term
 
-	lookups atomic.Int32 // that are under way in the caller's context
+	lookups lookups // in the caller's context
 }
 
 func (t *Term) workContext() *workContext {
@@ -89,8 +88,8 @@ func (c *workContext) Value(key any) any {
 	if _, hidden := key.(CallerKey); hidden || values == nil {
 		return nil
 	}
-	defer c.lookups.Add(-1)
-	if c.lookups.Add(1) > maxLookups && isLooping() { //deterministic:ignore it depends only on the calls
+	defer c.lookups.leave()
+	if !c.lookups.enter() {
 		return nil
 	}
 	return (*values).Value(key)
