@@ -39,3 +39,12 @@ func TestLogNamesEachUnreadableRecordWithinALimit(t *testing.T) {
 		t.Error("the records have suppressed a warning of the store")
 	}
 }
+
+func TestUnreadableRecordDoesNotReplaceTheWarningOfALoss(t *testing.T) {
+	var hub Hub
+	hub.keepWarning(observe.StoreWarning{Cause: "data", Text: "restored"})
+	job.WarnUnreadable(func(e observe.Event) { hub.keepWarning(e.(observe.StoreWarning)) }, "report")
+	if got := hub.StoreWarnings(); len(got) != 2 || got[0].Text != "restored" {
+		t.Errorf("got the warnings %v, want that of the loss and that of the record", got)
+	}
+}

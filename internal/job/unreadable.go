@@ -3,22 +3,18 @@ package job
 import (
 	"encoding/json"
 	"math"
-	"strings"
 
 	"github.com/simba-go/simba/observe"
 )
 
-const unreadablePrefix = "cannot read the record "
+// UnreadableCause is the cause of the warnings of [WarnUnreadable]. A snapshot keeps one warning for
+// each cause, so they must not share that of lost data.
+const UnreadableCause = "unreadable"
 
 // WarnUnreadable names a record that a running job takes for a missing one.
 func WarnUnreadable(sink observe.Sink, lease string) {
-	text := unreadablePrefix + lease + ", so it counts as missing"
-	sink(observe.StoreWarning{Cause: "data", Text: text})
-}
-
-// IsAboutUnreadable reports whether w comes from [WarnUnreadable].
-func IsAboutUnreadable(w observe.StoreWarning) bool {
-	return strings.HasPrefix(w.Text, unreadablePrefix)
+	text := "cannot read the record " + lease + ", so it counts as missing"
+	sink(observe.StoreWarning{Cause: UnreadableCause, Text: text})
 }
 
 // HasUnknownFormat reports whether a note is none of those that a job keeps under the lease of its
