@@ -2,6 +2,7 @@ package recordcheck
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
@@ -26,7 +27,8 @@ func IsReadable(lease, text string) bool {
 		return isCheckpoint(text)
 	case hasRole(job.RunsName):
 		_, ok := schedule.ParseRecord(text)
-		return ok && decodes[cronnote.Record](text)
+		isLine := strings.Contains(text, `"failover"`) // only such a record has further fields
+		return ok && (!isLine || decodes[cronnote.Record](text))
 	case hasRole(job.PeriodName):
 		_, ok := job.ParsePeriodRun(text)
 		return ok
