@@ -17,7 +17,7 @@ the ticks that have passed in the pause, even outside of the job's times. With
 --skip-missed, the job waits for its next tick or retry. If a leader cannot skip
 runs, the command exits with 68, and the job stays paused.
 
-The retry of a failed tick still runs with --skip-missed if it is not due yet.
+A schedule's retry still runs with --skip-missed if it is not due yet.
 To drop it too, leave the job paused until that retry is due.
 
 Requested runs follow in both cases; simba jobs cancel removes them.

@@ -94,7 +94,7 @@ func savePeriodRun(ctx context.Context, c *connection, name string, r job.Period
 			return err
 		}
 		var last job.PeriodRun
-		_ = json.Unmarshal(text, &last) // the client names an unreadable record, and r begins a new series
+		_ = json.Unmarshal(text, &last) // the client names an unreadable record
 		text, err = json.Marshal(r.After(last))
 		if err != nil {
 			return err
