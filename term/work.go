@@ -88,8 +88,8 @@ func (c *workContext) Value(key any) any {
 	if _, hidden := key.(CallerKey); hidden || values == nil {
 		return nil
 	}
-	defer c.lookups.leave()
-	if !c.lookups.enter() {
+	defer c.lookups.leave() //deterministic:ignore it only counts
+	if !c.lookups.enter() { //deterministic:ignore a loop finds no value, wherever it ends
 		return nil
 	}
 	return (*values).Value(key)
