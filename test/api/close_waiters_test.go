@@ -69,9 +69,17 @@ func TestWaitingLeadDoesNotWinWhatCloseFrees(t *testing.T) {
 			must(p.Elect(fmt.Sprint(i), simba.Listener{}))
 		}
 		time.Sleep(time.Second)
+		contexts := []context.Context{t.Context()}
+		err := p.WithLock(t.Context(), "ended", func(ctx context.Context, _ *simba.Term) error {
+			contexts = append(contexts, context.WithoutCancel(ctx))
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 		results := make(chan error, names)
 		for i := range names {
-			go func() { results <- p.Lead(t.Context(), fmt.Sprint(i), noTask) }()
+			go func() { results <- p.Lead(contexts[i%2], fmt.Sprint(i), noTask) }()
 		}
 		synctest.Wait()
 		if err := p.Close(t.Context()); err != nil {
