@@ -45,6 +45,12 @@ func phaseOf(r resource) lifecycle.Phase {
 	return lifecycle.HandOver
 }
 
+// isWaitingLead reports whether r is a call of [Client.Lead] that has no term.
+func isWaitingLead(r resource) bool {
+	e, ok := r.(*Election)
+	return ok && e.oneRun && e.view.Load().Term == nil
+}
+
 // register adds r to those that Close ends. It fails once the client is closing.
 func (c *Client) register(r resource) error { return c.registerFor(lifecycle.Caller{}, r) }
 

@@ -86,7 +86,15 @@ func (g *Registry[R]) stop(upTo Phase) (ended <-chan struct{}, count int) {
 	if len(picked) == 0 {
 		close(g.allStopped)
 	}
+	var holders []R // come last, so that no waiting call wins their names
 	for _, r := range picked {
+		if g.config.Waits(r) {
+			g.config.Stop(r)
+		} else {
+			holders = append(holders, r)
+		}
+	}
+	for _, r := range holders {
 		g.config.Stop(r)
 	}
 	return g.allStopped, len(picked)

@@ -32,6 +32,7 @@ type Config[R comparable] struct {
 
 	Phase func(R) Phase         // runs under Mutex
 	Drain func(R) time.Duration // how long work may go on after Stop; runs under Mutex
+	Waits func(R) bool          // it could win a name that a different resource frees
 	Stop  func(R)               // starts the end of a resource, and may be called again
 }
 

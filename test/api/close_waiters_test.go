@@ -60,7 +60,7 @@ func TestWaitingLockDoesNotWinWhatCloseFrees(t *testing.T) {
 	}
 }
 
-// Close stops the elections in any order. With many names, some leaders end before their waiters.
+// With many names, the first leaders end while Close still stops the other elections.
 func TestWaitingLeadDoesNotWinWhatCloseFrees(t *testing.T) {
 	const names = 500
 	virtualTime(t, func(t *testing.T, env *testEnv) {
