@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,30 +21,14 @@ import (
 // console is a terminal with a running shell, as its user sees it.
 type console struct {
 	t    *testing.T
-	pty  *os.File
+	pty  *testprocess.Terminal
 	seen bytes.Buffer
 }
 
 // newConsole opens a terminal and starts a program there, as the leader of the session. $PARENT runs parentMain.
 func newConsole(t *testing.T, args ...string) *console {
 	t.Helper()
-	pty, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { pty.Close() })
-	fd := rawFd(t, pty)
-	if err := unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0); err != nil {
-		t.Fatal(err)
-	}
-	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
-	tty, err := os.OpenFile("/dev/pts/"+strconv.Itoa(n), os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	pty, tty := testprocess.OpenTerminal(t)
 	defer tty.Close()
 	exe := testmachine.Executable(t)
 	cmd := exec.Command(args[0], args[1:]...)
@@ -59,22 +42,9 @@ func newConsole(t *testing.T, args ...string) *console {
 	return &console{t: t, pty: pty}
 }
 
-// rawFd returns the descriptor of a file without removing it from the poller, as Fd would.
-func rawFd(t *testing.T, f *os.File) (fd int) {
-	t.Helper()
-	raw, err := f.SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
-	raw.Control(func(n uintptr) { fd = int(n) })
-	return fd
-}
-
 func (c *console) typeKeys(keys string) {
 	c.t.Helper()
-	if _, err := c.pty.WriteString(keys); err != nil {
-		c.t.Fatal(err)
-	}
+	c.pty.Type(keys)
 }
 
 // waitForText waits until the terminal has shown text, and discards the output up to there.
@@ -224,18 +194,11 @@ func textFile(t *testing.T) string {
 func TestTerminalModesAreRestored(t *testing.T) {
 	c := newConsole(t, "/bin/sh", "-c", `$PARENT sh -c 'read a; stty raw -echo; kill -9 $$'; read b; echo script $b $((2+2))`)
 	c.waitForText("started")
-	before, err := unix.IoctlGetTermios(rawFd(t, c.pty), unix.TCGETS)
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := c.pty.Modes()
 	c.typeKeys("one\n")
 	c.waitForText("exit 137")
-	after, err := unix.IoctlGetTermios(rawFd(t, c.pty), unix.TCGETS)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if *before != *after {
-		t.Errorf("modes are %+v, want %+v as before", *after, *before)
+	if after := c.pty.Modes(); before != after {
+		t.Errorf("modes are %+v, want %+v as before", after, before)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/internal/testprocess"
 )
 
 func TestCronGivesNoTerminalToAJobOrItsMail(t *testing.T) {
@@ -17,8 +18,7 @@ func TestCronGivesNoTerminalToAJobOrItsMail(t *testing.T) {
 	w.writeFile("sendmail", "#!/bin/sh\nif (: </dev/tty); then echo terminal; else echo none; fi >> ~/found\n")
 	// timeout has a separate process group, for which the run must wait too.
 	w.writeFile("crontab", "MAILTO=ops\n@reboot timeout 100 sh -c 'sleep 0.2; ~/sendmail; echo output' &\n")
-	pty, tty := openTerminal(t)
-	defer pty.Close()
+	_, tty := testprocess.OpenTerminal(t)
 	defer tty.Close()
 	cmd := exec.CommandContext(t.Context(), binary, "cron", "crontab")
 	cmd.Env, cmd.Dir, cmd.Stdin = w.env, w.home, tty

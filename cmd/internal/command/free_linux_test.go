@@ -2,58 +2,28 @@ package command
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/simba-go/simba/internal/testprocess"
 )
 
 // terminal runs simba at a terminal.
 type terminal struct {
 	w    *testEnv
-	pty  *os.File
+	pty  *testprocess.Terminal
 	cmd  *exec.Cmd
 	seen strings.Builder
-}
-
-// openTerminal returns the two ends of a new terminal.
-func openTerminal(t *testing.T) (pty, tty *os.File) {
-	t.Helper()
-	pty, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { pty.Close() })
-	raw, err := pty.SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var n int
-	raw.Control(func(fd uintptr) {
-		if err = unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0); err == nil {
-			n, err = unix.IoctlGetInt(int(fd), unix.TIOCGPTN)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	tty, err = os.OpenFile("/dev/pts/"+strconv.Itoa(n), os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pty, tty
 }
 
 func (w *testEnv) startAtTerminal(args ...string) *terminal {
 	t := w.t
 	t.Helper()
-	pty, tty := openTerminal(t)
+	pty, tty := testprocess.OpenTerminal(t)
 	defer tty.Close()
 	cmd := exec.Command(binary, args...)
 	cmd.Env, cmd.Dir = append(w.env, "TERM=xterm"), w.home
@@ -99,9 +69,7 @@ func TestFreeAsks(t *testing.T) {
 		if !want.MatchString(c.seen.String()) {
 			t.Errorf("it says %q, want %s", c.seen.String(), want)
 		}
-		if _, err := c.pty.WriteString(answer); err != nil {
-			t.Fatal(err)
-		}
+		c.pty.Type(answer)
 		c.expect(result)
 		if answer == "yes\n" {
 			c.cmd.Process.Kill()

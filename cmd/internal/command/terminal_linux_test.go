@@ -11,18 +11,18 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testprocess"
 )
 
 func TestConfirmations(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
-		pty, tty := openTerminal(e.t)
+		pty, tty := testprocess.OpenTerminal(e.t)
 		defer tty.Close()
-		defer pty.Close()
 		e.t.Setenv("TERM", "xterm")
 		os.Stdin = tty
 		answer := func(text, line string, want ...string) {
 			e.t.Helper()
-			must(pty.WriteString(text + "\n"))
+			pty.Type(text + "\n")
 			e.expect(line, 0, want...)
 		}
 		e.addJobs()
