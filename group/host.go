@@ -27,7 +27,8 @@ type host struct {
 	elections map[int]actor.Ref
 
 	scheduled   bool               // the elections run schedules; false before the first has started
-	supervision recovery.Supervise // as those were told last
+	losesTicks  bool               // see [recovery.ScheduledHost]
+	supervision recovery.Supervise // as the schedules were told last
 }
 
 func (h *host) String() string { return "host of " + h.member.String() }
@@ -38,7 +39,8 @@ func (h *host) Tell(msg actor.Message) {
 	case Start:
 		gate := &Gate{member: h.member, partition: m.Partition, seat: h.seat}
 		h.elections[m.Partition] = h.elect(m.Partition, gate)
-		_, h.scheduled = gate.tasks.Host.(recovery.ScheduledHost)
+		schedule, ok := gate.tasks.Host.(recovery.ScheduledHost)
+		h.scheduled, h.losesTicks = ok, schedule.LosesTicks
 		if h.supervision.ReportTo != nil {
 			h.elections[m.Partition].Tell(h.supervision)
 		}

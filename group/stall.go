@@ -40,8 +40,9 @@ func (g *group) taskStalled(ctx actor.Context, m taskStalled) {
 	h.failures[m.partition] = f
 	g.stalls.own.Stalled(now, m.Silence+g.Params.Lease) // the handover may take a lease
 	g.rest(ctx)
-	if host, ok := g.Host.(*host); ok && g.stalls.healthyPeer {
-		// The task must not start again before the next look gives the partition away.
+	if host, ok := g.Host.(*host); ok && g.stalls.healthyPeer && !host.losesTicks {
+		// The task should not start again before the next look gives the partition away. The peer may
+		// have stalled too, so the partition can be without an owner for that time.
 		host.tell(m.partition, actor.NewRequest(election.StepDown{Cooldown: 2 * g.settleTime()}, discard{}))
 	}
 	g.membersMayHaveChanged(ctx)

@@ -164,9 +164,13 @@ func (s *schedule) beginTerm(ctx actor.Context, m election.StartTask) {
 		return
 	}
 	s.term, s.election, s.resumed = m.Term, m.ReplyTo, false
+	lastDelayEnd := s.timetable.delayEnd
 	s.timetable.beginTerm(ctx)
 	s.attempts.beginTerm()
-	if isBack := s.retryHandover.beginTerm(ctx); isBack {
+	switch isBack := s.retryHandover.beginTerm(ctx); {
+	case isBack && s.supervision.passed: // the delay of the term that was passed on continues
+		s.timetable.delayEnd = lastDelayEnd
+	case isBack:
 		s.timetable.delayFromStart()
 	}
 	switch {

@@ -3,6 +3,7 @@
 package assembly
 
 import (
+	"strings"
 	"sync/atomic"
 
 	"github.com/simba-go/simba/actor"
@@ -44,6 +45,11 @@ type Schedule struct {
 	Spawn func(name string, behavior actor.Behavior) actor.Ref
 }
 
+// losesTicks reports whether a tick without a leader gets no run. Intervals begin anew in each term.
+func (s *Schedule) losesTicks() bool {
+	return !s.Plan.Durable && strings.HasPrefix(s.Plan.When().String(), "Cron")
+}
+
 // Operators connects an election to the requests of operators. The fields are those of [job.GateConfig].
 type Operators struct {
 	Listener actor.Ref    // reads the requests for the client
@@ -63,7 +69,7 @@ func (e Election) Behavior() actor.Behavior {
 	}
 	if e.GroupGate != nil {
 		if e.Schedule != nil {
-			config.Host = recovery.ScheduledHost{Ref: config.Host}
+			config.Host = recovery.ScheduledHost{Ref: config.Host, LosesTicks: e.Schedule.losesTicks()}
 		}
 		config.Host = e.GroupGate.Host(config.Host)
 	}

@@ -36,7 +36,10 @@ func StallOf(t *term.Term) Stalled {
 }
 
 // ScheduledHost marks the host of a partition's election as one that leads to a schedule.
-type ScheduledHost struct{ actor.Ref }
+type ScheduledHost struct {
+	actor.Ref
+	LosesTicks bool // a new owner does not make up for a tick that had no owner
+}
 
 // UnhealthyError is the result of a partition's task that a health check has stopped. The task must
 // not wrap it, because actors do not call the methods of unknown errors.
