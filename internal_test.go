@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/internal/testclock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
@@ -68,7 +69,7 @@ func TestActorThatPanicsIsUnregistered(t *testing.T) {
 		bug := actor.BehaviorFunc(func(actor.Context, actor.Message) { panic("a bug") })
 		e, l := &Election{client: c, done: make(chan struct{})}, &Locks{client: c, behavior: bug}
 		for r, behavior := range map[resource]actor.Behavior{e: onExit{e.ended, bug}, l: (*lockActor)(l)} {
-			c.register(r)
+			c.registerFor(lifecycle.Caller{}, r)
 			c.system.Spawn("faulty", behavior).Tell(struct{}{})
 		}
 		synctest.Wait()
@@ -184,4 +185,25 @@ func TestSnapshotOfAStalledSchedule(t *testing.T) {
 	if s.addProgress(&snap); snap.LastErr != errNoNextTick {
 		t.Errorf("the error is %v", snap.LastErr)
 	}
+}
+
+// A member can be refused, and end, before Share has registered it.
+func TestCloseAfterAMemberHasEndedEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := openInBubble(t)
+		idle := func(context.Context, int, *Term) error { return nil }
+		c.Share("g", 2, idle)
+		time.Sleep(time.Second)
+		refused, _ := c.Share("g", 3, idle)
+		<-refused.Done()
+		if err := c.register(refused); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := c.Close(ctx); err != nil {
+			t.Error(err)
+			c.unregister(refused)
+		}
+	})
 }

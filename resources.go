@@ -52,7 +52,13 @@ func isWaitingLead(r resource) bool {
 }
 
 // register adds r to those that Close ends. It fails once the client is closing.
-func (c *Client) register(r resource) error { return c.registerFor(lifecycle.Caller{}, r) }
+func (c *Client) register(r resource) error {
+	err := c.registerFor(lifecycle.Caller{}, r)
+	if hasStopped(r) { // a refused member of a group may have called unregister already
+		c.unregister(r)
+	}
+	return err
+}
 
 // registerFor is register for the resource of a call. It fails if the client does not admit the caller.
 func (c *Client) registerFor(from lifecycle.Caller, r resource) error {
