@@ -3,6 +3,7 @@ package sqlite
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -181,5 +182,7 @@ func TestPollsSlowDownWithTheAgeOfTheLease(t *testing.T) {
 
 func TestWatchPassesGrantedLease(t *testing.T) {
 	testtier.Race(t)
-	newStore(t, systemEnvironment()).WantGrantedLease()
+	// The first poll makes the watch read its names again. In real time, that read can see the
+	// handover before the poller does, and report only the name.
+	synctest.Test(t, func(t *testing.T) { newStore(t, systemEnvironment()).WantGrantedLease() })
 }

@@ -32,6 +32,8 @@ func (c *Client) WantGrantedLease() {
 		return <-messages
 	}
 	next() // the name "free" shows that the watch has read both
+
+	time.Sleep(time.Millisecond) // in virtual time, this waits until the watch is idle
 	c.MustRelease(owner, "name", token)
 	got := next()
 	want := backend.Granted{Session: waiting, Lease: backend.Lease{Name: "name", Token: c.Holder("name").Token}}
