@@ -45,6 +45,8 @@ type localEnv struct {
 	mu             sync.Mutex
 	open           int // stores that simba has not closed
 	stdout, stderr *os.File
+
+	virtual bool // the test runs in virtual time
 }
 
 var local *localEnv // of the running test
@@ -105,6 +107,7 @@ func inVirtualTime(t *testing.T, test func(*localEnv)) {
 	signal.Stop(c)
 	synctest.Test(t, func(t *testing.T) {
 		e := newLocalEnv(t)
+		e.virtual = true
 		t.Cleanup(func() { // a client that could not reach the store goes on closing
 			e.fail("", nil)
 			time.Sleep(time.Minute)
@@ -189,6 +192,9 @@ func (e *localEnv) start(line string, more ...string) *localRun {
 }
 
 func (r *localRun) start() *localRun {
+	if r.e.virtual {
+		synctest.Wait() // or the command races with the jobs that the test has just started
+	}
 	go func() { r.code <- report(os.Stderr, r.root().ExecuteContext(r.signals.StopRequested)) }()
 	return r
 }
