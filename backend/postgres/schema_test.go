@@ -23,6 +23,7 @@ func TestScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	conn := connect(t, db)
+	conn.MustExec(`DROP SCHEMA IF EXISTS "user" CASCADE`) // of an earlier run with -count
 	run := func() error {
 		_, err := conn.PgConn().Exec(drivertest.Context(t), script).ReadAll()
 		return err
