@@ -7,8 +7,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
+	"unsafe"
 )
 
 // Terminal is the user's end of a pseudo-terminal.
@@ -27,14 +26,10 @@ func OpenTerminal(t testing.TB) (*Terminal, *os.File) {
 	}
 	t.Cleanup(func() { pty.Close() })
 	terminal := &Terminal{t: t, pty: pty}
-	var number int
-	terminal.control(func(fd int) (err error) {
-		if err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0); err == nil {
-			number, err = unix.IoctlGetInt(fd, unix.TIOCGPTN)
-		}
-		return err
-	})
-	tty, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|syscall.O_NOCTTY, 0)
+	var locked, number int32
+	terminal.ioctl(syscall.TIOCSPTLCK, unsafe.Pointer(&locked))
+	terminal.ioctl(syscall.TIOCGPTN, unsafe.Pointer(&number))
+	tty, err := os.OpenFile("/dev/pts/"+strconv.Itoa(int(number)), os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,27 +62,24 @@ func (c *Terminal) Type(keys string) {
 }
 
 // Modes returns the current settings of the terminal.
-func (c *Terminal) Modes() unix.Termios {
+func (c *Terminal) Modes() (modes syscall.Termios) {
 	c.t.Helper()
-	var modes *unix.Termios
-	c.control(func(fd int) (err error) {
-		modes, err = unix.IoctlGetTermios(fd, unix.TCGETS)
-		return err
-	})
-	return *modes
+	c.ioctl(syscall.TCGETS, unsafe.Pointer(&modes))
+	return modes
 }
 
-// control calls f with the descriptor. File.Fd could switch off the deadlines.
-func (c *Terminal) control(f func(fd int) error) {
+// ioctl makes a request without File.Fd, which could switch off the deadlines.
+func (c *Terminal) ioctl(request uintptr, arg unsafe.Pointer) {
 	c.t.Helper()
 	raw, err := c.pty.SyscallConn()
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if closed := raw.Control(func(fd uintptr) { err = f(int(fd)) }); closed != nil {
-		c.t.Fatal(closed)
-	}
-	if err != nil {
-		c.t.Fatal(err)
+	var errno syscall.Errno
+	err = raw.Control(func(fd uintptr) {
+		_, _, errno = syscall.Syscall(syscall.SYS_IOCTL, fd, request, uintptr(arg))
+	})
+	if err != nil || errno != 0 {
+		c.t.Fatalf("ioctl %#x: %v, %v", request, err, errno)
 	}
 }
