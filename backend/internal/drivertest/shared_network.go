@@ -59,9 +59,9 @@ func lostAnswers(s *shared) {
 	}
 	names, adopted := []string{"a", "b", "c"}, 0
 	// Protocols need from ten to thousands of bytes before the answer to a write.
-	for i, after := 0, 0; after < 400 || adopted == 0; i, after = i+1, after+max(20, after/3) {
-		if after > 100_000 {
-			s.Fatal("the test is broken: the server has executed no acquisition without an answer")
+	for i, after := 0, 0; after < 400 || adopted == 0; i++ {
+		if i > 200 {
+			s.Fatalf("the server has executed no acquisition without an answer; the last cut was near byte %d", after)
 		}
 		s.answered(func(ctx context.Context) error { _, err := c.Driver.Inspect(ctx, names); return err }) // connects
 		p.CutAnswers(after)
@@ -88,6 +88,11 @@ func lostAnswers(s *shared) {
 			}
 			return len(left) == 0
 		})
+		if err == nil && adopted == 0 { // the cuts have missed the answer to the write
+			after -= (after + 9) / 10
+		} else {
+			after = min(after+max(20, after/3), 100_000)
+		}
 	}
 }
 
