@@ -214,14 +214,14 @@ func (c *Client) runLocked(ctx context.Context, name string, fn TaskFunc, acquir
 	defer c.running.Done()
 	ended := l.engine().Context()
 	defer context.AfterFunc(ended, func() { cancel(context.Cause(ended)) })()
-	err = c.callLocked(fnCtx, l.Term, fn)
+	err = c.callLocked(c.life.NewFunction(fnCtx, l.engine()), fn)
 	return joinErrors(err, l.EnsureValid(0))
 }
 
-// callLocked calls fn as a function of the client, which runs under the lock t. Close serves its calls,
+// callLocked calls fn as the function f, which runs under a lock. Close serves its calls,
 // and does not wait for it when it calls Close.
-func (c *Client) callLocked(ctx context.Context, t *Term, fn TaskFunc) (err error) {
-	f := c.life.NewFunction(ctx, t.engine())
+func (c *Client) callLocked(f *lifecycle.Function, fn TaskFunc) (err error) {
+	t := (*Term)(f.Lock)
 	term.BeginWork(f.Lock, term.UnknownGoroutine)
 	defer func() {
 		f.End()
@@ -229,7 +229,7 @@ func (c *Client) callLocked(ctx context.Context, t *Term, fn TaskFunc) (err erro
 			err = task.StalledResult(err, !t.Valid())
 		}
 	}()
-	term.SetValues(t.engine(), &f.Context)
+	f.ShareWith(f.Lock)
 	return c.callers.Call(f, func(ctx context.Context) error { return fn(ctx, t) })
 }
 

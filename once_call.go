@@ -139,7 +139,9 @@ func (o *onceCall) run(ctx context.Context, t *Term, fn TaskFunc) (result OnceRe
 	result.Ran = true
 	o.cancelRun = cancel
 	o.term.Store(t)
-	return result, o.client.callLocked(ctx, t, fn)
+	f := o.client.life.NewFunction(ctx, t.engine())
+	f.Drains = o.options.Drain > 0
+	return result, o.client.callLocked(f, fn)
 }
 
 // awaitRecord returns the actor's answer to job.Returned.

@@ -36,7 +36,10 @@ type Function struct {
 	Lock     *term.Term // of the lock, permit or key under which it runs; nil in an election
 	Leads    *term.Term // of the election, in a task or OnElected; otherwise nil
 	Retried  bool       // it is a run of a schedule with Retry
+	Drains   bool       // it is a run or a key with Drain
 	returned atomic.Bool
+	// self is the function as a context; see ShareWith.
+	self context.Context
 	// innerDrain is the longest Drain with which it has run a key of Once, in nanoseconds.
 	innerDrain atomic.Int64
 }
@@ -46,6 +49,9 @@ type functionKey struct{ gate *Gate }
 
 // IdentifiesCaller implements [term.CallerKey].
 func (functionKey) IdentifiesCaller() {}
+
+// originKey is like functionKey, but the contexts of locks and terms pass it on.
+type originKey struct{ gate *Gate }
 
 // NewFunction returns the context for the user's code. Call End when that code has returned.
 func (g *Gate) NewFunction(ctx context.Context, lock *term.Term) *Function {
@@ -58,9 +64,21 @@ func (g *Gate) FunctionOf(ctx context.Context) *Function {
 	return f
 }
 
+// originOf is like FunctionOf, but also follows the contexts of locks and terms.
+func (g *Gate) originOf(ctx context.Context) *Function {
+	f, _ := ctx.Value(originKey{g}).(*Function)
+	return f
+}
+
+// ShareWith gives the context of t the values of f. Call it at most once, before f runs.
+func (f *Function) ShareWith(t *term.Term) {
+	f.self = f
+	term.SetValues(t, &f.self)
+}
+
 // Value implements [context.Context].
 func (f *Function) Value(key any) any {
-	if key == (functionKey{f.gate}) {
+	if key == (functionKey{f.gate}) || key == (originKey{f.gate}) {
 		return f
 	}
 	return f.Context.Value(key)
@@ -91,12 +109,39 @@ func (f *Function) IsActive() bool {
 // Outer returns the function that has made the call in which f runs, or nil.
 func (f *Function) Outer() *Function { return f.gate.FunctionOf(f.Context) }
 
+// mayDrain reports whether f, which may be nil, or a function around it has a Drain.
+func (f *Function) mayDrain() bool {
+	const maxDepth = 64 // a framework that reuses its contexts can form a loop
+	for depth := 0; f != nil && depth < maxDepth; depth++ {
+		if f.Drains {
+			return true
+		}
+		f = f.gate.originOf(f.Context)
+	}
+	return false
+}
+
 // Caller says where a call of the client comes from. The zero value is outside of all functions.
 type Caller struct {
 	Function *Function // whose context the call has; may be nil
 	// onStack says that the call blocks the goroutine of a function. To find that out takes some
 	// microseconds, so short calls do it only while the client closes.
 	onStack bool
+	// origin is the function from whose lock or term the call has its context; may be nil.
+	origin *Function
+}
+
+// WorksFor returns the function that has given the caller the context of a lock or term, until that
+// function is cancelled or returns (R74). It returns nil for a call from inside a function.
+func (from Caller) WorksFor() *Function {
+	f := from.origin
+	if f == nil || from.isInside() || f.HasReturned() || f.Err() != nil {
+		return nil
+	}
+	if f.Done() == nil { // OnRevoked is never cancelled, so its worker could wait forever
+		return nil
+	}
+	return f
 }
 
 // isInside reports whether a function that still works has made the call. Close leaves such a call
@@ -105,7 +150,7 @@ func (from Caller) isInside() bool { return from.onStack || from.Function.IsActi
 
 // CallerOf finds the caller by its context and, failing that, by its goroutine.
 func (g *Gate) CallerOf(ctx context.Context) Caller {
-	from := Caller{Function: g.FunctionOf(ctx)}
+	from := g.callerByContext(ctx)
 	from.onStack = !from.isInside() && g.callers.InCallback(context.Background())
 	return from
 }
@@ -115,12 +160,23 @@ func (g *Gate) QuickCallerOf(ctx context.Context) Caller {
 	if g.Closing.Err() != nil {
 		return g.CallerOf(ctx)
 	}
-	return Caller{Function: g.FunctionOf(ctx)}
+	return g.callerByContext(ctx)
 }
 
-// Admits reports whether the client serves a caller. While it closes, it serves only its functions.
+func (g *Gate) callerByContext(ctx context.Context) Caller {
+	if f := g.FunctionOf(ctx); f != nil {
+		return Caller{Function: f}
+	}
+	return Caller{origin: g.originOf(ctx)}
+}
+
+// Admits reports whether the client serves a caller. While it closes, it serves only its functions
+// and their workers.
 func (g *Gate) Admits(from Caller) bool {
-	return g.Closing.Err() == nil || g.Stopped.Err() == nil && from.isInside()
+	if g.Closing.Err() == nil {
+		return true
+	}
+	return g.Stopped.Err() == nil && (from.isInside() || from.WorksFor() != nil)
 }
 
 // Admission reports whether the client serves the call with ctx that runs on this goroutine. If so,
@@ -129,5 +185,9 @@ func (g *Gate) Admission(ctx context.Context) (recheck <-chan struct{}, ok bool)
 	if g.Closing.Err() == nil {
 		return g.Closing.Done(), true
 	}
-	return g.Stopped.Done(), g.Admits(g.CallerOf(ctx))
+	from := g.CallerOf(ctx)
+	if f := from.WorksFor(); f != nil {
+		return f.Done(), g.Admits(from)
+	}
+	return g.Stopped.Done(), g.Admits(from)
 }

@@ -2,8 +2,6 @@ package lifecycle
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 )
 
@@ -72,25 +70,29 @@ func (g *Registry[R]) EndAll() <-chan struct{} {
 
 // stop stops the resources up to a phase, and returns a channel that is closed when they have ended.
 // Only the channel of the latest call is served. Before the last phase, it leaves a resource to the
-// function that has started it.
+// function that has started it, and stops that of a worker only after its function has drained.
 func (g *Registry[R]) stop(upTo Phase) (ended <-chan struct{}, count int) {
 	g.config.Mutex.Lock()
 	g.stopping, g.allStopped = make(map[R]struct{}), make(chan struct{})
+	picked := make(map[R]Caller)
 	for r, from := range g.resources {
 		if upTo == Release || g.config.Phase(r) <= upTo && !from.isInside() {
 			g.stopping[r] = struct{}{}
+			picked[r] = from
 		}
 	}
-	picked := slices.Collect(maps.Keys(g.stopping))
 	g.config.Mutex.Unlock()
 	if len(picked) == 0 {
 		close(g.allStopped)
 	}
 	var holders []R // come last, so that no waiting call wins their names
-	for _, r := range picked {
-		if g.config.Waits(r) {
+	for r, from := range picked {
+		switch f := from.WorksFor(); {
+		case upTo != Release && f.mayDrain():
+			context.AfterFunc(f, func() { g.stopUnlessHeld(r) })
+		case g.config.Waits(r):
 			g.config.Stop(r)
-		} else {
+		default:
 			holders = append(holders, r)
 		}
 	}
@@ -98,6 +100,16 @@ func (g *Registry[R]) stop(upTo Phase) (ended <-chan struct{}, count int) {
 		g.config.Stop(r)
 	}
 	return g.allStopped, len(picked)
+}
+
+// stopUnlessHeld stops r, unless it has become a lock that the user holds.
+func (g *Registry[R]) stopUnlessHeld(r R) {
+	g.config.Mutex.Lock()
+	phase := g.config.Phase(r)
+	g.config.Mutex.Unlock()
+	if phase != Release {
+		g.config.Stop(r)
+	}
 }
 
 // handOver is the first phase of Close.
