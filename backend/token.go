@@ -2,7 +2,10 @@
 
 package backend
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // MaxToken is the greatest fencing token, and the greatest version of a note.
 const MaxToken = 1<<53 - 1
@@ -27,4 +30,15 @@ func GrantedAt(token uint64, now time.Time) time.Time {
 		return at
 	}
 	return time.Time{}
+}
+
+// TokenRaiser is an optional interface of a [Store] that can continue the tokens of a different one.
+// SQLite, PostgreSQL and MySQL have it, and jobs.Copy uses it.
+type TokenRaiser interface {
+	// GreatestToken returns the greatest token of which the store has a record. It only reads.
+	GreatestToken(ctx context.Context) (uint64, error)
+	// RaiseTokens makes all later tokens greater than floor, which must be below [MaxToken]. It may
+	// leave out the names that are held, so stop all clients first. It is atomic and durable, lowers
+	// no token, and cannot be undone.
+	RaiseTokens(ctx context.Context, floor uint64) error
 }

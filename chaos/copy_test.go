@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/fence"
 	"github.com/simba-go/simba/internal/servers"
@@ -243,6 +244,29 @@ func BenchmarkCopy(b *testing.B) {
 		b.ReportMetric(float64(peak)/1e6, "MB-live")
 		if ratio < 1 {
 			b.Errorf("the copy has %.2f times the speed of Once, want at least 1", ratio)
+		}
+	}
+}
+
+// BenchmarkRaisedTokens gives the speed of Once with tokens that are two days ahead, as a share of its
+// usual speed. Both stores take turns, so that other load affects them equally.
+//
+//	go test -run '^$' -bench RaisedTokens -benchtime 5x .
+func BenchmarkRaisedTokens(b *testing.B) {
+	for _, name := range []string{"sqlite", "postgres", "mysql"} {
+		for _, goroutines := range []int{1, 32} {
+			b.Run(fmt.Sprintf("%s/%d", name, goroutines), func(b *testing.B) {
+				usual, raised := newStore(b, name), newStore(b, name)
+				floor := uint64(time.Now().Add(48 * time.Hour).UnixMicro())
+				must(b, raised.(backend.TokenRaiser).RaiseTokens(b.Context(), floor))
+				var usualSpeed, raisedSpeed float64
+				for round := 0; b.Loop(); round++ {
+					job, keys := fmt.Sprint("pay-", round), 500+100*goroutines
+					usualSpeed += completeKeys(b, usual, job, keys, goroutines)
+					raisedSpeed += completeKeys(b, raised, job, keys, goroutines)
+				}
+				b.ReportMetric(raisedSpeed/usualSpeed, "speed/usual")
+			})
 		}
 	}
 }

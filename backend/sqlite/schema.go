@@ -150,6 +150,7 @@ const (
 	nextToken     = `UPDATE tokens SET last = max(last + 1, ?) RETURNING last, reserved`
 	selectTokens  = `SELECT last, reserved FROM tokens`
 	reserveTokens = `UPDATE tokens SET last = ?, reserved = ?`
+	raiseTokens   = `UPDATE tokens SET last = max(last, ?1), reserved = max(reserved, ?1)`
 )
 
 // fileFormat is the format of a file.

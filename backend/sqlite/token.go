@@ -1,10 +1,12 @@
 package sqlite
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 // maxToken is the greatest token; floating-point numbers represent all integers up to it.
@@ -67,4 +69,25 @@ func (t *tx) wallMicros() int64 {
 		t.micros = max(0, t.wall().UnixMicro())
 	}
 	return t.micros
+}
+
+var _ backend.TokenRaiser = (*Store)(nil)
+
+// GreatestToken implements [backend.TokenRaiser].
+func (s *Store) GreatestToken(ctx context.Context) (token uint64, err error) {
+	err = s.reader.read(ctx, func(c *conn) error {
+		return c.query(func(r row) { token = uint64(r.number(0)) }, selectTokens)
+	})
+	return token, err
+}
+
+// RaiseTokens implements [backend.TokenRaiser].
+func (s *Store) RaiseTokens(ctx context.Context, floor uint64) error {
+	if err := sqlstore.CheckFloor(floor); err != nil {
+		return s.wrapErr(err)
+	}
+	return s.writer.write(ctx, true, func(t *tx) error {
+		_, err := t.exec(raiseTokens, int64(floor))
+		return err
+	})
 }

@@ -42,6 +42,7 @@ type watch struct {
 	places  map[string]places // for the names that were read
 	expires actor.Instant     // when to read the names again, because the owner of one may have expired; 0 if not needed
 	changed time.Time         // by the wall clock, when one of the names last had a new owner, or none
+	newest  uint64            // the greatest token that was read
 }
 
 // places are two places in the queue of a name: that of the client's session, and the first one. Both are 0 if the session
@@ -83,16 +84,19 @@ func (w *watch) read(ctx context.Context, names []string) ([]pollwatch.Lease, er
 	return result, nil
 }
 
-// noteOwners records when the leases got their owners. A token is that time in microseconds.
+// noteOwners records when the leases got their owners. A token is that time in microseconds,
+// unless it is ahead of the clock. Then the time counts at which it was first read.
 func (w *watch) noteOwners(leases []pollwatch.Lease) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	now := w.store.wall()
 	for _, l := range leases {
 		since := time.UnixMicro(int64(l.Token))
-		if l.Session == "" {
-			since = w.store.wall()
+		if l.Session == "" || since.After(now) && l.Token > w.newest {
+			since = now
 		}
-		if since.After(w.changed) {
+		w.newest = max(w.newest, l.Token)
+		if since.After(w.changed) && !since.After(now) {
 			w.changed = since
 		}
 	}

@@ -81,6 +81,7 @@ func RunSQL(t *testing.T, open func(t *testing.T) *SQLStore) {
 		run  func(t *testing.T, s *SQLStore)
 	}{
 		{"tokens", testTokens},
+		{"raised tokens", func(t *testing.T, s *SQLStore) { CheckRaisedTokens(t, s.Client) }},
 		{"closing a session changes one row", testCloseChangesOneRow},
 		{"expired sessions are deleted", testExpiredSessionsAreDeleted},
 		{"an expiry is stored", testExpiryIsStored},
