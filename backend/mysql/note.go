@@ -85,7 +85,7 @@ func (set entrySet) get(names []string) (entries []backend.NoteEntry, err error)
 func (s *Store) ReadNotes(ctx context.Context, names []string) ([]backend.NoteEntry, error) {
 	set := make(entrySet, len(names))
 	err := s.withExtendedNotes(ctx, func() error {
-		return s.query(ctx, s.mainPool, scanRows(set.scan), "CALL simba_notes_read(?)", jsonNames(names))
+		return s.readNotes(ctx, names, scanRows(set.scan))
 	})
 	if err != nil {
 		return nil, err
@@ -102,14 +102,14 @@ func (s *Store) ListNotes(ctx context.Context, q backend.NoteQuery) (page backen
 		if len(q.Prefix) > backend.MaxName || strings.ContainsFunc(q.Prefix, func(r rune) bool { return r <= ' ' || r >= '~' }) {
 			return nil // no name has this prefix, and the server would refuse it
 		}
-		return s.query(ctx, s.mainPool, func(_ int, row sqlstore.Row) error {
+		return s.listNotes(ctx, q, limit, func(_ int, row sqlstore.Row) error {
 			e, err := scanEntry(row)
 			rows, page.Next = rows+1, max(page.Next, e.Name)
 			if e.Note.Text != "" {
 				page.Entries = append(page.Entries, e)
 			}
 			return err
-		}, "CALL simba_notes_list(?, ?, ?, ?)", q.Prefix, q.Cursor, q.Permanent, limit)
+		})
 	})
 	if err != nil {
 		return backend.NotePage{}, err

@@ -13,12 +13,14 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // Store keeps leases in a PostgreSQL database. It is safe for concurrent use. All clients of a process
@@ -129,6 +131,10 @@ func newStore(ctx context.Context, config *pgxpool.Config, options Options) (*St
 // connect opens the pools and checks the database. It connects immediately, so that the caller gets
 // errors now, and the first renewal does not have to connect.
 func (s *Store) connect(ctx context.Context, config *pgxpool.Config) (err error) {
+	allowsReadOnly := setting.AllowsReadOnly(ctx)
+	if allowsReadOnly { // without a hook, checkHost requires a writable server
+		config.ConnConfig.ValidateConnect = func(context.Context, *pgconn.PgConn) error { return nil }
+	}
 	s.renewPool, err = newPoolWhenFree(ctx, withMaxConns(config, renewalConns))
 	if err != nil {
 		return err
@@ -138,8 +144,10 @@ func (s *Store) connect(ctx context.Context, config *pgxpool.Config) (err error)
 	if err != nil {
 		return err
 	}
-	if err := s.mainPool.checkWritable(ctx); err != nil {
-		return err
+	if !allowsReadOnly {
+		if err := s.mainPool.checkWritable(ctx); err != nil {
+			return err
+		}
 	}
 	return s.checkFormat(ctx, false)
 }

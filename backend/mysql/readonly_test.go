@@ -1,0 +1,57 @@
+package mysql
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/setting"
+)
+
+func TestQueriesForAReadOnlyServerMatchTheProcedures(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t, server.For(t))
+	s := openStore(t, url)
+	session := s.OpenSession(time.Hour)
+	var writes []backend.NoteWrite
+	names := []string{"absent"}
+	for i := range 20 {
+		name := fmt.Sprintf("%c-%d", "aAb"[i%3], i)
+		names = append(names, name)
+		writes = append(writes, backend.NoteWrite{
+			Lease: backend.Lease{Name: name, Token: s.MustAcquire(session, name)},
+			Note:  backend.Note{Version: 1, Text: "größe " + name}, Lifetime: time.Duration(i%2) * time.Hour,
+		})
+	}
+	usual := s.Driver.(*Store)
+	_, err := usual.WriteNotes(s.Ctx, session, writes)
+	servers.Check(t, err)
+	source, err := Open(setting.AllowReadOnly(s.Ctx), url)
+	servers.Check(t, err)
+	defer source.Close()
+
+	byName := func(entries []backend.NoteEntry, err error) map[string]string {
+		servers.Check(t, err)
+		found := make(map[string]string)
+		for _, e := range entries {
+			found[e.Name] = fmt.Sprint(e.Note, e.Remaining.Round(time.Hour))
+		}
+		return found
+	}
+	read := func(store *Store) []any {
+		answers := []any{byName(store.ReadNotes(s.Ctx, names))}
+		for _, q := range []backend.NoteQuery{
+			{Limit: 100}, {Limit: 3}, {Limit: 3, Cursor: "a-12"}, {Limit: 100, Prefix: "a"}, {Limit: 4, Permanent: true},
+		} {
+			page, err := store.ListNotes(s.Ctx, q)
+			answers = append(answers, byName(page.Entries, err), page.Next)
+		}
+		return answers
+	}
+	if got, want := read(source), read(usual); !reflect.DeepEqual(got, want) {
+		t.Errorf("got\n%v, want\n%v", got, want)
+	}
+}
