@@ -43,6 +43,7 @@
 //	names.go, format_names.go  the names of leases
 //	format_text.go             the size of errors and labels, and how they are shortened
 //	checkpoint.go              checkpoints
+//	copy.go                    the mark of an unfinished copy
 //	bucket.go, kept.go         the two records of completed keys
 //	format_summary.go          [Summary]
 //	format_period.go           the runs of a job with a period

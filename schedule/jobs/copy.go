@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,19 +16,29 @@ import (
 
 // CopyOptions change what [Copy] does. The zero value is ready to use.
 type CopyOptions struct {
-	// DryRun makes all checks, and writes no record.
+	// DryRun makes all checks, even while the stores are in use. It writes no record, and raises no
+	// token. Several refusals are joined, and the first is the one at which a copy would stop.
 	DryRun bool
 	// LastToken is the greatest fencing token that the source has granted, or that your resources have
 	// seen. With 0, Copy takes a lease at the source and uses its token.
 	LastToken uint64
 	// Unchecked is for a damaged source. Copy then ignores its holders and all tokens. Of two different
-	// records with one name, the one with the greater version stays.
+	// records with one name, the one with the greater version stays. If the source is marked as
+	// incomplete, the target gets that mark too.
 	Unchecked bool
 	// Progress, unless it is nil, is called for each step and each batch, on the goroutine of Copy.
 	Progress func(CopyProgress)
 	// Client has the options of the clients that Copy opens, such as a logger or a lease duration.
 	Client []simba.Option
+	// RaiseTokens raises the target's tokens if they are behind, instead of waiting. That cannot be
+	// undone. The target must be a [backend.TokenRaiser]. Until its clock has caught up, it can be
+	// slower, and a failover that loses commits can repeat tokens; see docs/moving.md.
+	RaiseTokens bool
 }
+
+// ErrCopyDiffers means that the target of a [Copy] has a record that differs from the source's. Copy
+// to a new namespace or file.
+var ErrCopyDiffers = errors.New("simba: the records differ")
 
 // CopyStep is a part of the work of [Copy].
 type CopyStep string
@@ -54,62 +65,91 @@ type CopyResult struct {
 	KeptKeys int // those of them that are keys of Once with a lifetime
 	Missing  int // those that the target lacked at the start
 	Written  int // those that this call has written
+
+	// RaisedTo is the token above which the target's were raised, or would be in a dry run; or 0.
+	RaisedTo uint64
+	// Unfinished says that the target is marked as incomplete; see [Operator.HasUnfinishedCopy].
+	Unfinished bool
 }
 
 // Copy copies all job records from one store to a different one, of any kind: completed keys with
 // their values and the rest of their lifetimes, checkpoints, ticks, retries, pauses and requests. Stop
 // all processes that use either store first. Copy changes no record of the source, and returns nil
-// only after it has read all records back. It is safe to interrupt and to repeat.
+// only after it has read all records back. It is safe to interrupt and to repeat. A target that lacks
+// records is marked as incomplete until then.
 //
 // Before it writes, it refuses these cases:
 //
 //   - A process holds a lease in either store: [ErrBusy]. Copy cannot see a process without leases.
-//   - The source has no records: [ErrNotFound].
+//   - The source has no records: [ErrNotFound]. The error also says how the tokens compare. With
+//     RaiseTokens, Copy succeeds if the source's tokens are ahead.
+//   - The source is marked as incomplete: [ErrInvalid].
 //   - Both are the same store, or the target has a different record of the same name: [ErrInvalid].
 //   - The target withholds leases, because it has not been migrated: a [*backend.WithheldError].
 //   - The target's tokens are lower, and do not catch up within two minutes: a [*TokenError].
 //
 // Records that only the target has stay. After an error, the result counts the work so far.
 func Copy(ctx context.Context, from, to simba.Store, options CopyOptions) (CopyResult, error) {
-	c := &copier{CopyOptions: options, batch: firstCopyBatch}
+	c := &copier{CopyOptions: options, from: from, to: to, batch: firstCopyBatch}
 	err := New(from).read(ctx, nil, func(source reader) error {
 		return New(to).read(ctx, nil, func(target reader) error {
 			c.source = source
 			c.target = target
-			return c.run(ctx, from, to)
+			return c.run(ctx)
 		})
 	})
-	return c.result, err
+	if err != nil {
+		c.refusals = append(c.refusals, err)
+	}
+	if len(c.refusals) == 1 {
+		return c.result, c.refusals[0]
+	}
+	return c.result, errors.Join(c.refusals...)
 }
 
 // copier is one call of Copy.
 type copier struct {
 	CopyOptions
+	from, to       simba.Store
 	source, target reader
-	client         *simba.Client // of the target
+	client         *simba.Client // of the target; nil until claimTarget
+	claim          *simba.Lock   // of job.CopyName in the target; nil until claimTarget has succeeded
 	batch          int           // the size of the next one
-	recordedToken  uint64        // the greatest one in the source's records
+
+	isEmpty        bool    // the source has no records
+	sourceIsMarked bool    // as incomplete
+	differs        bool    // the target has a different record
+	recordedToken  uint64  // the greatest one in the source's records
+	neededToken    uint64  // the one that those of the target must exceed
+	refusals       []error // those that a dry run has passed
 	result         CopyResult
 }
 
-func (c *copier) run(ctx context.Context, from, to simba.Store) (err error) {
+func (c *copier) run(ctx context.Context) (err error) {
+	defer func() {
+		if c.client != nil {
+			closeClient(ctx, c.client)
+		}
+	}()
 	if err := c.checkUnused(ctx); err != nil {
 		return err
 	}
-	if err := c.checkNotEmpty(ctx); err != nil {
+	if err := c.checkRaising(); err != nil {
 		return err
 	}
-	if c.client, err = c.open(ctx, to); err != nil {
-		return atTarget(err)
+	if c.isEmpty, err = c.source.hasNoRecords(ctx); err != nil {
+		return atSource(err)
 	}
-	defer closeClient(ctx, c.client)
-	if err := c.claimTarget(ctx); err != nil {
+	if c.isEmpty {
+		return c.withoutRecords(ctx)
+	}
+	if err := c.refuse(c.claimTarget(ctx)); err != nil {
 		return err
 	}
-	if err := c.eachBatch(ctx, CopyChecking, c.check); err != nil {
+	if err := c.readMarks(ctx); err != nil {
 		return err
 	}
-	if err := c.awaitTokens(ctx, from); err != nil || c.DryRun {
+	if err := c.compare(ctx); err != nil || c.DryRun {
 		return err
 	}
 	if err := c.eachBatch(ctx, CopyWriting, c.write); err != nil {
@@ -118,7 +158,28 @@ func (c *copier) run(ctx context.Context, from, to simba.Store) (err error) {
 	if err := c.eachBatch(ctx, CopyVerifying, c.verify); err != nil {
 		return err
 	}
-	return c.checkUnused(ctx) // a process may have started meanwhile
+	if err := c.checkUnused(ctx); err != nil { // a process may have started meanwhile
+		return err
+	}
+	return c.setMark(ctx, c.sourceIsMarked)
+}
+
+// compare compares the records and the tokens. A refusal leaves the target's records as they were.
+func (c *copier) compare(ctx context.Context) error {
+	wasMarked := c.result.Unfinished
+	err := c.eachBatch(ctx, CopyChecking, c.check)
+	if err == nil && !c.Unchecked && c.claim != nil {
+		err = c.compareTokens(ctx)
+	}
+	if isRefusal(err) && c.result.Unfinished && !wasMarked {
+		_ = c.setMark(ctx, false) // the result says whether the mark has stayed
+	}
+	return err
+}
+
+func isRefusal(err error) bool {
+	_, isBehind := errors.AsType[*TokenError](err)
+	return isBehind || errors.Is(err, ErrInvalid) || errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSourceToken)
 }
 
 func (c *copier) report(p CopyProgress) {
@@ -156,7 +217,7 @@ func (c *copier) eachBatch(ctx context.Context, step CopyStep, f func(context.Co
 	var failure error // of f or the target
 	listed := time.Now()
 	err := c.source.pages(ctx, backend.NoteQuery{}, func(page []backend.NoteEntry) error {
-		page = withoutRepetitions(page)
+		page = slices.DeleteFunc(withoutRepetitions(page), isCopyMark)
 		for len(page) > 0 && failure == nil {
 			size := min(c.batch, len(page))
 			failure = c.doBatch(ctx, page[:size], listed, f)
@@ -212,7 +273,8 @@ func withoutRepetitions(page []backend.NoteEntry) []backend.NoteEntry {
 }
 
 // check counts records, notes their tokens, and refuses one that the target has with a different content.
-func (c *copier) check(_ context.Context, pairs []recordPair) error {
+// It marks the target at the first missing record, because this step and the next can take minutes.
+func (c *copier) check(ctx context.Context, pairs []recordPair) error {
 	for _, p := range pairs {
 		c.result.Records++
 		if p.source.Remaining > 0 {
@@ -222,10 +284,17 @@ func (c *copier) check(_ context.Context, pairs []recordPair) error {
 		switch {
 		case c.needsWrite(p):
 			c.result.Missing++
-		case !p.isEqual() && !c.Unchecked:
-			return errorf(ErrInvalid, "the target has a different record %q, so it was used or has an older copy; "+
-				"copy to a new namespace or file", p.source.Name)
+		case !p.isEqual() && !c.Unchecked && !c.differs:
+			c.differs = true
+			err := errorf(errors.Join(ErrInvalid, ErrCopyDiffers), "the target has a different record %q, "+
+				"so it was used or has an older copy; copy to a new namespace or file", p.source.Name)
+			if c.refuse(err) != nil {
+				return err
+			}
 		}
+	}
+	if c.result.Missing > 0 && !c.result.Unfinished && !c.DryRun {
+		return c.setMark(ctx, true)
 	}
 	return nil
 }
@@ -290,7 +359,7 @@ func (c *copier) verify(_ context.Context, pairs []recordPair) error {
 		isKept := c.Unchecked && !c.needsWrite(p) && p.target.Note.Version >= p.source.Note.Version
 		hasExpired := p.target.Note.Text == "" && p.mayHaveExpired()
 		if !p.isEqual() && !isKept && !hasExpired {
-			return fmt.Errorf("simba: after the copy, the record %q differs: a process has used one of the stores, "+
+			return errorf(ErrCopyDiffers, "after the copy, the record %q differs: a process has used one of the stores, "+
 				"or the target has lost data; stop all clients, and copy to a new namespace or file", p.source.Name)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/stores"
@@ -25,21 +24,26 @@ pauses, requests, sets and crontabs. A new SQLite file as the target is a backup
 
 Stop all processes that use the store, and run simba migrate for the target
 first. simba copy changes no record of the source, and reads the result back. It
-is safe to interrupt and to repeat.
+is safe to interrupt and to repeat. Until it has finished, the target is marked
+as incomplete: simba doctor and simba jobs say so, and a copy from it is refused.
+Use --dry-run while the service still runs, to see all refusals.
 
 Fencing tokens must go on growing, so simba copy takes a lease in each store and
 compares their tokens, even with --dry-run. It waits for up to two minutes if
-the target is behind.
+the target is behind. With --raise-tokens, it raises those of a SQLite,
+PostgreSQL or MySQL target instead. Until the clock has caught up, that target
+is slower, and a failover that loses commits can repeat tokens.
 
 To keep the target's password out of the command line, set ` + targetVar + `
 instead of --to, or add password_file to the URL.
 
 --json prints an object with the fields from, to, dry_run, records, kept_keys,
-missing (the records that the target lacked) and written.
+missing (the records that the target lacked) and written, and with raised_to if
+tokens are raised.
 
-Exit codes: 64 if both stores are the same, or the target has different records;
-66 if the source has no records; 69 if a store fails, lacks its migration or has
-lower tokens; 75 if a process still holds a lease.`
+Exit codes: 64 if both stores are the same, the source is incomplete, or the
+target has different records; 66 if the source has no records; 69 if a store
+fails, lacks its migration or has lower tokens; 75 if a process holds a lease.`
 
 // targetVar has the default of --to.
 const targetVar = "SIMBA_COPY_TO"
@@ -48,6 +52,7 @@ type copyFlags struct {
 	to           string
 	dryRun, json bool
 	lastToken    uint64
+	raiseTokens  bool
 }
 
 func (a *app) copyCommand() *cobra.Command {
@@ -65,6 +70,7 @@ func (a *app) copyCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "make all checks, and write no record")
 	cmd.Flags().BoolVar(&f.json, "json", false, "print a JSON object")
 	cmd.Flags().Uint64Var(&f.lastToken, "last-token", 0, "the greatest `TOKEN` that the source has granted; without it, simba takes a new one there")
+	cmd.Flags().BoolVar(&f.raiseTokens, "raise-tokens", false, "raise the target's tokens if they are behind; this cannot be undone")
 	return cmd
 }
 
@@ -75,11 +81,18 @@ func (a *app) copyRecords(ctx context.Context, f *copyFlags) error {
 	}
 	opening, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
 	defer cancel()
-	source, err := from.OpenExisting(opening)
+	source, isReadOnly, err := from.OpenSource(opening)
 	if err != nil {
 		return exit.SignalOr(ctx, openError("source", err))
 	}
 	defer source.Close()
+	if isReadOnly && f.lastToken == 0 && !f.dryRun {
+		const text = "the source: the server is read-only, so it grants no lease to compare its token\n"
+		return exit.With(exit.Unavailable, errors.New(text+lastTokenAdvice(ctx, source)))
+	}
+	if isReadOnly {
+		a.global.logger().Warn("simba: the source is read-only; if it is a replica that lags, the copy lacks the latest records")
+	}
 	openTarget := to.Open
 	if f.dryRun {
 		openTarget = to.OpenForDryRun
@@ -92,12 +105,12 @@ func (a *app) copyRecords(ctx context.Context, f *copyFlags) error {
 
 	lease := from.LimitLease(to.LimitLease(a.global.lease))
 	result, err := jobs.Copy(ctx, source, target, jobs.CopyOptions{
-		DryRun: f.dryRun, LastToken: f.lastToken, Progress: newCopyPrinter().print,
+		DryRun: f.dryRun, LastToken: f.lastToken, RaiseTokens: f.raiseTokens, Progress: newCopyPrinter().print,
 		Client: append(a.global.options(), simba.WithLease(lease)),
 	})
 	if err != nil {
-		text := from.Hide(to.Hide(err.Error())) + copyAdvice(err, result, backend.TokensAreTimes(source))
-		return exit.SignalOr(ctx, exit.With(copyExitCode(err), errors.New(text)))
+		hide := func(text string) string { return from.Hide(to.Hide(text)) }
+		return failedCopy{f, source, result, hide}.explain(ctx, err)
 	}
 	return f.writeResult(from.Kind, to.Kind, result)
 }
@@ -123,33 +136,6 @@ func (a *app) copyLocations(f *copyFlags) (from, to stores.Location, err error) 
 func openError(store string, err error) error {
 	code := exit.From(toUnavailable(err)).Code
 	return exit.With(code, fmt.Errorf("the %s: %s", store, strings.TrimPrefix(err.Error(), "simba: ")))
-}
-
-func copyExitCode(err error) int {
-	switch {
-	case errors.Is(err, jobs.ErrInvalid):
-		return exit.Usage
-	case errors.Is(err, jobs.ErrNotFound):
-		return exit.NotFound
-	case errors.Is(err, jobs.ErrBusy):
-		return exit.NotAcquired
-	}
-	return exit.Unavailable
-}
-
-// copyAdvice returns what the error of a copy lacks for a user of the command, or "".
-func copyAdvice(err error, r jobs.CopyResult, tokensAreTimes bool) string {
-	behind, ok := errors.AsType[*jobs.TokenError](err)
-	switch {
-	case r.Written > 0:
-		return fmt.Sprintf("\nthe copy is incomplete (%d of %d records), so do not use the target yet; the same command continues it", r.Written, r.Missing)
-	case !ok || behind.Recorded:
-		return ""
-	case behind.StandsStill && tokensAreTimes:
-		created := time.UnixMicro(int64(behind.Target)).Format("2006-01-02 15:04:05 MST")
-		return fmt.Sprintf("\nif the service had stopped before %s, add --last-token %d", created, behind.Target)
-	}
-	return fmt.Sprintf("\nif your resources have seen no token above %d, add --last-token %[1]d", behind.Target)
 }
 
 // copyPrinter prints the progress of a copy: each wait, and the state of long work every two seconds.
@@ -185,11 +171,12 @@ type copyJSON struct {
 	KeptKeys int    `json:"kept_keys"`
 	Missing  int    `json:"missing"`
 	Written  int    `json:"written"`
+	RaisedTo uint64 `json:"raised_to,omitempty"`
 }
 
 func (f *copyFlags) writeResult(from, to string, r jobs.CopyResult) error {
 	if f.json {
-		return json.NewEncoder(os.Stdout).Encode(copyJSON{from, to, f.dryRun, r.Records, r.KeptKeys, r.Missing, r.Written})
+		return json.NewEncoder(os.Stdout).Encode(copyJSON{from, to, f.dryRun, r.Records, r.KeptKeys, r.Missing, r.Written, r.RaisedTo})
 	}
 	verb := "copied and verified"
 	next := "set " + storeVar + " to the target for all processes, and then start them; none may use the source any more"
@@ -202,6 +189,9 @@ func (f *copyFlags) writeResult(from, to string, r jobs.CopyResult) error {
 	}
 	_, err := fmt.Printf("%s the job records from %s to %s\n  records: %d\n  kept keys among them: %d\n  already in the target: %d\n",
 		verb, from, to, r.Records, r.KeptKeys, r.Records-r.Missing)
+	if r.RaisedTo != 0 && err == nil {
+		_, err = fmt.Printf("  tokens continue above: %d\n  they are ahead of the clock until: %s\n", r.RaisedTo, timeOfToken(r.RaisedTo))
+	}
 	fmt.Fprintln(os.Stderr, "simba: "+next)
 	return err
 }

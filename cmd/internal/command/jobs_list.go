@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -44,6 +45,9 @@ func (j *jobsCommands) list(ctx context.Context, names []string, onlyTroubled bo
 	return j.operate(ctx, func(op *jobs.Operator) error {
 		found, err := inner.ListWithSets(ctx, op, names)
 		all := found.([]jobs.Job)
+		if err == nil || errors.Is(err, jobs.ErrNotFound) {
+			j.warnOfUnfinishedCopy(ctx, op)
+		}
 		if err == nil {
 			err = op.AddSources(ctx, all)
 		}
@@ -67,6 +71,12 @@ func (j *jobsCommands) list(ctx context.Context, names []string, onlyTroubled bo
 		}
 		return err
 	})
+}
+
+func (j *jobsCommands) warnOfUnfinishedCopy(ctx context.Context, op *jobs.Operator) {
+	if unfinished, _ := op.HasUnfinishedCopy(ctx); unfinished { // the list is useful without this answer
+		j.global.logger().Warn("simba: this store is incomplete, because a copy to it has not finished; run simba doctor")
+	}
 }
 
 // suggestTimeout limits the search for similar names, which goes through all jobs.

@@ -50,6 +50,7 @@ func (e *examination) run(ctx context.Context) error {
 	e.session, e.granted = grant.Session, grant.Remaining
 	err = errors.Join(e.check(ctx), e.close(ctx))
 	if err == nil {
+		e.checkCopy(ctx)
 		e.checkLease()
 	}
 	return err
@@ -158,17 +159,17 @@ func (e *examination) checkWallClock(token uint64, begun, answered time.Time) {
 	case ahead.Abs() <= time.Second:
 		e.report.OK("wall clock", "the same as here, to within %s", human.Duration(ahead.Abs()+answered.Sub(begun)))
 	case ahead > 0:
-		e.addWallClock("the store's clock is, or was, %s ahead of this machine's", ahead)
+		e.addWallClock("the store's clock is, or was, %s ahead of this machine's", ahead, e.raisedTokensAdvice())
 	default:
-		e.addWallClock("the store's clock is %s behind this machine's", -ahead)
+		e.addWallClock("the store's clock is %s behind this machine's", -ahead, "")
 	}
 }
 
-func (e *examination) addWallClock(format string, difference time.Duration) {
+func (e *examination) addWallClock(format string, difference time.Duration, advice string) {
 	e.report.Add(backend.Finding{
 		Check: "wall clock", Status: backend.Warning,
 		Text:   fmt.Sprintf(format, human.Duration(difference)) + "; if a correction makes it jump, leases end too early or too late",
-		Advice: "let a time service slew both clocks",
+		Advice: "let a time service slew both clocks" + advice,
 	})
 }
 
