@@ -109,18 +109,6 @@ func (f *Function) IsActive() bool {
 // Outer returns the function that has made the call in which f runs, or nil.
 func (f *Function) Outer() *Function { return f.gate.FunctionOf(f.Context) }
 
-// mayDrain reports whether f, which may be nil, or a function around it has a Drain.
-func (f *Function) mayDrain() bool {
-	const maxDepth = 64 // a framework that reuses its contexts can form a loop
-	for depth := 0; f != nil && depth < maxDepth; depth++ {
-		if f.Drains {
-			return true
-		}
-		f = f.gate.originOf(f.Context)
-	}
-	return false
-}
-
 // Caller says where a call of the client comes from. The zero value is outside of all functions.
 type Caller struct {
 	Function *Function // whose context the call has; may be nil
@@ -131,17 +119,25 @@ type Caller struct {
 	origin *Function
 }
 
-// WorksFor returns the function that has given the caller the context of a lock or term, until that
-// function is cancelled or returns (R74). It returns nil for a call from inside a function.
+// WorksFor returns the function with a Drain whose worker has made the call, with the context of a
+// lock or term (R74). It returns nil if that function, or one between them, was cancelled or has
+// returned, and for a call from inside a function.
 func (from Caller) WorksFor() *Function {
+	if from.isInside() {
+		return nil
+	}
+	const maxDepth = 64 // a framework that reuses its contexts can form a loop
 	f := from.origin
-	if f == nil || from.isInside() || f.HasReturned() || f.Err() != nil {
-		return nil
+	for range maxDepth {
+		if f == nil || f.HasReturned() || f.Err() != nil {
+			return nil
+		}
+		if f.Drains {
+			return f
+		}
+		f = f.gate.originOf(f.Context)
 	}
-	if f.Done() == nil { // OnRevoked is never cancelled, so its worker could wait forever
-		return nil
-	}
-	return f
+	return nil
 }
 
 // isInside reports whether a function that still works has made the call. Close leaves such a call
@@ -171,7 +167,7 @@ func (g *Gate) callerByContext(ctx context.Context) Caller {
 }
 
 // Admits reports whether the client serves a caller. While it closes, it serves only its functions
-// and their workers.
+// and the workers of those that drain.
 func (g *Gate) Admits(from Caller) bool {
 	if g.Closing.Err() == nil {
 		return true

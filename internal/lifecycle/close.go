@@ -88,7 +88,7 @@ func (g *Registry[R]) stop(upTo Phase) (ended <-chan struct{}, count int) {
 	var holders []R // come last, so that no waiting call wins their names
 	for r, from := range picked {
 		switch f := from.WorksFor(); {
-		case upTo != Release && f.mayDrain():
+		case upTo != Release && f != nil:
 			context.AfterFunc(f, func() { g.stopUnlessHeld(r) })
 		case g.config.Waits(r):
 			g.config.Stop(r)
@@ -102,10 +102,14 @@ func (g *Registry[R]) stop(upTo Phase) (ended <-chan struct{}, count int) {
 	return g.allStopped, len(picked)
 }
 
-// stopUnlessHeld stops r, unless it has become a lock that the user holds.
+// stopUnlessHeld stops r, unless it has become a lock that the user holds. The last phase
+// releases such a lock, so the current one does not wait for it.
 func (g *Registry[R]) stopUnlessHeld(r R) {
 	g.config.Mutex.Lock()
 	phase := g.config.Phase(r)
+	if phase == Release && g.Stopped.Err() == nil {
+		g.stopAwaiting(r)
+	}
 	g.config.Mutex.Unlock()
 	if phase != Release {
 		g.config.Stop(r)

@@ -86,13 +86,18 @@ func (g *Registry[R]) Remove(r R) bool {
 		g.draining--
 		g.planGivingUp()
 	}
+	g.stopAwaiting(r)
+	return true
+}
+
+// stopAwaiting lets the current phase of Close end without r. It needs the mutex.
+func (g *Registry[R]) stopAwaiting(r R) {
 	if _, ok := g.stopping[r]; ok {
 		delete(g.stopping, r)
 		if len(g.stopping) == 0 {
 			close(g.allStopped)
 		}
 	}
-	return true
 }
 
 // All yields the resources with their callers. It needs the mutex.

@@ -224,3 +224,44 @@ func TestWorkerExtendsTheTermWithADrainingKey(t *testing.T) {
 		})
 	}
 }
+
+// Close never cancels the function of WithLock here, so only ErrClosed ends its worker.
+func TestWorkerOfADetachedFunctionEndsWithTheDrain(t *testing.T) {
+	for drain, options := range map[time.Duration][]simba.ScheduleOption{0: nil, time.Minute: {simba.Drain(time.Minute)}} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			p := env.start()
+			must(env.start().Lock(t.Context(), "taken"))
+			must(p.Schedule("report", simba.Rate(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+				return p.WithLock(context.WithoutCancel(ctx), "ledger", func(_ context.Context, t *simba.Term) error {
+					return <-async(func() error { return p.WithLock(t.Context(), "taken", lasting(0)) })
+				})
+			}, options...))
+			time.Sleep(time.Second)
+			began := time.Now()
+			if err := p.Close(t.Context()); err != nil || time.Since(began) != drain {
+				t.Errorf("Close returned %v after %v, want %v", err, time.Since(began), drain)
+			}
+		})
+	}
+}
+
+func TestWorkerThatKeepsItsLockDoesNotDelayClose(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		taken := must(env.start().Lock(t.Context(), "taken"))
+		key := func(ctx context.Context, t *simba.Term) error {
+			go p.Lock(t.Context(), "taken")
+			time.Sleep(2 * time.Second)
+			return errors.Join(taken.Release(ctx), workFor(ctx, time.Second))
+		}
+		go p.WithLock(t.Context(), "ledger", func(ctx context.Context, _ *simba.Term) error {
+			_, err := p.OnceWith(ctx, "pay", "key", simba.OnceOptions{Drain: workerDrain}, key)
+			return err
+		})
+		time.Sleep(time.Second)
+		began := time.Now()
+		if err := p.Close(t.Context()); err != nil || time.Since(began) != 2*time.Second {
+			t.Errorf("Close returned %v after %v, want 2s", err, time.Since(began))
+		}
+	})
+}
