@@ -82,7 +82,7 @@ type CopyResult struct {
 //
 //   - A process holds a lease in either store: [ErrBusy]. Copy cannot see a process without leases.
 //   - The source has no records: [ErrNotFound]. The error also says how the tokens compare. With
-//     RaiseTokens, Copy succeeds if the source's tokens are ahead.
+//     RaiseTokens, Copy succeeds if the source's tokens are more than two minutes ahead of the clock.
 //   - The source is marked as incomplete: [ErrInvalid].
 //   - Both are the same store, or the target has a different record of the same name: [ErrInvalid].
 //   - The target withholds leases, because it has not been migrated: a [*backend.WithheldError].

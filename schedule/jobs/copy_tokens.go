@@ -47,6 +47,9 @@ func (e *TokenError) Error() string {
 	switch {
 	case e.Source > maxRaise:
 		return text + fmt.Sprintf("check that number, because no store can continue a token above %d", uint64(maxRaise))
+	case e.StandsStill && isFarAhead(e.Source):
+		wait := tokenGap(e.Source, e.Target).Truncate(time.Second) + time.Second
+		return text + fmt.Sprintf("its tokens depend on the time when its namespace is created, so create a new one in %v", wait)
 	case e.StandsStill:
 		return text + "its tokens depend on the time when its namespace is created, so create that after the service has stopped"
 	}
@@ -94,22 +97,33 @@ func (c *copier) sourceToken(ctx context.Context) (uint64, error) {
 	}
 	defer closeClient(ctx, client)
 	token, err := c.nextToken(ctx, client)
-	source, ok := c.from.(backend.TokenRaiser)
-	if err != nil || !ok {
-		return token, err
+	if err != nil {
+		return 0, err
 	}
-	// While tokens are ahead of the clock, each name counts its own.
-	reading, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	greatest, err := source.GreatestToken(reading)
+	greatest, err := c.storedToken(ctx) // while tokens are ahead of the clock, each name counts its own
 	return max(token, greatest), err
+}
+
+// storedToken returns the greatest token in a source that can show it, and otherwise 0.
+func (c *copier) storedToken(ctx context.Context) (uint64, error) {
+	source, ok := c.from.(backend.TokenRaiser)
+	if !ok {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return source.GreatestToken(ctx)
 }
 
 // compareTokens returns when the target grants greater tokens than the source has.
 func (c *copier) compareTokens(ctx context.Context) error {
 	last, err := c.sourceToken(ctx)
 	if err != nil {
-		return atSource(fmt.Errorf("%w: %w", ErrNoSourceToken, err))
+		err = atSource(fmt.Errorf("%w: %w", ErrNoSourceToken, err))
+		if c.isEmpty || c.refuse(err) != nil {
+			return err
+		}
+		last, _ = c.storedToken(ctx) // a dry run compares what it can read
 	}
 	c.neededToken = max(last, c.recordedToken)
 	token, err := c.nextToken(ctx, c.client)
@@ -174,11 +188,13 @@ func (c *copier) awaitTokens(ctx context.Context, behind *TokenError) error {
 		if token > behind.Source {
 			return nil
 		}
-		// Tokens that are ahead of the clock may rest until it has caught up, as those of etcd do.
+		step, gap := tokenGap(token, behind.Target), tokenGap(behind.Source, token)
+		// Tokens that are ahead of the clock may rest until it has caught up, as those of etcd do for a
+		// minute, and raised ones for longer. Those of a ZooKeeper ensemble never follow it.
 		isPast := time.UnixMicro(int64(token)).Before(time.Now().Add(-pause))
-		behind.StandsStill = isPast && tokenGap(token, behind.Target) < pause/2
+		staysBehind := isFarAhead(token) && !behind.CanRaise && step*(maxTokenWait/pause) < gap
+		behind.StandsStill = step < pause/2 && (isPast || staysBehind)
 		behind.Target = token
-		gap := tokenGap(behind.Source, token)
 		if behind.StandsStill || c.isEmpty || time.Since(began)+gap > maxTokenWait {
 			return behind
 		}
@@ -190,9 +206,9 @@ func (c *copier) awaitTokens(ctx context.Context, behind *TokenError) error {
 }
 
 // withoutRecords is the copy of an empty source, whose elections may still have fenced resources. Its
-// URL may also be wrong, so this waits for nothing, and succeeds only where tokens need a raise.
+// URL may also be wrong, so this waits for nothing, and succeeds only if it has raised tokens far ahead.
 func (c *copier) withoutRecords(ctx context.Context) error {
-	const text = "the source has no job records; check its URL and its namespace if it should have some"
+	const text = "the source has no job records; if it should have some, check its URL and its namespace, or use a different backup"
 	if c.Unchecked {
 		return errorf(ErrNotFound, text)
 	}
@@ -212,9 +228,9 @@ func (c *copier) withoutRecords(ctx context.Context) error {
 		}
 		return errorf(errors.Join(ErrNotFound, err), "%s; %s: %s", text, verdict, strings.TrimPrefix(err.Error(), "simba: "))
 	}
-	if c.RaiseTokens && (c.result.RaisedTo != 0 || isFarAhead(c.neededToken)) {
+	if c.RaiseTokens && isFarAhead(c.neededToken) {
 		return nil
 	}
 	return errorf(ErrNotFound, "%s; its tokens were compared: the target's are greater, "+
-		"so a service with only elections and locks can move now", text)
+		"so a service that has used this source for only elections and locks can move now", text)
 }

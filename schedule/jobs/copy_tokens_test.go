@@ -1,12 +1,16 @@
 package jobs_test
 
 import (
+	"context"
 	"errors"
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -62,4 +66,43 @@ func TestCopyCannotRaiseTheTokensOfEachStore(t *testing.T) {
 			m.Errorf("got %+v and %v", r, err)
 		}
 	})
+}
+
+// The tokens of an ensemble that has had many elections stand still too.
+func TestCopyToTokensThatStandStillAheadOfTheClock(t *testing.T) {
+	inMove(t, func(m *move) {
+		newNamespace := func() simba.Store {
+			var last atomic.Uint64
+			last.Store(uint64(time.Now().Add(48 * time.Hour).UnixMicro()))
+			return tokenStore{m.to, func(uint64) uint64 { return last.Add(1) }}
+		}
+		began := time.Now()
+		options := jobs.CopyOptions{LastToken: uint64(began.Add(48*time.Hour + time.Minute).UnixMicro())}
+		_, err := m.copy(newNamespace(), options)
+		_, wait, found := strings.Cut(err.Error(), "create a new one in ")
+		if !found || time.Since(began) > time.Second {
+			m.Fatalf("got %v after %v", err, time.Since(began))
+		}
+		time.Sleep(must(time.ParseDuration(wait)))
+		must(m.copy(newNamespace(), options))
+	})
+}
+
+func TestDryRunComparesRecordedTokensWithoutALeaseOfTheSource(t *testing.T) {
+	inMove(t, func(m *move) {
+		_, err := jobs.Copy(ctx, readOnlyStore{m.from}, m.behindBy(time.Hour), jobs.CopyOptions{DryRun: true, Client: m.client})
+		if _, isBehind := errors.AsType[*jobs.TokenError](err); !isBehind || !errors.Is(err, jobs.ErrNoSourceToken) {
+			m.Errorf("got %v, want both refusals", err)
+		}
+	})
+}
+
+type readOnlyStore struct{ *memory.Store }
+
+func (s readOnlyStore) Behavior() actor.Behavior {
+	return backend.ServeExtended(struct{ backend.ExtendedNoteStore }{s})
+}
+
+func (readOnlyStore) Open(context.Context, time.Duration, string) (backend.Grant, error) {
+	return backend.Grant{}, backend.ErrPermission
 }

@@ -24,8 +24,8 @@ pauses, requests, sets and crontabs. A new SQLite file as the target is a backup
 
 Stop all processes that use the store, and run simba migrate for the target
 first. simba copy changes no record of the source, and reads the result back. It
-is safe to interrupt and to repeat. Until it has finished, the target is marked
-as incomplete: simba doctor and simba jobs say so, and a copy from it is refused.
+is safe to interrupt and to repeat. A target that has only a part of the records
+is marked: simba doctor and simba jobs say so, and a copy from it is refused.
 Use --dry-run while the service still runs, to see all refusals.
 
 Fencing tokens must go on growing, so simba copy takes a lease in each store and
@@ -87,7 +87,7 @@ func (a *app) copyRecords(ctx context.Context, f *copyFlags) error {
 	}
 	defer source.Close()
 	if isReadOnly && f.lastToken == 0 && !f.dryRun {
-		const text = "the source: the server is read-only, so it grants no lease to compare its token\n"
+		const text = "the source: the server is read-only, so it grants no lease to compare its token; "
 		return exit.With(exit.Unavailable, errors.New(text+lastTokenAdvice(ctx, source)))
 	}
 	if isReadOnly {
@@ -175,19 +175,25 @@ type copyJSON struct {
 }
 
 func (f *copyFlags) writeResult(from, to string, r jobs.CopyResult) error {
+	if r.Records == 0 {
+		fmt.Fprintln(os.Stderr, "simba: warning: the source has no job records; if it should have some, check its URL and its namespace")
+	}
 	if f.json {
 		return json.NewEncoder(os.Stdout).Encode(copyJSON{from, to, f.dryRun, r.Records, r.KeptKeys, r.Missing, r.Written, r.RaisedTo})
 	}
-	verb := "copied and verified"
+	verb := "copied and verified the job records"
 	next := "set " + storeVar + " to the target for all processes, and then start them; none may use the source any more"
 	if to == "sqlite" {
 		next = "keep the file as a backup, or " + next
 	}
 	if f.dryRun {
-		verb = "would copy"
+		verb = "would copy the job records"
 		next = "no record was written; remove --dry-run to copy"
 	}
-	_, err := fmt.Printf("%s the job records from %s to %s\n  records: %d\n  kept keys among them: %d\n  already in the target: %d\n",
+	if r.Records == 0 {
+		verb = "only the tokens move"
+	}
+	_, err := fmt.Printf("%s from %s to %s\n  records: %d\n  kept keys among them: %d\n  already in the target: %d\n",
 		verb, from, to, r.Records, r.KeptKeys, r.Records-r.Missing)
 	if r.RaisedTo != 0 && err == nil {
 		_, err = fmt.Printf("  tokens continue above: %d\n  they are ahead of the clock until: %s\n", r.RaisedTo, timeOfToken(r.RaisedTo))

@@ -66,7 +66,7 @@ func (f failedCopy) remedies(ctx context.Context, err error) []string {
 	}
 	switch {
 	case errors.Is(err, jobs.ErrNoSourceToken):
-		return []string{lastTokenAdvice(ctx, f.source)}
+		return []string{"if the source is full or you may only read it, " + lastTokenAdvice(ctx, f.source)}
 	case f.dryRun, !f.result.Unfinished:
 		return nil
 	case errors.Is(err, jobs.ErrCopyDiffers), errors.Is(err, jobs.ErrInvalid):
@@ -103,7 +103,7 @@ func (f failedCopy) tokenRemedies(behind *jobs.TokenError) (lines []string) {
 
 // lastTokenAdvice is for a source that grants no lease. A SQL store can show the value.
 func lastTokenAdvice(ctx context.Context, source simba.Store) string {
-	const advice = "if the source is full or you may only read it, stop the service, and add --last-token"
+	const advice = "stop the service, and add --last-token"
 	if store, ok := source.(backend.TokenRaiser); ok {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()

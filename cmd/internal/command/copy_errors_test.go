@@ -119,7 +119,7 @@ func TestRemediesForLowerTokens(t *testing.T) {
 	last := w.tokenOfFeed(source)
 	raise := w.answers(66, "no job records.*tokens were compared.*add (--raise-tokens)", copyTo("raised")...)
 	for range 2 {
-		w.succeeds(append(copyTo("raised"), raise...)...)
+		w.answers(0, "^only the tokens move.*check its URL", append(copyTo("raised"), raise...)...)
 	}
 	if next := w.tokenOfFeed(w.sqliteURL("raised")); next <= last {
 		t.Errorf("the token %d follows %d", next, last)
