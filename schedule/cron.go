@@ -93,13 +93,21 @@ func parse(line string, withSeconds bool) (e expression, err error) {
 	case first[0] == '@':
 		err = errors.New(format)
 	default:
-		if err := checkCount(len(fields), withSeconds); err != nil {
+		hasYear := withSeconds && hasAnyYear(fields)
+		if hasYear {
+			fields = fields[:len(fields)-1]
+		}
+		if err := checkCount(fields, withSeconds); err != nil {
 			return e, fmt.Errorf("%s %w", quote(line), err)
 		}
 		if err := checkLists(fields); err != nil {
 			return e, fmt.Errorf("%s %w", quote(line), err)
 		}
-		err = e.parseFields(fields)
+		if err = e.parseFields(fields); err == nil {
+			e.warnOfDialect(fields, hasYear)
+		} else if isFromAWS(fields) {
+			err = fmt.Errorf("%w; for a line of AWS, %s", err, adviceForAWS(fields))
+		}
 	}
 	if err != nil {
 		return e, fmt.Errorf("%s: %w", quote(line), err)
@@ -119,16 +127,20 @@ func splitLine(line string) (zone string, fields []string) {
 }
 
 // checkCount checks the number of fields. The error names the call that accepts it, if there is one.
-func checkCount(fields int, withSeconds bool) error {
-	switch {
-	case withSeconds && fields == 5:
+func checkCount(fields []string, withSeconds bool) error {
+	switch count := len(fields); {
+	case withSeconds && count == 5:
 		return fmt.Errorf("has 5 instead of 6 fields: %s; without seconds, use simba.Cron", secondsFormat)
-	case withSeconds && fields != 6:
-		return fmt.Errorf("has %d instead of 6 fields: %s", fields, secondsFormat)
-	case !withSeconds && fields == 6:
+	case withSeconds && count == 7:
+		return fmt.Errorf("has 7 instead of 6 fields: %s; a year must be *", secondsFormat)
+	case withSeconds && count != 6:
+		return fmt.Errorf("has %d instead of 6 fields: %s", count, secondsFormat)
+	case !withSeconds && isFromAWS(fields):
+		return fmt.Errorf("has 6 instead of 5 fields: for a line of AWS, %s", adviceForAWS(fields))
+	case !withSeconds && count == 6:
 		return fmt.Errorf("has 6 instead of 5 fields: %s; in Go, simba.CronWithSeconds takes seconds first", cronFormat)
-	case !withSeconds && fields != 5:
-		return fmt.Errorf("has %d instead of 5 fields: %s", fields, cronFormat)
+	case !withSeconds && count != 5:
+		return fmt.Errorf("has %d instead of 5 fields: %s", count, cronFormat)
 	}
 	return nil
 }
