@@ -1,6 +1,7 @@
 package command
 
 import (
+	"log/slog"
 	"net/http"
 	"strings"
 	"time"
@@ -37,7 +38,7 @@ func (f *healthFlags) add(cmd *cobra.Command) {
 }
 
 // check returns the health check that the flags of cmd describe, or nil if there is none.
-func (f *healthFlags) check(cmd *cobra.Command) (*runner.HealthCheck, error) {
+func (f *healthFlags) check(cmd *cobra.Command, log *slog.Logger) (*runner.HealthCheck, error) {
 	if !cmd.Flags().Changed("health-cmd") {
 		for _, name := range []string{"health-interval", "health-timeout", "health-retries", "health-start-period"} {
 			if cmd.Flags().Changed(name) {
@@ -53,6 +54,12 @@ func (f *healthFlags) check(cmd *cobra.Command) (*runner.HealthCheck, error) {
 		return nil, exit.Usagef("--health-interval: invalid value 0s: want more than zero")
 	case f.timeout.duration == 0:
 		return nil, exit.Usagef("--health-timeout: invalid value 0s: want more than zero")
+	}
+	if err := checkHealthShell(runner.ShellCommand(f.command)[0]); err != nil {
+		return nil, err
+	}
+	if err := checkNotation(f.command, log); err != nil {
+		return nil, err
 	}
 	return &runner.HealthCheck{
 		Command: f.command, Interval: time.Duration(f.interval.duration), Timeout: time.Duration(f.timeout.duration),

@@ -96,3 +96,32 @@ func TestInvalidHealthFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthChecksInDockersNotation(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	try := func(wantCode int, wantAdvice bool, checks ...string) {
+		t.Helper()
+		for _, check := range checks {
+			code, _, stderr := w.run("run", "x", "--once", "--health-cmd", check, "--", "true")
+			if code != wantCode || strings.Contains(stderr, "Docker") != wantAdvice {
+				t.Errorf("%s: exit code %d and %q, want %d", check, code, stderr, wantCode)
+			}
+		}
+	}
+	try(64, true, "NONE", "CMD true", "CMD-SHELL true >/dev/null 2>&1 || exit 1", `["true"]`,
+		`[ "test", "a" ]`, `["CMD-SHELL", "false || true"]`, `['CMD', 'true']`, `[CMD, true]`)
+	try(0, true, "CMD-SHELL cd /; true", "CMD false || exit 0", `[ "/check" ]`, `[ "test","a" ]`)
+	try(0, false, `[ "$a" = b ]`, `[ "$a" ]`, `[ "$a", = "b," ]`, "[[ -e a ]]", "./later", "CMD=a true")
+
+	w.writeFile("CMD", "#!/bin/sh\n")
+	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"))
+	try(0, false, "CMD ping")
+}
+
+func TestHealthCheckNeedsAShell(t *testing.T) {
+	missing := t.TempDir() + "/sh"
+	if err := checkHealthShell(missing); err == nil || !strings.Contains(err.Error(), missing) {
+		t.Errorf("got %v, want an error that names the shell", err)
+	}
+}

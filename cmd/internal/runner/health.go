@@ -148,7 +148,7 @@ func (r *Runner) runCheck(ctx context.Context, t *simba.Term, env []string, tail
 	// Like CMD, the check has a guard, so that it cannot outlive simba. Any guard may be the last one,
 	// which closes the session after a crash.
 	p, err := child.Start(ctx, child.Config{
-		Args: shellCommand(r.Health.Command), Env: env, NoTerminal: true,
+		Args: ShellCommand(r.Health.Command), Env: env, NoTerminal: true,
 		Stdin: stdin, Stdout: pipe.File, Stderr: pipe.File, Descendants: child.StopSession, Will: r.Will(t),
 	})
 	if err != nil {
@@ -167,7 +167,8 @@ func (r *Runner) runCheck(ctx context.Context, t *simba.Term, env []string, tail
 	return nil
 }
 
-func shellCommand(line string) []string {
+// ShellCommand returns the program and the arguments that run the line of a health check.
+func ShellCommand(line string) []string {
 	if runtime.GOOS == "windows" {
 		return []string{"cmd", "/S", "/C", line}
 	}
