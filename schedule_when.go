@@ -2,6 +2,8 @@ package simba
 
 import (
 	"fmt"
+	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/simba-go/simba/internal/localzone"
@@ -46,20 +48,37 @@ func Rate(interval time.Duration) When { return When(schedule.Rate(interval)) }
 // instead.
 func Cron(line, zone string) When { return When(schedule.Cron(line, zone)) }
 
-// CronWithSeconds is [Cron] for a line with six fields, as in Spring, Quartz and robfig/cron with
-// its option WithSeconds. The first field has the seconds, from 0 to 59. The other fields, the
-// shorthands such as @daily, and all options work as with Cron.
+// CronWithSeconds is [Cron] for a line with six fields, as in Spring and robfig/cron with its option
+// WithSeconds. The first field has the seconds, from 0 to 59. The other fields, the shorthands such
+// as @daily, and all options work as with Cron. A seventh field, the year, is allowed if it is *.
+//
+// The day of week 1 is Monday, whereas it is Sunday in Quartz, so write the names of days. The six
+// fields of AWS have no seconds: remove the year, and use Cron. The client logs a warning with both
+// readings for a line that seems to be written for one of these.
 func CronWithSeconds(line, zone string) When { return When(schedule.CronWithSeconds(line, zone)) }
 
 // LocalZone returns the name of this machine's time zone, for [Cron]. It looks at the variable TZ,
-// /etc/localtime and /etc/timezone, and fails if none names a zone that agrees with [time.Local].
+// /etc/localtime and /etc/timezone. If none names a zone that agrees with [time.Local], as in a
+// container with the /etc/localtime of its host, it searches the tz database for that clock, and
+// fails if it finds none.
+//
+// It logs one warning to [slog.Default] if it had to search, or if it returns "UTC" for a TZ that
+// cannot be loaded or although the local clock differs.
 //
 // All processes of a schedule must have the same zone: a different one counts as a change of the
 // times. Prefer a fixed name where you can.
 func LocalZone() (string, error) {
-	name, err := localzone.Name()
+	name, warning, err := localzone.Name()
 	if err != nil {
 		return "", fmt.Errorf("simba: %w; set TZ to a name such as Europe/Berlin", err)
 	}
+	if warning != "" {
+		zoneWarning.Do(func() {
+			slog.Warn("simba: " + warning + `; set TZ to a name such as Europe/Berlin; without time zone data, also add import _ "time/tzdata"`)
+		})
+	}
 	return name, nil
 }
+
+// zoneWarning limits the warning of [LocalZone], which a program may call for each of its jobs.
+var zoneWarning sync.Once

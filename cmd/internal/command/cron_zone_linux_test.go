@@ -1,0 +1,43 @@
+package command
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestCronWarnsOfATZThatCannotBeLoaded(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.env = append(w.env, "TZ=Asia/Beijing")
+	w.writeFile("local", "30 3 * * * true\n30 4 * * * false\n")
+	w.writeFile("fixed", "CRON_TZ=UTC\n30 3 * * * true\n")
+	for args, want := range map[string]int{"local": 1, "local --json": 1, "local --tz UTC": 0, "fixed": 0} {
+		out := w.mustRun(strings.Fields("cron --check " + args)...)
+		if strings.Count(out, "Asia/Beijing") != want {
+			t.Errorf("%s: want %d warnings in %s", args, want, out)
+		}
+	}
+	w.waitForLog(w.start("cron", "local"), "Asia/Beijing")
+	w.waitForLog(w.start("cron", "local", "--name", "other", "--failover"), "Asia/Beijing")
+}
+
+func TestCronFindsAMountedZone(t *testing.T) {
+	t.Parallel()
+	host, err := os.ReadFile("/usr/share/zoneinfo/Asia/Shanghai")
+	if err != nil {
+		t.Skip(err)
+	}
+	w := newTestEnv(t)
+	// In a Debian image, a mount on /etc/localtime follows the link, and replaces this file.
+	file := w.path("zoneinfo/Etc/UTC")
+	if err := os.MkdirAll(w.path("zoneinfo/Etc"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, host, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	w.env = append(w.env, "ZONEINFO="+w.path("zoneinfo"), "TZ="+file)
+	w.writeFile("crontab", "30 3 * * * true\n")
+	wantParts(t, "the jobs", w.mustRun("cron", "--check", "--json", "crontab"), `"Asia/Shanghai"`)
+}
