@@ -17,7 +17,7 @@ import (
 // Register adds the metrics of a client to a registry that the program already serves, such as
 // [prometheus.DefaultRegisterer]. The options are those of [metrics.Register].
 //
-// If the registry also has controller-runtime's gauge leader_election_master_status, the client's
+// If the registry already has controller-runtime's gauge leader_election_master_status, the client's
 // series join it. No election may then have the name of the manager's lease.
 //
 // A new client replaces one that was closed. Two open clients would have the same series, so the
@@ -53,15 +53,15 @@ type slot struct {
 	mu     sync.Mutex
 	client *simba.Client        // nil until one was registered
 	series prometheus.Collector // of that client
-	shared sharedGauge
+	shared *prometheus.Desc     // see sharedLeaderDesc
 }
 
 // slotIn returns the slot of a registry, which it adds if necessary.
 func slotIn(registry prometheus.Registerer) (*slot, error) {
-	s := &slot{shared: sharedGauge{registry: registry}}
+	s := new(slot)
 	err := registry.Register(s)
 	if err == nil {
-		s.shared.detect()
+		s.shared = sharedLeaderDesc(registry)
 		return s, registry.Register(slotSeries{s})
 	}
 	if taken, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
@@ -92,7 +92,7 @@ func (s slotSeries) Collect(out chan<- prometheus.Metric) {
 	series := s.slot.series
 	s.slot.mu.Unlock()
 	if series != nil {
-		s.slot.shared.collect(series, out)
+		collectShared(series, s.slot.shared, out)
 	}
 }
 

@@ -3,9 +3,8 @@ package prometheus
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -21,21 +20,31 @@ const (
 		"Please make sure to group by name."
 )
 
-// sharedGauge gives Simba's series of leaderGauge the help text that a different library has
-// registered for that name. A registry fails the whole scrape if the texts differ.
-type sharedGauge struct {
-	registry prometheus.Registerer
-	desc     atomic.Pointer[prometheus.Desc] // nil while there is no conflict
-	isNested atomic.Bool                     // the registry is locked during a scrape
+// sharedLeaderDesc returns the description of leaderGauge that a different library has registered, or
+// nil. Simba's series must take its help text: a registry fails the whole scrape if the texts differ.
+func sharedLeaderDesc(registry prometheus.Registerer) *prometheus.Desc {
+	plain, isPlain := registry.(*prometheus.Registry)
+	isWrapped := reflect.TypeOf(registry) == reflect.TypeOf(prometheus.WrapRegistererWith(nil, registry))
+	if !isPlain && !isWrapped { // the program's own registerer may panic at a refused collector
+		return nil
+	}
+	err := registry.Register(probe{})
+	if err == nil || !strings.Contains(err.Error(), `"`+leaderGauge+`"`) {
+		return nil
+	}
+	help := controllerRuntimeHelp // a wrapped registry does not show its descriptions
+	if isPlain {
+		for desc := range stream(plain.Describe) {
+			if text, ok := leaderHelp(desc); ok {
+				help = text
+			}
+		}
+	}
+	return leaderDesc(help)
 }
 
-// collect sends the metrics of series to out.
-func (g *sharedGauge) collect(series prometheus.Collector, out chan<- prometheus.Metric) {
-	// Other registerers are the program's code, which may not expect calls during a scrape.
-	if _, ok := g.registry.(*prometheus.Registry); ok && g.desc.Load() == nil {
-		g.detectDuringScrape()
-	}
-	desc := g.desc.Load()
+// collectShared sends the metrics of series to out. Those of leaderGauge get desc, unless it is nil.
+func collectShared(series prometheus.Collector, desc *prometheus.Desc, out chan<- prometheus.Metric) {
 	if desc == nil {
 		series.Collect(out)
 		return
@@ -46,41 +55,6 @@ func (g *sharedGauge) collect(series prometheus.Collector, out chan<- prometheus
 		}
 		out <- metric
 	}
-}
-
-// detectDuringScrape finds a gauge that was registered after Simba. A registry that is a collector
-// of a second one stays locked until the scrape ends, so only its first scrape tries that.
-func (g *sharedGauge) detectDuringScrape() {
-	if g.isNested.Load() {
-		return
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		g.detect()
-	}()
-	select {
-	case <-done:
-	case <-time.After(500 * time.Millisecond):
-		g.isNested.Store(true)
-	}
-}
-
-// detect sets desc if the registry has a conflicting gauge.
-func (g *sharedGauge) detect() {
-	err := g.registry.Register(probe{})
-	if err == nil || !strings.Contains(err.Error(), `"`+leaderGauge+`"`) {
-		return
-	}
-	help := controllerRuntimeHelp // a wrapped registry does not show its descriptions
-	if registry, ok := g.registry.(prometheus.Collector); ok {
-		for desc := range stream(registry.Describe) {
-			if text, ok := leaderHelp(desc); ok {
-				help = text
-			}
-		}
-	}
-	g.desc.Store(leaderDesc(help))
 }
 
 // probe is a collector that a registry always refuses, so it reserves no name. The error names

@@ -63,12 +63,10 @@ func TestSharedLeaderGauge(t *testing.T) {
 		registerLeader(t, registry)
 		wantLeaders(t, registry, 2, help)
 	})
-	t.Run("Simba first", func(t *testing.T) {
+	t.Run("a registerer that panics at errors", func(t *testing.T) {
 		registry := prometheus.NewPedanticRegistry()
-		registerLeader(t, registry)
+		registerLeader(t, strictRegisterer{registry})
 		wantLeaders(t, registry, 1, simbasHelp)
-		registerManager(registry, help)
-		wantLeaders(t, registry, 2, help)
 	})
 	t.Run("wrapped", func(t *testing.T) {
 		const controllerRuntime = "Gauge of if the reporting system is master of the relevant lease, " +
@@ -83,11 +81,11 @@ func TestSharedLeaderGauge(t *testing.T) {
 			wantLeaders(t, registry, managers+1, help)
 		}
 	})
-	t.Run("within a second registry", func(t *testing.T) {
-		inner, outer := prometheus.NewRegistry(), prometheus.NewRegistry()
-		registerLeader(t, inner)
-		outer.MustRegister(inner)
-		wantLeaders(t, outer, 1, simbasHelp)
-		wantLeaders(t, outer, 1, simbasHelp)
-	})
+}
+
+type strictRegisterer struct{ *prometheus.Registry }
+
+func (r strictRegisterer) Register(c prometheus.Collector) error {
+	r.MustRegister(c)
+	return nil
 }
