@@ -17,6 +17,9 @@ import (
 // Register adds the metrics of a client to a registry that the program already serves, such as
 // [prometheus.DefaultRegisterer]. The options are those of [metrics.Register].
 //
+// If the registry already has controller-runtime's gauge leader_election_master_status, the client's
+// series join it. No election may then have the name of the manager's lease.
+//
 // A new client replaces one that was closed. Two open clients would have the same series, so the
 // second is an error, unless each has its own value of a label:
 //
@@ -50,6 +53,7 @@ type slot struct {
 	mu     sync.Mutex
 	client *simba.Client        // nil until one was registered
 	series prometheus.Collector // of that client
+	shared *prometheus.Desc     // see sharedLeaderDesc
 }
 
 // slotIn returns the slot of a registry, which it adds if necessary.
@@ -57,6 +61,7 @@ func slotIn(registry prometheus.Registerer) (*slot, error) {
 	s := new(slot)
 	err := registry.Register(s)
 	if err == nil {
+		s.shared = sharedLeaderDesc(registry)
 		return s, registry.Register(slotSeries{s})
 	}
 	if taken, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
@@ -87,7 +92,7 @@ func (s slotSeries) Collect(out chan<- prometheus.Metric) {
 	series := s.slot.series
 	s.slot.mu.Unlock()
 	if series != nil {
-		series.Collect(out)
+		collectShared(series, s.slot.shared, out)
 	}
 }
 

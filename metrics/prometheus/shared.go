@@ -1,0 +1,100 @@
+package prometheus
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// leaderGauge is the one metric whose name other libraries also use.
+const leaderGauge = "leader_election_master_status"
+
+// Help texts of leaderGauge.
+const (
+	simbaHelp             = "1 if this process leads the election, otherwise 0."
+	controllerRuntimeHelp = "Gauge of if the reporting system is master of the relevant lease, " +
+		"0 indicates backup, 1 indicates master. 'name' is the string used to identify the lease. " +
+		"Please make sure to group by name."
+)
+
+// sharedLeaderDesc returns the description of leaderGauge that a different library has registered, or
+// nil. Simba's series must take its help text: a registry fails the whole scrape if the texts differ.
+func sharedLeaderDesc(registry prometheus.Registerer) *prometheus.Desc {
+	plain, isPlain := registry.(*prometheus.Registry)
+	isWrapped := reflect.TypeOf(registry) == reflect.TypeOf(prometheus.WrapRegistererWith(nil, registry))
+	if !isPlain && !isWrapped { // the program's own registerer may panic at a refused collector
+		return nil
+	}
+	err := registry.Register(probe{})
+	if err == nil || !strings.Contains(err.Error(), `"`+leaderGauge+`"`) {
+		return nil
+	}
+	help := controllerRuntimeHelp // a wrapped registry does not show its descriptions
+	if isPlain {
+		for desc := range stream(plain.Describe) {
+			if text, ok := leaderHelp(desc); ok {
+				help = text
+			}
+		}
+	}
+	return leaderDesc(help)
+}
+
+// collectShared sends the metrics of series to out. Those of leaderGauge get desc, unless it is nil.
+func collectShared(series prometheus.Collector, desc *prometheus.Desc, out chan<- prometheus.Metric) {
+	if desc == nil {
+		series.Collect(out)
+		return
+	}
+	for metric := range stream(series.Collect) {
+		if _, ok := leaderHelp(metric.Desc()); ok {
+			metric = describedMetric{metric, desc}
+		}
+		out <- metric
+	}
+}
+
+// probe is a collector that a registry always refuses, so it reserves no name. The error names
+// leaderGauge only if that conflicts.
+type probe struct{}
+
+// Describe implements [prometheus.Collector].
+func (probe) Describe(out chan<- *prometheus.Desc) {
+	out <- leaderDesc(simbaHelp)
+	out <- prometheus.NewInvalidDesc(errors.New("simba: this collector only tests for a conflict"))
+}
+
+// Collect implements [prometheus.Collector].
+func (probe) Collect(chan<- prometheus.Metric) {}
+
+func leaderDesc(help string) *prometheus.Desc {
+	return prometheus.NewDesc(leaderGauge, help, []string{"name"}, nil)
+}
+
+// leaderHelp returns the help text of desc, if it describes leaderGauge. Only String shows both.
+func leaderHelp(desc *prometheus.Desc) (help string, ok bool) {
+	_, err := fmt.Sscanf(desc.String(), `Desc{fqName: "`+leaderGauge+`", help: %q`, &help)
+	return help, err == nil
+}
+
+// describedMetric is a metric with a different description.
+type describedMetric struct {
+	prometheus.Metric
+	desc *prometheus.Desc
+}
+
+// Desc implements [prometheus.Metric].
+func (m describedMetric) Desc() *prometheus.Desc { return m.desc }
+
+// stream returns the values that send produces. The caller must receive all of them.
+func stream[T any](send func(chan<- T)) <-chan T {
+	values := make(chan T)
+	go func() {
+		defer close(values)
+		send(values)
+	}()
+	return values
+}
