@@ -23,6 +23,7 @@ func (c *catalog) has(object string) bool {
 
 func (c *catalog) isOlderVersion() bool { return c.format.Version > 0 && c.format.Version < Version }
 
+// selectObjects omits the quotes that quote_all_identifiers adds to the settings of a function.
 const selectObjects = `WITH n AS (SELECT oid FROM pg_namespace WHERE nspname = $1),
 		t AS (SELECT c.oid, relname, relreplident FROM pg_class c JOIN n ON n.oid = relnamespace WHERE relkind = 'r')
 	SELECT 'schema', '' FROM n
@@ -30,7 +31,7 @@ const selectObjects = `WITH n AS (SELECT oid FROM pg_namespace WHERE nspname = $
 	UNION ALL SELECT 'index ' || i.relname, '' FROM t JOIN pg_index ON indrelid = t.oid JOIN pg_class i ON i.oid = indexrelid
 	UNION ALL SELECT 'replica identity of ' || relname, '' FROM t WHERE relreplident = 'f'
 	UNION ALL SELECT 'column ' || relname || '.' || attname, '' FROM t JOIN pg_attribute ON attrelid = t.oid
-	UNION ALL SELECT 'function ' || proname, concat('SET ' || array_to_string(proconfig, ' SET '), prosrc)
+	UNION ALL SELECT 'function ' || proname, concat('SET ' || replace(array_to_string(proconfig, ' SET '), '"', ''), prosrc)
 		FROM pg_proc JOIN n ON n.oid = pronamespace
 	UNION ALL SELECT 'function ' || proname || '/' || pronargs, '' FROM pg_proc JOIN n ON n.oid = pronamespace`
 
@@ -78,7 +79,7 @@ func (c *catalog) nameInUse() string {
 		}
 	}
 	for _, f := range (Options{}).functions() {
-		if c.has(fmt.Sprint(f.Name, "/", f.arguments())) { // with a different number, both can exist
+		if c.has(f.key()) { // with a different number of arguments, both can exist
 			return f.Name
 		}
 	}

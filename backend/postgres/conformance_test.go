@@ -17,7 +17,7 @@ import (
 
 // config returns the configuration of the conformance suite. The stores connect to target, which is the
 // server or the pooler. To restart a store, the suite kills the server and starts it again.
-func config(target *servers.Shared) backendtest.Config {
+func config(server, target *servers.Shared) backendtest.Config {
 	return backendtest.Config{Open: func(tb testing.TB) backendtest.Store {
 		openStore := func(tb testing.TB, url string) *store {
 			s := openStore(tb, url)
@@ -65,12 +65,13 @@ func config(target *servers.Shared) backendtest.Config {
 func TestConformance(t *testing.T) {
 	testtier.Core(t)
 	testtier.Race(t)
-	backendtest.Run(t, config(server))
+	backendtest.Run(t, config(server, server))
 }
 
+// Behind a pooler, all results are text, so this test also covers the formats of output.
 func TestConformanceThroughPgBouncer(t *testing.T) {
 	fewerChecks(t) // a pooler changes only how statements are sent
-	backendtest.Run(t, config(pooler))
+	backendtest.Run(t, config(unusualServer, unusualPooler))
 }
 
 // fewerChecks limits the suite to 20 random sequences of calls.

@@ -67,16 +67,26 @@ const missingGrants = `SELECT string_agg(p, ', ') || ' ON ' || format('%I.%I', n
 		AND (c.relname IN ('session', 'lease', 'note') OR c.relname = 'forgotten' AND p IN ('SELECT', 'UPDATE'))
 	GROUP BY n.nspname, c.relname ORDER BY c.relname`
 
+// missingExecute has a row if the user may not call one of the functions $2, each as in
+// [function.key]. The schema may also have functions of the application.
+const missingExecute = `SELECT format('EXECUTE ON ALL FUNCTIONS IN SCHEMA %I', n.nspname)
+	FROM pg_proc f JOIN pg_namespace n ON n.oid = f.pronamespace
+	WHERE n.nspname = $1 AND NOT has_function_privilege(f.oid, 'EXECUTE')
+		AND 'function ' || f.proname || '/' || f.pronargs = ANY ($2::text[]) LIMIT 1`
+
 // diagnoseRights returns a finding if the user lacks a privilege. Some are needed only now and then,
 // so a few calls would not show that.
 func (s *Store) diagnoseRights(ctx context.Context) ([]backend.Finding, error) {
-	var missing []string
+	var functions, missing []string
+	for _, f := range s.options.functions() {
+		functions = append(functions, f.key())
+	}
 	_, err := s.query(ctx, s.mainPool, func(row sqlstore.Row) error {
 		var grant string
 		err := row.Scan(&grant)
 		missing = append(missing, grant)
 		return err
-	}, missingGrants, s.options.schema())
+	}, "("+missingExecute+") UNION ALL ("+missingGrants+")", s.options.schema(), functions)
 	if err != nil {
 		return nil, err
 	}
@@ -97,8 +107,8 @@ func (s *Store) diagnoseData(ctx context.Context, findings []backend.Finding) ([
 		return nil, err
 	}
 	findings = append(findings, journal...)
-	var last loss
-	if err := s.call(ctx, s.mainPool, last.scan, "origin_check(false)"); err != nil || !last.event.Valid {
+	last, err := s.readLoss(ctx, false)
+	if err != nil || !last.event.Valid {
 		return findings, err
 	}
 	f := backend.Finding{Check: "data", Status: backend.OK, Text: last.String()}
@@ -125,7 +135,7 @@ func (s *Store) diagnoseJournal(ctx context.Context) ([]backend.Finding, error) 
 		return nil, err
 	}
 	f.Text = "this user cannot write the table journal: while pg_dump runs, each key is slower than the one before"
-	f.Advice = "GRANT SELECT, INSERT, DELETE ON " + s.options.schema() + ".journal"
+	f.Advice = "GRANT SELECT, INSERT, DELETE ON " + s.options.schema() + ".journal TO <user>"
 	return []backend.Finding{f}, err
 }
 

@@ -1,9 +1,13 @@
 package postgres
 
 import (
+	"errors"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
@@ -31,5 +35,43 @@ func TestDiagnoseNamesMissingRights(t *testing.T) {
 			t.Errorf("got the advice %q and the error %v, want %q", got, err, want)
 		}
 		admin.MustExec(o.expand("GRANT ALL ON ALL TABLES IN SCHEMA {{schema}} TO {{schema}}"))
+	}
+}
+
+// Hardened databases do not let PUBLIC execute functions.
+func TestGrantsWithoutPublicExecute(t *testing.T) {
+	db, ctx := server.For(t), drivertest.Context(t)
+	url, o := newSchema(t, db)
+	admin := connect(t, db)
+	admin.MustExec(o.expand("CREATE ROLE {{schema}} LOGIN; REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA {{schema}} FROM PUBLIC"))
+	page, err := os.ReadFile("../../docs/backends/postgres.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := strings.NewReplacer("simba", o.Schema, "app", o.Schema, "<user>", o.Schema)
+	for _, grant := range regexp.MustCompile(`(?m)^GRANT .*`).FindAllString(string(page), -1) {
+		admin.MustExec(names.Replace(grant))
+	}
+	s := openStore(t, strings.Replace(url, "postgres@", o.Schema+"@", 1))
+	session := s.OpenSession(time.Hour)
+	for name, err := range s.CallAll(session, backend.Lease{Name: "name", Token: s.MustAcquire(session, "name")}) {
+		if err != nil {
+			t.Errorf("%s with the grants of the manual: %v", name, err)
+		}
+	}
+
+	admin.MustExec(o.expand("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA {{schema}} FROM {{schema}}"))
+	findings, err := s.Diagnose(ctx)
+	i := slices.IndexFunc(findings, func(f backend.Finding) bool { return f.Check == "rights" })
+	if !errors.Is(err, ErrPrivilege) || i < 0 {
+		t.Fatalf("got %+v, %v; want the missing grant", findings, err)
+	}
+	admin.MustExec(names.Replace(findings[i].Advice))
+	s.MustAcquire(s.OpenSession(time.Hour), "other")
+
+	admin.MustExec(o.expand(`CREATE FUNCTION {{schema}}.guard(int) RETURNS int LANGUAGE sql AS 'SELECT 1';
+		REVOKE EXECUTE ON FUNCTION {{schema}}.guard(int) FROM PUBLIC`))
+	if findings, err := s.diagnoseRights(ctx); err != nil || len(findings) > 0 {
+		t.Errorf("beside a function of the application: got %+v, %v", findings, err)
 	}
 }

@@ -24,19 +24,26 @@ var (
 	server = servers.Share(servers.Postgres, "-c", "max_connections=200")
 	// quietServer has no open snapshots, except in tests that are not parallel.
 	quietServer = servers.Share(servers.Postgres)
-	pooler      = servers.Share(func(args ...string) (*servers.Server, error) {
+	pooler      = sharePooler(server)
+
+	unusualServer = servers.Share(servers.Postgres, append(servers.UnusualPostgresFormats(), "-c", "max_connections=200")...)
+	unusualPooler = sharePooler(unusualServer)
+)
+
+func sharePooler(server *servers.Shared) *servers.Shared {
+	return servers.Share(func(args ...string) (*servers.Server, error) {
 		s, err := server.Get()
 		if err != nil {
 			return nil, err
 		}
 		return servers.PgBouncer(s, args...)
 	})
-)
+}
 
 func TestMain(m *testing.M) {
 	testmachine.UsePlainSettings() // tests write paths into connection strings
 	drivertest.RunInParallel()
-	goleak.VerifyTestMain(servers.StopAfter(m, pooler, server, quietServer))
+	goleak.VerifyTestMain(servers.StopAfter(m, pooler, server, quietServer, unusualPooler, unusualServer))
 }
 
 var schemas atomic.Int64

@@ -16,8 +16,18 @@ import (
 // loss is the result of the function origin_check: the last event that may have lost commits.
 type loss struct {
 	event  pgtype.Text // "restore" or "failover"; NULL if there was none
-	at     pgtype.Timestamptz
+	at     pgtype.Int8 // in seconds since 1970
 	recent pgtype.Bool // it was noticed within the last hour
+}
+
+// lossColumns selects a loss from origin_check. The text of a time would depend on DateStyle.
+const lossColumns = "loss, floor(date_part('epoch', lost_at))::bigint, recent"
+
+// readLoss calls origin_check. With record, that stores what it has found.
+func (s *Store) readLoss(ctx context.Context, record bool) (last loss, err error) {
+	sql := fmt.Sprintf("SELECT %s FROM %s.origin_check(%t)", lossColumns, s.options.quotedSchema(), record)
+	_, err = s.query(ctx, s.mainPool, last.scan, sql)
+	return last, err
 }
 
 func (l *loss) scan(row sqlstore.Row) error { return row.Scan(&l.event, &l.at, &l.recent) }
@@ -28,7 +38,7 @@ func (l loss) String() string {
 		event = "has failed over to an asynchronous replica, or was recovered to a point in time"
 	}
 	return fmt.Sprintf("the database %s (noticed at %s); if it lacks the latest commits, completed keys run again and checkpoints go back",
-		event, l.at.Time.UTC().Format(time.RFC3339))
+		event, time.Unix(l.at.Int64, 0).UTC().Format(time.RFC3339))
 }
 
 // originInterval is how often a store that uses notes calls origin_check. A session can outlast a
@@ -76,8 +86,7 @@ func (s *Store) checkOrigin(ctx context.Context) {
 	if !s.origin.opened.Load() || !s.origin.due() {
 		return
 	}
-	var last loss
-	if err := s.call(ctx, s.mainPool, last.scan, "origin_check(true)"); err == nil { // after an error, it is due again
+	if last, err := s.readLoss(ctx, true); err == nil { // after an error, it is due again
 		s.origin.report(ctx, last)
 	}
 }

@@ -44,6 +44,9 @@ type function struct {
 	code string // its settings and its body, as readCatalog returns them
 }
 
+// key returns the name with the number of arguments, such as "function guard/0".
+func (f function) key() string { return fmt.Sprint(f.Name, "/", f.arguments()) }
+
 // arguments returns the number of the function's input parameters.
 func (f function) arguments() int {
 	_, definition, _ := strings.Cut(f.SQL, "CREATE OR REPLACE FUNCTION")

@@ -72,7 +72,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		id = rand.Text()
 		statement, scan := s.statement("session_open($1, $2, $3)"), ignoreRow
 		if s.revision.Load() >= notesRevision {
-			statement = s.options.expand("SELECT o.* FROM {{schema}}.session_open($1, $2, $3), {{schema}}.origin_check(true) o")
+			statement = s.options.expand("SELECT " + lossColumns + " FROM {{schema}}.session_open($1, $2, $3), {{schema}}.origin_check(true)")
 			scan = last.scan
 		}
 		return s.mainPool.query(ctx, isRetry, scan, statement, id, lease.Microseconds(), validText(label))

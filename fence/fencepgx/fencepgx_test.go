@@ -21,7 +21,7 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-var postgres = servers.Share(servers.Postgres)
+var postgres = servers.Share(servers.Postgres, servers.UnusualPostgresFormats()...)
 
 func TestMain(m *testing.M) {
 	servers.SkipExamplesWithout(postgres)

@@ -14,6 +14,14 @@ import (
 // "max_connections=20".
 func Postgres(args ...string) (*Server, error) { return start(postgres(args...)) }
 
+// UnusualPostgresFormats returns arguments for [Postgres] that change how it writes values as text.
+func UnusualPostgresFormats() []string {
+	return []string{
+		"--DateStyle=SQL,DMY", "--IntervalStyle=sql_standard", "--TimeZone=<+0545>-05:45",
+		"--bytea_output=escape", "--extra_float_digits=-15", "--quote_all_identifiers=on",
+	}
+}
+
 func postgres(args ...string) serverSpec {
 	return serverSpec{
 		program:      "postgres",
