@@ -41,7 +41,7 @@ func parseWithParameters(name, query string) (*mysql.Config, error) {
 			if !hasValue || !demand.add(key, value) {
 				return nil, unsupportedTLS(key)
 			}
-		case !slices.Contains(ignoredParameters, sqlstore.Fold(key)):
+		case !slices.Contains(ignoredParameters, sqlstore.Fold(key)) && !jdbcParameters.Has(key):
 			// The driver takes the last slash for the one before the database.
 			rest = append(rest, strings.ReplaceAll(pair, "/", "%2F"))
 		}

@@ -12,7 +12,10 @@ import (
 
 // providerParameters has parameters of providers and ORMs, by what ParseURL makes of them.
 var providerParameters = map[string][]string{
-	"plain":    {"", "ssl-mode=DISABLED", "useSSL=false&serverTimezone=UTC", "reconnect=true&strict=true", "connection_limit=5&charset=utf8mb4"},
+	"plain": {
+		"", "ssl-mode=DISABLED", "useSSL=false&serverTimezone=UTC", "reconnect=true&strict=true", "connection_limit=5&charset=utf8mb4",
+		"allowMultiQueries=true&cachePrepStmts=true&useBulkStmts=false&characterSetResults=utf8&nullCatalogMeansCurrent=true",
+	},
 	"optional": {"tls=preferred", "ssl-mode=PREFERRED"},
 	"encrypted": {
 		"ssl-mode=REQUIRED", "sslmode=require", "useSSL=true&requireSSL=true", "sslaccept=accept_invalid_certs",
@@ -24,7 +27,8 @@ var providerParameters = map[string][]string{
 	},
 	"refused": {
 		"ssl", "tls", "ssl=Amazon+RDS", "ssl-mode=yes", "sslidentity=a.p12", "ssl-ca=absent.pem", "tls=required",
-		"charset=utf8?ssl-mode=REQUIRED", "pool=5;tls=true",
+		"charset=utf8?ssl-mode=REQUIRED", "pool=5;tls=true", "allowMultiQueries=true;useSSL=true",
+		"enabledTLSProtocols=TLSv1.2", "serverSslCert=ca.pem", "trustCertificateKeyStoreUrl=a.jks",
 	},
 }
 
@@ -58,6 +62,21 @@ func TestProviderURLs(t *testing.T) {
 	c, _ := mysql.ParseDSN("app@tcp(127.0.0.1)/shop?ssl-mode=REQUIRED")
 	if _, err := newConnector(c); err == nil {
 		t.Error("the caller's configuration loses its demand for TLS")
+	}
+}
+
+// JDBC has parameters whose names are like those of the server's variables and of Go's driver.
+func TestParametersWithAnEffectAreKept(t *testing.T) {
+	c, err := ParseURL("mysql://127.0.0.1/shop?maxAllowedPacket=4096&connectionAttributes=a:b" +
+		"&character_set_results=utf8&transaction_isolation=1&autocommit=1")
+	if err != nil || c.MaxAllowedPacket != 4096 || c.ConnectionAttributes != "a:b" || len(c.Params) != 3 {
+		t.Errorf("got %+v, %v", c, err)
+	}
+	for _, name := range jdbcParameters {
+		c, err := mysql.ParseDSN("/shop?" + name + "=1")
+		if err != nil || c.Params[name] != "1" || strings.Contains(name, "_") {
+			t.Errorf("%s is ignored, although the driver or the server may know it", name)
+		}
 	}
 }
 

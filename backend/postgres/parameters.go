@@ -21,6 +21,24 @@ var ignoredParameters = strings.Fields(`
 	preparedstatements preparethreshold reconnect schema serverversion sockettimeout sslcompression
 	statementcachesize supa tcpkeepalive uselibpqcompat`)
 
+// driverParameters are ignored too. They tune lib/pq, pgx 4 and pgJDBC, in this order. The list omits
+// those for TLS, the login, the route to the server and read-only use.
+var driverParameters = sqlstore.Parameters(strings.Fields(`
+	binary_parameters disable_prepared_binary_result
+
+	min_read_buffer_size prefer_simple_protocol statement_cache_mode
+
+	adaptiveFetch adaptiveFetchMaximum adaptiveFetchMinimum allowEncodingChanges ApplicationName
+	assumeMinServerVersion autosave binaryTransfer binaryTransferDisable binaryTransferEnable
+	cancelSignalTimeout cleanupSavepoints connectExecutor connectExecutorArg connectTimeout
+	convertBooleanToNumeric databaseMetadataCacheFields databaseMetadataCacheFieldsMiB
+	defaultRowFetchSize disableColumnSanitiser escapeSyntaxCallMode hostRecheckSeconds loggerFile
+	loggerLevel loginTimeout logServerErrorDetail logUnclosedConnections maxResultBuffer
+	maxSendBufferSize preferQueryMode preparedStatementCacheQueries preparedStatementCacheSizeMiB
+	protocolVersion queryTimeout quoteReturningIdentifiers readOnlyMode receiveBufferSize
+	reWriteBatchedInserts reWriteBatchedInsertsSize sendBufferSize stringtype targetServerType
+	tcpNoDelay unknownLength`))
+
 const tlsSpelling = "write sslmode=verify-full, with sslrootcert=FILE for a private CA, or sslmode=require to encrypt without verifying"
 
 // searchPathOption matches the search path in the parameter options, which is a command line of the server.
@@ -68,7 +86,7 @@ func adoptParameters(c *pgx.ConnConfig) error {
 		folded := sqlstore.Fold(name)
 		switch {
 		case strings.Contains(name, "."), name == "ssl_renegotiation_limit": // settings of the server
-		case slices.Contains(ignoredParameters, folded),
+		case slices.Contains(ignoredParameters, folded), driverParameters.Has(name) && !sqlstore.HidesTLS(value),
 			folded == "gssencmode" && value != "require", folded == "ssl" && value == "false":
 			delete(c.RuntimeParams, name)
 		case sqlstore.AboutTLS(name), folded == "gssencmode", folded == "channelbinding":

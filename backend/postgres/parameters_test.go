@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,9 +20,15 @@ var providerParameters = map[string]bool{
 	"sslmode=verify-full&serverVersion=16&charset=utf8":               true,
 	"ssl=true&currentSchema=app&keepalives=1&gssencmode=disable":      true,
 
+	"sslmode=require&binary_parameters=yes&disable_prepared_binary_result=yes":  true,
+	"sslmode=require&prefer_simple_protocol=true&statement_cache_mode=describe": true,
+	"sslmode=require&ApplicationName=shop&reWriteBatchedInserts=true":           true,
+	"sslmode=require&targetServerType=primary&stringtype=unspecified":           true,
+
 	"sslmode=no-verify": false, "sslMode=require": false, "ssl-mode=REQUIRED": false, "ssl=1": false, "ssl=require": false,
 	"sslaccept=strict": false, "requiressl=1": false, "tls=true": false, "gssencmode=require": false,
-	"schema=public?sslmode=require": false,
+	"schema=public?sslmode=require": false, "binary_parameters=yes?sslmode=require": false,
+	"sslinline=true": false, "sslfactory=Custom": false, "channelBinding=require": false,
 }
 
 func TestProviderURLs(t *testing.T) {
@@ -48,9 +55,25 @@ func TestTLSAfterWrongSeparator(t *testing.T) {
 
 // The server refuses a parameter of a client that Simba does not know.
 func TestUnknownParameter(t *testing.T) {
-	_, err := Open(drivertest.Context(t), server.For(t).URL+"&targetServerType=primary")
-	if !errors.Is(err, backend.ErrURL) || !contains(err, "targetServerType") || !contains(err, "remove it") {
+	_, err := Open(drivertest.Context(t), server.For(t).URL+"&socketFactory=Tunnel")
+	if !errors.Is(err, backend.ErrURL) || !contains(err, "socketFactory") || !contains(err, "remove it") {
 		t.Errorf("got the error %v, want ErrURL with the cause and the remedy", err)
+	}
+}
+
+func TestSettingsOfTheServerAreKept(t *testing.T) {
+	var names []string
+	row := connect(t, server.For(t)).QueryRow(drivertest.Context(t), "SELECT array_agg(name) FROM pg_settings")
+	if err := row.Scan(&names); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range append(names, "options", "replication", "role") {
+		if driverParameters.Has(name) {
+			t.Errorf("%s is ignored", name)
+		}
+	}
+	if i := slices.IndexFunc(driverParameters, sqlstore.AboutTLS); i >= 0 {
+		t.Errorf("%s is ignored", driverParameters[i])
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/simba-go/simba/backend"
@@ -34,6 +35,15 @@ var separators = strings.NewReplacer("-", "", "_", "", " ", "")
 // Fold returns one spelling for those that clients have for a parameter or a value: ssl-mode,
 // ssl_mode and sslMode all become sslmode.
 func Fold(word string) string { return separators.Replace(strings.ToLower(word)) }
+
+// Parameters is a list of names of URL parameters.
+type Parameters []string
+
+// Has reports whether the list has a name, in any case. Unlike with [Fold], underscores count: JDBC's
+// ApplicationName is not the server's application_name.
+func (p Parameters) Has(name string) bool {
+	return slices.ContainsFunc(p, func(listed string) bool { return strings.EqualFold(listed, name) })
+}
 
 // AboutTLS reports whether the name of a parameter suggests that it may demand encryption.
 func AboutTLS(name string) bool {
