@@ -17,6 +17,9 @@ var schemeName = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)
 // / ? #. A part of the password would be looked up as a host, and appear in errors.
 var splitPassword = regexp.MustCompile(`^//[^/?#,]*@[^/?#,]*(?:[?#][^=,]*@|/[^=?,]*@[^=?,]*[:/])`)
 
+// dataSourceName matches the beginning of USER:PASSWORD@tcp(HOST)/DATABASE, the form of MySQL's driver.
+var dataSourceName = regexp.MustCompile(`(?s)^(?:.*@)?(?:tcp[46]?|unix)\([^@]*\)/`)
+
 const backendPath = "github.com/simba-go/simba/backend/"
 
 // packages maps the schemes of Simba's stores to their folders in backend.
@@ -61,10 +64,19 @@ func Lookup(url string) (Scheme, error) {
 	name = strings.ToLower(name)
 	mu.RLock()
 	s, known := schemes[name]
+	mysql, hasMySQL := schemes["mysql"]
 	mu.RUnlock()
 	mayBePath := !strings.ContainsAny(url, "@?=")
 	kind, _, _ := strings.Cut(name, "+")
+	// The user of a data source name may have the name of a scheme.
+	isScheme := known || packages[kind] != "" || spellings[kind] != ""
+	isURL := isScheme && strings.HasPrefix(rest, "//") || known && !strings.Contains(s.Usage, "://")
+	isDSN := !isURL && dataSourceName.MatchString(url)
 	switch {
+	case isDSN && hasMySQL:
+		return mysql, nil
+	case isDSN:
+		return Scheme{}, &NotImportedError{"mysql", backendPath + "mysql"}
 	case mayBePath && (filepath.IsAbs(url) || !ok && strings.HasSuffix(url, ".db")):
 		return Scheme{}, invalidURL("the URL of the store has no scheme; for a SQLite file, write sqlite:%s", url)
 	case !ok || !schemeName.MatchString(name):

@@ -12,7 +12,8 @@
 // The parameter password_file=PATH takes the password from a file with one line, as in
 // "redis://app@cache:6379?password_file=/run/secrets/redis". Simba's stores read it again for each login.
 //
-// PostgreSQL's form "host=db dbname=app" works like a URL, with the same parameters.
+// PostgreSQL's form "host=db dbname=app" and MySQL's "app:password@tcp(db)/app" work like a URL,
+// with the same parameters.
 //
 // The URL "memory:" always works. It opens a new store that no other process can see.
 package registry

@@ -41,6 +41,7 @@ func TestInvalidURLs(t *testing.T) {
 		"mariadb+pymysql://u:tiger@host":      "write mysql instead",
 		"postgis://u:tiger@host":              "write postgres instead",
 		"sqlite3:///app.db":                   "write sqlite instead",
+		"u:tiger@tcp(host)/db":                "backend/mysql",
 		"zk://host":                           "write zookeeper instead",
 		"redis+sentinel://:tiger@host/main":   "write redis://SENTINEL:PORT?master_name=NAME",
 		"rediss+sentinel://:tiger@host/main":  "write rediss://SENTINEL:PORT?master_name=NAME",

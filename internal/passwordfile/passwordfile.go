@@ -58,12 +58,22 @@ func openParameter(kind, escapedPath string, others []string) (*File, error) {
 }
 
 func withPassword(kind, address string, parameters []string, password string) (string, error) {
-	password = strings.ReplaceAll(neturl.QueryEscape(password), "+", "%20")
+	isDSN := kind == "mysql" && !strings.HasPrefix(strings.ToLower(address), "mysql://")
+	if !isDSN {
+		password = strings.ReplaceAll(neturl.QueryEscape(password), "+", "%20")
+	}
 	// Behind Sentinel, the password before the @ is that of Sentinel.
 	behindSentinel := kind == "redis" && index(parameters, "master_name") >= 0
 	switch {
 	case index(parameters, "password") >= 0, !behindSentinel && hasPassword.MatchString(address):
 		return "", errTwoPasswords
+	case isDSN: // USER@tcp(HOST)/DATABASE
+		at := strings.LastIndexByte(address, '@')
+		name, other, _ := strings.Cut(address[:max(at, 0)], ":")
+		if other != "" {
+			return "", errTwoPasswords
+		}
+		address = name + ":" + password + "@" + address[at+1:]
 	case behindSentinel, kind == "postgres":
 		parameters = append(parameters, "password="+password)
 	case kind == "nats" && !strings.Contains(address, "@"): // a token

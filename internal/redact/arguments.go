@@ -14,6 +14,7 @@ var keywordPassword = regexp.MustCompile(`(?s)(?:^|[\s=])\w*password\s*=\s*('(?:
 
 // secretsInArgument match the secrets within an argument of a command, as their first group.
 var secretsInArgument = []*regexp.Regexp{
+	dsnPassword,
 	regexp.MustCompile(`(?s)://[^:/?#]*:(.+)@`),
 	regexp.MustCompile(`(?i)\b(?:nats|tls)://([^:/?#]+)@`), // a token
 	regexp.MustCompile(`(?s)^[^:/]*:([^/].*)@`),            // the notation of MySQL's driver

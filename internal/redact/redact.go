@@ -45,6 +45,9 @@ var userInfo = regexp.MustCompile(`^[^:/?#]+:(?://)?([^/?#]*)@`)
 // unescapedPassword matches a password even if it contains / ? or #, which end the host of a valid URL.
 var unescapedPassword = regexp.MustCompile(`(?s)^[^:/?#]+://[^:/?#]*:(.*)@`)
 
+// dsnPassword matches the password in USER:PASSWORD@tcp(HOST)/DATABASE, which may have any character.
+var dsnPassword = regexp.MustCompile(`(?s)^[^:]*:(.+)@(?:tcp[46]?|unix)\(`)
+
 // Text hides all URLs and all parameters that look like secrets. It is for callers that do not know
 // the URL of the store.
 func Text(text string) string { return hide.Text(text) }
@@ -63,8 +66,10 @@ func secretsOf(rawURL string, further ...string) []string {
 		}
 		found = append(found, password)
 	}
-	if m := unescapedPassword.FindStringSubmatch(rawURL); m != nil {
-		found = append(found, m[1])
+	for _, pattern := range []*regexp.Regexp{unescapedPassword, dsnPassword} {
+		if m := pattern.FindStringSubmatch(rawURL); m != nil {
+			found = append(found, m[1])
+		}
 	}
 	for _, m := range hide.Parameter.FindAllStringSubmatch(rawURL, -1) {
 		found = append(found, m[1])

@@ -225,6 +225,7 @@ func TestErrorsShowNoPassword(t *testing.T) {
 		"://scott:tiger@host", "redis://scott:tiger@127.0.0.1:1/0", "rediss://scott:tiger@127.0.0.1:1?password=tiger", "sqlite:/no/such/file?password=tiger", "memory:scott:tiger@host",
 		"redis://scott:1/tiger#x@host", "redis://scott:1/x#tiger@host", "postgres://scott:1/tiger#x@host/db", "zookeeper://scott:1/tiger#x@host",
 		"mysql:scott:tiger@host/db", "mysql://scott:1/tiger@host/db", "mysql://scott:1/tiger#x@host/db",
+		"scott:/tiger?x@unix(/no/such/socket)/db", "scott:1/tiger@tcp()/db", "scott:x/?tiger@unix(/no/such/socket)/db?tls=perhaps",
 		"zookeeper://scott:tiger@host:port", "zookeeper:scott:tiger@host", "zookeeper://scott:tiger@host?tls=perhaps",
 	} {
 		for _, args := range [][]string{{"status", "--store", url}, {"status", "--bakend", url}, {"status", "--store", url, "--nonsense"}} {
