@@ -33,6 +33,8 @@ func (s *Store) Migrate(ctx context.Context) error {
 }
 
 // MigrateWithOptions is like [Store.Migrate], and lists the steps.
+//
+// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func (s *Store) MigrateWithOptions(ctx context.Context, options backend.MigrateOptions) (m backend.Migration, err error) {
 	if s.life.Ended() {
 		return m, ErrClosed

@@ -26,6 +26,8 @@ import (
 //
 // MySQL deletes the grants on a procedure that is replaced. Migrate restores them. If the user may
 // not read mysql.procs_priv, it keeps the procedures that are usable, and logs a warning.
+//
+// Unlike with stores that are not SQL databases, a program may call it at each start.
 func Migrate(ctx context.Context, config *mysql.Config) error {
 	_, err := migrateDatabase(ctx, config, false)
 	return err

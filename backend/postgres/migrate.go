@@ -27,6 +27,8 @@ type TxBeginner interface {
 // It leaves the schema of a newer program as it is. The error matches [ErrVersion] if this program
 // cannot use that schema, or if processes that need an older [Version] are running. If the schema is
 // usable and the user may not upgrade it, Migrate only logs a warning.
+//
+// Unlike with stores that are not SQL databases, a program may call it at each start.
 func Migrate(ctx context.Context, db TxBeginner, options Options) error {
 	if err := options.check(); err != nil {
 		return err
