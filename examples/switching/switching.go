@@ -54,6 +54,15 @@ func cleanUpWithSimba(client *simba.Client, cleanUp func(context.Context) error)
 	return err
 }
 
+func remindWithSimba(client *simba.Client, remind func(ctx context.Context, from, before time.Time) error) error {
+	_, err := client.Schedule("reminders", simba.Cron("* * * * *", "UTC"), func(ctx context.Context, _ *simba.Term) error {
+		tick := simba.TickOf(ctx)
+		from := tick.Time.Add(-time.Duration(tick.Skipped) * time.Minute)
+		return remind(ctx, from, tick.Time.Add(time.Minute))
+	}, simba.Retry(10, 5*time.Second), simba.Drain(20*time.Second))
+	return err
+}
+
 func settleWithAdvisoryLock(ctx context.Context, db *sql.DB, account int, settle func(context.Context) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {

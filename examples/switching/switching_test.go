@@ -3,6 +3,7 @@ package switching
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -59,6 +60,86 @@ func TestCleanUpOverFiveDays(t *testing.T) {
 			}
 		})
 	}
+}
+
+type remindFunc = func(ctx context.Context, from, before time.Time) error
+
+func TestRemindersOfEachMinute(t *testing.T) {
+	onlyThisMinute := func(option simba.ScheduleOption) func(*simba.Client, remindFunc) error {
+		return func(c *simba.Client, remind remindFunc) error {
+			_, err := c.Schedule("reminders", simba.Cron("* * * * *", "UTC"), func(ctx context.Context, _ *simba.Term) error {
+				minute := simba.TickOf(ctx).Time
+				return remind(ctx, minute, minute.Add(time.Minute))
+			}, option, simba.Drain(20*time.Second))
+			return err
+		}
+	}
+	for _, tt := range []struct {
+		name  string
+		start func(*simba.Client, remindFunc) error
+		want  string
+	}{
+		{"Durable", onlyThisMinute(simba.Durable()), "[3 6 7 11 12 13 16 17]"},
+		{"Retry without Skipped", onlyThisMinute(simba.Retry(10, 5*time.Second)), "[7 8 11 12 16 17]"},
+		{"the recipe", remindWithSimba, "[]"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			if lost := fmt.Sprint(lostReminders(t, tt.start)); lost != tt.want {
+				t.Errorf("%s loses the minutes %s, want %s", tt.name, lost, tt.want)
+			}
+		})
+	}
+}
+
+// lostReminders runs a service for 20 minutes with faults, and returns those without a reminder.
+func lostReminders(t *testing.T, start func(*simba.Client, remindFunc) error) (lost []int) {
+	begun := time.Now()
+	var sent sync.Map
+	var mailIsDown atomic.Bool
+	remind := func(ctx context.Context, from, before time.Time) error {
+		select {
+		case <-time.After(5 * time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if mailIsDown.Load() {
+			return errors.New("the mail server is down")
+		}
+		for due := from; due.Before(before); due = due.Add(time.Minute) {
+			sent.Store(int(due.Sub(begun).Minutes()), true)
+		}
+		return nil
+	}
+	cluster := simbatest.New(t)
+	var p *simbatest.Process
+	restart := func() {
+		p = cluster.Start("replica", simba.WithLogger(slog.New(slog.DiscardHandler)))
+		if err := start(p.Client, remind); err != nil {
+			t.Fatal(err)
+		}
+	}
+	at := func(minute, second time.Duration, steps ...func()) {
+		time.Sleep(time.Until(begun.Add(minute*time.Minute + second*time.Second)))
+		for _, step := range steps {
+			step()
+		}
+	}
+	at(0, 30, restart)
+	at(3, 2, p.Crash, restart) // in a run
+	at(5, 30, func() { mailIsDown.Store(true) })
+	at(7, 58, func() { mailIsDown.Store(false) })
+	at(10, 30, func() { p.Close(t.Context()) })
+	at(13, 10, restart)
+	at(13, 12, p.Crash, restart) // in the run that makes up for the outage
+	at(15, 30, p.Disconnect)
+	at(18, 10, p.Reconnect)
+	at(20, 30)
+	for minute := 1; minute <= 20; minute++ {
+		if _, ok := sent.Load(minute); !ok {
+			lost = append(lost, minute)
+		}
+	}
+	return lost
 }
 
 func TestBothLocksExcludeOtherReplicas(t *testing.T) {
