@@ -32,7 +32,7 @@ Fencing tokens must go on growing, so simba copy takes a lease in each store and
 compares their tokens, even with --dry-run. It waits for up to two minutes if
 the target is behind. With --raise-tokens, it raises those of a SQLite,
 PostgreSQL or MySQL target instead. Until the clock has caught up, that target
-is slower, and a failover that loses commits can repeat tokens.
+can be slower, and a failover that loses commits can repeat tokens.
 
 To keep the target's password out of the command line, set ` + targetVar + `
 instead of --to, or add password_file to the URL.
