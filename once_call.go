@@ -29,6 +29,7 @@ type onceCall struct {
 	turn      *keyTurn
 	outcome   job.Outcome    // of the function, for its record
 	record    job.Completion // of the key, if it is complete and kept
+	ofWorker  bool           // it has a Drain, and the context of a lock or term of a function that has one
 	outOfTime atomic.Bool    // the function has outlasted a drain that was not part of a handover
 
 	// term is set while the function runs, unless it has stalled and its time is over. The one that

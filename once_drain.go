@@ -36,7 +36,7 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 			return // drained ends at the same time, so there is no drain to report
 		}
 		cause := context.Cause(ctx)
-		if _, lost := cause.(*EndedError); !lost && cause != ErrStalled {
+		if o.drainsAfter(cause) {
 			for f := o.client.life.FunctionOf(ctx); f != nil; f = f.Outer() {
 				endWith(f, f.Leads) // only now, because a leader may have detached ctx on purpose
 			}
@@ -56,6 +56,15 @@ func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, cont
 		cancel(cause)
 		stop()
 	}
+}
+
+// drainsAfter reports whether the function may go on after its caller's context has ended. During
+// Close, the key of a worker also outlasts the lock or term that its run gives up by returning.
+func (o *onceCall) drainsAfter(cause error) bool {
+	if ended, ok := cause.(*EndedError); ok {
+		return o.ofWorker && ended.Reason.Voluntary() && o.client.life.Closing.Err() != nil
+	}
+	return cause != ErrStalled
 }
 
 // innerDrain returns the time that calls of Once in the current run may need to finish.

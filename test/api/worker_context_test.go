@@ -265,3 +265,24 @@ func TestWorkerThatKeepsItsLockDoesNotDelayClose(t *testing.T) {
 		}
 	})
 }
+
+func TestKeyOfAWorkerDrainsAfterItsRunHasReturned(t *testing.T) {
+	for _, row := range workerContexts {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			p := env.start()
+			result := make(chan error, 1)
+			drainingFunctions["run"](p, withWorker(p, row.pick, func(ctx context.Context, _ *simba.Term) error {
+				go func() {
+					_, err := p.OnceWith(ctx, "pay", "key", simba.OnceOptions{Drain: 10 * time.Second}, lasting(5*time.Second))
+					result <- err
+				}()
+				time.Sleep(2 * time.Second)
+				return nil
+			}))
+			time.Sleep(time.Second)
+			if err := errors.Join(p.Close(t.Context()), <-result); err != nil {
+				t.Errorf("context %q: %v", row.name, err)
+			}
+		})
+	}
+}
