@@ -3,7 +3,6 @@ package prometheus
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,35 +11,27 @@ import (
 // leaderGauge is the one metric whose name other libraries also use.
 const leaderGauge = "leader_election_master_status"
 
-// Help texts of leaderGauge.
-const (
-	simbaHelp             = "1 if this process leads the election, otherwise 0."
-	controllerRuntimeHelp = "Gauge of if the reporting system is master of the relevant lease, " +
-		"0 indicates backup, 1 indicates master. 'name' is the string used to identify the lease. " +
-		"Please make sure to group by name."
-)
+// simbaHelp is Simba's own help text of leaderGauge.
+const simbaHelp = "1 if this process leads the election, otherwise 0."
 
 // sharedLeaderDesc returns the description of leaderGauge that a different library has registered, or
 // nil. Simba's series must take its help text: a registry fails the whole scrape if the texts differ.
-func sharedLeaderDesc(registry prometheus.Registerer) *prometheus.Desc {
-	plain, isPlain := registry.(*prometheus.Registry)
-	isWrapped := reflect.TypeOf(registry) == reflect.TypeOf(prometheus.WrapRegistererWith(nil, registry))
-	if !isPlain && !isWrapped { // the program's own registerer may panic at a refused collector
+func sharedLeaderDesc(registerer prometheus.Registerer) (shared *prometheus.Desc) {
+	registry, ok := registerer.(*prometheus.Registry)
+	if !ok { // a wrapper shows no descriptions, and may panic at the probe
 		return nil
 	}
+	// The probe comes first, because Describe runs the code of all collectors.
 	err := registry.Register(probe{})
 	if err == nil || !strings.Contains(err.Error(), `"`+leaderGauge+`"`) {
 		return nil
 	}
-	help := controllerRuntimeHelp // a wrapped registry does not show its descriptions
-	if isPlain {
-		for desc := range stream(plain.Describe) {
-			if text, ok := leaderHelp(desc); ok {
-				help = text
-			}
+	for desc := range stream(registry.Describe) {
+		if help, ok := leaderHelp(desc); ok {
+			shared = leaderDesc(help)
 		}
 	}
-	return leaderDesc(help)
+	return shared
 }
 
 // collectShared sends the metrics of series to out. Those of leaderGauge get desc, unless it is nil.

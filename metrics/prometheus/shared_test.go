@@ -68,18 +68,17 @@ func TestSharedLeaderGauge(t *testing.T) {
 		registerLeader(t, strictRegisterer{registry})
 		wantLeaders(t, registry, 1, simbasHelp)
 	})
-	t.Run("wrapped", func(t *testing.T) {
-		const controllerRuntime = "Gauge of if the reporting system is master of the relevant lease, " +
-			"0 indicates backup, 1 indicates master. 'name' is the string used to identify the lease. " +
-			"Please make sure to group by name."
-		for managers, help := range []string{simbasHelp, controllerRuntime} {
-			registry := prometheus.NewPedanticRegistry()
-			if managers > 0 {
-				registerManager(registry, help)
-			}
-			registerLeader(t, prometheus.WrapRegistererWith(prometheus.Labels{"client": "a"}, registry))
-			wantLeaders(t, registry, managers+1, help)
-		}
+	t.Run("a wrapper with a prefix", func(t *testing.T) {
+		registry := prometheus.NewPedanticRegistry()
+		registerManager(registry, help)
+		registerLeader(t, prometheus.WrapRegistererWithPrefix("shop_", registry))
+		wantLeaders(t, registry, 1, help)
+	})
+	t.Run("a wrapper with a label", func(t *testing.T) {
+		registry := prometheus.NewPedanticRegistry()
+		registerManager(registry, simbasHelp)
+		registerLeader(t, prometheus.WrapRegistererWith(prometheus.Labels{"client": "a"}, registry))
+		wantLeaders(t, registry, 2, simbasHelp)
 	})
 }
 
