@@ -16,7 +16,11 @@ func isFromAWS(fields []string) bool {
 
 // adviceForAWS says how to write a line of AWS.
 func adviceForAWS(fields []string) string {
-	return "use the five fields " + quote(strings.Join(fields[:5], " ")) + " (in Go, with simba.Cron)"
+	advice := "use the five fields " + quote(strings.Join(fields[:5], " ")) + " (in Go, with simba.Cron)"
+	if days, ok := weekdaysInQuartz(fields[4]); ok {
+		advice += ", but with the days " + weekdayNames(days)
+	}
+	return advice
 }
 
 // warnOfDialect warns if valid fields seem to be written for AWS or Quartz, and have different

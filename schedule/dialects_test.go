@@ -17,7 +17,7 @@ func TestWarningsGiveBothReadings(t *testing.T) {
 		"0 0 9 * * 2 *":       "but MON in Quartz",
 		"0 9 ? * 2":           "but MON in Quartz",
 		"0 8 * * ? *":         `second "0", minute "8" and hour "*", but in AWS minute "0" and hour "8"; for that, use the five fields "0 8 * * ?"`,
-		"0 5 ? * 2-6 *":       `the five fields "0 5 ? * 2-6"`,
+		"0 5 ? * 2-6 *":       `the five fields "0 5 ? * 2-6" (in Go, with simba.Cron), but with the days MON,TUE,WED,THU,FRI`,
 		"0 0 9 * * 1-5":       "",
 		"0 0 9 ? * MON-FRI *": "",
 		"0 0 9 ? * 0-4":       "", // Quartz has no day 0

@@ -71,7 +71,8 @@ func Lookup(url string) (Scheme, error) {
 	// The user of a data source name may have the name of a scheme.
 	isScheme := known || packages[kind] != "" || spellings[kind] != ""
 	isURL := isScheme && strings.HasPrefix(rest, "//") || known && !strings.Contains(s.Usage, "://")
-	isDSN := !isURL && dataSourceName.MatchString(url)
+	isJDBC := name == "jdbc" && strings.Contains(rest, "://")
+	isDSN := !isURL && !isJDBC && dataSourceName.MatchString(url)
 	switch {
 	case isDSN && hasMySQL:
 		return mysql, nil

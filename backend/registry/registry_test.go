@@ -36,6 +36,7 @@ func TestInvalidURLs(t *testing.T) {
 		"careless://u:tiger@host/db?user=a@b": "careless://u:xxxxx",
 		"tls://u:tiger@host":                  "backend/nats",
 		"postgresql+psycopg://u:tiger@host":   "write postgresql instead",
+		"jdbc:mysql://u:tiger@tcp(host)/db":   "remove jdbc:",
 		"jdbc:mysql://host?password=tiger":    "remove jdbc:",
 		"mysql2://u:tiger@host":               "write mysql instead",
 		"mariadb+pymysql://u:tiger@host":      "write mysql instead",

@@ -15,15 +15,17 @@ import (
 
 // notDrawn has the exported calls and options that the programs leave out, and why.
 var notDrawn = map[string]string{
-	"jobs.Copy":                  "it needs a store that no process uses",
-	"jobs.CopyOptions.Client":    "see jobs.Copy",
-	"jobs.CopyOptions.DryRun":    "see jobs.Copy",
-	"jobs.CopyOptions.LastToken": "see jobs.Copy",
-	"jobs.CopyOptions.Progress":  "see jobs.Copy",
-	"jobs.CopyOptions.Unchecked": "see jobs.Copy",
-	"simba.HeldError.As":         "for errors.As",
-	"simba.LocalZone":            "it depends on the machine",
-	"simba.WithFastTakeover":     "it waits for files of other processes, which virtual time cannot do",
+	"jobs.Copy":                       "it needs a store that no process uses",
+	"jobs.CopyOptions.Client":         "see jobs.Copy",
+	"jobs.CopyOptions.DryRun":         "see jobs.Copy",
+	"jobs.CopyOptions.LastToken":      "see jobs.Copy",
+	"jobs.CopyOptions.Progress":       "see jobs.Copy",
+	"jobs.CopyOptions.RaiseTokens":    "see jobs.Copy",
+	"jobs.Operator.HasUnfinishedCopy": "see jobs.Copy",
+	"jobs.CopyOptions.Unchecked":      "see jobs.Copy",
+	"simba.HeldError.As":              "for errors.As",
+	"simba.LocalZone":                 "it depends on the machine",
+	"simba.WithFastTakeover":          "it waits for files of other processes, which virtual time cannot do",
 }
 
 // formats are methods that only turn a value into text, or describe an error.

@@ -10,11 +10,18 @@ import (
 	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
+// listItem matches an element of a list in JSON or YAML.
+const listItem = `("[^"]*"|'[^']*'|[\w./:-]+)`
+
 var (
 	// dockerKeyword matches a check that starts as in a Dockerfile or a Compose file.
 	dockerKeyword = regexp.MustCompile(`^(CMD|CMD-SHELL|NONE)(\s+[^\s(]|$)`)
 	// failingList matches a list that starts with no command, or is an invalid call of test(1).
-	failingList = regexp.MustCompile(`^\[("[\w./]|'[\w./]|CMD|NONE)|^\[\s+("[^"]*",\s+)+"[^"]*"\s*\]$`)
+	failingList = regexp.MustCompile(strings.Join([]string{
+		`^\[("[\w./]|'[\w./]|CMD|NONE|[\w./-]+,\s)`,           // no space after [
+		`^\[\s+(` + listItem + `,\s+)+` + listItem + `\s*\]$`, // no operator
+		`^\[\s+(` + listItem + `,\s*)*` + listItem + `\]$`,    // no space before ]
+	}, "|"))
 	// passingList matches a list that test(1) takes for one constant word, which is always true.
 	passingList = regexp.MustCompile("^\\[\\s+(\"[^\"$`]+\",?)+\\s+\\]$")
 	// keepsFailure matches the parts of a line that cannot hide the failure of its first command.
