@@ -48,6 +48,10 @@ type CallerKey interface {
 	IdentifiesCaller()
 }
 
+// stepKey is a key that a work context does not pass on. It returns the argument of [SetValues], so
+// that the search can continue there without entering a context twice at the same time.
+type stepKey interface{ TakesSteps() }
+
 // workKey is the key under which the work context of a term has itself.
 type workKey struct{ term *Term }
 
@@ -87,6 +91,9 @@ func (c *workContext) Value(key any) any {
 	values := c.term.values.Load()
 	if _, hidden := key.(CallerKey); hidden || values == nil {
 		return nil
+	}
+	if _, ok := key.(stepKey); ok {
+		return values
 	}
 	defer c.lookups.leave() //deterministic:ignore it only counts
 	if !c.lookups.enter() { //deterministic:ignore a loop finds no value, wherever it ends

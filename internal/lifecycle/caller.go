@@ -50,8 +50,14 @@ type functionKey struct{ gate *Gate }
 // IdentifiesCaller implements [term.CallerKey].
 func (functionKey) IdentifiesCaller() {}
 
-// originKey is like functionKey, but the contexts of locks and terms pass it on.
+// originKey is like functionKey, but the context of a lock or term answers with that of its caller.
 type originKey struct{ gate *Gate }
+
+// TakesSteps marks the key for package term.
+func (originKey) TakesSteps() {}
+
+// maxDepth ends a search through contexts. A framework that reuses them can form a loop.
+const maxDepth = 32
 
 // NewFunction returns the context for the user's code. Call End when that code has returned.
 func (g *Gate) NewFunction(ctx context.Context, lock *term.Term) *Function {
@@ -66,8 +72,17 @@ func (g *Gate) FunctionOf(ctx context.Context) *Function {
 
 // originOf is like FunctionOf, but also follows the contexts of locks and terms.
 func (g *Gate) originOf(ctx context.Context) *Function {
-	f, _ := ctx.Value(originKey{g}).(*Function)
-	return f
+	for range maxDepth {
+		switch found := ctx.Value(originKey{g}).(type) {
+		case *Function:
+			return found
+		case *context.Context:
+			ctx = *found
+		default:
+			return nil
+		}
+	}
+	return nil
 }
 
 // ShareWith gives the context of t the values of f. Call it at most once, before f runs.
@@ -126,7 +141,6 @@ func (from Caller) WorksFor() *Function {
 	if from.isInside() {
 		return nil
 	}
-	const maxDepth = 64 // a framework that reuses its contexts can form a loop
 	f := from.origin
 	for range maxDepth {
 		if f == nil || f.HasReturned() || f.Err() != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -285,4 +286,31 @@ func TestKeyOfAWorkerDrainsAfterItsRunHasReturned(t *testing.T) {
 			}
 		})
 	}
+}
+
+// guardedContext stands for a framework's context that holds a mutex while it forwards.
+type guardedContext struct {
+	context.Context
+	mu        sync.Mutex
+	reentered bool
+}
+
+func (c *guardedContext) Value(key any) any {
+	if !c.mu.TryLock() {
+		c.reentered = true
+		return nil
+	}
+	defer c.mu.Unlock()
+	return c.Context.Value(key)
+}
+
+func TestSearchForTheCallerDoesNotReenterAContext(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		ctx := &guardedContext{Context: t.Context()}
+		ctx.Context = must(p.Lock(ctx, "outer")).Context()
+		if must(p.Lock(ctx, "inner")); ctx.reentered {
+			t.Error("Lock would have waited for the context's mutex forever")
+		}
+	})
 }
