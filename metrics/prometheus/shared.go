@@ -67,7 +67,11 @@ func leaderDesc(help string) *prometheus.Desc {
 
 // leaderHelp returns the help text of desc, if it describes leaderGauge. Only String shows both.
 func leaderHelp(desc *prometheus.Desc) (help string, ok bool) {
-	_, err := fmt.Sscanf(desc.String(), `Desc{fqName: "`+leaderGauge+`", help: %q`, &help)
+	rest, ok := strings.CutPrefix(desc.String(), `Desc{fqName: "`+leaderGauge+`", help: `)
+	if !ok {
+		return "", false
+	}
+	_, err := fmt.Sscanf(rest, "%q", &help)
 	return help, err == nil
 }
 

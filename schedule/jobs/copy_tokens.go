@@ -226,7 +226,11 @@ func (c *copier) withoutRecords(ctx context.Context) error {
 		if _, ok := errors.AsType[*TokenError](err); ok {
 			verdict = "its tokens were compared"
 		}
-		return errorf(errors.Join(ErrNotFound, err), "%s; %s: %s", text, verdict, strings.TrimPrefix(err.Error(), "simba: "))
+		kind := errors.Join(ErrNotFound, err)
+		if errors.Is(err, ErrInvalid) || errors.Is(err, ErrBusy) { // callers choose a branch by these
+			kind = ErrNotFound
+		}
+		return errorf(kind, "%s; %s: %s", text, verdict, strings.TrimPrefix(err.Error(), "simba: "))
 	}
 	if c.RaiseTokens && isFarAhead(c.neededToken) {
 		return nil

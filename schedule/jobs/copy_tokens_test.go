@@ -106,3 +106,12 @@ func (s readOnlyStore) Behavior() actor.Behavior {
 func (readOnlyStore) Open(context.Context, time.Duration, string) (backend.Grant, error) {
 	return backend.Grant{}, backend.ErrPermission
 }
+
+func TestCopyOfAnEmptyStoreToItselfIsOnlyNotFound(t *testing.T) {
+	inMove(t, func(m *move) {
+		m.from = m.to
+		if _, err := m.copy(m.to, jobs.CopyOptions{}); !errors.Is(err, jobs.ErrNotFound) || errors.Is(err, jobs.ErrInvalid) {
+			m.Errorf("got %v", err)
+		}
+	})
+}

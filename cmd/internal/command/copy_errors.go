@@ -49,7 +49,7 @@ func (f failedCopy) withRemedies(ctx context.Context, err error) error {
 
 func copyExitCode(err error) int {
 	switch {
-	case errors.Is(err, jobs.ErrNotFound): // it may contain the error of comparing the tokens
+	case errors.Is(err, jobs.ErrNotFound):
 		return exit.NotFound
 	case errors.Is(err, jobs.ErrInvalid):
 		return exit.Usage

@@ -113,7 +113,8 @@ func TestHealthChecksInDockersNotation(t *testing.T) {
 		`[ "test", "a" ]`, `["CMD-SHELL", "false || true"]`, `['CMD', 'true']`, `[CMD, true]`,
 		`[ 'CMD', 'true' ]`, `[ CMD, true ]`, `[ "test","a"]`, `[ "true"]`, `[test, -e, a]`)
 	try(0, true, "CMD-SHELL cd /; true", "CMD false || exit 0", `[ "/check" ]`, `[ "test","a" ]`)
-	try(0, false, `[ "$a" = b ]`, `[ "$a" ]`, `[ "$a", = "b," ]`, "[[ -e a ]]", "./later", "CMD=a true")
+	try(0, false, `[ "$a" = b ]`, `[ "$a" ]`, `[ "$a", = "b," ]`, "[[ -e a ]]", "./later", "CMD=a true",
+		`[ "$(echo a, b | grep ", ")" ]`)
 
 	w.writeFile("CMD", "#!/bin/sh\n")
 	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"))
