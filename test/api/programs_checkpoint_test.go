@@ -103,6 +103,9 @@ func (c *programClient) checkpoint(ctx context.Context, key string, t *simba.Ter
 	live := []bool{
 		draw(t.Context)().Err() == nil, draw(t.Reason)() == simba.ReasonNone, draw(t.Valid)(), draw(t.Remaining)() > 0, draw(t.EnsureValid)(0) == nil,
 	}
+	if c.isClosing() && context.Cause(t.Context()) == simba.ErrHandover {
+		live = live[1:] // Close cancels the context of a lock that is still valid; see Term.Context
+	}
 	if i := slices.Index(live, false); i >= 0 && slices.Contains(live[i:], true) || draw(t.Done)() != t.Context().Done() {
 		c.judge.violate(sim.NeverValidAgain, "%s: the methods of %v say %v", c.id, leaseOf(t), live)
 	}
