@@ -53,6 +53,7 @@ func drawWeek(t *rapid.T) week {
 		w.Events = append(w.Events, drawDeadlock(t, w.Lease)...)
 	}
 	w.Unwatched = oneOf(t, "unwatched", 0, 0, 50, 100)
+	w.Workers = rapid.Bool().Draw(t, "workers")
 	return w
 }
 

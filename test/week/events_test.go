@@ -21,7 +21,8 @@ type week struct {
 	Exports  int           // the jobs of the set beyond one for each customer
 	Limit    int           // of the exports that run at the same time; 0 for none
 
-	Unwatched int // the percentage of the work that has no watchdog
+	Unwatched int  // the percentage of the work that has no watchdog
+	Workers   bool // the report hands the context of each lock to a goroutine
 }
 
 // event is something that happens to the service. Its field At counts from Monday at midnight.

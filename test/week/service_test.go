@@ -27,6 +27,7 @@ type service struct {
 	nightly         simba.When
 	backoff, drain  time.Duration
 	frequent, limit int // see week
+	workers         bool
 }
 
 // outside is all that the service uses besides Simba.
@@ -140,7 +141,7 @@ func (s *service) report(ctx context.Context, t *simba.Term) error {
 		next = 0
 	}
 	for customer := next; customer < customers; customer++ {
-		err := s.client.WithLock(ctx, customerLock(customer), func(ctx context.Context, lock *simba.Term) error {
+		err := s.withLock(ctx, customerLock(customer), func(ctx context.Context, lock *simba.Term) error {
 			return s.writeInvoices(under(ctx, lock), tick, customer)
 		})
 		if err != nil {
@@ -151,6 +152,21 @@ func (s *service) report(ctx context.Context, t *simba.Term) error {
 		}
 	}
 	return s.work(ctx, tickPiece("report", tick), 5*time.Second, "report")
+}
+
+// withLock calls fn under a lock. A worker has only the context of that lock, so it stops with the lock.
+func (s *service) withLock(ctx context.Context, name string, fn simba.TaskFunc) error {
+	if !s.workers {
+		return s.client.WithLock(ctx, name, fn)
+	}
+	lock, err := s.client.Lock(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer lock.Release(ctx)
+	result := make(chan error)
+	go func() { result <- fn(lock.Context(), lock.Term) }()
+	return <-result
 }
 
 func (s *service) writeInvoices(ctx context.Context, tick time.Time, customer int) error {

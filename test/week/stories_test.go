@@ -14,6 +14,7 @@ func TestStories(t *testing.T) {
 	for name, plan := range map[string]week{
 		"a deployment lets the report finish": {Lease: simba.DefaultLease, Drain: time.Hour, Events: []event{deploy}},
 		"a deployment stops the report":       {Lease: time.Minute, Events: []event{deploy}},
+		"a deployment lets workers finish":    {Lease: time.Minute, Drain: time.Hour, Workers: true, Events: []event{deploy}},
 		"work deadlocks, also during a deployment": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			deadlock{reportHour - time.Second, 5 * time.Minute, "invoices"},
 			deadlock{reportHour - time.Second, 5 * time.Minute, "stock:0"},
