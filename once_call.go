@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/lifecycle"
 	"github.com/simba-go/simba/internal/redact/hide"
 	"github.com/simba-go/simba/internal/storecall"
 )
@@ -27,10 +28,10 @@ type onceCall struct {
 	ref       actor.Ref
 	replies   storecall.Replies // has room for both messages of the actor
 	turn      *keyTurn
-	outcome   job.Outcome    // of the function, for its record
-	record    job.Completion // of the key, if it is complete and kept
-	ofWorker  bool           // it has a Drain, and the context of a lock or term of a function that has one
-	outOfTime atomic.Bool    // the function has outlasted a drain that was not part of a handover
+	outcome   job.Outcome      // of the function, for its record
+	record    job.Completion   // of the key, if it is complete and kept
+	ofWorker  bool             // it has a Drain, and the context of a lock or term of a function that has one
+	drain     *lifecycle.Drain // nil without a Drain; set before term
 
 	// term is set while the function runs, unless it has stalled and its time is over. The one that
 	// clears it sends job.Returned.
@@ -277,7 +278,7 @@ func (o *onceCall) summarize(ctx context.Context, err error) {
 		if o.options.Keep > 0 {
 			s.Expires = now.Add(o.options.Keep).UnixMilli()
 		}
-	case o.outOfTime.Load():
+	case o.drain.IsOutOfTime():
 		err = fmt.Errorf("the run was stopped %v after its caller had given up: %w", o.options.Drain, err)
 		fallthrough
 	case o.stalled.Load() || isFailure(ctx, err) || ctx.Err() == context.DeadlineExceeded:

@@ -105,14 +105,14 @@ func (f *Function) End() { f.returned.Store(true) }
 // HasReturned reports whether End was called.
 func (f *Function) HasReturned() bool { return f.returned.Load() }
 
-// NoteDrain says that f runs a key of Once with this Drain.
-func (f *Function) NoteDrain(drain time.Duration) {
+// noteDrain says that f runs a key of Once with this Drain.
+func (f *Function) noteDrain(drain time.Duration) {
 	for old := f.innerDrain.Load(); old < int64(drain); old = f.innerDrain.Load() {
 		f.innerDrain.CompareAndSwap(old, int64(drain))
 	}
 }
 
-// InnerDrain returns the longest duration that NoteDrain has received.
+// InnerDrain returns the longest duration that noteDrain has received.
 func (f *Function) InnerDrain() time.Duration { return time.Duration(f.innerDrain.Load()) }
 
 // IsActive reports whether f, which may be nil, still works. OnElected may leave its work to other

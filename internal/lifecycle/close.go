@@ -142,14 +142,14 @@ func (g *Registry[R]) endFunctions(ctx context.Context) {
 func (g *Registry[R]) untilAfterDrains(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		g.AwaitDrains(ctx, d)
+		g.awaitDrains(ctx, d)
 		cancel()
 	}()
 	return ctx, cancel
 }
 
-// AwaitDrains waits until nothing has drained for d. It returns false if ctx is done first.
-func (g *Registry[R]) AwaitDrains(ctx context.Context, d time.Duration) bool {
+// awaitDrains waits until nothing has drained for d. It returns false if ctx is done first.
+func (g *Registry[R]) awaitDrains(ctx context.Context, d time.Duration) bool {
 	for left := d; left > 0; left = d - g.sinceDrains() {
 		select {
 		case <-time.After(left):

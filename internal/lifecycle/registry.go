@@ -1,5 +1,6 @@
-// Package lifecycle decides which calls a closing client serves (caller.go), and in which order its
-// resources end (close.go). It is no actor, because it outlives the client's actors.
+// Package lifecycle decides which calls a closing client serves (caller.go), in which order its
+// resources end (close.go), and when work under a lock (interrupt.go) or a key (drain.go) is cancelled.
+// It is no actor, because it outlives the client's actors.
 package lifecycle
 
 import (
@@ -34,6 +35,9 @@ type Config[R comparable] struct {
 	Drain func(R) time.Duration // how long work may go on after Stop; runs under Mutex
 	Waits func(R) bool          // it could win a name that a different resource frees
 	Stop  func(R)               // starts the end of a resource, and may be called again
+
+	LockPatience func() time.Duration // how long work under a lock may outlast a cancellation that comes now
+	Interrupt    func(R)              // cancels the contexts of a lock, which stays valid; runs under Mutex
 }
 
 // Registry has the resources of a client: its elections, groups, locks and calls of Once.
@@ -53,7 +57,8 @@ type Registry[R comparable] struct {
 	stopping    map[R]struct{} // the resources for which Close waits
 	allStopped  chan struct{}  // closed when none of those is left
 
-	givesUp atomic.Pointer[time.Time] // see TimeLeft
+	givesUp       atomic.Pointer[time.Time] // see TimeLeft
+	interruptions interruptions
 }
 
 // New returns an empty registry.
