@@ -129,7 +129,7 @@ func (e *election) drainTimedOut(ctx actor.Context, m drainTimeout) {
 
 // revoke cancels the context of OnElected and the task, and ends the term if neither
 // runs. Otherwise the term stays valid until they have returned, but not longer than D0, which is
-// the term's deadline at the start of the handover, plus [Config.Extension]. Without that limit,
+// the term's deadline at this call, after any drain, plus [Config.Extension]. Without that limit,
 // code that ignores its context would keep the lease as long as renewals go on.
 func (e *election) revoke(ctx actor.Context) {
 	reason := e.handover.reason
