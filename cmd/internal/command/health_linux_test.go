@@ -111,10 +111,11 @@ func TestHealthChecksInDockersNotation(t *testing.T) {
 	}
 	try(64, true, "NONE", "CMD true", "CMD-SHELL true >/dev/null 2>&1 || exit 1", `["true"]`,
 		`[ "test", "a" ]`, `["CMD-SHELL", "false || true"]`, `['CMD', 'true']`, `[CMD, true]`,
-		`[ 'CMD', 'true' ]`, `[ CMD, true ]`, `[ "test","a"]`, `[ "true"]`, `[test, -e, a]`)
+		`[ 'CMD', 'true' ]`, `[ CMD, true ]`, `[ "test","a"]`, `[ "true"]`, `[test, -e, a]`,
+		`[ "CMD-SHELL", "test $A = $$B" ]`, `[ "test", "-d", "${HOME:-/}" ]`)
 	try(0, true, "CMD-SHELL cd /; true", "CMD false || exit 0", `[ "/check" ]`, `[ "test","a" ]`)
 	try(0, false, `[ "$a" = b ]`, `[ "$a" ]`, `[ "$a", = "b," ]`, "[[ -e a ]]", "./later", "CMD=a true",
-		`[ "$(echo a, b | grep ", ")" ]`)
+		`[ "$(echo a, b | grep ", ")" ]`, `[ "${a:-", "}" ]`)
 
 	w.writeFile("CMD", "#!/bin/sh\n")
 	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"))

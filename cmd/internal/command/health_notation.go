@@ -10,8 +10,9 @@ import (
 	"github.com/simba-go/simba/cmd/internal/exit"
 )
 
-// listItem matches an element of a list in JSON or YAML. A substitution could nest quotes.
-const listItem = `("[^"$\x60]*"|'[^']*'|[\w./:-]+)`
+// listItem matches an element of a list in JSON or YAML. It allows variables, but no other
+// substitutions, because those could nest quotes.
+const listItem = `("([^"$\x60]|\$+\w|\$+\{[\w./:-]+\})*"|'[^']*'|[\w./:-]+)`
 
 var (
 	// dockerKeyword matches a check that starts as in a Dockerfile or a Compose file.
