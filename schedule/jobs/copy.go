@@ -17,7 +17,7 @@ import (
 // CopyOptions change what [Copy] does. The zero value is ready to use.
 type CopyOptions struct {
 	// DryRun makes all checks, even while the stores are in use. It writes no record, and raises no
-	// token. Several refusals are joined, and the first is the one at which a copy would stop.
+	// token. For several refusals, the error is a [*DryRunError].
 	DryRun bool
 	// LastToken is the greatest fencing token that the source has granted, or that your resources have
 	// seen. With 0, Copy takes a lease at the source and uses its token.
@@ -101,10 +101,13 @@ func Copy(ctx context.Context, from, to simba.Store, options CopyOptions) (CopyR
 	if err != nil {
 		c.refusals = append(c.refusals, err)
 	}
-	if len(c.refusals) == 1 {
+	switch len(c.refusals) {
+	case 0:
+		return c.result, nil
+	case 1:
 		return c.result, c.refusals[0]
 	}
-	return c.result, errors.Join(c.refusals...)
+	return c.result, &DryRunError{Refusals: c.refusals}
 }
 
 // copier is one call of Copy.

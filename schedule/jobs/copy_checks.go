@@ -14,6 +14,18 @@ import (
 // copyLabel is the label of the sessions of a copy.
 const copyLabel = "simba copy"
 
+// DryRunError is the error of a dry run of [Copy] that has found several refusals. With [errors.Is] and
+// [errors.As], it matches only the first, at which a copy would stop.
+type DryRunError struct {
+	Refusals []error // at least two, in the order of the checks
+}
+
+// Error has a line for each refusal.
+func (e *DryRunError) Error() string { return errors.Join(e.Refusals...).Error() }
+
+// Unwrap returns the first refusal.
+func (e *DryRunError) Unwrap() error { return e.Refusals[0] }
+
 // refuse returns err, which may be nil. A dry run notes it instead, and makes its other checks.
 func (c *copier) refuse(err error) error {
 	if err == nil || !c.DryRun {

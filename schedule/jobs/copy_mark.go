@@ -42,7 +42,7 @@ func (c *copier) readMarks(ctx context.Context) error {
 	c.sourceIsMarked = mark.Text != ""
 	if c.sourceIsMarked && !c.Unchecked {
 		return c.refuse(errorf(ErrInvalid, "the source is incomplete, because the copy that wrote it has not finished; "+
-			"repeat that copy, or accept the loss with: simba jobs forget %s", job.CopyName))
+			"repeat that copy, or accept the loss with: simba jobs forget %s --store SOURCE", job.CopyName))
 	}
 	return nil
 }

@@ -236,5 +236,5 @@ func (c *copier) withoutRecords(ctx context.Context) error {
 		return nil
 	}
 	return errorf(ErrNotFound, "%s; its tokens were compared: the target's are greater, "+
-		"so a service that has used this source for only elections and locks can move now", text)
+		"so a service that has used this source for only elections and locks can move once it has stopped", text)
 }

@@ -41,7 +41,7 @@ func TestCopyWorksAfterTheWaitThatItNames(t *testing.T) {
 
 func TestCopyComparesTheTokensOfAnEmptySource(t *testing.T) {
 	for behind, want := range map[time.Duration]string{
-		-time.Second:   "can move now",
+		-time.Second:   "can move once it has stopped",
 		time.Minute:    "copy again in 59s",
 		47 * time.Hour: "copy again in 46h59m",
 	} {
@@ -91,7 +91,8 @@ func TestCopyToTokensThatStandStillAheadOfTheClock(t *testing.T) {
 func TestDryRunComparesRecordedTokensWithoutALeaseOfTheSource(t *testing.T) {
 	inMove(t, func(m *move) {
 		_, err := jobs.Copy(ctx, readOnlyStore{m.from}, m.behindBy(time.Hour), jobs.CopyOptions{DryRun: true, Client: m.client})
-		if _, isBehind := errors.AsType[*jobs.TokenError](err); !isBehind || !errors.Is(err, jobs.ErrNoSourceToken) {
+		several, ok := errors.AsType[*jobs.DryRunError](err)
+		if !ok || !errors.Is(err, jobs.ErrNoSourceToken) || !errors.As(several.Refusals[1], new(*jobs.TokenError)) {
 			m.Errorf("got %v, want both refusals", err)
 		}
 	})
@@ -112,6 +113,20 @@ func TestCopyOfAnEmptyStoreToItselfIsOnlyNotFound(t *testing.T) {
 		m.from = m.to
 		if _, err := m.copy(m.to, jobs.CopyOptions{}); !errors.Is(err, jobs.ErrNotFound) || errors.Is(err, jobs.ErrInvalid) {
 			m.Errorf("got %v", err)
+		}
+	})
+}
+
+// A caller that skips an empty source must not overlook the running service.
+func TestDryRunMatchesOnlyItsFirstRefusal(t *testing.T) {
+	inMove(t, func(m *move) {
+		m.from = memory.New()
+		service := must(simba.Open(ctx, m.from, m.client...))
+		defer service.Close(ctx)
+		must(service.Lock(ctx, "feed"))
+		_, err := m.copy(m.to, jobs.CopyOptions{DryRun: true})
+		if !errors.Is(err, jobs.ErrBusy) || errors.Is(err, jobs.ErrNotFound) || !strings.Contains(err.Error(), "no job records") {
+			m.Errorf("got %v, want only ErrBusy, with the text of both refusals", err)
 		}
 	})
 }

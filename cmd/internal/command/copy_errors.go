@@ -32,8 +32,8 @@ func (f failedCopy) explain(ctx context.Context, err error) error {
 		return exit.With(stopped.Code(), errors.New(f.incomplete()))
 	}
 	refusals := []error{err}
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		refusals = joined.Unwrap()
+	if several, ok := errors.AsType[*jobs.DryRunError](err); ok {
+		refusals = several.Refusals
 	}
 	last := len(refusals) - 1
 	for _, refusal := range refusals[:last] {

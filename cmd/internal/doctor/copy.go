@@ -17,8 +17,9 @@ func (e *examination) checkCopy(ctx context.Context) {
 	if err == nil && len(mark) == 1 && mark[0].Note.Text != "" {
 		e.report.Add(backend.Finding{
 			Check: "copy", Status: backend.Problem,
-			Text:   "the store is incomplete, because a copy to it has not finished: finished work can run again",
-			Advice: "repeat that copy before you start the service, or accept the loss with: simba jobs forget " + job.CopyName,
+			Text: "the store is incomplete, because a copy to it has not finished: finished work can run again",
+			Advice: "repeat that copy before you start the service, or accept the loss with: " +
+				"simba jobs forget " + job.CopyName + " --store THIS_STORE",
 		})
 	}
 }
