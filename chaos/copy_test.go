@@ -193,6 +193,21 @@ func TestCopyChain(t *testing.T) {
 
 // completeKeys completes n kept keys on some goroutines, and returns the keys per second.
 func completeKeys(b *testing.B, store simba.Store, name string, n, goroutines int) float64 {
+	return callsPerSecond(b, store, n, goroutines, func(c *simba.Client, key int64) error {
+		_, err := c.OnceWith(b.Context(), name, fmt.Sprint(key), simba.OnceOptions{Keep: 24 * time.Hour},
+			func(context.Context, *simba.Term) error { return nil })
+		return err
+	})
+}
+
+// takeLocks is like completeKeys for locks. It reuses their names, which is the fastest case.
+func takeLocks(b *testing.B, store simba.Store, _ string, n, goroutines int) float64 {
+	return callsPerSecond(b, store, n, goroutines, func(c *simba.Client, key int64) error {
+		return c.WithLock(b.Context(), fmt.Sprint("lock-", key%128), func(context.Context, *simba.Term) error { return nil })
+	})
+}
+
+func callsPerSecond(b *testing.B, store simba.Store, n, goroutines int, call func(c *simba.Client, key int64) error) float64 {
 	c, err := simba.Open(b.Context(), store, noLog)
 	must(b, err)
 	defer c.Close(b.Context())
@@ -202,9 +217,7 @@ func completeKeys(b *testing.B, store simba.Store, name string, n, goroutines in
 	for range goroutines {
 		running.Go(func() {
 			for key := next.Add(1); key <= int64(n); key = next.Add(1) {
-				_, err := c.OnceWith(b.Context(), name, fmt.Sprint(key), simba.OnceOptions{Keep: 24 * time.Hour},
-					func(context.Context, *simba.Term) error { return nil })
-				if err != nil {
+				if err := call(c, key); err != nil {
 					b.Error(err)
 					return
 				}
@@ -248,11 +261,16 @@ func BenchmarkCopy(b *testing.B) {
 	}
 }
 
-// BenchmarkRaisedTokens gives the speed of Once with tokens that are two days ahead, as a share of its
+// BenchmarkRaisedTokens gives the speed with tokens that are two days ahead, as a share of the
 // usual speed. Both stores take turns, so that other load affects them equally.
 //
 //	go test -run '^$' -bench RaisedTokens -benchtime 5x .
 func BenchmarkRaisedTokens(b *testing.B) {
+	b.Run("keys", func(b *testing.B) { compareRaised(b, completeKeys) })
+	b.Run("locks", func(b *testing.B) { compareRaised(b, takeLocks) })
+}
+
+func compareRaised(b *testing.B, speed func(b *testing.B, store simba.Store, name string, n, goroutines int) float64) {
 	for _, name := range []string{"sqlite", "postgres", "mysql"} {
 		for _, goroutines := range []int{1, 32} {
 			b.Run(fmt.Sprintf("%s/%d", name, goroutines), func(b *testing.B) {
@@ -262,8 +280,8 @@ func BenchmarkRaisedTokens(b *testing.B) {
 				var usualSpeed, raisedSpeed float64
 				for round := 0; b.Loop(); round++ {
 					job, keys := fmt.Sprint("pay-", round), 500+100*goroutines
-					usualSpeed += completeKeys(b, usual, job, keys, goroutines)
-					raisedSpeed += completeKeys(b, raised, job, keys, goroutines)
+					usualSpeed += speed(b, usual, job, keys, goroutines)
+					raisedSpeed += speed(b, raised, job, keys, goroutines)
 				}
 				b.ReportMetric(raisedSpeed/usualSpeed, "speed/usual")
 			})
