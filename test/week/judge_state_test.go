@@ -170,9 +170,10 @@ func (w *world) judgeConsumers(v view) {
 	mishaps := filter(w.mishaps, func(m mishap) bool { return strings.HasPrefix(m.job, v.Name) })
 	for _, m := range mishaps {
 		wasPaused := w.operator.mayBePaused(m.job) || w.operator.resumed.After(m.at)
-		// A task that has worked for a renew interval may count as healthy, even if it only hangs.
-		isAtWork := w.longWork[m.piece].After(m.at) || slices.ContainsFunc(w.efforts, func(e *effort) bool {
-			return e.job == m.job && time.Since(e.began) >= w.renewInterval() // after a rewind, on an earlier message
+		// A task that has worked for a renew interval may count as healthy, even if it only hangs
+		// (cli-jobs.md). After a rewind, it does so on an earlier message.
+		isAtWork := w.longWork[m.job].After(m.at) || slices.ContainsFunc(w.efforts, func(e *effort) bool {
+			return e.job == m.job && time.Since(e.began) >= w.renewInterval()
 		})
 		if w.done[m.piece] == nil && !isAtWork && time.Since(m.at) > 2*v.lag() && v.isCalmSince(m.at) && !wasPaused {
 			v.expect(v.NeedsAttention(), m.String()+" has failed and is not done")

@@ -19,11 +19,11 @@ type ledger struct {
 	mishaps   []mishap
 	timeouts  []mishap // of webhooks whose function has outlasted its drain
 	runs      []*run
-	webhooks  []piece             // that were sent
-	mails     []piece             // that were ordered
-	beats     map[string]beat     // the last one of each frequent job
-	longWork  map[piece]time.Time // when work has last ended after a renew interval or more
-	releasing []piece             // that a command in progress allows to be done again
+	webhooks  []piece              // that were sent
+	mails     []piece              // that were ordered
+	beats     map[string]beat      // the last one of each frequent job
+	longWork  map[string]time.Time // when work of a job has last ended after a renew interval or more
+	releasing []piece              // that a command in progress allows to be done again
 	troubles  []*trouble
 	alarms    []alarm
 	story     []line
@@ -31,7 +31,7 @@ type ledger struct {
 }
 
 func newLedger() ledger {
-	return ledger{done: make(map[piece]*effect), beats: make(map[string]beat), longWork: make(map[piece]time.Time)}
+	return ledger{done: make(map[piece]*effect), beats: make(map[string]beat), longWork: make(map[string]time.Time)}
 }
 
 // effort is work on a piece.
@@ -93,7 +93,7 @@ func (w *world) beginEffort(r *replica, p piece, held []string) *effort {
 func (w *world) endEffort(e *effort, err error) error {
 	w.efforts = slices.DeleteFunc(w.efforts, func(other *effort) bool { return other == e })
 	if time.Since(e.began) >= w.renewInterval() {
-		w.longWork[e.piece] = time.Now()
+		w.longWork[e.job] = time.Now()
 	}
 	close(w.workEnded)
 	w.workEnded = make(chan struct{})

@@ -154,7 +154,8 @@ func (s *service) report(ctx context.Context, t *simba.Term) error {
 	return s.work(ctx, tickPiece("report", tick), 5*time.Second, "report")
 }
 
-// withLock calls fn under a lock. A worker has only the context of that lock, so it stops with the lock.
+// withLock calls fn under a lock. A worker has the context of that lock, which is also
+// cancelled with ctx, as locks.md shows.
 func (s *service) withLock(ctx context.Context, name string, fn simba.TaskFunc) error {
 	if !s.workers {
 		return s.client.WithLock(ctx, name, fn)
@@ -164,8 +165,11 @@ func (s *service) withLock(ctx context.Context, name string, fn simba.TaskFunc) 
 		return err
 	}
 	defer lock.Release(ctx)
+	work, cancel := context.WithCancelCause(lock.Context())
+	defer cancel(nil)
+	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
 	result := make(chan error)
-	go func() { result <- fn(lock.Context(), lock.Term) }()
+	go func() { result <- fn(work, lock.Term) }()
 	return <-result
 }
 

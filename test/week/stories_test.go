@@ -15,6 +15,9 @@ func TestStories(t *testing.T) {
 		"a deployment lets the report finish": {Lease: simba.DefaultLease, Drain: time.Hour, Events: []event{deploy}},
 		"a deployment stops the report":       {Lease: time.Minute, Events: []event{deploy}},
 		"a deployment lets workers finish":    {Lease: time.Minute, Drain: time.Hour, Workers: true, Events: []event{deploy}},
+		"a step-down stops a worker that hangs": {Lease: time.Minute, Workers: true, Events: []event{
+			hang{tuesdayNight - time.Second, 5 * time.Minute}, stepDown{tuesdayNight + 45*time.Second, "report"},
+		}},
 		"work deadlocks, also during a deployment": {Lease: time.Minute, Drain: time.Hour, Events: []event{
 			deadlock{reportHour - time.Second, 5 * time.Minute, "invoices"},
 			deadlock{reportHour - time.Second, 5 * time.Minute, "stock:0"},
@@ -54,6 +57,12 @@ func TestStories(t *testing.T) {
 			Lease: time.Minute, Drain: 15 * time.Second, Patience: 5 * time.Second,
 			Events: []event{hang{tuesdayNight - time.Second, exportTimeout + time.Minute}},
 		},
+		"a task recovers on an earlier message than the one that has failed": {Lease: 2 * time.Minute, Events: []event{
+			poison{At: tuesdayNight - 20*time.Second, For: 3 * time.Minute, Machine: everyMachine},
+			rewind{tuesdayNight + 23*time.Second, "outbox", 1},
+			hang{tuesdayNight + 43*time.Second, 273 * time.Second},
+			heavyLoad{tuesdayNight + 2*time.Minute, 20},
+		}},
 		"a burst meets a slow store": {Lease: time.Minute, Frequent: 12, Events: []event{
 			burst{day}, outage{At: day, For: 90 * time.Second, Machine: everyMachine, Fault: isSlow, Latency: 6 * time.Second},
 		}},
