@@ -62,6 +62,7 @@ func TestSkipMissedSaysThatARetryStillFollows(t *testing.T) {
 			e.start("jobs pause report").wait()
 			e.expect("jobs resume report --skip-missed", 0, `"report" is resumed.`,
 				"! simba: no run was missed; the next one is due at …", follows+"report; …")
+			e.expect("jobs resume report --skip-missed", 0, `"report" was not paused.`)
 
 			// The runbook's way to drop the retry: stay paused until it is due.
 			e.start("jobs pause report").wait()
@@ -84,6 +85,7 @@ func TestSkipMissedSaysThatARetryStillFollows(t *testing.T) {
 			e.start("jobs pause shop --all").wait()
 			e.expect("jobs resume shop --all --skip-missed", 0, `Jobs of "shop" that are resumed: 2.`,
 				follows+"shop.bill; …")
+			e.expect("jobs resume shop --all --skip-missed", 0, `Jobs of "shop" that are resumed: 0.`)
 		})
 	})
 }

@@ -49,7 +49,7 @@ func (j *jobsResume) run(ctx context.Context, args []string) error {
 	if j.all {
 		return j.changeSet(ctx, name, "resumed", func(op *jobs.Operator) (jobs.SetChange, error) {
 			change, err := op.ResumeSet(ctx, name, j.options)
-			if err == nil {
+			if err == nil && len(change.Jobs) > 0 {
 				j.printKeptRetries(ctx, op, name)
 			}
 			return change, err
@@ -73,7 +73,9 @@ func (j *jobsResume) run(ctx context.Context, args []string) error {
 		if !j.asJSON {
 			printWhatFollows(name, r)
 		}
-		j.printKeptRetries(ctx, op, name)
+		if r.WasPaused {
+			j.printKeptRetries(ctx, op, name)
+		}
 		return err
 	})
 }
