@@ -26,7 +26,8 @@ type Resumption struct {
 	Requests  int       `json:"requests"`         // requested runs that have waited, and now follow
 }
 
-// Missed says what becomes of the ticks and retries that were due during a pause.
+// Missed says what becomes of the ticks and retries that were due during a pause. Ticks that
+// have passed do not count until the waiting retry of an earlier tick is due.
 type Missed string
 
 // The values of [Missed].
