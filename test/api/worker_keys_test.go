@@ -1,0 +1,76 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+// A worker's key runs until it is cancelled. It begins before Close, or just before the run's drain ends.
+func TestKeyOfAWorkerGetsNoLessTimeWithADrain(t *testing.T) {
+	const untilClose = 25 * time.Second
+	for _, row := range workerContexts[:3] {
+		for _, delay := range []time.Duration{0, untilClose + workerDrain - time.Second} {
+			cancelledAfter := func(drain time.Duration) (after time.Duration) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					p, began := env.start(), time.Now()
+					endless := func(ctx context.Context, _ *simba.Term) error {
+						<-ctx.Done()
+						after = time.Since(began)
+						time.Sleep(time.Second) // a cleanup
+						return ctx.Err()
+					}
+					drainingFunctions["run"](p, withWorker(p, row.pick, func(ctx context.Context, _ *simba.Term) error {
+						time.Sleep(delay)
+						_, err := p.OnceWith(ctx, "pay", "key", simba.OnceOptions{Drain: drain}, endless)
+						return err
+					}))
+					time.Sleep(untilClose)
+					if err := p.Close(canceledContext); err != nil && drain > 0 {
+						t.Errorf("context %q, Drain %v after %v: %v", row.name, drain, delay, err)
+					}
+					must(0, p.Close(t.Context()))
+				})
+				return after
+			}
+			without := cancelledAfter(0)
+			for _, drain := range []time.Duration{time.Second, time.Minute, time.Hour} {
+				if with := cancelledAfter(drain); with < without {
+					t.Errorf("context %q, after %v: cancelled at %v with Drain %v, and at %v without",
+						row.name, delay, with, drain, without)
+				}
+			}
+		}
+	}
+}
+
+func TestCloseCutsNoKeyOfABatchThatOutlastsItsDrain(t *testing.T) {
+	for _, row := range workerContexts[1:3] {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			p := env.start()
+			var done, cut atomic.Int32
+			pay := func(ctx context.Context, _ *simba.Term) error {
+				err := workFor(ctx, 3100*time.Millisecond)
+				if err != nil {
+					cut.Add(1)
+				}
+				done.Add(1)
+				return err
+			}
+			drainingFunctions["run"](p, withWorker(p, row.pick, func(ctx context.Context, _ *simba.Term) (err error) {
+				for i := 0; err == nil; i++ {
+					_, err = p.OnceWith(ctx, "pay", fmt.Sprint(i), simba.OnceOptions{Drain: time.Minute}, pay)
+				}
+				return err
+			}))
+			time.Sleep(time.Minute)
+			if err := p.Close(canceledContext); err != nil || cut.Load() > 0 || done.Load() < 200 {
+				t.Errorf("context %q: Close returned %v, and has cut %d of %d keys", row.name, err, cut.Load(), done.Load())
+			}
+		})
+	}
+}
