@@ -54,7 +54,7 @@ type (
 	}
 	// RunOverdue says that a run ignores its timeout, and has been running for Took. No other run starts
 	// until it returns, unless the leader changes. The event is repeated at growing intervals, of an hour
-	// at most, until the run returns or stalls.
+	// at most, until the run returns. After a stall, it comes only while no other process leads.
 	RunOverdue struct {
 		Name  string
 		Token uint64

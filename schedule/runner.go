@@ -118,6 +118,10 @@ func (r *runner) reportOverdue(ctx actor.Context) error {
 	took := r.elapsed(ctx)
 	r.snapshot.LastErr = fmt.Errorf(format, r.Plan.RunTimeout)
 	r.Sink(observe.RunOverdue{Name: r.Name, Token: r.term.Token(), Took: took})
-	r.overdue = ctx.After(min(took, maxOverduePause), runOverdue{})
+	r.planNextOverdue(ctx)
 	return r.snapshot.LastErr
+}
+
+func (r *runner) planNextOverdue(ctx actor.Context) {
+	r.overdue = ctx.After(min(r.elapsed(ctx), maxOverduePause), runOverdue{})
 }

@@ -103,6 +103,8 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.permitAnswered(ctx, m)
 	case runOverdue:
 		s.runOverdue(ctx)
+	case *backend.InspectAnswer:
+		s.leaderRead(ctx, m)
 	case stalledTermOver:
 		s.awaitStalledTerm(ctx, m)
 	case recovery.Supervise:
@@ -246,6 +248,10 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 // runOverdue records a failure for a run that ignores its timeout.
 func (s *schedule) runOverdue(ctx actor.Context) {
 	if s.runner.excuseFreeze(ctx) {
+		return
+	}
+	if s.runner.stall != nil {
+		s.stalledRunOverdue(ctx)
 		return
 	}
 	s.recordRunFailure(ctx, s.runner.reportOverdue(ctx).Error())

@@ -2,9 +2,13 @@ package schedule
 
 import (
 	"errors"
+	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
 )
 
@@ -18,6 +22,8 @@ var errNeverReturned = errors.New("the run has stalled, and did not return befor
 type stall struct {
 	before  Record // has the failure that the provisional one has replaced
 	counted bool   // the term is over, and the snapshot has the failure
+
+	movedBy actor.Instant // from then on, a different process leads, if there is one
 }
 
 // stalledTermOver is the timer for the end of a stalled run's term.
@@ -28,8 +34,9 @@ func (s *schedule) noticeStall(ctx actor.Context) {
 	if s.runner.stall != nil || !term.HasStalled(s.term) {
 		return
 	}
-	s.runner.stall = &stall{before: s.attempts.record}
-	stopTimer(&s.runner.overdue) // the run holds up no other leader any more
+	const handover = 2 * time.Second // for the release, and the next leader's grant
+	movedBy := ctx.Now().Add(s.term.Remaining() + handover)
+	s.runner.stall = &stall{before: s.attempts.record, movedBy: movedBy}
 	if s.term.Valid() {
 		s.recordRunFailure(ctx, job.StalledRun)
 	}
@@ -49,6 +56,27 @@ func (s *schedule) awaitStalledTerm(ctx actor.Context, m stalledTermOver) {
 	s.snapshot.Failed++
 	s.snapshot.LastErr = errNeverReturned
 	s.limiter.release(ctx)
+}
+
+// stalledRunOverdue looks for a leader, when a stalled run ignores its timeout. The run holds up
+// later ones only while there is none.
+func (s *schedule) stalledRunOverdue(ctx actor.Context) {
+	if left := s.runner.stall.movedBy.Sub(ctx.Now()); left > 0 {
+		s.runner.overdue = ctx.After(left, runOverdue{})
+		return
+	}
+	if s.Session != nil {
+		ctx.Send(s.Session, actor.NewRequest(session.Inspect{Names: []string{s.Name}}, ctx.Self()))
+	}
+	s.runner.planNextOverdue(ctx)
+}
+
+// leaderRead reports the stalled run unless a process leads. After an error, the next read decides.
+// A read that falls into a handover between two other processes reports the run needlessly.
+func (s *schedule) leaderRead(ctx actor.Context, a *backend.InspectAnswer) {
+	if s.runner.stall != nil && a.Err == nil && !a.Holders[0].Held {
+		s.Sink(observe.RunOverdue{Name: s.Name, Token: s.term.Token(), Took: s.runner.elapsed(ctx)})
+	}
 }
 
 // endStall takes back the provisional failure of a run that has succeeded after all.
