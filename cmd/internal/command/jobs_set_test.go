@@ -3,6 +3,7 @@
 package command
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -76,5 +77,39 @@ func TestPauseOfASetKeepsSeparatePauses(t *testing.T) {
 		e.expect("jobs run shop.a", 75, "! simba: …paused…")
 		e.expect("jobs pause shop --all --for 1ms", 0, `Jobs of "shop" that are paused: …`, kept)
 		e.expect("jobs pause sho --all", 66, `! simba: the store has no job of a set or crontab "sho"`)
+	})
+}
+
+// A replica that rests after a stall has no seat, although it runs the jobs if no other one does.
+func TestSetIsShownWhileItsOnlyReplicaRests(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		idle := func(context.Context, *simba.Term) error { return nil }
+		stallOnce := func(ctx context.Context, t *simba.Term) error {
+			if simba.TickOf(ctx).Attempt > 1 {
+				return nil
+			}
+			t.Watchdog(time.Minute)
+			return untilStopped(ctx, t)
+		}
+		client := e.client("web")
+		must(client.Schedule("plain.job", simba.Rate(day), idle))
+		err := must(client.ScheduleSetWith("eu.shop", simba.Retry(5, time.Second))).Update([]simba.ScheduleEntry{
+			{Name: "a", When: simba.Rate(day), Func: idle},
+			{Name: "slow", When: simba.Rate(day), Func: stallOnce},
+		})
+		if err != nil {
+			e.t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		watch := e.start("watch eu.shop")
+		if _, out := watch.stopAfter(2 * time.Minute).wait(); !strings.HasSuffix(out, "web: 2") {
+			e.t.Errorf("a watch that began before the stall has lost the jobs:\n%s", out)
+		}
+
+		e.expect("status eu.shop", 0, "SET …", "eu.shop  2  …web: 2")
+		e.expect("status eu", 0, "NAME …", "eu …(vacant)…")
+		e.expect("status plain", 0, "NAME …", "plain …(vacant)…")
+		e.start("watch eu.shop --json").stopAfter(time.Second).expect(143,
+			`{…"name":"eu.shop.a","held":true…`, `{…"name":"eu.shop.slow","held":true…`)
 	})
 }

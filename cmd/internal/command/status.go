@@ -70,11 +70,14 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 	if err == nil && len(names) > 0 && (!asJSON || slices.ContainsFunc(holders, isVacant)) { // to resolve the names
 		all, err = queryHolders(ctx, c, nil)
 	}
+	if err == nil {
+		c.format.RestingSets = restingSets(ctx, c, all, names)
+	}
 	if err := errors.Join(err, c.disconnect(a.signals)); err != nil {
 		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	if asJSON {
-		c.format.Crontabs = resolveVacant(holders, listing.Arrange(all))
+		c.format.Crontabs = resolveVacant(holders, listing.Arrange(all, c.format.RestingSets...))
 		return c.format.WriteStatusJSON(os.Stdout, names, holders)
 	}
 	c.format.FoldSets = tty.IsTerminal(os.Stdout)

@@ -68,7 +68,7 @@ func (a *app) watch(ctx context.Context, name string, asJSON bool) (err error) {
 	if err != nil {
 		return exit.SignalOr(ctx, toUnavailable(err))
 	}
-	leases := listing.Arrange(all)
+	leases := listing.Arrange(all, restingSets(ctx, c, all, []string{name})...)
 	kind := kindOf(ctx, c, leases, name)
 	if kind == listing.KindGroup || kind == listing.KindSet {
 		return a.watchMembers(ctx, c, name, kind, asJSON)

@@ -24,8 +24,9 @@ func groupOf(ctx context.Context, c *connection, name string) (*listing.Group, e
 func (a *app) watchMembers(ctx context.Context, c *connection, name string, kind listing.Kind, asJSON bool) error {
 	const interval = time.Second
 	parts := "PARTITIONS"
+	var sets []string
 	if kind == listing.KindSet {
-		parts = "JOBS"
+		parts, sets = "JOBS", []string{name} // it stays a set while its replicas rest
 	}
 	if !asJSON {
 		fmt.Printf("%-12s  %-5s  %s\n", "TIME", "OWNED", parts+" OF EACH MEMBER")
@@ -34,7 +35,7 @@ func (a *app) watchMembers(ctx context.Context, c *connection, name string, kind
 	last, failing := "-", false
 	for {
 		holders, err := queryHolders(ctx, c, nil)
-		leases := listing.Arrange(holders)
+		leases := listing.Arrange(holders, sets...)
 		g, task := leases.Members(name), leases.Plain(name)
 		owned, members := g.Owners(), g.String()
 		if kind == listing.KindSet && task.Held {

@@ -20,6 +20,8 @@ type Format struct {
 	FoldSets       bool // the table of all leases leaves out the jobs that the line of their set counts
 	// Crontabs are the names whose holders stand for the active processes of simba cron --failover.
 	Crontabs []string
+	// RestingSets are the names of sets whose jobs have leaders, although all replicas rest.
+	RestingSets []string
 }
 
 // holderJSON is the JSON form of a holder. If the lease is free, only the name is set.

@@ -30,15 +30,19 @@ type Leases struct {
 	crontabs []*crontab
 	permits  []*permitStatus
 	others   []simba.Holder
+	held     map[string]bool // by the name of the lease
 }
 
-// Arrange takes the holders of all leases.
-func Arrange(all []simba.Holder) Leases {
-	var l Leases
+// Arrange takes the holders of all leases, and the names of sets that may have no members.
+func Arrange(all []simba.Holder, sets ...string) Leases {
+	l := Leases{held: make(map[string]bool, len(all))}
+	for _, h := range all {
+		l.held[h.Name] = true
+	}
 	l.groups, l.others = findGroups(all)
 	l.permits, l.others = findPermits(l.others)
 	l.crontabs, l.others = findCrontabs(l.others)
-	l.sets, l.others = findSets(l.others)
+	l.sets, l.others = findSets(l.others, l.held, sets)
 	return l
 }
 

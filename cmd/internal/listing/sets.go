@@ -9,11 +9,14 @@ import (
 )
 
 // findSets separates the leases that make processes members of sets from the others. The jobs of a
-// set stay among the others.
-func findSets(holders []simba.Holder) (sets []*Group, others []simba.Holder) {
-	held := make(map[string]bool, len(holders))
+// set stay among the others. known are the names of sets that count even without members.
+func findSets(holders []simba.Holder, held map[string]bool, known []string) (sets []*Group, others []simba.Holder) {
+	for _, name := range known {
+		if named(sets, name) == nil {
+			sets = append(sets, &Group{name: name})
+		}
+	}
 	for _, h := range holders {
-		held[h.Name] = true
 		name, _ := job.Stem(h.Name)
 		if !strings.HasPrefix(h.Name, name+":simba.seat.") && !strings.HasPrefix(h.Name, name+":simba.crontab.") {
 			others = append(others, h)
@@ -31,6 +34,21 @@ func findSets(holders []simba.Holder) (sets []*Group, others []simba.Holder) {
 		}
 	}
 	return sets, others
+}
+
+// SchedulesBelow returns the led schedules that would be the jobs of a set with this name, if the
+// leases show no such set. A replica that rests after a stall is no member, but still runs jobs.
+func (l Leases) SchedulesBelow(name string) (schedules []string) {
+	if named(l.sets, name) != nil {
+		return nil
+	}
+	prefix := job.InSet(name, "")
+	for _, h := range l.others {
+		if strings.HasPrefix(h.Name, prefix) && l.held[job.RunsName(h.Name)] {
+			schedules = append(schedules, h.Name)
+		}
+	}
+	return schedules
 }
 
 // setOf returns the one of the sorted sets whose name is the longest start of a job's, or nil.

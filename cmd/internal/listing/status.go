@@ -21,7 +21,7 @@ func (s Format) WriteStatusJSON(w io.Writer, names []string, holders []simba.Hol
 // WriteStatus writes the holders of names, or without names those of all leases, as tables. It
 // resolves the names with all.
 func (s Format) WriteStatus(w io.Writer, names []string, holders, all []simba.Holder) (err error) {
-	l := Arrange(all)
+	l := Arrange(all, s.RestingSets...)
 	var rows []row
 	if len(names) == 0 {
 		rows = foldReserved(l.others, all)
