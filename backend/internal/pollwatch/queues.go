@@ -64,6 +64,28 @@ func (w *watch) confirmHandovers(ctx context.Context, session string, leases []L
 	}
 }
 
+// firstRead says when a watch has first seen a token of a name.
+type firstRead struct {
+	token uint64
+	at    time.Time
+}
+
+// correctAges raises HeldFor to the time for which the watch has seen each token. A store may take
+// the age of a lease from its token, which says nothing while tokens are ahead of the clock.
+func (w *watch) correctAges(leases []Lease, now time.Time) {
+	for i, l := range leases {
+		first, isKnown := w.firstReads[l.Name]
+		switch {
+		case l.Place == 0:
+			delete(w.firstReads, l.Name)
+		case !isKnown || first.token != l.Token:
+			w.firstReads[l.Name] = firstRead{l.Token, now}
+		default:
+			leases[i].HeldFor = max(l.HeldFor, now.Sub(first.at))
+		}
+	}
+}
+
 // interval returns the time until the next poll, after one that took the time took.
 //
 // The next owner of a lease polls after a quarter of the time for which the lease was held so far. So it notices a release

@@ -3,6 +3,7 @@ package pollwatch
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,6 +32,10 @@ func TestWaitInAQueue(t *testing.T) {
 				s.mu.Lock()
 				for _, name := range names {
 					reads[name]++
+				}
+				if l := s.leases["wanted"]; l.Place > 0 { // its owners change quickly, so it is always new
+					l.Token++
+					s.leases["wanted"] = l
 				}
 				s.mu.Unlock()
 				return s.read(ctx, names)
@@ -66,4 +71,45 @@ func TestWaitInAQueue(t *testing.T) {
 			t.Errorf("confirmed %v, and read the names %v times in 3 s", confirmed, reads)
 		}
 	})
+}
+
+// A store whose tokens are ahead of its clock reports each lease as new.
+func TestStandbySlowsDownIfTheStoreKnowsNoAge(t *testing.T) {
+	readsInAMinute := func(knowsAge bool) (late, afterHandover int64) {
+		synctest.Test(t, func(t *testing.T) {
+			var reads, token, granted atomic.Int64
+			grant := func() {
+				token.Add(1)
+				granted.Store(time.Now().UnixNano())
+			}
+			grant()
+			_, _, stop := startWatch(t, Source{
+				Interval: DefaultInterval, MinInterval: time.Millisecond,
+				Read: func(context.Context, []string) ([]Lease, error) {
+					reads.Add(1)
+					l := Lease{Name: "a", Session: "other", Remaining: time.Hour, Token: uint64(token.Load()), Place: 1}
+					if knowsAge {
+						l.HeldFor = time.Since(time.Unix(0, granted.Load()))
+					}
+					return []Lease{l}, nil
+				},
+			}, "a")
+			defer stop()
+			count := func() int64 {
+				before := reads.Load()
+				time.Sleep(time.Minute)
+				return reads.Load() - before
+			}
+			time.Sleep(10 * time.Minute)
+			late = count()
+			grant()
+			afterHandover = count()
+		})
+		return late, afterHandover
+	}
+	usualLate, usualAfter := readsInAMinute(true)
+	late, after := readsInAMinute(false)
+	if late > usualLate+1 || after < usualAfter*9/10 || after > usualAfter*11/10 {
+		t.Errorf("got %d reads a minute, and %d after a handover; want about %d and %d", late, after, usualLate, usualAfter)
+	}
 }

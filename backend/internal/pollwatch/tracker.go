@@ -16,7 +16,8 @@ type Lease struct {
 	// Place is the place of the client's session in the queue of the name: 1 if it is the next owner, and 0 if it does not
 	// wait or the source does not know.
 	Place int
-	// HeldFor is how long the owner has had the lease. It is used only if Place is above zero.
+	// HeldFor is how long the owner has had the lease, or zero if the store cannot tell.
+	// It is used only if Place is above zero.
 	HeldFor time.Duration
 }
 

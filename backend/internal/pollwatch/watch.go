@@ -43,6 +43,7 @@ const readTimeout = 5 * time.Second
 // each Interval, and when the session of an owner should expire. It passes notifications on at once.
 func Watch(ctx context.Context, s Source, set *backend.NameSet, vacated func(names ...string)) error {
 	w := &watch{source: s, set: set, vacated: vacated, queued: make(map[string]bool)}
+	w.firstReads = make(map[string]firstRead)
 	err := w.run(ctx)
 	if ctx.Err() != nil {
 		return nil
@@ -59,6 +60,8 @@ type watch struct {
 
 	queued        map[string]bool // the names in whose queues the session waits
 	nextQueuePoll time.Time       // when those must be polled again; zero for never
+
+	firstReads map[string]firstRead // of the queued names
 }
 
 // scope says which names are due for a poll, besides those that have joined the set.
@@ -81,6 +84,7 @@ func (w *watch) run(ctx context.Context) error {
 		w.tracker.forget(joined)
 		if due != onlyJoined {
 			maps.DeleteFunc(w.queued, func(name string, _ bool) bool { return !w.set.Has(name) })
+			maps.DeleteFunc(w.firstReads, func(name string, _ firstRead) bool { return !w.queued[name] })
 		}
 		if due == queuedNames {
 			poll = w.withQueued(joined)
@@ -133,6 +137,7 @@ func (w *watch) poll(ctx context.Context, names []string, all bool) error {
 	}
 	if w.source.Interval > 0 {
 		w.pollAt(now.Add(w.source.Interval))
+		w.correctAges(leases, now)
 		if interval := w.interval(now.Sub(begun), leases); interval < w.source.Interval {
 			w.pollQueuesAt(now.Add(interval))
 		}
