@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -83,16 +84,37 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// This is not one of the settings, because the variable has different names in MySQL and MariaDB.
-	_, err = conn.(driver.ExecerContext).ExecContext(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", nil)
-	if err == nil {
-		err = disableSnapshotIsolation(ctx, conn)
-	}
-	if err != nil {
+	if err := c.configure(ctx, conn); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	c.connected.Store(true)
 	return conn, nil
+}
+
+// configure sets what the login has not set for certain.
+func (c *connector) configure(ctx context.Context, conn driver.Conn) error {
+	// The driver sends the user's variables together with the settings, in a random order. The server
+	// has many spellings for one variable, such as autoCommit and @@session.autocommit.
+	if hasVariables := len(c.config.Params) > len(settings); hasVariables {
+		if _, err := conn.(driver.ExecerContext).ExecContext(ctx, setSettingsSQL(), nil); err != nil {
+			return err
+		}
+	}
+	// This is not one of the settings, because the variable has different names in MySQL and MariaDB.
+	_, err := conn.(driver.ExecerContext).ExecContext(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", nil)
+	if err != nil {
+		return err
+	}
+	return disableSnapshotIsolation(ctx, conn)
+}
+
+// setSettingsSQL returns a statement that applies all settings.
+func setSettingsSQL() string {
+	var assignments []string
+	for name, value := range settings {
+		assignments = append(assignments, name+" = "+value)
+	}
+	return "SET " + strings.Join(assignments, ", ")
 }
 
 // disableSnapshotIsolation lets a statement that has waited for a row continue with its new version.

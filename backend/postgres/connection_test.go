@@ -205,6 +205,7 @@ func TestSettingsOfConnections(t *testing.T) {
 	for parameters, want := range map[string]string{
 		"": "5s map[application_name:simba jit:off]",
 		"connect_timeout=1&application_name=shop&default_transaction_isolation=serializable&jit=on": "1s map[application_name:shop jit:off]",
+		"JIT=on&Default_Transaction_Isolation=serializable&Work_Mem=1MB":                            "5s map[Work_Mem:1MB application_name:simba jit:off]",
 		"my.ssl=1&ssl_renegotiation_limit=0&ssl=false&gssencmode=prefer&work_mem=false":             "5s map[application_name:simba jit:off my.ssl:1 ssl_renegotiation_limit:0 work_mem:false]",
 	} {
 		c := mustParse(t, "postgres://u@127.0.0.1/d?"+parameters).ConnConfig
