@@ -86,11 +86,12 @@ func TestUnusualRoleSettings(t *testing.T) {
 	db := server.For(t)
 	url, options := newSchema(t, db)
 	conn := connect(t, db)
-	conn.MustExec("CREATE ROLE odd LOGIN SUPERUSER")
-	conn.MustExec("ALTER ROLE odd SET default_transaction_isolation = 'serializable'")
-	conn.MustExec("ALTER ROLE odd SET synchronous_commit = off")
-	conn.MustExec("ALTER ROLE odd SET statement_timeout = '1h'")
-	url = strings.Replace(url, "postgres@", "odd@", 1)
+	odd := "odd_" + options.Schema // a role outlasts the test
+	conn.MustExec("CREATE ROLE " + odd + " LOGIN SUPERUSER")
+	conn.MustExec("ALTER ROLE " + odd + " SET default_transaction_isolation = 'serializable'")
+	conn.MustExec("ALTER ROLE " + odd + " SET synchronous_commit = off")
+	conn.MustExec("ALTER ROLE " + odd + " SET statement_timeout = '1h'")
+	url = strings.Replace(url, "postgres@", odd+"@", 1)
 	s := openStore(t, url)
 	s.MustAcquire(s.OpenSession(time.Hour), "name")
 

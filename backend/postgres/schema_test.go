@@ -97,16 +97,18 @@ func TestPrivileges(t *testing.T) {
 	db := server.For(t)
 	url, options := newSchema(t, db)
 	conn := connect(t, db)
-	conn.MustExec("CREATE ROLE app LOGIN")
-	conn.MustExec("CREATE ROLE reader LOGIN")
-	as := func(role string) string { return strings.Replace(url, "postgres@", role+"@", 1) }
+	own := func(name string) string { return options.Schema + "_" + name } // roles and schemas outlast the test
+	for _, role := range []string{"app", "reader", "maker"} {
+		conn.MustExec("CREATE ROLE " + own(role) + " LOGIN")
+	}
+	as := func(role string) string { return strings.Replace(url, "postgres@", own(role)+"@", 1) }
 	_, err := Open(drivertest.Context(t), as("app"))
 	wantError(t, err, ErrPrivilege)
 
 	for _, grant := range []string{
-		"GRANT USAGE ON SCHEMA %s TO app, reader",
-		"GRANT SELECT ON ALL TABLES IN SCHEMA %s TO app, reader",
-		"GRANT INSERT, UPDATE, DELETE ON %[1]s.session, %[1]s.lease, %[1]s.note, %[1]s.forgotten TO app",
+		"GRANT USAGE ON SCHEMA %[1]s TO %[1]s_app, %[1]s_reader",
+		"GRANT SELECT ON ALL TABLES IN SCHEMA %[1]s TO %[1]s_app, %[1]s_reader",
+		"GRANT INSERT, UPDATE, DELETE ON %[1]s.session, %[1]s.lease, %[1]s.note, %[1]s.forgotten TO %[1]s_app",
 	} {
 		conn.MustExec(fmt.Sprintf(grant, options.Schema))
 	}
@@ -140,13 +142,12 @@ func TestPrivileges(t *testing.T) {
 	reader.wantIdle()
 
 	// Migrate needs either a schema that the user owns, or the privilege to create one.
-	conn.MustExec("CREATE ROLE maker LOGIN")
-	conn.MustExec("CREATE SCHEMA made AUTHORIZATION maker")
-	if err := Migrate(drivertest.Context(t), connectURL(t, as("maker")), Options{Schema: "made"}); err != nil {
+	conn.MustExec("CREATE SCHEMA " + own("made") + " AUTHORIZATION " + own("maker"))
+	if err := Migrate(drivertest.Context(t), connectURL(t, as("maker")), Options{Schema: own("made")}); err != nil {
 		t.Error(err)
 	}
-	conn.MustExec("GRANT CREATE ON DATABASE postgres TO maker")
-	if err := Migrate(drivertest.Context(t), connectURL(t, as("maker")), Options{Schema: "of_maker"}); err != nil {
+	conn.MustExec("GRANT CREATE ON DATABASE postgres TO " + own("maker"))
+	if err := Migrate(drivertest.Context(t), connectURL(t, as("maker")), Options{Schema: own("of_maker")}); err != nil {
 		t.Error(err)
 	}
 }
@@ -302,15 +303,16 @@ func TestSearchPath(t *testing.T) {
 	db := server.For(t)
 	url, options := newSchema(t, db)
 	conn := connect(t, db)
-	conn.MustExec("CREATE SCHEMA trap")
+	trap := options.Schema + "_trap" // a schema outlasts the test
+	conn.MustExec("CREATE SCHEMA " + trap)
 	for _, f := range []string{
 		"unnest(text[]) RETURNS SETOF text", "cardinality(text[]) RETURNS integer", "array_remove(text[], text) RETURNS text[]",
 		"append(text[], text) RETURNS text[]",
 	} {
-		conn.MustExec("CREATE FUNCTION trap." + f + " LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'trapped'; END $$")
+		conn.MustExec("CREATE FUNCTION " + trap + "." + f + " LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'trapped'; END $$")
 	}
-	conn.MustExec("CREATE OPERATOR trap.|| (LEFTARG = text[], RIGHTARG = text, FUNCTION = trap.append)")
-	s := openStore(t, url+"&search_path=trap")
+	conn.MustExec("CREATE OPERATOR " + trap + ".|| (LEFTARG = text[], RIGHTARG = text, FUNCTION = " + trap + ".append)")
+	s := openStore(t, url+"&search_path="+trap)
 	session := s.OpenSession(time.Hour)
 	lease := backend.Lease{Name: "name", Token: s.MustAcquire(session, "name")}
 	for name, err := range s.CallAll(session, lease) {

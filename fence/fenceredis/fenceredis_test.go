@@ -18,14 +18,11 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-var (
-	single  = servers.Share(servers.Redis)
-	cluster = servers.Share(servers.Redis, "--cluster-enabled", "yes")
-)
+var single = servers.Share(servers.Redis)
 
 func TestMain(m *testing.M) {
 	servers.SkipExamplesWithout(single)
-	goleak.VerifyTestMain(servers.StopAfter(m, single, cluster))
+	goleak.VerifyTestMain(servers.StopAfter(m, single))
 }
 
 // client returns a client for an empty server.
@@ -260,7 +257,9 @@ func TestTokenKey(t *testing.T) {
 
 // The key and its token key are in the same slot: a cluster refuses other scripts.
 func TestCluster(t *testing.T) {
-	server := cluster.For(t)
+	server, err := servers.Redis("--cluster-enabled", "yes") // not shared, because its slots are assigned once
+	servers.Check(t, err)
+	defer server.Stop()
 	admin := redis.NewClient(&redis.Options{Addr: server.Addr})
 	defer admin.Close()
 	if err := admin.ClusterAddSlotsRange(t.Context(), 0, 16383).Err(); err != nil {
