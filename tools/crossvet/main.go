@@ -1,8 +1,8 @@
-// Command crossvet checks the module in the working directory for other operating systems. It
+// Command crossvet checks the module in the working directory for other platforms. It
 // type-checks all packages and tests, and runs the analyzers of go vet on the packages that have files
 // for single systems. Unlike go vet, it compiles nothing, which saves minutes for each system.
 //
-//	crossvet darwin windows
+//	crossvet darwin windows linux/386
 package main
 
 import (
@@ -20,9 +20,9 @@ import (
 
 func main() {
 	loader, code := repo.NewLoader(), 0
-	for _, goos := range os.Args[1:] {
-		fmt.Println("vet: . for", goos)
-		if err := check(loader, ".", goos); err != nil {
+	for _, platform := range os.Args[1:] {
+		fmt.Println("vet: . for", platform)
+		if err := check(loader, ".", platform); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			code = 1
 		}
@@ -30,9 +30,9 @@ func main() {
 	os.Exit(code)
 }
 
-// check returns the findings for the module in dir on one system.
-func check(loader *repo.Loader, dir, goos string) error {
-	loaded, err := loader.LoadWithTests(dir, goos)
+// check returns the findings for the module in dir on one platform.
+func check(loader *repo.Loader, dir, platform string) error {
+	loaded, err := loader.LoadWithTests(dir, platform)
 	if err != nil {
 		return err
 	}

@@ -30,9 +30,15 @@ func (l *Loader) Load(dir string, env []string, flags ...string) ([]*packages.Pa
 	return l.load(dir, append(slices.Clone(env), "GOOS=linux"), flags, false)
 }
 
-// LoadWithTests returns the packages of the module in dir and their tests, as they are on a system.
-func (l *Loader) LoadWithTests(dir, goos string) ([]*packages.Package, error) {
-	return l.load(dir, []string{"GOOS=" + goos}, nil, true)
+// LoadWithTests returns the packages of the module in dir and their tests, as they are on a platform.
+// That is a system, such as windows, or a system with a processor, such as linux/386.
+func (l *Loader) LoadWithTests(dir, platform string) ([]*packages.Package, error) {
+	goos, goarch, hasProcessor := strings.Cut(platform, "/")
+	env := []string{"GOOS=" + goos}
+	if hasProcessor {
+		env = append(env, "GOARCH="+goarch)
+	}
+	return l.load(dir, env, nil, true)
 }
 
 func (l *Loader) load(dir string, env, flags []string, tests bool) ([]*packages.Package, error) {
