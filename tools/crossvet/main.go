@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"golang.org/x/tools/go/analysis/checker"
 	"golang.org/x/tools/go/analysis/suite/vet"
@@ -35,6 +36,9 @@ func check(loader *repo.Loader, dir, platform string) error {
 	loaded, err := loader.LoadWithTests(dir, platform)
 	if err != nil {
 		return err
+	}
+	if strings.Contains(platform, "/") { // no file is for a single processor
+		return nil
 	}
 	// Dependencies have errors only because their function bodies were skipped.
 	for p := range packages.Postorder(loaded) {
