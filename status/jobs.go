@@ -29,8 +29,9 @@ type jobList struct {
 	Unknown   int `json:"unknown"`
 	Paused    int `json:"paused"`
 
-	heldUp   int             // ticks behind runs that wait for a permit
-	recorded map[string]bool // the jobs for which the store has a record of runs
+	heldUp     int             // ticks behind runs that wait for a permit
+	behindRuns int             // ticks behind runs that have not ended
+	recorded   map[string]bool // the jobs for which the store has a record of runs
 }
 
 // jobFacts asks the store about jobs, and keeps the answer. It asks only while the page is viewed.
@@ -101,8 +102,11 @@ func newJobList(all []jobs.Job, at time.Time) jobList {
 	list := jobList{Rows: all, Time: at, Total: len(all), recorded: make(map[string]bool, len(all))}
 	for _, j := range all {
 		list.recorded[j.Name] = j.Kind != jobs.KindOther
-		if j.State == jobs.Waiting {
+		switch j.State {
+		case jobs.Waiting:
 			list.heldUp += j.HeldUp
+		case jobs.Running:
+			list.behindRuns += j.HeldUp
 		}
 		switch {
 		case j.NeedsAttention():

@@ -34,6 +34,9 @@ func (v *view) JobsSummary() summary {
 	}
 	facts = append([]string{number(list.Total) + " in all"}, facts...)
 	text := strings.Join(facts, ", ")
+	if list.behindRuns > 0 {
+		text += "; ticks held up by a run: " + number(list.behindRuns)
+	}
 	if list.heldUp > 0 {
 		text += "; ticks held up by a limit: " + number(list.heldUp)
 	}
@@ -48,6 +51,8 @@ func (v *view) JobsSummary() summary {
 		return summary{Level: warning, Title: "The state of jobs is not known"}
 	case list.Total == 0:
 		return summary{}
+	case list.behindRuns+list.heldUp > 0:
+		return summary{Level: warning, Title: "No job needs attention, but runs are late", Text: text}
 	case list.Unknown > 0 || list.Total > v.Jobs.Total:
 		return summary{Level: neutral, Title: "No job is known to have failed", Text: text}
 	}
@@ -72,12 +77,25 @@ func (v *view) JobLevel(j jobs.Job) level {
 	switch {
 	case j.State == jobs.Overdue, j.State == jobs.Failed:
 		return bad
-	case j.NeedsAttention(), !j.Pause.Since.IsZero() && !j.Pause.Confirmed, j.State == jobs.Waiting && j.HeldUp > 0:
+	case j.NeedsAttention(), !j.Pause.Since.IsZero() && !j.Pause.Confirmed, j.State != jobs.Paused && j.HeldUp > 0:
 		return warning
 	case j.State == jobs.Paused, j.State == jobs.Unknown:
 		return neutral
 	}
 	return good
+}
+
+// NextRun says when a job runs next, or returns "" if that is not known.
+func (v *view) NextRun(j jobs.Job) string {
+	switch {
+	case j.Next.IsZero():
+		return ""
+	case j.State == jobs.Paused && (j.Pause.Until.IsZero() || j.Next.Before(j.Pause.Until)):
+		return "none during the pause"
+	case j.Next.After(v.Time):
+		return "due in " + v.Until(j.Next)
+	}
+	return "due " + v.Ago(j.Next) + " ago"
 }
 
 // Unresolved reports whether no success has followed the error of a job. A group is left out, because

@@ -175,6 +175,9 @@ func (v *view) Dropped() int { return int(v.Client.Dropped) }
 // Granted returns when a term with this token began, or nil if that is not known.
 func (v *view) Granted(token uint64) *time.Time { return granted(v.Client, token) }
 
+// UserLocks returns the listed locks, without those that Simba takes for itself.
+func (v *view) UserLocks() []simba.LockSnapshot { return userLocks(v.Client.Locks) }
+
 // Names returns the number of elections and schedules.
 func (v *view) Names() int { return v.Total.Elections + v.Total.Schedules }
 
