@@ -45,7 +45,7 @@ func (a *app) freeCommand() *cobra.Command {
 		Use:               "free NAME",
 		Short:             "Take a lease away from its holder",
 		Long:              freeHelp,
-		Example:           "  simba free nightly-report\n  simba free nightly-report --now --yes",
+		Example:           "  simba free nightly-report\n  simba free nightly-report --yes",
 		GroupID:           groupControl,
 		Annotations:       map[string]string{endOfHelp: exitCodes},
 		Args:              oneName,
