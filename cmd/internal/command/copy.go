@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/doctor"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/stores"
@@ -177,6 +178,9 @@ type copyJSON struct {
 func (f *copyFlags) writeResult(from, to string, r jobs.CopyResult) error {
 	if r.Records == 0 {
 		fmt.Fprintln(os.Stderr, "simba: warning: the source has no job records; if it should have some, check its URL and its namespace")
+	}
+	if r.RaisedTo != 0 && to != "sqlite" { // a file has no failover
+		fmt.Fprintf(os.Stderr, "simba: warning: with raised tokens, until %s, %s\n", timeOfToken(r.RaisedTo), doctor.RaisedTokensRisk)
 	}
 	if f.json {
 		return json.NewEncoder(os.Stdout).Encode(copyJSON{from, to, f.dryRun, r.Records, r.KeptKeys, r.Missing, r.Written, r.RaisedTo})

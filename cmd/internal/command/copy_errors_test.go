@@ -209,7 +209,9 @@ func TestCopyThroughADatabase(t *testing.T) {
 			w.succeeds("migrate", "--store", database)
 			tokens := []uint64{w.tokenOfFeed(database), w.tokenOfFeed(source)}
 			there := []string{"copy", "--store", source, "--to", database}
-			w.succeeds(append(there, w.answers(69, "add (--raise-tokens)", there...)...)...)
+			const risk = `20\d\d-.*until.*failover.*former\s+leader.*synchronous\s+replication`
+			w.answers(0, risk, append(there, w.answers(69, "add (--raise-tokens)", there...)...)...)
+			w.answers(0, "wall clock.*"+risk, "doctor", "--store", database)
 			for range 5 {
 				tokens = append(tokens, w.tokenOfFeed(database))
 			}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"time"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
@@ -24,10 +25,15 @@ func (e *examination) checkCopy(ctx context.Context) {
 	}
 }
 
+// RaisedTokensRisk says what can happen while tokens are ahead of the clock. They then only count.
+const RaisedTokensRisk = "a failover that loses commits repeats tokens, so a fenced resource can accept " +
+	"a former leader and refuse the next ones; only synchronous replication prevents that"
+
 // raisedTokensAdvice returns the second explanation for tokens that are ahead of the clock, or "".
-func (e *examination) raisedTokensAdvice() string {
+func (e *examination) raisedTokensAdvice(until time.Time) string {
 	if _, ok := e.driver.(backend.TokenRaiser); !ok {
 		return ""
 	}
-	return "; after simba copy --raise-tokens, only the tokens are ahead, and this ends by itself"
+	return "; after simba copy --raise-tokens, only the tokens are ahead, and this ends by itself at " +
+		until.Format("2006-01-02 15:04:05 MST") + "; until then, " + RaisedTokensRisk
 }

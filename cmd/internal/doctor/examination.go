@@ -70,9 +70,7 @@ func (e *examination) diagnose(ctx context.Context) error {
 		return nil
 	}
 	findings, err := d.Diagnose(ctx)
-	for _, f := range findings {
-		e.report.Add(f)
-	}
+	e.report.AddAll(findings)
 	return err
 }
 
@@ -159,7 +157,7 @@ func (e *examination) checkWallClock(token uint64, begun, answered time.Time) {
 	case ahead.Abs() <= time.Second:
 		e.report.OK("wall clock", "the same as here, to within %s", human.Duration(ahead.Abs()+answered.Sub(begun)))
 	case ahead > 0:
-		e.addWallClock("the store's clock is, or was, %s ahead of this machine's", ahead, e.raisedTokensAdvice())
+		e.addWallClock("the store's clock is, or was, %s ahead of this machine's", ahead, e.raisedTokensAdvice(at))
 	default:
 		e.addWallClock("the store's clock is %s behind this machine's", -ahead, "")
 	}
