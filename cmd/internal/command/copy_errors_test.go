@@ -211,7 +211,10 @@ func TestCopyThroughADatabase(t *testing.T) {
 			there := []string{"copy", "--store", source, "--to", database}
 			const risk = `20\d\d-.*until.*failover.*former\s+leader.*synchronous\s+replication`
 			w.answers(0, risk, append(there, w.answers(69, "add (--raise-tokens)", there...)...)...)
-			w.answers(0, "wall clock.*"+risk, "doctor", "--store", database)
+			_, report, _ := w.run("doctor", "--store", database) // the server's settings decide the exit code
+			if !regexp.MustCompile("(?s)wall clock.*" + risk).MatchString(report) {
+				t.Errorf("doctor does not name the risk of raised tokens:\n%s", report)
+			}
 			for range 5 {
 				tokens = append(tokens, w.tokenOfFeed(database))
 			}
