@@ -55,6 +55,8 @@ var rules = map[string]rule{
 	"ignored timeouts":   more,
 	"attention":          more,
 	"failures noticed":   fewer,
+	"keys cut":           more,
+	"events":             changed,
 	"warnings":           more,
 	"alerts":             more,
 	"store calls":        costlier,

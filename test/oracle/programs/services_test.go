@@ -2,19 +2,22 @@ package programs_test
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
-// services are programs with one replica and their own course of events. They come in pairs where
-// two releases have served different users.
-var services = []struct {
+// A service is a program that begins with one replica, and has its own course of events.
+type service struct {
 	name string
 	cas  bool
 	run  func(*replica)
-}{
+}
+
+// services come in pairs where two releases have served different users.
+var services = []service{
 	{name: "stop/shutdown", run: stopAndExit(context.Background)},
 	{name: "stop/shutdown after a signal", run: stopAndExit(cancelled)},
 	{name: "stop/goes on", run: stopAndGoOn(context.Background)},
@@ -22,6 +25,7 @@ var services = []struct {
 	{name: "close/flush", run: closeUnderLock(200 * time.Millisecond)},
 	{name: "close/short run", run: closeUnderLock(3 * time.Second)},
 	{name: "close/endless run", run: closeUnderLock(time.Hour)},
+	{name: "close/long batch", run: closeDuringABatch},
 	{name: "monitor/idle jobs", run: monitorBeside(simba.Cron("0 3 * * *", "UTC"))},
 	{name: "monitor/busy jobs", run: monitorBeside(minutely)},
 	{name: "monitor/idle jobs, cas", cas: true, run: monitorBeside(simba.Cron("0 3 * * *", "UTC"))},
@@ -79,6 +83,31 @@ func closeUnderLock(d time.Duration) func(*replica) {
 		}))
 		time.Sleep(time.Minute)
 	}
+}
+
+// closeDuringABatch is a run that outlasts its Drain. Its worker has the context of a lock, and
+// completes short keys that have a Drain too.
+func closeDuringABatch(r *replica) {
+	pay := func(ctx context.Context, _ *simba.Term) error {
+		err := sleep(ctx, 3100*time.Millisecond)
+		if err != nil {
+			r.ledger.add("keys cut", 1)
+		}
+		return err
+	}
+	payAll := func(ctx context.Context, _ *simba.Term) error {
+		failed := make(chan error)
+		go func() {
+			var err error
+			for key := 0; err == nil; key++ {
+				_, err = r.OnceWith(ctx, "pay", fmt.Sprint(key), simba.OnceOptions{Keep: time.Hour, Drain: time.Minute}, pay)
+			}
+			failed <- err
+		}()
+		return <-failed
+	}
+	must(r.Schedule("payments", simba.Rate(time.Hour), withLock(r, "payments", payAll), simba.Drain(time.Minute)))
+	time.Sleep(time.Minute)
 }
 
 // monitorBeside wants a success of a minutely job within three minutes, beside 19 other schedules.
