@@ -18,7 +18,8 @@ var ErrStalled = task.ErrStalled
 
 // Watchdog promises that the work under this term calls Watchdog again, or returns, within d. Zero or
 // less turns the watchdog off, as before an idle wait. So does the return of the function, or the
-// release of the lock. A repeated call is about as cheap as [Term.Valid].
+// release of the lock. A goroutine that continues the work of OnElected may turn it on again; after a
+// task or a run has returned, that has no effect. A repeated call is about as cheap as [Term.Valid].
 //
 // If d passes, the work has stalled, and moves to a different process:
 //
@@ -27,8 +28,12 @@ var ErrStalled = task.ErrStalled
 //   - That counts as one failure, unless the function still returns nil while its term is valid. An
 //     election steps down even with the policy [Hold] or [Restart]. [Client.Lead], [Client.WithLock]
 //     and [Client.Once] return an error that matches ErrStalled, when the function has returned.
-//   - The locks, permits and keys that the work has taken with its context are given up likewise.
-//   - The log has an error, with the stacks of the work and of the goroutines that it has started.
+//     [Permanent] and [RetryAfter] apply if a run returns them during its term. A later result counts
+//     for nothing. Package jobs shows the failure, except for Elect, Lead, a lock or a permit.
+//   - The permit of [LimitRuns] is given up likewise. So are the locks, permits, keys and calls of Lead
+//     that the work has started with its context or that of such a lock, even through WithoutCancel.
+//   - The log has an error, with up to 32 KiB of the stacks of the work and of the goroutines that it
+//     has started. Taking stacks pauses the process, so a client does that at most once a minute.
 //
 // Go cannot stop the function, so it may wake up while its successor runs. Protect its writes with
 // [Term.Token]. A lost term is no stall, and neither is the time for which the process was frozen.
@@ -50,7 +55,9 @@ func (c *Client) newWatchdog(t *Term) *watchdog.Watchdog {
 	return watchdog.New(watchdog.Config{
 		Clock: c.system.Clock(),
 		Spawn: func(b actor.Behavior) actor.Ref { return c.system.SpawnResting("watchdog "+t.Name(), b) },
-		Lost:  func() bool { return term.IsLost(t.engine()) },
+		// If an operator has removed only this lease, the function keeps its locks. It also keeps
+		// those that it takes after its stall.
+		Lost: func() bool { return term.IsLost(t.engine()) },
 		Stalled: func(ctx actor.Context, limit time.Duration) {
 			ctx.Go(func(context.Context) actor.Message {
 				c.stalls.Add(&stall{term: t, limit: limit, goroutines: goroutines}, c.handleStalls)

@@ -1,6 +1,10 @@
 // Package recovery has the rule by which groups and sets keep work away from a replica that has
 // stalled, and bring it back (R73). [Replica] decides when the replica may take work. The messages
 // let a group or a set apply that to its schedules.
+//
+// A replica rests only in the group or set in which it has stalled. A single task or schedule can
+// return to it when the next leader fails or stops. A partition may start once more on the member where
+// it has just stalled; the move cancels that run a few seconds later.
 package recovery
 
 import (

@@ -12,6 +12,16 @@ import (
 // others offer it nothing, even if they run an older release. It still contends for all jobs, because
 // it may be the only one left, but its schedules pass each new term on once. For its trial, it has a
 // seat until one job has arrived.
+//
+// These cases delay or unbalance work, but give no job two leaders:
+//
+//   - If the last healthy process closes, a resting one first leaves the jobs to others for about six
+//     seconds. A request for a run gets ErrNoLeader in that time.
+//   - A resting process keeps a new entry with InitialDelay that it lists before the others, because
+//     each move restarts that delay.
+//   - It also keeps work that it gets while no healthy process is there, as after an outage.
+//   - While all processes rest, the set does not spread its entries. After an input has hung on each,
+//     that lasts until they restart.
 
 func (s *set) stalled(ctx actor.Context, m recovery.Stalled) {
 	s.health.Stalled(ctx.Now(), m.Silence+s.Session.Load().Granted) // the handover may take a lease

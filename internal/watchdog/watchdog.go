@@ -16,6 +16,7 @@ var ErrStalled = errors.New("simba: the work has stalled: its watchdog has expir
 const (
 	// checksPerLimit is how often the actor wakes within the limit. A check that comes late shows
 	// that the process was frozen, so only a freeze between two checks counts against the work.
+	// That is one below an eighth of the limit, or below a quarter if freezes repeat.
 	checksPerLimit = 8
 	// shortestPeriod keeps a tiny limit from using up a core.
 	shortestPeriod = time.Millisecond
