@@ -37,3 +37,9 @@ func (h *Host) Hanging() bool {
 	call := h.revoked.Load()
 	return call != nil && call.late.Load() && !call.returned.Load()
 }
+
+// Revoking is like Hanging, but is true from the moment at which OnRevoked is due.
+func (h *Host) Revoking() bool {
+	call := h.revoked.Load()
+	return call != nil && !call.returned.Load()
+}

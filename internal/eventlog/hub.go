@@ -142,6 +142,22 @@ func (e *Hub) Log(about *observe.Record, event observe.Event) {
 	e.logs.put(queuedEvent{time.Now(), about, event})
 }
 
+// reached is an event for the log only. The log closes it when it has handled all earlier events.
+type reached chan struct{}
+
+// LogAndWait is like Log, for an event about the client after which the program may exit. It waits
+// until the logger has received the line, but only briefly, because the logger may be blocked.
+func (e *Hub) LogAndWait(event observe.Event) {
+	const patience = 100 * time.Millisecond
+	logged := make(reached)
+	e.Log(&AboutClient, event)
+	e.Log(&AboutClient, logged)
+	select {
+	case <-logged:
+	case <-time.After(patience):
+	}
+}
+
 // IgnoresLocks reports whether no receiver wants the ordinary events of locks.
 func (e *Hub) IgnoresLocks() bool { return len(*e.receivers.Load()) == 0 && !e.log.wantsDebug() }
 
