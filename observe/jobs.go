@@ -12,6 +12,8 @@ type (
 		Token   uint64
 		Tick    int64
 		Attempt int // counts from 1
+		// NoRetry says that the schedule never repeats a run, so the unfinished work of Tick is lost.
+		NoRetry bool
 	}
 	// RetryPlanned says that Attempt for a tick begins after the pause In.
 	RetryPlanned struct {

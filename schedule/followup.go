@@ -34,3 +34,11 @@ func (e *env) announce(d job.Decision, tick Moment, attempt int) {
 		})
 	}
 }
+
+// announceInterrupted reports an attempt that an earlier term has left without a result.
+func (e *env) announceInterrupted(tick Moment, attempt int) {
+	e.Sink(observe.RunInterrupted{
+		Name: e.Name, Token: e.term.Token(), Tick: int64(tick), Attempt: attempt,
+		NoRetry: !e.Plan.retries().RepeatsStopped(),
+	})
+}

@@ -99,7 +99,7 @@ func (s *schedule) claimAnswered(ctx actor.Context, r *job.Request) {
 		s.findWork(ctx)
 	case r.Adopted:
 		s.machine.Apply(ctx, Finish)
-		s.Sink(observe.RunInterrupted{Name: s.Name, Token: s.term.Token(), Tick: r.Tick, Attempt: r.Attempt})
+		s.announceInterrupted(Moment(r.Tick), r.Attempt)
 		s.requests.interrupted(ctx, *r, s.attempts.lastRunner(), s.attempts.whyInterrupted(errRequestInterrupted))
 	case s.isLeaving():
 		s.requests.giveBack(ctx, *r)

@@ -37,11 +37,12 @@ type cluster struct {
 	midnight  time.Time
 	leaveRuns bool // for the machines that start from now on
 
-	mu      sync.Mutex
-	starts  []string // such as "dump 2m0s a"
-	began   map[string]time.Duration
-	notices []string
-	log     strings.Builder
+	mu          sync.Mutex
+	starts      []string // such as "dump 2m0s a"
+	began       map[string]time.Duration
+	notices     []string
+	interrupted []observe.RunInterrupted
+	log         strings.Builder
 
 	// onNotice and onLog, unless nil, are told what living machines report.
 	onNotice   func(Notice)
@@ -201,12 +202,20 @@ func (m *machine) start(file ...entry) *machine {
 	c := m.cluster
 	var err error
 	m.Crontab, err = Start(c.Context(), Config{
-		Client: m.client, Name: "shop", Log: m.log, Events: observe.Discard, Notify: m.notify, LeaveRuns: c.leaveRuns,
+		Client: m.client, Name: "shop", Log: m.log, Events: c.observe, Notify: m.notify, LeaveRuns: c.leaveRuns,
 		Wall: func() moment { return schedule.WallClock() + moment(m.skew.Load()) },
 	}, m.lines(file...))
 	c.check(err)
 	time.Sleep(time.Second)
 	return m
+}
+
+func (c *cluster) observe(event observe.Event) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e, ok := event.(observe.RunInterrupted); ok {
+		c.interrupted = append(c.interrupted, e)
+	}
 }
 
 func (m *machine) stop(abort context.Context) {

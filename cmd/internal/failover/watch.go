@@ -143,6 +143,7 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 	}
 	d.Events(observe.RunInterrupted{
 		Name: l.Name, Token: d.claims.Token, Tick: int64(runner.Tick), Attempt: attempt,
+		NoRetry: l.listed && !l.hasRetries(),
 	})
 	d.notify(l, "%s (%s, on %q)", err, format(runner.Tick), runner.By)
 	d.change(ctx, l, func(r *cronnote.Record) {

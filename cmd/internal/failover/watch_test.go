@@ -25,6 +25,31 @@ func TestCrashAtTheStartOfARetryIsReported(t *testing.T) {
 	})
 }
 
+func TestInterruptedRunSaysWhetherItsLineHasRetries(t *testing.T) {
+	for _, attempts := range []int{0, 2} {
+		simulate(t, func(c *cluster) {
+			line := withRetry("1 0 * * *")
+			if attempts == 0 {
+				line.options = entry{}.options
+			}
+			line.command = func(_ context.Context, m *machine, r Run) error {
+				if time.Sleep(time.Second); r.Attempt == 1 {
+					m.kill()
+				}
+				return nil
+			}
+			c.start("a", line)
+			c.start("b", line)
+			c.until("3m")
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if len(c.interrupted) != 1 || c.interrupted[0].NoRetry != (attempts == 0) {
+				c.Errorf("with %d attempts: got %+v", attempts, c.interrupted)
+			}
+		})
+	}
+}
+
 func TestReturnWithdrawsTheLossOfAnUnansweredRetry(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		line := withRetry("1 0 * * *")
