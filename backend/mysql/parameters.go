@@ -12,12 +12,13 @@ import (
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
-// ignoredParameters configure other clients: JDBC, Prisma, Rails, Doctrine and those of Node.js. They
-// are spelled as [sqlstore.Fold] returns them.
+// ignoredParameters configure other clients: JDBC, Prisma, Rails, Doctrine, golang-migrate and those
+// of Node.js. They are spelled as [sqlstore.Fold] returns them.
 var ignoredParameters = strings.Fields(`
 	allowpublickeyretrieval autoreconnect characterencoding connectionlimit connecttimeout encoding
 	multiplestatements pool poolsize pooltimeout reconnect rewritebatchedstatements servertimezone
-	serverversion sockettimeout statementcachesize strict timezone useunicode zerodatetimebehavior`)
+	serverversion sockettimeout statementcachesize strict timezone useunicode zerodatetimebehavior
+	xmigrationstable xnolock xstatementtimeout`)
 
 // parseWithParameters parses a data source name without parameters, and its query. It first takes out
 // the parameters of other clients. The driver would send them to the server as variables, after a

@@ -1,10 +1,12 @@
 package mysql
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -14,9 +16,13 @@ import (
 
 const scheme = "mysql://"
 
+// migrateForm matches a data source name after the scheme. Its groups are the login and the rest.
+var migrateForm = regexp.MustCompile(`(?s)^(?:(.*)@)?([\w.+-]*\([^@]*\)/.*)`)
+
 // ParseURL parses mysql://USER:PASSWORD@HOST:PORT/DATABASE?PARAMETERS, with the parameters of
 // go-sql-driver/mysql, for example tls=true. It also accepts a data source name of that driver, for
-// example USER:PASSWORD@unix(/run/mysqld/mysqld.sock)/DATABASE.
+// example USER:PASSWORD@unix(/run/mysqld/mysqld.sock)/DATABASE, and golang-migrate's form
+// mysql://USER:PASSWORD@tcp(HOST:PORT)/DATABASE.
 //
 // It understands how other clients ask for TLS, such as ssl-mode=REQUIRED and ssl-ca=FILE, and refuses
 // parameters about TLS that it does not know. Errors match backend.ErrURL.
@@ -40,6 +46,9 @@ func parseURL(text string) (*mysql.Config, error) {
 	}
 	if !strings.HasPrefix(strings.ToLower(text), scheme) {
 		return parseDSN(text)
+	}
+	if m := migrateForm.FindStringSubmatch(text[len(scheme):]); m != nil {
+		return parseMigrateForm(m[1], m[2])
 	}
 	u, err := url.Parse(text)
 	if err != nil {
@@ -72,6 +81,22 @@ func parseURL(text string) (*mysql.Config, error) {
 		config.Passwd = password
 	}
 	config.DBName = strings.TrimPrefix(u.Path, "/")
+	return config, nil
+}
+
+// parseMigrateForm parses a data source name whose login is escaped as golang-migrate expects it.
+func parseMigrateForm(login, rest string) (*mysql.Config, error) {
+	user, password, _ := strings.Cut(login, ":")
+	user, userErr := url.QueryUnescape(user)
+	password, passwordErr := url.QueryUnescape(password)
+	if userErr != nil || passwordErr != nil { // these errors quote the text
+		return nil, errors.New("the user or the password is not percent-encoded; write %25 for %")
+	}
+	config, err := parseDSN(rest)
+	if err != nil {
+		return nil, err
+	}
+	config.User, config.Passwd = cmp.Or(user, config.User), cmp.Or(password, config.Passwd)
 	return config, nil
 }
 

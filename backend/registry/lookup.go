@@ -18,7 +18,8 @@ var schemeName = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)
 var splitPassword = regexp.MustCompile(`^//[^/?#,]*@[^/?#,]*(?:[?#][^=,]*@|/[^=?,]*@[^=?,]*[:/])`)
 
 // dataSourceName matches the beginning of USER:PASSWORD@tcp(HOST)/DATABASE, the form of MySQL's driver.
-var dataSourceName = regexp.MustCompile(`(?s)^(?:.*@)?(?:tcp[46]?|unix)\([^@]*\)/`)
+// The network, here tcp, may be missing, or one that the program has registered with that driver.
+var dataSourceName = regexp.MustCompile(`(?s)^(?:.*@)?[\w.+-]*\([^@]*\)/`)
 
 const backendPath = "github.com/simba-go/simba/backend/"
 

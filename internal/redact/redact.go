@@ -46,7 +46,7 @@ var userInfo = regexp.MustCompile(`^[^:/?#]+:(?://)?([^/?#]*)@`)
 var unescapedPassword = regexp.MustCompile(`(?s)^[^:/?#]+://[^:/?#]*:(.*)@`)
 
 // dsnPassword matches the password in USER:PASSWORD@tcp(HOST)/DATABASE, which may have any character.
-var dsnPassword = regexp.MustCompile(`(?s)^[^:]*:(.+)@(?:tcp[46]?|unix)\(`)
+var dsnPassword = regexp.MustCompile(`(?s)^[^:]*:(.+)@[\w.+-]*\(`)
 
 // Text hides all URLs and all parameters that look like secrets. It is for callers that do not know
 // the URL of the store.
@@ -66,10 +66,12 @@ func secretsOf(rawURL string, further ...string) []string {
 		}
 		found = append(found, password)
 	}
-	for _, pattern := range []*regexp.Regexp{unescapedPassword, dsnPassword} {
-		if m := pattern.FindStringSubmatch(rawURL); m != nil {
-			found = append(found, m[1])
-		}
+	if m := unescapedPassword.FindStringSubmatch(rawURL); m != nil {
+		found = append(found, m[1])
+	}
+	// In mysql://USER@tcp(HOST), the colon is that of the scheme.
+	if m := dsnPassword.FindStringSubmatch(strings.TrimPrefix(rawURL, "mysql://")); m != nil {
+		found = append(found, m[1])
 	}
 	for _, m := range hide.Parameter.FindAllStringSubmatch(rawURL, -1) {
 		found = append(found, m[1])

@@ -12,10 +12,15 @@ var Parameter = regexp.MustCompile(`(?i)[a-z_-]*(?:pass|pwd|secret|token|key)[a-
 // anyURL matches a URL, whose password may contain spaces and quotes.
 var anyURL = regexp.MustCompile(`(?i)\b[a-z][a-z0-9+.-]*://(?:[^\s:/@"]*:[^@/\n]{1,64}@)?[^\s"` + "`]+")
 
-// secrets match what Text hides after the URLs, in this order.
+// dsnLogin matches USER:PASSWORD@ in a DSN of MySQL, whose user may be empty.
+const dsnLogin = `(?:[^\s:"']+:\S+|:[^\s"']+)@`
+
+// secrets match what Text hides after the URLs, in this order. A final group named keep stays.
 var secrets = []*regexp.Regexp{
-	// A DSN of MySQL.
-	regexp.MustCompile(`[^\s:"']+:\S+@(?:tcp[46]?|unix)\([^)]*\)`),
+	// A DSN of MySQL. Unless it names a usual network, only its database tells it from other text.
+	regexp.MustCompile(dsnLogin + `(?:tcp[46]?|unix)\([^)]*\)`),
+	regexp.MustCompile(dsnLogin + `[\w.+-]*\([^)]*\)(?P<keep>/)`),
+	regexp.MustCompile(`[\w.-]+:[^\s"']+@(?:tcp|unix)?(?P<keep>/\w)`),
 	// A value in double quotes, also in JSON.
 	regexp.MustCompile(`(?i)[a-z_-]*(?:pass|pwd|secret|token)[a-z_-]*(?:=|"\s*:\s*)"(?:\\.|[^"\\])*"`),
 	// Credentials of HTTP.
@@ -30,7 +35,7 @@ const hidden = "[hidden]"
 
 func hideSecrets(text string) string {
 	for _, secret := range secrets {
-		text = secret.ReplaceAllString(text, hidden)
+		text = secret.ReplaceAllString(text, hidden+"${keep}")
 	}
 	return text
 }
