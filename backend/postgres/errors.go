@@ -143,7 +143,11 @@ func shortConnectError(err error) error {
 	}
 	var server *pgconn.PgError
 	if errors.As(err, &server) { // the errors of the other attempts, with and without TLS, add nothing
-		return &connectError{server.Error(), err}
+		e := &connectError{server.Error(), err}
+		if server.Code == "28000" { // invalid_authorization_specification, as after peer authentication
+			e.text += socketAdvice(long.Config)
+		}
+		return e
 	}
 	// With sslmode=prefer, an attempt without TLS follows the refusal, and has the real cause.
 	const refusedTLS = "server refused TLS connection"
@@ -153,7 +157,19 @@ func shortConnectError(err error) error {
 	}
 	e := newConnectError(causes)
 	e.err = err
+	if errors.Is(err, syscall.ENOENT) {
+		e.text += socketAdvice(long.Config)
+	}
 	return e
+}
+
+// socketAdvice returns the end of an error about a Unix socket, or "" for TCP. For lib/pq, a URL
+// without a host means localhost, so the user may not expect the socket.
+func socketAdvice(config *pgconn.Config) string {
+	if network, _ := pgconn.NetworkAddress(config.Host, config.Port); network != "unix" {
+		return ""
+	}
+	return "; without a host, Simba uses the Unix socket, here in " + config.Host + "; for TCP, add host=localhost"
 }
 
 // rootCauses returns a short error for each attempt that err joins.
