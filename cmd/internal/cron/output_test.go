@@ -61,6 +61,21 @@ func TestCommandsAreShownWithoutPasswords(t *testing.T) {
 	}
 }
 
+func TestPasswordsOfFurtherProgramsAreHidden(t *testing.T) {
+	for _, command := range []string{
+		"redis-cli -h cache -a hunter2 save", "valkey-cli --pass 'hunter2' save", "/bin/redis-cli -a hunter2 -p 6379 ping",
+		"mongodump -u app -p hunter2 -o a", "mongorestore -phunter2 a", `mongosh "mongodb://db/?a=b&c=d" -p=hunter2`,
+		"sshpass -p hunter2 ssh -p 22 host", "sshpass -v -P 'Code:' -phunter2 ssh host mysqldump -phunter2",
+		"sshpass -f file ssh -p 22 host", "redis-cli -p 6379 save && cp -a a b", "mongodump --port 1; mkdir -p a",
+		"mongodump-all -p a",
+	} {
+		want := strings.NewReplacer("'hunter2'", "xxxxx", "hunter2", "xxxxx").Replace(command)
+		if got := displayed(command); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestPassedLinesStayWhole(t *testing.T) {
 	var out recording
 	a, b := &lineLog{hide: hidePassword, passTo: &out}, &lineLog{hide: hidePassword, passTo: &out}
