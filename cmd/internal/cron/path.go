@@ -7,13 +7,12 @@ import (
 	"github.com/simba-go/simba/cmd/internal/crontab"
 )
 
-// changesPath matches a command that sets PATH, or reads a script that may set it.
-var changesPath = regexp.MustCompile(`\bPATH=|(^|[;&|({])\s*(\.|source|eval)\s`)
+var setsPath = regexp.MustCompile(`\bPATH=`)
 
 // checkPath warns of a program that is in simba's PATH, but not in that of the job. A program that
 // is in neither may exist on the machine that runs the file.
 func (t *Table) checkPath(j *crontab.Job) {
-	if changesPath.MatchString(j.Command) || j.Variables["BASH_ENV"] != "" {
+	if setsPath.MatchString(j.Command) || readsScript(j) {
 		return
 	}
 	advice := "set PATH above the line, or add --keep-env PATH"
