@@ -69,7 +69,7 @@ func printReport(ctx context.Context, customer string) error {
 // scheduleReports keeps the schedules equal to the table, until ctx is done.
 func scheduleReports(ctx context.Context, client *simba.Client, db *sql.DB, reload time.Duration, send sendFunc) error {
 	reports, err := client.ScheduleSetWith("reports", simba.LimitRuns("mail-server", 5),
-		simba.Retry(3, time.Minute), simba.RunTimeout(time.Hour), simba.Drain(20*time.Second))
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second), simba.RunTimeout(time.Hour))
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/simbatest"
 )
 
@@ -18,7 +20,7 @@ func TestBadCustomerBlocksNoOther(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var sent, failed atomic.Int64
 			p := simbatest.New(t).Start("a", simba.WithLease(time.Hour))
-			err := scheduleInvoices(p.Client, func(ctx context.Context, key string) error {
+			err := scheduleInvoices(p.Client, invoiceEach(p.Client, func(ctx context.Context, key string) error {
 				if !strings.HasSuffix(key, "/acme") {
 					sent.Add(1)
 					return nil
@@ -28,7 +30,7 @@ func TestBadCustomerBlocksNoOther(t *testing.T) {
 					<-ctx.Done()
 				}
 				return errors.New("not sent")
-			})
+			}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -46,10 +48,21 @@ func TestBadCustomerBlocksNoOther(t *testing.T) {
 
 // When summer time starts, 01:00 in Berlin comes twice on one date in UTC.
 func TestNightIsTheLocalDate(t *testing.T) {
+	client, err := simba.Open(t.Context(), memory.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close(t.Context())
 	for hour, want := range map[int]string{0: "2000-03-26", 23: "2000-03-27"} {
-		tick := time.Date(2000, 3, 26, hour, 0, 0, 0, time.UTC)
-		if got, err := nightOf(tick); got != want || err != nil {
-			t.Errorf("%v: got %q, %v; want %q", tick, got, err, want)
+		var keys []string
+		job := invoiceEach(client, func(_ context.Context, key string) error {
+			keys = append(keys, key)
+			return nil
+		})
+		tick := simba.Tick{Time: time.Date(2000, 3, 26, hour, 0, 0, 0, time.UTC)}
+		err := job(simbatest.WithTick(t.Context(), tick), nil)
+		if err != nil || !slices.Contains(keys, want+"/acme") {
+			t.Errorf("%v: got %q, %v; want the keys of %s", tick.Time, keys, err, want)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"log"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"syscall"
 	"time"
 	_ "time/tzdata"
@@ -42,7 +41,7 @@ func run() error {
 	}
 	defer client.Close(ctx)
 
-	if err := scheduleInvoices(client, printInvoice); err != nil {
+	if err := scheduleInvoices(client, invoiceEach(client, printInvoice)); err != nil {
 		return err
 	}
 	<-ctx.Done()
@@ -57,61 +56,36 @@ func printInvoice(_ context.Context, key string) error {
 	return err
 }
 
-func scheduleInvoices(client *simba.Client, send sendFunc) error {
-	sendAll := func(ctx context.Context, _ *simba.Term) error {
-		night, err := nightOf(simba.TickOf(ctx).Time) // the same in each attempt
+func scheduleInvoices(client *simba.Client, sendAll simba.TaskFunc) error {
+	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll,
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	return err
+}
+
+// invoiceEach returns a job that sends each customer one invoice for the date of its tick.
+func invoiceEach(client *simba.Client, send sendFunc) simba.TaskFunc {
+	return func(ctx context.Context, _ *simba.Term) error {
+		zone, err := time.LoadLocation("Europe/Berlin")
 		if err != nil {
 			return err
 		}
+		night := simba.TickOf(ctx).Time.In(zone).Format(time.DateOnly) // the same in each attempt
+		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
 		var failures []error
 		for _, customer := range customers {
+			key := night + "/" + customer
+			_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, _ *simba.Term) error {
+				ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+				defer cancel()
+				return send(ctx, key)
+			})
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			key := night + "/" + customer
-			if err := sendOnce(ctx, client, key, send); err != nil {
+			if err != nil {
 				failures = append(failures, fmt.Errorf("invoice %s: %w", key, err))
 			}
 		}
 		return errors.Join(failures...)
 	}
-	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll,
-		simba.Retry(5, time.Minute), simba.RunTimeout(time.Hour), simba.Drain(10*time.Minute))
-	return err
-}
-
-// sendOnce waits five minutes for an invoice, even if send ignores its context. Such a call continues
-// and keeps its key, so that a retry does not send the invoice again meanwhile.
-func sendOnce(ctx context.Context, client *simba.Client, key string, send sendFunc) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
-	defer cancel()
-	result := make(chan error, 1)
-	go func() {
-		defer func() {
-			if value := recover(); value != nil {
-				result <- fmt.Errorf("panic: %v\n%s", value, debug.Stack())
-			}
-		}()
-		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
-		_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, t *simba.Term) error {
-			t.Watchdog(20 * time.Minute) // frees the key if send never returns
-			return send(ctx, key)
-		})
-		result <- err
-	}()
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// nightOf returns the date of a tick in the zone of the schedule.
-func nightOf(tick time.Time) (string, error) {
-	zone, err := time.LoadLocation("Europe/Berlin")
-	if err != nil {
-		return "", err
-	}
-	return tick.In(zone).Format(time.DateOnly), nil
 }

@@ -25,10 +25,10 @@ func TestBadNight(t *testing.T) {
 		cluster := simbatest.New(t)
 		for _, name := range []string{"a", "b", "c"} {
 			p := cluster.Start(name, simba.WithLease(time.Minute))
-			err := scheduleInvoices(p.Client, func(ctx context.Context, key string) error {
+			err := scheduleInvoices(p.Client, invoiceEach(p.Client, func(ctx context.Context, key string) error {
 				sender <- p
 				select {
-				case <-time.After(2 * time.Minute):
+				case <-time.After(10 * time.Second):
 				case <-ctx.Done():
 					return ctx.Err()
 				}
@@ -39,7 +39,7 @@ func TestBadNight(t *testing.T) {
 				}
 				sent = append(sent, key)
 				return nil
-			})
+			}))
 			if err != nil {
 				t.Fatal(err)
 			}

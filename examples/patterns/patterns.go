@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"runtime/debug"
 	"strconv"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // classify returns the result of a run for the answer of a server.
@@ -56,5 +58,67 @@ func forEachDay(zone *time.Location, work func(context.Context, time.Time) error
 			}
 		}
 		return err
+	}
+}
+
+// runNow has the leader of the schedule "report" run it, and returns the result of that run.
+func runNow(ctx context.Context, store simba.Store) error {
+	_, err := jobs.New(store).Run(ctx, "report", jobs.RunOptions{Wait: true})
+	return err
+}
+
+// scheduleWithPause runs fn again when pause has passed since its last success, in any process.
+func scheduleWithPause(client *simba.Client, pause time.Duration, fn simba.TaskFunc) error {
+	_, err := client.Schedule("crawl", simba.Every(time.Minute), func(ctx context.Context, t *simba.Term) error {
+		saved, err := t.LoadCheckpoint(ctx)
+		if err != nil {
+			return err
+		}
+		if ended, err := time.Parse(time.RFC3339, string(saved)); err == nil && time.Since(ended) < pause {
+			return nil
+		}
+		if err := fn(ctx, t); err != nil {
+			return err
+		}
+		return t.SaveCheckpoint(ctx, time.Now().AppendFormat(nil, time.RFC3339Nano))
+	}, simba.Drain(20*time.Second))
+	return err
+}
+
+// scheduleInWindow runs fn each hour from 08:00 to 17:00, for the ticks up to end.
+func scheduleInWindow(client *simba.Client, end time.Time, fn simba.TaskFunc) error {
+	_, err := client.Schedule("calls", simba.Cron("0 8-17 * * *", "Europe/Berlin"), func(ctx context.Context, t *simba.Term) error {
+		if simba.TickOf(ctx).Time.After(end) {
+			return nil
+		}
+		return fn(ctx, t)
+	}, simba.Retry(5, time.Minute), simba.Drain(20*time.Second), simba.StartWithin(time.Hour), simba.RetryWithin(time.Hour))
+	return err
+}
+
+// sendOnce waits five minutes for an invoice, even if send ignores its context. Such a call
+// continues and keeps its key, so that a retry does not send the invoice again meanwhile.
+func sendOnce(ctx context.Context, client *simba.Client, key string, send func(context.Context, string) error) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		defer func() {
+			if value := recover(); value != nil {
+				result <- fmt.Errorf("panic: %v\n%s", value, debug.Stack())
+			}
+		}()
+		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
+		_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, t *simba.Term) error {
+			t.Watchdog(20 * time.Minute) // frees the key if send never returns
+			return send(ctx, key)
+		})
+		result <- err
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }

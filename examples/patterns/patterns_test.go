@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
 )
 
@@ -86,5 +89,87 @@ func TestForEachDay(t *testing.T) {
 		time.Sleep(2 * day)
 		runFor(t, cluster, day, nightly, fn, simba.Durable())
 		want(t, days, "Jan 1", "Jan 2", "Jan 3", "Jan 4")
+	})
+}
+
+func TestRunNowReturnsTheResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(memory.WithClock(actor.NewGoClock()))
+		results := []error{nil, errors.New("no data")}
+		var runs []string
+		report := func(context.Context, *simba.Term) error {
+			runs = append(runs, time.Now().UTC().Format("15:04"))
+			return results[len(runs)-1]
+		}
+		p := simbatest.NewCluster(t, store).Start("a")
+		if _, err := p.Schedule("report", simba.Cron("0 3 * * *", "UTC"), report); err != nil {
+			t.Fatal(err)
+		}
+		for _, wantErr := range []error{nil, jobs.ErrRunFailed} {
+			time.Sleep(time.Minute)
+			if err := runNow(t.Context(), store); !errors.Is(err, wantErr) {
+				t.Errorf("got %v, want %v", err, wantErr)
+			}
+		}
+		want(t, runs, "00:01", "00:02")
+	})
+}
+
+func TestPauseOutlastsDeployments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var runs []string
+		crawl := func(context.Context, *simba.Term) error {
+			runs = append(runs, time.Now().UTC().Format("15:04"))
+			if len(runs) == 2 {
+				return errors.New("down")
+			}
+			time.Sleep(10 * time.Minute)
+			return nil
+		}
+		cluster := simbatest.New(t)
+		for range 6 {
+			p := cluster.Start("replica", simba.WithLease(day))
+			if err := scheduleWithPause(p.Client, time.Hour, crawl); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(33 * time.Minute)
+			if err := p.Close(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want(t, runs, "00:00", "01:10", "01:11", "02:21")
+	})
+}
+
+func TestWindowAndEndDate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// at returns a time in Berlin, in January 2000.
+		at := func(day, hour, minute int) time.Time {
+			return time.Date(2000, time.January, day, hour-1, minute, 0, 0, time.UTC)
+		}
+		var runs []string
+		call := func(context.Context, *simba.Term) error {
+			runs = append(runs, time.Now().UTC().Add(time.Hour).Format("Jan 2 15:04"))
+			if time.Now().Equal(at(1, 17, 0)) {
+				return errors.New("busy")
+			}
+			return nil
+		}
+		cluster := simbatest.New(t)
+		serve := func(from, until time.Time) {
+			time.Sleep(time.Until(from))
+			p := cluster.Start("replica", simba.WithLease(day))
+			if err := scheduleInWindow(p.Client, at(3, 9, 0), call); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Until(until))
+			if err := p.Close(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		serve(at(1, 15, 30), at(1, 17, 0).Add(time.Second)) // leaves a retry
+		serve(at(1, 22, 0), at(2, 8, 30))                   // leaves the ticks from 09:00 on
+		serve(at(2, 22, 0), at(4, 12, 0))
+		want(t, runs, "Jan 1 16:00", "Jan 1 17:00", "Jan 2 08:00", "Jan 3 08:00", "Jan 3 09:00")
 	})
 }

@@ -1,5 +1,6 @@
-// Package switching has code of docs/recipes/switching.md: parts of a service before and after its
-// move to Simba. The part for robfig/cron is among the tests of the module adapters.
+// Package switching has code of docs/recipes/switching.md and docs/recipes/switching-locks.md:
+// parts of a service before and after its move to Simba. The part for robfig/cron is among the
+// tests of the module adapters.
 package switching
 
 import (
@@ -13,23 +14,31 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/postgres"
+	"github.com/simba-go/simba/backend/redis"
+	"github.com/simba-go/simba/backend/registry"
 )
 
-func openSimba(ctx context.Context, dsn string) (client *simba.Client, closeAll func(), err error) {
+func openPostgres(ctx context.Context, dsn string) (*postgres.Store, error) {
 	if _, err := postgres.MigrateURL(ctx, dsn, backend.MigrateOptions{}); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	store, err := postgres.Open(ctx, dsn)
-	if err != nil {
-		return nil, nil, err
-	}
+	return postgres.Open(ctx, dsn)
+}
+
+func openRedis(ctx context.Context, url string) (*redis.Store, error) {
+	return redis.Open(ctx, url) // such as redis://:password@host:6379/0
+}
+
+func openSimba(ctx context.Context, store registry.Store) (client *simba.Client, closeAll func(), err error) {
 	client, err = simba.Open(ctx, store, simba.WithBaseContext(ctx))
 	if err != nil {
 		return nil, nil, errors.Join(err, store.Close())
 	}
 	return client, func() {
-		client.Close(ctx) // hands the jobs over, even if ctx is done
-		store.Close()
+		// Close waits for a Drain and hands the jobs over, even if ctx is done.
+		if err := errors.Join(client.Close(ctx), store.Close()); err != nil {
+			slog.Error("the shutdown is incomplete", "err", err)
+		}
 	}, nil
 }
 
@@ -50,7 +59,20 @@ func cleanUpWithTicker(ctx context.Context, cleanUp func(context.Context) error)
 
 func cleanUpWithSimba(client *simba.Client, cleanUp func(context.Context) error) error {
 	_, err := client.Schedule("cleanup", simba.Rate(24*time.Hour),
-		func(ctx context.Context, _ *simba.Term) error { return cleanUp(ctx) }, simba.Durable())
+		func(ctx context.Context, _ *simba.Term) error { return cleanUp(ctx) },
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	return err
+}
+
+func refreshAll(ctx context.Context, pool chan<- func(), feeds []string, refresh func(context.Context, string) error) error {
+	results := make(chan error, len(feeds))
+	for _, feed := range feeds {
+		pool <- func() { results <- refresh(ctx, feed) }
+	}
+	var err error
+	for range feeds {
+		err = errors.Join(err, <-results)
+	}
 	return err
 }
 

@@ -39,7 +39,7 @@ func TestCleanUpOverFiveDays(t *testing.T) {
 	}{
 		{"ticker", withTicker, 6 * day, 5},
 		{"ticker with deployments", withTicker, 4 * time.Hour, 0},
-		{"durable", withSimba, 4 * time.Hour, 6},
+		{"the recipe", withSimba, 4 * time.Hour, 6},
 		{"not durable", notDurable, 4 * time.Hour, 31},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -171,7 +171,12 @@ func TestBothLocksExcludeOtherReplicas(t *testing.T) {
 	var replicas sync.WaitGroup
 	for range 3 {
 		replicas.Go(func() {
-			client, closeAll, err := openSimba(t.Context(), dsn)
+			store, err := openPostgres(t.Context(), dsn)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			client, closeAll, err := openSimba(t.Context(), store)
 			if err != nil {
 				t.Error(err)
 				return

@@ -37,7 +37,7 @@ func run() error {
 	defer client.Close(ctx) // hands the job over to a different replica
 
 	_, err = client.Schedule("report", simba.Rate(10*time.Second), report,
-		simba.Retry(3, time.Second), simba.Drain(time.Minute))
+		simba.Retry(5, time.Second), simba.Drain(20*time.Second))
 	if err != nil {
 		return err
 	}

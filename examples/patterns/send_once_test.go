@@ -1,8 +1,8 @@
-package main
+package patterns
 
 import (
 	"context"
-	"strings"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,24 +15,29 @@ import (
 
 // sendNight has the first customer's invoice call bad, and returns how often it does so.
 func sendNight(t *testing.T, bad func() error) (attempts int64) {
-	time.Sleep(115 * time.Minute) // until shortly before the tick
 	var sent, tried atomic.Int64
+	send := func(_ context.Context, key string) error {
+		if key == "acme" {
+			tried.Add(1)
+			return bad()
+		}
+		sent.Add(1)
+		return nil
+	}
 	cluster := simbatest.New(t)
 	for _, name := range []string{"a", "b", "c"} {
 		p := cluster.Start(name, simba.WithLease(time.Minute))
-		err := scheduleInvoices(p.Client, func(_ context.Context, key string) error {
-			if strings.HasSuffix(key, "/acme") {
-				tried.Add(1)
-				return bad()
+		sendAll := func(ctx context.Context, _ *simba.Term) (err error) {
+			for _, key := range []string{"acme", "globex", "initech"} {
+				err = errors.Join(err, sendOnce(ctx, p.Client, key, send))
 			}
-			sent.Add(1)
-			return nil
-		})
-		if err != nil {
+			return err
+		}
+		if _, err := p.Schedule("invoices", simba.Rate(day), sendAll, simba.Retry(5, time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, wait := range []time.Duration{11 * time.Minute, time.Hour} {
+	for _, wait := range []time.Duration{6 * time.Minute, time.Hour} {
 		time.Sleep(wait)
 		if sent.Load() != 2 {
 			t.Errorf("at %v, %d other invoices were sent, want 2", time.Now(), sent.Load())
