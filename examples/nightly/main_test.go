@@ -4,58 +4,65 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/simbatest"
 )
 
-// TestBadNight has a failure, a crash and a deployment in one night, in virtual time.
-func TestBadNight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var (
-			mu     sync.Mutex
-			sent   []string
-			calls  int
-			sender = make(chan *simbatest.Process, 10) // the process of each call of send
-		)
-		cluster := simbatest.New(t)
-		for _, name := range []string{"a", "b", "c"} {
-			p := cluster.Start(name, simba.WithLease(time.Minute))
+func TestBadCustomerBlocksNoOther(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var sent, failed atomic.Int64
+			p := simbatest.New(t).Start("a", simba.WithLease(time.Hour))
 			err := scheduleInvoices(p.Client, invoiceEach(p.Client, func(ctx context.Context, key string) error {
-				sender <- p
-				select {
-				case <-time.After(10 * time.Second):
-				case <-ctx.Done():
-					return ctx.Err()
+				if !strings.HasSuffix(key, "/acme") {
+					sent.Add(1)
+					return nil
 				}
-				mu.Lock()
-				defer mu.Unlock()
-				if calls++; calls == 2 {
-					return errors.New("the mail server is down")
+				failed.Add(1)
+				if hangs {
+					<-ctx.Done()
 				}
-				sent = append(sent, key)
-				return nil
+				return errors.New("not sent")
 			}))
 			if err != nil {
 				t.Fatal(err)
 			}
-		}
-		<-sender           // acme succeeds
-		<-sender           // globex fails
-		(<-sender).Crash() // initech
-		if err := (<-sender).Close(t.Context()); err != nil {
-			t.Error(err)
-		}
-		time.Sleep(time.Hour)
+			time.Sleep(12 * time.Hour)
+			synctest.Wait()
+			if got := sent.Load(); got != 2 {
+				t.Errorf("hangs=%v: sent %d invoices, want 2", hangs, got)
+			}
+			if got := failed.Load(); got != 5 {
+				t.Errorf("hangs=%v: the bad invoice had %d attempts, want 5", hangs, got)
+			}
+		})
+	}
+}
 
-		mu.Lock()
-		defer mu.Unlock()
-		if want := []string{"2000-01-01/acme", "2000-01-01/globex", "2000-01-01/initech"}; !slices.Equal(sent, want) {
-			t.Errorf("sent %q, want %q", sent, want)
+// When summer time starts, 01:00 in Berlin comes twice on one date in UTC.
+func TestNightIsTheLocalDate(t *testing.T) {
+	client, err := simba.Open(t.Context(), memory.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close(t.Context())
+	for hour, want := range map[int]string{0: "2000-03-26", 23: "2000-03-27"} {
+		var keys []string
+		job := invoiceEach(client, func(_ context.Context, key string) error {
+			keys = append(keys, key)
+			return nil
+		})
+		tick := simba.Tick{Time: time.Date(2000, 3, 26, hour, 0, 0, 0, time.UTC)}
+		err := job(simbatest.WithTick(t.Context(), tick), nil)
+		if err != nil || !slices.Contains(keys, want+"/acme") {
+			t.Errorf("%v: got %q, %v; want the keys of %s", tick.Time, keys, err, want)
 		}
-	})
+	}
 }

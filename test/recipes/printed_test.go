@@ -1,0 +1,157 @@
+//go:build unix
+
+package recipes_test
+
+// This file has copies of the printed Go code, because the examples cannot be imported.
+// TestJobsInGo fails if a page has different code.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"time"
+
+	"github.com/simba-go/simba"
+)
+
+func scheduleInvoices(client *simba.Client, sendAll simba.TaskFunc) error {
+	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll,
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	return err
+}
+
+func scheduleOfTheTour(client *simba.Client, sendReport simba.TaskFunc) (err error) {
+	_, err = client.Schedule("report", simba.Cron("0 3 * * *", "Europe/Berlin"), sendReport,
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	return err
+}
+
+func scheduleOfTheTutorial(client *simba.Client, report simba.TaskFunc) (err error) {
+	_, err = client.Schedule("report", simba.Rate(10*time.Second), report,
+		simba.Retry(5, time.Second), simba.Drain(20*time.Second))
+	return err
+}
+
+func scheduleOfTheReference(client *simba.Client, writeReport func(context.Context, time.Time) error) (*simba.Schedule, error) {
+	schedule, err := client.Schedule("report", simba.Cron("0 3 * * *", "Europe/Berlin"),
+		func(ctx context.Context, t *simba.Term) error {
+			return writeReport(ctx, simba.TickOf(ctx).Time)
+		},
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	return schedule, err
+}
+
+func scheduleReports(ctx context.Context, client *simba.Client, db []string, reload time.Duration, send sendFunc) error {
+	reports, err := client.ScheduleSetWith("reports", simba.LimitRuns("mail-server", 5),
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second), simba.RunTimeout(time.Hour))
+	if err != nil {
+		return err
+	}
+	for {
+		// After a failed read, keep the old list: an empty one would remove all jobs.
+		if entries, err := readEntries(ctx, db, send); err != nil {
+			log.Print(err)
+		} else {
+			_ = reports.Update(entries) // the client logs each invalid entry, and runs the others
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(reload):
+		}
+	}
+}
+
+func invoiceEach(client *simba.Client, send sendFunc) simba.TaskFunc {
+	return func(ctx context.Context, _ *simba.Term) error {
+		zone, err := time.LoadLocation("Europe/Berlin")
+		if err != nil {
+			return err
+		}
+		night := simba.TickOf(ctx).Time.In(zone).Format(time.DateOnly) // the same in each attempt
+		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
+		var failures []error
+		for _, customer := range customers {
+			key := night + "/" + customer
+			_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, _ *simba.Term) error {
+				ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+				defer cancel()
+				return send(ctx, key)
+			})
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if err != nil {
+				failures = append(failures, fmt.Errorf("invoice %s: %w", key, err))
+			}
+		}
+		return errors.Join(failures...)
+	}
+}
+
+func cleanUpWithSimba(client *simba.Client, cleanUp func(context.Context) error) error {
+	_, err := client.Schedule("cleanup", simba.Rate(24*time.Hour),
+		func(ctx context.Context, _ *simba.Term) error { return cleanUp(ctx) },
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	return err
+}
+
+func refreshAll(ctx context.Context, pool chan<- func(), feeds []string, refresh func(context.Context, string) error) error {
+	results := make(chan error, len(feeds))
+	for _, feed := range feeds {
+		pool <- func() { results <- refresh(ctx, feed) }
+	}
+	var err error
+	for range feeds {
+		err = errors.Join(err, <-results)
+	}
+	return err
+}
+
+func reportWithSimba(client *simba.Client, report func(context.Context) error) error {
+	zone, err := simba.LocalZone() // as in robfig/cron; a name such as "Europe/Berlin" is safer
+	if err != nil {
+		return err
+	}
+	_, err = client.Schedule("report", simba.CronWithSeconds("0 30 3 * * *", zone),
+		func(ctx context.Context, _ *simba.Term) error { return report(ctx) },
+		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	return err
+}
+
+func remindWithSimba(client *simba.Client, remind func(ctx context.Context, from, before time.Time) error) error {
+	_, err := client.Schedule("reminders", simba.Cron("* * * * *", "UTC"), func(ctx context.Context, _ *simba.Term) error {
+		tick := simba.TickOf(ctx)
+		from := tick.Time.Add(-time.Duration(tick.Skipped) * time.Minute)
+		return remind(ctx, from, tick.Time.Add(time.Minute))
+	}, simba.Retry(10, 5*time.Second), simba.Drain(20*time.Second))
+	return err
+}
+
+func scheduleWithPause(client *simba.Client, pause time.Duration, fn simba.TaskFunc) error {
+	_, err := client.Schedule("crawl", simba.Every(time.Minute), func(ctx context.Context, t *simba.Term) error {
+		saved, err := t.LoadCheckpoint(ctx)
+		if err != nil {
+			return err
+		}
+		if ended, err := time.Parse(time.RFC3339, string(saved)); err == nil && time.Since(ended) < pause {
+			return nil
+		}
+		if err := fn(ctx, t); err != nil {
+			return err
+		}
+		return t.SaveCheckpoint(ctx, time.Now().AppendFormat(nil, time.RFC3339Nano))
+	}, simba.Drain(20*time.Second))
+	return err
+}
+
+func scheduleInWindow(client *simba.Client, end time.Time, fn simba.TaskFunc) error {
+	_, err := client.Schedule("calls", simba.Cron("0 8-17 * * *", "Europe/Berlin"), func(ctx context.Context, t *simba.Term) error {
+		if simba.TickOf(ctx).Time.After(end) {
+			return nil
+		}
+		return fn(ctx, t)
+	}, simba.Retry(5, time.Minute), simba.Drain(20*time.Second), simba.StartWithin(time.Hour), simba.RetryWithin(time.Hour))
+	return err
+}
