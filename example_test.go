@@ -155,7 +155,8 @@ func ExampleClient_Run() {
 	// STOPPED
 }
 
-// Schedule runs a function again and again, on one process at a time.
+// Schedule runs a function again and again, on one process at a time. Here, a run that fails or is
+// stopped is lost. Give Retry and Drain to a job that must be done.
 func ExampleClient_Schedule() {
 	ctx := context.Background()
 	client, err := simba.Open(ctx, memory.New())

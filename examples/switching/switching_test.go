@@ -16,6 +16,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/internal/servers"
 	"github.com/simba-go/simba/simbatest"
 )
@@ -193,4 +194,23 @@ func TestBothLocksExcludeOtherReplicas(t *testing.T) {
 		})
 	}
 	replicas.Wait()
+}
+
+func TestRedisMustNotBeACache(t *testing.T) {
+	for policy, want := range map[string]error{"allkeys-lru": redis.ErrEviction, "volatile-lru": nil} {
+		server, err := servers.Redis("--maxmemory", "100mb", "--maxmemory-policy", policy)
+		servers.Check(t, err)
+		defer server.Stop()
+		store, err := openRedis(t.Context(), server.URL)
+		if !errors.Is(err, want) {
+			t.Fatalf("%s: got %v, want %v", policy, err, want)
+		}
+		if err == nil {
+			_, closeAll, err := openSimba(t.Context(), store)
+			if err != nil {
+				t.Fatal(err)
+			}
+			closeAll()
+		}
+	}
 }
