@@ -168,8 +168,10 @@ func TestWindowAndEndDate(t *testing.T) {
 			}
 		}
 		serve(at(1, 15, 30), at(1, 17, 0).Add(time.Second)) // leaves a retry
-		serve(at(1, 22, 0), at(2, 8, 30))                   // leaves the ticks from 09:00 on
-		serve(at(2, 22, 0), at(4, 12, 0))
+		serve(at(1, 22, 0), at(1, 22, 30))
+		serve(at(2, 7, 30), at(2, 8, 30)) // leaves the ticks from 09:00 on
+		serve(at(2, 22, 0), at(2, 22, 30))
+		serve(at(3, 7, 30), at(3, 11, 30))
 		want(t, runs, "Jan 1 16:00", "Jan 1 17:00", "Jan 2 08:00", "Jan 3 08:00", "Jan 3 09:00")
 	})
 }
