@@ -63,6 +63,28 @@ func TestCleanUpOverFiveDays(t *testing.T) {
 	}
 }
 
+func TestRunWaitsForItsPoolAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := make(chan func(), 10)
+		defer close(pool)
+		go func() {
+			for refresh := range pool {
+				refresh()
+			}
+		}()
+		errGone := errors.New("gone")
+		results := map[string]error{"news": errGone}
+		begun := time.Now()
+		err := refreshAll(t.Context(), pool, []string{"news", "sports", "weather"}, func(_ context.Context, feed string) error {
+			time.Sleep(time.Second)
+			return results[feed]
+		})
+		if took := time.Since(begun); !errors.Is(err, errGone) || took != 3*time.Second {
+			t.Errorf("got %v after %v, want the first feed's error after all three", err, took)
+		}
+	})
+}
+
 type remindFunc = func(ctx context.Context, from, before time.Time) error
 
 func TestRemindersOfEachMinute(t *testing.T) {
