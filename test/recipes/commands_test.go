@@ -30,7 +30,7 @@ import (
 )
 
 // Processes cannot run in virtual time, so their times are shortened. Where a lease must expire, it
-// lasts 5 s instead of 15 s, and the outage 10 s instead of 75 s. A back-off begins at 100 ms.
+// lasts 6 s instead of 15 s, and the outage 10 s instead of 75 s. A back-off begins at 100 ms.
 var fullTimes = flag.Bool("full-times", false, "give commands the default lease, their back-off, and an outage of 75 s")
 
 func realTiming() timing {
@@ -51,12 +51,12 @@ var rewrites = [][2]string{
 	{`^simba (schedule|once|lock) \S+`, "simba $1 job"},
 	{`^(simba cron.*) \S*crontab\b`, "$1 crontab"},
 	{`name=\S+`, "name=job"},
-	{`--cron '.*?'`, "--cron '@every 3s'"},
-	{`--(every|rate) \S+`, "--$1 3s"},
+	{`--cron '.*?'`, "--cron '@every 2s'"},
+	{`--(every|rate) \S+`, "--$1 2s"},
 	{`--per \S+`, "--key today"},
 	{`--jitter \S+`, "--jitter 100ms"},
 	{` -- .*`, " -- WORK"},
-	{`(?m)^[\d*@].*`, "@every 3s WORK"},
+	{`(?m)^[\d*@].*`, "@every 2s WORK"},
 }
 
 func rewrite(code string) string {
@@ -93,30 +93,36 @@ func TestJobsAsCommands(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	// These tests mostly wait, and t.Parallel would run only one for each processor.
+	// These tests mostly wait, and t.Parallel would run only one for each processor. Starting a fleet
+	// is costly, though, so a limit on that keeps a busy machine from missing renewals.
+	starting := make(chan struct{}, 5)
 	var tests sync.WaitGroup
 	defer tests.Wait()
 	tested := map[string]bool{}
-	for _, r := range table {
-		if r.start != nil {
-			continue
-		}
-		job := formOf(t, r)
-		key := fmt.Sprint(job, r.loses)
-		if tested[key] {
-			continue
-		}
-		tested[key] = true
-		for _, f := range faults {
+	for _, f := range slices.Backward(faults) { // the outage takes longest
+		for _, r := range table {
+			if r.start != nil {
+				continue
+			}
+			job, wantLoss := formOf(t, r), slices.Contains(r.loses, f)
+			key := fmt.Sprint(job, f, wantLoss)
+			if tested[key] {
+				continue
+			}
+			tested[key] = true
+			starting <- struct{}{}
 			tests.Go(func() {
+				started := sync.OnceFunc(func() { <-starting })
+				defer started()
 				t.Run(fmt.Sprint(r, "/", f), func(t *testing.T) {
 					t.Logf("%q", job)
 					l := newLedger(realTiming())
-					l.inject(f, startMachines(t, program, job, f, l))
-					l.judge(t, f, slices.Contains(r.loses, f))
+					replicas := startMachines(t, program, job, f, l)
+					started()
+					l.inject(f, replicas)
+					l.judge(t, f, wantLoss)
 				})
 			})
-			time.Sleep(150 * time.Millisecond) // or the start of all processes stalls other tests
 		}
 	}
 }
@@ -144,7 +150,7 @@ func startMachines(t *testing.T, program string, job form, f fault, l *ledger) *
 	check(t, os.WriteFile(m.dir+"/crontab", []byte(strings.Replace(job.crontab, "WORK", work, 1)+"\n"), 0o600))
 	m.env = []string{"PATH=" + os.Getenv("PATH"), "TZ=UTC", "GOMAXPROCS=1", "SIMBA_RUNTIME_DIR=" + m.dir, "SIMBA_STORE=sqlite:leases.db"}
 	if !*fullTimes && (f == crash || f == outage) {
-		m.env = append(m.env, "SIMBA_LEASE=5s")
+		m.env = append(m.env, "SIMBA_LEASE=6s")
 	}
 	m.start()
 	l.awaitFirstRun(t)

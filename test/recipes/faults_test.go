@@ -21,7 +21,7 @@ const (
 	outage     fault = "outage"     // the store is down for longer than a lease lasts
 )
 
-var faults = []fault{deployment, crash, failure, outage}
+var faults = []fault{failure, deployment, crash, outage}
 
 // gracePeriod is the time after SIGTERM at which Kubernetes kills a process by default.
 const gracePeriod = 30 * time.Second
