@@ -1,6 +1,7 @@
 // Command schedule runs a function every second, on one of the processes that were started with the same file. The
 // schedule is durable: no tick has two runs, even if a process is killed, and one run makes up for the ticks that came
-// while no process led. A run that is stopped is lost; examples/tutorial has a job that must be done.
+// while no process led. A run that is stopped is lost; examples/tutorial has a job that must
+// be done.
 //
 // Start it in several terminals. End one process with Ctrl+C and another with SIGKILL, and see which one continues.
 //

@@ -141,7 +141,7 @@ type machines struct {
 
 func startMachines(t *testing.T, program string, job form, f fault, l *ledger) *machines {
 	m := &machines{t: t, dir: testmachine.ShortDir(t), byCron: !regexp.MustCompile(`^simba (schedule|cron)`).MatchString(job.command)}
-	// The guard of a killed simba may open the store, and so create files, while the folder is removed.
+	// The guard of a killed simba may create files of the store while the folder is removed.
 	t.Cleanup(func() {
 		testprocess.Eventually(t, "the removal of the folder", func() bool { return os.RemoveAll(m.dir) == nil })
 	})

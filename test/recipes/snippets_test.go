@@ -46,7 +46,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// snippetsOf returns the code in a page of the manual, in doc.go, or in the examples of a help text.
+// snippetsOf returns the code in a page of the manual, in doc.go, or in a help's examples.
 func snippetsOf(t *testing.T, page string) (all []snippet) {
 	t.Helper()
 	text := read(t, root+page)
