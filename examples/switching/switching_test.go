@@ -16,6 +16,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/internal/servers"
 	"github.com/simba-go/simba/simbatest"
 )
@@ -39,7 +40,7 @@ func TestCleanUpOverFiveDays(t *testing.T) {
 	}{
 		{"ticker", withTicker, 6 * day, 5},
 		{"ticker with deployments", withTicker, 4 * time.Hour, 0},
-		{"durable", withSimba, 4 * time.Hour, 6},
+		{"the recipe", withSimba, 4 * time.Hour, 6},
 		{"not durable", notDurable, 4 * time.Hour, 31},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -60,6 +61,28 @@ func TestCleanUpOverFiveDays(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRunWaitsForItsPoolAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := make(chan func(), 10)
+		defer close(pool)
+		go func() {
+			for refresh := range pool {
+				refresh()
+			}
+		}()
+		errGone := errors.New("gone")
+		results := map[string]error{"news": errGone}
+		begun := time.Now()
+		err := refreshAll(t.Context(), pool, []string{"news", "sports", "weather"}, func(_ context.Context, feed string) error {
+			time.Sleep(time.Second)
+			return results[feed]
+		})
+		if took := time.Since(begun); !errors.Is(err, errGone) || took != 3*time.Second {
+			t.Errorf("got %v after %v, want the first feed's error after all three", err, took)
+		}
+	})
 }
 
 type remindFunc = func(ctx context.Context, from, before time.Time) error
@@ -171,7 +194,12 @@ func TestBothLocksExcludeOtherReplicas(t *testing.T) {
 	var replicas sync.WaitGroup
 	for range 3 {
 		replicas.Go(func() {
-			client, closeAll, err := openSimba(t.Context(), dsn)
+			store, err := openPostgres(t.Context(), dsn)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			client, closeAll, err := openSimba(t.Context(), store)
 			if err != nil {
 				t.Error(err)
 				return
@@ -188,4 +216,23 @@ func TestBothLocksExcludeOtherReplicas(t *testing.T) {
 		})
 	}
 	replicas.Wait()
+}
+
+func TestRedisMustNotBeACache(t *testing.T) {
+	for policy, want := range map[string]error{"allkeys-lru": redis.ErrEviction, "volatile-lru": nil} {
+		server, err := servers.Redis("--maxmemory", "100mb", "--maxmemory-policy", policy)
+		servers.Check(t, err)
+		defer server.Stop()
+		store, err := openRedis(t.Context(), server.URL)
+		if !errors.Is(err, want) {
+			t.Fatalf("%s: got %v, want %v", policy, err, want)
+		}
+		if err == nil {
+			_, closeAll, err := openSimba(t.Context(), store)
+			if err != nil {
+				t.Fatal(err)
+			}
+			closeAll()
+		}
+	}
 }
