@@ -11,13 +11,11 @@ import (
 // draining returns the context for the function of a call that has a Drain.
 func (o *onceCall) draining(ctx context.Context, t *Term) (context.Context, context.CancelCauseFunc) {
 	o.drain = &lifecycle.Drain{
-		Length: o.options.Drain,
+		Length:   o.options.Drain,
+		OfWorker: o.ofWorker,
 		Begins: func(limit time.Duration) {
 			o.client.lockSink(observe.RunDraining{Name: o.name, Token: t.Token(), Limit: limit})
 		},
-	}
-	if o.ofWorker {
-		o.drain.Worker = o.callerCtx
 	}
 	return o.client.life.Draining(ctx, o.drain)
 }

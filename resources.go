@@ -38,7 +38,9 @@ func phaseOf(r resource) lifecycle.Phase {
 		}
 		return lifecycle.Cancel
 	case *onceCall:
-		if r.drainTime() == 0 {
+		// The key of a worker begins its drain when one without a Drain is cancelled. In the first
+		// phase, it would get less time, because no drain outlasts the longest one.
+		if r.drainTime() == 0 || r.ofWorker {
 			return lifecycle.Cancel
 		}
 	}

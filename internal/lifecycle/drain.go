@@ -11,10 +11,9 @@ import (
 
 // Drain lets the function of a key continue after the context of its caller is cancelled.
 type Drain struct {
-	Length time.Duration             // above zero
-	Begins func(limit time.Duration) // reports the start of the drain
-	// Worker is the caller's context, if it is that of a lock or term of a function with a Drain.
-	Worker context.Context
+	Length   time.Duration             // above zero
+	OfWorker bool                      // the caller has the context of a lock or term of a function that has a Drain
+	Begins   func(limit time.Duration) // reports the start of the drain
 
 	outOfTime atomic.Bool
 }
@@ -58,9 +57,10 @@ func (g *Registry[R]) Draining(ctx context.Context, d *Drain) (context.Context, 
 			d.Begins(drain)
 			limit, stop := context.WithTimeout(g.Drained, drain)
 			defer stop()
-			spared := g.spareWorker(d, drained)
-			waitFor(drained, limit.Done())
-			waitFor(drained, spared)
+			select {
+			case <-limit.Done():
+			case <-drained.Done():
+			}
 			d.outOfTime.Store(drained.Err() == nil && hasGivenUp(cause) && g.Closing.Err() == nil)
 		}
 		cancel(cause)
@@ -71,36 +71,11 @@ func (g *Registry[R]) Draining(ctx context.Context, d *Drain) (context.Context, 
 	}
 }
 
-// spareWorker returns a channel that is closed when a key whose drain begins now has had the time of
-// a key without Drain. Close gives that to a worker as work under a lock: LockPatience after its run
-// is cancelled. The key's own Drain may be shorter, or may have no time left in Close.
-//
-// If a different run drains for longer, a worker with the context of a term can get still more
-// without a Drain: the rest of that term.
-func (g *Registry[R]) spareWorker(d *Drain, drained context.Context) <-chan struct{} {
-	spared := make(chan struct{})
-	if d.Worker == nil || d.Worker.Err() != nil { // a key without Drain would end now
-		close(spared)
-		return spared
-	}
-	late := g.sinceDrains()
-	patience, stop := context.WithTimeout(d.Worker, g.config.LockPatience()-late)
-	go func() {
-		defer close(spared)
-		defer stop()
-		g.interruptIf(func() bool { // so that Close waits for the key's cleanup
-			waitFor(drained, patience.Done())
-			return drained.Err() == nil
-		})
-	}()
-	return spared
-}
-
 // drainsAfter reports whether the function may go on after its caller's context has ended. During
 // Close, the key of a worker also outlasts the lock or term that its run gives up by returning.
 func (g *Gate) drainsAfter(d *Drain, cause error) bool {
 	if ended, ok := cause.(*term.EndedError); ok {
-		return d.Worker != nil && ended.Reason.Voluntary() && g.Closing.Err() != nil
+		return d.OfWorker && ended.Reason.Voluntary() && g.Closing.Err() != nil
 	}
 	return cause != task.ErrStalled
 }

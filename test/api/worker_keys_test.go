@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -72,5 +73,33 @@ func TestCloseCutsNoKeyOfABatchThatOutlastsItsDrain(t *testing.T) {
 				t.Errorf("context %q: Close returned %v, and has cut %d of %d keys", row.name, err, cut.Load(), done.Load())
 			}
 		})
+	}
+}
+
+func TestKeyOfAWorkerKeepsItsTimeForACleanup(t *testing.T) {
+	const cleanup = 7 * time.Second
+	for _, row := range workerContexts[1:3] {
+		for _, delay := range []time.Duration{0, time.Minute} {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				p := env.start()
+				result := make(chan error, 1)
+				drainingFunctions["run"](p, withWorker(p, row.pick, func(ctx context.Context, _ *simba.Term) error {
+					time.Sleep(delay)
+					_, err := p.OnceWith(ctx, "pay", "key", simba.OnceOptions{Drain: time.Minute}, func(ctx context.Context, _ *simba.Term) error {
+						<-ctx.Done()
+						time.Sleep(cleanup)
+						return nil
+					})
+					result <- err
+					return err
+				}))
+				time.Sleep(25 * time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), workerDrain+20*time.Second)
+				defer cancel()
+				if err := errors.Join(p.Close(ctx), <-result); err != nil {
+					t.Errorf("context %q, after %v: %v", row.name, delay, err)
+				}
+			})
+		}
 	}
 }
