@@ -169,7 +169,7 @@ func socketAdvice(config *pgconn.Config) string {
 	if network, _ := pgconn.NetworkAddress(config.Host, config.Port); network != "unix" {
 		return ""
 	}
-	return "; without a host, Simba uses the Unix socket, here in " + config.Host + "; for TCP, add host=localhost"
+	return "; this is the Unix socket in " + config.Host + ", and a socket is the default without a host; for TCP, use host=localhost"
 }
 
 // rootCauses returns a short error for each attempt that err joins.

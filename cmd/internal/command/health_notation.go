@@ -30,7 +30,8 @@ var (
 )
 
 // checkNotation refuses a health check in Docker's notation that can never pass. It only warns if
-// the shell may still exit with 0, as for "CMD-SHELL cd /app; ./check".
+// the shell may still exit with 0, as for "CMD-SHELL cd /app; ./check". It does not look for
+// other mistakes, such as a missing program.
 func checkNotation(check string, log *slog.Logger) error {
 	const problem = "--health-cmd is in Docker's notation, which the shell does not understand: " +
 		"want only the command, such as 'redis-cli ping', without CMD, CMD-SHELL or a list; for NONE, leave the flag out"

@@ -27,7 +27,7 @@ var passwordArgument = regexp.MustCompile(`(` +
 	`\bmongo(?:sh|dump|restore|export|import|files|stat|top)?` + untilOption + `-p[\s=]*|` +
 	`\bsshpass(?:\s+-v|\s+-P\s*` + shellValue + `)*\s+-p\s*|` +
 	`\bcurl\b[^|;&]*?\s(?:-u|--user)\s*["']?[^\s:]+:|` +
-	`(?i:(?:pass|pwd|secret|token)\w*=|--password\s+|\bbearer\s+)` +
+	`(?i:(?:pass|pwd|secret|token|cli_auth)\w*=|--password\s+|\bbearer\s+)` +
 	`)` + shellValue)
 
 func withoutPasswords(command string) string {

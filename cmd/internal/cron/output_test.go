@@ -67,7 +67,7 @@ func TestPasswordsOfFurtherProgramsAreHidden(t *testing.T) {
 		"mongodump -u app -p hunter2 -o a", "mongorestore -phunter2 a", `mongosh "mongodb://db/?a=b&c=d" -p=hunter2`,
 		"sshpass -p hunter2 ssh -p 22 host", "sshpass -v -P 'Code:' -phunter2 ssh host mysqldump -phunter2",
 		"sshpass -f file ssh -p 22 host", "redis-cli -p 6379 save && cp -a a b", "mongodump --port 1; mkdir -p a",
-		"mongodump-all -p a",
+		"mongodump-all -p a", "REDISCLI_AUTH=hunter2 redis-cli save",
 	} {
 		want := strings.NewReplacer("'hunter2'", "xxxxx", "hunter2", "xxxxx").Replace(command)
 		if got := displayed(command); got != want {

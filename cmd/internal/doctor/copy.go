@@ -35,5 +35,5 @@ func (e *examination) raisedTokensAdvice(until time.Time) string {
 		return ""
 	}
 	return "; after simba copy --raise-tokens, only the tokens are ahead, and this ends by itself at " +
-		until.Format("2006-01-02 15:04:05 MST") + "; until then, " + RaisedTokensRisk
+		until.Format("2006-01-02 15:04:05 MST") + "; until then, checking tokens is not enough: " + RaisedTokensRisk
 }
