@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/simba-go/simba => ../..
 
 require (
-	github.com/simba-go/simba v0.0.0-20261230221602-0c16f3142a3b
+	github.com/simba-go/simba v0.0.0-20261231041224-29ad752962ef
 	go.etcd.io/etcd/api/v3 v3.7.4
 	go.etcd.io/etcd/client/v3 v3.7.4
 	go.uber.org/goleak v1.3.0
