@@ -10,7 +10,6 @@ import (
 // corrections lists the results that look worse than in a release, but are right.
 var corrections = map[string][]correction{
 	"7f96a453": {
-		workLeft,
 		{
 			scenarios: "close/long batch", measures: "seconds of Close|store calls: .*",
 			reason: "Close serves the workers of a run during its Drain",
@@ -21,17 +20,11 @@ var corrections = map[string][]correction{
 		},
 	},
 	"2c5347f6": {
-		workLeft,
 		{
 			scenarios: "hang/one replica", measures: "events: observe.RunOverdue|warnings",
 			reason: "a stalled run that holds up its schedule is overdue, as in v0.9",
 		},
 	},
-}
-
-var workLeft = correction{
-	scenarios: `share\+timing/(deployment|failure)`, measures: "warnings",
-	reason: "Close warns when it stops waiting for partitions that still run",
 }
 
 // A correction accepts differences. Its regexps must match the whole name.

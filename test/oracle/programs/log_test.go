@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -26,7 +27,10 @@ func (w warningCounter) WithGroup(string) slog.Handler                { return w
 func (w warningCounter) Handle(ctx context.Context, r slog.Record) error {
 	if w.Enabled(ctx, r.Level) {
 		logf("%s %s %v", r.Level, r.Message, slices.Collect(r.Attrs))
-		w.ledger.add("warnings", 1)
+		// That warning only accompanies an error of Close, which has its own measure.
+		if !strings.HasPrefix(r.Message, "simba: Close has stopped waiting") {
+			w.ledger.add("warnings", 1)
+		}
 	}
 	return nil
 }
