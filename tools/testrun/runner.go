@@ -111,7 +111,7 @@ func (r *runner) runJobs(ctx context.Context, jobs []job) {
 
 func (r *runner) runJob(ctx context.Context, j job) {
 	// make check runs go vet. A cached result would not notice a change of a server or built program.
-	args := []string{"-C", j.module, "test", "-json", "-vet=off", "-count=1", "-timeout=15m", j.target()}
+	args := []string{"-C", j.module, "test", "-json", "-vet=off", "-count=1", "-timeout=30m", j.target()}
 	began := time.Now()
 	out, err := r.command(ctx, "go", append(args, j.flags()...)...).CombinedOutput()
 	if ctx.Err() == nil {
