@@ -3,14 +3,12 @@ package simba
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/permit"
-	"github.com/simba-go/simba/term"
 )
 
 // reportUnfinished returns the error of a Close that has waited in vain, and logs the work that is
@@ -36,35 +34,12 @@ func (c *Client) reportUnfinished(ctx context.Context, waited time.Duration) err
 
 // runningWork returns the sorted names under which functions of the user run.
 func (c *Client) runningWork() []string {
-	names := make(map[string]bool)
-	add := func(h holder) {
-		for _, t := range h.heldTerms() {
-			if term.Goroutine(t.engine()) != 0 {
-				names[givenName(t.Name())] = true
-			}
-		}
-		if e, ok := h.(*Election); ok && e.host.Revoking() {
-			names[e.name] = true
-		}
+	names := c.stalls.RunningWork()
+	for i, lease := range names {
+		names[i] = givenName(lease)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for r := range c.life.All() {
-		switch r := r.(type) { // the schedules of a set are resources themselves
-		case holder:
-			add(r)
-		case *Group:
-			for p := range r.elections {
-				if e := r.elections[p].Load(); e != nil {
-					add(e)
-				}
-			}
-		}
-	}
-	for t := range c.overruns.All() {
-		names[givenName(t.Name())] = true
-	}
-	return slices.Sorted(maps.Keys(names))
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // givenName returns the name by which the program knows the lease of a key or a permit. It returns
