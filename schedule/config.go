@@ -48,7 +48,8 @@ type Config struct {
 // Progress is what a schedule knows about its runs, including those of earlier leaders.
 type Progress struct {
 	Record
-	Stalled bool // the schedule finds no next tick
+	// Stalled says that the schedule finds no next tick. It has nothing to do with a watchdog.
+	Stalled bool
 	// Monotonic says that the moments of the record are values of [actor.Instant], because the plan
 	// does not follow the wall clock.
 	Monotonic bool

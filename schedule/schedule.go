@@ -388,7 +388,7 @@ func (s *schedule) publish() {
 	if s.Progress != nil {
 		s.Progress.Store(&Progress{
 			Record:           s.attempts.record,
-			Stalled:          s.timetable.stalled,
+			Stalled:          s.timetable.exhausted,
 			Monotonic:        !s.Plan.usesWallClock(),
 			Paused:           s.orders.isPaused(),
 			Waiting:          s.limiter.isWaiting(),

@@ -36,7 +36,7 @@ type timetable struct {
 	owed          dueTick       // the last missed tick from before an edit of the times, or zero
 	jitterFor     Moment        // the tick for which jitter was drawn
 	aheadReported bool          // an event has said that the last tick is in the future
-	stalled       bool          // an event has said that there is no next tick
+	exhausted     bool          // an event has said that there is no next tick
 }
 
 // dueTick is a tick that needs a run now.
@@ -177,16 +177,16 @@ func (t *timetable) continueAfter(last Moment) { t.after, t.fresh = last, false 
 
 // stall reports that there is no next tick, and checks again later: the wall clock may be wrong.
 func (t *timetable) stall(ctx actor.Context) {
-	if !t.stalled {
+	if !t.exhausted {
 		t.Sink(observe.ScheduleStalled{Name: t.Name, Token: t.term.Token()})
 	}
-	t.stalled, t.next, t.snapshot.Next = true, 0, 0
+	t.exhausted, t.next, t.snapshot.Next = true, 0, 0
 	ctx.After(maxSleep, tickTimer{t.generation})
 }
 
 // dueByWallClock returns the last tick of a reading if it is due, and otherwise waits.
 func (t *timetable) dueByWallClock(ctx actor.Context, m clockReading) (due dueTick, ok bool) {
-	t.stalled = false
+	t.exhausted = false
 	if t.owed.tick != 0 && (m.tick > m.now || m.last < t.owed.tick) {
 		m.tick, m.last, m.missed = t.owed.tick, t.owed.tick, t.owed.skipped
 	}

@@ -89,7 +89,11 @@ func (n *nameTable) contend(ctx actor.Context, m Contend) {
 	}
 	// If an attempt for the previous candidacy is pending, the new candidacy waits for its end
 	// (R26); see attemptAbandoned.
-	o.candidacy, o.once, o.report, o.tryAgain, o.withdrawn = m.Candidacy, m.Once, m.Report, false, false
+	o.candidacy = m.Candidacy
+	o.once = m.Once
+	o.report = m.Report
+	o.tryAgain = false
+	o.withdrawn = false
 	n.candidates[o.names[0]] = o
 	n.enqueue(ctx, o)
 }

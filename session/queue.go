@@ -147,12 +147,27 @@ func (n *nameTable) checkQueues(ctx actor.Context) {
 // arrives: another client may have the lease then.
 func (n *nameTable) granted(ctx actor.Context, m *backend.Granted) {
 	o := n.owners[m.Name]
-	if m.Session != n.id || o == nil || len(o.names) > 1 || !o.queued || m.Token <= o.queuedAfter || !o.waiting() || n.mustWait(o) ||
-		len(n.attempts) > n.pendingAttempts || n.renewalNumber != o.queuedInRenewal {
+	if o == nil || !n.endsCurrentWait(o, m) {
 		n.namesFreed(ctx, []string{m.Name})
 		return
 	}
 	delete(n.queues.joined, m.Name)
 	o.notified()
 	n.startTerms(ctx, o, []backend.Outcome{{Name: m.Name, Won: true, Token: m.Token}}, nil)
+}
+
+// endsCurrentWait reports whether the notification m must be about the current wait of o.
+func (n *nameTable) endsCurrentWait(o *owner, m *backend.Granted) bool {
+	// R28a: the candidate waits in the queue, and no other answer can still decide that wait.
+	isForThisSession := m.Session == n.id
+	isInQueue := len(o.names) == 1 && o.queued
+	canStart := o.waiting() && !n.mustWait(o)
+	hasAllAnswers := len(n.attempts) <= n.pendingAttempts
+	if !isForThisSession || !isInQueue || !canStart || !hasAllAnswers {
+		return false
+	}
+	// R28d: the grant is not from before this wait, and cannot have been taken away since.
+	isNewToken := m.Token > o.queuedAfter
+	hasNotRenewed := n.renewalNumber == o.queuedInRenewal
+	return isNewToken && hasNotRenewed
 }

@@ -15,7 +15,8 @@ func (m *Monitor) HasOnlyStalledWork() (found bool) {
 		if !term.HasStalled(t) {
 			return false
 		}
-		stalled[t.Name()], found = true, true
+		stalled[t.Name()] = true
+		found = true
 	}
 	isStalled := func(h Holder) bool {
 		e, isElection := h.(Election)
