@@ -10,6 +10,10 @@ import (
 // limiter gets the permit that an attempt needs if the plan has a [Limit].
 //
 // Invariant: it has a ticket only while work is due, is about to start, or runs.
+//
+// While processes name different limits, a run starts if fewer than its own limit are under way. A
+// run continues if an operator frees its permit. A plain semaphore of the same name waits behind
+// the jobs of its process. A set does not rebalance a job that waits for a permit.
 type limiter struct {
 	*env
 	ticket actor.Ref  // waits for the permit or holds it; otherwise nil

@@ -77,6 +77,10 @@ func (r *runner) cancel(ctx actor.Context, m election.CancelTask, was State) {
 }
 
 // exited reports the end of the run. was is the schedule's state before m.
+//
+// A run that returns its context's error in a handover is stopped, and has not failed. If a retry
+// follows, any error counts as stopped, such as "signal: killed". The log has a warning for a
+// stopped run unless a retry follows.
 func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) runEnd {
 	obeyed := m.Stopped && was != Running // without a handover, it is an error like any other
 	r.running = false
