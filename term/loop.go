@@ -11,6 +11,8 @@ import (
 // maxLookups is more than the work contexts that a lookup passes, unless it goes round in a loop. The
 // context of a web framework forwards to that of its request, which a middleware may replace with the
 // lock's context at any time.
+//
+// In such a loop, the values of the replaced request are lost.
 const maxLookups = 2 * maxNesting
 
 // lookups finds the lookups of one context that go round in a loop.

@@ -36,6 +36,7 @@ func SetValues(t *Term, from *context.Context) {
 
 // maxNesting limits the terms whose contexts one term keeps. A loop that takes each lock with the
 // context of the last would keep all of them. Beyond it, a term gets the values of the outermost one.
+// Such a lock succeeds, but its context may lack the values that were added in between.
 const maxNesting = 16
 
 // innermostKey is the key under which a context has the nearest work context.

@@ -45,6 +45,7 @@ func NewBatcher(c BatcherConfig) actor.Behavior {
 	}
 }
 
+// Further reads and writes of a client, such as those of checkpoints, wait.
 const (
 	maxBatches = 4  // calls under way for reads, and for writes
 	maxSingles = 64 // the same for a store that takes one note per call

@@ -23,6 +23,9 @@ func (b *bucketAccess) close(ctx actor.Context) {
 }
 
 // openBucket locks the bucket for one update.
+//
+// If a different process has crashed while it held the bucket, that can delay a finished call, and
+// its success in simba jobs, by up to two lease durations.
 func (o *once) openBucket(ctx actor.Context, edit Edit) {
 	name := o.notes.names[ofBucket]
 	o.bucket.open = ctx.Spawn("note "+name, NewNote(NoteConfig{
