@@ -22,6 +22,10 @@ const (
 
 // budget limits a sweep. It counts work and not time, so each machine makes the same runs. Its
 // unit is the estimated work of one of rapid's cases.
+//
+// The runs of a sweep are the same with each seed. If the setup draws values, they all use one
+// draw. A job beside a poller gets each fault at each effect if it ends within 60 effects and five
+// minutes. -short has a tenth of the units, and 20 of rapid's cases.
 type budget struct {
 	units int
 	// surveyed is the number of effects above which a service may count as endless.

@@ -13,6 +13,10 @@ import (
 
 // Between two runs of a rare job, clients only renew their sessions, poll, and check the wall clock.
 // This file leaves that work out. ADR 38 has the reasons.
+//
+// No time is skipped while a run is in progress or effects are frequent. Nor is it with the user's
+// own Store, a kept key of Once, or a schedule that does not follow the wall clock. Each renewal is
+// then simulated, and a poller makes each simulated day cost seconds.
 
 // idler tells a scheduler when it may stop the lease clocks.
 type idler interface {

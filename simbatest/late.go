@@ -9,6 +9,11 @@ import (
 
 // lateStart is the part of a plan that makes a case begin shortly before a tick. If a schedule has
 // had no run in a case, its plan runs again in that way. The zero value is a start at midnight.
+//
+// Faults begin when a leader has planned that tick. Unless the Spec has a Period or a Timeout,
+// Eventually must hold only in the repetition. For example, billing runs at 03:00 and archive at
+// 05:00, so each gets a repetition. If Eventually asks only for the invoices, it is false in the
+// one for archive even without faults, so it is required only in the one for billing.
 type lateStart struct {
 	schedule string
 	at       time.Time

@@ -33,7 +33,8 @@ type Result struct {
 	simulations map[pointKey][]measure
 }
 
-// version returns the version of Simba's module in this program.
+// version returns the version of Simba's module in this program, or "(devel)" if the build has
+// recorded none.
 func version() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range append(info.Deps, &info.Main) {

@@ -21,6 +21,8 @@ func (m *measure) alone() *Point {
 }
 
 // builtIn returns the samples of one simulation, except those of [Trial.Record].
+//
+// Each failover is a sample, and each other measure has one for the simulation.
 func (m *measure) builtIn() []sample {
 	p := m.alone()
 	all := []sample{
