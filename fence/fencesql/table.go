@@ -65,6 +65,9 @@ func (t Table) Advance(ctx context.Context, tx *sql.Tx, name string, token uint6
 // Do begins a transaction, calls [Table.Advance] and fn, and commits. If fn returns an error or panics,
 // nothing is written. If the error matches [fence.ErrUnknown], the commit was not confirmed. After any
 // other error, nothing was committed.
+//
+// A failed commit counts as unknown, unless PostgreSQL has refused it. On MySQL, two
+// transactions that use a name for the first time may deadlock; one of them gets an error.
 func (t Table) Do(ctx context.Context, db *sql.DB, name string, token uint64, fn func(tx *sql.Tx) error) error {
 	tx, done, err := t.begin(ctx, db)
 	if err != nil {

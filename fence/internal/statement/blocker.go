@@ -181,6 +181,10 @@ func (w *waiter) endIfIdle(ctx context.Context, b blocker) error {
 
 // checkPatience returns an error if the waiter cannot end b, has waited long enough for it, and
 // does not see it work. waited is in milliseconds.
+//
+// The waiter cannot end a transaction that is unguarded, has a higher token, or is hidden from its
+// login. It gives up after 30 s, or a longer IdleTimeout. With SuccessorOnly or a negative
+// IdleTimeout, it keeps waiting.
 func (w *waiter) checkPatience(ctx context.Context, b blocker, waited int64) error {
 	patience := max(b.Limit, idleLimit(max(w.idle.timeout, fence.DefaultIdleTimeout), time.Millisecond))
 	if w.idle.successorOnly || w.idle.timeout < 0 || b.Enforced || waited < patience {
