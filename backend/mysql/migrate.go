@@ -28,6 +28,12 @@ import (
 // not read mysql.procs_priv, it keeps the procedures that are usable, and logs a warning.
 //
 // Unlike with stores that are not SQL databases, a program may call it at each start.
+//
+// MySQL 8 deletes the grants on a procedure when it is replaced; MariaDB keeps them. Migrate
+// restores them if its user has SELECT on mysql.procs_priv and GRANT OPTION. With only the first,
+// it stops before it drops anything. With neither, it adds what is new, keeps old procedures that
+// are usable, and warns. The SQL of simba migrate --print replaces all procedures. It restores
+// their grants, or prints a warning if its user cannot read them.
 func Migrate(ctx context.Context, config *mysql.Config) error {
 	_, err := migrateDatabase(ctx, config, false)
 	return err

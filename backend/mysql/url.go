@@ -22,10 +22,16 @@ var migrateForm = regexp.MustCompile(`(?s)^(?:(.*)@)?([\w.+-]*\([^@]*\)/.*)`)
 // ParseURL parses mysql://USER:PASSWORD@HOST:PORT/DATABASE?PARAMETERS, with the parameters of
 // go-sql-driver/mysql, for example tls=true. It also accepts a data source name of that driver, for
 // example USER:PASSWORD@unix(/run/mysqld/mysqld.sock)/DATABASE, and golang-migrate's form
-// mysql://USER:PASSWORD@tcp(HOST:PORT)/DATABASE.
+// mysql://USER:PASSWORD@tcp(HOST:PORT)/DATABASE. A data source name may leave out "tcp", and its
+// password needs no escaping. In golang-migrate's form, escape it as for that tool, with %2B for +.
+// An attempt to connect ends after the parameter timeout, 5 s by default.
 //
 // It understands how other clients ask for TLS, such as ssl-mode=REQUIRED and ssl-ca=FILE, and refuses
 // parameters about TLS that it does not know. Errors match backend.ErrURL.
+//
+// If parameters about TLS disagree, the strictest counts. Those that only tune other clients, such
+// as connection_limit, allowMultiQueries and sessionVariables, are ignored. The rest go to the
+// server as variables, so it refuses JDBC's parameters for key stores, the login or the route.
 func ParseURL(text string) (*mysql.Config, error) {
 	config, err := parseURL(text)
 	if err == nil {

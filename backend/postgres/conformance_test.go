@@ -62,6 +62,10 @@ func config(server, target *servers.Shared) backendtest.Config {
 	}}
 }
 
+// TestConformance uses the system's server. For a different version, of this or any other store:
+//
+//	go run ./internal/servers/install postgresql=12.2
+//	SIMBA_TEST_SERVERS=postgresql=12.2 go test -run '^TestConformance$' ./backend/postgres
 func TestConformance(t *testing.T) {
 	testtier.Core(t)
 	testtier.Race(t)

@@ -11,7 +11,7 @@ import (
 )
 
 // nextHostDelay is how long a host may take to accept a connection before the next host is tried as
-// well. RFC 8305 recommends this value.
+// well. RFC 8305 recommends this value. A silent host is skipped in time for leases of 3 s or more.
 const nextHostDelay = 250 * time.Millisecond
 
 // beforeConnect is the type of the hook pgxpool.Config.BeforeConnect.

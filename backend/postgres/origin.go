@@ -14,6 +14,9 @@ import (
 )
 
 // loss is the result of the function origin_check: the last event that may have lost commits.
+//
+// The function cannot detect a restore of the server's files, or a recovery to a point in time
+// while replication is synchronous.
 type loss struct {
 	event  pgtype.Text // "restore" or "failover"; NULL if there was none
 	at     pgtype.Int8 // in seconds since 1970

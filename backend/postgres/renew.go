@@ -11,6 +11,10 @@ import (
 )
 
 // Renew implements [backend.Driver].
+//
+// If a session has more than 256 leases, some renewals read the whole table of leases. Renewals and
+// repeated locks leave row versions, as any UPDATE does. While a dump or a long report keeps a
+// snapshot, the tables therefore grow, but the cost of a key does not.
 func (s *Store) Renew(ctx context.Context, session string, known uint64, full bool) (renewal backend.Renewal, err error) {
 	var remaining, revision int64
 	var names []string

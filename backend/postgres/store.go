@@ -76,6 +76,10 @@ var (
 // bounds only Open itself.
 //
 // Errors match [ErrNoSchema], [ErrVersion] and the other errors of this package.
+//
+// The calls of a busy store share commits. Unused connections close after pool_max_conn_idle_time,
+// by default about a minute. The store neither depends on nor changes the formats of output, such
+// as DateStyle, TimeZone and bytea_output.
 func Open(ctx context.Context, url string) (*Store, error) {
 	config, options, err := ParseURL(url)
 	if err != nil {

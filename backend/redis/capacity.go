@@ -106,6 +106,10 @@ func (c capacity) nearlyFull() bool {
 }
 
 // hardToMove reports whether a key has half the size at which a cluster can no longer move it.
+//
+// The kept keys of a namespace are one Redis key. The limit is 512 MB by default, or about 6
+// million kept keys; without CONFIG GET, the store assumes that default. Moving a slot blocks both
+// nodes, for longer if there are many notes.
 func (c capacity) hardToMove() bool { return c.largestKey > cmp.Or(c.bulkLimit, defaultBulkLimit)/2 }
 
 // warning returns the text for running clients, or "" if no limit is near.

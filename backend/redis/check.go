@@ -97,6 +97,9 @@ func checkEviction(info string) error {
 }
 
 // refusedError returns an error if the server refused commands. Each element has the form "COMMAND ARGUMENT: ERROR".
+//
+// The check leaves out TIME, HLEN, WAIT, CLIENT SETNAME and CONFIG GET. Without HLEN, a renewal
+// lists all leases of its session whenever one has changed.
 func refusedError(refused []string) error {
 	if len(refused) == 0 {
 		return nil

@@ -16,6 +16,10 @@ import (
 // passed a lease to a waiting session.
 
 // identitySource says how scripts learn the role and the master_replid of their server.
+//
+// If scripts cannot call INFO, a call takes three round trips. Such a server, like Redis 6.2, also
+// withholds grants after redis-cli --rdb, when the first replica connects, and an hour after the
+// last one has left.
 type identitySource int
 
 const (

@@ -2,6 +2,17 @@
 //
 // Every operation is one Lua script, which the server runs as one atomic step and by its own clock. See
 // docs/backends/redis.md for the keys, the guarantees and their limits, the permissions and the errors.
+//
+// The store reconnects when it finds a replica at the master's address, and refuses a replica even
+// if that accepts writes. If client-output-buffer-limit disconnects a slow subscriber, it
+// reconnects and checks its names.
+//
+// A jump back of the server's clock prolongs a dead owner's lease by up to one duration. A failover
+// to a clock that is ahead is safe. If the new clock is behind by more than a lease duration, and
+// writes were lost, tokens can go back.
+//
+// Deleting the key {NAMESPACE}:leases, or all keys, makes the server withhold grants. Deleting only
+// {NAMESPACE}:sessions does not. The wait continues if the client that has begun it exits.
 package redis
 
 import (
@@ -125,6 +136,10 @@ func openURL(ctx context.Context, url string) (*Store, error) {
 // The store copies the options of client and opens its own connections, because leases must not wait for a free connection, and
 // their commands must not be sent twice. Hooks of client do not see the calls of the store. client must stay open until
 // the store is closed. The application can use it for anything.
+//
+// Prefer a URL for Sentinel. With a Sentinel client, each renewal and each call for job records
+// opens a short connection, a silent Sentinel costs several read timeouts, and a custom dialer must
+// report the server as RemoteAddr. logging.Disable of go-redis silences that client's log.
 func New(ctx context.Context, client goredis.UniversalClient, options Options) (*Store, error) {
 	config, err := configOf(client)
 	if err != nil {

@@ -24,6 +24,7 @@ const silencePause = 5 * time.Second
 // Sentinel promotes a replica without stopping the old master. It names the new master only later,
 // and until then only the Sentinel that leads the failover knows of it. So confirm asks all of them
 // after the write: a failover that has not begun by then finds the write on its way to the replicas.
+// Sentinels that do not answer are ignored.
 func (r *router) confirm(ctx context.Context, n *node) error {
 	if !r.verifies {
 		return nil
@@ -50,6 +51,10 @@ func (r *router) confirm(ctx context.Context, n *node) error {
 const promotionTime = 5 * time.Second
 
 // replicaCount notices a failover without the Sentinels: a promoted replica leaves its master.
+//
+// It serves the application's own Sentinel client, and a user who may not call SENTINEL MASTER.
+// Calls for notes then fail for promotionTime after the master has lost a replica. A client that
+// starts in that time can lose notes.
 type replicaCount struct {
 	mu           sync.Mutex
 	expected     int

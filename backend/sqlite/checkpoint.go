@@ -8,7 +8,8 @@ import (
 
 // While a reader such as a backup keeps its snapshot, no checkpoint can finish, and the file -wal
 // grows. SQLite would try again after each commit, and each attempt sorts the index of the whole
-// file. So a connection then makes rare attempts itself.
+// file. So a connection then makes rare attempts itself. The file grows by about 41 kB for each
+// key that is completed alone.
 const (
 	// checkpointPages is the size of -wal at which SQLite makes a checkpoint by default.
 	checkpointPages = 1000

@@ -7,6 +7,7 @@ import (
 )
 
 // dockerDesktop is the one shared file system that is not refused, because a single container works on it.
+// The log and doctor warn of it. A shared folder that appears as FUSE or 9P is refused.
 const dockerDesktop = "a shared folder of Docker Desktop"
 
 // fileFinding says whether all processes that can reach the file have the same clock.

@@ -26,6 +26,7 @@ type fairLock struct {
 
 // fairLockTimeout is how long a call waits for a fair lock. After that it goes on without the lock: the holder
 // is probably a suspended process. Only tests change it.
+// So a process that is stopped while it waits for the lock delays the others by this time, once.
 var fairLockTimeout = time.Second
 
 func openFairLock(path string) (*fairLock, error) {

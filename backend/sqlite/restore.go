@@ -39,6 +39,9 @@ func (s *Store) detectRestore(t *tx) error {
 }
 
 // warnIfRestored tells the client, once, that notes may be missing. The caller has the writer's turn.
+//
+// The first client warns after a restore from text, and so does one whose file is replaced while it
+// runs. A new process cannot recognise a binary copy.
 func (s *Store) warnIfRestored(ctx context.Context) {
 	if s.restored != "" {
 		backend.Warn(ctx, backend.StoreWarning{Cause: "data", Text: s.path + " " + s.restored + ": " + lostRecords})

@@ -10,7 +10,8 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
-// serialConn is a connection that one call at a time may use.
+// serialConn is a connection that one call at a time may use. If the disk does not answer, that
+// call blocks, and the calls behind it return in time.
 type serialConn struct {
 	store     *Store
 	turn      chan struct{} // a semaphore of one: the call that has sent to it may use the connection

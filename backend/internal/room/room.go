@@ -26,6 +26,9 @@ var ErrUnfinished = errors.New("expired keys are still being removed")
 type Step func(context.Context) (more bool, err error)
 
 // Maker runs one sweep at a time. The zero value is ready, and safe for concurrent use.
+//
+// A sweep cannot help if too few notes have expired, or if the disk has no room for the server's
+// log.
 type Maker struct {
 	mu   sync.Mutex
 	last *sweep
