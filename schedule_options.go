@@ -35,8 +35,8 @@ func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = tr
 
 // Retry repeats a tick whose run has failed, was cancelled or has died, on whichever client leads,
 // until a run returns nil or the tick has had this many attempts (1 to 1,000,000). The pause starts
-// at backoff and doubles up to 32 times backoff. Later ticks wait meanwhile. Giving up is logged as
-// an error. Retry implies [Durable].
+// at backoff and doubles up to 32 times backoff. Later ticks wait for the retries of a tick, but not
+// for those of a requested run. Giving up is logged as an error. Retry implies [Durable].
 //
 // After a failed attempt the client steps down, so that a waiting client makes the next one. If none
 // waits, it leads again before the pause is over. The partitions of a group stay where they are.

@@ -21,8 +21,8 @@ func Permanent(err error) error {
 
 // RetryAfter marks the error of a run with the pause before the next attempt, such as a server's
 // Retry-After. In a schedule with [Retry], d replaces that one back-off, even if the leader changes.
-// The attempt counts towards the limit, and [RetryWithin] applies. Later ticks wait meanwhile, so
-// limit a d that comes from outside. A d below a millisecond means a millisecond.
+// The attempt counts towards the limit, and [RetryWithin] applies. Later ticks wait for a tick's
+// retry, so limit a d that comes from outside. A d below a millisecond means a millisecond.
 //
 // The result has the text of err, and wraps it. It may be wrapped in turn. It is nil if err is nil.
 // Without Retry, or if a handover has cancelled the run, the mark has no effect.

@@ -30,8 +30,6 @@ const clockSkew = time.Second
 //
 // A stored boot id would make this exact, but unsafe: containers with a boot id of their own (systemd-nspawn,
 // LXC) share this clock, and would treat each other's sessions as ended (ADR 11).
-//
-// Because of this clock, a process that CRIU has saved must not continue after such a restart.
 func (s session) alive(now actor.Instant) bool {
 	left := s.deadline.Sub(now)
 	return left > 0 && left-clockSkew <= s.lease

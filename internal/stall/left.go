@@ -9,6 +9,7 @@ import (
 // This file tells a closing client which work is left.
 
 // HasOnlyStalledWork reports whether a closing client waits for stalled work, and for nothing else.
+// A lock that such work has taken without its context counts as other work.
 func (m *Monitor) HasOnlyStalledWork() (found bool) {
 	stalled := make(map[string]bool)
 	for t := range m.Overruns.All() {
