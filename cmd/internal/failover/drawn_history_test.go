@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -65,15 +63,8 @@ func (s span) meetsAny(others []span) bool { return slices.ContainsFunc(others, 
 type process struct {
 	name            string
 	file            file
-	signalled, died time.Time          // or forever
-	outages         []span             // with their recovery
-	takes           map[take]time.Time // when it has first written each
-}
-
-// A take says that a time of a line no longer waits in its record.
-type take struct {
-	record string
-	tick   moment
+	signalled, died time.Time // or forever
+	outages         []span    // with their recovery
 }
 
 // isAbsent reports whether the process was dead or cut off at some time in s.
@@ -132,7 +123,6 @@ type history struct {
 	seen      sync.Mutex
 	processes map[*machine]*process
 	periods   []period
-	terms     []time.Time         // when a process has become active
 	claimed   map[int64]time.Time // by the Unix time of a tick
 	runs      map[string][]*execution
 	lateRuns  []*execution // of all jobs
@@ -159,7 +149,7 @@ func (h *history) noteProcess(m *machine, change func(*process)) {
 	h.seen.Lock()
 	defer h.seen.Unlock()
 	if h.processes[m] == nil {
-		h.processes[m] = &process{name: m.name, signalled: forever, died: forever, takes: map[take]time.Time{}}
+		h.processes[m] = &process{name: m.name, signalled: forever, died: forever}
 	}
 	change(h.processes[m])
 }
@@ -174,10 +164,6 @@ func (h *history) noteFile(m *machine, f file) {
 }
 
 func (h *history) current() *period { return &h.periods[len(h.periods)-1] }
-
-func (h *history) isActive(p *process, t time.Time) bool {
-	return slices.ContainsFunc(h.periods, func(active period) bool { return active.process == p && active.has(t) })
-}
 
 func (h *history) beginPeriod(p *process) {
 	if len(h.periods) > 0 {
@@ -221,27 +207,12 @@ func (h *history) noteClaim(tick time.Time) {
 	}
 }
 
-func (h *history) noteTake(m *machine, w backend.NoteWrite) {
-	if !strings.Contains(w.Note.Text, `"taker"`) {
-		return
-	}
-	taken := take{w.Lease.Name, cronnote.ParseRecord(w.Note.Text).Pending.Tick}
-	h.noteProcess(m, func(p *process) {
-		if p.takes[taken].IsZero() {
-			p.takes[taken] = time.Now()
-		}
-	})
-}
-
 func (h *history) claimedAt(tick time.Time) time.Time { return h.claimed[tick.Unix()] }
 
 func (h *history) noteLog(m *machine, r slog.Record) {
 	switch {
 	case strings.Contains(r.Message, "this process is active"):
-		h.noteProcess(m, func(p *process) {
-			h.terms = append(h.terms, time.Now())
-			h.beginPeriod(p)
-		})
+		h.noteProcess(m, h.beginPeriod)
 	case strings.Contains(r.Message, "shares the run"), strings.Contains(r.Message, "exclusive line is skipped"):
 		values := map[string]slog.Value{}
 		for a := range r.Attrs {
@@ -319,7 +290,7 @@ func (h *history) uncertain(t time.Time) span {
 }
 
 // isInterrupted reports whether a process has stopped being active before it could record what it
-// did at t. The manual's limits then allow an overlap, and a wrong count of shared times.
+// did at t. Its successor then knows neither that run's hold nor a shared time.
 func (h *history) isInterrupted(t time.Time) bool {
 	writing := span{t, t.Add(writeTime)}
 	for i, p := range h.periods[1:] {

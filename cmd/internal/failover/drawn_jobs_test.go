@@ -8,7 +8,7 @@ import (
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
-// judgeJobs applies the second rule: when things have settled, simba jobs agrees with the runs.
+// judgeJobs checks that simba jobs agrees with the runs, if things have settled.
 func (s *story) judgeJobs() {
 	if s.settledFile() == nil {
 		return
@@ -153,7 +153,7 @@ func wantedState(v *version, j jobs.Job, did results) jobs.State {
 	switch {
 	case did.running:
 		return jobs.Running
-	case j.State == jobs.Retrying && v.options.Attempts > 1: // the first rule demands the retry
+	case j.State == jobs.Retrying && v.options.Attempts > 1: // wrongSequel demands the retry
 		return jobs.Retrying
 	case j.LastFailure.After(j.LastSuccess), did.loss.After(j.LastSuccess):
 		return jobs.Failed

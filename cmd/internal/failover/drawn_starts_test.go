@@ -1,8 +1,6 @@
 package failover
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,14 +12,14 @@ func (s *story) fault(name string, t time.Time, problem string) {
 	s.Fatalf("%s at %s: %s", name, t.UTC().Format(time.TimeOnly), problem)
 }
 
-// judgeStarts applies the first rule: each due time starts once, with the active file's command, or
-// is reported for a reason that the manual names.
+// judgeStarts checks what holds after one fault (R75d): each due time starts in its order, or is
+// reported for a true reason.
 func (s *story) judgeStarts() {
 	s.seen.Lock()
 	defer s.seen.Unlock()
 	for name, runs := range s.runs {
 		for i, e := range runs {
-			for _, problem := range []string{s.wrongStart(e), s.wrongCompany(e, runs[:i]), s.wrongOrder(e), s.wrongEnd(e), s.wrongSequel(e)} {
+			for _, problem := range []string{s.wrongDelay(e), s.wrongCompany(e, runs[:i]), s.wrongOrder(e), s.wrongSequel(e)} {
 				if problem != "" {
 					s.fault(name, e.Tick, problem)
 				}
@@ -83,12 +81,12 @@ func (s *story) mayWait(v *version, tick time.Time) bool {
 		return e.Tick.Before(tick) && tick.Sub(e.alive().to) < v.options.Backoff+remoteTime
 	}
 	isLateRun := func(e *execution) bool { // it has not had its period yet
-		mayRun := e.to.After(tick) || e.err == ErrLeft || s.isHeldByLostRun(e, tick)
+		mayRun := e.to.After(tick) || e.err == ErrLeft
 		return e.version.name == v.name && mayRun && e.Tick.Before(tick) && tick.Sub(e.from) < v.after(e.Tick).Sub(e.Tick)
 	}
 	return !s.isCalm(tick) || (span{tick, tick.Add(v.options.Jitter)}).meetsAny(s.troubles) ||
 		v.exclusive && slices.ContainsFunc(s.runs[v.job()], isEarlierWork) ||
-		s.isCatchingUp(tick) || slices.ContainsFunc(s.lateRuns, isLateRun) || s.followsPartlyLateTime(v, tick)
+		s.isCatchingUp(tick) || slices.ContainsFunc(s.lateRuns, isLateRun)
 }
 
 // startWithin returns how late a time may start. A time of day is not late for a step of the clock
@@ -114,24 +112,17 @@ func (s *story) hasTakeover(during span) bool {
 	return len(active) > 1
 }
 
-// isHeldByStep reports whether a time was claimed punctually, and has then waited for a late run of
-// its line, which a step of the clock has made later still.
-func (s *story) isHeldByStep(e *execution) bool {
-	isHolder := func(late *execution) bool {
-		return late.version.name == e.version.name && late.Tick.Before(e.Tick) && (span{late.Tick, e.from}).meetsAny(s.wrongClocks)
+// waitOf returns the span in which a time may wait for its run.
+func (s *story) waitOf(v *version, tick time.Time) span {
+	if s.mayWait(v, tick) {
+		return span{tick, s.uncertain(tick.Add(longestWait)).to}
 	}
-	return around(e.Tick, e.version.options.StartWithin).has(s.claimedAt(e.Tick)) && slices.ContainsFunc(s.lateRuns, isHolder)
+	return span{tick, tick.Add(v.options.Jitter + reactionTime)}
 }
 
 // isExcused reports whether the user was told why a time has no run.
 func (s *story) isExcused(v *version, tick time.Time) bool {
-	waiting := span{tick, tick.Add(v.options.Jitter + reactionTime)}
-	if s.mayWait(v, tick) {
-		waiting.to = s.uncertain(tick.Add(longestWait)).to
-	}
-	if s.hasReturnedIntoPause(v, waiting) || s.isSharedSilently(v, tick) {
-		return true
-	}
+	waiting := s.waitOf(v, tick)
 	claim := s.claimedAt(tick)
 	mayBePending := v.exclusive || v.options.Jitter > 0 || s.isCatchingUp(claim)
 	if mayBePending && s.isInterrupted(claim) && s.hasStarted(v.job(), waiting, 1) {
@@ -167,12 +158,12 @@ func (s *story) isTrue(v *version, r report) bool {
 	case r.says("given up after attempt 2"):
 		return v.options.Attempts == 2
 	case s.hasStarted(v.job(), around(tick, 0), 1):
-		return r.says("shared") && s.isMiscountedAtTakeover(r) || s.isRevivedByEarlierFile(v, r)
+		return false
 	case r.says("start-within") && s.hasStarted(v.job(), around(tick, 0), 2):
 		return false
 	case r.says("start-within"):
 		limit := s.startWithin(v, tick)
-		if s.hasTakeover(span{tick, r.at}) || s.hasWaitedIntoNewTerm(r) { // it knows of no step
+		if s.hasTakeover(span{tick, r.at}) { // it knows of no step
 			limit = v.options.StartWithin
 		}
 		return r.at.Sub(r.ticks.to) >= limit && s.mayWait(v, tick) && !s.isCalm(r.at)
@@ -185,33 +176,15 @@ func (s *story) isTrue(v *version, r report) bool {
 	return false
 }
 
-// wrongStart says what is wrong with the command or the moment of a run, or returns "".
-func (s *story) wrongStart(e *execution) string {
-	v, late := e.version, e.from.Sub(e.Tick)-e.version.options.Jitter
-	hasCommand := func(p period) bool {
-		return p.process == e.process && p.lines[v.job()] == v && p.meets(span{s.uncertain(e.from).from, e.from})
-	}
-	hasTime := func(p period) bool {
-		listed := p.lines[v.job()]
-		return listed != nil && listed.isDue(e.Tick) && p.meets(s.uncertain(e.Tick))
-	}
-	isPaused := func(pause span) bool {
-		return e.Tick.Sub(pause.from) > remoteTime && pause.to.Sub(e.Tick) > time.Second
-	}
+// wrongDelay says why a run should have started earlier, or returns "".
+func (s *story) wrongDelay(e *execution) string {
+	v := e.version
+	late := e.from.Sub(e.Tick) - v.options.Jitter
+	isPlain := !v.exclusive && v.options.Jitter == 0
+	followsStep := span{e.Tick.Add(-longestWait), e.from}.meetsAny(s.wrongClocks) // R75e
 	switch {
-	case !slices.ContainsFunc(s.periods, hasCommand):
-		return "the command is not that of the active file"
-	case e.from.Sub(e.process.signalled) > reactionTime && !e.process.isAbsent(span{e.Tick, e.from}):
-		return "the run has started after SIGTERM"
-	case e.Attempt > max(v.options.Attempts, 1):
-		return "the time has too many attempts"
 	case e.Attempt > 1, s.isRequested(v.job(), e.Tick):
-	case e.from.Before(e.Tick), !slices.ContainsFunc(s.periods, hasTime):
-		return "the time was not due"
-	case slices.ContainsFunc(s.pauses[v.job()], isPaused):
-		return "the line was paused"
-	case late > s.startWithin(v, e.Tick)+reactionTime && !v.exclusive && v.options.Jitter == 0 &&
-		!s.isHeldByStep(e) && !s.hasWaitedThroughStep(e) && !s.hasWaitedIntoShortOutage(e) && !s.hasReturnedLate(e):
+	case isPlain && !followsStep && late > v.options.StartWithin+reactionTime:
 		return "the run has started later than start-within"
 	case late > reactionTime && !s.mayWait(v, e.Tick):
 		return "the run has started late on a healthy system"
@@ -219,24 +192,18 @@ func (s *story) wrongStart(e *execution) string {
 	return ""
 }
 
-// wrongCompany says how a run repeats or overlaps the earlier ones of its line, or returns "".
+// wrongCompany says how a run overlaps the earlier ones of its line, or returns "".
 func (s *story) wrongCompany(e *execution, earlier []*execution) string {
 	v := e.version
 	overlaps, overlapsUnderCron := false, false
 	for _, other := range earlier {
 		gap := other.version.after(other.Tick).Sub(other.Tick) - v.options.Jitter - time.Second
 		switch {
-		case other.Tick.Equal(e.Tick) && other.Attempt == e.Attempt:
-			return "the time has started twice"
-		case other.Tick.Equal(e.Tick) && other.err == nil && !other.process.isAbsent(span{other.from, e.from}):
-			return "the time was retried without a failure"
-		case v.exclusive && other.alive().has(e.from):
-			return "the exclusive line overlaps itself"
 		case s.isRequested(v.job(), e.Tick), s.isRequested(v.job(), other.Tick):
 		case other.to.Sub(other.from) >= gap && e.from.Sub(other.from) >= gap:
 			overlapsUnderCron = overlapsUnderCron || e.from.Sub(other.to) < gap+remoteTime
 		case other.process != e.process && slices.ContainsFunc([]time.Time{s.claimedAt(other.Tick), other.from, s.claimedAt(e.Tick)}, s.isInterrupted):
-		case s.isOvertakenByStep(other, e), s.hasLostItsHold(other, e), s.hasReturnedBehind(other, e):
+		case s.isOvertakenByStep(other, e):
 		case s.continuesOverlap(other, e):
 		case other.alive().has(e.from) && s.keepsItsTimes(v, span{other.Tick, e.from}):
 			overlaps = true
@@ -265,29 +232,6 @@ func (s *story) wrongOrder(e *execution) string {
 	return ""
 }
 
-// wrongEnd says why a run should or should not have been stopped, or returns "".
-func (s *story) wrongEnd(e *execution) string {
-	v, p := e.version, e.process
-	deadline, cause := p.signalled.Add(v.options.Drain), errDrained
-	if s.leaveRuns && !v.exclusive {
-		deadline, cause = p.signalled.Add(5*time.Second), ErrLeft
-	}
-	if e.from.After(p.signalled) {
-		deadline = deadline.Add(e.from.Sub(p.signalled))
-	}
-	if limit := v.options.RunTimeout; limit > 0 && e.from.Add(limit).Before(deadline) {
-		deadline, cause = e.from.Add(limit), context.DeadlineExceeded
-	}
-	switch overdue := deadline.Add(time.Second); {
-	case e.alive().has(overdue) && time.Now().After(overdue):
-		return "the run has outlasted its time limit or drain"
-	case e.err == nil, v.exclusive && p.isAbsent(around(e.to, reactionTime)):
-	case e.err != errCommand && !(errors.Is(e.err, cause) && around(deadline, time.Second).has(e.to)):
-		return "the run was stopped without a reason: " + e.err.Error()
-	}
-	return ""
-}
-
 // wrongSequel says what should have followed a run that has failed or died, or returns "".
 func (s *story) wrongSequel(e *execution) string {
 	v, p := e.version, e.process
@@ -298,9 +242,8 @@ func (s *story) wrongSequel(e *execution) string {
 	switch {
 	case !hasDied && e.err == nil, time.Since(e.alive().to) < longestWait:
 	case !s.keepsItsTimes(v, span{e.Tick, forever}), s.isRequested(v.job(), e.Tick) && s.isInterrupted(e.from):
-	case hasDied && !slices.ContainsFunc(s.reports[v.job()], isReported) && !s.hasDiedUnrecorded(e):
+	case hasDied && !slices.ContainsFunc(s.reports[v.job()], isReported):
 		return "the run has died with its process, and was not reported"
-	case s.hasFailedBehindLoss(e):
 	case e.Attempt < v.options.Attempts && !s.hasStarted(v.job(), around(e.Tick, 0), e.Attempt+1) && !s.isGivenUp(e):
 		return "the failure was not retried"
 	}

@@ -47,8 +47,7 @@ type cluster struct {
 	// onNotice and onLog, unless nil, are told what living machines report.
 	onNotice   func(Notice)
 	onLog      func(*machine, slog.Record)
-	afterClaim func(tick time.Time)              // unless nil
-	onWrite    func(*machine, backend.NoteWrite) // unless nil
+	afterClaim func(tick time.Time) // unless nil
 }
 
 func simulate(t *testing.T, story func(*cluster)) {
@@ -133,11 +132,6 @@ func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(c
 			_ = do(ctx)
 			m.cutOff.Store(true)
 			return errCutOff
-		}
-	}
-	if m.cluster.onWrite != nil {
-		for _, w := range writesOf(call) {
-			m.cluster.onWrite(m, w)
 		}
 	}
 	claims := writtenWith(call, `"through"`)

@@ -67,7 +67,8 @@ func (l *Line) isDescribedBy(r cronnote.Record) bool {
 
 func (l *line) pause(now moment) job.Pause { return l.control.Pause.At(milli(now)) }
 
-// skips reports whether a pause keeps a time from running, now or when it was due.
+// skips reports whether a pause keeps a time from running, now or when it was due. If the clock
+// is set back into a pause that has ended, that pause applies again.
 func (l *line) skips(tick, now moment) bool {
 	return l.pause(now).ID != 0 || tick < l.pauseEnd()
 }

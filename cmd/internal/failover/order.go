@@ -14,6 +14,13 @@ import (
 // A missed time waits before its claim. But times are claimed in order, so that must end when the
 // first new time is due. From then on, only the lines that may rely on a late run wait, each with a
 // pending time.
+//
+// The runs for one late time count together, so later times can wait for each of them, until maxHold
+// after the last one was to start. A line that was due together with them does not wait. If a late
+// time itself waits for a late run of its line, later lines wait too. No wait drops a run.
+//
+// After an outage or a further takeover, a late line may start before an earlier one has finished.
+// A backlog of many hundreds of times can drop a new time whose start-within is below a minute.
 type lateRuns struct {
 	times     []*lateTime
 	inherited *lateTime // the one of times whose runs belong to a different process, or nil

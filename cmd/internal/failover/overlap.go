@@ -13,6 +13,13 @@ import (
 //
 // A line runs each minute, and its run for 03:01 starts at 03:05:10. The times up to 03:05 share
 // one run, which starts when the first one ends, or at 03:06:10 at the latest.
+//
+// The hold is written after the start, and follows the wall clock. So R75e leaves these cases out:
+//
+//   - A takeover just as a late run starts can make it overlap the next one, and the log can miscount
+//     shared times.
+//   - If the clock is set forward during a run, the line's next times can overlap that run and each
+//     other.
 
 // gapAfter returns the distance from a time of the line to the next one, or zero for the last.
 func (l *Line) gapAfter(tick moment) moment {

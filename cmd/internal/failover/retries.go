@@ -14,6 +14,10 @@ import (
 const retryLabel = cronnote.RetryLabel
 
 // retryTime stores the retry of a time whose first attempt has failed, if the line has retries.
+//
+// If a run fails on a formerly active machine after a later time of its line was reported to have no
+// result, only the later time is retried. If a process dies just as a retry starts, and a second
+// takeover follows before the report, that attempt counts as failed without that report.
 func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err error) {
 	if !l.hasRetries() {
 		return

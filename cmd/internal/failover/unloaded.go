@@ -9,6 +9,9 @@ import (
 
 // unloadedLine is a line, or earlier times of one, that the file has lost since this process last
 // wrote the records. It tells which times were due during an outage.
+//
+// If an edit drops several late times of a line, the report names only the first. A dropped time can
+// still run, if a machine with the earlier file takes over before the crontab has caught up.
 type unloadedLine struct {
 	Line
 	from, until moment // when the file had it
