@@ -65,7 +65,7 @@ func TestWhenTheContextOfALockIsCancelled(t *testing.T) {
 				t.Errorf("the cause is %v", cause)
 			}
 			if synctest.Wait(); c.Interrupts() == tt.byRelease {
-				t.Errorf("Interrupts is %v", c.Interrupts())
+				t.Errorf("Interrupts is %v in a row whose byRelease is %v", c.Interrupts(), tt.byRelease)
 			}
 		})
 	}
@@ -112,6 +112,19 @@ func TestLockDelay(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLockExtensionAfterADrain(t *testing.T) {
+	run(t, "", func(t *testing.T, c *client) {
+		j := c.startJob(20*s, never)
+		c.lock(j.run)
+		c.close(0)
+		c.sleepUntil(20 * s)
+		term.CapDeadline(j.term, c.clock.Now().Add(8*s))
+		if got := c.LockExtension(j.term); got != 5*s {
+			t.Errorf("got %v, want 5s", got)
+		}
+	})
 }
 
 func TestLockExtension(t *testing.T) {

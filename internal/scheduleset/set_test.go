@@ -154,6 +154,21 @@ func TestRemovedJobIsWatchedUntilItIsMarked(t *testing.T) {
 	wantSent[session.Unwatch](f.stage, "session")
 }
 
+func TestJobThatReturnsDuringARetirementIsListed(t *testing.T) {
+	f := newSet(t, 1)
+	f.count(1)
+	f.ask(Update{})
+	f.tell(Ended{"j0"})
+	r, _ := step[*retirement](f.stage)
+	f.ask(f.list())
+	f.tell(retired{open: r.open})
+	wantSent[session.Watch](f.stage)
+	f.fireNext()
+	if f.count(1); len(f.spawned) > 0 {
+		t.Errorf("the set has started %+v", f.spawned[0])
+	}
+}
+
 func TestStop(t *testing.T) {
 	f := newSet(t, 2)
 	f.versions[0].plan.Drain = time.Minute

@@ -78,6 +78,8 @@ type holder struct {
 	client *client
 	ctx    context.Context
 	terms  []*term.Term
+
+	onTerms func() // may be nil
 }
 
 func (c *client) newHolder(ctx context.Context, names ...string) *holder {
@@ -98,8 +100,14 @@ func (c *client) lock(ctx context.Context, names ...string) *holder {
 
 func (h *holder) Stop()                        {}
 func (h *holder) Phase() lifecycle.Phase       { return lifecycle.Cancel }
-func (h *holder) Terms() []*term.Term          { return h.terms }
 func (h *holder) CallContext() context.Context { return h.ctx }
+
+func (h *holder) Terms() []*term.Term {
+	if h.onTerms != nil {
+		h.onTerms()
+	}
+	return h.terms
+}
 
 func (h *holder) ReportStall(event observe.WorkStalled) {
 	h.client.logMu.Lock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,6 +32,10 @@ func TestWhatAStallGivesUp(t *testing.T) {
 		{"the context of the second name", func(c *client, _ *election, run *lifecycle.Function) {
 			c.lock(term.WorkContext(c.lock(run, "a", "b").terms[1]), "c")
 		}, []string{"a", "c"}},
+		{"the context of a worker's second name", func(c *client, _ *election, run *lifecycle.Function) {
+			worker := c.lock(c.lock(run, "a").context(), "b", "b2")
+			c.lock(term.WorkContext(worker.terms[1]), "c")
+		}, []string{"a", "b", "c"}},
 		{"a call that still waits", func(c *client, _ *election, run *lifecycle.Function) { c.lock(run) }, nil},
 		{"a different run", func(c *client, _ *election, _ *lifecycle.Function) { c.lock(c.elect("other").begin(), "a") }, nil},
 		{"an earlier run of the same term", func(c *client, e *election, _ *lifecycle.Function) {
@@ -128,6 +133,18 @@ func TestOwnerOfAStall(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLateSearchSparesTheLocksOfTheNextRun(t *testing.T) {
+	run(t, "", func(t *testing.T, c *client) {
+		e := c.elect("job")
+		e.onTerms = sync.OnceFunc(func() { term.EndWork(e.term) }) // the stalled run returns during the search
+		c.lock(e.begin(), "a")
+		c.watch(e.term)
+		if got := c.awaitStall(); slices.Contains(got, "a") {
+			t.Errorf("%q are given up", got)
+		}
+	})
 }
 
 func TestManyStallsAtTheSameTime(t *testing.T) {
