@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -12,20 +13,21 @@ import (
 // endOfHelp is the annotation that holds the last section of a command's help.
 const endOfHelp = "end of help"
 
-// help writes the help of a command: description, usage, examples, subcommands, flags, exit codes.
+// help writes the help of a command: summary, usage, examples, subcommands, details, flags, exit
+// codes. The summary is the first paragraph of cmd.Long, and the details are the others.
+//
+// tools/compat reads the flags from this text, and tools/dist makes the man pages from it.
 func help(cmd *cobra.Command, _ []string) {
 	w := cmd.OutOrStdout()
-	text := cmd.Long
-	if text == "" {
-		text = cmd.Short
-	}
-	fmt.Fprintln(w, strings.TrimSpace(text))
+	summary, details, _ := strings.Cut(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)), "\n\n")
+	fmt.Fprintln(w, summary)
 	section(w, "Usage:", "  "+usageLine(cmd))
 	section(w, "Examples:", cmd.Example)
 	for _, g := range cmd.Groups() {
 		section(w, g.Title, commandList(cmd, g.ID))
 	}
 	section(w, "Commands:", commandList(cmd, ""))
+	section(w, "Details:", details)
 	cmd.InitDefaultHelpFlag()
 	cmd.InitDefaultVersionFlag()
 	if cmd.HasParent() {

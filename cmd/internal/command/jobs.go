@@ -36,7 +36,7 @@ type jobsCommands struct {
 func (a *app) jobsCommand() *cobra.Command {
 	j := &jobsCommands{app: a}
 	list := j.listCommand()
-	list.GroupID = groupControl
+	list.GroupID = groupInspect
 	list.AddCommand(j.runCommand(), j.cancelCommand(), j.pauseCommand(), j.resumeCommand(), j.forgetCommand())
 	return list
 }

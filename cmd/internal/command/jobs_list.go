@@ -19,15 +19,25 @@ import (
 const jobsHelp = `Show the schedules, their partitions, the names of simba once, and other jobs
 that have failed or are paused. Those that need attention come first. Below the
 table, each unresolved failure has its process, its tick or key, and its error.
+
 With names, show those jobs, groups, sets or crontabs; a job with the name of a
-command below needs "simba jobs -- NAME". SOURCE is the file and line of a job
+command above needs "simba jobs -- NAME". SOURCE is the file and line of a job
 of simba cron.
 
 This only reads from the store, and works while all processes are down. A job
 is overdue if a due run does not start, a run has held up the next for 12 hours,
 the members of a group have died, or once --per has missed a period after a week
 without gaps. It is unknown if the store has no current record of its runs. A
-line below the table says why.`
+line below the table says why.
+
+KIND is schedule, partition, once, group or other: a task, or a schedule that
+keeps no record of its runs. A task is listed only while it is failed or paused.
+A name of simba once shows as running only with --per.
+
+--json prints an array of the Go type jobs.Job, in the order of names. Its
+fields error, failed_by and failed_key describe the last failure, even after a
+success. Without names, the command reads all permanent job records, so a script
+that asks often should name its jobs.`
 
 const jobsExamples = `  simba jobs
   simba jobs --attention
@@ -35,7 +45,7 @@ const jobsExamples = `  simba jobs
 
 func (j *jobsCommands) listCommand() *cobra.Command {
 	var attention bool
-	cmd := j.command("jobs [NAME...]", "Show, run, cancel, pause or forget jobs", jobsHelp, jobsExamples, namesOnly,
+	cmd := j.command("jobs [NAME...]", "Show jobs and their failures; run, cancel, pause or forget them", jobsHelp, jobsExamples, namesOnly,
 		func(ctx context.Context, names []string) error { return j.list(ctx, names, attention) })
 	cmd.Flags().BoolVar(&attention, "attention", false, "show only jobs that have failed or are overdue")
 	return cmd

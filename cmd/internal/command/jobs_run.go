@@ -11,6 +11,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// A line of simba cron --failover differs from a schedule after a request without --tick: "last" is
+// then the time of that request. While a requested run waits for its retry, NEXT in simba jobs is
+// that retry if it precedes the line's next time.
+
 const jobsRunHelp = `Make the leader of the schedule or scheduled partition NAME run it now, or after
 the current run. The run has the attempts and the timeout of the schedule, does
 not move the times of --rate or --cron, and happens once even if the leader
@@ -19,9 +23,14 @@ changes.
 The command returns when the leader has accepted the request. Otherwise it
 withdraws the request. Interrupting --wait does not stop the run; simba jobs
 cancel keeps it from starting. A cancelled run gives the exit code 1.
+A job holds up to eight requested runs, or six if its name is very long. A
+further request exits with 75.
 
+--tick last is the last scheduled tick, whether it has failed or not. Otherwise
 --tick takes a time as ISO 8601, date, psql or simba jobs print it. Without a
-zone it is a local time, and without a date it is today.`
+zone it is a local time, and without a date it is today. It also takes @SECONDS
+since 1970, and a zone such as Europe/Berlin after the time. An abbreviation
+such as CET must be that of the local zone.`
 
 // jobsRun has the flags of simba jobs run.
 type jobsRun struct {
