@@ -19,7 +19,10 @@ partition or a group. The command needs no leader.
 
 An attempt that is under way goes on, and is not repeated; simba stepdown --now
 stops it. To drop the ticks of a pause, use simba jobs resume --skip-missed.
-The waiting retry of a tick is cancelled only with simba cron --failover.`
+The waiting retry of a tick is cancelled only with simba cron --failover.
+
+--json prints an array of requests as for simba jobs run, with the field running
+if an attempt goes on.`
 
 // jobsCancel has the flags of simba jobs cancel.
 type jobsCancel struct {

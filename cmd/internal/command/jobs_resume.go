@@ -25,7 +25,11 @@ Requested runs follow in both cases; simba jobs cancel removes them.
 A line of simba cron --failover always skips the times of a pause. Its waiting
 retry counts as a requested run, but --skip-missed drops it.
 
-With --all, it undoes pause --all. Jobs that were paused separately stay paused.`
+With --all, it undoes pause --all. Jobs that were paused separately stay paused.
+
+--json prints an object with the fields name, was_paused and requests (those
+that now follow). After a pause, it adds missed (none, runs, skipped or unknown)
+and next, if that is known. With --all, the fields are those of pause --all.`
 
 // jobsResume has the flags of simba jobs resume.
 type jobsResume struct {
