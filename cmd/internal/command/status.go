@@ -31,7 +31,8 @@ The reserved names of a job, such as NAME:simba.runs, appear as that job.
 --json prints an array of objects with the fields name, held, holder, token,
 session, since and remaining_ms. For a lease that is free, held is false and the
 other fields are empty or 0. The array has all leases of groups and jobs. If an
-object describes the active process of a crontab, it also has "kind": "crontab".`
+object describes the active process of a crontab, it also has "kind": "crontab".
+If a task leads the name of a set or crontab, the object describes that task.`
 
 func (a *app) statusCommand() *cobra.Command {
 	var asJSON bool

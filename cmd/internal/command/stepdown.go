@@ -43,7 +43,11 @@ crontab moves, and its runs go on. --now cancels those of the named job.
 A simba process of your user on this machine obeys immediately, and others within
 their renew interval. A lock cannot step down, nor can an older release on a
 different machine: simba then exits with 68, after about one lease duration.
-Send those SIGTERM, or take the lease away with simba free.`
+Send those SIGTERM, or take the lease away with simba free.
+
+Local processes listen on a socket in $SIMBA_RUNTIME_DIR, or else in
+/tmp/simba-UID (Windows: %LocalAppData%\simba-run). A process that cannot listen
+there logs a warning and continues.`
 
 func (a *app) stepDownCommand() *cobra.Command {
 	cooldown := nonNegative{duration(simba.DefaultLease)}

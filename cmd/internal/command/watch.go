@@ -27,7 +27,8 @@ that had the lease very briefly.
 For a group of simba share, it shows how many partitions each member owns. For
 one partition, write simba watch GROUP:3. A set of schedules or a crontab is like
 a group of jobs. With cron --failover, it shows the active process. A task with
-the name of a set or crontab is shown too.
+the name of a set or crontab is shown too. A group, set or crontab is recognised
+only if it already has members.
 
 --json prints one object per line, with the time at which simba watch has
 noticed the change, and the fields of simba status --json. For a group, it is

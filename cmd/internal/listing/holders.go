@@ -37,7 +37,7 @@ type holderJSON struct {
 }
 
 // GrantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
-// store's tokens do not say.
+// store's tokens do not say, as when they are more than a minute ahead of the clock.
 func (s Format) GrantedAt(h simba.Holder) time.Time {
 	if !h.Held || !s.TokensAreTimes {
 		return time.Time{}

@@ -7,7 +7,10 @@ import (
 )
 
 // recordedErrorSize is how many bytes of an error's text a record takes. If its note has less room,
-// the middle is left out.
+// the middle is left out. The record has no control characters.
+//
+// To record it, the command's standard error is a pipe. A daemon cannot write to that pipe after
+// simba has exited.
 const recordedErrorSize = 600
 
 // A stderrError is the failure of a run with the end of CMD's standard error. Records and logs show
