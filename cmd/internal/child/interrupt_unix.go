@@ -14,6 +14,7 @@ import (
 
 // signalDelay is how much later than the command this process may notice a signal to both. On a busy
 // machine, one thread can reap the command while the thread with the signal waits for a processor.
+// With --stop-signal at a terminal, simba waits this long after a command has exited by itself.
 const signalDelay = 300 * time.Millisecond
 
 // watchInterrupts returns a function that ends the watch, and reports whether this process has

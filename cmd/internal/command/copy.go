@@ -19,6 +19,16 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// These details of a copy are left out of the help:
+//   - The mark of an unfinished copy is set at the first missing record, and any copy that verifies
+//     its records removes it. A copy that was refused, or had not read a record, leaves none.
+//   - A dry run can compare nothing with a database that has no tables yet.
+//   - The tokens in job records count even with --last-token.
+//   - --raise-tokens needs no further permission. Raised tokens only count, so if a failover loses
+//     five terms of a name, its next five tokens are repetitions.
+//   - The tokens of ZooKeeper are the time of simba migrate plus the id of a transaction. So such a
+//     target does not catch up, and each election moves such a source 72 minutes further ahead.
+
 const copyHelp = `Copy all job records from the store to a different one, of any kind: completed
 keys with the rest of their lifetimes, checkpoints, ticks, waiting retries,
 pauses, requests, sets and crontabs. A new SQLite file as the target is a backup.
