@@ -64,7 +64,7 @@ func (b *mailBody) take(hide func(string) string) string {
 	return text
 }
 
-// findSendmail returns the path of sendmail.
+// findSendmail returns the path of sendmail, which is in PATH, /usr/sbin or /usr/lib.
 func findSendmail() (string, error) {
 	for _, name := range []string{"sendmail", "/usr/sbin/sendmail", "/usr/lib/sendmail"} {
 		if path, err := exec.LookPath(name); err == nil {
@@ -102,6 +102,10 @@ func (o *outbox) Wait() {
 }
 
 // notify mails a sentence about a job to its MAILTO, if it has one. It does not block.
+//
+// A stopped run can cause two mails: one for the stop, and one from the next machine if it finds no
+// result. An @reboot line that is stopped when simba exits causes none. Like --check, a subject
+// hides the passwords that it recognises in the command.
 func (s *Service) notify(t *Table, j *crontab.Job, sentence string) {
 	l := t.launchAs(t.accounts[j.User], j)
 	l.dir = "/" // the job's folder may be the problem

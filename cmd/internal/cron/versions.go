@@ -15,6 +15,8 @@ import (
 // No rule for names can tell two versions of one crontab from two crontabs with the same line. But
 // versions differ only during a deployment. So each process holds a lock that is named for its
 // session and its version, and warns if a member of its set lacks the matching lock for long.
+// That cannot notice two identical files that are meant for different services. With --failover, a
+// standby that has no job in common with the active process also warns at its start.
 const (
 	compareInterval = 30 * time.Second
 	longDeployment  = 10 * time.Minute

@@ -14,6 +14,7 @@ type writers struct {
 }
 
 // writersOf examines the file that was opened at path. Like cron, it ignores the folders.
+// The result is checked at the start and at each reload; simba cron --check only warns of it.
 func writersOf(path string, opened fs.FileInfo, isReadOnly func(path string) bool) (w writers) {
 	mode := opened.Mode()
 	if runtime.GOOS == "windows" || !mode.IsRegular() && mode&fs.ModeNamedPipe == 0 {

@@ -1,5 +1,14 @@
 // Package crontab reads a crontab as crontab(5) of Debian describes it, and gives each job a name.
 // The result depends only on the text and the [Config], so all machines get the same jobs.
+//
+// docs/cron-differences.md compares simba cron with Debian's cron. These unusual cases differ too:
+//   - CRLF, a byte order mark, a missing last line end, A= and a command above 1,000 bytes work.
+//     Debian's cron puts a CR into the command, or does not run the line.
+//   - A=" b " keeps its last blank, and A="'b'" its inner quotes, as crontab(5) says.
+//   - An empty command, a SHELL that is not an absolute path, and =b are errors.
+//   - MAILTO=a, b mails both addresses; Debian's cron sends no mail.
+//   - A mail does not have the environment in its header, and the lines of standard output and
+//     standard error may be in a different order.
 package crontab
 
 import (
