@@ -152,6 +152,20 @@ func (s *shop) wantLines(pattern string, want int) {
 }
 
 // incidents play the rows of docs/incidents.md, which has their alerts and lines of the log.
+//
+// Some cases differ from their row:
+//   - An outage of more than a minute also fires one SimbaSessionNotLive for all processes. One
+//     that stops a run also fires SimbaRunsFail and SimbaRunInterrupted.
+//   - A freeze that ends before the lease does is not logged.
+//   - A task that fails within seconds of each start also fires SimbaNoLeader and
+//     SimbaLeaderChangesOften. After kill -9, a task just continues on a different replica.
+//   - If a deployment cancels a run without Retry, the warning's advice says that the work is lost.
+//     With --leave-runs, the log warns of each run that is left, and its job is unknown.
+//   - simba run and simba share log "contending again", with the cause, each time that a program
+//     fails. An outage gives one such line for all partitions.
+//   - If a stalled run outlasts its RunTimeout while no other process leads, the log also has
+//     "ignores its timeout".
+//   - A run that obeys its time limit has failed, and so has a command that simba stops there.
 var incidents = map[string]func(*shop){
 	"A deployment": func(s *shop) {
 		s.open()

@@ -18,8 +18,8 @@ import (
 // [prometheus.DefaultRegisterer]. The options are those of [metrics.Register].
 //
 // If the registry already has controller-runtime's gauge leader_election_master_status, the client's
-// series join it. Then pass the registry without a wrapper, and give no election the name of the
-// manager's lease.
+// series join it, and take its help text. Then pass the registry without a wrapper, and give no
+// election the name of the manager's lease.
 //
 // A new client replaces one that was closed. Two open clients would have the same series, so the
 // second is an error, unless each has its own value of a label:
