@@ -7,6 +7,8 @@ import (
 )
 
 // clockTolerance is how far the clocks of a store's servers may differ or jump.
+// A session can end too early only if they exceed it, and the wall clocks of two clients also
+// differ by a large part of a lease duration.
 const clockTolerance = 5 * time.Second
 
 // overdue returns by how much the age of a record's version exceeds d, by the store's clock. The

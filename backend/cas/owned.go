@@ -38,7 +38,8 @@ func (sess *session) recordOwned(state nameState) {
 	delete(sess.possible, state.name)
 }
 
-// maxRechecked limits the released names that the next renewal reads.
+// maxRechecked limits the released names that the next renewal reads. If the store has lost
+// more releases, the other names stay held until the session ends.
 const maxRechecked = 16
 
 // recordReleased records that the session has released a name. The next renewal reads some of these

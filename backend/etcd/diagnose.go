@@ -95,6 +95,8 @@ func (s *Store) diagnoseMember(ctx context.Context, endpoint string) []backend.F
 	return findings
 }
 
+// versionFinding judges the version of a member. Before 3.5.13, a replaced leader with a slow disk
+// ends sessions. Before 3.5.23, a renewal can succeed after the session has ended.
 func versionFinding(endpoint, version string) backend.Finding {
 	f := backend.Finding{Check: "version", Status: backend.OK, Text: fmt.Sprintf("%s runs etcd %.40s", endpoint, version)}
 	v := make([]int, 3)

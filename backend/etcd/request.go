@@ -14,7 +14,7 @@ import (
 )
 
 // maxTogether is the number of names in one transaction, or in a transaction within one. Clusters allow 128 operations in a transaction together with those
-// around it.
+// around it. So a waiting LockAll of more names may hold some of them for a moment.
 const maxTogether = 60
 
 // minAttempt is how long a member gets at least to answer a request.

@@ -20,7 +20,8 @@ import (
 // but never runs faster than the leader's monotonic clock (ADR 32).
 //
 // An election or a restart delays it by the time since a client last used a lifetime, and up to a
-// minute more.
+// minute more. A key that had expired can then count as completed again for a while. Otherwise, a
+// key expires up to 2 s late.
 const (
 	// stopwatchLease is the etcd lease of all namespaces: "simba" in ASCII. It has no keys.
 	stopwatchLease = 0x73696d6261

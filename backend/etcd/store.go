@@ -3,6 +3,9 @@
 // A session is a key that is attached to an etcd lease, and a lease is valid if and only if the key of its session exists. See
 // docs/backends/etcd.md for the keys, the guarantees and their limits, and the errors.
 //
+// While the cluster has no leader, sessions are neither renewed nor ended. A new leader starts the
+// time of each session again, and adds an election timeout, so it never shortens a lease.
+//
 // The package is a module of its own, because etcd's client needs gRPC.
 package etcd
 

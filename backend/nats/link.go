@@ -179,7 +179,8 @@ func (l *link) denial(before error) error {
 }
 
 // probe pings the server in the background, and reconnects if it is silent. With the defaults of
-// the library, a connection would stay with such a server for six minutes.
+// the library, a connection would stay with such a server for six minutes. This also applies to a
+// connection that the user has passed to New. One from Open leaves such a server after about 3 s.
 func (l *link) probe() {
 	if l.probing.Swap(true) {
 		return

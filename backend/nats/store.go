@@ -127,10 +127,13 @@ func bindBucket(ctx context.Context, l *link, options Options) (*bucket, error) 
 	if err != nil {
 		return nil, err
 	}
-	// This makes the library ask the leader, even if the bucket allows direct reads.
+	// This makes the library ask the leader, even if the bucket allows direct reads. A leader that
+	// is cut off can show old records until it steps down, but confirms no write.
 	stream.CachedInfo().Config.AllowDirect = false
 	b := &bucket{link: l, js: js, config: config, kv: kv, stream: stream, subjects: subjects}
 	if config.AllowMsgTTL {
+		// Markers count for max_msgs. So in a full bucket on a single server, room appears only a
+		// minute after keys were removed.
 		b.markerTTL = time.Minute
 	}
 	return b, nil

@@ -94,7 +94,8 @@ func (sess *session) dropUnused(name string, state *leaseState) {
 	}
 }
 
-// maxLeft limits the names that a session reads again on a new connection.
+// maxLeft limits the names that a session reads again on a new connection. If the servers have
+// lost more releases, the other names stay held until the session ends.
 const maxLeft = 256
 
 // forgetName deletes the state of a name whose entry is gone. A restored backup may bring the entry
