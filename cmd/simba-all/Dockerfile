@@ -3,6 +3,7 @@
 #   docker build -f cmd/simba-all/Dockerfile -t simba .
 #
 # The binary is static, so the image of your job can take it: COPY --from=simba /usr/local/bin/simba /usr/local/bin/
+# This file has never been built.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY . .
