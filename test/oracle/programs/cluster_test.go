@@ -35,6 +35,7 @@ type replica struct {
 	*simba.Client
 	*cluster
 	label      string
+	warnings   warningCounter
 	disconnect func()
 }
 
@@ -90,8 +91,10 @@ func (c *cluster) open(store simba.Store, log slog.Handler, options ...simba.Opt
 
 func (c *cluster) start(label string) {
 	store, disconnect := c.connect(c.network)
+	warnings := warningCounter{ledger: c.ledger, ofClose: new(atomic.Int64)}
 	r := &replica{
-		Client:     c.open(store, warningCounter{c.ledger}, c.client...),
+		Client:     c.open(store, warnings, c.client...),
+		warnings:   warnings,
 		cluster:    c,
 		label:      label,
 		disconnect: disconnect,
@@ -111,11 +114,9 @@ func (c *cluster) stop(label string) {
 	c.closing.Go(func() {
 		defer r.disconnect()
 		began := time.Now()
-		if r.Close(cancelled()) != nil {
-			c.ledger.add("errors of Close", 1)
-		}
+		r.warnings.closed(r.Close(cancelled()))
 		c.ledger.add("seconds of Close", time.Since(began).Seconds())
-		r.Close(context.Background())
+		r.warnings.closed(r.Close(context.Background()))
 		time.Sleep(time.Second) // for calls that are still on the network
 	})
 }
