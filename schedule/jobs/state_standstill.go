@@ -22,6 +22,10 @@ const (
 const unconfirmedPause = "a run is due, and its leader has not confirmed the pause"
 
 // checkProgress finds a run that should have begun by now, with or without a leader.
+//
+// After a resume, the leader has a lease duration more. A schedule that is not durable becomes overdue
+// later by the lag of its record, and by 45 s more after a deferred Stop. Deployments make a durable
+// job overdue when they have kept it in its InitialDelay for that long after a run was due.
 func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 	due := v.Next
 	if interval := intervalOf(r); due.IsZero() && !v.Tick.IsZero() && interval > 0 {
