@@ -45,10 +45,14 @@ func build(t *testing.T, commit string) version {
 		source = extract(t, resolve(t, commit))
 	}
 	files := must(filepath.Glob(filepath.Join(root, "test/oracle/programs/*.go")))
-	for file, feature := range map[string]string{"set_test.go": "schedule_set.go", "stall_test.go": "watchdog.go"} {
-		if !exists(filepath.Join(source, feature)) {
-			files = slices.DeleteFunc(files, func(f string) bool { return filepath.Base(f) == file })
+	for file, feature := range map[string]string{"set_test.go": "schedule_set.go", "stall_test.go": "internal/watchdog"} {
+		if exists(filepath.Join(source, feature)) {
+			continue
 		}
+		if commit == "" {
+			t.Fatalf("%s has moved, so %s needs a different sign of its feature", feature, file)
+		}
+		files = slices.DeleteFunc(files, func(f string) bool { return filepath.Base(f) == file })
 	}
 
 	// With the same drivers in all versions, only Simba differs, and they are compiled once.
