@@ -13,8 +13,8 @@ import (
 )
 
 // startCensus answers all reads of a census, while peers hold some seats. It returns how many were read.
-func startCensus(t *testing.T, c *census, held ...int) (s *stage, read int) {
-	s = &stage{t: t, actor: c}
+func startCensus(t *testing.T, c *census, held ...int) (s *recorder, read int) {
+	s = &recorder{t: t, actor: c}
 	c.Config = s.config()
 	c.set = ref("set")
 	s.tell(actor.Started{})
@@ -57,7 +57,7 @@ func TestHowFarACensusReads(t *testing.T) {
 }
 
 func TestTakingASeat(t *testing.T) {
-	won := lock.Acquired{Terms: []*term.Term{new(stage).newTerm()}}
+	won := lock.Acquired{Terms: []*term.Term{new(recorder).newTerm()}}
 	failure := errors.New("the store is down")
 	for _, tt := range []struct {
 		name      string

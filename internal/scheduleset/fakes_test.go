@@ -28,8 +28,9 @@ type ref string
 func (r ref) Tell(actor.Message) {}
 func (r ref) String() string     { return string(r) }
 
-// A stage is the context of one actor. It records what that actor does, and the test plays all others.
-type stage struct {
+// A recorder is the context of one actor. It records what that actor does, and the test plays all
+// others. Unlike a transcript.Mailbox, it does not run the actors that this one spawns.
+type recorder struct {
 	t       *testing.T
 	actor   actor.Behavior
 	now     actor.Instant
@@ -57,38 +58,38 @@ func (t *timer) Stop() bool {
 	return wasPending
 }
 
-func (s *stage) Self() actor.Ref    { return ref("self") }
-func (s *stage) Now() actor.Instant { return s.now }
-func (s *stage) Stop()              { s.stopped = true }
-func (s *stage) Random(int64) int64 { return 0 }
-func (s *stage) Go(func(context.Context) actor.Message) {
+func (s *recorder) Self() actor.Ref    { return ref("self") }
+func (s *recorder) Now() actor.Instant { return s.now }
+func (s *recorder) Stop()              { s.stopped = true }
+func (s *recorder) Random(int64) int64 { return 0 }
+func (s *recorder) Go(func(context.Context) actor.Message) {
 	s.t.Error("the actor has started a goroutine")
 }
-func (s *stage) Report(err error) { s.t.Errorf("reported: %v", err) }
+func (s *recorder) Report(err error) { s.t.Errorf("reported: %v", err) }
 
-func (s *stage) Send(to actor.Ref, msg actor.Message) {
+func (s *recorder) Send(to actor.Ref, msg actor.Message) {
 	if r, ok := msg.(*actor.Request); ok {
 		msg = r.Message
 	}
 	s.sent = append(s.sent, delivery{to, msg})
 }
 
-func (s *stage) After(d time.Duration, msg actor.Message) actor.Timer {
+func (s *recorder) After(d time.Duration, msg actor.Message) actor.Timer {
 	t := &timer{due: s.now.Add(d), msg: msg}
 	s.timers = append(s.timers, t)
 	return t
 }
 
-func (s *stage) Spawn(name string, b actor.Behavior) actor.Ref {
+func (s *recorder) Spawn(name string, b actor.Behavior) actor.Ref {
 	s.spawned = append(s.spawned, b)
 	return ref(name)
 }
 
-func (s *stage) tell(msg actor.Message) { s.actor.Receive(s, msg) }
-func (s *stage) ask(msg actor.Message)  { s.tell(actor.NewRequest(msg, ref("caller"))) }
+func (s *recorder) tell(msg actor.Message) { s.actor.Receive(s, msg) }
+func (s *recorder) ask(msg actor.Message)  { s.tell(actor.NewRequest(msg, ref("caller"))) }
 
 // fireNext advances the time to the next timer, and returns the wait.
-func (s *stage) fireNext() time.Duration {
+func (s *recorder) fireNext() time.Duration {
 	s.t.Helper()
 	s.timers = slices.DeleteFunc(s.timers, func(t *timer) bool { return t.stopped })
 	if len(s.timers) == 0 {
@@ -103,7 +104,7 @@ func (s *stage) fireNext() time.Duration {
 }
 
 // take removes the messages of the type M from the record, and returns them with their receivers.
-func take[M any](s *stage) (messages []M, receivers []string) {
+func take[M any](s *recorder) (messages []M, receivers []string) {
 	s.sent = slices.DeleteFunc(s.sent, func(d delivery) bool {
 		m, ok := d.msg.(M)
 		if ok {
@@ -116,7 +117,7 @@ func take[M any](s *stage) (messages []M, receivers []string) {
 }
 
 // wantSent fails unless exactly these actors have received a message of the type M since the last look.
-func wantSent[M any](s *stage, want ...string) []M {
+func wantSent[M any](s *recorder, want ...string) []M {
 	s.t.Helper()
 	messages, got := take[M](s)
 	if !slices.Equal(got, want) {
@@ -125,7 +126,7 @@ func wantSent[M any](s *stage, want ...string) []M {
 	return messages
 }
 
-func (s *stage) config() Config {
+func (s *recorder) config() Config {
 	view := new(atomic.Pointer[session.Snapshot])
 	view.Store(&session.Snapshot{Session: "me", State: session.Live, Granted: lease, ExtendedNotes: true})
 	return Config{
@@ -138,7 +139,7 @@ func (s *stage) config() Config {
 	}
 }
 
-func (s *stage) newTerm() *term.Term {
+func (s *recorder) newTerm() *term.Term {
 	return term.New("seat", "me", 1, term.NewDeadline(s, actor.MaxInstant))
 }
 
@@ -177,14 +178,14 @@ func (v *version) Start(name string, _ actor.Ref) (Job, bool) {
 
 // A fixture is a set whose censuses and retirements the test answers.
 type fixture struct {
-	*stage
+	*recorder
 	Config
 	versions []*version
 }
 
 // newSet returns a set with the jobs j0, j1 and so on, whose first census is under way.
 func newSet(t *testing.T, jobs int) *fixture {
-	f := &fixture{stage: &stage{t: t, now: 1}}
+	f := &fixture{recorder: &recorder{t: t, now: 1}}
 	f.Config = f.config()
 	f.actor = New(f.Config)
 	for range jobs {
@@ -203,7 +204,7 @@ func (f *fixture) list() Update {
 }
 
 // step removes the only actor that the set has started since the last look, and returns it.
-func step[B actor.Behavior](s *stage) (b B, ok bool) {
+func step[B actor.Behavior](s *recorder) (b B, ok bool) {
 	if len(s.spawned) != 1 {
 		return b, false
 	}
@@ -216,7 +217,7 @@ func step[B actor.Behavior](s *stage) (b B, ok bool) {
 // count answers the census. The process gets a seat if it wants one, after those of its peers.
 func (f *fixture) count(peers int) *census {
 	f.t.Helper()
-	c, ok := step[*census](f.stage)
+	c, ok := step[*census](f.recorder)
 	if !ok {
 		f.t.Fatalf("the set has started %v, want a census", f.spawned)
 	}
@@ -236,10 +237,10 @@ func (f *fixture) count(peers int) *census {
 func (f *fixture) round(peers int) (offered []string) {
 	f.t.Helper()
 	f.count(peers)
-	if r, ok := step[*retirement](f.stage); ok {
+	if r, ok := step[*retirement](f.recorder); ok {
 		f.tell(retired{open: r.open, scanned: true})
 	}
 	f.fireNext()
-	_, offered = take[election.StepDown](f.stage)
+	_, offered = take[election.StepDown](f.recorder)
 	return offered
 }

@@ -14,8 +14,8 @@ import (
 
 const ofThisSet = `{"set":"set"}`
 
-func startRetirement(t *testing.T, r *retirement) *stage {
-	s := &stage{t: t, actor: r}
+func startRetirement(t *testing.T, r *retirement) *recorder {
+	s := &recorder{t: t, actor: r}
 	r.Config = s.config()
 	r.set = ref("set")
 	s.tell(actor.Started{})
@@ -23,7 +23,7 @@ func startRetirement(t *testing.T, r *retirement) *stage {
 }
 
 // answerReads lets the jobs that the retirement asks for have a holder, or else a record.
-func (s *stage) answerReads(held bool, record string) {
+func (s *recorder) answerReads(held bool, record string) {
 	s.t.Helper()
 	holders, records := new(backend.InspectAnswer), new(backend.ReadNotesAnswer)
 	for _, name := range wantSent[session.Inspect](s, "session")[0].Names {
@@ -38,10 +38,10 @@ func (s *stage) answerReads(held bool, record string) {
 
 func TestWhichJobsAreMarked(t *testing.T) {
 	failure := errors.New("the store is down")
-	amended := func(err error) func(*stage) {
-		return func(s *stage) { s.tell(job.Amended{From: ref("retire j"), Result: job.Result{Err: err}}) }
+	amended := func(err error) func(*recorder) {
+		return func(s *recorder) { s.tell(job.Amended{From: ref("retire j"), Result: job.Result{Err: err}}) }
 	}
-	staysLocked := func(s *stage) {
+	staysLocked := func(s *recorder) {
 		for !s.stopped {
 			s.fireNext()
 		}
@@ -51,7 +51,7 @@ func TestWhichJobsAreMarked(t *testing.T) {
 		name             string
 		held             bool
 		record           string
-		write            func(*stage) // nil if none is expected
+		write            func(*recorder) // nil if none is expected
 		isOpen, isLogged bool
 		err              error
 	}{

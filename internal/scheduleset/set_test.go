@@ -33,8 +33,8 @@ func TestNewList(t *testing.T) {
 			old, next := f.versions[0], newVersion(t, schedule.Options{})
 			f.ask(tt.list(old, next))
 			f.ask(tt.list(old, next))
-			wantSent[schedule.Edited](f.stage, tt.edited...)
-			for _, stop := range wantSent[election.Stop](f.stage, tt.stopped...) {
+			wantSent[schedule.Edited](f.recorder, tt.edited...)
+			for _, stop := range wantSent[election.Stop](f.recorder, tt.stopped...) {
 				if !stop.Finish {
 					t.Error("the current run may not finish")
 				}
@@ -60,12 +60,12 @@ func TestWhenAnEntryIsEstablished(t *testing.T) {
 	}
 	f.fireNext()
 	for range youngRounds {
-		wantSent[schedule.Established](f.stage)
+		wantSent[schedule.Established](f.recorder)
 		f.round(0)
 	}
-	wantSent[schedule.Established](f.stage, "j0")
+	wantSent[schedule.Established](f.recorder, "j0")
 	f.round(0)
-	wantSent[schedule.Established](f.stage)
+	wantSent[schedule.Established](f.recorder)
 }
 
 func TestPausesBetweenRoundsVary(t *testing.T) {
@@ -100,7 +100,7 @@ func TestLostSeatIsTakenAgain(t *testing.T) {
 	f.tell(counted{members: []string{"peer", "me"}, seat: seat{lock: ref("seat"), term: lost}})
 	term.End(lost, term.TakenOver)
 	f.fireNext()
-	wantSent[lock.Release](f.stage, "seat")
+	wantSent[lock.Release](f.recorder, "seat")
 	if c := f.count(1); c.seat.isTaken() || c.onlyReads {
 		t.Errorf("got the census %+v", c)
 	}
@@ -120,7 +120,7 @@ func TestWhichMemberSearchesForUnlistedJobs(t *testing.T) {
 		f := newSet(t, 1)
 		f.Session.Store(&session.Snapshot{Session: "me", State: session.Live, ExtendedNotes: tt.extendedNotes})
 		f.count(tt.peers)
-		r, ok := step[*retirement](f.stage)
+		r, ok := step[*retirement](f.recorder)
 		if searches := ok && r.mustScan; searches != tt.searches {
 			t.Errorf("%s: searches: %v", tt.name, searches)
 		}
@@ -140,7 +140,7 @@ func TestRemovedJobIsWatchedUntilItIsMarked(t *testing.T) {
 	f.ask(Update{"j0": f.versions[0]})
 	answer := func(isOpen bool) {
 		t.Helper()
-		r, ok := step[*retirement](f.stage)
+		r, ok := step[*retirement](f.recorder)
 		if !ok || !r.justLeft || !slices.Equal(slices.Collect(maps.Keys(r.open)), []string{"j1"}) {
 			t.Fatalf("got the retirement %+v", r)
 		}
@@ -148,10 +148,10 @@ func TestRemovedJobIsWatchedUntilItIsMarked(t *testing.T) {
 	}
 	f.tell(Ended{"j1"})
 	answer(true) // a different process leads it
-	wantSent[session.Watch](f.stage, "session")
+	wantSent[session.Watch](f.recorder, "session")
 	f.tell(&backend.Freed{Names: []string{"j1"}})
 	answer(false)
-	wantSent[session.Unwatch](f.stage, "session")
+	wantSent[session.Unwatch](f.recorder, "session")
 }
 
 func TestJobThatReturnsDuringARetirementIsListed(t *testing.T) {
@@ -159,10 +159,10 @@ func TestJobThatReturnsDuringARetirementIsListed(t *testing.T) {
 	f.count(1)
 	f.ask(Update{})
 	f.tell(Ended{"j0"})
-	r, _ := step[*retirement](f.stage)
+	r, _ := step[*retirement](f.recorder)
 	f.ask(f.list())
 	f.tell(retired{open: r.open})
-	wantSent[session.Watch](f.stage)
+	wantSent[session.Watch](f.recorder)
 	f.fireNext()
 	if f.count(1); len(f.spawned) > 0 {
 		t.Errorf("the set has started %+v", f.spawned[0])
@@ -173,15 +173,15 @@ func TestStop(t *testing.T) {
 	f := newSet(t, 2)
 	f.versions[0].plan.Drain = time.Minute
 	f.ask(Stop{})
-	if drain := wantSent[time.Duration](f.stage, "caller"); drain[0] != time.Minute {
+	if drain := wantSent[time.Duration](f.recorder, "caller"); drain[0] != time.Minute {
 		t.Errorf("the longest drain is %v", drain[0])
 	}
-	wantSent[election.Stop](f.stage, "j0", "j1")
-	wantSent[Stop](f.stage, "census set")
+	wantSent[election.Stop](f.recorder, "j0", "j1")
+	wantSent[Stop](f.recorder, "census set")
 	f.ask(Update{"late": f.versions[0]})
 	f.tell(Ended{"j0"})
 	f.count(1)
-	wantSent[lock.Release](f.stage, "seat")
+	wantSent[lock.Release](f.recorder, "seat")
 	if f.stopped || f.versions[0].starts != 1 {
 		t.Errorf("stopped: %v; starts: %d", f.stopped, f.versions[0].starts)
 	}

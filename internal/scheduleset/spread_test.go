@@ -68,7 +68,7 @@ func TestOfferEndsBeforeTheNextTick(t *testing.T) {
 		f := newSet(t, 2)
 		f.versions[0].job.View.Store(&schedule.Snapshot{Next: f.now + actor.Instant(untilTick)})
 		f.count(1)
-		if got := wantSent[election.StepDown](f.stage, "j0")[0]; got != (election.StepDown{Cooldown: cooldown, Finish: true}) {
+		if got := wantSent[election.StepDown](f.recorder, "j0")[0]; got != (election.StepDown{Cooldown: cooldown, Finish: true}) {
 			t.Errorf("%v before the tick: got %+v", untilTick, got)
 		}
 	}

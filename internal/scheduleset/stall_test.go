@@ -21,7 +21,7 @@ func (f *fixture) stall(peers int) *recovery.Intake {
 	f.t.Helper()
 	f.round(peers)
 	f.tell(recovery.Stalled{Silence: silence})
-	told, _ := take[recovery.Supervise](f.stage)
+	told, _ := take[recovery.Supervise](f.recorder)
 	if len(told) != len(f.versions) {
 		f.t.Fatalf("%d of %d schedules know of the stall", len(told), len(f.versions))
 	}
@@ -52,19 +52,19 @@ func TestRestTrialAndReturn(t *testing.T) {
 		}
 	}
 	f.round(1)
-	wantSent[lock.Release](f.stage, "seat")
+	wantSent[lock.Release](f.recorder, "seat")
 	f.roundsFor(rest-4*interval, 1)
 	want("near the end of the rest", false, false)
 	f.roundsFor(4*interval, 1)
 	want("after the rest", true, true)
 	f.round(1)
 	want("with the job of its trial", false, false)
-	wantSent[recovery.Supervise](f.stage)
+	wantSent[recovery.Supervise](f.recorder)
 
 	f.tell(recovery.Returned{Began: f.now})
 	f.round(1)
 	want("after that job's run", true, true)
-	if got := wantSent[recovery.Supervise](f.stage, "j0")[0]; got != (recovery.Supervise{}) {
+	if got := wantSent[recovery.Supervise](f.recorder, "j0")[0]; got != (recovery.Supervise{}) {
 		t.Errorf("the schedule is still supervised: %+v", got)
 	}
 }
@@ -85,7 +85,7 @@ func TestLastProcessKeepsTrying(t *testing.T) {
 	}
 	f.round(0)
 	f.count(0)
-	if r, ok := step[*retirement](f.stage); !ok || !r.mustScan {
+	if r, ok := step[*retirement](f.recorder); !ok || !r.mustScan {
 		t.Error("no process searches for unlisted jobs while all rest")
 	}
 }
@@ -95,7 +95,7 @@ func TestRestingProcessPassesNewEntriesOn(t *testing.T) {
 	f.stall(1)
 	f.versions = append(f.versions, newVersion(t, schedule.Options{}), newVersion(t, schedule.Options{Delay: time.Minute}))
 	f.ask(f.list())
-	wantSent[recovery.Supervise](f.stage, "j1", "j2")
+	wantSent[recovery.Supervise](f.recorder, "j1", "j2")
 	if got := f.round(1); !slices.Equal(got, []string{"j1"}) {
 		t.Errorf("%q are offered, want the new entry without a delay", got)
 	}
