@@ -30,6 +30,7 @@ func TestMeasurements(t *testing.T) {
 		"redis": {
 			"alone": all, "names": all, "fresh": all, "hot20": locks, "work": locks, "contend": locks, "queue8": locks,
 			"held100": locks, "clients100": locks, "million": simba, "once": {"Simba", "SET NX, SET"}, "ticks": simba,
+			"fleetonce3": simba, "fleetlocks3": simba, "fleetidle3": simba,
 		},
 		// These mostly wait, so a second server saves time.
 		"redis takeover": {"unlock": locks, "killed": locks, "cutoff": locks, "crash": simba},

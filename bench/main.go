@@ -52,7 +52,11 @@ func (c config) disk(waits, doesNotWait string) string {
 
 // usualRuns are the measurements that run unless others are chosen.
 const usualRuns = "alone,names,names256,fresh,hot1,hot20,work,work50,command,contend,queue8,queue10,queue100,queue1000," +
-	"unlock,killed,cutoff,crash,held100,held10000,clients100,clients1000,clients10000,once,ticks"
+	"unlock,killed,cutoff,crash,held100,held10000,clients100,clients1000,clients10000,once,ticks," + fleetRuns
+
+// fleetRuns are the measurements for which the name fleet stands.
+const fleetRuns = "fleetonce3,fleetonce20,fleetonce100,fleetlocks3,fleetlocks20,fleetlocks100," +
+	"fleetidle3,fleetidle20,fleetidle100"
 
 func main() {
 	runOwner()
@@ -73,15 +77,22 @@ func main() {
 	onlyTargets := flag.Bool("targets", false, "print the throughput of Simba relative to its targets, as medians of three")
 	profile := flag.String("cpuprofile", "", "write a CPU profile of the clients to this `file`")
 	flag.Parse()
+	var runs []string
+	for name := range strings.SplitSeq(*runNames, ",") {
+		if name == "fleet" {
+			name = fleetRuns
+		}
+		runs = append(runs, strings.Split(name, ",")...)
+	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	err := withProfile(*profile, func() error {
 		if *onlyTargets {
 			c.rounds, c.turn = 3, 2*c.turn
-			return runTargets(ctx, os.Stdout, c, strings.Split(*storeNames, ","), strings.Split(*runNames, ","), *asJSON)
+			return runTargets(ctx, os.Stdout, c, strings.Split(*storeNames, ","), runs, *asJSON)
 		}
-		return run(ctx, c, strings.Split(*storeNames, ","), strings.Split(*runNames, ","), *asJSON)
+		return run(ctx, c, strings.Split(*storeNames, ","), runs, *asJSON)
 	})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)

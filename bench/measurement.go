@@ -42,6 +42,16 @@ var measurements = map[string]measurement{
 	"keys":         {run: millionKeys, once: true, onlySimba: true, clients: 1, rounds: 1},
 	"cron":         {run: cron, onlySimba: true, server: true, processes: true, clients: cronProcesses, rounds: 1},
 	"ticks":        {run: ticks, once: true, onlySimba: true, clients: 1, rounds: 1},
+
+	"fleetonce3":    fleet{3, completeKey}.measurement(),
+	"fleetonce20":   fleet{20, completeKey}.measurement(),
+	"fleetonce100":  fleet{100, completeKey}.measurement(),
+	"fleetlocks3":   fleet{3, lockAndUnlock}.measurement(),
+	"fleetlocks20":  fleet{20, lockAndUnlock}.measurement(),
+	"fleetlocks100": fleet{100, lockAndUnlock}.measurement(),
+	"fleetidle3":    fleet{3, nil}.measurement(),
+	"fleetidle20":   fleet{20, nil}.measurement(),
+	"fleetidle100":  fleet{100, nil}.measurement(),
 }
 
 // measurement is a use of locks that can be measured.

@@ -79,6 +79,8 @@ func startInnoDB(c config, start func(...string) (*servers.Server, error), durab
 			mysqlTable.script("%s; SELECT ROW_COUNT()", filepath.Join(testprogram.MySQLClientPackage.Dir(), "bin", "mysql"),
 				"--no-defaults", "--ssl-mode=DISABLED", "-h", host, "-P", port, "-u", "root", "-N", "simba", "-e"),
 		},
+		once:       []library{onceOn(mysql.Open)},
+		open:       func(ctx context.Context) (closableStore, error) { return mysql.Open(ctx, server.URL) },
 		maxClients: 101,
 		calls: func(ctx context.Context) (calls float64, err error) {
 			var name string

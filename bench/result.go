@@ -66,7 +66,7 @@ func printTable(w io.Writer, results []result) {
 	if len(results) == 0 {
 		return
 	}
-	const row = "%-12s %-22s %10s %10s %10s %10s  %s\n"
+	const row = "%-13s %-22s %10s %10s %10s %10s  %s\n"
 	fmt.Fprintln(w)
 	fmt.Fprintf(w, row, results[0].Store, "", perSecond, perLock, ratio, callsPerLock, "")
 	previous := ""

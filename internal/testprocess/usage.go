@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -12,12 +13,10 @@ import (
 // Usage returns the time of CPU and the bytes of memory of a process with its children. It reads
 // Linux's /proc.
 func Usage(parent int) (allCPU time.Duration, allMemory float64, err error) {
-	pids := []string{strconv.Itoa(parent)}
-	children, err := os.ReadFile(fmt.Sprintf("/proc/%s/task/%[1]s/children", pids[0]))
+	pids, err := withChildren(parent)
 	if err != nil {
 		return 0, 0, err
 	}
-	pids = append(pids, strings.Fields(string(children))...) // PostgreSQL has one for each connection
 	for i, pid := range pids {
 		cpu, err1 := cpuTime(pid, i == 0)
 		memory, err2 := MemoryOf(pid)
@@ -31,6 +30,37 @@ func Usage(parent int) (allCPU time.Duration, allMemory float64, err error) {
 		allMemory += memory
 	}
 	return allCPU, allMemory, nil
+}
+
+// withChildren returns the ids of a process and its children. PostgreSQL has one for each connection.
+func withChildren(parent int) ([]string, error) {
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", parent))
+	return append([]string{strconv.Itoa(parent)}, strings.Fields(string(children))...), err
+}
+
+// WakeUps returns how often the threads of a process and its children have gone to sleep by
+// themselves. Threads that have ended do not count. It reads Linux's /proc.
+func WakeUps(parent int) (count int64, err error) {
+	pids, err := withChildren(parent)
+	if err != nil {
+		return 0, err
+	}
+	for _, pid := range pids {
+		threads, _ := filepath.Glob("/proc/" + pid + "/task/*/status") // fails only for a bad pattern
+		for _, path := range threads {
+			status, err := os.ReadFile(path)
+			if err != nil {
+				continue // the thread has ended
+			}
+			_, rest, _ := strings.Cut(string(status), "\nvoluntary_ctxt_switches:")
+			var sleeps int64
+			if _, err := fmt.Sscan(rest, &sleeps); err != nil {
+				return 0, fmt.Errorf("unexpected text in %s: %w", path, err)
+			}
+			count += sleeps
+		}
+	}
+	return count, nil
 }
 
 // ticksPerSecond is the unit of the times in /proc, on all common systems.
