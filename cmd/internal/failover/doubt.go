@@ -49,7 +49,9 @@ func (d *dispatcher) doubtfulTick(l *line) moment {
 //
 // The note keeps the claim of the term before for this purpose. A line does not start if a later
 // time of it was claimed meanwhile.
-func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims) {
+//
+// isFenced says that the store had ended the term before claims were read, and so refuses the write.
+func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims, isFenced bool) {
 	due := d.doubtful
 	if due == nil {
 		return
@@ -59,7 +61,7 @@ func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims) {
 		own = claims.Claim
 	}
 	isClaimed := own.Token == token && own.Through == due.tick
-	if !isClaimed && claims.Token <= token {
+	if !isClaimed && claims.Token <= token && !isFenced {
 		return // the write may still arrive
 	}
 	d.doubtful = nil

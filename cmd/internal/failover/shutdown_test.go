@@ -56,3 +56,30 @@ func TestRunThatIsClaimedDuringTheSignalKeepsItsResult(t *testing.T) {
 		c.wantJob("backup", jobs.OK, "")
 	})
 }
+
+// The store has not taken the last claim before an outage, and is back when the signal comes.
+func TestSignalAfterAnOutageDoesNotWaitForALostClaim(t *testing.T) {
+	for name, exclusive := range map[string]bool{"plain": false, "exclusive": true} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				line := entry{name: "sync", times: "1 0 * * *", exclusive: exclusive}
+				a := c.start("a", line)
+				a.onClaim.Store(new(func(func() error) error {
+					a.cutOff.Store(true)
+					return errCutOff
+				}))
+				c.until("1m30s")
+				a.onClaim.Store(nil)
+				a.cutOff.Store(false)
+				a.terminate()
+				if ended := time.Since(c.midnight); ended > 100*time.Second || strings.Contains(c.logged(), "not confirmed") {
+					c.Errorf("the process has ended at %v, want it to end within 10 s and without a warning", ended)
+				}
+				c.start("a", line)
+				c.until("3m")
+				c.wantStarts("sync 1m0s a")
+				c.wantNotices()
+			})
+		})
+	}
+}

@@ -25,8 +25,9 @@ type watched struct {
 	lines     []*line           // for which other processes owe a result
 	processes map[string]uint64 // those processes, by the lease of their presence
 	present   []backend.Holder
-	notes     notes // the records of lines, and the claims if one is doubtful
-	isVacant  bool  // this process drains, and no process is active
+	notes     notes    // the records of lines, and the claims if one is doubtful
+	isVacant  bool     // this process is ending, and no process is active
+	fenced    *dueTime // the doubtful time, if the store had ended its term before notes were read
 	err       error
 }
 
@@ -56,10 +57,15 @@ func (d *dispatcher) watch(ctx actor.Context) {
 		}
 	}
 	s, isDraining := d.crontab.store, d.isDraining()
+	// A process that is ending gets no further term, whose claims would resolve its doubt.
+	doubtful, endsInDoubt := d.doubtful, d.shutdown.begun && d.doubtful != nil
 	ctx.Go(func(ctx context.Context) actor.Message {
-		if isDraining {
+		if isDraining || endsInDoubt {
 			active, err := s.held(ctx, cronnote.ActiveName(s.name))
 			m.isVacant = err == nil && len(active) == 0
+			if endsInDoubt && err == nil && (m.isVacant || active[0].Token != doubtful.term.Token()) {
+				m.fenced = doubtful
+			}
 		}
 		// In this order, the records have all that a process has written before it left.
 		if m.present, m.err = s.held(ctx, slices.Collect(maps.Keys(m.processes))...); m.err == nil {
@@ -90,7 +96,7 @@ func (d *dispatcher) watched(ctx actor.Context, m watched) {
 		}
 	}
 	if note, ok := m.notes[cronnote.ActiveName(d.Name)]; ok {
-		d.resolveDoubt(ctx, cronnote.ParseClaims(note.Text))
+		d.resolveDoubt(ctx, cronnote.ParseClaims(note.Text), m.fenced == d.doubtful)
 	}
 	before := d.missing
 	d.missing = map[uint64]int{}
