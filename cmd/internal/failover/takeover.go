@@ -39,7 +39,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 	d.offset = now - moment(ctx.Now())
 	d.unlist(ctx)
 	d.loadSurvey()
-	d.resolveDoubt(ctx, d.claims)
+	d.resolveDoubt(ctx, d.claims, false)
 	d.correctClaims(now)
 
 	// A new line has no missed times. But it may replace a line whose time this takeover has delayed.
@@ -174,7 +174,7 @@ func (d *dispatcher) reconcile(ctx actor.Context, l *line, now moment, covered b
 	case owed && !was.Failover && was.Next <= d.claims.Through:
 		d.drop(ctx, l, was.Next, "it had not started when the crontab was switched to --failover")
 	case owed && was.Next > d.claims.Through && !covered:
-		d.drop(ctx, l, was.Next, whyRemoved)
+		d.drop(ctx, l, was.Next, whyRemovedUntil(now))
 	case wasListed && was.RetryAt != 0:
 		d.notify(l, "the retry for %s is given up, because the crontab was switched to --failover", format(was.Tick))
 	}

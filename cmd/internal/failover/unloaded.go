@@ -10,8 +10,8 @@ import (
 // unloadedLine is a line, or earlier times of one, that the file has lost since this process last
 // wrote the records. It tells which times were due during an outage.
 //
-// If an edit drops several late times of a line, the report names only the first. A dropped time can
-// still run, if a machine with the earlier file takes over before the crontab has caught up.
+// A dropped time can still run, if a machine with the earlier file takes over before the crontab has
+// caught up.
 type unloadedLine struct {
 	Line
 	from, until moment // when the file had it
@@ -41,11 +41,16 @@ func (d *dispatcher) settleUnloaded(ctx actor.Context, now moment, wasActive boo
 			removedInTime[u.Name] = u.until < l.record.Next
 		case !wasActive, tick > u.until: // the file of a standby makes no time due
 		case l == nil || !l.listed:
-			d.notify(&line{Line: u.Line}, "%s", droppedText(tick, whyRemoved))
+			d.notify(&line{Line: u.Line}, "%s", droppedText(tick, whyRemovedUntil(u.until)))
 		case l.next != tick && !l.skips(tick, now):
-			d.drop(ctx, l, tick, whyRemoved)
+			d.drop(ctx, l, tick, whyRemovedUntil(u.until))
 		}
 	}
 	d.unloaded = nil
 	return removedInTime
+}
+
+// whyRemovedUntil is the reason for the first of the late times that an edit has dropped.
+func whyRemovedUntil(end moment) string {
+	return whyRemoved + "; the same holds for any later times before " + format(end)
 }

@@ -73,3 +73,23 @@ func TestUndoneEditOfAStandbyDropsNothing(t *testing.T) {
 		c.wantNotices()
 	})
 }
+
+// The line is removed during an outage, after three of its times.
+func TestReportOfARemovedLineCoversAllItsTimes(t *testing.T) {
+	for name, isRecorded := range map[string]bool{"recorded": true, "added during the outage": false} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				a := c.start("a", reportAt("30"))
+				a.cutOff.Store(!isRecorded)
+				a.Update(a.lines(reportAt("30"), minutely))
+				c.until("10s")
+				a.cutOff.Store(true)
+				c.until("3m30s")
+				a.Update(a.lines(reportAt("30")))
+				a.cutOff.Store(false)
+				c.until("5m")
+				c.wantNotices("00:01:00 UTC was dropped: " + whyRemoved + "; the same holds for any later times before 2000-01-01 00:03:3")
+			})
+		})
+	}
+}
