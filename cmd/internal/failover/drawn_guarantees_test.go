@@ -7,7 +7,9 @@ import (
 	"time"
 )
 
-// judgeGuarantees checks what holds after any number of faults (R75a to R75c). It has no exemptions.
+// judgeGuarantees checks what holds after any number of faults (R75a to R75c). It knows no cases that
+// may break them. But near a fault it cannot tell which later run has made up for a time, and accepts
+// any within longestWait. Of the missed times of an edited line, it checks only the first.
 func (s *story) judgeGuarantees() {
 	s.seen.Lock()
 	defer s.seen.Unlock()
@@ -56,6 +58,8 @@ func (s *story) wrongStart(e *execution) string {
 		return "the time was not due"
 	case slices.ContainsFunc(s.pauses[v.job()], isPaused):
 		return "the line was paused"
+	case s.claimedAt(e.Tick).IsZero():
+		return "the time was not claimed"
 	case s.claimedAt(e.Tick).Sub(e.Tick) > s.startWithin(v, e.Tick)+reactionTime:
 		return "the time was accepted later than start-within"
 	}
@@ -101,12 +105,11 @@ func (s *story) wrongEnd(e *execution) string {
 	return ""
 }
 
-// isAccountedFor reports whether a time has a run or a report, falls into a pause, or has waited
-// until a later run made up for it.
+// isAccountedFor reports whether a time has a run or a report, falls into a pause, still waits, or has
+// waited until a later run made up for it.
 func (s *story) isAccountedFor(v *version, tick time.Time) bool {
 	name := v.job()
 	waiting := s.waitOf(v, tick)
-	isReported := func(r report) bool { return waiting.has(r.at) || r.ticks.has(tick) }
-	return s.hasStarted(name, waiting, 1) || waiting.meetsAny(s.pauses[name]) ||
-		slices.ContainsFunc(s.reports[name], isReported)
+	return s.hasStarted(name, waiting, 1) || s.isPausedOrReported(v, tick) ||
+		s.isStillHeld(v, tick) || s.followsHeldTime(v, tick)
 }

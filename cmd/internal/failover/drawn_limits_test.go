@@ -18,14 +18,6 @@ func (s *story) isOvertakenByStep(earlier, e *execution) bool {
 	})
 }
 
-// followsEditedTime reports whether an edit has dropped tick together with the time of r. The report
-// names only the first.
-func (s *story) followsEditedTime(r report, tick time.Time) bool {
-	claim := s.claimedAt(tick)
-	wasUnclaimed := claim.IsZero() || claim.After(r.at)
-	return r.says("changed or removed") && span{r.ticks.from, r.at}.has(tick) && wasUnclaimed
-}
-
 // isStillHeld reports whether a time still waits for a late run of its line that has not had its
 // period yet.
 func (s *story) isStillHeld(v *version, tick time.Time) bool {

@@ -34,7 +34,7 @@ func (s *story) judgeStarts() {
 				}
 			}
 			for _, tick := range s.dueTimes(p, v) {
-				if !s.hasStarted(name, around(tick, 0), 1) && !s.isExcused(v, tick) && !s.isStillHeld(v, tick) {
+				if !s.hasStarted(name, around(tick, 0), 1) && !s.isExcused(v, tick) {
 					s.fault(name, tick, "the time has neither started nor been reported")
 				}
 			}
@@ -128,11 +128,17 @@ func (s *story) isExcused(v *version, tick time.Time) bool {
 	if mayBePending && s.isInterrupted(claim) && s.hasStarted(v.job(), waiting, 1) {
 		return true
 	}
+	return s.isPausedOrReported(v, tick)
+}
+
+// isPausedOrReported reports whether a time falls into a pause, or a report covers it.
+func (s *story) isPausedOrReported(v *version, tick time.Time) bool {
+	waiting := s.waitOf(v, tick)
 	return waiting.meetsAny(s.pauses[v.job()]) || slices.ContainsFunc(s.reports[v.job()], func(r report) bool {
 		if p := s.lostProcess(r); p != nil { // it names only the oldest time
 			return (span{r.ticks.from, r.at}).has(tick) && p.isAbsent(waiting)
 		}
-		return r.ticks.has(tick) || s.followsEditedTime(r, tick)
+		return r.ticks.has(tick)
 	})
 }
 
