@@ -38,20 +38,25 @@ func TestDiagnoseNamesMissingRights(t *testing.T) {
 	}
 }
 
-// Hardened databases do not let PUBLIC execute functions.
-func TestGrantsWithoutPublicExecute(t *testing.T) {
-	db, ctx := server.For(t), drivertest.Context(t)
-	url, o := newSchema(t, db)
-	admin := connect(t, db)
+// grantAsInTheManual creates a role with the name of the schema and no further rights.
+func grantAsInTheManual(t *testing.T, admin *testConn, o Options) {
 	admin.MustExec(o.expand("CREATE ROLE {{schema}} LOGIN; REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA {{schema}} FROM PUBLIC"))
 	page, err := os.ReadFile("../../docs/backends/postgres.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := strings.NewReplacer("simba", o.Schema, "app", o.Schema, "<user>", o.Schema)
+	names := strings.NewReplacer("simba", o.Schema, "app", o.Schema)
 	for _, grant := range regexp.MustCompile(`(?m)^GRANT .*`).FindAllString(string(page), -1) {
 		admin.MustExec(names.Replace(grant))
 	}
+}
+
+// Hardened databases do not let PUBLIC execute functions.
+func TestGrantsWithoutPublicExecute(t *testing.T) {
+	db, ctx := server.For(t), drivertest.Context(t)
+	url, o := newSchema(t, db)
+	admin := connect(t, db)
+	grantAsInTheManual(t, admin, o)
 	s := openStore(t, strings.Replace(url, "postgres@", o.Schema+"@", 1))
 	session := s.OpenSession(time.Hour)
 	for name, err := range s.CallAll(session, backend.Lease{Name: "name", Token: s.MustAcquire(session, "name")}) {
@@ -66,7 +71,7 @@ func TestGrantsWithoutPublicExecute(t *testing.T) {
 	if !errors.Is(err, ErrPrivilege) || i < 0 {
 		t.Fatalf("got %+v, %v; want the missing grant", findings, err)
 	}
-	admin.MustExec(names.Replace(findings[i].Advice))
+	admin.MustExec(strings.ReplaceAll(findings[i].Advice, "<user>", o.Schema))
 	s.MustAcquire(s.OpenSession(time.Hour), "other")
 
 	admin.MustExec(o.expand(`CREATE FUNCTION {{schema}}.guard(int) RETURNS int LANGUAGE sql AS 'SELECT 1';

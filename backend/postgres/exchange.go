@@ -53,7 +53,7 @@ func (s *Store) callExchange(ctx context.Context, function, session string, rele
 	if err != nil || result.session == "declined" {
 		return nil, repeated, err
 	}
-	s.notifier.notify(result.freed)
+	s.notifyFreed(result.freed...)
 	s.handovers.notify(result.passed)
 	return result, repeated, nil
 }

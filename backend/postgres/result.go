@@ -47,6 +47,9 @@ func (s *Store) callAcquire(ctx context.Context, function, session string, args 
 		} else {
 			s.contended.remove(name)
 		}
+		if o.Queued {
+			s.awaited.add(anySession, name)
+		}
 	}
 	return r, repeated, err
 }
