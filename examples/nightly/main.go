@@ -62,7 +62,8 @@ func scheduleInvoices(client *simba.Client, sendAll simba.TaskFunc) error {
 	return err
 }
 
-// invoiceEach returns a job that sends each customer one invoice for the date of its tick.
+// invoiceEach returns a job that sends each customer one invoice for the date of its tick. A job
+// in an hour before midnight that summer time skips needs the whole tick in its key.
 func invoiceEach(client *simba.Client, send sendFunc) simba.TaskFunc {
 	return func(ctx context.Context, _ *simba.Term) error {
 		zone, err := time.LoadLocation("Europe/Berlin")
