@@ -1,8 +1,10 @@
 package failover
 
 import (
+	"context"
 	"slices"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/cronnote"
 )
@@ -50,7 +52,7 @@ func (d *dispatcher) doubtfulTick(l *line) moment {
 // The note keeps the claim of the term before for this purpose. A line does not start if a later
 // time of it was claimed meanwhile.
 //
-// isFenced says that the store had ended the term before claims were read, and so refuses the write.
+// isFenced says that fenceClaims has succeeded before claims were read.
 func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims, isFenced bool) {
 	due := d.doubtful
 	if due == nil {
@@ -79,6 +81,20 @@ func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims, isF
 			d.recordRuns(ctx, l)
 		}
 	}
+}
+
+// fenceClaims reports whether the claims of earlier terms have either arrived or will be refused. It
+// takes the lease for a moment, because one that only looks vacant may have a write that is still
+// being committed.
+func fenceClaims(ctx context.Context, client *simba.Client, s store) bool {
+	ctx, cancel := context.WithTimeout(ctx, s.actor.Timeout)
+	defer cancel()
+	l, err := client.TryLock(ctx, cronnote.ActiveName(s.name))
+	if err != nil {
+		return false
+	}
+	_ = l.Release(ctx) // the client repeats a release that fails
+	return true
 }
 
 // isPassedOn reports whether a successor has retried a time whose claim was in doubt, or has

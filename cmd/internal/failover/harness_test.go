@@ -115,6 +115,7 @@ type machine struct {
 	skew, writes atomic.Int64
 	lag          atomic.Int64 // is added to each call
 	losesAnswer  atomic.Bool  // a cut-off loses the answer to the next write of a request
+	cannotLock   atomic.Bool  // attempts fail, as they do behind a write that is being committed
 	// onClaim, unless nil, replaces each write of the claims.
 	onClaim atomic.Pointer[func(write func() error) error]
 }
@@ -123,7 +124,7 @@ var errCutOff = errors.New("the network is down")
 
 func (m *machine) intercept(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
 	time.Sleep(20*time.Millisecond + time.Duration(m.lag.Load()))
-	if m.cutOff.Load() {
+	if m.cutOff.Load() || m.cannotLock.Load() && call.Method == "Acquire" {
 		return errCutOff
 	}
 	if call.Method == "PutNote" || call.Method == "WriteNotes" {

@@ -83,3 +83,21 @@ func TestSignalAfterAnOutageDoesNotWaitForALostClaim(t *testing.T) {
 		})
 	}
 }
+
+func TestVacantLeaseDoesNotProveThatAClaimIsLost(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", minutely)
+		a.onClaim.Store(new(func(func() error) error {
+			a.cutOff.Store(true)
+			return errCutOff
+		}))
+		c.until("1m30s")
+		a.cannotLock.Store(true)
+		a.cutOff.Store(false)
+		time.AfterFunc(20*time.Second, func() { a.cannotLock.Store(false) })
+		a.terminate()
+		if ended := time.Since(c.midnight); ended < 110*time.Second || ended > 120*time.Second {
+			c.Errorf("the process has ended at %v, want it to end soon after 1m50s", ended)
+		}
+	})
+}

@@ -26,8 +26,8 @@ type watched struct {
 	processes map[string]uint64 // those processes, by the lease of their presence
 	present   []backend.Holder
 	notes     notes    // the records of lines, and the claims if one is doubtful
-	isVacant  bool     // this process is ending, and no process is active
-	fenced    *dueTime // the doubtful time, if the store had ended its term before notes were read
+	isVacant  bool     // this process drains, and no process is active
+	fenced    *dueTime // the doubtful time, if its claim could no longer arrive when notes were read
 	err       error
 }
 
@@ -58,14 +58,14 @@ func (d *dispatcher) watch(ctx actor.Context) {
 	}
 	s, isDraining := d.crontab.store, d.isDraining()
 	// A process that is ending gets no further term, whose claims would resolve its doubt.
-	doubtful, endsInDoubt := d.doubtful, d.shutdown.begun && d.doubtful != nil
+	client, doubtful, isEnding := d.Client, d.doubtful, d.shutdown.begun
 	ctx.Go(func(ctx context.Context) actor.Message {
-		if isDraining || endsInDoubt {
+		if isEnding && doubtful != nil && fenceClaims(ctx, client, s) {
+			m.fenced = doubtful
+		}
+		if isDraining {
 			active, err := s.held(ctx, cronnote.ActiveName(s.name))
 			m.isVacant = err == nil && len(active) == 0
-			if endsInDoubt && err == nil && (m.isVacant || active[0].Token != doubtful.term.Token()) {
-				m.fenced = doubtful
-			}
 		}
 		// In this order, the records have all that a process has written before it left.
 		if m.present, m.err = s.held(ctx, slices.Collect(maps.Keys(m.processes))...); m.err == nil {
