@@ -11,7 +11,10 @@ import (
 )
 
 // Exchange implements [backend.Exchanger].
-func (s *Store) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+func (s *Store) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) (
+	outcomes []backend.Outcome, err error,
+) {
+	defer func() { s.silent.attempted(session, names, outcomes) }()
 	if outcomes, done, err := s.tryExchange(ctx, session, release, names, mode); done {
 		return outcomes, err
 	}

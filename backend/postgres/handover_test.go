@@ -141,6 +141,10 @@ func TestHandOverAgreesWithTheFunction(t *testing.T) {
 		"with the grants of the manual": strings.Replace(url, "postgres@", o.Schema+"@", 1),
 	} {
 		s := openStore(t, url)
+		if s.prepares == (way == "through PgBouncer") {
+			t.Errorf("%s: prepares is %v", way, s.prepares)
+		}
+		s.prepares = true // the store may not detect a pooler
 		for _, c := range handOverCases {
 			want, wantErr := c.play(s, admin, false)
 			got, err := c.play(s, admin, true)

@@ -307,13 +307,28 @@ func TestSearchPath(t *testing.T) {
 	conn.MustExec("CREATE SCHEMA " + trap)
 	for _, f := range []string{
 		"unnest(text[]) RETURNS SETOF text", "cardinality(text[]) RETURNS integer", "array_remove(text[], text) RETURNS text[]",
-		"append(text[], text) RETURNS text[]",
+		"append(text[], text) RETURNS text[]", "array_append(text[], text) RETURNS text[]", "equal(text[], text[]) RETURNS boolean",
+		"times(float8, integer) RETURNS float8", "less(float8, numeric) RETURNS boolean", "plus(numeric, bigint) RETURNS numeric",
 	} {
 		conn.MustExec("CREATE FUNCTION " + trap + "." + f + " LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'trapped'; END $$")
 	}
-	conn.MustExec("CREATE OPERATOR " + trap + ".|| (LEFTARG = text[], RIGHTARG = text, FUNCTION = " + trap + ".append)")
+	for _, operator := range []string{
+		"|| (LEFTARG = text[], RIGHTARG = text, FUNCTION = %s.append)", "= (LEFTARG = text[], RIGHTARG = text[], FUNCTION = %s.equal)",
+		"* (LEFTARG = float8, RIGHTARG = integer, FUNCTION = %s.times)", "< (LEFTARG = float8, RIGHTARG = numeric, FUNCTION = %s.less)",
+		"+ (LEFTARG = numeric, RIGHTARG = bigint, FUNCTION = %s.plus)",
+	} {
+		conn.MustExec("CREATE OPERATOR " + trap + "." + fmt.Sprintf(operator, trap))
+	}
 	s := openStore(t, url+"&search_path="+trap)
-	session := s.OpenSession(time.Hour)
+	session, next := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
+	s.MustRelease(session, "passed", s.MustAcquire(session, "passed"))
+	token := s.MustAcquire(session, "passed")
+	s.MustQueue(next, "passed")
+	conn.MustExec(options.expand("UPDATE {{schema}}.session SET token_sum = 0"))
+	s.MustRelease(session, "passed", token)
+	if taken, _, err := s.Take(s.Ctx, session, s.Holder("passed")); !taken {
+		t.Errorf("the lease was not taken: %v", err)
+	}
 	lease := backend.Lease{Name: "name", Token: s.MustAcquire(session, "name")}
 	for name, err := range s.CallAll(session, lease) {
 		if err != nil {

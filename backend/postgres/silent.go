@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/pollwatch"
@@ -16,8 +16,8 @@ import (
 //
 // The leases of Once are silent: callers wait for them only in their queues, so the release of one
 // without a queue notifies no client. A caller whose attempt has failed may be in no queue, and polls
-// instead. It learns of the release only at its next attempt, about half a renew interval later, if
-// its process is of v0.10 or older, or has waited for the same lease before.
+// instead. If its process is of v0.10 or older, it learns of the release only at its next attempt,
+// within about a renew interval.
 
 // silentRoles are in the names that package job derives for keys, buckets and summaries.
 var silentRoles = []string{":simba.key.", ":simba.once.", ":simba.summary"}
@@ -31,27 +31,62 @@ func (s *Store) notifyFreed(names ...string) {
 	s.notifier.notify(slices.DeleteFunc(slices.Clone(names), isSilent))
 }
 
-const (
-	// minSilentInterval is the shortest time between two polls of a silent name.
-	minSilentInterval = 10 * time.Millisecond
-	// rarely is an interval for polls that no name needs.
-	rarely = time.Hour
-)
+// silentInterval is the time between two polls of a silent name. It is what the notifier may take.
+const silentInterval = batchDelay
 
-// pollSilentNames changes a source with notifications. It then polls a silent name as often as the next
-// owner of a lease would, while the name is held and no attempt has put the session into its queue.
-func (s *Store) pollSilentNames(source *pollwatch.Source, set *backend.NameSet) {
-	read := source.Read
-	source.Interval, source.MinInterval = rarely, minSilentInterval
+// maxFailures is the number of failed attempts that a watch keeps while it polls.
+const maxFailures = 256
+
+// silentWaits knows in the queues of which silent names a session waits. It is safe for concurrent use.
+type silentWaits struct {
+	queued  hints    // by waitOf, for anySession; to forget one only costs polls
+	watches sync.Map // the channel that wakes a watch, by its *backend.NameSet
+}
+
+func waitOf(session, name string) string { return session + " " + name }
+
+// attempted records the outcomes of an attempt, which has none if it has failed.
+func (w *silentWaits) attempted(session string, names []string, outcomes []backend.Outcome) {
+	var failed []string
+	for i, name := range names {
+		switch {
+		case !isSilent(name):
+		case len(outcomes) != len(names):
+			w.queued.remove(waitOf(session, name))
+			failed = append(failed, name)
+		case outcomes[i].Queued:
+			w.queued.add(anySession, waitOf(session, name))
+		default:
+			w.queued.remove(waitOf(session, name))
+		}
+	}
+	if len(failed) == 0 {
+		return
+	}
+	for _, wake := range w.watches.Range {
+		select {
+		case wake.(chan []string) <- failed:
+		default: // the next attempt finds them
+		}
+	}
+}
+
+// addPolls changes a source with notifications. Until stop is called, it then also polls the silent
+// names that a different session holds, unless the session of set waits in their queues.
+func (w *silentWaits) addPolls(source *pollwatch.Source, set *backend.NameSet) (stop func()) {
+	read, wake := source.Read, make(chan []string, maxFailures)
+	source.MinInterval, source.Queued = silentInterval, wake
 	source.Read = func(ctx context.Context, names []string) ([]pollwatch.Lease, error) {
 		leases, err := read(ctx, names)
 		session := set.Session()
 		for i, l := range leases {
 			isHeldByOther := l.Session != "" && l.Session != session
-			if isHeldByOther && isSilent(l.Name) && !s.contended.has(session, l.Name) {
-				leases[i].Place = 1
+			if isHeldByOther && isSilent(l.Name) && !w.queued.has(anySession, waitOf(session, l.Name)) {
+				leases[i].Place = 1 // so the watch polls it
 			}
 		}
 		return leases, err
 	}
+	w.watches.Store(set, wake)
+	return func() { w.watches.Delete(set) }
 }

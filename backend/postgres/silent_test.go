@@ -7,6 +7,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 	"github.com/simba-go/simba/internal/job"
 )
 
@@ -35,17 +37,61 @@ func TestCompletedKeysWakeNoListener(t *testing.T) {
 func TestSilentNameIsPolledOutsideOfItsQueue(t *testing.T) {
 	s, _, _ := newTestStore(t)
 	owner, waiter := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
-	for _, name := range []string{job.KeyName("hooks", "key"), job.BucketName("hooks", "key")} {
-		token := s.MustAcquire(owner, name)
-		failed, cancel := context.WithCancel(s.Ctx)
-		cancel()
-		if _, err := s.Acquire(failed, waiter, []string{name}, backend.EachOrQueue); err == nil {
-			t.Fatal("the attempt has not failed")
+	failing, cancel := context.WithCancel(s.Ctx)
+	cancel()
+	other := []backend.Lease{{Name: "other", Token: 1}}
+	attempts := map[string]func(names []string) error{
+		job.KeyName("hooks", "key"): func(names []string) error {
+			_, err := s.ExchangeNotes(failing, waiter, backend.NoteExchange{Acquire: names, Mode: backend.EachOrQueue})
+			return err
+		},
+		job.BucketName("hooks", "key"): func(names []string) error {
+			_, err := s.Acquire(failing, waiter, names, backend.EachOrQueue)
+			return err
+		},
+		job.SummaryName("hooks"): func(names []string) error {
+			_, err := s.Exchange(failing, waiter, other, names, backend.EachOrQueue)
+			return err
+		},
+	}
+	for name, attempt := range attempts {
+		for _, hasWaitedBefore := range []bool{false, true} {
+			token := s.MustAcquire(owner, name)
+			var w *drivertest.Watch
+			if hasWaitedBefore { // the name stays in the watch after that
+				s.MustQueue(waiter, name)
+				w = s.KeepWatching(waiter, name, "free")
+				w.Expect("free")
+				s.TryAcquire(waiter, name) // leaves the queue
+			}
+			if attempt([]string{name}) == nil {
+				t.Fatal("the attempt has not failed")
+			}
+			if w == nil {
+				w = s.KeepWatching(waiter, name, "free")
+				w.Expect("free")
+			}
+			s.MustRelease(owner, name, token)
+			w.Expect(name)
+			w.End()
 		}
-		w := s.KeepWatching(waiter, name, "free")
-		w.Expect("free")
-		s.MustRelease(owner, name, token)
-		w.Expect(name)
-		w.End()
+	}
+}
+
+func TestSilentNameIsNotPolledInItsQueue(t *testing.T) {
+	s, _, _ := newTestStore(t)
+	name := job.KeyName("hooks", "key")
+	s.MustAcquire(s.OpenSession(time.Hour), name)
+	sessions := []string{s.OpenSession(time.Hour), s.OpenSession(time.Hour), s.OpenSession(time.Hour)}
+	s.MustQueue(sessions[0], name)
+	s.MustQueue(sessions[1], name)
+	for i, wantsPolls := range []bool{false, false, true} {
+		source, set := sqlstore.PollSource(s.readLeases), backend.NewNameSet()
+		set.SetSession(sessions[i])
+		stop := s.silent.addPolls(&source, set)
+		if leases, err := source.Read(s.Ctx, []string{name}); err != nil || (leases[0].Place > 0) != wantsPolls {
+			t.Errorf("session %d: got %+v and the error %v", i, leases, err)
+		}
+		stop()
 	}
 }

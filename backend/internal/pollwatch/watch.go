@@ -16,7 +16,7 @@ type Source struct {
 	// owner should expire; a source without notifications then misses releases.
 	Interval time.Duration
 	// MinInterval is the shortest time between two polls of a session that waits in a queue; see interval. Such a session
-	// never polls less often than others.
+	// never polls less often than others. If Interval is zero, it always polls this often.
 	MinInterval time.Duration
 	// Freed receives the names in each notification, or nil if any name may have become free, for example
 	// because notifications were lost. The channel is nil for a source without notifications.
@@ -141,6 +141,8 @@ func (w *watch) poll(ctx context.Context, names []string, all bool) error {
 		if interval := w.interval(now.Sub(begun), leases); interval < w.source.Interval {
 			w.pollQueuesAt(now.Add(interval))
 		}
+	} else if len(w.queued) > 0 {
+		w.pollQueuesAt(now.Add(max(w.source.MinInterval, now.Sub(begun))))
 	}
 	return nil
 }
