@@ -82,7 +82,7 @@ func (f fleet) run(ctx context.Context, c config, s *store, _ library) (_ figure
 	if err := forEach(f.replicas, func(i int) error { return replicas[i].open(ctx, s) }); err != nil {
 		return nil, err
 	}
-	if _, err := f.work(ctx, replicas, c.observe/8); err != nil { // until the work of the beginning is done
+	if _, err := f.work(ctx, replicas, c.settle); err != nil {
 		return nil, err
 	}
 	before, err1 := loadOf(ctx, s)

@@ -31,6 +31,7 @@ type config struct {
 	limit     time.Duration // for serving a queue
 	deadline  time.Duration // for each call of a library
 	observe   time.Duration // how long the calls for held locks are counted
+	settle    time.Duration // how long a fleet runs before it is measured
 	lease     time.Duration // of owners that fail
 	million   int           // how many names are locked once
 	keep      time.Duration // for which the measurement keys keeps them
@@ -70,6 +71,7 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 7, "how many turns each library has; the results are medians")
 	flag.IntVar(&c.million, "names", 1_000_000, "how many names the measurements million and keys use")
 	flag.DurationVar(&c.keep, "keep", 3*time.Minute, "how long the measurement keys keeps them; both of its passes must fit")
+	flag.DurationVar(&c.settle, "settle", 3*time.Second, "how long a fleet runs before it is measured")
 	flag.DurationVar(&c.rtt, "rtt", 0, "put the servers at a distance: how long a request and its answer travel, at least")
 	flag.StringVar(&c.simba, "simba", "", "the `path` of simba, for the measurements command, crash and cron")
 	flag.BoolVar(&c.fsync, "fsync", false, "let the servers wait for the disk")
