@@ -67,10 +67,10 @@ func (l *Line) isDescribedBy(r cronnote.Record) bool {
 
 func (l *line) pause(now moment) job.Pause { return l.control.Pause.At(milli(now)) }
 
-// skips reports whether a pause keeps a time from running, now or when it was due. If the clock
-// is set back into a pause that has ended, that pause applies again.
+// skips reports whether a pause keeps a time from running, now or when it was due. now is before
+// tick if the clock has been set back, perhaps into a pause that had ended by then.
 func (l *line) skips(tick, now moment) bool {
-	return l.pause(now).ID != 0 || tick < l.pauseEnd()
+	return l.pause(max(now, tick)).ID != 0 || tick < l.pauseEnd()
 }
 
 // pauseEnd returns the end of the last pause that has one, or zero.

@@ -56,3 +56,14 @@ func TestPauseOfACrontabReachesEachKindOfLine(t *testing.T) {
 		c.wantStarts()
 	})
 }
+
+func TestClockThatIsSetBackIntoAnEndedPauseSkipsNoTime(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		a := c.start("a", entry{name: "report", times: "3 0 * * *"})
+		c.pause("report", 2*time.Minute)
+		c.until("3m10ms") // the time is being claimed
+		a.skew.Store(-int64(2 * time.Minute))
+		c.until("6m")
+		c.wantStarts("report 3m0s a")
+	})
+}
