@@ -81,7 +81,8 @@ func (s *story) mayWait(v *version, tick time.Time) bool {
 		return e.Tick.Before(tick) && tick.Sub(e.alive().to) < v.options.Backoff+remoteTime
 	}
 	isLateRun := func(e *execution) bool { // it has not had its period yet
-		mayRun := e.to.After(tick) || e.err == ErrLeft
+		hasNoRecord := e.err == ErrLeft || s.isInterrupted(e.to)
+		mayRun := e.to.After(tick) || hasNoRecord
 		return e.version.name == v.name && mayRun && e.Tick.Before(tick) && tick.Sub(e.from) < v.after(e.Tick).Sub(e.Tick)
 	}
 	return !s.isCalm(tick) || (span{tick, tick.Add(v.options.Jitter)}).meetsAny(s.troubles) ||
@@ -164,7 +165,7 @@ func (s *story) isTrue(v *version, r report) bool {
 	case r.says("given up after attempt 2"):
 		return v.options.Attempts == 2
 	case s.hasStarted(v.job(), around(tick, 0), 1):
-		return false
+		return r.says("shared") && s.isInterrupted(r.at)
 	case r.says("start-within") && s.hasStarted(v.job(), around(tick, 0), 2):
 		return false
 	case r.says("start-within"):
