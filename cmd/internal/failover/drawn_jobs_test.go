@@ -142,15 +142,17 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		now.Sub(j.Next) > reactionTime && !s.mayWait(v, j.Next) && !s.followsHeldTime(v, j.Next):
 		return "the next time is wrong"
 	}
-	if want := wantedState(v, j, did); j.State != want {
+	if want := wantedState(v, j, did, now); j.State != want {
 		return fmt.Sprint("the state should be ", want)
 	}
 	return ""
 }
 
 // wantedState returns the state of a job whose results are right.
-func wantedState(v *version, j jobs.Job, did results) jobs.State {
+func wantedState(v *version, j jobs.Job, did results, now time.Time) jobs.State {
 	switch {
+	case j.State == jobs.Overdue && now.Sub(j.Next) > longestWait: // it catches up after a long gap
+		return jobs.Overdue
 	case did.running:
 		return jobs.Running
 	case j.State == jobs.Retrying && v.options.Attempts > 1: // wrongSequel demands the retry
