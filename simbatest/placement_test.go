@@ -15,7 +15,8 @@ import (
 )
 
 // preferLeader runs in a goroutine of each process, with the election that Run has returned.
-// docs/elections.md links to it.
+// The preferred process holds a second name, and other leaders step down while it is held. Each
+// candidate that is ahead in the queue first leads for up to a minute. docs/elections.md links here.
 func preferLeader(ctx context.Context, client *simba.Client, e *simba.Election, preferred bool) error {
 	marker := e.Name() + ".preferred"
 	if preferred {

@@ -30,6 +30,9 @@ type page struct {
 //
 // The handler serves one path, whichever it is. It asks the store who leads, at most about once a second. Call Page once
 // for a client, and early: it knows only events from then on.
+//
+// Its tables have up to 100 rows. Like the log, stored records and the JSON of snapshots, it hides
+// the URLs, passwords and tokens that it recognises in an error. Go values keep the original error.
 func Page(c *simba.Client) http.Handler {
 	p := &page{client: c, history: newHistory(c), holders: holders{client: c}, jobs: newJobFacts(c)}
 	_ = c.Subscribe(p.history.record) // fails only if the client is closed, and the page says that

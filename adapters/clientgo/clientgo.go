@@ -27,6 +27,9 @@ import (
 //   - client-go cannot stop an elector at once. It continues for up to RenewDeadline + RetryPeriod if a term ends without
 //     notice: the process was suspended, an operator has removed the lease, or the client was closed before the elector had
 //     returned. [Lock.Term] tells the truth at any time, and [Lock.Start] stops a manager.
+//
+// After a release, the next candidate leads at its next try, within 2.2 times RetryPeriod. After a
+// crash, it leads when Simba's lease has expired.
 type Lock struct {
 	client *simba.Client
 	name   string

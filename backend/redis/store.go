@@ -13,6 +13,10 @@
 //
 // Deleting the key {NAMESPACE}:leases, or all keys, makes the server withhold grants. Deleting only
 // {NAMESPACE}:sessions does not. The wait continues if the client that has begun it exits.
+//
+// SCRIPT FLUSH and a frozen server are harmless. If replicas have not confirmed a write after a
+// second, its outcome is unknown. During a failover of Sentinel, calls for job records fail, and
+// the client repeats them.
 package redis
 
 import (

@@ -11,6 +11,10 @@
 //
 // The parameter password_file=PATH takes the password from a file with one line, as in
 // "redis://app@cache:6379?password_file=/run/secrets/redis". Simba's stores read it again for each login.
+// While that file is missing or empty, the last password stays in use, and a pipe is read only
+// once. On PostgreSQL, it also serves simba_direct, if that has the same user and no password of
+// its own. On ZooKeeper, a new password is used when the nodes refuse the old one. For a rotation
+// on NATS, all servers must have the same user.
 //
 // PostgreSQL's form "host=db dbname=app" and MySQL's "app:password@tcp(db)/app" work like a URL,
 // with the same parameters.

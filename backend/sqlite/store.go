@@ -4,6 +4,9 @@
 // It uses a port of SQLite to Go, so it needs no C compiler. The file must be on a local disk, and all of the
 // processes must run under one kernel. The manual, docs/backends/sqlite.md, explains this and other limits, the
 // tables, and each error.
+//
+// The guarantees hold even if processes are killed, are suspended in a write, or run out of disk
+// space.
 package sqlite
 
 import (

@@ -6,7 +6,7 @@
 //
 //	go test ./keycost -bench URL -benchtime 20000x -url redis://localhost:6379
 //
-// The table in docs/stores.md uses -bench URL -url URL for the stores without SQL. That needs a
+// The table in bench/README.md uses -bench URL -url URL for the stores without SQL. That needs a
 // migrated store, in which the keys stay for three days. For Redis, its memory is used_memory. For
 // the other servers, it is the heap after a garbage collection, and for etcd, ZooKeeper and
 // Kubernetes after a restart.

@@ -27,7 +27,9 @@ type Table struct {
 	//
 	// PostgreSQL enforces a positive value itself. With zero, only a blocked guard with the same or a
 	// higher token closes the connection. That needs the same login, or pg_signal_backend and
-	// pg_read_all_stats; otherwise the guard's error names the blocker.
+	// pg_read_all_stats; otherwise the guard's error names the blocker. A blocked guard looks for its
+	// blocker about once a second, and the server logs a lock timeout each time. Your lock_timeout
+	// limits the whole wait.
 	//
 	// With MySQL, the server closes it in any case, but only Do sets the limit, in whole seconds.
 	// SQLite has no server that could enforce it.

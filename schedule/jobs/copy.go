@@ -89,6 +89,9 @@ type CopyResult struct {
 //   - The target's tokens are lower, and do not catch up within two minutes: a [*TokenError].
 //
 // Records that only the target has stay. After an error, the result counts the work so far.
+//
+// Clients do not look for the mark of an unfinished copy, and a copy that fails at its start leaves
+// none. After a kill, the copy's lease stays held for one lease duration.
 func Copy(ctx context.Context, from, to simba.Store, options CopyOptions) (CopyResult, error) {
 	c := &copier{CopyOptions: options, from: from, to: to, batch: firstCopyBatch}
 	err := New(from).read(ctx, nil, func(source reader) error {

@@ -7,7 +7,16 @@
 // their lifetimes, and replace only older ones. So the command is safe to interrupt and to repeat.
 //
 // Unlike simba copy, it compares no tokens, and ignores the holders of leases at FROM_URL. So it also
-// works for a namespace that was restored from a backup.
+// works for a namespace that was restored from a backup. Check the tokens yourself:
+//
+//  1. Stop all clients, and run simba migrate --store TO_URL for a namespace that does not exist yet.
+//  2. Run simba lock probe --store TO_URL -- printenv SIMBA_TOKEN. The token must exceed all that
+//     your resources have seen. Each missing million is one second: wait that long, and begin again
+//     with a further new namespace.
+//  3. In the clone, run go run ./backend/zookeeper/copynotes FROM_URL TO_URL, and start the clients
+//     with TO_URL.
+//  4. Remove the old namespace with deleteall in zkCli.sh. With more than about 30,000 job records,
+//     set CLIENT_JVMFLAGS=-Djute.maxbuffer=100000000 first.
 package main
 
 import (

@@ -49,6 +49,7 @@ Local processes listen on a socket in $SIMBA_RUNTIME_DIR, or else in
 /tmp/simba-UID (Windows: %LocalAppData%\simba-run). A process that cannot listen
 there logs a warning and continues.`
 
+// stepDownCommand returns simba stepdown. Interrupting it does not stop a handover that has begun.
 func (a *app) stepDownCommand() *cobra.Command {
 	cooldown := nonNegative{duration(simba.DefaultLease)}
 	var asJSON, now bool

@@ -6,6 +6,9 @@
 //     Debian's cron puts a CR into the command, or does not run the line.
 //   - A=" b " keeps its last blank, and A="'b'" its inner quotes, as crontab(5) says.
 //   - An empty command, a SHELL that is not an absolute path, and =b are errors.
+//   - A job of simba's own user has the groups of simba, and not those of that user.
+//   - If HOME is not a folder that the user can enter, the job fails if the file has set HOME, and
+//     otherwise runs in /. Debian's cron runs it in its spool folder.
 //   - MAILTO=a, b mails both addresses; Debian's cron sends no mail.
 //   - A mail does not have the environment in its header, and the lines of standard output and
 //     standard error may be in a different order.
