@@ -25,7 +25,7 @@ const (
 // Exchange implements [backend.Exchanger].
 //
 // A session that releases a name and waits for it again needs two commits. A procedure for both would
-// gain less than a quarter, and only for a single hot name: most of a handover is the next owner's poll
+// gain about a quarter, and only for a single hot name: most of a handover is the next owner's poll
 // and its confirmation, without which the lease would not be durable.
 func (s *Store) Exchange(
 	ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode,

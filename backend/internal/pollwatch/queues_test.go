@@ -113,3 +113,35 @@ func TestStandbySlowsDownIfTheStoreKnowsNoAge(t *testing.T) {
 		t.Errorf("got %d reads a minute, and %d after a handover; want about %d and %d", late, after, usualLate, usualAfter)
 	}
 }
+
+// A source with notifications has no Interval. It is polled only while the session has a place in a queue.
+func TestPlaceInAQueueIsPolledWithoutAnInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &fakeStore{leases: map[string]Lease{"a": {Session: "other", Remaining: time.Hour, Token: 1, Place: 1}}}
+		const interval = 50 * time.Millisecond
+		_, reported, stop := startWatch(t, Source{Read: s.read, MinInterval: interval}, "a")
+		defer stop()
+		reads := func() int {
+			synctest.Wait()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return s.reads
+		}
+
+		time.Sleep(10 * interval)
+		expect(t, "while it is held", reported())
+		if got := reads(); got != 11 {
+			t.Errorf("%d reads in ten intervals, want 11", got)
+		}
+
+		s.set("a", Lease{})
+		time.Sleep(interval)
+		expect(t, "after the release", reported(), "a")
+
+		before := reads()
+		time.Sleep(time.Minute)
+		if got := reads() - before; got != 0 {
+			t.Errorf("%d reads after the wait has ended, want 0", got)
+		}
+	})
+}
