@@ -56,7 +56,7 @@ func isTitle(lines []string, i int) bool {
 
 func listsCommands(section string, command []string) bool {
 	switch section {
-	case "", "Usage:", "Examples:", "Flags:", "Flags of every command:", "Exit codes:":
+	case "", "Usage:", "Examples:", "Details:", "Flags:", "Flags of every command:", "Exit codes:":
 		return false
 	}
 	return section == "Commands:" || len(command) == 0

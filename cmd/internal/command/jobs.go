@@ -22,7 +22,7 @@ const jobsExitCodes = `Exit codes of simba jobs:
   66     the store has no such job or key
   68     no process leads NAME, or its leader has not confirmed the request
   69     the store is unavailable, or the outcome is unknown
-  75     the job is paused or in use
+  75     the job is paused or in use, or has too many requested runs
 With run --wait, a failed run gives the exit code of its CMD, or 1.`
 
 // jobsCommands has the flags of simba jobs and its commands.

@@ -18,7 +18,9 @@ run again; for --per, "simba jobs NAME" shows the last key. A key that is not
 complete keeps its checkpoint.
 
 The command refuses while a process has the job or runs the key. It returns when
-the store has freed the space. After an interruption, run it again.`
+the store has freed the space. After an interruption, run it again.
+
+--json prints an object with the fields name, key and removed.`
 
 // jobsForget has the flags of simba jobs forget.
 type jobsForget struct {

@@ -34,10 +34,13 @@ KIND is schedule, partition, once, group or other: a task, or a schedule that
 keeps no record of its runs. A task is listed only while it is failed or paused.
 A name of simba once shows as running only with --per.
 
---json prints an array of the Go type jobs.Job, in the order of names. Its
-fields error, failed_by and failed_key describe the last failure, even after a
-success. Without names, the command reads all permanent job records, so a script
-that asks often should name its jobs.`
+--json prints an array of objects, sorted by name. Their fields include name,
+kind, state, reason, leader, last_success, last_failure and next; the Go type
+jobs.Job has all of them. error, failed_by and failed_key describe the last
+failure, even after a success.
+
+Without names, the command reads all permanent job records, so a script that
+asks often should name its jobs.`
 
 const jobsExamples = `  simba jobs
   simba jobs --attention

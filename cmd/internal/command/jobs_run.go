@@ -11,8 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A line of simba cron --failover differs from a schedule after a request without --tick: "last" is
-// then the time of that request. While a requested run waits for its retry, NEXT in simba jobs is
+// While a requested run of a line of simba cron --failover waits for its retry, NEXT in simba jobs is
 // that retry if it precedes the line's next time.
 
 const jobsRunHelp = `Make the leader of the schedule or scheduled partition NAME run it now, or after
@@ -26,11 +25,17 @@ cancel keeps it from starting. A cancelled run gives the exit code 1.
 A job holds up to eight requested runs, or six if its name is very long. A
 further request exits with 75.
 
---tick last is the last scheduled tick, whether it has failed or not. Otherwise
+--tick last is the last scheduled tick, whether it has failed or not. For a line
+of simba cron --failover, or before a schedule's first tick, an earlier request
+without --tick counts as the last tick too. After such a request, give the time.
+
 --tick takes a time as ISO 8601, date, psql or simba jobs print it. Without a
 zone it is a local time, and without a date it is today. It also takes @SECONDS
 since 1970, and a zone such as Europe/Berlin after the time. An abbreviation
-such as CET must be that of the local zone.`
+such as CET must be that of the local zone.
+
+--json prints an object with the fields name, id, tick, state (accepted,
+started, succeeded, failed or cancelled), attempt, error and exit_code.`
 
 // jobsRun has the flags of simba jobs run.
 type jobsRun struct {
