@@ -31,7 +31,7 @@ func sharedClock() (actor.Clock, error) {
 		return nil, fmt.Errorf("simba: sqlite: reading the shift of the clock: %w", err)
 	}
 	// The file describes future child processes. It also describes this process, unless this process has
-	// prepared another namespace for its children.
+	// prepared another namespace for its children, as unshare --time does without --fork.
 	own, _ := os.Readlink("/proc/self/ns/time")
 	next, _ := os.Readlink("/proc/self/ns/time_for_children")
 	if own != next {
