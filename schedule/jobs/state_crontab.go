@@ -86,6 +86,11 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 		return
 	}
 	v.Next, v.Running = fromMoment(l.Next), len(l.Runners) > 0
+	// As for a schedule, a dropped time counts as the last tick. Of several that were dropped
+	// together, the record has only the first.
+	if l.Dropped && !v.Running {
+		v.Tick = latest(v.Tick, v.FailedTick)
+	}
 	for _, r := range e.control.Runs {
 		if isSkippedRetry(r, e.control.Skip) {
 			continue

@@ -188,6 +188,21 @@ func TestBothModes(t *testing.T) {
 			want:  "1#1@1 10#1@10 last=1 31#1@31", failover: "1#1@1 10#1@10 last=10 31#1@31",
 		},
 		{
+			name: "--tick last after a dropped time", line: entry{options: schedule.Options{StartWithin: minute}},
+			story: func(p *play) { p.a.terminate(); p.until("33m"); p.join("b"); p.until("34m"); p.run(p.job().Tick) },
+			want:  "1#1@1 31#1@34b",
+		},
+		{
+			name: "--tick last after the first time was dropped", line: entry{options: schedule.Options{StartWithin: minute}}, early: true,
+			story: func(p *play) { p.a.terminate(); p.until("3m"); p.join("b"); p.until("4m"); p.run(p.job().Tick) },
+			want:  "1#1@4b 31#1@31b",
+		},
+		{
+			name: "--tick last when a run has followed a dropped time", line: entry{options: schedule.Options{StartWithin: minute}}, early: true,
+			story: func(p *play) { p.a.terminate(); p.until("3m"); p.join("b"); p.until("32m"); p.run(p.job().Tick) },
+			want:  "31#1@31b 31#1@32b",
+		},
+		{
 			name: "jobs cancel", line: entry{failures: 1, options: retried},
 			story: func(p *play) {
 				cancelled, err := p.operator.Cancel(p.Context(), bill, jobs.CancelOptions{})
