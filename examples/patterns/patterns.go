@@ -28,7 +28,7 @@ func classify(response *http.Response) error {
 	return err
 }
 
-// everySecondWeek runs fn at every other tick of a weekly schedule, such as the tick first.
+// everySecondWeek runs fn at every other tick of a weekly schedule. first is one of those ticks.
 func everySecondWeek(first time.Time, fn simba.TaskFunc) simba.TaskFunc {
 	const week = 7 * 24 * time.Hour
 	return func(ctx context.Context, t *simba.Term) error {
