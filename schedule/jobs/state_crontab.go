@@ -87,8 +87,9 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 	}
 	v.Next, v.Running = fromMoment(l.Next), len(l.Runners) > 0
 	// As for a schedule, a dropped time counts as the last tick. Of several that were dropped
-	// together, the record has only the first.
-	if l.Dropped && !v.Running {
+	// together, the record has only the first, and a later failure of an older tick replaces that.
+	// A clock that is set back clears Failure, but not Dropped.
+	if l.Dropped && l.Failure != 0 && !v.Running {
 		v.Tick = latest(v.Tick, v.FailedTick)
 	}
 	for _, r := range e.control.Runs {

@@ -85,6 +85,31 @@ func TestClockStepExcusesOnlyTheTimesThatItSkips(t *testing.T) {
 	})
 }
 
+func TestTimeDroppedByAClockThatWasAheadIsNotTheLastTick(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		wantTick := func(want time.Duration) {
+			found, err := c.operator.List(c.Context(), "shop.often")
+			c.check(err)
+			if got := found[0].Tick.Sub(c.midnight); got != want {
+				c.Errorf("the last tick is %v after midnight, want %v", got, want)
+			}
+		}
+		a := c.connect("a")
+		a.skew.Store(int64(8 * time.Hour))
+		a.start(entry{name: "often", times: "*/10 * * * *", options: schedule.Options{StartWithin: time.Minute}})
+		c.until("9m")
+		a.cutOff.Store(true)
+		c.until("12m")
+		a.cutOff.Store(false)
+		c.until("14m")
+		wantTick(8*time.Hour + 10*time.Minute)
+
+		a.skew.Store(0)
+		c.until("42m")
+		wantTick(40 * time.Minute)
+	})
+}
+
 func TestTimeOfDayRunsOnceWhenSummerTimeChanges(t *testing.T) {
 	for _, day := range []time.Time{
 		time.Date(2000, 3, 26, 0, 0, 0, 0, time.UTC), time.Date(2000, 10, 29, 0, 0, 0, 0, time.UTC),
