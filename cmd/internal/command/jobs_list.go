@@ -37,7 +37,7 @@ A name of simba once shows as running only with --per.
 --json prints an array of objects, sorted by name. Their fields include name,
 kind, state, reason, leader, last_success, last_failure and next; the Go type
 jobs.Job has all of them. error, failed_by and failed_key describe the last
-failure, even after a success.
+failure, even after a success. Times that are not set are left out.
 
 Without names, the command reads all permanent job records, so a script that
 asks often should name its jobs.`

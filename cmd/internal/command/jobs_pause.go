@@ -24,7 +24,8 @@ the pause, one run makes up for the ticks in between, unless you resume with
 schedule is stopped. simba once exits with 75, unless its key is complete.
 
 The command returns when each leader has confirmed the pause. --json prints an
-object with the fields name, by, reason, since, until, group and confirmed.
+object with the fields name, by, reason, since, group and confirmed, and with
+--for also until.
 
 With --all, a job keeps a separate pause, unless that would end sooner. --json
 then prints an object with the fields name, jobs (those that have changed) and

@@ -25,10 +25,14 @@ cancel keeps it from starting. A cancelled run gives the exit code 1.
 A job holds up to eight requested runs, or six if its name is very long. A
 further request exits with 75.
 
---tick last is the last scheduled tick, even if it has failed or was dropped.
-With simba cron --failover, it is the first of several dropped times. In that
-mode, and before a schedule's first tick, an earlier request without --tick also
-counts as a tick. After such a request, give the time.
+--tick last is the last scheduled tick, even if it has failed, or was too late
+to start. Ticks that a pause has skipped do not count. During a run, it is the
+tick of that run. To repeat a failure, it is safer to give the tick that simba
+jobs shows for it.
+
+With simba cron --failover, or before a schedule's first tick, an earlier
+request without --tick also counts as a tick. If --failover has dropped several
+times together, --tick last is the first of them.
 
 --tick takes a time as ISO 8601, date, psql or simba jobs print it. Without a
 zone it is a local time, and without a date it is today. It also takes @SECONDS
