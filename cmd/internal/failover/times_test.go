@@ -85,15 +85,34 @@ func TestClockStepExcusesOnlyTheTimesThatItSkips(t *testing.T) {
 	})
 }
 
+// wantLastTick checks the tick that simba jobs run --tick last would repeat, as a time after midnight.
+func (c *cluster) wantLastTick(line string, want time.Duration) {
+	c.Helper()
+	found, err := c.operator.List(c.Context(), "shop."+line)
+	c.check(err)
+	if got := found[0].Tick.Sub(c.midnight); got != want {
+		c.Errorf("the last tick is %v after midnight, want %v", got, want)
+	}
+}
+
+func TestLastTickIsThatOfTheCurrentRunUntilItEnds(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		options := schedule.Options{StartWithin: time.Minute}
+		a := c.start("a", entry{name: "often", times: "1,11 0 * * *", takes: 20 * time.Minute, options: options})
+		c.until("10m")
+		a.cutOff.Store(true)
+		c.until("13m")
+		a.cutOff.Store(false)
+		c.until("15m")
+		c.wantLastTick("often", time.Minute)
+
+		c.until("22m")
+		c.wantLastTick("often", 11*time.Minute) // the dropped time
+	})
+}
+
 func TestTimeDroppedByAClockThatWasAheadIsNotTheLastTick(t *testing.T) {
 	simulate(t, func(c *cluster) {
-		wantTick := func(want time.Duration) {
-			found, err := c.operator.List(c.Context(), "shop.often")
-			c.check(err)
-			if got := found[0].Tick.Sub(c.midnight); got != want {
-				c.Errorf("the last tick is %v after midnight, want %v", got, want)
-			}
-		}
 		a := c.connect("a")
 		a.skew.Store(int64(8 * time.Hour))
 		a.start(entry{name: "often", times: "*/10 * * * *", options: schedule.Options{StartWithin: time.Minute}})
@@ -102,11 +121,11 @@ func TestTimeDroppedByAClockThatWasAheadIsNotTheLastTick(t *testing.T) {
 		c.until("12m")
 		a.cutOff.Store(false)
 		c.until("14m")
-		wantTick(8*time.Hour + 10*time.Minute)
+		c.wantLastTick("often", 8*time.Hour+10*time.Minute)
 
 		a.skew.Store(0)
 		c.until("42m")
-		wantTick(40 * time.Minute)
+		c.wantLastTick("often", 40*time.Minute)
 	})
 }
 
