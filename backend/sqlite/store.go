@@ -3,7 +3,7 @@
 //
 // It uses a port of SQLite to Go, so it needs no C compiler. The file must be on a local disk, and all of the
 // processes must run under one kernel. The manual, docs/backends/sqlite.md, explains this and other limits, the
-// tables, and each error.
+// tables, and common errors.
 //
 // The guarantees hold even if processes are killed, are suspended in a write, or run out of disk
 // space.

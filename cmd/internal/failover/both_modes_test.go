@@ -97,7 +97,7 @@ func (p *play) pauseUntil(end string, opts jobs.ResumeOptions) {
 }
 
 // TestBothModes has a row for each option of a line, and for each command of an operator. The manual
-// states the rows in which the modes differ.
+// or the help states the rows in which the modes differ.
 func TestBothModes(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
