@@ -9,16 +9,6 @@ import (
 
 // corrections lists the results that look worse than in a release, but are right.
 var corrections = map[string][]correction{
-	"7f96a453": {
-		{
-			scenarios: "close/long batch", measures: "seconds of Close|store calls: .*",
-			reason: "Close serves the workers of a run during its Drain",
-		},
-		{
-			scenarios: "hang/three replicas", measures: "events: observe.RunOverdue",
-			reason: "a stalled run holds up no later one while a different process leads",
-		},
-	},
 	"2c5347f6": {
 		{
 			scenarios: "hang/one replica", measures: "events: observe.RunOverdue|warnings",
