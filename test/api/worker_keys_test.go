@@ -103,3 +103,44 @@ func TestKeyOfAWorkerKeepsItsTimeForACleanup(t *testing.T) {
 		}
 	}
 }
+
+// The key begins its drain late, because a different schedule has a longer Drain. test/oracle
+// compares many more such cases with the releases.
+func TestRunKeepsItsTermWhileTheKeyOfItsWorkerDrains(t *testing.T) {
+	for _, row := range workerContexts[:3] {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			var running, runs atomic.Int32
+			export := func(ctx context.Context, _ *simba.Term) error {
+				if runs.Add(1) == 1 {
+					<-ctx.Done()
+					time.Sleep(12 * time.Second) // a cleanup
+				}
+				return ctx.Err()
+			}
+			start := func() *process {
+				p := env.start()
+				batch := withWorker(p, row.pick, func(ctx context.Context, _ *simba.Term) error {
+					_, err := p.OnceWith(ctx, "export", "key", simba.OnceOptions{Drain: 2 * time.Second}, export)
+					return err
+				})
+				daily := simba.Rate(24 * time.Hour)
+				must(p.Schedule("exports", daily, func(ctx context.Context, term *simba.Term) error {
+					defer running.Add(-1)
+					if running.Add(1) > 1 {
+						t.Errorf("context %q: the next leader's run overlaps the old one", row.name)
+					}
+					return batch(ctx, term)
+				}, simba.Retry(5, time.Millisecond), simba.Drain(20*time.Second)))
+				must(p.Schedule("backup", daily, lasting(0), simba.Drain(workerDrain)))
+				time.Sleep(6 * time.Second)
+				return p
+			}
+			first, _ := start(), start()
+			must(0, first.Close(t.Context()))
+			time.Sleep(time.Minute)
+			if runs.Load() != 2 {
+				t.Errorf("context %q: the key ran %d times, want once in each process", row.name, runs.Load())
+			}
+		})
+	}
+}

@@ -15,6 +15,13 @@ var corrections = map[string][]correction{
 			reason: "a stalled run that holds up its schedule is overdue, as in v0.9",
 		},
 	},
+	"9fcaf817": {
+		{
+			scenarios: "worker/term of a key/run .*, key [28]s, other (26s|10m0s)/.*, late false",
+			measures:  "seconds for a key",
+			reason:    "the key ends within the term of its run, as in v0.10",
+		},
+	},
 }
 
 // A correction accepts differences. Its regexps must match the whole name.

@@ -30,6 +30,7 @@ var (
 	fewer    = rule{decrease: true}
 	changed  = rule{increase: true, decrease: true}
 	slower   = rule{increase: true, amount: 2}
+	shorter  = rule{decrease: true, amount: 0.5}
 	costlier = rule{increase: true, fraction: 0.05, amount: 20}
 )
 
@@ -40,26 +41,28 @@ func (r rule) isWorse(before, after float64) bool {
 
 // rules has the rule for each kind of measure.
 var rules = map[string]rule{
-	"work done":          fewer,
-	"jobs shown":         fewer,
-	"jobs left":          more,
-	"overlaps":           more,
-	"repeated ticks":     more,
-	"silent skips":       more,
-	"seconds to resume":  slower,
-	"seconds of a batch": slower,
-	"seconds of Close":   slower,
-	"errors of Close":    more,
-	"exit code":          changed,
-	"false outages":      more,
-	"ignored timeouts":   more,
-	"attention":          more,
-	"failures noticed":   fewer,
-	"keys cut":           more,
-	"events":             changed,
-	"warnings":           more,
-	"alerts":             more,
-	"store calls":        costlier,
+	"work done":             fewer,
+	"jobs shown":            fewer,
+	"jobs left":             more,
+	"overlaps":              more,
+	"repeated ticks":        more,
+	"silent skips":          more,
+	"seconds to resume":     slower,
+	"seconds of a batch":    slower,
+	"seconds of Close":      slower,
+	"errors of Close":       more,
+	"exit code":             changed,
+	"false outages":         more,
+	"ignored timeouts":      more,
+	"attention":             more,
+	"failures noticed":      fewer,
+	"keys cut":              more,
+	"seconds for a key":     shorter,
+	"seconds for a cleanup": shorter,
+	"events":                changed,
+	"warnings":              more,
+	"alerts":                more,
+	"store calls":           costlier,
 }
 
 // A difference is one measure of a scenario, with its values in each round.

@@ -19,7 +19,8 @@ var (
 	postgres = flag.String("postgres", "", "the URL of a database for the guard")
 )
 
-// TestMeasure runs each pair of features with each trouble, the services, and the guard.
+// TestMeasure runs each pair of features with each trouble, the services, the keys of workers, and
+// the guard.
 func TestMeasure(t *testing.T) {
 	if *output == "" {
 		t.Skip("package oracle runs these programs")
@@ -42,6 +43,9 @@ func TestMeasure(t *testing.T) {
 	}
 	for _, s := range services {
 		inVirtualTime(s.name, func() map[string]float64 { return newCluster(program{cas: s.cas}).runService(s.run) })
+	}
+	for _, w := range workerKeys() {
+		inVirtualTime(w.name(), w.measure)
 	}
 	if name := "guard/blocked"; selected.MatchString(name) {
 		results[name] = blockedUpdate(*postgres)
