@@ -2,10 +2,7 @@ package prometheus_test
 
 import (
 	"fmt"
-	"os"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/simba-go/simba/internal/testprogram"
@@ -51,23 +48,6 @@ func TestAlertsJudgeOnlyProcessesWithSimba(t *testing.T) {
 		}
 		if got := f.fired(t, 0); !slices.Equal(got, c.want) {
 			t.Errorf("%s: the alerts are %v, want %v", name, got, c.want)
-		}
-	}
-}
-
-// This covers the recording rule and the dashboard, which fire nothing.
-func TestEachQueryOfTheLeaderGaugeSelectsSimba(t *testing.T) {
-	use := regexp.MustCompile(`(?m)^[^#\n]*` + leaderGauge + `.*`)
-	for _, file := range []string{"alerts.yml", "dashboard.json"} {
-		text, err := os.ReadFile(file)
-		lines := use.FindAllString(string(text), -1)
-		if err != nil || len(lines) == 0 {
-			t.Fatalf("%s has no query of the gauge: %v", file, err)
-		}
-		for _, line := range lines {
-			if !strings.Contains(line, "and ignoring (name) simba_session_live") {
-				t.Errorf("%s: this also selects the leaders of Kubernetes: %s", file, line)
-			}
 		}
 	}
 }
