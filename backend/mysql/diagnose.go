@@ -55,7 +55,12 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(diagnose(settings, s.revision.Load() >= notesRevision), sqlstore.RightsFindings(missing)...), nil
+	backup, err := s.diagnoseBackup(ctx)
+	if err != nil {
+		return nil, err
+	}
+	findings := append(diagnose(settings, s.revision.Load() >= notesRevision), backup)
+	return append(findings, sqlstore.RightsFindings(missing)...), nil
 }
 
 // readSettings adds the names and values that a statement returns.

@@ -25,9 +25,10 @@ var (
 	ErrPrivilege = backend.NewError(backend.ErrPermission, "the user lacks a privilege; docs/backends/mysql.md lists the privileges that it needs")
 	// ErrReadOnly means that the server is a replica, or refuses writes for another reason.
 	ErrReadOnly = errors.New("the server is read-only; connect to the primary")
-	// ErrLocked means that another transaction has kept a row locked for too long, or that the call
-	// has exceeded [Timeout]. The call had no effect.
-	ErrLocked = errors.New("not done, because another transaction keeps a row locked; look for it in information_schema.innodb_trx")
+	// ErrLocked means that a row or table was locked for too long, or that the call has exceeded
+	// [Timeout]. The call had no effect.
+	ErrLocked = errors.New("not done, because another transaction keeps a row locked (see information_schema.innodb_trx), " +
+		"or a backup has locked the tables (give mysqldump --single-transaction)")
 	// ErrClock means that the server was started with --sysdate-is-now. Then its clock stops while a
 	// statement waits.
 	ErrClock = errors.New("the server must not be started with --sysdate-is-now")
