@@ -24,6 +24,7 @@ type mySQLServers struct {
 	rebuilt int // how often a node of MariaDB has begun again without data
 	admins  []database
 	current int          // the primary
+	address string       // for clients
 	front   *proxy.Proxy // leads new connections to the primary, like the DNS name of a provider
 }
 
@@ -44,8 +45,8 @@ func startMySQL(ctx context.Context, d *Deployment, nodes int) error {
 	return d.repair(ctx, 1)
 }
 
-// start does what MySQL and MariaDB have in common.
-func (m *mySQLServers) start(ctx context.Context, nodes int) (err error) {
+// setAbilities sets what all topologies of MySQL and MariaDB have in common.
+func (m *mySQLServers) setAbilities() {
 	d := m.Deployment
 	d.Spare, d.open, d.create = 1000, byURL(mysql.Open), m.createDatabase
 	d.Refuse, d.KillCalls, d.OpenOwn = m.refuse, m.killCalls, m.openOwn
@@ -53,6 +54,12 @@ func (m *mySQLServers) start(ctx context.Context, nodes int) (err error) {
 	d.Backup = func(ctx context.Context) (Restore, error) { return m.dump(ctx) } // has no procedures: a migration must bring them back
 	d.Dump = func(ctx context.Context) (Restore, error) { return m.dump(ctx, "--routines") }
 	d.Records = func(ctx context.Context) (int, error) { return m.admin().countRows(ctx, namespaceTables) }
+}
+
+// start starts a single server, or a primary and a server that will be its replica.
+func (m *mySQLServers) start(ctx context.Context, nodes int) (err error) {
+	d := m.Deployment
+	m.setAbilities()
 	d.leads = func(ctx context.Context, i int) error { return m.admins[i].holds(ctx, "SELECT NOT @@read_only") }
 	for range nodes {
 		if err := m.startNode(nodes > 1); err != nil {
@@ -63,13 +70,8 @@ func (m *mySQLServers) start(ctx context.Context, nodes int) (err error) {
 		return err
 	}
 	d.onStop(m.front.Close)
-	err = m.admin().exec(ctx, "SET GLOBAL read_only = OFF",
-		"CREATE USER app IDENTIFIED BY '"+Password+"', reader IDENTIFIED BY '"+Password+"' REQUIRE SSL")
-	if err != nil {
-		return err
-	}
-	d.OpenReader = d.opener(m.url("reader", namespace))
-	if d.URL, err = d.create(ctx, namespace); err != nil || nodes == 1 {
+	m.address = m.front.Addr
+	if err := m.createStore(ctx); err != nil || nodes == 1 {
 		return err
 	}
 	d.lack("all scenarios use one address, which moves to the new primary", OneAddress)
@@ -78,6 +80,18 @@ func (m *mySQLServers) start(ctx context.Context, nodes int) (err error) {
 		d.LosesRecords, d.LosesLeases = []Event{Failover}, true
 	}
 	return nil
+}
+
+// createStore creates the users and the namespace.
+func (m *mySQLServers) createStore(ctx context.Context) error {
+	err := m.admin().exec(ctx, "SET GLOBAL read_only = OFF",
+		"CREATE USER app IDENTIFIED BY '"+Password+"', reader IDENTIFIED BY '"+Password+"' REQUIRE SSL")
+	if err != nil {
+		return err
+	}
+	m.OpenReader = m.opener(m.url("reader", namespace))
+	m.URL, err = m.create(ctx, namespace)
+	return err
 }
 
 func (m *mySQLServers) startNode(replicated bool) error {
@@ -114,7 +128,7 @@ func (m *mySQLServers) startNode(replicated bool) error {
 func (m *mySQLServers) admin() database { return m.admins[m.current] }
 
 func (m *mySQLServers) url(user, name string) string {
-	return fmt.Sprintf("mysql://%s:%s@%s/%s?tls=true", user, Password, m.front.Addr, name)
+	return fmt.Sprintf("mysql://%s:%s@%s/%s?tls=true", user, Password, m.address, name)
 }
 
 func (m *mySQLServers) createDatabase(ctx context.Context, name string) (string, error) {
@@ -122,7 +136,7 @@ func (m *mySQLServers) createDatabase(ctx context.Context, name string) (string,
 		GRANT SELECT, INSERT, UPDATE, DELETE, EXECUTE ON %[1]s.* TO app;
 		GRANT SELECT, EXECUTE ON %[1]s.* TO reader`, name))
 	if err == nil {
-		_, err = migrated(ctx, mysql.MigrateURL, "mysql://root@"+m.front.Addr+"/"+name)
+		_, err = migrated(ctx, mysql.MigrateURL, "mysql://root@"+m.address+"/"+name)
 	}
 	return m.url("app", name), err
 }
@@ -130,7 +144,7 @@ func (m *mySQLServers) createDatabase(ctx context.Context, name string) (string,
 // openOwn uses the settings that programs with an ORM often have.
 func (m *mySQLServers) openOwn(ctx context.Context) (Store, error) {
 	config, err := driver.ParseDSN(fmt.Sprintf("app:%s@tcp(%s)/%s?tls=true&parseTime=true&loc=Local&charset=utf8mb4&clientFoundRows=true",
-		Password, m.front.Addr, namespace))
+		Password, m.address, namespace))
 	if err != nil {
 		return nil, err
 	}
@@ -183,10 +197,14 @@ func (m *mySQLServers) kill(ctx context.Context, what, condition string) (killed
 
 func (m *mySQLServers) refuse(ctx context.Context, refuse bool) error {
 	err := m.admin().exec(ctx, "ALTER USER app IDENTIFIED BY '"+appPassword(refuse)+"'")
-	if err == nil && refuse {
-		_, err = m.kill(ctx, "CONNECTION", "TRUE")
+	if err != nil || !refuse {
+		return err
 	}
-	return err
+	// Galera does not kill a thread that commits.
+	return await(ctx, "the user has no connection", func(ctx context.Context) error {
+		_, err := m.kill(ctx, "CONNECTION", "TRUE")
+		return errors.Join(err, m.admin().holds(ctx, "SELECT COUNT(*) = 0 FROM information_schema.processlist WHERE user = 'app'"))
+	})
 }
 
 func (m *mySQLServers) killCalls(ctx context.Context) (int, error) {
@@ -199,10 +217,10 @@ func (m *mySQLServers) dump(ctx context.Context, options ...string) (Restore, er
 	dumper, client := filepath.Join(bin, "mysqldump"), filepath.Join(bin, "mysql")
 	if m.mariaDB {
 		var err error
-		if client, err = debianProgram("mariadb", "mariadb-client"); err != nil {
+		if dumper, err = testprogram.Find("mariadb-dump", ""); err != nil {
 			return nil, err
 		}
-		dumper = client + "-dump"
+		client = testprogram.Sibling(dumper, "mariadb")
 	} else {
 		options = append(options, "--set-gtid-purged=OFF", "--column-statistics=0")
 	}

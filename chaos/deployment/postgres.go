@@ -17,12 +17,13 @@ import (
 	"github.com/simba-go/simba/internal/servers"
 )
 
-// postgresServers is a server behind PgBouncer, or a primary with a synchronous standby.
+// postgresServers is a server behind PgBouncer or Pgpool-II, or a primary with a synchronous standby.
 type postgresServers struct {
 	*Deployment
-	admins  []database
-	current int    // the primary
-	hosts   string // for clients
+	admins   []database
+	current  int      // the primary
+	hosts    string   // for clients
+	settings []string // of each server
 }
 
 const postgresAccess = `host all postgres 127.0.0.1/32 trust
@@ -32,6 +33,15 @@ hostssl all all 127.0.0.1/32 scram-sha-256
 
 func startPostgres(ctx context.Context, d *Deployment, nodes int) error {
 	p := &postgresServers{Deployment: d}
+	if nodes > 1 {
+		return p.start(ctx, nodes, p.startStandby)
+	}
+	return p.start(ctx, nodes, p.startPooler)
+}
+
+// start starts the servers. Then front must set the hosts for clients.
+func (p *postgresServers) start(ctx context.Context, nodes int, front func(context.Context) error) error {
+	d := p.Deployment
 	d.Spare, d.open = 4000, byURL(postgres.Open)
 	d.Refuse, d.KillCalls, d.Backup, d.Dump, d.OpenOwn = p.refuse, p.killCalls, p.backup, p.dump, p.openOwn
 	d.Records = func(ctx context.Context) (int, error) { return p.admin().countRows(ctx, namespaceTables) }
@@ -42,10 +52,6 @@ func startPostgres(ctx context.Context, d *Deployment, nodes int) error {
 	d.create, d.DuringBackup = p.createSchema, p.duringBackup
 	if err := p.startNodes(ctx, nodes); err != nil {
 		return err
-	}
-	front := p.startPooler
-	if nodes > 1 {
-		front = p.startStandby
 	}
 	err := front(ctx)
 	if err == nil {
@@ -62,8 +68,9 @@ func (p *postgresServers) startNodes(ctx context.Context, n int) error {
 		settings = []string{"--fsync=on"}
 	}
 	settings = append(settings, "--ssl=on", "--ssl_cert_file="+certificate.File, "--ssl_key_file="+certificate.KeyFile, "--wal_keep_size=64")
+	p.settings = append(p.settings, settings...)
 	for i := range n {
-		err := p.add(servers.Postgres(settings...))
+		err := p.add(servers.Postgres(p.settings...))
 		if err != nil {
 			return err
 		}
@@ -93,6 +100,10 @@ func (p *postgresServers) startPooler(context.Context) error {
 	if err != nil {
 		return err
 	}
+	return p.usePooler(pooler)
+}
+
+func (p *postgresServers) usePooler(pooler *servers.Server) error {
 	p.onStop(pooler.Stop)
 	p.hosts = pooler.Addr
 	// After the server has failed, the pooler refuses a user until it has logged in again.
@@ -215,7 +226,8 @@ func (p *postgresServers) dump(ctx context.Context) (Restore, error) {
 	}, node.RunTool(ctx, "pg_dump", "-d", node.URL, "-n", namespace, "-f", "backup.sql")
 }
 
-// duringBackup keeps the snapshot of pg_dump open, as the dump of a large database does.
+// duringBackup runs pg_dump, and then pg_basebackup. It keeps the snapshot of pg_dump open, as the
+// dump of a large database does.
 func (p *postgresServers) duringBackup(ctx context.Context, f func()) error {
 	tx, err := p.admin().BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true})
 	if err != nil {
@@ -228,6 +240,8 @@ func (p *postgresServers) duringBackup(ctx context.Context, f func()) error {
 	}
 	node := p.nodes[p.current]
 	return beside(f, func() error {
-		return node.RunTool(ctx, "pg_dump", "-d", node.URL, "--snapshot", snapshot, "-Fc", "-f", "backup")
+		return errors.Join(node.RunTool(ctx, "pg_dump", "-d", node.URL, "--snapshot", snapshot, "-Fc", "-f", "backup"),
+			node.RunTool(ctx, "pg_basebackup", "-d", node.URL, "-D", "base", "--checkpoint=fast", "--no-sync"),
+			os.RemoveAll(node.Path("base")))
 	})
 }

@@ -43,10 +43,25 @@ func startSQLite(ctx context.Context, d *Deployment, _ int) error {
 	}
 	d.Backup = func(ctx context.Context) (Restore, error) { return restore, db.exec(ctx, "VACUUM INTO '"+backup+"'") }
 	d.DuringBackup = func(ctx context.Context, f func()) error { // the copy of a large file takes long
-		return db.whileReading(ctx, "sqlite_schema", func() error { return d.backUpBeside(ctx, f) })
+		return db.whileReading(ctx, "sqlite_schema", func() error {
+			return beside(f, func() error { return errors.Join(failure(d.Backup(ctx)), copyPages(ctx, d.URL, backup+"2")) })
+		})
 	}
 	d.Dump = func(ctx context.Context) (Restore, error) { return restore, copyAsText(ctx, d.URL, backup) }
 	return err
+}
+
+// copyPages copies a database with the command .backup.
+func copyPages(ctx context.Context, from, to string) error {
+	program, err := debianProgram("sqlite3", "sqlite3")
+	if err != nil {
+		return err
+	}
+	out, err := exec.CommandContext(ctx, program, "-bail", "-cmd", ".timeout 10000", from, ".backup '"+to+"'").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("sqlite3 .backup: %w: %s", err, out)
+	}
+	return nil
 }
 
 // copyAsText creates a database from the .dump of another one.

@@ -144,6 +144,12 @@ func prepare(ctx context.Context, jobs []*job, tests string) error {
 				err = p.Install(ctx)
 			}
 		}
+		for _, program := range j.row.programs {
+			if _, missing := testprogram.Find(program, ""); err == nil && missing != nil {
+				progress("installing %s in %s", program, testprogram.Cache())
+				err = testprogram.Install(ctx, program)
+			}
+		}
 		if err != nil {
 			return err
 		}

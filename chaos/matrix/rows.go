@@ -11,6 +11,7 @@ type row struct {
 	name     string
 	topology string
 	packages packages // without them, the servers are Debian's or are built from Go modules
+	programs []string // of Debian, which the row installs if the system lacks them
 	own      []string // the arguments of go test for the store's own tests, if the row runs them
 	stress   string   // the package whose TestStressBatches the row runs, if any
 	unsafe   bool     // the store must refuse the server
@@ -25,6 +26,8 @@ func mySQL(version testprogram.Package) packages {
 
 var valkey, redis = packages{"valkey-server=9.1"}, packages{"redis-server=8.8"}
 
+var mariaDB = []string{"mariadbd", "mariadb-dump"}
+
 // rows begins with those that take longest.
 var rows = []row{
 	{name: "seaweedfs-4.18", topology: "s3-seaweedfs", packages: packages{testprogram.SeaweedFSPackage}, weight: 3},
@@ -34,16 +37,19 @@ var rows = []row{
 	{name: "zookeeper-ensemble", topology: "zookeeper-ensemble"},
 	{name: "valkey-9.1-cluster", topology: "redis-cluster", packages: valkey},
 	{name: "mysql-8.4-semisync", topology: "mysql-semisync", packages: mySQL("8.4"), weight: 2},
-	{name: "mariadb-semisync", topology: "mariadb-semisync", weight: 2},
+	{name: "mariadb-semisync", topology: "mariadb-semisync", programs: mariaDB, weight: 2},
+	{name: "mariadb-galera", topology: "mariadb-galera", weight: 3,
+		programs: append([]string{"libgalera_smm.so", "wsrep_sst_rsync", "haproxy"}, mariaDB...)},
 	{name: "etcd-cluster", topology: "etcd-cluster", weight: 2},
 	{name: "kubernetes-1.34", topology: "kubernetes", packages: packages{testprogram.KubernetesPackage, testprogram.KubeEtcdPackage},
 		own: []string{"./backend/kubernetes", "-kube-apiserver"}, weight: 3},
 	{name: "postgres-18-standby", topology: "postgres-standby", packages: packages{"postgresql=18"}},
-	{name: "postgres-pgbouncer", topology: "postgres-pgbouncer"},
+	{name: "postgres-pgbouncer", topology: "postgres-pgbouncer", programs: []string{"postgres", "pgbouncer"}},
+	{name: "postgres-pgpool", topology: "postgres-pgpool", programs: []string{"postgres", "pgpool"}},
 	{name: "mysql-9.6", topology: "mysql", packages: mySQL("9.6"), own: []string{"./backend/mysql"},
 		stress: "./backend/mysql"},
 	{name: "mysql-8.0", topology: "mysql", packages: mySQL("8.0")},
-	{name: "mariadb", topology: "mysql"},
+	{name: "mariadb", topology: "mysql", programs: mariaDB},
 	{name: "valkey-9.1", topology: "redis", packages: valkey},
 	{name: "redis-8.8", topology: "redis", packages: redis},
 	{name: "redis", topology: "redis"},

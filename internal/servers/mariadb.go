@@ -17,8 +17,10 @@ import (
 
 // MariaDB starts a MariaDB server that does not wait for the disk. Its URL is a data source name of go-sql-driver/mysql. args are
 // appended to its command line.
-func MariaDB(args ...string) (*Server, error) {
-	return start(serverSpec{
+func MariaDB(args ...string) (*Server, error) { return start(mariaDB(args...)) }
+
+func mariaDB(args ...string) serverSpec {
+	return serverSpec{
 		program:      "mariadbd",
 		unprivileged: true,
 		stopSignal:   os.Kill,
@@ -32,7 +34,7 @@ func MariaDB(args ...string) (*Server, error) {
 		},
 		url:  func(s *Server) string { return fmt.Sprintf("root@tcp(%s)/simba", s.Addr) },
 		ping: pingMariaDB,
-	})
+	}
 }
 
 // mariaDBOptions returns the options that the server and initMariaDB must share.

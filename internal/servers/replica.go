@@ -7,9 +7,10 @@ import (
 	"github.com/simba-go/simba/internal/testprogram"
 )
 
-// PostgresReplica starts a read-only PostgreSQL server that replicates primary.
-func PostgresReplica(primary *Server) (*Server, error) {
-	spec := postgres()
+// PostgresReplica starts a read-only PostgreSQL server that replicates primary. args are like
+// those of [Postgres].
+func PostgresReplica(primary *Server, args ...string) (*Server, error) {
+	spec := postgres(args...)
 	spec.prepare = func(ctx context.Context, s *Server) error {
 		return s.RunTool(ctx, "pg_basebackup", "-h", "127.0.0.1", "-p", strconv.Itoa(primary.port), "-U", "postgres",
 			"-D", postgresData(s), "-R", "-X", "stream", "--checkpoint=fast", "--no-sync")

@@ -35,6 +35,12 @@ var sources = map[string]source{
 	"zookeeper.jar": {"libzookeeper-java", "/usr/share/java/zookeeper.jar", ""},
 	"chromium":      {"chromium", "/usr/lib/chromium/chromium", ""},
 	"promtool":      {"prometheus", "/usr/bin/promtool", ""},
+	"mariadb-dump":  {"mariadb-client", "/usr/bin/mariadb-dump", ""},
+	"pgpool":        {"pgpool2", "/usr/sbin/pgpool", ""},
+	"haproxy":       {"haproxy", "/usr/sbin/haproxy", ""},
+
+	"libgalera_smm.so": {"galera-4", "/usr/lib/galera/libgalera_smm.so", ""},
+	"wsrep_sst_rsync":  {"mariadb-server", "/usr/bin/wsrep_sst_rsync", ""},
 }
 
 // cacheVariable overrides the folder in which packages are installed.

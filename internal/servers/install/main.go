@@ -16,7 +16,8 @@ import (
 )
 
 var all = []string{
-	"redis-server", "postgres", "mariadbd", "pgbouncer", "java", "zookeeper.jar", "chromium", "promtool",
+	"redis-server", "postgres", "mariadbd", "mariadb-dump", "pgbouncer", "java", "zookeeper.jar",
+	"chromium", "promtool",
 	string(testprogram.MySQLPackage), string(testprogram.KubernetesPackage), string(testprogram.KubeEtcdPackage),
 }
 
