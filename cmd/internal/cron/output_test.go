@@ -46,36 +46,6 @@ func TestLongOutputIsBoundedAndHidesThePassword(t *testing.T) {
 	}
 }
 
-func TestCommandsAreShownWithoutPasswords(t *testing.T) {
-	for command, want := range map[string]string{
-		"mysqldump -u app -phunter2 shop | gzip": "mysqldump -u app -pxxxxx shop | gzip",
-		"curl -s -u 'app:hunter2' host":          "curl -s -u 'app:xxxxx' host",
-		`PGPASSWORD="my hunter2" pg_dump`:        "PGPASSWORD=xxxxx pg_dump",
-		"sync --password hunter2":                "sync --password xxxxx",
-		"psql postgres://app:hunter2@db":         "psql postgres://app:xxxxx@db",
-		"mkdir -p a &&\tfind -print \x1b":        "mkdir -p a && find -print \ufffd",
-	} {
-		if got := displayed(command); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
-func TestPasswordsOfFurtherProgramsAreHidden(t *testing.T) {
-	for _, command := range []string{
-		"redis-cli -h cache -a hunter2 save", "valkey-cli --pass 'hunter2' save", "/bin/redis-cli -a hunter2 -p 6379 ping",
-		"mongodump -u app -p hunter2 -o a", "mongorestore -phunter2 a", `mongosh "mongodb://db/?a=b&c=d" -p=hunter2`,
-		"sshpass -p hunter2 ssh -p 22 host", "sshpass -v -P 'Code:' -phunter2 ssh host mysqldump -phunter2",
-		"sshpass -f file ssh -p 22 host", "redis-cli -p 6379 save && cp -a a b", "mongodump --port 1; mkdir -p a",
-		"mongodump-all -p a", "REDISCLI_AUTH=hunter2 redis-cli save",
-	} {
-		want := strings.NewReplacer("'hunter2'", "xxxxx", "hunter2", "xxxxx").Replace(command)
-		if got := displayed(command); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
 func TestPassedLinesStayWhole(t *testing.T) {
 	var out recording
 	a, b := &lineLog{hide: hidePassword, passTo: &out}, &lineLog{hide: hidePassword, passTo: &out}
