@@ -73,9 +73,7 @@ func secretsOf(rawURL string, further ...string) []string {
 	if m := dsnPassword.FindStringSubmatch(strings.TrimPrefix(rawURL, "mysql://")); m != nil {
 		found = append(found, m[1])
 	}
-	for _, m := range hide.Parameter.FindAllStringSubmatch(rawURL, -1) {
-		found = append(found, m[1])
-	}
+	found = append(found, secretParameters(rawURL)...)
 	var secrets []string
 	for _, s := range found {
 		quoted := strconv.Quote(s)

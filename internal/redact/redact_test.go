@@ -21,6 +21,9 @@ func TestRedact(t *testing.T) {
 		{"postgres:host=h user=u password=s3cret dbname=d", "s3cret"},
 		{"nats://s3cret@host", "s3cret"},
 		{"x://u:aa@h?token=aaa", "aaa"},
+		{"mysql://host/db?passwrd=471100", "471100"},
+		{"mysql://host/db?trustStorePassword=123", "123"},
+		{"s3://bucket?secret_key=s3cret&access_key=a.b", "s3cret"},
 	} {
 		cause := fmt.Errorf("cannot use %s (%s): %w", c.url, c.secret, errBoom)
 		err := Error(cause, c.url)
@@ -62,6 +65,19 @@ func TestText(t *testing.T) {
 	} {
 		if got := Text(text); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestSecretInAHarmlessParameterIsHidden(t *testing.T) {
+	for _, parameter := range []string{
+		"allowNativePasswords=true?password=QZ", "allowNativePasswords=QZ", "sslkey=/a.key,password=QZ",
+		"sslkey=/a.key%26password%3DQZ", "sslkey=-----BEGIN%20PRIVATE%20KEY-----QZ", "key=app:QZ@host",
+		"key=" + strings.Repeat("a/QZ", 10), "passfile=/a&password=QZ",
+	} {
+		url := "x://host?" + parameter
+		if err := Error(errors.New(url), url); strings.Contains(err.Error(), "QZ") {
+			t.Errorf("got %q", err)
 		}
 	}
 }

@@ -64,13 +64,31 @@ func Parse(url string) (Location, error) {
 	return Location{s.Names[0], url, warning, file, s}, nil
 }
 
+// MySQLDatabase returns the database in a URL of MySQL or MariaDB, and "" for any other text. Unlike
+// [Parse], it reads no password_file.
+func MySQLDatabase(url string) string {
+	url, _ = setting.StoreURL(url)
+	if s, err := registry.Lookup(url); err != nil || s.Names[0] != "mysql" {
+		return ""
+	}
+	// The parameters may name files that only the machines with the jobs have.
+	config, err := mysql.ParseURL(finalParameters.ReplaceAllString(url, "$1"))
+	if err != nil {
+		return ""
+	}
+	return config.DBName
+}
+
+// finalParameters matches the parameters after the database, which is its group.
+var finalParameters = regexp.MustCompile(`(/[^/?@]*)\?[^@]*$`)
+
 // Private reports whether no other process can see the store.
 func (l Location) Private() bool { return l.Kind == "memory" }
 
 // Hide returns text without the password of the store.
 func (l Location) Hide(text string) string {
 	text = redact.Error(errors.New(text), l.URL, l.PasswordFile.Recent()...).Error()
-	for _, name := range []string{"PGPASSWORD", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
+	for _, name := range append([]string{"PGPASSWORD", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"}, secretVariables[l.Kind]...) {
 		if secret := os.Getenv(name); secret != "" {
 			text = strings.ReplaceAll(text, secret, "xxxxx")
 		}
