@@ -7,7 +7,8 @@ import (
 	"github.com/simba-go/simba/internal/testseed"
 )
 
-// century is added to the clock of a crashed process.
+// century is added to the clock of a crashed process. The session does not report so long a delay
+// as a freeze.
 const century = 100 * 365 * 24 * time.Hour
 
 // uptime is what the clocks of a cluster read at its start. Like those of real machines, they are far
