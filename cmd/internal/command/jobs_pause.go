@@ -55,7 +55,16 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 	name, options := args[0], jobs.PauseOptions{For: time.Duration(j.length), Reason: j.reason}
 	if j.all {
 		return j.changeSet(ctx, name, "paused", func(op *jobs.Operator) (jobs.SetChange, error) {
-			return op.PauseSet(ctx, name, options)
+			change, err := op.PauseSet(ctx, name, options)
+			if err != nil {
+				return change, err
+			}
+			running := runningJobs(ctx, op, func(job jobs.Job) bool { return job.Set == name })
+			if len(running) > 0 {
+				fmt.Fprintf(os.Stderr, "simba: runs that are under way go on: %s; simba stepdown JOB --now stops one\n",
+					firstNames(running))
+			}
+			return change, nil
 		})
 	}
 	return j.operate(ctx, func(op *jobs.Operator) error {
@@ -78,7 +87,10 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 			fmt.Fprintf(os.Stderr, "simba: the store has no other record of %q, and no process leads it%s\n", name, hint)
 		case found[0].Kind == jobs.KindOnce:
 			fmt.Fprintln(os.Stderr, "simba: callers with an older release do not obey a pause")
-		case found[0].Running:
+			if found[0].Running {
+				fmt.Fprintln(os.Stderr, "simba: a run that is under way goes on")
+			}
+		case len(runningJobs(ctx, op, func(job jobs.Job) bool { return job.Name == name }, name)) > 0:
 			fmt.Fprintf(os.Stderr, "simba: a run that is under way goes on; simba stepdown %s --now stops it\n", name)
 		}
 		if p.Reason != j.reason {
@@ -89,6 +101,23 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 			jobs.Pause
 		}{name, p}, "%q is %v.", name, p)
 	})
+}
+
+// runningJobs returns the wanted jobs that have a run under way, among those that op lists for names.
+// Call it after their pause, because a run may start until that is confirmed.
+func runningJobs(ctx context.Context, op *jobs.Operator, isWanted func(jobs.Job) bool, names ...string) (running []string) {
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	found, err := op.List(ctx, names...)
+	if err != nil && !errors.Is(err, jobs.ErrNotFound) { // the pause has still succeeded
+		fmt.Fprintln(os.Stderr, "simba: cannot tell whether a run is under way; see simba jobs")
+	}
+	for _, j := range found {
+		if j.Running && isWanted(j) {
+			running = append(running, j.Name)
+		}
+	}
+	return running
 }
 
 // refuseSet returns an error that names the jobs of name, if their records show that it is a set.

@@ -39,9 +39,11 @@ func firstNames(names []string) string {
 	return list
 }
 
+// searchTimeout limits a search that only improves a message.
+const searchTimeout = 10 * time.Second
+
 // namesInSet returns the jobs of name, if their records show that it is a crontab or set.
 func namesInSet(ctx context.Context, op *jobs.Operator, name string) []string {
-	const searchTimeout = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	all, _ := op.List(ctx) // a failed search must not prevent a pause in advance

@@ -113,3 +113,23 @@ func TestSetIsShownWhileItsOnlyReplicaRests(t *testing.T) {
 			`{…"name":"eu.shop.a","held":true…`, `{…"name":"eu.shop.slow","held":true…`)
 	})
 }
+
+func TestPauseMentionsARunUnderWay(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.addSet("idle", "slow")
+		e.expect("jobs run shop.slow", 0, `The leader of "shop.slow" has accepted …`)
+		time.Sleep(time.Second)
+		e.expect("jobs pause shop --all", 0, `Jobs of "shop" that are paused: 2.`,
+			"! simba: runs that are under way go on: shop.slow; simba stepdown JOB --now stops one")
+		e.expect("jobs pause shop.slow", 0, `"shop.slow" is paused …`, "! simba: a run that is under way goes on; …")
+		_, out := e.start("jobs shop").wait()
+		if !strings.Contains(out, "shop.slow: a run is still under way") || strings.Count(out, "under way") != 1 {
+			e.t.Errorf("want a line about the run of shop.slow only, got:\n%s", out)
+		}
+		e.expect("stepdown shop.slow --now", 0, `web has stepped down from "shop.slow" …`)
+		time.Sleep(time.Minute)
+		if _, out := e.start("jobs shop").wait(); strings.Contains(out, "under way") {
+			e.t.Errorf("after the end of the run, got:\n%s", out)
+		}
+	})
+}

@@ -123,6 +123,9 @@ func details(j jobs.Job, routine bool) (lines []string) {
 	if !j.Pause.Since.IsZero() {
 		lines = append(lines, fmt.Sprintf("since %s, %v", Time(j.Pause.Since.Local()), j.Pause))
 	}
+	if j.State == jobs.Paused && j.Running {
+		lines = append(lines, "a run is still under way")
+	}
 	if j.Requests > 0 {
 		lines = append(lines, fmt.Sprintf("requested runs without a result: %d", j.Requests))
 	}
