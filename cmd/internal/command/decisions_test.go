@@ -95,6 +95,8 @@ func TestExitCodesOfErrors(t *testing.T) {
 		{stepDownError(backend.ErrNoExtendedNotes, holder), `68 "x" is held by a (session s), which is not a simba process of your user`},
 		{stepDownError(&control.NoResponseError{Sockets: []string{"p"}}, holder), `68 "x" is held by a (session s); 1 of the processes`},
 		{stepDownError(exit.With(69, errBoom), holder), `69 "x" is held by a (session s): boom`},
+		{stepDownError(operator(backend.NewError(jobs.ErrInvalid, "simba: it has a run")), holder), `64 "x" is held by a (session s): it has a run`},
+		{stepDownError(errors.New("simba: boom"), holder), `70 "x" is held by a (session s): boom`},
 	} {
 		if got := exitOf(c.err); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%d: got %s, want %s", i, got, c.want)

@@ -49,6 +49,13 @@ func shortened(text string) string {
 	return strings.ToValidUTF8(text[:most/2]+" ... "+text[len(text)-most/2:], "")
 }
 
+// withoutPrefix is an error of the library, for the middle of a message.
+type withoutPrefix struct{ error }
+
+func (e withoutPrefix) Error() string { return strings.TrimPrefix(e.error.Error(), "simba: ") }
+
+func (e withoutPrefix) Unwrap() error { return e.error }
+
 // oneLine returns the text of err for a terminal: on one line, and without control characters.
 func oneLine(err error) string {
 	text := strings.TrimPrefix(err.Error(), "simba: ")

@@ -123,7 +123,7 @@ func (a *app) stepDownNow(
 	case err == nil:
 		return former, nil
 	case errors.Is(err, backend.ErrNoExtendedNotes), errors.Is(err, backend.ErrPermission):
-		err = fmt.Errorf("--now cannot reach the leader through the store: %w", operatorError(ctx, c, err))
+		err = fmt.Errorf("--now cannot reach the leader through the store: %w", withoutPrefix{operatorError(ctx, c, err)})
 		return h, exit.With(exit.NotLeading, err)
 	}
 	return h, stepDownError(operatorError(ctx, c, err), h)
@@ -233,12 +233,12 @@ func stepDownError(err error, h simba.Holder) error {
 	case errors.As(err, &notConfirmed) && !errors.Is(err, simba.ErrUnknownOutcome):
 		return exit.With(exit.NotLeading, fmt.Errorf("%s, which has not confirmed the request: it is frozen, a lock, or an older release that cannot obey; %s", holder, advice))
 	case errors.Is(err, backend.ErrNoExtendedNotes), errors.Is(err, backend.ErrPermission):
-		return exit.With(exit.NotLeading, fmt.Errorf("%s, which is not a simba process of your user on this machine, and cannot be reached through the store: %w; %s", holder, err, advice))
+		return exit.With(exit.NotLeading, fmt.Errorf("%s, which is not a simba process of your user on this machine, and cannot be reached through the store: %w; %s", holder, withoutPrefix{err}, advice))
 	case errors.As(err, &noResponse):
-		return exit.With(exit.NotLeading, fmt.Errorf("%s; %w", holder, err))
+		return exit.With(exit.NotLeading, fmt.Errorf("%s; %w", holder, withoutPrefix{err}))
 	}
 	if coded, ok := err.(*exit.Error); ok {
-		return exit.With(coded.Code, fmt.Errorf("%s: %w", holder, err))
+		return exit.With(coded.Code, fmt.Errorf("%s: %w", holder, withoutPrefix{err}))
 	}
-	return fmt.Errorf("%s: %w", holder, err)
+	return fmt.Errorf("%s: %w", holder, withoutPrefix{err})
 }

@@ -92,9 +92,25 @@ func (d *dispatcher) checkSuccessor(isVacant bool) {
 	}
 	d.shutdown.vacantRounds++
 	if d.shutdown.vacantRounds == settleRounds {
-		d.Log.Warn("simba: no machine is active, so no line starts while this process waits for its runs; "+
-			"start a standby, or see --leave-runs", "name", d.Name, "runs", d.runs)
+		advice := "start a standby"
+		if !d.LeaveRuns && d.hasPlainRun() {
+			advice += ", or see --leave-runs"
+		}
+		d.Log.Warn("simba: no machine is active, so no line starts while this process waits for its runs; "+advice,
+			"name", d.Name, "runs", d.runs)
 	}
+}
+
+// hasPlainRun reports whether a run is under way that Config.LeaveRuns would not wait for.
+func (d *dispatcher) hasPlainRun() bool {
+	for _, l := range d.lines {
+		for _, r := range l.runs {
+			if !r.version.Exclusive {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // finishStop lets Stop return once the runs have ended and the store has their results.

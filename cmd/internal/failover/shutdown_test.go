@@ -101,3 +101,19 @@ func TestVacantLeaseDoesNotProveThatAClaimIsLost(t *testing.T) {
 		}
 	})
 }
+
+func TestDrainAdvisesLeaveRunsOnlyIfThatHelps(t *testing.T) {
+	for _, tt := range []struct{ leaveRuns, exclusive, advised bool }{
+		{false, false, true}, {false, true, false}, {true, true, false},
+	} {
+		simulate(t, func(c *cluster) {
+			c.leaveRuns = tt.leaveRuns
+			a := c.start("a", entry{name: "sync", times: "1 0 * * *", takes: 2 * time.Minute, exclusive: tt.exclusive})
+			c.until("1m5s")
+			a.terminate()
+			if log := c.logged(); !strings.Contains(log, "start a standby") || strings.Contains(log, "--leave-runs") != tt.advised {
+				c.Errorf("%+v: got the log:\n%s", tt, log)
+			}
+		})
+	}
+}
