@@ -10,6 +10,8 @@ COPY . .
 RUN CGO_ENABLED=0 go -C cmd/simba-all build -trimpath -ldflags='-s -w' -o /simba
 
 FROM alpine:3
+# Without it, the jobs ignore TZ.
+RUN apk add --no-cache tzdata
 COPY --from=build /simba /usr/local/bin/simba
 USER 65534:65534
 ENTRYPOINT ["simba"]

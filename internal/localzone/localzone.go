@@ -31,7 +31,7 @@ func Name() (name, warning string, err error) {
 		return name, "this machine's time zone has no name, so jobs follow " + name + ", which has the same clock", nil
 	}
 	// v0.9 starts with UTC if a mount has replaced this file, so that must not be an error.
-	if mounted, err := time.LoadLocation("Etc/UTC"); err == nil && sameClock(mounted, local, now) {
+	if mounted, err := time.LoadLocation("Etc/UTC"); err == nil && SameClock(mounted, local, now) {
 		return "UTC", "cannot find the name of the zone in /etc/localtime, so jobs follow UTC and not the local time", nil
 	}
 	return "", "", err
@@ -71,15 +71,15 @@ func zoneNamed(local *time.Location, now time.Time, candidates ...string) (strin
 		}
 		// Check the name that is returned: a mount on /etc/localtime can replace the file Etc/UTC.
 		name = usualName(name)
-		if zone, err := time.LoadLocation(name); err == nil && sameClock(zone, local, now) {
+		if zone, err := time.LoadLocation(name); err == nil && SameClock(zone, local, now) {
 			return name, nil
 		}
 	}
 	return "", errors.New("cannot find the name of this machine's time zone")
 }
 
-// sameClock reports whether two zones agree on each day of the next year.
-func sameClock(a, b *time.Location, now time.Time) bool {
+// SameClock reports whether two zones agree on each day of the next year.
+func SameClock(a, b *time.Location, now time.Time) bool {
 	for day := range 366 {
 		if !sameOffset(a, b, now.Add(time.Duration(day)*24*time.Hour)) {
 			return false

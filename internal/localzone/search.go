@@ -42,7 +42,7 @@ func closestZone(local *time.Location, now time.Time, names []string) string {
 	best, bestSince := "", now
 	for _, name := range names {
 		zone, err := time.LoadLocation(name)
-		if err != nil || !sameClock(zone, local, now) {
+		if err != nil || !SameClock(zone, local, now) {
 			continue
 		}
 		if since := lastDifference(zone, local, now); since.Before(bestSince) {

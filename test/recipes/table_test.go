@@ -77,7 +77,7 @@ var table = []row{
 	{page: crontabPage, part: "pipefail", loses: plainLineLoses},
 	{page: "README.md", part: "simba cron", line: &plainLine, loses: plainLineLoses},
 	{page: rootHelp, part: "simba cron", line: &plainLine, loses: plainLineLoses},
-	{page: crontabPage, part: "Berlin /etc/shop/crontab", line: &safeLine},
+	{page: crontabPage, part: "--failover /etc/shop/crontab", line: &safeLine},
 	{page: crontabPage, part: "--leave-runs", line: &safeLine},
 	{page: podsPage, part: "simba cron", line: &safeLine},
 }

@@ -41,3 +41,15 @@ func TestCheckpointInAPlainLineNamesExclusive(t *testing.T) {
 	w.waitForLog(p, "has succeeded")
 	wantParts(t, "the error", w.contentOf("err"), "# simba: exclusive", "code 64")
 }
+
+func TestCheckWarnsOfADumpOfTheStore(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.writeFile("crontab", "@daily mysqldump shop >/srv/shop.sql\n")
+	for url, want := range map[string]bool{
+		"mysql://app@127.0.0.1:1/shop": true, "mysql://app@127.0.0.1:1/leases": false, w.sqliteURL("shop"): false,
+	} {
+		out := w.mustRun("cron", "--check", "crontab", "--store", url)
+		expectEqual(t, "a warning with "+url, strings.Contains(out, "--single-transaction"), want)
+	}
+}

@@ -41,3 +41,14 @@ func TestCronFindsAMountedZone(t *testing.T) {
 	w.writeFile("crontab", "30 3 * * * true\n")
 	wantParts(t, "the jobs", w.mustRun("cron", "--check", "--json", "crontab"), `"Asia/Shanghai"`)
 }
+
+func TestCronWarnsOfADateInADifferentZone(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.env = append(w.env, "TZ=UTC")
+	w.writeFile("crontab", "@never date +\\%F\n")
+	const warning = "write CRON_TZ=Asia/Tokyo and TZ=Asia/Tokyo"
+	flags := []string{"--tz", "Asia/Tokyo", "--keep-env", "TZ"}
+	wantParts(t, "--check", w.mustRun(append([]string{"cron", "--check", "crontab"}, flags...)...), warning)
+	w.waitForLog(w.startCron(flags...), warning)
+}

@@ -80,7 +80,7 @@ func TestRecipesOfACrontab(t *testing.T) {
 			w.waitForLog(p, `text="hello from `)
 			w.waitFor("the job's source on the page", func() bool {
 				_, body := fetch(t, page)
-				return strings.Contains(body, "/crontab:9</small>")
+				return strings.Contains(body, "/crontab:11</small>")
 			})
 			for _, probe := range []string{"/livez", "/readyz"} {
 				if code, body := fetch(t, page.JoinPath(probe)); code != http.StatusOK {
@@ -119,8 +119,16 @@ func TestTheUnitOfACrontabAwaitsMountsAndSurvivesAJob(t *testing.T) {
 func TestTheUnitOfACrontabShowsFailures(t *testing.T) {
 	expectEqual(t, "Type", recipePart(t, "crontab.md", "\nType=(.*)"), "notify")
 	expectEqual(t, "final exit codes", recipePart(t, "crontab.md", "\nRestartPreventExitStatus=(.*)"), "64 65")
-	expectEqual(t, "the zone of --check",
-		recipePart(t, "crontab.md", `cron --check .*--tz (\S+)`), recipePart(t, "crontab.md", `ExecStart=.*--tz (\S+)`))
+}
+
+func TestRecipesGiveTimesAndJobsOneZone(t *testing.T) {
+	for _, c := range []struct{ page, times, jobs string }{
+		{"crontab.md", `\nCRON_TZ=(\S+)`, `\nTZ=(\S+)`},
+		{"kubernetes.md", `timeZone: (\S+)`, `name: TZ, value: ([\w/]+)`},
+		{"nightly-job.md", `simba schedule .*--tz (\S+)`, `export TZ=(\S+)`},
+	} {
+		expectEqual(t, "the zone in "+c.page, recipePart(t, c.page, c.jobs), recipePart(t, c.page, c.times))
+	}
 }
 
 func TestARebootFailsTheRunsOfTheUnit(t *testing.T) {

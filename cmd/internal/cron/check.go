@@ -113,6 +113,8 @@ type jsonTable struct {
 	Warnings []jsonProblem `json:"warnings"`
 	Errors   []jsonProblem `json:"errors"`
 	Notes    []jsonProblem `json:"notes,omitempty"`
+	// StartRefused says that a start with the same flags, user and machine would fail.
+	StartRefused bool `json:"start_refused,omitempty"`
 }
 
 type jsonJob struct {
@@ -135,7 +137,7 @@ type jsonProblem struct {
 // PrintJSON is like Print, for programs. It includes the errors.
 func (t *Table) PrintJSON(w io.Writer, now time.Time) error {
 	out := jsonTable{File: t.file.Path, Jobs: []jsonJob{}, Warnings: toJSON(t.Warnings), Errors: toJSON(t.Errors)}
-	out.Notes = toJSON(t.notes())
+	out.Notes, out.StartRefused = toJSON(t.notes()), t.startRefused || len(t.Errors) > 0
 	for _, j := range t.Jobs {
 		row := jsonJob{
 			Line: j.Line, Name: t.nameOf(j), Times: j.Times, Zone: j.Zone, Next: j.Next(now), User: j.User,

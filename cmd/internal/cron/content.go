@@ -44,7 +44,7 @@ func (c Content) Load() *Table {
 // Check is like [File.Check]. It only warns of the owner and mode, because the file may be a copy.
 func (c Content) Check() *Table {
 	t := c.file.Check(c.text)
-	t.checkWriters(c.writers, t.Warn)
+	t.checkWriters(c.writers, t.warnOfRefusal)
 	return t
 }
 

@@ -2,6 +2,7 @@ package cron
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -9,6 +10,36 @@ import (
 
 	"github.com/simba-go/simba/cmd/internal/child"
 )
+
+// checkHomes warns once of each HOME in which no job can start.
+func (t *Table) checkHomes() {
+	checked := map[[2]string]bool{}
+	for _, j := range t.Jobs {
+		a := t.accounts[j.User]
+		if a == nil || a.user != nil && os.Geteuid() != 0 { // only root can try it for a different user
+			continue
+		}
+		home := t.launchAs(a, j).dir
+		if key := [2]string{j.User, home}; !checked[key] {
+			checked[key] = true
+			if _, err := a.folderFor(home); err != nil {
+				t.Warn(j.Line, "%v. As it is, simba cron will refuse each run with this HOME", err)
+			}
+		}
+	}
+}
+
+// folderFor returns the folder in which a job with this HOME starts.
+func (a *account) folderFor(home string) (string, error) {
+	switch {
+	case a.canEnter(home):
+		return home, nil
+	case home == a.home:
+		return "/", nil // system accounts often have no home
+	}
+	// In a different folder, a command with relative paths could do harm.
+	return "", fmt.Errorf("HOME=%q is not the absolute path of a folder that the user %s can enter", home, a.name)
+}
 
 // canEnter reports whether dir is the absolute path of a folder in which the user can run a job.
 func (a *account) canEnter(dir string) bool {

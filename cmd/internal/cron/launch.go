@@ -70,14 +70,9 @@ func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 		}
 	}
 	l := t.launchAs(a, j)
-	switch {
-	case a.canEnter(l.dir):
-	case l.dir == a.home:
-		l.dir = "/" // system accounts often have no home
-	default:
-		// In a different folder, a command with relative paths could do harm.
-		return nil, fmt.Errorf("the job was not started, because HOME=%q is not the absolute path of a folder "+
-			"that the user %s can enter", l.dir, a.name)
+	var err error
+	if l.dir, err = a.folderFor(l.dir); err != nil {
+		return nil, fmt.Errorf("the job was not started, because %w", err)
 	}
 	return l, nil
 }

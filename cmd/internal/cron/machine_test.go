@@ -50,10 +50,24 @@ func TestWhatThisMachineCannotRun(t *testing.T) {
 	refused, checked := file.Load([]byte(text)).Err().Error(), file.Check([]byte(text))
 	for i, problem := range want {
 		isWarning := slices.ContainsFunc(checked.describe(checked.Warnings), func(warning string) bool {
-			return strings.HasPrefix(warning, problem)
+			return strings.HasPrefix(warning, problem) && strings.HasSuffix(warning, "will refuse to start")
 		})
 		if !strings.Contains(refused, problem) || isWarning != (i > 0) {
 			t.Errorf("%s is a warning of a check: %v; the errors of a start:\n%s", problem, isWarning, refused)
+		}
+	}
+}
+
+func TestCheckWarnsOfAHomeThatCannotBeEntered(t *testing.T) {
+	file, dir := newFile(t), t.TempDir()
+	for home, want := range map[string]int{dir: 0, dir + "/missing": 1, "/bin/sh": 1, "shop": 1} {
+		text := []byte("HOME=" + home + "\n@daily true\n@daily false\n")
+		checked := file.Check(text)
+		if got := checked.describe(checked.Warnings); strings.Count(strings.Join(got, ""), "will refuse each run") != want {
+			t.Errorf("%s: got the warnings %q", home, got)
+		}
+		if checked.Err() != nil || file.Load(text).Err() != nil { // the folder may be mounted later
+			t.Errorf("%s: the file is refused", home)
 		}
 	}
 }

@@ -2,8 +2,6 @@ package cron
 
 import (
 	"fmt"
-	"os"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -34,6 +32,30 @@ func TestWarningAboutVariablesOfSimbaOnly(t *testing.T) {
 		"BASH_ENV=/etc/shop.env\n@daily ls $DUMP_DIR":            "",
 		"DUMP_DIR=\n@daily ls $DUMP_DIR":                         "",
 		"@daily ls $PATH $PWD $SIMBA_TICK $EMPTY $DUMP_DIRS":     "",
+
+		"@daily /bin/bash -l -c 'find $DUMP_DIR'":                    "DUMP_DIR",
+		"@daily bash -lc 'find $DUMP_DIR'":                           "DUMP_DIR",
+		"@daily bash --login -euo pipefail -c 'find $DUMP_DIR | wc'": "DUMP_DIR",
+		"@daily bash -c -- 'find $DUMP_DIR'":                         "DUMP_DIR",
+		`@daily bash -l -c 'echo '\''$DUMP_AGE'\'' $DUMP_DIR'`:       "DUMP_DIR",
+		"@daily su -s /bin/sh app -c 'find $DUMP_DIR'":               "DUMP_DIR",
+		`@daily su "$DUMP_AGE" --command 'find $DUMP_DIR'`:           "DUMP_AGE,DUMP_DIR",
+		"@daily flock -w 5 /run/docker.lock -c 'find $DUMP_DIR'":     "DUMP_DIR",
+		"@daily ssh db true && sh -c 'find $DUMP_DIR'":               "DUMP_DIR",
+		"@daily flock $(docker info) -c 'true'; sh -c 'a $DUMP_DIR'": "DUMP_DIR",
+		`@daily docker exec db sh -c "find $DUMP_DIR"`:               "DUMP_DIR",
+		"@daily docker exec db sh -c 'find $DUMP_DIR'":               "",
+		"@daily docker exec $(a | b) bash -lc 'find $DUMP_DIR'":      "",
+		"@daily docker exec `a | b` su -c 'find $DUMP_DIR'":          "",
+		"@daily flock /a /bin/docker exec db sh -c 'find $DUMP_DIR'": "",
+		"@daily kubectl exec db -- sh -c 'find $DUMP_DIR'":           "",
+		"@daily ssh db bash -l -c 'find $DUMP_DIR'":                  "",
+		"@daily ssh -c aes128-ctr db 'find $DUMP_DIR'":               "",
+		"@daily flock /a.lock psql -c 'select $DUMP_DIR'":            "",
+		"@daily bash report.sh -c '$DUMP_DIR'":                       "",
+		"@daily DUMP_DIR=/srv bash -lc 'find $DUMP_DIR'":             "",
+		"@daily bash -lc '. /etc/shop.env; find $DUMP_DIR'":          "",
+		"@daily bash -lc 'echo $HOSTNAME'":                           "",
 	} {
 		file := newFile(t)
 		got := fmt.Sprint(file.Check([]byte(text)).Warnings)
@@ -44,36 +66,6 @@ func TestWarningAboutVariablesOfSimbaOnly(t *testing.T) {
 		file.KeepEnv = strings.Split(want, ",")
 		if got := fmt.Sprint(file.Check([]byte(text)).Warnings); strings.Contains(got, "--keep-env") {
 			t.Errorf("%q with --keep-env: got %s", text, got)
-		}
-	}
-}
-
-func TestKeep(t *testing.T) {
-	for _, name := range []string{"SHOP_A", "SHOP_A.B", "SHOP", "MY_SHOP_B", "SIMBA_LEASE", "HOME", "USER"} {
-		t.Setenv(name, "plain")
-	}
-	t.Setenv("SHOP_URL", "secret")
-	for _, c := range []struct {
-		names          string
-		system         bool
-		kept, withheld string
-	}{
-		{"", false, "", ""},
-		{"SHOP_URL SIMBA_LEASE HOME SHOP_? UNSET", true, "HOME SHOP_? SHOP_URL SIMBA_LEASE UNSET", ""},
-		{"SHOP_*", false, "SHOP_A SHOP_A.B", "SHOP_URL"},
-		{"SHOP_U* SHOP_URL", false, "SHOP_URL", ""},
-		{"*_B *.B [*", false, "MY_SHOP_B SHOP_A.B", ""},
-		{"*", false, "HOME MY_SHOP_B SHOP SHOP_A SHOP_A.B USER", "SHOP_URL"},
-		{"*", true, "MY_SHOP_B SHOP SHOP_A SHOP_A.B", "SHOP_URL"},
-	} {
-		file := &File{System: c.system}
-		file.Keep(strings.Fields(c.names), func(value string) bool { return value == "secret" })
-		kept := slices.DeleteFunc(file.KeepEnv, func(name string) bool { // the machine's own variables
-			return os.Getenv(name) != "plain" && name != "SHOP_URL" && !slices.Contains(strings.Fields(c.names), name)
-		})
-		slices.Sort(kept)
-		if strings.Join(kept, " ") != c.kept || strings.Join(file.withheld, " ") != c.withheld {
-			t.Errorf("%+v: kept %q, and withheld %q", c, kept, file.withheld)
 		}
 	}
 }

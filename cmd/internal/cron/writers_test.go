@@ -1,8 +1,10 @@
 package cron
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -55,6 +57,16 @@ func TestOwnerAndMode(t *testing.T) {
 				got, refused := content.Load(), c.alwaysRefused || file.Failover && c.problems > 0
 				if len(got.Errors)+len(got.Warnings) != c.problems || (got.Err() != nil) != refused {
 					t.Errorf("failover %v: got the errors %v and the warnings %v", file.Failover, got.Errors, got.Warnings)
+				}
+				checked := content.Check()
+				var text, json strings.Builder
+				if err := errors.Join(checked.Err(), checked.Print(&text, time.Now()), checked.PrintJSON(&json, time.Now())); err != nil {
+					t.Error(err)
+				}
+				if strings.Contains(text.String(), "will refuse to start") != refused ||
+					strings.Contains(json.String(), "will refuse to start") != refused ||
+					strings.Contains(json.String(), `"start_refused": true`) != refused {
+					t.Errorf("failover %v: the start is refused: %v, but the check says:\n%s%s", file.Failover, refused, &text, &json)
 				}
 			}
 		})

@@ -6,8 +6,6 @@ import (
 )
 
 var (
-	// innerScript matches the script for an inner shell, whose group is the text in the quotes.
-	innerScript = regexp.MustCompile(`\b(?:ba|da|a|z)?sh\s+-[eux]*c\s+'([^']*)'`)
 	// quoteOrComment matches an escape, quoted text, or a comment.
 	quoteOrComment = regexp.MustCompile(quotedText.String() + `|(^|[\s;&])#.*`)
 	// reference matches an escape, or the expansion of the variable in its group.
@@ -20,8 +18,7 @@ var (
 // ExpandedVariables returns the variables that the command expands before it has set them, each
 // once. It may miss some.
 func (j *Job) ExpandedVariables() (names []string) {
-	code := innerScript.ReplaceAllString(j.Command, "$1")
-	code = quoteOrComment.ReplaceAllStringFunc(code, func(text string) string {
+	code := quoteOrComment.ReplaceAllStringFunc(withInnerScripts(j.Command), func(text string) string {
 		if text[0] == '"' {
 			return text
 		}
