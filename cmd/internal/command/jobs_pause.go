@@ -103,7 +103,7 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 	})
 }
 
-// runningJobs returns the wanted jobs that have a run under way, among those that op lists for names.
+// runningJobs lists names, and returns the wanted jobs that have a run under way.
 // Call it after their pause, because a run may start until that is confirmed.
 func runningJobs(ctx context.Context, op *jobs.Operator, isWanted func(jobs.Job) bool, names ...string) (running []string) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
