@@ -352,3 +352,22 @@ func TestExpiresAt(t *testing.T) {
 		}
 	}
 }
+
+func TestRaiseCap(t *testing.T) {
+	tm, d, clock := newTerm()
+	d.Extend(actor.Instant(time.Hour))
+	if _, left := term.Cap(tm); left != 0 {
+		t.Errorf("a term without a cap has %v until it", left)
+	}
+	term.CapDeadline(tm, actor.Instant(10*time.Second))
+	term.RaiseCap(tm, actor.Instant(20*time.Second))
+	term.RaiseCap(tm, actor.Instant(15*time.Second))
+	clock.advance(4 * time.Second)
+	if at, left := term.Cap(tm); at != actor.Instant(20*time.Second) || left != 16*time.Second {
+		t.Errorf("the cap is at %v, in %v", at, left)
+	}
+	clock.advance(16 * time.Second)
+	checkTerm(t, tm, 0)
+	term.RaiseCap(tm, actor.Instant(time.Minute))
+	checkTerm(t, tm, 0)
+}

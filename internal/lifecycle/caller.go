@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,7 +42,6 @@ type Function struct {
 	self context.Context
 	// innerDrain is the longest Drain with which it has run a key of Once, in nanoseconds.
 	innerDrain atomic.Int64
-	workerKeys sync.Map // its keys are the Resources that TrackWorkerKey has noted
 }
 
 // functionKey is the key under which a context has the innermost function of a client.

@@ -22,7 +22,9 @@ type key struct {
 func (c *client) startKey(ctx context.Context, ofWorker bool) *key {
 	k := &key{limits: make(chan time.Duration, 2)}
 	k.Length = 30 * s
-	k.OfWorker = ofWorker
+	if ofWorker {
+		k.Worker = c.NewFunction(context.Background(), nil)
+	}
 	k.Begins = func(limit time.Duration) { k.limits <- limit }
 	drained, cancel := c.Draining(ctx, &k.Drain)
 	c.t.Cleanup(func() { cancel(nil) })

@@ -1,27 +1,31 @@
 package lifecycle
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"github.com/simba-go/simba/term"
+)
 
 // During Close, the key of a worker begins its drain later than its run is cancelled: when a key
 // without a Drain would be cancelled. For a worker with the context of the run's term, that can be as
-// late as the end of that term. So the term is extended, or the key would drain beside the next
-// leader's run.
+// late as the end of that term. So the term is extended by the time that the key gains, or its
+// cleanup would overlap the next leader's run (R74a).
 
-// TrackWorkerKey notes that a worker of f makes a call of Once with a Drain, until done is called.
-//
-// If f is a key within a run, the end of the run's term does not reach the worker's context. Its key
-// is then noted only if it began before Close and its Drain fits into a term. Any other goes on like
-// a key without a Drain, even beyond that term.
-func (g *Registry) TrackWorkerKey(f *Function, key Resource) (done func()) {
-	_, lease := g.config.Granted()
-	if f.Leads == nil && g.Closing.Err() == nil && drainOf(key) < lease {
-		f = g.runOf(f)
+// watchWorkerKey extends the term of the run for which a key works, if Close cancels that run.
+// drained is the context of the key's function.
+func (g *Registry) watchWorkerKey(drained context.Context, d *Drain) {
+	run := g.runOf(d.Worker)
+	// The worker of a key within a run does not notice the end of the run's term. A key that it begins
+	// during Close goes on like one without a Drain, even beyond that term.
+	if run == nil || run != d.Worker && g.Closing.Err() != nil {
+		return
 	}
-	if f == nil || f.Leads == nil {
-		return func() {}
-	}
-	f.workerKeys.Store(key, nil)
-	return func() { f.workerKeys.Delete(key) }
+	afterFuncUntil(d.Worker, drained, func() {
+		if g.Closing.Err() != nil {
+			g.extendTerm(drained, run.Leads, d)
+		}
+	})
 }
 
 // runOf returns the task or run for which f works, or nil.
@@ -35,21 +39,38 @@ func (g *Gate) runOf(f *Function) *Function {
 	return nil
 }
 
-// ExtendForWorkerKeys is for a run, which may be nil, that is cancelled now and would keep its term
-// for the time usual. It lets the keys of its workers begin their drains by then, and returns by how
-// much the term must be extended: by the same time again, but not beyond the moment at which Close
-// frees its lease. A handover that began before Close gets no extension.
-func (g *Registry) ExtendForWorkerKeys(run *Function, usual time.Duration) time.Duration {
-	if run == nil || g.Closing.Err() == nil {
-		return 0
+// extendTerm is called when the function of a key's worker is cancelled. It waits until the key is
+// cancelled or returns, and adds to t the time by which that is later than the key's Drain from now.
+func (g *Registry) extendTerm(drained context.Context, t *term.Term, d *Drain) {
+	usualEnd, left := term.Cap(t)
+	if left <= 0 {
+		return
 	}
-	var extension time.Duration
-	for key := range run.workerKeys.Range {
-		extension = g.TimeLeft(2*usual) - usual
-		if extension <= 0 {
-			return 0
+	endsAt := time.Now().Add(left)
+	extend := func(by time.Duration) {
+		left := time.Until(endsAt)
+		if !term.HasStalled(t) {
+			term.RaiseCap(t, usualEnd.Add(g.TimeLeft(left+by)-left))
 		}
-		time.AfterFunc(usual, key.(Resource).Stop)
 	}
-	return extension
+	// A term that has ended cannot be extended, so the wait ends a moment earlier.
+	inTerm, cancel := context.WithDeadline(drained, endsAt.Add(-g.config.RenewInterval/10))
+	defer cancel()
+	own, cancel := context.WithTimeout(g.Drained, d.Length)
+	defer cancel()
+	if waitFor(inTerm, own.Done()); inTerm.Err() != nil {
+		return
+	}
+	dueAt := time.Now()
+	if <-inTerm.Done(); drained.Err() != nil {
+		extend(time.Since(dueAt))
+		return
+	}
+	// The key's drain begins at the latest when the term would have ended.
+	extend(endsAt.Sub(dueAt) + d.Length)
+	select {
+	case <-time.After(time.Until(endsAt)):
+		d.Stop()
+	case <-drained.Done():
+	}
 }

@@ -144,3 +144,30 @@ func TestRunKeepsItsTermWhileTheKeyOfItsWorkerDrains(t *testing.T) {
 		})
 	}
 }
+
+// The run also waits for the end of its term, so each extension delays Close.
+func TestTermIsExtendedOnlyByTheTimeThatAKeyGains(t *testing.T) {
+	const untilClose, runDrain, keyDrain = 6 * time.Second, 20 * time.Second, 2 * time.Second
+	closeTakes := func(afterRun time.Duration) (took time.Duration) {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			p, daily := env.start(), simba.Rate(24*time.Hour)
+			must(p.Schedule("exports", daily, func(ctx context.Context, term *simba.Term) error {
+				go p.OnceWith(term.Context(), "export", "key", simba.OnceOptions{Drain: keyDrain}, lasting(untilClose+runDrain+afterRun))
+				<-term.Done()
+				return ctx.Err()
+			}, simba.Drain(runDrain)))
+			must(p.Schedule("backup", daily, lasting(0), simba.Drain(workerDrain)))
+			time.Sleep(untilClose)
+			began := time.Now()
+			must(0, p.Close(t.Context()))
+			took = time.Since(began)
+		})
+		return took
+	}
+	usual := closeTakes(-runDrain - time.Second)
+	for afterRun, want := range map[time.Duration]time.Duration{time.Second: 0, keyDrain + 3*time.Second: 3 * time.Second} {
+		if got := closeTakes(afterRun) - usual; got.Round(time.Second) != want {
+			t.Errorf("a key that returns %v after its run was cancelled delays Close by %v, want %v", afterRun, got, want)
+		}
+	}
+}
