@@ -75,6 +75,7 @@ func (f *fleet) addTargetLabel(name, value string) {
 
 func (f *fleet) pushEvery(interval time.Duration) {
 	f.pushed = true
+	maps.DeleteFunc(f.series, func(series string, _ map[int]string) bool { return strings.HasPrefix(series, "up{") })
 	for _, samples := range f.series {
 		maps.DeleteFunc(samples, func(scrape int, _ string) bool { return scrape%int(interval/scrapeInterval) != 0 })
 	}
@@ -164,6 +165,48 @@ func TestTwoLeadersAtEachInterval(t *testing.T) {
 			if got := f.fired(t, 0); !slices.Equal(got, want) {
 				t.Errorf("pushed every %v, killed %v: the alerts are %v, want %v", interval, killed, got, want)
 			}
+		}
+	}
+}
+
+// Two stores each have a leader all the time, but one of them keeps changing it.
+func TestTwoLeadersWhileOneChanges(t *testing.T) {
+	t.Parallel()
+	testprogram.Need(t, "promtool")
+	f, _, _ := playFleet(t, func(f *fleet) {
+		f.must(f.start("a").Run("mailer", works))
+		f.store = memory.New(memory.WithClock(f.clock))
+		for i := range 8 {
+			p := f.start("b" + strconv.Itoa(i))
+			f.must(p.Run("mailer", works))
+			f.run(3 * scrapeInterval)
+			p.stop()
+		}
+	})
+	if f.query(t, `count_over_time(ALERTS{alertname="SimbaTwoLeaders",alertstate="firing"}[8m]) >= 8`) == "" {
+		t.Error("SimbaTwoLeaders has not fired for the whole time")
+	}
+}
+
+// With Docker's service discovery, the label is often the name of the container.
+func TestNoLeaderIfEachTargetHasADifferentName(t *testing.T) {
+	t.Parallel()
+	testprogram.Need(t, "promtool")
+	for _, refused := range []bool{false, true} {
+		f, _, _ := playFleet(t, func(f *fleet) {
+			for _, name := range []string{"a", "b"} {
+				p := f.start(name)
+				if refused {
+					p.fail(errDenied, "acquire")
+				}
+				f.must(p.Run("mailer", works))
+			}
+			f.run(4 * time.Minute)
+		})
+		f.relabel(regexp.MustCompile(`\bname=`), "exported_name=")
+		f.relabel(regexp.MustCompile(`instance=("\w+")`), `instance=$1,name=$1`)
+		if got := f.fired(t, 0); slices.Contains(got, "SimbaNoLeader") != refused {
+			t.Errorf("the store refuses acquisitions: %v; the alerts are %v", refused, got)
 		}
 	}
 }
