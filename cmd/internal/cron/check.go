@@ -115,6 +115,8 @@ type jsonTable struct {
 	Notes    []jsonProblem `json:"notes,omitempty"`
 	// StartRefused says that a start with the same flags, user and machine would fail.
 	StartRefused bool `json:"start_refused,omitempty"`
+	// RunsRefused says that each run of some job would fail, because it cannot enter its HOME.
+	RunsRefused bool `json:"runs_refused,omitempty"`
 }
 
 type jsonJob struct {
@@ -138,6 +140,7 @@ type jsonProblem struct {
 func (t *Table) PrintJSON(w io.Writer, now time.Time) error {
 	out := jsonTable{File: t.file.Path, Jobs: []jsonJob{}, Warnings: toJSON(t.Warnings), Errors: toJSON(t.Errors)}
 	out.Notes, out.StartRefused = toJSON(t.notes()), t.startRefused || len(t.Errors) > 0
+	out.RunsRefused = t.runsRefused
 	for _, j := range t.Jobs {
 		row := jsonJob{
 			Line: j.Line, Name: t.nameOf(j), Times: j.Times, Zone: j.Zone, Next: j.Next(now), User: j.User,

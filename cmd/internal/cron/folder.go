@@ -23,6 +23,7 @@ func (t *Table) checkHomes() {
 		if key := [2]string{j.User, home}; !checked[key] {
 			checked[key] = true
 			if _, err := a.folderFor(home); err != nil {
+				t.runsRefused = true
 				t.Warn(j.Line, "%v. As it is, simba cron will refuse each run with this HOME", err)
 			}
 		}

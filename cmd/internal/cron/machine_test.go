@@ -66,6 +66,10 @@ func TestCheckWarnsOfAHomeThatCannotBeEntered(t *testing.T) {
 		if got := checked.describe(checked.Warnings); strings.Count(strings.Join(got, ""), "will refuse each run") != want {
 			t.Errorf("%s: got the warnings %q", home, got)
 		}
+		var report strings.Builder
+		if err := checked.PrintJSON(&report, time.Now()); err != nil || strings.Count(report.String(), "runs_refused") != want {
+			t.Errorf("%s: got the JSON %s, %v", home, &report, err)
+		}
 		if checked.Err() != nil || file.Load(text).Err() != nil { // the folder may be mounted later
 			t.Errorf("%s: the file is refused", home)
 		}

@@ -41,10 +41,11 @@ func (t *Table) checkZone() {
 }
 
 var (
-	// dateCall matches a call of date(1). Its group has the arguments.
-	dateCall = regexp.MustCompile("(?:^|[\\s;&|(`'\"]|/bin/)date((?:\\s[^;&|)`]*)?)(?:$|[;&|)`])")
+	// dateCall matches date(1) at the start of a command, or of an inner script. Its group has the arguments.
+	dateCall = regexp.MustCompile("(?:^|[;&|(`{]|sh(?: -\\w+)+ ['\"]|\\b(?:then|do|else|exec) )\\s*(?:(?:/usr)?/bin/)?" +
+		"date((?:\\s[^;&|)`]*)?)(?:$|[;&|)`'\"])")
 	// needsNoZone matches the arguments with which date prints the same in each zone.
-	needsNoZone = regexp.MustCompile(`\s(?:-u|--utc|--universal)|^\s+['"]?\+%s(?:\.?%\d?N)?['"]?(?:\s|$)`)
+	needsNoZone = regexp.MustCompile(`\s(?:-R?u|--utc|--universal)|^\s+['"]?\+%s(?:\.?%\d?N)?['"]?(?:\s|$)`)
 	setsZone    = regexp.MustCompile(`\bTZ=`)
 )
 

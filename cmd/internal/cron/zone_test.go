@@ -36,6 +36,10 @@ func TestWarningAboutTheZoneOfDate(t *testing.T) {
 		{text: `@daily echo $(date -u +\%F) $(date +\%s)`, times: "Asia/Tokyo"},
 		{text: "@daily TZ=Asia/Tokyo date", times: "Asia/Tokyo"},
 		{text: "@daily update --date today /srv/date date.txt", times: "Asia/Tokyo"},
+		{text: `@daily echo up to date; psql -c "delete from t where date < now()"`, times: "Asia/Tokyo"},
+		{text: `@daily sort --key date f; date -Ru; ssh h date; docker exec c date`, times: "Asia/Tokyo"},
+		{text: `@daily bash -l -c 'date'`, times: "Asia/Tokyo", want: 1},
+		{text: `@daily if true; then /usr/bin/date >f; fi`, times: "Asia/Tokyo", want: 1},
 		{text: "@reboot date", times: "Asia/Tokyo"},
 	} {
 		t.Setenv("TZ", c.keptTZ)
