@@ -2,6 +2,8 @@ package backendtest
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -33,6 +35,30 @@ func queueFaults() []fault {
 					return d.Store.Acquire(ctx, session, names, backend.EachOrQueue)
 				}
 				return outcomes, err
+			}
+		},
+	}, {
+		name:    "gives a session a second place in the queue if its calls overlap",
+		foundBy: []string{"QueueIsJoinedOnce"},
+		inject: func(d *faultyStore) {
+			var running atomic.Int32
+			var twice sync.Map // has the sessions with a second place
+			d.acquire = func(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+				if mode == backend.EachOrQueue {
+					if running.Add(1) > 1 {
+						twice.Store(session, true)
+					}
+					defer running.Add(-1)
+					time.Sleep(time.Millisecond)
+				}
+				return d.Store.Acquire(ctx, session, names, mode)
+			}
+			d.release = func(ctx context.Context, session string, leases []backend.Lease) error {
+				err := d.Store.Release(ctx, session, leases)
+				if _, ok := twice.LoadAndDelete(session); ok && err == nil {
+					_, err = d.Store.Acquire(ctx, session, []string{leases[0].Name}, backend.EachOrQueue)
+				}
+				return err
 			}
 		},
 	}, {

@@ -12,6 +12,41 @@ import (
 // overlapRounds is how often the checks let the calls overlap.
 const overlapRounds = 30
 
+// Overlapping calls give a session one place in a queue. With two, its release would pass the lease
+// back to it, and the other sessions would wait for a lease that no caller uses.
+func queueIsJoinedOnce(s *suite) {
+	const rounds = 10
+	if s.config.NoQueues {
+		s.Skip("the store has no queues")
+	}
+	c := s.clients(2)
+	names := []string{"a", "b", "c", "d", "e", "f"} // a longer call is more likely to overlap
+	for range rounds {
+		first := c[0].acquire(backend.Each, names...)
+		c[0].tokens(first)
+		c[1].acquire(backend.Each, names...) // a driver may take a different path for names that it has found held
+		s.parallel(4, func(int) error {
+			_, err := c[1].tryAcquire(backend.EachOrQueue, names...)
+			return err
+		})
+		c[0].release(wins(first)...)
+		var leases []backend.Lease // not from Acquire, which may remove a second place
+		for _, h := range s.inspect(names...) {
+			if h.Session != c[1].id {
+				s.Fatalf("after the release of %q, its holder is %+v; want the session in the queue, %q", h.Name, h, c[1].id)
+			}
+			leases = append(leases, backend.Lease{Name: h.Name, Token: h.Token})
+		}
+		c[1].release(leases...)
+		for _, h := range s.inspect(names...) {
+			if h.Held {
+				s.Fatalf("a session joined the queue of %q with overlapping calls, got the lease and released it; "+
+					"now the holder is %+v, want none: a session has one place in a queue", h.Name, h)
+			}
+		}
+	}
+}
+
 // A call that leaves a queue does not remove the lease that another call of the session has just won.
 func leavingKeepsAWin(s *suite) {
 	c := s.clients(2)

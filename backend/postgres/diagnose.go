@@ -107,6 +107,11 @@ func (s *Store) diagnoseData(ctx context.Context, findings []backend.Finding) ([
 		return nil, err
 	}
 	findings = append(findings, journal...)
+	if s.revision.Load() < queueRevision {
+		findings = append(findings, backend.Finding{Check: "migration", Status: backend.Warning, Advice: "run simba migrate",
+			Text: "the functions are those of an earlier release: after a cancelled lock, a session can be in a queue twice, " +
+				"and the next handover then takes up to a renew interval"})
+	}
 	last, err := s.readLoss(ctx, false)
 	if err != nil || !last.event.Valid {
 		return findings, err
@@ -117,6 +122,9 @@ func (s *Store) diagnoseData(ctx context.Context, findings []backend.Finding) ([
 	}
 	return append(findings, f), nil
 }
+
+// queueRevision is the first revision of the schema in which a session has one place in a queue.
+const queueRevision = 4
 
 // journalRevision is the first revision of the schema with the table journal.
 const journalRevision = 3

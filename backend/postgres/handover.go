@@ -6,7 +6,7 @@ package postgres
 // TestHandOverAgreesWithTheFunction compares the two.
 //
 // It still calls the function in these cases:
-//   - The session does not own the lease, or has more than 256 names.
+//   - The session does not own the lease, is in its queue, or has more than 256 names.
 //   - The next session has expired, or session_change would have to prune its names.
 //   - The next token would be too large, or the server's queue of notifications is almost full.
 //
@@ -24,7 +24,7 @@ const handOver = `WITH released AS (
 	WHERE l.name = ($2::text[])[1] AND l.session = $1 AND l.token = ($3::bigint[])[1] AND NOT l.free
 		AND l.token < 9007199254740991
 		AND (SELECT s.names IS NOT NULL FROM {{schema}}.session s WHERE s.id = $1)
-		AND (l.queue IS NULL OR pg_notification_queue_usage() < 0.9::float8 AND (
+		AND (l.queue IS NULL OR $1 <> ALL (l.queue) AND pg_notification_queue_usage() < 0.9::float8 AND (
 			SELECT s.expires_at > clock_timestamp()
 				AND (s.names IS NULL OR l.name = ANY (s.names) OR pg_catalog.cardinality(s.names) < 32)
 			FROM {{schema}}.session s WHERE s.id = l.queue[1]))

@@ -72,6 +72,8 @@ var handOverCases = []handOverCase{
 	{name: "released before", before: changeLease("free = true, queue = NULL"), needsFunction: true},
 	{name: "a different owner", before: changeLease("session = 'last'"), needsFunction: true},
 	{name: "the owner has closed", before: "DELETE FROM {{schema}}.session WHERE id = 'me'", needsFunction: true},
+	{name: "the owner is the next", before: changeLease("queue = '{me,last}'"), needsFunction: true},
+	{name: "the owner is the last", before: changeLease("queue = '{next,me}'"), needsFunction: true},
 	{name: "the owner is large", before: changeSession("me", asLarge), needsFunction: true},
 	{name: "the next has closed", before: closeNext, needsFunction: true},
 	{name: "the next has expired", before: changeSession("next", asExpired), needsFunction: true},

@@ -26,6 +26,8 @@ var (
 	revision1 string
 	//go:embed testdata/ffcc0800.sql
 	revision2 string
+	//go:embed testdata/9fcaf817.sql
+	revision3 string
 )
 
 // oldSchema returns a schema that the script of an earlier release has created. appURL is that of a

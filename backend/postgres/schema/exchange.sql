@@ -7,8 +7,9 @@
 -- The result is that of lease_acquire, with additional rows in these states:
 --   freed   the lease was released, and no session waited for it
 --   passed  the lease has passed to holder; the caller notifies that session
--- If a session has expired, the function changes no lease, and the state in the last row is declined. The
--- caller then ignores the other rows, and calls lease_release and lease_acquire.
+-- If a session has expired, or is in the queue of a lease that it releases, the function changes no
+-- lease, and the state in the last row is declined. The caller then ignores the other rows, and calls
+-- lease_release and lease_acquire.
 CREATE OR REPLACE FUNCTION {{schema}}.lease_exchange(p_session text, p_names text[], p_tokens bigint[], p_wanted boolean[], p_queue boolean)
 RETURNS TABLE (name text, state text, token bigint, holder text, label text, remaining bigint) LANGUAGE plpgsql
 SET search_path = pg_catalog SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
@@ -56,7 +57,7 @@ BEGIN
 					v.free := true; v.session := CASE WHEN NOT large THEN p_session END;
 					state := 'freed';
 				ELSE
-					EXIT exchange WHEN r.id IS NULL OR r.id = p_session OR r.remaining <= 0;
+					EXIT exchange WHEN r.id IS NULL OR p_session = ANY (v.queue) OR r.remaining <= 0;
 					v.session := r.id; v.token := greatest(v.token + 1, clock); v.queue := nullif(v.queue[2:], '{}');
 					gains := gains || v; writers := writers || r.id;
 					state := 'passed'; token := v.token; holder := r.id;

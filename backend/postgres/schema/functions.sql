@@ -364,7 +364,9 @@ DECLARE
 	waiting integer;
 BEGIN
 	UPDATE {{schema}}.lease
-	SET queue = CASE WHEN p_waits THEN queue || p_session ELSE nullif(array_remove(queue, p_session), '{}') END
+	SET queue = CASE WHEN NOT p_waits THEN nullif(array_remove(queue, p_session), '{}')
+		WHEN p_session = ANY (queue) THEN queue -- an overlapping call of the session has added it
+		ELSE queue || p_session END
 	WHERE name = p_name AND session = p_owner AND NOT free RETURNING cardinality(queue) INTO waiting;
 	IF NOT FOUND THEN
 		RETURN false;
@@ -377,6 +379,8 @@ END $$;
 
 -- lease_release releases the leases that the session owns with exactly these tokens. names has their names. If sessions wait
 -- for some of them, owners has the new owner of each name, or NULL for a name that is free.
+--
+-- The session also leaves the queue. Before revision 4, it could get two places there.
 CREATE OR REPLACE FUNCTION {{schema}}.lease_release(p_session text, p_names text[], p_tokens bigint[], OUT names text[], OUT owners text[])
 LANGUAGE plpgsql SET search_path = pg_catalog SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 #variable_conflict use_column
@@ -388,7 +392,8 @@ DECLARE
 BEGIN
 	names := '{}';
 	FOR i IN 1 .. cardinality(p_names) LOOP
-		UPDATE {{schema}}.lease l SET free = true, session = CASE WHEN s.names IS NOT NULL THEN s.id END
+		UPDATE {{schema}}.lease l SET free = true, session = CASE WHEN s.names IS NOT NULL THEN s.id END,
+			queue = CASE WHEN p_session = ANY (l.queue) THEN nullif(array_remove(l.queue, p_session), '{}') ELSE l.queue END
 		FROM {{schema}}.session s
 		WHERE l.name = p_names[i] AND l.session = p_session AND l.token = p_tokens[i] AND NOT l.free AND s.id = p_session
 		RETURNING l.queue IS NOT NULL AS has_queue, s.names IS NULL AS has_many INTO r;
