@@ -78,11 +78,12 @@ func (s *Store) findIdentity(ctx context.Context, optional bool) (info string, e
 
 // checkReport returns an error if the store cannot use the server. The arguments are the results of check.lua.
 func checkReport(info string, refused []string) error {
-	if err := refusedError(refused); err != nil {
-		return err
-	}
+	// The version comes first, because it explains why an old server refuses commands.
 	if version := infoField(info, "redis_version"); tooOld(version) {
 		return fmt.Errorf("%w: the server is Redis %s; want 6.2 or later", ErrVersion, version)
+	}
+	if err := refusedError(refused); err != nil {
+		return err
 	}
 	return checkEviction(info)
 }

@@ -148,6 +148,7 @@ func TestCheckReport(t *testing.T) {
 		{strings.Replace(healthy, "7.0.15", "6.2.0", 1), nil, nil},
 		{strings.Replace(healthy, "7.0.15", "10.0.0", 1), nil, nil},
 		{strings.Replace(healthy, "7.0.15", "6.0.16", 1), nil, ErrVersion},
+		{strings.Replace(healthy, "7.0.15", "6.0.16", 1), []string{"ZRANDMEMBER key: Unknown Redis command called from Lua script"}, ErrVersion},
 		{strings.Replace(healthy, "7.0.15", "5.9.9", 1), nil, ErrVersion},
 		{strings.Replace(healthy, "7.0.15", "unstable", 1), nil, nil},
 		{strings.Replace(healthy, "noeviction", "volatile-ttl", 1), nil, nil},
