@@ -255,3 +255,28 @@ func TestCommits(t *testing.T) {
 	}
 	expect(t, db, 100, 0, 3)
 }
+
+// queryRecorder records the queries of a pool.
+type queryRecorder struct {
+	*pgxpool.Pool
+	queries []string
+}
+
+func (r *queryRecorder) QueryRow(ctx context.Context, query string, args ...any) pgx.Row {
+	r.queries = append(r.queries, query)
+	return r.Pool.QueryRow(ctx, query, args...)
+}
+
+// Without the comment, Pgpool-II may ask a standby why a write was refused, which may lack the row.
+func TestColumnAsksThePrimaryForTheToken(t *testing.T) {
+	db := &queryRecorder{Pool: newPool(t)}
+	if err := accounts.Update(t.Context(), db, 9, 1, "balance = 9"); err != nil {
+		t.Fatal(err)
+	}
+	if err := accounts.Update(t.Context(), db, 5, 1, "balance = 5"); !errors.Is(err, fence.ErrStale) {
+		t.Fatalf("got the error %v, want %v", err, fence.ErrStale)
+	}
+	if len(db.queries) != 1 || !strings.HasPrefix(db.queries[0], "/*NO LOAD BALANCE*/") {
+		t.Errorf("got the queries %q, want one that asks for the primary", db.queries)
+	}
+}

@@ -175,8 +175,11 @@ func (c Column) unchanged(try int, highest int64, token uint64) bool {
 // lookup reads the token. In a transaction of MySQL only a read that locks sees what the update saw.
 func (c Column) lookup() string {
 	query := fmt.Sprintf("SELECT COALESCE(%s, 0) FROM %s WHERE %s = %s", c.Token, c.Table, c.Key, c.Dialect.placeholder(1))
-	if c.Dialect == MySQL {
+	switch c.Dialect {
+	case MySQL:
 		query += " LOCK IN SHARE MODE"
+	case PostgreSQL: // Pgpool-II would ask a standby, which may lack the row or its latest token
+		query = "/*NO LOAD BALANCE*/ " + query
 	}
 	return query
 }
