@@ -38,7 +38,7 @@ const selectObjects = `WITH n AS (SELECT oid FROM pg_namespace WHERE nspname = $
 func readCatalog(ctx context.Context, tx pgx.Tx, o Options) (*catalog, error) {
 	c := &catalog{objects: make(map[string]string)}
 	each := func(sql string, columns []any, f func(), args ...any) error {
-		rows, _ := tx.Query(ctx, o.expand(sql), append([]any{pgx.QueryExecModeExec}, args...)...)
+		rows, _ := tx.Query(ctx, toPrimary+o.expand(sql), append([]any{pgx.QueryExecModeExec}, args...)...)
 		_, err := pgx.ForEachRow(rows, columns, func() error { f(); return nil })
 		return err
 	}

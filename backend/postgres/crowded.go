@@ -49,7 +49,7 @@ const crowdedSQL = `SELECT bool_or(total - reserved - used < greatest(1, least(t
 
 // isCrowded reports whether the server has few free connections. It is false if the query fails.
 func isCrowded(ctx context.Context, conn *pgx.Conn) (crowded bool) {
-	return conn.QueryRow(ctx, crowdedSQL).Scan(&crowded) == nil && crowded
+	return conn.QueryRow(ctx, toPrimary+crowdedSQL).Scan(&crowded) == nil && crowded
 }
 
 // freeConnections returns how many more connections the limits allow, or 0 if the query fails.

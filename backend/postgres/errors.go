@@ -74,6 +74,9 @@ func isQueueFull(err error) bool {
 
 const queueAdvice = "end the session that listens and stays in a transaction; the server's log names it"
 
+// databaseOf returns the name of a database in errors: HOST:PORT/DATABASE.
+func databaseOf(c *pgconn.Config) string { return fmt.Sprintf("%s:%d/%s", c.Host, c.Port, c.Database) }
+
 // wrapErr adds the database and the matching error of this package to err.
 func (s *Store) wrapErr(err error) error {
 	if err == nil || errors.Is(err, backend.ErrExpired) {
@@ -97,7 +100,7 @@ func explain(err error) error {
 		return sqlstore.ExplainTLS(err, "sslrootcert")
 	}
 	known := errorsBySQLState[e.Code]
-	if isPooler(e) && strings.Contains(e.Message, "authentication failed") { // PgBouncer has one code for all errors
+	if e.Code == "08P01" && strings.Contains(e.Message, "authentication failed") { // PgBouncer has one code for all errors
 		known = errLogin
 	}
 	if e.Code == "42704" && errors.As(err, new(*connectError)) { // undefined_object
@@ -105,6 +108,9 @@ func explain(err error) error {
 	}
 	if known != nil && !errors.Is(err, known) {
 		err = fmt.Errorf("%w (%w)", known, err)
+	}
+	if e.Routine == "PreventCommandDuringRecovery" { // the message depends on the server's language
+		err = fmt.Errorf("%w; %s", err, standbyAdvice)
 	}
 	if e.Hint != "" {
 		err = fmt.Errorf("%w; %s", err, e.Hint)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
@@ -46,14 +47,30 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 	setDefaults(config.ConnConfig, nil)
 	conn, err := connectTo(ctx, config.ConnConfig, useFirstHost(nil))
 	if err != nil {
-		return backend.Migration{}, migrationError(o, err)
+		return backend.Migration{}, migrationError(&config.ConnConfig.Config, o, err)
 	}
 	defer closeConn(conn)
 	return migrateDatabase(ctx, conn, o, options.DryRun)
 }
 
-func migrationError(o Options, err error) error {
-	return fmt.Errorf("simba: postgres: creating the tables in the schema %s: %w", o.schema(), explain(err))
+// errLacksObject replaces [ErrNoSchema] in a migration, because that advises a migration.
+var errLacksObject = backend.NewError(ErrNoSchema, "the server lacks an object that the migration needs; "+
+	"want PostgreSQL 12 or newer, not a compatible server such as CockroachDB")
+
+// migrationError explains an error. If a connection has failed, it names the server. unreached is
+// the configuration of that connection, or nil if the caller does not know it.
+func migrationError(unreached *pgconn.Config, o Options, err error) error {
+	if e, ok := errors.AsType[*pgconn.ConnectError](err); ok && unreached == nil {
+		unreached = e.Config
+	}
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && errorsBySQLState[e.Code] == ErrNoSchema {
+		err = fmt.Errorf("%w (%w)", errLacksObject, err)
+	}
+	prefix := "simba: postgres: "
+	if unreached != nil {
+		prefix += databaseOf(unreached) + ": "
+	}
+	return fmt.Errorf("%screating the tables in the schema %s: %w", prefix, o.schema(), explain(err))
 }
 
 // errNotUpgraded marks the failure of a migration that this package can do without.
@@ -63,6 +80,9 @@ func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool)
 	var plan sqlstore.Plan
 	attempt := func(tx pgx.Tx) (err error) {
 		plan, err = migrate(ctx, tx, o, dryRun)
+		if err != nil && tx.Conn().PgConn().ParameterStatus("crdb_version") != "" {
+			err = fmt.Errorf("the server is CockroachDB, which Simba does not support: %w", err)
+		}
 		return err
 	}
 	err := pgx.BeginFunc(ctx, db, attempt)
@@ -77,7 +97,7 @@ func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool)
 	case errors.Is(err, errNotUpgraded):
 		o.logger().Warn("simba: postgres: "+err.Error(), "schema", o.schema())
 	case err != nil:
-		return backend.Migration{}, migrationError(o, err)
+		return backend.Migration{}, migrationError(nil, o, err)
 	}
 	return plan.Migration(), nil
 }
@@ -131,7 +151,7 @@ func refuseOldProcesses(ctx context.Context, tx pgx.Tx, o Options, lock bool) er
 	var labels []string
 	query := fmt.Sprintf("SELECT ARRAY(SELECT label FROM %s.session WHERE expires_at > clock_timestamp() ORDER BY 1 LIMIT %d)",
 		o.quotedSchema(), sqlstore.MaxOldProcesses)
-	if err := tx.QueryRow(ctx, query, pgx.QueryExecModeExec).Scan(&labels); err != nil {
+	if err := tx.QueryRow(ctx, toPrimary+query, pgx.QueryExecModeExec).Scan(&labels); err != nil {
 		return err
 	}
 	if len(labels) > 0 || !lock {

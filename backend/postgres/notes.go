@@ -112,7 +112,7 @@ func (s *Store) ListNotes(ctx context.Context, query backend.NoteQuery) (page ba
 const foldedList = `SELECT name, version, CASE WHEN series IS NULL THEN note ELSE '+' END, place = $3::integer
 FROM (SELECT *, lag(series) OVER (ORDER BY place) AS previous
 	FROM (SELECT *, CASE WHEN strpos(name, $4) > 0 AND note <> '' THEN split_part(name, $4, 1) END AS series
-		FROM %s.note_list($1, true, $2, $3) WITH ORDINALITY AS n (name, version, note, remaining, place)
+		FROM %s.note_list($1, true, $2, $3) WITH ORDINALITY AS n (name, version, note, remaining, place)%s
 	) AS named
 ) AS compared
 WHERE series IS NULL OR series IS DISTINCT FROM previous OR place = $3::integer`
@@ -134,7 +134,7 @@ func (s *Store) listFolded(ctx context.Context, query backend.NoteQuery, limit i
 		}
 		return err
 	}
-	sql := fmt.Sprintf(foldedList, s.options.quotedSchema())
+	sql := fmt.Sprintf(foldedList, s.options.quotedSchema(), s.unlessStandby())
 	prefix, cursor, fold := validText(query.Prefix), validText(query.Cursor), validText(query.Fold)
 	if _, err := s.query(ctx, s.mainPool, scan, sql, prefix, cursor, limit, fold); err != nil {
 		return backend.NotePage{}, err

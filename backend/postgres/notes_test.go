@@ -45,7 +45,7 @@ func (s *store) note(name string) backend.NoteEntry {
 type queryCounter struct{ atomic.Int64 }
 
 func (c *queryCounter) TraceQueryStart(ctx context.Context, _ *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
-	if strings.HasPrefix(data.SQL, "SELECT * FROM") {
+	if strings.HasPrefix(data.SQL, toPrimary+"SELECT * FROM") {
 		c.Add(1)
 	}
 	return ctx

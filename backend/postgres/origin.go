@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
@@ -50,8 +49,6 @@ const originInterval = time.Minute
 
 // origin says when to call origin_check, and reports its results. It is safe for concurrent use.
 type origin struct {
-	opened atomic.Bool // the store has opened a session, so its user may write
-
 	mu   sync.Mutex
 	next time.Time // of the next check
 }
@@ -86,7 +83,7 @@ func (o *origin) report(ctx context.Context, l loss) {
 
 // checkOrigin calls origin_check if that is due.
 func (s *Store) checkOrigin(ctx context.Context) {
-	if !s.origin.opened.Load() || !s.origin.due() {
+	if !s.hasOpened.Load() || !s.origin.due() {
 		return
 	}
 	if last, err := s.readLoss(ctx, true); err == nil { // after an error, it is due again

@@ -257,7 +257,14 @@ func TestConnectError(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = Migrate(drivertest.Context(t), newCallerPool(t, config), options)
-	if want := "simba: postgres: creating the tables in the schema simba: connection refused"; err == nil || err.Error() != want {
+	const want = "simba: postgres: 127.0.0.1:1/app: creating the tables in the schema simba: connection refused"
+	if err == nil || err.Error() != want {
 		t.Errorf("Migrate: got the error %v, want %s", err, want)
+	}
+	for hosts, want := range map[string]string{"127.0.0.1:1": want, "127.0.0.1:1,127.0.0.1:2": "127.0.0.1:2"} {
+		_, err = MigrateURL(drivertest.Context(t), "postgres://app:cr-et@"+hosts+"/app", backend.MigrateOptions{})
+		if !contains(err, want) || contains(err, "cr-et") {
+			t.Errorf("MigrateURL: got the error %v, want %s", err, want)
+		}
 	}
 }

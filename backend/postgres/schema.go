@@ -102,7 +102,8 @@ func (s *Store) checkFormat(ctx context.Context, ping bool) error {
 	var comment string
 	var synchronous bool
 	err := s.mainPool.query(ctx, ping, func(row sqlstore.Row) error { return row.Scan(&version, &comment, &synchronous) },
-		fmt.Sprintf("SELECT %s, current_setting('synchronous_standby_names') <> '' FROM %s.version", formatColumns, s.options.quotedSchema()))
+		fmt.Sprintf("SELECT %s, current_setting('synchronous_standby_names') <> '' FROM %s.version%s",
+			formatColumns, s.options.quotedSchema(), s.unlessStandby()))
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (s *Store) query(ctx context.Context, p *pool, scan func(sqlstore.Row) erro
 
 // statement returns the statement that calls a function of the schema.
 func (s *Store) statement(function string) string {
-	return "SELECT * FROM " + s.options.quotedSchema() + "." + function
+	return "SELECT * FROM " + s.options.quotedSchema() + "." + function + s.unlessStandby()
 }
 
 // withRetry does what [retryOnce] does, and also ends the query when the store is closed.
@@ -83,7 +83,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	if s.ignoredSchema != "" {
 		backend.Warn(ctx, backend.StoreWarning{Cause: "configuration", Text: s.ignoredSchemaText() + "; " + schemaAdvice})
 	}
-	s.origin.opened.Store(true)
+	s.hasOpened.Store(true)
 	s.origin.report(ctx, last)
 	return backend.Grant{Session: id, Remaining: lease}, nil
 }
