@@ -158,5 +158,8 @@ func (s *Store) readLeases(ctx context.Context, names []string, scan func(sqlsto
 	if len(names) == 0 {
 		return s.query(ctx, s.mainPool, scanRows(scan), "CALL simba_held()")
 	}
+	if s.hasOpened.Load() {
+		return s.lookAtPrimary(ctx, names, scanRows(scan))
+	}
 	return s.query(ctx, s.mainPool, scanRows(scan), "CALL simba_look(?)", jsonNames(names))
 }

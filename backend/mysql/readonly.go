@@ -2,6 +2,9 @@ package mysql
 
 import (
 	"context"
+	"errors"
+
+	"github.com/go-sql-driver/mysql"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -37,4 +40,21 @@ func (s *Store) listNotes(ctx context.Context, q backend.NoteQuery, limit int, s
 		q.Cursor, q.Prefix, end, limit,
 		q.Permanent, q.Cursor, q.Prefix, end, limit,
 		limit)
+}
+
+// lookAtPrimarySQL calls simba_look, which also serves observers and so accepts a read-only server.
+// On such a server, the argument fails with an overflow of the greatest integer. That needs neither
+// a migration nor a second statement, and a proxy still sees a CALL, which it sends to the primary.
+const lookAtPrimarySQL = "CALL simba_look(IF(~0 + (NOT " + isWritable + "), ?, NULL))"
+
+// lookAtPrimary scans the rows of simba_look, unless the server is read-only. The answer may admit
+// a writer or a permit, and that of a replica may be old.
+func (s *Store) lookAtPrimary(ctx context.Context, names []string, scan scanFunc) error {
+	return s.call(ctx, s.mainPool, func(ctx context.Context) (answered bool, err error) {
+		answered, err = queryOnce(ctx, s.mainPool, scan, lookAtPrimarySQL, jsonNames(names))
+		if e, ok := errors.AsType[*mysql.MySQLError](err); ok && e.Number == 1690 { // out of range
+			err = ErrReadOnly
+		}
+		return answered, err
+	})
 }

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"testing"
@@ -53,5 +54,30 @@ func TestQueriesForAReadOnlyServerMatchTheProcedures(t *testing.T) {
 	}
 	if got, want := read(source), read(usual); !reflect.DeepEqual(got, want) {
 		t.Errorf("got\n%v, want\n%v", got, want)
+	}
+}
+
+// A writer is admitted if the slots of all readers are free, so that answer must be the primary's.
+func TestFormerPrimaryShowsHoldersOnlyToObservers(t *testing.T) {
+	t.Parallel()
+	db, err := servers.MariaDBOrMySQL()
+	servers.Check(t, err)
+	t.Cleanup(func() { db.Stop() })
+	url := newDatabase(t, db)
+	s, observer, admin := openStore(t, url), openStore(t, url), connect(t, url)
+	session := s.OpenSession(time.Hour)
+	s.MustAcquire(session, "slot")
+	admin.MustExec("SET GLOBAL read_only = 1")
+	for _, name := range []string{"slot", "absent"} {
+		if _, err := s.Inspect(s.Ctx, []string{name}); !errors.Is(err, ErrReadOnly) {
+			t.Errorf("%s: got the error %v, want %v", name, err, ErrReadOnly)
+		}
+	}
+	if h := observer.Holder("slot"); h.Session != session {
+		t.Errorf("a store without a session got the holder %+v", h)
+	}
+	admin.MustExec("SET GLOBAL read_only = 0")
+	if h := s.Holder("slot"); h.Session != session {
+		t.Errorf("got the holder %+v from the primary", h)
 	}
 }

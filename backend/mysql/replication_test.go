@@ -80,15 +80,16 @@ func TestReplicatedServer(t *testing.T) {
 	}
 
 	// read_only does not stop root, so Simba must.
+	holder = s.Holder("taken")
 	admin.MustExec("SET GLOBAL read_only = 1")
 	if s.confirmHandovers(s.Ctx, session, []backend.Lease{c.Lease}) {
 		t.Error("a former primary has confirmed a handover")
 	}
 	errs := s.extendedCalls(session, a)
-	_, _, errs["Take"] = s.Take(s.Ctx, other, s.Holder("taken"))
+	_, _, errs["Take"] = s.Take(s.Ctx, other, holder)
 	maps.Copy(errs, s.CallAll(session, a.Lease))
 	for method, err := range errs {
-		if !strings.HasPrefix(method, "Inspect") && !errors.Is(err, ErrReadOnly) {
+		if method != "Inspect of all names" && !errors.Is(err, ErrReadOnly) {
 			t.Errorf("%s at a former primary: %v", method, err)
 		}
 	}

@@ -149,7 +149,7 @@ func TestUnsuitableServers(t *testing.T) {
 	t.Cleanup(func() { a.MustExec("SET GLOBAL read_only = 0") })
 	a.MustExec("SET GLOBAL read_only = 1")
 	for name, err := range s.CallAll(session, backend.Lease{Name: "name", Token: token}) {
-		if want := !strings.HasPrefix(name, "Inspect"); want != errors.Is(err, ErrReadOnly) {
+		if want := name != "Inspect of all names"; want != errors.Is(err, ErrReadOnly) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

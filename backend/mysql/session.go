@@ -168,6 +168,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	if err != nil {
 		return backend.Grant{}, err
 	}
+	s.hasOpened.Store(true)
 	return backend.Grant{Session: id, Remaining: lease}, nil
 }
 

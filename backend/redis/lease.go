@@ -134,7 +134,11 @@ func (s *Store) Inspect(ctx context.Context, names []string) ([]backend.Holder, 
 
 // inspectNames returns the holders of names, and for how long the server withholds grants.
 func (s *Store) inspectNames(ctx context.Context, names []string) (holders []backend.Holder, withheld time.Duration, err error) {
-	answer, err := s.do(ctx, call{script: inspectScript, args: appendNames(nil, names)})
+	sc := inspectScript
+	if s.hasOpened.Load() { // the answer may admit a writer or a permit, and that of a replica may be old
+		sc = inspectMasterScript
+	}
+	answer, err := s.do(ctx, call{script: sc, args: appendNames(nil, names)})
 	if err != nil {
 		return nil, 0, err
 	}

@@ -37,6 +37,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	}
 	s.warn(ctx, state)
 	s.cleanUpSessions(ended)
+	s.hasOpened.Store(true)
 	return backend.Grant{Session: id, Remaining: granted}, nil
 }
 

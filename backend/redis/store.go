@@ -24,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -51,6 +52,8 @@ type Store struct {
 	received receivedTokens
 	identity identitySource // constant after checkServer
 	server   serverWatch
+
+	hasOpened atomic.Bool // the store has opened a session, so it does not only observe
 
 	lifetime context.Context // cancelled by Close
 	cancel   context.CancelFunc

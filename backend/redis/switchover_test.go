@@ -79,11 +79,15 @@ func TestWritableReplica(t *testing.T) {
 	s := openGranting(t, server, newNamespace())
 	session := s.OpenSession(waitLimit)
 	token := s.MustAcquire(session, "mine")
+	observer := openGranting(t, server, s.namespace)
 	s.admin("REPLICAOF", "127.0.0.1", "1")
 	allowGrants(t, rawClient(t, server), s.namespace) // as after a synchronization
 	calls := operations(s, session, token)
-	for _, name := range []string{"Open", "Renew", "Acquire", "PutNote", "ReadNotes", "ListNotes", "SweepNotes", "Close"} {
+	for _, name := range []string{"Open", "Renew", "Acquire", "Inspect", "PutNote", "ReadNotes", "ListNotes", "SweepNotes", "Close"} {
 		expectError(t, calls[name](s.Ctx), ErrReplica.Error())
+	}
+	if h := observer.Holder("mine"); h.Session != session {
+		t.Errorf("a store without a session got the holder %+v", h)
 	}
 	expectError(t, s.Migrate(s.Ctx), ErrReplica.Error())
 	expectError(t, tryOpen(t, server.URL), ErrReplica.Error())
