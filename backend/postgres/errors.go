@@ -109,7 +109,7 @@ func explain(err error) error {
 	if known != nil && !errors.Is(err, known) {
 		err = fmt.Errorf("%w (%w)", known, err)
 	}
-	if e.Routine == "PreventCommandDuringRecovery" { // the message depends on the server's language
+	if known == ErrReadOnly {
 		err = fmt.Errorf("%w; %s", err, standbyAdvice)
 	}
 	if e.Hint != "" {

@@ -15,8 +15,8 @@ const toPrimary = "/*NO LOAD BALANCE*/ "
 // is VOLATILE, so Pgpool-II chooses the primary even if it ignores comments, and caches no result.
 const failOnStandby = " WHERE (SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.txid_current() END) IS NULL"
 
-// standbyAdvice ends the error of a statement that a standby has refused.
-const standbyAdvice = "a standby has received the statement: if there is a proxy, make it send all statements of Simba to the primary"
+// standbyAdvice ends the error of a statement that a read-only server has refused.
+const standbyAdvice = "if a proxy reads from standbys, make it send all statements of Simba to the primary"
 
 // unlessStandby returns the end of a query whose result may decide something. A store that has never
 // opened a session only observes, for example as the source of a copy, so a standby may answer it.
