@@ -4,7 +4,7 @@ package postgres
 // whose record the standby lacks would then run again. The store asks for the primary, and does not
 // rely on getting it.
 
-// toPrimary begins each statement. Without it, Pgpool-II sends STABLE functions to a standby.
+// toPrimary begins each statement that looks like a read. Without it, Pgpool-II sends STABLE functions to a standby.
 const toPrimary = "/*NO LOAD BALANCE*/ "
 
 // failOnStandby is a WHERE clause with which a statement fails on a standby, with the code of a
