@@ -27,7 +27,7 @@ func (s *Store) diagnoseBackup(ctx context.Context) (backend.Finding, error) {
 		Check: "backup", Status: backend.Warning,
 		Text: "the database has other tables too: a plain mysqldump of it locks Simba's tables, which ends all terms, " +
 			"and --routines fails for users who may not read Simba's procedures",
-		Advice: "dump with --single-transaction, and run simba migrate as the backup's user if it needs --routines; " +
+		Advice: "dump with --single-transaction; for --routines, let the backup's user run the SQL of simba migrate --print; " +
 			"or move Simba to a separate database with simba copy",
 	}, nil
 }

@@ -58,6 +58,7 @@ func TestBackupOfTheApplication(t *testing.T) {
 		name         string
 		shared       bool
 		option       string
+		owned        bool // the backup's user has run the script of the migration
 		locks, fails bool
 	}{
 		{name: "separate", option: "--opt"},
@@ -65,6 +66,7 @@ func TestBackupOfTheApplication(t *testing.T) {
 		{name: "shared", shared: true, option: "--opt", locks: true},
 		{name: "shared, in a transaction", shared: true, option: "--single-transaction"},
 		{name: "shared, with routines", shared: true, option: "--single-transaction --routines", fails: true},
+		{name: "shared, with its own routines", shared: true, option: "--single-transaction --routines", owned: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			url := newDatabase(t, db)
@@ -75,6 +77,9 @@ func TestBackupOfTheApplication(t *testing.T) {
 			admin := connect(t, application)
 			admin.MustExec("CREATE TABLE orders AS SELECT seq, REPEAT('x', 1000) AS note FROM seq_1_to_3000")
 			admin.MustExec("GRANT ALL ON " + path.Base(application) + ".* TO shop@'127.0.0.1'")
+			if c.owned {
+				mustRunScript(t, connect(t, strings.Replace(url, "root@", "shop@", 1)), Script())
+			}
 			s := openStore(t, url)
 			s.WantFinding("backup", finding)
 			session := s.OpenSession(time.Hour)

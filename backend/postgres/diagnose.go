@@ -97,7 +97,7 @@ func (s *Store) diagnoseRights(ctx context.Context) ([]backend.Finding, error) {
 func (s *Store) diagnoseData(ctx context.Context, findings []backend.Finding) ([]backend.Finding, error) {
 	switch err := s.requireNotes(ctx); {
 	case errors.Is(err, backend.ErrNoExtendedNotes):
-		return append(findings, backend.Finding{Check: "queues", Status: backend.Warning, Advice: "run simba migrate",
+		return append(findings, backend.Finding{Check: "migration", Status: backend.Warning, Advice: "run simba migrate",
 			Text: "the tables are those of an earlier release: notes have no lifetime, and cannot be read without a lease"}), nil
 	case err != nil:
 		return nil, err
@@ -108,7 +108,7 @@ func (s *Store) diagnoseData(ctx context.Context, findings []backend.Finding) ([
 	}
 	findings = append(findings, journal...)
 	if s.revision.Load() < queueRevision {
-		findings = append(findings, backend.Finding{Check: "migration", Status: backend.Warning, Advice: "run simba migrate",
+		findings = append(findings, backend.Finding{Check: "queues", Status: backend.Warning, Advice: "run simba migrate",
 			Text: "the functions are those of an earlier release: after a cancelled lock, a session can be in a queue twice, " +
 				"and the next handover then takes up to a renew interval"})
 	}

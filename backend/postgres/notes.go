@@ -134,7 +134,7 @@ func (s *Store) listFolded(ctx context.Context, query backend.NoteQuery, limit i
 		}
 		return err
 	}
-	sql := fmt.Sprintf(foldedList, s.options.quotedSchema(), s.unlessStandby())
+	sql := fmt.Sprintf(foldedList, s.options.quotedSchema(), s.primaryClause())
 	prefix, cursor, fold := validText(query.Prefix), validText(query.Cursor), validText(query.Fold)
 	if _, err := s.query(ctx, s.mainPool, scan, sql, prefix, cursor, limit, fold); err != nil {
 		return backend.NotePage{}, err

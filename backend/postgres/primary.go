@@ -13,16 +13,20 @@ const toPrimary = "/*NO LOAD BALANCE*/ "
 // The check is part of the statement, because a proxy may choose a server for each one. The server
 // evaluates the subquery once and first, even if there are no rows. Its function pg_is_in_recovery
 // is VOLATILE, so Pgpool-II chooses the primary even if it ignores comments, and caches no result.
+// The user needs the right to execute both functions, which PUBLIC has by default.
 const failOnStandby = " WHERE (SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.txid_current() END) IS NULL"
+
+// preferPrimary is a WHERE clause that is always true, and has that effect on Pgpool-II.
+const preferPrimary = " WHERE (SELECT pg_catalog.pg_is_in_recovery()) IS NOT NULL"
 
 // standbyAdvice ends the error of a statement that a read-only server has refused.
 const standbyAdvice = "if a proxy reads from standbys, make it send all statements of Simba to the primary"
 
-// unlessStandby returns the end of a query whose result may decide something. A store that has never
-// opened a session only observes, for example as the source of a copy, so a standby may answer it.
-func (s *Store) unlessStandby() string {
+// primaryClause returns the end of a query. A standby may answer a store that has never opened a
+// session, such as that of simba copy --last-token.
+func (s *Store) primaryClause() string {
 	if s.hasOpened.Load() {
 		return failOnStandby
 	}
-	return ""
+	return preferPrimary
 }

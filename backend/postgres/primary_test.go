@@ -115,6 +115,9 @@ func (c *hintChecker) TraceQueryStart(ctx context.Context, _ *pgx.Conn, data pgx
 	} else if strings.Contains(data.SQL, "SELECT") {
 		c.t.Errorf("this query does not ask for the primary: %.100s", data.SQL)
 	}
+	if strings.Contains(data.SQL, "SELECT * FROM") && !strings.Contains(data.SQL, "pg_is_in_recovery") {
+		c.t.Errorf("with allow_sql_comments, a standby may get this query: %.100s", data.SQL)
+	}
 	return ctx
 }
 

@@ -103,7 +103,7 @@ func (s *Store) checkFormat(ctx context.Context, ping bool) error {
 	var synchronous bool
 	err := s.mainPool.query(ctx, ping, func(row sqlstore.Row) error { return row.Scan(&version, &comment, &synchronous) },
 		fmt.Sprintf("SELECT %s, current_setting('synchronous_standby_names') <> '' FROM %s.version%s",
-			formatColumns, s.options.quotedSchema(), s.unlessStandby()))
+			formatColumns, s.options.quotedSchema(), s.primaryClause()))
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (s *Store) query(ctx context.Context, p *pool, scan func(sqlstore.Row) erro
 
 // statement returns the statement that calls a function of the schema.
 func (s *Store) statement(function string) string {
-	return "SELECT * FROM " + s.options.quotedSchema() + "." + function + s.unlessStandby()
+	return "SELECT * FROM " + s.options.quotedSchema() + "." + function + s.primaryClause()
 }
 
 // withRetry does what [retryOnce] does, and also ends the query when the store is closed.

@@ -22,7 +22,7 @@ const raiseTokensSQL = `WITH raised AS (
 func (s *Store) GreatestToken(ctx context.Context) (uint64, error) {
 	var token int64
 	scan := func(row sqlstore.Row) error { return row.Scan(&token) }
-	_, err := s.query(ctx, s.mainPool, scan, fmt.Sprintf(greatestTokenSQL, s.options.quotedSchema())+s.unlessStandby())
+	_, err := s.query(ctx, s.mainPool, scan, fmt.Sprintf(greatestTokenSQL, s.options.quotedSchema())+s.primaryClause())
 	return uint64(token), err
 }
 
