@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/simba-go/simba/internal/servers"
 )
@@ -19,7 +20,12 @@ func startPgpool(ctx context.Context, d *Deployment, nodes int) error {
 
 func (p *postgresServers) startBalancer(context.Context) error {
 	primary := p.nodes[0]
-	standby, err := servers.PostgresReplica(primary, append([]string{"--recovery_min_apply_delay=2s"}, p.settings...)...)
+	// Pgpool-II fails a client whenever the standby does. So the standby must not end connections that
+	// conflict with its recovery, and needs an isolation level that it supports.
+	standby, err := servers.PostgresReplica(primary, slices.Concat(p.settings, []string{
+		"--recovery_min_apply_delay=2s", "--max_standby_streaming_delay=-1",
+		"--default_transaction_isolation=read committed",
+	})...)
 	if err != nil {
 		return err
 	}
