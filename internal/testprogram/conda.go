@@ -49,6 +49,10 @@ func (p Package) Install(ctx context.Context) error {
 	home := filepath.Join(Cache(), "micromamba")
 	cmd := exec.CommandContext(ctx, "micromamba", "create", "--yes", "--prefix", p.Dir(),
 		"--root-prefix", home, "--override-channels", "--channel", "conda-forge", string(p))
+	if strings.HasPrefix(string(p), "postgresql=") {
+		// Old builds omit this dependency. Without it, a cancelled statement can crash the server.
+		cmd.Args = append(cmd.Args, "tzdata")
+	}
 	// micromamba writes to the home folder, so it gets its own. The user's settings still apply.
 	cmd.Env = slices.Concat(condaSettings(), os.Environ(), []string{"HOME=" + home})
 	out, err := cmd.CombinedOutput()
