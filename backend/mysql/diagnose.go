@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -60,7 +61,26 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 		return nil, err
 	}
 	findings := append(diagnose(settings, s.revision.Load() >= notesRevision), backup)
-	return append(findings, sqlstore.RightsFindings(missing)...), nil
+	outdated, err := s.diagnoseProcedures(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(findings, outdated, sqlstore.RightsFindings(missing)), nil
+}
+
+// diagnoseProcedures returns a warning if the procedures lack the corrections of revision 5.
+func (s *Store) diagnoseProcedures(ctx context.Context) ([]backend.Finding, error) {
+	const query = `SELECT routine_name, routine_comment FROM information_schema.routines
+	WHERE routine_schema = DATABASE() AND routine_name IN ('simba_end', 'simba_poll') AND routine_comment = ''`
+	old := make(map[string]string)
+	if err := s.readSettings(ctx, old, query); err != nil || len(old) == 0 {
+		return nil, err
+	}
+	return []backend.Finding{{
+		Check: "procedures", Status: backend.Warning, Advice: "run simba migrate; if it keeps the procedures, follow its warning",
+		Text: "the procedures are those of an earlier release: the takeover from a process with thousands of leases " +
+			"can time out, and idle standbys read whole queues",
+	}}, nil
 }
 
 // readSettings adds the names and values that a statement returns.

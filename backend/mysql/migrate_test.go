@@ -3,6 +3,7 @@ package mysql
 import (
 	_ "embed"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +21,8 @@ var (
 	revision1 string
 	//go:embed testdata/ffcc0800.sql
 	revision2 string
+	//go:embed testdata/9fcaf817.sql
+	revision4 string
 )
 
 // oldDatabase returns a database that the script of an earlier release has prepared.
@@ -144,7 +147,33 @@ func TestMigrateRevision0(t *testing.T) {
 	s.WantWorking()
 	wantSteps(t, url, "replace the procedure simba_end", "replace the procedure simba_open", "replace the procedure simba_renew",
 		"replace the procedure simba_acquire", "replace the procedure simba_release", "replace the procedure simba_note_keep",
-		"replace the procedure simba_held", "replace the procedure simba_sweep")
+		"replace the procedure simba_poll", "replace the procedure simba_held", "replace the procedure simba_sweep")
+}
+
+// The procedures of v0.11 are usable, and doctor says what their migration repairs. Queues stay.
+func TestMigrateRevision4(t *testing.T) {
+	url, conn := oldDatabase(t, revision4)
+	s := openStore(t, newUser(t, url, "SELECT, INSERT, UPDATE, DELETE, EXECUTE ON *"))
+	wantWarning := func(want bool) {
+		t.Helper()
+		findings, err := s.Diagnose(s.Ctx)
+		got := slices.ContainsFunc(findings, func(f backend.Finding) bool { return f.Check == "procedures" })
+		if got != want || err != nil {
+			t.Errorf("got the findings %+v and the error %v", findings, err)
+		}
+	}
+	s.WantWorking()
+	wantWarning(true)
+	reader := openStore(t, newUser(t, url, "SELECT, EXECUTE ON *"))
+	if missing, err := reader.missingRights(s.Ctx); len(missing) == 0 {
+		t.Errorf("a user who may only read lacks no right; the error is %v", err)
+	}
+	conn.MustExec(setRevision) // as a migration does that has to keep the procedures
+	wantWarning(true)
+	serve := s.LineUp(3)
+	wantSteps(t, url, "replace the procedure simba_end", "replace the procedure simba_poll")
+	wantWarning(false)
+	serve()
 }
 
 func TestMigrationRepairs(t *testing.T) {

@@ -128,6 +128,17 @@ func (c *Client) MustQueue(session, name string) {
 	}
 }
 
+// MustQueueAll makes a session wait for names, which other sessions must own, in the largest batches.
+func (c *Client) MustQueueAll(session string, names ...string) {
+	c.TB.Helper()
+	for batch := range slices.Chunk(names, backend.MaxBatch) {
+		outcomes, err := c.Driver.Acquire(c.Ctx, session, batch, backend.EachOrQueue)
+		if err != nil || slices.ContainsFunc(outcomes, func(o backend.Outcome) bool { return !o.Queued }) {
+			c.TB.Fatalf("the session does not wait for all of %d names; the error is %v", len(batch), err)
+		}
+	}
+}
+
 // MustAcquire acquires one name, which must be free, and returns the token.
 func (c *Client) MustAcquire(session, name string) uint64 {
 	c.TB.Helper()

@@ -41,32 +41,60 @@ BEGIN
 END
 //
 -- simba_end ends a session: in every case, or only if it has expired. It passes on the leases for which other sessions
--- wait. The others are vacant without a change, so this is one small write however many leases the session has.
-CREATE PROCEDURE simba_end(p_id {{id_type}}, p_only_expired BOOLEAN) SQL SECURITY INVOKER
-BEGIN
-	DECLARE v_name {{name_type}};
-	DECLARE v_place BIGINT;
-	DECLARE v_ended BOOLEAN;
+-- wait, 100 in a transaction. The others are vacant without a change.
+--
+-- It must not outlast its call, which has a third of a lease duration by default. So it stops after
+-- half of that time. For an expired session it stops after one transaction, because the caller has
+-- other work. The waiting sessions find the remaining leases vacant, and their attempts pass them on.
+CREATE PROCEDURE simba_end(p_id {{id_type}}, p_only_expired BOOLEAN) {{linear}} SQL SECURITY INVOKER
+ending: BEGIN
+	DECLARE v_name {{name_type}} DEFAULT '';
+	DECLARE v_names TEXT CHARACTER SET ascii;
+	DECLARE v_places LONGTEXT CHARACTER SET utf8mb4;
+	DECLARE v_count INT;
+	DECLARE v_until BIGINT DEFAULT 0;
 	DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
 
 	{{check_writable}};
+	IF NOT p_only_expired THEN
+		SELECT {{now}} + LEAST(lease DIV 3, {{timeout}}) DIV 2 INTO v_until FROM simba_session WHERE id = p_id;
+	END IF;
 	START TRANSACTION;
 	DELETE FROM simba_session WHERE id = p_id AND (NOT p_only_expired OR expires_at <= {{now}});
-	SET v_ended = ROW_COUNT() > 0;
-	IF v_ended THEN
-		SELECT MIN(name) INTO v_name FROM simba_lease WHERE session = p_id AND queued AND NOT released;
-		WHILE v_name IS NOT NULL DO
-			CALL simba_pass_on(v_name);
-			SELECT MIN(name) INTO v_name FROM simba_lease WHERE session = p_id AND queued AND NOT released AND name > v_name;
-		END WHILE;
+	IF ROW_COUNT() = 0 AND p_only_expired THEN -- a repeated close continues one that has failed
+		COMMIT;
+		LEAVE ending;
 	END IF;
-	COMMIT;
-	WHILE v_ended DO
-		SET v_name = NULL;
-		SELECT name, place INTO v_name, v_place FROM simba_queue WHERE session = p_id LIMIT 1;
-		DELETE FROM simba_queue WHERE name = v_name AND place = v_place AND session = p_id;
-		SET v_ended = v_name IS NOT NULL;
-	END WHILE;
+	passing: LOOP
+		SELECT CONCAT(GROUP_CONCAT(name ORDER BY name), ','), COUNT(*) INTO v_names, v_count FROM (
+			SELECT name FROM simba_lease FORCE INDEX (held)
+			WHERE session = p_id AND name > v_name AND queued AND NOT released ORDER BY name LIMIT 100
+		) part;
+		WHILE v_names <> '' DO
+			SET v_name = SUBSTRING_INDEX(v_names, ',', 1);
+			SET v_names = SUBSTRING(v_names, LENGTH(v_name) + 2);
+			CALL simba_pass_on(v_name);
+		END WHILE;
+		COMMIT;
+		IF v_count < 100 OR {{now}} > v_until THEN
+			LEAVE passing;
+		END IF;
+		START TRANSACTION;
+	END LOOP;
+
+	SET v_name = '';
+	REPEAT
+		SELECT CONCAT('[', GROUP_CONCAT('["', name, '",', place, ']' ORDER BY name), ']'), MAX(name), COUNT(*)
+		INTO v_places, v_name, v_count FROM (
+			SELECT name, place FROM simba_queue FORCE INDEX (session)
+			WHERE session = p_id AND name > v_name ORDER BY name LIMIT 500
+		) part;
+		IF v_count > 0 THEN
+			DELETE q FROM JSON_TABLE(v_places, {{place_list}}) n
+				STRAIGHT_JOIN simba_queue q FORCE INDEX (PRIMARY) ON q.name = n.name AND q.place = n.place
+			WHERE q.session = p_id;
+		END IF;
+	UNTIL v_count < 500 END REPEAT;
 END
 //
 -- simba_open creates a session. It also ends some expired sessions: those whose leases no client wants would otherwise
@@ -340,10 +368,22 @@ END
 //
 -- simba_poll returns the state of leases for a session that may wait for them. The column place is its place in the queue,
 -- or 0. The column held_for is the time since the last token was given, because tokens come from the clock.
-CREATE PROCEDURE simba_poll(p_session {{id_type}}, p_names LONGTEXT CHARACTER SET utf8mb4) SQL SECURITY INVOKER
+--
+-- The place only decides when the session polls again. Counting it reads the whole queue, so that is
+-- done only for what may be a busy lock: one of a few names, which has changed its owner within a
+-- minute. Otherwise only the first two places are exact, and later ones include sessions that have left.
+CREATE PROCEDURE simba_poll(p_session {{id_type}}, p_names LONGTEXT CHARACTER SET utf8mb4) {{linear}} SQL SECURITY INVOKER
 BEGIN
+	DECLARE v_few BOOLEAN DEFAULT JSON_LENGTH(p_names) <= 16;
+
 	SELECT n.name, COALESCE(l.token, 0) AS token, COALESCE(s.id, '') AS holder, COALESCE(s.expires_at - {{now}}, 0) AS remaining,
-		(SELECT COUNT(*) FROM simba_queue b WHERE b.name = q.name AND b.place <= q.place) AS place,
+		CASE WHEN q.place IS NULL THEN 0
+			WHEN v_few AND {{now}} - l.token BETWEEN 0 AND 60000000
+			THEN (SELECT COUNT(*) FROM simba_queue b WHERE b.name = q.name AND b.place <= q.place)
+			ELSE GREATEST(1, COALESCE(2 + q.place - (
+				SELECT b.place FROM simba_queue b FORCE INDEX (PRIMARY) WHERE b.name = q.name ORDER BY b.name, b.place LIMIT 1, 1
+			), 1))
+		END AS place,
 		GREATEST({{now}} - COALESCE(l.token, 0), 0) AS held_for
 	FROM JSON_TABLE(p_names, {{name_list}}) n
 		LEFT JOIN simba_lease l FORCE INDEX (PRIMARY) ON l.name = n.name
