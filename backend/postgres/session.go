@@ -109,8 +109,23 @@ func (s *Store) CloseSession(ctx context.Context, session string) error {
 		return err
 	}
 	s.notifier.notify(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(queued, name) }))
-	if len(queued) == 0 {
-		return nil
+	return s.passOnInTime(ctx, queued)
+}
+
+// passOnInTime passes on the leases of a closed session, until half of the time of ctx is used.
+// It leaves the rest to the attempts of the waiting clients.
+func (s *Store) passOnInTime(ctx context.Context, names []string) error {
+	begun := time.Now()
+	deadline, hasDeadline := ctx.Deadline()
+	left := len(names)
+	for part := range slices.Chunk(names, maxPassOn) {
+		err := s.passOn(ctx, part)
+		left -= len(part)
+		isLate := hasDeadline && time.Until(deadline) < time.Since(begun)
+		if err != nil || isLate && left > 0 {
+			s.notifier.notifyAll()
+			return err
+		}
 	}
-	return s.passOn(ctx, queued)
+	return nil
 }
