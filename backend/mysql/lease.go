@@ -32,12 +32,10 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 func (s *Store) acquireEach(
 	ctx context.Context, session string, names []string, mode backend.Mode,
 ) ([]backend.Outcome, error) {
-	if len(names) == 1 {
-		if _, passedOn := s.handovers.LoadAndDelete(names[0]); !passedOn {
-			won, token, err := s.exec(ctx, s.acquire, session, names[0], session)
-			if won || err != nil {
-				return []backend.Outcome{{Name: names[0], Won: true, Token: uint64(token)}}, err
-			}
+	if len(names) == 1 && !s.contention.has(names[0]) {
+		won, token, err := s.exec(ctx, s.acquire, session, names[0], session)
+		if won || err != nil {
+			return []backend.Outcome{{Name: names[0], Won: true, Token: uint64(token)}}, err
 		}
 	}
 	result := newAcquireResult(names)
@@ -46,6 +44,7 @@ func (s *Store) acquireEach(
 		return nil, err
 	}
 	outcomes, err := result.get()
+	s.contention.attempted(outcomes)
 	s.wakeWatches(session, outcomes)
 	return outcomes, s.wrapErr(err)
 }
@@ -113,7 +112,7 @@ func (s *Store) Release(ctx context.Context, session string, leases []backend.Le
 
 // releaseEach handles every state of the leases.
 func (s *Store) releaseEach(ctx context.Context, session string, leases []backend.Lease) error {
-	if len(leases) == 1 {
+	if len(leases) == 1 && !s.contention.release(leases[0].Name) {
 		released, _, err := s.exec(ctx, s.release, leases[0].Name, session, leases[0].Token)
 		if released || err != nil {
 			return err

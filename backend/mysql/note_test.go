@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -215,22 +214,6 @@ func TestWarnsOfLostNotes(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestHandoversAreForgotten(t *testing.T) {
-	s, _ := newTestStore(t)
-	session, set := s.OpenSession(time.Hour), backend.NewNameSet()
-	s.MustAcquire(session, "name")
-	set.SetSession(session)
-	set.Update([]string{"name"}, nil)
-	ctx, cancel := context.WithCancel(s.Ctx)
-	defer cancel()
-	if err := s.Watch(ctx, set, func(...string) { cancel() }); err != nil {
-		t.Fatal(err)
-	}
-	for name := range s.handovers.Range {
-		t.Errorf("%s is left", name)
 	}
 }
 

@@ -53,12 +53,23 @@ func queryOnce(ctx context.Context, db *sql.DB, scan scanFunc, query string, arg
 // exec runs a prepared statement that changes at most one row. It reports whether the statement has changed a row, and
 // returns the value that it has passed to LAST_INSERT_ID.
 func (s *Store) exec(ctx context.Context, stmt *statement, args ...any) (changed bool, id int64, err error) {
-	err = s.call(ctx, s.mainPool, func(ctx context.Context) (answered bool, err error) {
+	return s.execWith(ctx, func(ctx context.Context) (sql.Result, error) {
 		prepared, err := stmt.prepare(ctx, s.mainPool)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
-		result, err := prepared.ExecContext(ctx, args...)
+		return prepared.ExecContext(ctx, args...)
+	})
+}
+
+// execText does what exec does, with a statement that is not prepared.
+func (s *Store) execText(ctx context.Context, query string, args ...any) (changed bool, id int64, err error) {
+	return s.execWith(ctx, func(ctx context.Context) (sql.Result, error) { return s.mainPool.ExecContext(ctx, query, args...) })
+}
+
+func (s *Store) execWith(ctx context.Context, run func(context.Context) (sql.Result, error)) (changed bool, id int64, err error) {
+	err = s.call(ctx, s.mainPool, func(ctx context.Context) (answered bool, err error) {
+		result, err := run(ctx)
 		if err != nil {
 			return false, err
 		}

@@ -38,8 +38,8 @@ var confirmHandoversSQL = placeholders.Replace(confirmSQL + ` ? AND expires_at >
 	AND ? = (SELECT COUNT(*) FROM simba_lease FORCE INDEX (PRIMARY)
 		WHERE name IN (%s) AND (name, token) IN (%s) AND session = ? AND NOT released)`)
 
-// confirmHandovers implements the function Confirm of [pollwatch.Source].
-func (s *Store) confirmHandovers(ctx context.Context, session string, leases []backend.Lease) (confirmed bool) {
+// confirmHandovers reports whether a session has the leases, and makes them durable.
+func (s *Store) confirmHandovers(ctx context.Context, session string, leases []backend.Lease) bool {
 	args := []any{session, len(leases)}
 	for _, l := range leases {
 		args = append(args, l.Name)
@@ -49,15 +49,7 @@ func (s *Store) confirmHandovers(ctx context.Context, session string, leases []b
 	}
 	names, pairs := strings.Repeat(", ?", len(leases))[2:], strings.Repeat(", (?, ?)", len(leases))[2:]
 	query := fmt.Sprintf(confirmHandoversSQL, names, pairs)
-	err := s.call(ctx, s.mainPool, func(ctx context.Context) (answered bool, err error) {
-		result, err := s.mainPool.ExecContext(ctx, query, append(args, session)...)
-		if err != nil {
-			return false, err
-		}
-		rows, err := result.RowsAffected()
-		confirmed = rows == 1
-		return true, err
-	})
+	confirmed, _, err := s.execText(ctx, query, append(args, session)...)
 	return confirmed && err == nil
 }
 
@@ -72,38 +64,13 @@ const maxWakes = 256
 func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
 	ctx, cancel := sqlstore.WithLifetime(ctx, s.lifetime)
 	defer cancel()
-	// A name stays in handovers only until the next poll, because the client may never ask for it alone.
-	var handedOver []string
-	forget := func() {
-		for _, name := range handedOver {
-			s.handovers.Delete(name)
-		}
-		handedOver = nil
-	}
-	defer forget()
-	read := func(ctx context.Context, names []string) (leases []pollwatch.Lease, err error) {
-		forget()
-		session := set.Session()
-		err = s.query(ctx, s.mainPool, func(_ int, row sqlstore.Row) error {
-			var l pollwatch.Lease
-			var remaining, heldFor int64
-			err := row.Scan(&l.Name, &l.Token, &l.Session, &remaining, &l.Place, &heldFor)
-			l.Remaining, l.HeldFor = sqlstore.Microseconds(remaining), sqlstore.Microseconds(heldFor)
-			leases = append(leases, l)
-			if l.Session != "" && l.Session == session {
-				s.handovers.Store(l.Name, nil)
-				handedOver = append(handedOver, l.Name)
-			}
-			return err
-		}, "CALL simba_poll(?, ?)", session, jsonNames(names))
-		return leases, err
-	}
+	p := &poller{store: s, set: set}
 	wake := make(chan []string, maxWakes)
 	s.watches.Store(wake, set)
 	defer s.watches.Delete(wake)
 	source := pollwatch.Source{
-		Read: read, Interval: pollwatch.DefaultInterval, MinInterval: minPollInterval,
-		Queued: wake, Confirm: s.confirmHandovers,
+		Read: p.read, Interval: pollwatch.DefaultInterval, MinInterval: minPollInterval,
+		Queued: wake, Confirm: p.confirm,
 	}
 	return pollwatch.Watch(ctx, source, set, vacated)
 }

@@ -374,20 +374,21 @@ END
 -- minute. Otherwise only the first two places are exact, and later ones include sessions that have left.
 CREATE PROCEDURE simba_poll(p_session {{id_type}}, p_names LONGTEXT CHARACTER SET utf8mb4) {{linear}} SQL SECURITY INVOKER
 BEGIN
+	DECLARE v_now BIGINT DEFAULT {{now}}; -- once is enough, because the query waits for no row
 	DECLARE v_few BOOLEAN DEFAULT JSON_LENGTH(p_names) <= 16;
 
-	SELECT n.name, COALESCE(l.token, 0) AS token, COALESCE(s.id, '') AS holder, COALESCE(s.expires_at - {{now}}, 0) AS remaining,
+	SELECT n.name, COALESCE(l.token, 0) AS token, COALESCE(s.id, '') AS holder, COALESCE(s.expires_at - v_now, 0) AS remaining,
 		CASE WHEN q.place IS NULL THEN 0
-			WHEN v_few AND {{now}} - l.token BETWEEN 0 AND 60000000
+			WHEN v_few AND ABS(v_now - l.token) < 60000000
 			THEN (SELECT COUNT(*) FROM simba_queue b WHERE b.name = q.name AND b.place <= q.place)
 			ELSE GREATEST(1, COALESCE(2 + q.place - (
 				SELECT b.place FROM simba_queue b FORCE INDEX (PRIMARY) WHERE b.name = q.name ORDER BY b.name, b.place LIMIT 1, 1
 			), 1))
 		END AS place,
-		GREATEST({{now}} - COALESCE(l.token, 0), 0) AS held_for
+		GREATEST(v_now - COALESCE(l.token, 0), 0) AS held_for
 	FROM JSON_TABLE(p_names, {{name_list}}) n
 		LEFT JOIN simba_lease l FORCE INDEX (PRIMARY) ON l.name = n.name
-		LEFT JOIN simba_session s FORCE INDEX (PRIMARY) ON s.id = l.session AND NOT l.released AND s.expires_at > {{now}}
+		LEFT JOIN simba_session s FORCE INDEX (PRIMARY) ON s.id = l.session AND NOT l.released AND s.expires_at > v_now
 		LEFT JOIN simba_queue q FORCE INDEX (session) ON q.session = p_session AND q.name = n.name;
 END
 //
