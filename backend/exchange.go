@@ -67,7 +67,7 @@ func (s *server) exchange(ctx actor.Context, r *ReleaseRequest, a *AcquireReques
 	}
 	c := Call{ReplyTo: ctx.Self(), Timeout: min(r.Timeout, a.Timeout)}
 	call(s, ctx, "release and acquire", c, func(ctx context.Context) ([]Outcome, error) {
-		outcomes, err := s.exchanger.Exchange(ctx, a.Session, r.Leases, a.Names, a.Mode)
+		outcomes, err := s.exchanger.Exchange(withRelease(ctx, r), a.Session, r.Leases, a.Names, a.Mode)
 		if err == nil {
 			err = checkOutcomes(a.Names, outcomes)
 		}

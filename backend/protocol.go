@@ -222,6 +222,10 @@ type (
 		// Notes are written before the release, as for a [WriteNotesRequest]. If that fails, no
 		// lease is released.
 		Notes []NoteWrite
+		// Brief says that all leases are those of plain locks, which were held for less than a second.
+		// Such releases are frequent, and rarely watched. A store whose notifications are expensive may
+		// first check that a client wants them. A driver calls [IsBriefRelease].
+		Brief bool
 	}
 	// CloseRequest ends a session and frees all of its leases, as a ReleaseRequest does. The answer is a [CloseAnswer]. Closing a
 	// session that has expired is not an error.

@@ -132,7 +132,7 @@ func (s *server) release(ctx actor.Context, m *ReleaseRequest) {
 		return
 	}
 	call(s, ctx, "release", m.Call, func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, s.driver.Release(ctx, m.Session, m.Leases)
+		return struct{}{}, s.driver.Release(withRelease(ctx, m), m.Session, m.Leases)
 	}, func(_ struct{}, err error) actor.Message {
 		return &ReleaseAnswer{ID: m.ID, Err: err}
 	})

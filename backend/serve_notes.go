@@ -84,6 +84,7 @@ func (s *server) exchangeNotes(ctx actor.Context, r *ReleaseRequest, a *AcquireR
 		x.Acquire, x.Mode, x.Read, session, c.Timeout = a.Names, a.Mode, a.Notes, a.Session, min(c.Timeout, a.Timeout)
 	}
 	callNotes(s, ctx, "leases with notes", c, func(ctx context.Context) (result NoteExchangeResult, err error) {
+		ctx = withRelease(ctx, r)
 		if exchanger, ok := s.notes.(NoteExchanger); ok {
 			result, err = exchanger.ExchangeNotes(ctx, session, x)
 		} else {

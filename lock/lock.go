@@ -83,6 +83,8 @@ type Config struct {
 	// Quiet reports that Sink would now discard the events of a win and of a release. The lock then
 	// saves their cost.
 	Quiet func() bool
+	// Plain is that of [session.Contend].
+	Plain bool
 }
 
 // New returns the behaviour of a lock. Its actor stops by itself when the lock is OVER.
@@ -133,7 +135,7 @@ func (l *lock) handle(ctx actor.Context, msg actor.Message) {
 		l.request(ctx, m)
 	case session.Done: // the answer to session.Join
 		if l.machine.State() == Waiting {
-			ctx.Send(l.Session, session.Contend{Name: l.Names[0], Candidacy: candidacy, Once: l.once, Report: true})
+			ctx.Send(l.Session, session.Contend{Name: l.Names[0], Candidacy: candidacy, Once: l.once, Report: true, Plain: l.Plain})
 		}
 	case *session.InUseError, *session.ClosedError:
 		l.end(ctx, m)

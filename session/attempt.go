@@ -227,6 +227,9 @@ func (n *nameTable) startTerms(ctx actor.Context, o *owner, outcomes []backend.O
 		t := term.New(out.Name, n.id, out.Token, n.deadline)
 		h := o.newLease()
 		h.term, h.owner, h.wonAfterRenewal = t, o, n.renewalNumber
+		if o.plain {
+			h.wonAt = ctx.Now()
+		}
 		n.held[out.Name] = h
 		n.lastToken = max(n.lastToken, out.Token)
 		won.Terms = append(won.Terms, t)

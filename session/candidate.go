@@ -18,6 +18,7 @@ type owner struct {
 	once      bool     // the owner wants one attempt only
 	withdrawn bool     // the owner has withdrawn, and does not contend for now
 	report    bool     // the owner wants a NotWon after each attempt
+	plain     bool     // from Contend
 	due       bool     // in nameTable.due
 
 	rejoins     bool // the release of its name goes into the call that is being made; see pairedOwners
@@ -92,6 +93,7 @@ func (n *nameTable) contend(ctx actor.Context, m Contend) {
 	o.candidacy = m.Candidacy
 	o.once = m.Once
 	o.report = m.Report
+	o.plain = m.Plain
 	o.tryAgain = false
 	o.withdrawn = false
 	n.candidates[o.names[0]] = o
@@ -176,9 +178,12 @@ func (n *nameTable) notWon(ctx actor.Context, o *owner, m NotWon) {
 	if o.report || m.Err != nil {
 		ctx.Send(o.ref, m)
 	}
-	n.subscribe(ctx, o)
+	givesUp := o.once && slices.ContainsFunc(m.Holders, func(h backend.Holder) bool { return h.Held })
+	if !givesUp || !o.plain { // the watch of a failed TryLock would make a store announce brief locks
+		n.subscribe(ctx, o)
+	}
 	switch {
-	case o.once && slices.ContainsFunc(m.Holders, func(h backend.Holder) bool { return h.Held }):
+	case givesUp:
 		n.scheduleRetry(ctx) // the owner is about to leave, so a win would only block the name
 	case o.tryAgain:
 		n.enqueue(ctx, o)

@@ -55,6 +55,9 @@ type (
 		Once bool
 		// Report asks for a [NotWon] after each attempt that did not win.
 		Report bool
+		// Plain says that the owner is a lock of the program, and no part of an election, a group or a
+		// semaphore. See Brief in [backend.ReleaseRequest].
+		Plain bool
 	}
 	// Withdraw ends the owner's candidacy. If a pending attempt wins, its leases are released.
 	Withdraw struct{ Name string }

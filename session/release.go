@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -37,6 +38,7 @@ type releases struct {
 type pendingRelease struct {
 	owner *owner // nil if no owner has asked for the release
 	term  *term.Term
+	wonAt actor.Instant // only for a plain lock
 
 	note  *backend.NoteWrite // that goes with the release, or nil
 	since actor.Instant      // when the owner asked for that
@@ -124,10 +126,24 @@ func (n *nameTable) flushReleases(ctx actor.Context) {
 	c := n.newCall(ctx, n.interval)
 	n.releases.call = pendingCall{id: c.ID, sentAt: ctx.Now(), timeout: ctx.After(c.Timeout, releaseTimeout{c.ID})}
 	n.batching.callSent(c.ID)
-	ctx.Send(n.Store, &backend.ReleaseRequest{Call: c, Session: n.id, Leases: n.releases.sent, Paired: len(owners) > 0, Notes: writes})
+	ctx.Send(n.Store, &backend.ReleaseRequest{
+		Call: c, Session: n.id, Leases: n.releases.sent, Paired: len(owners) > 0, Notes: writes,
+		Brief: n.releases.isCallBrief(),
+	})
 	if len(owners) > 0 {
 		n.sendAttempt(ctx, owners)
 	}
+}
+
+// briefLock is the time for which a plain lock can be held and still count as brief.
+const briefLock = time.Second
+
+// isCallBrief reports whether the pending call releases only plain locks that were held briefly.
+func (r *releases) isCallBrief() bool {
+	return !slices.ContainsFunc(r.sent, func(l backend.Lease) bool {
+		p := r.pending[l]
+		return p.owner == nil || !p.owner.plain || r.call.sentAt.Sub(p.wonAt) >= briefLock
+	})
 }
 
 func (n *nameTable) releaseTimedOut(ctx actor.Context, id uint64) {

@@ -14,7 +14,7 @@ import (
 func (s *Store) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) (
 	outcomes []backend.Outcome, err error,
 ) {
-	defer func() { s.silent.attempted(session, names, outcomes) }()
+	defer func() { s.waits.attempted(session, names, outcomes) }()
 	if outcomes, done, err := s.tryExchange(ctx, session, release, names, mode); done {
 		return outcomes, err
 	}
@@ -56,7 +56,7 @@ func (s *Store) callExchange(ctx context.Context, function, session string, rele
 	if err != nil || result.session == "declined" {
 		return nil, repeated, err
 	}
-	s.notifyFreed(result.freed...)
+	s.notifyFreed(ctx, result.freed...)
 	s.handovers.notify(result.passed)
 	return result, repeated, nil
 }

@@ -116,7 +116,8 @@ func (c handOverCase) play(s *store, admin *testConn, withStatement bool) (strin
 // sentNotifications returns what a listener has received from the store so far.
 func (s *store) sentNotifications(listener *testConn) (received []string) {
 	s.notifier.close()
-	s.notifier = newNotifier(s.sendNotify)
+	s.briefLocks.close()
+	s.notifier, s.briefLocks = newNotifier(s.sendNotify), newNotifier(s.sendIfWanted)
 	const last = "?last"
 	listener.MustExec("SELECT pg_notify($1, $2)", s.options.channel(), last)
 	for {

@@ -88,7 +88,7 @@ func TestSilentNameIsNotPolledInItsQueue(t *testing.T) {
 	for i, wantsPolls := range []bool{false, false, true} {
 		source, set := sqlstore.PollSource(s.readLeases), backend.NewNameSet()
 		set.SetSession(sessions[i])
-		stop := s.silent.addPolls(&source, set)
+		stop := s.waits.addPolls(&source, set)
 		if leases, err := source.Read(s.Ctx, []string{name}); err != nil || (leases[0].Place > 0) != wantsPolls {
 			t.Errorf("session %d: got %+v and the error %v", i, leases, err)
 		}

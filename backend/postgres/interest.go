@@ -1,0 +1,161 @@
+package postgres
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// A lock that was held briefly, and is released without a queue, is announced only if a client has
+// an interest in it. Otherwise each lock would wake all listeners of the database.
+//
+// A client that watches a name outside its queue shows its interest with a shared advisory lock on
+// the connection for notifications, and then reads the name. A client that has released the name
+// tests that lock after its commit. So one of the two sees the other. The locks store nothing, and
+// end with the connection.
+//
+// Each release is announced while some client may be unable to show its interest: if a process of
+// v0.11 or older has a session, or if not all roles may take the lock. The command simba watch of
+// those releases has no session, so it sees the end of a brief lock at its next poll.
+
+// newSessionID returns the id of a session whose client shows its interest. The ids of v0.11 and
+// older begin with a letter, or a digit from 2 to 7.
+func newSessionID() string { return "0" + rand.Text() }
+
+// notifyIfWanted notifies the channel $1 of the payloads $2, if a client may have an interest with the
+// class $3 and one of the keys $4. Its parameter tests the lock with the key k.
+const notifyIfWanted = `SELECT pg_notify($1, p) FROM pg_catalog.unnest($2::text[]) p
+WHERE EXISTS (SELECT FROM pg_catalog.unnest($4::integer[]) k WHERE %s)
+	OR EXISTS (SELECT FROM {{schema}}.session s WHERE s.id >= '1' AND s.expires_at > clock_timestamp())
+	OR NOT pg_catalog.has_function_privilege('public',
+		'pg_catalog.pg_advisory_lock_shared(integer, integer)'::regprocedure::oid, 'EXECUTE')`
+
+// notifyIfWantedSQL returns that statement. It keeps each lock only within one expression, which the
+// server does not interrupt. So two senders hardly ever take each other for a listener. Behind a pooler
+// it keeps them until the commit, because RDS Proxy pins a connection that takes a lock of the session.
+func (o Options) notifyIfWantedSQL(isPooled bool) string {
+	isLocked := "CASE WHEN pg_try_advisory_lock($3::integer, k) THEN NOT pg_advisory_unlock($3::integer, k) ELSE true END"
+	if isPooled {
+		isLocked = "NOT pg_try_advisory_xact_lock($3::integer, k)"
+	}
+	return o.expand(fmt.Sprintf(notifyIfWanted, isLocked))
+}
+
+// sendIfWanted does what sendNotify does, unless no client has an interest in the names.
+func (s *Store) sendIfWanted(ctx context.Context, payloads []string) error {
+	keys := []int32{anyFamily}
+	for _, name := range unpackNames(strings.Join(payloads, ",")) {
+		keys = append(keys, familyKey(name))
+	}
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	isPooled := !s.mainPool.hasTimeouts
+	if s.cannotTestInterest.Load() || isPooled && len(keys) > maxLocksUntilCommit {
+		return s.sendNotify(ctx, payloads)
+	}
+	err := s.mainPool.query(ctx, false, ignoreRow, s.notifyIfWanted, s.options.channel(), payloads, s.options.interestClass(), keys)
+	if err == nil {
+		return nil
+	}
+	s.cannotTestInterest.Store(isRefusedFunction(err))
+	return s.sendNotify(ctx, payloads)
+}
+
+// isRefusedFunction reports whether the user may not execute a function, or the server lacks it.
+func isRefusedFunction(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && (e.Code == "42501" || e.Code == "42883") // insufficient_privilege, undefined_function
+}
+
+// The server's table of locks has room for 64 for each connection, by default.
+const (
+	maxFamilies         = 16 // of a listener
+	maxLocksUntilCommit = 32 // of a sender behind a pooler
+)
+
+// anyFamily is the key of a client that has an interest in more than maxFamilies.
+const anyFamily int32 = 0
+
+// familyKey returns the key for the family of a name, which ends at the first colon or dot. So one
+// lock covers a group, a semaphore, or a set of schedules. All releases must compute the same key.
+func familyKey(name string) int32 {
+	if i := strings.IndexAny(name, ":."); i >= 0 {
+		name = name[:i]
+	}
+	h := fnv.New32a()
+	h.Write([]byte(name))
+	return int32(h.Sum32()>>1) | 1
+}
+
+// interestClass returns the first of the two numbers of each advisory lock.
+func (o Options) interestClass() int32 { return familyKey(o.channel()) }
+
+// interestLinger is the time after which a connection gives up the locks that it no longer needs.
+const interestLinger = 10 * time.Second
+
+// withInterestIn returns the sorted keys, together with those that the watch needs for names.
+//
+// A session that has lost its place in a failover still counts as queued. If a brief lock then
+// becomes free, the session finds that at its next check of the queue, within a lease duration.
+func (c *notifyConn) withInterestIn(s *Store, keys []int32, names []string) []int32 {
+	if slices.Contains(keys, anyFamily) {
+		return keys
+	}
+	session := c.set.Session()
+	for _, name := range names {
+		i, isLocked := slices.BinarySearch(keys, familyKey(name))
+		isOnlyAwaited := s.waits.isQueued(session, name) && !c.set.Observed(name)
+		if isLocked || isOnlyAwaited || isSilent(name) || !c.set.Has(name) {
+			continue
+		}
+		if len(keys) == maxFamilies {
+			return []int32{anyFamily}
+		}
+		keys = slices.Insert(slices.Clone(keys), i, familyKey(name))
+	}
+	return keys
+}
+
+// neededInterest returns the sorted keys that the watch needs now.
+func (c *notifyConn) neededInterest(s *Store) []int32 {
+	names, _ := c.set.Names()
+	return c.withInterestIn(s, nil, names)
+}
+
+// showInterest replaces the locks of the connection. The watch must then read its names again.
+func (c *notifyConn) showInterest(ctx context.Context, keys []int32) error {
+	before := c.interest
+	c.interest = keys
+	if err := c.changeLocks(ctx, "pg_advisory_lock_shared", keys, before); err != nil {
+		return err
+	}
+	return c.changeLocks(ctx, "pg_advisory_unlock_shared", before, keys)
+}
+
+// changeLocks calls a function for each of the keys, except some. It ignores a refusal: if the role
+// may not lock, each release is announced, and if it may not unlock, its interest stays.
+func (c *notifyConn) changeLocks(ctx context.Context, function string, keys, except []int32) error {
+	var calls []string
+	for _, key := range keys {
+		if !slices.Contains(except, key) {
+			calls = append(calls, fmt.Sprintf("pg_catalog.%s(%d, %d)", function, c.options.interestClass(), key))
+		}
+	}
+	if len(calls) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	err := c.conn.PgConn().Exec(ctx, toPrimary+"SELECT "+strings.Join(calls, ", ")).Close()
+	if isRefusedFunction(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,63 @@
+package postgres
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/simba-go/simba/backend"
+)
+
+// maxFailures is the number of failed attempts that a watch keeps while it is busy.
+const maxFailures = 256
+
+// waits knows the names for which a session waits in their queues. The session gets those leases
+// directly, so its watch needs no notification that they are free. It is safe for concurrent use.
+type waits struct {
+	queued hints // by waitOf, for anySession; to forget one only costs polls or notifications
+
+	// Sets of channels, which receive the names in whose queues a session may no longer wait.
+	polls     sync.Map // for silent names
+	listeners sync.Map // for the others
+}
+
+func waitOf(session, name string) string { return session + " " + name }
+
+func (w *waits) isQueued(session, name string) bool {
+	return w.queued.has(anySession, waitOf(session, name))
+}
+
+// attempted records the outcomes of an attempt, which has none if it has failed.
+func (w *waits) attempted(session string, names []string, outcomes []backend.Outcome) {
+	var outside []string
+	for i, name := range names {
+		switch {
+		case len(outcomes) != len(names):
+			w.queued.remove(waitOf(session, name))
+			outside = append(outside, name)
+		case outcomes[i].Queued:
+			w.queued.add(anySession, waitOf(session, name))
+		case isSilent(name):
+			w.queued.remove(waitOf(session, name))
+		case outcomes[i].Won:
+			// The name stays in the watch for a second, although the client does not wait for it. So
+			// it still counts as queued, until an attempt says otherwise.
+		case w.isQueued(session, name):
+			w.queued.remove(waitOf(session, name))
+			outside = append(outside, name)
+		}
+	}
+	wakeAll(&w.listeners, slices.DeleteFunc(slices.Clone(outside), isSilent))
+	wakeAll(&w.polls, slices.DeleteFunc(outside, func(name string) bool { return !isSilent(name) }))
+}
+
+func wakeAll(channels *sync.Map, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	for wake := range channels.Range {
+		select {
+		case wake.(chan []string) <- names:
+		default: // the next attempt finds them
+		}
+	}
+}
