@@ -65,7 +65,7 @@ func TestMissingTables(t *testing.T) {
 		"DROP TABLE simba_session":                           "Release",
 		"DROP TABLE simba_lease":                             "Open",
 		"DROP PROCEDURE simba_acquire":                       "Open Renew PutNote Release Inspect CloseSession",
-		"ALTER TABLE simba_session RENAME COLUMN lease TO l": "PutNote Release Inspect CloseSession",
+		"ALTER TABLE simba_session RENAME COLUMN lease TO l": "PutNote Release Inspect",
 	} {
 		s, a := newTestStore(t)
 		session := s.OpenSession(time.Hour)
