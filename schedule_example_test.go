@@ -51,6 +51,31 @@ func ExampleLocalZone() {
 	fmt.Println(simba.Cron("0 3 * * *", zone))
 }
 
+// The job runs every second, so the retry follows after 1/32 s.
+func ExampleReliable() {
+	ctx := context.Background()
+	client, err := simba.Open(ctx, memory.New(), simba.WithLogger(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	sent := make(chan simba.Tick, 100)
+	_, err = client.Schedule("reminders", simba.Rate(time.Second), func(ctx context.Context, _ *simba.Term) error {
+		tick := simba.TickOf(ctx)
+		if tick.Attempt == 1 {
+			return errors.New("the mail server is down")
+		}
+		sent <- tick
+		return nil
+	}, simba.Reliable())
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("sent in attempt", (<-sent).Attempt)
+	// Output: sent in attempt 2
+}
+
 // The first attempt obeys a server that is busy, and the second finds that a third is useless.
 func ExampleRetryAfter() {
 	ctx := context.Background()

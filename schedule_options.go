@@ -11,6 +11,18 @@ type ScheduleOption func(*scheduleOptions)
 
 type scheduleOptions = schedule.Options
 
+// Reliable is the option for a job that must be done. It repeats a run that has failed or died for
+// a quarter of an hour, with pauses that never exceed the job's interval, and gives a run 20 s to
+// finish in a deployment. A retry can repeat work that was already done.
+//
+// It chooses values for [Retry] and [Drain]. Each of these overrides its part, in any order. With
+// [Every], whose next run follows anyway, Reliable sets only the drain.
+//
+// The first pause is 1/32 of the interval, and at most 10 s. The interval of a cron expression is
+// the shortest gap between its times. Only the pauses count towards the quarter of an hour, so slow
+// runs are repeated for longer; [RetryWithin] sets a limit by the clock.
+func Reliable() ScheduleOption { return func(o *scheduleOptions) { o.Reliable = true } }
+
 // InitialDelay skips ticks in the first d of each term. With [Durable], one run makes up for them
 // when d is over. Requested runs and the retry of a failed run do not wait for it. There is no
 // delay by default. d must not be negative, nor above a hundred years.
@@ -37,6 +49,7 @@ func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = tr
 // until a run returns nil or the tick has had this many attempts (1 to 1,000,000). The pause starts
 // at backoff and doubles up to 32 times backoff. Later ticks wait for the retries of a tick, but not
 // for those of a requested run. Giving up is logged as an error. Retry implies [Durable].
+// [Reliable] chooses both numbers to suit the interval.
 //
 // After a failed attempt the client steps down, so that a waiting client makes the next one. If none
 // waits, it leads again before the pause is over. The partitions of a group stay where they are.
@@ -53,7 +66,7 @@ func Retry(attempts int, backoff time.Duration) ScheduleOption {
 
 // RetryWithin gives a tick up, with an error in the log, if its next attempt cannot start within d
 // plus the [Jitter] after the tick, or after the first attempt of a requested run. It needs
-// [Retry]. Zero, the default, means no limit.
+// [Retry] or [Reliable]. Zero, the default, means no limit.
 func RetryWithin(d time.Duration) ScheduleOption {
 	return func(o *scheduleOptions) { o.RetryWithin = d }
 }
@@ -65,7 +78,9 @@ func RetryWithin(d time.Duration) ScheduleOption {
 //
 // These calls wait d longer if their context is cancelled; see [Client.Close]. Meanwhile the run
 // keeps its locks and permits, and may make new calls of the client.
-func Drain(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Drain = d } }
+func Drain(d time.Duration) ScheduleOption {
+	return func(o *scheduleOptions) { o.Drain, o.DrainGiven = d, true }
+}
 
 // RunTimeout cancels the context of a run after d. The next run still waits until it has returned; if
 // that takes over a renew interval, the log and the snapshot have an error.

@@ -53,6 +53,10 @@ type Options struct {
 	Limit Limit
 	// Limited says that Limit was given, so it is checked even if it is zero.
 	Limited bool
+	// Reliable lets [NewPlan] choose Attempts, Backoff and Drain, unless they were given.
+	Reliable bool
+	// DrainGiven says that Drain was given, so Reliable keeps it even if it is zero.
+	DrainGiven bool
 }
 
 // Limit is a semaphore of which each attempt needs a permit.
@@ -106,6 +110,9 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 	}
 	if o.Durable && w.kind == every {
 		addProblem(FieldDurable, "Every cannot be durable, because it counts from the end of the last run; use Rate or Cron")
+	}
+	if o.Reliable {
+		p.chooseReliable()
 	}
 	p.checkRunOptions(addProblem)
 	if o.Limited || o.Limit != (Limit{}) {

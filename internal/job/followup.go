@@ -12,6 +12,10 @@ type RetryPolicy struct {
 	Attempts int           // the limit; 0 means that nothing is repeated or given up
 	Backoff  time.Duration // the pause before the second attempt
 	Longest  time.Duration // limits each pause
+
+	// KeepsPlanned allows a retry beyond Attempts if an earlier term, with a higher limit, has
+	// planned it. It is for a limit that the user has not chosen.
+	KeepsPlanned bool
 }
 
 // Setback describes an attempt that has had no success.
@@ -47,20 +51,21 @@ type Decision struct {
 	Pause time.Duration
 }
 
-// maxDoublings limits the back-off to 32 times [RetryPolicy.Backoff].
-const maxDoublings = 5
+// MaxDoublings limits the back-off to 32 times [RetryPolicy.Backoff].
+const MaxDoublings = 5
 
 // FollowUp decides what follows an attempt without success. It depends on nothing but its arguments.
 func (p RetryPolicy) FollowUp(s Setback) Decision {
 	used := s.Attempt - s.Handovers
-	backoff := Backoff(p.Backoff, p.Longest, min(max(used-1, 0), maxDoublings))
+	backoff := Backoff(p.Backoff, p.Longest, min(max(used-1, 0), MaxDoublings))
 	pause := min(cmp.Or(s.Advice.Pause, backoff), p.Longest, s.MaxPause)
+	isKept := p.KeepsPlanned && s.MaxPause != Unlimited
 	switch {
 	case p.Attempts == 0:
 		return Decision{Step: MoveOn}
 	case s.Advice.Permanent:
 		return Decision{Step: GiveUpPermanent}
-	case used >= p.Attempts, s.Attempt >= MaxAttempts, !p.RepeatsStopped():
+	case used >= p.Attempts && !isKept, s.Attempt >= MaxAttempts, !p.RepeatsStopped():
 		return Decision{Step: GiveUpSpent}
 	case pause > s.TimeLeft:
 		return Decision{Step: GiveUpLate}
