@@ -120,6 +120,10 @@ func details(j jobs.Job, routine bool) (lines []string) {
 	if unresolved && j.Error != "" && j.Kind != jobs.KindGroup { // a group has the error of a partition
 		lines = append(lines, failure(j))
 	}
+	if routine && awaitsRetryOfTick(j) {
+		pause := j.Next.Sub(j.LastFailure).Round(time.Millisecond)
+		lines = append(lines, fmt.Sprintf("attempt %d is due %v after that failure", j.Attempt+1, pause))
+	}
 	if !j.Pause.Since.IsZero() {
 		lines = append(lines, fmt.Sprintf("since %s, %v", Time(j.Pause.Since.Local()), j.Pause))
 	}
@@ -133,6 +137,12 @@ func details(j jobs.Job, routine bool) (lines []string) {
 		lines = append(lines, "key of the last run with --per: "+Printable(j.PeriodKey))
 	}
 	return lines
+}
+
+// awaitsRetryOfTick reports whether j.Next is the retry of the tick that has failed last.
+func awaitsRetryOfTick(j jobs.Job) bool {
+	hasFailed := !j.Tick.IsZero() && j.FailedTick.Equal(j.Tick) && j.LastFailure.After(j.LastSuccess)
+	return j.State == jobs.Retrying && j.Requests == 0 && hasFailed && j.Next.After(j.LastFailure)
 }
 
 // failure says where and why a job has failed. It indents further lines of the error.

@@ -3,6 +3,7 @@ package listing
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -99,5 +100,21 @@ func TestBacklogNamesTheOldestRunAndNoCause(t *testing.T) {
 	want := "Jobs that wait for a permit: 1; ticks held up: 2. The oldest run is that of c, since 2001-02-03 04:05."
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestPauseBeforeARetry(t *testing.T) {
+	const line = "attempt 4 is due 1.25s after that failure"
+	tick := time.Unix(1801537440, 0)
+	j := jobs.Job{
+		State: jobs.Retrying, Attempt: 3, Error: "busy", Tick: tick, FailedTick: tick,
+		LastFailure: tick.Add(time.Second), Next: tick.Add(2250 * time.Millisecond),
+	}
+	if got := details(j, true); !slices.Contains(got, line) {
+		t.Errorf("got %q, want %q", got, line)
+	}
+	j.Requests = 1 // Next may then be the next tick
+	if got := details(j, true); slices.Contains(got, line) {
+		t.Errorf("got %q for the retry of a request", got)
 	}
 }
