@@ -3,6 +3,7 @@
 package command
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -110,6 +111,33 @@ func TestScheduleFlags(t *testing.T) {
 		got, opts, err := f.when()
 		if err != nil || got != want || len(opts) != 2 {
 			t.Errorf("%q: %v, %v, %d options", args, got, err, len(opts))
+		}
+	}
+}
+
+func TestScheduleReliable(t *testing.T) {
+	for args, want := range map[string]string{
+		"--rate 32s":                          "34 attempts, backoff 1s, drain 20s",
+		"--rate 1h --retry-within 5m":         "8 attempts, backoff 10s, drain 20s",
+		"--rate 1h --drain 0s":                "8 attempts, backoff 10s, drain 0s",
+		"--rate 1h --attempts 2 --backoff 1m": "2 attempts, backoff 1m0s, drain 20s",
+		"--every 1h":                          "0 attempts, backoff 0s, drain 20s",
+		"--every 1h --retry-within 5m":        "--retry-within applies to --rate and --cron only",
+		"--rate 1h --backoff 1m":              "--backoff applies to --attempts only",
+	} {
+		f, cmd := &scheduleFlags{}, &cobra.Command{}
+		f.register(cmd)
+		if err := cmd.ParseFlags(strings.Fields(args + " --reliable")); err != nil {
+			t.Fatal(err)
+		}
+		when, opts, err := f.when()
+		got := fmt.Sprint(err)
+		if err == nil {
+			p, _ := planOf(when, opts) // when has checked them
+			got = fmt.Sprintf("%d attempts, backoff %v, drain %v", p.Attempts, p.Backoff, p.Drain)
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %q", args, got, want)
 		}
 	}
 }

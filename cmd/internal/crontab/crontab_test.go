@@ -105,6 +105,29 @@ func TestOptionsApplyToTheNextJobOnly(t *testing.T) {
 	}
 }
 
+func TestReliableLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"reliable\n@daily a":               "map[attempts:8 backoff:10s drain:1h0m0s reliable:true]",
+		"reliable drain=5s\n* * * * * a":   "map[attempts:21 backoff:1.875s drain:5s reliable:true]",
+		"attempts=3 reliable\n* * * * * a": "map[attempts:3 backoff:10s drain:1h0m0s reliable:true]",
+		"reliable=false\n@daily a":         "map[drain:1h0m0s]",
+	} {
+		c := Parse([]byte("# simba: "+text), Config{Zone: inBerlin, Defaults: Options{Drain: time.Hour}})
+		if len(c.Errors) > 0 {
+			t.Fatal(c.Errors)
+		}
+		j := c.Jobs[0]
+		if got := fmt.Sprint(j.Options.Values()); got != want {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+		if j.Plan().Drain != j.Options.Drain || j.Options.IsExclusive() != j.Options.Reliable {
+			t.Errorf("%q: drains for %v; exclusive: %t", text, j.Plan().Drain, j.Options.IsExclusive())
+		}
+	}
+	const noColon = "# simba reliable\n@daily a\n"
+	wantProblem(t, noColon, parse(noColon).Warnings, "f:1: this comment sets no options")
+}
+
 // wantProblem checks that there is one problem, and that its FILE:LINE: TEXT starts with want.
 func wantProblem(t *testing.T, text string, problems []Problem, want string) {
 	t.Helper()
@@ -137,6 +160,7 @@ func TestErrors(t *testing.T) {
 		"MAILTO=a@example.com,-oQ/tmp":        `f:1: invalid address "-oQ/tmp"`,
 		"# simba: retries=3\n@daily a":        `f:1: unknown option "retries"`,
 		"# simba: attempts=0\n@daily a":       `f:1: attempts: invalid number "0"`,
+		"# simba: reliable=yes\n@daily a":     `f:1: reliable: invalid value "yes"`,
 		"# simba: jitter=5\n@daily a":         `f:1: jitter: invalid duration "5"`,
 		"# simba: jitter=-5s\n@daily a":       "f:2: jitter: invalid value -5s",
 		"# simba: backoff=5s\n@daily a":       "f:2: attempts: invalid value 0",

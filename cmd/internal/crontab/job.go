@@ -86,6 +86,9 @@ func (p *parser) planJob(j *Job) {
 		p.refuseSchedule(err)
 		return
 	}
+	if j.Options.Reliable {
+		j.Options.Attempts, j.Options.Backoff = j.plan.Attempts, j.plan.Backoff
+	}
 	if j.Times[0] == '@' {
 		return // the next run shows how @every counts
 	}

@@ -22,6 +22,9 @@ type Options struct {
 	Jitter      time.Duration // see [simba.Jitter]
 	Drain       time.Duration // see [simba.Drain]
 	Exclusive   bool          // see [Options.IsExclusive]
+	// Reliable lets the parser choose Attempts and Backoff; see [simba.Reliable]. It keeps Drain,
+	// because simba cron waits far longer for a run by default.
+	Reliable bool
 }
 
 // IsExclusive reports whether the line must not overlap with itself, even with --failover.
@@ -39,6 +42,9 @@ func (o Options) ForSchedule() []simba.ScheduleOption {
 	if o.Attempts != 0 || o.Backoff != 0 {
 		options = append(options, simba.Retry(o.Attempts, cmp.Or(o.Backoff, defaultBackoff)))
 	}
+	if o.Reliable {
+		options = append(options, simba.Reliable())
+	}
 	return options
 }
 
@@ -50,6 +56,9 @@ func (o Options) Values() map[string]string {
 	}
 	if o.Exclusive {
 		values["exclusive"] = "true"
+	}
+	if o.Reliable {
+		values["reliable"] = "true"
 	}
 	for name, d := range o.durations() {
 		if *d != 0 {
@@ -67,7 +76,7 @@ func (o *Options) durations() map[string]*time.Duration {
 	}
 }
 
-const optionNames = "name, attempts, backoff, retry-within, run-timeout, start-within, jitter, drain or exclusive"
+const optionNames = "name, reliable, attempts, backoff, retry-within, run-timeout, start-within, jitter, drain or exclusive"
 
 var optionOfField = map[simba.ScheduleField]string{
 	simba.FieldAttempts: "attempts", simba.FieldBackoff: "backoff", simba.FieldRetryWithin: "retry-within",
@@ -86,7 +95,7 @@ func (c *comment) clear() { *c = comment{} }
 
 var (
 	optionComment = regexp.MustCompile(`(?i)^simba[ \t]*:(.*)$`)
-	missingColon  = regexp.MustCompile(`(?i)^simba[ \t]+[a-z-]+=`)
+	missingColon  = regexp.MustCompile(`(?i)^simba[ \t]+([a-z-]+=|reliable\b)`)
 	disabledJob   = regexp.MustCompile(`^(@[a-z]+[ \t]|([*?0-9]\S*[ \t]+){2}(\S+[ \t]+){3})`)
 )
 
@@ -125,11 +134,17 @@ func (c *comment) set(option string) error {
 		c.name = value
 		return CheckName(value)
 	case key == "exclusive":
-		exclusive, err := strconv.ParseBool(cmp.Or(value, "true"))
+		exclusive, err := parseSwitch(key, value)
 		if err != nil {
-			return fmt.Errorf("exclusive: invalid value %.64q: want true or false", value)
+			return err
 		}
 		c.options = append(c.options, func(o *Options) { o.Exclusive = exclusive })
+	case key == "reliable":
+		reliable, err := parseSwitch(key, value)
+		if err != nil {
+			return err
+		}
+		c.options = append(c.options, func(o *Options) { o.Reliable = reliable })
 	case key == "attempts":
 		n, err := strconv.Atoi(value)
 		if err != nil || n < 1 {
@@ -146,4 +161,13 @@ func (c *comment) set(option string) error {
 		return fmt.Errorf("unknown option %.64q; want KEY=VALUE with the key %s", key, optionNames)
 	}
 	return nil
+}
+
+// parseSwitch reads the value of an option that is true if it stands alone.
+func parseSwitch(key, value string) (bool, error) {
+	on, err := strconv.ParseBool(cmp.Or(value, "true"))
+	if err != nil {
+		return false, fmt.Errorf("%s: invalid value %.64q: want true or false", key, value)
+	}
+	return on, nil
 }

@@ -119,6 +119,23 @@ func TestBothModes(t *testing.T) {
 			want: "1#1@1 1#2@1 1#3@1 1#4@1 1#5@2 1#6@3 1#7@5 1#8@7 1#9@9 31#1@31",
 		},
 		{
+			name: "reliable", line: entry{failures: 9, options: schedule.Options{Reliable: true}},
+			want: "1#1@1 1#2@1 1#3@1 1#4@2 1#5@3 1#6@6 1#7@11 1#8@16 31#1@31",
+		},
+		{
+			name: "reliable keeps a retry beyond its attempts", line: entry{failures: 99, options: schedule.Options{Attempts: 20, Backoff: 4 * time.Second}},
+			story: func(p *play) {
+				p.until("9m40s")
+				p.a.terminate()
+				p.until("12m10s")
+				p.mu.Lock()
+				p.line.options = schedule.Options{Reliable: true}
+				p.mu.Unlock()
+				p.join("b")
+			},
+			want: "1#1@1 1#2@1 1#3@1 1#4@1 1#5@2 1#6@3 1#7@5 1#8@7 1#9@9 1#10@12b 31#1@31b",
+		},
+		{
 			name: "retry-within", line: entry{failures: 9, options: schedule.Options{Attempts: 9, Backoff: 2 * minute, RetryWithin: 5 * minute}},
 			want: "1#1@1 1#2@3 31#1@31",
 		},

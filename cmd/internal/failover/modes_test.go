@@ -26,7 +26,7 @@ func (c *cluster) spread(name string, waits bool, e entry) *machine {
 	if o := e.options; o != (schedule.Options{}) {
 		options = crontab.Options{
 			Attempts: o.Attempts, Backoff: o.Backoff, RetryWithin: o.RetryWithin, RunTimeout: o.RunTimeout,
-			StartWithin: o.StartWithin, Jitter: o.Jitter, Drain: cmp.Or(o.Drain, time.Hour),
+			StartWithin: o.StartWithin, Jitter: o.Jitter, Drain: cmp.Or(o.Drain, time.Hour), Reliable: o.Reliable,
 		}.ForSchedule()
 	}
 	go func() {

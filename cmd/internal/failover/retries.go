@@ -91,7 +91,9 @@ func (l *line) followUp(r job.Request, timeLeft, maxPause time.Duration) job.Dec
 	if !l.hasRetries() {
 		return job.Decision{Step: job.MoveOn}
 	}
-	policy := job.RetryPolicy{Attempts: l.Plan.Attempts, Backoff: l.Plan.Backoff, Longest: 365 * 24 * time.Hour}
+	policy := job.RetryPolicy{
+		Attempts: l.Plan.Attempts, Backoff: l.Plan.Backoff, Longest: 365 * 24 * time.Hour, KeepsPlanned: l.Plan.Reliable,
+	}
 	return policy.FollowUp(job.Setback{Attempt: r.Attempt, TimeLeft: timeLeft, MaxPause: maxPause})
 }
 
