@@ -35,7 +35,7 @@ func reportWithSimba(client *simba.Client, report func(context.Context) error) e
 	}
 	_, err = client.Schedule("report", simba.CronWithSeconds("0 30 3 * * *", zone),
 		func(ctx context.Context, _ *simba.Term) error { return report(ctx) },
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+		simba.Reliable())
 	return err
 }
 

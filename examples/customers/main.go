@@ -69,7 +69,7 @@ func printReport(ctx context.Context, customer string) error {
 // scheduleReports keeps the schedules equal to the table, until ctx is done.
 func scheduleReports(ctx context.Context, client *simba.Client, db *sql.DB, reload time.Duration, send sendFunc) error {
 	reports, err := client.ScheduleSetWith("reports", simba.LimitRuns("mail-server", 5),
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second), simba.RunTimeout(time.Hour))
+		simba.Reliable(), simba.RunTimeout(time.Hour))
 	if err != nil {
 		return err
 	}
@@ -86,6 +86,11 @@ func scheduleReports(ctx context.Context, client *simba.Client, db *sql.DB, relo
 		case <-time.After(reload):
 		}
 	}
+}
+
+// ownOptions override the options of the set for single customers.
+var ownOptions = map[string][]simba.ScheduleOption{
+	"globex": {simba.RunTimeout(3 * time.Hour)},
 }
 
 // readEntries returns one entry for each row of the table.
@@ -106,9 +111,10 @@ func readEntries(ctx context.Context, db *sql.DB, send sendFunc) ([]simba.Schedu
 			return nil, err
 		}
 		entries = append(entries, simba.ScheduleEntry{
-			Name: customer,
-			When: simba.Cron(cron, zone),
-			Func: func(ctx context.Context, _ *simba.Term) error { return send(ctx, customer) },
+			Name:    customer,
+			When:    simba.Cron(cron, zone),
+			Options: ownOptions[customer],
+			Func:    func(ctx context.Context, _ *simba.Term) error { return send(ctx, customer) },
 		})
 	}
 	return entries, rows.Err()

@@ -57,8 +57,7 @@ func printInvoice(_ context.Context, key string) error {
 }
 
 func scheduleInvoices(client *simba.Client, sendAll simba.TaskFunc) error {
-	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll,
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll, simba.Reliable())
 	return err
 }
 

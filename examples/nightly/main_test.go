@@ -39,8 +39,8 @@ func TestBadCustomerBlocksNoOther(t *testing.T) {
 			if got := sent.Load(); got != 2 {
 				t.Errorf("hangs=%v: sent %d invoices, want 2", hangs, got)
 			}
-			if got := failed.Load(); got != 5 {
-				t.Errorf("hangs=%v: the bad invoice had %d attempts, want 5", hangs, got)
+			if got := failed.Load(); got != 8 {
+				t.Errorf("hangs=%v: the bad invoice had %d attempts, want 8", hangs, got)
 			}
 		})
 	}

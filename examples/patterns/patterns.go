@@ -81,7 +81,7 @@ func scheduleWithPause(client *simba.Client, pause time.Duration, fn simba.TaskF
 			return err
 		}
 		return t.SaveCheckpoint(ctx, time.Now().AppendFormat(nil, time.RFC3339Nano))
-	}, simba.Drain(20*time.Second))
+	}, simba.Reliable())
 	return err
 }
 
@@ -92,7 +92,7 @@ func scheduleInWindow(client *simba.Client, end time.Time, fn simba.TaskFunc) er
 			return nil
 		}
 		return fn(ctx, t)
-	}, simba.Retry(5, time.Minute), simba.Drain(20*time.Second), simba.StartWithin(time.Hour), simba.RetryWithin(time.Hour))
+	}, simba.Reliable(), simba.StartWithin(time.Hour), simba.RetryWithin(time.Hour))
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/mysql"
 	"github.com/simba-go/simba/backend/postgres"
 	"github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/backend/registry"
@@ -25,8 +26,33 @@ func openPostgres(ctx context.Context, dsn string) (*postgres.Store, error) {
 	return postgres.Open(ctx, dsn)
 }
 
+func openMySQL(ctx context.Context, dsn string) (*mysql.Store, error) {
+	if _, err := mysql.MigrateURL(ctx, dsn, backend.MigrateOptions{}); err != nil {
+		return nil, err
+	}
+	return mysql.Open(ctx, dsn) // such as app:password@tcp(db:3306)/app_simba
+}
+
 func openRedis(ctx context.Context, url string) (*redis.Store, error) {
 	return redis.Open(ctx, url) // such as redis://:password@host:6379/0
+}
+
+func awaitStore(ctx context.Context, dsn string) (registry.Store, error) {
+	for {
+		store, err := openPostgres(ctx, dsn)
+		if err == nil {
+			return store, nil
+		}
+		if errors.Is(err, backend.ErrURL) {
+			return nil, err
+		}
+		slog.Warn("waiting for the store", "err", err)
+		select {
+		case <-time.After(2 * time.Second):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 }
 
 func openSimba(ctx context.Context, store registry.Store) (client *simba.Client, closeAll func(), err error) {
@@ -60,7 +86,7 @@ func cleanUpWithTicker(ctx context.Context, cleanUp func(context.Context) error)
 func cleanUpWithSimba(client *simba.Client, cleanUp func(context.Context) error) error {
 	_, err := client.Schedule("cleanup", simba.Rate(24*time.Hour),
 		func(ctx context.Context, _ *simba.Term) error { return cleanUp(ctx) },
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+		simba.Reliable())
 	return err
 }
 
@@ -81,7 +107,7 @@ func remindWithSimba(client *simba.Client, remind func(ctx context.Context, from
 		tick := simba.TickOf(ctx)
 		from := tick.Time.Add(-time.Duration(tick.Skipped) * time.Minute)
 		return remind(ctx, from, tick.Time.Add(time.Minute))
-	}, simba.Retry(10, 5*time.Second), simba.Drain(20*time.Second))
+	}, simba.Reliable())
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/internal/servers"
 	"github.com/simba-go/simba/simbatest"
@@ -194,7 +196,7 @@ func TestBothLocksExcludeOtherReplicas(t *testing.T) {
 	var replicas sync.WaitGroup
 	for range 3 {
 		replicas.Go(func() {
-			store, err := openPostgres(t.Context(), dsn)
+			store, err := awaitStore(t.Context(), dsn)
 			if err != nil {
 				t.Error(err)
 				return
@@ -216,6 +218,31 @@ func TestBothLocksExcludeOtherReplicas(t *testing.T) {
 		})
 	}
 	replicas.Wait()
+}
+
+func TestStartWaitsOnlyForAValidStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(5*time.Second, cancel)
+		if _, err := awaitStore(ctx, "postgres://localhost:port/app"); !errors.Is(err, backend.ErrURL) {
+			t.Errorf("an invalid URL: %v", err)
+		}
+		noServer := fmt.Sprintf("host='%s' user=app", filepath.ToSlash(t.TempDir()))
+		if _, err := awaitStore(ctx, noServer); !errors.Is(err, context.Canceled) {
+			t.Errorf("a store that is down: %v", err)
+		}
+	})
+}
+
+func TestMySQLNeedsNoSeparateMigration(t *testing.T) {
+	server, err := servers.MariaDB()
+	servers.Check(t, err)
+	defer server.Stop()
+	store, err := openMySQL(t.Context(), server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store.Close()
 }
 
 func TestRedisMustNotBeACache(t *testing.T) {

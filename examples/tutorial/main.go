@@ -36,8 +36,7 @@ func run() error {
 	}
 	defer client.Close(ctx) // hands the job over to a different replica
 
-	_, err = client.Schedule("report", simba.Rate(10*time.Second), report,
-		simba.Retry(5, time.Second), simba.Drain(20*time.Second))
+	_, err = client.Schedule("report", simba.Rate(10*time.Second), report, simba.Reliable())
 	if err != nil {
 		return err
 	}

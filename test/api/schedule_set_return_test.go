@@ -38,3 +38,37 @@ func TestEntryWithADelayReturnsToItsSet(t *testing.T) {
 		})
 	}
 }
+
+func TestEntryThatWasSwitchedOffMakesUpForNoTick(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		runs := newSetRuns()
+		entry := func(name, cron string) simba.ScheduleEntry { return runs.entry("", name, cron, 0, simba.Reliable()) }
+		both := []simba.ScheduleEntry{entry("off", "1,3,5 * * * *"), entry("missing", "1,3,5 * * * *")}
+		p := env.startSet(both...)
+		sleepUntil(t, "00:02:00")
+		p.update(entry("off", "@never"))
+		sleepUntil(t, "00:04:00")
+		p.update(both...)
+		sleepUntil(t, "00:06:00")
+		runs.want(t, "off", "00:01:00 00:05:00")
+		runs.want(t, "missing", "00:01:00 00:03:00 00:05:00")
+	})
+}
+
+func TestWaitingRetryOutlastsASwitchAndAnAbsence(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var offJob, missingJob flakyJob
+		when, reliable := simba.Cron("1 * * * *", "UTC"), []simba.ScheduleOption{simba.Reliable()}
+		off := simba.ScheduleEntry{Name: "off", When: when, Options: reliable, Func: offJob.run}
+		missing := simba.ScheduleEntry{Name: "missing", When: when, Options: reliable, Func: missingJob.run}
+		p := env.startSet(off, missing)
+		sleepUntil(t, "00:01:05")
+		off.When = simba.Cron("@never", "UTC")
+		p.update(off)
+		sleepUntil(t, "00:04:00")
+		p.update(off, missing)
+		sleepUntil(t, "00:05:00")
+		offJob.wantRecovery(t, time.Hour, 10*time.Second, 11*time.Second)
+		missingJob.wantRecovery(t, time.Hour, 179*time.Second, 181*time.Second)
+	})
+}

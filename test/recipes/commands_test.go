@@ -30,8 +30,8 @@ import (
 )
 
 // Processes cannot run in virtual time, so their times are shortened. Where a lease must expire, it
-// lasts 6 s instead of 15 s, and the outage 10 s instead of 75 s. A back-off begins at 100 ms.
-var fullTimes = flag.Bool("full-times", false, "give commands the default lease, their back-off, and an outage of 75 s")
+// lasts 6 s instead of 15 s, and the outage 10 s instead of 75 s.
+var fullTimes = flag.Bool("full-times", false, "give commands the default lease, and an outage of 75 s")
 
 func realTiming() timing {
 	times := timing{
@@ -63,9 +63,6 @@ func rewrite(code string) string {
 	for _, r := range rewrites {
 		code = regexp.MustCompile(r[0]).ReplaceAllString(code, r[1])
 	}
-	if !*fullTimes {
-		code = regexp.MustCompile(`(backoff[ =])\S+`).ReplaceAllString(code, "${1}100ms")
-	}
 	return code
 }
 
@@ -74,6 +71,9 @@ type form struct{ command, crontab string }
 
 func formOf(t *testing.T, r row) form {
 	code := rewrite(r.snippet(t).code)
+	if r.daily {
+		code = strings.Replace(code, "--cron '@every 2s'", "--rate 24h", 1)
+	}
 	if r.line != nil {
 		return form{code, formOf(t, *r.line).crontab}
 	}
@@ -121,6 +121,9 @@ func TestJobsAsCommands(t *testing.T) {
 					started()
 					l.inject(f, replicas)
 					l.judge(t, f, wantLoss)
+					if !replicas.byCron && !r.daily {
+						l.awaitLaterTick(t, l.patience)
+					}
 				})
 			})
 		}

@@ -49,6 +49,7 @@ type ledger struct {
 	begun    chan struct{} // closed when the first run has begun
 	finished chan struct{} // closed when a run has finished the work
 	running  chan struct{} // has an element during a run
+	later    chan struct{} // tells a waiting test of a run for a different tick
 
 	first, finish sync.Once
 	tick          string
@@ -59,7 +60,7 @@ type ledger struct {
 func newLedger(times timing) *ledger {
 	return &ledger{
 		timing: times, result: make(chan error, 1), running: make(chan struct{}, 1),
-		begun: make(chan struct{}), finished: make(chan struct{}),
+		begun: make(chan struct{}), finished: make(chan struct{}), later: make(chan struct{}),
 	}
 }
 
@@ -68,6 +69,10 @@ func newLedger(times timing) *ledger {
 func (l *ledger) work(ctx context.Context, tick string) (err error) {
 	l.first.Do(func() { l.tick = tick })
 	if tick != l.tick {
+		select {
+		case l.later <- struct{}{}:
+		default:
+		}
 		return nil
 	}
 	select {
@@ -103,6 +108,16 @@ func (l *ledger) awaitFirstRun(t *testing.T) {
 	t.Helper()
 	if !closesWithin(l.begun, l.patience) {
 		t.Fatal("the job does not run")
+	}
+}
+
+// awaitLaterTick checks that the job continues after a fault.
+func (l *ledger) awaitLaterTick(t *testing.T, limit time.Duration) {
+	t.Helper()
+	select {
+	case <-l.later:
+	case <-time.After(limit):
+		t.Errorf("no later tick has had a run within %v", limit)
 	}
 }
 

@@ -16,20 +16,17 @@ import (
 )
 
 func scheduleInvoices(client *simba.Client, sendAll simba.TaskFunc) error {
-	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll,
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	_, err := client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll, simba.Reliable())
 	return err
 }
 
 func scheduleOfTheTour(client *simba.Client, sendReport simba.TaskFunc) (err error) {
-	_, err = client.Schedule("report", simba.Cron("0 3 * * *", "Europe/Berlin"), sendReport,
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+	_, err = client.Schedule("report", simba.Cron("0 3 * * *", "Europe/Berlin"), sendReport, simba.Reliable())
 	return err
 }
 
 func scheduleOfTheTutorial(client *simba.Client, report simba.TaskFunc) (err error) {
-	_, err = client.Schedule("report", simba.Rate(10*time.Second), report,
-		simba.Retry(5, time.Second), simba.Drain(20*time.Second))
+	_, err = client.Schedule("report", simba.Rate(10*time.Second), report, simba.Reliable())
 	return err
 }
 
@@ -38,13 +35,13 @@ func scheduleOfTheReference(client *simba.Client, writeReport func(context.Conte
 		func(ctx context.Context, t *simba.Term) error {
 			return writeReport(ctx, simba.TickOf(ctx).Time)
 		},
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+		simba.Reliable())
 	return schedule, err
 }
 
 func scheduleReports(ctx context.Context, client *simba.Client, db []string, reload time.Duration, send sendFunc) error {
 	reports, err := client.ScheduleSetWith("reports", simba.LimitRuns("mail-server", 5),
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second), simba.RunTimeout(time.Hour))
+		simba.Reliable(), simba.RunTimeout(time.Hour))
 	if err != nil {
 		return err
 	}
@@ -93,7 +90,7 @@ func invoiceEach(client *simba.Client, send sendFunc) simba.TaskFunc {
 func cleanUpWithSimba(client *simba.Client, cleanUp func(context.Context) error) error {
 	_, err := client.Schedule("cleanup", simba.Rate(24*time.Hour),
 		func(ctx context.Context, _ *simba.Term) error { return cleanUp(ctx) },
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+		simba.Reliable())
 	return err
 }
 
@@ -116,7 +113,7 @@ func reportWithSimba(client *simba.Client, report func(context.Context) error) e
 	}
 	_, err = client.Schedule("report", simba.CronWithSeconds("0 30 3 * * *", zone),
 		func(ctx context.Context, _ *simba.Term) error { return report(ctx) },
-		simba.Retry(5, time.Minute), simba.Drain(20*time.Second))
+		simba.Reliable())
 	return err
 }
 
@@ -125,7 +122,7 @@ func remindWithSimba(client *simba.Client, remind func(ctx context.Context, from
 		tick := simba.TickOf(ctx)
 		from := tick.Time.Add(-time.Duration(tick.Skipped) * time.Minute)
 		return remind(ctx, from, tick.Time.Add(time.Minute))
-	}, simba.Retry(10, 5*time.Second), simba.Drain(20*time.Second))
+	}, simba.Reliable())
 	return err
 }
 
@@ -142,7 +139,7 @@ func scheduleWithPause(client *simba.Client, pause time.Duration, fn simba.TaskF
 			return err
 		}
 		return t.SaveCheckpoint(ctx, time.Now().AppendFormat(nil, time.RFC3339Nano))
-	}, simba.Drain(20*time.Second))
+	}, simba.Reliable())
 	return err
 }
 
@@ -152,6 +149,6 @@ func scheduleInWindow(client *simba.Client, end time.Time, fn simba.TaskFunc) er
 			return nil
 		}
 		return fn(ctx, t)
-	}, simba.Retry(5, time.Minute), simba.Drain(20*time.Second), simba.StartWithin(time.Hour), simba.RetryWithin(time.Hour))
+	}, simba.Reliable(), simba.StartWithin(time.Hour), simba.RetryWithin(time.Hour))
 	return err
 }

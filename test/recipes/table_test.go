@@ -2,7 +2,7 @@
 
 // Package recipes_test runs each scheduled job that the manual or the help prints, on three
 // replicas, with a fault during a run. The work of that tick must be finished, and no two runs of
-// it may overlap. A deployment must not repeat it either.
+// it may overlap. A deployment must not repeat it either, and the job must continue afterwards.
 //
 // A newly printed job needs a row in the table below.
 package recipes_test
@@ -24,6 +24,7 @@ type row struct {
 	start starter       // for Go code: calls its copy in printed_test.go
 	due   time.Duration // for Go code: a tick after midnight UTC; the default is 03:00 in Berlin
 	line  *row          // for simba cron: the printed line that it runs
+	daily bool          // for simba schedule: it runs once a day, instead of every 2 s
 }
 
 const (
@@ -60,6 +61,7 @@ var table = []row{
 	{page: patternsPage, part: "scheduleInWindow", start: inWindow, due: 7 * time.Hour},
 
 	{page: nightlyPage, part: "schedule invoices"},
+	{page: nightlyPage, part: "invoices.sh", daily: true},
 	{page: rootHelp, part: "schedule report"},
 	{page: scheduleHelp, part: "schedule report"},
 	{page: scheduleHelp, part: "schedule mailbox", loses: faults},
