@@ -63,7 +63,7 @@ func (s *service) start() error {
 	return errors.Join(errReport, errOrders, errOutbox, errCleanup, errStock, s.scheduleExports(), s.scheduleFrequent())
 }
 
-// frequentJobs returns the names of n jobs. The first one is not durable.
+// frequentJobs returns the names of n jobs. The first one is not durable, and the third is reliable.
 func frequentJobs(n int) []string {
 	names := []string{"poll"}
 	for i := range n {
@@ -74,9 +74,15 @@ func frequentJobs(n int) []string {
 
 func (s *service) scheduleFrequent() error {
 	when, options := simba.Every(10*time.Second), []simba.ScheduleOption{}
-	for _, job := range frequentJobs(s.frequent) {
+	for i, job := range frequentJobs(s.frequent) {
+		isReliable := i == 2
+		if isReliable {
+			options = []simba.ScheduleOption{simba.Reliable()}
+		}
 		_, err := s.client.Schedule(job, when, func(ctx context.Context, _ *simba.Term) error {
-			s.beat(job, simba.TickOf(ctx).Time)
+			if tick := simba.TickOf(ctx); !isReliable || tick.Attempt == 1 { // a retry may repeat a tick
+				s.beat(job, tick.Time)
+			}
 			return nil
 		}, options...)
 		if err != nil {
