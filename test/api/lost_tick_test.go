@@ -49,7 +49,7 @@ func TestWarningsSayThatATickIsLostOnlyIfItIs(t *testing.T) {
 					}
 					advised := 0
 					for line := range strings.Lines(log.String()) {
-						if containsAll(line, "level=WARN", "is lost", "Drain", "Retry", "--drain", "--attempts") {
+						if containsAll(line, "level=WARN", "is lost", "Drain", "Retry", "--drain", "--attempts", "--reliable") {
 							advised++
 						}
 					}
