@@ -25,6 +25,7 @@ var notDrawn = map[string]string{
 	"jobs.CopyOptions.Unchecked":      "see jobs.Copy",
 	"simba.HeldError.As":              "for errors.As",
 	"simba.LocalZone":                 "it depends on the machine",
+	"simba.Reliable":                  "it chooses values for Retry and Drain, which are drawn",
 	"simba.WithFastTakeover":          "it waits for files of other processes, which virtual time cannot do",
 }
 
