@@ -11,12 +11,13 @@ type ScheduleOption func(*scheduleOptions)
 
 type scheduleOptions = schedule.Options
 
-// Reliable is the option for a job that must be done. It repeats a run that has failed or died for
-// a quarter of an hour, with pauses that never exceed the job's interval, and gives a run 20 s to
-// finish in a deployment. A retry can repeat work that was already done.
+// Reliable is the option for a job that must be done. For a quarter of an hour, it repeats a failed
+// or dead run, with pauses that never exceed the job's interval. It gives a run 20 s to finish in a
+// deployment. A retry can repeat work that was already done.
 //
-// It chooses values for [Retry] and [Drain]. Each of these overrides its part, in any order. With
-// [Every], whose next run follows anyway, Reliable sets only the drain.
+// It chooses values for [Retry] and [Drain]. Each of these overrides its part, in any order; a Retry
+// with a back-off of zero sets only the attempts. With [Every], whose next run follows anyway,
+// Reliable sets only the drain.
 //
 // The first pause is 1/32 of the interval, and at most 10 s. The interval of a cron expression is
 // the shortest gap between its times. Only the pauses count towards the quarter of an hour, so slow

@@ -9,7 +9,7 @@ import (
 
 // retries returns the policy that ticks and requests share.
 func (o Options) retries() job.RetryPolicy {
-	return job.RetryPolicy{Attempts: o.Attempts, Backoff: o.Backoff, Longest: maxDelay, KeepsPlanned: o.Reliable}
+	return job.RetryPolicy{Attempts: o.Attempts, Backoff: o.Backoff, Longest: maxDelay, KeepsPlanned: o.Reliable && !o.Retry}
 }
 
 // timeLeft returns how long an attempt may still start, if limit counts from a moment that is age

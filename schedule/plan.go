@@ -157,7 +157,9 @@ func (p *Plan) checkRunOptions(addProblem func(f Field, format string, args ...a
 	}
 	if p.RetryWithin != 0 {
 		checkDuration(FieldRetryWithin, p.RetryWithin)
-		if !p.Retry && p.Attempts == 0 {
+		if p.Reliable && p.when.kind == every {
+			addProblem(FieldRetryWithin, "Every has no retries, even with Reliable; use Rate or Cron")
+		} else if !p.Retry && p.Attempts == 0 {
 			addProblem(FieldRetryWithin, "the schedule has no retries; set a number of attempts")
 		}
 	}

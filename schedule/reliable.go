@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/simba-go/simba/internal/job"
@@ -22,14 +23,15 @@ func (p *Plan) chooseReliable() {
 		return // its next run follows anyway
 	}
 	p.Durable = true
-	if p.Retry || p.Attempts != 0 || p.Backoff != 0 {
-		return
-	}
 	interval := p.when.interval
 	if p.calendar != nil {
 		interval = p.calendar.shortestGap()
 	}
-	p.Attempts, p.Backoff = fitRetries(interval)
+	attempts, backoff := fitRetries(interval)
+	p.Backoff = cmp.Or(p.Backoff, backoff)
+	if !p.Retry {
+		p.Attempts = cmp.Or(p.Attempts, attempts)
+	}
 }
 
 // fitRetries returns retries whose pauses add up to reliablePauses, and never exceed interval. An

@@ -51,3 +51,16 @@ func TestShortestGap(t *testing.T) {
 		}
 	}
 }
+
+func TestReliableKeepsAPlannedRetryUnlessTheLimitIsGiven(t *testing.T) {
+	for _, o := range []Options{{Reliable: true}, {Reliable: true, Retry: true, Attempts: 2}} {
+		p, err := NewPlan("", Rate(time.Hour), o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := p.retries().FollowUp(job.Setback{Attempt: 20, TimeLeft: job.Unlimited, MaxPause: time.Second})
+		if givesUp := d.Step == job.GiveUpSpent; givesUp != o.Retry {
+			t.Errorf("with the limit %d, the decision is %+v", o.Attempts, d)
+		}
+	}
+}

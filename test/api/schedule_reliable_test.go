@@ -154,3 +154,20 @@ func TestRolloutToReliableKeepsAWaitingRetry(t *testing.T) {
 		})
 	}
 }
+
+func TestDrainOfZeroIsNoEdit(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		set := must(env.start().ScheduleSet("reports"))
+		tokenWith := func(options ...simba.ScheduleOption) uint64 {
+			entry := simba.ScheduleEntry{Name: "a", When: simba.Rate(time.Hour), Options: options, Func: noTask}
+			if err := set.Update([]simba.ScheduleEntry{entry}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			return env.holder("reports.a").Token
+		}
+		if before, after := tokenWith(), tokenWith(simba.Drain(0)); before == 0 || after != before {
+			t.Errorf("the token was %d, and is %d", before, after)
+		}
+	})
+}

@@ -121,6 +121,7 @@ func TestScheduleReliable(t *testing.T) {
 		"--rate 1h --retry-within 5m":         "8 attempts, backoff 10s, drain 20s",
 		"--rate 1h --drain 0s":                "8 attempts, backoff 10s, drain 0s",
 		"--rate 1h --attempts 2 --backoff 1m": "2 attempts, backoff 1m0s, drain 20s",
+		"--rate 32s --attempts 200":           "200 attempts, backoff 1s, drain 20s",
 		"--every 1h":                          "0 attempts, backoff 0s, drain 20s",
 		"--every 1h --retry-within 5m":        "--retry-within applies to --rate and --cron only",
 		"--rate 1h --backoff 1m":              "--backoff applies to --attempts only",

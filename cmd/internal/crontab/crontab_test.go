@@ -109,7 +109,7 @@ func TestReliableLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"reliable\n@daily a":               "map[attempts:8 backoff:10s drain:1h0m0s reliable:true]",
 		"reliable drain=5s\n* * * * * a":   "map[attempts:21 backoff:1.875s drain:5s reliable:true]",
-		"attempts=3 reliable\n* * * * * a": "map[attempts:3 backoff:10s drain:1h0m0s reliable:true]",
+		"attempts=3 reliable\n* * * * * a": "map[attempts:3 backoff:1.875s drain:1h0m0s reliable:true]",
 		"reliable=false\n@daily a":         "map[drain:1h0m0s]",
 	} {
 		c := Parse([]byte("# simba: "+text), Config{Zone: inBerlin, Defaults: Options{Drain: time.Hour}})
@@ -123,6 +123,9 @@ func TestReliableLine(t *testing.T) {
 		if j.Plan().Drain != j.Options.Drain || j.Options.IsExclusive() != j.Options.Reliable {
 			t.Errorf("%q: drains for %v; exclusive: %t", text, j.Plan().Drain, j.Options.IsExclusive())
 		}
+	}
+	if warnings := parse("# Simba reliable backups\n@daily a\n").Warnings; len(warnings) > 0 {
+		t.Errorf("an ordinary comment has the warnings %v", warnings)
 	}
 	const noColon = "# simba reliable\n@daily a\n"
 	wantProblem(t, noColon, parse(noColon).Warnings, "f:1: this comment sets no options")

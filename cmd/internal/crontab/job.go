@@ -87,6 +87,7 @@ func (p *parser) planJob(j *Job) {
 		return
 	}
 	if j.Options.Reliable {
+		j.Options.areAttemptsChosen = j.Options.Attempts == 0
 		j.Options.Attempts, j.Options.Backoff = j.plan.Attempts, j.plan.Backoff
 	}
 	if j.Times[0] == '@' {

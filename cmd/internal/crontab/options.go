@@ -25,6 +25,8 @@ type Options struct {
 	// Reliable lets the parser choose Attempts and Backoff; see [simba.Reliable]. It keeps Drain,
 	// because simba cron waits far longer for a run by default.
 	Reliable bool
+
+	areAttemptsChosen bool // by Reliable
 }
 
 // IsExclusive reports whether the line must not overlap with itself, even with --failover.
@@ -39,11 +41,13 @@ func (o Options) ForSchedule() []simba.ScheduleOption {
 		simba.Durable(), simba.RetryWithin(o.RetryWithin), simba.RunTimeout(o.RunTimeout),
 		simba.StartWithin(o.StartWithin), simba.Jitter(o.Jitter), simba.Drain(o.Drain),
 	}
-	if o.Attempts != 0 || o.Backoff != 0 {
-		options = append(options, simba.Retry(o.Attempts, cmp.Or(o.Backoff, defaultBackoff)))
-	}
-	if o.Reliable {
+	switch hasRetry := (o.Attempts != 0 || o.Backoff != 0) && !o.areAttemptsChosen; {
+	case o.Reliable && hasRetry:
+		options = append(options, simba.Reliable(), simba.Retry(o.Attempts, o.Backoff))
+	case o.Reliable:
 		options = append(options, simba.Reliable())
+	case hasRetry:
+		options = append(options, simba.Retry(o.Attempts, cmp.Or(o.Backoff, defaultBackoff)))
 	}
 	return options
 }
@@ -95,7 +99,7 @@ func (c *comment) clear() { *c = comment{} }
 
 var (
 	optionComment = regexp.MustCompile(`(?i)^simba[ \t]*:(.*)$`)
-	missingColon  = regexp.MustCompile(`(?i)^simba[ \t]+([a-z-]+=|reliable\b)`)
+	missingColon  = regexp.MustCompile(`(?i)^simba[ \t]+(reliable$|(reliable[ \t]+)?[a-z-]+=)`)
 	disabledJob   = regexp.MustCompile(`^(@[a-z]+[ \t]|([*?0-9]\S*[ \t]+){2}(\S+[ \t]+){3})`)
 )
 

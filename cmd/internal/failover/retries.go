@@ -92,7 +92,8 @@ func (l *line) followUp(r job.Request, timeLeft, maxPause time.Duration) job.Dec
 		return job.Decision{Step: job.MoveOn}
 	}
 	policy := job.RetryPolicy{
-		Attempts: l.Plan.Attempts, Backoff: l.Plan.Backoff, Longest: 365 * 24 * time.Hour, KeepsPlanned: l.Plan.Reliable,
+		Attempts: l.Plan.Attempts, Backoff: l.Plan.Backoff, Longest: 365 * 24 * time.Hour,
+		KeepsPlanned: l.Plan.Reliable && !l.Plan.Retry,
 	}
 	return policy.FollowUp(job.Setback{Attempt: r.Attempt, TimeLeft: timeLeft, MaxPause: maxPause})
 }
