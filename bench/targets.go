@@ -49,12 +49,6 @@ func againstTable(store string) (rows []target) {
 			t.Want = 1.2
 		case innoDB && name == "unlock":
 			t.Want, t.Within = 1, 50*time.Millisecond
-		case store == "postgres" && name == "queue100":
-			t.Want = 0.9
-		case store == "mariadb" && name == "hot1":
-			t.Want = 0.5
-		case store == "mariadb" && name == "work":
-			t.Want = 0.7
 		}
 		rows = append(rows, t)
 	}
