@@ -12,6 +12,7 @@ import (
 
 func TestMain(m *testing.M) {
 	runOwner()
+	runSetReplica()
 	m.Run()
 }
 
@@ -35,7 +36,7 @@ func TestMeasurements(t *testing.T) {
 		// These mostly wait, so a second server saves time.
 		"redis takeover": {"unlock": locks, "killed": locks, "cutoff": locks, "crash": simba},
 	}
-	if stores["kubernetes"] != nil { // see kubernetes.go
+	if kubernetesPeer != nil {
 		both := []string{"Simba", "client-go"}
 		tests["kubernetes"] = map[string][]string{"unlock": both, "killed": both, "cutoff": both, "held1": both, "clients100": both}
 	}

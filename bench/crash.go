@@ -24,7 +24,7 @@ const ownerVariable = "SIMBA_BENCH_OWNER"
 
 // sharedURL returns the URL by which other processes open the store, or "" if they cannot.
 func (s *store) sharedURL() string {
-	if s.server == nil || s.name == "kubernetes" { // its URL has no credentials
+	if s.server == nil || s.url != "" {
 		return s.url
 	}
 	return servers.StoreURL(s.server.URL)

@@ -33,7 +33,7 @@ func TestHangIsAResult(t *testing.T) {
 			c := config{turn: 20 * time.Millisecond, rounds: 2, deadline: time.Minute}
 			good, bad := hangsIn("no call", end), hangsIn(kind, end)
 
-			s := &store{libraries: []library{good, bad, good}, calls: noServer}
+			s := &store{libraries: []library{good, bad, good}, calls: uncounted}
 			results, err := interleave(t.Context(), c, s, measurements["alone"])
 			must(t, err)
 			if !maps.Equal(results[1].Figures, figures{hung: 1}) || results[2].Figures[ratio] == 0 {

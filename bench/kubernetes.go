@@ -1,5 +1,3 @@
-//go:build kubernetes
-
 package main
 
 import (
@@ -8,25 +6,21 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"net/http"
-	"strconv"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"sync/atomic"
-	"time"
-
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/leaderelection"
-	"k8s.io/client-go/tools/leaderelection/resourcelock"
-	"k8s.io/klog/v2"
 
 	"github.com/simba-go/simba/backend/kubernetes"
 	"github.com/simba-go/simba/internal/servers"
 )
 
-func init() { stores["kubernetes"] = startKubernetes }
+// kubernetesPeer is nil without the build tag kubernetes, because client-go takes long to compile.
+var kubernetesPeer func(connect func() http.RoundTripper) library
 
 const namespace = "bench"
 
 func startKubernetes(c config) (*store, error) {
-	klog.SetSlogLogger(slog.New(slog.DiscardHandler))
 	server, err := atDistance(c.rtt)(servers.KubeAPIServer())
 	if err != nil {
 		return nil, err
@@ -44,6 +38,16 @@ func startKubernetes(c config) (*store, error) {
 	open := func(_ context.Context, url string) (*kubernetes.Store, error) {
 		return kubernetes.New(kubernetes.Options{Namespace: namespace, Server: url, Client: &http.Client{Transport: connect()}})
 	}
+	libraries := []library{simbaOn(open)}
+	if kubernetesPeer != nil {
+		libraries = append(libraries, kubernetesPeer(connect))
+	}
+	// Like kubectl proxy, the gateway adds the credentials for other processes.
+	gateway := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "https", Host: server.Addr}) },
+		Transport: &transport{&http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}, &calls},
+		ErrorLog:  slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+	})
 	return &store{
 		server: server,
 		prepare: func(ctx context.Context) error {
@@ -57,12 +61,14 @@ func startKubernetes(c config) (*store, error) {
 			defer s.Close()
 			return s.Migrate(ctx)
 		},
-		libraries: []library{simbaOn(open), {"client-go", true, true, func(_ context.Context, o options) (client, error) {
-			return client{withElectors(&rest.Config{Host: o.url, Transport: connect()}, o), func() error { return nil }}, nil
-		}}},
+		libraries:  libraries,
+		url:        "kubernetes:" + namespace + "?server=" + gateway.URL,
 		maxClients: 101,
 		calls:      func(context.Context) (float64, error) { return float64(calls.Load()), nil },
-		stop:       server.Stop,
+		stop: func() error {
+			defer gateway.Close()
+			return server.Stop()
+		},
 	}, nil
 }
 
@@ -77,48 +83,4 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	request = request.Clone(request.Context())
 	request.Header.Set("Authorization", "Bearer admin")
 	return t.Transport.RoundTrip(request)
-}
-
-var identities atomic.Int64
-
-// withElectors returns a function that locks a name by leading an election of client-go.
-func withElectors(config *rest.Config, o options) lockFunc {
-	return func(ctx context.Context, name string) (func(context.Context) error, error) {
-		// These are the defaults for a lease of 15 s.
-		renewDeadline, retryPeriod := o.lease*2/3, min(2*time.Second, o.lease/3)
-		lock, err := resourcelock.NewFromKubeconfig(resourcelock.LeasesResourceLock, namespace, name,
-			resourcelock.ResourceLockConfig{Identity: "elector-" + strconv.FormatInt(identities.Add(1), 10)}, config, renewDeadline)
-		if err != nil {
-			return nil, err
-		}
-		leads := make(chan struct{})
-		elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
-			Lock: lock, LeaseDuration: o.lease, RenewDeadline: renewDeadline, RetryPeriod: retryPeriod, ReleaseOnCancel: true,
-			Callbacks: leaderelection.LeaderCallbacks{
-				OnStartedLeading: func(context.Context) { close(leads) },
-				OnStoppedLeading: func() {},
-			},
-		})
-		if err != nil {
-			return nil, err
-		}
-		electorCtx, stop := context.WithCancel(context.Background())
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			elector.Run(electorCtx)
-		}()
-		unlock := func(context.Context) error {
-			stop()
-			<-ended
-			return nil
-		}
-		select {
-		case <-leads:
-			return unlock, nil
-		case <-ctx.Done():
-			unlock(ctx)
-			return nil, ctx.Err()
-		}
-	}
 }

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/proxy"
 )
 
@@ -36,6 +38,7 @@ type config struct {
 	million   int           // how many names are locked once
 	keep      time.Duration // for which the measurement keys keeps them
 	schedules int           // in the measurement ticks
+	entries   int           // of the large set of schedules; 0 for the capacity of the store
 	rtt       time.Duration // the time that a request and its answer travel
 	fsync     bool          // the servers wait for the disk
 	peers     []string      // the libraries that are measured besides Simba; nil for all
@@ -51,6 +54,9 @@ func (c config) disk(waits, doesNotWait string) string {
 	return doesNotWait
 }
 
+// usualStores are the stores that are measured unless others are chosen.
+const usualStores = "memory,sqlite,redis,postgres,mariadb,mysql,zookeeper,etcd"
+
 // usualRuns are the measurements that run unless others are chosen.
 const usualRuns = "alone,names,names256,fresh,hot1,hot20,work,work50,command,contend,queue8,queue10,queue100,queue1000," +
 	"unlock,killed,cutoff,crash,held100,held10000,clients100,clients1000,clients10000,once,ticks," + fleetRuns
@@ -61,9 +67,10 @@ const fleetRuns = "fleetonce3,fleetonce20,fleetonce100,fleetlocks3,fleetlocks20,
 
 func main() {
 	runOwner()
+	runSetReplica()
 	c := config{limit: 30 * time.Second, observe: 20 * time.Second, lease: 6 * time.Second, schedules: 5000}
 	flag.DurationVar(&c.deadline, "deadline", time.Minute, "after which a call of a library counts as hung")
-	storeNames := flag.String("store", "memory,sqlite,redis,postgres,mariadb,mysql,zookeeper,etcd", "the stores")
+	chosenStores := flag.String("store", "", "the stores (default "+usualStores+"; with -sets, "+setStores+")")
 	runNames := flag.String("run", usualRuns, "the measurements; million, keys and cron are three more, and take long")
 	asJSON := flag.Bool("json", false, "print JSON instead of tables")
 	flag.StringVar(&c.chart, "chart", "", "also draw a chart, and write it to this SVG file")
@@ -71,14 +78,21 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 7, "how many turns each library has; the results are medians")
 	flag.IntVar(&c.million, "names", 1_000_000, "how many names the measurements million and keys use")
 	flag.DurationVar(&c.keep, "keep", 3*time.Minute, "how long the measurement keys keeps them; both of its passes must fit")
-	flag.DurationVar(&c.settle, "settle", 3*time.Second, "how long a fleet runs before it is measured")
+	flag.DurationVar(&c.settle, "settle", 3*time.Second, "how long a fleet or a set runs before it is measured")
 	flag.DurationVar(&c.rtt, "rtt", 0, "put the servers at a distance: how long a request and its answer travel, at least")
 	flag.StringVar(&c.simba, "simba", "", "the `path` of simba, for the measurements command, crash and cron")
 	flag.BoolVar(&c.fsync, "fsync", false, "let the servers wait for the disk")
 	flag.Func("peers", "measure only these `libraries` besides Simba", func(s string) error { c.peers = strings.Split(s, ","); return nil })
 	onlyTargets := flag.Bool("targets", false, "print the throughput of Simba relative to its targets, as medians of three")
+	onlySets := flag.Bool("sets", false, "judge a small and a large set of schedules whose replicas are killed and closed")
+	flag.IntVar(&c.entries, "entries", 0, "of the large set of -sets (default: the capacity of the store)")
 	profile := flag.String("cpuprofile", "", "write a CPU profile of the clients to this `file`")
 	flag.Parse()
+	defaultStores := usualStores
+	if *onlySets {
+		defaultStores = setStores
+	}
+	storeNames := strings.Split(cmp.Or(*chosenStores, defaultStores), ",")
 	var runs []string
 	for name := range strings.SplitSeq(*runNames, ",") {
 		if name == "fleet" {
@@ -89,12 +103,17 @@ func main() {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	install(ctx, neededPrograms(c, storeNames, runs))
 	err := withProfile(*profile, func() error {
+		if *onlySets {
+			c.lease = simba.DefaultLease
+			return runSets(ctx, os.Stdout, c, storeNames, *asJSON)
+		}
 		if *onlyTargets {
 			c.rounds, c.turn = 3, 2*c.turn
-			return runTargets(ctx, os.Stdout, c, strings.Split(*storeNames, ","), runs, *asJSON)
+			return runTargets(ctx, os.Stdout, c, storeNames, runs, *asJSON)
 		}
-		return run(ctx, c, strings.Split(*storeNames, ","), runs, *asJSON)
+		return run(ctx, c, storeNames, runs, *asJSON)
 	})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -158,15 +177,11 @@ func checkNames[T any](chosen []string, known map[string]T) error {
 // measureStore starts a store and measures all libraries on it. If a measurement fails, the others go on.
 func measureStore(ctx context.Context, c config, storeName string, runNames []string) (results []result, err error) {
 	fmt.Fprintln(os.Stderr, storeName)
-	s, err := stores[storeName](c)
+	s, err := startStore(ctx, c, storeName)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", storeName, err)
 	}
-	s.name = storeName
 	defer func() { err = errors.Join(err, s.stop()) }()
-	if err := s.prepare(ctx); err != nil {
-		return nil, fmt.Errorf("%s: %w", storeName, err)
-	}
 	var added time.Duration
 	if c.rtt > 0 && s.server != nil {
 		if added, err = proxy.AddedRoundTrip(c.rtt / 2); err != nil {

@@ -17,7 +17,7 @@ func startMemory(config) (*store, error) {
 		prepare:    func(context.Context) error { return nil },
 		libraries:  []library{simbaOn(func(context.Context, string) (memoryStore, error) { return shared, nil })},
 		maxClients: 1001,
-		calls:      noServer,
+		calls:      uncounted,
 		stop:       func() error { return nil },
 	}, nil
 }

@@ -58,7 +58,7 @@ func startSQLite(c config) (*store, error) {
 		},
 		url:        "sqlite:" + leases,
 		maxClients: 101,
-		calls:      noServer,
+		calls:      uncounted,
 		records: func(ctx context.Context) (float64, error) {
 			return tableRecords(ctx, records, "SELECT name FROM sqlite_master WHERE type = 'table'")
 		},

@@ -18,14 +18,30 @@ import (
 
 // stores start the stores. The embedded ones ignore rtt and fsync.
 var stores = map[string]func(config) (*store, error){
-	"memory":    startMemory,
-	"sqlite":    startSQLite,
-	"redis":     startRedis,
-	"postgres":  startPostgres,
-	"mariadb":   startMariaDB,
-	"mysql":     startMySQL,
-	"zookeeper": startZooKeeper,
-	"etcd":      startEtcd,
+	"memory":     startMemory,
+	"sqlite":     startSQLite,
+	"redis":      startRedis,
+	"postgres":   startPostgres,
+	"mariadb":    startMariaDB,
+	"mysql":      startMySQL,
+	"zookeeper":  startZooKeeper,
+	"etcd":       startEtcd,
+	"nats":       startNATS,
+	"kubernetes": startKubernetes,
+	"s3":         startS3,
+}
+
+// startStore starts and prepares a store. The caller stops it.
+func startStore(ctx context.Context, c config, name string) (*store, error) {
+	s, err := stores[name](c)
+	if err != nil {
+		return nil, err
+	}
+	s.name = name
+	if err := s.prepare(ctx); err != nil {
+		return nil, errors.Join(err, s.stop())
+	}
+	return s, nil
 }
 
 // store is a running server, or what takes its place.
@@ -45,7 +61,7 @@ type store struct {
 	stop    func() error
 
 	name string // its key in stores
-	url  string // only of a store without a server that other processes can open
+	url  string // for other processes, if they can open the store, but not by the server's URL
 }
 
 // atDistance puts a proxy that delays all data in front of a server that has just been started.
@@ -65,8 +81,8 @@ func atDistance(rtt time.Duration) func(*servers.Server, error) (*servers.Server
 	}
 }
 
-// noServer is the calls of a store without a server.
-func noServer(context.Context) (float64, error) { return 0, nil }
+// uncounted is the calls of a store without a server, or whose server does not count them.
+func uncounted(context.Context) (float64, error) { return 0, nil }
 
 // library is one way to lock names on a store.
 type library struct {

@@ -41,6 +41,11 @@ var targets = slices.Concat([]target{
 // againstTable returns the rows for the lockTable of a store that waits for the disk. Most are only
 // reported, because the table gains speed by ignoring the order of waiters.
 func againstTable(store string) (rows []target) {
+	if store != "sqlite" {
+		for _, name := range []string{"alone", "names", "work", "hot20", "hot1"} {
+			rows = append(rows, target{Store: store, Measurement: name, Peer: tableName, Fsync: true, RTT: time.Millisecond})
+		}
+	}
 	innoDB := store == "mariadb" || store == "mysql"
 	for _, name := range []string{"alone", "names", "fresh", "work", "work50", "hot20", "hot1", "queue10", "queue100", "unlock", "command"} {
 		t := target{Store: store, Measurement: name, Peer: tableName, Fsync: true}
