@@ -104,20 +104,43 @@ func (s *Store) watch(ctx context.Context, set *backend.NameSet, vacated func(na
 		if err := w.update(ctx, joined); err != nil {
 			return err
 		}
+		if err := w.handleEvents(ctx, updated, changed); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// handleEvents returns when the set or the session has changed. An event alone needs no update,
+// which goes through all names.
+func (w *watch) handleEvents(ctx context.Context, updated, changed <-chan struct{}) error {
+	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-updated:
+			return nil
 		case <-changed:
+			return nil
 		case e := <-w.events:
-			if e.err == nil {
-				e.err = w.handle(ctx, e)
-			}
-			if e.err != nil {
-				return e.err
+			if err := w.handle(ctx, w.withWaiting(e)); err != nil {
+				return err
 			}
 		}
 	}
+}
+
+// withWaiting returns an event together with those that wait, so that they share one report.
+func (w *watch) withWaiting(first event) []event {
+	events := []event{first}
+	for len(events) < backend.MaxBatch {
+		select {
+		case e := <-w.events:
+			events = append(events, e)
+		default:
+			return events
+		}
+	}
+	return events
 }
 
 // restartWatches makes each watch open a new stream. The old one may lead to a silent member, which
@@ -255,12 +278,27 @@ func (w *watch) check(ctx context.Context, names []string) error {
 	return nil
 }
 
-// handle reports names after an event.
-func (w *watch) handle(ctx context.Context, e event) error {
-	var called, others []string
-	for name, watched := range w.names {
+// handle reports names after events.
+func (w *watch) handle(ctx context.Context, events []event) error {
+	affected := make(map[string]bool)
+	for _, e := range events {
 		switch {
-		case name != e.name && !slices.Contains(e.sessions, watched.owner):
+		case e.err != nil:
+			return e.err
+		case e.name != "":
+			affected[e.name] = true
+		default:
+			for name, watched := range w.names {
+				if slices.Contains(e.sessions, watched.owner) {
+					affected[name] = true
+				}
+			}
+		}
+	}
+	var called, others []string
+	for name := range affected {
+		switch watched := w.names[name]; {
+		case watched == nil: // it has left the set
 		case watched.key == w.store.keys.entries(name):
 			others = append(others, name)
 		default:
