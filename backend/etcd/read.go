@@ -37,8 +37,8 @@ func (sess *session) readEntries(ctx context.Context, names []string, search boo
 		case !states[i].waits():
 		case search:
 			gets = append(gets, s.getLast(name, aheadOf(states[i].entry)))
-		default: // the session ahead may have left, and joined the end of the queue with the same key
-			gets = append(gets, clientv3.OpGet(states[i].ahead.key, clientv3.WithKeysOnly(), aheadOf(states[i].entry)))
+		default:
+			gets = append(gets, getKnownAhead(states[i]))
 		}
 	}
 	answers, header, err := sess.read(ctx, gets)
@@ -98,6 +98,12 @@ func (sess *session) read(ctx context.Context, gets []clientv3.Op) ([]*pb.RangeR
 // getLast returns the operation that searches the last entry of a name. It reads no values, so that etcd 3.7 can answer from its index.
 func (s *Store) getLast(name string, options ...clientv3.OpOption) clientv3.Op {
 	return clientv3.OpGet(s.keys.entries(name), append(append(clientv3.WithLastCreate(), clientv3.WithKeysOnly()), options...)...)
+}
+
+// getKnownAhead returns the operation that reads the entry ahead if it is still there. Its session
+// may have left, and joined the end of the queue with the same key.
+func getKnownAhead(state nameState) clientv3.Op {
+	return clientv3.OpGet(state.ahead.key, clientv3.WithKeysOnly(), aheadOf(state.entry))
 }
 
 // aheadOf limits a read to the entries that are ahead of e.

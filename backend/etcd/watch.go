@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -165,7 +166,11 @@ func (w *watch) revision(ctx context.Context) (int64, error) {
 	return header.Revision + 1, nil
 }
 
-// start watches the deletion of a key, from a revision on. The events are for name.
+// fromNow lets a watch begin at the member's current revision. A read must follow, for earlier changes.
+const fromNow = 0
+
+// start watches the deletion of a key, from a revision on. The events are for name. It returns when
+// the member has created the watch.
 func (w *watch) start(ctx context.Context, name, key string, from int64, options ...clientv3.OpOption) context.CancelFunc {
 	ctx, cancel := context.WithCancel(ctx)
 	sessions := w.store.keys.sessions()
@@ -211,6 +216,7 @@ func (w *watch) update(ctx context.Context, joined []string) error {
 		w.names[name] = &watchedName{cancel: func() {}}
 	}
 	var owned, others []string
+	waiting := make(map[string]nameState)
 	for name, watched := range w.names {
 		var state nameState
 		if w.session != nil && !w.set.Observed(name) {
@@ -228,7 +234,7 @@ func (w *watch) update(ctx context.Context, joined []string) error {
 		watched.key, watched.owner = key, state.ahead.session
 		switch {
 		case state.waits():
-			watched.cancel = w.start(ctx, name, key, state.revision+1)
+			waiting[name] = state
 		case state.entry.key == "":
 			others = append(others, name)
 		case isNew:
@@ -236,17 +242,56 @@ func (w *watch) update(ctx context.Context, joined []string) error {
 		}
 	}
 	w.report(owned)
-	if len(others) == 0 {
-		return nil
-	}
-	from, err := w.revision(ctx)
-	if err != nil {
+	if err := w.watchAhead(ctx, waiting); err != nil {
 		return err
 	}
 	for _, name := range others {
-		w.names[name].cancel = w.start(ctx, name, w.store.keys.entries(name), from, clientv3.WithPrefix())
+		w.names[name].cancel = w.start(ctx, name, w.store.keys.entries(name), fromNow, clientv3.WithPrefix())
 	}
 	return w.check(ctx, others)
+}
+
+// maxFromHistory is the largest number of watches that begin together at an earlier revision, which
+// saves a read. For as long as such watches arrive, the member reads all later changes ten times a
+// second, and blocks writes meanwhile. Many would cost the square of their number.
+const maxFromHistory = 16
+
+// watchAhead watches the entries ahead of the session, which waits for the names in these states.
+func (w *watch) watchAhead(ctx context.Context, waiting map[string]nameState) error {
+	if len(waiting) <= maxFromHistory {
+		for name, state := range waiting {
+			w.names[name].cancel = w.start(ctx, name, state.ahead.key, state.revision+1)
+		}
+		return nil
+	}
+	for names := range slices.Chunk(slices.Collect(maps.Keys(waiting)), maxReads) {
+		for _, name := range names {
+			w.names[name].cancel = w.start(ctx, name, waiting[name].ahead.key, fromNow)
+		}
+		if err := w.checkAhead(ctx, names, waiting); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkAhead reports those of the names whose entry ahead is gone.
+func (w *watch) checkAhead(ctx context.Context, names []string, states map[string]nameState) error {
+	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
+	defer cancel()
+	gets := make([]clientv3.Op, len(names))
+	for i, name := range names {
+		gets[i] = getKnownAhead(states[name])
+	}
+	answers, _, err := w.store.read(ctx, gets...)
+	var moved []string
+	for i, answer := range answers {
+		if len(answer.Kvs) == 0 {
+			moved = append(moved, names[i])
+		}
+	}
+	w.report(moved)
+	return err
 }
 
 func (w *watch) report(names []string) {
@@ -257,6 +302,9 @@ func (w *watch) report(names []string) {
 
 // check reports those of the names that are free or observed.
 func (w *watch) check(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
 	entries, err := w.store.readFirst(ctx, names)
