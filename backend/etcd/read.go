@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -24,6 +25,21 @@ func (sess *session) checkNames(ctx context.Context, names []string) (*pb.Respon
 		return header, err
 	}
 	return sess.readNames(ctx, moved)
+}
+
+// checkInTime is checkNames in batches. It begins no further batch after half of the time that ctx
+// has left, because a cluster that is too busy for these reads must not cost the session.
+func (sess *session) checkInTime(ctx context.Context, names []string) (header *pb.ResponseHeader, complete bool, err error) {
+	begun := time.Now()
+	deadline, limited := ctx.Deadline()
+	for {
+		n := min(len(names), backend.MaxBatch)
+		header, err = sess.checkNames(ctx, names[:n])
+		names = names[n:]
+		if err != nil || len(names) == 0 || limited && time.Until(deadline) < time.Since(begun) {
+			return header, len(names) == 0, err
+		}
+	}
 }
 
 // readEntries does the work of readNames. If search is false, it learns nothing about names whose known entry ahead is gone, and returns them as moved.

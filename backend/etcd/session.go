@@ -298,7 +298,7 @@ func (sess *session) renew(ctx context.Context, known uint64, full bool) (backen
 		if err != nil {
 			return backend.Renewal{}, err
 		}
-		header, err := sess.checkNames(ctx, sess.allNames(!full))
+		header, complete, err := sess.checkInTime(ctx, sess.allNames(!full))
 		if err == nil {
 			err = sess.audit(ctx, header)
 		}
@@ -308,7 +308,11 @@ func (sess *session) renew(ctx context.Context, known uint64, full bool) (backen
 		// A member that was the leader before can renew etcd leases without effect. The read is answered only if a majority of the members is in
 		// the same term, so there was no later leader when the lease was renewed.
 		if header.RaftTerm == term && term == lease.term {
-			return sess.listLeases(sent, known, full), nil
+			sess.recordRenewal(sent)
+			if !complete {
+				return backend.Renewal{Remaining: sess.lease}, nil
+			}
+			return sess.listLeases(known, full), nil
 		}
 		if header.RaftTerm != lease.term {
 			if err := sess.replaceEtcdLease(ctx, lease, header.RaftTerm); err != nil {
@@ -350,11 +354,16 @@ func (sess *session) keepAlive(ctx context.Context, id clientv3.LeaseID) (term u
 	return resp.Header.RaftTerm, nil
 }
 
-// listLeases returns the answer to a renewal that was sent at the given time.
-func (sess *session) listLeases(sent actor.Instant, known uint64, full bool) backend.Renewal {
+func (sess *session) recordRenewal(sent actor.Instant) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.renewed = sent
+}
+
+// listLeases returns the answer to a renewal that has read its names.
+func (sess *session) listLeases(known uint64, full bool) backend.Renewal {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
 	renewal := backend.Renewal{Remaining: sess.lease, Revision: sess.version}
 	if !full && known == sess.version {
 		return renewal
