@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/simba-go/simba/backend"
@@ -129,7 +130,6 @@ func (w *watch) run(ctx context.Context) error {
 			return w.client.endReason()
 		case <-changed:
 		case <-w.events.ready:
-			w.forgetRemoved()
 			if err := w.checkNames(ctx, w.changedNames()); err != nil {
 				return err
 			}
@@ -137,8 +137,12 @@ func (w *watch) run(ctx context.Context) error {
 	}
 }
 
-// forgetRemoved deletes names that are no longer in the set. Their watches at the server stay until an event.
+// forgetRemoved deletes names that are no longer in the set, once they are the majority. Their
+// watches at the server stay until an event.
 func (w *watch) forgetRemoved() {
+	if len(w.names) <= 2*w.set.Len() {
+		return
+	}
 	for name := range w.names {
 		if !w.set.Has(name) {
 			delete(w.names, name)
@@ -146,11 +150,26 @@ func (w *watch) forgetRemoved() {
 	}
 }
 
-// changedNames returns the names whose nodes had events.
+// changedNames returns the names of the set whose nodes had events. Only the event of a session
+// makes it go through all names.
 func (w *watch) changedNames() (names []string) {
-	paths := w.events.take()
-	for name, owner := range w.names {
-		if paths[w.store.tree.lease(name)] || owner != "" && paths[w.store.tree.session(owner)] {
+	changed, ended := make(map[string]bool), make(map[string]bool)
+	for path := range w.events.take() {
+		if name, ok := strings.CutPrefix(path, w.store.tree.leases()+"/"); ok {
+			changed[name] = true
+		} else if id, ok := strings.CutPrefix(path, w.store.tree.sessions()+"/"); ok {
+			ended[id] = true
+		}
+	}
+	if len(ended) > 0 {
+		for name, owner := range w.names {
+			if ended[owner] {
+				changed[name] = true
+			}
+		}
+	}
+	for name := range changed {
+		if _, watched := w.names[name]; watched && w.set.Has(name) {
 			names = append(names, name)
 		}
 	}
