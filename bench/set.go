@@ -29,7 +29,7 @@ type setPhase struct {
 }
 
 // measureSet starts a store and the replicas of a set. It kills the busiest replica, and then
-// closes the busier of the others.
+// closes the busier of the others. A set that does not start has only its first phase.
 func measureSet(ctx context.Context, c config, storeName string, entries int) (r setRun, err error) {
 	r.Entries = entries
 	s, err := startStore(ctx, c, storeName)
@@ -48,6 +48,10 @@ func measureSet(ctx context.Context, c config, storeName string, entries int) (r
 		}
 	}
 	r.Start = cluster.await(ctx, 2*c.deadline, cluster.isSpread)
+	if r.Start.Leaderless > 0 {
+		r.Calls = cluster.callCounts()
+		return r, ctx.Err()
+	}
 	sleep(ctx, c.settle)
 
 	before, err1 := storeCPU(s, cluster)

@@ -116,6 +116,9 @@ func (v setVerdict) print(w io.Writer) {
 }
 
 func (p setPhase) String() string {
+	if p == (setPhase{}) {
+		return "not run"
+	}
 	if p.Leaderless > 0 {
 		return fmt.Sprintf("%d jobs without a leader after %.0f s", p.Leaderless, p.Took.Seconds())
 	}
