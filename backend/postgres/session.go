@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -69,7 +68,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		}
 		// R3: each attempt has a new id of 128 random bits. With the same id, a first attempt that the
 		// server handles late could open the session again after the client has closed it.
-		id = rand.Text()
+		id = newSessionID()
 		statement, scan := s.statement("session_open($1, $2, $3)"), ignoreRow
 		if s.revision.Load() >= notesRevision {
 			statement = s.options.expand("SELECT " + lossColumns + " FROM {{schema}}.session_open($1, $2, $3), {{schema}}.origin_check(true)")
@@ -109,8 +108,23 @@ func (s *Store) CloseSession(ctx context.Context, session string) error {
 		return err
 	}
 	s.notifier.notify(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(queued, name) }))
-	if len(queued) == 0 {
-		return nil
+	return s.passOnInTime(ctx, queued)
+}
+
+// passOnInTime passes on the leases of a closed session, until half of the time of ctx is used.
+// It leaves the rest to the attempts of the waiting clients.
+func (s *Store) passOnInTime(ctx context.Context, names []string) error {
+	begun := time.Now()
+	deadline, hasDeadline := ctx.Deadline()
+	left := len(names)
+	for part := range slices.Chunk(names, maxPassOn) {
+		err := s.passOn(ctx, part)
+		left -= len(part)
+		isLate := hasDeadline && time.Until(deadline) < time.Since(begun)
+		if err != nil || isLate && left > 0 {
+			s.notifier.notifyAll()
+			return err
+		}
 	}
-	return s.passOn(ctx, queued)
+	return nil
 }
