@@ -177,7 +177,7 @@ func checkNames[T any](chosen []string, known map[string]T) error {
 // measureStore starts a store and measures all libraries on it. If a measurement fails, the others go on.
 func measureStore(ctx context.Context, c config, storeName string, runNames []string) (results []result, err error) {
 	fmt.Fprintln(os.Stderr, storeName)
-	s, err := startStore(ctx, c, storeName)
+	s, err := startPrepared(ctx, c, storeName)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", storeName, err)
 	}

@@ -32,7 +32,7 @@ type setPhase struct {
 // closes the busier of the others. A set that does not start has only its first phase.
 func measureSet(ctx context.Context, c config, storeName string, entries int) (r setRun, err error) {
 	r.Entries = entries
-	s, err := startStore(ctx, c, storeName)
+	s, err := startPrepared(ctx, c, storeName)
 	if err != nil {
 		return r, err
 	}

@@ -31,8 +31,8 @@ var stores = map[string]func(config) (*store, error){
 	"s3":         startS3,
 }
 
-// startStore starts and prepares a store. The caller stops it.
-func startStore(ctx context.Context, c config, name string) (*store, error) {
+// startPrepared starts and prepares a store. The caller stops it.
+func startPrepared(ctx context.Context, c config, name string) (*store, error) {
 	s, err := stores[name](c)
 	if err != nil {
 		return nil, err
