@@ -12,10 +12,9 @@ import (
 
 // startStore starts a store for a test.
 func startStore(t *testing.T, name string, c config) *store {
-	s, err := stores[name](c)
+	s, err := startPrepared(t.Context(), c, name)
 	servers.Check(t, err)
 	t.Cleanup(func() { must(t, s.stop()) })
-	must(t, s.prepare(t.Context()))
 	return s
 }
 
