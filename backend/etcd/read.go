@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -26,6 +27,21 @@ func (sess *session) checkNames(ctx context.Context, names []string) (*pb.Respon
 	return sess.readNames(ctx, moved)
 }
 
+// checkInTime is checkNames in batches. It begins no further batch after half of the time that ctx
+// has left, because a cluster that is too busy for these reads must not cost the session.
+func (sess *session) checkInTime(ctx context.Context, names []string) (header *pb.ResponseHeader, complete bool, err error) {
+	begun := time.Now()
+	deadline, limited := ctx.Deadline()
+	for {
+		n := min(len(names), backend.MaxBatch)
+		header, err = sess.checkNames(ctx, names[:n])
+		names = names[n:]
+		if err != nil || len(names) == 0 || limited && time.Until(deadline) < time.Since(begun) {
+			return header, len(names) == 0, err
+		}
+	}
+}
+
 // readEntries does the work of readNames. If search is false, it learns nothing about names whose known entry ahead is gone, and returns them as moved.
 func (sess *session) readEntries(ctx context.Context, names []string, search bool) (header *pb.ResponseHeader, moved []string, err error) {
 	s := sess.store
@@ -37,8 +53,8 @@ func (sess *session) readEntries(ctx context.Context, names []string, search boo
 		case !states[i].waits():
 		case search:
 			gets = append(gets, s.getLast(name, aheadOf(states[i].entry)))
-		default: // the session ahead may have left, and joined the end of the queue with the same key
-			gets = append(gets, clientv3.OpGet(states[i].ahead.key, clientv3.WithKeysOnly(), aheadOf(states[i].entry)))
+		default:
+			gets = append(gets, getKnownAhead(states[i]))
 		}
 	}
 	answers, header, err := sess.read(ctx, gets)
@@ -98,6 +114,12 @@ func (sess *session) read(ctx context.Context, gets []clientv3.Op) ([]*pb.RangeR
 // getLast returns the operation that searches the last entry of a name. It reads no values, so that etcd 3.7 can answer from its index.
 func (s *Store) getLast(name string, options ...clientv3.OpOption) clientv3.Op {
 	return clientv3.OpGet(s.keys.entries(name), append(append(clientv3.WithLastCreate(), clientv3.WithKeysOnly()), options...)...)
+}
+
+// getKnownAhead returns the operation that reads the entry ahead if it is still there. Its session
+// may have left, and joined the end of the queue with the same key.
+func getKnownAhead(state nameState) clientv3.Op {
+	return clientv3.OpGet(state.ahead.key, clientv3.WithKeysOnly(), aheadOf(state.entry))
 }
 
 // aheadOf limits a read to the entries that are ahead of e.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -104,20 +105,43 @@ func (s *Store) watch(ctx context.Context, set *backend.NameSet, vacated func(na
 		if err := w.update(ctx, joined); err != nil {
 			return err
 		}
+		if err := w.handleEvents(ctx, updated, changed); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// handleEvents returns when the set or the session has changed. An event alone needs no update,
+// which goes through all names.
+func (w *watch) handleEvents(ctx context.Context, updated, changed <-chan struct{}) error {
+	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-updated:
+			return nil
 		case <-changed:
+			return nil
 		case e := <-w.events:
-			if e.err == nil {
-				e.err = w.handle(ctx, e)
-			}
-			if e.err != nil {
-				return e.err
+			if err := w.handle(ctx, w.withWaiting(e)); err != nil {
+				return err
 			}
 		}
 	}
+}
+
+// withWaiting returns an event together with those that wait, so that they share one report.
+func (w *watch) withWaiting(first event) []event {
+	events := []event{first}
+	for len(events) < backend.MaxBatch {
+		select {
+		case e := <-w.events:
+			events = append(events, e)
+		default:
+			return events
+		}
+	}
+	return events
 }
 
 // restartWatches makes each watch open a new stream. The old one may lead to a silent member, which
@@ -142,7 +166,11 @@ func (w *watch) revision(ctx context.Context) (int64, error) {
 	return header.Revision + 1, nil
 }
 
-// start watches the deletion of a key, from a revision on. The events are for name.
+// fromNow lets a watch begin at the member's current revision. A read must follow, for earlier changes.
+const fromNow = 0
+
+// start watches the deletion of a key, from a revision on. The events are for name. It returns when
+// the member has created the watch.
 func (w *watch) start(ctx context.Context, name, key string, from int64, options ...clientv3.OpOption) context.CancelFunc {
 	ctx, cancel := context.WithCancel(ctx)
 	sessions := w.store.keys.sessions()
@@ -188,6 +216,7 @@ func (w *watch) update(ctx context.Context, joined []string) error {
 		w.names[name] = &watchedName{cancel: func() {}}
 	}
 	var owned, others []string
+	waiting := make(map[string]nameState)
 	for name, watched := range w.names {
 		var state nameState
 		if w.session != nil && !w.set.Observed(name) {
@@ -205,7 +234,7 @@ func (w *watch) update(ctx context.Context, joined []string) error {
 		watched.key, watched.owner = key, state.ahead.session
 		switch {
 		case state.waits():
-			watched.cancel = w.start(ctx, name, key, state.revision+1)
+			waiting[name] = state
 		case state.entry.key == "":
 			others = append(others, name)
 		case isNew:
@@ -213,17 +242,56 @@ func (w *watch) update(ctx context.Context, joined []string) error {
 		}
 	}
 	w.report(owned)
-	if len(others) == 0 {
-		return nil
-	}
-	from, err := w.revision(ctx)
-	if err != nil {
+	if err := w.watchAhead(ctx, waiting); err != nil {
 		return err
 	}
 	for _, name := range others {
-		w.names[name].cancel = w.start(ctx, name, w.store.keys.entries(name), from, clientv3.WithPrefix())
+		w.names[name].cancel = w.start(ctx, name, w.store.keys.entries(name), fromNow, clientv3.WithPrefix())
 	}
 	return w.check(ctx, others)
+}
+
+// maxFromHistory is the largest number of watches that begin together at an earlier revision, which
+// saves a read. For as long as such watches arrive, the member reads all later changes ten times a
+// second, and blocks writes meanwhile. Many would cost the square of their number.
+const maxFromHistory = 16
+
+// watchAhead watches the entries ahead of the session, which waits for the names in these states.
+func (w *watch) watchAhead(ctx context.Context, waiting map[string]nameState) error {
+	if len(waiting) <= maxFromHistory {
+		for name, state := range waiting {
+			w.names[name].cancel = w.start(ctx, name, state.ahead.key, state.revision+1)
+		}
+		return nil
+	}
+	for names := range slices.Chunk(slices.Collect(maps.Keys(waiting)), maxReads) {
+		for _, name := range names {
+			w.names[name].cancel = w.start(ctx, name, waiting[name].ahead.key, fromNow)
+		}
+		if err := w.checkAhead(ctx, names, waiting); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkAhead reports those of the names whose entry ahead is gone.
+func (w *watch) checkAhead(ctx context.Context, names []string, states map[string]nameState) error {
+	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
+	defer cancel()
+	gets := make([]clientv3.Op, len(names))
+	for i, name := range names {
+		gets[i] = getKnownAhead(states[name])
+	}
+	answers, _, err := w.store.read(ctx, gets...)
+	var moved []string
+	for i, answer := range answers {
+		if len(answer.Kvs) == 0 {
+			moved = append(moved, names[i])
+		}
+	}
+	w.report(moved)
+	return err
 }
 
 func (w *watch) report(names []string) {
@@ -234,6 +302,9 @@ func (w *watch) report(names []string) {
 
 // check reports those of the names that are free or observed.
 func (w *watch) check(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
 	entries, err := w.store.readFirst(ctx, names)
@@ -255,12 +326,27 @@ func (w *watch) check(ctx context.Context, names []string) error {
 	return nil
 }
 
-// handle reports names after an event.
-func (w *watch) handle(ctx context.Context, e event) error {
-	var called, others []string
-	for name, watched := range w.names {
+// handle reports names after events.
+func (w *watch) handle(ctx context.Context, events []event) error {
+	affected := make(map[string]bool)
+	for _, e := range events {
 		switch {
-		case name != e.name && !slices.Contains(e.sessions, watched.owner):
+		case e.err != nil:
+			return e.err
+		case e.name != "":
+			affected[e.name] = true
+		default:
+			for name, watched := range w.names {
+				if slices.Contains(e.sessions, watched.owner) {
+					affected[name] = true
+				}
+			}
+		}
+	}
+	var called, others []string
+	for name := range affected {
+		switch watched := w.names[name]; {
+		case watched == nil: // it has left the set
 		case watched.key == w.store.keys.entries(name):
 			others = append(others, name)
 		default:
