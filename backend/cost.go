@@ -6,3 +6,12 @@ type CostlyStore interface {
 	// service. Clients then write the repeated results of frequent schedules less often.
 	WritesAreCostly() bool
 }
+
+// CandidateLimiter is an optional interface of a [Driver] whose Acquire needs a statement or a request
+// for each name. A client makes up to four attempts at the same time. If several clients start
+// thousands of elections on such a store, attempts of [MaxBatch] names all reach their timeout.
+type CandidateLimiter interface {
+	// MaxCandidates returns how many elections, schedules and partitions should share an attempt.
+	// Attempts for plain locks, and those that read notes, can still be larger.
+	MaxCandidates() int
+}

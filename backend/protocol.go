@@ -307,6 +307,8 @@ type (
 		Exchanges bool
 		// ExtendedNotes says that the store answers [ReadNotesRequest] and the requests beside it.
 		ExtendedNotes bool
+		// MaxCandidates is that of a [CandidateLimiter], or 0 for [MaxBatch].
+		MaxCandidates int
 	}
 	// RenewAnswer answers [RenewRequest] with a Renewal.
 	RenewAnswer struct {

@@ -94,7 +94,11 @@ func (s *server) open(ctx actor.Context, m *OpenRequest) {
 		}
 		return grant, err
 	}, func(grant Grant, err error) actor.Message {
-		return &OpenAnswer{ID: m.ID, Err: err, Grant: grant, Exchanges: s.exchanger != nil, ExtendedNotes: s.notes != nil}
+		answer := &OpenAnswer{ID: m.ID, Err: err, Grant: grant, Exchanges: s.exchanger != nil, ExtendedNotes: s.notes != nil}
+		if limiter, ok := s.driver.(CandidateLimiter); ok {
+			answer.MaxCandidates = limiter.MaxCandidates()
+		}
+		return answer
 	})
 }
 

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -101,8 +102,9 @@ func (n *nameTable) nextBatch() []*owner {
 	var rest []*owner
 	batch := make([]*owner, 0, min(len(n.due), backend.MaxBatch))
 	seen, size := 0, n.strain.attempts.Size()
+	room := cmp.Or(n.maxCandidates, size)
 	for _, o := range n.due {
-		if len(batch) == size || len(rest) == backend.MaxBatch || len(batch) > 0 && len(batch[0].names) > 1 {
+		if len(batch) == size || room == 0 || len(rest) == backend.MaxBatch || len(batch) > 0 && len(batch[0].names) > 1 {
 			break
 		}
 		seen++
@@ -114,6 +116,9 @@ func (n *nameTable) nextBatch() []*owner {
 		case len(batch) == 0, len(o.names) == 1 && o.mode() == batch[0].mode():
 			o.due = false
 			batch = append(batch, o)
+			if !o.plain && len(o.notes) == 0 { // a caller waits for the others, which gain from large calls
+				room--
+			}
 		default:
 			rest = append(rest, o)
 		}

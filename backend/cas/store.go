@@ -137,6 +137,9 @@ func NewWithOptions(kv KV, options Options) (*Store, error) {
 // of the clients, and not that of the store.
 func (s *Store) TokensAreTimes() bool { return false }
 
+// MaxCandidates implements [backend.CandidateLimiter].
+func (s *Store) MaxCandidates() int { return maxParallel }
+
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }
 

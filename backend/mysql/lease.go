@@ -118,8 +118,17 @@ func (s *Store) releaseEach(ctx context.Context, session string, leases []backen
 			return err
 		}
 	}
-	return s.query(ctx, s.mainPool, nil, "CALL simba_release(?, ?)", session, leaseList(leases))
+	for part := range slices.Chunk(leases, maxLocked) {
+		if err := s.query(ctx, s.mainPool, nil, "CALL simba_release(?, ?)", session, leaseList(part)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
+
+// maxLocked limits the leases in a transaction that has several statements for each. It keeps them
+// locked until its end, and the attempts of other sessions fail after lockTimeout.
+const maxLocked = 256
 
 // nameList returns names as simba_acquire takes them.
 func nameList(names []string) string {

@@ -151,10 +151,20 @@ func (s *Store) PutNote(ctx context.Context, session string, lease backend.Lease
 	return kept, held, err
 }
 
-// WriteNotes implements [backend.ExtendedNoteStore]. The batch is one transaction.
+// WriteNotes implements [backend.ExtendedNoteStore]. A large batch takes several transactions.
 func (s *Store) WriteNotes(ctx context.Context, session string, writes []backend.NoteWrite) ([]backend.NoteResult, error) {
-	r, err := s.ExchangeNotes(ctx, session, backend.NoteExchange{Writes: writes})
-	return r.Results, err
+	var results []backend.NoteResult
+	for {
+		n := min(len(writes), maxLocked)
+		r, err := s.ExchangeNotes(ctx, session, backend.NoteExchange{Writes: writes[:n]})
+		if err != nil {
+			return nil, err
+		}
+		results, writes = append(results, r.Results...), writes[n:]
+		if len(writes) == 0 {
+			return results, nil
+		}
+	}
 }
 
 // ExchangeNotes implements [backend.NoteExchanger] with one round trip. The writes and the releases

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
@@ -138,4 +139,26 @@ func TestPlacesInAQueueWithGaps(t *testing.T) {
 	wantPlaces(0, 1, 0, 2, 0, 3)
 	conn.MustExec("UPDATE simba_lease SET token = token - 61000000")
 	wantPlaces(0, 1, 0, 2, 0, 4) // the last one is an estimate
+}
+
+// A large batch must not keep all of its leases locked until its end.
+func TestLargeBatchesCommitInParts(t *testing.T) {
+	s, conn := newTestStore(t)
+	names, session := drivertest.Names(maxLocked+1), s.OpenSession(time.Hour)
+	leases := s.MustAcquireAll(session, names...)
+	var writes []backend.NoteWrite
+	for _, l := range leases {
+		writes = append(writes, backend.NoteWrite{Lease: l, Note: backend.Note{Version: 1, Text: l.Name}})
+	}
+	before := conn.globalStatus("Com_commit")
+	results, err := s.WriteNotes(s.Ctx, session, writes)
+	if err != nil || len(results) != len(writes) || !results[maxLocked].Held {
+		t.Fatalf("got %d results and the error %v", len(results), err)
+	}
+	if err := s.releaseEach(s.Ctx, session, leases); err != nil {
+		t.Fatal(err)
+	}
+	if commits := conn.globalStatus("Com_commit") - before; commits != 4 || len(s.MustRenew(session).Leases) > 0 {
+		t.Errorf("got %d commits, and the session has %d leases", commits, len(s.MustRenew(session).Leases))
+	}
 }

@@ -173,6 +173,9 @@ func newStore(servers []string, options Options) (*Store, error) {
 	return s, nil
 }
 
+// MaxCandidates implements [backend.CandidateLimiter].
+func (s *Store) MaxCandidates() int { return 100 }
+
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }
 
