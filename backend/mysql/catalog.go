@@ -96,7 +96,7 @@ func (c *catalog) readCallers(ctx context.Context, conn *sql.Conn) error {
 func (c *catalog) differs(p procedure) bool {
 	body, exists := c.bodies[p.name]
 	if exists && body == "" {
-		return c.format.Version != Version || c.format.Revision < lastReplacement
+		return c.format.Version != Version || c.format.Revision < p.revision()
 	}
 	return exists && !sqlstore.SameCode(body, p.body)
 }

@@ -153,7 +153,11 @@ func TestMigrateRevision0(t *testing.T) {
 // The procedures of v0.11 are usable, and doctor says what their migration repairs. Queues stay.
 func TestMigrateRevision4(t *testing.T) {
 	url, conn := oldDatabase(t, revision4)
-	s := openStore(t, newUser(t, url, "SELECT, INSERT, UPDATE, DELETE, EXECUTE ON *"))
+	app := newUser(t, url, "SELECT, INSERT, UPDATE, DELETE, EXECUTE ON *")
+	if m, err := MigrateURL(t.Context(), app, backend.MigrateOptions{DryRun: true}); len(m.Steps) > 3 || err != nil {
+		t.Errorf("a user who cannot read the procedures gets the steps %q and the error %v", m.Steps, err)
+	}
+	s := openStore(t, app)
 	wantWarning := func(want bool) {
 		t.Helper()
 		findings, err := s.Diagnose(s.Ctx)

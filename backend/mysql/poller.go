@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,7 +19,7 @@ var claimSQL = placeholders.Replace(confirmSQL + ` ? AND expires_at > {{now}} AN
 
 // poller makes the calls of one watch. While the session is the first in the only queue in which it
 // waits, it polls with claimSQL, which saves the round trip of the confirmation. That statement shows
-// nothing else, so a complete poll follows when the owner should expire, and at least twice a second.
+// nothing else, so a complete poll follows when the owner should expire, or after half a second.
 type poller struct {
 	store *Store
 	set   *backend.NameSet
@@ -43,10 +44,41 @@ func (p *poller) read(ctx context.Context, names []string) ([]pollwatch.Lease, e
 	}
 	p.session, p.awaited = p.set.Session(), pollwatch.Lease{}
 	leases, err := p.store.poll(ctx, p.session, names)
+	if err == nil {
+		err = p.countPlaces(ctx, leases)
+	}
 	if i := slices.IndexFunc(leases, func(l pollwatch.Lease) bool { return l.Place == 1 }); i >= 0 {
 		p.awaited, p.readAt = leases[i], time.Now()
 	}
 	return leases, err
+}
+
+// simba_poll counts the places after the second only in a poll of few names, and for young leases.
+const (
+	fewNames   = 16
+	youngLease = time.Minute
+)
+
+// countPlaces polls the busy locks among many leases again, because an estimate of their places can
+// be too high, and would delay their handovers.
+func (p *poller) countPlaces(ctx context.Context, leases []pollwatch.Lease) error {
+	if len(leases) <= fewNames {
+		return nil
+	}
+	busy := make(map[string]int) // the index of each
+	for i, l := range leases {
+		if l.Place > 3 && l.HeldFor > 0 && l.HeldFor < youngLease { // an estimate of 3 is exact
+			busy[l.Name] = i
+		}
+	}
+	if len(busy) == 0 || len(busy) > fewNames {
+		return nil
+	}
+	counted, err := p.store.poll(ctx, p.session, slices.Collect(maps.Keys(busy)))
+	for _, l := range counted {
+		leases[busy[l.Name]] = l
+	}
+	return err
 }
 
 func (p *poller) mayClaim(names []string) bool {

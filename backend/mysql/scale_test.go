@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/backend/internal/pollwatch"
 )
 
 // counted returns by how much a statement raises the connection's counters whose names match a pattern.
@@ -137,6 +138,12 @@ func TestPlacesInAQueueWithGaps(t *testing.T) {
 	}
 	conn.MustExec("SET time_zone = '+00:00'")
 	wantPlaces(0, 1, 0, 2, 0, 3)
+	p := &poller{store: s.Store, set: backend.NewNameSet()}
+	p.set.SetSession(sessions[5])
+	leases, err := p.read(s.Ctx, append(drivertest.Names(fewNames), "name"))
+	if !slices.ContainsFunc(leases, func(l pollwatch.Lease) bool { return l.Place == 3 }) {
+		t.Errorf("among many names, got %+v and the error %v", leases, err)
+	}
 	conn.MustExec("UPDATE simba_lease SET token = token - 61000000")
 	wantPlaces(0, 1, 0, 2, 0, 4) // the last one is an estimate
 }

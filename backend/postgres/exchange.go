@@ -14,7 +14,7 @@ import (
 func (s *Store) Exchange(ctx context.Context, session string, release []backend.Lease, names []string, mode backend.Mode) (
 	outcomes []backend.Outcome, err error,
 ) {
-	defer func() { s.waits.attempted(session, names, outcomes) }()
+	defer func() { s.waits.attempted(session, names, mode, outcomes) }()
 	if outcomes, done, err := s.tryExchange(ctx, session, release, names, mode); done {
 		return outcomes, err
 	}

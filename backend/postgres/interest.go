@@ -34,12 +34,17 @@ func newSessionID() string { return "0" + rand.Text() }
 const notifyIfWanted = `SELECT pg_notify($1, p) FROM pg_catalog.unnest($2::text[]) p
 WHERE EXISTS (SELECT FROM pg_catalog.unnest($4::integer[]) k WHERE %s)
 	OR EXISTS (SELECT FROM {{schema}}.session s WHERE s.id >= '1' AND s.expires_at > clock_timestamp())
-	OR NOT pg_catalog.has_function_privilege('public',
-		'pg_catalog.pg_advisory_lock_shared(integer, integer)'::regprocedure::oid, 'EXECUTE')`
+	OR ` + isLockRestricted
 
-// notifyIfWantedSQL returns that statement. It keeps each lock only within one expression, which the
-// server does not interrupt. So two senders hardly ever take each other for a listener. Behind a pooler
-// it keeps them until the commit, because RDS Proxy pins a connection that takes a lock of the session.
+// isLockRestricted is true unless all roles may show an interest.
+const isLockRestricted = `pg_catalog.has_function_privilege('public',
+	pg_catalog.to_regprocedure('pg_catalog.pg_advisory_lock_shared(integer, integer)')::oid, 'EXECUTE') IS NOT TRUE`
+
+// notifyIfWantedSQL returns the statement notifyIfWanted.
+//
+// It keeps each lock only within one expression, which the server does not interrupt. So two senders
+// hardly ever take each other for a listener. Behind a pooler it keeps them until the commit, because
+// a pooler may stop sharing a connection that takes a lock of the session.
 func (o Options) notifyIfWantedSQL(isPooled bool) string {
 	isLocked := "CASE WHEN pg_try_advisory_lock($3::integer, k) THEN NOT pg_advisory_unlock($3::integer, k) ELSE true END"
 	if isPooled {
@@ -101,9 +106,6 @@ func (o Options) interestClass() int32 { return familyKey(o.channel()) }
 const interestLinger = 10 * time.Second
 
 // withInterestIn returns the sorted keys, together with those that the watch needs for names.
-//
-// A session that has lost its place in a failover still counts as queued. If a brief lock then
-// becomes free, the session finds that at its next check of the queue, within a lease duration.
 func (c *notifyConn) withInterestIn(s *Store, keys []int32, names []string) []int32 {
 	if slices.Contains(keys, anyFamily) {
 		return keys
@@ -130,17 +132,32 @@ func (c *notifyConn) neededInterest(s *Store) []int32 {
 }
 
 // showInterest replaces the locks of the connection. The watch must then read its names again.
+//
+// A refusal is no error: if the role may not lock, each release is announced, and if it may not
+// unlock, its interest stays. After a GRANT, a brief release can be late for up to interestLinger.
 func (c *notifyConn) showInterest(ctx context.Context, keys []int32) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
 	before := c.interest
 	c.interest = keys
-	if err := c.changeLocks(ctx, "pg_advisory_lock_shared", keys, before); err != nil {
-		return err
+	if c.isRefused { // a further attempt would cause an error in the server's log
+		if err := c.conn.QueryRow(ctx, toPrimary+"SELECT "+isLockRestricted).Scan(&c.isRefused); err != nil || c.isRefused {
+			return err
+		}
+		before = nil
 	}
-	return c.changeLocks(ctx, "pg_advisory_unlock_shared", before, keys)
+	err := c.changeLocks(ctx, "pg_advisory_lock_shared", keys, before)
+	c.isRefused = isRefusedFunction(err)
+	if err == nil {
+		err = c.changeLocks(ctx, "pg_advisory_unlock_shared", before, keys)
+	}
+	if isRefusedFunction(err) {
+		return nil
+	}
+	return err
 }
 
-// changeLocks calls a function for each of the keys, except some. It ignores a refusal: if the role
-// may not lock, each release is announced, and if it may not unlock, its interest stays.
+// changeLocks calls a function for each of the keys, except some.
 func (c *notifyConn) changeLocks(ctx context.Context, function string, keys, except []int32) error {
 	var calls []string
 	for _, key := range keys {
@@ -151,11 +168,5 @@ func (c *notifyConn) changeLocks(ctx context.Context, function string, keys, exc
 	if len(calls) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	err := c.conn.PgConn().Exec(ctx, toPrimary+"SELECT "+strings.Join(calls, ", ")).Close()
-	if isRefusedFunction(err) {
-		return nil
-	}
-	return err
+	return c.conn.PgConn().Exec(ctx, toPrimary+"SELECT "+strings.Join(calls, ", ")).Close()
 }

@@ -64,7 +64,10 @@ func TestBriefLockIsAnnouncedOnlyIfWanted(t *testing.T) {
 		s.MustAcquire(s.OpenSession(time.Hour), "orders:1")
 		waiter := s.OpenSession(time.Hour)
 		s.MustQueue(waiter, "orders:1")
-		w := s.KeepWatching(waiter, "orders:1", "free")
+		s.MustAcquire(s.OpenSession(time.Hour), "orders:3")
+		s.MustQueue(waiter, "orders:3")
+		s.TryAcquire(waiter, "orders:3") // as after a timeout of Lock
+		w := s.KeepWatching(waiter, "orders:1", "orders:3", "free")
 		w.Await("free")
 		if s.announces(conn, "orders:2") || !s.announces(conn, "free") {
 			t.Errorf("isPooled is %v: want a notification only for the name that is watched outside its queue", isPooled)
@@ -100,7 +103,7 @@ func TestWatchOfManyFamiliesHasOneLock(t *testing.T) {
 
 func TestWaiterOutsideItsQueueHearsOfABriefLock(t *testing.T) {
 	t.Parallel()
-	for _, attemptFails := range []bool{false, true} {
+	for _, reason := range []string{"wants several names", "the attempt fails", "a failover"} {
 		s, conn, _ := newTestStore(t)
 		s.listener.interestLinger = time.Hour
 		owner, waiter := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
@@ -109,14 +112,18 @@ func TestWaiterOutsideItsQueueHearsOfABriefLock(t *testing.T) {
 		w := s.KeepWatching(waiter, "name", "free")
 		w.Expect("free")
 		conn.MustExec(s.options.expand("UPDATE {{schema}}.lease SET queue = NULL"))
-		ctx, cancel := context.WithCancel(s.Ctx)
-		if attemptFails {
+		switch reason {
+		case "wants several names":
+			s.Acquire(s.Ctx, waiter, []string{"name", "other"}, backend.AllOrNone)
+		case "the attempt fails":
+			ctx, cancel := context.WithCancel(s.Ctx)
 			cancel()
+			s.Acquire(ctx, waiter, []string{"name"}, backend.EachOrQueue)
+		case "a failover":
+			const kill = "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND classid::int8 = $1"
+			conn.MustExec(kill, s.options.interestClass())
+			w.Expect("free")
 		}
-		if _, err := s.Acquire(ctx, waiter, []string{"name"}, backend.Each); (err != nil) != attemptFails {
-			t.Fatalf("got the error %v", err)
-		}
-		cancel()
 		s.releaseBrief(owner, "name", token)
 		w.Await("name")
 	}
@@ -184,6 +191,11 @@ func TestRoleWithoutAdvisoryLocksMissesNoRelease(t *testing.T) {
 	if !restricted.cannotTestInterest.Load() {
 		t.Error("each release would cause an error in the server's log")
 	}
+	restricted.listener.interestLinger = 20 * time.Millisecond
+	restricted.StartWatch("free").Expect("free")
+	conn.MustExec("GRANT EXECUTE ON FUNCTION pg_advisory_lock_shared(int, int) TO PUBLIC")
+	admin.awaitAnnounced(conn, "name", false) // the earlier listeners have ended
+	admin.awaitAnnounced(conn, "free", true)
 }
 
 // Processes of different releases find each other's locks by these numbers.

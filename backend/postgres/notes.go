@@ -204,7 +204,7 @@ func (s *Store) SweepNotes(ctx context.Context) (more bool, err error) {
 // ExchangeNotes implements [backend.NoteExchanger]. It takes one round trip and one commit, unless
 // a session has expired, the session only waits for names, or a write is for a lease that stays.
 func (s *Store) ExchangeNotes(ctx context.Context, session string, x backend.NoteExchange) (r backend.NoteExchangeResult, err error) {
-	defer func() { s.waits.attempted(session, x.Acquire, r.Outcomes) }()
+	defer func() { s.waits.attempted(session, x.Acquire, x.Mode, r.Outcomes) }()
 	if err := s.requireNotes(ctx); err != nil {
 		return r, err
 	}

@@ -27,7 +27,7 @@ func (w *waits) isQueued(session, name string) bool {
 }
 
 // attempted records the outcomes of an attempt, which has none if it has failed.
-func (w *waits) attempted(session string, names []string, outcomes []backend.Outcome) {
+func (w *waits) attempted(session string, names []string, mode backend.Mode, outcomes []backend.Outcome) {
 	var outside []string
 	for i, name := range names {
 		switch {
@@ -38,9 +38,9 @@ func (w *waits) attempted(session string, names []string, outcomes []backend.Out
 			w.queued.add(anySession, waitOf(session, name))
 		case isSilent(name):
 			w.queued.remove(waitOf(session, name))
-		case outcomes[i].Won:
-			// The name stays in the watch for a second, although the client does not wait for it. So
-			// it still counts as queued, until an attempt says otherwise.
+		case outcomes[i].Won, mode == backend.Each:
+			// The client has the lease, or has given up. The name stays in the watch for a second,
+			// and must not look like an interest. So it still counts as queued.
 		case w.isQueued(session, name):
 			w.queued.remove(waitOf(session, name))
 			outside = append(outside, name)

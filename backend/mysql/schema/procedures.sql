@@ -375,11 +375,11 @@ END
 CREATE PROCEDURE simba_poll(p_session {{id_type}}, p_names LONGTEXT CHARACTER SET utf8mb4) {{linear}} SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_now BIGINT DEFAULT {{now}}; -- once is enough, because the query waits for no row
-	DECLARE v_few BOOLEAN DEFAULT JSON_LENGTH(p_names) <= 16;
+	DECLARE v_few BOOLEAN DEFAULT JSON_LENGTH(p_names) <= {{few_names}};
 
 	SELECT n.name, COALESCE(l.token, 0) AS token, COALESCE(s.id, '') AS holder, COALESCE(s.expires_at - v_now, 0) AS remaining,
 		CASE WHEN q.place IS NULL THEN 0
-			WHEN v_few AND ABS(v_now - l.token) < 60000000
+			WHEN v_few AND ABS(v_now - l.token) < {{young_lease}}
 			THEN (SELECT COUNT(*) FROM simba_queue b WHERE b.name = q.name AND b.place <= q.place)
 			ELSE GREATEST(1, COALESCE(2 + q.place - (
 				SELECT b.place FROM simba_queue b FORCE INDEX (PRIMARY) WHERE b.name = q.name ORDER BY b.name, b.place LIMIT 1, 1
