@@ -16,7 +16,8 @@ import (
 )
 
 func startZooKeeper(c config) (*store, error) {
-	os.Setenv("_JAVA_OPTIONS", "-Xmx1000m") // the vendor's default, instead of the small heap for tests
+	// This is the vendor's default, instead of the small heap for tests.
+	os.Setenv("_JAVA_OPTIONS", "-Xmx1000m")
 	server, err := atDistance(c.rtt)(servers.ZooKeeper("tickTime=2000", "forceSync="+c.disk("yes", "no"))) // the default, which allows sessions of 15 s
 	if err != nil {
 		return nil, err
