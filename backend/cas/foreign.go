@@ -26,12 +26,13 @@ func (s *Store) releaseForeign(ctx context.Context, id string) error {
 			names = append(names, record.Names...)
 		}
 	}
+	look := s.sharedLook()
 	return parallel(len(names), func(i int) error {
 		state, err := s.readLease(ctx, names[i])
 		if err != nil || state.Session != id {
 			return skipInvalid(err)
 		}
-		next, err := s.passOn(ctx, state.leaseRecord)
+		next, err := s.passOn(ctx, state.leaseRecord, look)
 		if err == nil {
 			_, err = s.writeLease(ctx, state, next)
 		}

@@ -42,7 +42,10 @@ func (s *Store) acquire(ctx context.Context, id string, names []string, mode bac
 	if err != nil {
 		return nil, err
 	}
-	a := &attempt{session: sess, withheld: withheld, queue: mode == backend.EachOrQueue, outcomes: make([]backend.Outcome, len(names))}
+	a := &attempt{
+		session: sess, look: s.sharedLook(), withheld: withheld, queue: mode == backend.EachOrQueue,
+		outcomes: make([]backend.Outcome, len(names)),
+	}
 	defer sess.pin(names...)()
 	// The first write of a record waits for the index, and the reads before it do not.
 	if !sess.isIndexed(names) {
@@ -68,6 +71,7 @@ func (s *Store) acquire(ctx context.Context, id string, names []string, mode bac
 // attempt is one call of Acquire.
 type attempt struct {
 	*session
+	look     lookFunc
 	withheld time.Duration // for how long the store grants no lease
 	queue    bool          // wait in the queues of names that other sessions hold
 	outcomes []backend.Outcome
@@ -136,7 +140,7 @@ func (a *attempt) acquireAll(ctx context.Context, names []string) error {
 		if !o.Won || before[taken[k]] {
 			return nil
 		}
-		err := a.release(ctx, backend.Lease{Name: o.Name, Token: o.Token})
+		err := a.release(ctx, backend.Lease{Name: o.Name, Token: o.Token}, a.look)
 		*o = backend.Outcome{Name: o.Name, Holder: backend.Holder{Name: o.Name}}
 		return err
 	})
@@ -152,7 +156,7 @@ func (a *attempt) settle(ctx context.Context, i int, name string) (nameState, er
 		}
 		next, owner := state.leaseRecord, (*liveSession)(nil)
 		if state.Session != a.id {
-			if next, owner, err = a.store.resolve(ctx, state.leaseRecord); err != nil {
+			if next, owner, err = a.store.resolve(ctx, state.leaseRecord, a.look); err != nil {
 				return state, err
 			}
 		}
@@ -215,7 +219,7 @@ func (a *attempt) wait(ctx context.Context, i int, state nameState, next leaseRe
 		}
 	}
 	if owner == nil { // the name has just passed to a session in the queue
-		if owner, err = a.store.look(ctx, next.Session); err != nil {
+		if owner, err = a.look(ctx, next.Session); err != nil {
 			return err
 		}
 		if owner == nil {
@@ -289,24 +293,24 @@ func place(queue []string, id string, waits bool) ([]string, bool) {
 
 // resolve returns the record that a name should have now: if the owner has ended, the first session in the queue that is alive owns the
 // name. owner is nil unless the owner stays the same.
-func (s *Store) resolve(ctx context.Context, r leaseRecord) (next leaseRecord, owner *liveSession, err error) {
+func (s *Store) resolve(ctx context.Context, r leaseRecord, look lookFunc) (next leaseRecord, owner *liveSession, err error) {
 	if r.Session != "" {
-		if owner, err = s.look(ctx, r.Session); err != nil || owner != nil {
+		if owner, err = look(ctx, r.Session); err != nil || owner != nil {
 			return r, owner, err
 		}
 	}
-	next, err = s.passOn(ctx, r)
+	next, err = s.passOn(ctx, r, look)
 	return next, nil, err
 }
 
 // passOn returns the record of a name after its owner has released it or has ended: without an owner, or with the first session
 // in the queue that is alive.
-func (s *Store) passOn(ctx context.Context, r leaseRecord) (leaseRecord, error) {
+func (s *Store) passOn(ctx context.Context, r leaseRecord, look lookFunc) (leaseRecord, error) {
 	r.Session = ""
 	for len(r.Waiting) > 0 {
 		first := r.Waiting[0]
 		r.Waiting = r.Waiting[1:]
-		live, err := s.look(ctx, first)
+		live, err := look(ctx, first)
 		if err != nil {
 			return r, err
 		}
@@ -336,11 +340,16 @@ func (s *Store) Release(ctx context.Context, id string, leases []backend.Lease) 
 		return err
 	}
 	defer sess.busy.Unlock(names...)
-	return parallel(len(leases), func(i int) error { return sess.release(ctx, leases[i]) })
+	return sess.releaseAll(ctx, leases)
+}
+
+func (sess *session) releaseAll(ctx context.Context, leases []backend.Lease) error {
+	look := sess.store.sharedLook()
+	return parallel(len(leases), func(i int) error { return sess.release(ctx, leases[i], look) })
 }
 
 // release releases a lease if the session owns it with this token.
-func (sess *session) release(ctx context.Context, l backend.Lease) error {
+func (sess *session) release(ctx context.Context, l backend.Lease, look lookFunc) error {
 	s := sess.store
 	state, owned, possible := sess.ownership(l.Name)
 	if !possible && (!owned || state.Token != l.Token) {
@@ -360,7 +369,7 @@ func (sess *session) release(ctx context.Context, l backend.Lease) error {
 			}
 			return nil
 		}
-		next, err := s.passOn(ctx, state.leaseRecord)
+		next, err := s.passOn(ctx, state.leaseRecord, look)
 		if err != nil {
 			return err
 		}
@@ -383,7 +392,7 @@ func (sess *session) release(ctx context.Context, l backend.Lease) error {
 // Inspect implements [backend.Driver]. A store that has never opened a session only reads. Any
 // other also ends the owners that have expired.
 func (s *Store) Inspect(ctx context.Context, names []string) ([]backend.Holder, error) {
-	states, owners, err := s.inspect(ctx, names, shareOfBatch)
+	states, owners, err := s.inspect(ctx, names)
 	if err != nil {
 		return nil, err
 	}
@@ -402,18 +411,24 @@ func (s *Store) Inspect(ctx context.Context, names []string) ([]backend.Holder, 
 }
 
 // inspect reads the records of names, or of all held names, and the sessions of their owners that are alive.
-func (s *Store) inspect(ctx context.Context, names []string, share float64) (states []nameState, owners map[string]*liveSession, err error) {
+func (s *Store) inspect(ctx context.Context, names []string) (states []nameState, owners map[string]*liveSession, err error) {
 	if s.life.Ended() {
 		return nil, nil, ErrClosed
 	}
 	if len(names) == 0 {
 		states, err = s.readHeld(ctx)
 	} else {
-		states, err = s.readLeases(ctx, names, share)
+		states, err = s.readLeases(ctx, names, shareOfBatch)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
+	owners, err = s.readOwners(ctx, states)
+	return states, owners, err
+}
+
+// readOwners returns the sessions in the records, or nil for those that have ended.
+func (s *Store) readOwners(ctx context.Context, states []nameState) (owners map[string]*liveSession, err error) {
 	owners = make(map[string]*liveSession)
 	for _, state := range states {
 		if state.Session != "" {
@@ -433,5 +448,5 @@ func (s *Store) inspect(ctx context.Context, names []string, share float64) (sta
 	for i, id := range ids {
 		owners[id] = live[i]
 	}
-	return states, owners, err
+	return owners, err
 }

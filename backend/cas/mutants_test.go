@@ -50,7 +50,7 @@ var mutants = []mutant{
 		{"lease.go", "written, err := s.writeLease(ctx, state, next)\n\tif errors.Is(err, ErrChanged) {\n\t\treturn false, nil", "written, err := s.writeLease(ctx, state, next)\n\tfor errors.Is(err, ErrChanged) {\n\t\tlatest, _ := s.readLease(ctx, state.name)\n\t\twritten, err = s.writeLease(ctx, latest, next)"},
 	}, twoOwners + "|" + tokens},
 	{"the floor is raised after the records are deleted", []edit{
-		{"tokens.go", "if err := s.raiseFloor(ctx, last); err != nil {\n\t\treturn err\n\t}\n\treturn parallel(", "defer s.raiseFloor(ctx, last)\n\treturn parallel("},
+		{"tokens.go", "if err := s.raiseFloor(ctx, last); err != nil {\n\t\treturn err\n\t}\n\treturn s.paced(", "defer s.raiseFloor(ctx, last)\n\treturn s.paced("},
 	}, tokens},
 	{"the creator of a record does not read the floor", []edit{
 		{"lease.go", "if written.Created {", "if false {"},

@@ -162,7 +162,7 @@ func (s *Store) sweepNote(ctx context.Context, name string, t timeRange) (held b
 		return false, nil
 	}
 	if state.Note == nil { // otherwise that note counts, and has the version
-		if next, _, err := s.resolve(ctx, state.leaseRecord); err != nil || next.Session != "" {
+		if next, _, err := s.resolve(ctx, state.leaseRecord, s.look); err != nil || next.Session != "" {
 			return true, err
 		}
 	}

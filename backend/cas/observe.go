@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/internal/backoff"
 )
@@ -52,6 +54,20 @@ type liveSession struct {
 // look reads the record of a session. It returns nil if the session has ended, and ends it first if it has expired.
 func (s *Store) look(ctx context.Context, id string) (*liveSession, error) {
 	return s.lookOrEnd(ctx, id, false)
+}
+
+// lookFunc is [Store.look], or the result of [Store.sharedLook].
+type lookFunc func(ctx context.Context, id string) (*liveSession, error)
+
+// sharedLook returns a function for the names of one call, which share a look at a session while it
+// is in flight. So a result can be one round trip older, which is safe: any read may be out of date.
+// The callers must pass the same context, and must not change the result.
+func (s *Store) sharedLook() lookFunc {
+	var looks singleflight.Group
+	return func(ctx context.Context, id string) (*liveSession, error) {
+		live, err, _ := looks.Do(id, func() (any, error) { return s.look(ctx, id) })
+		return live.(*liveSession), err
+	}
 }
 
 // peek is like look, but only reads. So nil is no proof that the session has ended.

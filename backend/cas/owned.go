@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -85,6 +86,41 @@ func (sess *session) dropLease(name string) {
 	}
 }
 
+// restAfterList is how many times as long as a slow list a large session then makes none.
+const restAfterList = 3
+
+// listInTime is like list, but omits the list shortly before the deadline of ctx. The list takes a
+// read for each lease, and a store that is too busy for those must not cost the session.
+//
+// After a list that took over a quarter of its time, a large session omits up to three further ones.
+// Otherwise they would use up a busy store. That does not delay the routine check of unchanged leases.
+func (sess *session) listInTime(ctx context.Context, known uint64, full bool) (backend.Renewal, error) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return sess.list(ctx, known, full)
+	}
+	began, limit := sess.store.clock.Now(), time.Until(deadline)
+	sess.mu.Lock()
+	isLarge, isRoutine := len(sess.leases)+len(sess.possible) > listAbove, full && known == sess.revision
+	rests := isLarge && !isRoutine && began.Before(sess.listsAt)
+	sess.mu.Unlock()
+	if rests {
+		return backend.Renewal{}, nil
+	}
+	shorter, cancel := context.WithTimeout(ctx, limit/8*7)
+	defer cancel()
+	renewal, err := sess.list(shorter, known, full)
+	if took := sess.store.clock.Now().Sub(began); took > limit/4 {
+		sess.mu.Lock()
+		sess.listsAt = began.Add((1 + restAfterList) * min(took, limit))
+		sess.mu.Unlock()
+	}
+	if err != nil && shorter.Err() != nil && ctx.Err() == nil {
+		return backend.Renewal{}, nil
+	}
+	return renewal, err
+}
+
 // list returns the leases of the session, as the store has them, unless the caller knows them.
 func (sess *session) list(ctx context.Context, known uint64, full bool) (backend.Renewal, error) {
 	sess.mu.Lock()
@@ -95,15 +131,32 @@ func (sess *session) list(ctx context.Context, known uint64, full bool) (backend
 		}
 	}
 	clear(sess.released)
+	names := slices.Collect(maps.Keys(sess.possible))
+	possible, needsAll := len(names), full || known != revision
+	if needsAll { // one list of the KV can then serve both kinds of names
+		names = slices.AppendSeq(names, maps.Keys(sess.leases))
+	}
 	sess.mu.Unlock()
-	gained, err := sess.checkPossible(ctx)
-	if err != nil || !full && known == revision && len(gained) == 0 {
+	states, err := sess.store.readLeases(ctx, names, shareOfSet)
+	if err != nil {
 		return backend.Renewal{Revision: revision}, err
 	}
-	verified, err := sess.verify(ctx)
-	if err != nil {
-		return backend.Renewal{}, err
+	gained, held := sess.checkPossible(states[:possible]), states[possible:]
+	switch {
+	case needsAll:
+		for _, state := range states[:possible] {
+			if state.Session == sess.id && sess.owns(state.name, state.Token) { // claimed during the read
+				held = append(held, state)
+			}
+		}
+	case len(gained) == 0:
+		return backend.Renewal{Revision: revision}, nil
+	default:
+		if held, err = sess.readKnown(ctx); err != nil {
+			return backend.Renewal{}, err
+		}
 	}
+	verified := sess.verify(held)
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	if len(gained) > 0 || sess.revision != revision {
@@ -114,28 +167,26 @@ func (sess *session) list(ctx context.Context, known uint64, full bool) (backend
 
 // ownedLeases returns the known leases, and reads which others the session owns.
 func (sess *session) ownedLeases(ctx context.Context) ([]backend.Lease, error) {
-	owned, err := sess.checkPossible(ctx)
+	sess.mu.Lock()
+	names := slices.Collect(maps.Keys(sess.possible))
+	sess.mu.Unlock()
+	states, err := sess.store.readLeases(ctx, names, shareOfSet)
+	if err != nil {
+		return nil, err
+	}
+	owned := sess.checkPossible(states)
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	for name, state := range sess.leases {
 		owned = append(owned, backend.Lease{Name: name, Token: state.Token})
 	}
-	return owned, err
+	return owned, nil
 }
 
-// checkPossible reads the names that the session may own without knowing it, and returns the leases that it owns. It does not
-// add them to the known leases, because the read may be out of date. The client either releases or acquires them (R25).
-func (sess *session) checkPossible(ctx context.Context) (gained []backend.Lease, err error) {
-	sess.mu.Lock()
-	names := slices.Collect(maps.Keys(sess.possible))
-	sess.mu.Unlock()
-	if len(names) == 0 {
-		return nil, nil
-	}
-	states, err := sess.store.readLeases(ctx, names, shareOfSet)
-	if err != nil {
-		return nil, err
-	}
+// checkPossible takes the records of names that the session may own without knowing it, and returns
+// the leases that it owns. It does not add them to the known leases, because the read may be out of
+// date. The client either releases or acquires them (R25).
+func (sess *session) checkPossible(states []nameState) (gained []backend.Lease) {
 	now := sess.store.clock.Now()
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -152,22 +203,20 @@ func (sess *session) checkPossible(ctx context.Context) (gained []backend.Lease,
 			}
 		}
 	}
-	return gained, nil
+	return gained
 }
 
-// verify reads the known leases, and returns those that the session still owns. An operator may have changed the others, or the
-// store may have lost them.
-func (sess *session) verify(ctx context.Context) (verified []backend.Lease, err error) {
+// readKnown reads the records of the known leases.
+func (sess *session) readKnown(ctx context.Context) ([]nameState, error) {
 	sess.mu.Lock()
 	names := slices.Collect(maps.Keys(sess.leases))
 	sess.mu.Unlock()
-	if len(names) == 0 {
-		return nil, nil
-	}
-	states, err := sess.store.readLeases(ctx, names, shareOfSet)
-	if err != nil {
-		return nil, err
-	}
+	return sess.store.readLeases(ctx, names, shareOfSet)
+}
+
+// verify takes the records of known leases, and returns those that the session still owns. An
+// operator may have changed the others, or the store may have lost them.
+func (sess *session) verify(states []nameState) (verified []backend.Lease) {
 	for _, state := range states {
 		if state.Session == sess.id && sess.owns(state.name, state.Token) {
 			verified = append(verified, backend.Lease{Name: state.name, Token: state.Token})
@@ -175,5 +224,5 @@ func (sess *session) verify(ctx context.Context) (verified []backend.Lease, err 
 			sess.recordLost(state.name, false)
 		}
 	}
-	return verified, nil
+	return verified
 }

@@ -61,6 +61,9 @@ func (s *Store) listLeases(ctx context.Context, names []string) ([]nameState, er
 	}
 	leases := make([]nameState, len(names))
 	for i, name := range names {
+		if err := ctx.Err(); err != nil { // on a busy machine, decoding would make a renewal late
+			return nil, err
+		}
 		if e, ok := byName[name]; !ok {
 			leases[i].name = name
 		} else if leases[i], err = decodeLease(e); err != nil {

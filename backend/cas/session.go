@@ -32,6 +32,7 @@ type session struct {
 	renewals  uint64        // the number of the last answered renewal
 	renewedAt actor.Instant // when that renewal was sent
 	alerted   int           // the number of renewals that must still read all leases; see Take
+	listsAt   actor.Instant // before that, renewals omit the list; see listInTime
 	leases    map[string]nameState
 	// free has names that the session has released, to acquire them again without a read. A later session must not use these
 	// versions: the store may have lost data in between, and given the same versions to other records.
@@ -67,6 +68,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		store: s, id: rand.Text(), label: label, lease: lease, renewing: make(chan struct{}, 1), revision: newRevision(),
 		leases: make(map[string]nameState), free: make(map[string]nameState), possible: make(map[string]actor.Instant),
 		released: make(map[string]bool), leftover: make(map[string]bool), index: newIndex(),
+		listsAt: actor.MinInstant,
 	}
 	if err := s.withRoom(ctx, func() error { return sess.renew(ctx) }); err != nil {
 		return backend.Grant{}, err
@@ -169,22 +171,6 @@ func (s *Store) Renew(ctx context.Context, id string, known uint64, full bool) (
 	return renewal, err
 }
 
-// listInTime is like list, but omits the list shortly before the deadline of ctx. The list takes a
-// read for each lease, and a store that is too busy for those must not cost the session.
-func (sess *session) listInTime(ctx context.Context, known uint64, full bool) (backend.Renewal, error) {
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		return sess.list(ctx, known, full)
-	}
-	shorter, cancel := context.WithTimeout(ctx, time.Until(deadline)/8*7)
-	defer cancel()
-	renewal, err := sess.list(shorter, known, full)
-	if err != nil && shorter.Err() != nil && ctx.Err() == nil {
-		return backend.Renewal{}, nil
-	}
-	return renewal, err
-}
-
 func (sess *session) renew(ctx context.Context) error {
 	select {
 	case sess.renewing <- struct{}{}:
@@ -281,7 +267,7 @@ func (s *Store) CloseSession(ctx context.Context, id string) error {
 	// The leases are free now. What follows gives them to waiting sessions, and removes records that are not needed. If it
 	// fails, other clients do that later.
 	if owned, err := sess.ownedLeases(ctx); err == nil {
-		_ = parallel(len(owned), func(i int) error { return sess.release(ctx, owned[i]) })
+		_ = sess.releaseAll(ctx, owned)
 	}
 	sess.deleteAll(ctx)
 	s.awaitSweep(ctx)

@@ -172,13 +172,14 @@ func (s *Store) sweepStrays(ctx context.Context, alive map[string]bool) error {
 // deleteVacant deletes the records of those names that no live session owns or waits for. It works in
 // growing batches, so that a process that ends within a second still deletes some.
 func (s *Store) deleteVacant(ctx context.Context, names []nameState) error {
+	look := s.sharedLook()
 	for size := maxParallel; len(names) > 0; size *= 2 {
 		batch := names[:min(size, len(names))]
 		names = names[len(batch):]
 		var mu sync.Mutex
 		var vacant []nameState
 		err := parallel(len(batch), func(i int) error {
-			next, _, err := s.resolve(ctx, batch[i].leaseRecord)
+			next, _, err := s.resolve(ctx, batch[i].leaseRecord, look)
 			if err == nil && next.Session == "" {
 				mu.Lock()
 				defer mu.Unlock()

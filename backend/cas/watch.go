@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
@@ -32,8 +31,9 @@ func (s *Store) pollInterval(id string) time.Duration {
 
 // Watch implements [backend.Watcher].
 func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(names ...string)) error {
-	source := pollwatch.Source{Read: s.readForWatch, Interval: s.pollInterval(set.Session())}
 	notifier, ok := s.kv.(Notifier)
+	records := &watchedRecords{store: s, isNotified: ok}
+	source := pollwatch.Source{Read: records.poll, Interval: s.pollInterval(set.Session())}
 	if !ok {
 		return pollwatch.Watch(ctx, source, set, vacated)
 	}
@@ -43,6 +43,7 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 	go func() {
 		defer close(ended)
 		err := watchLeases(ctx, notifier, set, func(e Entry) {
+			records.changed(e)
 			if names, report := freedNames(e, set); report {
 				select {
 				case freed <- names:
@@ -111,29 +112,4 @@ func freedNames(e Entry, set *backend.NameSet) (names []string, report bool) {
 		return nil, false
 	}
 	return []string{state.name}, true
-}
-
-// readForWatch returns the states of names for package pollwatch.
-func (s *Store) readForWatch(ctx context.Context, names []string) ([]pollwatch.Lease, error) {
-	states, owners, err := s.inspect(ctx, names, shareOfSet)
-	if err != nil {
-		return nil, err
-	}
-	var store stateRecord
-	if slices.ContainsFunc(states, func(state nameState) bool { return state.version == "" }) {
-		if store, _, err = s.readState(ctx); err != nil {
-			return nil, err
-		}
-	}
-	leases := make([]pollwatch.Lease, len(states))
-	for i, state := range states {
-		leases[i] = pollwatch.Lease{Name: state.name, Token: state.Token}
-		if state.version == "" {
-			leases[i].Token = store.Floor // changes if the name was acquired, released and forgotten since the last poll
-		}
-		if owner := owners[state.Session]; owner != nil {
-			leases[i].Session, leases[i].Remaining = state.Session, owner.remaining
-		}
-	}
-	return leases, nil
 }

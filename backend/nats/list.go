@@ -2,14 +2,15 @@ package nats
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/simba-go/simba/backend/cas"
+	"github.com/simba-go/simba/backend/internal/fanout"
 )
 
 const (
@@ -35,17 +36,18 @@ func (b *bucket) List(ctx context.Context, prefix string) (entries []cas.Entry, 
 		consumed = b.consume(ctx, filter)
 	}
 	messages := make([]*jetstream.RawStreamMsg, len(subjects))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(maxParallel)
+	var missing []int
 	for i, subject := range subjects {
 		if messages[i] = consumed[subject]; messages[i] == nil {
-			group.Go(func() (err error) {
-				messages[i], err = b.last(ctx, subject)
-				return err
-			})
+			missing = append(missing, i)
 		}
 	}
-	if err := group.Wait(); err != nil {
+	err = fanout.Run(len(missing), maxParallel, func(k int) (err error) {
+		i := missing[k]
+		messages[i], err = b.last(ctx, subjects[i])
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	for _, message := range messages {
@@ -76,7 +78,7 @@ func (b *bucket) consume(ctx context.Context, filter string) map[string]*jetstre
 		if err != nil {
 			return nil
 		}
-		for m := range batch.Messages() {
+		for m := range messagesOf(ctx, batch) {
 			received++
 			metadata, err := m.Metadata()
 			if err != nil || metadata.Sequence.Consumer != received { // the connection has lost some
@@ -93,6 +95,24 @@ func (b *bucket) consume(ctx context.Context, filter string) map[string]*jetstre
 		}
 	}
 	return nil
+}
+
+// messagesOf returns the messages of a batch until ctx is done. The library waits a second for
+// them, which would make a renewal late.
+func messagesOf(ctx context.Context, batch jetstream.MessageBatch) iter.Seq[jetstream.Msg] {
+	messages := batch.Messages()
+	return func(yield func(jetstream.Msg) bool) {
+		for {
+			select {
+			case m, open := <-messages:
+				if !open || !yield(m) {
+					return
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
 }
 
 // newConsumer creates a consumer for one list. remove deletes it in the background.

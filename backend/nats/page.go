@@ -86,7 +86,7 @@ func (b *bucket) consumeFrom(ctx context.Context, filter string, from uint64, li
 	if err != nil {
 		return nil
 	}
-	for m := range batch.Messages() {
+	for m := range messagesOf(ctx, batch) {
 		metadata, err := m.Metadata()
 		if err != nil || metadata.Sequence.Consumer != uint64(len(messages)+1) { // the connection has lost some
 			break
