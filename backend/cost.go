@@ -7,11 +7,21 @@ type CostlyStore interface {
 	WritesAreCostly() bool
 }
 
-// CandidateLimiter is an optional interface of a [Driver] whose Acquire needs a statement or a request
-// for each name. A client makes up to four attempts at the same time. If several clients start
-// thousands of elections on such a store, attempts of [MaxBatch] names all reach their timeout.
-type CandidateLimiter interface {
-	// MaxCandidates returns how many elections, schedules and partitions should share an attempt.
-	// Attempts for plain locks, and those that read notes, can still be larger.
-	MaxCandidates() int
+// BatchLimiter is an optional interface of a [Driver] that needs a statement or a request for each
+// name. If several clients start or hand over thousands of elections on such a store, calls of
+// [MaxBatch] names all reach their timeout.
+type BatchLimiter interface {
+	// BatchLimits returns the same value each time.
+	BatchLimits() BatchLimits
+}
+
+// BatchLimits says how much work a client should combine in one call. A field that is not positive
+// means [MaxBatch]. A store must still accept larger calls.
+type BatchLimits struct {
+	// Candidates and Releases count the leases of elections, schedules and partitions, but not plain
+	// locks or leases with a note in the call. A client has up to four attempts and one release in
+	// flight.
+	Candidates, Releases int
+	// Notes applies to reads and to writes. A client has up to four calls of each kind in flight.
+	Notes int
 }

@@ -307,8 +307,8 @@ type (
 		Exchanges bool
 		// ExtendedNotes says that the store answers [ReadNotesRequest] and the requests beside it.
 		ExtendedNotes bool
-		// MaxCandidates is that of a [CandidateLimiter], or 0 for [MaxBatch].
-		MaxCandidates int
+		// BatchLimits are those of a [BatchLimiter], or zero.
+		BatchLimits BatchLimits
 	}
 	// RenewAnswer answers [RenewRequest] with a Renewal.
 	RenewAnswer struct {

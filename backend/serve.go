@@ -95,8 +95,8 @@ func (s *server) open(ctx actor.Context, m *OpenRequest) {
 		return grant, err
 	}, func(grant Grant, err error) actor.Message {
 		answer := &OpenAnswer{ID: m.ID, Err: err, Grant: grant, Exchanges: s.exchanger != nil, ExtendedNotes: s.notes != nil}
-		if limiter, ok := s.driver.(CandidateLimiter); ok {
-			answer.MaxCandidates = limiter.MaxCandidates()
+		if limiter, ok := s.driver.(BatchLimiter); ok {
+			answer.BatchLimits = limiter.BatchLimits()
 		}
 		return answer
 	})

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -102,7 +101,7 @@ func (n *nameTable) nextBatch() []*owner {
 	var rest []*owner
 	batch := make([]*owner, 0, min(len(n.due), backend.MaxBatch))
 	seen, size := 0, n.strain.attempts.Size()
-	room := cmp.Or(n.maxCandidates, size)
+	room := n.strain.attempts.Within(n.limits.Candidates)
 	for _, o := range n.due {
 		if len(batch) == size || room == 0 || len(rest) == backend.MaxBatch || len(batch) > 0 && len(batch[0].names) > 1 {
 			break
@@ -133,6 +132,23 @@ func (n *nameTable) nextBatch() []*owner {
 		n.due = nil
 	}
 	return batch
+}
+
+// limitReleases returns how many of the leases fit into one call; see [backend.BatchLimits].
+func (n *nameTable) limitReleases(leases []backend.Lease) int {
+	room := n.strain.releases.Within(n.limits.Releases)
+	if len(leases) <= room {
+		return len(leases)
+	}
+	for i, l := range leases {
+		if p := n.releases.pending[l]; p.note == nil && (p.owner == nil || !p.owner.plain) {
+			room--
+		}
+		if room == 0 {
+			return i + 1
+		}
+	}
+	return len(leases)
 }
 
 // pairedOwners returns the owners whose attempt shares a round trip with the release of leases. The

@@ -12,7 +12,7 @@ func TestStoreLimitsTheCandidatesOfAnAttempt(t *testing.T) {
 	for isPlain, want := range map[bool]string{false: "[2 2 1]", true: "[5]"} {
 		h := newHarness(t, params)
 		grant := backend.Grant{Session: "session", Remaining: params.Lease}
-		h.tell(&backend.OpenAnswer{ID: takeRequest[*backend.OpenRequest](h).ID, Grant: grant, MaxCandidates: 2})
+		h.tell(&backend.OpenAnswer{ID: takeRequest[*backend.OpenRequest](h).ID, Grant: grant, BatchLimits: backend.BatchLimits{Candidates: 2}})
 		for i := range 5 {
 			h.join(name(i))
 		}

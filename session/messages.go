@@ -161,4 +161,6 @@ type Snapshot struct {
 	ExtendedNotes bool           // the store has them, as the last session was told
 
 	FailedAttempts, FailedReleases Failures // since the last call of its kind that succeeded
+
+	BatchLimits backend.BatchLimits // of the store, as the last session was told
 }

@@ -58,7 +58,6 @@ type nameTable struct {
 	held            map[string]*heldLease
 	attempts        map[uint64]*attempt // unanswered, by call ID; includes those that timed out
 	pendingAttempts int                 // attempts that have not timed out
-	maxCandidates   int                 // in an attempt, or 0; see [backend.CandidateLimiter]
 	due             []*owner            // owners that the next attempts are for
 	nextRetry       actor.Timer         // nil unless retryAll is scheduled
 	nextQueueCheck  actor.Timer         // nil unless checkQueues is scheduled

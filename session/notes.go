@@ -77,7 +77,7 @@ func (n *nameTable) nextReleases(ctx actor.Context) (writes []backend.NoteWrite)
 			size = len(plain)
 		}
 	}
-	size = min(size, n.strain.releases.Size())
+	size = n.limitReleases(r.queue[:min(size, n.strain.releases.Size())])
 	r.sent, r.queue = r.queue[:size:size], r.queue[size:]
 	if !r.hasNotes {
 		return nil

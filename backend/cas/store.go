@@ -137,8 +137,10 @@ func NewWithOptions(kv KV, options Options) (*Store, error) {
 // of the clients, and not that of the store.
 func (s *Store) TokensAreTimes() bool { return false }
 
-// MaxCandidates implements [backend.CandidateLimiter].
-func (s *Store) MaxCandidates() int { return maxParallel }
+// BatchLimits implements [backend.BatchLimiter].
+func (s *Store) BatchLimits() backend.BatchLimits {
+	return backend.BatchLimits{Candidates: maxParallel, Releases: 2 * maxParallel, Notes: maxParallel}
+}
 
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }

@@ -197,8 +197,10 @@ func newStore(endpoints []string, options Options) (*Store, error) {
 // TokensAreTimes implements [backend.TokenClock]. It returns false: tokens run ahead of the clock.
 func (s *Store) TokensAreTimes() bool { return false }
 
-// MaxCandidates implements [backend.CandidateLimiter].
-func (s *Store) MaxCandidates() int { return 100 }
+// BatchLimits implements [backend.BatchLimiter].
+func (s *Store) BatchLimits() backend.BatchLimits {
+	return backend.BatchLimits{Candidates: 100}
+}
 
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }

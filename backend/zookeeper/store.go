@@ -173,8 +173,10 @@ func newStore(servers []string, options Options) (*Store, error) {
 	return s, nil
 }
 
-// MaxCandidates implements [backend.CandidateLimiter].
-func (s *Store) MaxCandidates() int { return 100 }
+// BatchLimits implements [backend.BatchLimiter].
+func (s *Store) BatchLimits() backend.BatchLimits {
+	return backend.BatchLimits{Candidates: 100, Releases: 2 * maxRemoved}
+}
 
 // Behavior implements [backend.Store].
 func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }

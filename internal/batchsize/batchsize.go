@@ -34,6 +34,15 @@ type Call struct {
 // Size returns the number of names that the next call may have.
 func (l *Limit) Size() int { return cmp.Or(l.reduced, backend.MaxBatch) }
 
+// Within is like Size, but also applies one of the store's [backend.BatchLimits]. A reduced limit
+// ignores that, because only growing calls can show that a distant store has recovered.
+func (l *Limit) Within(storeLimit int) int {
+	if storeLimit <= 0 || l.IsReduced() {
+		return l.Size()
+	}
+	return min(storeLimit, l.Size())
+}
+
 // IsReduced reports whether a call has timed out, and the store has not recovered since.
 func (l *Limit) IsReduced() bool { return l.reduced != 0 }
 

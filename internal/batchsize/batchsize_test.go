@@ -58,3 +58,17 @@ func TestOtherFailuresKeepTheSize(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitOfTheStoreDoesNotPreventARecovery(t *testing.T) {
+	var l Limit
+	if l.Within(100) != 100 || l.Within(0) != l.Size() || l.Within(-1) != l.Size() || l.Within(1<<20) != l.Size() {
+		t.Error("want only a positive and smaller limit of the store to apply")
+	}
+	l.Observe(Call{Size: 100, Took: 5 * time.Second, Timeout: 5 * time.Second, Failed: true})
+	for range 50 { // the time goes into round trips
+		l.Observe(Call{Size: l.Within(100), Took: 200 * time.Millisecond, Timeout: 5 * time.Second})
+	}
+	if l.IsReduced() || l.Within(100) != 100 {
+		t.Errorf("the limit is still reduced, to %d", l.Size())
+	}
+}

@@ -31,12 +31,12 @@ type outcome struct {
 
 // takeReads fills the batch from the head of queue, and returns the request for the store. It takes
 // the first request whatever its size.
-func (c *batch) takeReads(call backend.Call, queue []queued) actor.Message {
+func (c *batch) takeReads(call backend.Call, queue []queued, limit int) actor.Message {
 	r := &backend.ReadNotesRequest{Call: call}
 	c.index = make(map[string]int, min(2*len(queue), backend.MaxBatch))
 	n := 0
 	for _, q := range queue {
-		if n > 0 && len(r.Names)+len(q.read.Names) > c.lane.limit.Size() {
+		if n > 0 && len(r.Names)+len(q.read.Names) > limit {
 			break
 		}
 		for _, name := range q.read.Names {
@@ -52,14 +52,14 @@ func (c *batch) takeReads(call backend.Call, queue []queued) actor.Message {
 }
 
 // takeWrites is like takeReads.
-func (c *batch) takeWrites(call backend.Call, queue []queued) actor.Message {
+func (c *batch) takeWrites(call backend.Call, queue []queued, limit int) actor.Message {
 	r := &backend.WriteNotesRequest{Call: call}
 	names := make(map[string]bool)
 	isTaken := func(w backend.NoteWrite) bool { return names[w.Lease.Name] }
 	n := 0
 	for _, q := range queue {
 		session, writes := q.content()
-		fits := session == r.Session && len(r.Writes)+len(writes) <= c.lane.limit.Size()
+		fits := session == r.Session && len(r.Writes)+len(writes) <= limit
 		if n > 0 && (!fits || slices.ContainsFunc(writes, isTaken)) {
 			break
 		}

@@ -143,7 +143,7 @@ func (b *batcher) single(ctx actor.Context, l *lane) bool {
 }
 
 // flush sends the requests of a lane, as far as the limit of calls allows. A slow store gets one
-// call at a time.
+// call at a time, whose size follows its speed instead of its [backend.BatchLimits].
 func (b *batcher) flush(ctx actor.Context, l *lane) {
 	single, limit := b.single(ctx, l), maxBatches
 	switch {
@@ -152,17 +152,21 @@ func (b *batcher) flush(ctx actor.Context, l *lane) {
 	case l.limit.IsReduced(), b.throttle.isOn():
 		limit = 1
 	}
+	size := l.limit.Size()
+	if s := b.Session(); s != nil && !b.throttle.isOn() {
+		size = l.limit.Within(s.BatchLimits.Notes)
+	}
 	for len(l.queue) > 0 && l.calls < limit {
 		b.lastID++
 		c := backend.Call{ID: b.lastID, ReplyTo: ctx.Self(), Timeout: b.Timeout}
 		call := &batch{lane: l, sentAt: ctx.Now(), timer: ctx.After(c.Timeout, batchTimeout{c.ID})}
 		switch {
 		case l == &b.reads:
-			ctx.Send(b.Store, call.takeReads(c, l.queue))
+			ctx.Send(b.Store, call.takeReads(c, l.queue, size))
 		case single:
-			ctx.Send(b.Store, call.takeWrites(c, l.queue[:1]))
+			ctx.Send(b.Store, call.takeWrites(c, l.queue[:1], size))
 		default:
-			ctx.Send(b.Store, call.takeWrites(c, l.queue))
+			ctx.Send(b.Store, call.takeWrites(c, l.queue, size))
 		}
 		b.calls[c.ID] = call
 		l.calls++

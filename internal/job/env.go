@@ -9,16 +9,20 @@ import (
 	"github.com/simba-go/simba/internal/notecall"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
 )
 
-// Env has the parts of a client that the actors of this package use. All fields are required.
+// Env has the parts of a client that the actors of this package use. All fields but
+// View are required.
 type Env struct {
 	Session, Store actor.Ref     // the actors of the client
 	Timeout        time.Duration // of one call to the store, and the longest back-off
 	MinBackoff     time.Duration // the first pause after a failure
 	Sink           observe.Sink  // receives the events of the locks that protect notes
 	Paced          bool          // Store is a batcher, which has the timeouts of the calls; see [NewBatcher]
+
+	View func() *session.Snapshot // like [BatcherConfig.Session]
 }
 
 // Close ends an actor of this package, after the release of its leases.

@@ -104,7 +104,7 @@ func (l *listener) read(ctx actor.Context) {
 		l.subscribers.markStale(l.announcements.last.Text) // its operator may have written it since the last poll
 	}
 	own := l.announcements.names()
-	names, asked := l.subscribers.takeStale(l.limit.Size() - len(own))
+	names, asked := l.subscribers.takeStale(l.readSize() - len(own))
 	l.asked, l.sentAt, l.pollDue = asked, ctx.Now(), false
 	l.lastID++
 	l.call = &backend.ReadNotesRequest{
@@ -112,6 +112,16 @@ func (l *listener) read(ctx actor.Context) {
 		Names: append(names, own...),
 	}
 	ctx.Send(l.Store, l.call)
+}
+
+// readSize returns how many notes the next call may read.
+func (l *listener) readSize() int {
+	if l.View != nil {
+		if s := l.View(); s != nil {
+			return max(l.limit.Within(s.BatchLimits.Notes), batchsize.Min)
+		}
+	}
+	return l.limit.Size()
 }
 
 func (l *listener) answered(ctx actor.Context, entries []backend.NoteEntry, err error) {
