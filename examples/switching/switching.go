@@ -1,4 +1,4 @@
-// Package switching has code of docs/recipes/switching.md and docs/recipes/switching-locks.md:
+// Package switching has code of docs/recipes/switching.md and docs/locks.md:
 // parts of a service before and after its move to Simba. The part for robfig/cron is among the
 // tests of the module adapters.
 package switching

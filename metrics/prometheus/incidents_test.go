@@ -151,7 +151,7 @@ func (s *shop) wantLines(pattern string, want int) {
 	}
 }
 
-// incidents play the rows of docs/incidents.md, which has their alerts and lines of the log.
+// incidents play the rows of docs/alerts.md, which has their alerts and lines of the log.
 //
 // Some cases differ from their row:
 //   - An outage of more than a minute also fires one SimbaSessionNotLive for all processes. One
@@ -323,7 +323,7 @@ func newShop(f *fleet, tenants int) *shop {
 // Each incident fires exactly the alerts in the manual's table, and logs the lines that it quotes.
 func TestIncidents(t *testing.T) {
 	testtier.Long(t)
-	manual, err := os.ReadFile("../../docs/incidents.md")
+	manual, err := os.ReadFile("../../docs/alerts.md")
 	if err != nil {
 		t.Fatal(err)
 	}

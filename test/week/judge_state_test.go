@@ -171,7 +171,7 @@ func (w *world) judgeConsumers(v view) {
 	for _, m := range mishaps {
 		wasPaused := w.operator.mayBePaused(m.job) || w.operator.resumed.After(m.at)
 		// A task that has worked for a renew interval may count as healthy, even if it only hangs
-		// (cli-jobs.md). After a rewind, it does so on an earlier message.
+		// (cli-operators.md). After a rewind, it does so on an earlier message.
 		isAtWork := w.longWork[m.job].After(m.at) || slices.ContainsFunc(w.efforts, func(e *effort) bool {
 			return e.job == m.job && time.Since(e.began) >= w.renewInterval()
 		})
