@@ -68,6 +68,9 @@ func TestCodeIsThatOfTheExamples(t *testing.T) {
 	}
 	for _, page := range glob(t, "../README.md", "getting-started.md", "schedule-patterns.md", "recipes/*.md") {
 		for _, block := range goBlock.FindAllStringSubmatch(source(t, page), -1) {
+			if page == "../README.md" && strings.HasPrefix(block[1], "package main") {
+				continue // test/tutorials builds and runs it
+			}
 			if !strings.Contains(programs, indentation.ReplaceAllString(block[1], "")) {
 				t.Errorf("%s has code that is in no example:\n%s", page, block[1])
 			}

@@ -20,6 +20,11 @@ func scheduleInvoices(client *simba.Client, sendAll simba.TaskFunc) error {
 	return err
 }
 
+func scheduleOfTheReadme(client *simba.Client, sendAll simba.TaskFunc) (err error) {
+	_, err = client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll, simba.Reliable())
+	return err
+}
+
 func scheduleOfTheTour(client *simba.Client, sendReport simba.TaskFunc) (err error) {
 	_, err = client.Schedule("report", simba.Cron("0 3 * * *", "Europe/Berlin"), sendReport, simba.Reliable())
 	return err

@@ -25,6 +25,10 @@ func (work workFunc) forItem(ctx context.Context, item string) error {
 
 func (work workFunc) task(ctx context.Context, _ *simba.Term) error { return work.forTick(ctx) }
 
+func readme(_ context.Context, client *simba.Client, work workFunc) error {
+	return scheduleOfTheReadme(client, work.task)
+}
+
 func invoices(_ context.Context, client *simba.Client, work workFunc) error {
 	return scheduleInvoices(client, work.task)
 }

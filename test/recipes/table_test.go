@@ -46,7 +46,7 @@ var (
 )
 
 var table = []row{
-	{page: "README.md", part: `"invoices"`, start: invoices},
+	{page: "README.md", part: `"invoices"`, start: readme},
 	{page: "doc.go", part: `"report"`, start: tour},
 	{page: "docs/getting-started.md", part: `"report"`, start: tutorial},
 	{page: "docs/schedules.md", part: `"report"`, start: reference},
