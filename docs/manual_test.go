@@ -11,7 +11,7 @@ import (
 )
 
 // maxWords is the length above which a page for users should lose a topic.
-const maxWords = 1600
+const maxWords = 2000
 
 var (
 	goBlock     = regexp.MustCompile("(?s)```go\n(.*?)```")
