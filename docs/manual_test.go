@@ -93,11 +93,19 @@ func TestProgramsAreWhole(t *testing.T) {
 	}
 }
 
-func TestActorsOfTheManualAreTested(t *testing.T) {
-	_, section, _ := strings.Cut(source(t, "experiments.md"), "## Your own actors")
-	code := indentation.ReplaceAllString(goBlock.FindStringSubmatch(section)[1], "")
-	if !strings.Contains(indentation.ReplaceAllString(source(t, "../test/outside/actor_test.go"), ""), code) {
-		t.Errorf("experiments.md has code that is not in its example:\n%s", code)
+func TestCodeOfSectionsIsTested(t *testing.T) {
+	for _, c := range []struct{ page, heading, file string }{
+		{"experiments.md", "## Your own actors", "../test/outside/actor_test.go"},
+		{"fencing.md", "## Errors", "../fence/fencesql/example_retry_test.go"},
+		{"locks.md", "### A lock around a piece of work", "../examples/switching/switching.go"},
+	} {
+		_, section, _ := strings.Cut(source(t, c.page), c.heading)
+		tested := indentation.ReplaceAllString(source(t, c.file), "")
+		for code := range strings.SplitSeq(goBlock.FindStringSubmatch(section)[1], "\n\n") {
+			if !strings.Contains(tested, indentation.ReplaceAllString(code, "")) {
+				t.Errorf("%s has code that is not in %s:\n%s", c.page, c.file, code)
+			}
+		}
 	}
 }
 

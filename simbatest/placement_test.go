@@ -16,7 +16,7 @@ import (
 
 // preferLeader runs in a goroutine of each process, with the election that Run has returned.
 // The preferred process holds a second name, and other leaders step down while it is held. Each
-// candidate that is ahead in the queue first leads for up to a minute. docs/elections.md links here.
+// candidate that is ahead in the queue first leads for up to a minute. docs/elections.md prints it.
 func preferLeader(ctx context.Context, client *simba.Client, e *simba.Election, preferred bool) error {
 	marker := e.Name() + ".preferred"
 	if preferred {
@@ -101,8 +101,8 @@ func TestManualHasThePlacementCode(t *testing.T) {
 		}
 		return string(text)
 	}
-	pages := read("../docs/groups.md")
-	functions := regexp.MustCompile(`(?ms)^func shareRegions\(.*?^}`)
+	pages := read("../docs/groups.md") + read("../docs/elections.md")
+	functions := regexp.MustCompile(`(?ms)^func (shareRegions|preferLeader)\(.*?^}`)
 	for _, code := range functions.FindAllString(read("placement_test.go"), -1) {
 		if !strings.Contains(pages, code) {
 			t.Errorf("the manual lacks:\n%s", code)
