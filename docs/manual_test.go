@@ -59,6 +59,15 @@ func TestPagesForUsersAreShort(t *testing.T) {
 	}
 }
 
+func TestPagesForUsersCiteNoRuleOrTestFile(t *testing.T) {
+	citation := regexp.MustCompile(`\bR\d\d[a-z]?\b|internals/rules\.md|[\w/]+_test\.go\)`)
+	for _, page := range userPages(t) {
+		if found := citation.FindString(read(t, page)); found != "" && !strings.HasPrefix(page, "README") {
+			t.Errorf("%s cites %s; give the fact or the code on the page", page, found)
+		}
+	}
+}
+
 // TestCodeIsThatOfTheExamples makes sure that the Go code which readers copy is compiled and tested.
 func TestCodeIsThatOfTheExamples(t *testing.T) {
 	var programs string
