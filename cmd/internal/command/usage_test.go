@@ -239,7 +239,7 @@ func TestErrorsShowNoPassword(t *testing.T) {
 
 func TestReferenceHasEachCommandAndFlag(t *testing.T) {
 	var pages string
-	for _, page := range []string{"cli.md", "cli-run.md", "cli-jobs.md", "cli-operators.md", "cron.md"} {
+	for _, page := range []string{"cli.md", "cli-run.md", "cli-operators.md", "cron.md"} {
 		text, err := os.ReadFile(filepath.Join("../../../docs", page))
 		if err != nil {
 			t.Fatal(err)
