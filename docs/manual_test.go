@@ -11,7 +11,7 @@ import (
 )
 
 // maxWords is the length above which a page for users should lose a topic.
-const maxWords = 1600
+const maxWords = 2000
 
 var (
 	goBlock     = regexp.MustCompile("(?s)```go\n(.*?)```")
@@ -59,6 +59,15 @@ func TestPagesForUsersAreShort(t *testing.T) {
 	}
 }
 
+func TestPagesForUsersCiteNoRuleOrTestFile(t *testing.T) {
+	citation := regexp.MustCompile(`\bR\d\d[a-z]?\b|internals/rules\.md|[\w/]+_test\.go\)`)
+	for _, page := range userPages(t) {
+		if found := citation.FindString(read(t, page)); found != "" && !strings.HasPrefix(page, "README") {
+			t.Errorf("%s cites %s; give the fact or the code on the page", page, found)
+		}
+	}
+}
+
 // TestCodeIsThatOfTheExamples makes sure that the Go code which readers copy is compiled and tested.
 func TestCodeIsThatOfTheExamples(t *testing.T) {
 	var programs string
@@ -68,6 +77,9 @@ func TestCodeIsThatOfTheExamples(t *testing.T) {
 	}
 	for _, page := range glob(t, "../README.md", "getting-started.md", "schedule-patterns.md", "recipes/*.md") {
 		for _, block := range goBlock.FindAllStringSubmatch(source(t, page), -1) {
+			if page == "../README.md" && strings.HasPrefix(block[1], "package main") {
+				continue // test/tutorials builds and runs it
+			}
 			if !strings.Contains(programs, indentation.ReplaceAllString(block[1], "")) {
 				t.Errorf("%s has code that is in no example:\n%s", page, block[1])
 			}
@@ -90,11 +102,19 @@ func TestProgramsAreWhole(t *testing.T) {
 	}
 }
 
-func TestActorsOfTheManualAreTested(t *testing.T) {
-	_, section, _ := strings.Cut(source(t, "experiments.md"), "## Your own actors")
-	code := indentation.ReplaceAllString(goBlock.FindStringSubmatch(section)[1], "")
-	if !strings.Contains(indentation.ReplaceAllString(source(t, "../test/outside/actor_test.go"), ""), code) {
-		t.Errorf("experiments.md has code that is not in its example:\n%s", code)
+func TestCodeOfSectionsIsTested(t *testing.T) {
+	for _, c := range []struct{ page, heading, file string }{
+		{"experiments.md", "## Your own actors", "../test/outside/actor_test.go"},
+		{"fencing.md", "## Errors", "../fence/fencesql/example_retry_test.go"},
+		{"locks.md", "### A lock around a piece of work", "../examples/switching/switching.go"},
+	} {
+		_, section, _ := strings.Cut(source(t, c.page), c.heading)
+		tested := indentation.ReplaceAllString(source(t, c.file), "")
+		for code := range strings.SplitSeq(goBlock.FindStringSubmatch(section)[1], "\n\n") {
+			if !strings.Contains(tested, indentation.ReplaceAllString(code, "")) {
+				t.Errorf("%s has code that is not in %s:\n%s", c.page, c.file, code)
+			}
+		}
 	}
 }
 

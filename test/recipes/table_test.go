@@ -46,7 +46,7 @@ var (
 )
 
 var table = []row{
-	{page: "README.md", part: `"invoices"`, start: invoices},
+	{page: "README.md", part: `"invoices"`, start: readme},
 	{page: "doc.go", part: `"report"`, start: tour},
 	{page: "docs/getting-started.md", part: `"report"`, start: tutorial},
 	{page: "docs/schedules.md", part: `"report"`, start: reference},
@@ -85,7 +85,7 @@ var table = []row{
 }
 
 // withoutTicks lists the recipes that schedule nothing. The tests of their examples have faults.
-var withoutTicks = []string{"consumer.md", "one-instance.md", "switching-locks.md", "webhooks.md"}
+var withoutTicks = []string{"consumer.md", "one-instance.md", "webhooks.md"}
 
 func (r row) String() string { return filepath.Base(r.page) + ":" + r.part }
 
