@@ -23,8 +23,11 @@ const setStores = "sqlite,redis,postgres,mariadb,mysql,zookeeper,etcd,nats,kuber
 
 // setCapacity returns the entries of the largest set that the manual allows on a store.
 func setCapacity(store string) int {
-	if store == "kubernetes" {
+	switch store {
+	case "kubernetes":
 		return 1000 // a few thousand objects
+	case "s3":
+		return 100 // a few schedules: each replica polls each name
 	}
 	return 10_000
 }

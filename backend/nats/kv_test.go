@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
@@ -165,5 +167,24 @@ func TestLongListNeedsFewRequests(t *testing.T) {
 			t.Fatalf("got %d records, %v", len(entries), err)
 		}
 		return b.conn.Stats().OutMsgs-before < 20
+	})
+}
+
+// silentBatch is a fetch whose messages do not arrive.
+type silentBatch struct{ jetstream.MessageBatch }
+
+func (silentBatch) Messages() <-chan jetstream.Msg { return nil }
+
+func TestFetchEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		began := time.Now()
+		for m := range messagesOf(ctx, silentBatch{}) {
+			t.Errorf("got %v", m)
+		}
+		if took := time.Since(began); took != time.Millisecond {
+			t.Errorf("the fetch has ended after %v", took)
+		}
 	})
 }

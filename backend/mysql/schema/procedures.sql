@@ -10,7 +10,7 @@
 --
 -- Transactions lock the rows of leases in the order of names, and the queue of a name only after its lease. They find
 -- the rows to lock by primary keys. No transaction waits for the row of a session while it has locked a lease. This
--- prevents deadlocks. A query inside SET or IF would lock the rows that it reads, so there are none.
+-- makes deadlocks rare. A query inside SET or IF would lock the rows that it reads, so there are none.
 --
 -- A procedure that has waited for several locks fails if the timeout has passed since it began, because the Go package
 -- promises that a call writes nothing later than that.
