@@ -23,6 +23,24 @@ func clockFaults() []fault {
 			}
 		},
 	}, {
+		name:    "repeats a token that is ahead of its clock",
+		foundBy: []string{"HandoversNeverRepeatAToken"},
+		inject: func(d *faultyStore) {
+			d.acquire = func(ctx context.Context, session string, names []string, mode backend.Mode) ([]backend.Outcome, error) {
+				outcomes, err := d.Store.Acquire(ctx, session, names, mode)
+				for i, o := range outcomes {
+					if o.Won {
+						outcomes[i].Token = max(o.Token, d.floor+1)
+					}
+				}
+				return outcomes, err
+			}
+			d.release = func(ctx context.Context, session string, leases []backend.Lease) error {
+				name := leases[0].Name
+				return d.Store.Release(ctx, session, []backend.Lease{{Name: name, Token: d.currentToken(name)}})
+			}
+		},
+	}, {
 		name:    "does not end an expired owner, and its clock is set back",
 		foundBy: []string{"ExpiredOwnerIsEnded"},
 		inject: func(d *faultyStore) {

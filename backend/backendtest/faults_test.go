@@ -75,6 +75,7 @@ type faultyStore struct {
 	mu         sync.Mutex    // for the faults' own state
 
 	skew          time.Duration // of the client's clock
+	floor         uint64        // from RaiseTokens
 	blocks        bool          // in Receive, for an AcquireRequest
 	acquiresFirst bool          // in Exchange
 	extendedHooks
@@ -161,6 +162,13 @@ func (d *faultyStore) Take(ctx context.Context, session string, from backend.Hol
 		return d.take(ctx, session, from)
 	}
 	return d.Store.Take(ctx, session, from)
+}
+
+func (d *faultyStore) GreatestToken(context.Context) (uint64, error) { return d.floor, nil }
+
+func (d *faultyStore) RaiseTokens(_ context.Context, floor uint64) error {
+	d.floor = floor
+	return nil
 }
 
 // currentToken returns the token of the lease of name, or 0 if it is vacant.
