@@ -10,9 +10,12 @@ import (
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/testtier"
 )
 
 func TestCompletedKeysWakeNoListener(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	s, listener, _ := newTestStore(t)
 	listener.MustExec("LISTEN " + s.options.channel())
 	client, err := simba.Open(s.Ctx, s.Store)
@@ -35,6 +38,8 @@ func TestCompletedKeysWakeNoListener(t *testing.T) {
 
 // A waiter whose attempt has failed is in no queue, and the release notifies no client.
 func TestSilentNameIsPolledOutsideOfItsQueue(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	s, _, _ := newTestStore(t)
 	owner, waiter := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 	failing, cancel := context.WithCancel(s.Ctx)
@@ -79,6 +84,8 @@ func TestSilentNameIsPolledOutsideOfItsQueue(t *testing.T) {
 }
 
 func TestSilentNameIsNotPolledInItsQueue(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	s, _, _ := newTestStore(t)
 	name := job.KeyName("hooks", "key")
 	s.MustAcquire(s.OpenSession(time.Hour), name)
@@ -94,4 +101,20 @@ func TestSilentNameIsNotPolledInItsQueue(t *testing.T) {
 		}
 		stop()
 	}
+}
+
+// A busy client releases a key of Once and a lock in one call. A process that observes the lock, or
+// waits for it outside of a queue, must still learn of that.
+func TestLockThatIsReleasedWithAKeyNotifies(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
+	s, _, _ := newTestStore(t)
+	owner, other := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
+	leases := s.MustAcquireAll(owner, "lock", job.KeyName("hooks", "key"))
+	w := s.KeepWatching(other, "lock", "free")
+	w.Expect("free")
+	if err := s.Release(s.Ctx, owner, leases); err != nil {
+		t.Fatal(err)
+	}
+	w.Expect("lock")
 }

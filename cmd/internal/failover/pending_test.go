@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testseed"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -208,4 +211,46 @@ func TestWaitingTimeRunsOnceAfterAnOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The time of "start" waits for the late run of "stop" until 2m20s. The active process learns only
+// from its own compare-and-swap that a different one has taken that time.
+func TestWaitingTimeIsNotStartedByTheLoser(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		file := []entry{
+			{name: "stop", times: "1 0 * * *", takes: 40 * time.Second},
+			{name: "start", times: "2 0 * * *"},
+			{name: "other", times: "2 0 * * *"},
+		}
+		c.start("a", file...).terminate()
+		c.until("1m40s")
+		c.start("a", file...)
+		c.until("2m15s")
+		c.takeWaitingTime("start")
+		c.until("3m")
+		c.wantStarts("stop 1m0s a", "other 2m0s a")
+	})
+}
+
+// takeWaitingTime takes the pending time of a line, like the delayed write of a former process.
+func (c *cluster) takeWaitingTime(line string) {
+	c.Helper()
+	const process = 1
+	ctx, name := c.Context(), job.RunsName("shop."+line)
+	grant, err := c.store.Open(ctx, time.Minute, "former")
+	c.check(err)
+	outcomes, err := c.store.Acquire(ctx, grant.Session, []string{name}, backend.Each)
+	c.check(err)
+	lease := backend.Lease{Name: name, Token: outcomes[0].Token}
+	note, _, err := c.store.PutNote(ctx, grant.Session, lease, backend.Note{})
+	c.check(err)
+	if !cronnote.ParseRecord(note.Text).Pending.Waits() {
+		c.Fatalf("no time waits in the record %q", note.Text)
+	}
+	take := cronnote.Change(func(r *cronnote.Record) { r.Pending.Take(r.Pending.Tick, process) })
+	note.Text, _ = take.Apply(note.Text)
+	note.Version++
+	_, _, err = c.store.PutNote(ctx, grant.Session, lease, note)
+	c.check(err)
+	c.check(c.store.CloseSession(ctx, grant.Session))
 }
