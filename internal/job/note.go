@@ -90,7 +90,9 @@ type note struct {
 	term    *term.Term // of Name; nil while the lock waits
 	known   backend.Note
 	closing bool
-	unsure  bool // the call for CheckGuard has not succeeded yet
+	// unsure is set, with CheckGuard, from the locking of Name until the store confirms that Guard
+	// is still held. Meanwhile, each call only asks about Guard, and the note is not written.
+	unsure bool
 
 	update *Update // nil if there is none
 	calls  notecall.Client

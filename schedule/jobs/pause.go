@@ -99,7 +99,8 @@ func (s *session) newPause(opts PauseOptions) job.Pause {
 	return p
 }
 
-// hasKeysWithoutSummary reports whether name has only keys of Once, and so far no caller that obeys.
+// hasKeysWithoutSummary reports whether name has keys of Once, but neither a summary nor a record
+// of runs. A caller that can obey a pause writes a summary, so without one the pause may be ignored.
 func (r reader) hasKeysWithoutSummary(ctx context.Context, n notes, name string) (bool, error) {
 	if n[job.SummaryName(name)].Text != "" || n[job.RunsName(name)].Text != "" {
 		return false, nil

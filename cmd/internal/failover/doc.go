@@ -35,4 +35,30 @@
 //	writer.go      the writes of notes, in the background
 //	edits.go       the combination of several changes into one write
 //	handback.go    the part that a process without --failover calls
+//
+// # Why a due time waits
+//
+// A time can wait for five reasons. After its claim, it waits in the store as [cronnote.Pending],
+// where the next active process finds it. The gap of a line is the distance to its next time.
+//
+//	Wait                Field              End                         Survives a takeover
+//
+//	its jitter          Pending.NotBefore  that moment                 yes
+//
+//	a late run of its   Record.HoldUntil   that run has a result, or   yes
+//	own line                               has had the line's gap
+//
+//	late runs of other  dispatcher.late    those runs end, holdFor     only for the last
+//	lines, before the                      has passed, or the first    late time, from
+//	claim (claimDelay)                     new time is due             Claims.LateTick
+//
+//	late runs of other  dispatcher.late    those runs end, holdFor     only for the last
+//	lines, after the                       has passed, or half of the  late time, from
+//	claim (startDelay)                     line's gap has passed       Claims.LateTick
+//
+//	earlier work of an  line.runs,         no run, retry or request    yes
+//	exclusive line      Record.Runners,    of the line is left
+//	(hasEarlierWork)    line.control
+//
+// The two waits for other lines also end before start-within would drop a time.
 package failover

@@ -66,7 +66,8 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 		d.late.firstNew = min(d.late.firstNew, l.after(now))
 		replaced[l.next] = replaced[l.next] || last == nil
 	}
-	d.inheritLateRuns(ctx, now) // for the pending times; reconcile may find further runs
+	// The loop serves the pending times, which must wait for the late runs in the records.
+	d.inheritLateRuns(ctx, now)
 	removedInTime := d.settleUnloaded(ctx, now, wasActive)
 	for _, name := range slices.Sorted(maps.Keys(d.lines)) {
 		l := d.lines[name]
@@ -76,6 +77,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 		}
 		d.serve(ctx, l)
 	}
+	// Look again, because reconcile adds the runs that the former process claimed but did not record.
 	d.inheritLateRuns(ctx, now)
 	d.clearTicks(ctx)
 	d.survey = nil
