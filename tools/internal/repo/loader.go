@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,16 +19,40 @@ import (
 // takes seconds where compiling the libraries of Kubernetes takes minutes.
 type Loader struct {
 	fset         *token.FileSet
-	dependencies sync.Map // file name -> *ast.File
+	dependencies sync.Map                  // file name -> *ast.File
+	checked      map[string]*types.Package // the dependencies of earlier calls of Load
 }
 
-// NewLoader returns a loader that parses each dependency once.
-func NewLoader() *Loader { return &Loader{fset: token.NewFileSet()} }
+// NewLoader returns a loader whose calls share their work on dependencies.
+func NewLoader() *Loader {
+	return &Loader{fset: token.NewFileSet(), checked: make(map[string]*types.Package)}
+}
 
 // Load returns the packages of the module in dir, as they are on Linux. env and flags are for the go
-// command.
+// command. Their TypesInfo has only Types and Defs. Load is not safe for concurrent use.
 func (l *Loader) Load(dir string, env []string, flags ...string) ([]*packages.Package, error) {
-	return l.load(dir, append(slices.Clone(env), "GOOS=linux"), flags, false)
+	loaded, err := packages.Load(&packages.Config{
+		Mode: packages.NeedName | packages.NeedFiles | packages.NeedImports | packages.NeedDeps | packages.NeedModule,
+		Dir:  dir, BuildFlags: flags,
+		Env: slices.Concat(os.Environ(), env, []string{"GOOS=linux", "CGO_ENABLED=0"}),
+	}, "./...")
+	if err != nil {
+		return nil, err
+	}
+	if len(loaded) == 0 {
+		return nil, fmt.Errorf("%s has no packages", dir)
+	}
+	// Package packages would type-check all dependencies again in each call.
+	for p := range packages.Postorder(loaded) {
+		check := l.checkDependency
+		if slices.Contains(loaded, p) {
+			check = l.checkPackage
+		}
+		if err := check(p); err != nil {
+			return nil, fmt.Errorf("loading %s: %w", p.PkgPath, err)
+		}
+	}
+	return loaded, nil
 }
 
 // LoadWithTests returns the packages of the module in dir and their tests, as they are on a platform.
@@ -38,16 +63,12 @@ func (l *Loader) LoadWithTests(dir, platform string) ([]*packages.Package, error
 	if hasProcessor {
 		env = append(env, "GOARCH="+goarch)
 	}
-	return l.load(dir, env, nil, true)
-}
-
-func (l *Loader) load(dir string, env, flags []string, tests bool) ([]*packages.Package, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
 	loaded, err := packages.Load(&packages.Config{
-		Mode: packages.LoadAllSyntax | packages.NeedModule, Dir: dir, Fset: l.fset, BuildFlags: flags, Tests: tests,
+		Mode: packages.LoadAllSyntax | packages.NeedModule, Dir: dir, Fset: l.fset, Tests: true,
 		Env: slices.Concat(os.Environ(), env, []string{"CGO_ENABLED=0"}),
 		ParseFile: func(_ *token.FileSet, name string, src []byte) (*ast.File, error) {
 			if strings.HasPrefix(name, dir+string(filepath.Separator)) {
