@@ -6,6 +6,9 @@
 // the differences that cannot be repaired because a later release has made them. It also looks for
 // each line of surface.txt: commands, flags, variables, exit codes, JSON fields, routes and metrics.
 // Additions pass, and -update adds them to that file.
+//
+// Each released nested module must also type-check with the main module of the working tree. So the
+// internal names that those modules use must stay.
 package main
 
 import (
@@ -61,7 +64,14 @@ func run(modules []string, update bool) error {
 			return err
 		}
 		for _, release := range releases {
-			problems = append(problems, checkAPI(l, release, filepath.Join(temp, release, module), current))
+			dir := filepath.Join(temp, release, module)
+			if _, err := os.Stat(filepath.Join(dir, "go.mod")); errors.Is(err, fs.ErrNotExist) {
+				continue // the module is younger than the release
+			}
+			problems = append(problems, checkAPI(l, release, dir, current))
+			if module != "." {
+				problems = append(problems, checkNested(l, dir, "."))
+			}
 		}
 		found := sourceSurface(current)
 		if module == "." {
@@ -78,9 +88,6 @@ func run(modules []string, update bool) error {
 
 // checkAPI compares the packages of a module with those of a release, which are in dir.
 func checkAPI(l *repo.Loader, release, dir string, current []*packages.Package) error {
-	if _, err := os.Stat(filepath.Join(dir, "go.mod")); errors.Is(err, fs.ErrNotExist) {
-		return nil // the module is younger than the release
-	}
 	old, err := l.Load(dir, nil)
 	if err != nil {
 		return err
