@@ -10,6 +10,10 @@ permissions:
 
 jobs:
   linux:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [check, test, stores, races, long, modules, worlds]
     runs-on: ubuntu-latest
     timeout-minutes: 75
     steps:
@@ -21,7 +25,7 @@ jobs:
           go-version-file: go.mod
           cache-dependency-path: "**/go.sum"
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
   newest:
     runs-on: ubuntu-latest

@@ -54,9 +54,12 @@ func (r *runner) runParts(ctx context.Context, names []string) error {
 		return err
 	}
 	r.report.printf("test: %s=%s\n", seedVariable, r.seed)
+	began := time.Now()
 	if err := r.prepare(ctx, jobs); err != nil {
 		return err
 	}
+	r.report.printf("test: installing and compiling took %.0fs\n", time.Since(began).Seconds())
+	began = time.Now()
 	var simulator sync.WaitGroup
 	simulator.Go(func() {
 		for _, p := range chosen {
@@ -66,6 +69,7 @@ func (r *runner) runParts(ctx context.Context, names []string) error {
 		}
 	})
 	r.runJobs(ctx, jobs)
+	r.report.printf("test: the packages took %.0fs\n", time.Since(began).Seconds())
 	simulator.Wait()
 	return nil
 }
@@ -74,6 +78,7 @@ func (r *runner) runParts(ctx context.Context, names []string) error {
 func (r *runner) simulate(ctx context.Context, args string) {
 	line := "go run ./cmd/simba-sim " + args
 	r.report.printf("test: in the background: %s\n", line)
+	began := time.Now()
 	out, err := r.command(ctx, "nice", strings.Fields("-n 19 "+line)...).CombinedOutput()
 	if ctx.Err() != nil {
 		return
@@ -82,7 +87,7 @@ func (r *runner) simulate(ctx context.Context, args string) {
 		r.report.printf("%stest: FAIL %s: %v\n", out, line, err)
 		r.report.fail(line)
 	} else {
-		r.report.printf("test: ok %s\n", line)
+		r.report.printf("test: ok after %.0fs: %s\n", time.Since(began).Seconds(), line)
 	}
 }
 
