@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/testtier"
 )
 
 // drawView draws a group with up to 12 members, some of which have left or own too many partitions.
@@ -181,6 +182,7 @@ func TestAssignScattersFreePartitions(t *testing.T) {
 // Members of different releases must agree on each partition, so the results never change. The
 // checksums are those of v0.2 for legacy views, and of v0.3 for the others.
 func TestAssignAgreesWithEarlierReleases(t *testing.T) {
+	testtier.NoRace(t)
 	for legacy, want := range map[bool]uint32{true: 0xe9d5dd73, false: 0x4af807ea} {
 		r, sum := rand.NewPCG(1, 2), crc32.NewIEEE()
 		below := func(n int) int { return int(r.Uint64() % uint64(n)) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/internal/testtier"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -45,9 +46,19 @@ func (f *fleet) distantStore(delay time.Duration) *teststore.Driver {
 }
 
 func TestPauseOfALargeSet(t *testing.T) {
+	testtier.NoRace(t)
 	testtier.Long(t)
+	testPauseOfALargeSet(t, 10_000)
+}
+
+// The race detector gets a smaller size, because it is very slow with so many goroutines.
+func TestPauseOfASetOfTwoBatches(t *testing.T) {
+	testtier.Long(t)
+	testPauseOfALargeSet(t, backend.MaxBatch+100)
+}
+
+func testPauseOfALargeSet(t *testing.T, size int) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		const size = 10_000
 		operator, runs := f.distantSet(size)
 		began := time.Now()
 		paused := must(operator.PauseSet(ctx, "shop", jobs.PauseOptions{}))
@@ -58,7 +69,7 @@ func TestPauseOfALargeSet(t *testing.T) {
 		}
 		must(operator.ResumeSet(ctx, "shop", jobs.ResumeOptions{}))
 		time.Sleep(10 * time.Second)
-		if runs.Load() != size {
+		if runs.Load() != int64(size) {
 			t.Errorf("%d jobs have made up for their tick", runs.Load())
 		}
 	})

@@ -32,6 +32,7 @@ func testSituations(t *testing.T, situations []fleetSituation) {
 
 // TestRecoveryBounds checks what R73 achieves, for each kind of work and each symptom of a fault.
 func TestRecoveryBounds(t *testing.T) {
+	testtier.Long(t)
 	testtier.NoRace(t)
 	testSituations(t, []fleetSituation{
 		{"broken replica", anyKind, brokenReplica(time.Minute)},
@@ -46,6 +47,7 @@ func TestRecoveryBounds(t *testing.T) {
 }
 
 func TestRecoverySteps(t *testing.T) {
+	testtier.Long(t)
 	testSituations(t, []fleetSituation{
 		{"mended replica", balancedKinds, mendedReplica},
 		{"return between close runs", balancedSchedules, returnBetweenCloseRuns},

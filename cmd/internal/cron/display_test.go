@@ -3,6 +3,8 @@ package cron
 import (
 	"strings"
 	"testing"
+
+	"github.com/simba-go/simba/internal/testtier"
 )
 
 func TestCommandsAreShownWithoutPasswords(t *testing.T) {
@@ -66,6 +68,7 @@ var hiddenSince = map[string][]string{
 }
 
 func TestWhatAReleaseHidStaysHidden(t *testing.T) {
+	testtier.NoRace(t)
 	var all []string
 	for release, commands := range hiddenSince {
 		all = append(all, commands...)

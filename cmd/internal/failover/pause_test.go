@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/teststore"
 	"github.com/simba-go/simba/internal/testtier"
 	"github.com/simba-go/simba/schedule"
@@ -13,9 +14,20 @@ import (
 )
 
 func TestPauseOfTenThousandLines(t *testing.T) {
+	testtier.NoRace(t)
 	testtier.Long(t)
+	testPauseOfManyLines(t, 10_000)
+}
+
+// The race detector gets a smaller size, because it is very slow with so many goroutines.
+func TestPauseOfTwoBatchesOfLines(t *testing.T) {
+	testtier.Long(t)
+	testPauseOfManyLines(t, backend.MaxBatch+100)
+}
+
+func testPauseOfManyLines(t *testing.T, size int) {
 	simulate(t, func(c *cluster) {
-		file := make([]entry, 10_000)
+		file := make([]entry, size)
 		for i := range file {
 			file[i] = entry{name: fmt.Sprint("line", i), times: "1,2 0 * * *"}
 		}

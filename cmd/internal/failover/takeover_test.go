@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/testseed"
 	"github.com/simba-go/simba/internal/testtier"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -199,9 +200,20 @@ func TestEachTimeRunsOnceThroughOutagesAndDeployments(t *testing.T) {
 }
 
 func TestTenThousandLinesStartAfterOneWrite(t *testing.T) {
+	testtier.NoRace(t)
 	testtier.Long(t)
+	testLinesStartAfterOneWrite(t, 10_000)
+}
+
+// The race detector gets a smaller size, because it is very slow with so many goroutines.
+func TestTwoBatchesOfLinesStartAfterOneWrite(t *testing.T) {
+	testtier.Long(t)
+	testLinesStartAfterOneWrite(t, backend.MaxBatch+100)
+}
+
+func testLinesStartAfterOneWrite(t *testing.T, size int) {
 	simulate(t, func(c *cluster) {
-		file := make([]entry, 10_000)
+		file := make([]entry, size)
 		for i := range file {
 			file[i] = entry{name: fmt.Sprint("line", i), times: "* * * * *"}
 		}
@@ -213,7 +225,7 @@ func TestTenThousandLinesStartAfterOneWrite(t *testing.T) {
 			c.Errorf("%d runs have started after %d writes, want all after one", runs, writes)
 		}
 		c.until("1m15s")
-		if c.wantJob("line9999", jobs.OK, "").LastSuccess.IsZero() {
+		if c.wantJob(fmt.Sprint("line", size-1), jobs.OK, "").LastSuccess.IsZero() {
 			c.Error("the last result is not recorded")
 		}
 	})
