@@ -21,7 +21,7 @@ func TestLinuxArchive(t *testing.T) {
 	if testing.Short() || runtime.GOOS != "linux" {
 		t.Skip("builds and runs the command for Linux")
 	}
-	t.Setenv("GOFLAGS", "-buildvcs=false")
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -buildvcs=false")
 	dir := t.TempDir()
 	r := release{root: "../..", out: dir, version: "v9.9.9", commands: []string{"simba"}, platforms: []string{"linux/" + runtime.GOARCH}}
 	if err := r.build(); err != nil {
