@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
@@ -56,15 +57,25 @@ func (f function) arguments() int {
 
 var (
 	inputPattern    = regexp.MustCompile(`[(,]\s*p_`)
-	functionPattern = regexp.MustCompile(`(?:--.*\n)*CREATE OR REPLACE FUNCTION "\w+"\.(\w+)(?s:(.*?)\$\$(.*?)\$\$;)`)
+	functionPattern = regexp.MustCompile(`(?:--.*\n)*CREATE OR REPLACE FUNCTION \{\{schema\}\}\.(\w+)(?s:(.*?)\$\$(.*?)\$\$;)`)
 	settingPattern  = regexp.MustCompile(`SET \w+ = \w+`)
 )
 
-func (o Options) functions() (functions []function) {
-	sql := o.expand(functionsSQL + trackingSQL + journalSQL + exchangeSQL + notesSQL + originSQL)
+// functionTemplates returns the functions with their placeholders. The search is slow, and a
+// migration needs its result several times while other migrations wait.
+var functionTemplates = sync.OnceValue(func() (functions []function) {
+	sql := functionsSQL + trackingSQL + journalSQL + exchangeSQL + notesSQL + originSQL
 	for _, m := range functionPattern.FindAllStringSubmatch(sql, -1) {
 		code := strings.Join(settingPattern.FindAllString(m[2], -1), " ") + m[3]
 		functions = append(functions, function{sqlstore.Object{Name: "function " + m[1], SQL: m[0]}, code})
+	}
+	return functions
+})
+
+func (o Options) functions() (functions []function) {
+	for _, f := range functionTemplates() {
+		f.SQL, f.code = o.expand(f.SQL), o.expand(f.code)
+		functions = append(functions, f)
 	}
 	return functions
 }

@@ -29,7 +29,7 @@ var commentOrSpace = regexp.MustCompile(`--.*|\s+`)
 // SameCode reports whether two routines differ only in comments and white space, which the
 // command-line clients of databases do not preserve.
 func SameCode(a, b string) bool {
-	return commentOrSpace.ReplaceAllString(a, "") == commentOrSpace.ReplaceAllString(b, "")
+	return a == b || commentOrSpace.ReplaceAllString(a, "") == commentOrSpace.ReplaceAllString(b, "")
 }
 
 // Step is one change of a migration.
