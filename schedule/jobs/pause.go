@@ -100,7 +100,7 @@ func (s *session) newPause(opts PauseOptions) job.Pause {
 }
 
 // hasKeysWithoutSummary reports whether name has keys of Once, but neither a summary nor a record
-// of runs. A caller that can obey a pause writes a summary, so without one the pause may be ignored.
+// of runs. A caller that can obey a pause writes a summary; without one, the pause may be ignored.
 func (r reader) hasKeysWithoutSummary(ctx context.Context, n notes, name string) (bool, error) {
 	if n[job.SummaryName(name)].Text != "" || n[job.RunsName(name)].Text != "" {
 		return false, nil

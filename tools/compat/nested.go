@@ -21,7 +21,7 @@ func checkNested(l *repo.Loader, dir, root string) error {
 	if _, err := repo.Run(dir, nil, "go", "mod", "edit", "-replace", repo.Path+"="+root); err != nil {
 		return err
 	}
-	// The main module may require newer dependencies. Its checksums save asking the network for them.
+	// The main module may require newer dependencies. Its checksums save a look-up of theirs.
 	var sums []byte
 	for _, module := range []string{dir, root} {
 		text, err := os.ReadFile(filepath.Join(module, "go.sum"))

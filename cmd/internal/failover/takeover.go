@@ -77,7 +77,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 		}
 		d.serve(ctx, l)
 	}
-	// Look again, because reconcile adds the runs that the former process claimed but did not record.
+	// Look again: reconcile adds the runs that the former process claimed but did not record.
 	d.inheritLateRuns(ctx, now)
 	d.clearTicks(ctx)
 	d.survey = nil
