@@ -172,3 +172,18 @@ func TestSlowListsDoNotUseUpTheStore(t *testing.T) {
 		})
 	}
 }
+
+func TestCloseAnswersInTimeIfItsCleanupIsSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv := &busyKV{KV: cas.NewMemory()}
+		owner, waiter := openVirtual(t, kv.KV, time.Hour), openVirtual(t, kv, time.Hour)
+		owner.acquire("busy")
+		waiter.acquire("busy")
+		kv.busy.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := waiter.CloseSession(ctx, waiter.session); err != nil || ctx.Err() != nil {
+			t.Errorf("got %v, and %v from the context; want an answer before the deadline", err, ctx.Err())
+		}
+	})
+}

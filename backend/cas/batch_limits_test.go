@@ -17,20 +17,18 @@ import (
 	"github.com/simba-go/simba/internal/teststore"
 )
 
-// narrowStore asks for small calls.
-type narrowStore struct{ *cas.Store }
+// narrowKV asks for small calls.
+type narrowKV struct{ cas.KV }
 
-func (narrowStore) BatchLimits() backend.BatchLimits {
+func (narrowKV) BatchLimits() backend.BatchLimits {
 	return backend.BatchLimits{Candidates: 30, Releases: 20, Notes: 10}
 }
-
-func (s narrowStore) Behavior() actor.Behavior { return backend.ServeExtended(s) }
 
 func TestSchedulesObeyTheBatchLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		largest := make(map[string]int)
-		narrow := narrowStore{open(t, &meteredKV{Memory: cas.NewMemory()})}
+		narrow := open(t, narrowKV{&meteredKV{Memory: cas.NewMemory()}})
 		store := teststore.Wrap(narrow, func(ctx actor.Context, msg actor.Message, store actor.Behavior) {
 			mu.Lock()
 			switch m := msg.(type) {

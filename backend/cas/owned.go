@@ -107,7 +107,7 @@ func (sess *session) listInTime(ctx context.Context, known uint64, full bool) (b
 	if rests {
 		return backend.Renewal{}, nil
 	}
-	shorter, cancel := context.WithTimeout(ctx, limit/8*7)
+	shorter, cancel := beforeDeadline(ctx)
 	defer cancel()
 	renewal, err := sess.list(shorter, known, full)
 	if took := sess.store.clock.Now().Sub(began); took > limit/4 {

@@ -266,6 +266,8 @@ func (s *Store) CloseSession(ctx context.Context, id string) error {
 	s.lost.remove(id)
 	// The leases are free now. What follows gives them to waiting sessions, and removes records that are not needed. If it
 	// fails, other clients do that later.
+	ctx, cancel := beforeDeadline(ctx)
+	defer cancel()
 	if owned, err := sess.ownedLeases(ctx); err == nil {
 		_ = sess.releaseAll(ctx, owned)
 	}

@@ -137,8 +137,11 @@ func NewWithOptions(kv KV, options Options) (*Store, error) {
 // of the clients, and not that of the store.
 func (s *Store) TokensAreTimes() bool { return false }
 
-// BatchLimits implements [backend.BatchLimiter].
+// BatchLimits implements [backend.BatchLimiter]. A [KV] that implements it too chooses the limits.
 func (s *Store) BatchLimits() backend.BatchLimits {
+	if limiter, ok := s.kv.(backend.BatchLimiter); ok {
+		return limiter.BatchLimits()
+	}
 	return backend.BatchLimits{Candidates: maxParallel, Releases: 2 * maxParallel, Notes: maxParallel}
 }
 
@@ -163,6 +166,14 @@ func (s *Store) waitFor(ctx context.Context, done <-chan struct{}) {
 	case <-ctx.Done():
 	case <-s.life.Done():
 	}
+}
+
+// beforeDeadline returns a context for optional work, which leaves time to answer the call.
+func beforeDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithTimeout(ctx, time.Until(deadline)/8*7)
+	}
+	return context.WithCancel(ctx)
 }
 
 // maxParallel is the largest number of calls that one operation has in flight. An exchange of 1,000

@@ -263,7 +263,7 @@ func TestCloseSessionWaitsForDeletions(t *testing.T) {
 		records              int // of leases
 	}{
 		{"a deletion is slow", 10 * time.Second, time.Hour, 10 * time.Second, 0},
-		{"the context ends first", 10 * time.Second, time.Second, time.Second, 1},
+		{"the context ends first", 10 * time.Second, time.Second, time.Second / 8 * 7, 1},
 		{"a deletion hangs", time.Hour, time.Hour, time.Minute, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	neturl "net/url"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
 )
 
@@ -30,4 +31,10 @@ func (r *records) Size(ctx context.Context) (cas.Size, error) {
 			"whole cluster; keep fewer keys or keep them for a shorter time, or use a different store", r.api.namespace, size.Records)
 	}
 	return size, nil
+}
+
+// BatchLimits implements [backend.BatchLimiter]. A small API server answers only some hundred
+// requests a second, and a name needs about three.
+func (r *records) BatchLimits() backend.BatchLimits {
+	return backend.BatchLimits{Candidates: 32, Releases: 128, Notes: 32}
 }
