@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/simba-go/simba/tools/internal/repo"
 )
@@ -36,5 +38,26 @@ func checkNested(l *repo.Loader, dir, root string) error {
 	if _, err := l.Load(dir, nil, "-mod=mod"); err != nil {
 		return fmt.Errorf("the released module in %s fails with the working tree: %w", dir, err)
 	}
-	return nil
+	return checkTestImports(dir, root)
+}
+
+// checkTestImports checks that root has the internal packages that the tests in dir import. A user
+// never builds those tests, but go mod tidy fails if it cannot find one of their imports.
+func checkTestImports(dir, root string) error {
+	const format = `{{join .TestImports " "}} {{join .XTestImports " "}}`
+	out, err := repo.Run(dir, nil, "go", "list", "-mod=mod", "-f", format, "./...")
+	if err != nil {
+		return err
+	}
+	var problems []error
+	for _, path := range slices.Compact(slices.Sorted(strings.FieldsSeq(out))) {
+		folder, isOwn := strings.CutPrefix(path, repo.Path+"/")
+		if !isOwn || !strings.Contains(path, "/internal/") {
+			continue
+		}
+		if files, _ := fs.Glob(os.DirFS(root), folder+"/*.go"); len(files) == 0 {
+			problems = append(problems, fmt.Errorf("the released tests in %s import %s, which is gone", dir, path))
+		}
+	}
+	return errors.Join(problems...)
 }

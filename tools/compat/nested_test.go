@@ -38,3 +38,22 @@ func TestReleasedModuleNeedsItsInternalPackages(t *testing.T) {
 		}
 	}
 }
+
+func TestReleasedTestsNeedTheirImports(t *testing.T) {
+	t.Setenv("GOPROXY", "off")
+	for folder, exists := range map[string]bool{"internal/x": true, "internal/moved": false} {
+		released := t.TempDir()
+		err := os.CopyFS(released, fstest.MapFS{
+			"go.mod":        {Data: []byte(strings.ReplaceAll("module MAIN/store\ngo 1.26\nrequire MAIN v0.1.0", "MAIN", repo.Path))},
+			"store.go":      {Data: []byte("package store")},
+			"store_test.go": {Data: []byte(`package store_test; import _ "` + repo.Path + "/" + folder + `"`)},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = checkNested(repo.NewLoader(), released, project(t, "", ""))
+		if (err == nil) != exists || err != nil && !strings.Contains(err.Error(), folder+", which is gone") {
+			t.Errorf("%s: got %v", folder, err)
+		}
+	}
+}
