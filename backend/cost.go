@@ -15,12 +15,15 @@ type BatchLimiter interface {
 	BatchLimits() BatchLimits
 }
 
-// BatchLimits says how much work a client should combine in one call. A field that is not positive
-// means [MaxBatch]. A store must still accept larger calls.
+// BatchLimits says how much work a client should combine in one call, which has one renew interval.
+// A field that is not positive means [MaxBatch]. Simba's own stores choose from 32 to 256.
+//
+// A store must still accept larger calls. After a timeout, for example, the client sizes its calls
+// by their speed instead. A store that is an actor sends the limits in its [OpenAnswer].
 type BatchLimits struct {
-	// Candidates and Releases count the leases of elections, schedules and partitions, but not plain
-	// locks or leases with a note in the call. A client has up to four attempts and one release in
-	// flight.
+	// Candidates applies to Acquire, and Releases to Release. They count the leases of elections,
+	// schedules and partitions, but not plain locks or the keys of Once. A client has up to four
+	// attempts and one release in flight.
 	Candidates, Releases int
 	// Notes applies to reads and to writes. A client has up to four calls of each kind in flight.
 	Notes int

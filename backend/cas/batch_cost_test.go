@@ -103,7 +103,7 @@ func TestLargeWatchReadsOnlyWhatHasChanged(t *testing.T) {
 	testtier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
 		kv, names := &meteredKV{Memory: cas.NewMemory()}, drivertest.Names(1000)
-		owner, next := openVirtual(t, kv.Memory, time.Hour), openVirtual(t, kv.Memory, 4*time.Second)
+		owner, next := openVirtual(t, kv.Memory, time.Hour), openVirtual(t, kv.Memory, 5*time.Second)
 		leases := owner.acquire(names...)
 		next.acquire(names[0])
 		set, reports := backend.NewNameSet(), make(chan []string, len(names))
@@ -121,7 +121,8 @@ func TestLargeWatchReadsOnlyWhatHasChanged(t *testing.T) {
 				t.Errorf("%v were reported within %v, want %s", got, within, name)
 			}
 		}
-		time.Sleep(time.Second)
+		time.Sleep(4 * time.Second) // two polls agree
+		next.renew(0)
 		kv.leaseReads.Store(0)
 
 		owner.release(leases[0]) // to a session that then expires
@@ -184,6 +185,66 @@ func TestCloseAnswersInTimeIfItsCleanupIsSlow(t *testing.T) {
 		defer cancel()
 		if err := waiter.CloseSession(ctx, waiter.session); err != nil || ctx.Err() != nil {
 			t.Errorf("got %v, and %v from the context; want an answer before the deadline", err, ctx.Err())
+		}
+	})
+}
+
+func TestRestsDoNotDelayTheEighthList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv, names := &meteredKV{Memory: cas.NewMemory(), listTime: 3 * time.Second}, drivertest.Names(300)
+		openVirtual(t, kv.Memory, time.Hour).acquire(names...)
+		d := openVirtual(t, kv, time.Hour)
+		d.acquire(names...)
+		renew := func(known uint64, full bool) backend.Renewal {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			r, _ := d.Renew(ctx, d.session, known, full)
+			<-ctx.Done()
+			return r
+		}
+		known := renew(0, true).Revision
+		for range 7 {
+			renew(known, false) // reads only the awaited names
+		}
+		d.acquire("new")
+		if r := renew(known, true); len(r.Leases) != 1 {
+			t.Errorf("got %+v, want the list", r)
+		}
+	})
+}
+
+// laggingKV returns an old record for one key while that is set.
+type laggingKV struct {
+	*cas.Memory
+	old atomic.Pointer[cas.Entry]
+}
+
+func (k *laggingKV) Get(ctx context.Context, key string) (cas.Entry, error) {
+	if old := k.old.Load(); old != nil && old.Key == key {
+		return *old, nil
+	}
+	return k.Memory.Get(ctx, key)
+}
+
+func TestLargeWatchDoesNotKeepAStaleRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv, names := &laggingKV{Memory: cas.NewMemory()}, drivertest.Names(300)
+		owner := openVirtual(t, kv.Memory, time.Hour)
+		leases := owner.acquire(names...)
+		set := backend.NewNameSet()
+		set.Update(names, nil)
+		var reported atomic.Bool
+		go openVirtual(t, kv, time.Hour).Watch(t.Context(), set, func(...string) { reported.Store(true) })
+		time.Sleep(4 * time.Second)
+
+		old, _ := kv.Get(t.Context(), "lease/"+names[0])
+		kv.old.Store(&old)
+		owner.release(leases[0])
+		time.Sleep(6 * time.Second) // the client's attempt and two polls find the name held
+		kv.old.Store(nil)
+		reported.Store(false)
+		if time.Sleep(3 * time.Second); !reported.Load() {
+			t.Error("the next poll has not reported the release")
 		}
 	})
 }

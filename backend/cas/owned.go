@@ -86,27 +86,37 @@ func (sess *session) dropLease(name string) {
 	}
 }
 
-// restAfterList is how many times as long as a slow list a large session then makes none.
-const restAfterList = 3
+const (
+	// restAfterList is how many times as long as a slow list a large session then makes none.
+	restAfterList = 3
+	// verifyEvery is the number of renewals within which a client checks all its leases (R24).
+	verifyEvery = 8
+)
+
+// restsFromLists reports whether a renewal omits its list because an earlier one was slow. A rest
+// never delays the routine check of the leases.
+func (sess *session) restsFromLists(known uint64, full bool) bool {
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	isLarge := len(sess.leases)+len(sess.possible) > listAbove
+	isRoutine := full && known == sess.revision || sess.renewals >= sess.verifiedIn+verifyEvery
+	return isLarge && !isRoutine && sess.store.clock.Now().Before(sess.listsAt)
+}
 
 // listInTime is like list, but omits the list shortly before the deadline of ctx. The list takes a
 // read for each lease, and a store that is too busy for those must not cost the session.
 //
 // After a list that took over a quarter of its time, a large session omits up to three further ones.
-// Otherwise they would use up a busy store. That does not delay the routine check of unchanged leases.
+// Otherwise they would use up a busy store.
 func (sess *session) listInTime(ctx context.Context, known uint64, full bool) (backend.Renewal, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return sess.list(ctx, known, full)
 	}
-	began, limit := sess.store.clock.Now(), time.Until(deadline)
-	sess.mu.Lock()
-	isLarge, isRoutine := len(sess.leases)+len(sess.possible) > listAbove, full && known == sess.revision
-	rests := isLarge && !isRoutine && began.Before(sess.listsAt)
-	sess.mu.Unlock()
-	if rests {
+	if sess.restsFromLists(known, full) {
 		return backend.Renewal{}, nil
 	}
+	began, limit := sess.store.clock.Now(), time.Until(deadline)
 	shorter, cancel := beforeDeadline(ctx)
 	defer cancel()
 	renewal, err := sess.list(shorter, known, full)
@@ -135,6 +145,7 @@ func (sess *session) list(ctx context.Context, known uint64, full bool) (backend
 	possible, needsAll := len(names), full || known != revision
 	if needsAll { // one list of the KV can then serve both kinds of names
 		names = slices.AppendSeq(names, maps.Keys(sess.leases))
+		sess.verifiedIn = sess.renewals
 	}
 	sess.mu.Unlock()
 	states, err := sess.store.readLeases(ctx, names, shareOfSet)

@@ -32,7 +32,6 @@ type session struct {
 	renewals  uint64        // the number of the last answered renewal
 	renewedAt actor.Instant // when that renewal was sent
 	alerted   int           // the number of renewals that must still read all leases; see Take
-	listsAt   actor.Instant // before that, renewals omit the list; see listInTime
 	leases    map[string]nameState
 	// free has names that the session has released, to acquire them again without a read. A later session must not use these
 	// versions: the store may have lost data in between, and given the same versions to other records.
@@ -48,6 +47,9 @@ type session struct {
 	// leftover has names that are not in free, and whose records may still have to be deleted.
 	leftover map[string]bool
 	closing  bool // CloseSession was called
+
+	listsAt    actor.Instant // before that, renewals omit the list; see listInTime
+	verifiedIn uint64        // the last renewal that has begun to read all leases
 }
 
 // Open implements [backend.Driver].

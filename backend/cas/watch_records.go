@@ -21,11 +21,17 @@ type watchedRecords struct {
 	store      *Store
 	isNotified bool
 
-	mu sync.Mutex
-	// unchanged has the records without a notification since their read began. One that is being
-	// read is nil.
-	unchanged map[string]*nameState
-	rereadAt  actor.Instant
+	mu       sync.Mutex
+	byName   map[string]*watchedRecord
+	rereadAt actor.Instant
+}
+
+// watchedRecord is what a watch knows of a name. A read may be out of date, so the watch keeps it
+// only if it has the expected version.
+type watchedRecord struct {
+	version    string // of the last notification, or without one, of the last read
+	isNotified bool
+	state      *nameState // nil if the next poll must read it
 }
 
 // changed takes a notification. It may be called during a poll.
@@ -33,9 +39,9 @@ func (w *watchedRecords) changed(e Entry) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if e.Key == "" {
-		w.unchanged = nil
-	} else {
-		delete(w.unchanged, e.Key[len(leasePrefix):])
+		w.byName = nil
+	} else if r := w.byName[e.Key[len(leasePrefix):]]; r != nil {
+		*r = watchedRecord{version: e.Version, isNotified: true}
 	}
 }
 
@@ -52,8 +58,12 @@ func (w *watchedRecords) read(ctx context.Context, names []string) ([]nameState,
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, state := range states {
-		if _, isUnchanged := w.unchanged[state.name]; isUnchanged {
-			w.unchanged[state.name] = &states[i]
+		switch r := w.byName[state.name]; {
+		case r == nil: // notifications were lost during the read
+		case r.version == state.version:
+			r.state = &states[i]
+		case !r.isNotified:
+			r.version = state.version
 		}
 	}
 	return append(known, states...), nil
@@ -63,15 +73,21 @@ func (w *watchedRecords) read(ctx context.Context, names []string) ([]nameState,
 func (w *watchedRecords) beginRead(names []string) (known []nameState, unknown []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now := w.store.clock.Now(); w.unchanged == nil || !now.Before(w.rereadAt) {
-		w.unchanged, w.rereadAt = make(map[string]*nameState, len(names)), now.Add(rereadInterval)
+	before, now := w.byName, w.store.clock.Now()
+	rereads := before == nil || !now.Before(w.rereadAt)
+	if rereads {
+		w.byName, w.rereadAt = make(map[string]*watchedRecord, len(names)), now.Add(rereadInterval)
 	}
 	for _, name := range names {
-		if state := w.unchanged[name]; state != nil {
-			known = append(known, *state)
+		r := before[name]
+		if r == nil {
+			r = &watchedRecord{}
+		}
+		w.byName[name] = r
+		if r.state != nil && !rereads {
+			known = append(known, *r.state)
 		} else {
-			w.unchanged[name] = nil
-			unknown = append(unknown, name)
+			r.state, unknown = nil, append(unknown, name)
 		}
 	}
 	return known, unknown
