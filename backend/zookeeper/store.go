@@ -173,9 +173,10 @@ func newStore(servers []string, options Options) (*Store, error) {
 	return s, nil
 }
 
-// BatchLimits implements [backend.BatchLimiter].
+// BatchLimits implements [backend.BatchLimiter]. The requests of a session share one connection, on
+// which renewals wait behind them, and a call has only 2 s by default.
 func (s *Store) BatchLimits() backend.BatchLimits {
-	return backend.BatchLimits{Candidates: 100, Releases: 2 * maxRemoved}
+	return backend.BatchLimits{Candidates: maxParallel, Releases: maxRemoved, Notes: 128}
 }
 
 // Behavior implements [backend.Store].

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/simba-go/simba/backend/internal/fanout"
 )
 
 // sweepTimeout limits the work in the background after a call. Later sessions do the rest.
@@ -61,20 +63,28 @@ func (v view) removeEntries(ctx context.Context, names []string, leaves func(nam
 		if err := v.findEnded(ctx, states); err != nil {
 			return err
 		}
-		names = nil
-		for part := range slices.Chunk(states, size) {
-			complete, err := v.removeEnded(ctx, part)
-			if err != nil {
-				return err
-			}
-			for _, state := range part {
-				if !complete {
-					names = append(names, state.name)
-				}
-			}
+		if names, err = v.removeInParts(ctx, states, size); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// removeInParts deletes ended entries with one transaction for each size names, and returns the
+// names to read again. Small transactions overlap; several large ones would delay a renewal.
+func (v view) removeInParts(ctx context.Context, states []nameState, size int) (again []string, err error) {
+	parts := slices.Collect(slices.Chunk(states, size))
+	complete := make([]bool, len(parts))
+	err = fanout.Run(len(parts), max(maxParallel/size, 1), func(i int) (err error) {
+		complete[i], err = v.removeEnded(ctx, parts[i])
+		return err
+	})
+	for i, state := range states {
+		if !complete[i/size] {
+			again = append(again, state.name)
+		}
+	}
+	return again, err
 }
 
 // findEnded finds the entries of ended sessions, unless the session of the first entry is alive.
