@@ -16,7 +16,7 @@ type BatchLimiter interface {
 }
 
 // BatchLimits says how much work a client should combine in one call, which has one renew interval.
-// A field that is not positive means [MaxBatch]. Simba's own stores choose from 32 to 256.
+// A field that is not positive means [MaxBatch]. Simba's own stores choose from 16 to 256.
 //
 // A store must still accept larger calls. After a timeout, for example, the client sizes its calls
 // by their speed instead. A store that is an actor sends the limits in its [OpenAnswer].

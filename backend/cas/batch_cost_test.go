@@ -99,7 +99,7 @@ func TestRenewalReadsEachLeaseOnce(t *testing.T) {
 	})
 }
 
-func TestLargeWatchReadsOnlyWhatHasChanged(t *testing.T) {
+func TestLargeWatchReliesOnNotifications(t *testing.T) {
 	testtier.Race(t)
 	synctest.Test(t, func(t *testing.T) {
 		kv, names := &meteredKV{Memory: cas.NewMemory()}, drivertest.Names(1000)
@@ -127,8 +127,8 @@ func TestLargeWatchReadsOnlyWhatHasChanged(t *testing.T) {
 
 		owner.release(leases[0]) // to a session that then expires
 		expect(names[0], 9*time.Second)
-		if n := kv.leaseReads.Load(); n != 1 {
-			t.Errorf("the polls read %d leases, want the one that has changed", n)
+		if n := kv.leaseReads.Load(); n != 0 {
+			t.Errorf("the polls read %d leases, want none", n)
 		}
 
 		e, _ := kv.Memory.Get(t.Context(), "lease/"+names[1])

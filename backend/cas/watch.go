@@ -43,8 +43,9 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 	go func() {
 		defer close(ended)
 		err := watchLeases(ctx, notifier, set, func(e Entry) {
-			records.changed(e)
-			if names, report := freedNames(e, set); report {
+			names, report := freedNames(e, set)
+			records.changed(e, report)
+			if report {
 				select {
 				case freed <- names:
 				case <-ctx.Done():

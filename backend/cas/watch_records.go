@@ -16,7 +16,7 @@ import (
 const rereadInterval = 15 * time.Second
 
 // watchedRecords reads the names of one watch. If there are many, and the KV reports changes, a poll
-// reads only the owners' sessions and the records that have changed.
+// reads the owners' sessions, and takes most records from earlier polls and from notifications.
 type watchedRecords struct {
 	store      *Store
 	isNotified bool
@@ -34,14 +34,18 @@ type watchedRecord struct {
 	state      *nameState // nil if the next poll must read it
 }
 
-// changed takes a notification. It may be called during a poll.
-func (w *watchedRecords) changed(e Entry) {
+// changed takes a notification. It may be called during a poll. If the client is told of it, polls
+// still read the record: the client may read an old one, and then needs a second report.
+func (w *watchedRecords) changed(e Entry, isReported bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if e.Key == "" {
 		w.byName = nil
 	} else if r := w.byName[e.Key[len(leasePrefix):]]; r != nil {
 		*r = watchedRecord{version: e.Version, isNotified: true}
+		if state, err := decodeLease(e); err == nil && e.Version != "" && !isReported {
+			r.state = &state
+		}
 	}
 }
 

@@ -34,7 +34,7 @@ func (r *records) Size(ctx context.Context) (cas.Size, error) {
 }
 
 // BatchLimits implements [backend.BatchLimiter]. A small API server answers only some hundred
-// requests a second, and a name needs about three.
+// requests a second, and a name for which several clients contend needs about six.
 func (r *records) BatchLimits() backend.BatchLimits {
-	return backend.BatchLimits{Candidates: 32, Releases: 128, Notes: 32}
+	return backend.BatchLimits{Candidates: 16, Releases: 128, Notes: 32}
 }
