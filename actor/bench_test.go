@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/ratio"
+	"github.com/simba-go/simba/internal/testkit/ratio"
 )
 
 type tick struct{}

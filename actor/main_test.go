@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/simba-go/simba/actor"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

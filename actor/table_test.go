@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/tables"
+	"github.com/simba-go/simba/internal/testkit/tables"
 )
 
 type door uint8

@@ -15,7 +15,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/adapters"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 )
 
 // cluster opens clients of one store that follow the virtual time of the test.

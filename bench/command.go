@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // command measures how long it takes to run the program true under a lock, from a shell script.

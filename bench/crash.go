@@ -16,7 +16,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // ownerVariable is set for the process that the measurement crash kills.

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/simba-go/simba/backend/etcd"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 func startEtcd(c config) (*store, error) {

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"slices"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // serverPrograms has the installer's arguments for the server of each store. Go builds the others.
@@ -39,7 +39,7 @@ func install(ctx context.Context, programs []string) {
 	if len(programs) == 0 {
 		return // the installer would take its own list
 	}
-	const installer = "github.com/simba-go/simba/internal/servers/install"
+	const installer = "github.com/simba-go/simba/internal/testkit/servers/install"
 	cmd := exec.CommandContext(ctx, "go", append([]string{"run", installer}, programs...)...)
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 	if err := cmd.Run(); err != nil {

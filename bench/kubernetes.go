@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/simba-go/simba/backend/kubernetes"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // kubernetesPeer is nil without the build tag kubernetes, because client-go takes long to compile.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/testkit/proxy"
 )
 
 var measurements = map[string]measurement{

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/simba-go/simba/backend/nats"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // startNATS starts NATS with its default durability, whatever c.fsync says.

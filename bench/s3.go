@@ -10,8 +10,8 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/simba-go/simba/backend/s3"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 const s3Bucket, s3Region, s3Key = "bench", "us-east-1", "dummy"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // setReplicas is the number of processes that share a set of schedules.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // setCluster runs the replicas of a set as processes, and follows their reports.

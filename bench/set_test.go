@@ -10,8 +10,8 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 func TestSetHasLeadersAfterAKillAndAClose(t *testing.T) {

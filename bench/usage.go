@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // usage is what a server uses of the machine.

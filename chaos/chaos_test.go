@@ -9,9 +9,9 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/chaos/deployment"
-	"github.com/simba-go/simba/internal/servers"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestMain(m *testing.M) {

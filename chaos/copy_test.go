@@ -19,8 +19,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/fence"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 var permitTime = flag.Duration("permits.time", 0, "run TestPermits on all nine stores, with faults for this long")

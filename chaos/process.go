@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/simba-go/simba/internal/proxy"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/proxy"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // process is a worker that runs.

@@ -16,7 +16,7 @@ import (
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/backend/sqlite"
 	"github.com/simba-go/simba/chaos/deployment"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // store is a store that runs.

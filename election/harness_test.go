@@ -10,8 +10,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/testclock"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/testclock"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/sim"

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba/group"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // drawView draws a group with up to 12 members, some of which have left or own too many partitions.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/testclock"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/testclock"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/simbatest"
 )
 

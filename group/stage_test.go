@@ -12,8 +12,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/testclock"
-	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/internal/testkit/testclock"
+	"github.com/simba-go/simba/internal/testkit/transcript"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"

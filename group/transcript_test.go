@@ -10,7 +10,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/internal/testkit/transcript"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
 )

@@ -15,9 +15,9 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/testclock"
-	"github.com/simba-go/simba/internal/testseed"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/testclock"
+	"github.com/simba-go/simba/internal/testkit/testseed"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 // distantStore has no extended notes, and each of its calls takes one round trip.

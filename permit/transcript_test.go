@@ -8,7 +8,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/internal/testkit/transcript"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
 )

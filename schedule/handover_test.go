@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 )
 
 // takes returns work that needs the time d, unless it is cancelled.

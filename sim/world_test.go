@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/simba-go/simba/actor"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 	"github.com/simba-go/simba/sim"
 )
 

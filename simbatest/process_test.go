@@ -14,8 +14,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/simba-go/simba"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
-	"github.com/simba-go/simba/internal/testtier"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/simbatest"
 )
 

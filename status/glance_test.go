@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/cronnote"
-	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/status"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/ratio"
+	"github.com/simba-go/simba/internal/testkit/ratio"
 	"github.com/simba-go/simba/term"
 )
 

@@ -37,7 +37,7 @@ jobs:
           go-version: stable
           cache-dependency-path: "**/go.sum"
       - uses: mamba-org/setup-micromamba@v2
-      - run: go run ./internal/servers/install
+      - run: go run ./internal/testkit/servers/install
       - run: make -k newest vulnerabilities
 
   short:

@@ -18,7 +18,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/adapters/clientgo"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 // The durations that controller-runtime uses, and a lease for them.

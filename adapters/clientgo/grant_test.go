@@ -14,7 +14,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/adapters/clientgo"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 // shortStore grants 5/12 of a lease, as ZooKeeper does (R50).

@@ -17,8 +17,8 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
-	"github.com/simba-go/simba/internal/testtier"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // The comparison with the model fails in these tests on purpose. So rapid writes no files, does not search for the shortest

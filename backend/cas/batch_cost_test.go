@@ -13,7 +13,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // meteredKV is 10 ms away. It counts the calls for sessions, and the reads of leases.

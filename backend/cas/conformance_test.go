@@ -12,8 +12,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/backendtest"
 	"github.com/simba-go/simba/backend/cas"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
-	"github.com/simba-go/simba/internal/testtier"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestObserverHearsOfHandover(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/proxy"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testseed"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/proxy"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testseed"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // suspend stops the process of a server for a time.

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 // waitLimit limits how long a test waits for an expected event, even on a slow machine.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 func TestPasswordFile(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // A server starts with older data. Its revisions go back, but tokens increase. Sessions that notice it are not renewed any more, and expire.

@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/backend/backendtest"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/kubernetes"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func openStore(tb testing.TB, options kubernetes.Options) *kubernetes.Store {

@@ -20,7 +20,7 @@ import (
 	"github.com/simba-go/simba/backend/cas"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/kubernetes"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func openRecords(t *testing.T, options kubernetes.Options) kubernetes.NotifyingKV {

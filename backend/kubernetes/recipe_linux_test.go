@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // TestPodsOfTheRecipe checks that Pod Security admits the pods, and that they work with a read-only root.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/kubernetes"
-	"github.com/simba-go/simba/internal/servers"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 var kubeAPIServer = flag.Bool("kube-apiserver", false, "run all tests on a real API server, as make matrix does")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/kubernetes"
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 // unevenServer answers after 10 to 600 ms, whatever its load is.

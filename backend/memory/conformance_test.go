@@ -11,7 +11,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/backendtest"
 	"github.com/simba-go/simba/backend/memory"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 // startMariaDB starts a server that passes commits to the operating system at once, so that they

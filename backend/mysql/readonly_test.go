@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/servers"
 	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 func TestQueriesForAReadOnlyServerMatchTheProcedures(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 func TestShared(t *testing.T) {

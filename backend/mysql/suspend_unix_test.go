@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 // The server process is suspended for longer than the lease.

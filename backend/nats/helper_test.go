@@ -13,8 +13,8 @@ import (
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/nats"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
-	"github.com/simba-go/simba/internal/testtier"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // serverPort is the variable that makes the test binary a server on this port, with its data in the folder of its argument.

@@ -16,7 +16,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/cas"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/ratio"
+	"github.com/simba-go/simba/internal/testkit/ratio"
 )
 
 // openTestBucket opens a bucket of a new server. syncAlways makes the server wait for the disk after each write.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 // The process of the server is stopped for longer and shorter than a lease, and goes on.

@@ -11,8 +11,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/backendtest"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // config returns the configuration of the conformance suite. The stores connect to target, which is the
@@ -64,7 +64,7 @@ func config(server, target *servers.Shared) backendtest.Config {
 
 // TestConformance uses the system's server. For a different version, of this or any other store:
 //
-//	go run ./internal/servers/install postgresql=12.2
+//	go run ./internal/testkit/servers/install postgresql=12.2
 //	SIMBA_TEST_SERVERS=postgresql=12.2 go test -run '^TestConformance$' ./backend/postgres
 func TestConformance(t *testing.T) {
 	testtier.Core(t)

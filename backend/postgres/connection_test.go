@@ -23,7 +23,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 func mustParse(t *testing.T, url string) *pgxpool.Config {

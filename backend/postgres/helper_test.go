@@ -14,10 +14,10 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/proxy"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testmachine"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/proxy"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 var (

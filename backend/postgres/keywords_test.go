@@ -12,7 +12,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/internal/pgkeywords"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 func TestOptionsInKeywordForm(t *testing.T) {

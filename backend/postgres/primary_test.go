@@ -12,8 +12,8 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
 	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // reads returns the calls that write nothing, by their names.

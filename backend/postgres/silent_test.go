@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestCompletedKeysWakeNoListener(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
 )
 
 // refuseLogins listens until the test ends, and answers each login with an error that has this code.

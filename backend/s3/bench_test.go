@@ -9,7 +9,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/ratio"
+	"github.com/simba-go/simba/internal/testkit/ratio"
 )
 
 // An acquisition and a release are two writes, and a renewal is one.

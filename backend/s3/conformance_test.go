@@ -19,7 +19,7 @@ import (
 	"github.com/simba-go/simba/backend/backendtest"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/s3"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 // realServer is the variable with the URL of a bucket, for TestConformance on a real server: s3://BUCKET?endpoint=http://HOST:PORT.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 func TestBoottimeShift(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/testprocess"
-	"github.com/simba-go/simba/internal/testseed"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testseed"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // Processes compete for one lease while some of them are killed, and others are stopped for longer than the lease. By the clock

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // inNamespaces returns a command that runs a script and then this test binary in new namespaces. Mounts of the script are not

@@ -13,8 +13,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/testmachine"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 func TestMain(m *testing.M) {

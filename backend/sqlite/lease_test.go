@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // The next token is greater than the last one, even if the wall clock was set back, and not below the wall clock.

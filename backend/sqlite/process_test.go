@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // Some tests stop or kill other processes. These run this test binary, with the name of a role in this variable. They read

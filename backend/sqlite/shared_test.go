@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestShared(t *testing.T) {

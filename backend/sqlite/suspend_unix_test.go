@@ -5,7 +5,7 @@ package sqlite
 import (
 	"syscall"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // suspend stops a process, as a debugger does.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // No process starves: the calls of all processes get the file in the order in which they began to wait. Without the fair locks, the

@@ -9,7 +9,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // Watch reports a release of another process, because the file changes.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/testkit/proxy"
 )
 
 // openBehindProxy opens a new namespace of sharedServer, and connects through a proxy.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // The server is restarted with older data, which have a session but not its latest lease and release. The next renewal returns

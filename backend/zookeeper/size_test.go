@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // Servers accept the largest transactions, with the longest namespace, user and names, and can read them from their logs after a

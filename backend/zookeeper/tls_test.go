@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // newCertificate returns a certificate that is removed when the test ends.

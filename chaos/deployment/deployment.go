@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // namespace is the schema, database, bucket or prefix of the users "app" and "reader".

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/simba-go/simba/backend/etcd"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // EtcdModule is the folder of the module that builds etcd and its tools.

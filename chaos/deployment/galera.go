@@ -8,7 +8,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // galeraServers is a Galera cluster behind HAProxy, which sends all clients to one node.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/kubernetes"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // controlPlane is an API server of Kubernetes with its etcd. A URL cannot have the credentials of a

@@ -12,9 +12,9 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"github.com/simba-go/simba/backend/mysql"
-	"github.com/simba-go/simba/internal/proxy"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/proxy"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // mySQLServers is a server of MySQL or MariaDB, alone or with a semi-synchronous replica.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // pgpoolClients is the number of connections that Pgpool-II serves. Further ones wait without an error.

@@ -14,7 +14,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/simba-go/simba/backend/postgres"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // postgresServers is a server behind PgBouncer or Pgpool-II, or a primary with a synchronous standby.

@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/simba-go/simba/backend/redis"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // redisServers is a deployment of Redis or Valkey.

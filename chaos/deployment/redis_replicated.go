@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 const masterName = "main"

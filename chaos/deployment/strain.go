@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"regexp"
 
-	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/testkit/proxy"
 )
 
 // Link is the network between a store and its servers.

@@ -39,7 +39,7 @@ import (
 	_ "github.com/simba-go/simba/backend/s3"
 	_ "github.com/simba-go/simba/backend/sqlite"
 	_ "github.com/simba-go/simba/backend/zookeeper"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // subject is an empty store, and a separate connection to its database.

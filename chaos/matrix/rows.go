@@ -3,7 +3,7 @@ package main
 import (
 	"slices"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // row is a topology with versions of its servers.

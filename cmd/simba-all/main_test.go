@@ -14,9 +14,9 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testmachine"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // asCommand is the variable that makes the test binary the command.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testmachine"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

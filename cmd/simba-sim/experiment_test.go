@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/sim/experiment"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/simba-go/simba/internal/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/swarm"
 )

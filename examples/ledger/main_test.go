@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprocess"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // roleVariable makes the test program run the example.

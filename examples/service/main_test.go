@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // roleVariable makes the test program run the example.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/examples/share/internal/demo"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestMain(m *testing.M) {

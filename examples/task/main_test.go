@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // roleVariable is an environment variable. If it is set, the test program runs the example.

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // roleVariable makes the test program run the example.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // roleVariable has the role of a process. If it is set, this test binary runs one of roles instead of the

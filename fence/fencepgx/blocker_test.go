@@ -13,8 +13,8 @@ import (
 
 	"github.com/simba-go/simba/fence"
 	"github.com/simba-go/simba/fence/fencepgx"
-	"github.com/simba-go/simba/internal/testprocess"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // A scene has the accounts 1 to 3, and the logins blue and green, which act as the role app.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/simba-go/simba/fence"
 	"github.com/simba-go/simba/fence/fencepgx"
-	"github.com/simba-go/simba/internal/proxy"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/proxy"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 var postgres = servers.Share(servers.Postgres, servers.UnusualPostgresFormats()...)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/simba-go/simba/fence"
 	"github.com/simba-go/simba/fence/fenceredis"
-	"github.com/simba-go/simba/internal/proxy"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/proxy"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 var single = servers.Share(servers.Redis)

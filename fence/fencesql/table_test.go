@@ -12,7 +12,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/fence"
 	"github.com/simba-go/simba/fence/fencesql"
-	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/testkit/proxy"
 )
 
 func newTable(t testing.TB, d testDB) fencesql.Table {

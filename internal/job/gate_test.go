@@ -9,7 +9,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/internal/testkit/transcript"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )

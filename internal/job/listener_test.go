@@ -6,7 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/internal/testkit/transcript"
 )
 
 func TestListenerTranscripts(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/internal/testkit/transcript"
 )
 
 // suffix is an edit that appends itself, unless the text ends with it.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/internal/testkit/transcript"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 )
 
 // stallAt makes the store answer no call for a time, which begins after a delay.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // addLeaderGauge adds a series of a different library, with one value in all scrapes. It has the labels

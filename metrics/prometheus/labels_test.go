@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // labelSets are the usual ways in which metrics reach Prometheus. Each changes a copy of the samples.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // fired returns the alerts that promtool fires for the scrapes, after the time from.

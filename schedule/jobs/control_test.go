@@ -12,7 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

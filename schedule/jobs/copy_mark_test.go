@@ -9,7 +9,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

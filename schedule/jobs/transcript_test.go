@@ -20,8 +20,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/teststore"
-	"github.com/simba-go/simba/internal/transcript"
+	"github.com/simba-go/simba/internal/testkit/teststore"
+	"github.com/simba-go/simba/internal/testkit/transcript"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/simba-go/simba"
 	_ "github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/proxy"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/proxy"
+	"github.com/simba-go/simba/internal/testkit/servers"
 	"github.com/simba-go/simba/sim/experiment"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 // A store may grant a longer lease than the client has asked for. Terms then promise more time.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 // The limit of a set changes while its runs wait, and others have permits of the old limit. No run

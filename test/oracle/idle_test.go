@@ -14,8 +14,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	_ "github.com/simba-go/simba/backend/postgres"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 var idleTime = flag.Duration("idle", 0, "how long BenchmarkIdleSet measures; 0 skips it")

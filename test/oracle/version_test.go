@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // root is the folder of the working tree.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/fence/fencefile"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // cluster runs several processes that share a folder.

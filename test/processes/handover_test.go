@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // stepDown asks a leader to step down for a random time of up to 40 ms. It may win again after that.

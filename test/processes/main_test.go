@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 // dirVariable has the folder that the processes share. If it is set, this test binary runs as one of them.

@@ -17,7 +17,7 @@ import (
 	_ "github.com/simba-go/simba/backend/postgres"
 	_ "github.com/simba-go/simba/backend/redis"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 func partitionsPath(dir string) string { return filepath.Join(dir, "partitions") }

@@ -15,8 +15,8 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/redis"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // A server that is new to a namespace grants no lease for a while. Errors and the log say so, and for how long. After

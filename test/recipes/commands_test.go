@@ -24,9 +24,9 @@ import (
 
 	_ "modernc.org/sqlite"
 
-	"github.com/simba-go/simba/internal/testmachine"
-	"github.com/simba-go/simba/internal/testprocess"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // Processes cannot run in virtual time, so their times are shortened. Where a lease must expire, it

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba"
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 	"github.com/simba-go/simba/simbatest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprocess"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // This test replaces go mod tidy, which needs a network for the tests of all dependencies.

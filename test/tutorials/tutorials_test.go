@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // instruction matches the name under which to save the next program, or a block of code.

@@ -17,8 +17,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/postgres"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

@@ -23,7 +23,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/simba-go/simba/internal/testseed/rapidseed"
+	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 
 var (

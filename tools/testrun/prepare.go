@@ -37,7 +37,7 @@ func (r *runner) install(ctx context.Context, jobs []job) {
 	if !slices.ContainsFunc(jobs, func(j job) bool { return j.run != "" }) {
 		return
 	}
-	cmd := r.command(ctx, "go", "run", "./internal/servers/install")
+	cmd := r.command(ctx, "go", "run", "./internal/testkit/servers/install")
 	if !slices.ContainsFunc(jobs, func(j job) bool { return j.part != quick }) {
 		cmd.Args = append(cmd.Args, "redis-server", "postgres", "mariadbd")
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/ratio"
+	"github.com/simba-go/simba/internal/testkit/ratio"
 )
 
 // Bench is a client with one open session, for benchmarks of the stores that the module bench lacks.

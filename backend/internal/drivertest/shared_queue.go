@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 // LineUp makes n sessions wait for a name. serve passes the lease through them with two calls for

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/proxy"
+	"github.com/simba-go/simba/internal/testkit/proxy"
 )
 
 // stalledAcquire is an acquisition that waits for a locked row at the server. The network of its client

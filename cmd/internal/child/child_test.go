@@ -21,7 +21,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/simba-go/simba/internal/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
 )
 
 // testTimeout is how long a test waits for an expected event. No test depends on it being short.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 const (

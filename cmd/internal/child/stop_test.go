@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprocess"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // ignoresTerm never ends by itself and ignores SIGTERM, and so does the process that it starts.

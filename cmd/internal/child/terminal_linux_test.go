@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/simba-go/simba/internal/testmachine"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // console is a terminal with a running shell, as its user sees it.

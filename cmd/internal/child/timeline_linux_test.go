@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // TestTimelines supervises a group whose guard is a script in virtual time. The grace is 10 s, and

@@ -17,7 +17,7 @@ import (
 
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

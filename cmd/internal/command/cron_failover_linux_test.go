@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestFailoverWorkerOutlivesItsRunAndSimba(t *testing.T) {

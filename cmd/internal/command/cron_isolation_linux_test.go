@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 func TestCronGivesNoTerminalToAJobOrItsMail(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func (w *testEnv) waitForMail(part string) {

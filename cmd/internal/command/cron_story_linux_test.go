@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // Each run of work notes its tick and its process. flock fails if two runs of a job overlap.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // failsWithDaemon starts a daemon, which writes its process id to a file, and fails.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // terminal runs simba at a terminal.

@@ -19,8 +19,8 @@ import (
 
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/runner"
-	"github.com/simba-go/simba/internal/testprogram"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // pageURL waits until simba serves the status page, and returns its URL.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/runner"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // expect runs simba, and checks its exit code and output.

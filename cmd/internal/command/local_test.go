@@ -26,7 +26,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/runner"
-	"github.com/simba-go/simba/internal/testclock"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 )
 
 // A localEnv runs simba within this process, on the store test:. It replaces the standard streams,

@@ -21,8 +21,8 @@ import (
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/runner"
-	"github.com/simba-go/simba/internal/testmachine"
-	"github.com/simba-go/simba/internal/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
 )
 
 // testTimeout is how long a test waits for an expected event. No test depends on it being short.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // TestMigrate prepares each database twice, and then uses it.

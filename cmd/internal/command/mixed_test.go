@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // TestBesideLegacyProcesses runs the command together with that of the last commit whose groups had

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/testprocess"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // endsOnRequest prints the ids of its guard and itself. It exits with 0 after SIGTERM, and runs its

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // startRedis returns a test environment with a Redis server of its own.

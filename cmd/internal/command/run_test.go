@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestRunUntilSuccess(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // expectStderr runs simba with one more variable, and checks its exit code and a part of its messages.

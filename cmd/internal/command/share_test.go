@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // reportsPartition is a CMD that reports its partition, and runs until it gets SIGTERM. First it reads its input, which must be

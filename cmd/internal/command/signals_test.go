@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestSignalsStopCommand(t *testing.T) {

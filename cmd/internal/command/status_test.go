@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 var jsonFields = []string{"held", "holder", "name", "remaining_ms", "session", "since", "token"}

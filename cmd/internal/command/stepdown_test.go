@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // TestStepDown: the leader stops CMD, then another process takes over, and the old leader contends again later.

@@ -13,7 +13,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/cmd/internal/stores"
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // The guard of a dead simba logs in with the password that the file has then.

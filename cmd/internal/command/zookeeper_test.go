@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/simba-go/simba/internal/servers"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // TestZooKeeperGrantsLess: the servers grant less than the lease that is requested. The command reports that once, and works: one

@@ -15,8 +15,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/simba-go/simba/internal/testmachine"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestMain(m *testing.M) {

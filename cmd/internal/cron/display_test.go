@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestCommandsAreShownWithoutPasswords(t *testing.T) {

@@ -3,7 +3,7 @@ package cron
 import (
 	"testing"
 
-	"github.com/simba-go/simba/internal/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
 )
 
 func TestMain(m *testing.M) {

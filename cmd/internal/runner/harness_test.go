@@ -21,9 +21,9 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/testclock"
-	"github.com/simba-go/simba/internal/testmachine"
-	"github.com/simba-go/simba/internal/teststore"
+	"github.com/simba-go/simba/internal/testkit/testclock"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 const day = 24 * time.Hour

@@ -7,8 +7,8 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/servers"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // Such a URL is not tried again. It is valid, though, so the exit code is not that of a usage error.

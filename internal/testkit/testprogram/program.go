@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // ErrMissing means that a program is not installed.
@@ -89,7 +89,7 @@ func Find(name string, pinned Package) (string, error) {
 }
 
 func missing(name string) error {
-	return fmt.Errorf("%w; go run ./internal/servers/install %s", ErrMissing, name)
+	return fmt.Errorf("%w; go run ./internal/testkit/servers/install %s", ErrMissing, name)
 }
 
 // Install installs a program into the cache, from the system's Debian archive or from conda-forge.

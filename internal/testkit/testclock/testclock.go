@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 // The range of origins.

@@ -20,9 +20,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/simba-go/simba/internal/testmachine"
-	"github.com/simba-go/simba/internal/testprogram"
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // timeout is how long a server may take to answer, and to end.

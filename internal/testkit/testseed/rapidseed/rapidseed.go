@@ -8,7 +8,7 @@ import (
 
 	_ "pgregory.net/rapid" // defines the flag
 
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 func init() {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // PostgresReplica starts a read-only PostgreSQL server that replicates primary. args are like

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/simba-go/simba/internal/testmachine"
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testmachine"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 var all = []string{

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // MySQL starts a MySQL server without a binary log. Its URL and args are like those of [MariaDB].

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // Galera starts a cluster of n MariaDB servers. args are like those of [MariaDB]. A node that starts

@@ -16,7 +16,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // KubeAPIServer starts an API server of Kubernetes and an etcd server for it. The token "admin" may

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/testseed"
+	"github.com/simba-go/simba/internal/testkit/testseed"
 )
 
 func TestOriginDependsOnlyOnTheNameAndTheSeed(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testprogram"
 )
 
 // Check ends the test if err, the result of starting a server, is not nil. It skips the test if long

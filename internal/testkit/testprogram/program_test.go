@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/simba-go/simba/internal/testtier"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestReasonsToSkip(t *testing.T) {
