@@ -3,10 +3,10 @@ package backendtest
 import "github.com/simba-go/simba/backend"
 
 // R19: each holder gets a greater token than the last, even if the store's clock has not passed
-// that token. A running clock hides a missing increment, so the check first moves the tokens of a
-// [backend.TokenRaiser] ahead of it. With [Store.Advance], the clock stands still anyway.
+// that token. A running clock hides a missing increment, so the check first moves the tokens ahead
+// of it, with [Config.MayRaiseTokens]. With [Store.Advance], the clock stands still anyway.
 func handoversNeverRepeatAToken(s *suite) {
-	if store, ok := s.store.Driver.(backend.TokenRaiser); ok {
+	if store, ok := s.store.Driver.(backend.TokenRaiser); ok && s.config.MayRaiseTokens {
 		const floor = backend.MaxToken / 2 // as a time, in the year 2112
 		ctx, cancel := s.callContext()
 		defer cancel()
