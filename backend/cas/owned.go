@@ -94,7 +94,8 @@ const (
 )
 
 // restsFromLists reports whether a renewal omits its list because an earlier one was slow. A rest
-// never delays the routine check of the leases.
+// never delays the routine check of the leases, but it does delay the repetition of one that has
+// timed out: on a store that is so busy, repeated lists would cost the session.
 func (sess *session) restsFromLists(known uint64, full bool) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()

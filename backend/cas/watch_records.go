@@ -11,8 +11,8 @@ import (
 )
 
 // rereadInterval is how long a watch of many names relies on notifications. Such a watch needs this
-// long to notice a record that was deleted by hand, or whose notification was lost without notice.
-// Renewals still find the leases that a session has received from queues.
+// long to notice a record that was deleted by hand, or whose notification was lost without notice, as
+// while NATS reconnects. Renewals still find the leases that a session has received from queues.
 const rereadInterval = 15 * time.Second
 
 // watchedRecords reads the names of one watch. If there are many, and the KV reports changes, a poll
