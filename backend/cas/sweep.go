@@ -228,6 +228,9 @@ func (s *Store) endExpired(ctx context.Context) (alive map[string]bool, longest 
 
 // sleep waits for d, or until ctx is done.
 func sleep(ctx context.Context, d time.Duration) {
+	if d <= 0 {
+		return
+	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

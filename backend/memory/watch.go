@@ -50,7 +50,7 @@ func (s *Store) Watch(ctx context.Context, set *backend.NameSet, vacated func(na
 		s.mu.Unlock()
 	}()
 
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(time.Hour) // each round resets it
 	defer timer.Stop()
 	for serial := uint64(0); ; {
 		joined, latest, changed := set.Joined(serial)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/lifecycle"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/task"
 	"github.com/simba-go/simba/term"
 )
@@ -133,7 +134,7 @@ func (c *client) add(ctx context.Context, r *resource) *resource {
 		if r.onStop != nil {
 			r.onStop()
 		}
-		time.AfterFunc(r.takes, r.end)
+		testclock.AfterFunc(r.takes, r.end)
 	})
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,7 +183,7 @@ func (c *client) startJob(drain, cleanup time.Duration) job {
 		phase:  lifecycle.HandOver,
 		drain:  drain,
 		takes:  drain + cleanup,
-		onStop: func() { time.AfterFunc(drain, func() { cancel(task.ErrHandover) }) },
+		onStop: func() { testclock.AfterFunc(drain, func() { cancel(task.ErrHandover) }) },
 		onEnd:  j.run.End,
 	})
 	j.run.Leads = j.term

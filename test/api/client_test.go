@@ -23,6 +23,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/observe"
 )
@@ -387,7 +388,7 @@ func TestErrorsMatchTheContext(t *testing.T) {
 				}
 				cancel()
 				ctx, cancelCause := context.WithCancelCause(t.Context())
-				time.AfterFunc(after, func() { cancelCause(why) })
+				testclock.AfterFunc(after, func() { cancelCause(why) })
 				if err := call(ctx); !errors.Is(err, why) || !errors.Is(err, context.Canceled) {
 					t.Errorf("%s, cancelled after %v, returned %v", name, after, err)
 				}

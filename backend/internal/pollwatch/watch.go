@@ -189,7 +189,13 @@ func timer(at time.Time, hasNames bool) (due <-chan time.Time, stop func()) {
 	if at.IsZero() || !hasNames {
 		return nil, func() {}
 	}
-	t := time.NewTimer(time.Until(at))
+	left := time.Until(at)
+	if left <= 0 { // a timer that is already due can crash the race detector (go.dev/issue/78156)
+		passed := make(chan time.Time)
+		close(passed)
+		return passed, func() {}
+	}
+	t := time.NewTimer(left)
 	return t.C, func() { t.Stop() }
 }
 

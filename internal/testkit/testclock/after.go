@@ -12,3 +12,12 @@ func After(d time.Duration) <-chan time.Time {
 	due <- time.Now()
 	return due
 }
+
+// AfterFunc is like [time.AfterFunc], for a duration that may be zero; see [After].
+func AfterFunc(d time.Duration, f func()) {
+	if d > 0 {
+		time.AfterFunc(d, f)
+	} else {
+		go f()
+	}
+}
