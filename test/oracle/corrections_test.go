@@ -9,12 +9,6 @@ import (
 
 // corrections lists the results that look worse than in a release, but are right.
 var corrections = map[string][]correction{
-	"2c5347f6": {
-		{
-			scenarios: "hang/one replica", measures: "events: observe.RunOverdue|warnings",
-			reason: "a stalled run that holds up its schedule is overdue, as in v0.9",
-		},
-	},
 	"9fcaf817": {
 		{
 			scenarios: "worker/term of a key/run .*, key [28]s, other (26s|10m0s)/.*, late false",
