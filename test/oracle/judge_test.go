@@ -31,6 +31,7 @@ var (
 	changed  = rule{increase: true, decrease: true}
 	slower   = rule{increase: true, amount: 2}
 	shorter  = rule{decrease: true, amount: 0.5}
+	shifted  = rule{increase: true, decrease: true, amount: 0.1}
 	costlier = rule{increase: true, fraction: 0.05, amount: 20}
 )
 
@@ -42,6 +43,8 @@ func (r rule) isWorse(before, after float64) bool {
 // rules has the rule for each kind of measure.
 var rules = map[string]rule{
 	"work done":             fewer,
+	"attempts":              fewer,
+	"seconds of a pause":    shifted,
 	"jobs shown":            fewer,
 	"jobs left":             more,
 	"overlaps":              more,

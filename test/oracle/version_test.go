@@ -45,7 +45,10 @@ func build(t *testing.T, commit string) version {
 		source = extract(t, resolve(t, commit))
 	}
 	files := must(filepath.Glob(filepath.Join(root, "test/oracle/programs/*.go")))
-	for file, feature := range map[string]string{"set_test.go": "schedule_set.go", "stall_test.go": "internal/watchdog"} {
+	needs := map[string]string{
+		"set_test.go": "schedule_set.go", "stall_test.go": "internal/watchdog", "reliable_test.go": "schedule/reliable.go",
+	}
+	for file, feature := range needs {
 		if exists(filepath.Join(source, feature)) {
 			continue
 		}
