@@ -26,7 +26,7 @@ var (
 	// [*NotAcquiredError], which says why.
 	ErrNotAcquired = lock.ErrNotAcquired
 	// ErrHandover is the cause of the context of OnElected or a task when the term is about to be
-	// handed over. The term is still valid.
+	// handed over. The term is still valid. The error of [CheckHandover] can match it too.
 	ErrHandover = task.ErrHandover
 	// ErrInline: a call that would have to wait was made from a callback that the executor runs on the
 	// engine's loop; see [InlineExecutor].
@@ -187,12 +187,15 @@ func quoteAll(names []string) string {
 	return strings.Join(quoted, ", ")
 }
 
-// isFailure reports whether err is more than a task's answer to the end of its context.
+// isFailure reports whether err is more than a task's answer to the end of its context, or to
+// [CheckHandover].
 func isFailure(ctx context.Context, err error) bool {
 	failed := err != nil
-	if failed && ctx.Err() != nil {
-		// The methods of the user's errors may panic.
-		eventlog.RecoverPanic(func() { failed = !errors.Is(err, ctx.Err()) && !errors.Is(err, context.Cause(ctx)) })
+	if failed {
+		eventlog.RecoverPanic(func() { // the methods of the user's errors may panic
+			obeys := ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
+			failed = !obeys && !errors.Is(err, task.ErrStoppedEarly)
+		})
 	}
 	return failed
 }

@@ -132,3 +132,26 @@ func ExampleWithBaseContext() {
 	fmt.Println(<-tenant)
 	// Output: acme
 }
+
+func ExampleCheckHandover() {
+	sent := map[string]bool{} // in a service: keys of Once, a checkpoint, or its own table
+	sendAll := func(ctx context.Context, _ *simba.Term) error {
+		for _, customer := range []string{"acme", "globex"} {
+			if err := simba.CheckHandover(ctx); err != nil {
+				return err // a different replica continues
+			}
+			if !sent[customer] {
+				fmt.Println("invoice for", customer)
+				sent[customer] = true
+			}
+		}
+		return nil
+	}
+	// A service passes sendAll to Schedule, with Reliable. A test can call it directly.
+	if err := sendAll(context.Background(), nil); err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// invoice for acme
+	// invoice for globex
+}

@@ -75,7 +75,8 @@ func RetryWithin(d time.Duration) ScheduleOption {
 // Drain lets a run finish before a handover. After Stop, StepDown or Close, or when a partition is to
 // move, no new run starts, and the current one keeps its context and its renewed lease for up to d.
 // The usual handover follows. A lost term still cancels the run immediately. The default is zero.
-// A run that returns [ErrHandover] during the drain counts as stopped by the handover.
+// A run that returns [ErrHandover] during the drain counts as stopped by the handover;
+// [CheckHandover] tells it when that loses no work.
 //
 // These calls wait d longer if their context is cancelled; see [Client.Close]. Meanwhile the run
 // keeps its locks and permits, and may make new calls of the client.

@@ -35,6 +35,9 @@ func (s *Schedule) withTick(fn TaskFunc, timeout time.Duration) TaskFunc {
 			ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("simba: the run took longer than %v: %w", timeout, context.DeadlineExceeded))
 			defer cancel()
 		}
+		run := &scheduledRun{schedule: s}
+		defer run.returned.Store(true)
+		ctx = context.WithValue(ctx, runKey{}, run)
 		if s.runs == nil {
 			return fn(ctx, t)
 		}

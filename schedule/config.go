@@ -63,6 +63,9 @@ type Progress struct {
 	// job to a different process.
 	Settled bool
 	Waiting bool // work is due, and waits for a permit of the plan's Limit
+	// MayStopUntil is zero unless a handover waits for the current run. If the run stops before this
+	// instant, the next leader repeats it.
+	MayStopUntil actor.Instant
 }
 
 // Snapshot is the state of a schedule at one moment. It is immutable.

@@ -35,6 +35,7 @@
 //	steps_tick.go      from a tick to its result
 //	steps_request.go   from a request to its result
 //	steps_permit.go    waiting for a permit, before either
+//	steps_drain.go     letting a run finish, or stop early, in a handover
 //	steps_skip.go      leaving out what has passed in a pause
 //	steps_delay.go     showing operators an initial delay
 //	steps_recovery.go  staying away from a replica that has stalled, and returning to it

@@ -7,7 +7,6 @@ import (
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/notecall"
 	"github.com/simba-go/simba/internal/recovery"
-	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
 
@@ -67,6 +66,7 @@ type schedule struct {
 	requests      requests
 	retryHandover retryHandover
 	supervision   supervision
+	succession    succession
 }
 
 // Receive handles one message.
@@ -76,6 +76,7 @@ func (s *schedule) Receive(ctx actor.Context, msg actor.Message) {
 		s.orders.confirm()
 	}
 	s.reporter.plan(ctx, s.status())
+	s.succession.mayStopUntil = s.mayStopUntil(ctx)
 	s.publish()
 	s.flushOutbox(ctx)
 }
@@ -88,6 +89,7 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 	case Established:
 		s.timetable.isNew, s.timetable.edits = false, nil
 	case Edited:
+		s.succession.edit = m.Next
 		s.recordEdit(ctx, m.Next)
 	case election.StartTask:
 		s.beginTerm(ctx, m)
@@ -269,21 +271,6 @@ func (s *schedule) recordRunFailure(ctx actor.Context, text string) {
 	}
 }
 
-// drain lets the current run finish. Without a run, it is the same as a cancellation.
-func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
-	if !s.runner.running {
-		s.cancel(ctx, election.CancelTask{Term: m.Term, Reason: m.Reason})
-		return
-	}
-	limit := s.Plan.Drain
-	if m.Unlimited {
-		limit = 0
-	}
-	if s.machine.Apply(ctx, Drain) {
-		s.Sink(observe.RunDraining{Name: s.Name, Token: s.term.Token(), Limit: limit})
-	}
-}
-
 // cancel ends the task. The election gets TaskExited after the run has returned (R32), and after the
 // writes that the next leader needs.
 func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
@@ -396,6 +383,7 @@ func (s *schedule) publish() {
 			OnRequest:        s.Plan.isNever(),
 			RequestedTick:    Moment(s.requests.current.Tick),
 			RequestedAttempt: s.requests.current.Attempt,
+			MayStopUntil:     s.succession.mayStopUntil,
 		})
 	}
 	if s.View != nil {

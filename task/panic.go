@@ -29,6 +29,10 @@ func (e *PanicError) Unwrap() error {
 // begun.
 var ErrHandover = errors.New("simba: the term is being handed over")
 
+// ErrStoppedEarly is the result of a run that stops for a handover before its context is cancelled.
+// It matches [ErrHandover].
+var ErrStoppedEarly = fmt.Errorf("%w, and the next leader repeats this run", ErrHandover)
+
 // ErrGoexit is the result of a callback or task that has called runtime.Goexit.
 var ErrGoexit = errors.New("simba: a callback or task ended its goroutine instead of returning")
 

@@ -38,6 +38,8 @@ type (
 		// Resumed is when the last pause of the name or its group has ended, in milliseconds since
 		// 1970, or 0.
 		Resumed int64
+		// Cancelled is the id of a request that an operator has cancelled during its run, or 0.
+		Cancelled uint64
 	}
 	// Obeyed answers the [Orders] with this ID.
 	Obeyed struct{ ID uint64 }
@@ -242,9 +244,10 @@ func (g *Gate) applyPauses(ctx actor.Context) {
 	orders := Orders{
 		ReplyTo: ctx.Self(), Term: g.term,
 		Paused: g.isPaused(), Run: g.controls.hasOpenRequest(), Skip: g.controls.skip(),
-		Resumed: g.controls.resumed(now),
+		Resumed: g.controls.resumed(now), Cancelled: g.controls.cancelledUnder(g.term.Token()),
 	}
-	if g.Scheduled && (wasPaused || orders.Paused || orders.Run || orders.Skip != 0 || orders.Resumed != 0) {
+	hasOrders := orders.Paused || orders.Run || orders.Skip != 0 || orders.Resumed != 0 || orders.Cancelled != 0
+	if g.Scheduled && (wasPaused || hasOrders) {
 		g.lastOrders++
 		orders.ID, g.awaited = g.lastOrders, g.lastOrders
 		ctx.Send(g.tasks.Host, orders)

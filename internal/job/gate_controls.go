@@ -47,3 +47,13 @@ func (c *controls) hasOpenRequest() bool { return c.own.FirstOpen() != nil }
 func (c *controls) hasNewRequest() bool {
 	return slices.ContainsFunc(c.own.Runs, func(r Request) bool { return r.State == RequestNew })
 }
+
+// cancelledUnder returns the id of the cancelled request that the leader with token runs, or 0.
+func (c *controls) cancelledUnder(token uint64) uint64 {
+	for _, r := range c.own.Runs {
+		if r.Finishing == token {
+			return r.ID
+		}
+	}
+	return 0
+}

@@ -23,6 +23,7 @@ var notDrawn = map[string]string{
 	"jobs.CopyOptions.RaiseTokens":    "see jobs.Copy",
 	"jobs.Operator.HasUnfinishedCopy": "see jobs.Copy",
 	"jobs.CopyOptions.Unchecked":      "see jobs.Copy",
+	"simba.CheckHandover":             "it only reads; the service of test/week uses it",
 	"simba.HeldError.As":              "for errors.As",
 	"simba.LocalZone":                 "it depends on the machine",
 	"simba.Reliable":                  "it chooses values for Retry and Drain, which are drawn",

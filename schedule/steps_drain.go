@@ -1,0 +1,83 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/term"
+)
+
+// This file has the steps of a handover that waits for a run, and tells that run whether it may
+// stop early.
+
+// succession has what a schedule knows about the leader after it.
+type succession struct {
+	isReplaced   bool          // its set has edited or removed the entry
+	edit         *Plan         // the next version of the entry; nil if there is none
+	mayStopUntil actor.Instant // see [Progress.MayStopUntil]
+}
+
+// drain lets the current run finish. Without a run, it is the same as a cancellation.
+func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
+	if !s.runner.running {
+		s.cancel(ctx, election.CancelTask{Term: m.Term, Reason: m.Reason})
+		return
+	}
+	limit := s.Plan.Drain
+	if m.Unlimited {
+		limit = 0
+		s.succession.isReplaced = m.Reason == term.Stopped // otherwise the set moves the job
+	}
+	if s.machine.Apply(ctx, Drain) {
+		s.Sink(observe.RunDraining{Name: s.Name, Token: s.term.Token(), Limit: limit})
+	}
+}
+
+// mayStopUntil returns [Progress.MayStopUntil].
+//
+// It cannot foresee what happens after the run has stopped. The rest of the work is lost if the job
+// or its partition is then removed, or if no leader or permit comes within RetryWithin. An entry
+// that is removed during the drain of an edit or a move counts as one that continues.
+func (s *schedule) mayStopUntil(ctx actor.Context) actor.Instant {
+	isAwaited := s.machine.State() == Draining || s.runner.running && s.runner.stopped
+	if !isAwaited {
+		return 0
+	}
+	left := s.timeToRepeat(ctx, s.Plan)
+	if next := s.succession; next.edit != nil {
+		left = min(left, s.timeToRepeat(ctx, next.edit))
+	} else if next.isReplaced {
+		return 0
+	}
+	if left <= 0 {
+		return 0
+	}
+	return ctx.Now().Add(left)
+}
+
+// timeToRepeat returns for how long the current run can stop, so that a leader with the plan p
+// still repeats it. The result is zero or less if that leader would not.
+func (s *schedule) timeToRepeat(ctx actor.Context, p *Plan) time.Duration {
+	tick, age := &s.attempts.record, s.attempts.age(ctx)
+	stopped := job.Setback{Attempt: tick.Attempt, Handovers: tick.Handovers + 1}
+	if r := s.requests.current; s.requests.isRunning() {
+		if s.orders.current().Cancelled == r.ID {
+			return 0
+		}
+		age = s.since(ctx, began(r))
+		stopped = job.Setback{Attempt: r.Attempt, Handovers: r.Handovers + 1}
+	}
+	switch {
+	case p.retries().FollowUp(stopped).Step != job.Retry:
+		return 0
+	case p.RetryWithin == 0:
+		return maxDelay
+	case s.orders.isPaused():
+		return 0
+	}
+	// The next leader may need a renew interval to notice the handover, and one for its calls.
+	return p.timeLeft(p.RetryWithin, age) - p.Delay - 2*s.Timeout
+}

@@ -1,0 +1,50 @@
+package simba
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/simba-go/simba/task"
+)
+
+// CheckHandover lets a long run of a schedule stop between two items, instead of being cancelled in
+// the middle of one. Call it before each item, and return its error. The run must record its
+// progress, for example with [Client.OnceWith] or a checkpoint, because the next one starts at the
+// top of the function.
+//
+// If ctx has ended, it returns ctx.Err(). If a handover waits for the run, and the next leader will
+// repeat it, the error matches [ErrHandover]. A run that returns this error, even wrapped or
+// joined, has not failed: it uses up no attempt, and is repeated without a back-off.
+//
+// A run that would be lost gets nil, and keeps its [Drain]. That is so without [Reliable] or
+// [Retry], with [Every], near the end of [RetryWithin], and for an entry that its set has removed.
+//
+// ctx must be derived from the context of the run. For any other context the result is ctx.Err(),
+// so a test can call the job directly. CheckHandover cancels nothing and calls no store. It is safe
+// for concurrent use.
+func CheckHandover(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if run, ok := ctx.Value(runKey{}).(*scheduledRun); ok && run.mayStop() {
+		return task.ErrStoppedEarly
+	}
+	return nil
+}
+
+// runKey is the key of the [scheduledRun] in a context.
+type runKey struct{}
+
+// scheduledRun is one run of a schedule. A context that outlives it must not see a later one.
+type scheduledRun struct {
+	schedule *Schedule
+	returned atomic.Bool
+}
+
+func (r *scheduledRun) mayStop() bool {
+	until := r.schedule.progress.Load().MayStopUntil
+	if until == 0 || r.returned.Load() {
+		return false
+	}
+	return r.schedule.election.client.system.Clock().Now().Before(until)
+}
