@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -44,6 +46,19 @@ func (s *Schedule) withTick(fn TaskFunc, timeout time.Duration) TaskFunc {
 		err := s.runs.Call(ctx, func(ctx context.Context) error { return fn(ctx, t) })
 		if s.finished.Load() && !isFailure(ctx, err) {
 			s.ref.Tell(schedule.End{})
+		}
+		return err
+	}
+}
+
+// checkingSuccess returns a task that runs fn, and warns if it may have stopped early without an
+// error. A run that ends its job with Stop cancels its own context.
+func (s *Schedule) checkingSuccess(fn TaskFunc, about *observe.Record) TaskFunc {
+	return func(ctx context.Context, t *Term) error {
+		err := fn(ctx, t)
+		if err == nil && ctx.Err() != nil && !s.finished.Load() {
+			event := eventlog.SucceededAfterCancel{Name: t.Name(), Token: t.Token(), Cause: context.Cause(ctx)}
+			s.election.client.events.Log(about, event)
 		}
 		return err
 	}

@@ -198,6 +198,8 @@ type (
 		Stopped bool
 		// Repeats says that the run was Stopped, and that its schedule has retries, so no work is lost.
 		Repeats bool
+		// Every says that the run was Stopped, and that its schedule has the times of simba.Every.
+		Every bool
 	}
 	// TicksSkipped says that one run replaces several ticks that have passed.
 	TicksSkipped struct {

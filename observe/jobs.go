@@ -14,6 +14,11 @@ type (
 		Attempt int // counts from 1
 		// NoRetry says that the schedule never repeats a run, so the unfinished work of Tick is lost.
 		NoRetry bool
+		// Every says that the schedule has the times of simba.Every, which cannot have retries.
+		Every bool
+		// Deaths is the number of runs that have died with their process, if they are so many that the
+		// job may be the cause. Otherwise, and unless simba.Reliable has chosen the retries, it is 0.
+		Deaths int
 	}
 	// RetryPlanned says that Attempt for a tick begins after the pause In.
 	RetryPlanned struct {

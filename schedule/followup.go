@@ -7,7 +7,18 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-// retries returns the policy that ticks and requests share.
+// hasChosenRetries reports whether Reliable has chosen the retries, and the user has not.
+func (o Options) hasChosenRetries() bool { return o.Reliable && !o.Retry && o.Attempts > 1 }
+
+// retryPolicy returns the policy that the ticks and requests of this job share.
+func (e *env) retryPolicy() job.RetryPolicy {
+	p := e.Plan.retries()
+	p.Name, p.HasDeadline = e.Name, e.Plan.RetryWithin != 0
+	p.Spreads = e.Plan.hasChosenRetries() && (e.Plan.Set != "" || e.IsPartition)
+	return p
+}
+
+// retries returns the part of the policy that is the same for all jobs with these options.
 func (o Options) retries() job.RetryPolicy {
 	return job.RetryPolicy{Attempts: o.Attempts, Backoff: o.Backoff, Longest: maxDelay, KeepsPlanned: o.Reliable && !o.Retry}
 }
@@ -36,9 +47,10 @@ func (e *env) announce(d job.Decision, tick Moment, attempt int) {
 }
 
 // announceInterrupted reports an attempt that an earlier term has left without a result.
-func (e *env) announceInterrupted(tick Moment, attempt int) {
+func (e *env) announceInterrupted(tick Moment, attempt int, deaths job.Deaths) {
 	e.Sink(observe.RunInterrupted{
 		Name: e.Name, Token: e.term.Token(), Tick: int64(tick), Attempt: attempt,
-		NoRetry: !e.Plan.retries().RepeatsStopped(),
+		NoRetry: !e.Plan.retries().RepeatsStopped(), Every: e.Plan.when.kind == every,
+		Deaths: deaths.Suspicious(),
 	})
 }

@@ -23,6 +23,7 @@ type requests struct {
 	outcome  outcome     // that amend writes, unless it is claiming
 	backoff  backoff     // the last one that this process has begun or seen
 	claimed  claimTime   // when the last claim began
+	survivor survivor
 }
 
 // outcome is the end of an attempt. It takes effect unless the request was cancelled meanwhile.
@@ -42,10 +43,10 @@ type backoff struct {
 
 // claimTime has what a claim knows about time. A change of the control must not read clocks.
 type claimTime struct {
-	options Options
-	known   backoff
-	now     actor.Instant
-	wall    Moment
+	policy job.RetryPolicy
+	known  backoff
+	now    actor.Instant
+	wall   Moment
 }
 
 // backoffEnd returns when the next attempt of r may begin. The back-off outlasts a handover.
@@ -58,9 +59,9 @@ func (t claimTime) backoffEnd(r job.Request) actor.Instant {
 	}
 	last := job.Setback{
 		Attempt: r.Attempt, Handovers: r.Handovers, TimeLeft: job.Unlimited, MaxPause: job.Unlimited,
-		Advice: job.Advice{Pause: max(time.Duration(r.After)*time.Millisecond, 0)},
+		Advice: job.Advice{Pause: max(time.Duration(r.After)*time.Millisecond, 0)}, Deaths: r.Deaths,
 	}
-	whole := t.options.retries().FollowUp(last).Pause
+	whole := t.policy.FollowUp(last).Pause
 	nowMilli := int64(t.wall) / int64(time.Millisecond)
 	waited := time.Duration(max(nowMilli-r.Ended, 0)) * time.Millisecond // the last leader's clock may be ahead
 	return t.now.Add(max(whole-waited, 0))
@@ -75,7 +76,7 @@ func (q *requests) isWriting() bool { return q.amend != nil }
 // attempt that an earlier leader has left without a result.
 func (q *requests) claim(ctx actor.Context) {
 	token := q.term.Token()
-	t := claimTime{q.Plan.Options, q.backoff, ctx.Now(), q.wallNow(ctx) + q.offsetToWall(ctx)}
+	t := claimTime{q.retryPolicy(), q.backoff, ctx.Now(), q.wallNow(ctx) + q.offsetToWall(ctx)}
 	q.claiming, q.claimed = true, t
 	q.write(ctx, func(c *job.Control) {
 		switch r := c.FirstOpen(); {
@@ -125,7 +126,9 @@ func (q *requests) begin(r job.Request) {
 // end says that the run has returned, and returns its request.
 func (q *requests) end() job.Request {
 	r := q.current
+	r.Deaths.InRow = 0
 	q.current = job.Request{}
+	q.survivor = survivor{attemptID{r.ID, r.Attempt}, !q.term.Valid()}
 	return r
 }
 
@@ -182,8 +185,9 @@ func (q *requests) failed(ctx actor.Context, r job.Request, err error) {
 // decide returns the outcome of an attempt without success, and begins the back-off of a retry.
 func (q *requests) decide(ctx actor.Context, r job.Request, err error) outcome {
 	advice := job.AdviceOf(err)
-	next := q.Plan.retries().FollowUp(job.Setback{
+	next := q.retryPolicy().FollowUp(job.Setback{
 		Attempt: r.Attempt, Handovers: r.Handovers, TimeLeft: q.timeLeft(ctx, r), MaxPause: job.Unlimited, Advice: advice,
+		Deaths: r.Deaths,
 	})
 	r.After = 0
 	r.State, r.Error, r.Code, r.Ended = job.RequestFailed, job.ErrorText(err), job.ExitCode(err), q.unixMilli(ctx)

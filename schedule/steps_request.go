@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"time"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
@@ -99,8 +101,7 @@ func (s *schedule) claimAnswered(ctx actor.Context, r *job.Request) {
 		s.findWork(ctx)
 	case r.Adopted:
 		s.machine.Apply(ctx, Finish)
-		s.announceInterrupted(Moment(r.Tick), r.Attempt)
-		s.requests.interrupted(ctx, *r, s.attempts.lastRunner(), s.attempts.whyInterrupted(errRequestInterrupted))
+		s.adoptRequest(ctx, *r)
 	case s.isLeaving():
 		s.requests.giveBack(ctx, *r)
 	case s.requests.isLate(ctx, *r):
@@ -109,6 +110,16 @@ func (s *schedule) claimAnswered(ctx actor.Context, r *job.Request) {
 	case s.term.Valid():
 		s.startRequest(ctx, *r)
 	}
+}
+
+// adoptRequest ends an attempt that an earlier leader has left without a result.
+func (s *schedule) adoptRequest(ctx actor.Context, r job.Request) {
+	lastEnd := Moment(r.Ended) * Moment(time.Millisecond) // a retry has begun after it
+	lost := attemptID{r.ID, r.Attempt}
+	r.Deaths = s.attempts.addDeath(r.Deaths, lost, max(began(r), lastEnd), &s.requests.survivor)
+	s.announceInterrupted(Moment(r.Tick), r.Attempt, r.Deaths)
+	why := s.attempts.whyInterrupted(r.Deaths.Explain(errRequestInterrupted))
+	s.requests.interrupted(ctx, r, s.attempts.lastRunner(), why)
 }
 
 func (s *schedule) startRequest(ctx actor.Context, r job.Request) {

@@ -38,6 +38,7 @@ type Schedule struct {
 	Reporters     *atomic.Int64                      // shared by the schedules of the process
 	Budget        *job.Budget                        // for their routine writes
 	Permits       actor.Ref                          // of the process; needed if the plan has a limit
+	LastOutage    *atomic.Int64                      // of the process
 	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
 	// That of a partition always does, because its group decides where it runs.
 	KeepsRetries bool
@@ -103,7 +104,7 @@ func (e Election) spawnSchedule() actor.Ref {
 		Name: e.Name, Plan: s.Plan, Host: e.Host, Wall: s.Wall, Sink: e.Sink, View: s.View, Progress: s.Progress,
 		Store: e.Env.Store, Paced: e.Env.Paced, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
 		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label, ExtendedNotes: s.ExtendedNotes,
-		Reporters: s.Reporters, Budget: s.Budget,
+		Reporters: s.Reporters, Budget: s.Budget, LastOutage: s.LastOutage, IsPartition: e.GroupGate != nil,
 		Permits: s.Permits, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
 	}))
 }

@@ -3,6 +3,7 @@ package cronnote
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/simba-go/simba/backend"
@@ -115,6 +116,14 @@ func (r *Record) ReportLoss(at schedule.Moment, runner Runner) {
 	}
 }
 
+// SetDeaths records the deaths that include the loss of a process, and explains them in its report.
+func (r *Record) SetDeaths(process uint64, deaths job.Deaths) {
+	r.Deaths = deaths
+	if r.Lost == process {
+		r.Error = deaths.Explain(errors.New(NoResult)).Error()
+	}
+}
+
 // WithdrawLoss undoes the report of the silence of a process, which was only cut off.
 func (r *Record) WithdrawLoss(process uint64) {
 	switch process {
@@ -122,7 +131,10 @@ func (r *Record) WithdrawLoss(process uint64) {
 		r.setFailure(r.Earlier)
 	case r.Earlier.Lost:
 		r.Earlier = Failure{}
+	default:
+		return
 	}
+	r.Deaths = job.Deaths{Total: max(r.Deaths.Total-1, 0)}
 }
 
 // Change is a [job.Edit] of a [Record]. It must be harmless if it is applied twice.

@@ -24,6 +24,9 @@ type Request struct {
 	// field, and drops it.
 	After int64 `json:"after,omitempty"`
 
+	// Deaths counts the attempts that have died. A line of simba cron --failover uses its record.
+	Deaths Deaths `json:"deaths,omitzero"`
+
 	// Finishing is the token of the leader whose attempt was under way at the cancellation, until
 	// that attempt ends. v0.4 drops the field.
 	Finishing uint64 `json:"finishing,omitempty"`

@@ -106,12 +106,12 @@ func (c Control) text() string {
 	}
 }
 
-// dropPause removes a [Request.After], for which operators leave no room, and reports whether there
-// was one. The next leader then uses the back-off.
+// dropPause removes the After and Deaths of a request, for which operators leave no room, and reports
+// whether there were any. The next leader then uses the back-off.
 func (c *Control) dropPause() bool {
-	i := slices.IndexFunc(c.Runs, func(r Request) bool { return r.After != 0 })
+	i := slices.IndexFunc(c.Runs, func(r Request) bool { return r.After != 0 || r.Deaths != Deaths{} })
 	if i >= 0 {
-		c.Runs[i].After = 0
+		c.Runs[i].After, c.Runs[i].Deaths = 0, Deaths{}
 	}
 	return i >= 0
 }

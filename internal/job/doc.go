@@ -43,6 +43,7 @@
 //	names.go, format_names.go  the names of leases
 //	format_text.go             the size of errors and labels, and how they are shortened
 //	checkpoint.go              checkpoints
+//	deaths.go                  [Deaths], in the record of a schedule and in a request
 //	copy.go                    the mark of an unfinished copy
 //	bucket.go, kept.go         the two records of completed keys
 //	format_summary.go          [Summary]

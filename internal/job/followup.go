@@ -2,8 +2,10 @@ package job
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"math"
+	"strconv"
 	"time"
 )
 
@@ -16,6 +18,13 @@ type RetryPolicy struct {
 	// KeepsPlanned allows a retry beyond Attempts if an earlier term, with a higher limit, has
 	// planned it. It is for a limit that the user has not chosen.
 	KeepsPlanned bool
+
+	Name string // of the job; all leaders derive the same pauses from it
+	// Spreads makes the pauses between the first and the longest differ by Name, so that jobs that
+	// fail together do not return together.
+	Spreads bool
+	// HasDeadline says that a late attempt is lost, so spreading must not delay any.
+	HasDeadline bool
 }
 
 // Setback describes an attempt that has had no success.
@@ -25,6 +34,7 @@ type Setback struct {
 	TimeLeft  time.Duration // in which the next attempt may start, or Unlimited
 	MaxPause  time.Duration // the rest of a pause that an earlier term has begun, or Unlimited
 	Advice    Advice        // of the run
+	Deaths    Deaths        // zero unless Reliable has chosen the retries
 }
 
 // Unlimited is a duration of a [Setback] that sets no limit.
@@ -57,7 +67,7 @@ const MaxDoublings = 5
 // FollowUp decides what follows an attempt without success. It depends on nothing but its arguments.
 func (p RetryPolicy) FollowUp(s Setback) Decision {
 	used := s.Attempt - s.Handovers
-	backoff := Backoff(p.Backoff, p.Longest, min(max(used-1, 0), MaxDoublings))
+	backoff := max(p.backoff(min(max(used-1, 0), MaxDoublings)), s.Deaths.Pause(p.Name))
 	pause := min(cmp.Or(s.Advice.Pause, backoff), p.Longest, s.MaxPause)
 	isKept := p.KeepsPlanned && s.MaxPause != Unlimited
 	switch {
@@ -65,12 +75,40 @@ func (p RetryPolicy) FollowUp(s Setback) Decision {
 		return Decision{Step: MoveOn}
 	case s.Advice.Permanent:
 		return Decision{Step: GiveUpPermanent}
-	case used >= p.Attempts && !isKept, s.Attempt >= MaxAttempts, !p.RepeatsStopped():
+	case used >= p.Attempts && !isKept, s.Attempt >= MaxAttempts, !p.RepeatsStopped(), s.Deaths.AreTooMany():
 		return Decision{Step: GiveUpSpent}
 	case pause > s.TimeLeft:
 		return Decision{Step: GiveUpLate}
 	}
 	return Decision{Retry, pause}
+}
+
+// backoff returns the pause after a number of doublings. A spread pause stays below the next
+// doubling, and all of them together never get shorter, so retries outlast the same faults.
+func (p RetryPolicy) backoff(doublings int) time.Duration {
+	plain := Backoff(p.Backoff, p.Longest, doublings)
+	switch {
+	case !p.Spreads, doublings == 0, doublings == MaxDoublings:
+		return plain
+	case p.HasDeadline:
+		return plain + p.advance(doublings-1) - p.advance(doublings)
+	}
+	return plain + share(plain, p.Name, doublings)
+}
+
+// advance returns how much earlier than without spreading the pause after a number of doublings
+// ends. The last growing pause makes up for that, so the later attempts of all jobs are together.
+func (p RetryPolicy) advance(doublings int) time.Duration {
+	if doublings == 0 || doublings == MaxDoublings-1 {
+		return 0
+	}
+	return share(Backoff(p.Backoff, p.Longest, doublings)/2, p.Name, doublings)
+}
+
+// share returns a part of d that looks random, but depends only on the name and the step.
+func share(d time.Duration, name string, step int) time.Duration {
+	sum := digest(name + " " + strconv.Itoa(step))
+	return time.Duration(binary.BigEndian.Uint64(sum[:]) % uint64(max(d, 1)))
 }
 
 // RepeatsStopped reports whether a run that a handover has stopped is left to the next leader. With

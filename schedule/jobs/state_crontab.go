@@ -119,6 +119,7 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 	if p := l.Pending; p.Waits() && !v.Running && v.Requests == 0 {
 		v.Next = fromMoment(max(p.Tick, p.NotBefore, l.Success, l.Failure))
 	}
+	v.addPauseAfterDeaths(e.name, l.Record.Record)
 	switch {
 	case v.Next.IsZero():
 	case !e.holder.Held && v.Next.Before(now):

@@ -41,6 +41,8 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	v.Running, v.retrying = r.Running && !interrupted, fromMoment(r.RetryAt).After(e.skip)
 	if v.Running {
 		v.Began = fromMoment(r.Began)
+	} else if !v.retrying {
+		v.addPauseAfterDeaths(e.name, r)
 	}
 	v.addRequests(e, v.retrying || interrupted)
 
@@ -63,6 +65,13 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	}
 	v.Reason = cmp.Or(describeDelay(e, r, now), v.Reason)
 	v.checkProgress(e, r, now)
+}
+
+// addPauseAfterDeaths moves the next tick of a job whose runs keep dying to the end of its pause.
+func (v *verdict) addPauseAfterDeaths(name string, r schedule.Record) {
+	if !v.Next.IsZero() {
+		v.Next = latest(v.Next, fromMoment(r.PauseEnd(name)))
+	}
 }
 
 // beforeUnwrittenTick takes back a run whose term has ended between its record and the note of its

@@ -20,6 +20,7 @@
 //	requests.go    obeys operators
 //	retries.go     stores a retry as a requested run
 //	watch.go       reports the runs of processes that have disappeared
+//	deaths.go      slows a line whose runs keep disappearing with their processes
 //	records.go     changes the record of a line
 //	snapshot.go    shows the lines to the status page and the metrics
 //	shutdown.go    drains the runs, or leaves them running
@@ -38,7 +39,7 @@
 //
 // # Why a due time waits
 //
-// A time can wait for five reasons. After its claim, it waits in the store as [cronnote.Pending],
+// A time can wait for six reasons. After its claim, it waits in the store as [cronnote.Pending],
 // where the next active process finds it. The gap of a line is the distance to its next time.
 //
 //	Wait                Field              End                         Survives a takeover
@@ -59,6 +60,9 @@
 //	earlier work of an  line.runs,         no run, retry or request    yes
 //	exclusive line      Record.Runners,    of the line is left
 //	(hasEarlierWork)    line.control
+//
+//	repeated deaths of  Record.Deaths      Record.PauseEnd, or a run   yes
+//	a reliable line                        has a result
 //
 // The two waits for other lines also end before start-within would drop a time.
 package failover

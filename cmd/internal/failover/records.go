@@ -118,6 +118,9 @@ func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 			r.Pending.Advance(taken)
 		}
 		r.Began, r.Limit = now, limit
+		if attempt == 1 {
+			r.Deaths.Total = 0
+		}
 		if tick >= r.Tick {
 			r.Tick, r.Attempt, r.By = tick, attempt, label
 		}
@@ -137,10 +140,14 @@ func (d *dispatcher) recordResult(ctx actor.Context, m runEnded) {
 	if m.err != nil {
 		l.totals.failed++
 		text := job.ErrorText(m.err)
-		d.change(ctx, l, func(r *cronnote.Record) { r.Fail(now, tick, label, text) })
+		d.change(ctx, l, func(r *cronnote.Record) {
+			r.Fail(now, tick, label, text)
+			r.Deaths.InRow = 0
+		})
 		return
 	}
 	d.change(ctx, l, func(r *cronnote.Record) {
+		r.Deaths = job.Deaths{}
 		if r.Success = max(r.Success, now); r.Success >= r.Failure {
 			r.Unfinished = 0
 		}

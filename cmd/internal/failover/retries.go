@@ -93,9 +93,9 @@ func (l *line) followUp(r job.Request, timeLeft, maxPause time.Duration) job.Dec
 	}
 	policy := job.RetryPolicy{
 		Attempts: l.Plan.Attempts, Backoff: l.Plan.Backoff, Longest: 365 * 24 * time.Hour,
-		KeepsPlanned: l.Plan.Reliable && !l.Plan.Retry,
+		KeepsPlanned: l.hasChosenRetries(), Name: l.Name,
 	}
-	return policy.FollowUp(job.Setback{Attempt: r.Attempt, TimeLeft: timeLeft, MaxPause: maxPause})
+	return policy.FollowUp(job.Setback{Attempt: r.Attempt, TimeLeft: timeLeft, MaxPause: maxPause, Deaths: l.deaths()})
 }
 
 // timeLeft returns for how long an attempt of r may still start. It is negative if it is too late.
@@ -138,7 +138,8 @@ func (d *dispatcher) announceRetry(l *line, r job.Request) {
 
 func (d *dispatcher) giveUp(l *line, r job.Request) {
 	d.Events(observe.TickAbandoned{
-		Name: l.Name, Token: d.claims.Token, Tick: r.Tick, Attempts: r.Attempt, TooLate: r.Attempt < l.Plan.Attempts,
+		Name: l.Name, Token: d.claims.Token, Tick: r.Tick, Attempts: r.Attempt,
+		TooLate: r.Attempt < l.Plan.Attempts && !l.deaths().AreTooMany(),
 	})
 	d.notify(l, "the run for %s is given up after attempt %d", format(moment(r.Tick)), r.Attempt)
 }

@@ -132,11 +132,12 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 	err, now := errors.New(cronnote.NoResult), d.Wall()
 	runner, ok := l.record.Runner(process)
 	attempt := max(l.record.Attempt, 1)
-	requested, isUnrecorded := false, false
+	var started []job.Request
+	isUnrecorded := false
 	for _, r := range l.control.Runs {
 		if r.RunsUnder(process) {
-			r.Token, requested = process, true
-			d.settle(ctx, l, r, err)
+			r.Token = process
+			started = append(started, r)
 			// Without a runner, only the claims have the label of the process.
 			if former := d.claims.Former; !ok && former.Process == process && l.lacksRetry(r) {
 				runner = cronnote.Runner{Process: process, By: former.By, Tick: moment(r.Tick)}
@@ -144,12 +145,20 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 			}
 		}
 	}
+	requested := len(started) > 0
+	defer func() { // the retry depends on the deaths in the record
+		for _, r := range started {
+			d.settle(ctx, l, r, err)
+		}
+	}()
 	if !ok && !isUnrecorded {
 		return
 	}
+	deaths := l.deathsAfterLoss(requested)
+	err = deaths.Explain(err)
 	d.Events(observe.RunInterrupted{
 		Name: l.Name, Token: d.claims.Token, Tick: int64(runner.Tick), Attempt: attempt,
-		NoRetry: l.listed && !l.hasRetries(),
+		NoRetry: l.listed && !l.hasRetries(), Deaths: deaths.Suspicious(),
 	})
 	d.notify(l, "%s (%s, on %q)", err, format(runner.Tick), runner.By)
 	d.change(ctx, l, func(r *cronnote.Record) {
@@ -159,6 +168,9 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 		owes = owes || isUnrecorded && !showsStart(r, runner.Tick, attempt)
 		if owes && !hasFailedSince {
 			r.ReportLoss(now, runner)
+		}
+		if owes {
+			r.SetDeaths(process, deaths)
 		}
 		r.SetRunner(cronnote.Runner{Process: process})
 		limitHold(r, now)

@@ -1,0 +1,39 @@
+package failover
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/internal/job"
+)
+
+// The record of a reliable line counts the runs whose process has disappeared, so that a line that
+// takes its machine down is slowed; see [job.Deaths]. A process that was only cut off corrects the
+// count with its late result. Times and requests share the count, because such a line is exclusive.
+
+// hasChosenRetries reports whether reliable has chosen the retries, and the line has not.
+func (l *line) hasChosenRetries() bool { return l.hasRetries() && l.Plan.Reliable && !l.Plan.Retry }
+
+// deaths returns the deaths that slow the line.
+func (l *line) deaths() job.Deaths {
+	if !l.hasChosenRetries() {
+		return job.Deaths{}
+	}
+	return l.record.Deaths
+}
+
+// deathsAfterLoss returns the deaths after the loss of a request's attempt, or of a time's first one.
+func (l *line) deathsAfterLoss(isRequest bool) job.Deaths {
+	if !l.hasChosenRetries() {
+		return job.Deaths{}
+	}
+	deaths := l.record.Deaths
+	if !isRequest { // the process may have died before it could record the start
+		deaths.Total = 0
+	}
+	return deaths.Add()
+}
+
+// deathPauseLeft returns for how long the next time of the line must wait.
+func (l *line) deathPauseLeft(now moment) time.Duration {
+	return min(time.Duration(l.record.PauseEnd(l.Name)-now), l.deaths().Pause(l.Name))
+}
