@@ -11,17 +11,22 @@ type ScheduleOption func(*scheduleOptions)
 
 type scheduleOptions = schedule.Options
 
-// Reliable is the option for a job that must be done. For a quarter of an hour, it repeats a failed
-// or dead run, with pauses that never exceed the job's interval. It gives a run 20 s to finish in a
-// deployment. A retry can repeat work that was already done.
+// Reliable is the option for a job that must be done. It repeats a failed or dead run, with pauses
+// that add up to a quarter of an hour and stay within the job's interval. It gives a run 20 s to
+// finish in a deployment; a longer batch should call [CheckHandover]. A retry can repeat work that
+// was already done.
 //
 // It chooses values for [Retry] and [Drain]. Each of these overrides its part, in any order; a Retry
 // with a back-off of zero sets only the attempts. With [Every], whose next run follows anyway,
 // Reliable sets only the drain.
 //
 // The first pause is 1/32 of the interval, and at most 10 s. The interval of a cron expression is
-// the shortest gap between its times. Only the pauses count towards the quarter of an hour, so slow
-// runs are repeated for longer; [RetryWithin] sets a limit by the clock.
+// the shortest gap between its times. The time of the runs adds to the pauses, so slow runs can be
+// repeated for hours; [RetryWithin] sets a limit by the clock.
+//
+// Two more rules apply unless Retry is given. In sets and partitions, the pauses differ by job. And
+// after three runs in a row have died with their process, the pauses are 40 s to six minutes; a
+// tick is given up after eight deaths.
 func Reliable() ScheduleOption { return func(o *scheduleOptions) { o.Reliable = true } }
 
 // InitialDelay skips ticks in the first d of each term. With [Durable], one run makes up for them
@@ -87,6 +92,9 @@ func Drain(d time.Duration) ScheduleOption {
 // RunTimeout cancels the context of a run after d. The next run still waits until it has returned; if
 // that takes over a renew interval, the log and the snapshot have an error.
 // Zero, the default, means no limit.
+//
+// Each attempt gets d, and later ticks wait for all of them. So a frequent job with [Reliable] also
+// needs a limit such as RetryWithin(15*time.Minute).
 func RunTimeout(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.RunTimeout = d } }
 
 // StartWithin drops a tick of [Cron] or [Rate], with a warning, if its first attempt cannot start

@@ -73,15 +73,15 @@ func invoiceEach(client *simba.Client, send sendFunc) simba.TaskFunc {
 		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
 		var failures []error
 		for _, customer := range customers {
+			if err := simba.CheckHandover(ctx); err != nil {
+				return errors.Join(append(failures, err)...) // a different replica continues
+			}
 			key := night + "/" + customer
 			_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, _ *simba.Term) error {
 				ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 				defer cancel()
 				return send(ctx, key)
 			})
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
 			if err != nil {
 				failures = append(failures, fmt.Errorf("invoice %s: %w", key, err))
 			}

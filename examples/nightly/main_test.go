@@ -66,3 +66,26 @@ func TestNightIsTheLocalDate(t *testing.T) {
 		}
 	}
 }
+
+// An outage keeps the record of a sent invoice from the store, so that invoice may be sent again.
+func TestTheErrorNamesAnUnconfirmedInvoice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, results := simbatest.New(t).Start("a"), make(chan error, 1)
+		job := invoiceEach(p.Client, func(context.Context, string) error {
+			p.Disconnect()
+			return nil
+		})
+		_, err := p.Schedule("invoices", simba.Rate(time.Hour), func(ctx context.Context, t *simba.Term) error {
+			err := job(ctx, t)
+			results <- err
+			return err
+		}, simba.Reliable())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := <-results; !errors.Is(err, simba.ErrUnknownOutcome) || !strings.Contains(err.Error(), "/acme") {
+			t.Errorf("got %v", err)
+		}
+		p.Crash()
+	})
+}

@@ -51,6 +51,9 @@ func forEachDay(zone *time.Location, work func(context.Context, time.Time) error
 			err = t.SaveCheckpoint(ctx, next)
 		}
 		for err == nil && string(next) <= today {
+			if err := simba.CheckHandover(ctx); err != nil {
+				return err
+			}
 			day, _ := time.Parse(time.DateOnly, string(next))
 			if err = work(ctx, day); err == nil {
 				next = day.AddDate(0, 0, 1).AppendFormat(nil, time.DateOnly)

@@ -47,7 +47,7 @@ func run(when simba.When) error {
 	}
 	defer client.Close(context.Background())
 
-	if _, err := client.Schedule("report", when, report, simba.Retry(10, time.Second)); err != nil {
+	if _, err := client.Schedule("report", when, report, simba.Reliable(), simba.Retry(10, time.Second)); err != nil {
 		return err
 	}
 	if _, err := client.Share("orders", 2, consume); err != nil {
@@ -71,6 +71,9 @@ func report(ctx context.Context, t *simba.Term) error {
 		at.Tick, at.Page = tick, 0
 	}
 	for at.Page < pages {
+		if err := simba.CheckHandover(ctx); err != nil {
+			return err // the other process continues with the next page
+		}
 		at.Page++
 		if err := work(ctx, t, "page", at.Page); err != nil {
 			return err

@@ -43,7 +43,7 @@ func awaitStore(ctx context.Context, dsn string) (registry.Store, error) {
 		if err == nil {
 			return store, nil
 		}
-		if errors.Is(err, backend.ErrURL) {
+		if errors.Is(err, backend.ErrURL) || errors.Is(err, backend.ErrPermission) || errors.Is(err, backend.ErrVersion) {
 			return nil, err
 		}
 		slog.Warn("waiting for the store", "err", err)
@@ -93,13 +93,19 @@ func cleanUpWithSimba(client *simba.Client, cleanUp func(context.Context) error)
 func refreshAll(ctx context.Context, pool chan<- func(), feeds []string, refresh func(context.Context, string) error) error {
 	results := make(chan error, len(feeds))
 	for _, feed := range feeds {
-		pool <- func() { results <- refresh(ctx, feed) }
+		pool <- func() {
+			err := simba.CheckHandover(ctx)
+			if err == nil {
+				err = refresh(ctx, feed)
+			}
+			results <- err
+		}
 	}
-	var err error
+	var errs []error
 	for range feeds {
-		err = errors.Join(err, <-results)
+		errs = append(errs, <-results)
 	}
-	return err
+	return errors.Join(errs...)
 }
 
 func remindWithSimba(client *simba.Client, remind func(ctx context.Context, from, before time.Time) error) error {

@@ -75,15 +75,15 @@ func invoiceEach(client *simba.Client, send sendFunc) simba.TaskFunc {
 		keep := simba.OnceOptions{Keep: 30 * 24 * time.Hour}
 		var failures []error
 		for _, customer := range customers {
+			if err := simba.CheckHandover(ctx); err != nil {
+				return errors.Join(append(failures, err)...) // a different replica continues
+			}
 			key := night + "/" + customer
 			_, err := client.OnceWith(ctx, "invoice", key, keep, func(ctx context.Context, _ *simba.Term) error {
 				ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 				defer cancel()
 				return send(ctx, key)
 			})
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
 			if err != nil {
 				failures = append(failures, fmt.Errorf("invoice %s: %w", key, err))
 			}
@@ -102,13 +102,19 @@ func cleanUpWithSimba(client *simba.Client, cleanUp func(context.Context) error)
 func refreshAll(ctx context.Context, pool chan<- func(), feeds []string, refresh func(context.Context, string) error) error {
 	results := make(chan error, len(feeds))
 	for _, feed := range feeds {
-		pool <- func() { results <- refresh(ctx, feed) }
+		pool <- func() {
+			err := simba.CheckHandover(ctx)
+			if err == nil {
+				err = refresh(ctx, feed)
+			}
+			results <- err
+		}
 	}
-	var err error
+	var errs []error
 	for range feeds {
-		err = errors.Join(err, <-results)
+		errs = append(errs, <-results)
 	}
-	return err
+	return errors.Join(errs...)
 }
 
 func reportWithSimba(client *simba.Client, report func(context.Context) error) error {

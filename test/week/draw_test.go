@@ -54,6 +54,7 @@ func drawWeek(t *rapid.T) week {
 	}
 	w.Unwatched = oneOf(t, "unwatched", 0, 0, 50, 100)
 	w.Workers = rapid.Bool().Draw(t, "workers")
+	w.StopsEarly = rapid.Bool().Draw(t, "stops early")
 	return w
 }
 

@@ -23,6 +23,8 @@ type week struct {
 
 	Unwatched int  // the percentage of the work that has no watchdog
 	Workers   bool // the report hands the context of each lock to a goroutine
+
+	StopsEarly bool // in a handover, the report stops between two invoices
 }
 
 // event is something that happens to the service. Its field At counts from Monday at midnight.

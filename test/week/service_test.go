@@ -28,6 +28,7 @@ type service struct {
 	backoff, drain  time.Duration
 	frequent, limit int // see week
 	workers         bool
+	stopsEarly      bool
 }
 
 // outside is all that the service uses besides Simba.
@@ -182,6 +183,9 @@ func (s *service) withLock(ctx context.Context, name string, fn simba.TaskFunc) 
 func (s *service) writeInvoices(ctx context.Context, tick time.Time, customer int) error {
 	options := simba.OnceOptions{Keep: 30 * day, Drain: s.drain}
 	for item := range itemsPerCustomer {
+		if err := simba.CheckHandover(ctx); err != nil && s.stopsEarly {
+			return err
+		}
 		p := invoice(tick, customer, item)
 		_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, key *simba.Term) error {
 			return s.useWarehouse(under(ctx, key), p, "report", customerLock(customer))

@@ -15,6 +15,13 @@ func TestStories(t *testing.T) {
 		"a deployment lets the report finish": {Lease: simba.DefaultLease, Drain: time.Hour, Events: []event{deploy}},
 		"a deployment stops the report":       {Lease: time.Minute, Events: []event{deploy}},
 		"a deployment lets workers finish":    {Lease: time.Minute, Drain: time.Hour, Workers: true, Events: []event{deploy}},
+		"a deployment stops the report between invoices": {
+			Lease: time.Minute, Drain: time.Hour, StopsEarly: true, Events: []event{deploy},
+		},
+		"a step-down stops a worker between invoices": {
+			Lease: time.Minute, Drain: time.Hour, StopsEarly: true, Workers: true,
+			Events: []event{stepDown{tuesdayNight + time.Second, "report"}},
+		},
 		"a step-down stops a worker that hangs": {Lease: time.Minute, Workers: true, Events: []event{
 			hang{tuesdayNight - time.Second, 5 * time.Minute}, stepDown{tuesdayNight + 45*time.Second, "report"},
 		}},

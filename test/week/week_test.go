@@ -120,7 +120,7 @@ func (w week) GoString() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "week{Seed: %d, Lease: %d, Drain: %d,\n", w.Seed, w.Lease, w.Drain)
 	fmt.Fprintf(&b, "\tRenew: %d, Margin: %d, Drift: %v,\n", w.Renew, w.Margin, w.Drift)
-	fmt.Fprintf(&b, "\tUnwatched: %d, Workers: %t,\n", w.Unwatched, w.Workers)
+	fmt.Fprintf(&b, "\tUnwatched: %d, Workers: %t, StopsEarly: %t,\n", w.Unwatched, w.Workers, w.StopsEarly)
 	fmt.Fprintf(&b, "\tPatience: %d, Frequent: %d, Exports: %d, Limit: %d, Events: []event{\n", w.Patience, w.Frequent, w.Exports, w.Limit)
 	for _, e := range w.Events {
 		fmt.Fprintf(&b, "\t%s,\n", strings.ReplaceAll(fmt.Sprintf("%#v", e), "week_test.", ""))
