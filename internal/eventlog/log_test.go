@@ -134,7 +134,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{NameUnused{"n", false}, ""},
 		{TaskFailed{"n", 7, bad}, "WARN|a task failed|" + n + " err=bad event=task_failed"},
 
-		{observe.RunEnded{Name: "n", Token: 7, Err: bad, Stopped: true, Repeats: true}, "INFO|will be repeated|" + n + " took=0s"},
+		{observe.RunEnded{Name: "n", Token: 7, Err: bad, Stopped: true, Repeats: true}, "INFO|will be repeated|" + n + " took=0s result=bad"},
 		{observe.RunEnded{Name: "n", Token: 7, Err: bad, Stopped: true, Took: odd}, "WARN|a handover stopped|" + n + " took=1.235s advice=" + adviceForLostRun(false)},
 		{observe.RunEnded{Name: "n", Token: 7}, "DEBUG|returned|" + n + " took=0s"},
 		{observe.RunEnded{Name: "n", Token: 7, Err: bad}, "WARN|schedule failed|" + n + " err=bad"},
