@@ -8,38 +8,65 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A family finds the processes of a command that has no guard. This process adopts the orphans of
-// all such commands, so the tree of processes does not show whose they are.
-type family struct {
-	// sessions are that of the command, and those that its descendants have begun, as su -c does.
-	// A process cannot join an existing session, so all their processes belong to the command.
-	sessions map[int]bool
-	marks    []string // see Config.Marks
-	since    uint64   // the start of the command; see proc.started
+// A family has the sessions that were attached to a command without a guard when its stop began:
+// its own, and those that its descendants had begun, as su -c does. A process cannot join an
+// existing session, so all their processes belong to the command.
+//
+// A daemon has a separate session and has lost its parent, so it is not attached. One whose parent
+// still waits for it when the stop begins looks like work, and is stopped.
+//
+// The id of an ended session could be reused, if all process ids were used up within one grace.
+type family map[int]bool
+
+// familyOf returns the sessions that are attached to a command now.
+func familyOf(command int) family {
+	f := family{command: true}
+	for range 2 { // one look can miss a process whose parent is just exiting
+		for _, m := range f.find(func(proc) bool { return true }) {
+			f[m.session] = true
+		}
+	}
+	return f
 }
 
-// members returns the live processes, and remembers their sessions for the time when their parents
-// have ended. On macOS it finds none.
-func (f *family) members() (members []proc) {
+// members returns the live processes. On macOS it finds none.
+//
+// A session that begins during the stop may be a service that the command's cleanup restarts, even
+// if its parent still waits for it, as pg_ctl does. So it counts only while su waits for it.
+func (f family) members() (procs []proc) {
+	for _, m := range f.find(switchesUser) {
+		if !m.zombie {
+			procs = append(procs, m.proc)
+		}
+	}
+	return procs
+}
+
+// switchesUser reports whether p is one of the programs that begin a session for ordinary work.
+func switchesUser(p proc) bool { return p.name == "su" || p.name == "runuser" }
+
+type member struct {
+	proc
+	session int
+}
+
+// find returns the processes in the family's sessions, and their descendants. It follows a child
+// into a further session only if follows accepts the parent.
+func (f family) find(follows func(parent proc) bool) (found []member) {
 	if !findsDescendants() {
 		return nil
 	}
-	self, isMember := syscall.Getpid(), map[int]bool{}
-	for _, p := range descendants(self, 0) { // parents first
+	byID := map[int]member{}
+	for _, p := range descendants(syscall.Getpid(), 0) { // parents first
 		session, err := unix.Getsid(p.pid)
-		if !isMember[p.parent] && !f.sessions[session] && (p.parent != self || !f.hasLeft(p)) {
-			continue
+		if err != nil {
+			continue // it has ended
 		}
-		isMember[p.pid] = true
-		if err == nil && !p.zombie {
-			f.sessions[session], members = true, append(members, p)
+		parent, isChild := byID[p.parent]
+		if f[session] || isChild && (session == parent.session || follows(parent.proc)) {
+			byID[p.pid] = member{p, session}
+			found = append(found, byID[p.pid])
 		}
 	}
-	return members
-}
-
-// hasLeft reports whether a child of this process is a daemon that the command has started.
-func (f *family) hasLeft(p proc) bool {
-	_, isCommand := guards.Load(p.pid)
-	return !isCommand && len(f.marks) > 0 && p.started >= f.since && hasVariables(p.pid, f.marks)
+	return found
 }

@@ -44,11 +44,6 @@ func findsDescendants() bool { return false }
 
 func adoptOrphans() {}
 
-// startOf and hasVariables tell adopted orphans apart, of which macOS has none.
-func startOf(int) uint64 { return 0 }
-
-func hasVariables(int, []string) bool { return false }
-
 // descendants returns the guard's group without the guard, and the command even if it has left it.
 func descendants(guard, command int) []proc {
 	procs := findStrays(guard)

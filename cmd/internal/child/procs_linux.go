@@ -28,34 +28,19 @@ func readProcs(ids []string) (procs []proc) {
 		}
 		// The format is: pid (name) state parent group ... The name may contain parentheses and spaces.
 		stat, _ := os.ReadFile("/proc/" + id + "/stat")
-		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		if len(fields) < 20 {
+		nameEnd := bytes.LastIndexByte(stat, ')')
+		fields := strings.Fields(string(stat[nameEnd+1:]))
+		if len(fields) < 3 {
 			continue // it ended
 		}
 		p := proc{pid: pid, stopped: fields[0] == "T", zombie: fields[0] == "Z" || fields[0] == "X"}
 		p.parent, _ = strconv.Atoi(fields[1])
 		p.pgid, _ = strconv.Atoi(fields[2])
-		p.started, _ = strconv.ParseUint(fields[19], 10, 64)
-		p.nested = bytes.Contains(stat, []byte("("+guardName+")"))
+		p.name = string(stat[bytes.IndexByte(stat, '(')+1 : nameEnd])
+		p.nested = p.name == guardName
 		procs = append(procs, p)
 	}
 	return procs
-}
-
-// startOf returns the start of a process as in proc.started, or 0.
-func startOf(pid int) uint64 {
-	if procs := readProcs([]string{strconv.Itoa(pid)}); len(procs) > 0 {
-		return procs[0].started
-	}
-	return 0
-}
-
-// hasVariables reports whether a process was started with all these variables. It is false if this
-// process may not read them.
-func hasVariables(pid int, variables []string) bool {
-	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
-	own := strings.Split(string(text), "\x00")
-	return !slices.ContainsFunc(variables, func(v string) bool { return !slices.Contains(own, v) })
 }
 
 func namesIn(folder string) []string {

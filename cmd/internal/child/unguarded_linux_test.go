@@ -49,3 +49,33 @@ func TestCommandThatEndsBeforeItsStopKeepsItsExitCode(t *testing.T) {
 		t.Errorf("got %+v, %v; want the exit code 3", exit, err)
 	}
 }
+
+// Runs of one line can overlap, even with the same tick and so with the same variables.
+func TestStopSparesOtherStartsOfTheSameCommand(t *testing.T) {
+	defer hasUnguarded.Store(hasUnguarded.Load())
+	input, feed, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer input.Close()
+	defer feed.Close()
+	start := func() *Unguarded {
+		u, err := StartUnguarded(Config{Args: []string{"cat"}, Env: []string{"TICK=1"}, Stdin: input, Stdout: os.Stdout, Stderr: os.Stderr})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return u
+	}
+	earlier, stopped, later := start(), start(), start()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := stopped.Wait(ended, ended); err == nil {
+		t.Error("the command was not stopped")
+	}
+	feed.Close()
+	for _, u := range []*Unguarded{earlier, later} {
+		if exit, err := u.Wait(t.Context(), t.Context()); exit.Code != 0 || err != nil {
+			t.Errorf("got %+v, %v; want the exit code 0", exit, err)
+		}
+	}
+}

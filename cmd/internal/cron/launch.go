@@ -32,6 +32,7 @@ type Launch struct {
 	user                  *child.User
 	stdin, stdout, stderr *os.File
 	readers               []*os.File // the other ends of stdout and stderr
+	killed                []string   // the programs that needed SIGKILL
 }
 
 // TickVariables returns the variables that tell the job its Tick.
@@ -52,6 +53,7 @@ func (l *Launch) Apply(c *child.Config) {
 	c.Env, c.OwnEnv = slices.Concat(l.env, c.Env), true
 	c.Stdin, c.Stdout, c.Stderr = l.stdin, l.stdout, l.stderr
 	c.NoTerminal = true
+	c.OnKill = func(programs []string) { l.killed = programs }
 	c.SpareDaemons = !l.retried
 	c.Descendants = child.AwaitSession // cron does not stop the x of "x &"
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -34,6 +35,10 @@ func (s *Service) run(t *Table, j *crontab.Job, log *slog.Logger, execute func(*
 	start := time.Now()
 	err = execute(l)
 	l.Finish()
+	if len(l.killed) > 0 {
+		log.Warn("simba: processes of the job have not ended in time, so simba has sent them SIGKILL",
+			"programs", strings.Join(l.killed, ", "))
+	}
 	if err == nil {
 		log.Info("simba: the job has succeeded", "took", human.Duration(time.Since(start)))
 	}
