@@ -166,7 +166,7 @@ func TestErrors(t *testing.T) {
 		"# simba: reliable=yes\n@daily a":     `f:1: reliable: invalid value "yes"`,
 		"# simba: jitter=5\n@daily a":         `f:1: jitter: invalid duration "5"`,
 		"# simba: jitter=-5s\n@daily a":       "f:2: jitter: invalid value -5s",
-		"# simba: backoff=5s\n@daily a":       "f:2: attempts: invalid value 0",
+		"# simba: backoff=5s\n@daily a":       "f:2: backoff needs attempts",
 		"# simba: name=a/b\n@daily a":         `f:1: invalid name "a/b"`,
 		"# simba: attempts=2\n@reboot a":      "f:2: @reboot takes no options",
 		"\xff\xfe0\x00":                       "f: the file is in UTF-16",
@@ -176,6 +176,8 @@ func TestErrors(t *testing.T) {
 		strings.Repeat("@reboot a\n", 10_002): "f:10001: the file has more than 10000 jobs",
 		variables.String():                    "f:257: the variables exceed the limit",
 		strings.Repeat(namedJob, 2):           `f:4: the job of line 2 has the name "x" too`,
+
+		"# simba: reliable backoff=1m\n@daily a": "f:2: backoff needs attempts",
 	} {
 		wantProblem(t, text, parse(text).Errors, want)
 	}

@@ -41,6 +41,8 @@ func (p *parser) parseJob(line string) {
 		p.Refuse(p.line, "the line is incomplete; want five fields of times and a command")
 	case j.AtStart() && len(comment.options) > 0:
 		p.Refuse(p.line, "@reboot takes no options other than name, because it has no schedule")
+	case j.Options.Backoff != 0 && j.Options.Attempts == 0:
+		p.Refuse(p.line, "backoff needs attempts, even with reliable; add attempts=N, or remove backoff")
 	case !j.AtStart():
 		p.planJob(j)
 	}
