@@ -43,7 +43,7 @@ var labelSets = map[string]func(*fleet){
 
 // with returns the samples of f after a change.
 func (f *fleet) with(change func(*fleet)) *fleet {
-	changed := &fleet{rules: f.rules, scrapes: f.scrapes, series: make(map[string]map[int]string)}
+	changed := &fleet{rules: f.rules, scrapes: f.scrapes, slots: f.slots, series: make(map[string]map[int]string)}
 	for series, samples := range f.series {
 		changed.series[series] = maps.Clone(samples)
 	}
@@ -125,6 +125,7 @@ func TestQueriesOfTheLeaderGauge(t *testing.T) {
 		queries = append(queries, strings.ReplaceAll(query, "$job", "app"))
 	}
 	f, _, _ := playFleet(t, func(f *fleet) {
+		f.slots["a"] = 1 // the first scrape shows the leader
 		f.serve("a")
 		refused := f.serve("b")
 		f.run(scrapeInterval)

@@ -1,6 +1,7 @@
 package prometheus_test
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -30,15 +31,19 @@ func (f *fleet) firedEach(t *testing.T, from time.Duration) (alerts []string) {
 }
 
 // recordingRule matches a rule that no alert uses, and that takes most of promtool's time.
-var recordingRule = regexp.MustCompile(`(?s) *- record:.*?\n\n`)
+var recordingRule = regexp.MustCompile(`(?s) *- record: simba:without_leader.*?\n\n`)
+
+var instanceLabel = regexp.MustCompile(`instance="(.*?)"`)
 
 // query returns the result of an expression after the last scrape, as promtool prints it.
 func (f *fleet) query(t *testing.T, expression string) string {
 	var test strings.Builder
-	fmt.Fprintf(&test, "rule_files: [alerts.yml]\nevaluation_interval: 1m\ntests:\n- interval: %v\n  input_series:\n", scrapeInterval)
+	fmt.Fprintf(&test, "rule_files: [alerts.yml]\nevaluation_interval: 1m\ntests:\n- interval: %v\n  input_series:\n", slotLength)
 	for series, samples := range f.series {
 		fmt.Fprintf(&test, "  - series: '%s'\n    values: '_", series)
+		slot := cmp.Or(f.slots[instanceLabel.FindStringSubmatch(series)[1]], scrapeSlots)
 		for i := range f.scrapes {
+			test.WriteString(strings.Repeat(" _", slot-1))
 			switch {
 			case samples[i] != "":
 				test.WriteString(" " + samples[i])
@@ -47,6 +52,7 @@ func (f *fleet) query(t *testing.T, expression string) string {
 			default:
 				test.WriteString(" _")
 			}
+			test.WriteString(strings.Repeat(" _", scrapeSlots-slot))
 		}
 		test.WriteString("'\n")
 	}

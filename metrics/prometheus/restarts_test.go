@@ -64,7 +64,7 @@ func TestEventAlertsAcrossRestarts(t *testing.T) {
 	f, _, _ := playFleet(t, func(f *fleet) {
 		a := f.startWithEvents()
 		f.run(quiet + time.Minute)
-		ended = fleet{rules: f.rules, scrapes: f.scrapes, series: maps.Clone(f.series)}
+		ended = fleet{rules: f.rules, scrapes: f.scrapes, slots: f.slots, series: maps.Clone(f.series)}
 		a.kill()
 		f.startWithEvents() // at the same address, and with the same counts
 		f.run(2 * time.Minute)
