@@ -71,7 +71,7 @@ type stopCase struct {
 func TestWhatTheStopOfACronJobEnds(t *testing.T) {
 	t.Parallel()
 	for _, c := range []stopCase{
-		{cause: "time limit", flags: "--failover", options: "run-timeout=5s"},
+		{cause: "time limit", flags: "--failover", options: "run-timeout=8s"},
 		{cause: "step-down", flags: "--failover"},
 		{cause: "drain", flags: "--failover"},
 		{cause: "step-down", flags: "--failover --stop-signal USR1"},
