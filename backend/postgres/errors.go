@@ -54,9 +54,17 @@ var errorsBySQLState = map[string]error{
 	"40P01": ErrLocked,    // deadlock_detected
 }
 
+// knownError returns the error of this package that matches e, or nil.
+func knownError(e *pgconn.PgError) error {
+	if e.Code == "22P02" && strings.Contains(e.Message, standbyMark) { // invalid_text_representation
+		return ErrReadOnly
+	}
+	return errorsBySQLState[e.Code]
+}
+
 func isReadOnly(err error) bool {
 	var e *pgconn.PgError
-	return errors.As(err, &e) && errorsBySQLState[e.Code] == ErrReadOnly
+	return errors.As(err, &e) && knownError(e) == ErrReadOnly
 }
 
 // isDiskFull reports whether a table cannot grow, because of the disk or a quota.
@@ -99,7 +107,7 @@ func explain(err error) error {
 	if !errors.As(err, &e) {
 		return sqlstore.ExplainTLS(err, "sslrootcert")
 	}
-	known := errorsBySQLState[e.Code]
+	known := knownError(e)
 	if e.Code == "08P01" && strings.Contains(e.Message, "authentication failed") { // PgBouncer has one code for all errors
 		known = errLogin
 	}

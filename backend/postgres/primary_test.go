@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -100,6 +101,26 @@ func TestStandbyCheckUsesNoTransactionID(t *testing.T) {
 	}
 	if id := conn.QueryNumber("SELECT coalesce(txid_current_if_assigned(), 0)"); id != 0 {
 		t.Errorf("the transaction has the id %d", id)
+	}
+}
+
+// The server checks the right to execute a function even in a branch that it does not take.
+func TestStandbyCheckNeedsNoRightToTransactionIDs(t *testing.T) {
+	t.Parallel()
+	db, name := server.For(t), fmt.Sprint("hardened_", schemas.Add(1))
+	connect(t, db).MustExec("CREATE DATABASE " + name)
+	url := strings.Replace(db.URL, "/postgres?", "/"+name+"?", 1)
+	mustMigrate(t, url)
+	conn := &testConn{connectURL(t, url), t}
+	conn.MustExec(fmt.Sprintf(`CREATE ROLE %[1]s LOGIN; GRANT USAGE ON SCHEMA simba TO %[1]s;
+		GRANT ALL ON ALL TABLES IN SCHEMA simba TO %[1]s;
+		REVOKE EXECUTE ON FUNCTION txid_current() FROM PUBLIC`, name))
+	s := openStore(t, url+"&user="+name)
+	s.WantWorking()
+	for name, call := range s.reads() {
+		if err := call(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 
