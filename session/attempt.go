@@ -151,6 +151,7 @@ func (n *nameTable) attemptFailed(ctx actor.Context, id uint64, a *attempt, err 
 	n.publish()
 	n.tracking.recheckAt = n.renewalNumber + fullEvery
 	n.queues.outcomeUnknown(a, n.lastCallID)
+	n.recheckAfterFailure(ctx, id, a)
 	for _, o := range a.owners {
 		o.predecessor = predecessor{}
 		o.notes = nil // a note that cannot be read must not fail the attempts of other owners again
@@ -182,6 +183,9 @@ func (n *nameTable) applyOutcomes(ctx actor.Context, id uint64, a *attempt, outc
 		if won {
 			n.startTerms(ctx, o, own, a.notesOf(o, notes))
 			continue
+		}
+		if !wanted {
+			n.recheckAfterAnswer(ctx, id, a.mode, own)
 		}
 		holders := holdersOf(own)
 		if !keep {

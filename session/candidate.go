@@ -189,6 +189,9 @@ func (n *nameTable) notWon(ctx actor.Context, o *owner, m NotWon) {
 		n.enqueue(ctx, o)
 	case o.queued:
 		n.scheduleQueueCheck(ctx, m.Holders)
+		if n.queues.isDoubted(o) {
+			n.scheduleRetry(ctx)
+		}
 	default:
 		n.scheduleRetry(ctx)
 	}
@@ -222,14 +225,14 @@ func (n *nameTable) retryJitter(ctx actor.Context) time.Duration {
 	return time.Duration(ctx.Random(int64(n.Params.RetryJitter)))
 }
 
-// retryAll makes all waiting owners due, except those whose session waits in a queue.
+// retryAll makes all waiting owners due, except those whose session certainly waits in a queue.
 func (n *nameTable) retryAll(ctx actor.Context) {
 	if n.nextRetry != nil {
 		n.nextRetry.Stop()
 		n.nextRetry = nil
 	}
 	for _, name := range sortedKeys(n.candidates) {
-		if o := n.owners[name]; !o.queued {
+		if o := n.owners[name]; !o.queued || n.queues.isDoubted(o) {
 			n.enqueue(ctx, o)
 		}
 	}

@@ -19,10 +19,15 @@ type queues struct {
 	missing  bool                // the store has no queues
 	leaving  map[string]*owner   // the pending or due attempts to leave queues, by name
 	round    int                 // of sampleQueues
+
+	doubted map[string]actor.Instant // until when, by name; see recheckAfterFailure
 }
 
 func newQueues() queues {
-	return queues{joined: make(map[string]uint64), unwanted: make(map[string]struct{}), leaving: make(map[string]*owner)}
+	return queues{
+		joined: make(map[string]uint64), unwanted: make(map[string]struct{}), leaving: make(map[string]*owner),
+		doubted: make(map[string]actor.Instant),
+	}
 }
 
 // update records the outcomes of the attempt with this call ID. keep says that the owner keeps what it has won while it
