@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/backend/internal/waitertest"
 	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
@@ -77,4 +78,10 @@ func newSQLStore(t *testing.T, db *servers.Server) *drivertest.SQLStore {
 			conn.MustExec("CREATE PROCEDURE simba_sweep() BEGIN END")
 		},
 	}
+}
+
+func TestFreeNameReachesAWaiter(t *testing.T) {
+	t.Parallel()
+	db := server.For(t)
+	waitertest.Run(t, newDatabase(t, db), db.Addr, Open)
 }

@@ -50,6 +50,9 @@ func (s *Store) callExchange(ctx context.Context, function, session string, rele
 		return nil, false, nil
 	}
 	result, repeated, err = s.callAcquire(ctx, function, session, append([]any{all, tokens, wanted, mode == backend.EachOrQueue}, more...)...)
+	if err != nil || repeated {
+		s.waits.unanswered(session, names, mode)
+	}
 	if (err != nil || repeated) && len(release) > 0 {
 		s.notifier.notify(all) // any of them may have become free, or have passed on
 	}

@@ -132,7 +132,30 @@ func (c *notifyConn) neededInterest(s *Store) []int32 {
 	return c.withInterestIn(s, nil, names)
 }
 
-// showInterest replaces the locks of the connection. The watch must then read its names again.
+// lockedKeys returns the keys of the locks that the connection has.
+func (c *notifyConn) lockedKeys() []int32 {
+	if c.isRefused {
+		return nil
+	}
+	return c.interest
+}
+
+// newlyCovered returns the watched names that a lock covers whose key is not among those from before.
+// For anyFamily, these are all names: a sender may have tested that key just before the connection
+// took it, and the key of a family just after the connection gave it up.
+func (c *notifyConn) newlyCovered(before []int32) []string {
+	added := slices.DeleteFunc(slices.Clone(c.lockedKeys()), func(key int32) bool { return slices.Contains(before, key) })
+	if len(added) == 0 {
+		return nil
+	}
+	names, _ := c.set.Names()
+	if slices.Contains(added, anyFamily) {
+		return names
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(added, familyKey(name)) })
+}
+
+// showInterest replaces the locks of the connection. The watch must then read the newlyCovered names.
 //
 // A refusal is no error: if the role may not lock, each release is announced, and if it may not
 // unlock, its interest stays. After a GRANT, a brief release can be late for up to interestLinger.

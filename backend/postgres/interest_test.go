@@ -6,8 +6,11 @@ import (
 	neturl "net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -203,5 +206,82 @@ func TestKeysOfInterestStay(t *testing.T) {
 	got := []int32{Options{}.interestClass(), familyKey("orders:1"), familyKey("orders.2")}
 	if want := []int32{1807988771, 422529911, 422529911}; !slices.Equal(got, want) {
 		t.Errorf("got the keys %v, want %v", got, want)
+	}
+}
+
+// The server carries out an attempt that does not queue after the client has given it up, or has
+// repeated it, and has joined the queue.
+func TestLateAttemptHidesNoBriefLock(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][]string{{"wanted"}, {"wanted", "other"}} { // each has a different statement
+		for _, isRepeated := range []bool{false, true} {
+			db := server.For(t)
+			_, o := newSchema(t, db)
+			p := drivertest.NewProxy(t, db.Addr)
+			s := openStore(t, throughProxy(p, o))
+			owner, waiter := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
+			token := s.MustAcquire(owner, "wanted")
+			late := p.HoldNextRequest("wanted")
+			defer late.Release()
+			ctx, cancel := context.WithCancel(s.Ctx)
+			defer cancel()
+			go func() {
+				if <-late.Caught; !isRepeated {
+					cancel()
+				}
+				late.Disconnect()
+			}()
+			if _, err := s.Acquire(ctx, waiter, names, backend.Each); (err == nil) != isRepeated {
+				t.Fatalf("isRepeated is %v, and the error is %v", isRepeated, err)
+			}
+			s.MustQueue(waiter, "wanted")
+			w := s.KeepWatching(waiter, "wanted", "free")
+			w.Expect("free")
+			late.Release()
+			<-late.Answered
+			s.releaseBrief(owner, "wanted", token)
+			w.Await("wanted")
+		}
+	}
+}
+
+// readCounter is a pgx.QueryTracer that counts the reads of a lease.
+type readCounter struct {
+	name  string
+	reads atomic.Int32
+}
+
+func (c *readCounter) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
+	if strings.Contains(q.SQL, "lease_look($1)") && slices.Contains(q.Args[len(q.Args)-1].([]string), c.name) {
+		c.reads.Add(1)
+	}
+	return ctx
+}
+
+func (*readCounter) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+func TestChangeOfInterestReadsNoOtherFamily(t *testing.T) {
+	t.Parallel()
+	db := server.For(t)
+	url, o := newSchema(t, db)
+	config, counter := mustParse(t, url), &readCounter{name: "bystander"}
+	config.ConnConfig.Tracer = counter
+	opened, err := New(t.Context(), newCallerPool(t, config), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, conn := closeAfter(t, opened), connect(t, db)
+	s.listener.interestLinger = 20 * time.Millisecond
+	w := s.KeepWatching(s.OpenSession(time.Hour), "bystander")
+	w.Await("bystander")
+	before := counter.reads.Load()
+	for _, name := range []string{"first", "second", "third"} {
+		w.Set.Update([]string{name}, nil)
+		s.awaitAnnounced(conn, name, true)
+		w.Set.Update(nil, []string{name})
+		s.awaitAnnounced(conn, name, false)
+	}
+	if after := counter.reads.Load(); before == 0 || after != before {
+		t.Errorf("the name was read %d times before the changes, and %d times after them", before, after)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/backend/internal/waitertest"
 )
 
 func TestShared(t *testing.T) {
@@ -91,4 +92,11 @@ func newSQLStore(t *testing.T) *drivertest.SQLStore {
 			connect(t, db).MustExec(o.expand("COMMENT ON TABLE {{schema}}.version IS '" + comment + "'; ALTER FUNCTION {{schema}}.lease_look RESET jit"))
 		},
 	}
+}
+
+func TestFreeNameReachesAWaiter(t *testing.T) {
+	t.Parallel()
+	db := server.For(t)
+	url, _ := newSchema(t, db)
+	waitertest.Run(t, url, db.Addr, Open)
 }

@@ -3,6 +3,7 @@ package postgres
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -15,6 +16,9 @@ const maxFailures = 256
 type waits struct {
 	queued hints // by waitOf, for anySession; to forget one only costs polls or notifications
 
+	mu      sync.Mutex
+	doubted map[string]time.Time // by waitOf: until when a late statement may end the wait
+
 	// Sets of channels, which receive the names in whose queues a session may no longer wait.
 	polls     sync.Map // for silent names
 	listeners sync.Map // for the others
@@ -23,7 +27,33 @@ type waits struct {
 func waitOf(session, name string) string { return session + " " + name }
 
 func (w *waits) isQueued(session, name string) bool {
-	return w.queued.has(anySession, waitOf(session, name))
+	wait := waitOf(session, name)
+	w.mu.Lock()
+	until, isDoubted := w.doubted[wait]
+	w.mu.Unlock()
+	return w.queued.has(anySession, wait) && (!isDoubted || time.Now().After(until))
+}
+
+// doubtTime is how long a statement without an answer is expected to be on its way, at most.
+const doubtTime = 30 * time.Second
+
+// unanswered records an attempt that the server may still carry out. Unless it queues, it can end a
+// later wait, so the watch shows an interest in its names even if they seem queued. Silent names are
+// left to the session's retries, because polls would burden a server that is already in trouble.
+func (w *waits) unanswered(session string, names []string, mode backend.Mode) {
+	if mode == backend.EachOrQueue {
+		return
+	}
+	names = slices.DeleteFunc(slices.Clone(names), isSilent)
+	w.mu.Lock()
+	if w.doubted == nil || len(w.doubted) >= maxHints {
+		w.doubted = make(map[string]time.Time)
+	}
+	for _, name := range names {
+		w.doubted[waitOf(session, name)] = time.Now().Add(doubtTime)
+	}
+	w.mu.Unlock()
+	wakeAll(&w.listeners, names)
 }
 
 // attempted records the outcomes of an attempt, which has none if it has failed.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/backend/internal/waitertest"
 )
 
 func TestShared(t *testing.T) {
@@ -40,4 +41,11 @@ func TestShared(t *testing.T) {
 			},
 		}
 	})
+}
+
+func TestFreeNameReachesAWaiter(t *testing.T) {
+	t.Parallel()
+	server, ns := shared.For(t), newNamespace()
+	allowGrants(t, rawClient(t, server), ns)
+	waitertest.Run(t, namespaceURL(server, ns)+"&max_lease="+waitertest.Lease.String(), server.Addr, Open)
 }

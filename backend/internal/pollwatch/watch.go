@@ -3,6 +3,7 @@ package pollwatch
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -21,6 +22,8 @@ type Source struct {
 	// Freed receives the names in each notification, or nil if any name may have become free, for example
 	// because notifications were lost. The channel is nil for a source without notifications.
 	Freed <-chan []string
+	// Stale receives names that must be read again, because a notification may be missing. It may be nil.
+	Stale <-chan []string
 	// Failed receives the error that has ended the notifications.
 	Failed <-chan error
 	// Queued receives the names in whose queues the session has begun to wait. It may be nil.
@@ -57,6 +60,7 @@ type watch struct {
 	set      *backend.NameSet
 	vacated  func(names ...string)
 	nextPoll time.Time // when all names must be polled again; zero for never
+	stale    []string  // from Source.Stale, for the next poll
 
 	queued        map[string]bool // the names in whose queues the session waits
 	nextQueuePoll time.Time       // when those must be polled again; zero for never
@@ -95,7 +99,7 @@ func (w *watch) run(ctx context.Context) error {
 			names, _ := w.set.Names()
 			poll = w.tracker.namesToPoll(names, joined, all)
 		}
-		if len(poll) > 0 {
+		if poll = w.withStale(poll); len(poll) > 0 {
 			if err := w.poll(ctx, poll, all); err != nil {
 				return err
 			}
@@ -105,6 +109,16 @@ func (w *watch) run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// withStale moves the stale names to those of a poll.
+func (w *watch) withStale(names []string) []string {
+	if len(w.stale) == 0 {
+		return names
+	}
+	names, w.stale = slices.Concat(names, w.stale), nil
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !w.set.Has(name) })
 }
 
 // poll reads the names, and reports those that have become free or that the client's session has got.
@@ -172,6 +186,8 @@ func (w *watch) wait(ctx context.Context, hasNames bool, changed <-chan struct{}
 			return queuedNames, nil
 		case names := <-w.source.Queued:
 			w.joinQueues(names)
+			return onlyJoined, nil
+		case w.stale = <-w.source.Stale:
 			return onlyJoined, nil
 		case err := <-w.source.Failed:
 			return onlyJoined, err

@@ -21,6 +21,7 @@ type Proxy struct {
 	listener net.Listener
 	running  sync.WaitGroup
 	link     link
+	toHold   atomic.Pointer[Hold] // the next one, or nil
 
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -48,6 +49,8 @@ const (
 type connPair struct {
 	client, server net.Conn
 	lose           *atomic.Bool // if it is not nil, the next response resets the connection, and sets it; guarded by Proxy.mu
+
+	held atomic.Pointer[Hold] // whose request waits for the answer, or nil
 }
 
 // lostAnswer is a call of CutNextAnswer.
@@ -167,6 +170,7 @@ func (p *Proxy) serve(client net.Conn) {
 	directions.Go(func() { l.forward(server, client, p.admitRequest) })
 	directions.Go(func() { l.forward(client, server, p.admitResponse) })
 	directions.Wait()
+	l.endHold()
 }
 
 func (p *Proxy) add(l *connPair) bool {
@@ -210,6 +214,7 @@ func (l *connPair) reset() {
 
 // admitRequest blocks while the proxy stalls. Requests pass as a whole, unless the proxy is closed.
 func (p *Proxy) admitRequest(l *connPair, data []byte) (allowed int, ok bool) {
+	p.waitWhileHeld(l, data)
 	p.sleep()
 	p.link.carry(len(data))
 	p.mu.Lock()
@@ -225,6 +230,7 @@ func (p *Proxy) admitRequest(l *connPair, data []byte) (allowed int, ok bool) {
 
 // admitResponse returns how many bytes of data may pass, and whether the connection stays open.
 func (p *Proxy) admitResponse(l *connPair, data []byte) (allowed int, ok bool) {
+	l.endHold()
 	p.sleep()
 	p.link.carry(len(data))
 	p.mu.Lock()
