@@ -80,6 +80,7 @@ func (n *nameTable) mayKeep(ctx actor.Context, o *owner, mode backend.Mode, outc
 		o.stopCollecting()
 		return false
 	}
+	n.releaseLaterNames(ctx, c.missing, outcomes)
 	// Go on at once with all names after the missing one was won, and with the next missing one after that.
 	o.tryAgain = o.tryAgain || (mode == backend.EachOrQueue) == (c.missing == "")
 	if c.timer == nil && slices.ContainsFunc(outcomes, func(out backend.Outcome) bool { return out.Won }) {
@@ -88,4 +89,14 @@ func (n *nameTable) mayKeep(ctx actor.Context, o *owner, mode backend.Mode, outc
 		c.timer = ctx.After(c.duration, giveBackNow{o})
 	}
 	return true
+}
+
+// releaseLaterNames releases the wins that come after the missing name, whose holder may wait for
+// them. If such a name comes from its queue instead, the next renewal finds it; see checkOrphan.
+func (n *nameTable) releaseLaterNames(ctx actor.Context, missing string, outcomes []backend.Outcome) {
+	for i, out := range outcomes {
+		if missing != "" && out.Name > missing {
+			n.releaseWins(ctx, outcomes[i:i+1])
+		}
+	}
 }

@@ -472,3 +472,12 @@ func TestLateAnswerCollectsNothing(t *testing.T) {
 	h.answerNext(backend.EachOrQueue, outcome("a", 1), heldByOther("b", true))
 	check(t, "released", takeRequest[*backend.ReleaseRequest](h).Leases[0], backend.Lease{Name: "a", Token: 1})
 }
+
+// An owner of x and y wins y, but x was taken meanwhile. Its holder may wait for y.
+func TestLaterNameFromAnAttemptIsReleased(t *testing.T) {
+	h := newOpenHarness(t)
+	h.join("x", "y").contend(1)
+	h.answerNext(backend.AllOrNone, backend.Outcome{Name: "x"}, heldByOther("y", false))
+	h.answerNext(backend.EachOrQueue, heldByOther("x", true), outcome("y", 100))
+	check(t, "released lease", takeRequest[*backend.ReleaseRequest](h).Leases[0], backend.Lease{Name: "y", Token: 100})
+}
