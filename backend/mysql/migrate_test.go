@@ -23,6 +23,8 @@ var (
 	revision2 string
 	//go:embed testdata/9fcaf817.sql
 	revision4 string
+	//go:embed testdata/b4baefae.sql
+	revision5 string
 )
 
 // oldDatabase returns a database that the script of an earlier release has prepared.
@@ -178,6 +180,13 @@ func TestMigrateRevision4(t *testing.T) {
 	wantSteps(t, url, "replace the procedure simba_end", "replace the procedure simba_poll")
 	wantWarning(false)
 	serve()
+}
+
+// The tables of v0.12 need no migration.
+func TestMigrateRevision5(t *testing.T) {
+	url, _ := oldDatabase(t, revision5)
+	openStore(t, url).WantWorking()
+	wantSteps(t, url)
 }
 
 func TestMigrationRepairs(t *testing.T) {

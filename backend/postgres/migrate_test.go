@@ -28,6 +28,8 @@ var (
 	revision2 string
 	//go:embed testdata/9fcaf817.sql
 	revision3 string
+	//go:embed testdata/b4baefae.sql
+	revision4 string
 )
 
 // oldSchema returns a schema that the script of an earlier release has created. appURL is that of a
@@ -113,6 +115,18 @@ func TestMigrateRevisions(t *testing.T) {
 		s.wantExtendedNotes(session, backend.NoteEntry{Name: "name", Note: note})
 		s.WantWorking()
 	}
+}
+
+// The tables of v0.12 are usable before and after a migration. Queues stay.
+func TestMigrateRevision4(t *testing.T) {
+	t.Parallel()
+	url, app, _ := oldSchema(t, revision4)
+	s := openStore(t, app)
+	s.WantWorking()
+	serve := s.LineUp(3)
+	mustMigrate(t, url)
+	wantSteps(t, app)
+	serve()
 }
 
 // The tables of v0.4 are usable before and after their migration, which needs no new grant.
