@@ -20,6 +20,7 @@ import (
 type collecting struct {
 	now      bool          // the owner collects names; otherwise it tries all or none
 	missing  string        // the first name that it must wait for, empty if that is not known
+	later    []string      // the names after that one in whose queues the session waits
 	duration time.Duration // for which it keeps what it has collected
 	timer    actor.Timer   // for that; nil if it has collected no name
 }
@@ -31,11 +32,14 @@ type giveBackNow struct{ owner *owner }
 func (c *collecting) waits() bool { return c.now && c.missing != "" }
 
 // nextNames returns the names of the owner's next attempt: if it waits for a missing one, only those up to that one.
+// It adds the later ones that may come from their queues, so that it can release them.
 func (o *owner) nextNames() []string {
 	if !o.collecting.waits() {
 		return o.names
 	}
-	return slices.DeleteFunc(slices.Clone(o.names), func(name string) bool { return name > o.collecting.missing })
+	return slices.DeleteFunc(slices.Clone(o.names), func(name string) bool {
+		return name > o.collecting.missing && !slices.Contains(o.collecting.later, name)
+	})
 }
 
 // startCollecting is called when an owner has tried to acquire all of its names or none, and has failed.
@@ -65,7 +69,7 @@ func (o *owner) stopCollecting() {
 // finds the name that it must wait for. If the store has no queues, the owner goes on to try all names or none.
 func (n *nameTable) mayKeep(ctx actor.Context, o *owner, mode backend.Mode, outcomes []backend.Outcome) bool {
 	c := &o.collecting
-	c.missing = ""
+	c.missing, c.later = "", nil
 	for _, out := range outcomes {
 		// Without collecting, the session releases what it has won, and may have to wait for it.
 		if (out.Holder.Held || out.Won && !c.now) && (c.missing == "" || out.Name < c.missing) {
@@ -80,7 +84,7 @@ func (n *nameTable) mayKeep(ctx actor.Context, o *owner, mode backend.Mode, outc
 		o.stopCollecting()
 		return false
 	}
-	n.releaseLaterNames(ctx, c.missing, outcomes)
+	n.releaseLaterNames(ctx, c, outcomes)
 	// Go on at once with all names after the missing one was won, and with the next missing one after that.
 	o.tryAgain = o.tryAgain || (mode == backend.EachOrQueue) == (c.missing == "")
 	if c.timer == nil && slices.ContainsFunc(outcomes, func(out backend.Outcome) bool { return out.Won }) {
@@ -92,10 +96,14 @@ func (n *nameTable) mayKeep(ctx actor.Context, o *owner, mode backend.Mode, outc
 }
 
 // releaseLaterNames releases the wins that come after the missing name, whose holder may wait for
-// them. If such a name comes from its queue instead, the next renewal finds it; see checkOrphan.
-func (n *nameTable) releaseLaterNames(ctx actor.Context, missing string, outcomes []backend.Outcome) {
+// them. It notes the later names that the session may still receive from their queues.
+func (n *nameTable) releaseLaterNames(ctx actor.Context, c *collecting, outcomes []backend.Outcome) {
 	for i, out := range outcomes {
-		if missing != "" && out.Name > missing {
+		switch {
+		case c.missing == "" || out.Name <= c.missing:
+		case out.Queued:
+			c.later = append(c.later, out.Name)
+		case out.Won:
 			n.releaseWins(ctx, outcomes[i:i+1])
 		}
 	}

@@ -481,3 +481,16 @@ func TestLaterNameFromAnAttemptIsReleased(t *testing.T) {
 	h.answerNext(backend.EachOrQueue, heldByOther("x", true), outcome("y", 100))
 	check(t, "released lease", takeRequest[*backend.ReleaseRequest](h).Leases[0], backend.Lease{Name: "y", Token: 100})
 }
+
+// The same owner receives y from its queue. It does not keep y until the next renewal either.
+func TestLaterNameIsReleasedAfterItsNotification(t *testing.T) {
+	h := newOpenHarness(t)
+	h.join("x", "y").contend(1)
+	h.answerNext(backend.AllOrNone, backend.Outcome{Name: "x"}, heldByOther("y", false))
+	h.answerNext(backend.EachOrQueue, heldByOther("x", true), heldByOther("y", true))
+	h.tell(&backend.Freed{Names: []string{"y"}})
+	h.answerNext(backend.EachOrQueue, heldByOther("x", true), outcome("y", 100))
+	h.tell(&backend.ReleaseAnswer{ID: takeRequest[*backend.ReleaseRequest](h).ID})
+	h.answerNext(backend.EachOrQueue, heldByOther("x", true))
+	wantNone[*backend.AcquireRequest](h)
+}
