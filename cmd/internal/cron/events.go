@@ -20,7 +20,11 @@ func (s *Service) reportEvent(r observe.Record) {
 	case observe.TickMissed:
 		s.notifyByName(e.Name, "a run was dropped, because it was %v late; see start-within", human.Duration(e.Late))
 	case observe.RunInterrupted:
-		s.notifyByName(e.Name, "the run for %s was interrupted: it was stopped, or its process died", at(e.Tick))
+		why := "it was stopped, or its process died"
+		if e.Deaths > 0 {
+			why = "the job may be what kills its process"
+		}
+		s.notifyByName(e.Name, "the run for %s was interrupted: %s", at(e.Tick), why)
 	case observe.TickAbandoned:
 		s.notifyByName(e.Name, "the run for %s was given up after attempt %d", at(e.Tick), e.Attempts)
 	}
