@@ -17,7 +17,8 @@ import (
 // joined, has not failed: it uses up no attempt, and is repeated without a back-off.
 //
 // A run that would be lost gets nil, and keeps its [Drain]. That is so without [Reliable] or
-// [Retry], with [Every], near the end of [RetryWithin], and for an entry that its set has removed.
+// [Retry], with [Every], in a pause, and for an entry that its set has removed. With [RetryWithin],
+// it is so near the end of that time, or if the run would wait for [LimitRuns] again.
 //
 // ctx must be derived from the context of the run. For any other context the result is ctx.Err(),
 // so a test can call the job directly. CheckHandover cancels nothing and calls no store. It is safe

@@ -13,7 +13,8 @@ import (
 //   - The record says that the run has stalled.
 //
 // A healthy job is still slowed if three leaders in a row are each cut off or frozen alone, and a
-// fourth process takes over. A partition forgets its own attempts when it moves.
+// fourth process takes over, or if all processes restart in each of three outages. A partition
+// forgets its own attempts when it moves.
 
 // attemptID identifies one attempt of a tick or request.
 type attemptID struct {

@@ -13,7 +13,7 @@ func (o Options) hasChosenRetries() bool { return o.Reliable && !o.Retry && o.At
 // retryPolicy returns the policy that the ticks and requests of this job share.
 func (e *env) retryPolicy() job.RetryPolicy {
 	p := e.Plan.retries()
-	p.Name, p.HasDeadline = e.Name, e.Plan.RetryWithin != 0
+	p.Name, p.Within = e.Name, e.Plan.RetryWithin
 	p.Spreads = e.Plan.hasChosenRetries() && (e.Plan.Set != "" || e.IsPartition)
 	return p
 }

@@ -39,7 +39,7 @@ func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
 // mayStopUntil returns [Progress.MayStopUntil].
 //
 // It cannot foresee what happens after the run has stopped. The rest of the work is lost if the job
-// or its partition is then removed, or if no leader or permit comes within RetryWithin. An entry
+// or its partition is then removed, or if no leader comes within RetryWithin. An entry
 // that is removed during the drain of an edit or a move counts as one that continues.
 func (s *schedule) mayStopUntil(ctx actor.Context) actor.Instant {
 	isAwaited := s.machine.State() == Draining || s.runner.running && s.runner.stopped
@@ -71,11 +71,11 @@ func (s *schedule) timeToRepeat(ctx actor.Context, p *Plan) time.Duration {
 		stopped = job.Setback{Attempt: r.Attempt, Handovers: r.Handovers + 1}
 	}
 	switch {
-	case p.retries().FollowUp(stopped).Step != job.Retry:
+	case p.retries().FollowUp(stopped).Step != job.Retry, s.orders.isPaused():
 		return 0
 	case p.RetryWithin == 0:
 		return maxDelay
-	case s.orders.isPaused():
+	case p.Limit != Limit{}: // the wait for a new permit has no bound
 		return 0
 	}
 	// The next leader may need a renew interval to notice the handover, and one for its calls.

@@ -23,8 +23,8 @@ type RetryPolicy struct {
 	// Spreads makes the pauses between the first and the longest differ by Name, so that jobs that
 	// fail together do not return together.
 	Spreads bool
-	// HasDeadline says that a late attempt is lost, so spreading must not delay any.
-	HasDeadline bool
+	// Within, unless zero, is the time after which attempts are lost, so spreading must not delay any.
+	Within time.Duration
 }
 
 // Setback describes an attempt that has had no success.
@@ -90,7 +90,7 @@ func (p RetryPolicy) backoff(doublings int) time.Duration {
 	switch {
 	case !p.Spreads, doublings == 0, doublings == MaxDoublings:
 		return plain
-	case p.HasDeadline:
+	case p.Within != 0:
 		return plain + p.advance(doublings-1) - p.advance(doublings)
 	}
 	return plain + share(plain, p.Name, doublings)
@@ -98,8 +98,13 @@ func (p RetryPolicy) backoff(doublings int) time.Duration {
 
 // advance returns how much earlier than without spreading the pause after a number of doublings
 // ends. The last growing pause makes up for that, so the later attempts of all jobs are together.
+//
+// The last attempt within the limit must not come early, or the retries would outlast less. So the
+// next attempt must fit too, with half of the limit left for runs and for a late start. If those
+// take longer, the last attempt can be early by up to four times the first pause.
 func (p RetryPolicy) advance(doublings int) time.Duration {
-	if doublings == 0 || doublings == MaxDoublings-1 {
+	throughNext := p.Backoff<<(doublings+2) - p.Backoff // the sum of the plain pauses
+	if doublings == 0 || doublings == MaxDoublings-1 || throughNext > p.Within/2 {
 		return 0
 	}
 	return share(Backoff(p.Backoff, p.Longest, doublings)/2, p.Name, doublings)

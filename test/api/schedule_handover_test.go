@@ -98,6 +98,7 @@ func TestCheckHandoverStopsOnlyARunThatIsRepeated(t *testing.T) {
 		"with a limit":       {options{reliable, simba.LimitRuns("vendor", 1)}, 1},
 		"in time":            {options{reliable, simba.RetryWithin(time.Minute)}, 1},
 		"nearly too late":    {options{reliable, simba.RetryWithin(6 * time.Second)}, 0},
+		"may wait too long":  {options{reliable, simba.RetryWithin(time.Hour), simba.LimitRuns("vendor", 1)}, 0},
 		"too late":           {options{reliable, simba.RetryWithin(time.Second)}, 0},
 		"one attempt":        {options{reliable, simba.Retry(1, 0)}, 0},
 		"durable, no repeat": {options{simba.Durable(), drain}, 0},
@@ -220,7 +221,7 @@ func TestCheckHandoverFollowsOperators(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			virtualTime(t, func(t *testing.T, env *testEnv) {
 				b, p := &itemBatch{}, env.startDirect(simba.WithRenewInterval(time.Second))
-				must(p.Schedule("batch", simba.Cron("@never", "UTC"), b.run, simba.Reliable(), simba.RetryWithin(time.Hour)))
+				must(p.Schedule("batch", simba.Cron("@never", "UTC"), b.run, simba.Reliable()))
 				time.Sleep(time.Second)
 				operator := jobs.New(env.store, simba.WithClock(env.clock))
 				must(operator.Run(t.Context(), "batch", jobs.RunOptions{}))

@@ -75,7 +75,9 @@ func limitHold(r *cronnote.Record, now moment) {
 // countShared reports a time for which the run of a later one makes up.
 func (d *dispatcher) countShared(l *line, tick moment) {
 	text := "simba: a late time shares the run of a later one, so that its line does not overlap itself"
-	if l.Exclusive {
+	if l.deathPauseLeft(d.Wall()) > 0 {
+		text = "simba: a time of a reliable line is skipped, because the line waits after its runs have died"
+	} else if l.Exclusive {
 		text = "simba: a time of an exclusive line is skipped, because its earlier work is not done"
 	}
 	d.Log.Warn(text, "name", l.Name, "tick", timeOf(tick))
