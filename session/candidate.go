@@ -226,13 +226,20 @@ func (n *nameTable) retryJitter(ctx actor.Context) time.Duration {
 }
 
 // retryAll makes all waiting owners due, except those whose session certainly waits in a queue.
+// An outage can leave thousands of places in doubt, whose retries would flood a store that has just
+// recovered. So those beyond manyCandidates wait for sampleQueues.
 func (n *nameTable) retryAll(ctx actor.Context) {
 	if n.nextRetry != nil {
 		n.nextRetry.Stop()
 		n.nextRetry = nil
 	}
+	doubted := 0
 	for _, name := range sortedKeys(n.candidates) {
-		if o := n.owners[name]; !o.queued || n.queues.isDoubted(o) {
+		switch o := n.owners[name]; {
+		case !o.queued:
+			n.enqueue(ctx, o)
+		case doubted < manyCandidates && n.queues.isDoubted(o):
+			doubted++
 			n.enqueue(ctx, o)
 		}
 	}
