@@ -15,7 +15,14 @@ var corrections = map[string][]correction{
 			measures:  "seconds for a key",
 			reason:    "the key ends within the term of its run, as in v0.10",
 		},
+		nilAfterCancellation,
 	},
+	"b4baefae": {nilAfterCancellation},
+}
+
+var nilAfterCancellation = correction{
+	scenarios: ".*", measures: "warnings: of nil after a cancellation",
+	reason: "such a run may have been rolled back, and Simba cannot tell that it has finished its work",
 }
 
 // A correction accepts differences. Its regexps must match the whole name.

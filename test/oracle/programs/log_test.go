@@ -47,6 +47,8 @@ func (w warningCounter) Handle(ctx context.Context, r slog.Record) error {
 		logf("%s %s %v", r.Level, r.Message, slices.Collect(r.Attrs))
 		if strings.HasPrefix(r.Message, "simba: Close has stopped waiting") {
 			w.ofClose.Add(1)
+		} else if strings.Contains(r.Message, "returned nil after its context was cancelled") {
+			w.ledger.add("warnings: of nil after a cancellation", 1)
 		} else {
 			w.ledger.add("warnings", 1)
 		}
