@@ -1,6 +1,7 @@
 package week_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -111,8 +112,13 @@ func TestStories(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onEachStore(t, func(t *testing.T, store string) {
-				if l := liveInBubble(t, plan, stores[store]); len(l.failures) > 0 {
+				l := liveInBubble(t, plan, stores[store])
+				if len(l.failures) > 0 {
 					t.Error(verdict{l})
+				}
+				stoppedEarly := func(r *run) bool { return errors.Is(r.err, simba.ErrHandover) && !r.cancelled }
+				if plan.StopsEarly && len(filter(l.runs, stoppedEarly)) == 0 {
+					t.Error("no run has stopped between two invoices")
 				}
 			})
 		})
