@@ -67,5 +67,6 @@ func TestCandidateDoubtsItsPlaceForTwoLeases(t *testing.T) {
 	}
 	triesWithinAnInterval()
 	triesWithinAnInterval()
-	check(t, "still retries", triesWithinAnInterval() && triesWithinAnInterval(), false)
+	first, second := triesWithinAnInterval(), triesWithinAnInterval() // one may be a check of the queue
+	check(t, "still retries", first && second, false)
 }
