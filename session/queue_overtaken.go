@@ -1,8 +1,6 @@
 package session
 
 import (
-	"maps"
-
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 )
@@ -57,5 +55,9 @@ func (q *queues) isDoubted(o *owner) bool {
 
 // pruneDoubts forgets the failed attempts whose time is over.
 func (q *queues) pruneDoubts(now actor.Instant) {
-	maps.DeleteFunc(q.doubted, func(_ string, until actor.Instant) bool { return until <= now })
+	for _, name := range sortedKeys(q.doubted) {
+		if q.doubted[name] <= now {
+			delete(q.doubted, name)
+		}
+	}
 }

@@ -2,7 +2,6 @@ package job
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"math"
 	"strconv"
@@ -113,7 +112,11 @@ func (p RetryPolicy) advance(doublings int) time.Duration {
 // share returns a part of d that looks random, but depends only on the name and the step.
 func share(d time.Duration, name string, step int) time.Duration {
 	sum := digest(name + " " + strconv.Itoa(step))
-	return time.Duration(binary.BigEndian.Uint64(sum[:]) % uint64(max(d, 1)))
+	var number uint64
+	for _, b := range sum[:8] {
+		number = number<<8 | uint64(b)
+	}
+	return time.Duration(number % uint64(max(d, 1)))
 }
 
 // RepeatsStopped reports whether a run that a handover has stopped is left to the next leader. With
