@@ -120,7 +120,8 @@ func TestBothModes(t *testing.T) {
 		},
 		{
 			name: "reliable", line: entry{failures: 9, options: schedule.Options{Reliable: true}},
-			want: "1#1@1 1#2@1 1#3@1 1#4@2 1#5@3 1#6@6 1#7@11 1#8@16 31#1@31",
+			want:     "1#1@1 1#2@1 1#3@1 1#4@2 1#5@5 1#6@8 1#7@14 1#8@19 31#1@31", // a set spreads the pauses
+			failover: "1#1@1 1#2@1 1#3@1 1#4@2 1#5@3 1#6@6 1#7@11 1#8@16 31#1@31",
 		},
 		{
 			name: "reliable keeps a retry beyond its attempts", line: entry{failures: 99, options: schedule.Options{Attempts: 20, Backoff: 4 * time.Second}},
