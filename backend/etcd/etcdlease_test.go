@@ -1,11 +1,16 @@
 package etcd
 
 import (
+	"context"
+	"errors"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/testkit/servers"
 )
@@ -48,4 +53,23 @@ func TestFormerLeaderCannotEndSession(t *testing.T) {
 	if err := s.CloseSession(s.Ctx, session); err != nil || len(key()) > 0 {
 		t.Errorf("CloseSession returned %v and left %v", err, key())
 	}
+}
+
+// On an overloaded server, the etcd lease can end before Open has attached the session's key to it.
+func TestSessionExpiresDuringOpen(t *testing.T) {
+	t.Parallel()
+	type expires struct{}
+	intercept := func(ctx context.Context, method string, request, answer any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+		err := invoke(ctx, method, request, answer, conn, options...)
+		if granted, ok := answer.(*pb.LeaseGrantResponse); ok && err == nil && ctx.Value(expires{}) != nil {
+			_, err = pb.NewLeaseClient(conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: granted.ID})
+		}
+		return err
+	}
+	options := Options{Namespace: newNamespace(), DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)}}
+	s := openStore(t, options, sharedServer.For(t).Addr)
+	if _, err := s.Open(context.WithValue(s.Ctx, expires{}, true), maxLease, ""); !errors.Is(err, backend.ErrExpired) {
+		t.Errorf("got %v, want ErrExpired", err)
+	}
+	s.MustAcquire(s.OpenSession(maxLease), "a")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/testkit/proxy"
+	"github.com/simba-go/simba/internal/testkit/servers"
 )
 
 // openBehindProxy opens a new namespace of sharedServer, and connects through a proxy.
@@ -114,6 +115,7 @@ func TestUndeclaredNamespace(t *testing.T) {
 	begin := time.Now() // the time without leases begins during Open
 	session := s.OpenSession(2 * time.Second)
 	for _, mode := range []backend.Mode{backend.Each, backend.EachOrQueue, backend.AllOrNone} {
+		s.MustRenew(session)
 		outcomes, err := s.Acquire(s.Ctx, session, []string{"a", "b"}, mode)
 		if err != nil || time.Since(begin) < time.Second && (outcomes[0].Withheld <= 0 || outcomes[1].Withheld <= 0) {
 			t.Fatalf("got %+v, %v", outcomes, err)
@@ -169,10 +171,13 @@ func TestNoKeysAreLeft(t *testing.T) {
 	}
 }
 
+// This test saturates its server. On a shared one, the short sessions of other tests would expire.
 func TestStressBatches(t *testing.T) {
 	t.Parallel()
-	s := testStore(t)
-	drivertest.StressBatches(t, s.Store, openStore(t, Options{Namespace: strings.TrimSuffix(s.keys.prefix, "/")}, s.endpoints...).Store)
+	server, err := startServer(noSync)
+	servers.Check(t, err)
+	defer server.Stop()
+	drivertest.StressBatches(t, openStore(t, Options{}, server.Addr).Store, openStore(t, Options{}, server.Addr).Store)
 }
 
 // A renewal takes as many requests for 10,000 leases as for one.

@@ -120,6 +120,9 @@ func (s *Store) openSession(ctx context.Context, lease time.Duration, label stri
 			sess.namespace = clock.Created
 			return []step{create}
 		})
+		if errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			return fmt.Errorf("%w: etcd has ended its lease of %v before it was open (%w)", backend.ErrExpired, granted.ttl, err)
+		}
 		if err != nil {
 			return err
 		}
