@@ -25,8 +25,8 @@ type scheduleOptions = schedule.Options
 // repeated for hours; [RetryWithin] sets a limit by the clock.
 //
 // Two more rules apply unless Retry is given. In sets and partitions, the pauses differ by job. And
-// after three runs in a row have died with their process, the pauses are 40 s to six minutes; a
-// tick is given up after eight deaths.
+// once three runs have died with their process, without a success between them, the pause after a
+// death is 40 s to six minutes. A tick is given up after eight deaths.
 func Reliable() ScheduleOption { return func(o *scheduleOptions) { o.Reliable = true } }
 
 // InitialDelay skips ticks in the first d of each term. With [Durable], one run makes up for them

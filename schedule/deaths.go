@@ -12,7 +12,7 @@ import (
 //   - It has made the attempt itself, or an earlier one that a different leader has counted.
 //   - The record says that the run has stalled.
 //
-// A healthy job is still slowed if three leaders in a row are each cut off or frozen alone, and a
+// A healthy job is still slowed if three leaders of a tick are each cut off or frozen alone, and a
 // fourth process takes over, or if all processes restart in each of three outages. A partition
 // forgets its own attempts when it moves.
 

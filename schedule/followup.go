@@ -15,6 +15,9 @@ func (e *env) retryPolicy() job.RetryPolicy {
 	p := e.Plan.retries()
 	p.Name, p.Within = e.Name, e.Plan.RetryWithin
 	p.Spreads = e.Plan.hasChosenRetries() && (e.Plan.Set != "" || e.IsPartition)
+	if p.Spreads && p.Within == 0 && e.Plan.StartWithin != 0 && e.Plan.shortestGap() < 24*time.Hour {
+		p.Within = job.Unlimited // a later retry could make the next tick too late
+	}
 	return p
 }
 

@@ -23,15 +23,19 @@ func (p *Plan) chooseReliable() {
 		return // its next run follows anyway
 	}
 	p.Durable = true
-	interval := p.when.interval
-	if p.calendar != nil {
-		interval = p.calendar.shortestGap()
-	}
-	attempts, backoff := fitRetries(interval)
+	attempts, backoff := fitRetries(p.shortestGap())
 	p.Backoff = cmp.Or(p.Backoff, backoff)
 	if !p.Retry {
 		p.Attempts = cmp.Or(p.Attempts, attempts)
 	}
+}
+
+// shortestGap returns the interval of a rate, or the shortest one of a cron expression.
+func (p *Plan) shortestGap() time.Duration {
+	if p.calendar != nil {
+		return p.calendar.shortestGap()
+	}
+	return p.when.interval
 }
 
 // fitRetries returns retries whose pauses add up to reliablePauses, and never exceed interval. An

@@ -134,7 +134,7 @@ func (r *Record) WithdrawLoss(process uint64) {
 	default:
 		return
 	}
-	r.Deaths = job.Deaths{Total: max(r.Deaths.Total-1, 0)}
+	r.Deaths.InRow, r.Deaths.Total = 0, max(r.Deaths.Total-1, 0)
 }
 
 // Change is a [job.Edit] of a [Record]. It must be harmless if it is applied twice.

@@ -10,8 +10,9 @@ import (
 //
 // It is a stored format. v0.12 ignores it, and drops it when it writes, so the count begins again.
 type Deaths struct {
-	InRow int `json:"row,omitempty"`   // since the last run that has returned, across ticks
-	Total int `json:"total,omitempty"` // for the current tick or request
+	InRow  int `json:"row,omitempty"`    // since the last run that has returned, across ticks
+	Total  int `json:"total,omitempty"`  // for the current tick or request
+	Before int `json:"before,omitempty"` // for earlier ticks, since one had a success or no death
 }
 
 // After repeated deaths, a job gets the attempts and pauses that Reliable gives a nightly one. The
@@ -25,11 +26,20 @@ const (
 )
 
 // Add returns the counts after a further death.
-func (d Deaths) Add() Deaths { return Deaths{d.InRow + 1, d.Total + 1} }
+func (d Deaths) Add() Deaths { return Deaths{d.InRow + 1, d.Total + 1, d.Before} }
+
+// NextTick returns the counts at the beginning of a tick.
+func (d Deaths) NextTick() Deaths {
+	if d.Total == 0 {
+		return Deaths{InRow: d.InRow}
+	}
+	return Deaths{InRow: d.InRow, Before: d.Before + d.Total}
+}
 
 // Suspicious returns the number of deaths if the job may be their cause, and otherwise 0.
+// An error does not end that count, because a run may either time out or use up the memory first.
 func (d Deaths) Suspicious() int {
-	if n := max(d.InRow, d.Total); n >= suspiciousDeaths {
+	if n := max(d.InRow, d.Before+d.Total); n >= suspiciousDeaths {
 		return n
 	}
 	return 0
@@ -41,11 +51,12 @@ func (d Deaths) AreTooMany() bool { return d.Total >= maxDeaths }
 // Pause returns the least time from the notice of the last death to the next run of the job name.
 // It differs by name, so that a healthy job that has died with the fatal one gets away from it.
 func (d Deaths) Pause(name string) time.Duration {
-	if d.InRow < suspiciousDeaths {
+	n := d.Suspicious()
+	if n == 0 || d.InRow == 0 { // a run that has returned gets the usual back-off
 		return 0
 	}
-	doublings := min(d.InRow-suspiciousDeaths, MaxDoublings)
-	return Backoff(firstDeathPause, longestDeathPause, doublings) + share(firstDeathPause, name, d.InRow)
+	doublings := min(n-suspiciousDeaths, MaxDoublings)
+	return Backoff(firstDeathPause, longestDeathPause, doublings) + share(firstDeathPause, name, n)
 }
 
 // Explain returns the error for a run without a result. That is usual, unless d is suspicious.

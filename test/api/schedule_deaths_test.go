@@ -134,20 +134,35 @@ func TestRetryWithinDoesNotShortenThePauseAfterDeaths(t *testing.T) {
 	})
 }
 
-func TestErrorsBetweenDeathsDoNotLiftTheLimit(t *testing.T) {
+// An error keeps its short pause. The count goes on after it, and into the next tick.
+func TestErrorsBetweenDeathsLiftNeitherPausesNorTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newMortalFleet(t, 2, simba.Rate(10*time.Second))
-		for i := range 8 {
-			run := f.next(0, 30)
-			if run.Attempt != 2*i+1 {
-				t.Fatalf("got attempt %d after %d deaths", run.Attempt, i)
+		for deaths, pause := range []time.Duration{0, 0, 0, 40, 80, 160, 320, 320, 320, 320} {
+			most := pause + 60
+			if pause == 0 {
+				most = 30
+			}
+			run := f.next(pause, most)
+			if run.Attempt != 2*(deaths%8)+1 {
+				t.Fatalf("got attempt %d after %d deaths", run.Attempt, deaths)
 			}
 			run.result <- errUnavailable
 			f.kill(f.next(0, 11))
 		}
-		if run := f.next(0, 30); run.Attempt != 1 {
-			t.Errorf("got attempt %d, want a new tick", run.Attempt)
+	})
+}
+
+func TestATickWithoutADeathEndsTheCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newMortalFleet(t, 2, simba.Rate(10*time.Second))
+		for range 3 {
+			f.kill(f.next(0, 20))
 		}
+		f.next(40, 100).result <- simba.Permanent(errUnavailable)
+		f.next(0, 11).result <- simba.Permanent(errUnavailable)
+		f.kill(f.next(0, 11))
+		f.next(0, 20)
 	})
 }
 

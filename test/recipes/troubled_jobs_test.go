@@ -39,6 +39,7 @@ var troubledJobs = []troubledJob{
 	},
 	{name: "a fatal tick", run: killProcess, lasts: 30 * time.Minute, deaths: 8},
 	{name: "each run is fatal", run: killProcess, lasts: 2 * time.Hour, deaths: 8, isStuck: true},
+	{name: "runs die or fail", run: killOrFail, lasts: time.Hour, deaths: 8, isStuck: true},
 	{
 		name: "a tick that times out", run: hang, lasts: 17 * time.Minute,
 		options: []simba.ScheduleOption{simba.RunTimeout(time.Minute), simba.RetryWithin(15 * time.Minute)},
@@ -71,6 +72,14 @@ func killProcess(ctx context.Context, p *pod) error {
 	p.count(p.deaths, simba.TickOf(ctx).Time.String())
 	p.isDying.Store(true)
 	return hang(ctx, p)
+}
+
+// killOrFail returns an error in every second attempt of a frequent job.
+func killOrFail(ctx context.Context, p *pod) error {
+	if p.interval < time.Minute && simba.TickOf(ctx).Attempt%2 == 0 {
+		return errors.New("the query has timed out")
+	}
+	return killProcess(ctx, p)
 }
 
 func hang(ctx context.Context, _ *pod) error {

@@ -27,8 +27,8 @@ func (l *line) deathsAfterLoss(isRequest bool) job.Deaths {
 		return job.Deaths{}
 	}
 	deaths := l.record.Deaths
-	if !isRequest { // the process may have died before it could record the start
-		deaths.Total = 0
+	if !isRequest && deaths.Total > 0 { // the process has died before it could record the start
+		deaths = deaths.NextTick()
 	}
 	return deaths.Add()
 }

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -67,6 +68,27 @@ func TestALineThatKillsItsMachineIsSlowed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestErrorsBetweenDeathsDoNotEndTheCount(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line, runs := reliableLine(schedule.Options{})
+		lasts := line.command
+		line.command = func(ctx context.Context, m *machine, r Run) error {
+			if r.Attempt%2 == 1 {
+				return errors.New("exit status 1")
+			}
+			return lasts(ctx, m, r)
+		}
+		c.start("a", line)
+		c.start("b", line)
+		for i, pause := range []time.Duration{0, 0, 0, 40, 80, 160, 320, 320, 320, 320} {
+			r := c.nextRun(runs, 2*(i%8)+2, pause*time.Second, (pause+150)*time.Second)
+			time.Sleep(5 * time.Second)
+			r.on.kill()
+			c.start(fmt.Sprint("new-", i), line)
+		}
+	})
 }
 
 func TestMachinesThatAreCutOffDoNotSlowALine(t *testing.T) {

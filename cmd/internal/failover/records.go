@@ -119,7 +119,7 @@ func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 		}
 		r.Began, r.Limit = now, limit
 		if attempt == 1 {
-			r.Deaths.Total = 0
+			r.Deaths = r.Deaths.NextTick()
 		}
 		if tick >= r.Tick {
 			r.Tick, r.Attempt, r.By = tick, attempt, label
