@@ -35,6 +35,9 @@ type Setback struct {
 	MaxPause  time.Duration // the rest of a pause that an earlier term has begun, or Unlimited
 	Advice    Advice        // of the run
 	Deaths    Deaths        // zero unless Reliable has chosen the retries
+
+	// Began and Ended are the times from the tick to the attempt, and to its end. Zero means unknown.
+	Began, Ended time.Duration
 }
 
 // Unlimited is a duration of a [Setback] that sets no limit.
@@ -67,7 +70,7 @@ const MaxDoublings = 5
 // FollowUp decides what follows an attempt without success. It depends on nothing but its arguments.
 func (p RetryPolicy) FollowUp(s Setback) Decision {
 	used := s.Attempt - s.Handovers
-	backoff := max(p.backoff(min(max(used-1, 0), MaxDoublings)), s.Deaths.Pause(p.Name))
+	backoff := max(p.backoff(min(max(used-1, 0), MaxDoublings), s), s.Deaths.Pause(p.Name))
 	pause := min(cmp.Or(s.Advice.Pause, backoff), p.Longest, s.MaxPause)
 	isKept := p.KeepsPlanned && s.MaxPause != Unlimited
 	switch {
@@ -85,26 +88,29 @@ func (p RetryPolicy) FollowUp(s Setback) Decision {
 
 // backoff returns the pause after a number of doublings. A spread pause stays below the next
 // doubling, and all of them together never get shorter, so retries outlast the same faults.
-func (p RetryPolicy) backoff(doublings int) time.Duration {
+func (p RetryPolicy) backoff(doublings int, s Setback) time.Duration {
 	plain := Backoff(p.Backoff, p.Longest, doublings)
 	switch {
 	case !p.Spreads, doublings == 0, doublings == MaxDoublings:
 		return plain
 	case p.Within != 0:
-		return plain + p.advance(doublings-1) - p.advance(doublings)
+		untilDue := plain + p.advance(doublings-1, s.Began) // makes up for the last advance
+		return untilDue - p.advance(doublings, s.Ended+untilDue)
 	}
 	return plain + share(plain, p.Name, doublings)
 }
 
 // advance returns how much earlier than without spreading the pause after a number of doublings
-// ends. The last growing pause makes up for that, so the later attempts of all jobs are together.
+// ends. due is that end, counted from the tick. The last growing pause has no advance, so the later
+// attempts of all jobs are together.
 //
 // The last attempt within the limit must not come early, or the retries would outlast less. So the
-// next attempt must fit too, with half of the limit left for runs and for a late start. If those
-// take longer, the last attempt can be early by up to four times the first pause.
-func (p RetryPolicy) advance(doublings int) time.Duration {
-	throughNext := p.Backoff<<(doublings+2) - p.Backoff // the sum of the plain pauses
-	if doublings == 0 || doublings == MaxDoublings-1 || throughNext > p.Within/2 {
+// next attempt must fit too, with half of the limit left for the run between them. If that run takes
+// longer, or all runs of a request do, the last attempt can be early by four times the first pause.
+func (p RetryPolicy) advance(doublings int, due time.Duration) time.Duration {
+	next := p.Backoff << (doublings + 1)
+	due = max(due, next-p.Backoff) // the sum of the plain pauses
+	if doublings == 0 || doublings == MaxDoublings-1 || due > p.Within/2-next {
 		return 0
 	}
 	return share(Backoff(p.Backoff, p.Longest, doublings)/2, p.Name, doublings)

@@ -37,7 +37,9 @@ func TestSpreadPausesKeepTheirLimits(t *testing.T) {
 func TestSpreadRetriesOutlastTheSameFaults(t *testing.T) {
 	lastAttempt := func(p RetryPolicy, took time.Duration) (attempt int, at time.Duration) {
 		for attempt = 1; ; attempt++ {
-			next := p.FollowUp(Setback{Attempt: attempt, TimeLeft: p.Within - at - took, MaxPause: Unlimited})
+			next := p.FollowUp(Setback{
+				Attempt: attempt, TimeLeft: p.Within - at - took, MaxPause: Unlimited, Began: at, Ended: at + took,
+			})
 			if next.Step != Retry {
 				return attempt, at
 			}
@@ -45,7 +47,7 @@ func TestSpreadRetriesOutlastTheSameFaults(t *testing.T) {
 		}
 	}
 	for within := time.Second; within < 20*time.Minute; within += time.Second {
-		for _, took := range []time.Duration{0, time.Second, within / 10} {
+		for _, took := range []time.Duration{0, time.Second, within / 10, within / 7, within / 5, within / 3, within / 2} {
 			p := RetryPolicy{Attempts: 8, Backoff: 10 * time.Second, Longest: time.Hour, Within: within, Name: within.String()}
 			wantAttempt, wantAt := lastAttempt(p, took)
 			p.Spreads = true

@@ -10,30 +10,43 @@ import (
 	"github.com/simba-go/simba"
 )
 
-// A retry that spreading has delayed would make the next tick too late for StartWithin.
-func TestSpreadRetriesDropNoLaterTick(t *testing.T) {
-	const entries = 8
-	for _, outage := range []time.Duration{4 * time.Minute, 9 * time.Minute} {
-		virtualTime(t, func(t *testing.T, env *testEnv) {
-			back := time.Now().Add(outage)
-			var successes atomic.Int32
-			run := func(context.Context, *simba.Term) error {
-				if time.Now().Before(back) {
-					return errUnavailable
+// Each outage ends just before a retry with plain pauses, which is the last chance for a tick.
+func TestSpreadRetriesLoseNoTick(t *testing.T) {
+	const entries, second, minute = 8, time.Second, time.Minute
+	for name, c := range map[string]struct {
+		option                     simba.ScheduleOption
+		interval, failsIn, downFor time.Duration
+		ticks                      int32
+	}{
+		"the next tick must be prompt": {simba.StartWithin(2 * minute), 10 * minute, 0, 9 * minute, 2},
+		"quick failures":               {simba.RetryWithin(11 * minute), time.Hour, 0, 629 * second, 1},
+		"slow failures":                {simba.RetryWithin(5 * minute), time.Hour, minute, 249 * second, 1},
+		"slower failures":              {simba.RetryWithin(15 * minute), time.Hour, 3 * minute, 869 * second, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				back := time.Now().Add(c.downFor)
+				var successes atomic.Int32
+				run := func(context.Context, *simba.Term) error {
+					if time.Now().Before(back) {
+						time.Sleep(c.failsIn)
+						return errUnavailable
+					}
+					successes.Add(1)
+					return nil
 				}
-				successes.Add(1)
-				return nil
-			}
-			var list []simba.ScheduleEntry
-			for i := range entries {
-				list = append(list, simba.ScheduleEntry{Name: fmt.Sprint(i), When: simba.Rate(10 * time.Minute), Func: run})
-			}
-			set := must(env.startDirect().ScheduleSetWith("set", simba.Reliable(), simba.StartWithin(2*time.Minute)))
-			must(0, set.Update(list))
-			time.Sleep(19 * time.Minute)
-			if got := successes.Load(); got != 2*entries {
-				t.Errorf("after an outage of %v, %d of %d ticks are done", outage, got, 2*entries)
-			}
+				var list []simba.ScheduleEntry
+				for i := range entries {
+					list = append(list, simba.ScheduleEntry{Name: fmt.Sprint(i), When: simba.Rate(c.interval), Func: run})
+				}
+				for range 2 { // a retry moves to the other replica
+					must(0, must(env.startDirect().ScheduleSetWith("set", simba.Reliable(), c.option)).Update(list))
+				}
+				time.Sleep(19 * minute)
+				if got := successes.Load(); got != c.ticks*entries {
+					t.Errorf("%d of %d ticks are done", got, c.ticks*entries)
+				}
+			})
 		})
 	}
 }
