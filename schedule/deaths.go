@@ -12,9 +12,9 @@ import (
 //   - It has made the attempt itself, or an earlier one that a different leader has counted.
 //   - The record says that the run has stalled.
 //
-// A healthy job is still slowed if three leaders of a tick are each cut off or frozen alone, and a
-// fourth process takes over, or if all processes restart in each of three outages. A partition
-// forgets its own attempts when it moves.
+// A job is still slowed if three leaders are each cut off or frozen alone, and none of them leads
+// again before the third loss is counted, or if all processes restart in each of three outages.
+// Both need a job that has no success meanwhile. A partition forgets its attempts when it moves.
 
 // attemptID identifies one attempt of a tick or request.
 type attemptID struct {
@@ -24,37 +24,48 @@ type attemptID struct {
 
 // survivor remembers the last attempt whose run has returned in this process.
 type survivor struct {
-	last   attemptID
-	isLost bool // its term had ended, so the next leader has found no result
+	last attemptID
+	// returnedAt is zero once no death can be taken back for that attempt.
+	returnedAt Moment
+	wasLate    bool // its term had ended
 }
 
-// correct takes back the death that a different leader has counted for the survived attempt. d has
-// the deaths up to the attempt latest. If that leader has seen the outage too, and counted nothing,
-// the tick may have one death more than its limit.
-func (s *survivor) correct(d job.Deaths, latest attemptID) job.Deaths {
-	since := latest.number - s.last.number
-	if latest.work != s.last.work || since < 0 {
-		return d
+func (e *env) survived(ctx actor.Context, id attemptID) survivor {
+	return survivor{last: id, returnedAt: e.wallNow(ctx), wasLate: !e.term.Valid()}
+}
+
+func (e *env) sawOutageSince(m Moment) bool {
+	return e.LastOutage != nil && Moment(e.LastOutage.Load()) > m
+}
+
+// correctDeaths takes back the death that a different leader has counted for the survived attempt,
+// if its result may not have reached the store. d has the deaths up to the attempt latest. If that
+// leader has counted nothing, the tick may have one death more than its limit.
+func (e *env) correctDeaths(d job.Deaths, latest attemptID, s *survivor) job.Deaths {
+	wasCounted := s.returnedAt != 0 && (s.wasLate || e.sawOutageSince(s.returnedAt))
+	s.returnedAt = 0
+	count := &d.Before
+	if since := latest.number - s.last.number; latest.work == s.last.work && since >= 0 {
+		d.InRow, count = min(d.InRow, since), &d.Total
 	}
-	if s.isLost {
-		d.Total = max(d.Total-1, 0)
+	if wasCounted && *count > 0 {
+		*count--
+		d.InRow = min(d.InRow, d.Before+d.Total)
 	}
-	d.InRow, s.isLost = min(d.InRow, since), false
 	return d
 }
 
 // addDeath returns d after an attempt without a result, which began at a moment of the wall clock.
 func (a *attempts) addDeath(d job.Deaths, lost attemptID, began Moment, s *survivor) job.Deaths {
-	sawOutage := a.LastOutage != nil && Moment(a.LastOutage.Load()) > began
 	switch {
 	case !a.Plan.hasChosenRetries():
 		return job.Deaths{}
 	case lost == s.last:
-		s.isLost = false // no leader has counted it
-	case !sawOutage && a.record.Error != job.StalledRun:
+		s.returnedAt = 0 // no leader has counted it
+	case !a.sawOutageSince(began) && a.record.Error != job.StalledRun:
 		d = d.Add()
 	}
-	return s.correct(d, lost)
+	return a.correctDeaths(d, lost, s)
 }
 
 func (r *Record) lastAttempt() attemptID { return attemptID{uint64(r.Tick), r.Attempt} }
@@ -65,16 +76,16 @@ func (a *attempts) countDeaths() {
 	case r.Running:
 		r.Deaths = a.addDeath(r.Deaths, r.lastAttempt(), r.Began, &a.survivor)
 	case a.Plan.hasChosenRetries():
-		r.Deaths = a.survivor.correct(r.Deaths, r.lastAttempt())
+		r.Deaths = a.correctDeaths(r.Deaths, r.lastAttempt(), &a.survivor)
 	default:
 		r.Deaths = job.Deaths{}
 	}
 }
 
 // returned says that this process has survived the run of the record's tick.
-func (a *attempts) returned() {
+func (a *attempts) returned(ctx actor.Context) {
 	a.record.Deaths.InRow = 0
-	a.survivor = survivor{a.record.lastAttempt(), !a.term.Valid()}
+	a.survivor = a.survived(ctx, a.record.lastAttempt())
 }
 
 // delayNextTick gives the tick after one that was given up the pause of a retry. Otherwise a job

@@ -14,11 +14,15 @@ func (o Options) hasChosenRetries() bool { return o.Reliable && !o.Retry && o.At
 func (e *env) retryPolicy() job.RetryPolicy {
 	p := e.Plan.retries()
 	p.Name, p.Within = e.Name, e.Plan.RetryWithin
-	p.Spreads = e.Plan.hasChosenRetries() && (e.Plan.Set != "" || e.IsPartition)
-	if p.Spreads && p.Within == 0 && e.Plan.StartWithin != 0 && e.Plan.shortestGap() < 24*time.Hour {
-		p.Within = job.Unlimited // a later retry could make the next tick too late
-	}
+	isOneOfMany := e.Plan.Set != "" || e.IsPartition
+	p.Spreads = isOneOfMany && e.Plan.hasChosenRetries() && !e.Plan.retriesCanDropATick()
 	return p
+}
+
+// retriesCanDropATick reports whether a later success could make the next tick too late. Even an
+// earlier attempt can cause that, if it fails where a punctual one would have succeeded.
+func (p *Plan) retriesCanDropATick() bool {
+	return p.StartWithin != 0 && p.shortestGap() < 24*time.Hour
 }
 
 // retries returns the part of the policy that is the same for all jobs with these options.

@@ -124,11 +124,11 @@ func (q *requests) begin(r job.Request) {
 }
 
 // end says that the run has returned, and returns its request.
-func (q *requests) end() job.Request {
+func (q *requests) end(ctx actor.Context) job.Request {
 	r := q.current
 	r.Deaths.InRow = 0
 	q.current = job.Request{}
-	q.survivor = survivor{attemptID{r.ID, r.Attempt}, !q.term.Valid()}
+	q.survivor = q.survived(ctx, attemptID{r.ID, r.Attempt})
 	return r
 }
 

@@ -133,7 +133,7 @@ func (s *schedule) startRequest(ctx actor.Context, r job.Request) {
 
 // finishRequest records the result of a requested run. A handover counts as it does for a tick.
 func (s *schedule) finishRequest(ctx actor.Context, end runEnd) {
-	r := s.requests.end()
+	r := s.requests.end(ctx)
 	switch {
 	case end.err == nil:
 		s.attempts.requestSucceeded(ctx, Moment(r.Tick))

@@ -22,8 +22,7 @@ type RetryPolicy struct {
 	// Spreads makes the pauses between the first and the longest differ by Name, so that jobs that
 	// fail together do not return together.
 	Spreads bool
-	// Within, unless zero, says that spreading must not delay any attempt. It is the time after which
-	// attempts are lost, or Unlimited.
+	// Within, unless zero, is the time after which attempts are lost, so spreading must not delay any.
 	Within time.Duration
 }
 

@@ -204,3 +204,24 @@ func TestRunsThatDoNotCountAsDeaths(t *testing.T) {
 		})
 	}
 }
+
+// The run returns while its term is still valid, but its result never reaches the store.
+func TestResultsThatAreCutOffDoNotAddUpToDeaths(t *testing.T) {
+	for _, limit := range []time.Duration{0, 20 * time.Second} { // the second also ends the ticks
+		synctest.Test(t, func(t *testing.T) {
+			f := newMortalFleet(t, 2, simba.Rate(10*time.Second), simba.RetryWithin(limit))
+			for range 10 {
+				run := f.next(0, 15)
+				run.by.Disconnect()
+				run.result <- errUnavailable
+				next := f.next(0, 30)
+				run.by.Reconnect()
+				time.Sleep(15 * time.Second) // until it has a session again
+				next.result <- errUnavailable
+			}
+			if strings.Contains(f.log.String(), fatalHint) {
+				t.Error("the log blames the job")
+			}
+		})
+	}
+}

@@ -19,6 +19,7 @@ func TestSpreadRetriesLoseNoTick(t *testing.T) {
 		ticks                      int32
 	}{
 		"the next tick must be prompt": {simba.StartWithin(2 * minute), 10 * minute, 0, 9 * minute, 2},
+		"and the failures are slow":    {simba.StartWithin(minute), 5 * minute, 30 * second, 260 * second, 4},
 		"quick failures":               {simba.RetryWithin(11 * minute), time.Hour, 0, 629 * second, 1},
 		"slow failures":                {simba.RetryWithin(5 * minute), time.Hour, minute, 249 * second, 1},
 		"slower failures":              {simba.RetryWithin(15 * minute), time.Hour, 3 * minute, 869 * second, 1},
