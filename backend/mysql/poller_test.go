@@ -1,12 +1,14 @@
 package mysql
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/pollwatch"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // nextOwner returns the poller of a session that is first in the queue of "name", after a complete poll.
@@ -30,6 +32,7 @@ func (s *store) mustRead(p *poller) pollwatch.Lease {
 }
 
 func TestHandoverTakesTwoStatements(t *testing.T) {
+	testtier.Core(t)
 	s, conn := newTestStore(t)
 	owner, next := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 	token := s.MustAcquire(owner, "name")
@@ -54,6 +57,7 @@ func TestHandoverTakesTwoStatements(t *testing.T) {
 
 // A claim must write, because only its commit makes the lease durable.
 func TestClaimConfirmsOnlyALeaseOfTheSession(t *testing.T) {
+	testtier.Core(t)
 	s, conn := newTestStore(t)
 	for change, want := range map[string]bool{
 		"DO 0":                                   true,
@@ -77,8 +81,30 @@ func TestClaimConfirmsOnlyALeaseOfTheSession(t *testing.T) {
 	}
 }
 
+// A complete poll writes nothing, so a lease that it has found is not yet durable. The store is
+// closed, and therefore confirms nothing that needs the server.
+func TestOnlyAClaimedLeaseNeedsNoConfirmation(t *testing.T) {
+	closed, cancel := context.WithCancel(t.Context())
+	cancel()
+	lease := backend.Lease{Name: "name", Token: 2}
+	for _, claimed := range []backend.Lease{lease, {}, {Name: "name", Token: 1}} {
+		p := &poller{store: &Store{lifetime: closed}, session: "next", claimed: claimed}
+		if got := p.confirm(t.Context(), "next", []backend.Lease{lease}); got != (claimed == lease) {
+			t.Errorf("after the claim of %v, confirmed is %v", claimed, got)
+		}
+	}
+	p := &poller{store: &Store{lifetime: closed}, session: "next", claimed: lease}
+	if p.confirm(t.Context(), "other", []backend.Lease{lease}) {
+		t.Error("the claim counts for a different session")
+	}
+	if p.confirm(t.Context(), "next", []backend.Lease{lease, {Name: "other", Token: 2}}) {
+		t.Error("the claim counts for a second lease")
+	}
+}
+
 // A claim does not show that the lease has become vacant.
 func TestNextOwnerAlsoPollsCompletely(t *testing.T) {
+	testtier.Core(t)
 	s, conn := newTestStore(t)
 	for reason, change := range map[string]func(p *poller){
 		"half a second has passed": func(p *poller) { p.readAt = time.Now().Add(-pollwatch.DefaultInterval) },

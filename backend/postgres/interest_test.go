@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 type answers chan actor.Message
@@ -55,39 +56,50 @@ func (s *store) awaitAnnounced(listener *testConn, name string, want bool) {
 }
 
 func TestBriefLockIsAnnouncedOnlyIfWanted(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	t.Parallel()
-	for _, isPooled := range []bool{false, true} {
-		db := server.For(t)
-		url, o := newSchema(t, db)
-		if isPooled {
-			url = pooler.For(t).URL + "&simba_schema=" + o.Schema + "&simba_direct=" + neturl.QueryEscape(db.URL)
-		}
-		s, conn := openStore(t, url), connect(t, db)
-		s.listener.interestLinger = 20 * time.Millisecond
-		s.MustAcquire(s.OpenSession(time.Hour), "orders:1")
-		waiter := s.OpenSession(time.Hour)
-		s.MustQueue(waiter, "orders:1")
-		s.MustAcquire(s.OpenSession(time.Hour), "orders:3")
-		s.MustQueue(waiter, "orders:3")
-		s.TryAcquire(waiter, "orders:3") // as after a timeout of Lock
-		w := s.KeepWatching(waiter, "orders:1", "orders:3", "free")
-		w.Await("free")
-		if s.announces(conn, "orders:2") || !s.announces(conn, "free") {
-			t.Errorf("isPooled is %v: want a notification only for the name that is watched outside its queue", isPooled)
-		}
-		w.Set.Observe("orders:1")
-		s.awaitAnnounced(conn, "orders:2", true)
-		w.Set.Update(nil, []string{"orders:1"})
-		s.awaitAnnounced(conn, "orders:2", false)
+	checkAnnouncedOnlyIfWanted(t, false)
+}
 
-		conn.MustExec(o.expand("SELECT {{schema}}.session_open('2BCDEFGHIJKLMNOPQRSTUVWXYZ', 3600000000, 'v0.11')"))
-		if !s.announces(conn, "orders:2") {
-			t.Errorf("isPooled is %v: an older process gets no notification", isPooled)
-		}
+func TestBriefLockIsAnnouncedOnlyIfWantedThroughPgBouncer(t *testing.T) {
+	t.Parallel()
+	checkAnnouncedOnlyIfWanted(t, true)
+}
+
+func checkAnnouncedOnlyIfWanted(t *testing.T, isPooled bool) {
+	db := server.For(t)
+	url, o := newSchema(t, db)
+	if isPooled {
+		url = pooler.For(t).URL + "&simba_schema=" + o.Schema + "&simba_direct=" + neturl.QueryEscape(db.URL)
+	}
+	s, conn := openStore(t, url), connect(t, db)
+	s.listener.interestLinger = 20 * time.Millisecond
+	s.MustAcquire(s.OpenSession(time.Hour), "orders:1")
+	waiter := s.OpenSession(time.Hour)
+	s.MustQueue(waiter, "orders:1")
+	s.MustAcquire(s.OpenSession(time.Hour), "orders:3")
+	s.MustQueue(waiter, "orders:3")
+	s.TryAcquire(waiter, "orders:3") // as after a timeout of Lock
+	w := s.KeepWatching(waiter, "orders:1", "orders:3", "free")
+	w.Await("free")
+	if s.announces(conn, "orders:2") || !s.announces(conn, "free") {
+		t.Errorf("isPooled is %v: want a notification only for the name that is watched outside its queue", isPooled)
+	}
+	w.Set.Observe("orders:1")
+	s.awaitAnnounced(conn, "orders:2", true)
+	w.Set.Update(nil, []string{"orders:1"})
+	s.awaitAnnounced(conn, "orders:2", false)
+
+	conn.MustExec(o.expand("SELECT {{schema}}.session_open('2BCDEFGHIJKLMNOPQRSTUVWXYZ', 3600000000, 'v0.11')"))
+	if !s.announces(conn, "orders:2") {
+		t.Errorf("isPooled is %v: an older process gets no notification", isPooled)
 	}
 }
 
 func TestWatchOfManyFamiliesHasOneLock(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	t.Parallel()
 	s, conn, _ := newTestStore(t)
 	w := s.StartWatch()
@@ -105,6 +117,8 @@ func TestWatchOfManyFamiliesHasOneLock(t *testing.T) {
 }
 
 func TestWaiterOutsideItsQueueHearsOfABriefLock(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	t.Parallel()
 	for _, reason := range []string{"wants several names", "the attempt fails", "a failover"} {
 		s, conn, _ := newTestStore(t)
@@ -134,6 +148,8 @@ func TestWaiterOutsideItsQueueHearsOfABriefLock(t *testing.T) {
 
 // The release comes after the watch has read the name, and before its connection has the lock.
 func TestReleaseBeforeTheInterestIsShown(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	t.Parallel()
 	for _, situation := range []string{"slow", "reconnects", "observes its own lock"} {
 		db := server.For(t)
@@ -169,6 +185,8 @@ func TestReleaseBeforeTheInterestIsShown(t *testing.T) {
 }
 
 func TestRoleWithoutAdvisoryLocksMissesNoRelease(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	t.Parallel()
 	db, name := server.For(t), fmt.Sprint("restricted_", schemas.Add(1))
 	connect(t, db).MustExec("CREATE DATABASE " + name)
@@ -212,6 +230,8 @@ func TestKeysOfInterestStay(t *testing.T) {
 // The server carries out an attempt that does not queue after the client has given it up, or has
 // repeated it, and has joined the queue.
 func TestLateAttemptHidesNoBriefLock(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	t.Parallel()
 	for _, names := range [][]string{{"wanted"}, {"wanted", "other"}} { // each has a different statement
 		for _, isRepeated := range []bool{false, true} {
@@ -261,6 +281,8 @@ func (c *readCounter) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.Tr
 func (*readCounter) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
 func TestChangeOfInterestReadsNoOtherFamily(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	t.Parallel()
 	db := server.For(t)
 	url, o := newSchema(t, db)

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // Each update of the next owner's row passes over the earlier ones of its transaction.
 func TestLeasesPassOnInSmallTransactions(t *testing.T) {
+	testtier.Core(t)
 	t.Parallel()
 	for _, expires := range []bool{false, true} {
 		s, conn, _ := newTestStore(t)
@@ -42,6 +44,7 @@ func (hurriedContext) Deadline() (time.Time, bool) { return time.Now(), true }
 
 // A call that has no time for all leases leaves the rest to the attempts of the standbys, in their order.
 func TestClosePassesOnOnlyWhatItHasTimeFor(t *testing.T) {
+	testtier.Core(t)
 	t.Parallel()
 	s, listener, _ := newTestStore(t)
 	listener.MustExec("LISTEN " + s.options.channel())

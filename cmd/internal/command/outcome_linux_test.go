@@ -78,6 +78,7 @@ func TestOutcomes(t *testing.T) {
 			"once": {false, 76, "has ended"}, "schedule": {false, continues, failed}, "run": {false, continues, "contending again"}, "share": {false, continues, "contending again"},
 		}},
 		"drain":                {"--drain 1h", "sleep 1; exit 0", "simba draining act", verdicts{"once": {true, 0, ""}, "schedule": {true, 143, ""}}},
+		"drain of reliable":    {"--reliable", "sleep 1; exit 0", "simba draining act", verdicts{"schedule": {true, 143, ""}}},
 		"drain, too short":     {"--drain 50ms", "", "simba", verdicts{"once": deployment["once"], "schedule": deployment["schedule"]}},
 		"drain, signal to all": {"--drain 1h", "", "simba guard CMD", doubted},
 		"drain, simba and CMD": {"--drain 1h", "", "simba CMD", doubted},
@@ -116,7 +117,7 @@ func checkOutcome(t *testing.T, command, flags, action string, steps []string, w
 		case "free":
 			w.endSessions()
 		case "draining":
-			w.waitFor("the drain", func() bool { return strings.Contains(p.stderr.String(), "limit=1h") })
+			w.waitFor("the drain", func() bool { return strings.Contains(p.stderr.String(), " limit=") })
 		case "interrupt":
 			p.signal(syscall.SIGINT)
 		default: // the process may have ended
