@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // Waiting sessions get the lease in the order in which they came. The number of statements for each of them does not
@@ -74,6 +75,7 @@ func TestLeaseIsAcquiredDuringSweep(t *testing.T) {
 
 // Handovers are confirmed only if the session is alive, and has each of the leases.
 func TestConfirmHandovers(t *testing.T) {
+	testtier.Core(t)
 	s, conn := newTestStore(t)
 	for change, want := range map[string]bool{
 		"DO 0": true,

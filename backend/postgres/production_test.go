@@ -14,12 +14,14 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // The default is synchronous_commit = local, and the standby is down. Each write that a client relies
 // on waits for the standby, and fails if an administrator cancels the wait. The second store
 // repeats the calls of the first, so it changes nothing, and must wait all the same.
 func TestSynchronousStandby(t *testing.T) {
+	testtier.Core(t)
 	t.Parallel()
 	db, err := servers.Postgres("-c", "synchronous_commit=local", "-c", "synchronous_standby_names=absent", "-c", "client_min_messages=error")
 	servers.Check(t, err)

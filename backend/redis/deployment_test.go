@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestMaxLease(t *testing.T) {
+	testtier.Core(t)
 	url := namespaceURL(shared.For(t), newNamespace())
 	unlimited, s := openStore(t, url), openStore(t, url+"&max_lease=1h")
 	if _, err := s.Open(s.Ctx, 2*time.Hour, ""); !errors.Is(err, backend.ErrURL) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // The owner's next renewal shows what an operator has changed in the keys.
@@ -142,6 +143,7 @@ func TestDamagedRecords(t *testing.T) {
 
 // Tokens have 16 digits. Lua's conversion to text would round them.
 func TestTokensAreExact(t *testing.T) {
+	testtier.Core(t)
 	s := testStore(t)
 	session := s.OpenSession(waitLimit)
 	const last = uint64(7123456789012345)

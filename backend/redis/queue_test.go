@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // 200 sessions get a lease in the order in which they asked for it. A release wakes only the next one, so the number of calls does not
@@ -62,6 +63,7 @@ func TestQueueOfManySessions(t *testing.T) {
 // After a restart with old data, a lease does not pass to a session in the queue before the server grants leases again: the session may
 // have had the lease already, and another one may rely on it now.
 func TestQueueAfterOldData(t *testing.T) {
+	testtier.Core(t)
 	server := startServer(t)
 	s := openGranting(t, server, newNamespace())
 	admin := rawClient(t, server)

@@ -325,6 +325,7 @@ func testOwnLeaseWhileWithheld(t *testing.T, behind time.Duration) {
 // Old data may say that a name belongs to its previous owner. That session does not get the lease while the last owner relies on
 // it, and gets it later with a higher token.
 func TestRestartWithPreviousOwner(t *testing.T) {
+	testtier.Core(t)
 	server := startServer(t)
 	s := openGranting(t, server, newNamespace())
 	admin := rawClient(t, server)

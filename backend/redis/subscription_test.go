@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // scriptedWatch is a watch in virtual time. The test sends the messages of the server.
@@ -278,6 +279,8 @@ func (in inbox) Tell(msg actor.Message) { in <- fmt.Sprintf("%T %v", msg, msg) }
 
 // A lease from a queue arrives with its token, unless replicas must confirm it first.
 func TestWatchPassesGrantedLease(t *testing.T) {
+	testtier.Core(t)
+	testtier.Race(t)
 	for replicas := range 2 {
 		s, messages, system := testStore(t), make(inbox, 100), actor.NewSystem()
 		owner, waiting := s.OpenSession(time.Hour), s.OpenSession(time.Hour)

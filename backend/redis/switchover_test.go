@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // startSentinel starts a Sentinel that begins no failover by itself.
@@ -75,6 +76,7 @@ func TestIsReplaced(t *testing.T) {
 
 // A server that becomes a replica keeps its data, and here also accepts writes.
 func TestWritableReplica(t *testing.T) {
+	testtier.Core(t)
 	server := startServer(t, "--replica-read-only", "no")
 	s := openGranting(t, server, newNamespace())
 	session := s.OpenSession(waitLimit)
