@@ -47,6 +47,7 @@ func holdNames(tb testing.TB, store *memory.Store, n int) []string {
 // The client makes one renewal per interval for ten thousand candidates, and one call to acquire per thousand
 // names and attempt period. With queues, that period is a lease, and has only an eighth of the names.
 func TestCallsOfTenThousandCandidates(t *testing.T) {
+	testtier.Long(t)
 	testtier.NoRace(t)
 	t.Run("queues", func(t *testing.T) { testCallsOfCandidates(t, lease, false) })
 	t.Run("no queues", func(t *testing.T) { testCallsOfCandidates(t, interval/2, true) })

@@ -6,10 +6,22 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // TestStories runs fixed weeks, for situations that must not depend on the draw.
-func TestStories(t *testing.T) {
+func TestStories(t *testing.T) { checkStories(t, "memory") }
+
+func TestStoriesOnOtherStores(t *testing.T) {
+	testtier.Long(t)
+	for store := range stores {
+		if store != "memory" {
+			t.Run(store, func(t *testing.T) { checkStories(t, store) })
+		}
+	}
+}
+
+func checkStories(t *testing.T, store string) {
 	const tuesdayNight = day + reportHour
 	deploy := deployment{At: tuesdayNight + 10*time.Second, Gap: 5 * time.Second}
 	for name, plan := range map[string]week{
@@ -111,16 +123,14 @@ func TestStories(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onEachStore(t, func(t *testing.T, store string) {
-				l := liveInBubble(t, plan, stores[store])
-				if len(l.failures) > 0 {
-					t.Error(verdict{l})
-				}
-				stoppedEarly := func(r *run) bool { return errors.Is(r.err, simba.ErrHandover) && !r.cancelled }
-				if plan.StopsEarly && len(filter(l.runs, stoppedEarly)) == 0 {
-					t.Error("no run has stopped between two invoices")
-				}
-			})
+			l := liveInBubble(t, plan, stores[store])
+			if len(l.failures) > 0 {
+				t.Error(verdict{l})
+			}
+			stoppedEarly := func(r *run) bool { return errors.Is(r.err, simba.ErrHandover) && !r.cancelled }
+			if plan.StopsEarly && len(filter(l.runs, stoppedEarly)) == 0 {
+				t.Error("no run has stopped between two invoices")
+			}
 		})
 	}
 }
