@@ -41,6 +41,19 @@ func (g *Gate) runOf(f *Function) *Function {
 
 // extendTerm is called when the function of a key's worker is cancelled. It waits until the key is
 // cancelled or returns, and adds to t the time by which that is later than the key's Drain from now.
+//
+// For example, with 15 s left of the term, a Drain of 4 s and a renew interval of 5 s:
+//
+//	 0 s    The worker's function is cancelled.
+//	 4 s    dueAt: a drain that had begun at 0 s would end (own). A key that has ended by now adds
+//	        nothing. One that ends at 10 s has gained 6 s, so the term then lasts until 21 s.
+//	14.5 s  The wait ends (inTerm). If the key still runs, the term is extended to 30 s.
+//	15 s    endsAt: the term would have ended. d.Stop begins the key's drain, unless it has begun.
+//	19 s    The key is cancelled at the latest (drained).
+//	30 s    The term ends. The key has had 11 s for its cleanup, as it would have had from 4 s.
+//
+// The term is not extended if it has no cap, if its work has stalled, or if the wait ends before
+// dueAt. No extension goes beyond the time at which Close gives up.
 func (g *Registry) extendTerm(drained context.Context, t *term.Term, d *Drain) {
 	usualEnd, left := term.Cap(t)
 	if left <= 0 {
