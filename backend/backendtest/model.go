@@ -17,6 +17,10 @@ import (
 // modelCheck is the name of the check that compares the store with the reference model.
 const modelCheck = "BehavesLikeTheModel"
 
+// runsPerStore limits how many runs of the comparison share a store. Each step lists all leases, and
+// a store such as NATS then also reads a marker for each session that earlier runs have closed.
+const runsPerStore = 10
+
 // compareWithModel runs the same random operations on the driver and on the reference model, and compares each answer.
 //
 // The store and the model have different ids, tokens and revisions. So the check compares what they stand for: where the
@@ -30,7 +34,7 @@ func compareWithModel(tb testing.TB, c Config) {
 	rapid.Check(tb, func(t *rapid.T) {
 		// Opening a store may be slow, so runs share one and use different names. After a failure, s is nil, and the next run
 		// opens a new store.
-		if s == nil {
+		if s == nil || runs%runsPerStore == 0 {
 			scope.end()
 			s = newSuite(scope, c)
 		}
