@@ -120,6 +120,42 @@ func TestServerEnforcesASetIdleTimeout(t *testing.T) {
 	}
 }
 
+// slowAnswers is a pgx.QueryTracer that delays each answer, as a distant server would.
+type slowAnswers struct{}
+
+func (slowAnswers) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	return ctx
+}
+
+func (slowAnswers) TraceQueryEnd(_ context.Context, _ *pgx.Conn, end pgx.TraceQueryEndData) {
+	if end.Err == nil {
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// The server counts the idle time from its answer, which the client receives later.
+func TestIdleTimeoutIsExplainedAfterASlowAnswer(t *testing.T) {
+	s, ctx := newScene(t), t.Context()
+	config := s.pool.Config()
+	config.ConnConfig.Tracer = slowAnswers{}
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	s.check(err)
+	defer pool.Close()
+	table := fencepgx.Table{IdleTimeout: time.Second}
+	s.check(fencepgx.Table{}.Do(ctx, s.pool, "ledger", 1, func(pgx.Tx) error { return nil }))
+	testprocess.Eventually(t, "a transaction that is not ended before its function", func() (ran bool) {
+		err = table.Do(ctx, pool, "ledger", 1, func(pgx.Tx) error {
+			ran = true
+			s.exec(s.pool, "SELECT FROM simba_fence FOR UPDATE") // until the server ends the transaction
+			return nil
+		})
+		return ran
+	})
+	if err == nil || !strings.Contains(err.Error(), "IdleTimeout") {
+		t.Errorf("got %v, want an error that names IdleTimeout", err)
+	}
+}
+
 func TestGuardEndsOnlyItsBlocker(t *testing.T) {
 	const token = 7<<32 + 5
 	for name, block := range map[string]func(scene, pgx.Tx){

@@ -77,10 +77,10 @@ func (t Table) Do(ctx context.Context, db *sql.DB, name string, token uint64, fn
 	}
 	defer done()
 	defer tx.Rollback() // does nothing after the commit
+	begun := time.Now() // the server counts the idle time from its answer, before Advance returns
 	if err := t.Advance(ctx, tx, name, token); err != nil {
 		return err
 	}
-	begun := time.Now()
 	var disconnected bool
 	if err = fn(tx); err == nil {
 		err = statement.Committed(adapter{nil, t.Dialect}, name, token, tx.Commit())
