@@ -117,7 +117,11 @@ func checkOutcome(t *testing.T, command, flags, action string, steps []string, w
 		case "free":
 			w.endSessions()
 		case "draining":
-			w.waitFor("the drain", func() bool { return strings.Contains(p.stderr.String(), " limit=") })
+			limit := "limit=1h"
+			if strings.Contains(flags, "--reliable") {
+				limit = "limit=20s"
+			}
+			w.waitFor("the drain", func() bool { return strings.Contains(p.stderr.String(), limit) })
 		case "interrupt":
 			p.signal(syscall.SIGINT)
 		default: // the process may have ended
