@@ -134,6 +134,7 @@ func (r *Record) WithdrawLoss(process uint64) {
 	default:
 		return
 	}
+	// If a later tick has begun, the false death stays in Before until a tick succeeds or has no death.
 	r.Deaths.InRow, r.Deaths.Total = 0, max(r.Deaths.Total-1, 0)
 }
 
