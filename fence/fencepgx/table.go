@@ -67,7 +67,8 @@ func (t Table) Do(ctx context.Context, db TxBeginner, name string, token uint64,
 		return fmt.Errorf("fence: %q under the token %d: the transaction could not begin: %w", name, token, err)
 	}
 	defer rollback(ctx, tx) // does nothing after the commit
-	begun := time.Now() // the server counts the idle time from its answer, before Advance returns
+	// The server counts the idle time from its answer, before Advance returns.
+	begun := time.Now()
 	if err := t.Advance(ctx, tx, name, token); err != nil {
 		return err
 	}

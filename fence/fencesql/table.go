@@ -77,7 +77,8 @@ func (t Table) Do(ctx context.Context, db *sql.DB, name string, token uint64, fn
 	}
 	defer done()
 	defer tx.Rollback() // does nothing after the commit
-	begun := time.Now() // the server counts the idle time from its answer, before Advance returns
+	// The server counts the idle time from its answer, before Advance returns.
+	begun := time.Now()
 	if err := t.Advance(ctx, tx, name, token); err != nil {
 		return err
 	}
