@@ -37,6 +37,7 @@ type work struct {
 	runs                int
 	succeeded           bool // a run has returned nil, or will
 	recorded            bool // the store has a note of that
+	wasListed           bool // its bucket has listed the key, which is final because no bucket fills up
 }
 
 const (
@@ -66,7 +67,8 @@ func (s *Simulation) drawJobs() {
 		switch m := msg.(type) {
 		case *backend.NoteAnswer, *backend.WriteNotesAnswer, *backend.ReleaseAnswer, *backend.ReadNotesAnswer, *backend.AcquireAnswer:
 			for _, w := range s.jobs.keys {
-				w.recorded = w.recorded || s.isListed(w) || s.isKept(w) || s.Monitor.HadLifetime(w.keyName)
+				w.wasListed = w.wasListed || s.isListed(w)
+				w.recorded = w.recorded || w.wasListed || s.isKept(w) || s.Monitor.HadLifetime(w.keyName)
 			}
 		case *backend.ReleaseRequest:
 			s.checkLifetimes(m.Notes)
@@ -238,7 +240,7 @@ func (s *Simulation) callOnce(cl *sim.Client, w *work) *sim.Reply {
 	}
 	reply := cl.OnceKept(onceName, w.key, keep, func(*term.Term) sim.TaskRun {
 		switch {
-		case s.isListed(w):
+		case w.wasListed || s.isListed(w):
 			s.Violate(sim.SuccessIsFinal, "%s runs %q after its success was recorded", cl, w.key)
 		case s.isKept(w):
 			s.Violate(sim.KeptForItsTime, "%s runs %q while the store keeps its success", cl, w.key)
