@@ -106,7 +106,8 @@ func (s *Simulation) checkSetRests() {
 }
 
 // checkEditDuringRun switches a new job off during a long run, before or after its next tick. One
-// client lists it, because the wall clocks differ.
+// client lists it, because the wall clocks differ. If that client cannot reach the store, the edit
+// is not in the record, and the next term has to find out when it happened.
 func (s *Simulation) checkEditDuringRun() {
 	cl, name := s.Clients[0], job.InSet(setName, "new")
 	cl.SetRate(1) // a wall clock that drifts is set from time to time
@@ -121,6 +122,10 @@ func (s *Simulation) checkEditDuringRun() {
 	if !s.within(2*maxSetInterval, func() bool { return s.set.runs[name] > 0 }, sim.SetFollowsList, "%q does not run", name) {
 		return
 	}
+	isCut := s.yes("the store is unreachable during the edit")
+	if isCut {
+		s.Net.Cut(cl.Node, s.Store)
+	}
 	want := 1
 	if s.yes("a tick passes before the edit") {
 		want++
@@ -128,6 +133,11 @@ func (s *Simulation) checkEditDuringRun() {
 	}
 	s.set.table[name] = setRow{when: schedule.Cron("@never", "UTC")}
 	s.readTable(cl)
+	if isCut {
+		s.RunFor(maxSetInterval + time.Second)
+		s.Net.Heal(cl.Node, s.Store)
+		s.RunFor(s.maxTimeWithoutLeader())
+	}
 	s.RunFor(s.set.runTime + lease)
 	if got := s.set.runs[name]; s.Err() == nil && got != want {
 		s.Violate(sim.EditKeepsTicks, "%q has had %d runs, but %d ticks were due before its edit", name, got, want)
