@@ -42,12 +42,12 @@ func (o Outcome) TaskError() error {
 	if o.Handover {
 		err := fmt.Errorf("CMD was stopped: %w", o.Cause)
 		if o.TimedOut() { // the output may show where CMD has hung
-			return WithStderr(err, o.Stderr)
+			return withStderr(err, o.Stderr)
 		}
 		return err
 	}
 	if err := o.ExitError(); err != nil || o.Ending.Signal == 0 {
-		return WithStderr(err, o.Stderr)
+		return withStderr(err, o.Stderr)
 	}
 	return exit.With(128+int(o.Ending.Signal), fmt.Errorf("the work is unfinished, because the processes of CMD have received a signal (%v)", o.Ending.Signal))
 }

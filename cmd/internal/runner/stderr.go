@@ -23,8 +23,8 @@ type stderrError struct {
 func (e *stderrError) Error() string { return e.err.Error() + ": " + e.end }
 func (e *stderrError) Unwrap() error { return e.err }
 
-// WithStderr adds as much of tail to err as a record has room for. Both may be nil.
-func WithStderr(err error, tail *output.Tail) error {
+// withStderr adds as much of tail to err as a record has room for. Both may be nil.
+func withStderr(err error, tail *output.Tail) error {
 	if err == nil || tail == nil {
 		return err
 	}
