@@ -9,14 +9,6 @@ import (
 
 // corrections lists the results that look worse than in a release, but are right.
 var corrections = map[string][]correction{
-	"9fcaf817": {
-		{
-			scenarios: "worker/term of a key/run .*, key [28]s, other (26s|10m0s)/.*, late false",
-			measures:  "seconds for a key",
-			reason:    "the key ends within the term of its run, as in v0.10",
-		},
-		nilAfterCancellation,
-	},
 	"b4baefae": {nilAfterCancellation},
 }
 
