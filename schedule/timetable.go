@@ -92,6 +92,17 @@ func (t *timetable) drawJitter(ctx actor.Context) time.Duration {
 	return time.Duration(ctx.Random(int64(t.Plan.Jitter)))
 }
 
+// drawJitterOf returns the delay for the tick of a reading. For a tick from before the term, it draws
+// from the time that is left, or the jobs that change their leader together would run together.
+func (t *timetable) drawJitterOf(ctx actor.Context, m clockReading) time.Duration {
+	late := time.Duration(m.now - m.tick)
+	isInherited := m.tick < t.termStartByWall(ctx)
+	if !isInherited || late <= 0 || late >= t.Plan.Jitter {
+		return t.drawJitter(ctx)
+	}
+	return late + time.Duration(ctx.Random(int64(t.Plan.Jitter-late)))
+}
+
 // setTick sets the next tick by the actor's clock.
 func (t *timetable) setTick(ctx actor.Context, at actor.Instant) {
 	t.at, t.next, t.jitter = at, Moment(at), t.drawJitter(ctx)
@@ -195,7 +206,7 @@ func (t *timetable) dueByWallClock(ctx actor.Context, m clockReading) (due dueTi
 		return dueTick{}, false
 	}
 	if m.tick != t.jitterFor {
-		t.jitterFor, t.jitter = m.tick, t.drawJitter(ctx)
+		t.jitterFor, t.jitter = m.tick, t.drawJitterOf(ctx, m)
 	}
 	if left := time.Duration(m.tick-m.now) + t.jitter; left > 0 {
 		t.checkLater(ctx, left)
