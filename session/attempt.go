@@ -49,7 +49,8 @@ func (n *nameTable) sendAttempt(ctx actor.Context, owners []*owner) {
 	a := &attempt{session: n.id, sentAt: ctx.Now(), owners: owners, mode: owners[0].mode(), pending: true}
 	names := make([]string, 0, len(owners))
 	for _, o := range owners {
-		o.attemptID, o.attemptCandidacy, o.tryAgain, o.queued = c.ID, o.candidacy, false, false
+		o.attemptID, o.attemptCandidacy, o.queued = c.ID, o.candidacy, false
+		o.tryAgain, o.requeues = o.requeues, false
 		names = append(names, o.nextNames()...)
 	}
 	a.nameCount = len(names)
@@ -196,6 +197,8 @@ func (n *nameTable) applyOutcomes(ctx actor.Context, id uint64, a *attempt, outc
 			o.queued, o.queuedAfter = own[0].Queued || keep && o.collecting.missing != "", n.lastToken
 			o.queuedInRenewal = n.renewalNumber
 			n.sawHolder(o, a.sentAt, holders)
+			o.hasQueued = o.hasQueued || o.queued
+			n.noticeSuccessor(ctx, o, own[0].Holder)
 			err := n.withheldError(ctx, own)
 			n.notWon(ctx, o, NotWon{Candidacy: o.candidacy, Holders: holders, Err: err})
 			if a.mode == backend.AllOrNone && err == nil {

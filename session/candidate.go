@@ -25,6 +25,13 @@ type owner struct {
 	leavesQueue bool // this is no owner, but an attempt to leave the queue; see nameTable.leaveQueues
 	subscribed  bool // the session asks the store for notifications about its names; see subscribe
 
+	// The order among the sessions; see queue_order.go.
+	courteous  bool // from Contend
+	hasQueued  bool // this candidacy has waited behind a different session
+	standsBack bool // the owner makes no attempt until the head start is over
+	lostLease  bool // its last term has ended with the session, and no successor is known
+	requeues   bool // its next attempt leaves the queue
+
 	attemptID        uint64 // the call ID of the pending attempt, 0 if none is
 	attemptCandidacy uint64 // the candidacy for which it was made
 	tryAgain         bool   // one of the names became free during the attempt
@@ -67,7 +74,7 @@ func (o *owner) mode() backend.Mode {
 	switch {
 	case len(o.names) > 1 && !o.collecting.waits():
 		return backend.AllOrNone
-	case o.once, o.leavesQueue:
+	case o.once, o.leavesQueue, o.requeues:
 		return backend.Each
 	}
 	return backend.EachOrQueue
@@ -94,6 +101,7 @@ func (n *nameTable) contend(ctx actor.Context, m Contend) {
 	o.once = m.Once
 	o.report = m.Report
 	o.plain = m.Plain
+	o.courteous = m.Courteous
 	o.tryAgain = false
 	o.withdrawn = false
 	n.candidates[o.names[0]] = o
@@ -120,6 +128,7 @@ func (n *nameTable) withdraw(ctx actor.Context, name string) {
 func (n *nameTable) endCandidacy(ctx actor.Context, o *owner) {
 	o.predecessor = predecessor{}
 	o.candidacy, o.tryAgain = 0, false
+	o.hasQueued, o.standsBack, o.lostLease, o.requeues = false, false, false, false
 	delete(n.candidates, o.names[0])
 	o.stopCollecting()
 	n.unsubscribe(ctx, o)
@@ -129,7 +138,7 @@ func (n *nameTable) endCandidacy(ctx actor.Context, o *owner) {
 // the messages that are already in the mailbox, so that owners that become due together share a
 // call.
 func (n *nameTable) enqueue(ctx actor.Context, o *owner) {
-	if !o.waiting() || n.id == "" {
+	if !o.waiting() || o.standsBack || n.id == "" {
 		return // without a session, begin will make all waiting owners due
 	}
 	o.due = true
@@ -185,7 +194,7 @@ func (n *nameTable) notWon(ctx actor.Context, o *owner, m NotWon) {
 	switch {
 	case givesUp:
 		n.scheduleRetry(ctx) // the owner is about to leave, so a win would only block the name
-	case o.tryAgain:
+	case o.tryAgain, o.requeues:
 		n.enqueue(ctx, o)
 	case o.queued:
 		n.scheduleQueueCheck(ctx, m.Holders)

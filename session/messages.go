@@ -58,6 +58,9 @@ type (
 		// Plain says that the owner is a lock of the program, and no part of an election, a group or a
 		// semaphore. See Brief in [backend.ReleaseRequest].
 		Plain bool
+		// Courteous says that the name should return to its holder after an outage. If the session ends while
+		// it waits in the queue, the next one gives that holder a head start of up to 12 s.
+		Courteous bool
 	}
 	// Withdraw ends the owner's candidacy. If a pending attempt wins, its leases are released.
 	Withdraw struct{ Name string }
@@ -130,6 +133,9 @@ type (
 		Name    string
 		Watcher actor.Ref
 	}
+	// Requeue moves the session to the end of the store's queues for Names, as far as it waits in them.
+	// The candidacies continue, and still win a name that is free.
+	Requeue struct{ Names []string }
 	// Check makes the session check its deadline and its places in queues now, and renew. The client sends it when the
 	// machine may have been asleep, because timers do not count that time.
 	Check struct{}

@@ -17,6 +17,7 @@ import (
 //   - join.go makes elections and locks the owners of names. A name has one owner at a time.
 //   - candidate.go decides when owners try to acquire their names.
 //   - queue.go waits in the store's queues, and leaves them.
+//   - queue_order.go lets other sessions go first.
 //   - collect.go decides how an owner waits for several names.
 //   - attempt.go sends these attempts and handles their outcomes.
 //   - release.go releases leases.
@@ -68,6 +69,7 @@ type nameTable struct {
 	strain          strain
 	watches         watches
 	queues          queues
+	headStart       headStart
 }
 
 // heldLease is a lease with a term that the session's renewals keep valid.
@@ -101,6 +103,8 @@ func (n *nameTable) receive(ctx actor.Context, msg actor.Message) (expired bool)
 		n.contend(ctx, m)
 	case Withdraw:
 		n.withdraw(ctx, m.Name)
+	case Requeue:
+		n.requeue(ctx, m.Names)
 	case Release:
 		n.release(ctx, m.Term)
 	case AttachNote:
@@ -133,6 +137,8 @@ func (n *nameTable) timer(ctx actor.Context, msg actor.Message) {
 		n.retryAll(ctx)
 	case queueCheckNow:
 		n.sampleQueues(ctx)
+	case headStartOver:
+		n.headStartTimedOut(ctx)
 	case giveBackNow:
 		n.giveBack(ctx, m.owner)
 	case flushNow:
@@ -159,12 +165,13 @@ func (n *nameTable) timer(ctx actor.Context, msg actor.Message) {
 	}
 }
 
-// begin is called when a session begins. All candidates try to acquire their names.
+// begin is called when a session begins. The candidates try to acquire their names.
 func (n *nameTable) begin(ctx actor.Context) {
 	// The session may be at another server, whose tokens are smaller.
 	n.lastToken = 0
 	n.tracking = tracking{}
 	n.flushWatches(ctx) // so that the store knows the new session before it can wait in a queue
+	n.beginHeadStart(ctx)
 	n.checkQueues(ctx)
 }
 

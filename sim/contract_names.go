@@ -28,6 +28,8 @@ type namesContract struct {
 	renewing  bool            // a renewal is under way
 	wasSlow   bool            // a large call has failed, after which the session may limit its calls
 	samples   bool            // it has had so many candidates that it may check only a sample (R26)
+
+	headStartEnd actor.Instant // by timerTime (R26a)
 }
 
 // nameState is what the messages of a session actor say about a name.
@@ -57,6 +59,8 @@ type claim struct {
 	missing   string        // of several names, the first one for which it waits in a queue
 	due       string        // why it needs an attempt now; empty if it needs none
 	retryAt   actor.Instant // the latest time for the next attempt, by timerTime; 0 if there is none
+
+	standsBack bool // it needs no attempt before headStartEnd
 }
 
 func (o *claim) contends() bool { return o != nil && o.candidacy.Candidacy != 0 }
@@ -115,7 +119,7 @@ func (c *namesContract) mark(states ...*nameState) {
 }
 
 func (c *namesContract) makeDue(o *claim, why string) {
-	if o.contends() {
+	if o.contends() && !o.standsBack {
 		o.due = why
 		c.mark(o.states...)
 	}
@@ -124,6 +128,7 @@ func (c *namesContract) makeDue(o *claim, why string) {
 func (c *namesContract) endCandidacy(o *claim) {
 	if o.contends() {
 		o.candidacy, o.lost, o.due, o.missing, o.retryAt = session.Contend{}, false, "", "", 0
+		o.standsBack = false
 		for _, n := range o.states {
 			n.unused = false
 		}
@@ -205,9 +210,15 @@ func (c *namesContract) onEvent(s *step, event observe.Event) {
 		if a, ok := s.received.(*backend.OpenAnswer); ok && a.Exchanges {
 			c.exchanges = true
 		}
+		c.allowHeadStart(s, 0)
 		for _, o := range c.contended {
+			if o.candidacy.Courteous && o.lost {
+				o.standsBack, o.due = true, ""
+			}
 			c.makeDue(o, "it has a new session")
 		}
+	case observe.GrantsWithheld:
+		c.allowHeadStart(s, e.For)
 	case observe.SessionEnded:
 		c.open, c.held, c.attempts, c.releasing, c.renewing = false, nil, nil, nil, false
 		for _, n := range c.names { //deterministic:ignore all get the same values
@@ -229,6 +240,12 @@ func (c *namesContract) onEvent(s *step, event observe.Event) {
 			c.onListed(s, a.Renewal.Leases)
 		}
 	}
+}
+
+// allowHeadStart lets courteous candidates wait, counted from when the store grants leases (R26a).
+func (c *namesContract) allowHeadStart(s *step, withheld time.Duration) {
+	headStart := min(c.client.cluster.Params.RenewInterval*12/5, 12*time.Second)
+	c.headStartEnd = max(c.headStartEnd, s.actor.node.timerTime().Add(withheld+headStart+timerRounding))
 }
 
 // onListed handles the leases that a renewal lists (R24, R25).
@@ -403,6 +420,10 @@ func (c *namesContract) onSent(s *step, sent sentMessage) {
 		}
 		arrived := s.actor.node.arrivalTime() // the actor has handled all earlier timers, unless the renewal overtook them
 		for _, o := range c.contended {
+			if o.standsBack && c.headStartEnd < arrived && !s.monitor.cluster.overtook {
+				o.standsBack = false
+				c.makeDue(o, "the head start of the last holder is over")
+			}
 			if o.retryAt != 0 && c.latestAttempt(o) < arrived && !s.monitor.cluster.overtook {
 				c.makeDue(o, "the time for the next attempt has passed")
 			}
@@ -423,6 +444,7 @@ func (c *namesContract) onAttempt(s *step, r *backend.AcquireRequest) {
 			continue // it leaves the queue
 		}
 		a.parts[i], o.due, o.missing, o.retryAt = attemptPart{n, o, o.candidacy.Candidacy}, "", "", 0
+		o.standsBack = false
 		switch {
 		case o.candidacy.Once && r.Mode == backend.EachOrQueue:
 			s.violate(NoPlaceLeft, "joins the queue of %q for a lock that tries only once", name)

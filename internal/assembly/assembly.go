@@ -51,6 +51,13 @@ func (s *Schedule) losesTicks() bool {
 	return !s.Plan.Durable && strings.HasPrefix(s.Plan.When().String(), "Cron")
 }
 
+// awaitsLastLeader reports whether the job should return to its leader after an outage. A job with a
+// time limit or an initial delay could lose a tick by that wait.
+func (s *Schedule) awaitsLastLeader() bool {
+	p := s.Plan
+	return p.Set != "" && p.StartWithin == 0 && p.RetryWithin == 0 && p.Delay == 0
+}
+
 // Operators connects an election to the requests of operators. The fields are those of [job.GateConfig].
 type Operators struct {
 	Listener actor.Ref    // reads the requests for the client
@@ -62,6 +69,7 @@ func (e Election) Behavior() actor.Behavior {
 	config := e.Config
 	if e.Schedule != nil {
 		config.Host, config.Drain = e.spawnSchedule(), e.Schedule.Plan.Drain
+		config.Courteous = e.Schedule.awaitsLastLeader()
 	}
 	var operators *job.Gate
 	if e.Operators != nil {

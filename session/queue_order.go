@@ -1,0 +1,108 @@
+package session
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+)
+
+// This file has the two ways in which a candidate lets other sessions go first. They decide only who
+// gets a free lease, and have no effect at a store without queues.
+
+// requeue makes two attempts due for each name: one that leaves its queue, and one that joins it again.
+func (n *nameTable) requeue(ctx actor.Context, names []string) {
+	for _, name := range names {
+		if o := n.candidates[name]; o != nil && o.hasQueued && !o.standsBack {
+			o.requeues = true
+			n.enqueue(ctx, o)
+		}
+	}
+}
+
+// maxHeadStart bounds the delay for the names of a holder that does not return after an outage.
+const maxHeadStart = 12 * time.Second
+
+// headStart is the time after an outage in which the former holders can take their names back; see
+// Courteous in [Contend].
+//
+// A client that held no such name cannot tell whether the outage was only its own, so it always waits.
+// If a holder closes during the head start, its names also wait for the end of that.
+type headStart struct {
+	lostSession string      // the ID of the last session that has ended
+	timer       actor.Timer // for headStartOver; nil without a session
+}
+
+type headStartOver struct{}
+
+// standBack makes the courteous candidates wait whose names other sessions held when the session
+// with this ID ended.
+func (n *nameTable) standBack(id string) {
+	n.headStart.stopTimer()
+	for _, o := range n.candidates { //deterministic:ignore the candidates do not affect each other
+		o.requeues = false
+		if o.courteous && o.hasQueued && !o.lostLease {
+			o.standsBack = true
+		}
+	}
+	for _, h := range n.held { //deterministic:ignore it sets the same value for all
+		h.owner.lostLease = true
+	}
+	n.headStart.lostSession = id
+}
+
+// headStartTime returns how much later than this client a different one may have a session again. It
+// may need an interval for the timeout of its last call, and one for its back-off.
+func (n *nameTable) headStartTime() time.Duration {
+	return min(n.Params.RenewInterval/5*12, maxHeadStart)
+}
+
+// beginHeadStart is called when a session begins.
+func (n *nameTable) beginHeadStart(ctx actor.Context) {
+	for _, o := range n.candidates { //deterministic:ignore any one suffices
+		if o.standsBack {
+			n.headStart.timer = ctx.After(n.headStartTime(), headStartOver{})
+			return
+		}
+	}
+}
+
+// headStartTimedOut ends the head start, unless the store has withheld leases during it.
+func (n *nameTable) headStartTimedOut(ctx actor.Context) {
+	left := n.withheldUntil.Add(n.headStartTime()).Sub(ctx.Now())
+	if n.withheldUntil != 0 && left > 0 {
+		n.headStart.timer = ctx.After(left, headStartOver{})
+		return
+	}
+	n.endHeadStart(ctx)
+}
+
+// noticeSuccessor ends the head start if a different client has taken over a name of this one. The
+// others have then kept their sessions, or have stopped waiting.
+func (n *nameTable) noticeSuccessor(ctx actor.Context, o *owner, holder backend.Holder) {
+	h := &n.headStart
+	if !o.lostLease || !holder.Held || holder.Session == h.lostSession {
+		return
+	}
+	o.lostLease = false
+	if o.courteous && h.timer != nil {
+		n.endHeadStart(ctx)
+	}
+}
+
+func (n *nameTable) endHeadStart(ctx actor.Context) {
+	n.headStart.stopTimer()
+	for _, name := range sortedKeys(n.candidates) {
+		if o := n.candidates[name]; o.standsBack {
+			o.standsBack, o.hasQueued = false, false // or a store that keeps failing would renew the wait
+			n.enqueue(ctx, o)
+		}
+	}
+}
+
+func (h *headStart) stopTimer() {
+	if h.timer != nil {
+		h.timer.Stop()
+		h.timer = nil
+	}
+}
