@@ -66,6 +66,7 @@ type schedule struct {
 	requests      requests
 	retryHandover retryHandover
 	supervision   supervision
+	occupancy     occupancy
 	succession    succession
 }
 
@@ -111,6 +112,8 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.awaitStalledTerm(ctx, m)
 	case recovery.Supervise:
 		s.supervision.Supervise = m
+	case *job.Capacity:
+		s.occupancy.capacity = m
 	case recovery.Yield:
 		s.yieldAsked(ctx, m)
 
@@ -172,7 +175,7 @@ func (s *schedule) beginTerm(ctx actor.Context, m election.StartTask) {
 	s.timetable.beginTerm(ctx)
 	s.attempts.beginTerm()
 	switch isBack := s.retryHandover.beginTerm(ctx); {
-	case isBack && s.supervision.passed: // the delay of the term that was passed on continues
+	case isBack && (s.supervision.passed || s.occupancy.passes > 0): // the delay of the term that was passed on continues
 		s.timetable.delayEnd = lastDelayEnd
 	case isBack:
 		s.timetable.delayFromStart()
@@ -319,6 +322,7 @@ func (s *schedule) leave(ctx actor.Context) {
 func (s *schedule) endTask(ctx actor.Context) {
 	s.reportLostTick(ctx)
 	s.tickNote.forgetCall()
+	s.occupancy.release()
 	s.limiter.release(ctx)
 	s.requests.close(ctx)
 	s.recorder.close(ctx)

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	seatsPerRead = 8
-	maxSeats     = 256
+	seatsPerRead    = 8
+	maxSeatsPerRead = 64
+	maxSeats        = 256
 )
 
 var errNoAnswer = errors.New("the store did not answer within a renew interval")
@@ -38,6 +39,7 @@ func (s *seat) leave(ctx actor.Context) {
 // counted is the result of a census.
 type counted struct {
 	members []string // the sessions that hold seats, in the order of the seats
+	highest int      // of those seats
 	seat    seat     // valid even with an error
 	err     error
 }
@@ -52,6 +54,7 @@ type census struct {
 	trying actor.Ref // the lock of that seat, or nil
 
 	onlyReads bool // the process wants no seat
+	readUpTo  int  // the last seat that is read in any case
 }
 
 // seatTimeUp is the timer for the attempt to take a seat.
@@ -87,22 +90,23 @@ func (c *census) Receive(ctx actor.Context, msg actor.Message) {
 }
 
 func (c *census) read(ctx actor.Context) {
-	names := make([]string, seatsPerRead)
+	blocks := max(c.readUpTo-len(c.seats), 0)/seatsPerRead + 1
+	names := make([]string, min(blocks*seatsPerRead, maxSeatsPerRead))
 	for i := range names {
 		names[i] = job.SeatName(c.Name, len(c.seats)+i)
 	}
 	request(ctx, c.Env.Session, session.Inspect{Names: names})
 }
 
-// seatsRead reads on up to this process's own seat, and until a read ends with free ones.
+// seatsRead reads on up to this process's own seat and readUpTo, and until a read ends with free ones.
 func (c *census) seatsRead(ctx actor.Context, a *backend.InspectAnswer) {
 	if a.Err != nil {
 		c.finish(ctx, a.Err)
 		return
 	}
 	c.seats = append(c.seats, a.Holders...)
-	moreFollow := slices.ContainsFunc(a.Holders[seatsPerRead/2:], func(h backend.Holder) bool { return h.Held })
-	if (moreFollow || len(c.seats) <= c.seat.number) && len(c.seats) < maxSeats {
+	moreFollow := slices.ContainsFunc(c.seats[len(c.seats)-seatsPerRead/2:], func(h backend.Holder) bool { return h.Held })
+	if (moreFollow || len(c.seats) <= max(c.seat.number, c.readUpTo)) && len(c.seats) < maxSeats {
 		c.read(ctx)
 		return
 	}
@@ -136,8 +140,9 @@ func (c *census) abandon(ctx actor.Context) {
 func (c *census) finish(ctx actor.Context, err error) {
 	c.abandon(ctx)
 	result := counted{seat: c.seat, err: err}
-	for _, h := range c.seats {
+	for i, h := range c.seats {
 		if h.Held {
+			result.highest = i
 			result.members = append(result.members, h.Session)
 		}
 	}

@@ -1,6 +1,7 @@
 package scheduleset
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
@@ -181,6 +183,11 @@ type fixture struct {
 	*recorder
 	Config
 	versions []*version
+
+	holders   []string       // of j0, j1 and so on, as surveys find them
+	newcomers map[int]string // the sessions that replace peers
+	surveys   int
+	surveyErr error
 }
 
 // newSet returns a set with the jobs j0, j1 and so on, whose first census is under way.
@@ -223,14 +230,28 @@ func (f *fixture) count(peers int) *census {
 	}
 	var result counted
 	for i := range peers {
-		result.members = append(result.members, fmt.Sprint("peer", i))
+		result.members = append(result.members, cmp.Or(f.newcomers[i], fmt.Sprint("peer", i)))
 	}
 	if !c.onlyReads {
 		result.members = append(result.members, "me")
 		result.seat = seat{lock: ref("seat"), term: f.newTerm(), number: peers}
 	}
 	f.tell(result)
+	if v, ok := step[*survey](f.recorder); ok {
+		f.answerSurvey(v)
+	}
 	return c
+}
+
+func (f *fixture) answerSurvey(v *survey) {
+	f.surveys++
+	result := surveyed{err: f.surveyErr}
+	for i, holder := range f.holders {
+		if name := fmt.Sprint("j", i); slices.Contains(v.unread, name) {
+			result.holders = append(result.holders, backend.Holder{Name: name, Held: true, Session: holder, Token: uint64(i + 1)})
+		}
+	}
+	f.tell(result)
 }
 
 // round completes the current round, begins the next one, and returns the jobs that were offered.
@@ -240,7 +261,9 @@ func (f *fixture) round(peers int) (offered []string) {
 	if r, ok := step[*retirement](f.recorder); ok {
 		f.tell(retired{open: r.open, scanned: true})
 	}
-	f.fireNext()
+	for len(f.spawned) == 0 {
+		f.fireNext()
+	}
 	_, offered = take[election.StepDown](f.recorder)
 	return offered
 }

@@ -23,7 +23,7 @@ func New(c Config) actor.Behavior {
 
 // set is the actor.
 //
-// Invariant: at most one census or retirement is under way, and the set outlives it.
+// Invariant: at most one census, survey or retirement is under way, and the set outlives it.
 type set struct {
 	Config
 	machine actor.Machine[State, Event]
@@ -32,11 +32,17 @@ type set struct {
 	intake  recovery.Intake
 
 	round     int
-	step      actor.Ref // the census or retirement that is under way, or nil
+	step      actor.Ref // the census, survey or retirement that is under way, or nil
 	seat      seat
 	members   []string // the sessions that hold seats, in the order of the seats
 	headcount headcount
 	mustScan  bool // the members have changed since the last search for unlisted jobs
+
+	highestSeat int // of the members
+	search      seatSearch
+	steering    steering
+	offersLeft  int           // in this round
+	excessSince actor.Instant // since when jobs above the share wait for a plan, or zero
 
 	left      []string        // the unlisted jobs whose schedules have just ended, here or elsewhere
 	watched   map[string]bool // the unlisted jobs whose release the session reports
@@ -67,6 +73,12 @@ func (s *set) Receive(ctx actor.Context, msg actor.Message) {
 		s.beginRound(ctx)
 	case counted:
 		s.counted(ctx, m)
+	case surveyed:
+		s.surveyed(ctx, m)
+	case *requeueDue:
+		s.requeueNow(ctx, m)
+	case movesDue:
+		s.checkMoves(ctx)
 	case retired:
 		s.retired(ctx, m)
 		s.endRound(ctx, m.err)
@@ -113,6 +125,7 @@ func (s *set) update(ctx actor.Context, list Update) {
 		return
 	}
 	s.entries.update(ctx, list)
+	s.limitCapacity()
 	s.adjustWatches(ctx, s.watched)
 	if s.machine.State() == Empty {
 		s.machine.Apply(ctx, FirstList)
@@ -133,7 +146,9 @@ func (s *set) beginRound(ctx actor.Context) {
 	if rests || s.seat.isTaken() && !s.seat.term.Valid() {
 		s.seat.leave(ctx)
 	}
-	s.step = ctx.Spawn("census "+s.Name, &census{Config: s.Config, set: ctx.Self(), seat: s.seat, onlyReads: rests})
+	s.step = ctx.Spawn("census "+s.Name, &census{
+		Config: s.Config, set: ctx.Self(), seat: s.seat, onlyReads: rests, readUpTo: s.lastSeatToRead(),
+	})
 }
 
 func (s *set) counted(ctx actor.Context, m counted) {
@@ -142,15 +157,45 @@ func (s *set) counted(ctx actor.Context, m counted) {
 		s.endRound(ctx, m.err)
 		return
 	}
+	s.highestSeat = m.highest
+	if s.search.isDue {
+		s.search.isDue, s.search.isDone = false, true
+	}
 	if !slices.Equal(m.members, s.members) {
+		s.headcount.update(s.members, m.members)
 		s.members, s.mustScan = m.members, true
 		s.forgetOffers()
+		s.restartSteering()
 	}
 	needsNoSeat := len(s.members) == maxSeats || !s.wantsSeat()
 	if s.seat.isTaken() || needsNoSeat { // otherwise the store grants no leases yet
 		s.entries.age(ctx, s.Env.Timeout, s.Session.Load().Granted)
 	}
+	s.offersLeft = maxOffers
 	s.advanceRecovery(ctx)
+	s.limitCapacity()
+	if names := s.jobsToSurvey(); len(names) > 0 {
+		s.step = ctx.Spawn("survey "+s.Name, &survey{Config: s.Config, set: ctx.Self(), unread: names})
+		return
+	}
+	s.spread(ctx)
+	s.retire(ctx)
+}
+
+func (s *set) surveyed(ctx actor.Context, m surveyed) {
+	if s.isStopping() {
+		s.endRound(ctx, nil)
+		return
+	}
+	hasAllJobs := s.steering.surveysLeft > 0
+	if hasAllJobs {
+		s.steering.surveysLeft--
+	}
+	if m.err != nil { // the jobs spread without a plan, too
+		s.Log(RoundFailed{Set: s.Name, Err: m.err})
+	} else if s.lookForMembers(m.holders); hasAllJobs {
+		s.steer(ctx, m.holders)
+	}
 	s.spread(ctx)
 	s.retire(ctx)
 }
@@ -226,6 +271,9 @@ func (s *set) endRound(ctx actor.Context, err error) {
 	}
 	s.pause = ctx.After(max(s.nextRound.Sub(ctx.Now()), 0), roundDue{})
 }
+
+// longestPause returns the longest time between two rounds.
+func (s *set) longestPause() time.Duration { return s.Env.Timeout / 2 * 3 }
 
 // Abort stops the schedules after a bug, so that the other processes continue them.
 func (s *set) Abort(ctx actor.Context) {

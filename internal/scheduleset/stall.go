@@ -55,7 +55,22 @@ func (s *set) wantsSeat() bool {
 // headcount estimates the processes that rest, which have no seats.
 type headcount struct {
 	mostSeats   int // in any census
-	fewestPeers int // since this process has given up its seat
+	fewestPeers int // since this process has given up its seat, plus those that have returned
+
+	absent []string // the latest sessions that have left their seats
+}
+
+// update takes in a change of the members. A process that returns from its rest is no newcomer.
+func (h *headcount) update(before, after []string) {
+	missed := len(h.absent)
+	h.absent = slices.DeleteFunc(h.absent, func(id string) bool { return slices.Contains(after, id) })
+	h.fewestPeers += missed - len(h.absent)
+	for _, id := range before {
+		if !slices.Contains(after, id) {
+			h.absent = append(h.absent, id)
+		}
+	}
+	h.absent = h.absent[max(len(h.absent)-maxSeats, 0):]
 }
 
 // countSharers returns the number of processes among which this one divides the jobs. A resting one

@@ -104,18 +104,21 @@ func TestRestingProcessPassesNewEntriesOn(t *testing.T) {
 // A process with 12 jobs has had two peers before its stall.
 func TestShareOfARestingProcess(t *testing.T) {
 	for _, tt := range []struct {
-		name   string
-		peers  []int // in each round
-		offers int   // in the last one
+		name      string
+		peers     []int // in each round
+		offers    int   // in the last one
+		newcomers map[int]string
 	}{
-		{"the same peers", []int{2}, 8},
-		{"one has left or rests", []int{1}, 6},
-		{"a newcomer", []int{3}, 9},
-		{"a newcomer, while a different process rests", []int{1, 2}, 9},
+		{"the same peers", []int{2}, 8, nil},
+		{"one has left or rests", []int{1}, 6, nil},
+		{"a newcomer", []int{3}, 9, nil},
+		{"a newcomer, while a different process rests", []int{1, 2}, 9, map[int]string{1: "new"}},
+		{"a different process returns from its rest", []int{1, 2}, 8, nil},
 	} {
 		f := newSet(t, 12)
 		f.stall(2)
 		f.round(2)
+		f.newcomers = tt.newcomers
 		var offered []string
 		for _, peers := range tt.peers {
 			offered = f.round(peers)

@@ -11,7 +11,7 @@ const (
 	Empty State = iota
 	// Resting: the set waits for its next round.
 	Resting
-	// Counting: a census reads the seats, and takes one.
+	// Counting: a census reads the seats, and takes one. A survey of the jobs' holders may follow.
 	Counting
 	// Retiring: a retirement marks the jobs that no process lists.
 	Retiring

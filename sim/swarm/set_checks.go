@@ -88,10 +88,6 @@ func (s *Simulation) setTerms() (terms []*term.Term, loads []int) {
 }
 
 // checkSetRests checks that the jobs spread evenly, and then stay.
-//
-// It does not wait for clients that rest after a stall. If two rest, and one of them returns during
-// the check, the other can hand it a job. That does no harm, but fails the check, as with seed
-// 1416 of TestSets.
 func (s *Simulation) checkSetRests() {
 	jobs := len(s.set.table)
 	share := (jobs + len(s.Clients) - 1) / len(s.Clients)

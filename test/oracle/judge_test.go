@@ -51,6 +51,8 @@ var rules = map[string]rule{
 	"repeated ticks":        more,
 	"silent skips":          more,
 	"seconds to resume":     slower,
+	"seconds to spread":     slower,
+	"seconds of an outage":  {increase: true, amount: 15}, // the head start of the former leaders
 	"seconds of a batch":    slower,
 	"seconds of Close":      slower,
 	"errors of Close":       more,

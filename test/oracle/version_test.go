@@ -47,6 +47,7 @@ func build(t *testing.T, commit string) version {
 	files := must(filepath.Glob(filepath.Join(root, "test/oracle/programs/*.go")))
 	needs := map[string]string{
 		"set_test.go": "schedule_set.go", "stall_test.go": "internal/watchdog", "reliable_test.go": "schedule/reliable.go",
+		"fleet_test.go": "schedule/reliable.go",
 	}
 	for file, feature := range needs {
 		if exists(filepath.Join(source, feature)) {

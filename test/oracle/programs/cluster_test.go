@@ -89,8 +89,10 @@ func (c *cluster) open(store simba.Store, log slog.Handler, options ...simba.Opt
 	return must(simba.Open(context.Background(), store, append(common, options...)...))
 }
 
-func (c *cluster) start(label string) {
-	store, disconnect := c.connect(c.network)
+func (c *cluster) start(label string) { c.startOn(label, c.network) }
+
+func (c *cluster) startOn(label string, link *network) {
+	store, disconnect := c.connect(link)
 	warnings := warningCounter{ledger: c.ledger, ofClose: new(atomic.Int64)}
 	r := &replica{
 		Client:     c.open(store, warnings, c.client...),

@@ -1,0 +1,188 @@
+package scheduleset
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/session"
+)
+
+// A job that is offered goes to the first process in its queue. This file makes that a process below
+// its share. After a change of the members, each process reads the holders of its jobs, and computes
+// the same plan with [group.Assign]. For each job that has to move, all processes but its target go to
+// the end of its queue. The leader offers the job when all have had time for that.
+//
+// No process stays out of a queue, so a wrong plan costs only moves. It can be wrong while lists
+// differ, while retries move jobs, and beside processes of v0.13, which keep their places. A job then
+// passes through further processes, as does a new entry. The jobs of a process that closes or dies
+// cannot wait for a plan, so [set.limitCapacity] bounds how many of them one process gets.
+
+const (
+	// fewMembers is the largest number of members that need no plan. A job then has at most one
+	// detour, which is faster than a plan, and no member can have more than three shares.
+	fewMembers = 3
+	// maxSurveys is the number of rounds after a change in which a process reads the holders.
+	maxSurveys = 12
+	// startRounds is the last round in which a process counts as starting.
+	startRounds = 2
+	// requeueSlots is the number of moments among which a process divides its new places, at random.
+	// Each queue thus gets a different order, and the jobs of a process that leaves go to many others.
+	requeueSlots = 8
+)
+
+// steering is the state of the plan.
+type steering struct {
+	surveysLeft  int
+	usualMembers int // the most since the set was last even
+	hasPlanned   bool
+	isCrowded    bool // the process had more than one and a half shares at the last plan for these members
+	hasTimer     bool // for movesDue
+}
+
+// A move is the part of the plan for one job. It is zero if the job stays.
+type move struct {
+	token  uint64        // of the term that has to end
+	target string        // the session that should get the job
+	ready  actor.Instant // when the target is the first in the queue
+}
+
+// Timers.
+type (
+	requeueDue struct{ names []string }
+	movesDue   struct{}
+)
+
+// needsPlan reports whether the order of the queues matters. Stores with extended notes have queues.
+func (s *set) needsPlan() bool {
+	return len(s.members) > fewMembers && s.Session.Load().ExtendedNotes
+}
+
+// restartSteering is called when the members have changed.
+func (s *set) restartSteering() {
+	s.steering.usualMembers = max(s.steering.usualMembers, len(s.members))
+	if s.needsPlan() {
+		s.steering.surveysLeft, s.steering.isCrowded = maxSurveys, false
+		return
+	}
+	s.steering.surveysLeft = 0
+	for _, e := range s.entries.running { //deterministic:ignore it sets the same value for all
+		e.move = move{}
+	}
+}
+
+// jobsToSurvey returns the jobs whose holders this round needs. The first round needs none: the
+// process is the last in all queues, and has not seen those that start with it.
+func (s *set) jobsToSurvey() []string {
+	switch {
+	case s.round == 0:
+		return nil
+	case s.steering.surveysLeft > 0:
+		return slices.Sorted(maps.Keys(s.entries.running))
+	}
+	return s.jobsToFindMembers()
+}
+
+// steer makes the plan for these holders, and gives way where a job should go to a different process.
+func (s *set) steer(ctx actor.Context, holders []backend.Holder) {
+	view := group.View{Seats: s.members}
+	for _, h := range holders {
+		view.Owners = append(view.Owners, group.Owner{Session: h.Session, Token: h.Token})
+	}
+	shuffles := s.mustShuffle(holders)
+	me, isEven := s.Session.Load().Session, true
+	wait := s.longestPause() + s.requeueTime() + s.Env.Timeout/10
+	var giveWay []string
+	for i, target := range group.Assign(view) {
+		h := holders[i]
+		e := s.entries.running[h.Name]
+		if e == nil {
+			continue
+		}
+		isEven = isEven && h.Session == target
+		isNew := e.plan(h, target, ctx.Now().Add(wait))
+		if (isNew || shuffles) && target != me && h.Session != me {
+			giveWay = append(giveWay, h.Name)
+		}
+	}
+	s.requeue(ctx, giveWay)
+	if isEven {
+		s.steering.surveysLeft, s.steering.usualMembers = 0, len(s.members)
+	}
+	s.checkMovesLater(ctx)
+}
+
+// mustShuffle reports whether the process gives way for all jobs, in case their leaders leave. It
+// does so at its start, because processes that start together have the same order in all queues, and
+// when it has received too many jobs to take more.
+func (s *set) mustShuffle(holders []backend.Holder) bool {
+	me, led := s.Session.Load().Session, 0
+	for _, h := range holders {
+		if h.Session == me {
+			led++
+		}
+	}
+	before := s.steering
+	s.steering.hasPlanned = true
+	s.steering.isCrowded = led > 3*len(holders)/(2*len(s.members))+1
+	return !before.hasPlanned && s.round <= startRounds || s.steering.isCrowded && !before.isCrowded
+}
+
+// checkMovesLater looks for planned moves between the rounds, which could keep meeting a job's runs.
+func (s *set) checkMovesLater(ctx actor.Context) {
+	if s.steering.surveysLeft > 0 && !s.steering.hasTimer {
+		s.steering.hasTimer = true
+		ctx.After(s.Env.Timeout/4, movesDue{})
+	}
+}
+
+func (s *set) checkMoves(ctx actor.Context) {
+	s.steering.hasTimer = false
+	if !s.isStopping() && s.isLive() {
+		s.offerPlanned(ctx)
+		s.checkMovesLater(ctx)
+	}
+}
+
+// plan records where a job should go, and reports whether that is a new move.
+func (e *entry) plan(h backend.Holder, target string, ready actor.Instant) (isNew bool) {
+	switch {
+	case !h.Held || h.Session == target:
+		e.move = move{}
+	case e.move.token != h.Token || e.move.target != target:
+		e.move = move{token: h.Token, target: target, ready: ready}
+		return true
+	}
+	return false
+}
+
+// hasMove reports whether the plan moves the job away from this process.
+func (e *entry) hasMove() bool {
+	t := e.Status.Load().Term
+	return t != nil && t.Token() == e.move.token
+}
+
+func (s *set) requeueTime() time.Duration { return s.Env.Timeout / 4 }
+
+// requeue sends the process to the end of the queues of these jobs, within requeueTime.
+func (s *set) requeue(ctx actor.Context, names []string) {
+	var slots [requeueSlots][]string
+	for _, name := range names {
+		i := ctx.Random(requeueSlots)
+		slots[i] = append(slots[i], name)
+	}
+	for i, names := range slots {
+		if len(names) > 0 {
+			ctx.After(s.requeueTime()/requeueSlots*time.Duration(i), &requeueDue{names})
+		}
+	}
+}
+
+func (s *set) requeueNow(ctx actor.Context, m *requeueDue) {
+	if !s.isStopping() {
+		ctx.Send(s.Env.Session, session.Requeue{Names: m.names})
+	}
+}

@@ -1,0 +1,64 @@
+package schedule
+
+import (
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// This file has the steps by which a schedule leaves a process that leads too many jobs of its set.
+
+// occupancy is a schedule's part of the capacity of its set.
+type occupancy struct {
+	capacity *job.Capacity // nil outside a set
+	counted  bool          // the capacity includes the current term
+	passes   int           // terms in a row that were passed on
+	writer   uint64        // of the record, in those terms
+}
+
+func (o *occupancy) release() {
+	if o.counted {
+		o.counted = false
+		o.capacity.Release()
+	}
+}
+
+// passOnIfFull gives a new term to the next process in the queue, if this one has no room for it.
+func (s *schedule) passOnIfFull(ctx actor.Context) {
+	o := &s.occupancy
+	if o.capacity == nil || s.supervision.passed {
+		return
+	}
+	if writer := s.attempts.record.Writer; writer != o.writer {
+		o.writer, o.passes = writer, 0
+	}
+	o.counted = true
+	if o.capacity.Take(o.passes) || !s.canTakeDetour(ctx) {
+		o.passes = 0
+		return
+	}
+	o.release()
+	o.passes++
+	s.retryHandover.stepDown(ctx, s.election, 0)
+}
+
+// canTakeDetour reports whether a further handover costs the job nothing but a moment.
+func (s *schedule) canTakeDetour(ctx actor.Context) bool {
+	r := &s.attempts.record
+	if r.Writer == 0 {
+		return false // the job is new, so the other processes may not list it yet
+	}
+	if s.attempts.retriesFailure() || s.orders.wantRun() {
+		return false // it could return to the process where it has failed (R57a)
+	}
+	s.readWallNow(ctx)
+	left := s.Plan.timeLeft(s.Plan.StartWithin, s.since(ctx, r.Next))
+	if s.hasUnfinishedWork() {
+		age := s.attempts.age(ctx)
+		left = min(left, s.Plan.timeLeft(s.Plan.RetryWithin, age))
+		if r.Running { // its tick may not have been written, and then needs a first attempt
+			left = min(left, s.Plan.timeLeft(s.Plan.StartWithin, age))
+		}
+	}
+	// The next process may need a renew interval to notice the handover, and one for its calls.
+	return left > s.Plan.Delay+2*s.Timeout
+}
