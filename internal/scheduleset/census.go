@@ -39,7 +39,7 @@ func (s *seat) leave(ctx actor.Context) {
 // counted is the result of a census.
 type counted struct {
 	members []string // the sessions that hold seats, in the order of the seats
-	highest int      // of those seats
+	numbers []int    // of those seats
 	seat    seat     // valid even with an error
 	err     error
 }
@@ -123,6 +123,9 @@ func (c *census) take(ctx actor.Context) {
 		return
 	}
 	config := lock.Config{Names: []string{c.seats[c.next].Name}, Session: c.Env.Session, Sink: c.LockSink}
+	if c.Session.Load().ExtendedNotes { // see set.needsPlan
+		config.Names = append(config.Names, job.SeatMarkName(c.Name, c.next))
+	}
 	c.trying = ctx.Spawn("seat "+c.Name, lock.New(config))
 	request(ctx, c.trying, lock.Acquire{Once: true})
 	ctx.After(c.Env.Timeout, seatTimeUp{c.next})
@@ -142,7 +145,7 @@ func (c *census) finish(ctx actor.Context, err error) {
 	result := counted{seat: c.seat, err: err}
 	for i, h := range c.seats {
 		if h.Held {
-			result.highest = i
+			result.numbers = append(result.numbers, i)
 			result.members = append(result.members, h.Session)
 		}
 	}

@@ -1,10 +1,15 @@
 // Package scheduleset is the actor behind simba.ScheduleSet. ADR 58 has the design.
 //
 // It keeps the schedules of a process equal to a list (entries.go). About once per renew interval it
-// goes through a round of [Table] (set.go): it counts the processes (census.go), offers them the
-// jobs above its share (spread.go), and marks the jobs that no process lists (retirement.go). Safety
-// rests on the lease of each job, so a wrong count costs only moves or balance. A process whose
-// run has stalled takes no jobs for a while (stall.go).
+// goes through a round of [Table] (set.go):
+//
+//  1. It counts the processes (census.go, gaps.go).
+//  2. If those have changed, it reads who leads the jobs (survey.go), and orders their queues (steer.go).
+//  3. It offers the jobs above its share (spread.go).
+//  4. It marks the jobs that no process lists (retirement.go).
+//
+// Safety rests on the lease of each job, so a wrong count costs only moves or balance. A process
+// whose run has stalled takes no jobs for a while (stall.go).
 package scheduleset
 
 import (

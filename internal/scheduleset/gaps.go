@@ -33,22 +33,29 @@ func (s *set) lastSeatToRead() int {
 	if s.search.isDue {
 		return maxSeats - 1
 	}
-	return s.highestSeat
+	if len(s.seatNumbers) == 0 {
+		return 0
+	}
+	return slices.Max(s.seatNumbers)
 }
 
 // jobsToFindMembers returns a sample of the jobs that this process does not lead, once in a session.
-func (s *set) jobsToFindMembers() (sample []string) {
+func (s *set) jobsToFindMembers() []string {
 	if s.search.hasSampled {
 		return nil
 	}
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.entries.running)), func(name string) bool {
 		return s.entries.running[name].Status.Load().Status != election.Candidate
 	})
+	s.search.hasSampled = len(names) == 0 && len(s.entries.running) > 0
+	return sampleOf(names)
+}
+
+func sampleOf(names []string) (sample []string) {
 	count := min(len(names), sampledJobs)
 	for i := range count {
 		sample = append(sample, names[i*len(names)/count])
 	}
-	s.search.hasSampled = count == 0 && len(s.entries.running) > 0
 	return sample
 }
 

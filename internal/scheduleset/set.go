@@ -38,7 +38,7 @@ type set struct {
 	headcount headcount
 	mustScan  bool // the members have changed since the last search for unlisted jobs
 
-	highestSeat int // of the members
+	seatNumbers []int // of the members
 	search      seatSearch
 	steering    steering
 	offersLeft  int           // in this round
@@ -157,7 +157,7 @@ func (s *set) counted(ctx actor.Context, m counted) {
 		s.endRound(ctx, m.err)
 		return
 	}
-	s.highestSeat = m.highest
+	s.seatNumbers = m.numbers
 	if s.search.isDue {
 		s.search.isDue, s.search.isDone = false, true
 	}
@@ -174,8 +174,8 @@ func (s *set) counted(ctx actor.Context, m counted) {
 	s.offersLeft = maxOffers
 	s.advanceRecovery(ctx)
 	s.limitCapacity()
-	if names := s.jobsToSurvey(); len(names) > 0 {
-		s.step = ctx.Spawn("survey "+s.Name, &survey{Config: s.Config, set: ctx.Self(), unread: names})
+	if v := s.newSurvey(ctx); len(v.unread) > 0 {
+		s.step = ctx.Spawn("survey "+s.Name, v)
 		return
 	}
 	s.spread(ctx)
@@ -187,15 +187,12 @@ func (s *set) surveyed(ctx actor.Context, m surveyed) {
 		s.endRound(ctx, nil)
 		return
 	}
-	hasAllJobs := s.steering.surveysLeft > 0
-	if hasAllJobs {
-		s.steering.surveysLeft--
+	if m.err == nil {
+		s.lookForMembers(m.holders)
+	} else {
+		s.Log(RoundFailed{Set: s.Name, Err: m.err}) // the jobs spread without a plan, too
 	}
-	if m.err != nil { // the jobs spread without a plan, too
-		s.Log(RoundFailed{Set: s.Name, Err: m.err})
-	} else if s.lookForMembers(m.holders); hasAllJobs {
-		s.steer(ctx, m.holders)
-	}
+	s.steer(ctx, m)
 	s.spread(ctx)
 	s.retire(ctx)
 }

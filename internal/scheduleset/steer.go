@@ -17,9 +17,13 @@ import (
 // the end of its queue. The leader offers the job when all have had time for that.
 //
 // No process stays out of a queue, so a wrong plan costs only moves. It can be wrong while lists
-// differ, while retries move jobs, and beside processes of v0.13, which keep their places. A job then
-// passes through further processes, as does a new entry. The jobs of a process that closes or dies
-// cannot wait for a plan, so [set.limitCapacity] bounds how many of them one process gets.
+// differ, and while retries move jobs. A job then passes through further processes, as does a new
+// entry. The jobs of a process that closes or dies cannot wait for a plan, so [set.limitCapacity]
+// bounds how many of them one process gets.
+//
+// Processes up to v0.13 keep their places, and would get all jobs for which the others give way. So
+// there is no plan while a seat lacks its mark. Such processes need longer for the last few jobs if
+// earlier plans have reordered the queues, as during a rollback.
 
 const (
 	// fewMembers is the largest number of members that need no plan. A job then has at most one
@@ -27,8 +31,6 @@ const (
 	fewMembers = 3
 	// maxSurveys is the number of rounds after a change in which a process reads the holders.
 	maxSurveys = 12
-	// startRounds is the last round in which a process counts as starting.
-	startRounds = 2
 	// requeueSlots is the number of moments among which a process divides its new places, at random.
 	// Each queue thus gets a different order, and the jobs of a process that leaves go to many others.
 	requeueSlots = 8
@@ -37,7 +39,8 @@ const (
 // steering is the state of the plan.
 type steering struct {
 	surveysLeft  int
-	usualMembers int // the most since the set was last even
+	usualMembers int  // the most since the set was last even
+	hasLegacy    bool // as the last survey has found
 	hasPlanned   bool
 	isCrowded    bool // the process had more than one and a half shares at the last plan for these members
 	hasTimer     bool // for movesDue
@@ -74,20 +77,36 @@ func (s *set) restartSteering() {
 	}
 }
 
-// jobsToSurvey returns the jobs whose holders this round needs. The first round needs none: the
-// process is the last in all queues, and has not seen those that start with it.
-func (s *set) jobsToSurvey() []string {
+// newSurvey returns the survey that this round needs, which may have no jobs.
+func (s *set) newSurvey(ctx actor.Context) *survey {
+	v := &survey{Config: s.Config, set: ctx.Self()}
 	switch {
-	case s.round == 0:
-		return nil
+	case s.round == 0: // the process is the last in all queues, and has not seen those that start with it
 	case s.steering.surveysLeft > 0:
-		return slices.Sorted(maps.Keys(s.entries.running))
+		v.seats, v.unread = s.seatNumbers, slices.Sorted(maps.Keys(s.entries.running))
+	default:
+		v.unread = s.jobsToFindMembers()
 	}
-	return s.jobsToFindMembers()
+	return v
 }
 
-// steer makes the plan for these holders, and gives way where a job should go to a different process.
-func (s *set) steer(ctx actor.Context, holders []backend.Holder) {
+// steer takes in a survey, unless that was only a sample.
+func (s *set) steer(ctx actor.Context, m surveyed) {
+	if s.steering.surveysLeft == 0 {
+		return
+	}
+	s.steering.surveysLeft--
+	if m.err != nil {
+		return
+	}
+	s.steering.hasLegacy = m.hasLegacy
+	if !m.hasLegacy {
+		s.makePlan(ctx, m.holders)
+	}
+}
+
+// makePlan plans the moves for these holders, and gives way where a job should go to a different process.
+func (s *set) makePlan(ctx actor.Context, holders []backend.Holder) {
 	view := group.View{Seats: s.members}
 	for _, h := range holders {
 		view.Owners = append(view.Owners, group.Owner{Session: h.Session, Token: h.Token})
@@ -116,7 +135,7 @@ func (s *set) steer(ctx actor.Context, holders []backend.Holder) {
 }
 
 // mustShuffle reports whether the process gives way for all jobs, in case their leaders leave. It
-// does so at its start, because processes that start together have the same order in all queues, and
+// does so in its first plan, because processes join all queues in the same order, and
 // when it has received too many jobs to take more.
 func (s *set) mustShuffle(holders []backend.Holder) bool {
 	me, led := s.Session.Load().Session, 0
@@ -128,7 +147,7 @@ func (s *set) mustShuffle(holders []backend.Holder) bool {
 	before := s.steering
 	s.steering.hasPlanned = true
 	s.steering.isCrowded = led > 3*len(holders)/(2*len(s.members))+1
-	return !before.hasPlanned && s.round <= startRounds || s.steering.isCrowded && !before.isCrowded
+	return !before.hasPlanned || s.steering.isCrowded && !before.isCrowded
 }
 
 // checkMovesLater looks for planned moves between the rounds, which could keep meeting a job's runs.

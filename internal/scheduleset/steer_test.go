@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
@@ -18,6 +19,9 @@ func setWithHolders(t *testing.T, holders ...string) *fixture {
 	f := newSet(t, len(holders))
 	f.hold(holders...)
 	f.roundsFor(4*interval, 2)
+	f.round(3) // the first plan shuffles all queues
+	f.round(2)
+	f.requeued()
 	f.surveys = 0
 	return f
 }
@@ -102,5 +106,36 @@ func TestStoreWithoutQueuesNeedsNoPlan(t *testing.T) {
 	f.Session.Store(&session.Snapshot{Session: "me", State: session.Live, Granted: lease})
 	if got := f.round(3); len(got) != 1 || f.surveys > 0 {
 		t.Errorf("%q were offered after %d surveys, want one job immediately", got, f.surveys)
+	}
+}
+
+func TestNoPlanBesideAnOlderRelease(t *testing.T) {
+	f := setWithHolders(t, "me", "me", "peer0", "peer0")
+	f.hasLegacy = true
+	if offered, requeued := f.round(3), f.requeued(); len(offered) != 1 || len(requeued) > 0 {
+		t.Errorf("the process offered %q, and gave way for %q; want one offer immediately", offered, requeued)
+	}
+}
+
+func TestSurveyFindsAnOlderRelease(t *testing.T) {
+	held := backend.Holder{Held: true, Session: "peer"}
+	for name, tt := range map[string]struct {
+		seat, mark backend.Holder
+		want       bool
+	}{
+		"a seat with its mark": {held, held, false},
+		"a seat without it":    {seat: held, want: true},
+		"the member has left":  {},
+	} {
+		v := &survey{set: ref("set"), seats: []int{5}}
+		s := &recorder{t: t, actor: v}
+		v.Config = s.config()
+		s.tell(actor.Started{})
+		read := wantSent[session.Inspect](s, "session")[0].Names
+		s.tell(&backend.InspectAnswer{Holders: []backend.Holder{tt.seat, tt.mark}})
+		got := wantSent[surveyed](s, "set")[0]
+		if got.hasLegacy != tt.want || !slices.Equal(read, []string{"set:simba.seat.5", "set:simba.seat.5.plan"}) {
+			t.Errorf("%s: got %+v from %q", name, got, read)
+		}
 	}
 }
