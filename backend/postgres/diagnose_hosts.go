@@ -53,7 +53,7 @@ func (s *Store) diagnoseHosts(ctx context.Context) []backend.Finding {
 // identifyPrimary returns the id 0 unless the host answers and accepts writes. The id is the start
 // time of the server in microseconds, because a promoted standby keeps the id of its cluster.
 func identifyPrimary(ctx context.Context, host *pgx.ConnConfig, before beforeConnect) (id int64, address string) {
-	conn, err := connectTo(ctx, host, before)
+	conn, err := connectTo(ctx, host, withoutCancelRequests(before))
 	if err != nil {
 		return 0, ""
 	}

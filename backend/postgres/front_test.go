@@ -21,6 +21,8 @@ type front struct {
 	// status is sent to the client after the login.
 	status *pgproto3.ParameterStatus
 	logins atomic.Int32
+	// cancels counts the cancel requests, which are not relayed, and open the current connections.
+	cancels, open atomic.Int32
 }
 
 func fatal(code, message string) *pgproto3.ErrorResponse {
@@ -48,9 +50,14 @@ func (f *front) start(t *testing.T, db *servers.Server, url string) string {
 }
 
 func (f *front) serve(client net.Conn, addr string) {
+	f.open.Add(1)
+	defer f.open.Add(-1)
 	defer client.Close()
 	toClient := pgproto3.NewBackend(client, client)
 	message, _ := toClient.ReceiveStartupMessage()
+	if _, ok := message.(*pgproto3.CancelRequest); ok {
+		f.cancels.Add(1)
+	}
 	startup, ok := message.(*pgproto3.StartupMessage)
 	if !ok {
 		return

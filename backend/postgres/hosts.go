@@ -139,6 +139,7 @@ func checkHost(ctx context.Context, host *pgx.ConnConfig) error {
 	if config.ValidateConnect == nil {
 		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
+	allowCancelRequestsIf(never, config)
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
 		return err

@@ -32,6 +32,9 @@ type TxBeginner interface {
 // keeps it from adding primary keys.
 //
 // Unlike with stores that are not SQL databases, a program may call it at each start.
+//
+// Behind PgBouncer 1.18, prefer [MigrateURL]: if ctx ends, pgx sends a cancel request for the
+// connection of db, which can crash that pooler.
 func Migrate(ctx context.Context, db TxBeginner, options Options) error {
 	if err := options.check(); err != nil {
 		return err
@@ -48,7 +51,7 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 	}
 	o.Logger = startup.Logger(ctx)
 	setDefaults(config.ConnConfig, nil)
-	conn, err := connectTo(ctx, config.ConnConfig, useFirstHost(nil))
+	conn, err := connectAndDetectPooler(ctx, config.ConnConfig)
 	if err != nil {
 		return backend.Migration{}, migrationError(&config.ConnConfig.Config, o, err)
 	}
