@@ -147,6 +147,11 @@ func (c *catalog) warnOfGrants(log *slog.Logger) {
 	}
 }
 
+// isNewer reports whether a newer program has migrated the tables.
+func (c *catalog) isNewer() bool {
+	return c.format.Excludes(format) || c.format.Revision > format.Revision
+}
+
 func (c *catalog) isOlderVersion() bool { return c.format.Version > 0 && c.format.Version < Version }
 
 // plan returns the steps that bring the database to the format of this package. The format is

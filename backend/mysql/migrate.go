@@ -74,14 +74,11 @@ func migrate(ctx context.Context, db *sql.DB, dryRun bool) (m backend.Migration,
 		return m, err
 	}
 	defer conn.Close()
-	if err := lockMigrations(ctx, conn); err != nil {
-		return m, err
-	}
-	c, err := readCatalog(ctx, conn)
+	c, err := lockIfNeeded(ctx, conn)
 	if err != nil {
 		return m, err
 	}
-	if c.format.Excludes(format) || c.format.Revision > format.Revision {
+	if c.isNewer() {
 		return m, c.format.Check(format, ErrVersion)
 	}
 	if c.isOlderVersion() && c.objects["table simba_session"] {
@@ -137,9 +134,29 @@ func runStep(ctx context.Context, conn *sql.Conn, step sqlstore.Step) error {
 	return sqlstore.WithCause(ctx, err)
 }
 
+// lockIfNeeded returns the catalog. Unless there is nothing to do, it first waits for other
+// migrations. It also does so after an error of the server, which one of them may have caused.
+func lockIfNeeded(ctx context.Context, conn *sql.Conn) (*catalog, error) {
+	c, err := readCatalog(ctx, conn)
+	if err == nil && (c.isNewer() || len(c.plan()) == 0) {
+		return c, nil
+	}
+	if _, fromServer := errors.AsType[*mysql.MySQLError](err); err != nil && !fromServer {
+		return nil, err
+	}
+	if err := lockMigrations(ctx, conn); err != nil {
+		return nil, err
+	}
+	return readCatalog(ctx, conn)
+}
+
 // lockMigrations waits for other migrations of the database, including those of other releases, so
 // the name of the lock must stay. The client computes the hash, because MySQL 9.6 has no MD5().
 func lockMigrations(ctx context.Context, conn *sql.Conn) error {
+	// The connection closes after the migration, so the setting needs no reset.
+	if _, err := conn.ExecContext(ctx, "SET SESSION wait_timeout = "+seconds(sqlstore.MaxSilence)); err != nil {
+		return err
+	}
 	var database []byte
 	if err := conn.QueryRowContext(ctx, "SELECT DATABASE()").Scan(&database); err != nil {
 		return err

@@ -127,14 +127,8 @@ func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool)
 	return plan.Migration(), nil
 }
 
-// beginMigration waits for other migrations in the database; the key is "SIMB" in ASCII. With READ
-// COMMITTED, the transaction then sees what they have created. While it waits for a table, for
-// example behind pg_dump, all clients wait behind it; so that wait is short, and is repeated.
-const beginMigration = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = pg_catalog;
-	SELECT pg_advisory_xact_lock(x'53494d42'::bigint); SET LOCAL lock_timeout = '200ms'`
-
-// lockVersion has an even shorter wait, because many replicas may migrate one after the other during
-// a backup, and clients rarely use this table. Unlike LOCK, ALTER first checks the owner.
+// lockVersion waits less than shortLockWait, because many replicas may migrate one after the other
+// during a backup, and clients rarely use this table. Unlike LOCK, ALTER first checks the owner.
 const lockVersion = `SET LOCAL lock_timeout = '20ms'; ALTER TABLE {{schema}}.version REPLICA IDENTITY FULL;
 	SET LOCAL lock_timeout = '200ms'`
 
@@ -145,14 +139,11 @@ func migrate(ctx context.Context, tx pgx.Tx, o Options, dryRun bool) (sqlstore.P
 		_, err := tx.Conn().PgConn().Exec(ctx, o.expand(sql)).ReadAll()
 		return err
 	}
-	if err := run(beginMigration); err != nil {
-		return nil, err
-	}
-	c, err := readCatalog(ctx, tx, o)
+	c, err := lockIfNeeded(ctx, tx, o)
 	if err != nil {
 		return nil, err
 	}
-	if c.format.Excludes(format) || c.format.Revision > format.Revision {
+	if c.isNewer() {
 		return nil, c.format.Check(format, ErrVersion)
 	}
 	if c.isOlderVersion() && c.has("table session") {

@@ -62,6 +62,10 @@ func (s *Store) migrateFile(ctx context.Context, dryRun bool) (plan sqlstore.Pla
 	if _, err := s.adopt(ctx, c); err != nil {
 		return nil, err
 	}
+	// Without the lock, a different migration can cause an error, so only an empty plan counts.
+	if plan, err := s.plan(c); err == nil && len(plan) == 0 {
+		return nil, nil
+	}
 	return s.migrate(ctx, c)
 }
 

@@ -132,3 +132,11 @@ func TestUpgradeRefusesTableOfApplication(t *testing.T) {
 	c.mustRun(t, `ALTER TABLE format RENAME TO paper`)
 	openStore(t, path, systemEnvironment()).WantWorking()
 }
+
+func TestMigrationWithNothingToDoTakesNoLock(t *testing.T) {
+	s := newStore(t, systemEnvironment())
+	writer := s.rawConn()
+	writer.mustRun(t, "BEGIN IMMEDIATE")
+	defer writer.mustRun(t, "ROLLBACK")
+	wantSteps(t, s.path)
+}

@@ -3,6 +3,7 @@ package sqlstore
 import (
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -31,6 +32,10 @@ var commentOrSpace = regexp.MustCompile(`--.*|\s+`)
 func SameCode(a, b string) bool {
 	return a == b || commentOrSpace.ReplaceAllString(a, "") == commentOrSpace.ReplaceAllString(b, "")
 }
+
+// MaxSilence is how long a server waits for the next statement of a migration. It then ends the
+// connection, so that a frozen process or a dead machine keeps no lock. A statement may take longer.
+const MaxSilence = 10 * time.Second
 
 // Step is one change of a migration.
 type Step struct {
