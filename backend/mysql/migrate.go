@@ -21,7 +21,8 @@ import (
 
 // Migrate compares the tables and procedures with those of this package, and creates or replaces
 // what differs. Several processes may call it at the same time, while others hold leases. After an
-// error, call it again: MySQL cannot roll back a part of a migration.
+// error, call it again: MySQL cannot roll back a part of a migration. If a server with read_only
+// needs a step, the error matches [ErrReadOnly], even for an administrator.
 //
 // It leaves the tables of a newer program as they are. The error matches [ErrVersion] if this program
 // cannot use them, or if processes that need an older [Version] are running. If the tables are
@@ -91,8 +92,11 @@ func migrate(ctx context.Context, db *sql.DB, dryRun bool) (m backend.Migration,
 	plan := c.plan()
 	steps := plan.Migration().Steps
 	m = backend.Migration{Steps: steps, Skipped: c.skipped()}
-	if dryRun {
+	if dryRun || len(plan) == 0 {
 		return m, nil
+	}
+	if err := refuseReplica(ctx, conn); err != nil {
+		return backend.Migration{}, err
 	}
 	usable := c.format.Version == Version && c.format.Revision < format.Revision && len(c.bodies) > 0
 	if c.format.Revision > lastAddition { // an object that is missing has been lost
@@ -165,6 +169,17 @@ func lockMigrations(ctx context.Context, conn *sql.Conn) error {
 	err := conn.QueryRowContext(ctx, "SELECT GET_LOCK(?, 60)", fmt.Sprintf("simba:%x", md5.Sum(database))).Scan(&locked)
 	if err == nil && !locked.Bool {
 		err = errors.New("another migration of this database has been running for a minute")
+	}
+	return err
+}
+
+// refuseReplica returns [ErrReadOnly] if read_only is on. That setting does not stop an administrator,
+// whose changes would stop the replication. A demotion during the steps is not noticed.
+func refuseReplica(ctx context.Context, conn *sql.Conn) error {
+	var writable bool
+	err := conn.QueryRowContext(ctx, "SELECT "+isWritable).Scan(&writable)
+	if err == nil && !writable {
+		return ErrReadOnly
 	}
 	return err
 }

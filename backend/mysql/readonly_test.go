@@ -81,3 +81,25 @@ func TestFormerPrimaryShowsHoldersOnlyToObservers(t *testing.T) {
 		t.Errorf("got the holder %+v from the primary", h)
 	}
 }
+
+// read_only does not stop root.
+func TestMigrationRefusesAReplicaUntilItIsPromoted(t *testing.T) {
+	t.Parallel()
+	db := ownServer(t)
+	empty, current := emptyDatabase(t, db), newDatabase(t, db)
+	admin := connect(t, empty)
+	admin.MustExec("SET GLOBAL read_only = 1")
+
+	wantError(t, tryMigrate(t, empty), ErrReadOnly)
+	if n := admin.QueryNumber("SELECT COUNT(*) FROM information_schema.tables" + ownTables); n != 0 {
+		t.Errorf("the replica has %d tables", n)
+	}
+	if m, err := MigrateURL(t.Context(), empty, backend.MigrateOptions{DryRun: true}); err != nil || len(m.Steps) == 0 {
+		t.Errorf("a dry run: got %v and the error %v", m, err)
+	}
+	mustMigrate(t, current)
+
+	admin.MustExec("SET GLOBAL read_only = 0")
+	mustMigrate(t, empty)
+	openStore(t, empty).WantWorking()
+}
