@@ -97,7 +97,7 @@ func (c *catalog) stepError(o Options, step sqlstore.Step, err error) error {
 	case errors.Is(cause, ErrLocked) && c.lacksOnlyKeys(o):
 		return fmt.Errorf("%s %w; run simba migrate when no backup or long transaction uses them (%w)", state, errNotUpgraded, err)
 	}
-	return fmt.Errorf("%s: %w", step.Text, err)
+	return fmt.Errorf("%s: %w", step.Text, withOwner(err, c.objects["other owner"]))
 }
 
 func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool) (backend.Migration, error) {
