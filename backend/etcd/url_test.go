@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
 func TestURLs(t *testing.T) {
@@ -45,4 +47,13 @@ func TestInvalidURLs(t *testing.T) {
 			t.Errorf("%s: got %v", url, err)
 		}
 	}
+}
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, _, err := parseURL(url)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"etcd://app:PASSWORD@a:2379,b/app")
 }

@@ -65,9 +65,9 @@ func parseURL(text string) (*mysql.Config, error) {
 	_, rest, _ := strings.Cut(text[len(scheme):], "/")
 	database, _, _ := strings.Cut(rest, "?")
 	switch {
-	case strings.ContainsAny(rest, "@#") || strings.Contains(database, "/"):
-		// For url.Parse, a slash in a password ends the host, and the rest of the password is in the path.
-		return nil, errors.New("the URL has an unescaped @, / or #; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40, %2F and %23 for these characters in a password, a name or a parameter")
+	case strings.ContainsAny(rest, "@#") || strings.Contains(database, "/") || u.Path == "" && strings.Contains(u.RawQuery, "@"):
+		// For url.Parse, a / or ? in a password ends the host, and errors would quote the rest.
+		return nil, errors.New("the URL has an unescaped @, /, ? or #; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with %40, %2F, %3F and %23 for these characters in a password, a name or a parameter")
 	case sqlstore.HidesTLS(database):
 		return nil, errors.New("the parameters must follow a ?; " + tlsSpelling)
 	case u.Hostname() == "":

@@ -8,6 +8,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
 // providerParameters has parameters of providers and ORMs, by what ParseURL makes of them.
@@ -100,4 +101,13 @@ func FuzzParseURL(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, err := ParseURL(url)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"mysql://app:PASSWORD@db:3306/app", "mysql://app:PASSWORD@tcp(db)/app", "app:PASSWORD@tcp(db)/app")
 }

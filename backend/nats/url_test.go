@@ -3,6 +3,8 @@ package nats
 import (
 	"strings"
 	"testing"
+
+	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
 func TestURLs(t *testing.T) {
@@ -39,4 +41,13 @@ func FuzzURL(f *testing.F) {
 			t.Errorf("the error is too long, or has the password: %v", err)
 		}
 	})
+}
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, _, _, err := parseURL(url)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"nats://app:PASSWORD@db:4222", "tls://PASSWORD@db?bucket=app")
 }

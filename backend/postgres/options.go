@@ -211,6 +211,9 @@ func checkURL(text string) error {
 	if err == nil {
 		err = adoptParameters(config)
 	}
+	if err != nil && isURL && mayQuotePassword(parts, err) {
+		return errUnescaped
+	}
 	if err != nil {
 		return withoutURL(err)
 	}
@@ -239,6 +242,19 @@ func checkURL(text string) error {
 		return errors.New("the URL has no host, but a path with two parts: want postgres://HOST/DATABASE, with two slashes before the host")
 	}
 	return nil
+}
+
+var errUnescaped = errors.New("invalid URL: escape the user, the password and the values of parameters, " +
+	"with %40, %2F, %23, %3F, %25 and %20 for @, /, #, ?, % and a space")
+
+// mayQuotePassword reports whether an error of pgx may have a part of an unescaped password.
+//
+// A password such as a@b?c=d gives a valid URL with the host b, which later errors name. That URL
+// cannot be refused, because the value of a parameter may have an @.
+func mayQuotePassword(parts urlParts, err error) bool {
+	text := withoutURL(err).Error()
+	return strings.Contains(parts.path+parts.parameters, "@") ||
+		strings.Contains(text, "percent-encoded") || strings.Contains(text, "key/value separator")
 }
 
 // withoutURL removes the URL from an error of pgx. pgx hides the password, but cannot find it in a

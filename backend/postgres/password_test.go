@@ -52,3 +52,12 @@ func TestPasswordFile(t *testing.T) {
 		})
 	}
 }
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, _, err := ParseURL(url)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"postgres://app:PASSWORD@db:5432/app", "postgresql://app:PASSWORD@db?sslmode=disable")
+}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
 // protection returns "refused", "plain", "unverified" or "verified".
@@ -94,4 +95,13 @@ func FuzzReply(f *testing.F) {
 			t.Errorf("got %+v", l)
 		}
 	})
+}
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, err := parseURL(url, false)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"redis://app:PASSWORD@db:6379/0", "rediss://:PASSWORD@db", "valkey://:PASSWORD@db?master_name=main")
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
 func FuzzURL(f *testing.F) {
@@ -17,4 +18,13 @@ func FuzzURL(f *testing.F) {
 			t.Errorf("got %+v, %v", options, err)
 		}
 	})
+}
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, _, err := parseURL(url)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"s3://key:PASSWORD@bucket/app", "s3://bucket/app?endpoint=https://key:PASSWORD@db")
 }

@@ -200,3 +200,12 @@ func TestNoServerAnswers(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, _, err := parseURL(url)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"zookeeper://app:PASSWORD@a:2181,b/app")
+}
