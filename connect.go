@@ -71,7 +71,8 @@ func WithMigration() Option { return func(o *options) { o.migration = true } }
 
 // WithAwaitStore lets [Connect] wait for a store that is unavailable, until its context is done. It
 // warns once a minute. A wrong URL, password or version still fails immediately, and so do
-// missing tables. An unknown host counts as unavailable.
+// missing tables. An unknown host counts as unavailable. So does a refusal by Kubernetes in the
+// first 30 s after an outage.
 func WithAwaitStore() Option { return func(o *options) { o.awaitStore = true } }
 
 // Store returns the store of the client, for example for jobs.New. If the client is from [Connect],
@@ -156,13 +157,9 @@ func (c connector) open(ctx context.Context) (*Client, error) {
 	ctx, refuse := context.WithCancelCause(forSession)
 	defer refuse(nil)
 	owned := source{
-		store: store,
-		close: sync.OnceValue(func() error { return c.hidePassword(store.Close()) }),
-		openFailed: func(err error) {
-			if startup.IsRefusal(err) { // the session would repeat it until ctx is done
-				refuse(err)
-			}
-		},
+		store:      store,
+		close:      sync.OnceValue(func() error { return c.hidePassword(store.Close()) }),
+		openFailed: startup.OnRefusal(c.address.Kind, c.options.awaitStore, refuse),
 	}
 	client, err := openClient(ctx, owned, c.options, c.params)
 	if err == nil {
