@@ -32,7 +32,8 @@ lease before you run simba migrate. Do not run it at each start of a service:
 just after a loss, it can give a lease two holders.
 
 --json prints an object with the fields store, dry_run and steps. The array
-steps is empty if the store was up to date.`
+steps is empty if the store was up to date. If the migration is incomplete, the
+array skipped has the steps that are left.`
 
 type migrateFlags struct {
 	print, dryRun, json bool
