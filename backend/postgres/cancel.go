@@ -37,22 +37,25 @@ func withCancelRequestsIf(isDirect func() bool, before beforeConnect) beforeConn
 // but it dials after the login only for a cancel request.
 func allowCancelRequestsIf(isDirect func() bool, c *pgconn.Config) {
 	var loggedIn atomic.Bool
-	dial, validate := c.DialFunc, c.ValidateConnect
+	dial, validate, after := c.DialFunc, c.ValidateConnect, c.AfterConnect
 	c.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if loggedIn.Load() && !isDirect() {
 			return nil, errors.ErrUnsupported
 		}
 		return dial(ctx, network, addr)
 	}
+	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+		if loggedIn.Store(true); after == nil {
+			return nil
+		}
+		return after(ctx, conn)
+	}
+	if validate == nil {
+		return
+	}
 	c.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
 		loggedIn.Store(true)
-		if validate == nil {
-			return nil
-		}
 		err := validate(ctx, conn)
-		if err == nil {
-			return nil
-		}
 		if conn.IsClosed() { // pgx tries to cancel in the background
 			conn.Conn().Close()
 			<-conn.CleanupDone()

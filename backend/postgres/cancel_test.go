@@ -38,6 +38,7 @@ func TestNoCancelRequestReachesAPooler(t *testing.T) {
 		"migration":            {call: migrate, statement: "pg_namespace"},
 		"test for a pooler":    {call: diagnose, statement: "pg_settings"},
 		"pool":                 {call: diagnose, statement: "obj_description"},
+		"prefer-standby":       {call: diagnose, statement: "obj_description", parameters: "&target_session_attrs=prefer-standby"},
 		"listener":             {call: diagnose, statement: "SELECT pg_catalog.pg_backend_pid()"},
 		"choice of a host":     {call: diagnose, statement: "read_only", twoHosts: true},
 		"search for primaries": {call: diagnose, statement: "* 1000000)::bigint\n\t\tWHERE NOT", twoHosts: true},

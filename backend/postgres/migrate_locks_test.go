@@ -119,7 +119,7 @@ func TestMigrationLeavesNoSettingOnAPoolersConnection(t *testing.T) {
 	bouncer := ownServer(t)(servers.PgBouncer(server.For(t), "default_pool_size = 1"))
 	conn := connect(t, bouncer)
 	read := func() string {
-		const query = "SELECT pg_backend_pid(), name, setting FROM pg_settings WHERE source = 'session'"
+		const query = "SELECT pg_backend_pid(), name, setting FROM pg_settings WHERE source = 'session' AND setting <> reset_val"
 		results, err := conn.PgConn().Exec(drivertest.Context(t), query).ReadAll()
 		servers.Check(t, err)
 		return fmt.Sprintf("%s", results[0].Rows)
