@@ -253,8 +253,8 @@ var errUnescaped = errors.New("invalid URL: escape the user, the password and th
 // cannot be refused, because the value of a parameter may have an @.
 func mayQuotePassword(parts urlParts, err error) bool {
 	text := withoutURL(err).Error()
-	return strings.Contains(parts.path+parts.parameters, "@") ||
-		strings.Contains(text, "percent-encoded") || strings.Contains(text, "key/value separator")
+	return strings.Contains(parts.path+parts.parameters, "@") || strings.Contains(text, "percent-encoded") ||
+		strings.Contains(text, "failed to parse as URL") && strings.Contains(parts.parameters, "password=")
 }
 
 // withoutURL removes the URL from an error of pgx. pgx hides the password, but cannot find it in a

@@ -59,5 +59,6 @@ func TestErrorsHideUnescapedPasswords(t *testing.T) {
 		return err
 	}
 	drivertest.CheckUnescapedPasswords(t, parse,
-		"postgres://app:PASSWORD@db:5432/app", "postgresql://app:PASSWORD@db?sslmode=disable")
+		"postgres://app:PASSWORD@db:5432/app", "postgresql://app:PASSWORD@db?sslmode=disable",
+		"postgres://db/app?password=PASSWORD")
 }
