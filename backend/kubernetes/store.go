@@ -138,6 +138,9 @@ func openRecords(options Options, account string) (*records, error) {
 		return nil, fmt.Errorf("%w: invalid server; want https://HOST:PORT", ErrURL)
 	}
 	if options.Client == nil {
+		if err := hosturl.CheckPorts(server.Host); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrURL, err)
+		}
 		options.Client = &http.Client{Transport: newTransport(nil)}
 	}
 	a := &api{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // Timeout is the server's time limit for one call. The driver does not cancel a call at the server when
@@ -81,6 +82,9 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	conn, err := c.logIn(ctx)
+	if refusesVariable(err) {
+		return nil, setting.Mismatch(err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -76,6 +77,17 @@ var errorsByNumber = map[uint16]error{
 	1114: errFull,         // table full
 	4025: errToken,        // CHECK constraint in MariaDB
 	3819: errToken,        // CHECK constraint in MySQL
+}
+
+// refusesVariable reports whether the error of a login is about a variable that the URL sets.
+func refusesVariable(err error) bool {
+	e, ok := errors.AsType[*mysql.MySQLError](err)
+	return ok && slices.Contains([]uint16{
+		1064,       // its syntax
+		1231, 1232, // its value or type
+		1229, 1238, 1621, // it is global or read-only
+		1115, 1273, // an unknown character set or collation
+	}, e.Number)
 }
 
 // hasEnded reports whether err means that the connection has ended.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
@@ -39,6 +40,9 @@ func ParseURL(text string) (*mysql.Config, error) {
 	}
 	if err == nil && config.DBName == "" {
 		err = errors.New("the URL names no database; write mysql://USER:PASSWORD@HOST:PORT/DATABASE")
+	}
+	if err == nil && config.Net == "tcp" {
+		err = hosturl.CheckPorts(config.Addr)
 	}
 	if err != nil {
 		return nil, invalid(err)

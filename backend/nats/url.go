@@ -53,7 +53,7 @@ var nextURL = regexp.MustCompile(`, *((nats|tls)://)`)
 
 // parseServers returns one URL for each host, separated by commas.
 func parseServers(urls string) (string, error) {
-	var list []string
+	var list, addresses []string
 	for url := range strings.SplitSeq(nextURL.ReplaceAllString(urls, "\n$1"), "\n") {
 		scheme, rest, ok := strings.Cut(url, "://")
 		if !ok || scheme != "nats" && scheme != "tls" {
@@ -73,7 +73,11 @@ func parseServers(urls string) (string, error) {
 				return "", errors.New("invalid host, user or password; special characters are escaped with %")
 			}
 			list = append(list, server)
+			addresses = append(addresses, host)
 		}
+	}
+	if err := hosturl.CheckPorts(addresses...); err != nil {
+		return "", err
 	}
 	return strings.Join(list, ","), nil
 }

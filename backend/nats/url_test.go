@@ -16,6 +16,8 @@ func TestURLs(t *testing.T) {
 		"nats://u:p@a, nats://token@b/": {"nats://u:p@a,nats://token@b", false},
 		"nats://a,tls://b":              {"nats://a,tls://b", true},
 		"nats://a?tls=true":             {"nats://a", true},
+		"nats://a:99999,b":              {"nats://a:99999,nats://b", false},
+		"nats://a:99999":                {},
 		"tls://a?tls=false":             {},
 		"nats://a?ssl=true":             {},
 	} {

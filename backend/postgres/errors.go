@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -115,6 +116,9 @@ func explain(err error) error {
 	if e.Code == "42704" && errors.As(err, new(*connectError)) { // undefined_object
 		known = errSetting
 	}
+	if refusesURL(e) && errors.As(err, new(*connectError)) {
+		err = setting.Mismatch(err)
+	}
 	if known != nil && !errors.Is(err, known) {
 		err = fmt.Errorf("%w (%w)", known, err)
 	}
@@ -125,6 +129,21 @@ func explain(err error) error {
 		err = fmt.Errorf("%w; %s", err, e.Hint)
 	}
 	return err
+}
+
+// refusedByPgBouncer leaves out "invalid server parameter". That message hides the server's error,
+// which may be a shutdown.
+var refusedByPgBouncer = regexp.MustCompile(`^(unsupported startup parameter|no such database|database ".*" does not exist)`)
+
+// refusesURL reports whether the error of a login is about a parameter or the database of the URL.
+func refusesURL(e *pgconn.PgError) bool {
+	switch e.Code {
+	case "22023", "42601", "55P02": // invalid_parameter_value, syntax_error, cant_change_runtime_param
+		return true
+	case "08P01":
+		return refusedByPgBouncer.MatchString(e.Message)
+	}
+	return false
 }
 
 // connectError is the error of a failed connection in one line, which begins with the cause. The

@@ -3,6 +3,7 @@ package redis
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
@@ -62,6 +64,7 @@ func parseConfig(raw string, asCluster bool) (clientConfig, error) {
 		if config.sentinel, err = goredis.ParseFailoverURL(u.String()); err == nil {
 			config.sentinel.Dialer = secure.dialer(config.sentinel.DialTimeout)
 			config.addr = config.sentinel.MasterName + behindSentinel + strings.Join(config.sentinel.SentinelAddrs, ",")
+			err = hosturl.CheckPorts(config.sentinel.SentinelAddrs...)
 		}
 	case asCluster || q.Has("addr"):
 		if database := strings.Trim(u.Path, "/"); database != "" && database != "0" {
@@ -69,12 +72,19 @@ func parseConfig(raw string, asCluster bool) (clientConfig, error) {
 		} else if config.cluster, err = goredis.ParseClusterURL(u.String()); err == nil {
 			config.cluster.Dialer = secure.dialer(config.cluster.DialTimeout)
 			config.addr = strings.Join(config.cluster.Addrs, ",")
+			err = hosturl.CheckPorts(config.cluster.Addrs...)
 		}
 	default:
 		if config.single, err = goredis.ParseURL(u.String()); err == nil {
 			config.single.Dialer = secure.dialer(config.single.DialTimeout)
 			config.addr = addrWithDB(config.single.Addr, config.single.DB)
+			if config.single.Network != "unix" {
+				err = hosturl.CheckPorts(config.single.Addr)
+			}
 		}
+	}
+	if err == nil {
+		err = checkPoolSizes(u.Query())
 	}
 	if err != nil {
 		// The error of go-redis quotes only a parameter or the path, so it contains no password.
@@ -85,6 +95,21 @@ func parseConfig(raw string, asCluster bool) (clientConfig, error) {
 		return clientConfig{}, fmt.Errorf("simba: redis: %w: %.200s", ErrURL, text)
 	}
 	return config, nil
+}
+
+// checkPoolSizes returns an error for the numbers at which go-redis would panic.
+func checkPoolSizes(q url.Values) error {
+	for _, name := range []string{"pool_size", "min_idle_conns", "max_idle_conns", "max_active_conns"} {
+		if !q.Has(name) {
+			continue
+		}
+		value := q[name][len(q[name])-1] // go-redis takes the last one
+		n, err := strconv.ParseInt(value, 10, 32)
+		if errors.Is(err, strconv.ErrRange) || n < 0 && name == "pool_size" {
+			return fmt.Errorf("invalid %s %.40q: want 0 to %d", name, value, math.MaxInt32)
+		}
+	}
+	return nil
 }
 
 // checkHost returns an error for a URL without a host, because go-redis would connect to localhost, and for a host that go-redis

@@ -21,6 +21,9 @@ var splitPassword = regexp.MustCompile(`^//[^/?#,]*@[^/?#,]*(?:[?#][^=,]*@|/[^=?
 // The network, here tcp, may be missing, or one that the program has registered with that driver.
 var dataSourceName = regexp.MustCompile(`(?s)^(?:.*@)?[\w.+-]*\([^@]*\)/`)
 
+// maxURL is the greatest length of a URL in bytes. The search for passwords is slow in a huge one.
+const maxURL = 64 << 10
+
 const backendPath = "github.com/simba-go/simba/backend/"
 
 // packages maps the schemes of Simba's stores to their folders in backend.
@@ -56,6 +59,9 @@ func (e *NotImportedError) Unwrap() error { return backend.ErrURL }
 // hold a password.
 func Lookup(url string) (Scheme, error) {
 	url = setting.Trim(url)
+	if len(url) > maxURL {
+		return Scheme{}, invalidURL("the URL of the store has %d bytes; want at most %d", len(url), maxURL)
+	}
 	hasKeywords := pgkeywords.Match(url)
 	url, err := pgkeywords.ToURL(url)
 	if err != nil {

@@ -47,6 +47,9 @@ func parseURL(url string) (options Options, p parameters, err error) {
 		if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.Host == "" || server.User != nil {
 			return options, p, fmt.Errorf("%w: invalid parameter endpoint: want https://HOST:PORT", ErrURL)
 		}
+		if err := hosturl.CheckPorts(server.Host); err != nil {
+			return options, p, fmt.Errorf("%w: the parameter endpoint: %w", ErrURL, err)
+		}
 	}
 	return options, p, nil
 }

@@ -28,3 +28,9 @@ func TestErrorsHideUnescapedPasswords(t *testing.T) {
 	drivertest.CheckUnescapedPasswords(t, parse,
 		"s3://key:PASSWORD@bucket/app", "s3://bucket/app?endpoint=https://key:PASSWORD@db")
 }
+
+func TestPortOutOfRange(t *testing.T) {
+	if _, _, err := parseURL("s3://bucket?endpoint=http://127.0.0.1:99999"); !errors.Is(err, ErrURL) {
+		t.Errorf("got the error %v, want ErrURL", err)
+	}
+}

@@ -63,6 +63,7 @@ func isMistake(err error) bool {
 func isWrongTLS(err error) bool {
 	const schemeMismatch = "http: server gave HTTP response to HTTPS client" // http.ErrSchemeMismatch
 	return hasType(err, "*tls.CertificateVerificationError") || hasType(err, "tls.RecordHeaderError") ||
+		hasType(err, "x509.UnknownAuthorityError") || // from a check of only the CA, as with sslmode=verify-ca
 		err.Error() == schemeMismatch
 }
 

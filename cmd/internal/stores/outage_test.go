@@ -3,6 +3,7 @@ package stores
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -76,6 +77,7 @@ func TestOutagesAndMistakes(t *testing.T) {
 		{"redis", &net.OpError{Err: &net.DNSError{IsTimeout: true}}, true},
 		{"mysql", mysql.ErrNoSchema, false},
 		{"redis", errors.Join(io.EOF, &tls.CertificateVerificationError{Err: io.EOF}), false},
+		{"postgres", x509.UnknownAuthorityError{}, false},
 		{"redis", tls.RecordHeaderError{}, false},
 		{"redis", &net.OpError{Op: "remote error", Err: tls.AlertError(42)}, false},
 		{"s3", http.ErrSchemeMismatch, false},
