@@ -33,7 +33,7 @@ func TestAcceptedURLs(t *testing.T) {
 		"redis://h,g":                      ": a comma follows the host; write redis://HOST:PORT?addr=HOST:PORT for several nodes, rediss:// for TLS, and %2C for a comma in a password",
 		"redis://h?max_lease=90":           `: invalid max_lease "90": want a duration such as 30s`,
 		"redis://h?x=1":                    ": unexpected option: x; remove it, or see docs/backends/redis.md for its spelling",
-		"redis://u:p@h?x=a@b":              "; in the user, the password and the values of parameters, characters other than letters and digits must be escaped, such as %40 for @",
+		"redis://u:p@h?x=a@b":              "; in the user and the password, characters other than letters and digits must be escaped, such as %40 for @; escape an @ in a parameter too",
 		"redis://h?master_name=m&x=1":      ": unexpected option: x; remove it, or see docs/backends/redis.md for its spelling",
 		"redis://h/zero":                   `: invalid database number: "zero"`,
 		"unix://h/r.sock":                  ": the path of the socket must be absolute: want unix:///PATH",

@@ -39,7 +39,7 @@ func parseURL(raw string, asCluster bool) (clientConfig, error) {
 }
 
 // errUnescaped is the error for a special character in the user or the password that is not escaped, the most common mistake.
-var errUnescaped = fmt.Errorf("simba: redis: %w; in the user, the password and the values of parameters, characters other than letters and digits must be escaped, such as %%40 for @", ErrURL)
+var errUnescaped = fmt.Errorf("simba: redis: %w; in the user and the password, characters other than letters and digits must be escaped, such as %%40 for @; escape an @ in a parameter too", ErrURL)
 
 // maybeUnescaped reports whether the password may contain an unescaped /, ? or #. The rest of the password and the host then look
 // like the path, a parameter or the fragment.
