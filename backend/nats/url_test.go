@@ -3,6 +3,8 @@ package nats
 import (
 	"strings"
 	"testing"
+
+	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
 func TestURLs(t *testing.T) {
@@ -14,6 +16,8 @@ func TestURLs(t *testing.T) {
 		"nats://u:p@a, nats://token@b/": {"nats://u:p@a,nats://token@b", false},
 		"nats://a,tls://b":              {"nats://a,tls://b", true},
 		"nats://a?tls=true":             {"nats://a", true},
+		"nats://a:99999,b":              {"nats://a:99999,nats://b", false},
+		"nats://a:99999":                {},
 		"tls://a?tls=false":             {},
 		"nats://a?ssl=true":             {},
 	} {
@@ -39,4 +43,13 @@ func FuzzURL(f *testing.F) {
 			t.Errorf("the error is too long, or has the password: %v", err)
 		}
 	})
+}
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, _, _, err := parseURL(url)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"nats://app:PASSWORD@db:4222", "tls://PASSWORD@db?bucket=app")
 }

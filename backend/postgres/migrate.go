@@ -32,6 +32,9 @@ type TxBeginner interface {
 // keeps it from adding primary keys.
 //
 // Unlike with stores that are not SQL databases, a program may call it at each start.
+//
+// Behind PgBouncer 1.18, prefer [MigrateURL]: if ctx ends, pgx sends a cancel request for the
+// connection of db, which can crash that pooler.
 func Migrate(ctx context.Context, db TxBeginner, options Options) error {
 	if err := options.check(); err != nil {
 		return err
@@ -48,7 +51,7 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 	}
 	o.Logger = startup.Logger(ctx)
 	setDefaults(config.ConnConfig, nil)
-	conn, err := connectTo(ctx, config.ConnConfig, useFirstHost(nil))
+	conn, err := connectAndDetectPooler(ctx, config.ConnConfig)
 	if err != nil {
 		return backend.Migration{}, migrationError(&config.ConnConfig.Config, o, err)
 	}
@@ -94,7 +97,7 @@ func (c *catalog) stepError(o Options, step sqlstore.Step, err error) error {
 	case errors.Is(cause, ErrLocked) && c.lacksOnlyKeys(o):
 		return fmt.Errorf("%s %w; run simba migrate when no backup or long transaction uses them (%w)", state, errNotUpgraded, err)
 	}
-	return fmt.Errorf("%s: %w", step.Text, err)
+	return fmt.Errorf("%s: %w", step.Text, withOwner(err, c.objects["other owner"]))
 }
 
 func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool) (backend.Migration, error) {
@@ -124,14 +127,8 @@ func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool)
 	return plan.Migration(), nil
 }
 
-// beginMigration waits for other migrations in the database; the key is "SIMB" in ASCII. With READ
-// COMMITTED, the transaction then sees what they have created. While it waits for a table, for
-// example behind pg_dump, all clients wait behind it; so that wait is short, and is repeated.
-const beginMigration = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = pg_catalog;
-	SELECT pg_advisory_xact_lock(x'53494d42'::bigint); SET LOCAL lock_timeout = '200ms'`
-
-// lockVersion has an even shorter wait, because many replicas may migrate one after the other during
-// a backup, and clients rarely use this table. Unlike LOCK, ALTER first checks the owner.
+// lockVersion waits less than shortLockWait, because many replicas may migrate one after the other
+// during a backup, and clients rarely use this table. Unlike LOCK, ALTER first checks the owner.
 const lockVersion = `SET LOCAL lock_timeout = '20ms'; ALTER TABLE {{schema}}.version REPLICA IDENTITY FULL;
 	SET LOCAL lock_timeout = '200ms'`
 
@@ -142,14 +139,11 @@ func migrate(ctx context.Context, tx pgx.Tx, o Options, dryRun bool) (sqlstore.P
 		_, err := tx.Conn().PgConn().Exec(ctx, o.expand(sql)).ReadAll()
 		return err
 	}
-	if err := run(beginMigration); err != nil {
-		return nil, err
-	}
-	c, err := readCatalog(ctx, tx, o)
+	c, err := lockIfNeeded(ctx, tx, o)
 	if err != nil {
 		return nil, err
 	}
-	if c.format.Excludes(format) || c.format.Revision > format.Revision {
+	if c.isNewer() {
 		return nil, c.format.Check(format, ErrVersion)
 	}
 	if c.isOlderVersion() && c.has("table session") {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
 // protection returns "refused", "plain", "unverified" or "verified".
@@ -26,28 +27,30 @@ func protection(url string) string {
 }
 
 var providerURLs = map[string]string{
-	"redis://default:p@h:1?family=0":         "plain",
-	"valkey://h?ssl=False":                   "plain",
-	"valkeys://default:p@h:1?":               "verified",
-	"redis://h?ssl=True":                     "verified",
-	"redis://h?tls=true&ssl=true":            "verified",
-	"rediss://:p@h/0?ssl_cert_reqs=required": "verified",
-	"rediss://:p@h?ssl_cert_reqs=CERT_NONE":  "unverified",
-	"rediss://h?skip_verify=true":            "unverified",
-	"redis://h?ssl_cert_reqs=required":       "refused",
-	"redis://h?sslmode=require":              "refused",
-	"redis://h?ssl=true;abortConnect=false":  "refused",
-	"redis://h?client_name=a?ssl=true":       "refused",
-	"redis://h?family=0?tls=true":            "refused",
-	"redis://:p@h:6380,ssl=True/0?":          "refused",
-	"redis://h1,h2:6379?":                    "refused",
-	"redis://u:p,q@h?":                       "plain",
-	"redis://h?tls":                          "refused",
-	"redis://h?tls=false&tls=true":           "refused",
-	"redis://h?client_name=a#b&tls=true":     "refused",
-	"rediss://h?tls=false":                   "refused",
-	"rediss://h?ca=/no/such/file":            "refused",
-	"unix:///redis.sock?tls=true":            "refused",
+	"redis://h:99999?addr=h:65535":            "plain",
+	"redis://h?pool_size=0&max_idle_conns=-1": "plain",
+	"redis://default:p@h:1?family=0":          "plain",
+	"valkey://h?ssl=False":                    "plain",
+	"valkeys://default:p@h:1?":                "verified",
+	"redis://h?ssl=True":                      "verified",
+	"redis://h?tls=true&ssl=true":             "verified",
+	"rediss://:p@h/0?ssl_cert_reqs=required":  "verified",
+	"rediss://:p@h?ssl_cert_reqs=CERT_NONE":   "unverified",
+	"rediss://h?skip_verify=true":             "unverified",
+	"redis://h?ssl_cert_reqs=required":        "refused",
+	"redis://h?sslmode=require":               "refused",
+	"redis://h?ssl=true;abortConnect=false":   "refused",
+	"redis://h?client_name=a?ssl=true":        "refused",
+	"redis://h?family=0?tls=true":             "refused",
+	"redis://:p@h:6380,ssl=True/0?":           "refused",
+	"redis://h1,h2:6379?":                     "refused",
+	"redis://u:p,q@h?":                        "plain",
+	"redis://h?tls":                           "refused",
+	"redis://h?tls=false&tls=true":            "refused",
+	"redis://h?client_name=a#b&tls=true":      "refused",
+	"rediss://h?tls=false":                    "refused",
+	"rediss://h?ca=/no/such/file":             "refused",
+	"unix:///redis.sock?tls=true":             "refused",
 }
 
 func TestProviderURLs(t *testing.T) {
@@ -94,4 +97,13 @@ func FuzzReply(f *testing.F) {
 			t.Errorf("got %+v", l)
 		}
 	})
+}
+
+func TestErrorsHideUnescapedPasswords(t *testing.T) {
+	parse := func(url string) error {
+		_, err := parseURL(url, false)
+		return err
+	}
+	drivertest.CheckUnescapedPasswords(t, parse,
+		"redis://app:PASSWORD@db:6379/0", "rediss://:PASSWORD@db", "valkey://:PASSWORD@db?master_name=main")
 }
