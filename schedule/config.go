@@ -46,6 +46,8 @@ type Config struct {
 	IsPartition      bool      // the schedule is that of a group's partition
 	// LastOutage has the last [Moment] at which this process could not keep its session. It may be nil.
 	LastOutage *atomic.Int64
+	// IsClosing reports whether the client has begun to close. It may be nil.
+	IsClosing func() bool
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.

@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"fmt"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 )
@@ -10,7 +12,7 @@ import (
 //
 //   - It has lost the store too, since the run began.
 //   - It has made the attempt itself, or an earlier one that a different leader has counted.
-//   - The record says that the run has stalled.
+//   - The record says that the run has stalled, or that its process was shutting down.
 //
 // A job is still slowed if three leaders are each cut off or frozen alone, and none of them leads
 // again before the third loss is counted, or if all processes restart in each of three outages.
@@ -20,6 +22,18 @@ import (
 type attemptID struct {
 	work   uint64 // the tick, or the id of the request
 	number int
+}
+
+// String returns the value for [Record.Closing].
+func (id attemptID) String() string { return fmt.Sprintf("%d/%d", id.work, id.number) }
+
+// takeClosing removes the mark of a shutdown from an attempt, and reports whether it had one.
+func (r *Record) takeClosing(id attemptID) bool {
+	if r.Closing == "" || r.Closing != id.String() {
+		return false
+	}
+	r.Closing = ""
+	return true
 }
 
 // survivor remembers the last attempt whose run has returned in this process.
@@ -57,12 +71,13 @@ func (e *env) correctDeaths(d job.Deaths, latest attemptID, s *survivor) job.Dea
 
 // addDeath returns d after an attempt without a result, which began at a moment of the wall clock.
 func (a *attempts) addDeath(d job.Deaths, lost attemptID, began Moment, s *survivor) job.Deaths {
+	wasClosing := a.record.takeClosing(lost)
 	switch {
 	case !a.Plan.hasChosenRetries():
 		return job.Deaths{}
 	case lost == s.last:
 		s.returnedAt = 0 // no leader has counted it
-	case !a.sawOutageSince(began) && a.record.Error != job.StalledRun:
+	case !wasClosing && !a.sawOutageSince(began) && a.record.Error != job.StalledRun:
 		d = d.Add()
 	}
 	return a.correctDeaths(d, lost, s)

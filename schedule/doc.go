@@ -37,6 +37,7 @@
 //	steps_request.go   from a request to its result
 //	steps_permit.go    waiting for a permit, before either
 //	steps_drain.go     letting a run finish, or stop early, in a handover
+//	steps_shutdown.go  recording that the process of a run is about to end
 //	steps_skip.go      leaving out what has passed in a pause
 //	steps_delay.go     showing operators an initial delay
 //	steps_recovery.go  staying away from a replica that has stalled, and returning to it

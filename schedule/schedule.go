@@ -103,6 +103,8 @@ func (s *schedule) handle(ctx actor.Context, msg actor.Message) {
 		s.runExited(ctx, m)
 	case permitAnswer:
 		s.permitAnswered(ctx, m)
+	case shutdownCheck:
+		s.checkShutdown(ctx, m)
 	case runOverdue:
 		s.runOverdue(ctx)
 	case *backend.InspectAnswer:
@@ -235,6 +237,7 @@ func (s *schedule) runExited(ctx actor.Context, m election.TaskExited) {
 	}
 	end := s.runner.exited(ctx, m, was)
 	s.endStall(end)
+	s.attempts.record.takeClosing(s.runningAttempt())
 	s.reportReturn(m, was)
 	s.limiter.release(ctx)
 	if !s.isLeaving() {
@@ -293,6 +296,9 @@ func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
 	case s.runner.running:
 		s.runner.cancel(ctx, m, was)
 		s.noticeStall(ctx)
+		if was == Running { // there was no drain
+			s.watchForShutdown(ctx, m.Reason == term.Stopped)
+		}
 	case s.requests.isWriting(), s.recorder.purpose == ending, s.reporter.flushing:
 		if !s.term.Valid() { // otherwise the write goes on, and its answer decides what is left to do
 			s.leave(ctx)

@@ -33,6 +33,7 @@ func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
 	}
 	if s.machine.Apply(ctx, Drain) {
 		s.Sink(observe.RunDraining{Name: s.Name, Token: s.term.Token(), Limit: limit})
+		s.watchForShutdown(ctx, m.Reason == term.Stopped && !m.Unlimited)
 	}
 }
 

@@ -39,6 +39,7 @@ type Schedule struct {
 	Budget        *job.Budget                        // for their routine writes
 	Permits       actor.Ref                          // of the process; needed if the plan has a limit
 	LastOutage    *atomic.Int64                      // of the process
+	IsClosing     func() bool                        // reports whether the client has begun to close
 	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
 	// That of a partition always does, because its group decides where it runs.
 	KeepsRetries bool
@@ -105,7 +106,7 @@ func (e Election) spawnSchedule() actor.Ref {
 		Store: e.Env.Store, Paced: e.Env.Paced, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
 		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label, ExtendedNotes: s.ExtendedNotes,
 		Reporters: s.Reporters, Budget: s.Budget, LastOutage: s.LastOutage, IsPartition: e.GroupGate != nil,
-		Permits: s.Permits, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
+		Permits: s.Permits, IsClosing: s.IsClosing, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
 	}))
 }
 

@@ -45,6 +45,9 @@ type Runner struct {
 	Process uint64          `json:"process"` // see [PresenceName]
 	By      string          `json:"by"`      // its label
 	Tick    schedule.Moment `json:"tick"`    // of the oldest of those runs
+	// Closing says that the process is shutting down, so that its loss is no death of a reliable
+	// line. v0.13 ignores the field, and drops it.
+	Closing bool `json:"closing,omitempty"`
 }
 
 // NoResult is the error of a run whose process does not hold its [PresenceName].

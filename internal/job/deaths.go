@@ -25,6 +25,11 @@ const (
 	longestDeathPause = 320 * time.Second
 )
 
+// ShutdownNotice is the time after which a process that shuts down records that fact for a run, so
+// that a kill is no death. Runs that stop promptly thus cost no write, which could delay their
+// results. A kill that comes earlier still counts.
+const ShutdownNotice = 500 * time.Millisecond
+
 // Add returns the counts after a further death.
 func (d Deaths) Add() Deaths { return Deaths{d.InRow + 1, d.Total + 1, d.Before} }
 

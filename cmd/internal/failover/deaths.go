@@ -3,6 +3,8 @@ package failover
 import (
 	"time"
 
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
 )
 
@@ -22,7 +24,7 @@ func (l *line) deaths() job.Deaths {
 }
 
 // deathsAfterLoss returns the deaths after the loss of a request's attempt, or of a time's first one.
-func (l *line) deathsAfterLoss(isRequest bool) job.Deaths {
+func (l *line) deathsAfterLoss(runner cronnote.Runner, isRequest bool) job.Deaths {
 	if !l.hasChosenRetries() {
 		return job.Deaths{}
 	}
@@ -30,7 +32,19 @@ func (l *line) deathsAfterLoss(isRequest bool) job.Deaths {
 	if !isRequest && deaths.Total > 0 { // the process has died before it could record the start
 		deaths = deaths.NextTick()
 	}
+	if runner.Closing {
+		return deaths
+	}
 	return deaths.Add()
+}
+
+// recordShutdown marks the runs that a supervisor with a short grace period may kill.
+func (d *dispatcher) recordShutdown(ctx actor.Context) {
+	for _, l := range d.lines {
+		if len(l.runs) > 0 && l.hasChosenRetries() {
+			d.recordRuns(ctx, l)
+		}
+	}
 }
 
 // deathPauseLeft returns for how long the next time of the line must wait.

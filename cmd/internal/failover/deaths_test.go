@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -110,6 +111,35 @@ func TestMachinesThatAreCutOffDoNotSlowALine(t *testing.T) {
 			if e.Deaths > 0 {
 				c.Errorf("got %+v", e)
 			}
+		}
+	})
+}
+
+func TestKillsDuringAShutdownDoNotSlowALine(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		line, runs := reliableLine(schedule.Options{Drain: 20 * time.Second})
+		c.start("a", line)
+		c.start("b", line)
+		const shutdowns, deaths = 4, 3
+		for attempt := 1; attempt <= shutdowns+deaths; attempt++ {
+			r := c.nextRun(runs, attempt, 0, 10*time.Minute)
+			time.Sleep(5 * time.Second)
+			if attempt <= shutdowns {
+				go r.on.terminate()
+				time.Sleep(10 * time.Second)
+			}
+			r.on.kill()
+			c.start(fmt.Sprint("new-", attempt), line)
+		}
+		time.Sleep(time.Minute)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		var got []int
+		for _, e := range c.interrupted {
+			got = append(got, e.Deaths)
+		}
+		if want := []int{0, 0, 0, 0, 0, 0, deaths}; !slices.Equal(got, want) {
+			c.Errorf("the interrupted runs report %v deaths, want %v", got, want)
 		}
 	})
 }

@@ -108,6 +108,8 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.runEnded(ctx, m)
 	case drainOver:
 		m.run.stop(m.cause)
+	case shutdownNotice:
+		d.recordShutdown(ctx)
 	case present:
 		d.present(ctx)
 	case watchRound:

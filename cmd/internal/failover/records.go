@@ -90,6 +90,7 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 	taking, doubtful := l.taking, d.doubtfulTick(l)
 	if len(l.runs) > 0 {
 		own.Tick = l.runs[0].tick
+		own.Closing = d.shutdown.begun && l.hasChosenRetries()
 	}
 	d.change(ctx, l, func(r *cronnote.Record) {
 		runner := own

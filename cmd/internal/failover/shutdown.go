@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job"
 )
 
 // How long a process without runs waits for the store to take its results.
@@ -33,6 +34,7 @@ type (
 		cause error
 	}
 	recordsOverdue struct{}
+	shutdownNotice struct{}
 )
 
 // shutdown is the progress of [Crontab.Stop].
@@ -46,6 +48,7 @@ type shutdown struct {
 func (d *dispatcher) stop(ctx actor.Context, now bool) {
 	d.shutdown.begun, d.shutdown.aborted = true, now
 	stopTimer(&d.shutdown.timer)
+	ctx.After(job.ShutdownNotice, shutdownNotice{})
 	d.leave(ctx)
 	for _, l := range d.lines {
 		for _, r := range l.runs {

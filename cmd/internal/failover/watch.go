@@ -154,7 +154,7 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 	if !ok && !isUnrecorded {
 		return
 	}
-	deaths := l.deathsAfterLoss(requested)
+	deaths := l.deathsAfterLoss(runner, requested)
 	err = deaths.Explain(err)
 	d.Events(observe.RunInterrupted{
 		Name: l.Name, Token: d.claims.Token, Tick: int64(runner.Tick), Attempt: attempt,
