@@ -193,6 +193,13 @@ func (t *trial) onEvent(in *instance, r observe.Record) {
 		record(sim.KindTask, "exited", "its task of %q returns %s", r.Name, outcome(err))
 	case observe.WorkStalled:
 		record(sim.KindCallback, "failed", "its work under %s stalls", t.leaseName(r.Name))
+	case observe.RunInterrupted:
+		if e.Deaths > 0 && !in.dead {
+			pause := t.beginDeathPause(e).Round(time.Millisecond)
+			record(sim.KindCallback, stateSlowed, "pauses %q for up to %v, because %d of its runs have died", r.Name, pause, e.Deaths)
+		}
+	case observe.RunStarted:
+		t.endDeathPause(e.Name)
 	case observe.RunDraining:
 		in.drainUntil = max(in.drainUntil, t.now()+e.Limit)
 		record(sim.KindCallback, "draining", "its run of %q may finish within %v", r.Name, e.Limit)
