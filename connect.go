@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/passwordfile"
 	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/internal/startup"
@@ -78,9 +79,10 @@ func WithAwaitStore() Option { return func(o *options) { o.awaitStore = true } }
 // the store ends with the client: do not close it.
 func (c *Client) Store() Store { return c.source.store }
 
-// source is the store of a client. Only [Connect] sets the functions.
+// source is the store of a client. Only [Connect] sets the other fields.
 type source struct {
 	store      Store
+	isPrivate  bool         // the store is in memory, and its data ends with the client
 	close      func() error // closes the store once, and returns that result each time
 	openFailed func(error)  // gets each error of opening a session, on the engine's loop
 }
@@ -153,11 +155,17 @@ func (c connector) open(ctx context.Context) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	private, isPrivate := store.(*memory.Store)
+	isPrivate = isPrivate && c.address.Kind == "memory" // a custom scheme may share such a store
+	if isPrivate {
+		memory.WithClock(c.options.clock)(private) // nothing has used the store yet
+	}
 	ctx, refuse := context.WithCancelCause(forSession)
 	defer refuse(nil)
 	owned := source{
-		store: store,
-		close: sync.OnceValue(func() error { return c.hidePassword(store.Close()) }),
+		store:     store,
+		isPrivate: isPrivate,
+		close:     sync.OnceValue(func() error { return c.hidePassword(store.Close()) }),
 		openFailed: func(err error) {
 			if startup.IsRefusal(err) { // the session would repeat it until ctx is done
 				refuse(err)

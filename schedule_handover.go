@@ -20,6 +20,8 @@ import (
 // A run that would be lost gets nil, and keeps its [Drain]. That is so without [Reliable] or
 // [Retry], with [Every], in a pause, and for an entry that its set has removed. With [RetryWithin],
 // it is so near the end of that time, or if the run would wait for [LimitRuns] again.
+// With [Connect] and "memory:", it is so during Close and Stop. [Open] cannot know that its store
+// ends with the process, so with a memory store, use Connect.
 //
 // ctx must be derived from the context of the run. For any other context the result is ctx.Err(),
 // so a test can call the job directly. CheckHandover cancels nothing and calls no store. It is safe
@@ -44,9 +46,12 @@ type scheduledRun struct {
 }
 
 func (r *scheduledRun) mayStop() bool {
-	until := r.schedule.progress.Load().MayStopUntil
-	if until == 0 || r.returned.Load() {
+	client, progress := r.schedule.election.client, r.schedule.progress.Load()
+	if progress.MayStopUntil == 0 || r.returned.Load() {
 		return false
 	}
-	return r.schedule.election.client.system.Clock().Now().Before(until)
+	if client.source.isPrivate && (client.isClosing() || !progress.ContendsAgain) {
+		return false // only this client could repeat the run
+	}
+	return client.system.Clock().Now().Before(progress.MayStopUntil)
 }

@@ -71,6 +71,8 @@ type Progress struct {
 	// MayStopUntil is zero unless a handover waits for the current run. If the run stops before this
 	// instant, the next leader repeats it.
 	MayStopUntil actor.Instant
+	// ContendsAgain says that this handover is a step-down or an edit, so this client may lead next.
+	ContendsAgain bool
 }
 
 // Snapshot is the state of a schedule at one moment. It is immutable.

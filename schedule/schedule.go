@@ -297,6 +297,7 @@ func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
 		s.runner.cancel(ctx, m, was)
 		s.noticeStall(ctx)
 		if was == Running { // there was no drain
+			s.succession.stepsDown = m.Reason == term.SteppedDown
 			s.watchForShutdown(ctx, m.Reason == term.Stopped)
 		}
 	case s.requests.isWriting(), s.recorder.purpose == ending, s.reporter.flushing:
@@ -390,6 +391,7 @@ func (s *schedule) publish() {
 			RequestedTick:    Moment(s.requests.current.Tick),
 			RequestedAttempt: s.requests.current.Attempt,
 			MayStopUntil:     s.succession.mayStopUntil,
+			ContendsAgain:    s.succession.stepsDown || s.succession.edit != nil,
 		})
 	}
 	if s.View != nil {

@@ -16,6 +16,7 @@ import (
 // succession has what a schedule knows about the leader after it.
 type succession struct {
 	isReplaced   bool          // its set has edited or removed the entry
+	stepsDown    bool          // the last handover began as a step-down; a Stop during it is not announced
 	edit         *Plan         // the next version of the entry; nil if there is none
 	mayStopUntil actor.Instant // see [Progress.MayStopUntil]
 }
@@ -26,6 +27,7 @@ func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
 		s.cancel(ctx, election.CancelTask{Term: m.Term, Reason: m.Reason})
 		return
 	}
+	s.succession.stepsDown = m.Reason == term.SteppedDown
 	limit := s.Plan.Drain
 	if m.Unlimited {
 		limit = 0
