@@ -14,8 +14,9 @@ import (
 //
 // If ctx has ended, it returns ctx.Err(). If a handover waits for the run, and the next leader will
 // repeat it, the error matches [ErrHandover]. A run that returns this error, even wrapped or
-// joined, has not failed: it uses up no attempt, and is repeated without a back-off. Do not let it
-// cancel other items: with an errgroup, check in the loop that starts them, and then call Wait.
+// joined, has not failed: it uses up no attempt, and is repeated without a back-off. Let no error
+// cancel other items: use an errgroup without WithContext, check in the loop that starts them, and
+// then call Wait.
 //
 // A run that would be lost gets nil, and keeps its [Drain]. That is so without [Reliable] or
 // [Retry], with [Every], in a pause, and for an entry that its set has removed. With [RetryWithin],

@@ -91,15 +91,16 @@ func consume(ctx context.Context, _ int, t *simba.Term) error {
 	if err := load(ctx, t, &offset); err != nil {
 		return err
 	}
-	for {
+	for ctx.Err() == nil { // a handover cancels ctx, but lets the current message finish
 		offset++
-		if err := work(ctx, t, "message", offset); err != nil {
+		if err := work(t.Context(), t, "message", offset); err != nil {
 			return err
 		}
 		if err := save(ctx, t, offset); err != nil {
 			return err
 		}
 	}
+	return ctx.Err()
 }
 
 func work(ctx context.Context, t *simba.Term, what string, number int) error {

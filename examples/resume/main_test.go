@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/testkit/testprocess"
 	"github.com/simba-go/simba/internal/testkit/testtier"
+	"github.com/simba-go/simba/simbatest"
 )
 
 // roleVariable makes the test program run the example.
@@ -19,6 +23,24 @@ func TestMain(m *testing.M) {
 		return
 	}
 	m.Run()
+}
+
+func TestHandoverFinishesTheCurrentMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := simbatest.New(t).Start("a")
+		var saved int
+		_, err := p.Run("orders", func(ctx context.Context, term *simba.Term) error {
+			_ = consume(ctx, 0, term)
+			return load(term.Context(), term, &saved)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(400 * time.Millisecond) // the second message is under way
+		if err := p.Close(t.Context()); err != nil || saved != 2 {
+			t.Errorf("got the offset %d and the error %v, want 2", saved, err)
+		}
+	})
 }
 
 // TestResumesAfterKill: across two processes, each step repeats the last one or follows it.

@@ -95,7 +95,7 @@ func relay(ctx context.Context, t *simba.Term) error {
 		t.Watchdog(time.Minute) // if a round takes longer, a standby takes over
 		select {
 		case <-time.After(time.Second):
-			if err := sendNext(ctx); err != nil {
+			if err := sendNext(t.Context()); err != nil { // a handover lets this round finish
 				return err
 			}
 		case <-ctx.Done():

@@ -29,18 +29,24 @@ type starter func(ctx context.Context, client *simba.Client, work workFunc) erro
 // A workFunc does the work for a tick, which the text identifies.
 type workFunc func(ctx context.Context, tick string) error
 
+// requireCopy ends the test unless the printed code of the row is compiled in this package.
+func (r row) requireCopy(t *testing.T) {
+	t.Helper()
+	indentation := regexp.MustCompile(`(?m)^\t+`)
+	copies := indentation.ReplaceAllString(read(t, "printed_test.go")+read(t, "printed_loops_test.go"), "")
+	if code := r.snippet(t).code; !strings.Contains(copies, indentation.ReplaceAllString(code, "")) {
+		t.Fatalf("copy the printed code to printed_test.go or printed_loops_test.go:\n%s", code)
+	}
+}
+
 func TestJobsInGo(t *testing.T) {
 	t.Setenv("TZ", "UTC") // for simba.LocalZone
-	indentation := regexp.MustCompile(`(?m)^\t+`)
-	copies := indentation.ReplaceAllString(read(t, "printed_test.go"), "")
 	for _, r := range table {
 		if r.start == nil {
 			continue
 		}
 		t.Run(r.String(), func(t *testing.T) {
-			if code := r.snippet(t).code; !strings.Contains(copies, indentation.ReplaceAllString(code, "")) {
-				t.Fatalf("copy the printed code to printed_test.go:\n%s", code)
-			}
+			r.requireCopy(t)
 			for _, f := range faults {
 				t.Run(string(f), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {

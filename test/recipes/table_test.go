@@ -4,7 +4,7 @@
 // replicas, with a fault during a run. The work of that tick must be finished, and no two runs of
 // it may overlap. A deployment must not repeat it either, and the job must continue afterwards.
 //
-// A newly printed job needs a row in the table below.
+// A newly printed job needs a row in the table below, and a loop over items one in loops_test.go.
 package recipes_test
 
 import (

@@ -1,0 +1,170 @@
+//go:build unix
+
+package recipes_test
+
+// This file runs each printed loop over items or messages on three replicas, in virtual time. No
+// process dies, so no item may arrive twice, unless its checkpoint could not be saved. A bad item
+// may stop only a loop that keeps an order.
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/simbatest"
+)
+
+// A loop is one printed loop. The page and the part are those of a [row].
+type loop struct {
+	page, part string
+	start      func(*simba.Client, *receiver) error
+	// order is the text with which the page says that a bad item stops the later ones, or empty.
+	order string
+}
+
+const longJobsPage = "docs/long-jobs.md"
+
+var loops = []loop{
+	{longJobsPage, "var failures", batchWith(oneWorker), ""},
+	{longJobsPage, "errgroup", batchWith(severalWorkers), ""},
+	{nightlyPage, "invoiceEach", batchWithKeys, ""},
+	{switchingPage, "refreshAll", batchWithPool, ""},
+	{patternsPage, "forEachDay", missedDays, "A day that always fails stops the later ones"},
+	{"docs/checkpoints.md", "consumeAfter", consumerWithCheckpoint, "always fails stops its partition"},
+	{"docs/recipes/consumer.md", "func shareOrders", consumerWithTransaction, "always fails stops its partition"},
+	{"docs/recipes/one-instance.md", "func relay", outbox, "always fails or hangs stops the relay"},
+	{"docs/watchdog.md", "relayOneBatch", outboxWithWatchdog, "A batch that always fails stops the later ones"},
+}
+
+// loopsWithoutItems lists the printed loops that send nothing to a different system.
+var loopsWithoutItems = []loop{
+	{page: "docs/elections.md", part: "client.Observe"},
+	{page: "docs/elections.md", part: "preferLeader"},
+	{page: "docs/experiments.md", part: "actor.Started"},
+	{page: "docs/fencing.md", part: "retryConflicts"},
+	{page: "docs/recipes/customers.md", part: "reports.Update"},
+	{page: "docs/testing.md", part: "database is a fake"},
+}
+
+func TestEachPrintedLoopHasARow(t *testing.T) {
+	forStatement := regexp.MustCompile(`(?m)^\s*for .*\{`)
+	pages := []string{"README.md", "doc.go"}
+	for _, folder := range []string{"docs", "docs/recipes", "docs/backends"} {
+		paths, _ := filepath.Glob(root + folder + "/*.md")
+		for _, path := range paths {
+			pages = append(pages, strings.TrimPrefix(path, root))
+		}
+	}
+	known := slices.Concat(loops, loopsWithoutItems)
+	for _, page := range pages {
+		for _, s := range snippetsOf(t, page) {
+			matches := func(l loop) bool { return l.page == page && strings.Contains(s.code, l.part) }
+			if forStatement.MatchString(s.code) && !slices.ContainsFunc(known, matches) {
+				t.Errorf("%s prints a loop that has no row:\n%s", page, s.code)
+			}
+		}
+	}
+}
+
+func TestLoops(t *testing.T) {
+	defer func(usual []string) { customers = usual }(customers)
+	customers = itemNames()
+	for _, l := range loops {
+		printed := row{page: l.page, part: l.part}
+		t.Run(printed.String(), func(t *testing.T) {
+			printed.requireCopy(t)
+			if !strings.Contains(read(t, root+l.page), l.order) {
+				t.Errorf("the page does not say %q", l.order)
+			}
+			for name, test := range map[string]func(*testing.T){
+				"deployment":   l.testDeployment,
+				"bad item":     l.testBadItem,
+				"brief errors": l.testBriefErrors,
+				"brief outage": l.testBriefOutage,
+			} {
+				t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+			}
+		})
+	}
+}
+
+// testDeployment replaces the replica that works, three times, in the middle of an item.
+func (l loop) testDeployment(t *testing.T) {
+	r := newReceiver(nil)
+	f := l.startFleet(t, r)
+	signalled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 3 {
+		old := f.replicas[r.awaitMiddleOfItem(t)]
+		f.add()
+		check(t, old.Close(signalled))
+	}
+	r.expect(t, itemNames())
+}
+
+func (l loop) testBadItem(t *testing.T) {
+	const bad = 10
+	items := itemNames()
+	r := newReceiver(map[string]int{items[bad]: always})
+	l.startFleet(t, r)
+	if l.order != "" {
+		r.expect(t, items[:bad])
+	} else {
+		r.expect(t, slices.Delete(items, bad, bad+1))
+	}
+}
+
+func (l loop) testBriefErrors(t *testing.T) {
+	items := itemNames()
+	r := newReceiver(map[string]int{items[0]: 1, items[10]: 2, items[itemCount-1]: 1})
+	l.startFleet(t, r)
+	r.expect(t, items)
+}
+
+// testBriefOutage takes the store away while an item ends. No term is lost.
+func (l loop) testBriefOutage(t *testing.T) {
+	r := newReceiver(nil)
+	f := l.startFleet(t, r)
+	busy := f.replicas[r.awaitMiddleOfItem(t)]
+	busy.Disconnect()
+	time.Sleep(itemTime)
+	busy.Reconnect()
+	// SaveCheckpoint does not retry, so its error fails the current item.
+	if strings.Contains(read(t, root+l.page), "a failed save can repeat") {
+		r.mayRepeatOne = true
+	}
+	r.expect(t, itemNames())
+}
+
+// A loopFleet has the replicas of one loop.
+type loopFleet struct {
+	t        *testing.T
+	loop     loop
+	receiver *receiver
+	cluster  *simbatest.Cluster
+	replicas []*simbatest.Process
+}
+
+func (l loop) startFleet(t *testing.T, r *receiver) *loopFleet {
+	f := &loopFleet{t: t, loop: l, receiver: r, cluster: simbatest.New(t)}
+	for range 3 {
+		f.add()
+	}
+	return f
+}
+
+func (f *loopFleet) add() {
+	number := len(f.replicas)
+	base := context.WithValue(context.Background(), replicaKey{}, number)
+	p := f.cluster.Start(fmt.Sprint(number), simba.WithBaseContext(base), simba.WithLogger(slog.New(slog.DiscardHandler)))
+	f.replicas = append(f.replicas, p)
+	check(f.t, f.loop.start(p.Client, f.receiver))
+}
