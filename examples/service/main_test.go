@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -73,12 +74,25 @@ func TestStandbyIsReadyAndTakesOver(t *testing.T) {
 	}
 }
 
+// printedReadinessProbe returns the path that the recipe for Kubernetes probes in this program.
+func printedReadinessProbe(t *testing.T) string {
+	page, err := os.ReadFile("../../docs/recipes/kubernetes.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(regexp.MustCompile(`readinessProbe:\s+httpGet: \{path: (\S+),`).FindSubmatch(page)[1])
+}
+
 func TestServesBeforeItsStoreIsUp(t *testing.T) {
 	up := filepath.Join(t.TempDir(), "up")
 	t.Setenv("SIMBA_STORE", "server:"+up)
 	p := testprocess.Start(t, testprocess.Self(roleVariable+"=1"))
 	server := strings.TrimSpace(p.SkipTo("serving at "))
-	for path, want := range map[string]int{"/": 200, "/livez": 200, "/readyz": 503} {
+	statuses := map[string]int{"/": 200, "/livez": 200, "/readyz": 503}
+	if path := printedReadinessProbe(t); statuses[path] != 200 {
+		t.Errorf("with the recipe's probe of %s, an outage of the store takes all pods out of their Service", path)
+	}
+	for path, want := range statuses {
 		answer, err := http.Get(server + path)
 		if err != nil {
 			t.Fatal(err)
