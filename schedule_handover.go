@@ -20,9 +20,11 @@ import (
 //
 // A run that would be lost gets nil, and keeps its [Drain]. That is so without [Reliable] or
 // [Retry], with [Every], in a pause, and for an entry that its set has removed. With [RetryWithin],
-// it is so near the end of that time, or if the run would wait for [LimitRuns] again.
-// With [Connect] and "memory:", it is so during Close and Stop. [Open] cannot know that its store
-// ends with the process, so with a memory store, use Connect.
+// it is so if less than two renew intervals plus the [InitialDelay] are left of that time, or if
+// the run would wait for [LimitRuns] again.
+//
+// With [Connect] and "memory:", a run also gets nil during Close and Stop. [Open] cannot know that
+// its store ends with the process, so use Connect for a store in memory.
 //
 // ctx must be derived from the context of the run. For any other context the result is ctx.Err(),
 // so a test can call the job directly. CheckHandover cancels nothing and calls no store. It is safe
