@@ -14,12 +14,17 @@ import (
 //
 // If ctx has ended, it returns ctx.Err(). If a handover waits for the run, and the next leader will
 // repeat it, the error matches [ErrHandover]. A run that returns this error, even wrapped or
-// joined, has not failed: it uses up no attempt, and is repeated without a back-off. Do not let it
-// cancel other items: with an errgroup, check in the loop that starts them, and then call Wait.
+// joined, has not failed: it uses up no attempt, and is repeated without a back-off. Let no error
+// cancel other items: use an errgroup without WithContext, check in the loop that starts them, and
+// then call Wait.
 //
 // A run that would be lost gets nil, and keeps its [Drain]. That is so without [Reliable] or
 // [Retry], with [Every], in a pause, and for an entry that its set has removed. With [RetryWithin],
-// it is so near the end of that time, or if the run would wait for [LimitRuns] again.
+// it is so if less than two renew intervals plus the [InitialDelay] are left of that time, or if
+// the run would wait for [LimitRuns] again.
+//
+// With [Connect] and "memory:", a run also gets nil during Close and Stop. [Open] cannot know that
+// its store ends with the process, so use Connect for a store in memory.
 //
 // ctx must be derived from the context of the run. For any other context the result is ctx.Err(),
 // so a test can call the job directly. CheckHandover cancels nothing and calls no store. It is safe
@@ -44,9 +49,12 @@ type scheduledRun struct {
 }
 
 func (r *scheduledRun) mayStop() bool {
-	until := r.schedule.progress.Load().MayStopUntil
-	if until == 0 || r.returned.Load() {
+	client, progress := r.schedule.election.client, r.schedule.progress.Load()
+	if progress.MayStopUntil == 0 || r.returned.Load() {
 		return false
 	}
-	return r.schedule.election.client.system.Clock().Now().Before(until)
+	if client.source.isPrivate && (client.isClosing() || !progress.ContendsAgain) {
+		return false // only this client could repeat the run
+	}
+	return client.system.Clock().Now().Before(progress.MayStopUntil)
 }

@@ -46,6 +46,8 @@ type Config struct {
 	IsPartition      bool      // the schedule is that of a group's partition
 	// LastOutage has the last [Moment] at which this process could not keep its session. It may be nil.
 	LastOutage *atomic.Int64
+	// IsClosing reports whether the client has begun to close. It may be nil.
+	IsClosing func() bool
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.
@@ -69,6 +71,8 @@ type Progress struct {
 	// MayStopUntil is zero unless a handover waits for the current run. If the run stops before this
 	// instant, the next leader repeats it.
 	MayStopUntil actor.Instant
+	// ContendsAgain says that this handover is a step-down or an edit, so this client may lead next.
+	ContendsAgain bool
 }
 
 // Snapshot is the state of a schedule at one moment. It is immutable.
