@@ -38,7 +38,8 @@ func InitialDelay(d time.Duration) ScheduleOption { return func(o *scheduleOptio
 
 // Jitter delays each run by a random time below d, so that schedules with the same times do not all
 // run at the same moment. With [Rate] d must be below the interval, and the rhythm stays. d must not
-// be negative, nor above a hundred years.
+// be negative, nor above a hundred years. A leader that takes over a due tick draws its delay from
+// the time that is left.
 func Jitter(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Jitter = d } }
 
 // Durable records each tick at the store, under the leader's token, before its run begins. The next

@@ -40,6 +40,7 @@
 //	steps_shutdown.go  recording that the process of a run is about to end
 //	steps_skip.go      leaving out what has passed in a pause
 //	steps_delay.go     showing operators an initial delay
+//	steps_capacity.go  leaving a replica that leads too many jobs of its set
 //	steps_recovery.go  staying away from a replica that has stalled, and returning to it
 //
 // # Plans

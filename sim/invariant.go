@@ -61,7 +61,7 @@ var (
 	KeepsRhythm           = Invariant{44, "a schedule keeps its rhythm", "Runs of a schedule begin at its ticks, whatever the time that runs, pauses and handovers take. After a delay, one run covers all ticks that have passed."}
 	TrueSnapshots         = Invariant{45, "true snapshots", "The snapshot of each session, election, schedule and group agrees with its messages and events."}
 	RenewsInTime          = Invariant{46, "renews in time", "After each grant, failed renewal and sleep, a session plans its next renewal early enough, and its end for the deadline."}
-	NoNeedlessWait        = Invariant{47, "no needless wait", "A client contends, makes attempts, watches names and ends handovers as soon as it can, and does not leave that to a later retry. A slow store is an exception (R72)."}
+	NoNeedlessWait        = Invariant{47, "no needless wait", "A client contends, makes attempts, watches names and ends handovers as soon as it can, and does not leave that to a later retry. A slow store (R72) and the jobs of a set after an outage (R26a) are exceptions."}
 	TrueResults           = Invariant{48, "true results", "Each renewal, attempt and release has one event, with its true result and duration. The note of a schedule is reported as failed only if the call has failed."}
 	FollowsPolicy         = Invariant{49, "policies are followed", "An election starts its task, pauses, steps down and stops exactly when its user or a policy asks for it."}
 	TrueAnswers           = Invariant{50, "true answers", "The answers of a lock fit its attempts. Those of the store fit its earlier grants and notes."}
