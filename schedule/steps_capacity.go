@@ -1,11 +1,16 @@
 package schedule
 
 import (
+	"time"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 )
 
 // This file has the steps by which a schedule leaves a process that leads too many jobs of its set.
+
+// maxWaits is the number of outages in a row after which a job waits for other processes.
+const maxWaits = 2
 
 // occupancy is a schedule's part of the capacity of its set.
 type occupancy struct {
@@ -31,18 +36,28 @@ func (s *schedule) passOnIfFull(ctx actor.Context) {
 	if writer := s.attempts.record.Writer; writer != o.writer {
 		o.writer, o.passes = writer, 0
 	}
+	s.readWallNow(ctx)
+	// Just after an outage, a job comes back because the other processes have yet to reconnect.
+	var wait time.Duration
+	if o.passes > 0 && o.passes <= maxWaits && s.Plan.Delay == 0 {
+		wait = job.TimeToReconnect(s.LastOutage, int64(s.wallNow(ctx)), s.Timeout)
+	}
+	returns := o.passes
+	if wait > 0 {
+		returns = 0
+	}
 	o.counted = true
-	if o.capacity.Take(o.passes) || !s.canTakeDetour(ctx) {
+	if o.capacity.Take(returns) || !s.canTakeDetour(ctx, wait) {
 		o.passes = 0
 		return
 	}
 	o.release()
 	o.passes++
-	s.retryHandover.stepDown(ctx, s.election, 0)
+	s.retryHandover.stepDown(ctx, s.election, wait)
 }
 
-// canTakeDetour reports whether a further handover costs the job nothing but a moment.
-func (s *schedule) canTakeDetour(ctx actor.Context) bool {
+// canTakeDetour reports whether a further handover and a wait leave the job time for its tick.
+func (s *schedule) canTakeDetour(ctx actor.Context, wait time.Duration) bool {
 	r := &s.attempts.record
 	if r.Writer == 0 {
 		return false // the job is new, so the other processes may not list it yet
@@ -50,7 +65,6 @@ func (s *schedule) canTakeDetour(ctx actor.Context) bool {
 	if s.attempts.retriesFailure() || s.orders.wantRun() {
 		return false // it could return to the process where it has failed (R57a)
 	}
-	s.readWallNow(ctx)
 	left := s.Plan.timeLeft(s.Plan.StartWithin, s.since(ctx, r.Next))
 	if s.hasUnfinishedWork() {
 		age := s.attempts.age(ctx)
@@ -60,5 +74,5 @@ func (s *schedule) canTakeDetour(ctx actor.Context) bool {
 		}
 	}
 	// The next process may need a renew interval to notice the handover, and one for its calls.
-	return left > s.Plan.Delay+2*s.Timeout
+	return left > wait+s.Plan.Delay+2*s.Timeout
 }

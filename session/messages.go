@@ -59,7 +59,8 @@ type (
 		// semaphore. See Brief in [backend.ReleaseRequest].
 		Plain bool
 		// Courteous says that the name should return to its holder after an outage. If the session ends while
-		// it waits in the queue, the next one gives that holder a head start of up to 12 s.
+		// it waits in the queue, and holds a different such name, the next one gives that holder a head
+		// start of up to 12 s.
 		Courteous bool
 	}
 	// Withdraw ends the owner's candidacy. If a pending attempt wins, its leases are released.

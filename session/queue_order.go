@@ -26,7 +26,6 @@ const maxHeadStart = 12 * time.Second
 // headStart is the time after an outage in which the former holders can take their names back; see
 // Courteous in [Contend].
 //
-// A client that held no such name cannot tell whether the outage was only its own, so it always waits.
 // If a holder closes during the head start, its names also wait for the end of that.
 type headStart struct {
 	lostSession string      // the ID of the last session that has ended
@@ -35,20 +34,23 @@ type headStart struct {
 
 type headStartOver struct{}
 
-// standBack makes the courteous candidates wait whose names other sessions held when the session
-// with this ID ended.
+// standBack is called when the session with this ID has ended. It makes the courteous candidates wait
+// whose names other sessions held. A client that had no such name itself does not wait, because it
+// could not tell whether the outage was only its own.
 func (n *nameTable) standBack(id string) {
 	n.headStart.stopTimer()
+	n.headStart.lostSession = id
+	hadLease := false
+	for _, h := range n.held { //deterministic:ignore it sets the same value for all
+		h.owner.lostLease = true
+		hadLease = hadLease || h.owner.courteous
+	}
 	for _, o := range n.candidates { //deterministic:ignore the candidates do not affect each other
 		o.requeues = false
-		if o.courteous && o.hasQueued && !o.lostLease {
+		if hadLease && o.courteous && o.hasQueued && !o.lostLease {
 			o.standsBack = true
 		}
 	}
-	for _, h := range n.held { //deterministic:ignore it sets the same value for all
-		h.owner.lostLease = true
-	}
-	n.headStart.lostSession = id
 }
 
 // headStartTime returns how much later than this client a different one may have a session again. It
@@ -82,6 +84,9 @@ func (n *nameTable) headStartTimedOut(ctx actor.Context) {
 func (n *nameTable) noticeSuccessor(ctx actor.Context, o *owner, holder backend.Holder) {
 	h := &n.headStart
 	if !o.lostLease || !holder.Held || holder.Session == h.lostSession {
+		return
+	}
+	if holder.Remaining < n.common.granted/2 { // its client may have lost that session in the same outage
 		return
 	}
 	o.lostLease = false

@@ -38,19 +38,28 @@ func TestRequeueCostsNothingWithoutQueues(t *testing.T) {
 // The client has held "own", and has waited for "other". Each row is the first answer after an outage.
 func TestHeadStartAfterAnOutage(t *testing.T) {
 	headStart := params.RenewInterval / 5 * 12
+	heldFor := func(d time.Duration) backend.Outcome {
+		out := heldByOther("own", true)
+		out.Holder.Remaining = d
+		return out
+	}
 	for name, tt := range map[string]struct {
 		answer      backend.Outcome
 		byOldHolder bool
 		wait        time.Duration
 	}{
 		"its lease is free":          {answer: outcome("own", 2), wait: headStart},
-		"its last session lives on":  {answer: heldByOther("own", true), byOldHolder: true, wait: headStart},
-		"the outage was its own":     {answer: heldByOther("own", true)},
+		"its last session lives on":  {answer: heldFor(params.Lease), byOldHolder: true, wait: headStart},
+		"the outage was its own":     {answer: heldFor(params.Lease)},
+		"its successor is expiring":  {answer: heldFor(time.Second), wait: headStart},
 		"the store withholds leases": {answer: backend.Outcome{Name: "own", Withheld: params.Lease}, wait: params.Lease + headStart},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newOpenHarness(t)
-			_, lost := h.win("own", 1)
+			own := h.join("own")
+			h.tell(session.Contend{Name: "own", Candidacy: 1, Courteous: true})
+			h.answerNext(backend.EachOrQueue, outcome("own", 1))
+			lost := own.wonTerm()
 			h.join("other")
 			h.tell(session.Contend{Name: "other", Candidacy: 1, Courteous: true})
 			h.answerNext(backend.EachOrQueue, heldByOther("other", true))

@@ -1,6 +1,9 @@
 package job
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Capacity limits the jobs of a set that one process leads. The set sends it to its schedules, which
 // share it, so that a term begins without a round trip. The zero value has no limit.
@@ -21,3 +24,17 @@ func (c *Capacity) Take(returns int) (fits bool) {
 
 // Release undoes a call of Take, whatever its result.
 func (c *Capacity) Release() { c.taken.Add(-1) }
+
+// TimeToReconnect returns for how long other processes may still lack a session, after the last
+// outage that this one has seen. The times are in nanoseconds since 1970, and lastOutage may be nil.
+func TimeToReconnect(lastOutage *atomic.Int64, now int64, renewInterval time.Duration) time.Duration {
+	if lastOutage == nil {
+		return 0
+	}
+	const longest = 15 * time.Second
+	age := time.Duration(now - lastOutage.Load())
+	if age < 0 { // the clock was set back
+		return 0
+	}
+	return max(min(3*renewInterval, longest)-age, 0)
+}

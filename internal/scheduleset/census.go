@@ -2,6 +2,7 @@ package scheduleset
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/simba-go/simba/actor"
@@ -41,6 +42,7 @@ type counted struct {
 	members []string // the sessions that hold seats, in the order of the seats
 	numbers []int    // of those seats
 	seat    seat     // valid even with an error
+	oldest  uint64   // the smallest token of the seats
 	err     error
 }
 
@@ -69,7 +71,7 @@ func (c *census) Receive(ctx actor.Context, msg actor.Message) {
 		c.seatsRead(ctx, m)
 	case lock.Acquired:
 		c.seat, c.trying = seat{c.trying, m.Terms[0], c.next}, nil
-		c.seats[c.next] = backend.Holder{Held: true, Session: m.Terms[0].Session()}
+		c.seats[c.next] = backend.Holder{Held: true, Session: m.Terms[0].Session(), Token: m.Terms[0].Token()}
 		c.finish(ctx, nil)
 	case *lock.HeldError, *session.InUseError:
 		c.abandon(ctx)
@@ -142,9 +144,10 @@ func (c *census) abandon(ctx actor.Context) {
 
 func (c *census) finish(ctx actor.Context, err error) {
 	c.abandon(ctx)
-	result := counted{seat: c.seat, err: err}
+	result := counted{seat: c.seat, oldest: math.MaxInt64, err: err}
 	for i, h := range c.seats {
 		if h.Held {
+			result.oldest = min(result.oldest, h.Token)
 			result.numbers = append(result.numbers, i)
 			result.members = append(result.members, h.Session)
 		}

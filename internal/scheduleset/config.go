@@ -23,7 +23,7 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// Config configures a set. All fields are required.
+// Config configures a set. All fields but LastOutage are required.
 type Config struct {
 	Name     string                            // of the set
 	Env      job.Env                           // of the client; its Timeout is the renew interval
@@ -32,6 +32,8 @@ type Config struct {
 	Wall     func() schedule.Moment            // reads the wall clock
 	Log      observe.Sink                      // receives the events of this package
 	LockSink observe.Sink                      // receives the events of the seat
+
+	LastOutage *atomic.Int64 // as in [schedule.Config]
 }
 
 // Messages to a set.

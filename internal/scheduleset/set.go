@@ -44,10 +44,11 @@ type set struct {
 	offersLeft  int           // in this round
 	excessSince actor.Instant // since when jobs above the share wait for a plan, or zero
 
-	left      []string        // the unlisted jobs whose schedules have just ended, here or elsewhere
-	watched   map[string]bool // the unlisted jobs whose release the session reports
-	nextRound actor.Instant   // 0 during a round
-	pause     actor.Timer     // until nextRound
+	left       []string        // the unlisted jobs whose schedules have just ended, here or elsewhere
+	watched    map[string]bool // the unlisted jobs whose release the session reports
+	nextRound  actor.Instant   // 0 during a round
+	pause      actor.Timer     // until nextRound
+	surveyTook time.Duration   // counts as a part of the pause, as far as it leaves a slow store some rest
 }
 
 // roundDue is the timer for the next round.
@@ -158,6 +159,9 @@ func (s *set) counted(ctx actor.Context, m counted) {
 		return
 	}
 	s.seatNumbers = m.numbers
+	if s.round == 0 {
+		s.noteColdStart(m.oldest)
+	}
 	if s.search.isDue {
 		s.search.isDue, s.search.isDone = false, true
 	}
@@ -187,6 +191,7 @@ func (s *set) surveyed(ctx actor.Context, m surveyed) {
 		s.endRound(ctx, nil)
 		return
 	}
+	s.surveyTook = min(m.took, s.Env.Timeout/4)
 	if m.err == nil {
 		s.lookForMembers(m.holders)
 	} else {
@@ -263,7 +268,8 @@ func (s *set) endRound(ctx actor.Context, err error) {
 	if s.nextRound == 0 {
 		// The pause varies by the golden ratio, so that the rounds do not always meet the runs of a job.
 		permille := time.Duration(500 + s.round%1000*618%1000)
-		s.nextRound = ctx.Now().Add(s.Env.Timeout / 1000 * permille)
+		s.nextRound = ctx.Now().Add(s.Env.Timeout/1000*permille - s.surveyTook)
+		s.surveyTook = 0
 		s.round++
 	}
 	s.pause = ctx.After(max(s.nextRound.Sub(ctx.Now()), 0), roundDue{})

@@ -40,6 +40,8 @@ const (
 type steering struct {
 	surveysLeft  int
 	usualMembers int  // the most since the set was last even
+	isColdStart  bool // all members have started with this process
+	allHaveMarks bool // a survey has found that for these members
 	hasLegacy    bool // as the last survey has found
 	hasPlanned   bool
 	isCrowded    bool // the process had more than one and a half shares at the last plan for these members
@@ -69,6 +71,7 @@ func (s *set) restartSteering() {
 	s.steering.usualMembers = max(s.steering.usualMembers, len(s.members))
 	if s.needsPlan() {
 		s.steering.surveysLeft, s.steering.isCrowded = maxSurveys, false
+		s.steering.allHaveMarks = false
 		return
 	}
 	s.steering.surveysLeft = 0
@@ -77,13 +80,29 @@ func (s *set) restartSteering() {
 	}
 }
 
+// noteColdStart judges by the token of the oldest seat, which most stores take from their clock.
+// At the others, such as etcd, or if the clocks differ, a cold start can take two intervals longer.
+func (s *set) noteColdStart(oldestSeat uint64) {
+	age := time.Unix(0, int64(s.Wall())).Sub(time.UnixMicro(int64(oldestSeat)))
+	s.steering.isColdStart = age.Abs() < s.longestPause()
+}
+
+// isStarting reports whether the process offers its excess without waiting for a plan. Processes that
+// start together have their rounds in the order of the queues, so each passes the excess to the next
+// just in time. That is faster than a plan, which would destroy this order.
+func (s *set) isStarting() bool { return s.round <= 1 || s.round == 2 && s.steering.isColdStart }
+
 // newSurvey returns the survey that this round needs, which may have no jobs.
 func (s *set) newSurvey(ctx actor.Context) *survey {
 	v := &survey{Config: s.Config, set: ctx.Self()}
 	switch {
 	case s.round == 0: // the process is the last in all queues, and has not seen those that start with it
+	case s.round == 1 && s.steering.isColdStart: // see isStarting
 	case s.steering.surveysLeft > 0:
-		v.seats, v.unread = s.seatNumbers, slices.Sorted(maps.Keys(s.entries.running))
+		v.unread = slices.Sorted(maps.Keys(s.entries.running))
+		if !s.steering.allHaveMarks {
+			v.seats = s.seatNumbers
+		}
 	default:
 		v.unread = s.jobsToFindMembers()
 	}
@@ -99,7 +118,7 @@ func (s *set) steer(ctx actor.Context, m surveyed) {
 	if m.err != nil {
 		return
 	}
-	s.steering.hasLegacy = m.hasLegacy
+	s.steering.hasLegacy, s.steering.allHaveMarks = m.hasLegacy, !m.hasLegacy
 	if !m.hasLegacy {
 		s.makePlan(ctx, m.holders)
 	}

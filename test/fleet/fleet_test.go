@@ -16,7 +16,10 @@ import (
 )
 
 // A workload starts the jobs of the fleet on one replica. Each run of a job calls work.
-type workload func(c *simba.Client, jobs int, work func(job int, takes time.Duration)) error
+type workload func(c *simba.Client, jobs int, work workFunc) error
+
+// A workFunc is one run of a job. The tick is zero unless the job is a schedule.
+type workFunc func(job int, tick time.Time, takes time.Duration)
 
 // A fleet has replicas that share a workload.
 type fleet struct {
@@ -27,28 +30,34 @@ type fleet struct {
 	live     []*simbatest.Process // the oldest first
 	started  int
 
-	mu        sync.Mutex
-	counts    counts
-	lastStart map[int]time.Time
+	mu                  sync.Mutex
+	counts              counts
+	lastStart, lastTick map[int]time.Time // by job
 }
 
 // counts are what a fleet has done since the last call of takeCounts.
 type counts struct {
-	moves int           // terms of all jobs
-	runs  int           // of all jobs
-	peak  int           // runs at a time on one replica
-	gap   time.Duration // the longest between two starts of a job
+	moves   int           // terms of all jobs
+	runs    int           // of all jobs
+	repeats int           // of a tick
+	peak    int           // runs at a time on one replica
+	gap     time.Duration // the longest between two starts of a job
 }
 
 func newFleet(t *testing.T, w workload, jobs int) *fleet {
-	return &fleet{t: t, cluster: simbatest.New(t), workload: w, jobs: jobs, lastStart: map[int]time.Time{}}
+	return &fleet{
+		t: t, cluster: simbatest.New(t), workload: w, jobs: jobs,
+		lastStart: map[int]time.Time{}, lastTick: map[int]time.Time{},
+	}
 }
 
 // start starts n replicas, shortly after each other.
-func (f *fleet) start(n int) {
+func (f *fleet) start(n int) { f.startEvery(50*time.Millisecond, n) }
+
+func (f *fleet) startEvery(pause time.Duration, n int) {
 	for range n {
 		f.startOne()
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(pause)
 	}
 }
 
@@ -58,8 +67,12 @@ func (f *fleet) startOne() {
 		simba.WithLogger(slog.New(slog.DiscardHandler)), simba.WithEvents(f.countMove))
 	f.live = append(f.live, p)
 	running := 0
-	err := f.workload(p.Client, f.jobs, func(job int, takes time.Duration) {
+	err := f.workload(p.Client, f.jobs, func(job int, tick time.Time, takes time.Duration) {
 		f.mu.Lock()
+		if !tick.IsZero() && !tick.After(f.lastTick[job]) {
+			f.counts.repeats++
+		}
+		f.lastTick[job] = tick
 		running++
 		f.counts.runs++
 		f.counts.peak = max(f.counts.peak, running)

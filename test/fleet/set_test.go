@@ -48,6 +48,87 @@ func TestJobsThatCouldLoseATickDoNotWaitAfterAnOutage(t *testing.T) {
 	}
 }
 
+// The replicas renew at different moments, so some sessions outlast a short outage.
+func TestNoOutagePilesJobsUp(t *testing.T) {
+	for _, tt := range []struct {
+		outages     []time.Duration // 8 s apart
+		retryWithin time.Duration
+	}{
+		{outages: []time.Duration{11 * time.Second}},
+		{outages: []time.Duration{12 * time.Second}},
+		{outages: []time.Duration{14 * time.Second}},
+		{outages: []time.Duration{outageTime, outageTime}},
+		{outages: []time.Duration{outageTime}, retryWithin: 15 * time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t, set(everyTenSeconds, 3*time.Second, simba.RetryWithin(tt.retryWithin)), 8*jobsPerReplica)
+			f.startEvery(630*time.Millisecond, 8)
+			time.Sleep(42 * time.Second)
+			f.takeCounts()
+			for _, length := range tt.outages {
+				time.Sleep(8 * time.Second)
+				f.outage(func() { time.Sleep(length) })
+			}
+			time.Sleep(time.Minute)
+			if got := f.takeCounts().peak; got > 3*jobsPerReplica {
+				t.Errorf("%v: one replica had %d runs at a time", tt, got)
+			}
+			f.wantEven("after the outage")
+		})
+	}
+}
+
+// The store returns at 00:01:01, so the tick of 00:01 has no time for a wait.
+func TestFullReplicaKeepsAJobThatWouldBeLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, set(simba.Cron("1 * * * *", "UTC"), 0, simba.StartWithin(12*time.Second)), 50)
+		f.start(5)
+		time.Sleep(20 * time.Second)
+		f.outage(func() {
+			for range 4 {
+				f.crash()
+			}
+			time.Sleep(41 * time.Second)
+		})
+		time.Sleep(time.Minute)
+		if got := f.takeCounts().runs; got != f.jobs {
+			t.Errorf("%d of %d jobs ran", got, f.jobs)
+		}
+	})
+}
+
+func TestStandbyTakesOverImmediatelyAfterItsOwnOutage(t *testing.T) {
+	for jobs := 1; jobs <= 2; jobs++ {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t, set(nightly, 0), jobs)
+			f.start(2)
+			time.Sleep(evenWithin)
+			standby := f.live[1]
+			standby.Disconnect()
+			time.Sleep(outageTime)
+			standby.Reconnect()
+			time.Sleep(10 * time.Second)
+			f.stop(1)
+			time.Sleep(100 * time.Millisecond)
+			f.wantEven("after Close")
+		})
+	}
+}
+
+func TestInitialDelayIsNotRestartedForAFractionOfAShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, set(nightly, 0, simba.InitialDelay(time.Minute)), 16)
+		f.start(4)
+		time.Sleep(evenWithin)
+		f.takeCounts()
+		f.start(1)
+		time.Sleep(2 * evenWithin)
+		if got := f.takeCounts().moves; got > 0 {
+			t.Errorf("%d jobs moved", got)
+		}
+	})
+}
+
 func TestLastReplicaTakesAllJobsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := evenFleet(t, set(nightly, 0), 8)

@@ -20,13 +20,13 @@ var everyTenSeconds = simba.CronWithSeconds("*/10 * * * * *", "UTC")
 
 // set returns the workload of a set whose entries are all alike.
 func set(when simba.When, takes time.Duration, options ...simba.ScheduleOption) workload {
-	return func(c *simba.Client, jobs int, work func(int, time.Duration)) error {
+	return func(c *simba.Client, jobs int, work workFunc) error {
 		var entries []simba.ScheduleEntry
 		for job := range jobs {
 			entries = append(entries, simba.ScheduleEntry{
 				Name: fmt.Sprint(job), When: when, Options: options,
-				Func: func(context.Context, *simba.Term) error {
-					work(job, takes)
+				Func: func(ctx context.Context, _ *simba.Term) error {
+					work(job, simba.TickOf(ctx).Time, takes)
 					return nil
 				},
 			})
@@ -149,6 +149,9 @@ func (c change) judge(f *fleet) {
 	}
 	if got.moves > mostMoves {
 		t.Errorf("the jobs moved %d times, want at most %d", got.moves, mostMoves)
+	}
+	if got.repeats > 0 { // the faults come between two runs
+		t.Errorf("%d ticks ran again", got.repeats)
 	}
 	if got.gap > c.gap {
 		t.Errorf("a job had no run for %v, want at most %v", got.gap, c.gap)

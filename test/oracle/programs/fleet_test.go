@@ -32,6 +32,7 @@ func init() {
 		}
 	}
 	add("growth", options["no limit"], (*fleet).grow)
+	add("gradual start", options["no limit"], (*fleet).startGradually)
 	add("idle", options["no limit"], (*fleet).idle)
 }
 
@@ -93,6 +94,14 @@ func (f *fleet) coldStart() {
 	f.join(fleetSize)
 	f.await("seconds to spread: cold start", fleetJobs/fleetSize)
 	f.sleepUntil(troubleTime - 10*time.Second)
+}
+
+func (f *fleet) startGradually() {
+	for range fleetSize {
+		time.Sleep(time.Second)
+		f.join(1)
+	}
+	f.await("seconds to spread: cold start", fleetJobs/fleetSize)
 }
 
 func (f *fleet) finish() { f.sleepUntil(troubleTime + 150*time.Second) }
