@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -116,7 +115,7 @@ func explain(err error) error {
 	if e.Code == "42704" && errors.As(err, new(*connectError)) { // undefined_object
 		known = errSetting
 	}
-	if refusesURL(e) && errors.As(err, new(*connectError)) {
+	if refusesURL(e, err) && errors.As(err, new(*connectError)) {
 		err = setting.Mismatch(err)
 	}
 	if known != nil && !errors.Is(err, known) {
@@ -131,19 +130,29 @@ func explain(err error) error {
 	return err
 }
 
-// refusedByPgBouncer leaves out "invalid server parameter". That message hides the server's error,
-// which may be a shutdown.
-var refusedByPgBouncer = regexp.MustCompile(`^(unsupported startup parameter|no such database|database ".*" does not exist)`)
-
-// refusesURL reports whether the error of a login is about a parameter or the database of the URL.
-func refusesURL(e *pgconn.PgError) bool {
+// refusesURL reports whether the error of a login is about a parameter that no wait can repair.
+func refusesURL(e *pgconn.PgError, login error) bool {
 	switch e.Code {
-	case "22023", "42601", "55P02": // invalid_parameter_value, syntax_error, cant_change_runtime_param
+	case "42601", "55P02": // syntax_error, cant_change_runtime_param
 		return true
+	case "22023": // invalid_parameter_value
+		return !lacksObject(e, login)
 	case "08P01":
-		return refusedByPgBouncer.MatchString(e.Message)
+		// A reload of PgBouncer may add a database, and "invalid server parameter" may hide a shutdown.
+		return strings.HasPrefix(e.Message, "unsupported startup parameter")
 	}
 	return false
+}
+
+// lacksObject reports whether a parameter names a role or other object that may be created later.
+// In a translated message, it recognizes only the value of the parameter role.
+func lacksObject(e *pgconn.PgError, login error) bool {
+	if c, ok := errors.AsType[*pgconn.ConnectError](login); ok && c.Config != nil {
+		if role := c.Config.RuntimeParams["role"]; role != "" && strings.Contains(e.Message, role) {
+			return true
+		}
+	}
+	return strings.Contains(e.Message+e.Detail, "does not exist")
 }
 
 // connectError is the error of a failed connection in one line, which begins with the cause. The

@@ -41,28 +41,42 @@ func TestDoesNotWaitForAServerThatRefusesTheURL(t *testing.T) {
 	pooler := started(t, func(...string) (*servers.Server, error) { return servers.PgBouncer(postgres) })
 	mariaDB := servers.StoreURL(started(t, servers.MariaDB).URL)
 	redis := started(t, servers.Redis)
-	for _, url := range []string{
-		postgres.URL + "&TimeZone=Asia/Beijing",
-		postgres.URL + "&work_mem=much",
-		postgres.URL + "&max_connections=5",
-		postgres.URL + "&options=search_path",
-		postgres.URL + "&role=missing",
-		pooler.URL + "&advisory_locks=false",
-		strings.Replace(pooler.URL, "/postgres?", "/missing?", 1),
-		mariaDB + "?tx_isolation=READ-COMMITTED",
-		mariaDB + "?tx_isolation=none",
-		mariaDB + "?wait_timeout=%27long%27",
-		mariaDB + "?max_connections=5",
-		mariaDB + "?version=8",
-		mariaDB + "?max_allowed_packet=1024",
-		mariaDB + "?character_set_results=missing",
-		mariaDB + "?collation_connection=missing",
-		"redis://" + redis.Addr + "?pool_size=-1",
-		"redis://" + redis.Addr + "?pool_size=-1&master_name=main",
-		"redis://" + redis.Addr + "?max_idle_conns=3000000000",
+	for url, want := range map[string]string{
+		postgres.URL + "&TimeZone=Asia/Beijing":                    "Asia/Beijing",
+		postgres.URL + "&work_mem=much":                            "work_mem",
+		postgres.URL + "&max_connections=5":                        "55P02",
+		postgres.URL + "&options=search_path":                      "42601",
+		pooler.URL + "&advisory_locks=false":                       "unsupported startup parameter",
+		mariaDB + "?tx_isolation=READ-COMMITTED":                   "Error 1064",
+		mariaDB + "?tx_isolation=none":                             "Error 1231",
+		mariaDB + "?wait_timeout=%27long%27":                       "Error 1232",
+		mariaDB + "?max_connections=5":                             "Error 1229",
+		mariaDB + "?version=8":                                     "Error 1238",
+		mariaDB + "?max_allowed_packet=1024":                       "Error 1621",
+		mariaDB + "?character_set_results=missing":                 "Error 1115",
+		mariaDB + "?collation_connection=missing":                  "Error 1273",
+		"redis://" + redis.Addr + "?pool_size=-1":                  "invalid pool_size",
+		"redis://" + redis.Addr + "?pool_size=-1&master_name=main": "invalid pool_size",
+		"redis://" + redis.Addr + "?max_idle_conns=3000000000":     "invalid max_idle_conns",
 	} {
-		if waits, err := connectOnce(t, url); waits || err == nil {
-			t.Errorf("%s: waits: %t, with the error %v", url, waits, err)
+		if waits, err := connectOnce(t, url); waits || err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: waits: %t, with the error %v, want %q", url, waits, err, want)
+		}
+	}
+}
+
+func TestWaitsForWhatAnOperatorMayAdd(t *testing.T) {
+	t.Parallel()
+	postgres := started(t, servers.Postgres)
+	pooler := started(t, func(...string) (*servers.Server, error) { return servers.PgBouncer(postgres) })
+	for _, url := range []string{
+		postgres.URL + "&role=later",
+		postgres.URL + "&options=-crole%3Dlater",
+		postgres.URL + "&default_tablespace=later",
+		strings.Replace(pooler.URL, "/postgres?", "/later?", 1),
+	} {
+		if waits, err := connectOnce(t, url); !waits {
+			t.Errorf("%s: Connect gives up with the error %v", url, err)
 		}
 	}
 }
