@@ -33,6 +33,9 @@ type TxBeginner interface {
 //
 // Unlike with stores that are not SQL databases, a program may call it at each start.
 //
+// If db is a pgx.Tx, the migration's locks, search_path and lock_timeout last until that transaction
+// ends, and Migrate sets no limit on its idle time.
+//
 // Behind PgBouncer 1.18, prefer [MigrateURL]: if ctx ends, pgx sends a cancel request for the
 // connection of db, which can crash that pooler.
 func Migrate(ctx context.Context, db TxBeginner, options Options) error {
@@ -102,8 +105,9 @@ func (c *catalog) stepError(o Options, step sqlstore.Step, err error) error {
 
 func migrateDatabase(ctx context.Context, db TxBeginner, o Options, dryRun bool) (backend.Migration, error) {
 	var plan sqlstore.Plan
+	_, nested := db.(pgx.Tx)
 	attempt := func(tx pgx.Tx) (err error) {
-		plan, err = migrate(ctx, tx, o, dryRun)
+		plan, err = migrate(ctx, tx, o, dryRun, nested)
 		if err != nil && tx.Conn().PgConn().ParameterStatus("crdb_version") != "" {
 			err = fmt.Errorf("the server is CockroachDB, which Simba does not support: %w", err)
 		}
@@ -134,12 +138,12 @@ const lockVersion = `SET LOCAL lock_timeout = '20ms'; ALTER TABLE {{schema}}.ver
 
 // migrate returns all steps, even if one fails.
 // It prepares no statements, because there may be a pooler between client and server.
-func migrate(ctx context.Context, tx pgx.Tx, o Options, dryRun bool) (sqlstore.Plan, error) {
+func migrate(ctx context.Context, tx pgx.Tx, o Options, dryRun, nested bool) (sqlstore.Plan, error) {
 	run := func(sql string) error {
 		_, err := tx.Conn().PgConn().Exec(ctx, o.expand(sql)).ReadAll()
 		return err
 	}
-	c, err := lockIfNeeded(ctx, tx, o)
+	c, err := lockIfNeeded(ctx, tx, o, nested)
 	if err != nil {
 		return nil, err
 	}

@@ -87,7 +87,11 @@ func TestServerLetsASlowStepFinish(t *testing.T) {
 	t.Parallel()
 	url, conn := ownDatabase(t)
 	conn.delayLastStep(sqlstore.MaxSilence + time.Second)
+	begun := time.Now()
 	mustMigrate(t, url)
+	if took := time.Since(begun); took <= sqlstore.MaxSilence {
+		t.Errorf("the migration took %v, so no step was slow", took)
+	}
 }
 
 func TestAbandonedMigrationBlocksNoClient(t *testing.T) {
@@ -130,5 +134,41 @@ func TestMigrationLeavesNoSettingOnAPoolersConnection(t *testing.T) {
 		if after := read(); after != before {
 			t.Errorf("got the settings %s, want %s", after, before)
 		}
+	}
+}
+
+func TestMigrationThatChangesNothingNeedsNoPLpgSQL(t *testing.T) {
+	t.Parallel()
+	url, conn := ownDatabase(t)
+	user := conn.Config().Database
+	conn.MustExec(revision4)
+	conn.MustExec(fmt.Sprintf(`CREATE USER %[1]s; GRANT USAGE ON SCHEMA simba TO %[1]s;
+		GRANT ALL ON ALL TABLES IN SCHEMA simba TO %[1]s; REVOKE USAGE ON LANGUAGE plpgsql FROM PUBLIC`, user))
+	for _, dryRun := range []bool{true, false} {
+		m, err := MigrateURL(drivertest.Context(t), url+"&user="+user, backend.MigrateOptions{DryRun: dryRun})
+		if err != nil || len(m.Steps)+len(m.Skipped) == 0 {
+			t.Errorf("dry run %t: got %v and the error %v, want the missing steps", dryRun, m, err)
+		}
+	}
+}
+
+func TestMigrationSetsNoLimitOnTheCallersTransaction(t *testing.T) {
+	t.Parallel()
+	_, conn := ownDatabase(t)
+	ctx := drivertest.Context(t)
+	const query = `SELECT concat(current_setting('idle_in_transaction_session_timeout'), ' ',
+		current_setting('client_connection_check_interval', true))`
+	for range 2 { // with and without steps
+		tx, err := conn.Begin(ctx)
+		servers.Check(t, err)
+		conn.MustExec("SET LOCAL idle_in_transaction_session_timeout = '1h'")
+		var before, after string
+		servers.Check(t, tx.QueryRow(ctx, query).Scan(&before))
+		servers.Check(t, Migrate(ctx, tx, Options{}))
+		servers.Check(t, tx.QueryRow(ctx, query).Scan(&after))
+		if after != before {
+			t.Errorf("got the settings %s, want %s", after, before)
+		}
+		servers.Check(t, tx.Commit(ctx))
 	}
 }

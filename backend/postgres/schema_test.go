@@ -281,7 +281,7 @@ func TestMigrationWaits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := migrate(drivertest.Context(t), tx, options, false); err != nil {
+	if _, err := migrate(drivertest.Context(t), tx, options, false, false); err != nil {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
