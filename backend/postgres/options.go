@@ -14,6 +14,7 @@ import (
 
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 	"github.com/simba-go/simba/internal/pgkeywords"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // DefaultSchema is the database schema of the tables unless [Options] name another one.
@@ -207,15 +208,12 @@ func checkURL(text string) error {
 	if strings.Contains(parts.hosts, "@") { // the rest of the password would be looked up as a host
 		return errors.New("there is a second @ before the host: in the user and the password, write %40 for @")
 	}
-	config, err := parseWithCAs(text, pgx.ParseConfig)
-	if err == nil {
-		err = adoptParameters(config)
-	}
-	if err != nil && isURL && mayQuotePassword(parts, err) {
-		return errUnescaped
+	config, err := parseUnquoted(text)
+	if err != nil && isURL && mayQuotePassword(text, parts, err) {
+		return setting.WithFileError(errUnescaped, err)
 	}
 	if err != nil {
-		return withoutURL(err)
+		return err
 	}
 	for name := range config.RuntimeParams {
 		switch {
@@ -251,10 +249,30 @@ var errUnescaped = errors.New("invalid URL: escape the user, the password and th
 //
 // A password such as a@b?c=d gives a valid URL with the host b, which later errors name. That URL
 // cannot be refused, because the value of a parameter may have an @.
-func mayQuotePassword(parts urlParts, err error) bool {
-	text := withoutURL(err).Error()
-	return strings.Contains(parts.path+parts.parameters, "@") || strings.Contains(text, "percent-encoded") ||
-		strings.Contains(text, "failed to parse as URL") && strings.Contains(parts.parameters, "password=")
+func mayQuotePassword(text string, parts urlParts, err error) bool {
+	inParameter := strings.Contains(parts.parameters, "password=")
+	if strings.Contains(err.Error(), "percent-encoded") || inParameter && strings.Contains(err.Error(), "failed to parse as URL") {
+		return true
+	}
+	if !strings.Contains(parts.path+parts.parameters, "@") || !inParameter && !userAndPassword.MatchString(text) {
+		return false
+	}
+	return !setting.FailsWithoutPassword(text, err, func(text string) error {
+		_, err := parseUnquoted(text)
+		return err
+	})
+}
+
+// userAndPassword matches each URL that could begin with USER:PASSWORD@, escaped or not.
+var userAndPassword = regexp.MustCompile(`(?s)://.*:.*@`)
+
+// parseUnquoted parses the configuration of a connection. Its error does not quote the whole text.
+func parseUnquoted(text string) (*pgx.ConnConfig, error) {
+	config, err := parseWithCAs(text, pgx.ParseConfig)
+	if err == nil {
+		err = adoptParameters(config)
+	}
+	return config, withoutURL(err)
 }
 
 // withoutURL removes the URL from an error of pgx. pgx hides the password, but cannot find it in a

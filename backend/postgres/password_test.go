@@ -60,5 +60,20 @@ func TestErrorsHideUnescapedPasswords(t *testing.T) {
 	}
 	drivertest.CheckUnescapedPasswords(t, parse,
 		"postgres://app:PASSWORD@db:5432/app", "postgresql://app:PASSWORD@db?sslmode=disable",
-		"postgres://db/app?password=PASSWORD")
+		"postgres://db/app?password=PASSWORD", "postgres://app:PASSWORD@db/app?application_name=a@b&sslrootcert=/missing",
+		"postgres://app:1/a?sslrootcert=PASSWORD@db/app")
+}
+
+func TestAtSignInAParameterHidesNoOtherError(t *testing.T) {
+	for url, want := range map[string]string{
+		"postgres://db/a?user=me@corp&sslmode=verify-full&sslrootcert=/missing":      "/missing",
+		"postgres://db/a?connect_timeout=soon&user=me@corp":                          "connect_timeout",
+		"postgres://db:5432/a?user=me@corp&sslmode=verify-full&sslrootcert=/missing": "/missing",
+		"postgres://db:5432/a?sslmode=verify-full&sslrootcert=/missing&user=me@corp": "cannot read a file",
+		"postgres://db/a?user=me@corp&password=p&sslrootcert=/missing":               "cannot read a file",
+	} {
+		if _, _, err := ParseURL(url); !contains(err, want) {
+			t.Errorf("%s: got the error %v, want %q", url, err, want)
+		}
+	}
 }

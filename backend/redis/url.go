@@ -13,6 +13,7 @@ import (
 
 	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/backend/internal/maxlease"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // maxURL is the greatest length of a URL in bytes. It leaves room for an access token as a password.
@@ -32,8 +33,12 @@ func parseURL(raw string, asCluster bool) (clientConfig, error) {
 			"for several nodes, rediss:// for TLS, and %%2C for a comma in a password", ErrURL)
 	}
 	config, err := parseConfig(raw, asCluster)
-	if err != nil && maybeUnescaped(raw) {
-		return clientConfig{}, errUnescaped
+	parse := func(raw string) error {
+		_, err := parseConfig(raw, asCluster)
+		return err
+	}
+	if err != nil && maybeUnescaped(raw) && !setting.FailsWithoutPassword(raw, err, parse) {
+		return clientConfig{}, setting.WithFileError(errUnescaped, err)
 	}
 	return config, err
 }
@@ -42,8 +47,11 @@ func parseURL(raw string, asCluster bool) (clientConfig, error) {
 var errUnescaped = fmt.Errorf("simba: redis: %w; in the user and the password, characters other than letters and digits must be escaped, such as %%40 for @; escape an @ in a parameter too", ErrURL)
 
 // maybeUnescaped reports whether the password may contain an unescaped /, ? or #. The rest of the password and the host then look
-// like the path, a parameter or the fragment.
+// like the path, a parameter or the fragment. A password needs no colon, because redis-cli accepts redis://PASSWORD@HOST.
 func maybeUnescaped(raw string) bool {
+	if strings.HasPrefix(raw, "unix:///") && !strings.Contains(raw, "password=") {
+		return false
+	}
 	u, err := url.Parse(raw)
 	return err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@")
 }

@@ -105,5 +105,18 @@ func TestErrorsHideUnescapedPasswords(t *testing.T) {
 		return err
 	}
 	drivertest.CheckUnescapedPasswords(t, parse,
-		"redis://app:PASSWORD@db:6379/0", "rediss://:PASSWORD@db", "valkey://:PASSWORD@db?master_name=main")
+		"redis://app:PASSWORD@db:6379/0", "rediss://:PASSWORD@db", "valkey://:PASSWORD@db?master_name=main",
+		"redis://PASSWORD@db", "rediss://:PASSWORD@db?client_name=a@b&ca=/missing", "rediss://app:1?ca=PASSWORD@db")
+}
+
+func TestAtSignInAParameterHidesNoOtherError(t *testing.T) {
+	for url, want := range map[string]string{
+		"redis://h?client_name=a@b&max_lease=90":       "invalid max_lease",
+		"rediss://u:p@h:1?client_name=a@b&ca=/missing": "/missing",
+		"rediss://u:p@h:1?ca=/missing&client_name=a@b": "cannot read a file",
+		"unix:///run/redis@main.sock?max_lease=90":     "invalid max_lease",
+	} {
+		_, err := parseURL(url, false)
+		expectError(t, err, want)
+	}
 }

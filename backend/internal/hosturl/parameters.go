@@ -81,13 +81,13 @@ func (f *TLSFiles) Load() (*tls.Config, error) {
 	if f.CA != "" {
 		var err error
 		if config.RootCAs, err = pemfile.CAs(f.CA); err != nil {
-			return nil, fmt.Errorf("the parameter ca: %.500v", err)
+			return nil, fmt.Errorf("the parameter ca: %.500w", err)
 		}
 	}
 	if f.Cert != "" || f.Key != "" {
 		pair, err := pemfile.KeyPair(f.Cert, f.Key)
 		if err != nil {
-			return nil, fmt.Errorf("the parameters cert and key: %.500v", err)
+			return nil, fmt.Errorf("the parameters cert and key: %.500w", err)
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
