@@ -64,11 +64,18 @@ func missedDays(client *simba.Client, r *receiver) error {
 
 // consumerWithCheckpoint has all messages in the first partition, as has consumerWithTransaction.
 func consumerWithCheckpoint(client *simba.Client, r *receiver) error {
-	_, err := shareWithCheckpoints(client, func(ctx context.Context, partition int, offset []byte) ([]byte, error) {
-		next := slices.Index(customers, string(offset)) + 1
-		if partition != 0 || next == itemCount {
-			return offset, waitFor(ctx, itemTime)
+	await := func(ctx context.Context, partition int, offset []byte) error {
+		if partition == 0 && string(offset) != customers[itemCount-1] {
+			return nil
 		}
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	_, err := shareWithCheckpoints(client, await, func(ctx context.Context, partition int, offset []byte) ([]byte, error) {
+		if err := await(ctx, partition, offset); err != nil {
+			return nil, err
+		}
+		next := slices.Index(customers, string(offset)) + 1
 		return []byte(customers[next]), r.send(ctx, customers[next])
 	})
 	return err

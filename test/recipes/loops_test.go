@@ -28,20 +28,23 @@ type loop struct {
 	start      func(*simba.Client, *receiver) error
 	// order is the text with which the page says that a bad item stops the later ones, or empty.
 	order string
+	// repeatsUnsaved allows one duplicate after an outage. SaveCheckpoint does not retry, so its
+	// error fails the current item.
+	repeatsUnsaved bool
 }
 
 const longJobsPage = "docs/long-jobs.md"
 
 var loops = []loop{
-	{longJobsPage, "var failures", batchWith(oneWorker), ""},
-	{longJobsPage, "errgroup", batchWith(severalWorkers), ""},
-	{nightlyPage, "invoiceEach", batchWithKeys, ""},
-	{switchingPage, "refreshAll", batchWithPool, ""},
-	{patternsPage, "forEachDay", missedDays, "A day that always fails stops the later ones"},
-	{"docs/checkpoints.md", "consumeAfter", consumerWithCheckpoint, "always fails stops its partition"},
-	{"docs/recipes/consumer.md", "func shareOrders", consumerWithTransaction, "always fails stops its partition"},
-	{"docs/recipes/one-instance.md", "func relay", outbox, "always fails or hangs stops the relay"},
-	{"docs/watchdog.md", "relayOneBatch", outboxWithWatchdog, "A batch that always fails stops the later ones"},
+	{page: longJobsPage, part: "var failures", start: batchWith(oneWorker)},
+	{page: longJobsPage, part: "errgroup", start: batchWith(severalWorkers)},
+	{page: nightlyPage, part: "invoiceEach", start: batchWithKeys},
+	{page: switchingPage, part: "refreshAll", start: batchWithPool},
+	{page: patternsPage, part: "forEachDay", start: missedDays, order: "A day that always fails stops the later ones", repeatsUnsaved: true},
+	{page: "docs/checkpoints.md", part: "consumeAfter", start: consumerWithCheckpoint, order: "always fails stops its partition", repeatsUnsaved: true},
+	{page: "docs/recipes/consumer.md", part: "func shareOrders", start: consumerWithTransaction, order: "always fails stops its partition"},
+	{page: "docs/recipes/one-instance.md", part: "func relay", start: outbox, order: "always fails or hangs stops the relay"},
+	{page: "docs/watchdog.md", part: "relayOneBatch", start: outboxWithWatchdog, order: "A batch that always fails stops the later ones"},
 }
 
 // loopsWithoutItems lists the printed loops that send nothing to a different system.
@@ -137,11 +140,31 @@ func (l loop) testBriefOutage(t *testing.T) {
 	busy.Disconnect()
 	time.Sleep(itemTime)
 	busy.Reconnect()
-	// SaveCheckpoint does not retry, so its error fails the current item.
-	if strings.Contains(read(t, root+l.page), "a failed save can repeat") {
-		r.mayRepeatOne = true
-	}
+	r.mayRepeatOne = l.repeatsUnsaved
 	r.expect(t, itemNames())
+}
+
+// The page states what t.Context() costs if a batch is stuck.
+func TestStuckBatchMovesWhenItsTermEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := make(chan time.Time, 3)
+		stuck := func(ctx context.Context) error {
+			begun <- time.Now()
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		loop{start: func(client *simba.Client, _ *receiver) error {
+			_, err := client.Run("outbox", func(ctx context.Context, t *simba.Term) error { return relayWithWatchdog(ctx, t, stuck) })
+			return err
+		}}.startFleet(t, nil)
+		first := <-begun
+		if took := (<-begun).Sub(first); took < 70*time.Second || took > 80*time.Second {
+			t.Errorf("the batch has moved after %v, want about 75 s", took)
+		}
+	})
+	if want := "about 75 s"; !strings.Contains(read(t, root+"docs/watchdog.md"), want) {
+		t.Errorf("the page does not say %q", want)
+	}
 }
 
 // A loopFleet has the replicas of one loop.

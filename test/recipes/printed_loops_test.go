@@ -64,10 +64,15 @@ func forEachDay(zone *time.Location, work func(context.Context, time.Time) error
 	}
 }
 
-func shareWithCheckpoints(client *simba.Client, consumeAfter func(context.Context, int, []byte) ([]byte, error)) (*simba.Group, error) {
+func shareWithCheckpoints(client *simba.Client, awaitMessage func(context.Context, int, []byte) error,
+	consumeAfter func(context.Context, int, []byte) ([]byte, error),
+) (*simba.Group, error) {
 	group, err := client.Share("orders", 16, func(ctx context.Context, partition int, t *simba.Term) error {
 		offset, err := t.LoadCheckpoint(ctx) // nil the first time
 		for err == nil {
+			if err := awaitMessage(ctx, partition, offset); err != nil {
+				return err
+			}
 			if ctx.Err() != nil {
 				return ctx.Err() // a handover stops the loop between two messages
 			}
