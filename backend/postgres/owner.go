@@ -21,7 +21,8 @@ func withOwner(err error, owner string) error {
 		return err
 	}
 	return fmt.Errorf("%w; the tables belong to %q; if your logins change, "+
-		"give the tables to a role that they share, and add role=NAME to the URL", err, owner)
+		"give the tables to a role that they share, and add role=NAME to the URL; "+
+		"for the steps, and for PgBouncer, see docs/backends/postgres.md", err, owner)
 }
 
 // lookUpOwner is [withOwner] for a caller that has not read the catalog.

@@ -26,7 +26,7 @@ func TestShortLivedLogins(t *testing.T) {
 		_, notMigrated := MigrateURL(drivertest.Context(t), as(2, schema), backend.MigrateOptions{})
 		_, notOpened := Open(drivertest.Context(t), as(2, schema))
 		for _, err := range []error{notMigrated, notOpened} {
-			if wantError(t, err, ErrPrivilege); !contains(err, role+"_1") || !contains(err, "role=") {
+			if wantError(t, err, ErrPrivilege); !contains(err, role+"_1") || !contains(err, "role=") || !contains(err, "PgBouncer, see docs/backends/postgres.md") {
 				t.Errorf("the error lacks the owner or the remedy: %v", err)
 			}
 		}
