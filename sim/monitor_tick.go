@@ -91,6 +91,9 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 		if m.store.isLost(t.term.Session()) {
 			return // the note was lost with the store's data
 		}
+		if m.Occurred[DataRestored] > 0 && m.Note(e.Name) == "" {
+			return // a restore has come between the write of the note and its answer
+		}
 		early = m.store.expiresEarly(t.term.Session())
 	}
 	if early && e.Tick < rec.last {
