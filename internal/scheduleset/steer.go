@@ -83,8 +83,8 @@ func (s *set) restartSteering() {
 // noteColdStart judges by the token of the oldest seat, which most stores take from their clock.
 // At the others, such as etcd, or if the clocks differ, a cold start can take two intervals longer.
 func (s *set) noteColdStart(oldestSeat uint64) {
-	age := time.Unix(0, int64(s.Wall())).Sub(time.UnixMicro(int64(oldestSeat)))
-	s.steering.isColdStart = age.Abs() < s.longestPause()
+	age := time.Duration(s.Wall()).Microseconds() - int64(oldestSeat)
+	s.steering.isColdStart = max(age, -age) < s.longestPause().Microseconds()
 }
 
 // isStarting reports whether the process offers its excess without waiting for a plan. Processes that
