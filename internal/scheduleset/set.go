@@ -48,6 +48,7 @@ type set struct {
 	watched    map[string]bool // the unlisted jobs whose release the session reports
 	nextRound  actor.Instant   // 0 during a round
 	pause      actor.Timer     // until nextRound
+	isEarly    bool            // the pause is half the usual one
 	surveyTook time.Duration   // counts as a part of the pause, as far as it leaves a slow store some rest
 }
 
@@ -172,7 +173,8 @@ func (s *set) counted(ctx actor.Context, m counted) {
 		s.restartSteering()
 	}
 	needsNoSeat := len(s.members) == maxSeats || !s.wantsSeat()
-	if s.seat.isTaken() || needsNoSeat { // otherwise the store grants no leases yet
+	grantsLeases := s.seat.isTaken() || needsNoSeat
+	if grantsLeases && (!s.isEarly || s.round%2 == 0) { // two early rounds count as one
 		s.entries.age(ctx, s.Env.Timeout, s.Session.Load().Granted)
 	}
 	s.offersLeft = maxOffers
@@ -268,6 +270,9 @@ func (s *set) endRound(ctx actor.Context, err error) {
 	if s.nextRound == 0 {
 		// The pause varies by the golden ratio, so that the rounds do not always meet the runs of a job.
 		permille := time.Duration(500 + s.round%1000*618%1000)
+		if s.isEarly = s.expectsNewcomers(); s.isEarly {
+			permille = 500
+		}
 		s.nextRound = ctx.Now().Add(s.Env.Timeout/1000*permille - s.surveyTook)
 		s.surveyTook = 0
 		s.round++

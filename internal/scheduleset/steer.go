@@ -92,6 +92,14 @@ func (s *set) noteColdStart(oldestSeat uint64) {
 // just in time. That is faster than a plan, which would destroy this order.
 func (s *set) isStarting() bool { return s.round <= 1 || s.round == 2 && s.steering.isColdStart }
 
+// expectsNewcomers reports whether members have just left. A deployment soon replaces them, and then
+// stops further ones. Unless a plan has ordered the queues by then, their jobs go to the next to stop.
+func (s *set) expectsNewcomers() bool {
+	const rounds = 4
+	isRecent := s.steering.surveysLeft > maxSurveys-rounds
+	return isRecent && s.followsPlan() && len(s.members) < s.steering.usualMembers
+}
+
 // newSurvey returns the survey that this round needs, which may have no jobs.
 func (s *set) newSurvey(ctx actor.Context) *survey {
 	v := &survey{Config: s.Config, set: ctx.Self()}
