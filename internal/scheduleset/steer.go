@@ -162,7 +162,7 @@ func (s *set) makePlan(ctx actor.Context, holders []backend.Holder) {
 }
 
 // mustShuffle reports whether the process gives way for all jobs, in case their leaders leave. It
-// does so in its first plan, because processes join all queues in the same order, and
+// does so in its first plan, because processes join all queues in the same order. It does so again
 // when it has received too many jobs to take more.
 func (s *set) mustShuffle(holders []backend.Holder) bool {
 	me, led := s.Session.Load().Session, 0
