@@ -154,6 +154,7 @@ func TestStuckBatchMovesWhenItsTermEnds(t *testing.T) {
 			return ctx.Err()
 		}
 		loop{start: func(client *simba.Client, _ *receiver) error {
+			time.Sleep(100 * time.Millisecond) // the longest case: the watchdog expires just after a renewal
 			_, err := client.Run("outbox", func(ctx context.Context, t *simba.Term) error { return relayWithWatchdog(ctx, t, stuck) })
 			return err
 		}}.startFleet(t, nil)
