@@ -12,11 +12,15 @@ import (
 // balance starts the partitions that this member should own, and stops the others.
 func (g *group) balance(ctx actor.Context, v View) {
 	owned := v.byOwner()
+	g.share = g.usualShare(v, owned)
 	g.recuperate(ctx, owned[g.me()])
 	g.atLimit = g.isAtLimit(v, len(owned[g.me()]))
 	g.showHealth(ctx)
 	if g.full == nil { // the look may have read the flag that was just released
 		delete(v.Full, g.me())
+	}
+	if g.tryBeforeTakingOver(ctx, v, owned) {
+		v.Full[g.me()], v.Trial[g.me()] = true, true
 	}
 	g.spread(ctx, v, owned)
 	mine := g.limit(ctx, v, g.wanted(ctx, v))
@@ -26,7 +30,7 @@ func (g *group) balance(ctx actor.Context, v View) {
 	g.publish()
 	for _, p := range mine {
 		if _, runs := g.running[p]; !runs {
-			g.running[p] = false
+			g.running[p], g.health.started[p] = false, ctx.Now()
 			ctx.Send(g.Host, Start{Partition: p})
 		}
 	}
@@ -69,7 +73,8 @@ func (g *group) isAtLimit(v View, owned int) bool {
 // limit cuts the partitions down to the member's limit. It prefers those that it owns, the oldest
 // first, and takes failing and hung ones last.
 func (g *group) limit(ctx actor.Context, v View, mine []int) []int {
-	if g.Most == 0 || len(mine) <= g.Most {
+	most := g.most(ctx)
+	if len(mine) <= most {
 		return mine
 	}
 	rank := func(p int) uint64 {
@@ -82,7 +87,7 @@ func (g *group) limit(ctx actor.Context, v View, mine []int) []int {
 		return 1<<63 + uint64(g.health.failures[p].count)
 	}
 	slices.SortStableFunc(mine, func(a, b int) int { return cmp.Compare(rank(a), rank(b)) })
-	mine = mine[:g.Most]
+	mine = mine[:most]
 	slices.Sort(mine)
 	return mine
 }

@@ -73,7 +73,11 @@ func New(c Config) actor.Behavior {
 	g := &group{
 		Config: c, machine: actor.NewMachine(Table),
 		running: make(map[int]bool), watched: make(map[string]bool),
-		health: health{failures: make(map[int]failures), overruns: make(map[int]actor.Instant)},
+		health: health{
+			failures: make(map[int]failures),
+			started:  make(map[int]actor.Instant),
+			overruns: make(map[int]actor.Instant),
+		},
 	}
 	g.Weight = max(g.Weight, 1)
 	g.joining.calls = notecall.Client{Store: c.Store, Timeout: c.Params.RenewInterval}
@@ -92,6 +96,7 @@ type group struct {
 	full    actor.Ref    // the lock that says that the member owns as many partitions as it may; nil if it does not
 
 	firstSeat int        // the number in the names of the member's flags
+	share     int        // see usualShare; 0 before the first look
 	atLimit   bool       // see isAtLimit
 	noRoom    bool       // see reportUnwanted
 	claim     actor.Ref  // the lock of another member's flag "spare", or nil
@@ -100,6 +105,7 @@ type group struct {
 	rollCall  rollCall
 	health    health
 	stalls    stalls
+	comeback  comeback
 
 	look    look
 	watched map[string]bool // names for which the session notifies this actor
@@ -185,6 +191,7 @@ func (g *group) handle(ctx actor.Context, msg actor.Message) {
 		}
 	case Stopped:
 		delete(g.running, m.Partition)
+		delete(g.health.started, m.Partition)
 		delete(g.health.overruns, m.Partition)
 		if h := g.scheduleHost(); h != nil { // a schedule that yields stops by itself
 			delete(h.elections, m.Partition)
@@ -249,6 +256,7 @@ func (g *group) giveUpSeat(ctx actor.Context) {
 // it, and would keep it from the other members (R60).
 func (g *group) rejoin(ctx actor.Context) {
 	g.machine.Apply(ctx, SeatLost)
+	g.prepareComeback()
 	g.giveUpSeat(ctx)
 	g.stopAll(ctx)
 	g.join(ctx)

@@ -61,6 +61,7 @@ func (g *group) acquired(ctx actor.Context, terms []*term.Term) {
 		g.callNote(ctx, backend.Note{})
 	case g.seat != nil:
 		g.seats = terms
+		g.beginComeback(ctx)
 		if g.snapshot.Blocked != nil || g.joining.warned {
 			g.Sink(observe.GroupUnblocked{})
 		}

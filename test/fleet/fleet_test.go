@@ -3,10 +3,13 @@ package fleet_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,7 +22,7 @@ import (
 type workload func(c *simba.Client, jobs int, work workFunc) error
 
 // A workFunc is one run of a job. The tick is zero unless the job is a schedule.
-type workFunc func(job int, tick time.Time, takes time.Duration)
+type workFunc func(job int, tick time.Time, takes time.Duration) error
 
 // A fleet has replicas that share a workload.
 type fleet struct {
@@ -29,6 +32,7 @@ type fleet struct {
 	jobs     int
 	live     []*simbatest.Process // the oldest first
 	started  int
+	broken   atomic.Int64 // the runs of this many replicas fail, in the order of their starts
 
 	mu                  sync.Mutex
 	counts              counts
@@ -66,8 +70,11 @@ func (f *fleet) startOne() {
 	p := f.cluster.Start(fmt.Sprint("r", f.started),
 		simba.WithLogger(slog.New(slog.DiscardHandler)), simba.WithEvents(f.countMove))
 	f.live = append(f.live, p)
-	running := 0
-	err := f.workload(p.Client, f.jobs, func(job int, tick time.Time, takes time.Duration) {
+	number, running := int64(f.started), 0
+	err := f.workload(p.Client, f.jobs, func(job int, tick time.Time, takes time.Duration) error {
+		if number <= f.broken.Load() {
+			return errors.New("connection refused")
+		}
 		f.mu.Lock()
 		if !tick.IsZero() && !tick.After(f.lastTick[job]) {
 			f.counts.repeats++
@@ -87,6 +94,7 @@ func (f *fleet) startOne() {
 		f.mu.Lock()
 		running--
 		f.mu.Unlock()
+		return nil
 	})
 	if err != nil {
 		f.t.Fatal(err)
@@ -94,7 +102,7 @@ func (f *fleet) startOne() {
 }
 
 func (f *fleet) countMove(r observe.Record) {
-	if _, ok := r.Event.(observe.Elected); ok && r.Kind != observe.KindLock {
+	if _, ok := r.Event.(observe.Elected); ok && (r.Kind == observe.KindSchedule || r.Kind == observe.KindPartition) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.counts.moves++
@@ -132,6 +140,15 @@ func (f *fleet) outage(during func()) {
 	}
 }
 
+func (f *fleet) breakFirst(n int64) { f.broken.Store(n) }
+
+// withoutDependency lets the runs of all replicas fail while during runs.
+func (f *fleet) withoutDependency(during func()) {
+	f.breakFirst(math.MaxInt64)
+	during()
+	f.breakFirst(0)
+}
+
 func (f *fleet) takeCounts() (c counts) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -143,6 +160,11 @@ func (f *fleet) takeCounts() (c counts) {
 func (f *fleet) led() [][]string {
 	names := make([][]string, len(f.live))
 	for i, p := range f.live {
+		for _, g := range p.Snapshot().Groups {
+			for _, partition := range g.Owned {
+				names[i] = append(names[i], fmt.Sprint(g.Name, ":", partition))
+			}
+		}
 		for _, e := range p.Snapshot().Elections {
 			if e.Status == simba.StatusLeader || e.Status == simba.StatusSteppingDown {
 				names[i] = append(names[i], e.Name)

@@ -3,6 +3,7 @@ package fleet_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,8 +27,7 @@ func set(when simba.When, takes time.Duration, options ...simba.ScheduleOption) 
 			entries = append(entries, simba.ScheduleEntry{
 				Name: fmt.Sprint(job), When: when, Options: options,
 				Func: func(ctx context.Context, _ *simba.Term) error {
-					work(job, simba.TickOf(ctx).Time, takes)
-					return nil
+					return work(job, simba.TickOf(ctx).Time, takes)
 				},
 			})
 		}
@@ -39,8 +39,15 @@ func set(when simba.When, takes time.Duration, options ...simba.ScheduleOption) 
 	}
 }
 
-var workloads = map[string]workload{
-	"set": set(everyTenSeconds, 3*time.Second),
+// kinds has each workload, with the faults that it gets in addition to the changes.
+var kinds = []struct {
+	name     string
+	workload workload
+	faults   []change
+}{
+	{"set", set(everyTenSeconds, 3*time.Second), []change{outage(1)}},
+	// A partition need not return to its last owner.
+	{"group", consumer(), []change{outage(2), dependencyDown}},
 }
 
 // A change happens to an even fleet of n replicas.
@@ -94,10 +101,19 @@ var changes = []change{
 	{name: "scaling out", gap: noLateTick, apply: func(f *fleet, n int) { f.start(n * 2 / 3) }},
 	{name: "scaling in", moves: 4, gap: noLateTick, apply: func(f *fleet, n int) { f.stop(n * 2 / 3) }},
 	{name: "crash", gap: 30 * time.Second, apply: func(f *fleet, _ int) { f.crash() }},
-	{name: "outage", moves: 1, gap: outageTime + 20*time.Second, apply: func(f *fleet, _ int) {
-		f.outage(func() { time.Sleep(outageTime) })
-	}},
 }
+
+func outage(moves int) change {
+	return change{name: "outage", moves: moves, gap: outageTime + 20*time.Second, apply: func(f *fleet, _ int) {
+		f.outage(func() { time.Sleep(outageTime) })
+	}}
+}
+
+// dependencyDown gives the rests and trials time to end. Each retry of a task counts as a move.
+var dependencyDown = change{name: "dependency down", moves: 16, gap: 25 * time.Second, apply: func(f *fleet, _ int) {
+	f.withoutDependency(func() { time.Sleep(11 * time.Second) })
+	time.Sleep(30 * time.Second)
+}}
 
 func quarter(n int) int { return (n + 3) / 4 }
 
@@ -112,10 +128,10 @@ func TestLargeFleet(t *testing.T) {
 }
 
 func testChanges(t *testing.T, replicas int) {
-	for kind, w := range workloads {
-		for _, c := range changes {
-			t.Run(fmt.Sprintf("%s/%d/%s", kind, replicas, c.name), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { c.judge(evenFleet(t, w, replicas)) })
+	for _, kind := range kinds {
+		for _, c := range slices.Concat(changes, kind.faults) {
+			t.Run(fmt.Sprintf("%s/%d/%s", kind.name, replicas, c.name), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { c.judge(evenFleet(t, kind.workload, replicas)) })
 			})
 		}
 	}
