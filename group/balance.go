@@ -43,6 +43,16 @@ func (g *group) balance(ctx actor.Context, v View) {
 
 // wanted returns the partitions that this member should own, in order: those that [Assign] gives it,
 // and those that it runs in the place of members that are silent or resting.
+//
+//	step            the view that it assumes           without it
+//	withoutFailing  its failing partitions are free    a task that fails slowly would stay
+//	Assign          that view, with all flags          members would not agree
+//	coverForSilent  silent members have no seats       a crashed process would be given partitions
+//	keepUsualShare  no member rests                    a rest would move partitions that work
+//	takeLeftovers   none rests, and none runs v0.2     nothing would be retried while all rest
+//
+// Before these steps, isAtLimit and tryBeforeTakingOver decide whether the member says that it is
+// full. Afterwards, limit cuts the result.
 func (g *group) wanted(ctx actor.Context, v View) (mine []int) {
 	working := g.withoutFailing(ctx, v)
 	target := Assign(working)

@@ -39,35 +39,6 @@ func (g *group) blockedBy(h backend.Holder) {
 	}
 }
 
-// sighting is the state of a partition, and since when looks have found it unchanged.
-type sighting struct {
-	owner, target string
-	ownerSince    actor.Instant
-	since         actor.Instant // of both
-}
-
-// track records the state of each partition.
-func (g *group) track(now actor.Instant, v View, target []string) {
-	first := g.sightings == nil
-	if first {
-		g.sightings = make([]sighting, g.Partitions)
-	}
-	for p, o := range v.Owners {
-		switch s := &g.sightings[p]; {
-		case first || s.owner != o.Session:
-			*s = sighting{o.Session, target[p], now, now}
-		case s.target != target[p]:
-			s.target, s.since = target[p], now
-		}
-	}
-}
-
-// isAbandoned reports whether a partition is still free when all members have had time to see that.
-func (g *group) isAbandoned(ctx actor.Context, p int) bool {
-	s := g.sightings[p]
-	return s.owner == "" && ctx.Now().Sub(s.ownerSince) >= g.Params.RenewInterval
-}
-
 // checkStuck looks for partitions that have not reached their members for longer than a handover or
 // the expiry of a session takes.
 func (g *group) checkStuck(ctx actor.Context) {
@@ -82,15 +53,15 @@ func (g *group) checkStuck(ctx actor.Context) {
 	unwanted := -1
 	for p, s := range g.sightings {
 		switch {
-		case ctx.Now().Sub(s.since) < g.Drain+2*g.Params.Lease:
-		case s.owner == "" && s.target == "":
+		case ctx.Now().Sub(s.since) < g.Drain+2*g.Params.Lease: // it may be on its way
+		case s.owner == "" && s.target == "": // all members are full
 			unwanted = p
-		case s.owner == s.target:
-		case s.owner != "" && !peers[s.owner].Held:
+		case s.owner == s.target: // it has arrived
+		case s.owner != "" && !peers[s.owner].Held: // its holder is no member
 			blocker = g.look.holders[PartitionName(g.Name, p)]
-		case s.owner == "" && !peers[s.target].v2:
+		case s.owner == "" && !peers[s.target].v2: // the seat of its target may be a plain lock
 			blocker = peers[s.target].Holder
-		case g.mayBeOverlooked():
+		case g.mayBeOverlooked(): // the others may compute the shares without this member
 			g.rejoin(ctx)
 			return
 		}

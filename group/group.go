@@ -6,6 +6,7 @@
 // Each partition is an ordinary lease, so at most one member owns it. A member also holds a lease that stands for
 // its seat. From the owners of seats and partitions, each member computes by itself who should own what; see
 // [Assign]. It contends for its own partitions, and hands over the others. Read messages.go and table.go next.
+// balance.go lists how a member departs from Assign while others are silent or resting.
 //
 // To measure how fast a group starts and rebalances, and its memory, run "go test -v
 // ./test/processes -run TestGroup -members 16 -partitions 1024 -measure".
