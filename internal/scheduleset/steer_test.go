@@ -139,3 +139,40 @@ func TestSurveyFindsAnOlderRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAColdStartSpreadsWithoutAPlanInItsThirdRound(t *testing.T) {
+	for seatAge, want := range map[time.Duration]int{interval: 1, 2 * interval: 0} {
+		f := newSet(t, 4)
+		f.now = f.now.Add(seatAge) // the token of the oldest seat is 0
+		f.hold("me", "peer0", "peer1", "peer1")
+		f.round(3)
+		f.round(3)
+		f.hold("me", "me", "peer1", "peer1")
+		if got := f.round(3); len(got) != want {
+			t.Errorf("beside a seat that is %v old, the process offered %q, want %d jobs", seatAge, got, want)
+		}
+	}
+}
+
+func TestRoundsAreEarlyJustAfterAMemberHasLeft(t *testing.T) {
+	f := setWithHolders(t, "me", "peer0", "peer1", "peer1")
+	f.round(4)
+	var early []bool
+	for range 5 {
+		began := f.now
+		f.round(3)
+		early = append(early, f.now.Sub(began) == interval/2)
+	}
+	if want := []bool{true, true, true, false, false}; !slices.Equal(early, want) {
+		t.Errorf("the early rounds are %v, want %v", early, want)
+	}
+}
+
+func TestCrowdedMemberGivesWayForAllJobsOnce(t *testing.T) {
+	f := setWithHolders(t, "me", "peer0", "peer1", "peer2")
+	f.hold("me", "me", "me", "peer2")
+	f.roundsFor(3*interval, 3)
+	if got := f.requeued(); !slices.Equal(got, []string{"j3"}) {
+		t.Errorf("the process gave way for %q, want j3", got)
+	}
+}
