@@ -47,6 +47,8 @@ func About(e Event) (name string, token uint64) {
 		return e.Name, e.Token
 	case CallbackHanging:
 		return e.Name, e.Token
+	case TaskDelayed:
+		return e.Name, e.Token
 	case TaskStarted:
 		return e.Name, e.Token
 	case TaskEnded:

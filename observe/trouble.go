@@ -1,5 +1,7 @@
 package observe
 
+import "time"
+
 // Operation is a kind of call to the store.
 type Operation string
 
@@ -31,6 +33,14 @@ type (
 	TaskResumed struct {
 		Name  string
 		Token uint64
+	}
+	// TaskDelayed says that the task or partition Name starts only after the pause In, because it may
+	// be what kills its process; see simba.CrashBackoff. Each owner during that pause emits it.
+	TaskDelayed struct {
+		Name   string
+		Token  uint64
+		Deaths int // the starts in a row that have died with their process
+		In     time.Duration
 	}
 	// GroupUnblocked says that the cause of the last [GroupBlocked] is gone.
 	GroupUnblocked struct{}

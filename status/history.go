@@ -176,6 +176,8 @@ func describe(r observe.Record) (event, bool) {
 		partition, _ := group.ParseName(v.Name)
 		e.Name, e.Token = cmp.Or(partition.Group, v.Name), v.Token
 		return set(good, "the task runs again", nil)
+	case observe.TaskDelayed:
+		return set(bad, "the task may be what kills its process, and waits for "+duration(v.In), nil)
 	case observe.WorkStalled:
 		return set(bad, "the work has stalled: its watchdog of "+duration(v.Limit)+" has expired", nil)
 	case observe.TaskOverrunning:

@@ -9,13 +9,15 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/crashloop"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/recovery"
 	"github.com/simba-go/simba/schedule"
 )
 
 // Election has the parts of an election. Its request to start the task passes the gate of the group,
-// the gate for operators and the schedule, in this order, before it reaches the host.
+// the gate for operators, and the schedule or the gate for crashes, in this order, before it reaches
+// the host.
 type Election struct {
 	election.Config // its Host runs the user's code
 
@@ -25,6 +27,8 @@ type Election struct {
 	Group     string      // the name of the group; empty unless the election is for a partition
 	GroupGate *group.Gate // nil unless the election is for a partition
 	Set       actor.Ref   // learns of stalls; nil unless the election is for an entry of a set
+
+	Crashes *crashloop.Config // nil unless the task is slowed after deaths; not with a schedule
 }
 
 // Schedule makes the host run the task at each tick. The fields are those of [schedule.Config].
@@ -67,6 +71,15 @@ type Operators struct {
 
 // Behavior spawns the schedule, if there is one, and returns the behaviour of the election's actor.
 func (e Election) Behavior() actor.Behavior {
+	if e.Crashes == nil {
+		return e.behavior()
+	}
+	gate := &crashloop.Gate{Config: *e.Crashes}
+	e.Host, e.Sink = gate.Host(e.Host), gate.Sink(e.Sink)
+	return gate.Around(e.behavior())
+}
+
+func (e Election) behavior() actor.Behavior {
 	config := e.Config
 	if e.Schedule != nil {
 		config.Host, config.Drain = e.spawnSchedule(), e.Schedule.Plan.Drain

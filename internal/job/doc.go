@@ -47,6 +47,7 @@
 //	copy.go                    the mark of an unfinished copy
 //	bucket.go, kept.go         the two records of completed keys
 //	format_summary.go          [Summary]
+//	format_starts.go           [Starts]
 //	format_period.go           the runs of a job with a period
 //	format_recent.go           the last announcements of operators
 //	format_tick.go             the last tick of a schedule

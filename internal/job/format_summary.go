@@ -39,6 +39,8 @@ type Summary struct {
 	Previous int64 `json:"previous,omitempty"`
 	// Restarted is since when a failed task runs again under Token, while it is on probation.
 	Restarted int64 `json:"restarted,omitempty"`
+	// Next is when the task starts, if Failure is the beginning of its pause after deaths. v0.13 drops it.
+	Next int64 `json:"next,omitempty"`
 	// Runs says that the task was running at its last result. It is not stored.
 	Runs bool `json:"-"`
 }
@@ -89,7 +91,7 @@ func (s Summary) with(next Summary) Summary {
 		s.Previous = max(s.Previous, s.Failure)
 	}
 	if next.Failure >= s.Failure {
-		s.Failure, s.Error = next.Failure, next.Error
+		s.Failure, s.Error, s.Next = next.Failure, next.Error, next.Next
 		s.FailedBy, s.FailedKey = ShortLabel(next.FailedBy), Shorten(next.FailedKey, maxFailedKey)
 	}
 	s.Restarted = max(s.Restarted, next.Restarted)

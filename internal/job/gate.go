@@ -83,21 +83,7 @@ func (g *Gate) Host(host actor.Ref) actor.Ref {
 }
 
 // Sink returns the sink for the election's configuration. A task that is held back has no events.
-func (g *Gate) Sink() observe.Sink {
-	return func(e observe.Event) {
-		switch e.(type) {
-		case observe.TaskStarted:
-			g.started = e
-			return
-		case observe.TaskEnded:
-			if g.started != nil {
-				g.started = nil
-				return
-			}
-		}
-		g.Events(e)
-	}
-}
+func (g *Gate) Sink() observe.Sink { return taskgate.HoldStart(&g.started, g.Events) }
 
 // Around returns the behaviour of the actor, given that of the election.
 func (g *Gate) Around(election actor.Behavior) actor.Behavior {

@@ -38,6 +38,9 @@ func IsReadable(lease, text string) bool {
 	case hasRole(job.SummaryName):
 		_, ok := job.ParseSummary(text)
 		return ok
+	case hasRole(job.StartsName):
+		_, ok := job.ParseStarts(text)
+		return ok
 	case hasRole(job.ControlName):
 		return decodes[job.Control](text)
 	case hasRole(cronnote.ActiveName):

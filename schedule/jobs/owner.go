@@ -31,7 +31,10 @@ func newOwner(name string, isGroup bool) owner {
 
 // leaderNotes returns the leases of the notes that a job or a partition may have.
 func leaderNotes(name string) []string {
-	return []string{job.RunsName(name), job.CheckpointName(name), job.ControlName(name), job.SummaryName(name)}
+	return []string{
+		job.RunsName(name), job.CheckpointName(name), job.ControlName(name),
+		job.SummaryName(name), job.StartsName(name),
+	}
 }
 
 // uses reports whether the holder of a lease has the job.
