@@ -33,6 +33,8 @@ type fleet struct {
 	live     []*simbatest.Process // the oldest first
 	started  int
 	broken   atomic.Int64 // the runs of this many replicas fail, in the order of their starts
+	isFatal  atomic.Bool  // a run of fatalJob makes its replica the victim
+	victim   atomic.Pointer[simbatest.Process]
 
 	mu                  sync.Mutex
 	counts              counts
@@ -74,6 +76,9 @@ func (f *fleet) startOne() {
 	err := f.workload(p.Client, f.jobs, func(job int, tick time.Time, takes time.Duration) error {
 		if number <= f.broken.Load() {
 			return errors.New("connection refused")
+		}
+		if job == fatalJob && f.isFatal.Load() {
+			f.victim.Store(p)
 		}
 		f.mu.Lock()
 		if !tick.IsZero() && !tick.After(f.lastTick[job]) {

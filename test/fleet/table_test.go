@@ -47,7 +47,7 @@ var kinds = []struct {
 }{
 	{"set", set(everyTenSeconds, 3*time.Second), []change{outage(1)}},
 	// A partition need not return to its last owner.
-	{"group", consumer(), []change{outage(2), dependencyDown}},
+	{"group", consumer(simba.CrashBackoff()), []change{outage(2), dependencyDown, fatalPartition}},
 }
 
 // A change happens to an even fleet of n replicas.
@@ -110,7 +110,7 @@ func outage(moves int) change {
 }
 
 // dependencyDown gives the rests and trials time to end. Each retry of a task counts as a move.
-var dependencyDown = change{name: "dependency down", moves: 16, gap: 25 * time.Second, apply: func(f *fleet, _ int) {
+var dependencyDown = change{name: "dependency down", moves: 20, gap: 25 * time.Second, apply: func(f *fleet, _ int) {
 	f.withoutDependency(func() { time.Sleep(11 * time.Second) })
 	time.Sleep(30 * time.Second)
 }}
