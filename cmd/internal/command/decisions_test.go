@@ -252,11 +252,11 @@ func TestOutlineOfHelp(t *testing.T) {
 	for command, want := range map[string]string{
 		"": "simba COMMAND ...|Examples|Run a command|run lock schedule cron share once checkpoint|Inspect jobs and leases|jobs status watch doctor|" +
 			"Control a leader|stepdown free|More|demo migrate copy completion help|Details|Flags of every command|" + common + " help version" + exits,
-		"run":         "simba run" + runs + "grace stop-signal wait-descendants strict-descendants spare-after-failure once policy health-cmd health-interval health-timeout health-retries health-start-period http await-store" + every + exits,
+		"run":         "simba run" + runs + "grace stop-signal wait-descendants strict-descendants spare-after-failure once policy crash-backoff health-cmd health-interval health-timeout health-retries health-start-period http await-store" + every + exits,
 		"lock":        "simba lock" + runs + "timeout skipped-code grace stop-signal wait-descendants strict-descendants spare-after-failure limit change-limit shared exclusive" + every + exits,
 		"once":        "simba once" + runs + "key per tz period-start keep timeout skipped-code drain grace stop-signal wait-descendants strict-descendants spare-after-failure record-stderr" + every + exits,
 		"schedule":    "simba schedule" + runs + "every rate cron tz reliable delay jitter durable attempts backoff run-timeout start-within retry-within drain grace http await-store stop-signal wait-descendants strict-descendants spare-after-failure record-stderr" + every + exits,
-		"share":       "simba share NAME --partitions N [flags] -- CMD ARG...|Examples|Details|Flags|partitions max weight await-resize grace stop-signal wait-descendants strict-descendants spare-after-failure record-stderr policy health-cmd health-interval health-timeout health-retries health-start-period http await-store" + every + exits,
+		"share":       "simba share NAME --partitions N [flags] -- CMD ARG...|Examples|Details|Flags|partitions max weight await-resize grace stop-signal wait-descendants strict-descendants spare-after-failure record-stderr policy crash-backoff health-cmd health-interval health-timeout health-retries health-start-period http await-store" + every + exits,
 		"jobs":        "simba jobs [NAME...] [flags]\n  simba jobs COMMAND ...|Examples|Commands|run cancel pause resume forget|Details|Flags|attention help json|Flags of every command|" + common + "|Exit codes of simba jobs",
 		"jobs resume": "simba jobs resume NAME [flags]|Examples|Details|Flags|all help json skip-missed|Flags of every command|" + common + "|Exit codes of simba jobs",
 		"completion":  "simba completion COMMAND ...|Commands|bash zsh fish powershell|Flags|help|Flags of every command|" + common,
