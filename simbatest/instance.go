@@ -186,7 +186,15 @@ func (t *trial) onEvent(in *instance, r observe.Record) {
 	case observe.Revoked:
 		in.terms = slices.DeleteFunc(in.terms, func(l backend.Lease) bool { return l.Name == r.Name })
 		record(sim.KindTerm, "ended", "ends its term of %s (%v)", t.leaseName(r.Name), e.Reason)
+	case observe.TaskDelayed:
+		if !in.dead {
+			t.beginTaskPause(e)
+			record(sim.KindCallback, stateSlowed, "pauses %q for up to %v, because %d of its starts have died", r.Name, e.In, e.Deaths)
+		}
 	case observe.TaskStarted:
+		if t.deathPauses[e.Name].isOfTask {
+			t.endDeathPause(e.Name)
+		}
 		record(sim.KindTask, "running", "its task of %q starts", r.Name)
 	case observe.TaskEnded:
 		err = e.Err

@@ -60,3 +60,36 @@ func TestTimeoutAllowsForNoMoreThanThatPause(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeoutAllowsForTheCrashBackoffOfATask(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		finished := false
+		spec := Spec{
+			Timeout: time.Minute,
+			Period:  3 * time.Minute, // each crash waits for the next start
+			Start: func(_ context.Context, p *Process) error {
+				_, err := p.Run("outbox", func(ctx context.Context, _ *simba.Term) error {
+					p.Effect("begin", func() error { return nil })
+					select {
+					case <-time.After(30 * time.Second):
+						return p.Effect("finish", func() error { finished = true; return nil })
+					case <-ctx.Done():
+						return ctx.Err()
+					}
+				}, simba.CrashBackoff())
+				return err
+			},
+			Eventually: func() error {
+				if !finished {
+					return errors.New("the outbox is full")
+				}
+				return nil
+			},
+		}
+		crashes := slices.Repeat([]step{{fault: Crash, leases: 0.1, moment: afterEffect}}, 5)
+		s := runTrial(spec, plan{processes: 2, steps: crashes}, new(atomic.Uint64))
+		if s.failure != "" || !strings.Contains(s.String(), "because 5 of its starts have died") {
+			t.Errorf("got the story:\n%v", s)
+		}
+	})
+}
