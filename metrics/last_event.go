@@ -25,6 +25,8 @@ func (m *meter) recordTime(r observe.Record) {
 		set("engine_failed", "", "")
 	case observe.TaskOverrunning:
 		set("task_overran", m.label(r), "")
+	case observe.TaskDelayed:
+		set("task_delayed", m.label(r), "")
 	case observe.WorkStalled:
 		set("work_stalled", m.label(r), "")
 	case observe.RunEnded:

@@ -34,8 +34,8 @@ type (
 		Name  string
 		Token uint64
 	}
-	// TaskDelayed says that the task or partition Name starts only after the pause In, because it may
-	// be what kills its process; see simba.CrashBackoff. Each owner during that pause emits it.
+	// TaskDelayed says that the task or partition Name waits for the time In under Token, because it
+	// may be what kills its process; see simba.CrashBackoff. Each owner during that pause emits it.
 	TaskDelayed struct {
 		Name   string
 		Token  uint64
