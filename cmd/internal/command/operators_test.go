@@ -141,10 +141,13 @@ func TestStepDownThroughTheStore(t *testing.T) {
 		must(e.client("plain").Run("y:1", untilStopped))
 		time.Sleep(time.Second)
 		for _, c := range []struct{ name, flags, holder, again string }{
-			{"mailer", "", "web", "after 15s"}, {"y:1", "", "plain", "after 15s"}, {"g:0", "", "member", "immediately"}, {"g:1", " --for 1m", "member", "after 1m0s"},
+			{"mailer", "", "web", "after 15s"}, {"y:1", "", "plain", "after 15s"}, {"g:0", "", "member", "immediately"},
 		} {
 			e.expect("stepdown "+c.name+c.flags, 0, fmt.Sprintf("%s has stepped down from %q (token %d) and contends again %s.", c.holder, c.name, e.holder(c.name).Token, c.again))
 		}
+		e.expect("stepdown g:1 --for 1m", 0,
+			fmt.Sprintf(`member has stepped down from "g:1" (token %d) and contends again after 1m0s.`, e.holder("g:1").Token),
+			`! simba: "g:1" will probably have no owner for 1m0s, …`)
 		e.expect("stepdown report --json --for 2s", 0, object(`"name": "report"`, `"holder": "web"`, fmt.Sprint(`"token": `, e.holder("report").Token), `"cooldown_ms": 2000`))
 		e.expect("stepdown deploy", 68, `! simba: "deploy" is held by web (session …), which has not confirmed the request: it is frozen, a lock, …`)
 		old := e.hold("old", "z", time.Hour)

@@ -34,8 +34,9 @@ with further attempts then repeats that run, so pause it first. --now always
 goes through the store.
 
 For a partition of simba share, NAME is GROUP:3. Its CMD starts again in a new
-term, here or at another member, and --for is 0s by default. To hand over all
-partitions of a process, send it SIGTERM.
+term, here or at another member, and --for is 0s by default. The partition
+usually has no owner for that time, because the other members have their shares.
+To hand over all partitions of a process, send it SIGTERM.
 
 For simba cron --failover, NAME is the crontab or one of its jobs. The whole
 crontab moves, and its runs go on. --now cancels those of the named job.
@@ -48,6 +49,10 @@ Send those SIGTERM, or take the lease away with simba free.
 Local processes listen on a socket in $SIMBA_RUNTIME_DIR, or else in
 /tmp/simba-UID (Windows: %LocalAppData%\simba-run). A process that cannot listen
 there logs a warning and continues.`
+
+// unownedPartition is the warning about a cooldown. It takes the partition's name and that time.
+const unownedPartition = "simba: %q will probably have no owner for %v, because the other members have their shares; " +
+	"to end that sooner, restart the member that has stepped down\n"
 
 // stepDownCommand returns simba stepdown. Interrupting it does not stop a handover that has begun.
 func (a *app) stepDownCommand() *cobra.Command {
@@ -100,6 +105,9 @@ func (a *app) stepDown(ctx context.Context, name string, opts jobs.StepDownOptio
 	}
 	if err != nil {
 		return err
+	}
+	if isPartition && opts.Cooldown > 0 {
+		fmt.Fprintf(os.Stderr, unownedPartition, name, opts.Cooldown)
 	}
 	again := "immediately"
 	if opts.Cooldown > 0 {
