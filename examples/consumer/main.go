@@ -63,7 +63,7 @@ func run(delay time.Duration) error {
 	if err != nil {
 		return err
 	}
-	defer client.Close(ctx)
+	defer closeClient(client)
 
 	group, err := shareOrders(client, delay, func(ctx context.Context, part int, t *simba.Term) error {
 		return consumeNext(ctx, db, part, t)
@@ -76,6 +76,15 @@ func run(delay time.Duration) error {
 		return nil
 	case <-group.Done(): // the other replicas use a different number of partitions
 		return group.Err()
+	}
+}
+
+// closeClient hands the partitions over, and waits for their tasks.
+func closeClient(client *simba.Client) {
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	if err := client.Close(ctx); err != nil {
+		log.Print(err)
 	}
 }
 
@@ -93,7 +102,7 @@ func shareOrders(client *simba.Client, delay time.Duration, next simba.Partition
 				return ctx.Err()
 			}
 		}
-	})
+	}, simba.OnReturn(simba.Restart))
 }
 
 // consumeNext reads the offset, handles the next order and moves the offset, in one transaction.
