@@ -76,7 +76,10 @@ func TestPagesForUsersCiteNoRuleOrTestFile(t *testing.T) {
 // TestCodeIsThatOfTheExamples makes sure that the Go code which readers copy is compiled and tested.
 func TestCodeIsThatOfTheExamples(t *testing.T) {
 	var programs string
-	others := []string{"../examples/patterns/patterns.go", "../examples/switching/switching.go", "../adapters/switching_test.go"}
+	others := []string{
+		"../examples/connections/connections.go", "../examples/patterns/patterns.go",
+		"../examples/switching/switching.go", "../adapters/switching_test.go",
+	}
 	for _, path := range append(glob(t, "../examples/*/main.go"), others...) {
 		programs += indentation.ReplaceAllString(source(t, path), "")
 	}

@@ -53,6 +53,7 @@ var loopsWithoutItems = []loop{
 	{page: "docs/elections.md", part: "preferLeader"},
 	{page: "docs/experiments.md", part: "actor.Started"},
 	{page: "docs/fencing.md", part: "retryConflicts"},
+	{page: "docs/recipes/connections.md", part: "keepOnly"}, // examples/connections has its faults
 	{page: "docs/recipes/customers.md", part: "reports.Update"},
 	{page: "docs/testing.md", part: "database is a fake"},
 }

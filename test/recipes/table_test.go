@@ -85,7 +85,7 @@ var table = []row{
 }
 
 // withoutTicks lists the recipes that schedule nothing. The tests of their examples have faults.
-var withoutTicks = []string{"consumer.md", "one-instance.md", "webhooks.md"}
+var withoutTicks = []string{"connections.md", "consumer.md", "one-instance.md", "webhooks.md"}
 
 func (r row) String() string { return filepath.Base(r.page) + ":" + r.part }
 
