@@ -74,6 +74,20 @@ func refreshAll(ctx context.Context, pool chan<- func(), feeds []string, refresh
 	return errors.Join(errs...)
 }
 
+func withState(load, run func(context.Context) error, deleteGauges func()) simba.TaskFunc {
+	var loadedFor uint64
+	return func(ctx context.Context, t *simba.Term) error {
+		if loadedFor != t.Token() { // a different replica may have run the job meanwhile
+			if err := load(ctx); err != nil {
+				return err
+			}
+			loadedFor = t.Token()
+			context.AfterFunc(t.Context(), deleteGauges) // when the job moves away
+		}
+		return run(ctx)
+	}
+}
+
 func remindWithSimba(client *simba.Client, remind func(ctx context.Context, from, before time.Time) error) error {
 	_, err := client.Schedule("reminders", simba.Cron("* * * * *", "UTC"), func(ctx context.Context, _ *simba.Term) error {
 		tick := simba.TickOf(ctx)
