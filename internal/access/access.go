@@ -21,6 +21,8 @@ type Parts struct {
 
 	// ScheduleEvents takes the events of schedules that the client does not run itself.
 	ScheduleEvents observe.Sink
+	// Log takes events that are for its log only.
+	Log observe.Sink
 	// ShowSchedules adds such schedules to its snapshots. list is a func() []simba.ScheduleSnapshot.
 	ShowSchedules func(list any)
 	// Refusals takes the invalid configuration that its snapshots show.

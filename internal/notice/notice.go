@@ -1,5 +1,6 @@
-// Package notice marks log lines that are no warnings, but explain why a job does not run, or runs
-// at an unusual time. The library logs them at the level info, and the command shows them by default.
+// Package notice marks log lines that are no warnings, but explain why a job does not run, runs at
+// an unusual time, or has lost its records. The library logs them at the level info, and the command
+// shows them by default.
 package notice
 
 import (

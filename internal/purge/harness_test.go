@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -34,6 +35,18 @@ type cluster struct {
 	operator *jobs.Operator
 	hook     teststore.CallHook // for the processes that start from now on
 	runs     atomic.Int64
+	log      logBuffer // of all processes
+}
+
+type logBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *logBuffer) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
 }
 
 func simulate(t *testing.T, story func(*cluster)) {
@@ -76,7 +89,7 @@ func (c *cluster) connect() process {
 		store = teststore.Intercept(c.store, c.hook)
 	}
 	client, err := simba.Open(c.Context(), store,
-		simba.WithClock(c.clock), simba.WithLease(time.Hour), simba.WithLogger(slog.New(slog.DiscardHandler)))
+		simba.WithClock(c.clock), simba.WithLease(time.Hour), simba.WithLogger(slog.New(slog.NewTextHandler(&c.log, nil))))
 	c.check(err)
 	set, err := client.ScheduleSet("shop")
 	c.check(err)
@@ -117,6 +130,16 @@ func (c *cluster) wantRecords(want string) {
 	slices.Sort(names)
 	if got := strings.Join(names, " "); got != want {
 		c.Errorf("got the records %q, want %q", got, want)
+	}
+}
+
+// wantLines checks how many lines of the log contain part.
+func (c *cluster) wantLines(want int, part string) {
+	c.Helper()
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	if log := c.log.text.String(); strings.Count(log, part) != want {
+		c.Errorf("want %d lines with %q:\n%s", want, part, log)
 	}
 }
 

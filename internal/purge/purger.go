@@ -2,7 +2,8 @@
 // ADR 58 has the design.
 //
 // Each process of a set has a purger (purger.go), which searches the store once a day. It then
-// changes the notes of one job at a time (visit.go). rules.go decides which notes must stay.
+// changes the notes of one job at a time (visit.go). rules.go decides which notes must stay,
+// and report.go what the log says.
 package purge
 
 import (
@@ -11,6 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule"
 )
 
@@ -31,6 +33,7 @@ type Config struct {
 	Set  string                 // the name of the set or crontab
 	Env  job.Env                // of the client; its Store must be the batcher
 	Wall func() schedule.Moment // reads the wall clock
+	Log  observe.Sink           // takes [Deleted] and [Failed]
 }
 
 // List is the message that tells a purger which jobs its process has. The function must be safe to
@@ -38,8 +41,10 @@ type Config struct {
 type List func(name string) bool
 
 // New returns the behaviour of a purger. It does nothing before its first [List], and [job.Close]
-// ends it. It reports no failures: they lose nothing, and the next search repeats the work.
-func New(c Config) actor.Behavior { return &purger{Config: c} }
+// ends it. A failure loses nothing, and the next search repeats the work.
+func New(c Config) actor.Behavior {
+	return &purger{Config: c, report: reporter{set: c.Set, log: c.Log}}
+}
 
 // purger is the actor from [New].
 //
@@ -50,7 +55,12 @@ type purger struct {
 	timer   actor.Timer // of the pause, or the timeout of the page
 	callID  uint64
 	visit   actor.Ref // under way, or nil
+	job     string    // of that visit
 	closing bool
+	report  reporter
+
+	session   string // in which the deletions of this round have begun
+	hasFailed bool   // a visit of this round
 
 	toRenew  []string // jobs of this process with an old mark
 	expired  []string // other jobs, during the search and the grace
@@ -82,14 +92,10 @@ func (p *purger) Receive(ctx actor.Context, msg actor.Message) {
 		p.startOver(ctx)
 	case graceOver:
 		p.toDelete, p.expired = p.expired, nil
+		p.session = p.Env.View().Session
 		p.advance(ctx)
 	case visited:
-		p.visit = nil
-		if m.failed || p.closing {
-			p.startOver(ctx)
-		} else {
-			p.advance(ctx)
-		}
+		p.visited(ctx, m)
 	case actor.Exited:
 		if m.Ref == p.visit { // it has panicked
 			p.visit = nil
@@ -103,9 +109,29 @@ func (p *purger) Receive(ctx actor.Context, msg actor.Message) {
 	}
 }
 
-// startOver drops what the last search has found, and plans a new one. So a job whose deletion
-// always fails also keeps the records of the jobs that are listed after it.
+// visited continues with the next job, even after a failure.
+func (p *purger) visited(ctx actor.Context, result visited) {
+	p.visit = nil
+	p.report.add(ctx.Now(), p.job, result)
+	p.hasFailed = p.hasFailed || result.err != nil
+	if p.closing || p.needsNewGrace() {
+		p.startOver(ctx)
+	} else {
+		p.advance(ctx)
+	}
+}
+
+// needsNewGrace reports whether an outage has interrupted the deletions. The other processes may
+// then have lost the leases that protect their jobs.
+func (p *purger) needsNewGrace() bool {
+	session := p.Env.View().Session
+	return len(p.toDelete) > 0 && (session == "" || session != p.session)
+}
+
+// startOver drops what the last search has found, and plans a new one.
 func (p *purger) startOver(ctx actor.Context) {
+	p.report.endRound()
+	p.hasFailed = false
 	p.callID++
 	p.toRenew, p.expired, p.toDelete = nil, nil, nil
 	p.timer = ctx.After(firstPause, searchDue{})
@@ -151,18 +177,22 @@ func (p *purger) advance(ctx actor.Context) {
 	}
 	switch {
 	case len(p.toRenew) > 0:
-		p.begin(ctx, []string{job.RunsName(p.toRenew[0])}, p.rules().renewal)
+		p.begin(ctx, p.toRenew[0], []string{job.RunsName(p.toRenew[0])}, p.rules().renewal)
 		p.toRenew = p.toRenew[1:]
 	case len(p.toDelete) > 0:
-		p.begin(ctx, leasesOf(p.toDelete[0]), p.rules().deletions)
+		p.begin(ctx, p.toDelete[0], leasesOf(p.toDelete[0]), p.rules().deletions)
 		p.toDelete = p.toDelete[1:]
+	case p.hasFailed: // a renewal must be repeated within the grace of the other processes
+		p.startOver(ctx)
 	case len(p.expired) > 0:
 		p.timer = ctx.After(grace, graceOver{})
 	default:
+		p.report.endRound()
 		p.timer = ctx.After(searchPause, searchDue{})
 	}
 }
 
-func (p *purger) begin(ctx actor.Context, leases []string, plan planner) {
+func (p *purger) begin(ctx actor.Context, name string, leases []string, plan planner) {
+	p.job = name
 	p.visit = ctx.Spawn("purge "+leases[0], &visit{Env: p.Env, leases: leases, plan: plan, replyTo: ctx.Self()})
 }

@@ -17,7 +17,8 @@ import (
 //
 // A job that returns more than an hour after its mark makes up for no tick in any case. So the
 // deletion changes a run only if the job returns with different times, as a Rate that is longer
-// than its absence: it then begins immediately. A job without the mark keeps its records.
+// than its absence: it then begins immediately. So does a Rate that had @never when it was removed.
+// A job without the mark keeps its records.
 const Retention = 30 * 24 * time.Hour
 
 // A process may have a job without leading it, so that the mark stays: its entry is invalid, or it
@@ -61,15 +62,31 @@ func (r rules) renewal(notes []backend.NoteEntry) []backend.NoteWrite {
 	return []backend.NoteWrite{replace(runs, text)}
 }
 
-// leasesOf returns the leases of a job's notes, in the order of their deletion. The run record is
-// the last, because it leads the next search to what an interrupted deletion has left.
+// The indexes of a job's notes, in the order of their deletion. The run record is the last, because
+// it leads the next search to what an interrupted deletion has left.
+const (
+	ownNote = iota
+	checkpointNote
+	controlNote
+	sourceNote
+	runsNote
+)
+
+// leasesOf returns the leases of a job's notes.
 func leasesOf(name string) []string {
-	return []string{name, job.CheckpointName(name), job.ControlName(name), job.SourceName(name), job.RunsName(name)}
+	return []string{
+		ownNote:        name,
+		checkpointNote: job.CheckpointName(name),
+		controlNote:    job.ControlName(name),
+		sourceNote:     job.SourceName(name),
+		runsNote:       job.RunsName(name),
+	}
 }
 
 // deletions is the [planner] that deletes the notes of [leasesOf].
 func (r rules) deletions(notes []backend.NoteEntry) (writes []backend.NoteWrite) {
-	own, checkpoint, control, runs := notes[0].Note.Text, notes[1].Note.Text, notes[2].Note.Text, notes[4]
+	own, checkpoint := notes[ownNote].Note.Text, notes[checkpointNote].Note.Text
+	control, runs := notes[controlNote].Note.Text, notes[runsNote]
 	_, age := r.removedJob(runs)
 	tick, isTick := job.ParseTick(own)
 	hasNewTick := isTick && r.since(schedule.Moment(tick)) < Retention

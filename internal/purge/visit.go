@@ -1,6 +1,7 @@
 package purge
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -16,7 +17,16 @@ import (
 type planner func(notes []backend.NoteEntry) []backend.NoteWrite
 
 // visited is the result of a visit. A lease that is in use is no failure.
-type visited struct{ failed bool }
+type visited struct {
+	deleted bool // it has deleted all notes of the job
+	err     error
+}
+
+var (
+	errSessionEnded = errors.New("the session has ended")
+	errLockTimeout  = errors.New("the store has not granted the job's leases in time")
+	errWriteRefused = errors.New("the store has refused a write, because its lease or note has changed")
+)
 
 // visit is an actor that changes the notes of one job, unless one of their leases is in use. It reads
 // them first, so that it locks nothing if they must stay, or if a different process was faster.
@@ -29,10 +39,11 @@ type visit struct {
 	plan    planner
 	replyTo actor.Ref
 
-	lock   actor.Ref    // nil during the first read
-	terms  []*term.Term // of leases, once the lock has won
-	writes []backend.NoteWrite
-	result *visited // set while the lock is being released
+	lock       actor.Ref    // nil during the first read
+	terms      []*term.Term // of leases, once the lock has won
+	writes     []backend.NoteWrite
+	hasDeleted bool     // at least one note
+	result     *visited // set while the lock is being released
 }
 
 // lockTimeout ends the wait for the lock. The batcher has the timeouts of the other calls.
@@ -45,8 +56,8 @@ func (v *visit) Receive(ctx actor.Context, msg actor.Message) {
 		return
 	case actor.Exited:
 		v.lock = nil
-		if v.result == nil { // the session has ended
-			v.finish(ctx, true)
+		if v.result == nil {
+			v.finish(ctx, visited{err: errSessionEnded})
 		}
 	}
 	if v.result == nil {
@@ -69,14 +80,17 @@ func (v *visit) step(ctx actor.Context, msg actor.Message) {
 		v.read(ctx)
 	case lockTimeout:
 		if v.terms == nil {
-			v.finish(ctx, true)
+			v.finish(ctx, visited{err: errLockTimeout})
 		}
 	case *backend.WriteNotesAnswer:
 		v.written(ctx, m)
 	case error:
 		_, isHeld := errors.AsType[*lock.HeldError](m)
 		_, isInUse := errors.AsType[*session.InUseError](m)
-		v.finish(ctx, !isHeld && !isInUse)
+		if isHeld || isInUse {
+			m = nil
+		}
+		v.finish(ctx, visited{err: m})
 	}
 }
 
@@ -90,7 +104,7 @@ func (v *visit) read(ctx actor.Context) {
 
 func (v *visit) notesRead(ctx actor.Context, a *backend.ReadNotesAnswer) {
 	if a.Err != nil {
-		v.finish(ctx, true)
+		v.finish(ctx, visited{err: a.Err})
 		return
 	}
 	v.writes = v.plan(a.Entries)
@@ -105,7 +119,7 @@ func (v *visit) notesRead(ctx actor.Context, a *backend.ReadNotesAnswer) {
 
 func (v *visit) writeNext(ctx actor.Context) {
 	if len(v.writes) == 0 {
-		v.finish(ctx, false)
+		v.finish(ctx, visited{deleted: v.hasDeleted})
 		return
 	}
 	w := v.writes[0]
@@ -119,15 +133,16 @@ func (v *visit) writeNext(ctx actor.Context) {
 
 func (v *visit) written(ctx actor.Context, a *backend.WriteNotesAnswer) {
 	if a.Err != nil || !a.Results[0].Held || a.Results[0].Note != v.writes[0].Note {
-		v.finish(ctx, true)
+		v.finish(ctx, visited{err: cmp.Or(a.Err, errWriteRefused)})
 		return
 	}
+	v.hasDeleted = v.writes[0].Delete
 	v.writes = v.writes[1:]
 	v.writeNext(ctx)
 }
 
-func (v *visit) finish(ctx actor.Context, failed bool) {
-	v.result = &visited{failed}
+func (v *visit) finish(ctx actor.Context, result visited) {
+	v.result = &result
 	if v.lock != nil {
 		ctx.Send(v.lock, actor.NewRequest(lock.Release{}, ctx.Self()))
 	}

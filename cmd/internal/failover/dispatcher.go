@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/purge"
@@ -78,7 +79,9 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
 		d.listener = ctx.Spawn("crontab listener", job.NewListener(d.env))
-		d.purger = ctx.Spawn("purger "+d.Name, purge.New(purge.Config{Set: d.Name, Env: d.env, Wall: d.Wall}))
+		d.purger = ctx.Spawn("purger "+d.Name, purge.New(purge.Config{
+			Set: d.Name, Env: d.env, Wall: d.Wall, Log: access.Client(d.Client).Log,
+		}))
 		ctx.After(d.env.Timeout, watchRound{})
 	case lead:
 		d.beginTerm(ctx, m)
