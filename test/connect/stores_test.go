@@ -23,6 +23,7 @@ import (
 	_ "github.com/simba-go/simba/backend/sqlite"
 	"github.com/simba-go/simba/internal/testkit/servers"
 	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // deployment is a real store. A field is empty if the store lacks that thing.
@@ -155,6 +156,7 @@ func needsMigration(t *testing.T, url string) bool {
 
 // Redis and SQLite have the same format as in the last release, so "current" covers that too.
 func TestStores(t *testing.T) {
+	testtier.Core(t)
 	type cases map[string]func(*testing.T, deployment)
 	for _, store := range []struct {
 		name   string
