@@ -69,7 +69,7 @@ func ExampleCheckOptions() {
 // Each record has one of the events of package observe.
 func ExampleWithEvents() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New(), simba.WithEvents(func(r observe.Record) {
+	client, err := simba.Connect(ctx, "memory:", simba.WithEvents(func(r observe.Record) {
 		switch e := r.Event.(type) {
 		case observe.Elected:
 			fmt.Println(r.Kind, r.Name, "begins")
@@ -92,7 +92,7 @@ func ExampleWithEvents() {
 // A term can be read at any time, from any goroutine.
 func ExampleTerm() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New(), simba.WithLease(15*time.Second))
+	client, err := simba.Connect(ctx, "memory:", simba.WithLease(15*time.Second))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func ExampleTerm() {
 // Lead runs a function in each process that calls it, one at a time, and returns its result.
 func ExampleClient_Lead() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func ExampleClient_Lead() {
 // Run is for services: it returns a handle at once, and runs the function for as long as this process leads.
 func ExampleClient_Run() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func ExampleClient_Run() {
 // stopped is lost. Give Retry and Drain to a job that must be done.
 func ExampleClient_Schedule() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -256,7 +256,7 @@ func ExampleCheckSchedule() {
 // Share runs a function for each partition that this process owns. With more processes, each one owns a part of them.
 func ExampleClient_Share() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -288,7 +288,7 @@ func ExampleClient_Share() {
 // Elect calls a listener when each term begins and ends.
 func ExampleClient_Elect() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -322,7 +322,7 @@ func ExampleClient_Elect() {
 // OnElected may do the leader's work and return when its context is done. In a handover the term is still valid then.
 func ExampleListener() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -356,7 +356,7 @@ func ExampleListener() {
 // Lock waits until the name is free, or until its context is done.
 func ExampleClient_Lock() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -407,7 +407,7 @@ func ExampleClient_TryLock() {
 // LockAll acquires all of the names or none, so it cannot deadlock.
 func ExampleClient_LockAll() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -429,7 +429,7 @@ func ExampleClient_LockAll() {
 // WithLock holds a lock for as long as a function runs.
 func ExampleClient_WithLock() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -448,7 +448,7 @@ func ExampleClient_WithLock() {
 // At most two exports run at the same time, in all processes together.
 func ExampleClient_Semaphore() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -473,7 +473,7 @@ func ExampleClient_Semaphore() {
 // A migration cannot begin while a report reads.
 func ExampleClient_RWLock() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -502,7 +502,7 @@ func ExampleClient_RWLock() {
 // Observe yields each holder of a name, without contending for it.
 func ExampleClient_Observe() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New(), simba.WithLabel("web-3"))
+	client, err := simba.Connect(ctx, "memory:", simba.WithLabel("web-3"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -533,7 +533,7 @@ func ExampleClient_Observe() {
 // Holders asks the store once who holds the names.
 func ExampleClient_Holders() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New(), simba.WithLabel("web-3"))
+	client, err := simba.Connect(ctx, "memory:", simba.WithLabel("web-3"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -557,7 +557,7 @@ func ExampleClient_Holders() {
 // Snapshot is for status pages. It never waits, even while the store hangs.
 func ExampleClient_Snapshot() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -594,7 +594,7 @@ func (r *register) write(token, value uint64) error {
 // write of such an old leader.
 func Example_fencing() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -620,7 +620,7 @@ func Example_fencing() {
 
 func ExampleClient_Once() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -641,7 +641,7 @@ func ExampleClient_Once() {
 
 func ExampleTerm_SaveCheckpoint() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -667,7 +667,7 @@ func ExampleTerm_SaveCheckpoint() {
 
 func ExampleRetry() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -692,7 +692,7 @@ func ExampleRetry() {
 // Close waits for the run instead of cancelling it.
 func ExampleDrain() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -718,7 +718,7 @@ func ExampleDrain() {
 // A deployment raises the limit from 1 to 2 while an old process holds a permit.
 func ExampleSemaphore_ChangingLimit() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -756,7 +756,7 @@ func ExampleNameFor() {
 // A webhook may be delivered again for three days. Each event is booked once, however many arrive.
 func ExampleClient_OnceWith() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New(), simba.WithLabel("web-1"))
+	client, err := simba.Connect(ctx, "memory:", simba.WithLabel("web-1"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -781,7 +781,7 @@ func ExampleClient_OnceWith() {
 // A client repeats its request after a timeout, and gets the answer to the first one.
 func ExampleClient_OnceValue() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -812,7 +812,7 @@ func ExampleClient_OnceValue() {
 func ExampleWithFastTakeover() {
 	ctx := context.Background()
 	// systemd sets the variable for a unit with RuntimeDirectory. Without it, the option is off.
-	client, err := simba.Open(ctx, memory.New(), simba.WithFastTakeover(os.Getenv("RUNTIME_DIRECTORY")))
+	client, err := simba.Connect(ctx, "memory:", simba.WithFastTakeover(os.Getenv("RUNTIME_DIRECTORY")))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -54,7 +53,7 @@ func ExampleLocalZone() {
 // The job runs every second, so the retry follows after 1/32 s.
 func ExampleReliable() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New(), simba.WithLogger(slog.New(slog.DiscardHandler)))
+	client, err := simba.Connect(ctx, "memory:", simba.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -80,7 +79,7 @@ func ExampleReliable() {
 func ExampleRetryAfter() {
 	ctx := context.Background()
 	givenUp := make(chan observe.TickAbandoned, 1)
-	client, err := simba.Open(ctx, memory.New(), simba.WithLogger(slog.New(slog.DiscardHandler)),
+	client, err := simba.Connect(ctx, "memory:", simba.WithLogger(slog.New(slog.DiscardHandler)),
 		simba.WithEvents(func(r observe.Record) {
 			if e, ok := r.Event.(observe.TickAbandoned); ok {
 				givenUp <- e
@@ -115,7 +114,7 @@ func ExampleWithBaseContext() {
 	type tenantKey struct{}
 	ctx := context.Background()
 	base := context.WithValue(ctx, tenantKey{}, "acme")
-	client, err := simba.Open(ctx, memory.New(), simba.WithBaseContext(base))
+	client, err := simba.Connect(ctx, "memory:", simba.WithBaseContext(base))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/memory"
 )
 
 // Each replica gives the whole list, and gives it again when it changes.
 func ExampleClient_ScheduleSet() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -52,7 +51,7 @@ func ExampleClient_ScheduleSet() {
 // All tenants are due at the same time, but the vendor allows only two connections.
 func ExampleLimitRuns() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}

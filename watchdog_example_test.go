@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/memory"
 )
 
 // The third batch makes no progress, so the lock is given up, and a different process can continue.
 func ExampleTerm_Watchdog() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New(), simba.WithLogger(slog.New(slog.DiscardHandler)))
+	client, err := simba.Connect(ctx, "memory:", simba.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/sqlite"
 )
 
 const (
@@ -41,12 +41,7 @@ func run(ctx context.Context, lease time.Duration) error {
 	if _, err := db.ExecContext(ctx, schema); err != nil {
 		return err
 	}
-	store, err := sqlite.Open(ctx, "leases.db")
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	client, err := simba.Open(ctx, store, simba.WithLease(lease))
+	client, err := simba.Connect(ctx, "sqlite:leases.db", simba.WithLease(lease))
 	if err != nil {
 		return err
 	}

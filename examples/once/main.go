@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/sqlite"
 )
 
 func main() {
@@ -18,12 +18,7 @@ func main() {
 }
 
 func run(ctx context.Context, batch string) error {
-	store, err := sqlite.Open(ctx, "leases.db") // or PostgreSQL, Redis, Kubernetes, ...
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	client, err := simba.Open(ctx, store)
+	client, err := simba.Connect(ctx, "sqlite:leases.db") // or PostgreSQL, Redis, Kubernetes, ...
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/sqlite"
 )
 
 const (
@@ -51,12 +51,7 @@ func main() {
 // handleRequests is one of the processes.
 func handleRequests(letter, path string) (err error) {
 	ctx := context.Background()
-	store, err := sqlite.Open(ctx, path)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, store.Close()) }()
-	client, err := simba.Open(ctx, store, simba.WithLogger(slog.New(slog.DiscardHandler)))
+	client, err := simba.Connect(ctx, "sqlite:"+path, simba.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return err
 	}

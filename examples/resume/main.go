@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/sqlite"
 )
 
 const pages = 600
@@ -36,12 +36,7 @@ func main() {
 func run(when simba.When) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	store, err := sqlite.Open(ctx, "leases.db")
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	client, err := simba.Open(ctx, store, simba.WithLease(3*time.Second))
+	client, err := simba.Connect(ctx, "sqlite:leases.db", simba.WithLease(3*time.Second))
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/sqlite"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -43,13 +43,9 @@ func main() {
 func run(path string) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	store, err := sqlite.Open(ctx, path)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, store.Close()) }()
 	out := log.New(os.Stdout, "", 0)
-	client, err := simba.Open(ctx, store, simba.WithLease(lease), simba.WithEvents(printEvents(out)), simba.WithLogger(slog.New(slog.DiscardHandler)))
+	client, err := simba.Connect(ctx, "sqlite:"+path,
+		simba.WithLease(lease), simba.WithEvents(printEvents(out)), simba.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return err
 	}

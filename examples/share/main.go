@@ -26,7 +26,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/sqlite"
 	"github.com/simba-go/simba/examples/share/internal/demo"
 )
 
@@ -55,11 +55,13 @@ func main() {
 func join(letter, path string) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	client, closeClient, err := open(ctx, letter, path)
+	// The label is the letter that the table shows.
+	client, err := simba.Connect(ctx, "sqlite:"+path, simba.WithLabel(letter), simba.WithLease(5*time.Second),
+		simba.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, closeClient()) }()
+	defer func() { err = errors.Join(err, client.Close(context.Background())) }()
 	group, err := client.Share("example", demo.Partitions, work)
 	if err != nil {
 		return err
@@ -77,18 +79,4 @@ func join(letter, path string) (err error) {
 func work(ctx context.Context, partition int, t *simba.Term) error {
 	<-ctx.Done() // the partition moves to another process
 	return nil
-}
-
-// open opens a client. Its label is the letter that the table shows.
-func open(ctx context.Context, letter, path string) (client *simba.Client, closeClient func() error, err error) {
-	store, err := sqlite.Open(ctx, path)
-	if err != nil {
-		return nil, nil, err
-	}
-	client, err = simba.Open(ctx, store, simba.WithLabel(letter), simba.WithLease(5*time.Second),
-		simba.WithLogger(slog.New(slog.DiscardHandler)))
-	if err != nil {
-		return nil, nil, errors.Join(err, store.Close())
-	}
-	return client, func() error { return errors.Join(client.Close(context.Background()), store.Close()) }, nil
 }

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/sqlite"
 	"github.com/simba-go/simba/fence/fencefile"
 )
 
@@ -49,12 +49,8 @@ func run(dir string) (err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	store, err := sqlite.Open(ctx, filepath.Join(dir, "leases.db"))
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, store.Close()) }()
-	client, err := simba.Open(ctx, store, simba.WithLease(lease), simba.WithLogger(slog.New(slog.DiscardHandler)))
+	client, err := simba.Connect(ctx, "sqlite:"+filepath.Join(dir, "leases.db"),
+		simba.WithLease(lease), simba.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return err
 	}
