@@ -102,7 +102,7 @@ func shareOrders(client *simba.Client, delay time.Duration, next simba.Partition
 				return ctx.Err()
 			}
 		}
-	}, simba.OnReturn(simba.Restart))
+	}, simba.OnReturn(simba.Restart), simba.CrashBackoff())
 }
 
 // consumeNext reads the offset, handles the next order and moves the offset, in one transaction.
