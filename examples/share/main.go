@@ -55,13 +55,11 @@ func main() {
 func join(letter, path string) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	// The label is the letter that the table shows.
-	client, err := simba.Connect(ctx, "sqlite:"+path, simba.WithLabel(letter), simba.WithLease(5*time.Second),
-		simba.WithLogger(slog.New(slog.DiscardHandler)))
+	client, closeClient, err := open(ctx, letter, path)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, client.Close(context.Background())) }()
+	defer func() { err = errors.Join(err, closeClient()) }()
 	group, err := client.Share("example", demo.Partitions, work)
 	if err != nil {
 		return err
@@ -79,4 +77,14 @@ func join(letter, path string) (err error) {
 func work(ctx context.Context, partition int, t *simba.Term) error {
 	<-ctx.Done() // the partition moves to another process
 	return nil
+}
+
+// open opens a client. Its label is the letter that the table shows.
+func open(ctx context.Context, letter, path string) (client *simba.Client, closeClient func() error, err error) {
+	client, err = simba.Connect(ctx, "sqlite:"+path, simba.WithLabel(letter), simba.WithLease(5*time.Second),
+		simba.WithLogger(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		return nil, nil, err
+	}
+	return client, func() error { return client.Close(context.Background()) }, nil
 }
