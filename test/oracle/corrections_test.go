@@ -9,18 +9,12 @@ import (
 
 // corrections lists the results that look worse than in a release, but are right.
 var corrections = map[string][]correction{
-	"b4baefae": {nilAfterCancellation, cooldownOfPartition},
-	"8620b108": {cooldownOfPartition},
+	"b4baefae": {nilAfterCancellation},
 }
 
 var nilAfterCancellation = correction{
 	scenarios: ".*", measures: "warnings: of nil after a cancellation",
 	reason: "such a run may have been rolled back, and Simba cannot tell that it has finished its work",
-}
-
-var cooldownOfPartition = correction{
-	scenarios: "simba/share/operator", measures: `warnings: stepdown shop\.job:0 --for 100ms --(json|now)`,
-	reason: "the partition has no owner during the cooldown, which the command did not say",
 }
 
 // A correction accepts differences. Its regexps must match the whole name.

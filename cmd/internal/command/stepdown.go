@@ -106,7 +106,7 @@ func (a *app) stepDown(ctx context.Context, name string, opts jobs.StepDownOptio
 	if err != nil {
 		return err
 	}
-	if isPartition && opts.Cooldown > 0 {
+	if isPartition && opts.Cooldown >= time.Second { // a shorter gap is like that of a restart
 		fmt.Fprintf(os.Stderr, unownedPartition, name, opts.Cooldown)
 	}
 	again := "immediately"
