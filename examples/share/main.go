@@ -26,7 +26,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/sqlite"
+	_ "github.com/simba-go/simba/backend/sqlite"
 	"github.com/simba-go/simba/examples/share/internal/demo"
 )
 
@@ -81,14 +81,10 @@ func work(ctx context.Context, partition int, t *simba.Term) error {
 
 // open opens a client. Its label is the letter that the table shows.
 func open(ctx context.Context, letter, path string) (client *simba.Client, closeClient func() error, err error) {
-	store, err := sqlite.Open(ctx, path)
+	client, err = simba.Connect(ctx, "sqlite:"+path, simba.WithLabel(letter), simba.WithLease(5*time.Second),
+		simba.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return nil, nil, err
 	}
-	client, err = simba.Open(ctx, store, simba.WithLabel(letter), simba.WithLease(5*time.Second),
-		simba.WithLogger(slog.New(slog.DiscardHandler)))
-	if err != nil {
-		return nil, nil, errors.Join(err, store.Close())
-	}
-	return client, func() error { return errors.Join(client.Close(context.Background()), store.Close()) }, nil
+	return client, func() error { return client.Close(context.Background()) }, nil
 }
