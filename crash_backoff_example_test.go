@@ -6,13 +6,12 @@ import (
 	"log"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend/memory"
 )
 
 // If a message of one partition keeps killing its process, that partition waits, and the others work.
 func ExampleCrashBackoff() {
 	ctx := context.Background()
-	client, err := simba.Open(ctx, memory.New())
+	client, err := simba.Connect(ctx, "memory:")
 	if err != nil {
 		log.Fatal(err)
 	}
