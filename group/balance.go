@@ -19,11 +19,9 @@ func (g *group) balance(ctx actor.Context, v View) {
 	if g.full == nil { // the look may have read the flag that was just released
 		delete(v.Full, g.me())
 	}
-	if g.tryBeforeTakingOver(ctx, v, owned) {
-		v.Full[g.me()], v.Trial[g.me()] = true, true
-	}
+	most := min(g.most(ctx), g.tryBeforeTakingOver(ctx, v, owned))
 	g.spread(ctx, v, owned)
-	mine := g.limit(ctx, v, g.wanted(ctx, v))
+	mine := g.limit(ctx, v, g.wanted(ctx, v), most)
 	g.restIfHung(ctx, mine)
 	g.trackRests(v)
 	g.snapshot.Members, g.snapshot.Partitions = len(g.peers), mine
@@ -80,10 +78,9 @@ func (g *group) isAtLimit(v View, owned int) bool {
 	return len(partitionsOf(Assign(v), g.me())) > g.Most
 }
 
-// limit cuts the partitions down to the member's limit. It prefers those that it owns, the oldest
+// limit cuts the partitions down to most. It prefers those that the member owns, the oldest
 // first, and takes failing and hung ones last.
-func (g *group) limit(ctx actor.Context, v View, mine []int) []int {
-	most := g.most(ctx)
+func (g *group) limit(ctx actor.Context, v View, mine []int, most int) []int {
 	if len(mine) <= most {
 		return mine
 	}

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 )
@@ -39,20 +40,25 @@ func (g *group) tasksWork(ctx actor.Context) bool {
 	return 2*working > min(g.share, len(g.snapshot.Partitions))
 }
 
-// tryBeforeTakingOver begins a trial if the member would grow beyond its capacity. The flags of the
-// trial make resting members keep their partitions, even if they run an older release.
+// tryBeforeTakingOver begins a trial if the member would grow beyond its capacity, and returns how
+// many partitions it accepts in this look. The flags of the trial make resting members keep the
+// others, even if they run an older release. The member fills its capacity first, or one partition
+// that fails everywhere could be all that it tries.
 //
 // Tasks that take longer than a trial to fail pass it, so a new member can still get all of them.
-func (g *group) tryBeforeTakingOver(ctx actor.Context, v View, owned map[string][]int) (begun bool) {
+func (g *group) tryBeforeTakingOver(ctx actor.Context, v View, owned map[string][]int) int {
 	quota, _ := quotas(v, owned)
 	accepted := max(g.capacity(ctx, v), len(g.snapshot.Partitions))
 	if g.snapshot.Health != Healthy || quota[g.me()] <= accepted {
-		return false
+		return g.Partitions
 	}
-	g.beginTrial(ctx)
+	g.snapshot.Health, g.health.until = OnTrial, ctx.Now().Add(trialLength*g.Params.Lease)
 	g.showHealth(ctx)
-	return true
+	return accepted
 }
+
+// longestComeback bounds the delay for the partitions of members that do not return after an outage.
+const longestComeback = 12 * time.Second
 
 // comeback limits a member that has lost its seat, while the others may still be reconnecting.
 //
@@ -72,15 +78,21 @@ func (g *group) prepareComeback() {
 }
 
 // beginComeback is called when the member has a seat. A different one may need an interval for the
-// timeout of its last call, and one for its back-off.
+// timeout of its last call, and one for its back-off. A further outage does not extend the limit, or
+// some partitions would never run while the store keeps failing.
 func (g *group) beginComeback(ctx actor.Context) {
-	g.comeback.until = ctx.Now().Add(2 * g.Params.RenewInterval)
+	c := &g.comeback
+	if c.until == 0 && c.most > 0 && c.most < g.Partitions {
+		length := min(2*g.Params.RenewInterval, longestComeback)
+		c.until = ctx.Now().Add(length)
+		ctx.After(length, lookNow{})
+	}
 }
 
 // most returns the largest number of partitions that the member may own now.
 func (g *group) most(ctx actor.Context) int {
 	if ctx.Now() >= g.comeback.until {
-		g.comeback.most = 0
+		g.comeback = comeback{}
 	}
 	return min(cmp.Or(g.Most, g.Partitions), cmp.Or(g.comeback.most, g.Partitions))
 }
