@@ -17,8 +17,8 @@ import (
 // one. The task is never given up. A step-down, as by simba stepdown, ends the wait.
 //
 // A task that dies later than a minute after its start is not slowed. Handovers, kills after
-// [Client.Close] has begun, and outages of the store do not count. Neither does a panic on the task's
-// own goroutine, which the process survives.
+// [Client.Close] or [Group.Leave] has begun, and outages of the store that the next owner has noticed
+// do not count. Neither does a panic on the task's own goroutine, which the process survives.
 //
 // It costs a few calls to the store in each term. If they fail or take more than a renew interval,
 // the task starts anyway. It cannot be combined with [OnSchedule], where [Reliable] does the same.
@@ -29,16 +29,16 @@ func (c *Client) crashConfig(cfg *electionConfig) *crashloop.Config {
 	if !cfg.crashBackoff {
 		return nil
 	}
-	survived := cfg.survived
-	if survived == nil {
-		survived = new(atomic.Uint64)
+	survived, leaving := cfg.survived, cfg.leaving
+	if cfg.gate == nil { // a task of Run
+		survived, leaving = new(atomic.Uint64), c.life.Closing
 	}
 	return &crashloop.Config{
 		Env:        c.jobEnv(),
 		Wall:       wallNanos,
 		LastOutage: &c.lastOutage,
 		Survived:   survived,
-		AfterClose: func(f func()) func() bool { return context.AfterFunc(c.life.Closing, f) },
+		AfterClose: func(f func()) func() bool { return context.AfterFunc(leaving, f) },
 		IsPanic:    isPanic,
 		Delayed:    func(e observe.TaskDelayed) { cfg.results.Delayed(e, crashloop.Probation) },
 		Log:        func(e crashloop.Unrecorded) { c.events.Log(&cfg.about, e) },

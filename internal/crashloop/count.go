@@ -12,8 +12,8 @@ import (
 // counted for its own last start.
 //
 // As with schedules, a healthy task is still slowed if three owners in a row are each cut off or
-// frozen alone, or if all processes restart in each of three outages. Each loss must come within
-// the Probation.
+// frozen alone, or if a restarted process takes over after each of three outages. Each loss must
+// come within the Probation.
 
 // owner is what a process knows at the beginning of its term. Times are milliseconds since 1970.
 type owner struct {

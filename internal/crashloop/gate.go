@@ -29,7 +29,8 @@ type Config struct {
 	// Survived has the token of the last start that this process has survived, unless the store knows
 	// that. It outlasts the election, because those of partitions come and go.
 	Survived *atomic.Uint64
-	// AfterClose is like context.AfterFunc, for the moment at which the client begins to close.
+	// AfterClose is like context.AfterFunc, for the moment at which the client begins to close,
+	// or the member begins to leave its group.
 	AfterClose func(f func()) (stop func() bool)
 	IsPanic    func(err error) bool      // tells a panic from the other results of the task
 	Delayed    func(observe.TaskDelayed) // is called in addition to the event

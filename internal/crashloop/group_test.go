@@ -73,3 +73,22 @@ func TestAScheduleIsRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestAKillBeforeTheHandoverOfALeavingMemberIsNoDeath(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		work := func(ctx context.Context, _ int, _ *simba.Term) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		f.join()
+		for range 5 {
+			p := f.process()
+			g := must(p.Share("orders", 6, work, simba.CrashBackoff()))
+			time.Sleep(25 * time.Second)
+			go g.Leave(f.Context())
+			time.Sleep(100 * time.Millisecond)
+			p.Crash()
+		}
+		f.wantLines(hint, 0)
+	})
+}
