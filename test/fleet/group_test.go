@@ -58,9 +58,13 @@ func TestNoFaultOfAllMembersPilesPartitionsUp(t *testing.T) {
 				f := staggeredGroup(t)
 				fault(f, extra)
 				time.Sleep(15 * time.Second)
-				loads, sum := f.loads()
-				if peak := f.takeCounts().peak; peak > 12 || sum != f.jobs {
-					t.Errorf("%s, %v longer: one member ran %d partitions, and now they own %v", name, extra, peak, loads)
+				if peak := f.takeCounts().peak; peak > 12 {
+					t.Errorf("%s, %v longer: one member ran %d partitions", name, extra, peak)
+				}
+				for p := range f.jobs { // it may be in a handover now
+					if f.sinceLastStart(p) > 15*time.Second {
+						t.Errorf("%s, %v longer: partition %d has not resumed", name, extra, p)
+					}
 				}
 			})
 		}
