@@ -83,9 +83,7 @@ func (g *group) prepareComeback() {
 func (g *group) beginComeback(ctx actor.Context) {
 	c := &g.comeback
 	if c.until == 0 && c.most > 0 && c.most < g.Partitions {
-		length := min(2*g.Params.RenewInterval, longestComeback)
-		c.until = ctx.Now().Add(length)
-		ctx.After(length, lookNow{})
+		c.until = ctx.Now().Add(min(2*g.Params.RenewInterval, longestComeback))
 	}
 }
 
