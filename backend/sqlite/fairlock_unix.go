@@ -11,7 +11,7 @@ import (
 // tryLock takes the lock if it is free. The kernel frees it when the process ends.
 func tryLock(f *os.File) bool { return flock(f, unix.LOCK_EX|unix.LOCK_NB) == nil }
 
-// lock waits for the lock.
+// lock waits for the lock. A signal to the waiting thread can move it back in the queue.
 func lock(f *os.File) error { return flock(f, unix.LOCK_EX) }
 
 // unlock releases the lock. It cannot fail for an open file.

@@ -19,7 +19,10 @@ func TestProcessesTakeTurns(t *testing.T) {
 	s.MustAcquire(s.OpenSession(time.Hour), "name")
 	processes, sessions := make([]*testprocess.Process, processCount), make([]string, processCount)
 	for i := range processes {
-		processes[i] = start(t, "turn", s.path, "name")
+		// Go preempts goroutines with a signal. If one interrupts flock, the process loses its place.
+		cmd := command("turn", s.path, "name")
+		cmd.Env = append(cmd.Env, "GODEBUG=asyncpreemptoff=1")
+		processes[i] = testprocess.Start(t, cmd)
 		sessions[i] = processes[i].Line()
 	}
 	unlock := lockFairLock(t, s.path+"-next")
