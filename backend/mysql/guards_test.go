@@ -16,6 +16,7 @@ import (
 
 // guardsStart has the sessions me, next and last. The first has released the lease a.
 const guardsStart = `DELETE FROM simba_lease; DELETE FROM simba_queue; UPDATE simba_floor SET token = 0;
+	DELETE FROM simba_note;
 	REPLACE INTO simba_session SELECT id, '', 864e8, {{now}} + 864e8
 	FROM (SELECT 'me' AS id UNION SELECT 'next' UNION SELECT 'last') ids;
 	INSERT INTO simba_lease (name, session, token, released) VALUES ('a', 'me', 1, TRUE);`
@@ -35,14 +36,18 @@ func expire(id string) string {
 	return "UPDATE simba_session SET expires_at = 1 WHERE id = '" + id + "';"
 }
 
+// execAll runs statements that may have the placeholders of the schema.
+func (c *testConn) execAll(statements string) {
+	c.MustExec("SET time_zone = '+00:00'")
+	for statement := range strings.SplitSeq(strings.TrimSuffix(statements, ";"), ";") {
+		c.MustExec(placeholders.Replace(statement))
+	}
+}
+
 // inState runs a subtest after guardsStart and the changes.
 func (s *store) inState(t *testing.T, conn *testConn, name, changes string, test func(*testing.T)) {
-	conn.MustExec("SET time_zone = '+00:00'")
 	defer conn.MustExec("SET GLOBAL read_only = 0")
-	statements := placeholders.Replace(strings.TrimSuffix(guardsStart+changes, ";"))
-	for statement := range strings.SplitSeq(statements, ";") {
-		conn.MustExec(statement)
-	}
+	conn.execAll(guardsStart + changes)
 	s.exchangePause.Store(0)
 	t.Run(name, test)
 }
@@ -190,25 +195,8 @@ func TestGuardsOfTheCommit(t *testing.T) {
 	testtier.Core(t)
 	for _, procedure := range []string{"simba_acquire", "simba_exchange"} {
 		s, conn := newTestStore(t)
-		// The view makes a procedure wait after its first check, when it reads the session. A locked
-		// row would not do, because read_only waits for statements that write.
 		s.inState(t, conn, procedure+"/the server becomes read-only", "", func(t *testing.T) {
-			conn.MustExec("RENAME TABLE simba_session TO sessions")
-			defer conn.MustExec("RENAME TABLE simba_session TO waiting, sessions TO simba_session")
-			conn.MustExec("CREATE VIEW simba_session AS SELECT * FROM sessions WHERE GET_LOCK(DATABASE(), 60)")
-			conn.MustExec("DO GET_LOCK(DATABASE(), 0)")
-			done := make(chan error, 1)
-			go func() { _, err := s.acquireWith(procedure); done <- err }()
-			drivertest.Eventually(t, "the call waits", func() bool {
-				return conn.QueryNumber(`SELECT COUNT(*) FROM information_schema.processlist
-					WHERE db = DATABASE() AND state = 'User lock'`) > 0
-			})
-			conn.MustExec(setReadOnly)
-			conn.MustExec("DO RELEASE_LOCK(DATABASE())")
-			// On a busy machine, the call may be out of time too.
-			if err := <-done; !errors.Is(err, ErrReadOnly) && !errors.Is(err, ErrLocked) {
-				t.Errorf("got the error %v", err)
-			}
+			s.wantRefusalAfterDemotion(t, conn, procedure)
 			conn.wantOwner(t, "")
 		})
 
@@ -219,6 +207,29 @@ func TestGuardsOfTheCommit(t *testing.T) {
 			wantError(t, err, ErrLocked)
 			conn.wantOwner(t, "")
 		})
+	}
+}
+
+// wantRefusalAfterDemotion makes the server read-only while a procedure runs.
+func (s *store) wantRefusalAfterDemotion(t *testing.T, conn *testConn, procedure string) {
+	t.Helper()
+	// The view makes a procedure wait after its first check, when it reads the session. A locked
+	// row would not do, because read_only waits for statements that write.
+	conn.MustExec("RENAME TABLE simba_session TO sessions")
+	defer conn.MustExec("RENAME TABLE simba_session TO waiting, sessions TO simba_session")
+	conn.MustExec("CREATE VIEW simba_session AS SELECT * FROM sessions WHERE GET_LOCK(DATABASE(), 60)")
+	conn.MustExec("DO GET_LOCK(DATABASE(), 0)")
+	done := make(chan error, 1)
+	go func() { done <- s.callProcedure(procedure) }()
+	drivertest.Eventually(t, "the call waits", func() bool {
+		return conn.QueryNumber(`SELECT COUNT(*) FROM information_schema.processlist
+					WHERE db = DATABASE() AND state = 'User lock'`) > 0
+	})
+	conn.MustExec(setReadOnly)
+	conn.MustExec("DO RELEASE_LOCK(DATABASE())")
+	// On a busy machine, the call may be out of time too.
+	if err := <-done; !errors.Is(err, ErrReadOnly) && !errors.Is(err, ErrLocked) {
+		t.Errorf("got the error %v", err)
 	}
 }
 

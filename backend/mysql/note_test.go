@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // newWrite acquires a name, and returns a write of its note.
@@ -142,6 +143,7 @@ func TestCostDoesNotDependOnNotes(t *testing.T) {
 
 // A write that passed its check of the session must not revive a note that was swept since then.
 func TestLateWriteAfterSweep(t *testing.T) {
+	testtier.Core(t)
 	s, conn := newTestStore(t)
 	session := s.OpenSession(time.Hour)
 	late := s.newWrite(session, "name", 1, 0)
@@ -165,6 +167,7 @@ func TestLateWriteAfterSweep(t *testing.T) {
 // If the answer to a write with a release is lost, the repetition finds the lease released. That
 // must not be reported as a write without effect.
 func TestLostAnswerOfWriteWithRelease(t *testing.T) {
+	testtier.Core(t)
 	db := server.For(t)
 	url, p := newDatabase(t, db), drivertest.NewProxy(t, db.Addr)
 	s, conn := openStore(t, throughProxy(url, db, p)), connect(t, url)

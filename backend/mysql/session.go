@@ -184,6 +184,10 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 }
 
 // Renew implements [backend.Driver].
+//
+// The revision can stay the same if the only change is a slightly greater token, because simba_renew
+// rounds the sum of the tokens to a floating-point number. A session does not depend on that: it asks
+// for the list after each win, and at least in every eighth renewal (R24b).
 func (s *Store) Renew(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
 	var r backend.Renewal
 	var remaining int64

@@ -36,10 +36,8 @@ func (c guardCase) check(t *testing.T, s *store, conn *testConn, first string, c
 	conn.MustExec(s.options.expand("BEGIN;" + c.during))
 	done := make(chan error, 1)
 	go func() { done <- call() }()
-	const waiting = `SELECT count(*) FROM pg_locks
-		WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))`
 	drivertest.Eventually(t, "the call waits or returns", func() bool {
-		return c.during == "" || len(done) > 0 || conn.QueryNumber(waiting) > 0
+		return c.during == "" || len(done) > 0 || conn.isBlocking()
 	})
 	conn.MustExec("COMMIT")
 	err := <-done
@@ -100,6 +98,11 @@ func TestGuardsOfAnAcquisition(t *testing.T) {
 		"lease_exchange": func() ([]backend.Outcome, error) {
 			return s.Exchange(s.Ctx, "me", nil, []string{"a"}, backend.Each)
 		},
+		"note_exchange": func() ([]backend.Outcome, error) {
+			x := backend.NoteExchange{Acquire: []string{"a"}, Read: []string{"a"}}
+			r, err := s.ExchangeNotes(s.Ctx, "me", x)
+			return r.Outcomes, err
+		},
 	} {
 		for _, c := range cases {
 			t.Run(way+"/"+c.name, func(t *testing.T) {
@@ -142,6 +145,10 @@ func TestGuardsOfAHandover(t *testing.T) {
 		},
 		"lease_exchange": func(leases ...backend.Lease) error {
 			_, err := s.Exchange(s.Ctx, "me", leases, []string{"b"}, backend.Each)
+			return err
+		},
+		"note_exchange": func(leases ...backend.Lease) error {
+			_, err := s.ExchangeNotes(s.Ctx, "me", backend.NoteExchange{Release: leases, Read: []string{"a"}})
 			return err
 		},
 	} {
@@ -198,9 +205,14 @@ func TestGuardsOfTheTransaction(t *testing.T) {
 	testtier.Core(t)
 	t.Parallel()
 	s, conn, _ := newTestStore(t)
-	conn.MustExec(s.options.expand(handOverStart))
+	conn.MustExec(s.options.expand(holderStart))
+	const write = "'{a}', '{1}', '{text}', '{0}', '{}')"
 	for _, function := range []string{
-		"lease_acquire('me', '{b}', false, false)", "lease_exchange('me', '{b}', '{0}', '{t}', false)",
+		"lease_acquire('me', '{new}', false, false)", "lease_exchange('me', '{new}', '{0}', '{t}', false)",
+		"session_renew('me', 0, true)", "session_track('me', 0, true, 0, false)",
+		"note_keep('me', 'a', 1000, 1, 'text')", "note_write('me', '{a}', '{1000}', '{1}', '{text}', '{0}')",
+		"note_exchange('me', '{a}', '{1000}', '{f}', false, " + write,
+		"note_exchange('me', '{a,b}', '{1000,1}', '{f,f}', false, " + write, // calls lease_exchange
 	} {
 		conn.MustExec("BEGIN; SET LOCAL synchronous_commit = off;" + s.statement(function))
 		if conn.QueryNumber("SELECT (current_setting('synchronous_commit') = 'on')::integer") == 0 {

@@ -109,6 +109,12 @@ func (c *testConn) waitForLock(schema string) (pid int) {
 	return pid
 }
 
+// isBlocking reports whether a call waits for a lock of this connection.
+func (c *testConn) isBlocking() bool {
+	return c.QueryNumber(`SELECT count(*) FROM pg_locks
+		WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))`) > 0
+}
+
 // activeCalls returns how many calls in the schema are running.
 func (c *testConn) activeCalls(schema string) int64 {
 	c.MustExec("SELECT pg_stat_clear_snapshot()")

@@ -18,6 +18,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/testkit/proxy"
 	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // operations returns each call of the driver, by a session that holds only the lease "mine".
@@ -298,6 +299,7 @@ func busyConns(c goredis.UniversalClient) int {
 
 // Renewals work while all other connections are in use, by the application's own client and by calls that hang.
 func TestPoolExhausted(t *testing.T) {
+	testtier.Core(t)
 	server, ns := shared.For(t), newNamespace()
 	allowGrants(t, rawClient(t, server), ns)
 	user := goredis.NewClient(&goredis.Options{Addr: server.Addr, PoolSize: 1, PoolTimeout: time.Hour, ContextTimeoutEnabled: true})

@@ -15,6 +15,7 @@ import (
 
 // The owner's next renewal shows what an operator has changed in the keys.
 func TestManualChanges(t *testing.T) {
+	testtier.Core(t)
 	for what, c := range map[string]struct {
 		// change edits the keys of a session that holds "a" and "b".
 		change func(s *store, do func(args ...any), session string)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // mustWrite writes the note of each lease, with the fields of w.
@@ -165,6 +166,7 @@ func TestExchangeNotesIsOneScript(t *testing.T) {
 }
 
 func TestInvalidNoteIsNotReplaced(t *testing.T) {
+	testtier.Core(t)
 	s := testStore(t)
 	session := s.OpenSession(waitLimit)
 	s.admin("HSET", s.key("notes"), "name", "damaged")

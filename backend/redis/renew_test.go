@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // largeSession is a session with more leases than eight renewals compare one by one.
@@ -16,9 +17,11 @@ type largeSession struct {
 	known  uint64
 }
 
-func (s *store) openLarge() *largeSession {
+func (s *store) openLarge() *largeSession { return s.openWithLeases(20 * backend.SmallSession) }
+
+func (s *store) openWithLeases(n int) *largeSession {
 	l := &largeSession{store: s, id: s.OpenSession(waitLimit)}
-	l.leases = s.MustAcquireAll(l.id, drivertest.Names(20*backend.SmallSession)...)
+	l.leases = s.MustAcquireAll(l.id, drivertest.Names(n)...)
 	l.renew()
 	return l
 }
@@ -66,6 +69,7 @@ func TestRenewalsStaySmall(t *testing.T) {
 }
 
 func TestLargeSessionNoticesLosses(t *testing.T) {
+	testtier.Core(t)
 	server := startServer(t)
 	l := openGranting(t, server, newNamespace()).openLarge()
 	if _, _, err := l.Take(l.Ctx, l.OpenSession(waitLimit), l.Holder("orders:0")); err != nil {

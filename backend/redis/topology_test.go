@@ -21,6 +21,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/internal/testkit/proxy"
 	"github.com/simba-go/simba/internal/testkit/servers"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // cluster is a cluster of three servers, with a go-redis client.
@@ -422,6 +423,7 @@ func TestTLS(t *testing.T) {
 // WAIT only covers the writes of its own connection. So a repeated call must write its result again, even if an earlier,
 // unconfirmed call has written it: without a write, servers from 7.2 on would confirm the call at once.
 func TestRepeatedCallsWrite(t *testing.T) {
+	testtier.Core(t)
 	server := startServer(t)
 	s := openGranting(t, server, newNamespace())
 	admin := rawClient(t, server)
