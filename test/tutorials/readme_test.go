@@ -13,10 +13,12 @@ import (
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
-// This test replaces go mod tidy, which needs a network for the tests of all dependencies.
+// This test replaces go mod tidy, which needs a network for the tests of all dependencies. It also
+// resolves the link to the clone, because Go would compile all of Simba again under a different path.
 func TestProgramOfTheReadme(t *testing.T) {
 	testtier.Core(t)
-	followReadme(t, "cp ../simba/go.sum . && go list -mod=mod -deps . >/dev/null")
+	followReadme(t, `go mod edit -replace "github.com/simba-go/simba=$(cd ../simba && pwd -P)"
+		cp ../simba/go.sum . && go list -mod=mod -deps . >/dev/null`)
 }
 
 func TestProgramOfTheReadmeWithTidy(t *testing.T) {
