@@ -16,7 +16,7 @@ import (
 // and up to six minutes later. The pauses differ by name, so healthy partitions get away from a fatal
 // one. The task is never given up. A step-down, as by simba stepdown, ends the wait.
 //
-// A task that dies later than a minute after its start is not slowed. Handovers, kills after
+// A task that runs for over a minute before each death is not slowed. Handovers, kills after
 // [Client.Close] or [Group.Leave] has begun, and outages of the store that the next owner has noticed
 // do not count. Neither does a panic on the task's own goroutine, which the process survives.
 //

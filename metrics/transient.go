@@ -16,7 +16,11 @@ const transientLinger = 10 * time.Minute
 // transients has the series of the running jobs for which the [nameBudget] has no room. A provider
 // forgets only the series of observable instruments, so each counter has an observable twin, which
 // reports the values that are kept here. The twins have a separate scope, because a name must be
-// unique in its scope. OpenTelemetry has no observable histogram.
+// unique in its scope. So a view that selects by scope must also name
+// github.com/simba-go/simba/metrics/transient.
+//
+// A job counts as running from the first scrape after its start. OpenTelemetry has no observable
+// histogram, so the runs of these jobs count as "other" in simba_schedule_run_duration_seconds.
 type transients struct {
 	twins  []metric.Observable
 	broken error // from the creation of the twins
