@@ -190,3 +190,26 @@ func TestGuardsOfARepeatedExchange(t *testing.T) {
 		t.Errorf("got %+v, %v", r, err)
 	}
 }
+
+// Older programs leave rows that this one never writes.
+func TestGuardsOfOlderRows(t *testing.T) {
+	testtier.Core(t)
+	s, conn := newTestStore(t)
+	conn.execAll(holderStart + `; UPDATE simba_lease SET session = NULL WHERE name = 'b';
+		INSERT INTO simba_timed_note VALUES ('a', 1, 'hidden', 9e15);
+		INSERT INTO simba_note VALUES ('a', 5, 'kept')`)
+	write := func(name string, version uint64) (backend.Note, bool, error) {
+		lease := backend.Lease{Name: name, Token: 1000}
+		return s.PutNote(s.Ctx, "me", lease, backend.Note{Version: version})
+	}
+	if _, held, err := write("b", 1); held || err != nil {
+		t.Errorf("a lease without a session: held is %t, and the error is %v", held, err)
+	}
+	if note, _, err := write("a", 4); note.Text != "kept" || err != nil {
+		t.Errorf("a version between those of the two rows: got %+v, %v", note, err)
+	}
+	_, _, err := write("a", 6)
+	if hidden := conn.QueryNumber("SELECT COUNT(*) FROM simba_timed_note"); hidden > 0 || err != nil {
+		t.Errorf("a greater version has left %d hidden rows; its error is %v", hidden, err)
+	}
+}

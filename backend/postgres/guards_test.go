@@ -57,7 +57,8 @@ func TestGuardsOfAnAcquisition(t *testing.T) {
 	testtier.Core(t)
 	t.Parallel()
 	s, conn, _ := newTestStore(t)
-	first := handOverStart + ";" + changeLease("free = true, queue = NULL")
+	first := handOverStart + ";" + changeLease("free = true, queue = NULL") +
+		"; UPDATE {{schema}}.forgotten SET token = 0"
 	ofLast := changeLease("session = 'last'")
 	wonByLast := changeLease("session = 'last', free = false, token = token + 1")
 	nextWaits := changeLease("queue = '{next}'")
