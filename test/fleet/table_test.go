@@ -117,8 +117,10 @@ var dependencyDown = change{name: "dependency down", moves: 20, gap: 25 * time.S
 
 func quarter(n int) int { return (n + 3) / 4 }
 
-func TestSmallFleets(t *testing.T) {
-	testChanges(t, 3)
+func TestSmallFleet(t *testing.T) { testChanges(t, 3) }
+
+func TestMediumFleet(t *testing.T) {
+	testtier.Long(t)
 	testChanges(t, 12)
 }
 
