@@ -189,6 +189,9 @@ func TestGuardsOfARepeatedExchange(t *testing.T) {
 	if err != nil || !r.Results[0].Held || !r.Outcomes[0].Won {
 		t.Errorf("got %+v, %v", r, err)
 	}
+	if n := conn.QueryNumber("SELECT COUNT(*) FROM attempts"); n != 2 {
+		t.Errorf("got %d attempts, want 2", n)
+	}
 }
 
 // Older programs leave rows that this one never writes.

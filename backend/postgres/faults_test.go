@@ -64,7 +64,6 @@ func TestStressBatches(t *testing.T) {
 
 // When the store's main pool is exhausted, its calls wait and have no effect, but renewals continue.
 func TestExhaustedPool(t *testing.T) {
-	testtier.Core(t)
 	t.Parallel()
 	url, _ := newSchema(t, server.For(t))
 	s, other := openStore(t, url+"&pool_max_conns=1"), openStore(t, url)

@@ -1,10 +1,12 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )
@@ -151,5 +153,38 @@ func TestGuardsOfADeclinedExchange(t *testing.T) {
 	entries, err := g.Driver.ReadNotes(drivertest.Context(t), []string{"a"})
 	if err != nil || entries[0].Note.Version != 0 {
 		t.Errorf("got %+v, %v, want no note", entries, err)
+	}
+}
+
+// The store repeats the call, and finds the lease released. "Not held" would deny the first write.
+func TestGuardsOfARepeatedExchange(t *testing.T) {
+	testtier.Core(t)
+	t.Parallel()
+	_, options := newSchema(t, server.For(t))
+	p := drivertest.NewProxy(t, server.For(t).Addr)
+	s := openStore(t, throughProxy(p, options)+"&default_query_exec_mode=exec")
+	session := s.OpenSession(time.Hour)
+	leases := s.MustAcquireAll(session, "a")
+	writes := []backend.NoteWrite{{Lease: leases[0], Note: backend.Note{Version: 1}}}
+	p.CutNextAnswer("note_exchange")
+	r, err := s.ExchangeNotes(s.Ctx, session, backend.NoteExchange{Writes: writes, Release: leases})
+	if !errors.Is(err, errMaybeWritten) {
+		t.Errorf("got %+v, %v, want an unknown outcome", r, err)
+	}
+}
+
+func TestGuardsOfTheConnectionForRenewals(t *testing.T) {
+	testtier.Core(t)
+	t.Parallel()
+	url, _ := newSchema(t, server.For(t))
+	s := openStore(t, url+"&pool_max_conns=1")
+	session := s.OpenSession(time.Hour)
+	conn, err := s.mainPool.Acquire(s.Ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Release()
+	if _, err := s.Renew(s.Ctx, session, 0, true); err != nil {
+		t.Errorf("while other calls have all connections, a renewal returned %v", err)
 	}
 }

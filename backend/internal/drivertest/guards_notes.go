@@ -101,8 +101,13 @@ func (g Guards) checkFence(t *testing.T, writer NoteWriter, state guardedState) 
 		t.Errorf("the holder is %+v; a release was requested: %t", holder, writer.releases)
 	}
 	passes := want.Held && writer.releases && slices.Contains(state.before, g.Await)
-	if (passes || slices.Contains(state.before, g.ChangeOwner)) && holder.Session != "other" {
+	taken := slices.Contains(state.before, g.ChangeOwner) || state.during == g.ChangeOwner
+	if (passes || taken) && holder.Session != "other" {
 		t.Errorf("the holder is %+v, want the session other", holder)
+	}
+	holdsLater := holder.Session == "me" && holder.Token == guardedToken+1
+	if slices.Contains(state.before, g.ChangeToken) && !holdsLater {
+		t.Errorf("the holder is %+v, want the session me with its later token", holder)
 	}
 }
 
