@@ -73,8 +73,8 @@ func WithMigration() Option { return func(o *options) { o.migration = true } }
 // WithAwaitStore lets [Connect] wait for a store that is unavailable, until its context is done. It
 // warns once a minute. A wrong URL, password or version still fails immediately, and so do
 // missing tables. An unknown host counts as unavailable. So does a refusal by Kubernetes in the
-// first 30 s after an outage. It also waits for an operator to correct a Redis that evicts keys, to
-// create the role of PostgreSQL's role= parameter, or to add a database behind PgBouncer.
+// first 30 s after an outage. Connect also waits for an operator to correct a Redis that evicts keys,
+// to create the role of PostgreSQL's role= parameter, or to add a database behind PgBouncer.
 func WithAwaitStore() Option { return func(o *options) { o.awaitStore = true } }
 
 // Store returns the store of the client, for example for jobs.New. If the client is from [Connect],
