@@ -20,6 +20,7 @@ var (
 // cannot do that: a new owner also has a new token, so either check hides a lack of the other. These
 // tests therefore write states directly, in SQL or Lua. The server must have this machine's clock.
 type Guards struct {
+	// Driver is the store under test.
 	Driver interface {
 		backend.ExtendedNoteStore
 		backend.NoteExchanger
@@ -41,12 +42,12 @@ type Guards struct {
 	// These statements change the lease a.
 	ChangeOwner string // to the session other, with the same token
 	ChangeToken string // to a greater one, with the same owner
-	Release     string
+	Release     string // but keep its record
 	Remove      string // its record
 	Await       string // the session other joins the queue
 	// These statements change the session me.
 	Close       string
-	SetDeadline func(microseconds int64) string
+	SetDeadline func(microseconds int64) string // since 1970
 	// Lock locks the lease a and the session me. Only a store with IsBlocking needs it.
 	Lock string
 }

@@ -12,6 +12,7 @@ import (
 // A NoteWriter is one way in which the session me writes a note. Each way may run different
 // statements, with their own copy of the conditions.
 type NoteWriter struct {
+	// Write makes the call.
 	Write         func(context.Context, backend.NoteWrite) (backend.NoteResult, error)
 	OnlyPermanent bool // it cannot see notes with a lifetime
 	releases      bool // it releases the lease after the write
