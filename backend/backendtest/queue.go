@@ -140,7 +140,7 @@ func watchReportsHandovers(s *suite) {
 	if n := watches[1].count("a"); n > 0 {
 		s.Fatalf("Watch reported a release to a session that still waits, %d times", n)
 	}
-	c[1].free("a", c[1].win("a"))
+	c[1].free("a", c[1].expectHandover("a", token))
 	s.waitFor("Watch reports that the second waiting session got the lease", func() bool { return watches[1].count("a") > 0 })
 }
 
