@@ -67,7 +67,8 @@ func (r *runner) start(ctx actor.Context, noted Moment) {
 }
 
 // cancel cancels the run. was is the schedule's state before m. The first cancellation decides
-// whether the run counts as stopped.
+// whether the run counts as stopped. If the run fails by itself while that message is under way, it
+// counts as stopped too, so its tick gets one more attempt.
 func (r *runner) cancel(ctx actor.Context, m election.CancelTask, was State) {
 	if was != Leaving {
 		timedOut := r.Plan.RunTimeout > 0 && r.elapsed(ctx) >= r.Plan.RunTimeout

@@ -51,6 +51,9 @@ type clientRecord struct {
 	renewals  int
 	pending   int  // events that the slow receiver has not got yet
 	complete  bool // the last event has come
+
+	handoverBegan map[backend.Lease]time.Time
+	failedRuns    map[backend.Lease]failedRun // whose event RunEnded has not come yet
 }
 
 // run is a callback, a task or a function that runs now.
@@ -85,6 +88,7 @@ func newClientRecord() clientRecord {
 	return clientRecord{
 		leads: make(map[string]uint64), handovers: make(map[backend.Lease]time.Time),
 		started: make(map[backend.Lease]int), seen: make(map[backend.Lease]int),
+		handoverBegan: make(map[backend.Lease]time.Time), failedRuns: make(map[backend.Lease]failedRun),
 	}
 }
 
@@ -149,6 +153,9 @@ func (j *judge) event(c *programClient, e observe.Record) {
 		r.renewals++
 	case observe.HandoverStarted:
 		r.handovers[lease] = e.Time.Add(m.Remaining)
+		r.handoverBegan[lease] = e.Time
+	case observe.RunEnded:
+		r.runEnded(lease, m)
 	case observe.TaskStarted:
 		if e.Kind == observe.KindElection {
 			r.started[lease]++

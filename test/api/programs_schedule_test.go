@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/sim"
 )
 
@@ -109,6 +111,24 @@ type tickModel struct {
 	final     bool  // and nothing keeps that from being recorded
 	requested bool  // by the operator
 	withdrawn bool  // the operator was told that it will not run
+}
+
+// failedRun is a run that has failed or timed out before it saw a cancellation.
+type failedRun struct {
+	tick *tickModel
+	at   time.Time
+}
+
+// runEnded stops counting a failure that coincided with a handover. The cancellation and the result
+// are messages that can cross, and the schedule then counts the run as stopped. A handover that the
+// failure causes begins after this event, so it excuses nothing.
+func (r *clientRecord) runEnded(lease backend.Lease, e observe.RunEnded) {
+	failed, hasFailed := r.failedRuns[lease]
+	began, handsOver := r.handoverBegan[lease]
+	if hasFailed && handsOver && e.Stopped && began.Sub(failed.at).Abs() < tolerance {
+		failed.tick.failures--
+	}
+	delete(r.failedRuns, lease)
 }
 
 // handoverCall is a call that may make a leader hand over.
@@ -308,6 +328,11 @@ func (m *member) run(ctx context.Context, t *simba.Term) (err error) {
 				model.succeeded, model.final = true, m.calm && m.exact().Add(tolerance) < expiry(t)
 			} else if ctx.Err() == nil || errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 				model.failures++
+				failed := failedRun{tick: model, at: time.Now()}
+				if ctx.Err() != nil {
+					failed.at, _ = ctx.Deadline()
+				}
+				m.record.failedRuns[leaseOf(t)] = failed
 			}
 		})
 	}()
