@@ -67,8 +67,8 @@ func (r *runner) start(ctx actor.Context, noted Moment) {
 }
 
 // cancel cancels the run. was is the schedule's state before m. The first cancellation decides
-// whether the run counts as stopped. If the run fails by itself while that message is under way, it
-// counts as stopped too, so its tick gets one more attempt.
+// whether any error counts as stopped. That includes a failure while the message is under way, so
+// such a tick gets one more attempt.
 func (r *runner) cancel(ctx actor.Context, m election.CancelTask, was State) {
 	if was != Leaving {
 		timedOut := r.Plan.RunTimeout > 0 && r.elapsed(ctx) >= r.Plan.RunTimeout
@@ -87,7 +87,9 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 	r.running = false
 	stopTimer(&r.overdue)
 	r.snapshot.Took = r.elapsed(ctx)
-	stopped := r.stopped && !m.Stalled || obeyed && was == Draining
+	// A run that obeys has not failed. So it must count as stopped even after its timeout, or its
+	// tick would get no retry.
+	stopped := r.stopped && !m.Stalled || obeyed && (was == Draining || r.term.Valid())
 	repeats := m.Err != nil && stopped && r.Plan.retries().RepeatsStopped()
 	noFailure := obeyed || repeats && r.term.Valid() // as the record will say
 	if m.Err != nil && !noFailure {
