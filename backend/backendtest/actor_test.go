@@ -46,3 +46,18 @@ func TestMissingNotificationsAreFound(t *testing.T) {
 		}
 	}
 }
+
+// The actor of backend.Serve watches for one session, so two clients cannot share it.
+func TestServedStoreNeedsNoPeer(t *testing.T) {
+	config := Config{Notifies: true, Open: func(tb testing.TB) Store {
+		return Store{Driver: FromActor(tb, memory.New().Behavior())}
+	}}
+	isSkipped := false
+	t.Run("WatchReportsHandovers", func(t *testing.T) {
+		defer func() { isSkipped = t.Skipped() }()
+		watchReportsHandovers(newSuite(t, config))
+	})
+	if !isSkipped {
+		t.Error("the check has run with one actor for two sessions")
+	}
+}

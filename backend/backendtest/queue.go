@@ -127,6 +127,9 @@ func askAfterExpiry(s *suite, mode backend.Mode) {
 
 // Watch reports a name to the client whose session got it, and not to the other clients that wait.
 func watchReportsHandovers(s *suite) {
+	if _, isActor := s.store.Driver.(*actorDriver); isActor && s.store.Peer == nil {
+		s.Skip("the store has no Peer") // an actor may watch for only one session
+	}
 	c := s.clients(3)
 	token := c[0].win("a")
 	watches := []*runningWatch{s.watchWith(c[1].driver), s.watchWith(c[2].driver)}

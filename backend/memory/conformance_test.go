@@ -75,8 +75,10 @@ func TestActorConforms(t *testing.T) {
 	backendtest.Run(t, backendtest.Config{Notifies: true, Open: func(tb testing.TB) backendtest.Store {
 		clock := &clock{}
 		behavior := memory.NewActor(memory.NewModel(memory.Config{Wall: wall}))
+		driver := backendtest.FromActor(tb, behavior, actor.WithClock(clock))
 		return backendtest.Store{
-			Driver:  backendtest.FromActor(tb, behavior, actor.WithClock(clock)),
+			Driver:  driver,
+			Peer:    func(testing.TB) backend.Driver { return driver }, // it serves several clients
 			Advance: clock.advance,
 		}
 	}})
