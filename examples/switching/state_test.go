@@ -62,3 +62,28 @@ func TestJobThatReturnsLoadsItsState(t *testing.T) {
 		}
 	})
 }
+
+func TestCancelledRunLeavesNoGauge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hasGauge atomic.Bool
+		load := func(context.Context) error { return nil }
+		run := func(ctx context.Context) error {
+			<-ctx.Done()
+			time.Sleep(time.Millisecond)
+			hasGauge.Store(true)
+			return ctx.Err()
+		}
+		job := withState(load, run, func() { hasGauge.Store(false) })
+		replica := simbatest.New(t).Start("a")
+		s, err := replica.Client.Schedule("monitor", simba.Rate(time.Hour), job)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		replica.Disconnect()
+		time.Sleep(time.Minute)
+		if runs := s.Snapshot().Runs; runs != 1 || hasGauge.Load() {
+			t.Errorf("got %d runs, want 1; the former leader has a gauge: %t", runs, hasGauge.Load())
+		}
+	})
+}

@@ -82,8 +82,13 @@ func withState(load, run func(context.Context) error, deleteGauges func()) simba
 				return err
 			}
 			loadedFor = t.Token()
-			context.AfterFunc(t.Context(), deleteGauges) // when the job moves away
+			context.AfterFunc(t.Context(), deleteGauges) // on a different goroutine, when the term ends
 		}
+		defer func() {
+			if t.Context().Err() != nil { // the run may have set a gauge again
+				deleteGauges()
+			}
+		}()
 		return run(ctx)
 	}
 }
