@@ -17,7 +17,8 @@ import (
 //	err := sendReport(ctx, simbatest.NewTerm(t, "report"))
 //
 // The term has its own store in memory, which keeps its checkpoint. It is valid until the test ends.
-// It does not need synctest, but also works within it.
+// It does not need synctest, but also works within it. The token comes from the clock, so sleep
+// between two calls if the second term needs a greater one.
 func NewTerm(t TB, name string) *simba.Term {
 	t.Helper()
 	clock := actor.NewGoClock()

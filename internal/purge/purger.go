@@ -109,7 +109,8 @@ func (p *purger) Receive(ctx actor.Context, msg actor.Message) {
 	}
 }
 
-// visited continues with the next job, even after a failure.
+// visited continues with the next job, even after a failure. So a store that refuses all deletions
+// gets a visit for each expired job in each round, one at a time.
 func (p *purger) visited(ctx actor.Context, result visited) {
 	p.visit = nil
 	p.report.add(ctx.Now(), p.job, result)
