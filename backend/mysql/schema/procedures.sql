@@ -133,6 +133,9 @@ END
 //
 -- simba_renew renews a session. It returns no row for a session that has ended. A second result lists the session's
 -- leases, unless the caller knows their revision.
+--
+-- COALESCE with RAND() rounds the sum of the tokens, so two sets can have the same revision, despite
+-- the comment in the body; see Store.Renew. Any edit of the body would need a migration.
 CREATE PROCEDURE simba_renew(p_id {{id_type}}, p_known BIGINT, p_full BOOLEAN) SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_lease, v_revision, v_count BIGINT;
