@@ -89,7 +89,9 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 	r.snapshot.Took = r.elapsed(ctx)
 	// A run that obeys has not failed. So it must count as stopped even after its timeout, or its
 	// tick would get no retry.
-	stopped := r.stopped && !m.Stalled || obeyed && (was == Draining || r.term.Valid())
+	stopped := r.stopped && !m.Stalled || obeyed
+	// A run that outlasts its term uses up an attempt. If that was the last one, the event still
+	// announces a repetition, and the next leader logs that it gives up.
 	repeats := m.Err != nil && stopped && r.Plan.retries().RepeatsStopped()
 	noFailure := obeyed || repeats && r.term.Valid() // as the record will say
 	if m.Err != nil && !noFailure {
