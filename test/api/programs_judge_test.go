@@ -155,7 +155,7 @@ func (j *judge) event(c *programClient, e observe.Record) {
 		r.handovers[lease] = e.Time.Add(m.Remaining)
 		r.handoverBegan[lease] = e.Time
 	case observe.RunEnded:
-		r.runEnded(lease, m)
+		r.runEnded(lease, m, j.p.lag)
 	case observe.TaskStarted:
 		if e.Kind == observe.KindElection {
 			r.started[lease]++

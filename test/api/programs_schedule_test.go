@@ -122,10 +122,11 @@ type failedRun struct {
 // runEnded stops counting a failure that coincided with a handover. The cancellation and the result
 // are messages that can cross, and the schedule then counts the run as stopped. A handover that the
 // failure causes begins after this event, so it excuses nothing.
-func (r *clientRecord) runEnded(lease backend.Lease, e observe.RunEnded) {
+func (r *clientRecord) runEnded(lease backend.Lease, e observe.RunEnded, lag time.Duration) {
+	const readings = 4 // of the clock, that may lag while the messages are under way
 	failed, hasFailed := r.failedRuns[lease]
 	began, handsOver := r.handoverBegan[lease]
-	if hasFailed && handsOver && e.Stopped && began.Sub(failed.at).Abs() < tolerance {
+	if hasFailed && handsOver && e.Stopped && began.Sub(failed.at).Abs() <= readings*lag {
 		failed.tick.failures--
 	}
 	delete(r.failedRuns, lease)
