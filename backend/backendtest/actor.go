@@ -16,6 +16,8 @@ import (
 // FromActor runs a store that implements the protocol as an actor, and returns a driver that sends it the calls as
 // messages. The driver also implements [backend.Watcher] and [backend.ExtendedNoteStore]. The options are those of the
 // [actor.System]. tb.Cleanup stops the actor. The test fails if the actor does not stop or reports an error.
+//
+// An actor may watch for only one session, so set [Store.Peer] too, with a second actor.
 func FromActor(tb testing.TB, b actor.Behavior, options ...actor.Option) backend.Driver {
 	options = append(slices.Clone(options), actor.WithErrors(func(err error) { tb.Errorf("the store's actor reported: %v", err) }))
 	system := actor.NewSystem(options...)
