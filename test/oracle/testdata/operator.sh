@@ -2,6 +2,16 @@
 # operator.sh cron MODE OPTIONS does so for a line of a crontab. A refusal is a result too.
 . "$(dirname "$0")/common.sh"
 job=shop.job lease=shop.job server=
+
+# await_rows waits until a group and its partition are both listed, which takes some renewals. The
+# wait has a limit, because a release that lacks a row must get a result too.
+await_rows() {
+	for _ in {1..25}; do
+		has '"kind": "group"' $job && has '"kind": "partition"' $job && return
+		sleep 0.2
+	done
+}
+
 case $1 in
 once)
 	simba "$@" -- true
@@ -9,7 +19,10 @@ once)
 run | share)
 	serve "$@" -- sh -c 'touch working; exec sleep 120'
 	served test -e working
-	[ "$1" = run ] || lease=$job:0
+	if [ "$1" = share ]; then
+		lease=$job:0
+		await_rows
+	fi
 	;;
 schedule)
 	serve "$@" -- true
