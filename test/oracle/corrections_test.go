@@ -8,14 +8,7 @@ import (
 )
 
 // corrections lists the results that look worse than in a release, but are right.
-var corrections = map[string][]correction{
-	"b4baefae": {nilAfterCancellation},
-}
-
-var nilAfterCancellation = correction{
-	scenarios: ".*", measures: "warnings: of nil after a cancellation",
-	reason: "such a run may have been rolled back, and Simba cannot tell that it has finished its work",
-}
+var corrections = map[string][]correction{}
 
 // A correction accepts differences. Its regexps must match the whole name.
 type correction struct {
