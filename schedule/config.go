@@ -48,6 +48,9 @@ type Config struct {
 	LastOutage *atomic.Int64
 	// IsClosing reports whether the client has begun to close. It may be nil.
 	IsClosing func() bool
+	// OthersWaitUntil returns the time before which other processes may not contend for the job,
+	// because they leave it to its last leader after an outage. It is nil if they never do.
+	OthersWaitUntil func() actor.Instant
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.

@@ -159,7 +159,8 @@ func (s *schedule) resultWritten(ctx actor.Context, control job.Control) {
 		}
 		s.announce(o.next, Moment(o.request.Tick), o.request.Attempt)
 		if o.failedHere && o.next.Step == job.Retry { // ticks may run during the back-off
-			s.retryHandover.plan(ctx, min(s.requests.backoff.until.Sub(ctx.Now()), s.attempts.idleTime(ctx)))
+			idle := min(s.requests.backoff.until.Sub(ctx.Now()), s.attempts.idleTime(ctx))
+			s.retryHandover.plan(ctx, o.request.Attempt-o.request.Handovers, idle)
 		}
 	}
 	s.saveRecord(ctx, ending)

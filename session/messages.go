@@ -170,4 +170,8 @@ type Snapshot struct {
 	FailedAttempts, FailedReleases Failures // since the last call of its kind that succeeded
 
 	BatchLimits backend.BatchLimits // of the store, as the last session was told
+
+	// OthersWaitUntil is when the other clients contend again for the courteous names of this one, at
+	// the latest, after an outage. It is zero or past unless they may be giving it a head start.
+	OthersWaitUntil actor.Instant
 }

@@ -64,8 +64,18 @@ func (n *nameTable) beginHeadStart(ctx actor.Context) {
 	for _, o := range n.candidates { //deterministic:ignore any one suffices
 		if o.standsBack {
 			n.headStart.timer = ctx.After(n.headStartTime(), headStartOver{})
+			n.expectOthersToWait(ctx.Now())
 			return
 		}
+	}
+}
+
+// expectOthersToWait publishes the end of the head start that the other clients give this one, if
+// the store grants leases from the given time. Theirs can begin as late as this client's ends.
+func (n *nameTable) expectOthersToWait(from actor.Instant) {
+	if n.headStart.timer != nil {
+		n.othersWaitUntil = from.Add(2 * n.headStartTime())
+		n.publish()
 	}
 }
 
@@ -92,6 +102,8 @@ func (n *nameTable) noticeSuccessor(ctx actor.Context, o *owner, holder backend.
 	o.lostLease = false
 	if o.courteous && h.timer != nil {
 		n.endHeadStart(ctx)
+		n.othersWaitUntil = 0
+		n.publish()
 	}
 }
 
