@@ -76,6 +76,8 @@ type Progress struct {
 	MayStopUntil actor.Instant
 	// ContendsAgain says that this handover is a step-down or an edit, so this client may lead next.
 	ContendsAgain bool
+	// MovedByOperator says that the last leader of a set's job has stepped down for an operator.
+	MovedByOperator bool
 }
 
 // Snapshot is the state of a schedule at one moment. It is immutable.

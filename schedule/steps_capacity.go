@@ -18,7 +18,13 @@ type occupancy struct {
 	counted  bool          // the capacity includes the current term
 	passes   int           // terms in a row that were passed on
 	writer   uint64        // of the record, in those terms
+
+	steppedDown uint64 // see [job.SteppedDown]
 }
+
+// isMovedByOperator reports whether no term has written the record between an operator's step-down
+// and the current term.
+func (o *occupancy) isMovedByOperator() bool { return o.steppedDown != 0 && o.steppedDown >= o.writer }
 
 func (o *occupancy) release() {
 	if o.counted {
