@@ -80,3 +80,19 @@ func TestARemovedLeaseIsNoDeath(t *testing.T) {
 		f.wantLines(hint, 0)
 	})
 }
+
+func TestOpenStartCountsForAnHour(t *testing.T) {
+	for off, want := range map[time.Duration]int{59 * time.Minute: 3, 61 * time.Minute: 0} {
+		withFleet(t, func(f *fleet) {
+			f.startAndKill(2)
+			f.next(0, takeover)
+			for _, p := range f.replicas {
+				p.Crash()
+			}
+			time.Sleep(off)
+			f.add()
+			time.Sleep(time.Second)
+			f.wantDeaths(want)
+		})
+	}
+}
