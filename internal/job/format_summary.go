@@ -37,6 +37,8 @@ type Summary struct {
 
 	// Previous is when a task failed before Failure, or 0.
 	Previous int64 `json:"previous,omitempty"`
+	// Lasted is for how many milliseconds the task had run at Failure, or 0. v0.14 drops it.
+	Lasted int64 `json:"lasted,omitempty"`
 	// Restarted is since when a failed task runs again under Token, while it is on probation.
 	Restarted int64 `json:"restarted,omitempty"`
 	// Next is when the task starts, if Failure is the beginning of its pause after deaths. v0.13 drops it.
@@ -91,7 +93,7 @@ func (s Summary) with(next Summary) Summary {
 		s.Previous = max(s.Previous, s.Failure)
 	}
 	if next.Failure >= s.Failure {
-		s.Failure, s.Error, s.Next = next.Failure, next.Error, next.Next
+		s.Failure, s.Error, s.Next, s.Lasted = next.Failure, next.Error, next.Next, next.Lasted
 		s.FailedBy, s.FailedKey = ShortLabel(next.FailedBy), Shorten(next.FailedKey, maxFailedKey)
 	}
 	s.Restarted = max(s.Restarted, next.Restarted)
