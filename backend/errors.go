@@ -16,6 +16,11 @@ var (
 	ErrVersion = errors.New("simba: unsupported version of the stored data")
 )
 
+// ErrUnreachable lets a driver say that a call has failed for lack of a running server, as during a
+// restart. A checkpoint then tries again. Errors of package net and [io.EOF] have the same effect
+// without matching it.
+var ErrUnreachable = errors.New("simba: the store is unreachable")
+
 // NewError returns a distinct error with the given text that also matches kind. A store uses it to
 // declare its variant of a common error, such as [ErrClosed].
 func NewError(kind error, text string) error { return &kindError{kind, text} }

@@ -21,7 +21,7 @@ var (
 	// ErrPermission means that the user may not access the keys of the namespace, or that the password is wrong.
 	ErrPermission = backend.NewError(backend.ErrPermission, "the cluster does not permit the operation")
 	// ErrConnection means that no member answered, or that the cluster had no leader. The outcome of the call is unknown.
-	ErrConnection = errors.New("no answer: the outcome is unknown")
+	ErrConnection = backend.NewError(backend.ErrUnreachable, "no answer: the outcome is unknown")
 	// ErrRestored means that the cluster has older data than before, for example those of a restored backup. The session is not renewed
 	// any more, and expires.
 	ErrRestored = errors.New("the cluster has older data than before, so the session is left to expire")

@@ -113,8 +113,12 @@ func (e *statusError) Error() string {
 }
 
 // Is makes a refusal of the credentials or of the verb match [backend.ErrPermission]. A refusal
-// because of a ResourceQuota also matches [cas.ErrFull].
+// because of a ResourceQuota also matches [cas.ErrFull], and the answer of a server that restarts
+// [backend.ErrUnreachable].
 func (e *statusError) Is(target error) bool {
+	if target == backend.ErrUnreachable {
+		return e.Code >= http.StatusBadGateway && e.Code <= http.StatusGatewayTimeout
+	}
 	if target == cas.ErrFull {
 		return e.exceedsQuota()
 	}

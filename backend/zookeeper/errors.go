@@ -20,7 +20,7 @@ var (
 	ErrPermission = backend.NewError(backend.ErrPermission, "the access control list of a node forbids the operation; use the user that created the namespace")
 	// ErrConnection means that there was no connection, or that it failed. If the message does not say "not done", the outcome of
 	// the call is unknown.
-	ErrConnection = errors.New("no connection")
+	ErrConnection = backend.NewError(backend.ErrUnreachable, "no connection")
 )
 
 // errLost means that the connection of a client with singleConn was lost.

@@ -1,6 +1,9 @@
 package startup
 
-import "github.com/simba-go/simba/internal/setting"
+import (
+	"github.com/simba-go/simba/internal/neterr"
+	"github.com/simba-go/simba/internal/setting"
+)
 
 // OnRefusal returns a function for the errors of opening a session, which the session would repeat
 // forever. That function calls refuse if waiting cannot help, with an error that [IsRefusal] accepts.
@@ -9,7 +12,7 @@ func OnRefusal(kind string, awaits bool, refuse func(error)) func(error) {
 	grace := Grace{Kind: kind}
 	return func(err error) {
 		// Kubernetes receives its first request only now. Other stores have found this in Open.
-		if awaits && kind == "kubernetes" && find(err, isWrongTLS) != nil {
+		if awaits && kind == "kubernetes" && neterr.Find(err, isWrongTLS) != nil {
 			err = setting.Mismatch(err)
 		}
 		retries := !IsRefusal(err)
