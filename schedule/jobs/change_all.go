@@ -19,9 +19,17 @@ const changesPerBatch = 250
 
 // changeAll changes the controls of many names, and updates them in n. It tells all leaders with
 // one announcement at the end, even after an error.
-func (s *session) changeAll(ctx context.Context, n notes, names []string, change job.Change) (err error) {
+func (s *session) changeAll(ctx context.Context, n notes, names []string, change job.Change) error {
+	return s.changeEach(ctx, n, names, func(string) job.Change { return change })
+}
+
+// changeByName returns the change for the control of a name.
+type changeByName func(name string) job.Change
+
+// changeEach is like changeAll, with a different change for each name.
+func (s *session) changeEach(ctx context.Context, n notes, names []string, changeOf changeByName) (err error) {
 	for batch := range slices.Chunk(names, changesPerBatch) {
-		if err = s.changeBatch(ctx, n, batch, change); err != nil {
+		if err = s.changeBatch(ctx, n, batch, changeOf); err != nil {
 			break
 		}
 	}
@@ -37,7 +45,7 @@ func (s *session) changeAll(ctx context.Context, n notes, names []string, change
 	return fmt.Errorf("%w: %w; only some jobs may have changed, so repeat the request", simba.ErrUnknownOutcome, err)
 }
 
-func (s *session) changeBatch(ctx context.Context, n notes, names []string, change job.Change) error {
+func (s *session) changeBatch(ctx context.Context, n notes, names []string, changeOf changeByName) error {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	answers, underWay := make(storecall.Replies, len(names)), make(map[actor.Ref]string)
@@ -47,7 +55,7 @@ func (s *session) changeBatch(ctx context.Context, n notes, names []string, chan
 		}
 	}()
 	begin := func(name string) {
-		lease := job.ControlName(name)
+		lease, change := job.ControlName(name), changeOf(name)
 		note := job.NoteConfig{Env: s.parts.Env, Name: lease, Known: n[lease], ReplyTo: answers}
 		amend := job.NewAmend(note, job.Change(func(c *job.Control) {
 			c.Name = job.HiddenName(name, lease)

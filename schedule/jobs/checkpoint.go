@@ -3,10 +3,8 @@ package jobs
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
 )
 
@@ -18,22 +16,78 @@ func (o *Operator) LoadCheckpoint(ctx context.Context, name string) (value []byt
 		if err != nil {
 			return err
 		}
-		text := n[name].Text
-		if text != "" && !job.IsCheckpoint(text) {
-			text = n[job.CheckpointName(name)].Text
-		}
-		if text == "" && job.HasUnknownFormat(n[name].Text) {
-			r.checker(ctx).Warn(name)
-		}
-		switch v, ok := job.ParseCheckpoint(text); {
-		case !ok:
-			return fmt.Errorf("simba: the note of %q is not a valid checkpoint: %.40q", name, text)
-		case v != "":
-			value = []byte(v)
+		if value, err = r.checkpoint(ctx, n, name); err != nil {
+			return err
 		}
 		return n.checkNotGroup(name)
 	})
 	return value, err
+}
+
+// Checkpoint is the checkpoint of one partition.
+type Checkpoint struct {
+	Name  string // such as "orders:3"
+	Value []byte // empty if the partition has none
+}
+
+// ListCheckpoints returns the checkpoint of each partition of a group, in their order. It does not
+// disturb the owners, and needs only read permission. If the store has no such group, the error
+// matches [ErrNotFound].
+func (o *Operator) ListCheckpoints(ctx context.Context, group string) (list []Checkpoint, err error) {
+	err = o.read(ctx, []string{group}, func(r reader) error {
+		list, err = r.checkpoints(ctx, group)
+		return err
+	})
+	return list, err
+}
+
+func (r reader) checkpoints(ctx context.Context, group string) ([]Checkpoint, error) {
+	n, err := r.notes(ctx, joinName(group))
+	if err != nil {
+		return nil, err
+	}
+	partitions := n.leases(group)[1:]
+	if len(partitions) == 0 {
+		return nil, errNoGroup(group)
+	}
+	var leases []string
+	for _, name := range partitions {
+		leases = append(leases, name, job.CheckpointName(name))
+	}
+	if n, err = r.notes(ctx, leases...); err != nil {
+		return nil, err
+	}
+	list := make([]Checkpoint, len(partitions))
+	for i, name := range partitions {
+		list[i].Name = name
+		if list[i].Value, err = r.checkpoint(ctx, n, name); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+func errNoGroup(name string) error {
+	return errorf(ErrNotFound, "the store has no group %q; simba status shows the groups that have members", name)
+}
+
+// checkpoint returns the checkpoint of name, or nil. n has both notes that can hold it.
+func (r reader) checkpoint(ctx context.Context, n notes, name string) ([]byte, error) {
+	text := n[name].Text
+	if text != "" && !job.IsCheckpoint(text) {
+		text = n[job.CheckpointName(name)].Text
+	}
+	if text == "" && job.HasUnknownFormat(n[name].Text) {
+		r.checker(ctx).Warn(name)
+	}
+	value, ok := job.ParseCheckpoint(text)
+	switch {
+	case !ok:
+		return nil, fmt.Errorf("simba: the note of %q is not a valid checkpoint: %.40q", name, text)
+	case value == "":
+		return nil, nil
+	}
+	return []byte(value), nil
 }
 
 // checkNotGroup returns an error if name is a group and nothing else.
@@ -51,8 +105,8 @@ func (n notes) checkNotGroup(name string) error {
 // After a [*NotConfirmedError] the checkpoint is unchanged: stop that holder first. Other errors
 // are those of [simba.Term.SaveCheckpoint].
 func (o *Operator) SaveCheckpoint(ctx context.Context, name string, value []byte) error {
-	if len(value) > simba.MaxCheckpoint {
-		return fmt.Errorf("%w, but the value for %q has %d", simba.ErrCheckpointSize, name, len(value))
+	if err := checkSize(name, value); err != nil {
+		return err
 	}
 	return o.write(ctx, name, func(s *session) error {
 		n, err := s.notes(ctx, name, joinName(name))
@@ -68,52 +122,16 @@ func (o *Operator) SaveCheckpoint(ctx context.Context, name string, value []byte
 		} else {
 			err = fmt.Errorf("%w; the checkpoint is unchanged", err)
 		}
-		if asked { // if this fails, the request expires
-			_, _ = s.undo(ctx, name, func(c *job.Control) { c.StepDown = job.StepDown{} })
+		if asked {
+			_, _ = s.undo(ctx, name, endEviction)
 		}
 		return err // closing the session releases the lock
 	})
 }
 
-// takeOver locks name. Each leader that comes first is asked to step down, before its task starts.
-func (s *session) takeOver(ctx context.Context, name string) (lock *simba.Lock, asked bool, err error) {
-	const lifetime = 30 * time.Second // of the request, in case this process dies
-	waiting, stop := context.WithCancelCause(ctx)
-	locked := make(chan error, 1)
-	go func() {
-		var err error
-		lock, err = s.client.Lock(waiting, name)
-		stop(nil)
-		locked <- err
-	}()
-	var p patience
-	var request job.StepDown
-	err = s.poll(waiting, only(name), func(n notes, holders map[string]backend.Holder) (bool, error) {
-		h := holders[name]
-		if !h.Held || h.Session == s.client.Snapshot().Session {
-			return false, nil
-		}
-		if h.Token != request.Token || time.Until(fromMilli(request.Until)) < lifetime/2 {
-			next := job.StepDown{Token: h.Token, By: s.by(), Until: time.Now().Add(lifetime).UnixMilli()}
-			request, asked = next, true
-			_, err := s.change(waiting, name, func(c *job.Control) {
-				obeyed := c.StepDown.Obeyed
-				c.StepDown = next
-				c.StepDown.Obeyed = obeyed
-			})
-			return false, err
-		}
-		if n.control(name).StepDown.Obeyed >= h.Token {
-			p = patience{}
-			return false, nil
-		}
-		return false, p.check(h)
-	})
-	stop(err)
-	if lockErr := <-locked; lockErr == nil {
-		return lock, asked, nil
-	} else if err == context.Canceled && ctx.Err() == nil {
-		err = lockErr
+func checkSize(name string, value []byte) error {
+	if len(value) > simba.MaxCheckpoint {
+		return fmt.Errorf("%w, but the value for %q has %d", simba.ErrCheckpointSize, name, len(value))
 	}
-	return nil, asked, err
+	return nil
 }

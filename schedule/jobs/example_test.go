@@ -237,6 +237,47 @@ func ExampleOperator_SaveCheckpoint() {
 	// the task starts again from 120
 }
 
+// consumeOrders starts a group of two partitions, and waits until both have saved the offset 100.
+func consumeOrders(client *simba.Client) {
+	saved := make(chan error, 2)
+	must(client.Share("orders", 2, func(ctx context.Context, _ int, t *simba.Term) error {
+		if offset, err := t.LoadCheckpoint(ctx); offset == nil && err == nil {
+			saved <- t.SaveCheckpoint(ctx, []byte("100"))
+		}
+		<-ctx.Done()
+		return ctx.Err()
+	}))
+	<-saved
+	<-saved
+}
+
+func ExampleOperator_ListCheckpoints() {
+	client, operator := service()
+	defer client.Close(ctx)
+	consumeOrders(client)
+
+	for _, c := range must(operator.ListCheckpoints(ctx, "orders")) {
+		fmt.Println(c.Name, string(c.Value))
+	}
+	// Output:
+	// orders:0 100
+	// orders:1 100
+}
+
+func ExampleOperator_RestoreCheckpoints() {
+	client, operator := service()
+	defer client.Close(ctx)
+	consumeOrders(client)
+
+	earlier := []jobs.Checkpoint{{Name: "orders:0", Value: []byte("40")}, {Name: "orders:1", Value: []byte("55")}}
+	err := operator.RestoreCheckpoints(ctx, earlier, func(name string, err error) { fmt.Println(name, err) })
+	fmt.Println("all:", err)
+	// Unordered output:
+	// orders:0 <nil>
+	// orders:1 <nil>
+	// all: <nil>
+}
+
 func ExampleOperator_StepDown() {
 	client, operator := service()
 	defer client.Close(ctx)

@@ -67,11 +67,16 @@ func (j *jobsCommands) operate(ctx context.Context, f func(*jobs.Operator) error
 
 // operate calls f with an operator of the store, which must exist, and gives its error an exit code.
 func (a *app) operate(ctx context.Context, f func(*jobs.Operator) error) error {
+	return a.operateOn(ctx, func(_ *connection, op *jobs.Operator) error { return f(op) })
+}
+
+// operateOn is like operate, for a function that needs the connection to hide its password.
+func (a *app) operateOn(ctx context.Context, f func(*connection, *jobs.Operator) error) error {
 	c, err := a.connectReadOnly(ctx)
 	if err != nil {
 		return err
 	}
-	err = operatorError(ctx, c, f(a.operator(c)))
+	err = operatorError(ctx, c, f(c, a.operator(c)))
 	if closing := c.disconnect(a.signals); closing != nil {
 		a.global.logger().Warn("simba: the store was not closed", "err", redact.Error(closing, c.location.URL))
 	}

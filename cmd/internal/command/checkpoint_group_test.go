@@ -1,0 +1,94 @@
+//go:build unix
+
+package command
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// restore runs checkpoint restore for a file with this text.
+func (e *localEnv) restore(text, flags string) (code int, output string) {
+	path := filepath.Join(e.t.TempDir(), "offsets.json")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		e.t.Fatal(err)
+	}
+	return e.start("checkpoint restore " + path + flags).wait()
+}
+
+func TestCheckpointsOfAGroup(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.expect("checkpoint list g", 66, `! simba: the store has no group "g"; …`)
+		e.expect("checkpoint list", 64, "! simba: want simba checkpoint list GROUP…")
+		e.joinGroup("web", 4)
+		const file = `[{"name": "g:0", "value": "größe"}, {"name": "g:1", "base64": "/wA="}, {"name": "g:3", "value": "7\n"}]`
+		if code, out := e.restore("\ufeff"+file, ""); code != 0 || !strings.Contains(out, "3 of 3 checkpoints are saved.") {
+			t.Errorf("got %d and %s", code, out)
+		}
+		table := []string{"PARTITION  CHECKPOINT", "g:0        größe", `g:1        "\xff\x00"`, "g:2        (none)", `g:3        "7\n"`}
+		e.expect("checkpoint list g", 0, table...)
+
+		_, backup := e.start("checkpoint list g --json").wait()
+		for _, name := range []string{"g:1", "g:2"} {
+			if code, out := e.start("checkpoint save --name " + name + " later").wait(); code != 0 {
+				t.Errorf("got %d and %s", code, out)
+			}
+		}
+		if code, out := e.restore(backup, " --json"); code != 0 || strings.Count(out, `"saved": true`) != 4 {
+			t.Errorf("got %d and %s", code, out)
+		}
+		e.expect("checkpoint list g", 0, table...)
+	})
+}
+
+func TestRestoreNamesAPartitionThatItCannotSet(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		must(e.client("script").Lock(e.t.Context(), "g:1"))
+		e.joinGroup("web", 2)
+		code, out := e.restore(`[{"name": "g:0", "value": "1"}, {"name": "g:1", "value": "2"}]`, "")
+		for _, want := range []string{
+			"waiting for the owners: 1 of 2", `simba: g:1: "g:1" is held by "script"`, "1 of 2 checkpoints are not confirmed",
+		} {
+			if code != 68 || !strings.Contains(out, want) {
+				t.Errorf("got %d and %s, want 68 and %q", code, out, want)
+			}
+		}
+		e.expect("checkpoint list g", 0, "PARTITION…", "g:0        1", "g:1        (none)")
+	})
+}
+
+func TestBadFileRestoresNothing(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.joinGroup("web", 2)
+		for rest, want := range map[string]string{
+			"\n{":                                     "line 2: unexpected end",
+			`{"name": "g:1", "value": "1"}] []`:       "after top-level value",
+			`{"name": "g:1", "value": 1}]`:            `entry 2 ("g:1"): unexpected number`,
+			`{"name": "g:1", "value": null}]`:         "the value is missing",
+			`{"name": "g:1", "offset": "1"}]`:         `unknown field "offset"`,
+			`{"name": "g:1", "base64": "?"}]`:         "illegal base64",
+			`{"name": "g:0", "value": "1"}]`:          "two checkpoints",
+			`{"name": "g:2", "value": "1"}]`:          "from 0 to 1",
+			`{"name": "g:01", "value": "1"}]`:         "want GROUP:NUMBER",
+			`{"name": "g", "value": "1"}]`:            "want GROUP:NUMBER",
+			`{"name": "h:1", "value": "1"}]`:          `no group "h"`,
+			`{"name": "g:1", "value": "` + "\xe4\"}]": "want UTF-8",
+
+			`{"name": "g:1", "value": "2", "base64": "MQ=="}]`:              "differ",
+			`{"name": "g:1", "value": "` + strings.Repeat("v", 701) + `"}]`: "701 bytes",
+		} {
+			code, out := e.restore(`[{"name": "g:0", "value": "1"}, `+rest, "")
+			if code == 0 || !strings.Contains(out, want) || !strings.Contains(out, "nothing has changed") {
+				t.Errorf("%s: got %d and %s, want %q", rest, code, out, want)
+			}
+		}
+		for _, text := range []string{"", "[]", "null", "{}"} {
+			if code, out := e.restore(text, ""); code != 64 {
+				t.Errorf("%q: got %d and %s", text, code, out)
+			}
+		}
+		e.expect("checkpoint list g", 0, "PARTITION…", "g:0        (none)", "g:1        (none)")
+	})
+}
