@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -15,19 +16,19 @@ import (
 const partitions = 32
 
 type (
-	listFunc   func(ctx context.Context) ([]string, error)  // returns the names of all feeds
-	followFunc func(ctx context.Context, feed string) error // reads one feed until ctx is done
+	listFunc   func(ctx context.Context) ([]string, error)                 // returns the names of all feeds
+	followFunc func(ctx context.Context, feed string, t *simba.Term) error // reads one feed until ctx is done
 )
 
 func shareFeeds(client *simba.Client, list listFunc, follow followFunc) (*simba.Group, error) {
 	return client.Share("feeds", partitions, func(ctx context.Context, part int, t *simba.Term) error {
-		running := workers{}
+		running := tasks{}
 		defer running.keepOnly(nil) // a handover waits until all connections are closed
 		for {
-			t.Watchdog(time.Minute) // if a worker does not stop, the partition moves
+			t.Watchdog(time.Minute) // if list hangs, the partition moves
 			if feeds, err := feedsOf(ctx, part, list); err == nil {
 				running.keepOnly(feeds)
-				running.startMissing(ctx, feeds, follow)
+				running.startMissing(ctx, client, feeds, follow)
 			} else if ctx.Err() == nil {
 				slog.Error("cannot read the feeds, so the last list stays", "err", err)
 			}
@@ -51,48 +52,42 @@ func feedsOf(ctx context.Context, part int, list listFunc) (feeds []string, err 
 	return feeds, err
 }
 
-// workers has the worker of each feed of one partition.
-type workers map[string]*worker
+// tasks has the task of each feed of one partition.
+type tasks map[string]*simba.Election
 
-type worker struct {
-	cancel context.CancelFunc
-	done   chan struct{}
-}
-
-// startMissing starts a worker for each feed that has none.
-func (ws workers) startMissing(ctx context.Context, feeds []string, follow followFunc) {
+// startMissing starts a task for each feed that has none.
+func (ts tasks) startMissing(ctx context.Context, client *simba.Client, feeds []string, follow followFunc) {
 	for _, feed := range feeds {
-		if ws[feed] != nil {
+		if ts[feed] != nil || ctx.Err() != nil {
 			continue
 		}
-		ctx, cancel := context.WithCancel(ctx)
-		done := make(chan struct{})
-		ws[feed] = &worker{cancel, done}
-		go func() {
-			defer close(done)
-			for ctx.Err() == nil {
-				if err := follow(ctx, feed); ctx.Err() == nil {
-					slog.Warn("the connection has ended", "feed", feed, "err", err)
-					sleep(ctx, 5*time.Second)
-				}
+		task, err := client.Run("feed."+feed, func(ctx context.Context, t *simba.Term) error {
+			err := follow(ctx, feed, t)
+			if err == nil {
+				sleep(ctx, 5*time.Second) // after an error, Simba backs off
 			}
-		}()
+			return err
+		}, simba.OnReturn(simba.Restart), simba.OnFailure(simba.Restart), simba.CrashBackoff())
+		if err != nil {
+			slog.Error("cannot follow a feed", "feed", feed, "err", err)
+			continue
+		}
+		ts[feed] = task
 	}
 }
 
-// keepOnly stops the workers of all other feeds at the same time, and waits for them.
-func (ws workers) keepOnly(feeds []string) {
-	var stopping []*worker
-	for feed, w := range ws {
+// keepOnly stops the tasks of all other feeds at the same time, and waits for them.
+func (ts tasks) keepOnly(feeds []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	var stopping sync.WaitGroup
+	for feed, task := range ts {
 		if !slices.Contains(feeds, feed) {
-			w.cancel()
-			delete(ws, feed)
-			stopping = append(stopping, w)
+			delete(ts, feed)
+			stopping.Go(func() { task.Stop(ctx) }) // after a timeout, it goes on stopping
 		}
 	}
-	for _, w := range stopping {
-		<-w.done
-	}
+	stopping.Wait()
 }
 
 // sleep returns false if ctx is done before d has passed.

@@ -26,18 +26,21 @@ func TestConnectionsFollowTheList(t *testing.T) {
 }
 
 func TestDeploymentDoublesNoConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := startFleet(t, nil)
-		f.setList(feedNames(1, 120), nil)
-		for _, old := range f.replicas {
-			f.add()
-			if err := old.Close(t.Context()); err != nil {
-				t.Fatal(err)
+	for _, feeds := range [][]string{feedNames(1, 120), feedNames(0, 999)} {
+		synctest.Test(t, func(t *testing.T) {
+			f := startFleet(t, nil)
+			f.setList(feeds, nil)
+			for _, old := range f.replicas {
+				f.add()
+				began := time.Now()
+				if err := old.Close(t.Context()); err != nil || time.Since(began) > 3*time.Second {
+					t.Fatalf("Close took %v for connections that close in 2s: %v", time.Since(began), err)
+				}
+				time.Sleep(20 * time.Second)
+				f.wantSpread(feeds)
 			}
-			time.Sleep(20 * time.Second)
-			f.wantSpread(feedNames(1, 120))
-		}
-	})
+		})
+	}
 }
 
 func TestConnectionsReturnAfterAnOutageOfTheStore(t *testing.T) {
@@ -77,11 +80,11 @@ func TestConnectionThatEndsIsOpenedAgain(t *testing.T) {
 func TestBadFeedBlocksNoOtherFeed(t *testing.T) {
 	badinput.Test(t, func(t *testing.T, bad func() error) {
 		f := startFleet(t, bad)
-		f.setList(append(feedNames(1, 120), "bad"), nil)
+		f.setList(append(feedNames(1, 120), "bad", "an invalid name"), nil)
 		time.Sleep(2 * time.Minute)
 		f.wantDials(120)
 
-		f.setList(feedNames(1, 240), nil) // a worker that hangs does not stop
+		f.setList(feedNames(1, 240), nil) // a task that hangs does not stop
 		time.Sleep(2 * time.Minute)
 		f.wantSpread(feedNames(1, 240))
 	})

@@ -55,7 +55,7 @@ func (f *fleet) add() {
 	replica := len(f.replicas)
 	p := f.cluster.Start(fmt.Sprint(replica), simba.WithLogger(slog.Default()))
 	f.replicas = append(f.replicas, p)
-	follow := func(ctx context.Context, feed string) error { return f.follow(ctx, feed, replica) }
+	follow := func(ctx context.Context, feed string, _ *simba.Term) error { return f.follow(ctx, feed, replica) }
 	if _, err := shareFeeds(p.Client, f.list, follow); err != nil {
 		f.t.Fatal(err)
 	}
