@@ -47,6 +47,7 @@ var rules = map[string]rule{
 	"seconds of a pause":    shifted,
 	"jobs shown":            fewer,
 	"jobs left":             more,
+	"step-downs undone":     more,
 	"overlaps":              more,
 	"repeated ticks":        more,
 	"silent skips":          more,

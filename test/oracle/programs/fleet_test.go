@@ -1,10 +1,14 @@
 package programs_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // Package oracle leaves this file out for a commit that has no Reliable.
@@ -34,6 +38,8 @@ func init() {
 	add("growth", options["no limit"], (*fleet).grow)
 	add("gradual start", options["no limit"], (*fleet).startGradually)
 	add("idle", options["no limit"], (*fleet).idle)
+	add("step-downs", options["no limit"], (*fleet).stepDown)
+	add("broken replica after an outage", simba.Retry(3, time.Second), (*fleet).breakDuringOutage)
 }
 
 const fleetSize, fleetJobs = 6, 24
@@ -44,6 +50,7 @@ type fleet struct {
 	option simba.ScheduleOption
 	live   []string            // the labels, the oldest first
 	links  map[string]*network // by label
+	broken string              // the label of the replica whose runs fail from troubleTime on
 }
 
 func (f *fleet) join(n int) {
@@ -55,10 +62,19 @@ func (f *fleet) join(n int) {
 		r := f.replicas[label]
 		var entries []simba.ScheduleEntry
 		for _, name := range jobNames("set", fleetJobs) {
-			entries = append(entries, simba.ScheduleEntry{Name: name, When: minutely, Func: r.work(name, runTime)})
+			entries = append(entries, simba.ScheduleEntry{Name: name, When: minutely, Func: f.workOn(r, name)})
 		}
 		check(must(r.ScheduleSetWith("reports", simba.Reliable(), f.option)).Update(entries))
 		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func (f *fleet) workOn(r *replica, job string) simba.TaskFunc {
+	return func(ctx context.Context, term *simba.Term) error {
+		if r.label == f.broken && f.until(troubleTime) <= 0 {
+			return errors.New("the database is read-only")
+		}
+		return r.work(job, runTime)(ctx, term)
 	}
 }
 
@@ -159,4 +175,32 @@ func (f *fleet) outage() {
 	}
 	f.await("seconds of an outage", fleetJobs)
 	f.finish()
+}
+
+// breakDuringOutage has one tick, which only the healthy replicas can complete.
+func (f *fleet) breakDuringOutage() {
+	f.broken = "r1"
+	f.coldStart()
+	f.sleepUntil(troubleTime - 5*time.Second)
+	for _, link := range f.links {
+		link.stall(20 * time.Second)
+	}
+	f.sleepUntil(troubleTime + 59*time.Second)
+}
+
+// stepDown moves some jobs between their runs, and counts those that the set moves back.
+func (f *fleet) stepDown() {
+	f.coldStart()
+	store, disconnect := f.connect(nil)
+	defer disconnect()
+	operator := jobs.New(store, simba.WithClock(f.clock), simba.WithLogger(slog.New(slog.DiscardHandler)))
+	for i, entry := range jobNames("set", fleetJobs)[fleetJobs-4:] {
+		name := "reports." + entry
+		f.sleepUntil(troubleTime + time.Duration(i)*time.Minute + runTime + time.Second)
+		former := must(operator.StepDown(context.Background(), name, 0))
+		time.Sleep(35 * time.Second)
+		if must(f.monitor.Holders(context.Background(), name))[0].Session == former.Session {
+			f.ledger.add("step-downs undone", 1)
+		}
+	}
 }
