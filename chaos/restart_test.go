@@ -29,10 +29,9 @@ func TestConsumerOutlastsRestarts(t *testing.T) {
 			s, err := stores[name](t.Context())
 			servers.Check(t, err)
 			t.Cleanup(func() { s.stop() })
-			if name == "redis" { // or it would withhold leases at first
+			if s.prepare == nil { // or it would withhold leases at first
 				servers.Check(t, migrateURL(t.Context(), s.url))
-			}
-			if s.prepare != nil {
+			} else {
 				servers.Check(t, s.prepare(t.Context()))
 			}
 			c := startOffsetConsumer(t, name, s.url)
