@@ -61,6 +61,7 @@ func (n *nameTable) headStartTime() time.Duration {
 
 // beginHeadStart is called when a session begins.
 func (n *nameTable) beginHeadStart(ctx actor.Context) {
+	n.prolongOthersWait(ctx, ctx.Now())
 	for _, o := range n.candidates { //deterministic:ignore any one suffices
 		if o.standsBack {
 			n.headStart.timer = ctx.After(n.headStartTime(), headStartOver{})
@@ -73,9 +74,22 @@ func (n *nameTable) beginHeadStart(ctx actor.Context) {
 // expectOthersToWait publishes the end of the head start that the other clients give this one, if
 // the store grants leases from the given time. Theirs can begin as late as this client's ends.
 func (n *nameTable) expectOthersToWait(from actor.Instant) {
-	if n.headStart.timer != nil {
-		n.othersWaitUntil = from.Add(2 * n.headStartTime())
-		n.publish()
+	n.othersWaitUntil = max(n.othersWaitUntil, from.Add(2*n.headStartTime()))
+	n.publish()
+}
+
+// prolongOthersWait is like expectOthersToWait, if the others are known to wait now.
+func (n *nameTable) prolongOthersWait(ctx actor.Context, from actor.Instant) {
+	if ctx.Now() < n.othersWaitUntil {
+		n.expectOthersToWait(from)
+	}
+}
+
+// noticeTakeover is called before a win. At the end of a short outage, a suspended session can win
+// all names of the others. It then gives no head start, but still gets theirs.
+func (n *nameTable) noticeTakeover(ctx actor.Context, o *owner) {
+	if o.courteous && o.hasQueued && !o.lostLease && n.machine.State() == Suspended {
+		n.expectOthersToWait(ctx.Now())
 	}
 }
 
@@ -102,8 +116,6 @@ func (n *nameTable) noticeSuccessor(ctx actor.Context, o *owner, holder backend.
 	o.lostLease = false
 	if o.courteous && h.timer != nil {
 		n.endHeadStart(ctx)
-		n.othersWaitUntil = 0
-		n.publish()
 	}
 }
 

@@ -37,6 +37,23 @@ func TestRetriesLeaveBrokenReplicasAfterAnOutage(t *testing.T) {
 	}
 }
 
+// The replicas renew at different moments, so the first can win all jobs just before its session ends.
+func TestRetriesLeaveABrokenReplicaAfterAShortOutage(t *testing.T) {
+	for seconds := 11; seconds <= 15; seconds++ {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t, set(simba.Cron("1 * * * *", "UTC"), 0, simba.Retry(3, 200*time.Millisecond)), 12)
+			f.breakFirst(1)
+			f.startEvery(1700*time.Millisecond, 3)
+			time.Sleep(evenWithin)
+			f.outage(func() { time.Sleep(time.Duration(seconds) * time.Second) })
+			time.Sleep(time.Minute)
+			if got := f.takeCounts().runs; got != f.jobs {
+				t.Errorf("after an outage of %d s, %d of %d ticks were completed", seconds, got, f.jobs)
+			}
+		})
+	}
+}
+
 func TestRetryKeepsItsPauseAfterAnOutage(t *testing.T) {
 	for name, tt := range map[string]struct{ replicas, attempts int }{
 		"a lone replica":    {replicas: 1, attempts: 2},
