@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/fence"
 	"github.com/simba-go/simba/fence/fencesql"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func accounts(d testDB) fencesql.Column {
@@ -33,6 +34,7 @@ func (d testDB) expect(t testing.TB, id int, balance, token int64) {
 
 // The writer with the older token writes last.
 func TestColumnRefusesTheOlderWriter(t *testing.T) {
+	testtier.Core(t)
 	forEachDatabase(t, func(t *testing.T, d testDB) {
 		column, set := accounts(d), "balance = "+d.placeholder(1)
 		update := func(token uint64, balance int) error {
