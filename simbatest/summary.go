@@ -38,7 +38,7 @@ func (s *sweep) summary() string {
 	if s.draws {
 		add("In these runs, the values that the test draws were always the same.")
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(append(lines, s.outcomes.neverSucceeded()...), "\n")
 }
 
 // triedFaults says how many targets have had all faults, and how many only some.

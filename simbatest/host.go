@@ -1,0 +1,73 @@
+package simbatest
+
+import "github.com/simba-go/simba/simbatest/internal/resource"
+
+func init() {
+	resource.HostOf = func(process any) resource.Host {
+		if p := process.(*Process); p.trial != nil {
+			return host{p}
+		}
+		return nil
+	}
+}
+
+// shownWithHosts is [story.lastShown] in a case whose resources use a host.
+const shownWithHosts = 60
+
+// host implements [resource.Host].
+type host struct{ *Process }
+
+func (h host) Died() <-chan struct{} { return h.killed }
+
+func (h host) OnDeath(f func()) {
+	h.Call("", func() {
+		in := h.trial.instanceOf(h.Process)
+		in.afterDeath = append(in.afterDeath, f)
+	})
+}
+
+func (h host) Effect(what string, apply func() (string, error), done func(error)) {
+	t := h.trial
+	h.submit(what, &event{run: func() {
+		e := &pendingEffect{instance: t.instanceOf(h.Process), what: what, apply: apply, done: done}
+		e.effects++
+		t.story.lastShown = shownWithHosts
+		t.continueEffect(e, h.node.around(effectLatency), func() { t.arrive(e) })
+	}})
+}
+
+func (h host) Call(label string, f func()) {
+	h.submit(label, &event{gate: &h.node.effects, wakesCode: true, run: func() {
+		if !h.trial.instanceOf(h.Process).dead {
+			h.trial.callResource(f)
+		}
+	}})
+}
+
+func (h host) submit(label string, e *event) {
+	h.node.submit(submission{source: fromGoroutine, label: label, goroutine: goroutineID(), event: e})
+}
+
+func (h host) Report(what, result string, err error) {
+	t := h.trial
+	t.consequences = append(t.consequences, func() { t.recordEffect(t.instanceOf(h.Process), what, result, err) })
+}
+
+// callResource calls a function of a resource outside of an effect.
+func (t *trial) callResource(f func()) {
+	_ = t.protect(func() error {
+		f()
+		return nil
+	})
+	if len(t.consequences) > 0 {
+		t.recordConsequences()
+		t.checkAlways()
+	}
+}
+
+func (t *trial) recordConsequences() {
+	for _, record := range t.consequences {
+		record()
+	}
+	t.consequences = nil
+}
