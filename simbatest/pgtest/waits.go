@@ -1,0 +1,79 @@
+package pgtest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// deadlockTimeout is the time after which a waiting session looks for a deadlock, if the role may set
+// that. The session that completes a cycle is then the one that gets the error.
+const deadlockTimeout = time.Millisecond
+
+// settle returns when each request is either answered, or waits for a session that does nothing. It
+// returns the relays whose requests it has found answered, the oldest first.
+//
+// If one commit wakes several statements that want the same row, the server decides their order.
+func (d *Database) settle(ctx context.Context) (answered []*relay, err error) {
+	const first, longest = 2 * time.Millisecond, 50 * time.Millisecond
+	answered = slices.Clone(d.waiting)
+	for limit := first; ; limit = min(2*limit, longest) {
+		// The server ends a deadlock by itself, so those sessions count as working.
+		for _, r := range slices.Clone(d.waiting) {
+			if r.isWorking() && r.session.receive(r.current, limit) {
+				d.waiting, r.blockers = without(d.waiting, r), nil
+			}
+		}
+		if len(d.waiting) > 0 {
+			err = d.findBlockers(ctx)
+		}
+		i := slices.IndexFunc(d.waiting, (*relay).isWorking)
+		switch {
+		case i >= 0 && ctx.Err() != nil:
+			return nil, fmt.Errorf("no answer to %q within %v of real time", d.waiting[i].current.text(), answerTimeout)
+		case i < 0, err != nil:
+			return slices.DeleteFunc(answered, func(r *relay) bool { return slices.Contains(d.waiting, r) }), err
+		}
+	}
+}
+
+// selectBlockers also covers a DEFERRABLE transaction, which waits for older ones without a lock.
+// pg_safe_snapshot_blocking_pids misses that wait just after the session's last commit.
+const selectBlockers = `SELECT pg_blocking_pids($1) || ARRAY(
+	SELECT older.pid FROM pg_stat_get_activity($1) reader, pg_stat_get_activity(NULL) older
+	WHERE reader.wait_event = 'SafeSnapshot' AND older.wait_event IS DISTINCT FROM 'SafeSnapshot'
+		AND older.backend_xmin IS NOT NULL AND older.xact_start < reader.query_start)`
+
+// findBlockers asks the server for whom each unanswered request waits. It ignores the server's own
+// processes, which continue in real time.
+func (d *Database) findBlockers(ctx context.Context) error {
+	for _, r := range d.waiting {
+		var pids []int32
+		if err := d.server.admin.QueryRow(ctx, selectBlockers, int32(r.session.PID)).Scan(&pids); err != nil {
+			return err
+		}
+		hasWaited := len(r.blockers) > 0
+		r.blockers = slices.DeleteFunc(slices.Clone(d.relays), func(other *relay) bool {
+			return !slices.Contains(pids, int32(other.session.PID))
+		})
+		if !hasWaited && len(r.blockers) > 0 {
+			time.Sleep(3 * deadlockTimeout) // it must look for a deadlock before the next request
+			return d.findBlockers(ctx)
+		}
+	}
+	return nil
+}
+
+// isWorking reports whether the server may answer the relay without a further request.
+func (r *relay) isWorking() bool {
+	reached := slices.Clone(r.blockers)
+	for i := 0; i < len(reached); i++ {
+		for _, next := range reached[i].blockers {
+			if !slices.Contains(reached, next) {
+				reached = append(reached, next)
+			}
+		}
+	}
+	return len(reached) == 0 || slices.Contains(reached, r)
+}
