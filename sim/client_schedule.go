@@ -16,6 +16,7 @@ func (c *Client) schedulePart(contract *scheduleContract) *assembly.Schedule {
 	r, plan := contract.rhythm, contract.plan
 	part := &assembly.Schedule{
 		Plan: plan, View: &contract.view, Label: c.String(), KeepsRetries: !c.cluster.RealElections,
+		LastOutage:    c.outageForSchedules(),
 		ExtendedNotes: func() bool { return c.cluster.RealElections && c.Snapshot().ExtendedNotes },
 		Wall: func() schedule.Moment {
 			r.wallClock = c.wallClock()

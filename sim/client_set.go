@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -23,18 +24,23 @@ func (c *Client) ScheduleSet(name string) *Set {
 	s := &Set{client: c}
 	behavior := scheduleset.New(scheduleset.Config{
 		Name: name, Env: c.jobEnv(), Store: &c.cluster.storeAddress, Session: &c.view,
-		Wall: c.wallClock, Log: observe.Discard, LockSink: c.sink,
+		Wall: c.wallClock, Log: observe.Discard, LockSink: c.sink, LastOutage: c.outageForSchedules(),
 	})
 	s.ref = c.Spawn("set "+name, withEnd{behavior, s.end})
 	c.sets = append(c.sets, s)
 	return s
 }
 
-// Update gives the set its whole list, by job name. Each code needs a durable plan. An entry counts
-// as edited if its pointer differs from that in the last list.
+// Update gives the set its whole list, by job name. Each code needs a plan with the options Durable
+// and Set, or the simulation fails. An entry counts as edited if its pointer differs from
+// that in the last list.
 func (s *Set) Update(entries map[string]*UserCode) {
 	list := make(scheduleset.Update)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		if code := entries[name]; code == nil || code.Plan == nil || !code.Plan.Durable || code.Plan.Set == "" {
+			s.client.world.Fail(fmt.Errorf("sim: invalid entry %q of a set: want a plan with the options Durable and Set", name))
+			return
+		}
 		list[name] = setVersion{s.client, entries[name]}
 	}
 	ask(s.ref, list, nil)

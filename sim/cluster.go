@@ -29,6 +29,9 @@ type Cluster struct {
 	// RealElections gives each election all parts that a real client gives it: it implies BatchesTicks
 	// and [UserCode.Obeys]. Set it before the first election starts.
 	RealElections bool
+	// TracksOutages tells sets and schedules when their process last lost the store, so they wait for
+	// the other replicas as those of a real client do. Set it before the first of them starts.
+	TracksOutages bool
 	Monitor       *Monitor
 	Clients       []*Client // in the order of their creation
 

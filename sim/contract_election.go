@@ -34,18 +34,27 @@ type electionContract struct {
 	restart   *term.Term    // the term whose task must run again
 	restartAt actor.Instant
 
+	heldExit actor.Message // a TaskExited that waits in the gate for crashes, or nil
+
 	drainUntil actor.Instant // while the task drains; otherwise zero
 	finishing  bool          // the task drains without a limit
 }
 
 func (c *electionContract) check(s *step) {
 	v := c.election.view.Load()
+	if _, exited := s.received.(election.TaskExited); exited && v == c.before && c.election.host.code.CrashBackoff {
+		c.heldExit = s.received
+	}
 	if c.obeys && v == c.before {
 		// The gate has handled the message alone. The election's own timers may be in the mailbox.
 		c.checkAnnouncement(s)
 		return
 	}
-	c.onReceived(s)
+	c.onReceived(s, s.received)
+	if c.heldExit != nil && !v.Running {
+		c.onReceived(s, c.heldExit)
+		c.heldExit = nil
+	}
 	for _, m := range s.sent {
 		c.onSent(s, m.msg)
 	}
@@ -58,9 +67,9 @@ func (c *electionContract) check(s *step) {
 	c.before = v
 }
 
-func (c *electionContract) onReceived(s *step) {
+func (c *electionContract) onReceived(s *step, msg actor.Message) {
 	name, code := c.election.name, &c.election.host.code
-	switch m := s.received.(type) {
+	switch m := msg.(type) {
 	case election.Start:
 		c.started = true
 	case election.Stop:

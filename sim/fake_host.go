@@ -27,6 +27,9 @@ type UserCode struct {
 	AfterReturn, AfterFailure election.Policy
 	// Obeys makes the election follow the requests of operators, as those of a real client do.
 	Obeys bool
+	// CrashBackoff delays the task after deaths of its process, like simba.CrashBackoff. It is only
+	// for [Client.Elect] without a Plan, and implies Obeys.
+	CrashBackoff bool
 }
 
 // CallbackRun describes one run of a callback. The zero value returns immediately.
