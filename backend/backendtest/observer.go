@@ -55,6 +55,11 @@ func (o *observer) sample(stop <-chan struct{}, states []string) string {
 		}
 		for stack := range strings.SplitSeq(string(dump[:runtime.Stack(dump, true)]), "\n\n") {
 			goroutine, state, _ := strings.Cut(stack, " [")
+			// The runtime often fires the store's timer together with that of the sample. The goroutine
+			// is then runnable, but has not left its sleep.
+			if strings.Contains(state, "]:\ntime.Sleep(") {
+				state = "sleep"
+			}
 			_, observed := o.goroutines.Load(goroutine)
 			waiting := slices.ContainsFunc(states, func(s string) bool { return strings.HasPrefix(state, s) })
 			if observed && waiting && strings.Contains(stack, "(*observer).observe") {
