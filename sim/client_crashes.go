@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"cmp"
+	"errors"
 	"sync/atomic"
 
 	"github.com/simba-go/simba/internal/crashloop"
@@ -23,22 +25,41 @@ func (c *Client) outageForSchedules() *atomic.Int64 {
 	return c.lastOutage
 }
 
-// crashesPart returns the part of an election for [UserCode.CrashBackoff].
-func (c *Client) crashesPart() *crashloop.Config {
+// crashesPart returns the part of an election for [UserCode.CrashBackoff]. member is nil unless name
+// is a partition.
+func (c *Client) crashesPart(name string, member *Group) *crashloop.Config {
+	survived, leaving := new(atomic.Uint64), c.departure
+	if member != nil {
+		member.survived[name] = cmp.Or(member.survived[name], survived)
+		survived, leaving = member.survived[name], &member.departure
+	}
 	return &crashloop.Config{
 		Env:        c.jobEnv(),
 		Wall:       c.wallNanos,
 		LastOutage: c.lastOutage,
-		Survived:   new(atomic.Uint64),
-		AfterClose: c.afterClose,
-		IsPanic:    func(error) bool { return false },
+		Survived:   survived,
+		AfterClose: leaving.afterFunc,
+		IsPanic:    func(err error) bool { return errors.Is(err, errTaskPanicked) },
 		Delayed:    func(observe.TaskDelayed) {}, // the sink gets the event too
 		Log:        func(crashloop.Unrecorded) {},
 	}
 }
 
-// afterClose calls f when the current process begins to close, unless stop is called before that.
-func (c *Client) afterClose(f func()) (stop func() bool) {
+// A departure is the moment at which a process begins to close, or a member begins to leave.
+type departure struct {
+	hasBegun bool
+	waiting  []func()
+}
+
+func (d *departure) begin() {
+	d.hasBegun = true
+	for _, call := range d.waiting {
+		call()
+	}
+}
+
+// afterFunc is like context.AfterFunc, but starts no goroutine.
+func (d *departure) afterFunc(f func()) (stop func() bool) {
 	pending := true
 	stop = func() bool {
 		stopped := pending
@@ -50,10 +71,10 @@ func (c *Client) afterClose(f func()) (stop func() bool) {
 			f()
 		}
 	}
-	if c.closing {
+	if d.hasBegun {
 		call()
 	} else {
-		c.onClosing = append(c.onClosing, call)
+		d.waiting = append(d.waiting, call)
 	}
 	return stop
 }

@@ -15,7 +15,9 @@ type Group struct {
 	ref       actor.Ref
 	code      func(lease string) UserCode
 	elections map[int]*Election
-	seatedIn  map[string]bool // the sessions in which the member has had a seat
+	seatedIn  map[string]bool           // the sessions in which the member has had a seat
+	survived  map[string]*atomic.Uint64 // by partition; see [crashloop.Config]
+	departure departure
 	view      atomic.Pointer[group.Snapshot]
 }
 
@@ -27,6 +29,7 @@ func (c *Client) Share(name string, partitions int, code func(lease string) User
 // ShareWith is like Share, and takes Name, Partitions, Weight, Most, AwaitSize and MoveFailing from config.
 func (c *Client) ShareWith(config group.Config, code func(lease string) UserCode) *Group {
 	g := &Group{client: c, config: config, code: code, elections: make(map[int]*Election), seatedIn: make(map[string]bool)}
+	g.survived = make(map[string]*atomic.Uint64)
 	if c.spreader == nil {
 		c.spreader = c.Spawn("spreader", group.NewSpreader())
 	}
@@ -50,7 +53,7 @@ func (g *Group) elect(partition int, gate *group.Gate) actor.Ref {
 			return task(t)
 		}
 	}
-	g.elections[partition] = g.client.elect(name, code, electionOwner{group: g.config.Name, gate: gate})
+	g.elections[partition] = g.client.elect(name, code, electionOwner{group: g.config.Name, gate: gate, member: g})
 	return g.elections[partition].ref
 }
 
@@ -71,6 +74,7 @@ func (g *Group) Working(partition int) *term.Term {
 
 // Leave makes the client leave the group, after it has handed over its partitions. Then it calls the functions onLeft.
 func (g *Group) Leave(onLeft ...func()) *Reply {
+	g.departure.begin()
 	return ask(g.ref, group.Leave{}, func(actor.Message) {
 		for _, f := range onLeft {
 			f()

@@ -31,14 +31,14 @@ func (c *Client) ScheduleSet(name string) *Set {
 	return s
 }
 
-// Update gives the set its whole list, by job name. Each code needs a plan with the options Durable
-// and Set, or the simulation fails. An entry counts as edited if its pointer differs from
-// that in the last list.
+// Update gives the set its whole list, by job name. Each code needs a durable plan. Give that the
+// option Set, or its job does not return to its leader after an outage. An entry counts as edited if
+// its pointer differs from that in the last list.
 func (s *Set) Update(entries map[string]*UserCode) {
 	list := make(scheduleset.Update)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		if code := entries[name]; code == nil || code.Plan == nil || !code.Plan.Durable || code.Plan.Set == "" {
-			s.client.world.Fail(fmt.Errorf("sim: invalid entry %q of a set: want a plan with the options Durable and Set", name))
+		if code := entries[name]; code == nil || code.Plan == nil {
+			s.client.world.Fail(fmt.Errorf("sim: invalid entry %q of a set: want a code with a durable plan", name))
 			return
 		}
 		list[name] = setVersion{s.client, entries[name]}

@@ -27,8 +27,8 @@ type UserCode struct {
 	AfterReturn, AfterFailure election.Policy
 	// Obeys makes the election follow the requests of operators, as those of a real client do.
 	Obeys bool
-	// CrashBackoff delays the task after deaths of its process, like simba.CrashBackoff. It is only
-	// for [Client.Elect] without a Plan, and implies Obeys.
+	// CrashBackoff delays the task after deaths of its process, like simba.CrashBackoff. It implies
+	// Obeys, and excludes a Plan.
 	CrashBackoff bool
 }
 

@@ -46,17 +46,63 @@ func ExampleClient_ScheduleSet() {
 	// error: <nil>
 }
 
-func TestSetRefusesAPlanWithoutItsName(t *testing.T) {
-	plan, err := schedule.NewPlan("reports.1", schedule.Rate(time.Second), schedule.Options{Durable: true})
-	if err != nil {
-		t.Fatal(err)
+// startReplicas starts replicas with a set of 40 jobs, and waits until those have spread.
+func startReplicas(t *testing.T, c *sim.Cluster, replicas int, options schedule.Options) {
+	for replica := range replicas {
+		jobs := make(map[string]*sim.UserCode)
+		for i := range 40 {
+			name := fmt.Sprint("reports.", i)
+			plan, err := schedule.NewPlan(name, schedule.Rate(time.Hour), options)
+			if err != nil {
+				t.Fatal(err)
+			}
+			jobs[name] = &sim.UserCode{Plan: plan, Task: func(*term.Term) sim.TaskRun { return sim.TaskRun{Duration: time.Second} }}
+		}
+		c.NewClient(fmt.Sprint(replica), 0, 1).ScheduleSet("reports").Update(jobs)
 	}
-	for _, code := range []*sim.UserCode{nil, {}, {Plan: plan}} {
+	c.RunFor(time.Minute)
+}
+
+func countLed(c *sim.Client) (led int) {
+	for _, e := range c.Elections {
+		if e.Leads() {
+			led++
+		}
+	}
+	return led
+}
+
+func TestSetNeedsOnlyDurablePlans(t *testing.T) {
+	c := sim.NewCluster(sim.Random(1), session.Defaults(15*time.Second))
+	startReplicas(t, c, 2, schedule.Options{Durable: true})
+	if led := countLed(c.Clients[0]); led != 20 || c.Err() != nil {
+		t.Errorf("the first replica leads %d jobs, and the error is %v", led, c.Err())
+	}
+	c.Clients[0].ScheduleSet("other").Update(map[string]*sim.UserCode{"other.1": {}})
+	if err := c.Err(); err == nil || !strings.Contains(err.Error(), "durable plan") {
+		t.Errorf("without a plan: got %v", err)
+	}
+}
+
+// With StartWithin, the jobs do not wait for their last leaders.
+func TestFirstReplicaWaitsForTheOthersAfterAnOutage(t *testing.T) {
+	for _, tracks := range []bool{false, true} {
 		c := sim.NewCluster(sim.Random(1), session.Defaults(15*time.Second))
-		c.NewClient("a", 0, 1).ScheduleSet("reports").Update(map[string]*sim.UserCode{"reports.1": code})
+		c.RealElections, c.TracksOutages = true, tracks
+		startReplicas(t, c, 8, schedule.Options{Durable: true, Set: "reports", StartWithin: time.Hour})
+		first := c.Clients[0]
+		for _, other := range c.Clients[1:] {
+			other.Crash()
+		}
+		c.Store.Pause()
+		c.RunFor(40 * time.Second)
+		c.Store.Resume()
+		c.RunUntil(time.Minute, first.Live)
+		c.RunFor(3 * time.Second)
+		early := countLed(first)
 		c.RunFor(time.Minute)
-		if err := c.Err(); err == nil || !strings.Contains(err.Error(), "Durable and Set") {
-			t.Errorf("got %v, want an error that names the options", err)
+		if waited := early <= 15; waited != tracks || countLed(first) != 40 || c.Err() != nil {
+			t.Errorf("TracksOutages %t: it led %d and then %d jobs, with the error %v", tracks, early, countLed(first), c.Err())
 		}
 	}
 }
@@ -85,6 +131,34 @@ func TestCrashBackoffDelaysATaskAfterDeaths(t *testing.T) {
 		c.RunFor(time.Minute)
 		if delayed != backoff || !runs || c.Err() != nil {
 			t.Errorf("CrashBackoff %t: delayed %t, runs %t, error %v", backoff, delayed, runs, c.Err())
+		}
+	}
+}
+
+func TestCrashBackoffSlowsAFatalPartition(t *testing.T) {
+	for seed := range uint64(10) {
+		c := sim.NewCluster(sim.Random(seed), session.Defaults(15*time.Second))
+		c.RealElections = true
+		join := func(member *sim.Client) {
+			member.Share("orders", 6, func(string) sim.UserCode { return sim.UserCode{Task: sim.RunUntilCancelled, CrashBackoff: true} })
+		}
+		for _, name := range []string{"a", "b", "c"} {
+			join(c.NewClient(name, 0, 1))
+		}
+		crashes := 0
+		for range 600 {
+			c.RunFor(time.Second)
+			if owner := c.Leader("orders:2"); owner != nil && owner.Group.Working(2) != nil {
+				crashes++
+				owner.Crash()
+				owner.Start()
+				join(owner)
+			}
+		}
+		c.Clients[0].Close()
+		c.RunFor(time.Minute)
+		if crashes < 4 || crashes > 10 || c.Err() != nil {
+			t.Fatalf("seed %d: %d crashes in ten minutes, and the error %v", seed, crashes, c.Err())
 		}
 	}
 }

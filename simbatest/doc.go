@@ -25,5 +25,6 @@
 //		})
 //	}
 //
-// docs/testing.md explains both, and their limits.
+// docs/testing.md and docs/testing-fakes.md explain both, and their limits. The package pgtest lets
+// Check run SQL on a real PostgreSQL.
 package simbatest

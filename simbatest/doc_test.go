@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// TestExamplesInDocuments checks that the code of docs/testing.md and of the package documentation is code of
+// TestExamplesInDocuments checks that the code of docs/testing-fakes.md and of the package documentation is code of
 // example_test.go, which is compiled and tested.
 func TestExamplesInDocuments(t *testing.T) {
 	tested := trimLines(readFile(t, "example_test.go") + readFile(t, "../test/outside/check_test.go"))
 	for file, block := range map[string]*regexp.Regexp{
-		"../docs/testing.md": regexp.MustCompile("(?s)```go\n(.*?)```"),
+		"../docs/testing-fakes.md": regexp.MustCompile("(?s)```go\n(.*?)```"),
 		"doc.go":             regexp.MustCompile(`((?m:^//\t.*\n|^//\n//\t.*\n)+)`),
 	} {
 		blocks := block.FindAllStringSubmatch(readFile(t, file), -1)

@@ -80,6 +80,7 @@ func TestOtherBugs(t *testing.T) {
 	}
 }
 
+// Its time is that of a small check that passes.
 func TestWholeCheck(t *testing.T) { services["no fence"].check(false)(t) }
 
 func TestStoryShowsStatementsAndWaits(t *testing.T) {
