@@ -13,7 +13,7 @@ func TestExamplesInDocuments(t *testing.T) {
 	tested := trimLines(readFile(t, "example_test.go") + readFile(t, "../test/outside/check_test.go"))
 	for file, block := range map[string]*regexp.Regexp{
 		"../docs/testing-fakes.md": regexp.MustCompile("(?s)```go\n(.*?)```"),
-		"doc.go":             regexp.MustCompile(`((?m:^//\t.*\n|^//\n//\t.*\n)+)`),
+		"doc.go":                   regexp.MustCompile(`((?m:^//\t.*\n|^//\n//\t.*\n)+)`),
 	} {
 		blocks := block.FindAllStringSubmatch(readFile(t, file), -1)
 		if len(blocks) == 0 {

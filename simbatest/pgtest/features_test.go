@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"pgregory.net/rapid"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/simbatest/pgtest"
@@ -135,7 +136,7 @@ func TestProblemsEndTheCheck(t *testing.T) {
 		"table":       {ignored("SELECT $1 FROM ticket"), []string{"SELECT $1 FROM ticket", `"ticket" does not exist`}},
 		"column":      {ignored("SELECT seat + $1 FROM tickets"), []string{`"seat" does not exist`}},
 		"function":    {ignored("SELECT datetime($1)"), []string{`AllowErrors("42883")`}},
-		"deadlock":    {deadlock, []string{"waits for", "deadlock detected"}},
+		"no index":    {ignored(insertTicket + " ON CONFLICT (concert) DO NOTHING"), []string{`AllowErrors("42P10")`}},
 		"table lock":  {statements("LOCK TABLE tickets"), []string{"of a property waits for a lock"}},
 		"listen":      {statements("LISTEN orders"), []string{"LISTEN is not supported"}},
 		"lost server": {statements(endAll), []string{"the connection to the server is lost"}},
@@ -151,4 +152,30 @@ func TestProblemsEndTheCheck(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The process a locks a row for a while. Only a crash lets the statements of two holders wait for it.
+func TestWaitingStatementOutlivesItsProcess(t *testing.T) {
+	const sell = "INSERT INTO tickets (concert) SELECT id FROM concerts WHERE NOT EXISTS (SELECT FROM tickets) FOR SHARE"
+	start := func(ctx context.Context, p *simbatest.Process, pool *pgxpool.Pool) error {
+		if p.Name() == "a" {
+			return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+				defer time.Sleep(40 * time.Second)
+				return errOf(tx.Exec(ctx, "SELECT FROM concerts FOR UPDATE"))
+			})
+		}
+		time.Sleep(time.Second)
+		return p.WithLock(ctx, "concert", func(ctx context.Context, _ *simba.Term) error { return errOf(pool.Exec(ctx, sell)) })
+	}
+	wantFailure(t, 1, func(t *testing.T) {
+		server := newServer(t, shopSchema)
+		simbatest.Check(t, func(t *rapid.T) simbatest.Spec {
+			db := server.Reset(t)
+			return simbatest.Spec{
+				Start:  func(ctx context.Context, p *simbatest.Process) error { return start(ctx, p, db.Pool(p)) },
+				Always: db.NoRows(soldTwice),
+				Faults: []simbatest.Fault{simbatest.Crash},
+			}
+		})
+	}, "Always is violated", "(after its wait)")
 }

@@ -48,6 +48,7 @@ const unusualSchema = `CREATE SCHEMA "My App";
 	CREATE TABLE events (team int REFERENCES teams ON DELETE CASCADE) PARTITION BY LIST (team);
 	CREATE TABLE other_events PARTITION OF events DEFAULT;
 	CREATE TABLE audit (id serial);
+	CREATE RULE append_only AS ON DELETE TO audit DO INSTEAD NOTHING;
 	CREATE FUNCTION add_audit() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit DEFAULT VALUES; RETURN NULL; END';
 	CREATE TRIGGER audited AFTER INSERT OR DELETE ON teams FOR EACH ROW EXECUTE FUNCTION add_audit();
 	CREATE TABLE secrets AS SELECT 1 AS id;
@@ -104,7 +105,7 @@ func checkReset(t *testing.T, server *pgtest.Server) {
 func TestDeadlockWithFewRights(t *testing.T) {
 	wantFailure(t, 1, func(t *testing.T) {
 		checkWork(t, pgtest.New(t, strictServer(t), script(shopSchema)), deadlock)
-	}, "deadlock detected")
+	}, "waits for", "deadlock detected")
 }
 
 func TestErrorsShowNoPassword(t *testing.T) {

@@ -31,6 +31,16 @@ func (r *request) text() string {
 	return strings.Join(slices.Compact(texts), "; ")
 }
 
+// title returns the text for a story. It keeps both ends of a long one, such as those of a fence.
+func (r *request) title() string {
+	const head, tail = 90, 50
+	text := r.text()
+	if len(text) <= head+2*tail {
+		return text
+	}
+	return strings.ToValidUTF8(text[:head]+" ... "+text[len(text)-tail:], "")
+}
+
 // result describes the answer, with the first row and the arguments of the first few statements.
 func (r *request) result() string {
 	const maxShown = 3
@@ -39,6 +49,9 @@ func (r *request) result() string {
 		result := e.tag
 		if e.firstRow != "" {
 			result += ": " + e.firstRow
+		}
+		if e.rows > 1 {
+			result += " ..."
 		}
 		if len(e.arguments) > 0 {
 			result += ", for " + describeValues(e.arguments, e.parameters, e.argumentFormats)

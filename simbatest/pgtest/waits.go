@@ -7,14 +7,11 @@ import (
 	"time"
 )
 
-// deadlockTimeout is the time after which a waiting session looks for a deadlock, if the role may set
-// that. The session that completes a cycle is then the one that gets the error.
-const deadlockTimeout = time.Millisecond
-
 // settle returns when each request is either answered, or waits for a session that does nothing. It
 // returns the relays whose requests it has found answered, the oldest first.
 //
-// If one commit wakes several statements that want the same row, the server decides their order.
+// If one commit wakes several statements that want the same row, the server decides their order. It
+// also chooses the victim of a deadlock, which is nearly always the one that has waited longest.
 func (d *Database) settle(ctx context.Context) (answered []*relay, err error) {
 	const first, longest = 2 * time.Millisecond, 50 * time.Millisecond
 	answered = slices.Clone(d.waiting)
@@ -53,14 +50,9 @@ func (d *Database) findBlockers(ctx context.Context) error {
 		if err := d.server.admin.QueryRow(ctx, selectBlockers, int32(r.session.PID)).Scan(&pids); err != nil {
 			return err
 		}
-		hasWaited := len(r.blockers) > 0
 		r.blockers = slices.DeleteFunc(slices.Clone(d.relays), func(other *relay) bool {
 			return !slices.Contains(pids, int32(other.session.PID))
 		})
-		if !hasWaited && len(r.blockers) > 0 {
-			time.Sleep(3 * deadlockTimeout) // it must look for a deadlock before the next request
-			return d.findBlockers(ctx)
-		}
 	}
 	return nil
 }
