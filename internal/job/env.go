@@ -14,7 +14,7 @@ import (
 )
 
 // Env has the parts of a client that the actors of this package use. All fields but
-// View are required.
+// View and IsClosing are required.
 type Env struct {
 	Session, Store actor.Ref     // the actors of the client
 	Timeout        time.Duration // of one call to the store, and the longest back-off
@@ -22,7 +22,8 @@ type Env struct {
 	Sink           observe.Sink  // receives the events of the locks that protect notes
 	Paced          bool          // Store is a batcher, which has the timeouts of the calls; see [NewBatcher]
 
-	View func() *session.Snapshot // like [BatcherConfig.Session]
+	View      func() *session.Snapshot // like [BatcherConfig.Session]
+	IsClosing func() bool              // reports whether the client has begun to close
 }
 
 // Close ends an actor of this package, after the release of its leases.

@@ -167,3 +167,50 @@ func TestDeadlineEndsASaveThatWaitsForARestart(t *testing.T) {
 		}
 	})
 }
+
+func TestLoopThatIgnoresFailedSavesKeepsItsPace(t *testing.T) {
+	for name, tt := range map[string]struct{ deadline, watchdog, want time.Duration }{
+		"deadline": {deadline: 20 * time.Millisecond, want: 100 * time.Millisecond},
+		"watchdog": {deadline: time.Minute, watchdog: 2 * time.Second, want: 1100 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newRefusedClient(t)
+			c.restart.Begin(3 * time.Second)
+			began := time.Now()
+			for range 20 {
+				c.lock.Watchdog(tt.watchdog)
+				ctx, cancel := context.WithTimeout(t.Context(), tt.deadline)
+				_ = c.lock.SaveCheckpoint(ctx, []byte("1"))
+				cancel()
+			}
+			c.lock.Watchdog(0)
+			if took, err := time.Since(began), c.lock.Context().Err(); took > tt.want || err != nil {
+				t.Errorf("%s: the loop took %v, want at most %v; its context has the error %v", name, took, tt.want, err)
+			}
+		})
+	}
+}
+
+func TestSavesLeaveTheTimeOfCloseToTheCleanup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRefusedClient(t)
+		saved := make(chan time.Time, 1)
+		_, err := c.Run("relay", func(ctx context.Context, t *simba.Term) error {
+			c.restart.Begin(time.Minute)
+			err := t.SaveCheckpoint(ctx, []byte("before Close"))
+			<-ctx.Done()
+			err = errors.Join(err, t.SaveCheckpoint(ctx, []byte("last")))
+			saved <- time.Now()
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		began := time.Now()
+		_ = c.Close(t.Context()) // the store is down
+		if took := (<-saved).Sub(began); took > 300*time.Millisecond {
+			t.Errorf("the saves ended %v after Close began", took)
+		}
+	})
+}
