@@ -85,9 +85,9 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 			ordered[i] = results[entry.Name]
 		}
 		saved := int(progress.saved.Load())
-		notPrinted := printResult(asJSON, ordered, "%d of %d checkpoints are saved. Their tasks start again from there.", saved, len(list))
+		notPrinted := printResult(asJSON, ordered, "%d of %d checkpoints are saved. A task loads its value at its next start.", saved, len(list))
 		if err != nil {
-			const text = "%d of %d checkpoints are not confirmed; to try again, remove the others from the file"
+			const text = "%d of %d checkpoints are not confirmed; try again with a file that has only those"
 			return backend.NewError(err, fmt.Sprintf(text, len(list)-saved, len(list)))
 		}
 		return notPrinted

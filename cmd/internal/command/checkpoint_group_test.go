@@ -76,6 +76,7 @@ func TestBadFileRestoresNothing(t *testing.T) {
 			`{"name": "h:1", "value": "1"}]`:          `no group "h"`,
 			`{"name": "g:1", "value": "` + "\xe4\"}]": "want UTF-8",
 
+			`{"name": "g:0", "name": "g:1", "value": "2"}]`:                 "occurs twice",
 			`{"name": "g:1", "value": "2", "base64": "MQ=="}]`:              "differ",
 			`{"name": "g:1", "value": "` + strings.Repeat("v", 701) + `"}]`: "701 bytes",
 		} {
