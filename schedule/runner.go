@@ -18,6 +18,7 @@ type runner struct {
 	*env
 	running bool
 	stopped bool        // a handover has cancelled the run, before its timeout
+	isLast  bool        // the run is the last attempt of its tick
 	overdue actor.Timer // reports the run if it ignores its timeout; nil if there is none
 	stall   *stall      // nil unless the run has stalled
 
@@ -50,11 +51,12 @@ func (r *runner) startTick(ctx actor.Context, record Record) {
 	} else {
 		r.start(ctx, 0)
 	}
+	r.isLast = record.Attempt-record.Handovers >= r.Plan.Attempts
 }
 
 // start starts a run. noted is the tick in the schedule's note, or zero.
 func (r *runner) start(ctx actor.Context, noted Moment) {
-	r.running, r.stopped = true, false
+	r.running, r.stopped, r.isLast = true, false, false
 	if r.Plan.RunTimeout > 0 {
 		// The host cancels the run at its timeout. It has as long to return as a call of the store has.
 		r.overdueAt = ctx.Now().Add(r.Plan.RunTimeout + r.Timeout)
@@ -90,10 +92,10 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 	// A run that obeys has not failed. So it must count as stopped even after its timeout, or its
 	// tick would get no retry.
 	stopped := r.stopped && !m.Stalled || obeyed
-	// A run that outlasts its term uses up an attempt. If that was the last one, the event still
-	// announces a repetition, and the next leader logs that it gives up.
-	repeats := m.Err != nil && stopped && r.Plan.retries().RepeatsStopped()
-	noFailure := obeyed || repeats && r.term.Valid() // as the record will say
+	// A run that outlasts its term uses up an attempt.
+	isInTime := r.term.Valid()
+	repeats := m.Err != nil && stopped && r.Plan.retries().RepeatsStopped() && (isInTime || !r.isLast)
+	noFailure := obeyed || repeats && isInTime // as the record will say
 	if m.Err != nil && !noFailure {
 		if r.stall == nil || !r.stall.counted {
 			r.snapshot.Failed++
