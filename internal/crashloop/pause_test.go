@@ -56,9 +56,12 @@ func TestThePauseKeepsItsEndWhenItsTermEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
 				f.reachPause()
-				end := f.job().Next
+				before := f.job()
 				endTerm(f)
-				f.next(time.Until(end)-time.Second, time.Until(end)+time.Second)
+				f.next(time.Until(before.Next)-time.Second, time.Until(before.Next)+time.Second)
+				if got := f.job().LastFailure; !got.Equal(before.LastFailure) {
+					f.Errorf("the last failure has moved from %v to %v", before.LastFailure, got)
+				}
 				f.wantDeaths(3)
 				f.wantLines("a task failed", 0)
 			})

@@ -75,6 +75,9 @@ func (s Summary) IsObsolete(now int64) bool {
 // twice, after a write whose answer was lost.
 func (s Summary) with(next Summary) Summary {
 	failing := s.IsFailing()
+	if next.continuesPause(s) {
+		next.Failure, next.FailedLast = s.Failure, s.FailedLast
+	}
 	if max(next.Success, next.Failure) >= max(s.Success, s.Failure) {
 		failing = next.IsFailing()
 	}
@@ -104,6 +107,12 @@ func (s Summary) with(next Summary) Summary {
 	s.Members = cmp.Or(next.Members, s.Members)
 	s.FailedLast = failing && s.Failure == s.Success
 	return s
+}
+
+// continuesPause reports whether s comes from a new owner of a task that still waits for the same
+// deaths as in old. The error has their number.
+func (s Summary) continuesPause(old Summary) bool {
+	return s.Next != 0 && s.Error == old.Error && old.IsFailing() && old.Restarted == 0
 }
 
 // showsRecovery reports whether s is the first to say that a task runs after its last failure.
