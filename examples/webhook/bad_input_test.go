@@ -14,11 +14,11 @@ import (
 
 func TestBadEventBlocksNoOther(t *testing.T) {
 	badinput.Test(t, func(t *testing.T, bad func() error) {
-		h := handler(simbatest.New(t).Start("a").Client, func(_ context.Context, event string) (string, error) {
+		h := handler(simbatest.New(t).Start("a").Client, func(_ context.Context, event string) (answer, error) {
 			if event == "bad" {
-				return "", bad()
+				return answer{}, bad()
 			}
-			return "receipt", nil
+			return answer{http.StatusOK, "receipt"}, nil
 		})
 		post := func(event string) int {
 			request := httptest.NewRequest(http.MethodPost, "/", nil)

@@ -15,8 +15,8 @@ func TestLargeAnswersAndReusedKeys(t *testing.T) {
 	for size, repeated := range map[int]int{0: 200, 667: 200, 668: 208, 701: 208} {
 		synctest.Test(t, func(t *testing.T) {
 			receipt := strings.Repeat("x", size)
-			h := handler(simbatest.New(t).Start("a").Client, func(context.Context, string) (string, error) {
-				return receipt, nil
+			h := handler(simbatest.New(t).Start("a").Client, func(context.Context, string) (answer, error) {
+				return answer{http.StatusOK, receipt}, nil
 			})
 			post := func(body string, want int) {
 				t.Helper()

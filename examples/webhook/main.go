@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -14,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -51,12 +53,21 @@ func run(address string) error {
 	}
 }
 
-// A bookFunc does the work for an event, and returns the answer for its sender.
-type bookFunc func(ctx context.Context, event string) (receipt string, err error)
+// An answer is the final result of an event. That includes a refusal, such as a declined card.
+type answer struct {
+	status int
+	text   string
+}
 
-func book(_ context.Context, event string) (string, error) {
+// A bookFunc does the work for an event. After an error, the next copy of the event tries again.
+type bookFunc func(ctx context.Context, event string) (answer, error)
+
+func book(_ context.Context, event string) (answer, error) {
+	if strings.HasPrefix(event, "declined") {
+		return answer{http.StatusPaymentRequired, "the card was declined"}, nil
+	}
 	fmt.Println("booked", event)
-	return "receipt " + rand.Text()[:8], nil
+	return answer{http.StatusOK, "receipt " + rand.Text()[:8]}, nil
 }
 
 func handler(client *simba.Client, book bookFunc) http.HandlerFunc {
@@ -77,26 +88,23 @@ func handler(client *simba.Client, book bookFunc) http.HandlerFunc {
 		defer cancel()
 		time.AfterFunc(5*time.Second, cancel) // ends a wait, while a run has its Drain
 		options := simba.OnceOptions{Keep: 72 * time.Hour, Drain: 15 * time.Second}
-		var receipt string
+		var own answer
 		result, err := client.OnceValue(ctx, "payments", event, options,
 			func(ctx context.Context, _ *simba.Term) (record string, err error) {
-				receipt, err = book(ctx, event)
-				if record = digest + " " + receipt; len(record) > simba.MaxResult {
-					record = digest
-				}
-				return record, err
+				own, err = book(ctx, event)
+				return encode(digest, own), err
 			})
-		firstDigest, firstReceipt, saved := strings.Cut(result.Value, " ")
+		firstDigest, first, saved := decode(result.Value)
 		_, inProgress := errors.AsType[*simba.HeldError](err)
 		switch {
 		case result.Ran && (err == nil || errors.Is(err, simba.ErrUnknownOutcome)):
-			fmt.Fprintln(w, receipt) // booked, even if the record is not confirmed
+			own.send(w) // final, even if the record is not confirmed
 		case err == nil && firstDigest != digest:
 			http.Error(w, "the key was used with a different body", http.StatusUnprocessableEntity)
 		case err == nil && saved:
-			fmt.Fprintln(w, firstReceipt)
+			first.send(w)
 		case err == nil, errors.Is(err, simba.ErrNoResult):
-			http.Error(w, "already booked; the answer was not saved", http.StatusAlreadyReported)
+			http.Error(w, "already handled; the answer was not saved", http.StatusAlreadyReported)
 		case inProgress:
 			http.Error(w, "the first request still runs", http.StatusConflict)
 		default:
@@ -104,4 +112,29 @@ func handler(client *simba.Client, book bookFunc) http.HandlerFunc {
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
 		}
 	}
+}
+
+func (a answer) send(w http.ResponseWriter) {
+	w.WriteHeader(a.status)
+	fmt.Fprintln(w, a.text)
+}
+
+// encode returns "DIGEST TEXT" for a success, "DIGEST/STATUS TEXT" for a refusal, and only the digest
+// if that is too long.
+func encode(digest string, a answer) string {
+	record := digest + " " + a.text
+	if a.status != http.StatusOK {
+		record = fmt.Sprintf("%s/%d %s", digest, a.status, a.text)
+	}
+	if len(record) > simba.MaxResult {
+		return digest
+	}
+	return record
+}
+
+func decode(record string) (digest string, a answer, saved bool) {
+	head, text, saved := strings.Cut(record, " ")
+	digest, code, _ := strings.Cut(head, "/")
+	status, _ := strconv.Atoi(code)
+	return digest, answer{cmp.Or(status, http.StatusOK), text}, saved
 }

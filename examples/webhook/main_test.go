@@ -27,13 +27,13 @@ func expectAnswer(t *testing.T, h http.Handler, event, want string) {
 func TestRepeatedRequestsOnTwoReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
-		slowBook := func(ctx context.Context, _ string) (string, error) {
+		slowBook := func(ctx context.Context, _ string) (answer, error) {
 			call := calls.Add(1)
 			if call == 1 {
-				return "", errors.New("the bank is down")
+				return answer{}, errors.New("the bank is down")
 			}
 			time.Sleep(10 * time.Second) // longer than a request waits
-			return fmt.Sprint("receipt ", call), ctx.Err()
+			return answer{http.StatusOK, fmt.Sprint("receipt ", call)}, ctx.Err()
 		}
 		cluster := simbatest.New(t)
 		a, b := handler(cluster.Start("a").Client, slowBook), handler(cluster.Start("b").Client, slowBook)
@@ -53,11 +53,27 @@ func TestWorkWithoutRecordIsAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := simbatest.New(t).Start("a")
 		defer p.Reconnect()
-		h := handler(p.Client, func(context.Context, string) (string, error) {
+		h := handler(p.Client, func(context.Context, string) (answer, error) {
 			p.Disconnect()
-			return "receipt 1", nil
+			return answer{http.StatusOK, "receipt 1"}, nil
 		})
 		expectAnswer(t, h, "evt_1", "200 receipt 1")
 		expectAnswer(t, h, "evt_2", "503 try again later")
+	})
+}
+
+func TestRefusalIsFinal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := 0
+		h := handler(simbatest.New(t).Start("a").Client, func(ctx context.Context, event string) (answer, error) {
+			calls++
+			return book(ctx, event)
+		})
+		for range 3 {
+			expectAnswer(t, h, "declined_1", "402 the card was declined")
+		}
+		if calls != 1 {
+			t.Errorf("the card was tried %d times", calls)
+		}
 	})
 }
