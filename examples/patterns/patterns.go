@@ -1,4 +1,4 @@
-// Package patterns has the code of docs/schedule-patterns.md. Copy what you need.
+// Package patterns has the code of docs/schedule-patterns.md and docs/deployment.md. Copy what you need.
 package patterns
 
 import (
