@@ -5,38 +5,20 @@ import (
 	"log/slog"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testkit/testlog"
 	"github.com/simba-go/simba/simbatest"
 )
-
-// sharedLog is a log that a test can read while a process writes it.
-type sharedLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *sharedLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *sharedLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
 
 func TestOnlyAPauseIsLoggedAsAFreeze(t *testing.T) {
 	decades := regexp.MustCompile(`\d{6}h`)
 	for _, crashes := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			var log sharedLog
+			var log testlog.Buffer
 			handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})
 			p := simbatest.New(t).Start("a", simba.WithLogger(slog.New(handler)))
 			_, err := p.Schedule("report", simba.Rate(time.Second), func(ctx context.Context, term *simba.Term) error {

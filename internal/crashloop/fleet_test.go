@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testkit/testclock"
+	"github.com/simba-go/simba/internal/testkit/testlog"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
 )
@@ -36,7 +36,7 @@ type fleet struct {
 	options  []simba.RunOption
 	replicas []*simbatest.Process
 	starts   chan start
-	log      logBuffer
+	log      testlog.Buffer
 	flush    time.Duration // for which a cancelled task goes on
 }
 
@@ -144,23 +144,6 @@ func (f *fleet) wantLines(text string, want int) {
 	if got := strings.Count(f.log.String(), text); got != want {
 		f.Errorf("the log has %q %d times, want %d:\n%s", text, got, want, &f.log)
 	}
-}
-
-type logBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *logBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.String()
 }
 
 func must[T any](value T, err error) T {

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -16,6 +15,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testkit/testclock"
+	"github.com/simba-go/simba/internal/testkit/testlog"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -35,18 +35,7 @@ type cluster struct {
 	operator *jobs.Operator
 	hook     teststore.CallHook // for the processes that start from now on
 	runs     atomic.Int64
-	log      logBuffer // of all processes
-}
-
-type logBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logBuffer) Write(line []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(line)
+	log      testlog.Buffer // of all processes
 }
 
 func simulate(t *testing.T, story func(*cluster)) {
@@ -136,9 +125,7 @@ func (c *cluster) wantRecords(want string) {
 // wantLines checks how many lines of the log contain part.
 func (c *cluster) wantLines(want int, part string) {
 	c.Helper()
-	c.log.mu.Lock()
-	defer c.log.mu.Unlock()
-	if log := c.log.text.String(); strings.Count(log, part) != want {
+	if log := c.log.String(); strings.Count(log, part) != want {
 		c.Errorf("want %d lines with %q:\n%s", want, part, log)
 	}
 }
