@@ -85,13 +85,25 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 			ordered[i] = results[entry.Name]
 		}
 		saved := int(progress.saved.Load())
-		notPrinted := printResult(asJSON, ordered, "%d of %d checkpoints are saved. A task loads its value at its next start.", saved, len(list))
+		summary := "%d of %d checkpoints are saved."
+		if saved > 0 {
+			summary += " A task loads its value at its next start."
+		}
+		notPrinted := printResult(asJSON, ordered, summary, saved, len(list))
 		if err != nil {
-			const text = "%d of %d checkpoints are not confirmed; try again with a file that has only those"
-			return backend.NewError(err, fmt.Sprintf(text, len(list)-saved, len(list)))
+			return backend.NewError(err, adviceAfterRestore(saved, len(list)))
 		}
 		return notPrinted
 	})
+}
+
+// adviceAfterRestore returns the message for a restoration that has saved only some checkpoints.
+func adviceAfterRestore(saved, total int) string {
+	if saved == 0 {
+		return "no checkpoint is confirmed; try again"
+	}
+	const text = "%d of %d checkpoints are not confirmed; try again with a file that has only those, or the others are rewound twice"
+	return fmt.Sprintf(text, total-saved, total)
 }
 
 // restoreProgress prints the number of saved checkpoints every two seconds, until stop is called.
