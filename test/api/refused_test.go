@@ -214,3 +214,44 @@ func TestSavesLeaveTheTimeOfCloseToTheCleanup(t *testing.T) {
 		}
 	})
 }
+
+func TestSavesLeaveTheTimeOfAHandoverToTheCleanup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRefusedClient(t)
+		saved := make(chan time.Time, 1)
+		relay, err := c.Run("relay", func(ctx context.Context, t *simba.Term) error {
+			c.restart.Begin(3 * time.Second)
+			err := t.SaveCheckpoint(ctx, []byte("before Stop"))
+			err = errors.Join(err, t.SaveCheckpoint(ctx, []byte("last")))
+			saved <- time.Now()
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		began := time.Now()
+		if err := relay.Stop(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if took := (<-saved).Sub(began); took > 300*time.Millisecond {
+			t.Errorf("the saves ended %v after Stop began", took)
+		}
+	})
+}
+
+func TestIgnoredSavesLeaveHalfOfATimeoutToTheWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRefusedClient(t)
+		c.restart.Begin(4 * time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		for range 20 {
+			_ = c.lock.SaveCheckpoint(ctx, []byte("1"))
+			time.Sleep(100 * time.Millisecond)
+		}
+		if ctx.Err() != nil {
+			t.Error("work of 2s has exceeded its timeout of 5s")
+		}
+	})
+}
