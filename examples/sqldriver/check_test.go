@@ -27,11 +27,31 @@ func TestCheckFails(t *testing.T) {
 	for insert, want := range map[string]string{
 		"INSERT INTO tickets VALUES (1)":     "sold twice",
 		"INSERT INTO tickets VALUES (now())": "no such function",
+		"INSERT INTO tickets VALUES (1, 2)":  "SQLite cannot prepare",
 	} {
 		child := exec.Command(os.Args[0], "-test.run=^TestCheckFails$", "-rapid.nofailfile", "-rapid.shrinktime=0s")
 		child.Env = append(os.Environ(), variable+"="+insert)
 		if out, err := child.CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: want a failure with %q, got:\n%s", insert, want, out)
+		}
+	}
+}
+
+func TestErrorsOfTheDataReachTheService(t *testing.T) {
+	db, err := sql.Open("sqlite", "file:/errors?vfs=memdb")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	for _, statement := range []string{
+		`CREATE TABLE payments (account);
+		CREATE TRIGGER known BEFORE INSERT ON payments BEGIN SELECT RAISE(ABORT, 'no such account'); END;
+		INSERT INTO payments VALUES (1)`,
+		"CREATE TABLE payments (account)",
+		"SELECT json('{')",
+	} {
+		if _, err := db.Exec(statement); err == nil || isInvalidSQL(err) {
+			t.Errorf("%s: got %v, want an error for the service", statement, err)
 		}
 	}
 }
