@@ -89,6 +89,12 @@ var features = map[string]work{
 		}
 		return nil
 	},
+	"an invalid argument": func(ctx context.Context, _ *simbatest.Process, pool *pgxpool.Pool) error {
+		if _, err := pool.Exec(ctx, "SELECT $1::text::int", "one"); err == nil {
+			return errors.New("the text is a number")
+		}
+		return errOf(pool.Exec(ctx, insertTicket, 1))
+	},
 	"an allowed error": func(ctx context.Context, _ *simbatest.Process, pool *pgxpool.Pool) error {
 		if _, err := pool.Exec(ctx, "SELECT FROM optional"); err == nil {
 			return errors.New("the table exists")
@@ -103,6 +109,28 @@ func TestFeatures(t *testing.T) {
 			check := func(t *testing.T) { checkWork(t, newServer(t, shopSchema, pgtest.AllowErrors("42P01")), w) }
 			wantPass(t, 1, check, fewCases...)
 		})
+	}
+}
+
+// Such a statement is no effect, because the server refuses to prepare it.
+func TestCheckEndsIfAJobKeepsFailingBeforeItsStatement(t *testing.T) {
+	output := wantPass(t, 1, func(t *testing.T) {
+		server := newServer(t, shopSchema, pgtest.AllowErrors("42P01"))
+		simbatest.Check(t, func(t *rapid.T) simbatest.Spec {
+			db := server.Reset(t)
+			return simbatest.Spec{
+				Start: func(_ context.Context, p *simbatest.Process) error {
+					pool := db.Pool(p)
+					return errOf(p.Schedule("job", simba.Every(time.Minute), func(ctx context.Context, _ *simba.Term) error {
+						return errOf(pool.Exec(ctx, "SELECT $1::int FROM optional", 1))
+					}))
+				},
+				Always: db.NoRows(soldTwice),
+			}
+		})
+	}, append(fewCases, "-test.timeout=2m")...)
+	if !strings.Contains(output, "No effect of this kind has succeeded: SELECT $1::int FROM optional") {
+		t.Error(output)
 	}
 }
 
@@ -137,6 +165,8 @@ func TestProblemsEndTheCheck(t *testing.T) {
 		"column":      {ignored("SELECT seat + $1 FROM tickets"), []string{`"seat" does not exist`}},
 		"function":    {ignored("SELECT datetime($1)"), []string{`AllowErrors("42883")`}},
 		"no index":    {ignored(insertTicket + " ON CONFLICT (concert) DO NOTHING"), []string{`AllowErrors("42P10")`}},
+		"aggregate":   {ignored("SELECT count(*) + $1 FROM tickets FOR UPDATE"), []string{`AllowErrors("0A000")`}},
+		"literal":     {ignored("SELECT $1::int FROM tickets WHERE id = 'one'"), []string{`AllowErrors("22P02")`}},
 		"table lock":  {statements("LOCK TABLE tickets"), []string{"of a property waits for a lock"}},
 		"listen":      {statements("LISTEN orders"), []string{"LISTEN is not supported"}},
 		"lost server": {statements(endAll), []string{"the connection to the server is lost"}},
