@@ -147,6 +147,21 @@ func deadlock(ctx context.Context, p *simbatest.Process, pool *pgxpool.Pool) err
 	})
 }
 
+// The server reports this deadlock with a position in the statement, as it does a mistake.
+func TestDeadlockOfTablesReachesTheService(t *testing.T) {
+	lockAndUpdate := func(ctx context.Context, _ *simbatest.Process, pool *pgxpool.Pool) error {
+		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+			if _, err := tx.Exec(ctx, "LOCK orders IN SHARE MODE"); err != nil {
+				return err
+			}
+			time.Sleep(time.Second)
+			return errOf(tx.Exec(ctx, "UPDATE orders SET handled = 1"))
+		})
+	}
+	wantFailure(t, 1, func(t *testing.T) { checkWork(t, newServer(t, shopSchema), lockAndUpdate) },
+		"the smallest failing case", "deadlock detected")
+}
+
 func TestProblemsEndTheCheck(t *testing.T) {
 	testtier.Race(t)
 	ignored := func(sql string) work {
