@@ -1,10 +1,9 @@
 package session
 
 import (
-	"time"
-
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/reconnect"
 )
 
 // This file has the two ways in which a candidate lets other sessions go first. They decide only who
@@ -19,9 +18,6 @@ func (n *nameTable) requeue(ctx actor.Context, names []string) {
 		}
 	}
 }
-
-// maxHeadStart bounds the delay for the names of a holder that does not return after an outage.
-const maxHeadStart = 12 * time.Second
 
 // headStart is the time after an outage in which the former holders can take their names back; see
 // Courteous in [Contend].
@@ -53,18 +49,12 @@ func (n *nameTable) standBack(id string) {
 	}
 }
 
-// headStartTime returns how much later than this client a different one may have a session again. It
-// may need an interval for the timeout of its last call, and one for its back-off.
-func (n *nameTable) headStartTime() time.Duration {
-	return min(n.Params.RenewInterval/5*12, maxHeadStart)
-}
-
 // beginHeadStart is called when a session begins.
 func (n *nameTable) beginHeadStart(ctx actor.Context) {
 	n.prolongOthersWait(ctx, ctx.Now())
 	for _, o := range n.candidates { //deterministic:ignore any one suffices
 		if o.standsBack {
-			n.headStart.timer = ctx.After(n.headStartTime(), headStartOver{})
+			n.headStart.timer = ctx.After(reconnect.HeadStart(n.Params.RenewInterval), headStartOver{})
 			n.expectOthersToWait(ctx.Now())
 			return
 		}
@@ -74,7 +64,7 @@ func (n *nameTable) beginHeadStart(ctx actor.Context) {
 // expectOthersToWait publishes the end of the head start that the other clients give this one, if
 // the store grants leases from the given time. Theirs can begin as late as this client's ends.
 func (n *nameTable) expectOthersToWait(from actor.Instant) {
-	n.othersWaitUntil = max(n.othersWaitUntil, from.Add(2*n.headStartTime()))
+	n.othersWaitUntil = max(n.othersWaitUntil, from.Add(2*reconnect.HeadStart(n.Params.RenewInterval)))
 	n.publish()
 }
 
@@ -95,7 +85,7 @@ func (n *nameTable) noticeTakeover(ctx actor.Context, o *owner) {
 
 // headStartTimedOut ends the head start, unless the store has withheld leases during it.
 func (n *nameTable) headStartTimedOut(ctx actor.Context) {
-	left := n.withheldUntil.Add(n.headStartTime()).Sub(ctx.Now())
+	left := n.withheldUntil.Add(reconnect.HeadStart(n.Params.RenewInterval)).Sub(ctx.Now())
 	if n.withheldUntil != 0 && left > 0 {
 		n.headStart.timer = ctx.After(left, headStartOver{})
 		return

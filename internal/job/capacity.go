@@ -3,6 +3,8 @@ package job
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/simba-go/simba/internal/reconnect"
 )
 
 // Capacity limits the jobs of a set that one process leads. The set sends it to its schedules, which
@@ -31,10 +33,9 @@ func TimeToReconnect(lastOutage *atomic.Int64, now int64, renewInterval time.Dur
 	if lastOutage == nil {
 		return 0
 	}
-	const longest = 15 * time.Second
 	age := time.Duration(now - lastOutage.Load())
 	if age < 0 { // the clock was set back
 		return 0
 	}
-	return max(min(3*renewInterval, longest)-age, 0)
+	return max(reconnect.SetWait(renewInterval)-age, 0)
 }

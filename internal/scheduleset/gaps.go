@@ -14,9 +14,6 @@ import (
 //
 // A member behind a gap is not found while it leads none of the jobs that a survey reads.
 
-// sampledJobs is the number of holders that a process without a plan reads.
-const sampledJobs = 16
-
 // seatSearch is the state of that search in one session.
 type seatSearch struct {
 	session    string
