@@ -18,7 +18,7 @@ type runner struct {
 	*env
 	running bool
 	stopped bool        // a handover has cancelled the run, before its timeout
-	isLast  bool        // the run is the last attempt of its tick
+	isLast  bool        // the run is the last attempt of its tick; false for a requested run
 	overdue actor.Timer // reports the run if it ignores its timeout; nil if there is none
 	stall   *stall      // nil unless the run has stalled
 
