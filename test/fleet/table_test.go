@@ -39,16 +39,19 @@ func set(when simba.When, takes time.Duration, options ...simba.ScheduleOption) 
 	}
 }
 
-// kinds has each workload, with the faults that it gets in addition to the changes.
-var kinds = []struct {
+// A kind is a workload, with the faults that it gets in addition to the changes.
+type kind struct {
 	name     string
 	workload workload
 	faults   []change
-}{
-	{"set", set(everyTenSeconds, 3*time.Second), []change{outage(1)}},
-	// A partition need not return to its last owner.
-	{"group", consumer(simba.CrashBackoff()), []change{outage(2), dependencyDown, fatalPartition}},
 }
+
+var (
+	sets = kind{"set", set(everyTenSeconds, 3*time.Second), []change{outage(1)}}
+	// A partition need not return to its last owner.
+	groups = kind{"group", consumer(simba.CrashBackoff()), []change{outage(2), dependencyDown, fatalPartition}}
+	kinds  = []kind{sets, groups}
+)
 
 // A change happens to an even fleet of n replicas.
 type change struct {
@@ -117,19 +120,22 @@ var dependencyDown = change{name: "dependency down", moves: 20, gap: 25 * time.S
 
 func quarter(n int) int { return (n + 3) / 4 }
 
-func TestSmallFleet(t *testing.T) { testChanges(t, 3) }
+func TestSmallFleet(t *testing.T) { testChanges(t, 3, kinds...) }
 
-func TestMediumFleet(t *testing.T) {
+// Three replicas make no plan, so make test needs these too.
+func TestMediumFleetOfSets(t *testing.T) { testChanges(t, 12, sets) }
+
+func TestMediumFleetOfGroups(t *testing.T) {
 	testtier.Long(t)
-	testChanges(t, 12)
+	testChanges(t, 12, groups)
 }
 
 func TestLargeFleet(t *testing.T) {
 	testtier.Long(t)
-	testChanges(t, 30)
+	testChanges(t, 30, kinds...)
 }
 
-func testChanges(t *testing.T, replicas int) {
+func testChanges(t *testing.T, replicas int, kinds ...kind) {
 	for _, kind := range kinds {
 		for _, c := range slices.Concat(changes, kind.faults) {
 			t.Run(fmt.Sprintf("%s/%d/%s", kind.name, replicas, c.name), func(t *testing.T) {
