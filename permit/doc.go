@@ -10,6 +10,10 @@
 // it, so a plain lock that comes later waits. One that was ahead in the queue can still get NAME;
 // the clients with slots notice that, and end their terms (R68).
 //
+// The store also gives the queue to a waiter that has crashed. If a semaphore's queue stands still
+// while slots are free, the other waiters overtake: they take slots without it, and then make sure
+// that their limit is the one in force (R67a).
+//
 // # Parts
 //
 // Each client has one actor, the manager. It has a resource for each semaphore or read-write lock
@@ -25,6 +29,7 @@
 //	poller.go          the reads of holders: the call, its timer, and notifications
 //	holders.go         what those reads have found
 //	plainlock.go       when to look for a plain lock of NAME, and whether the holders show one
+//	standstill.go      when to look whether the queue stands still, and the verdict
 //
 // # Steps
 //
@@ -34,6 +39,7 @@
 //
 //	steps_callers.go   a caller comes or goes
 //	steps_turn.go      from the queue to a permit, with checking and changing the limit
+//	steps_overtake.go  from a queue that stands still to a permit
 //	steps_leases.go    a lease is won or lost
 //	steps_reads.go     which holders to read, and when
 //	steps_findings.go  what follows a read: a caller is refused, or a plain lock ends the terms

@@ -21,9 +21,9 @@ const (
 // limit is the number of slots, which the note of the queue has. The readers of a read-write lock
 // raise it as they need, so that a writer need not read all slots.
 //
-// Invariant: it calls the store only while the turn is Checking. Only the holder of the queue
-// changes the note, so inForce is exact from then until the turn ends. A reader that has not read
-// the note knows a lower bound.
+// Invariant: it calls the store only while the turn is Checking or Overtaking. Only the holder of the
+// queue changes the note, so inForce is exact from Checking until the turn ends. A reader that has
+// not read the note knows a lower bound.
 //
 // The readers' limit begins at 16, because Kubernetes, NATS and S3 need a request for each slot
 // that a writer reads.
@@ -32,10 +32,11 @@ type limit struct {
 	inForce int    // 0 if the note is not valid
 	version uint64 // of the note
 
-	calls  notecall.Client
-	callID uint64       // of the last call, in noteCalls
-	offer  backend.Note // what the call writes; version 0 only reads
-	timer  actor.Timer  // repeats the call, if it has failed or gets no answer
+	calls   notecall.Client
+	callID  uint64       // of the last call, in noteCalls
+	offer   backend.Note // what the call writes; version 0 only reads
+	timer   actor.Timer  // repeats the call, if it has failed or gets no answer
+	peeking bool         // the call is that of peek
 }
 
 // limitTimeUp is the message of the limit's timer.
@@ -67,6 +68,17 @@ func (l *limit) send(ctx actor.Context, queue *term.Term, offer backend.Note) {
 	l.repeatAfter(ctx, l.calls.Timeout)
 }
 
+// peek reads the note without the term of the queue.
+func (l *limit) peek(ctx actor.Context) {
+	l.callID, l.peeking = l.newID(), true
+	l.noteCalls[l.callID] = l.prefix
+	ctx.Send(l.Store, &backend.ReadNotesRequest{
+		Call:  backend.Call{ID: l.callID, ReplyTo: ctx.Self(), Timeout: l.calls.Timeout},
+		Names: []string{l.prefix + queueWord},
+	})
+	l.repeatAfter(ctx, l.calls.Timeout)
+}
+
 func (l *limit) repeatAfter(ctx actor.Context, d time.Duration) {
 	stopTimer(&l.timer)
 	l.timer = l.after(ctx, d, limitTimeUp{})
@@ -75,6 +87,7 @@ func (l *limit) repeatAfter(ctx actor.Context, d time.Duration) {
 // cancel abandons the call and its repetition.
 func (l *limit) cancel() {
 	l.calls.Cancel()
+	l.peeking = false
 	delete(l.noteCalls, l.callID)
 	stopTimer(&l.timer)
 }

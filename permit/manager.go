@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// Config configures a manager. All fields are required.
+// Config configures a manager. All fields but MayOvertake are required.
 type Config struct {
 	Session actor.Ref      // of this client
 	Store   actor.Ref      // of this client
@@ -19,6 +19,9 @@ type Config struct {
 	// Spawn starts the actor of a lock. If the manager and its locks run on the session's goroutine,
 	// leases that are acquired or released together share a call.
 	Spawn func(name string, b actor.Behavior) actor.Ref
+	// MayOvertake reports whether waiters may pass a queue that stands still. The store needs extended
+	// notes for that, and should read all slots with one request. Nil means that they may not.
+	MayOvertake func() bool
 }
 
 // New returns the behaviour of a manager, the actor of all semaphores and read-write locks of a
@@ -27,7 +30,8 @@ func New(c Config) actor.Behavior { return actor.AbortOnPanic(newManager(c)) }
 
 // manager passes each message on to the resource that it concerns.
 //
-// Invariant: between two messages, it has exactly the resources that have a waiter or a lease.
+// Invariant: between two messages, it has exactly the resources that have a waiter, a lease or the
+// suspect of a standstill.
 type manager struct {
 	shared
 	resources map[string]*resource // by prefix
@@ -59,6 +63,11 @@ func (m *manager) Receive(ctx actor.Context, msg actor.Message) {
 		if r != nil {
 			r.limitRead(ctx, msg)
 		}
+	case *backend.ReadNotesAnswer:
+		r = m.resources[m.noteCalls[msg.ID]]
+		if r != nil {
+			r.limitPeeked(ctx, msg)
+		}
 	case actor.Stopping:
 		m.Abort(ctx)
 	}
@@ -79,7 +88,7 @@ func (m *manager) open(request Request) *resource {
 // finishStep lets a resource plan its next step, and removes it if it has none.
 func (m *manager) finishStep(ctx actor.Context, r *resource) {
 	r.advance(ctx)
-	if r.leases.isEmpty() {
+	if r.leases.isEmpty() && !r.standstill.hasSuspect() {
 		r.stop()
 		delete(m.resources, r.prefix)
 	}

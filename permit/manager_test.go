@@ -23,13 +23,21 @@ func changing(limit int) Request { return Request{Name: "x", Kind: Slot, Limit: 
 // waiter must get an answer, and the stage checks that nothing is left.
 func TestManagerSurvivesAnyOrder(t *testing.T) {
 	names := []string{"x", "x", "queue", "0", "1", "alone", "up1"}
-	for seed := range uint64(150) {
+	for seed := range uint64(225) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r, s := rand.New(rand.NewPCG(seed, 0)), newStage(t)
 			requests := [][]Request{{reader, reader, writer}, {permits(2), permits(2), changing(1), changing(3)}}[seed%2]
+			if seed >= 150 { // begin at a standstill
+				requests = []Request{permits(4), permits(4), permits(4), changing(3)}
+				s.setNote(1, "limit 4").hold("S", "queue").Stall("peek")
+				s.ask("0", lock.Acquire{}, permits(4)).wait(2 * time.Second)
+			}
 			for range 60 {
 				name, caller := names[r.IntN(len(names))], fmt.Sprint(len(s.tickets)-1-r.IntN(3))
 				call := []string{"read", "note", "take " + name, "release " + name}[r.IntN(4)]
+				if call == "note" && seed >= 150 && r.IntN(2) == 0 {
+					call = "peek"
+				}
 				switch n := r.IntN(12); {
 				case n < 3:
 					s.ask(fmt.Sprint(len(s.tickets)), lock.Acquire{Once: n == 0}, requests[r.IntN(len(requests))])

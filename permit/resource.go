@@ -14,15 +14,16 @@ import (
 // read is under way or planned whenever it could admit or refuse a waiter.
 type resource struct {
 	*env
-	waiters   waiters
-	leases    leaseSet
-	nameLease nameLease
-	turn      turn
-	limit     limit
-	signs     signs
-	poller    poller
-	holders   holders
-	watch     plainLockWatch
+	waiters    waiters
+	leases     leaseSet
+	nameLease  nameLease
+	turn       turn
+	limit      limit
+	signs      signs
+	poller     poller
+	holders    holders
+	watch      plainLockWatch
+	standstill standstill
 }
 
 func newResource(s *shared, request Request) *resource {
@@ -36,6 +37,7 @@ func newResource(s *shared, request Request) *resource {
 	r.poller = poller{env: e}
 	r.holders = holders{leases: &r.leases}
 	r.watch = plainLockWatch{env: e, leases: &r.leases, nameLease: &r.nameLease, holders: &r.holders}
+	r.standstill = standstill{env: e}
 	return r
 }
 
@@ -57,12 +59,20 @@ func (r *resource) receive(ctx actor.Context, e envelope) {
 	case watchTimeUp:
 		r.watch.timeUp(ctx)
 	case limitTimeUp:
-		r.limit.send(ctx, r.turn.queue.term, r.limit.offer)
+		r.limitOverdue(ctx)
+	case lookTimeUp:
+		r.standstill.lookTimer = nil
+	case suspectExpired:
+		r.standstill.forget()
 	case pollTimeUp:
 		r.poller.timer = nil
 		r.readNow(ctx)
 	case *backend.InspectAnswer:
-		if r.poller.awaits(e.id) {
+		switch {
+		case !r.poller.awaits(e.id):
+		case e.id == r.standstill.callID:
+			r.lookAnswered(ctx, m)
+		default:
 			r.readAnswered(ctx, m)
 		}
 	}
@@ -74,12 +84,14 @@ func (r *resource) advance(ctx actor.Context) {
 	case r.turn.is(Idle) && r.waiters.count() > 0:
 		r.apply(ctx, Arrive)
 		r.turn.shortRuns = 0
+		r.standstill.arrive(ctx.Now())
 		r.turn.queue = r.leases.acquire(ctx, r.prefix+queueWord)
 	case r.turn.is(Writing):
 		r.refuseTries(ctx, &session.InUseError{Name: r.name})
 	}
 	r.watch.update(ctx)
 	r.planRead(ctx)
+	r.planLook(ctx)
 }
 
 // apply changes the state of the turn. Answers to earlier calls have no effect from then on.
@@ -100,4 +112,6 @@ func (r *resource) abort(ctx actor.Context) {
 	r.revokeAll(ctx, term.Stopped)
 	r.refuseAll(ctx, &lock.AbortedError{Names: []string{r.name}})
 	r.leases.forgetAll(ctx)
+	r.standstill.forget()
+	stopTimer(&r.standstill.lookTimer)
 }

@@ -37,6 +37,7 @@ func (r *resource) request(ctx actor.Context, t *Ticket, msg actor.Message, call
 // enter makes a ticket wait. A try and a raise of the limit need a read even if it is not their turn.
 func (r *resource) enter(ctx actor.Context, t *Ticket, caller actor.Ref, once bool) {
 	r.waiters.add(t, caller, once)
+	r.standstill.callerArrived(ctx.Now())
 	if once || t == r.waiters.highest {
 		r.poller.pause = 0
 		r.readNow(ctx)
@@ -64,7 +65,11 @@ func (r *resource) end(ctx actor.Context, t *Ticket, err error) {
 	t.ended = true
 	switch {
 	case t.waiting():
-		if r.turnServesOnly(t) {
+		switch {
+		case !r.turnServesOnly(t):
+		case r.turn.overtakes && r.waiters.count() > 1:
+			r.stepBack(ctx)
+		default:
 			r.endTurn(ctx, nil)
 		}
 		r.waiters.answer(ctx, t, err)
@@ -87,7 +92,7 @@ func (r *resource) turnServesOnly(t *Ticket) bool {
 	switch r.turn.state() {
 	case Queueing: // any waiter can use the place in the queue
 		return r.waiters.count() == 1
-	case Checking, Searching, Taking:
+	case Checking, Searching, Taking, Overtaking:
 		return t == r.waiters.first() && r.waiters.sharingTurn(2) == 1
 	}
 	return false

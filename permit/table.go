@@ -3,7 +3,7 @@ package permit
 import "github.com/simba-go/simba/actor"
 
 // State is the state of a client's turn at one semaphore or read-write lock. From Checking on, the
-// client holds the lease of the queue.
+// client holds the lease of the queue, unless it overtakes.
 type State uint8
 
 const (
@@ -19,11 +19,14 @@ const (
 	Taking
 	// Writing means that a caller holds the write lock.
 	Writing
+	// Overtaking means that the queue stands still, and that the client acquires slots without it. It
+	// then reads the limit, and continues with Taking.
+	Overtaking
 )
 
 // String returns the state's name in diagrams and errors.
 func (s State) String() string {
-	return actor.NameOf([]string{"IDLE", "QUEUEING", "CHECKING", "SEARCHING", "TAKING", "WRITING"}, uint8(s), "State")
+	return actor.NameOf([]string{"IDLE", "QUEUEING", "CHECKING", "SEARCHING", "TAKING", "WRITING", "OVERTAKING"}, uint8(s), "State")
 }
 
 // Event moves a turn from one state to another.
@@ -42,11 +45,16 @@ const (
 	WriterAdmitted
 	// TurnOver means that the caller was served or has given up, or that a lease of the turn is lost.
 	TurnOver
+	// Overtake means that the queue stands still although slots are free.
+	Overtake
+	// StepBack means that a client that has overtaken, or tried to, waits in its old place again.
+	StepBack
 )
 
 // String returns the event's name in diagrams and errors.
 func (e Event) String() string {
-	return actor.NameOf([]string{"arrive", "check", "search", "take", "writer admitted", "turn over"}, uint8(e), "Event")
+	names := []string{"arrive", "check", "search", "take", "writer admitted", "turn over", "overtake", "step back"}
+	return actor.NameOf(names, uint8(e), "Event")
 }
 
 // Table is the state machine of a turn.
@@ -54,7 +62,9 @@ var Table = actor.NewTable("permit", Idle,
 	actor.Row[State, Event]{From: []State{Idle}, On: Arrive, To: Queueing},
 	actor.Row[State, Event]{From: []State{Queueing, Searching}, On: Check, To: Checking},
 	actor.Row[State, Event]{From: []State{Queueing, Checking, Taking}, On: Search, To: Searching},
-	actor.Row[State, Event]{From: []State{Queueing, Searching}, On: Take, To: Taking},
+	actor.Row[State, Event]{From: []State{Queueing, Searching, Overtaking}, On: Take, To: Taking},
 	actor.Row[State, Event]{From: []State{Taking}, On: WriterAdmitted, To: Writing},
-	actor.Row[State, Event]{From: []State{Queueing, Checking, Searching, Taking, Writing}, On: TurnOver, To: Idle},
+	actor.Row[State, Event]{From: []State{Queueing, Checking, Searching, Taking, Writing, Overtaking}, On: TurnOver, To: Idle},
+	actor.Row[State, Event]{From: []State{Queueing}, On: Overtake, To: Overtaking},
+	actor.Row[State, Event]{From: []State{Overtaking, Taking}, On: StepBack, To: Queueing},
 )

@@ -26,6 +26,7 @@ func (c *Client) permitManager() actor.Ref {
 	if c.permits == nil {
 		c.permits = c.Spawn("permits", permit.New(permit.Config{
 			Session: c.Session, Store: &c.cluster.storeAddress, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn,
+			MayOvertake: func() bool { return c.Snapshot().ExtendedNotes },
 		}))
 	}
 	return c.permits
@@ -34,8 +35,32 @@ func (c *Client) permitManager() actor.Ref {
 // heldPermit is a term that a client has given to a caller.
 type heldPermit struct {
 	permit.Request
-	term  *term.Term
-	lease *termRecord // readers share one
+	term     *term.Term
+	lease    *termRecord // readers share one
+	overtook bool        // the client has taken it without a turn
+}
+
+// onLimitCall notes how a client learns the limit of a semaphore: only one that overtakes reads it
+// without the queue.
+func (m *Monitor) onLimitCall(sender *simActor, name string, overtakes bool) {
+	if l, ok := permit.ParseName(name); ok && l.Slot < 0 {
+		m.nodeRecord(sender.node).overtakes = overtakes
+	}
+}
+
+// limitFor returns how many permits may be valid with next. That is its own limit, unless a client
+// has overtaken: a frozen client may change the limit at that moment, and then the higher one counts.
+func (m *Monitor) limitFor(next heldPermit) int {
+	highest, overtaken := next.Limit, next.overtook
+	for _, other := range m.permits {
+		if other.Name == next.Name {
+			highest, overtaken = max(highest, other.Limit), overtaken || other.overtook
+		}
+	}
+	if overtaken {
+		return highest
+	}
+	return next.Limit
 }
 
 // onPermit checks a new term against the others of its semaphore or read-write lock. Like invariant
@@ -45,17 +70,18 @@ func (m *Monitor) onPermit(c *Client, r permit.Request, t *term.Term) {
 		return p.lease.processEnded || p.lease.mayOverlap || m.store.expiresEarly(p.term.Session()) ||
 			!p.lease.node.Now().Before(term.ExpiresAt(p.term))
 	}
-	next := heldPermit{r, t, m.nodeRecord(c.Node).term(t.Name(), t.Token())}
+	node := m.nodeRecord(c.Node)
+	next := heldPermit{r, t, node.term(t.Name(), t.Token()), node.overtakes}
 	if m.permits = slices.DeleteFunc(m.permits, void); void(next) {
 		return
 	}
-	valid := 1
+	valid, limit := 1, m.limitFor(next)
 	for _, other := range m.permits {
 		switch {
 		case other.Name != r.Name:
 		case r.Kind == permit.Slot:
-			if valid++; valid > r.Limit || other.term.Name() == t.Name() {
-				m.violateOn(c.Node, WithinLimit, "%s is permit %d of %d, beside %s", describeTerm(t), valid, r.Limit, describeTerm(other.term))
+			if valid++; valid > limit || other.term.Name() == t.Name() {
+				m.violateOn(c.Node, WithinLimit, "%s is permit %d of %d, beside %s", describeTerm(t), valid, limit, describeTerm(other.term))
 			}
 		case r.Kind == permit.Write || other.Kind == permit.Write:
 			m.violateOn(c.Node, WriterAlone, "gets the %s lock of %q while %s has a valid %s lock", r.Kind, r.Name, other.lease.node, other.Kind)

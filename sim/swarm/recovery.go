@@ -29,7 +29,8 @@ func (s *Simulation) recoverAndCheck() {
 		}
 	case s.permits != nil:
 		checks = []func(){
-			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder, s.checkRaise, s.checkPlainLock, s.checkLikeNew, s.checkClose,
+			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder, s.checkRaise,
+			s.checkStandstill, s.checkFrozenChange, s.checkPlainLock, s.checkLikeNew, s.checkClose,
 		}
 	case s.fleet != nil:
 		checks = []func(){

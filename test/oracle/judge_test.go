@@ -49,6 +49,7 @@ var rules = map[string]rule{
 	"jobs left":             more,
 	"step-downs undone":     more,
 	"overlaps":              more,
+	"out of order":          more,
 	"repeated ticks":        more,
 	"silent skips":          more,
 	"seconds to resume":     slower,

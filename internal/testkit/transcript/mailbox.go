@@ -98,6 +98,9 @@ func (p *process) Now() actor.Instant     { return p.mailbox.now }
 func (p *process) Stop()                  { p.stopping = true }
 func (p *process) Report(err error)       { p.mailbox.t.Error(err) }
 
+// Random draws the greatest number, so that transcripts do not vary.
+func (p *process) Random(n int64) int64 { return n - 1 }
+
 func (p *process) Spawn(_ string, b actor.Behavior) actor.Ref { return p.mailbox.Spawn(p, b) }
 
 // Send copies the messages of the store's protocol, because a real store may read them immediately.
