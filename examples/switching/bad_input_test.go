@@ -2,6 +2,8 @@ package switching
 
 import (
 	"context"
+	"database/sql"
+	"net/http"
 	"testing"
 	"time"
 
@@ -16,12 +18,14 @@ func TestBadWorkBlocksNoOtherAccount(t *testing.T) {
 		if err := cleanUpWithSimba(client, badWork); err != nil {
 			t.Fatal(err)
 		}
-		go settleWithSimba(t.Context(), client, 1, badWork)
+		broken, healthy := newBank(t, client), newBank(t, client) // a file of SQLite has only one writer
+		broken.settle = func(context.Context, *sql.Tx, string) error { return bad() }
+		go broken.request(t.Context(), "1")
 		time.Sleep(time.Minute)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := settleWithSimba(ctx, client, 2, func(context.Context) error { return nil }); err != nil {
-			t.Error(err)
+		if status := healthy.request(ctx, "7"); status != http.StatusOK {
+			t.Errorf("got the status %d", status)
 		}
 	})
 }
