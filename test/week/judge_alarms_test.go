@@ -20,6 +20,8 @@ func (w *world) judgeAlarm(a alarm) {
 func (w *world) hasCause(a alarm) bool {
 	isRecovery := strings.HasSuffix(a.text, " again")
 	switch {
+	case a.attr("within") != "":
+		return w.hasWaitedWithin(a)
 	case w.hadOutage(w.machineOf(a.process), a.at.Add(-w.settleTime()), a.at):
 		return true
 	case isAboutOthers(a) && w.hadTrouble(a.at.Add(-w.settleTime()), a.at):

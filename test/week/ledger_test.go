@@ -24,6 +24,7 @@ type ledger struct {
 	beats     map[string]beat      // the last one of each frequent job
 	longWork  map[string]time.Time // when work of a job has last ended after a renew interval or more
 	releasing []piece              // that a command in progress allows to be done again
+	lockWaits []*lockWait
 	troubles  []*trouble
 	alarms    []alarm
 	story     []line

@@ -84,6 +84,8 @@ func (f folder) confirm(p piece) { fmt.Fprintf(f.journal, "confirmed\t%s\t%v\n",
 
 func (folder) recorded(_ string, fn simba.TaskFunc) simba.TaskFunc { return fn }
 
+func (folder) waitWithin(string) func() { return func() {} }
+
 func (folder) beat(string, time.Time) {}
 
 func (folder) followExportTimes(func([]exportTime) error) error { return nil }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -42,6 +43,8 @@ type outside interface {
 	recorded(job string, fn simba.TaskFunc) simba.TaskFunc
 	// beat notes a run of a frequent job.
 	beat(job string, tick time.Time)
+	// waitWithin notes that a call begins to wait while its caller holds lock.
+	waitWithin(lock string) (end func())
 	// receive waits for a message of a queue.
 	receive(ctx context.Context, queue string, offset int) (piece, error)
 	// followExportTimes calls update with a table, now and some time after each change.
@@ -212,9 +215,13 @@ func (s *service) handleWebhook(ctx context.Context, p piece, customer int) erro
 	return err
 }
 
-// useWarehouse does a piece of work in a database that allows two connections.
+// useWarehouse does a piece of work in a database that allows two connections. The last of held
+// is the lock of the customer.
 func (s *service) useWarehouse(ctx context.Context, p piece, held ...string) error {
+	endWait := sync.OnceFunc(s.waitWithin(held[len(held)-1]))
+	defer endWait()
 	return s.client.Semaphore("warehouse", 2).WithPermit(ctx, func(ctx context.Context, slot int, permit *simba.Term) error {
+		endWait()
 		return s.work(under(ctx, permit), p, 8*time.Second, append(held, fmt.Sprint("warehouse slot ", slot))...)
 	})
 }
