@@ -27,7 +27,6 @@ const (
 
 // Loads of one process, in half shares.
 const (
-	crowdedLoad    = 3 // above it, the process gives way for all other jobs once more
 	usualCapacity  = 5 // counted by the usual number of members
 	shrunkCapacity = 4 // counted by the present number, because the missing ones may be restarting
 )
@@ -43,10 +42,9 @@ func (s *set) duration(i intervals) time.Duration { return i.of(s.Env.Timeout) }
 
 // Times.
 var (
-	longestPause    = intervals{3, 2}  // between two rounds; an early round comes after a third of it
-	maxSurveyCredit = intervals{1, 4}  // of a survey's time, which counts as a part of the pause
-	requeueTime     = intervals{1, 4}  // in which a process takes its new places in the queues
-	requeueMargin   = intervals{1, 10} // for the calls that do that
-	movesPause      = intervals{1, 4}  // between two looks for planned moves
-	planPatience    = intervals{5, 1}  // for which an excess waits for the moves of a plan
+	longestPause  = intervals{3, 2}  // between two rounds; an early round comes after a third of it
+	requeueTime   = intervals{1, 4}  // in which a process takes its new places in the queues
+	requeueMargin = intervals{1, 10} // for the calls that do that
+	movesPause    = intervals{1, 4}  // between two looks for planned moves
+	planPatience  = intervals{5, 1}  // for which an excess waits for the moves of a plan
 )
