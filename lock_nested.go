@@ -14,7 +14,7 @@ import (
 // askForLock asks the actor of l for its terms, and has a long wait within a lock logged.
 func (c *Client) askForLock(ctx context.Context, l *Locks, how lock.Acquire) (actor.Message, error) {
 	if !how.Once && c.life.MayBeUnderLock(ctx) {
-		id := c.nested.Begin(nestedwait.Call{Context: ctx, Names: l.names})
+		id := c.nested.Begin(ctx, l.names)
 		defer c.nested.End(id)
 	}
 	return c.askAdmitted(ctx, l.ref, how)
@@ -22,18 +22,18 @@ func (c *Client) askForLock(ctx context.Context, l *Locks, how lock.Acquire) (ac
 
 // warnOfNestedWaits logs the calls whose callers still hold a lock. It takes them in turn, so that
 // many of them do not crowd out a renewal.
-func (c *Client) warnOfNestedWaits(ctx context.Context, calls []nestedwait.Call) {
+func (c *Client) warnOfNestedWaits(ctx context.Context, waits []nestedwait.Wait) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.params.RenewInterval, errNoAnswer)
 	defer cancel()
 	held := c.heldNames()
-	for _, call := range calls {
+	for _, wait := range waits {
 		var within []string
-		for _, t := range c.life.TermsAround(call.Context) {
+		for _, t := range wait.Within {
 			within = append(within, held[t]...)
 		}
 		if within != nil {
 			slices.Sort(within)
-			c.warnOfNestedWait(ctx, call.Names, slices.Compact(within))
+			c.warnOfNestedWait(ctx, wait.Names, slices.Compact(within))
 		}
 	}
 }
