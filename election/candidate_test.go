@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -199,6 +200,7 @@ func TestZeroCooldown(t *testing.T) {
 
 // TestCooldownDoesNotOverflow uses the longest possible cooldown.
 func TestCooldownDoesNotOverflow(t *testing.T) {
+	testtier.NoRace(t)
 	h := newHarness(t)
 	h.spy.timerDelay = func(d time.Duration) time.Duration { return min(d, 100*time.Hour) }
 	h.ask(election.StepDown{Cooldown: 1<<63 - 1})

@@ -16,6 +16,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/metrics"
 	"github.com/simba-go/simba/metrics/prometheus"
 )
@@ -90,6 +91,7 @@ func (s *service) work() {
 // An idle client wakes each second, so 90 whole days would take half a minute. Records depend on the
 // date, so their process ends for the idle hours. Series depend on the process, so it has short days.
 func TestNothingGrowsWithThePast(t *testing.T) {
+	testtier.NoRace(t)
 	for kind, countAfterDay := range map[string]func(*service) int{
 		"records": func(s *service) int {
 			time.Sleep(90 * time.Minute)

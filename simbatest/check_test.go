@@ -20,6 +20,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 var thorough = flag.Bool("thorough", false, "find and shrink each bug with 10 seeds, run 10,000 cases of each corrected service, and repeat each history 100 times")
@@ -165,6 +166,7 @@ func sharedBuffer(bool) Spec {
 }
 
 func TestSameSeedSameHistory(t *testing.T) {
+	testtier.Long(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	runs := 4
 	if *thorough {

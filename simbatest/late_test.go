@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func TestEventuallyReachesARareJob(t *testing.T) {
@@ -73,6 +74,7 @@ func TestFaultsWaitUntilARareTickIsPlanned(t *testing.T) {
 
 // Eventually cannot hold in a case that begins before the tick of a job which it does not ask about.
 func TestEventuallyMayNeedOneOfTwoRareJobs(t *testing.T) {
+	testtier.Long(t)
 	setRapid(t, "shrinktime", time.Nanosecond)
 	for _, tt := range []struct {
 		needs  string

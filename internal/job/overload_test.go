@@ -15,6 +15,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -175,6 +176,8 @@ func (w *webhooks) best() float64 {
 // An overload leaves a backlog of callers, until they are served or give up. The store works it off
 // at most of its best rate, and new callers do not wait behind it. A lease later, calls are normal.
 func TestOverloadedStoreRecordsMostOfItsBestAndRecovers(t *testing.T) {
+	testtier.Long(t)
+	testtier.NoRace(t)
 	const perWrite = 100 * time.Millisecond
 	for _, c := range []struct {
 		name                 string

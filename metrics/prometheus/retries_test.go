@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testkit/testprogram"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 func failsSoon(context.Context, *simba.Term) error {
@@ -19,6 +20,7 @@ func failsSoon(context.Context, *simba.Term) error {
 
 // The leader steps down after each attempt, so scrapes at different offsets see two leaders or none.
 func TestFailingJobFiresOnlyItsOwnAlerts(t *testing.T) {
+	testtier.NoRace(t)
 	t.Parallel()
 	testprogram.Need(t, "promtool")
 	for _, c := range []struct {

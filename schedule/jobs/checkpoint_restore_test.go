@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testkit/teststore"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
 )
@@ -88,6 +89,7 @@ func (g *rewoundGroup) restore(ctx context.Context, within time.Duration) (faile
 }
 
 func TestRestoreAsksAllOwnersTogether(t *testing.T) {
+	testtier.NoRace(t)
 	for name, c := range map[string]struct {
 		members, partitions int
 		option              simba.ShareOption

@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/swarm"
 )
@@ -61,6 +62,7 @@ func storeWith(before func(*memory.Model, actor.Message)) swarm.Config {
 }
 
 func TestCustomStoreWithQueues(t *testing.T) {
+	testtier.Long(t)
 	if f := sweepWith(t, storeWith(func(*memory.Model, actor.Message) {})); f != nil {
 		t.Errorf("seed %d: %v", f.Seed, f.Err)
 	}

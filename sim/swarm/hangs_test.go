@@ -5,6 +5,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/swarm"
 )
@@ -21,6 +22,7 @@ func withHangs(seed uint64) sim.Chooser {
 }
 
 func TestWorldsHaveHangsInEachPhase(t *testing.T) {
+	testtier.Long(t)
 	found := map[string]int{"a term": 0, "a drain": 0, "Close": 0, "after the term": 0}
 	for seed := range uint64(150) {
 		s := swarm.New(withHangs(seed))

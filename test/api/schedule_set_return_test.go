@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
 // The initial delay of an hour is no part of the time for which an entry was missing.
 func TestEntryWithADelayReturnsToItsSet(t *testing.T) {
+	testtier.NoRace(t)
 	for name, c := range map[string]struct{ removed, back, handover, cron, want string }{
 		"in its first delay":  {"00:05:00", "00:10:00", "", "30 0 * * *", "00:30:00"},
 		"after that delay":    {"01:05:00", "01:10:00", "", "30 1 * * *", "01:30:00"},

@@ -97,6 +97,9 @@ func (s suite) code(test string) map[string]bool {
 	return texts
 }
 
+// tierStatement matches a line that decides only in which part of CI a test runs.
+var tierStatement = regexp.MustCompile(`(?m)^\ttesttier\.(Long|Core|Race|NoRace)\(t\)\n`)
+
 // suite parses the tests of a folder. Its other files, and the public packages that it imports,
 // count as a part of each test.
 func (files tree) suite(folder string) suite {
@@ -108,6 +111,7 @@ func (files tree) suite(folder string) suite {
 			if path.Dir(name) != queue[0] || isTest && queue[0] != folder {
 				continue
 			}
+			text = tierStatement.ReplaceAllString(text, "")
 			file := must(parser.ParseFile(token.NewFileSet(), name, text, parser.ParseComments|parser.SkipObjectResolution))
 			for _, spec := range file.Imports {
 				imported := strings.TrimPrefix(must(strconv.Unquote(spec.Path.Value)), "github.com/simba-go/simba/")
@@ -236,7 +240,9 @@ func TestChangedTests(t *testing.T) {
 			var started = start()
 			func start() bool { return true }
 			func TestMain() { setUp() }
-			func TestA() { helper(lib.Depth) }
+			func TestA() {
+				helper(lib.Depth)
+			}
 			func TestB() { min(rand.Int(), 2) }`,
 		"examples/a/helper_test.go": `package a
 			func helper(int) { new(fake).run() }
@@ -251,6 +257,7 @@ func TestChangedTests(t *testing.T) {
 		{"a helper that no test uses", "unused()", "spare()", ""},
 		{"a method that no test calls", "wait(6)", "wait(7)", ""},
 		{"a method of a helper", "wait(5)", "wait(7)", "TestA"},
+		{"a tier", "func TestA() {", "func TestA() {\n\ttesttier.Long(t)", ""},
 		{"a new test", "func unused", "func TestC", ""},
 		{"the test", "Int(), 2", "Int(), 3", "TestB"},
 		{"a removed test", "TestB", "TestC", "TestB"},

@@ -41,6 +41,9 @@ func skipFinished(jobs []job, results string) error {
 			return j.race && (!slices.Contains(j.tests[tierCore], test) || slices.Contains(j.tests[tierRace], test))
 		})
 		jobs[i].finished = anyOf(tests)
+		unraced := j.tests[tierNoRace]
+		jobs[i].empty = j.run != "" && j.run == anyOf(unraced) &&
+			!slices.ContainsFunc(unraced, func(test string) bool { return !slices.Contains(tests, test) })
 	}
 	return nil
 }

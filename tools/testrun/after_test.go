@@ -78,3 +78,22 @@ func TestRaceDetectorRepeatsNoCoreTestUnlessAsked(t *testing.T) {
 		}
 	}
 }
+
+func TestJobIsEmptyOnlyIfAllItsTestsHavePassed(t *testing.T) {
+	for second, want := range map[string]bool{"": true, "t.SkipNow()": false} {
+		t.Run(second, func(t *testing.T) {
+			inProject(t, "p", `import "testing"
+				var testtier = struct{ NoRace func(*testing.T) }{(*testing.T).Helper}
+				func TestFirst(t *testing.T)  { testtier.NoRace(t) }
+				func TestSecond(t *testing.T) { testtier.NoRace(t); `+second+` }`)
+			resultsOf(t, quick, "")
+			jobs, err := plan([]part{long, races})
+			if err == nil {
+				err = skipFinished(jobs, "results.tsv")
+			}
+			if err != nil || len(jobs) != 2 || jobs[0].empty != want || jobs[1].empty {
+				t.Errorf("got the jobs %+v and the error %v", jobs, err)
+			}
+		})
+	}
+}

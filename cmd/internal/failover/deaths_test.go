@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -48,6 +49,7 @@ func (c *cluster) nextRun(runs <-chan startedRun, attempt int, least, most time.
 }
 
 func TestALineThatKillsItsMachineIsSlowed(t *testing.T) {
+	testtier.NoRace(t)
 	for _, lives := range []time.Duration{0, 5 * time.Second} {
 		simulate(t, func(c *cluster) {
 			line, runs := reliableLine(schedule.Options{})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -173,6 +174,7 @@ func TestHungLineNeedsAttentionIfItHoldsOthersUp(t *testing.T) {
 }
 
 func TestWorkerIsHealthyWhileItsLaterStartsReturn(t *testing.T) {
+	testtier.NoRace(t)
 	simulate(t, func(c *cluster) {
 		hangs := entry{name: "worker", times: "1 * * * *", takes: 100 * time.Hour}
 		returns := entry{name: "worker", times: hangs.times, takes: 10 * time.Minute}
