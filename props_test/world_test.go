@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/swarm"
 )
@@ -18,6 +19,7 @@ import (
 // sim.Shrink does that first. The reported number of decisions is the number that the
 // simulation uses.
 func TestWorld(t *testing.T) {
+	testtier.Long(t)
 	corpus := newDecisionCorpus()
 	c := worldChecker{hash: maphash.MakeSeed(), known: make(map[uint64]worldResult), small: make(map[uint64]sim.Decisions)}
 	rapid.Check(t, func(t *rapid.T) {

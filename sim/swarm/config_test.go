@@ -22,6 +22,7 @@ func sweepWith(t *testing.T, config swarm.Config) *swarm.Failure {
 }
 
 func TestResendKeepsAllInvariants(t *testing.T) {
+	testtier.Long(t)
 	if f := sweepWith(t, swarm.Config{Resend: true}); f != nil {
 		t.Errorf("seed %d: %v", f.Seed, f.Err)
 	}
