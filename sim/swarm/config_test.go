@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/sim/swarm"
 )
@@ -21,6 +22,7 @@ func sweepWith(t *testing.T, config swarm.Config) *swarm.Failure {
 }
 
 func TestResendKeepsAllInvariants(t *testing.T) {
+	testtier.Long(t)
 	if f := sweepWith(t, swarm.Config{Resend: true}); f != nil {
 		t.Errorf("seed %d: %v", f.Seed, f.Err)
 	}
@@ -61,6 +63,7 @@ func storeWith(before func(*memory.Model, actor.Message)) swarm.Config {
 }
 
 func TestCustomStoreWithQueues(t *testing.T) {
+	testtier.Long(t)
 	if f := sweepWith(t, storeWith(func(*memory.Model, actor.Message) {})); f != nil {
 		t.Errorf("seed %d: %v", f.Seed, f.Err)
 	}
