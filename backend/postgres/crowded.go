@@ -11,7 +11,6 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
-	"github.com/simba-go/simba/backend/internal/pollwatch"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
@@ -74,7 +73,7 @@ func (s *Store) pollWhileCrowded(ctx context.Context, set *backend.NameSet, vaca
 	s.listener.warnOnce(s.database, errCrowded.Error()+": raise max_connections or the CONNECTION LIMIT of the role or database, or use a pooler")
 	ctx, cancel := context.WithTimeout(ctx, s.listener.crowdedTime+rand.N(s.listener.crowdedTime))
 	defer cancel()
-	return pollwatch.Watch(ctx, sqlstore.PollSource(s.readLeases), set, vacated)
+	return s.poll(ctx, set, vacated)
 }
 
 // newPoolWhenFree does what newPool does, and retries while the server is full: processes that

@@ -38,5 +38,6 @@ package postgres
 //	silent.go        chooses the sender of a release, and polls the keys of Once
 //	interest.go      shows and tests an interest, with advisory locks
 //	waits.go         knows the names that need no interest, because the session is queued
-//	watch.go         opens the connection for notifications, or polls instead
+//	watch.go         opens the connection for notifications, and tests that they arrive
+//	poller.go        polls instead, and chooses the young leases that it polls often
 //	subscription.go  receives on it, and keeps its channels and locks up to date
