@@ -19,7 +19,8 @@ import (
 )
 
 // The next regular poll is an hour away, so only the polls of young leases can find the handovers.
-// In the second round, the name is in the set before the session waits.
+// They do not read a name for which the session does not wait. In the second round, the name is in
+// the set before the session waits.
 func TestHandoverWithoutNotifications(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T) *store{
@@ -44,11 +45,12 @@ func TestHandoverWithoutNotifications(t *testing.T) {
 			owner, waiter := s.OpenSession(time.Hour), s.OpenSession(time.Hour)
 			w := s.NewWaiter(waiter)
 			for round := range 2 {
-				token := s.MustAcquire(owner, "name")
+				free, other := fmt.Sprint("free", round), fmt.Sprint("other", round)
+				token, otherToken := s.MustAcquire(owner, "name"), s.MustAcquire(owner, other)
 				s.MustQueue(waiter, "name")
-				free := fmt.Sprint("free", round)
-				w.Set.Update([]string{"name", free}, nil)
+				w.Set.Update([]string{"name", other, free}, nil)
 				w.Expect(free)
+				s.MustRelease(owner, other, otherToken)
 				s.MustRelease(owner, "name", token)
 				w.Expect("name")
 				s.MustRelease(waiter, "name", s.MustAcquire(waiter, "name"))
@@ -192,9 +194,14 @@ func TestStandbyPollsRarely(t *testing.T) {
 		if polls, _ := m.count(3 * time.Second); !m.raised && polls != 7 || polls > 35 {
 			t.Errorf("%d polls in the first 3 s", polls)
 		}
-		m.queue("election")
-		if polls, _ := m.count(time.Minute); polls != 120 {
-			t.Errorf("%d polls in a minute, want 120", polls)
+		total := 0
+		for range 100 {
+			m.queue("election")
+			polls, _ := m.count(100 * time.Millisecond)
+			total += polls
+		}
+		if total != 20 {
+			t.Errorf("%d polls in 10 s, want 20", total)
 		}
 		m.grant(0, "election")
 		if polls, _ := m.count(time.Minute); polls > 150 {
