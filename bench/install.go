@@ -14,6 +14,7 @@ import (
 var serverPrograms = map[string][]string{
 	"redis":      {"redis-server"},
 	"postgres":   {"postgres"},
+	"pgbouncer":  {"postgres", "pgbouncer"},
 	"mariadb":    {"mariadbd"},
 	"mysql":      {string(testprogram.MySQLPackage)},
 	"zookeeper":  {"java", "zookeeper.jar"},
