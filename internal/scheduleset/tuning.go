@@ -42,9 +42,10 @@ func (s *set) duration(i intervals) time.Duration { return i.of(s.Env.Timeout) }
 
 // Times.
 var (
-	longestPause  = intervals{3, 2}  // between two rounds; an early round comes after a third of it
-	requeueTime   = intervals{1, 4}  // in which a process takes its new places in the queues
-	requeueMargin = intervals{1, 10} // for the calls that do that
-	movesPause    = intervals{1, 4}  // between two looks for planned moves
-	planPatience  = intervals{5, 1}  // for which an excess waits for the moves of a plan
+	longestPause    = intervals{3, 2}  // between two rounds; an early round comes after a third of it
+	maxSurveyCredit = intervals{1, 4}  // of a survey's time, which counts as a part of the pause
+	requeueTime     = intervals{1, 4}  // in which a process takes its new places in the queues
+	requeueMargin   = intervals{1, 10} // for the calls that do that
+	movesPause      = intervals{1, 4}  // between two looks for planned moves
+	planPatience    = intervals{5, 1}  // for which an excess waits for the moves of a plan
 )
