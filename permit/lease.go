@@ -18,6 +18,7 @@ type lease struct {
 	term      *term.Term // nil until it is won
 	contended bool       // the store has answered that another session holds it
 	inUse     bool       // another lock or election of this client has the name
+	joined    bool       // after inUse: the session has passed the name on to this lease
 	announced bool       // Elected was emitted, so Revoked must follow
 	taking    bool       // it is one of turn.slots
 	released  bool       // the resource has given it up, and only waits for the end of its lock

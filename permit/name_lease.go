@@ -32,6 +32,10 @@ func (n *nameLease) won() bool { return n.lease.term != nil }
 // heldByOwnLock reports whether a plain lock or an election of this client has the name.
 func (n *nameLease) heldByOwnLock() bool { return n.lease != nil && n.lease.inUse && !n.won() }
 
+// waitsForOwnLock reports whether a plain lock or an election of this client has the name or contends
+// for it, so that the session holds back the request of this resource.
+func (n *nameLease) waitsForOwnLock() bool { return n.lease != nil && n.lease.inUse && !n.lease.joined }
+
 // acquire contends for the name, as soon as the client has left its queue.
 func (n *nameLease) acquire(ctx actor.Context) {
 	n.lease = &lease{name: n.name}

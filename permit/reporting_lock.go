@@ -16,12 +16,14 @@ type leaveQueue struct{}
 // lastCandidacy is the number of the attempt for [leaveQueue]. The inner lock uses only the number 1.
 const lastCandidacy = 2
 
-// reportingLock is a lock that also reports its failed attempts and its end.
+// reportingLock is a lock that also reports its failed attempts, the end of a wait for a name that was
+// in use, and its own end.
 type reportingLock struct {
 	inner         actor.Behavior
 	name          string
 	session, news actor.Ref
 	contends      bool // the inner lock owns the name at the session, and has not won
+	refused       bool // an attempt has failed; before it contends, because the name was in use
 	leaving       bool
 }
 
@@ -40,9 +42,13 @@ func (r *reportingLock) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case session.Done:
 		r.contends = true
+		if r.refused {
+			ctx.Send(r.news, m)
+		}
 	case session.Won:
 		r.contends, leave = false, r.leaving
 	case session.NotWon:
+		r.refused = true
 		ctx.Send(r.news, m)
 		_, withheld := m.Err.(*backend.WithheldError)
 		leave = m.Candidacy == lastCandidacy && (withheld || slices.ContainsFunc(m.Holders, isHeld))

@@ -60,6 +60,9 @@ func (r *resource) receive(ctx actor.Context, e envelope) {
 		r.watch.timeUp(ctx)
 	case limitTimeUp:
 		r.limitOverdue(ctx)
+	case signTimeUp:
+		r.signs.timer = nil
+		r.signs.showAlone(ctx)
 	case lookTimeUp:
 		r.standstill.lookTimer = nil
 	case suspectExpired:
@@ -92,6 +95,7 @@ func (r *resource) advance(ctx actor.Context) {
 	r.watch.update(ctx)
 	r.planRead(ctx)
 	r.planLook(ctx)
+	r.planSign(ctx)
 }
 
 // apply changes the state of the turn. Answers to earlier calls have no effect from then on.
@@ -114,4 +118,5 @@ func (r *resource) abort(ctx actor.Context) {
 	r.leases.forgetAll(ctx)
 	r.standstill.forget()
 	stopTimer(&r.standstill.lookTimer)
+	stopTimer(&r.signs.timer)
 }

@@ -15,14 +15,19 @@ import (
 type signs struct {
 	*env
 	leases *leaseSet
-	// alone, NAME:reader.alone or NAME:slot.alone, says that the holder of the queue is a writer or
-	// lowers the limit. A caller that tries once need not wait for the end of that turn.
+	// alone, NAME:reader.alone or NAME:slot.alone, says that the holder of the queue is a writer,
+	// lowers the limit, or waits for a plain lock of its own client. A caller that tries once need not
+	// wait for the end of that turn, and no waiter overtakes it.
 	alone *lease
+	timer actor.Timer // delays alone in the last case, because most such waits are short
 	// raise, NAME:slot.upN, says that a waiter wants a limit above N. If N is the limit in force,
 	// the clients ahead of it go to the end of the queue.
 	raise     *lease
 	yieldedTo uint64 // the token of the last raise for which this client has done that
 }
+
+// signTimeUp is the message of the timer of [signs].
+type signTimeUp struct{}
 
 func (s *signs) aloneName() string          { return s.prefix + aloneWord }
 func (s *signs) raiseName(limit int) string { return s.prefix + raiseWord + strconv.Itoa(limit) }

@@ -5,10 +5,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/testseed"
+	"github.com/simba-go/simba/simbatest"
 )
 
 // crashFirstWaiter leaves the queue of the semaphore x to a dead process, with all slots free.
@@ -69,18 +73,31 @@ func TestCrashedWaiterStopsOnlyTheFirstCallers(t *testing.T) {
 
 // The process with the plain lock also has the queue and a slot, so it looks like one with a permit.
 func TestPlainLockOfTheFirstWaiterIsNotOvertaken(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster) {
-		both := c.start()
-		plain := must(both.Lock(bg, "x"))
-		first := waiting(t, both.Semaphore("x", 10).Acquire)
-		second := waiting(t, c.start().Semaphore("x", 10).Acquire)
-		if time.Sleep(lease); len(first)+len(second) > 0 {
-			t.Fatal("a permit overlaps with the plain lock")
-		}
-		plain.Release(bg)
-		<-first
-		<-second
-	})
+	for _, tt := range []struct {
+		tokens  string
+		offsets map[string]uint64
+	}{
+		{"one counter", nil},
+		{"a counter for each name", map[string]uint64{"x:slot.queue": 1000}},
+		{"only the first slot is behind", map[string]uint64{"x:slot.queue": 1000, "x:slot.1": 2000, "x:slot.2": 2000}},
+	} {
+		t.Run(tt.tokens, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				model := memory.NewModel(memory.Config{TokenOffset: func(name string) uint64 { return tt.offsets[name] }})
+				c := &cluster{Cluster: simbatest.NewCluster(t, memory.New(memory.WithModel(model), memory.WithClock(testclock.New(t))))}
+				both := c.start()
+				plain := must(both.Lock(bg, "x"))
+				first := waiting(t, both.Semaphore("x", 3).Acquire)
+				second := waiting(t, c.start().Semaphore("x", 3).Acquire)
+				if time.Sleep(lease); len(first)+len(second) > 0 {
+					t.Fatal("a permit overlaps with the plain lock")
+				}
+				plain.Release(bg)
+				<-first
+				<-second
+			})
+		})
+	}
 }
 
 func TestOvertakerNoticesAPlainLock(t *testing.T) {
