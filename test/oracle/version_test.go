@@ -40,10 +40,7 @@ func resolve(t testing.TB, commit string) string {
 
 // build builds a commit, or the working tree if commit is empty.
 func build(t *testing.T, commit string) version {
-	source := root
-	if commit != "" {
-		source = extract(t, resolve(t, commit))
-	}
+	source := sourceOf(t, commit)
 	files := must(filepath.Glob(filepath.Join(root, "test/oracle/programs/*.go")))
 	needs := map[string]string{
 		"set_test.go": "schedule_set.go", "stall_test.go": "internal/watchdog", "reliable_test.go": "schedule/reliable.go",
@@ -59,14 +56,28 @@ func build(t *testing.T, commit string) version {
 		files = slices.DeleteFunc(files, func(f string) bool { return filepath.Base(f) == file })
 	}
 
-	// With the same drivers in all versions, only Simba differs, and they are compiled once.
-	flags := []string{"-modfile", filepath.Join(root, "go.mod"), "-buildvcs=false", "-ldflags=-s"}
+	v := buildCommand(t, commit)
+	programs := []string{"-o", v.path("programs"), "-c", "-vet=off"}
+	execute(t, source, "go", slices.Concat([]string{"test"}, buildFlags, programs, files)...)
+	return v
+}
+
+// With the same drivers in all versions, only Simba differs, and they are compiled once.
+var buildFlags = []string{"-modfile", filepath.Join(root, "go.mod"), "-buildvcs=false", "-ldflags=-s"}
+
+// buildCommand is like build, but leaves out the programs.
+func buildCommand(t *testing.T, commit string) version {
 	v := version(t.TempDir())
 	command := []string{"-o", v.path("simba"), "./cmd/simba"}
-	programs := []string{"-o", v.path("programs"), "-c", "-vet=off"}
-	execute(t, source, "go", slices.Concat([]string{"build"}, flags, command)...)
-	execute(t, source, "go", slices.Concat([]string{"test"}, flags, programs, files)...)
+	execute(t, sourceOf(t, commit), "go", slices.Concat([]string{"build"}, buildFlags, command)...)
 	return v
+}
+
+func sourceOf(t *testing.T, commit string) string {
+	if commit == "" {
+		return root
+	}
+	return extract(t, resolve(t, commit))
 }
 
 // extract returns a folder with the source of a commit. The folder stays in the cache of the tests,
