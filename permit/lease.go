@@ -18,7 +18,8 @@ type lease struct {
 	term      *term.Term // nil until it is won
 	contended bool       // the store has answered that another session holds it
 	inUse     bool       // another lock or election of this client has the name
-	joined    bool       // after inUse: the session has passed the name on to this lease
+	joined    bool       // only for NAME: no other lock or election of this client can get it any more
+	reserved  bool       // only for NAME: its lock joins, and does not contend yet
 	announced bool       // Elected was emitted, so Revoked must follow
 	taking    bool       // it is one of turn.slots
 	released  bool       // the resource has given it up, and only waits for the end of its lock
@@ -90,7 +91,9 @@ func (ls *leaseSet) start(ctx actor.Context, s *lease) {
 			news.Tell(e)
 		}
 	}})
-	s.lock = ls.Spawn("lock "+s.name, &reportingLock{inner: inner, name: s.name, session: ls.Session, news: news})
+	s.lock = ls.Spawn("lock "+s.name, &reportingLock{
+		inner: inner, name: s.name, session: ls.Session, news: news, reportsJoin: s.name == ls.name, reserved: s.reserved,
+	})
 	ls.byID[news.id] = s
 	ctx.Send(s.lock, actor.NewRequest(lock.Acquire{}, news))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// Config configures a manager. All fields but MayOvertake are required.
+// Config configures a manager. All fields but the last two are required.
 type Config struct {
 	Session actor.Ref      // of this client
 	Store   actor.Ref      // of this client
@@ -22,6 +22,8 @@ type Config struct {
 	// MayOvertake reports whether waiters may pass a queue that stands still. The store needs extended
 	// notes for that, and should read all slots with one request. Nil means that they may not.
 	MayOvertake func() bool
+	// TokensAreTimes lets them also pass a client that holds a permit; see [backend.TokenClock].
+	TokensAreTimes bool
 }
 
 // New returns the behaviour of a manager, the actor of all semaphores and read-write locks of a

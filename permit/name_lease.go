@@ -17,7 +17,7 @@ import (
 type nameLease struct {
 	*env
 	leases  *leaseSet
-	lease   *lease      // nil unless a caller has a slot or the name, or the turn is Taking
+	lease   *lease      // nil unless a caller has a slot or the name, or the turn is Overtaking or Taking
 	leaving *lease      // the last one, while its lock leaves the queue; otherwise nil
 	kept    []*lease    // given up, and released when that lock has ended
 	timer   actor.Timer // runs while leaving is set
@@ -37,10 +37,26 @@ func (n *nameLease) heldByOwnLock() bool { return n.lease != nil && n.lease.inUs
 func (n *nameLease) waitsForOwnLock() bool { return n.lease != nil && n.lease.inUse && !n.lease.joined }
 
 // acquire contends for the name, as soon as the client has left its queue.
-func (n *nameLease) acquire(ctx actor.Context) {
-	n.lease = &lease{name: n.name}
+func (n *nameLease) acquire(ctx actor.Context) { n.replace(ctx, &lease{name: n.name}) }
+
+// reserve keeps the other locks of this client from the name, and makes no call of the store.
+func (n *nameLease) reserve(ctx actor.Context) { n.replace(ctx, &lease{name: n.name, reserved: true}) }
+
+func (n *nameLease) replace(ctx actor.Context, s *lease) {
+	n.lease = s
 	if n.leaving == nil {
-		n.leases.start(ctx, n.lease)
+		n.leases.start(ctx, s)
+	}
+}
+
+// contend makes sure that the client holds the name or waits for it. A reservation must have joined.
+func (n *nameLease) contend(ctx actor.Context) {
+	switch {
+	case n.lease == nil:
+		n.acquire(ctx)
+	case n.lease.reserved:
+		n.lease.reserved = false
+		ctx.Send(n.lease.lock, useReservation{})
 	}
 }
 

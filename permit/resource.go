@@ -83,6 +83,7 @@ func (r *resource) receive(ctx actor.Context, e envelope) {
 
 // advance is the last part of each step. It begins the next turn, and plans the next read.
 func (r *resource) advance(ctx actor.Context) {
+	r.keepOwnLocksOut(ctx)
 	switch {
 	case r.turn.is(Idle) && r.waiters.count() > 0:
 		r.apply(ctx, Arrive)

@@ -2,6 +2,7 @@ package permit_test
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,17 +10,19 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/testseed"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/simbatest"
 )
 
-// crashFirstWaiter leaves the queue of the semaphore x to a dead process, with all slots free.
-func crashFirstWaiter(t *testing.T, c *cluster, limit int) {
+// crashFirstWaiter leaves the queue of the semaphore x to a dead process. The free slots stay free.
+func crashFirstWaiter(c *cluster, limit, free int) {
 	holding, dying := c.start().Semaphore("x", limit), c.start()
 	var permits []*simba.Permit
-	for range limit {
+	for range free {
 		permits = append(permits, must(holding.Acquire(bg)))
 	}
 	go dying.Semaphore("x", limit).Acquire(bg)
@@ -39,7 +42,7 @@ func TestCrashedWaiterStopsOnlyTheFirstCallers(t *testing.T) {
 			for range replicas {
 				fleet = append(fleet, c.start().Semaphore("x", limit))
 			}
-			crashFirstWaiter(t, c, limit)
+			crashFirstWaiter(c, limit, limit)
 			var all sync.WaitGroup
 			var holders atomic.Int64
 			crashed := time.Now()
@@ -73,17 +76,18 @@ func TestCrashedWaiterStopsOnlyTheFirstCallers(t *testing.T) {
 
 // The process with the plain lock also has the queue and a slot, so it looks like one with a permit.
 func TestPlainLockOfTheFirstWaiterIsNotOvertaken(t *testing.T) {
-	for _, tt := range []struct {
-		tokens  string
-		offsets map[string]uint64
-	}{
-		{"one counter", nil},
-		{"a counter for each name", map[string]uint64{"x:slot.queue": 1000}},
-		{"only the first slot is behind", map[string]uint64{"x:slot.queue": 1000, "x:slot.1": 2000, "x:slot.2": 2000}},
+	wall := func(actor.Instant) uint64 { return uint64(time.Now().UnixMicro()) }
+	queueAhead := func(by uint64) func(string) uint64 {
+		return func(name string) uint64 { return map[string]uint64{"x:slot.queue": by}[name] }
+	}
+	for tokens, config := range map[string]memory.Config{
+		"times":                   {Wall: wall},
+		"a counter for each name": {TokenOffset: queueAhead(1000)},
+		"the clock catches up":    {Wall: wall, TokenOffset: queueAhead(100_000)},
 	} {
-		t.Run(tt.tokens, func(t *testing.T) {
+		t.Run(tokens, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				model := memory.NewModel(memory.Config{TokenOffset: func(name string) uint64 { return tt.offsets[name] }})
+				model := memory.NewModel(config)
 				c := &cluster{Cluster: simbatest.NewCluster(t, memory.New(memory.WithModel(model), memory.WithClock(testclock.New(t))))}
 				both := c.start()
 				plain := must(both.Lock(bg, "x"))
@@ -100,9 +104,37 @@ func TestPlainLockOfTheFirstWaiterIsNotOvertaken(t *testing.T) {
 	}
 }
 
+// A process waits for a plain lock and for a permit. It gets the lock while its read of the limit is slow.
+func TestOvertakerHidesNoPlainLockOfItsProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slowPeek := teststore.Before(func(_ context.Context, call *teststore.Call) error {
+			if call.Method == "ReadNotes" && slices.Contains(call.Names, "x:slot.queue") {
+				time.Sleep(2 * time.Second)
+			}
+			return nil
+		})
+		c := &cluster{Cluster: simbatest.NewCluster(t, teststore.Intercept(memory.New(memory.WithClock(testclock.New(t))), slowPeek))}
+		earlier := must(c.start().Semaphore("x", 5).Acquire(bg))
+		crashFirstWaiter(c, 5, 4)
+		both := c.start()
+		plain := waiting(t, func(ctx context.Context) (*simba.Lock, error) { return both.Lock(ctx, "x") })
+		first := waiting(t, both.Semaphore("x", 5).Acquire)
+		time.Sleep(3 * time.Second)
+		earlier.Release(bg)
+		lock := <-plain
+		second := waiting(t, c.start().Semaphore("x", 5).Acquire)
+		if time.Sleep(2 * lease); len(first)+len(second) > 0 {
+			t.Fatal("a permit overlaps with the plain lock")
+		}
+		lock.Release(bg)
+		<-first
+		<-second
+	})
+}
+
 func TestOvertakerNoticesAPlainLock(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
-		crashFirstWaiter(t, c, 4)
+		crashFirstWaiter(c, 4, 4)
 		first, p := must(c.start().Semaphore("x", 4).Acquire(bg)), c.start()
 		plain := waiting(t, func(ctx context.Context) (*simba.Lock, error) { return p.Lock(ctx, "x") })
 		second := must(c.start().Semaphore("x", 4).Acquire(bg))
