@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync"
+	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/permit"
@@ -19,13 +21,27 @@ func parentLease(name string) string {
 	return ""
 }
 
-// warnIfNested warns if a try has failed with err because name is held, and the simba that has
-// started this process is a holder.
-func (a *app) warnIfNested(ctx context.Context, c *connection, name string, err error) {
+// nestedWait is how long a command waits within the same lock before it warns. Two readers or two
+// permits may nest, and then need not wait.
+const nestedWait = time.Second
+
+// acquireOrWarn is [app.acquire] with one warning if the simba that has started this process is a
+// holder of name, and the lock is refused or takes long.
+func (a *app) acquireOrWarn(ctx context.Context, c *connection, name string, f *lockFlags) (*simba.Lock, error) {
 	lease := parentLease(name)
-	if _, held := errors.AsType[*simba.HeldError](err); !held || lease == "" {
-		return
+	if lease == "" {
+		return a.acquire(ctx, c, name, f)
 	}
+	warn := sync.OnceFunc(func() { a.warnIfParentHolds(ctx, c, name, lease) })
+	defer time.AfterFunc(nestedWait, warn).Stop()
+	lock, err := a.acquire(ctx, c, name, f)
+	if _, held := errors.AsType[*simba.HeldError](err); held {
+		warn()
+	}
+	return lock, err
+}
+
+func (a *app) warnIfParentHolds(ctx context.Context, c *connection, name, lease string) {
 	// The variables may have outlasted the lease, or belong to a different store.
 	if h, err := c.Holders(ctx, lease); err == nil && h[0].Held && h[0].Session == os.Getenv("SIMBA_SESSION") {
 		a.global.logger().Warn("simba: the simba that has started this command holds the lock, and keeps it until its CMD exits",
