@@ -74,6 +74,25 @@ func TestCrashedWaiterStopsOnlyTheFirstCallers(t *testing.T) {
 	}
 }
 
+// In a busy semaphore, the dead process usually has a permit and the name too.
+func TestCrashedWaiterWithAPermitIsOvertaken(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		dying, holding := c.start(), c.start().Semaphore("x", 3)
+		must(dying.Semaphore("x", 3).Acquire(bg))
+		permits := []*simba.Permit{must(holding.Acquire(bg)), must(holding.Acquire(bg))}
+		go dying.Semaphore("x", 3).Acquire(bg)
+		time.Sleep(100 * time.Millisecond)
+		dying.Crash()
+		for _, p := range permits {
+			p.Release(bg)
+		}
+		asked := time.Now()
+		if must(holding.Acquire(bg)); time.Since(asked) > 3*time.Second {
+			t.Errorf("the wait took %v", time.Since(asked))
+		}
+	})
+}
+
 // The process with the plain lock also has the queue and a slot, so it looks like one with a permit.
 func TestPlainLockOfTheFirstWaiterIsNotOvertaken(t *testing.T) {
 	wall := func(actor.Instant) uint64 { return uint64(time.Now().UnixMicro()) }
