@@ -21,19 +21,23 @@ func parentLease(name string) string {
 	return ""
 }
 
-// nestedWait is how long a command waits within the same lock before it warns. Two readers or two
-// permits may nest, and then need not wait.
-const nestedWait = time.Second
+// sharedWait is how long a command waits within a permit or a read lock before it warns. Two of
+// those may nest, and then need not wait.
+const sharedWait = 10 * time.Second
 
 // acquireOrWarn is [app.acquire] with one warning if the simba that has started this process is a
-// holder of name, and the lock is refused or takes long.
+// holder of name, and that keeps this process waiting.
 func (a *app) acquireOrWarn(ctx context.Context, c *connection, name string, f *lockFlags) (*simba.Lock, error) {
 	lease := parentLease(name)
 	if lease == "" {
 		return a.acquire(ctx, c, name, f)
 	}
 	warn := sync.OnceFunc(func() { a.warnIfParentHolds(ctx, c, name, lease) })
-	defer time.AfterFunc(nestedWait, warn).Stop()
+	delay := sharedWait
+	if lease == name {
+		delay = 0
+	}
+	defer time.AfterFunc(delay, warn).Stop()
 	lock, err := a.acquire(ctx, c, name, f)
 	if _, held := errors.AsType[*simba.HeldError](err); held {
 		warn()
