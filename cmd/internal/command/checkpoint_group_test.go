@@ -59,6 +59,22 @@ func TestRestoreNamesAPartitionThatItCannotSet(t *testing.T) {
 	})
 }
 
+func TestRestoreThatSavesNothingAdvisesTheSameFile(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		must(e.client("script").Lock(e.t.Context(), "g:1"))
+		e.joinGroup("web", 2)
+		code, out := e.restore(`[{"name": "g:1", "value": "2"}]`, "")
+		if code != 68 || !strings.Contains(out, "no checkpoint is confirmed; try again") {
+			t.Errorf("got %d and %s, want 68 and the advice to try again", code, out)
+		}
+		for _, unwanted := range []string{"a file that has only those", "A task loads its value"} {
+			if strings.Contains(out, unwanted) {
+				t.Errorf("got %s, want no %q", out, unwanted)
+			}
+		}
+	})
+}
+
 func TestBadFileRestoresNothing(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		e.joinGroup("web", 2)
