@@ -40,6 +40,7 @@ func (a *app) acquireOrWarn(ctx context.Context, c *connection, name string, f *
 	defer time.AfterFunc(delay, warn).Stop()
 	lock, err := a.acquire(ctx, c, name, f)
 	if _, held := errors.AsType[*simba.HeldError](err); held {
+		// If the store has just stopped answering, this read delays the exit until it times out.
 		warn()
 	}
 	return lock, err
