@@ -103,6 +103,8 @@ func (n *nameTable) receive(ctx actor.Context, msg actor.Message) (expired bool)
 		n.contend(ctx, m)
 	case Withdraw:
 		n.withdraw(ctx, m.Name)
+	case StandBack:
+		n.headStart.isProlonged = true
 	case Requeue:
 		n.requeue(ctx, m.Names)
 	case Release:

@@ -26,6 +26,8 @@ func (n *nameTable) requeue(ctx actor.Context, names []string) {
 type headStart struct {
 	lostSession string      // the ID of the last session that has ended
 	timer       actor.Timer // for headStartOver; nil without a session
+	began       actor.Instant
+	isProlonged bool // by [StandBack]
 }
 
 type headStartOver struct{}
@@ -55,6 +57,7 @@ func (n *nameTable) beginHeadStart(ctx actor.Context) {
 	for _, o := range n.candidates { //deterministic:ignore any one suffices
 		if o.standsBack {
 			n.headStart.timer = ctx.After(reconnect.HeadStart(n.Params.RenewInterval), headStartOver{})
+			n.headStart.began, n.headStart.isProlonged = ctx.Now(), false
 			n.expectOthersToWait(ctx.Now())
 			return
 		}
@@ -83,10 +86,14 @@ func (n *nameTable) noticeTakeover(ctx actor.Context, o *owner) {
 	}
 }
 
-// headStartTimedOut ends the head start, unless the store has withheld leases during it.
+// headStartTimedOut ends the head start, unless it was prolonged, or the store has withheld leases
+// during it.
 func (n *nameTable) headStartTimedOut(ctx actor.Context) {
-	left := n.withheldUntil.Add(reconnect.HeadStart(n.Params.RenewInterval)).Sub(ctx.Now())
-	if n.withheldUntil != 0 && left > 0 {
+	from, length := n.withheldUntil, reconnect.HeadStart(n.Params.RenewInterval)
+	if n.headStart.isProlonged {
+		from, length = max(from, n.headStart.began), length*3/2
+	}
+	if left := from.Add(length).Sub(ctx.Now()); from != 0 && left > 0 {
 		n.headStart.timer = ctx.After(left, headStartOver{})
 		return
 	}

@@ -46,9 +46,11 @@ func TestHeadStartAfterAnOutage(t *testing.T) {
 	for name, tt := range map[string]struct {
 		answer      backend.Outcome
 		byOldHolder bool
+		standsBack  bool
 		wait        time.Duration
 	}{
 		"its lease is free":          {answer: outcome("own", 2), wait: headStart},
+		"its runs fail":              {answer: outcome("own", 2), standsBack: true, wait: headStart * 3 / 2},
 		"its last session lives on":  {answer: heldFor(params.Lease), byOldHolder: true, wait: headStart},
 		"the outage was its own":     {answer: heldFor(params.Lease)},
 		"its successor is expiring":  {answer: heldFor(time.Second), wait: headStart},
@@ -76,6 +78,9 @@ func TestHeadStartAfterAnOutage(t *testing.T) {
 
 			began := h.Now()
 			for !h.asksFor("other") && h.Now().Sub(began) < time.Minute {
+				if tt.standsBack {
+					h.tell(session.StandBack{})
+				}
 				h.runAndRenew(100 * time.Millisecond)
 			}
 			check(t, "the wait", h.Now().Sub(began), tt.wait)

@@ -30,6 +30,7 @@ type namesContract struct {
 	samples   bool            // it has had so many candidates that it may check only a sample (R26)
 
 	headStartEnd actor.Instant // by timerTime (R26a)
+	prolonged    bool          // the session has received a StandBack since it was opened
 }
 
 // nameState is what the messages of a session actor say about a name.
@@ -210,6 +211,7 @@ func (c *namesContract) onEvent(s *step, event observe.Event) {
 		if a, ok := s.received.(*backend.OpenAnswer); ok && a.Exchanges {
 			c.exchanges = true
 		}
+		c.prolonged = false
 		c.allowHeadStart(s, 0)
 		for _, o := range c.contended {
 			if o.candidacy.Courteous && o.lost {
@@ -244,8 +246,19 @@ func (c *namesContract) onEvent(s *step, event observe.Event) {
 
 // allowHeadStart lets courteous candidates wait, counted from when the store grants leases (R26a).
 func (c *namesContract) allowHeadStart(s *step, withheld time.Duration) {
-	headStart := min(c.client.cluster.Params.RenewInterval*12/5, 12*time.Second)
-	c.headStartEnd = max(c.headStartEnd, s.actor.node.timerTime().Add(withheld+headStart+timerRounding))
+	c.headStartEnd = max(c.headStartEnd, s.actor.node.timerTime().Add(withheld+c.headStart()+timerRounding))
+}
+
+func (c *namesContract) headStart() time.Duration {
+	return min(c.client.cluster.Params.RenewInterval*12/5, 12*time.Second)
+}
+
+// headStartIsOver reports whether the session has handled the last timer of its head start by then.
+func (c *namesContract) headStartIsOver(at actor.Instant) bool {
+	if c.prolonged {
+		return c.headStartEnd.Add(c.headStart()/2+timerRounding) < at
+	}
+	return c.headStartEnd < at
 }
 
 // onListed handles the leases that a renewal lists (R24, R25).
@@ -321,6 +334,8 @@ func (c *namesContract) onReceived(s *step) {
 			o.states = append(o.states, c.touch(name))
 		}
 		c.joins.add(s, o)
+	case session.StandBack:
+		c.prolonged = true
 	case session.Contend:
 		if o := c.touch(m.Name).owner; o != nil {
 			if !o.contends() {
@@ -420,7 +435,7 @@ func (c *namesContract) onSent(s *step, sent sentMessage) {
 		}
 		arrived := s.actor.node.arrivalTime() // the actor has handled all earlier timers, unless the renewal overtook them
 		for _, o := range c.contended {
-			if o.standsBack && c.headStartEnd < arrived && !s.monitor.cluster.overtook {
+			if o.standsBack && c.headStartIsOver(arrived) && !s.monitor.cluster.overtook {
 				o.standsBack = false
 				c.makeDue(o, "the head start of the last holder is over")
 			}

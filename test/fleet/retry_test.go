@@ -21,8 +21,13 @@ func TestRetriesLeaveBrokenReplicasAfterAnOutage(t *testing.T) {
 		backoff                    time.Duration
 	}{
 		{replicas: 2, broken: 1, attempts: 2, backoff: time.Minute},
+		{replicas: 3, broken: 1, attempts: 2, backoff: time.Second},
+		{replicas: 3, broken: 1, attempts: 3, backoff: time.Second},
 		{replicas: 3, broken: 1, attempts: 3, backoff: 5 * time.Second},
 		{replicas: 3, broken: 2, attempts: 3, backoff: 5 * time.Second},
+		{replicas: 6, broken: 3, attempts: 3, backoff: time.Second},
+		{replicas: 6, broken: 2, attempts: 4, backoff: time.Second},
+		{replicas: 6, broken: 3, attempts: 5, backoff: time.Second},
 		{replicas: 6, broken: 1, attempts: 6, backoff: 100 * time.Millisecond},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -57,6 +62,8 @@ func TestRetriesLeaveABrokenReplicaAfterAShortOutage(t *testing.T) {
 func TestRetryKeepsItsPauseAfterAnOutage(t *testing.T) {
 	for name, tt := range map[string]struct{ replicas, attempts int }{
 		"a lone replica":    {replicas: 1, attempts: 2},
+		"three attempts":    {replicas: 3, attempts: 3},
+		"four attempts":     {replicas: 3, attempts: 4},
 		"attempts to spare": {replicas: 3, attempts: 10},
 	} {
 		synctest.Test(t, func(t *testing.T) {
