@@ -20,6 +20,7 @@ type NameSet struct {
 	session string                   // see Session
 	serial  uint64                   // the number of the last update that added a name
 	changed chan struct{}            // closed at the next change
+	awaited chan []string            // see Awaited
 	// receiver is sent the leases that watchers pass to Granted. It is nil if the caller of Watch wants names only.
 	receiver actor.Ref
 }
@@ -31,9 +32,16 @@ type setMember struct {
 	observed bool
 }
 
+// maxAwaitedLists is the number of calls of [NameSet.Await] that a set keeps for its watcher.
+const maxAwaitedLists = 32
+
 // NewNameSet returns an empty set.
 func NewNameSet() *NameSet {
-	return &NameSet{names: make(map[string]*list.Element), changed: make(chan struct{})}
+	return &NameSet{
+		names:   make(map[string]*list.Element),
+		changed: make(chan struct{}),
+		awaited: make(chan []string, maxAwaitedLists),
+	}
 }
 
 // Update first removes and then adds names. A name that is in both lists leaves the set and joins it again.
@@ -82,6 +90,19 @@ func (s *NameSet) Observed(name string) bool {
 	e := s.names[name]
 	return e != nil && e.Value.(*setMember).observed
 }
+
+// Await tells the watcher that a caller has just begun to wait for the release of names, without a
+// place in their queues. It never blocks, and drops the names if the watcher is behind.
+func (s *NameSet) Await(names ...string) {
+	select {
+	case s.awaited <- names:
+	default:
+	}
+}
+
+// Awaited returns the channel for the names of [NameSet.Await], which may have left the set since.
+// A watcher that polls can read them more often for a moment. Other watchers need not receive them.
+func (s *NameSet) Awaited() <-chan []string { return s.awaited }
 
 // SetSession sets the session that waits in the queues of the names. If it is another one than before, all names
 // join the set again, so that the watcher checks them.

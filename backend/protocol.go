@@ -266,6 +266,10 @@ type (
 		// Observed are the names in Add for which ReplyTo also wants [Freed] when the lease passes
 		// directly from one session to another.
 		Observed []string
+		// Awaited are names for whose release a caller has just begun to wait, without a place in their
+		// queues. They are in Add, or were added earlier. A store that polls should read them more often
+		// for a moment; any other store ignores them.
+		Awaited []string
 	}
 )
 

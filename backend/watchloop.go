@@ -63,6 +63,9 @@ func (l *watchLoop) update(ctx actor.Context, m *WatchRequest) {
 	if len(m.Observed) > 0 {
 		l.set.Observe(m.Observed...) //deterministic:ignore the set takes a lock only for the driver's goroutine
 	}
+	if len(m.Awaited) > 0 {
+		l.set.Await(m.Awaited...) //deterministic:ignore only the driver's goroutine receives them
+	}
 	l.startOrStop(ctx)
 }
 

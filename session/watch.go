@@ -17,6 +17,7 @@ type watches struct {
 	observers   map[string]int                 // number of watchers that want handovers
 	atStore     map[string]bool                // names in the store's watch list for this client, and whether they are observed
 	changed     map[string]struct{}            // names whose subscribers have changed since the last flush
+	awaited     map[string]struct{}            // those of them for which a caller has begun to wait
 	session     string                         // in the last WatchRequest
 	lingerTimer bool                           // lingerOver is on its way
 	lingering   map[string]struct{}            // names that have lost their last subscriber; see watchLinger
@@ -37,6 +38,7 @@ func newWatches() watches {
 		lingering:   make(map[string]struct{}),
 		atStore:     make(map[string]bool),
 		changed:     make(map[string]struct{}),
+		awaited:     make(map[string]struct{}),
 	}
 }
 
@@ -104,6 +106,9 @@ func (n *nameTable) sendWatches(ctx actor.Context, linger bool) {
 		wanted := n.watches.subscribers[name] > 0
 		observed := n.watches.observers[name] > 0
 		wasObserved, watched := n.watches.atStore[name]
+		if _, awaited := n.watches.awaited[name]; awaited && wanted {
+			m.Awaited = append(m.Awaited, name)
+		}
 		switch {
 		case wanted && (!watched || observed != wasObserved):
 			if wasObserved {
@@ -125,8 +130,8 @@ func (n *nameTable) sendWatches(ctx actor.Context, linger bool) {
 			delete(n.watches.atStore, name)
 		}
 	}
-	n.watches.changed = emptied(n.watches.changed)
-	if len(m.Add)+len(m.Remove) > 0 || newSession && len(n.watches.atStore) > 0 {
+	n.watches.changed, n.watches.awaited = emptied(n.watches.changed), emptied(n.watches.awaited)
+	if len(m.Add)+len(m.Remove)+len(m.Awaited) > 0 || newSession && len(n.watches.atStore) > 0 {
 		ctx.Send(n.Store, m)
 	}
 }
@@ -139,6 +144,9 @@ func (n *nameTable) watch(ctx actor.Context, m Watch) {
 	w.places[key] = append(w.places[key], w.watchers.push(m.Name, m))
 	if m.Handovers {
 		w.observers[m.Name]++
+	}
+	if m.Awaited {
+		w.awaited[m.Name] = struct{}{}
 	}
 	n.addSubscriber(m.Name)
 	n.scheduleFlush(ctx)

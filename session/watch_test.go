@@ -112,3 +112,18 @@ func TestWatchThatEndsAtOnce(t *testing.T) {
 	wantNone[*backend.WatchRequest](h)
 	check(t, "entries", h.inspector.Footprint(), 0)
 }
+
+// The store hears of each wait for a release, even if it already watches the name.
+func TestAwaitedWatch(t *testing.T) {
+	h := newOpenHarness(t)
+	h.tell(session.Watch{Name: "x", Watcher: &fakeOwner{}})
+	check(t, "awaited by a plain watch", len(takeRequest[*backend.WatchRequest](h).Awaited), 0)
+	for name, added := range map[string]string{"x": "[]", "y": "[y]"} {
+		h.tell(session.Watch{Name: name, Watcher: &fakeOwner{}, Awaited: true})
+		m := takeRequest[*backend.WatchRequest](h)
+		check(t, "added", fmt.Sprint(m.Add), added)
+		check(t, "awaited", fmt.Sprint(m.Awaited), "["+name+"]")
+	}
+	h.tell(session.Watch{Name: "x", Watcher: &fakeOwner{}})
+	wantNone[*backend.WatchRequest](h)
+}

@@ -27,7 +27,7 @@ import (
 
 var (
 	url     = flag.String("url", "", "of the store")
-	kind    = flag.String("kind", "locks", "what a request takes: locks, hot, read, permits or sortedset")
+	kind    = flag.String("kind", "locks", "what a request takes: locks, hot, read, mixed, permits, full or sortedset")
 	clients = flag.Int("clients", 12, "the number of replicas")
 	rate    = flag.Float64("rate", 120, "requests a second, at all replicas together")
 	work    = flag.Duration("work", 50*time.Millisecond, "for which a request holds its lock or permit")
@@ -35,8 +35,11 @@ var (
 	length  = flag.Duration("time", 5*time.Second, "for which they are measured")
 )
 
-// limit is the number of permits.
-const limit = 100
+const (
+	limit      = 100 // the number of permits
+	fullLimit  = 3   // that of the kind full
+	writeEvery = 5   // of the kind mixed: one of this many requests writes, and the others read
+)
 
 // prefix begins all names, so that a run does not meet the leases of an earlier one.
 var prefix = fmt.Sprintf("r%d-", time.Now().UnixNano())
@@ -131,6 +134,7 @@ func openSimba(ctx context.Context) ([]replica, error) {
 
 func (r simbaReplica) hold(ctx context.Context, request int, f func()) error {
 	task := func(context.Context, *simba.Term) error { f(); return nil }
+	permitTask := func(context.Context, int, *simba.Term) error { f(); return nil }
 	switch *kind {
 	case "locks":
 		return r.WithLock(ctx, fmt.Sprint(prefix, request), task)
@@ -138,10 +142,17 @@ func (r simbaReplica) hold(ctx context.Context, request int, f func()) error {
 		return r.WithLock(ctx, prefix+"hot", task)
 	case "read":
 		return r.RWLock(prefix+"read").WithRLock(ctx, task)
+	case "mixed":
+		if request%writeEvery == 0 {
+			return r.RWLock(prefix+"mixed").WithLock(ctx, task)
+		}
+		return r.RWLock(prefix+"mixed").WithRLock(ctx, task)
 	case "permits":
-		return r.Semaphore(prefix+"permits", limit).WithPermit(ctx, func(context.Context, int, *simba.Term) error { f(); return nil })
+		return r.Semaphore(prefix+"permits", limit).WithPermit(ctx, permitTask)
+	case "full":
+		return r.Semaphore(prefix+"full", fullLimit).WithPermit(ctx, permitTask)
 	}
-	return fmt.Errorf("unknown kind %q: want locks, hot, read, permits or sortedset", *kind)
+	return fmt.Errorf("unknown kind %q: want locks, hot, read, mixed, permits, full or sortedset", *kind)
 }
 
 func (r simbaReplica) close(ctx context.Context) error { return r.Close(ctx) }
