@@ -2,7 +2,6 @@ package simba
 
 import (
 	"context"
-	"slices"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/eventlog"
@@ -20,21 +19,12 @@ func (c *Client) askForLock(ctx context.Context, l *Locks, how lock.Acquire) (ac
 	return c.askAdmitted(ctx, l.ref, how)
 }
 
-// warnOfNestedWaits logs the calls whose callers still hold a lock. It takes them in turn, so that
-// many of them do not crowd out a renewal.
+// warnOfNestedWaits logs the calls in turn, so that many of them do not crowd out a renewal.
 func (c *Client) warnOfNestedWaits(ctx context.Context, waits []nestedwait.Wait) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.params.RenewInterval, errNoAnswer)
 	defer cancel()
-	held := c.heldNames()
 	for _, wait := range waits {
-		var within []string
-		for _, t := range wait.Within {
-			within = append(within, held[t]...)
-		}
-		if within != nil {
-			slices.Sort(within)
-			c.warnOfNestedWait(ctx, wait.Names, slices.Compact(within))
-		}
+		c.warnOfNestedWait(ctx, wait)
 	}
 }
 
@@ -57,9 +47,9 @@ func (c *Client) heldNames() map[*term.Term][]string {
 
 // warnOfNestedWait asks the store for the holder, and logs the wait. For a semaphore or a read-write
 // lock, the lease of its name shows one of the holders.
-func (c *Client) warnOfNestedWait(ctx context.Context, names, within []string) {
-	holders, err := c.Holders(ctx, names...)
-	event := eventlog.NestedWait{Name: names[0], Within: within, Err: err}
+func (c *Client) warnOfNestedWait(ctx context.Context, wait nestedwait.Wait) {
+	holders, err := c.Holders(ctx, wait.Names...)
+	event := eventlog.NestedWait{Name: wait.Names[0], Within: wait.Within, Err: err, Suppressed: wait.Suppressed}
 	for _, h := range holders {
 		if !h.Held {
 			continue

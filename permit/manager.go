@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// Config configures a manager. All fields but the last two are required.
+// Config configures a manager. All fields up to Spawn are required.
 type Config struct {
 	Session actor.Ref      // of this client
 	Store   actor.Ref      // of this client
@@ -24,6 +24,9 @@ type Config struct {
 	MayOvertake func() bool
 	// TokensAreTimes lets them also pass a client that holds a permit; see [backend.TokenClock].
 	TokensAreTimes bool
+	// ReportLimitWait is called once for a turn that has waited for a minute to lower a limit. It must
+	// not block.
+	ReportLimitWait func(LimitWait)
 }
 
 // New returns the behaviour of a manager, the actor of all semaphores and read-write locks of a

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -101,6 +102,14 @@ func (t *Ticket) finish(ctx actor.Context) {
 type call struct {
 	ticket actor.Ref
 	msg    actor.Message
+}
+
+// LimitWait says that a lower limit cannot be put in force, because slots beyond it are held.
+type LimitWait struct {
+	Name  string         // of the semaphore
+	Limit int            // the lower one
+	First backend.Holder // of the first of those slots
+	Held  int            // their number
 }
 
 // LimitError means that the permits of a semaphore are held under a different limit. It matches

@@ -15,7 +15,7 @@ type waiters struct {
 	// highest is the first of those that would put the highest limit in force, or nil if no waiter
 	// changes the limit.
 	highest *Ticket
-	why     error // the last reason to wait, for a caller that gives up; nil after an admission
+	why     error // the last reason to wait, for a caller that gives up; nil after an admission in turn
 }
 
 func (w *waiters) count() int     { return w.all.Len() }

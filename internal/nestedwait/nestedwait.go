@@ -4,6 +4,8 @@ package nestedwait
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,19 +13,30 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
-// Patience is how long a call waits before it is reported.
+// Patience is how long a call waits before it is reported, and the least time between two reports
+// about one name.
 const Patience = time.Minute
 
 // Wait is a call that has waited for [Patience].
 type Wait struct {
-	Names  []string     // for which it waits
-	Within []*term.Term // from which its context is derived; they may have ended
+	Names  []string // for which it waits
+	Within []string // the names of the locks that its caller holds, in order
+	// Suppressed is the number of further calls for these names that have reached Patience since the
+	// last report. Those that keep waiting are reported later, the oldest first.
+	Suppressed int
 }
 
 type call struct {
-	ctx   context.Context
-	names []string
-	began actor.Instant
+	ctx        context.Context
+	names      []string
+	due        actor.Instant // of its report
+	suppressed bool          // it was due before, and is counted
+}
+
+// quietTime follows a report about a name.
+type quietTime struct {
+	end        actor.Instant
+	suppressed int // calls that no report has counted yet
 }
 
 // Watcher has the calls of one client that may be waiting within a lock. They share one timer, so that
@@ -36,11 +49,14 @@ type Watcher struct {
 	// TermsAround returns the terms from which the context of a call is derived. That call has not
 	// returned yet, so a web framework cannot have reused the context.
 	TermsAround func(ctx context.Context) []*term.Term
-	// Report gets each long wait once. It may block until ctx ends.
+	// HeldNames returns the names of the lock or permit of each valid term.
+	HeldNames func() map[*term.Term][]string
+	// Report gets each long wait at most once. It may block until ctx ends.
 	Report func(ctx context.Context, waits []Wait)
 
 	mu       sync.Mutex
-	waiting  map[uint64]call // without those that were reported
+	waiting  map[uint64]call       // without those that were reported
+	quiet    map[string]*quietTime // by name; the names of one report share it
 	lastID   uint64
 	checker  actor.Ref // nil until the first call
 	checking bool      // the checker will get a check
@@ -54,15 +70,15 @@ type (
 
 // Begin adds a call that may have to wait for names, and returns the id for [Watcher.End].
 func (w *Watcher) Begin(ctx context.Context, names []string) (id uint64) {
-	began := w.System.Clock().Now()
+	due := w.System.Clock().Now().Add(Patience)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.checker == nil {
-		w.waiting = make(map[uint64]call)
+		w.waiting, w.quiet = make(map[uint64]call), make(map[string]*quietTime)
 		w.checker = w.System.SpawnResting("nested locks", actor.BehaviorFunc(w.receive))
 	}
 	w.lastID++
-	w.waiting[w.lastID] = call{ctx, names, began}
+	w.waiting[w.lastID] = call{ctx: ctx, names: names, due: due}
 	if !w.checking {
 		w.checking = true
 		w.checker.Tell(start{})
@@ -96,19 +112,89 @@ func (w *Watcher) receive(ctx actor.Context, msg actor.Message) {
 	}
 }
 
-// takeLongWaits removes and returns the calls that have waited for Patience. next is the time until
-// a further call is due, or zero if none is left.
+// takeLongWaits removes and returns the calls to report. next is the time until a further call is
+// due, or zero if none is left.
 func (w *Watcher) takeLongWaits(now actor.Instant) (waits []Wait, next time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for id, c := range w.waiting {
-		if left := Patience - now.Sub(c.began); left > 0 {
-			next = min(left, cmp.Or(next, left))
+	heldNames := sync.OnceValue(w.HeldNames)
+	var begun []*quietTime // by each of the waits
+	for _, id := range w.dueCalls(now) {
+		c := w.waiting[id]
+		delete(w.waiting, id)
+		within := w.namesAround(c, heldNames())
+		if len(within) == 0 {
 			continue
 		}
-		delete(w.waiting, id)
-		waits = append(waits, Wait{c.names, w.TermsAround(c.ctx)})
+		if q := w.runningQuietTime(c.names, now); q != nil {
+			w.waiting[id] = c.postponedBy(q)
+			continue
+		}
+		waits = append(waits, Wait{Names: c.names, Within: within})
+		begun = append(begun, w.beginQuietTime(c.names, now))
+	}
+	for i, q := range begun {
+		waits[i].Suppressed, q.suppressed = q.suppressed, 0
+	}
+	maps.DeleteFunc(w.quiet, func(_ string, q *quietTime) bool { return now.Sub(q.end) > Patience })
+
+	for _, c := range w.waiting {
+		left := c.due.Sub(now)
+		next = min(left, cmp.Or(next, left))
 	}
 	w.checking = next > 0
 	return waits, next
+}
+
+// dueCalls returns the ids of the calls whose reports are due, the oldest first.
+func (w *Watcher) dueCalls(now actor.Instant) (ids []uint64) {
+	for id, c := range w.waiting {
+		if !now.Before(c.due) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// namesAround returns the names of the locks that the caller of c still holds.
+func (w *Watcher) namesAround(c call, held map[*term.Term][]string) (names []string) {
+	for _, t := range w.TermsAround(c.ctx) {
+		names = append(names, held[t]...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// runningQuietTime returns the quiet time of one of the names, or nil if all may be reported.
+func (w *Watcher) runningQuietTime(names []string, now actor.Instant) *quietTime {
+	for _, name := range names {
+		if q := w.quiet[name]; q != nil && now.Before(q.end) {
+			return q
+		}
+	}
+	return nil
+}
+
+// beginQuietTime replaces the quiet times of names, and takes their counts over.
+func (w *Watcher) beginQuietTime(names []string, now actor.Instant) *quietTime {
+	q := &quietTime{end: now.Add(Patience)}
+	for _, name := range names {
+		if last := w.quiet[name]; last != nil && last != q {
+			q.suppressed += last.suppressed
+			last.suppressed = 0
+		}
+		w.quiet[name] = q
+	}
+	return q
+}
+
+// postponedBy counts c as suppressed, and makes it due again at the end of q. A limit in the log
+// would drop its report, and so could hide a deadlock behind a queue that is only long.
+func (c call) postponedBy(q *quietTime) call {
+	if !c.suppressed {
+		q.suppressed++
+	}
+	c.due, c.suppressed = q.end, true
+	return c
 }

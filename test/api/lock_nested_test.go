@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -256,4 +257,42 @@ func BenchmarkNestedLock(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+// Each job holds its user's lock, and waits for a permit. The queue is long, but it moves.
+func TestNestedWaitsForOneNameWarnOnceAMinute(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		const jobs, served = 30, 7 // in the first minute
+		p, warnings := env.startLogging("queue")
+		for user := range jobs {
+			go withLock(t.Context(), p.Client, fmt.Sprint("user-", user), func(ctx context.Context) error {
+				return lockForms["WithPermit"](ctx, p.Client, "vendor", sleeping(9*time.Second))
+			})
+		}
+		time.Sleep(119 * time.Second)
+		wantOneWarning(t, warnings(), fmt.Sprint("suppressed=", jobs-served-1))
+		time.Sleep(10 * time.Minute)
+		if all := warnings(); len(all) != 4 {
+			t.Errorf("a queue of four and a half minutes has logged %q, want a warning each minute", all)
+		}
+	})
+}
+
+func TestDeadlockIsNamedAfterOtherWaitsForItsName(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p, warnings := env.startLogging("self")
+		waitForX := func(ctx context.Context) error { return withLock(ctx, p.Client, "x", sleeping(0)) }
+		go withLock(t.Context(), p.Client, "x", func(ctx context.Context) error {
+			time.Sleep(30 * time.Second)
+			return waitForX(ctx)
+		})
+		env.wait()
+		go withLock(t.Context(), p.Client, "bystander", waitForX)
+		time.Sleep(119 * time.Second)
+		wantOneWarning(t, warnings(), "name=x within=bystander")
+		time.Sleep(2 * time.Second)
+		wantOneWarning(t, warnings()[1:], "name=x within=x")
+		time.Sleep(5 * time.Minute)
+		wantOneWarning(t, warnings()[1:], "suppressed=1")
+	})
 }

@@ -1,0 +1,165 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testkit/teststore"
+	"github.com/simba-go/simba/simbatest"
+)
+
+func acquireWithin(ctx context.Context, s *simba.Semaphore, d time.Duration) (*simba.Permit, error) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	return s.Acquire(ctx)
+}
+
+// A handler answers "busy" for a HeldError, and "the store has failed" for any other error.
+func TestTimeoutAfterOvertakingNamesAHolder(t *testing.T) {
+	virtualTime(t, func(t *testing.T, _ *testEnv) {
+		const limit, callers = 4, 10
+		cluster := simbatest.New(t)
+		start := func(name string) (*simbatest.Process, *simba.Semaphore) {
+			p := cluster.Start(name, simba.WithLogger(discardLogs))
+			return p, p.Semaphore("exports", limit)
+		}
+		_, ofHolder := start("holder")
+		for range limit {
+			permit := must(ofHolder.Acquire(t.Context()))
+			time.AfterFunc(time.Second, func() { permit.Release(t.Context()) })
+		}
+		first, ofFirst := start("first")
+		go ofFirst.Acquire(t.Context())
+		time.Sleep(300 * time.Millisecond)
+		first.Crash()
+		time.Sleep(time.Second)
+
+		_, ofOvertaker := start("overtaker")
+		results := make(chan error)
+		for range callers {
+			go func() {
+				_, err := acquireWithin(t.Context(), ofOvertaker, 4*time.Second)
+				results <- err
+			}()
+		}
+		served := 0
+		for range callers {
+			if err := <-results; err == nil {
+				served++
+			} else if !errors.As(err, new(*simba.HeldError)) {
+				t.Errorf("got the error %v, want a HeldError", err)
+			}
+		}
+		if served != limit-1 {
+			t.Errorf("%d callers have overtaken, want %d", served, limit-1)
+		}
+	})
+}
+
+func TestTimeoutAfterAFailedReadNamesAHolder(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		holder := env.start().Semaphore("exports", 2)
+		must(holder.Acquire(t.Context()))
+		must(holder.Acquire(t.Context()))
+		go env.start().Semaphore("exports", 2).Acquire(t.Context())
+		env.wait()
+
+		var failed atomic.Int64
+		failReads := func(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+			if call.Method == opInspect {
+				failed.Add(1)
+				return errors.New("connection reset")
+			}
+			return do(ctx)
+		}
+		c := must(env.open(t.Context(), teststore.Intercept(env.store, failReads)))
+		defer c.Close(t.Context())
+		_, err := acquireWithin(t.Context(), c.Semaphore("exports", 2), 2*time.Second)
+		if !errors.As(err, new(*simba.HeldError)) || failed.Load() == 0 {
+			t.Errorf("got the error %v after %d failed reads, want a HeldError after one", err, failed.Load())
+		}
+	})
+}
+
+func TestLongWaitForALowerLimitWarnsOnce(t *testing.T) {
+	for name, tt := range map[string]struct {
+		held []int
+		want string
+	}{
+		"slots beyond the limit": {[]int{0, 7, 9}, "name=exports limit=5 slot=exports:slot.7 holder=old held_beyond_limit=2"},
+		"a full semaphore":       {[]int{0, 1, 2, 3, 4}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				old := env.start(simba.WithLabel("old")).Semaphore("exports", 10)
+				var permits []*simba.Permit
+				for range 10 {
+					permits = append(permits, must(old.Acquire(t.Context())))
+				}
+				for _, permit := range permits {
+					if !slices.Contains(tt.held, permit.Slot()) {
+						permit.Release(t.Context())
+					}
+				}
+				log := new(logBuffer)
+				lower := env.start(simba.WithLogger(log.logger(slog.LevelWarn))).Semaphore("exports", 5).ChangingLimit()
+				for range 3 {
+					go lower.Acquire(t.Context())
+				}
+				time.Sleep(59 * time.Second)
+				if log.String() != "" {
+					t.Errorf("after 59 s, the log has:\n%s", log)
+				}
+				for _, further := range []time.Duration{interval, 10 * time.Minute} {
+					time.Sleep(further)
+					lines := slices.Collect(strings.Lines(log.String()))
+					if tt.want != "" {
+						wantOneWarning(t, lines, tt.want)
+					} else if lines != nil {
+						t.Errorf("the log has %q, want no warning", lines)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A store that polls reads the awaited names more often.
+func TestStoreLearnsWhichSlotsAreAwaited(t *testing.T) {
+	for name, tt := range map[string]struct {
+		hold, wait lockForm
+		want       string
+	}{
+		"a full semaphore":         {lockForms["WithPermit"], lockForms["WithPermit"], "n:slot.0"},
+		"a writer behind a reader": {lockForms["RLock"], lockForms["writer"], "n:reader.0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				go tt.hold(t.Context(), env.start().Client, "n", sleeping(time.Second))
+				env.wait()
+				p := env.start()
+				if err := tt.wait(t.Context(), p.Client, "n", sleeping(0)); err != nil {
+					t.Fatal(err)
+				}
+				if got := takeAwaited(p.store.watches); !slices.Equal(got, []string{tt.want}) {
+					t.Errorf("the awaited names are %q, want %s", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func takeAwaited(set *backend.NameSet) (names []string) {
+	for len(set.Awaited()) > 0 {
+		names = append(names, <-set.Awaited()...)
+	}
+	return names
+}
