@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -40,6 +41,8 @@ func init() {
 	add("idle", options["no limit"], (*fleet).idle)
 	add("step-downs", options["no limit"], (*fleet).stepDown)
 	add("broken replica after an outage", simba.Retry(3, time.Second), (*fleet).breakDuringOutage)
+	add("broken replica after an outage, two attempts", simba.Retry(2, time.Second), (*fleet).breakDuringOutage)
+	add("first runs fail after an outage", simba.Retry(3, time.Second), (*fleet).failOnceAfterOutage)
 }
 
 const fleetSize, fleetJobs = 6, 24
@@ -51,6 +54,9 @@ type fleet struct {
 	live   []string            // the labels, the oldest first
 	links  map[string]*network // by label
 	broken string              // the label of the replica whose runs fail from troubleTime on
+
+	failsOnce bool     // from troubleTime on, the first run of each job fails, on any replica
+	failedAt  sync.Map // the time of that failure, by job
 }
 
 func (f *fleet) join(n int) {
@@ -73,6 +79,13 @@ func (f *fleet) workOn(r *replica, job string) simba.TaskFunc {
 	return func(ctx context.Context, term *simba.Term) error {
 		if r.label == f.broken && f.until(troubleTime) <= 0 {
 			return errors.New("the database is read-only")
+		}
+		if f.failsOnce && f.until(troubleTime) <= 0 {
+			failed, isRetry := f.failedAt.LoadOrStore(job, time.Now())
+			if !isRetry {
+				return errors.New("the connection was reset")
+			}
+			f.ledger.keepLongest("seconds to resume: first retry", time.Since(failed.(time.Time)))
 		}
 		return r.work(job, runTime)(ctx, term)
 	}
@@ -180,6 +193,15 @@ func (f *fleet) outage() {
 // breakDuringOutage has one tick, which only the healthy replicas can complete.
 func (f *fleet) breakDuringOutage() {
 	f.broken = "r1"
+	f.outageAtOneTick()
+}
+
+func (f *fleet) failOnceAfterOutage() {
+	f.failsOnce = true
+	f.outageAtOneTick()
+}
+
+func (f *fleet) outageAtOneTick() {
 	f.coldStart()
 	f.sleepUntil(troubleTime - 5*time.Second)
 	for _, link := range f.links {

@@ -2,6 +2,7 @@ package programs_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ func init() {
 	add("order", 0, (*vendor).serveInOrder)
 	add("order on a slow store", 400*time.Millisecond, (*vendor).serveInOrder)
 	add("a waiter is cut off and returns", 0, (*vendor).cutOffWaiter)
+	add("timeouts behind a waiter that is cut off", 0, (*vendor).timeOutBehindWaiter)
 }
 
 const vendorReplicas, vendorLimit = 6, 4
@@ -119,4 +121,29 @@ func (v *vendor) cutOffWaiter() {
 	v.links[1].stall(6 * time.Second)
 	released = time.Now()
 	release()
+}
+
+// timeOutBehindWaiter lets more callers than there are permits wait behind a replica that does not
+// reach the store. Those that give up must learn that the semaphore is held.
+func (v *vendor) timeOutBehindWaiter() {
+	release := v.fill()
+	v.call(1, func(int) {})
+	time.Sleep(300 * time.Millisecond)
+	v.links[1].stall(8 * time.Second)
+	release()
+	time.Sleep(time.Second)
+	semaphore := v.replicas["r2"].Semaphore("vendor", vendorLimit)
+	for range 2 * vendorLimit {
+		v.calls.Go(func() {
+			wait, cancel := context.WithTimeout(context.Background(), 4*time.Second)
+			defer cancel()
+			permit, err := semaphore.Acquire(wait)
+			if err == nil {
+				time.Sleep(5 * time.Second)
+				check(permit.Release(wait))
+			} else if !errors.As(err, new(*simba.HeldError)) {
+				v.ledger.add("false outages", 1)
+			}
+		})
+	}
 }
