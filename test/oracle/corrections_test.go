@@ -8,7 +8,12 @@ import (
 )
 
 // corrections lists the results that look worse than in a release, but are right.
-var corrections = map[string][]correction{}
+var corrections = map[string][]correction{
+	"f84adfac": {{
+		scenarios: "fleet/first runs fail after an outage", measures: "warnings",
+		reason: "the retry stays on the replica that has logged the failure, so that also logs the recovery",
+	}},
+}
 
 // A correction accepts differences. Its regexps must match the whole name.
 type correction struct {
