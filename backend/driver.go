@@ -61,6 +61,7 @@ type Watcher interface {
 	//
 	// For a name that is [NameSet.Observed], Watch should also report that its lease has passed
 	// directly to a different session, and report it when it joins the set, even if it is held.
+	// A driver that polls should read the names of [NameSet.Awaited] sooner.
 	//
 	// vacated never blocks, does not keep its arguments, and is safe for concurrent use.
 	Watch(ctx context.Context, set *NameSet, vacated func(names ...string)) error

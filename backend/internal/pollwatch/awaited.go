@@ -15,7 +15,7 @@ const maxAwaited = 500
 // holds up all callers behind it until a poll finds the release.
 //
 // The pause before a poll is half of the wait so far. So a release is noticed soon, compared with
-// that wait, and a name costs at most 16 polls until the pause reaches the regular interval.
+// that wait, and a name costs about 16 polls until the pause reaches the regular interval (R67b).
 type awaitedNames struct {
 	set                    *backend.NameSet
 	begun                  <-chan []string // nil if the source needs no further polls, or allows none
