@@ -435,13 +435,16 @@ func ExampleClient_WithLock() {
 	}
 	defer client.Close(ctx)
 
+	send := func(ctx context.Context, invoice int) error {
+		fmt.Println("sending invoice", invoice)
+		return ctx.Err() // it is cancelled if the lock is lost
+	}
 	err = client.WithLock(ctx, "invoice-42", func(ctx context.Context, t *simba.Term) error {
-		fmt.Println("locked", t.Name(), t.Valid())
-		return nil // ctx is cancelled if the lock is lost
+		return send(ctx, 42)
 	})
 	fmt.Println(err)
 	// Output:
-	// locked invoice-42 true
+	// sending invoice 42
 	// <nil>
 }
 
