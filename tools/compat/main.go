@@ -2,12 +2,12 @@
 // Run it in the root of the repository. Its arguments are the folders of the modules to check; the
 // default is all that users import.
 //
-// It compares the Go API with that of each commit in .ci/releases. The file accepted/COMMIT.txt lists
-// the differences that cannot be repaired because a later release has made them. It also looks for
-// each line of surface.txt: commands, flags, variables, exit codes, JSON fields, routes and metrics.
-// Additions pass, and -update adds them to that file.
+// It compares the Go API with that of the last commit in .ci/releases, or with -all, of each. The
+// file accepted/COMMIT.txt lists the differences that cannot be repaired because a later release has
+// made them. It also looks for each line of surface.txt: commands, flags, variables, exit codes, JSON
+// fields, routes and metrics. Additions pass, and -update adds them to that file.
 //
-// Each released nested module must also type-check with the main module of the working tree. So the
+// The nested modules of those releases must also type-check with the main module of the working tree. So the
 // internal names that those modules use must stay.
 package main
 
@@ -30,21 +30,25 @@ const surfaceFile = "tools/compat/surface.txt"
 
 func main() {
 	update := flag.Bool("update", false, "add what is new to "+surfaceFile)
+	all := flag.Bool("all", false, "compare with each release, instead of only the last")
 	flag.Parse()
 	modules := flag.Args()
 	if len(modules) == 0 {
 		modules = repo.Libraries
 	}
-	if err := run(modules, *update); err != nil {
+	if err := run(modules, *all, *update); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func run(modules []string, update bool) error {
+func run(modules []string, all, update bool) error {
 	releases, err := readLines(".ci/releases")
 	if err != nil {
 		return err
+	}
+	if !all {
+		releases = releases[max(len(releases)-1, 0):]
 	}
 	temp, err := os.MkdirTemp("", "simba-compat-")
 	if err != nil {
