@@ -10,8 +10,9 @@ import (
 // signs are leases with which a waiter tells other clients what it needs. They work on all stores,
 // whereas only some let others read a note.
 //
-// Invariant: a sign lasts no longer than the turn. Exclusion never depends on a sign, so the turn
-// does not wait for it, and goes on if it is lost.
+// Invariant: a sign lasts no longer than the turn. The limit never depends on a sign, so the turn
+// does not wait for it, and goes on if it is lost. Neither does the exclusion of plain locks, except
+// in the case that tokenToExceed describes.
 type signs struct {
 	*env
 	leases *leaseSet

@@ -67,7 +67,7 @@ func (r *resource) end(ctx actor.Context, t *Ticket, err error) {
 	case t.waiting():
 		switch {
 		case !r.turnServesOnly(t):
-		case r.turn.overtakes && r.waiters.count() > 1:
+		case r.turn.overtakes() && r.waiters.count() > 1:
 			r.stepBack(ctx)
 		default:
 			r.endTurn(ctx, nil)
@@ -92,7 +92,7 @@ func (r *resource) turnServesOnly(t *Ticket) bool {
 	switch r.turn.state() {
 	case Queueing: // any waiter can use the place in the queue
 		return r.waiters.count() == 1
-	case Checking, Searching, Taking, Overtaking:
+	case Checking, Searching, Taking, Overtaking, TakingAhead:
 		return t == r.waiters.first() && r.waiters.sharingTurn(2) == 1
 	}
 	return false

@@ -20,13 +20,17 @@ const (
 	// Writing means that a caller holds the write lock.
 	Writing
 	// Overtaking means that the queue stands still, and that the client acquires slots without it. It
-	// then reads the limit, and continues with Taking.
+	// then reads the limit.
 	Overtaking
+	// TakingAhead is like Taking, for a client that has its slots from Overtaking. It still waits for
+	// the lease of the queue.
+	TakingAhead
 )
 
 // String returns the state's name in diagrams and errors.
 func (s State) String() string {
-	return actor.NameOf([]string{"IDLE", "QUEUEING", "CHECKING", "SEARCHING", "TAKING", "WRITING", "OVERTAKING"}, uint8(s), "State")
+	names := []string{"IDLE", "QUEUEING", "CHECKING", "SEARCHING", "TAKING", "WRITING", "OVERTAKING", "TAKING_AHEAD"}
+	return actor.NameOf(names, uint8(s), "State")
 }
 
 // Event moves a turn from one state to another.
@@ -62,9 +66,10 @@ var Table = actor.NewTable("permit", Idle,
 	actor.Row[State, Event]{From: []State{Idle}, On: Arrive, To: Queueing},
 	actor.Row[State, Event]{From: []State{Queueing, Searching}, On: Check, To: Checking},
 	actor.Row[State, Event]{From: []State{Queueing, Checking, Taking}, On: Search, To: Searching},
-	actor.Row[State, Event]{From: []State{Queueing, Searching, Overtaking}, On: Take, To: Taking},
+	actor.Row[State, Event]{From: []State{Queueing, Searching}, On: Take, To: Taking},
 	actor.Row[State, Event]{From: []State{Taking}, On: WriterAdmitted, To: Writing},
-	actor.Row[State, Event]{From: []State{Queueing, Checking, Searching, Taking, Writing, Overtaking}, On: TurnOver, To: Idle},
+	actor.Row[State, Event]{From: []State{Queueing, Checking, Searching, Taking, Writing, Overtaking, TakingAhead}, On: TurnOver, To: Idle},
 	actor.Row[State, Event]{From: []State{Queueing}, On: Overtake, To: Overtaking},
-	actor.Row[State, Event]{From: []State{Overtaking, Taking}, On: StepBack, To: Queueing},
+	actor.Row[State, Event]{From: []State{Overtaking}, On: Take, To: TakingAhead},
+	actor.Row[State, Event]{From: []State{Overtaking, TakingAhead}, On: StepBack, To: Queueing},
 )
