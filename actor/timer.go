@@ -4,8 +4,8 @@ package actor
 
 import "time"
 
-// timer is a [Timer]. When it fires, it puts itself into the mailbox, and not msg. So Stop can
-// still prevent the delivery of msg. Only the actor's goroutine uses a timer, except for fire.
+// timer delivers msg to an actor after a delay. When it fires, the mailbox gets the timer instead of
+// msg, so Stop can still prevent the delivery. Only the actor's goroutine uses it, except for fire.
 type timer struct {
 	process    *process
 	msg        Message

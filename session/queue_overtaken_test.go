@@ -52,8 +52,8 @@ func TestCandidateOvertakesAnAttempt(t *testing.T) {
 // R26: after an attempt without an answer, a candidate retries in its queue, but not forever.
 func TestCandidateDoubtsItsPlaceForTwoLeases(t *testing.T) {
 	h := newOpenHarness(t)
-	h.abandonAttempt(true, "x")
-	h.waitInQueue("x")
+	h.abandonAttempt(true, "x") // that attempt never gets its answer
+	h.waitInQueue("x")          // and this candidate never wins
 	triesWithinAnInterval := func() bool {
 		h.runAndRenew(params.RenewInterval)
 		tries := hasRequest[*backend.AcquireRequest](h)

@@ -96,7 +96,8 @@ func (s *kvSuite) overtakePut(ctx context.Context, old cas.Entry) cas.Entry {
 	return second
 }
 
-// slowContext widens the gap between two requests of one call, because each looks at its context.
+// slowContext sleeps in Done and Err. A driver calls those for each request, so a different writer
+// gets time between two requests of one call.
 type slowContext struct {
 	context.Context
 	delay time.Duration

@@ -73,8 +73,11 @@ func TestMigrateFormat2(t *testing.T) {
 		session := s.OpenSession(time.Hour)
 		lease := backend.Lease{Name: "name", Token: s.MustAcquire(session, "name")}
 		note, _, err := s.PutNote(s.Ctx, session, lease, backend.Note{})
-		if lease.Token <= 9000000000000000 || note != (backend.Note{Version: 7, Text: "last run"}) || err != nil {
-			t.Errorf("%s: got %+v, %+v and the error %v", name, lease, note, err)
+		if lease.Token <= 9000000000000000 {
+			t.Errorf("%s: the token %d does not continue the old ones", name, lease.Token)
+		}
+		if err != nil || note != (backend.Note{Version: 7, Text: "last run"}) {
+			t.Errorf("%s: got the note %+v and the error %v, want the old note", name, note, err)
 		}
 		if old.run(takeInFormat2) == nil {
 			t.Errorf("%s: an old process that returns can take a lease", name)

@@ -165,8 +165,15 @@ func TestBackendTokensGrow(t *testing.T) {
 // does.
 func TestPauses(t *testing.T) {
 	r := runSweep(t, "pause", 4, "3s", "11s")
-	if short, long := r.Points[0], r.Points[1]; short.PausesLost != 0 || long.PausesLost != 1 || short.Pauses != 48 || short.Failovers > 0 {
-		t.Errorf("got %+v and %+v, want that all long pauses cost the term, and no short one", short, long)
+	short, long := r.Points[0], r.Points[1]
+	if short.Pauses != 48 {
+		t.Errorf("there were %v short pauses, want 48", short.Pauses)
+	}
+	if short.PausesLost != 0 || short.Failovers > 0 {
+		t.Errorf("short pauses have cost terms: %+v", short)
+	}
+	if long.PausesLost != 1 {
+		t.Errorf("not each long pause has cost the term: %+v", long)
 	}
 }
 
