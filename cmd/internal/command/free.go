@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/listing"
-	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/cmd/internal/tty"
 	"github.com/spf13/cobra"
 )
@@ -31,6 +30,10 @@ the holder's lease. No process leads meanwhile, and two never do.
 If the holder has certainly ended, because its machine is gone, --now frees the
 lease at once.
 
+For a semaphore or a read lock, this stops all holders, and --now is safe only
+if all have ended. To stop one, name its slot, such as NAME:slot.2 or
+NAME:reader.2. simba status NAME --json shows the slots.
+
 Prefer simba stepdown: it lets CMD end first, and another process takes over at
 once.`
 
@@ -45,7 +48,7 @@ func (a *app) freeCommand() *cobra.Command {
 		Use:               "free NAME",
 		Short:             "Take a lease away from its holder",
 		Long:              freeHelp,
-		Example:           "  simba free nightly-report\n  simba free nightly-report --yes",
+		Example:           "  simba free nightly-report\n  simba free nightly-report --yes\n  simba free exports:slot.2",
 		GroupID:           groupControl,
 		Annotations:       map[string]string{endOfHelp: exitCodes},
 		Args:              oneName,
@@ -78,54 +81,55 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 	if !ok {
 		return exit.Usagef("%s: this store cannot take a lease away from its holder; end the holder's process instead, or see docs/backends/%s.md", c.location.Kind, c.location.Kind)
 	}
-	holders, err := queryHolders(ctx, c, []string{name})
+	plan, err := readFreePlan(ctx, c, name, f.now)
 	if err != nil {
 		return exit.SignalOr(ctx, toUnavailable(err))
 	}
-	h := holders[0]
-	if !h.Held {
+	if len(plan.holders) == 0 {
 		return notHeld(ctx, c, name, "holds")
 	}
-	if h.Label == freeLabel && !f.now { // this one would only keep the lease for longer
-		return exit.With(exit.NotLeading, fmt.Errorf("another simba free has taken %q away and will free it; if that one has ended, the lease expires in %v", name, human.Duration(h.Remaining)))
+	if first := plan.holders[0]; !f.now { // a second simba free would only keep a lease for longer
+		plan.holders = slices.DeleteFunc(plan.holders, func(h simba.Holder) bool { return h.Label == freeLabel })
+		if len(plan.holders) == 0 {
+			return exit.With(exit.NotLeading, fmt.Errorf("another simba free has taken %q away and will free it; if that one has ended, the lease expires in %v", name, human.Duration(first.Remaining)))
+		}
 	}
 	if !f.yes {
-		fmt.Fprint(os.Stderr, freeWarning(h, c.format.GrantedAt(h), f.now))
-		if ok, err := confirm(ctx, "Free the lease?"); err != nil || !ok {
+		fmt.Fprint(os.Stderr, plan.question(c.format.GrantedAt))
+		question := "Free the lease?"
+		if len(plan.holders) > 1 {
+			question = fmt.Sprintf("Free all %d leases?", len(plan.holders))
+		}
+		if ok, err := confirm(ctx, question); err != nil || !ok {
 			return err
 		}
 	}
-	if err := a.takeAway(ctx, c.location, store, h, f.now); err != nil {
+	lost, err := a.takeAway(ctx, c.location, store, plan)
+	switch {
+	case err != nil:
 		return err
+	case len(lost) == 0:
+		return exit.With(exit.NotLeading, fmt.Errorf("%s not hold %q any more; nothing was changed", subject(plan.holders, "does", "do"), name))
+	case !slices.ContainsFunc(lost, isSlot):
+		return reportFreed(ctx, c, lost[0])
 	}
-	return reportFreed(ctx, c, h)
+	notPrinted := reportFreedSlots(lost)
+	return errors.Join(a.skipEndedWaiters(ctx, c.location, store, plan, lost), notPrinted)
 }
 
-// freeWarning says what simba free will do.
-func freeWarning(h simba.Holder, since time.Time, now bool) string {
-	holder, held := listing.Printable(h.Label), ""
-	if !since.IsZero() {
-		held = ", since " + listing.Time(since)
+// subject returns the labels of holders with the verb that fits their number, as in "a and b have".
+func subject(holders []simba.Holder, singular, plural string) string {
+	var labels []string
+	for _, h := range holders {
+		if label := listing.Printable(h.Label); !slices.Contains(labels, label) {
+			labels = append(labels, label)
+		}
 	}
-	next := fmt.Sprintf(`- %s learns of it from its next renewal, and stops its work. If it is frozen
-  or cut off, it relies on the lease until its deadline, which is one lease after
-  its last renewal.
-- simba keeps the lease until that time has passed. No process leads meanwhile.
-  Then the first process that waits gets the lease. That can be %[1]s again.
-`, holder)
-	if now {
-		next = fmt.Sprintf(`- The first process that waits gets the lease at once.
-- If %s is alive, BOTH LEAD until its next renewal. If it is frozen or cut off,
-  it relies on the lease for another %v. Use --now only if it has ended.
-`, holder, human.Duration(h.Remaining))
+	last := len(labels) - 1
+	if last == 0 {
+		return labels[0] + " " + singular
 	}
-	return fmt.Sprintf(`%q is held by %s with token %d%s.
-
-If you free it:
-%s- A write that %[2]s has sent before can still arrive. Only a resource that
-  checks fencing tokens refuses it.
-
-`, h.Name, holder, h.Token, held, next)
+	return strings.Join(labels[:last], ", ") + " and " + labels[last] + " " + plural
 }
 
 // confirm asks a question on the terminal, and returns whether the answer is yes.
@@ -150,86 +154,6 @@ func confirm(ctx context.Context, question string) (bool, error) {
 	}
 }
 
-// takeAway takes the lease away from h, and frees it once h does not rely on it any more, or at once if now is true.
-//
-// A session of its own keeps the lease in between. If this process ends early, that session expires, and its lease is at least as
-// long as that of h: clients renew within half of their lease, and none exceeds max_lease.
-func (a *app) takeAway(ctx context.Context, l stores.Location, store takingStore, h simba.Holder, now bool) error {
-	fail := func(err error) error { return exit.SignalOr(ctx, toUnavailable(err)) }
-	call := func(f func(ctx context.Context) error) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
-		defer cancel()
-		return f(ctx)
-	}
-	var grant backend.Grant
-	err := call(func(ctx context.Context) (err error) {
-		// The last holder may have renewed its session while the question was open.
-		current, err := store.Inspect(ctx, []string{h.Name})
-		if err != nil {
-			return err
-		}
-		h.Remaining = max(h.Remaining, current[0].Remaining)
-		grant, err = store.Open(ctx, l.LimitLease(max(2*h.Remaining, a.global.lease)+time.Second), freeLabel)
-		return err
-	})
-	if err != nil {
-		return fail(err)
-	}
-	closeSession := func() error {
-		return call(func(ctx context.Context) error { return store.CloseSession(ctx, grant.Session) })
-	}
-	var taken bool
-	var remaining time.Duration
-	err = call(func(ctx context.Context) (err error) {
-		taken, remaining, err = store.Take(ctx, grant.Session, backend.Holder(h))
-		return err
-	})
-	switch {
-	case err != nil: // it may have been taken
-		return fail(fmt.Errorf("%w; if simba free holds the lease now, it expires in %v", err, human.Duration(grant.Remaining)))
-	case !taken:
-		return errors.Join(exit.With(exit.NotLeading, fmt.Errorf("%s does not hold %q any more; nothing was changed", listing.Printable(h.Label), h.Name)), closeSession())
-	}
-	if !now {
-		p := a.global.params()
-		wait := remaining + time.Duration(p.Drift*float64(remaining)) + p.Margin
-		fmt.Fprintf(os.Stderr, "simba: %s has lost the lease; waiting for %v, because it may not know yet\n", listing.Printable(h.Label), human.Duration(wait))
-		err := keepSession(ctx, store, grant, wait)
-		if errors.Is(err, backend.ErrExpired) { // for example because the store was restarted without its data
-			return fail(fmt.Errorf("%w; simba free does not hold the lease any more, and another process may lead already", err))
-		}
-		if err != nil {
-			return fail(fmt.Errorf("%w; simba free holds the lease until it expires, in at most %v", err, human.Duration(grant.Remaining)))
-		}
-	}
-	if err := closeSession(); err != nil {
-		return fail(fmt.Errorf("%w; the lease is free in at most %v", err, human.Duration(grant.Remaining)))
-	}
-	return nil
-}
-
-// keepSession renews a session for the duration d.
-func keepSession(ctx context.Context, store backend.Driver, g backend.Grant, d time.Duration) error {
-	over := time.After(d)
-	renew := time.NewTicker(g.Remaining / 3)
-	defer renew.Stop()
-	for {
-		select {
-		case <-over:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-renew.C:
-			renewCtx, cancel := context.WithTimeout(ctx, g.Remaining/3)
-			_, err := store.Renew(renewCtx, g.Session, 0, false)
-			cancel()
-			if errors.Is(err, backend.ErrExpired) {
-				return err
-			}
-		}
-	}
-}
-
 // reportFreed prints who has the lease now.
 func reportFreed(ctx context.Context, c *connection, last simba.Holder) error {
 	holders, err := queryHolders(ctx, c, []string{last.Name})
@@ -241,5 +165,19 @@ func reportFreed(ctx context.Context, c *connection, last simba.Holder) error {
 		next = fmt.Sprintf("%s holds it now, with token %d.", listing.Printable(h.Label), h.Token)
 	}
 	_, err = fmt.Printf("%s has lost %q (token %d). %s\n", listing.Printable(last.Label), last.Name, last.Token, next)
+	return err
+}
+
+// reportFreedSlots prints a line for each holder. It names no successor, because the waiters for a
+// permit need a moment to notice a free slot.
+func reportFreedSlots(lost []simba.Holder) error {
+	var text strings.Builder
+	for _, h := range lost {
+		fmt.Fprintf(&text, "%s has lost %q (token %d).\n", listing.Printable(h.Label), h.Name, h.Token)
+	}
+	if len(lost) > 1 {
+		fmt.Fprintln(&text, singleSlotHint(lost))
+	}
+	_, err := fmt.Print(text.String())
 	return err
 }

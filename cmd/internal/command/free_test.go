@@ -164,7 +164,7 @@ func TestFreeAfterALongQuestion(t *testing.T) {
 	seen := simba.Holder(holders[0])
 	seen.Remaining = time.Second // when the question was asked
 	a := &app{global: globalFlags{lease: time.Second}}
-	if err := a.takeAway(ctx, stores.Location{}, store, seen, true); err != nil {
+	if _, err := a.takeAway(ctx, stores.Location{}, store, freePlan{holders: []simba.Holder{seen}, now: true}); err != nil {
 		t.Fatal(err)
 	}
 	if store.lease < time.Minute {

@@ -32,7 +32,9 @@ The reserved names of a job, such as NAME:simba.runs, appear as that job.
 session, since and remaining_ms. For a lease that is free, held is false and the
 other fields are empty or 0. The array has all leases of groups and jobs. If an
 object describes the active process of a crontab, it also has "kind": "crontab".
-If a task leads the name of a set or crontab, the object describes that task.`
+If a task leads the name of a set or crontab, the object describes that task.
+A semaphore or read-write lock in use also has the field holders: an array with
+such an object for each holder, whose name is the lease, such as NAME:slot.2.`
 
 func (a *app) statusCommand() *cobra.Command {
 	var asJSON bool
@@ -68,7 +70,7 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 	}
 	holders, err := queryHolders(ctx, c, names)
 	all := holders
-	if err == nil && len(names) > 0 && (!asJSON || slices.ContainsFunc(holders, isVacant)) { // to resolve the names
+	if err == nil && len(names) > 0 && (!asJSON || slices.ContainsFunc(holders, isVacant) || mayHavePermits(ctx, c, names)) { // to resolve the names
 		all, err = queryHolders(ctx, c, nil)
 	}
 	if err == nil {
@@ -78,7 +80,8 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	if asJSON {
-		c.format.Crontabs = resolveVacant(holders, listing.Arrange(all, c.format.RestingSets...))
+		c.format.Leases = listing.Arrange(all, c.format.RestingSets...)
+		c.format.Crontabs = resolveVacant(holders, c.format.Leases)
 		return c.format.WriteStatusJSON(os.Stdout, names, holders)
 	}
 	c.format.FoldSets = tty.IsTerminal(os.Stdout)

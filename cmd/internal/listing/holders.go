@@ -22,6 +22,8 @@ type Format struct {
 	Crontabs []string
 	// RestingSets are the names of sets whose jobs have leaders, although all replicas rest.
 	RestingSets []string
+	// Leases give an array in JSON the holders of semaphores and read-write locks.
+	Leases Leases
 }
 
 // holderJSON is the JSON form of a holder. If the lease is free, only the name is set.
@@ -34,6 +36,8 @@ type holderJSON struct {
 	Since       string `json:"since"`
 	RemainingMS int64  `json:"remaining_ms"`
 	Kind        string `json:"kind,omitempty"` // "crontab", or empty for the lease of that name
+
+	Holders []holderJSON `json:"holders,omitempty"` // of a semaphore or read-write lock
 }
 
 // GrantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
@@ -78,6 +82,9 @@ func (s Format) writeArray(w io.Writer, holders []simba.Holder) error {
 	array := make([]holderJSON, len(holders))
 	for i, h := range holders {
 		array[i] = s.toJSON(h)
+		for _, slot := range s.Leases.PermitHolders(h.Name) {
+			array[i].Holders = append(array[i].Holders, s.toJSON(slot))
+		}
 	}
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")

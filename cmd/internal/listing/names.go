@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/permit"
 )
 
 // Kind says what a name that a user has chosen stands for.
@@ -29,6 +30,7 @@ type Leases struct {
 	sets     []*Group
 	crontabs []*crontab
 	permits  []*permitStatus
+	byStem   map[string][]*permitStatus // the same
 	others   []simba.Holder
 	held     map[string]bool // by the name of the lease
 }
@@ -41,6 +43,11 @@ func Arrange(all []simba.Holder, sets ...string) Leases {
 	}
 	l.groups, l.others = findGroups(all)
 	l.permits, l.others = findPermits(l.others)
+	l.byStem = make(map[string][]*permitStatus)
+	for _, p := range l.permits {
+		stem := permit.Stem(p.name)
+		l.byStem[stem] = append(l.byStem[stem], p)
+	}
 	l.crontabs, l.others = findCrontabs(l.others)
 	l.sets, l.others = findSets(l.others, l.held, sets)
 	return l

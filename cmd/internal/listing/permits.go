@@ -64,6 +64,18 @@ func (p *permitStatus) claim(h simba.Holder) bool {
 	return true
 }
 
+// PermitHolders returns the holders of the semaphore or read-write lock with this name, in the order
+// of their slots. Each has the name of its slot, except a writer, which has the name itself.
+func (l Leases) PermitHolders(name string) (holders []simba.Holder) {
+	for _, p := range l.byStem[permit.Stem(name)] {
+		holders = append(holders, p.holders...)
+	}
+	slices.SortFunc(holders, func(a, b simba.Holder) int {
+		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
+	})
+	return holders
+}
+
 // writePermits writes a line for each semaphore and read-write lock.
 func writePermits(w io.Writer, found []*permitStatus) error {
 	const mostLabels = 8

@@ -1,0 +1,296 @@
+//go:build unix
+
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/permit"
+)
+
+// holdPermits lets web-1, web-2 and web-3 hold the slots 0 to 2 of a semaphore, or of a read lock
+// if kind is "reader".
+func (e *localEnv) holdPermits(name, kind string) (locks []*simba.Lock) {
+	for i := range 3 {
+		c := e.client(fmt.Sprint("web-", i+1))
+		if kind == "reader" {
+			locks = append(locks, must(c.RWLock(name).RLock(e.t.Context())))
+		} else {
+			locks = append(locks, must(c.Semaphore(name, 3).Acquire(e.t.Context())).Lock)
+		}
+	}
+	return locks
+}
+
+// leaveDeadHolders leaves the semaphore x as three processes do that crash with a lease of an hour.
+func (e *localEnv) leaveDeadHolders() {
+	must(e.client("first").Semaphore("x", 3).Acquire(e.t.Context())).Release(e.t.Context())
+	time.Sleep(time.Second)
+	for i := range 3 {
+		session := e.hold(fmt.Sprint("dead-", i), fmt.Sprint("x:slot.", i), time.Hour)
+		must(e.memory.Acquire(e.t.Context(), session, []string{"x"}, backend.EachOrQueue))
+	}
+}
+
+func (e *localEnv) expectValid(locks []*simba.Lock, want ...bool) {
+	e.t.Helper()
+	for i, l := range locks {
+		if l.Valid() != want[i] {
+			e.t.Errorf("web-%d: got valid %t, want %t", i+1, l.Valid(), want[i])
+		}
+	}
+}
+
+func TestFreeNamesEachHolderThatItStops(t *testing.T) {
+	for _, name := range []string{"x", strings.Repeat("x", 128)} {
+		for _, kind := range []string{"slot", "reader"} {
+			inVirtualTime(t, func(e *localEnv) {
+				locks, slot := e.holdPermits(name, kind), permit.Stem(name)+":"+kind
+				e.expect("free --yes "+name, 0,
+					`web-1 has lost "`+slot+`.0" (token …).`,
+					`web-2 has lost "`+slot+`.1" (token …).`,
+					`web-3 has lost "`+slot+`.2" (token …).`,
+					"To stop only one holder, name its slot, as in: simba free "+slot+".2",
+					"! simba: web-1, web-2 and web-3 have lost their leases; waiting for …, because they may not know yet")
+				e.expectValid(locks, false, false, false)
+				must(e.client("next").TryLock(e.t.Context(), name))
+			})
+		}
+	}
+}
+
+func TestFreeOfASlotStopsOnlyItsHolder(t *testing.T) {
+	for _, kind := range []string{"slot", "reader"} {
+		for slot := range 3 { // the holder of the first slot also has the lease x
+			for _, flag := range []string{"", "--now"} {
+				inVirtualTime(t, func(e *localEnv) {
+					locks := e.holdPermits("x", kind)
+					code, out := e.start(fmt.Sprintf("free x:%s.%d --yes %s", kind, slot, flag)).wait()
+					if want := fmt.Sprintf(`web-%d has lost "x:%s.%d"`, slot+1, kind, slot); code != 0 || !strings.HasPrefix(out, want) {
+						e.t.Errorf("got %d and %s, want %s", code, out, want)
+					}
+					time.Sleep(time.Minute)
+					e.expectValid(locks, slot != 0, slot != 1, slot != 2)
+				})
+			}
+		}
+	}
+}
+
+func TestFreeNowFreesTheSlotsOfDeadHolders(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.leaveDeadHolders()
+		e.expectAfter(0, "free x --yes --now", 0, "dead-0 has lost…", "dead-1 has lost…", "dead-2 has lost…", "To stop only one…")
+		next := e.client("next").Semaphore("x", 3)
+		for range 3 {
+			must(next.TryAcquire(e.t.Context()))
+		}
+	})
+}
+
+func TestFreeNowOfASlotLetsTheNextCallerIn(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.leaveDeadHolders()
+		e.expectAfter(0, "free x:slot.0 --yes --now", 0, `dead-0 has lost "x:slot.0" (token …).`)
+		must(e.client("next").Semaphore("x", 3).TryAcquire(e.t.Context()))
+		if h := e.holder("x:slot.1"); h.Label != "dead-1" {
+			t.Errorf("a different slot is %+v", h)
+		}
+	})
+}
+
+func TestFreeNowOfADeadWriterLetsReadersIn(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		session := e.hold("dead", "x:reader.queue", time.Hour)
+		must(e.memory.Acquire(e.t.Context(), session, []string{"x:reader.alone", "x"}, backend.Each))
+		e.expect("free x --yes --now", 0, `dead has lost "x" (token …). No process waits for it.`)
+		must(e.client("next").RWLock("x").TryRLock(e.t.Context()))
+	})
+}
+
+// A frozen holder relies on its slot until its own deadline, which may be later than the others'.
+func TestFreeKeepsTheSlotsUntilTheLastDeadline(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.holdPermits("x", "reader")
+		e.hold("frozen", "x:reader.3", time.Minute)
+		r := e.start("free x --yes")
+		time.Sleep(time.Minute)
+		if h := e.holder("x:reader.3"); h.Label != freeLabel {
+			t.Errorf("at its deadline, the slot is %+v", h)
+		}
+		if code, out := r.wait(); code != 0 || !strings.Contains(out, `frozen has lost "x:reader.3"`) {
+			t.Errorf("got %d and %s", code, out)
+		}
+	})
+}
+
+func TestFreeSparesAHolderThatCameAfterTheQuestion(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		locks := e.holdPermits("x", "slot")
+		var late *simba.Permit
+		e.onCall(func(ctx context.Context, call string) error {
+			if call == "Open" {
+				locks[1].Release(ctx)
+				late = must(e.client("late").Semaphore("x", 3).Acquire(ctx))
+			}
+			return nil
+		})
+		e.expect("free x --yes", 0, "web-1 has lost…", "web-3 has lost…", "To stop only one…", "! simba: web-1 and web-3 have lost…")
+		if time.Sleep(time.Minute); !late.Valid() {
+			t.Error("a holder was stopped without being named")
+		}
+	})
+}
+
+func TestFreeOfAPlainLockSparesTheWaiterForAPermit(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		must(e.client("plain").Lock(e.t.Context(), "x"))
+		waiter, acquired := e.client("waiter"), make(chan *simba.Permit)
+		go func() { acquired <- must(waiter.Semaphore("x", 3).Acquire(e.t.Context())) }()
+		time.Sleep(time.Second)
+		e.expect("free x --yes", 0, `plain has lost "x" (token …). waiter holds it now…`, "! simba: plain has lost the lease; …")
+		if !(<-acquired).Valid() {
+			t.Error("the waiter has lost its permit")
+		}
+	})
+}
+
+func TestFreeAfterAnInterruptedFreeOfASlot(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		locks := e.holdPermits("x", "slot")
+		e.start("free x:slot.0 --yes").stopAfter(time.Second).expect(143, "! simba: web-1 has lost the lease; …")
+		e.expect("free x:slot.0 --yes", 68, "! simba: another simba free has taken…")
+		e.expect("free x --yes", 0, "web-2 has lost…", "web-3 has lost…", "To stop only one…", "! simba: web-2 and web-3 have lost…")
+		e.expectValid(locks, false, false, false)
+	})
+}
+
+func TestFreeThatFailsNamesTheHoldersThatItHasStopped(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.holdPermits("x", "slot")
+		takes := 0
+		e.onCall(func(_ context.Context, call string) error {
+			if call == "Take" {
+				if takes++; takes == 3 {
+					return errBoom
+				}
+			}
+			return nil
+		})
+		e.expect("free x --yes", 69, "! simba: boom; web-1 and web-2 have lost their leases; if simba free holds …")
+	})
+}
+
+func TestFreeRenewsItsSessionOnASlowStore(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		for i := range 8 {
+			must(e.client(fmt.Sprint("web-", i)).RWLock("x").RLock(e.t.Context()))
+		}
+		e.onCall(func(_ context.Context, call string) error {
+			if call == "Take" {
+				time.Sleep(6 * time.Second)
+			}
+			return nil
+		})
+		r := e.start("free x --yes")
+		time.Sleep(time.Minute)
+		if code, out := r.wait(); code != 0 || strings.Count(out, "has lost") != 8 {
+			t.Errorf("got %d and %s", code, out)
+		}
+	})
+}
+
+func TestQuestionOfFreeNamesEachHolder(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.holdPermits("x", "slot")
+		all := must(e.client("operator").Holders(e.t.Context()))
+		for _, now := range []bool{false, true} {
+			question := planFree("x", all, now).question(func(simba.Holder) time.Time { return time.Time{} })
+			for _, want := range []string{"web-1   x:slot.0", "web-2   x:slot.1", "web-3   x:slot.2", "simba free x:slot.2"} {
+				if !strings.Contains(question, want) || strings.Contains(question, "BOTH") != now {
+					t.Errorf("got\n%s\nwant %q, and a warning only with --now", question, want)
+				}
+			}
+		}
+	})
+}
+
+// holdersInJSON returns the field holders of the first object that a command prints.
+func (e *localEnv) holdersInJSON(line string) (holders []string) {
+	e.t.Helper()
+	var objects []struct {
+		Holders []struct{ Name, Holder string }
+	}
+	code, out := e.start(line).wait()
+	if err := json.NewDecoder(strings.NewReader(out)).Decode(&objects); code != 0 || err != nil {
+		e.t.Fatalf("got %d and %s", code, out)
+	}
+	for _, h := range objects[0].Holders {
+		holders = append(holders, h.Name+"="+h.Holder)
+	}
+	return holders
+}
+
+func TestStatusListsAllHoldersInJSON(t *testing.T) {
+	for want, prepare := range map[string]func(*localEnv){
+		"x:slot.0=web-1 x:slot.1=web-2 x:slot.2=web-3":       func(e *localEnv) { e.holdPermits("x", "slot") },
+		"x:reader.0=web-1 x:reader.1=web-2 x:reader.2=web-3": func(e *localEnv) { e.holdPermits("x", "reader") },
+
+		"x=writer": func(e *localEnv) { must(e.client("writer").RWLock("x").Lock(e.t.Context())) },
+		"":         func(e *localEnv) { must(e.client("plain").Lock(e.t.Context(), "x")) },
+		"x:slot.9=a x:slot.20=a": func(e *localEnv) {
+			s := e.client("a").Semaphore("x", 30)
+			var permits []*simba.Permit
+			for range 21 {
+				permits = append(permits, must(s.Acquire(e.t.Context())))
+			}
+			for _, p := range slices.Concat(permits[:9], permits[10:20]) {
+				p.Release(e.t.Context())
+			}
+		},
+	} {
+		inVirtualTime(t, func(e *localEnv) {
+			prepare(e)
+			for _, line := range []string{"status x --json", "status --json"} {
+				expectEqual(t, line, strings.Join(e.holdersInJSON(line), " "), want)
+			}
+			e.fail("ReadNotes", errBoom)
+			expectEqual(t, "without notes", strings.Join(e.holdersInJSON("status x --json"), " "), want)
+		})
+	}
+}
+
+// On S3, NATS and Kubernetes, a list of all leases may need thousands of requests.
+func TestAPlainLockNeedsNoListOfAllLeases(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.hold("old", "x", time.Hour)
+		e.wrap = func(s hookedStore) registry.Store { return unlistedStore{s} }
+		for _, line := range []string{"status x --json", "free x --yes --now"} {
+			if code, out := e.start(line).wait(); code != 0 {
+				t.Errorf("%s: got %d and %s", line, code, out)
+			}
+		}
+	})
+}
+
+// unlistedStore refuses to list all leases.
+type unlistedStore struct{ hookedStore }
+
+func (s unlistedStore) Behavior() actor.Behavior { return backend.ServeExtended(s) }
+
+func (s unlistedStore) Inspect(ctx context.Context, names []string) ([]backend.Holder, error) {
+	if len(names) == 0 {
+		return nil, errBoom
+	}
+	return s.hookedStore.Inspect(ctx, names)
+}
