@@ -3,8 +3,10 @@ package command
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -14,17 +16,21 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/startup"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // listCheckpoints prints the checkpoint of each partition of a group.
-func (a *app) listCheckpoints(ctx context.Context, group string, asJSON bool) error {
-	if err := checkName(group); err != nil {
+func (a *app) listCheckpoints(ctx context.Context, name string, asJSON bool) error {
+	if err := checkName(name); err != nil {
 		return err
 	}
 	return a.operate(ctx, func(op *jobs.Operator) error {
-		list, err := op.ListCheckpoints(ctx, group)
+		list, err := op.ListCheckpoints(ctx, name)
+		if errors.Is(err, jobs.ErrNotFound) {
+			return fmt.Errorf("%w; a group exists from its first start", err)
+		}
 		if err != nil {
 			return err
 		}
@@ -64,6 +70,7 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 		return exit.SignalOr(ctx, exit.Usagef("cannot restore %q, so nothing has changed: %v", path, err))
 	}
 	return a.operateOn(ctx, func(c *connection, op *jobs.Operator) error {
+		unused := groupsWithoutCheckpoints(ctx, op, list)
 		progress := startRestoreProgress(len(list))
 		results := make(map[string]restoredJSON, len(list))
 		err := op.RestoreCheckpoints(ctx, list, func(name string, err error) {
@@ -77,6 +84,9 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 			results[name] = result
 		})
 		progress.stop()
+		if errors.Is(err, jobs.ErrNotFound) && len(results) == 0 {
+			return fmt.Errorf("%w; nothing has changed; %s", err, adviceBeforeFirstStart)
+		}
 		if len(results) == 0 {
 			return fmt.Errorf("%w; nothing has changed", err)
 		}
@@ -88,6 +98,7 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 		summary := "%d of %d checkpoints are saved."
 		if saved > 0 {
 			summary += " A task loads its value at its next start."
+			warnOfUnusedCheckpoints(unused)
 		}
 		notPrinted := printResult(asJSON, ordered, summary, saved, len(list))
 		if err != nil {
@@ -95,6 +106,44 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 		}
 		return notPrinted
 	})
+}
+
+// adviceBeforeFirstStart is for a group that the store does not know, because its members tell the size.
+const adviceBeforeFirstStart = "if the group has never started, set each value with: simba checkpoint save --name GROUP:NUMBER VALUE"
+
+// groupsWithoutCheckpoints returns the groups in list that are known to have no checkpoint in any
+// partition. It stops at an error, which the restoration reports if it lasts.
+func groupsWithoutCheckpoints(ctx context.Context, op *jobs.Operator, list []jobs.Checkpoint) (groups []string) {
+	seen := make(map[string]bool)
+	for _, c := range list {
+		lease, _ := group.ParseName(c.Name)
+		if seen[lease.Group] {
+			continue
+		}
+		seen[lease.Group] = true
+		value, err := op.LoadCheckpoint(ctx, c.Name)
+		if err != nil {
+			return groups
+		}
+		if value != nil { // the usual case needs no read of the other partitions
+			continue
+		}
+		all, err := op.ListCheckpoints(ctx, lease.Group)
+		if err != nil {
+			return groups
+		}
+		if !slices.ContainsFunc(all, func(c jobs.Checkpoint) bool { return len(c.Value) > 0 }) {
+			groups = append(groups, lease.Group)
+		}
+	}
+	return groups
+}
+
+func warnOfUnusedCheckpoints(groups []string) {
+	const text = "simba: %q had no checkpoints before; if its tasks keep their positions elsewhere, nothing is rewound\n"
+	for _, name := range groups {
+		fmt.Fprintf(os.Stderr, text, name)
+	}
 }
 
 // adviceAfterRestore returns the message for a restoration that has saved only some checkpoints.

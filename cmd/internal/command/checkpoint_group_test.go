@@ -5,6 +5,7 @@ package command
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -92,7 +93,11 @@ func TestBadFileRestoresNothing(t *testing.T) {
 			`{"name": "h:1", "value": "1"}]`:          `no group "h"`,
 			`{"name": "g:1", "value": "` + "\xe4\"}]": "want UTF-8",
 
-			`{"name": "g:0", "name": "g:1", "value": "2"}]`:                 "occurs twice",
+			`{"name": "g:0", "name": "g:1", "value": "2"}]`:     "occurs twice",
+			`{"name": "g:1", "value": "2", "Value": "3"}]`:      `twice, as "value" and as "Value"`,
+			`{"name": "g:1", "value": "2", "\u0076alue": "3"}]`: `"value" occurs twice`,
+			`{"value": "2"}]`: "entry 2: the name is missing",
+			`1e999]`:          "entry 2: got a number, want an object",
 			`{"name": "g:1", "value": "2", "base64": "MQ=="}]`:              "differ",
 			`{"name": "g:1", "value": "` + strings.Repeat("v", 701) + `"}]`: "701 bytes",
 		} {
@@ -101,11 +106,76 @@ func TestBadFileRestoresNothing(t *testing.T) {
 				t.Errorf("%s: got %d and %s, want %q", rest, code, out, want)
 			}
 		}
-		for _, text := range []string{"", "[]", "null", "{}"} {
-			if code, out := e.restore(text, ""); code != 64 {
-				t.Errorf("%q: got %d and %s", text, code, out)
+		for text, want := range map[string]string{
+			"": "the file is empty", " \n": "the file is empty", "[]": "the array is empty",
+			"null": "has null instead of a JSON array", "{}": "has an object instead", `"[]"`: "has a string instead",
+			"[[]]": "entry 1: got an array", "PARTITION  CHECKPOINT": "line 1: invalid character 'P'",
+		} {
+			if code, out := e.restore(text, ""); code != 64 || !strings.Contains(out, want) {
+				t.Errorf("%q: got %d and %s, want 64 and %q", text, code, out, want)
 			}
 		}
 		e.expect("checkpoint list g", 0, "PARTITION…", "g:0        (none)", "g:1        (none)")
+	})
+}
+
+func TestRestoreAcceptsKeysInAnyCase(t *testing.T) {
+	list, err := decodeCheckpoints([]byte(`[{"VALUE": "1", "Name": "g:0", "base64": null}]`))
+	if err != nil || len(list) != 1 || list[0].Name != "g:0" || string(list[0].Value) != "1" {
+		t.Errorf("got %q and %v", list, err)
+	}
+}
+
+func TestLargeWrongFileNeedsLittleMemory(t *testing.T) {
+	const size = 1 << 20
+	for _, shape := range [][3]string{
+		{"[", "0,", "0]"}, {"[[", "0,", "0]]"}, {"[", "{},", "{}]"}, {"[", "0,", ""}, {"[{", `"a":0,`, `"a":0}]`},
+		{`[{"name":[`, "0,", "0]}]"}, {`[{"name":"`, "a", `"}]`}, {"[", `{"name":"a","value":""},`, "{}]"},
+		{"[", `{"name":"g:0","value":""},`, "{}]"},
+	} {
+		data := []byte(shape[0] + strings.Repeat(shape[1], size/len(shape[1])) + shape[2])
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := decodeCheckpoints(data)
+		runtime.ReadMemStats(&after)
+		if used := after.TotalAlloc - before.TotalAlloc; err == nil || len(err.Error()) > 300 || used > 8*size {
+			t.Errorf("%q: got %.400v after allocating %d bytes for %d", shape, err, used, len(data))
+		}
+	}
+}
+
+func TestRestoreSaysThatAGroupHadNoCheckpoints(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.joinGroup("web", 3)
+		for _, step := range []struct {
+			partition string
+			warns     bool
+		}{{"g:0", true}, {"g:0", false}, {"g:1", false}} {
+			code, out := e.restore(`[{"name": "`+step.partition+`", "value": "1"}]`, "")
+			if code != 0 || strings.Contains(out, `! simba: "g" had no checkpoints before`) != step.warns {
+				t.Errorf("%+v: got %d and %s", step, code, out)
+			}
+		}
+	})
+}
+
+func TestRestoreBeforeTheFirstStartSaysWhatToDo(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		code, out := e.restore(`[{"name": "g:1", "value": "120"}]`, "")
+		if code != 66 || !strings.Contains(out, "simba checkpoint save --name GROUP:NUMBER VALUE") {
+			t.Errorf("got %d and %s", code, out)
+		}
+		e.expect("checkpoint save --name g:1 120", 0, "…saved as a new one…", "! …had no checkpoint…")
+		e.joinGroup("web", 2)
+		e.expect("checkpoint list g", 0, "PARTITION…", "g:0        (none)", "g:1        120")
+	})
+}
+
+func TestFlagsOfCheckpointMayPrecedeItsCommand(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.expect("checkpoint --name load save save", 0, `The checkpoint of "load" is saved…`, "! …had no checkpoint…")
+		e.expect("checkpoint --name load -- load", 0, "save")
+		e.expect("checkpoint --json --name=load load", 0, object(`"name": "load"`, `"value": "save"`, `"base64": …`))
+		e.expect("checkpoint list g --name x", 64, "! simba: want …, without --name")
 	})
 }
