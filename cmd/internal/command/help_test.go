@@ -37,3 +37,31 @@ func TestExamplesComeBeforeTheLongText(t *testing.T) {
 	}
 	check(new(app).root())
 }
+
+func TestEachSubcommandHasHelp(t *testing.T) {
+	paths := []string{"checkpoint load", "checkpoint save", "checkpoint list", "checkpoint restore"}
+	var collect func(cmd *cobra.Command)
+	collect = func(cmd *cobra.Command) {
+		if len(cmd.ValidArgs) > 0 || strings.Contains(cmd.Use, "|") {
+			t.Errorf("%s: the words of %q have no help; make them commands", cmd.CommandPath(), cmd.Use)
+		}
+		for _, sub := range cmd.Commands() {
+			if sub.IsAvailableCommand() {
+				paths = append(paths, strings.TrimPrefix(sub.CommandPath(), "simba "))
+				collect(sub)
+			}
+		}
+	}
+	collect(new(app).root())
+	for _, path := range paths {
+		words := strings.Fields(path)
+		text := printed(t, append([]string{"help"}, words...)...)
+		if !strings.Contains(text, "Usage:\n  simba "+path) {
+			t.Errorf("help %s: got\n%s", path, text)
+		}
+		expectEqual(t, path+" --help", printed(t, append(words, "--help")...), text)
+	}
+	if got := printed(t, "__complete", "help", "checkpoint", ""); !strings.Contains(got, "\nrestore\t") {
+		t.Errorf("the completion of help checkpoint is %s", got)
+	}
+}
