@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -37,6 +38,9 @@ func explain(err error) error {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled:
 		return fmt.Errorf("%w (%w)", ErrConnection, err)
 	}
+	if isDropped(err) {
+		return fmt.Errorf("%w (%w)", ErrConnection, err)
+	}
 	if errors.Is(err, rpctypes.ErrNoSpace) {
 		return fmt.Errorf("%w; %s", err, reclaimAdvice)
 	}
@@ -44,6 +48,12 @@ func explain(err error) error {
 		return fmt.Errorf("%w (%w)", ErrPermission, err)
 	}
 	return err
+}
+
+// isDropped reports whether a member has dropped a write, as a leader does while it hands over before
+// it stops. The server has no code for that.
+func isDropped(err error) bool {
+	return code(err) == codes.Unknown && strings.Contains(err.Error(), "raft proposal dropped")
 }
 
 // code returns the gRPC code of an error of the client library.

@@ -117,7 +117,7 @@ func (e *statusError) Error() string {
 // [backend.ErrUnreachable].
 func (e *statusError) Is(target error) bool {
 	if target == backend.ErrUnreachable {
-		return e.Code >= http.StatusBadGateway && e.Code <= http.StatusGatewayTimeout
+		return e.isRestart()
 	}
 	if target == cas.ErrFull {
 		return e.exceedsQuota()
@@ -268,7 +268,7 @@ func (a *api) failure(response *http.Response, verb, name string) error {
 		e.advice = fmt.Sprintf("create the namespace: kubectl create namespace %s", a.namespace)
 	case e.Code == http.StatusNotFound && !isMissing(e):
 		e.advice = "check the URL of the API server"
-	case e.Code == http.StatusTooManyRequests:
+	case e.Code == http.StatusTooManyRequests && !e.isRestart():
 		e.advice = "the API server is overloaded, or gives this client too small a share: see its FlowSchema objects"
 	}
 	return e

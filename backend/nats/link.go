@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
@@ -149,22 +148,20 @@ func call[T any](ctx context.Context, l *link, request func(context.Context) (T,
 			return answer, fmt.Errorf("%w; a connection for New needs the options MaxReconnects(-1) and IgnoreAuthErrorAbort()", err)
 		case errors.Is(err, errNoLeader), errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrDisconnected):
 		default:
-			return answer, err
+			return answer, markRestart(err)
 		}
 		if denial := l.denial(before); denial != nil {
 			return answer, denial
 		}
 		if ctx.Err() != nil && !l.conn.IsConnected() {
-			return answer, fmt.Errorf("no connection to a server: %w", errors.Join(ctx.Err(), l.conn.LastError()))
+			err = fmt.Errorf("no connection to a server: %w", errors.Join(ctx.Err(), l.conn.LastError()))
+			return answer, markRestart(err)
 		}
 		if ctx.Err() != nil || timeouts == maxTimeouts {
-			return answer, err
+			return answer, markRestart(err)
 		}
 	}
 }
-
-// errNoLeader matches the answer "JetStream system temporarily unavailable".
-var errNoLeader = &jetstream.APIError{ErrorCode: 10008}
 
 // denial returns an error if the server refuses the credentials, or has refused a subject of the
 // bucket since the last error of the connection was before.
