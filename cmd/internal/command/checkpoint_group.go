@@ -16,6 +16,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/stores"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/startup"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -69,7 +70,7 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 	if err != nil {
 		return exit.SignalOr(ctx, exit.Usagef("cannot restore %q, so nothing has changed: %v", path, err))
 	}
-	return a.operateOn(ctx, func(c *connection, op *jobs.Operator) error {
+	err = a.operateOn(ctx, func(c *connection, op *jobs.Operator) error {
 		unused := groupsWithoutCheckpoints(ctx, op, list)
 		progress := startRestoreProgress(len(list))
 		results := make(map[string]restoredJSON, len(list))
@@ -106,6 +107,10 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 		}
 		return notPrinted
 	})
+	if stores.LacksFile(err) {
+		return exit.With(exit.From(err).Code, fmt.Errorf("%w, and so does simba migrate; %s", err, adviceBeforeFirstStart))
+	}
+	return err
 }
 
 // adviceBeforeFirstStart is for a group that the store does not know, because its members tell the size.

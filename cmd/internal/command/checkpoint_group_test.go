@@ -179,3 +179,11 @@ func TestFlagsOfCheckpointMayPrecedeItsCommand(t *testing.T) {
 		e.expect("checkpoint list g --name x", 64, "! simba: want …, without --name")
 	})
 }
+
+func TestRestoreWithoutALeaseFileSaysWhatToDo(t *testing.T) {
+	e := newLocalEnv(t)
+	code, out := e.restore(`[{"name": "g:1", "value": "120"}]`, " --store sqlite:"+filepath.Join(t.TempDir(), "leases.db"))
+	if code != 69 || !matches(out, "! simba: …no lease file yet…simba migrate…checkpoint save --name…") {
+		t.Errorf("got %d and %s", code, out)
+	}
+}

@@ -27,7 +27,7 @@ func (l Location) OpenSource(ctx context.Context) (store registry.Store, isReadO
 // OpenForDryRun is like Open, but an empty store in memory stands in for a SQLite file that does not exist.
 func (l Location) OpenForDryRun(ctx context.Context) (registry.Store, error) {
 	store, err := l.OpenExisting(ctx)
-	if errors.Is(err, sqlite.ErrNoFile) {
+	if LacksFile(err) {
 		store, err = registry.Open(ctx, "memory:")
 		return absentFile{store}, err
 	}
@@ -39,3 +39,6 @@ type absentFile struct{ registry.Store }
 
 func (absentFile) GreatestToken(context.Context) (uint64, error) { return 0, sqlite.ErrNoFile }
 func (absentFile) RaiseTokens(context.Context, uint64) error     { return sqlite.ErrNoFile }
+
+// LacksFile reports whether err means that no process has created the file of the store yet.
+func LacksFile(err error) bool { return errors.Is(err, sqlite.ErrNoFile) }
