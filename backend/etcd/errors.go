@@ -50,8 +50,8 @@ func explain(err error) error {
 	return err
 }
 
-// isDropped reports whether a member has dropped a write, as a leader does while it hands over before
-// it stops. The server has no code for that.
+// isDropped reports whether a member has dropped a write, as a leader does while it hands over
+// before it stops. The server has no code for that.
 func isDropped(err error) bool {
 	return code(err) == codes.Unknown && strings.Contains(err.Error(), "raft proposal dropped")
 }

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// restartMessages has parts of the messages that mean a restart, for the codes that have other causes
-// too. The API server passes on the errors of its etcd with the code 500.
+// restartMessages has parts of the messages that mean a restart, for the codes that have other
+// causes too. The API server passes on the errors of its etcd with the code 500.
 //
-// A server that has started, but has not read its roles yet, may answer 403. That cannot be told from
-// a missing permission.
+// A server that has started, but has not read its roles yet, may answer 403. That cannot be told
+// from a missing permission.
 var restartMessages = map[int][]string{
 	http.StatusTooManyRequests: {
 		"apiserver is shutting down",

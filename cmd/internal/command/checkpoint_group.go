@@ -113,7 +113,8 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 	return err
 }
 
-// adviceBeforeFirstStart is for a group that the store does not know, because its members tell the size.
+// adviceBeforeFirstStart is for a group that the store does not know, because its members tell the
+// size.
 const adviceBeforeFirstStart = "if the group has never started, set each value with: simba checkpoint save --name GROUP:NUMBER VALUE"
 
 // groupsWithoutCheckpoints returns the groups in list that are known to have no checkpoint in any

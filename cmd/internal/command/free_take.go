@@ -15,9 +15,9 @@ import (
 	"github.com/simba-go/simba/cmd/internal/stores"
 )
 
-// takeAway takes the leases of a plan away, and frees them when their holders do not rely on them any
-// more, or immediately if those have ended. It returns the holders that have lost a lease, which
-// leaves out those that had released it before.
+// takeAway takes the leases of a plan away, and frees them when their holders do not rely on them
+// any more, or immediately if those have ended. It returns the holders that have lost a lease,
+// which leaves out those that had released it before.
 //
 // A separate session keeps the leases in between. If this process ends early, that session expires.
 // Its lease is at least as long as those of the holders: clients renew within half of their lease,
@@ -157,11 +157,12 @@ func keepSession(ctx context.Context, store backend.Driver, g backend.Grant, d t
 }
 
 // skipEndedWaiters frees the lease NAME of a semaphore or read lock each time that it passes to a
-// holder that has ended. Those are still in the store's queue for it, and each would keep all callers
-// out until its session expires.
+// holder that has ended. Those are still in the store's queue for it, and each would keep all
+// callers out until its session expires.
 //
-// One that waits behind a remaining holder stays in the queue, because only its own session can leave
-// it. If NAME reaches it before that session expires, it has the effect of a plain lock until then.
+// One that waits behind a remaining holder stays in the queue, because only its own session can
+// leave it. If NAME reaches it before that session expires, it has the effect of a plain lock until
+// then.
 func (a *app) skipEndedWaiters(ctx context.Context, l stores.Location, store takingStore, p freePlan, lost []simba.Holder) error {
 	if !p.now || p.shared == "" {
 		return nil

@@ -64,8 +64,8 @@ func (p *permitStatus) claim(h simba.Holder) bool {
 	return true
 }
 
-// PermitHolders returns the holders of the semaphore or read-write lock with this name, in the order
-// of their slots. Each has the name of its slot, except a writer, which has the name itself.
+// PermitHolders returns the holders of the semaphore or read-write lock with this name, in the
+// order of their slots. Each has the name of its slot, except a writer, which has the name itself.
 func (l Leases) PermitHolders(name string) (holders []simba.Holder) {
 	for _, p := range l.byStem[permit.Stem(name)] {
 		holders = append(holders, p.holders...)
