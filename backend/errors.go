@@ -17,8 +17,8 @@ var (
 )
 
 // ErrUnreachable lets a driver say that a call has failed for lack of a running server, as during a
-// restart. A checkpoint then tries again. Errors of package net and [io.EOF] have the same effect
-// without matching it.
+// restart or a change of the primary. A checkpoint then tries again. Errors of package net and
+// [io.EOF] have the same effect without matching it.
 var ErrUnreachable = errors.New("simba: the store is unreachable")
 
 // NewError returns a distinct error with the given text that also matches kind. A store uses it to

@@ -26,6 +26,7 @@ func withEachStop(t *testing.T, test func(t *testing.T, f *fleet, stopCtx contex
 	}
 }
 
+// pollForAWhile starts the job "poll", which the tests judge, and returns after its first run.
 func (p *process) pollForAWhile() *simba.Schedule {
 	defer time.Sleep(90 * time.Second)
 	return must(p.Schedule("poll", simba.Cron("* * * * *", "UTC"), lasts(0)))
