@@ -37,7 +37,7 @@ var rows = []row{
 	{name: "nats-cluster", topology: "nats-cluster"},
 	{name: "valkey-9.1-sentinel", topology: "redis-sentinel", packages: valkey},
 	{name: "redis-8.8-sentinel", topology: "redis-sentinel", packages: redis},
-	{name: "zookeeper-ensemble", topology: "zookeeper-ensemble"},
+	{name: "zookeeper-ensemble", topology: "zookeeper-ensemble", programs: []string{"java", "zookeeper.jar"}},
 	{name: "valkey-9.1-cluster", topology: "redis-cluster", packages: valkey},
 	{name: "mysql-8.4-semisync", topology: "mysql-semisync", packages: mySQL("8.4"), weight: 2},
 	{name: "mariadb-semisync", topology: "mariadb-semisync", programs: mariaDB, weight: 2},
@@ -56,7 +56,7 @@ var rows = []row{
 	{name: "mariadb", topology: "mysql", programs: mariaDB},
 	{name: "valkey-9.1", topology: "redis", packages: valkey},
 	{name: "redis-8.8", topology: "redis", packages: redis},
-	{name: "redis", topology: "redis"},
+	{name: "redis", topology: "redis", programs: []string{"redis-server"}},
 	{name: "sqlite", topology: "sqlite"},
 	{name: "seaweedfs-4.09", topology: "s3-seaweedfs", packages: packages{"seaweedfs=4.09"}, unsafe: true},
 }
