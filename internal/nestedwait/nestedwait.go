@@ -22,7 +22,7 @@ type Wait struct {
 	Names  []string // for which it waits
 	Within []string // the names of the locks that its caller holds, in order
 	// Suppressed is the number of further calls for these names that have reached Patience since the
-	// last report. Those that keep waiting are reported later, the oldest first.
+	// last report. Those that keep waiting are reported later.
 	Suppressed int
 }
 
@@ -31,6 +31,7 @@ type call struct {
 	names      []string
 	due        actor.Instant // of its report
 	suppressed bool          // it was due before, and is counted
+	done       bool          // it needs no report any more, but still tells which names are awaited
 }
 
 // quietTime follows a report about a name.
@@ -43,7 +44,7 @@ type quietTime struct {
 // a call which gets its lock in time only adds and removes an entry. Set the exported fields before the
 // first call. The methods are safe for concurrent use.
 //
-// Invariant: while a call is waiting, the checker will get a check.
+// Invariant: while a call awaits its report, the checker will get a check.
 type Watcher struct {
 	System *actor.System // runs the checker
 	// TermsAround returns the terms from which the context of a call is derived. That call has not
@@ -55,7 +56,7 @@ type Watcher struct {
 	Report func(ctx context.Context, waits []Wait)
 
 	mu       sync.Mutex
-	waiting  map[uint64]call       // without those that were reported
+	waiting  map[uint64]call
 	quiet    map[string]*quietTime // by name; the names of one report share it
 	lastID   uint64
 	checker  actor.Ref // nil until the first call
@@ -112,25 +113,18 @@ func (w *Watcher) receive(ctx actor.Context, msg actor.Message) {
 	}
 }
 
-// takeLongWaits removes and returns the calls to report. next is the time until a further call is
+// takeLongWaits returns the calls to report. next is the time until a further call is
 // due, or zero if none is left.
 func (w *Watcher) takeLongWaits(now actor.Instant) (waits []Wait, next time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	heldNames := sync.OnceValue(w.HeldNames)
 	var begun []*quietTime // by each of the waits
-	for _, id := range w.dueCalls(now) {
-		c := w.waiting[id]
-		delete(w.waiting, id)
-		within := w.namesAround(c, heldNames())
-		if len(within) == 0 {
-			continue
-		}
+	for _, c := range w.takeDueCalls(now) {
 		if q := w.runningQuietTime(c.names, now); q != nil {
-			w.waiting[id] = c.postponedBy(q)
+			w.waiting[c.id] = c.postponedBy(q)
 			continue
 		}
-		waits = append(waits, Wait{Names: c.names, Within: within})
+		waits = append(waits, Wait{Names: c.names, Within: c.within})
 		begun = append(begun, w.beginQuietTime(c.names, now))
 	}
 	for i, q := range begun {
@@ -139,22 +133,61 @@ func (w *Watcher) takeLongWaits(now actor.Instant) (waits []Wait, next time.Dura
 	maps.DeleteFunc(w.quiet, func(_ string, q *quietTime) bool { return now.Sub(q.end) > Patience })
 
 	for _, c := range w.waiting {
-		left := c.due.Sub(now)
-		next = min(left, cmp.Or(next, left))
+		if left := c.due.Sub(now); !c.done {
+			next = min(left, cmp.Or(next, left))
+		}
 	}
 	w.checking = next > 0
 	return waits, next
 }
 
-// dueCalls returns the ids of the calls whose reports are due, the oldest first.
-func (w *Watcher) dueCalls(now actor.Instant) (ids []uint64) {
+// dueCall is a call whose report is due.
+type dueCall struct {
+	call
+	id        uint64
+	within    []string
+	suspicion int // see suspicionOf
+}
+
+// takeDueCalls marks the calls whose reports are due as done, and returns those whose callers still
+// hold a lock. The likely causes of a deadlock come first, and otherwise the oldest.
+func (w *Watcher) takeDueCalls(now actor.Instant) (due []dueCall) {
+	heldNames := sync.OnceValue(w.HeldNames)
+	isAwaited := make(map[string]bool)
 	for id, c := range w.waiting {
-		if !now.Before(c.due) {
-			ids = append(ids, id)
+		for _, name := range c.names {
+			isAwaited[name] = true
+		}
+		if c.done || now.Before(c.due) {
+			continue
+		}
+		w.waiting[id] = call{names: c.names, done: true}
+		if within := w.namesAround(c, heldNames()); len(within) > 0 {
+			due = append(due, dueCall{call: c, id: id, within: within})
 		}
 	}
-	slices.Sort(ids)
-	return ids
+	for i, c := range due {
+		due[i].suspicion = suspicionOf(c, isAwaited)
+	}
+	slices.SortFunc(due, func(a, b dueCall) int {
+		return cmp.Or(cmp.Compare(b.suspicion, a.suspicion), cmp.Compare(a.id, b.id))
+	})
+	return due
+}
+
+// suspicionOf returns 2 if the caller of c holds a name for which it waits, 1 if it holds one for
+// which a different nested call waits, and otherwise 0.
+func suspicionOf(c dueCall, isAwaited map[string]bool) (suspicion int) {
+	for _, name := range c.within {
+		if !isAwaited[name] {
+			continue
+		}
+		if slices.Contains(c.names, name) {
+			return 2
+		}
+		suspicion = 1
+	}
+	return suspicion
 }
 
 // namesAround returns the names of the locks that the caller of c still holds.

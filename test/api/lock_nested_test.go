@@ -287,12 +287,38 @@ func TestDeadlockIsNamedAfterOtherWaitsForItsName(t *testing.T) {
 			return waitForX(ctx)
 		})
 		env.wait()
-		go withLock(t.Context(), p.Client, "bystander", waitForX)
+		for i := range 5 {
+			go withLock(t.Context(), p.Client, fmt.Sprint("bystander-", i), waitForX)
+		}
 		time.Sleep(119 * time.Second)
 		wantOneWarning(t, warnings(), "name=x within=bystander")
 		time.Sleep(2 * time.Second)
 		wantOneWarning(t, warnings()[1:], "name=x within=x")
-		time.Sleep(5 * time.Minute)
 		wantOneWarning(t, warnings()[1:], "suppressed=1")
+	})
+}
+
+func TestBothSidesOfADeadlockAreNamedBeforeBystanders(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p, warnings := env.startLogging("self")
+		nest := func(outer, inner string, pause time.Duration) {
+			withLock(t.Context(), p.Client, outer, func(ctx context.Context) error {
+				time.Sleep(pause)
+				return withLock(ctx, p.Client, inner, sleeping(0))
+			})
+		}
+		go nest("x", "y", 30*time.Second)
+		go nest("y", "x", 30*time.Second)
+		env.wait()
+		for i := range 5 {
+			go nest(fmt.Sprint("bystander-", i), "x", 0)
+		}
+		time.Sleep(121 * time.Second)
+		log := strings.Join(warnings(), "")
+		for _, side := range []string{"name=y within=x", "name=x within=y"} {
+			if !strings.Contains(log, side) {
+				t.Errorf("the log lacks %s:\n%s", side, log)
+			}
+		}
 	})
 }
