@@ -139,8 +139,8 @@ type (
 	// Requeue moves the session to the end of the store's queues for Names, as far as it waits in them.
 	// The candidacies continue, and still win a name that is free.
 	Requeue struct{ Names []string }
-	// StandBack makes the head start that the session gives to other clients half as long again, if
-	// it is under way. A further one has no effect. See Courteous in [Contend].
+	// StandBack adds 50% to the head start that the session is giving to other clients, if there is
+	// one. Repeating the message adds no more. See Courteous in [Contend].
 	StandBack struct{}
 	// Check makes the session check its deadline and its places in queues now, and renew. The client sends it when the
 	// machine may have been asleep, because timers do not count that time.

@@ -95,3 +95,27 @@ func TestRetryKeepsItsPauseAfterAnOutage(t *testing.T) {
 		})
 	}
 }
+
+// Each failure takes as long as the timeout of a connection.
+func TestSlowFailuresLeaveTwoBrokenReplicasAfterAnOutage(t *testing.T) {
+	for _, takes := range []time.Duration{3 * time.Second, 6 * time.Second, 8 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			jobs := set(duringTheOutage, 0, simba.Retry(3, time.Second))
+			f := evenFleet(t, func(c *simba.Client, n int, work workFunc) error {
+				return jobs(c, n, func(job int, tick time.Time, d time.Duration) error {
+					err := work(job, tick, d)
+					if err != nil {
+						time.Sleep(takes)
+					}
+					return err
+				})
+			}, 3)
+			f.breakFirst(2)
+			f.outage(func() { time.Sleep(outageTime) })
+			time.Sleep(2 * time.Minute)
+			if got := f.takeCounts().runs; got != f.jobs {
+				t.Errorf("with failures of %v, %d of %d ticks were completed", takes, got, f.jobs)
+			}
+		})
+	}
+}
