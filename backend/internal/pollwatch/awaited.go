@@ -10,6 +10,11 @@ import (
 // of a semaphore. Further names get only the regular polls, which limits the cost of a surge.
 const maxAwaited = 500
 
+// youngIntervals is the number of regular intervals for which a lease is young. The regular polls
+// lose little time compared with longer work, and callers that keep timing out behind such work
+// would start the frequent polls again and again.
+const youngIntervals = 4
+
 // awaitedNames plans further polls for the names of [backend.NameSet.Awaited]: the slots of a full
 // semaphore, or the reader that is in a writer's way. Such a caller has no place in a queue, and
 // holds up all callers behind it until a poll finds the release.
@@ -22,7 +27,7 @@ type awaitedNames struct {
 	minPause, regularPause time.Duration
 
 	waits     map[string]releaseWait
-	notBefore time.Time // so that a watch does not poll for at least half of the time
+	notBefore time.Time // the watch rests after a poll for as long as that has taken
 }
 
 // releaseWait is the wait for one name.
@@ -89,7 +94,7 @@ func (a *awaitedNames) polled(leases []Lease, now time.Time, took time.Duration)
 		a.notBefore = now.Add(min(took, a.regularPause))
 		pause := max(now.Sub(w.began)/2, a.minPause)
 		isReleased := l.Session == "" || w.token != 0 && l.Token != w.token
-		if isReleased || pause >= a.regularPause {
+		if isReleased || pause >= a.regularPause || l.HeldFor >= youngIntervals*a.regularPause {
 			delete(a.waits, l.Name)
 			continue
 		}

@@ -82,6 +82,11 @@ func TestAwaitedNameNeedsNoPollsAfterItsWait(t *testing.T) {
 		"released":         func(w *awaitingWatch) { w.store.set("0", Lease{Token: 1}) },
 		"taken by another": func(w *awaitingWatch) { w.store.set("0", Lease{Session: "next", Remaining: time.Hour, Token: 2}) },
 		"taken by its own": func(w *awaitingWatch) { w.store.set("0", Lease{Session: "own", Remaining: time.Hour, Token: 2}) },
+		"held for long": func(w *awaitingWatch) {
+			old := heldByOther
+			old.HeldFor = 2 * time.Second
+			w.store.set("0", old)
+		},
 		"no longer in set": func(w *awaitingWatch) { w.set.Update([]string{"other"}, []string{"0"}) },
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -17,7 +17,7 @@ type Lease struct {
 	// wait or the source does not know.
 	Place int
 	// HeldFor is how long the owner has had the lease, or zero if the store cannot tell.
-	// It is used only if Place is above zero.
+	// It is used only if Place is above zero, or the name is awaited.
 	HeldFor time.Duration
 }
 
