@@ -108,14 +108,16 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 		return notPrinted
 	})
 	if stores.LacksFile(err) {
-		return exit.With(exit.From(err).Code, fmt.Errorf("%w, and so does simba migrate; %s", err, adviceBeforeFirstStart))
+		return exit.With(exit.From(err).Code, fmt.Errorf("%w; to set checkpoints before the first start, run simba migrate, and then %s", err, saveEachValue))
 	}
 	return err
 }
 
-// adviceBeforeFirstStart is for a group that the store does not know, because its members tell the
-// size.
-const adviceBeforeFirstStart = "if the group has never started, set each value with: simba checkpoint save --name GROUP:NUMBER VALUE"
+// The store learns of a group and its partitions only when the first member starts.
+const (
+	saveEachValue          = "set each value with: simba checkpoint save --name GROUP:NUMBER VALUE"
+	adviceBeforeFirstStart = "if the group has never started, " + saveEachValue
+)
 
 // groupsWithoutCheckpoints returns the groups in list that are known to have no checkpoint in any
 // partition. It stops at an error, which the restoration reports if it lasts.

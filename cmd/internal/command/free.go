@@ -103,6 +103,8 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 		if ok, err := confirm(ctx, question); err != nil || !ok {
 			return err
 		}
+	} else if f.now && len(plan.holders) > 1 {
+		fmt.Fprintf(os.Stderr, "simba: freeing all %d leases without a wait; a holder that is alive overlaps with its successor until its next renewal\n", len(plan.holders))
 	}
 	lost, err := a.takeAway(ctx, c.location, store, plan)
 	switch {

@@ -90,7 +90,8 @@ func TestFreeOfASlotStopsOnlyItsHolder(t *testing.T) {
 func TestFreeNowFreesTheSlotsOfDeadHolders(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		e.leaveDeadHolders()
-		e.expectAfter(0, "free x --yes --now", 0, "dead-0 has lost…", "dead-1 has lost…", "dead-2 has lost…", "To stop only one…")
+		e.expectAfter(0, "free x --yes --now", 0, "dead-0 has lost…", "dead-1 has lost…", "dead-2 has lost…", "To stop only one…",
+			"! simba: freeing all 3 leases without a wait; a holder that is alive overlaps…")
 		next := e.client("next").Semaphore("x", 3)
 		for range 3 {
 			must(next.TryAcquire(e.t.Context()))
