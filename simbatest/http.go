@@ -3,17 +3,22 @@ package simbatest
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+
+	"github.com/simba-go/simba/simbatest/internal/resource"
 )
 
 // RoundTripper returns a transport for an [http.Client] of p. It serves each request with handler,
 // as one [Process.Effect]. So handler needs no lock, and must neither block nor call Effect.
 //
 // Like a real server, handler finishes a request even if its caller has gone. The caller then gets
-// the error of its context, and cannot tell whether the request has had an effect.
+// the cause of its context, as from net/http, and cannot tell whether the request has had an effect.
+// A lost answer is a [*net.OpError] that matches ECONNRESET, [io.EOF] and [ErrLostAnswer].
 func RoundTripper(p *Process, handler http.Handler) http.RoundTripper {
 	return &roundTripper{p, handler}
 }
@@ -45,9 +50,9 @@ func (r *roundTripper) RoundTrip(request *http.Request) (*http.Response, error) 
 	case r.process.hasCrashed():
 		runtime.Goexit()
 	case ctx.Err() != nil:
-		return nil, ctx.Err()
+		return nil, context.Cause(ctx)
 	case errors.Is(err, ErrLostAnswer):
-		return nil, err
+		return nil, resource.BrokenConnection(err, io.EOF)
 	}
 	response := recorder.Result()
 	response.Request = request

@@ -5,12 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba/simbatest"
 )
@@ -71,4 +77,84 @@ func TestRoundTripperFinishesARequestWhoseCallerHasGone(t *testing.T) {
 			t.Errorf("served %q, want %q", served, want)
 		}
 	})
+}
+
+// postError returns the error of a request.
+func postError(ctx context.Context, transport http.RoundTripper, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
+	if err != nil {
+		return err
+	}
+	response, err := (&http.Client{Transport: transport}).Do(request)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+func TestRoundTripperReturnsTheCauseLikeNetHTTP(t *testing.T) {
+	cause := errors.New("handover")
+	matches := func(transport http.RoundTripper, url string) [2]bool {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		cancel(cause)
+		err := postError(ctx, transport, url)
+		return [2]bool{errors.Is(err, cause), errors.Is(err, context.Canceled)}
+	}
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	want := matches(server.Client().Transport, server.URL)
+	synctest.Test(t, func(t *testing.T) {
+		transport := simbatest.RoundTripper(simbatest.New(t).Start("a"), http.NotFoundHandler())
+		if got := matches(transport, "http://bank.test/"); got != want {
+			t.Errorf("the error matches the cause and Canceled: got %v, want %v", got, want)
+		}
+	})
+}
+
+// breakingError returns the error of net/http for a server that resets or closes its socket.
+func breakingError(t *testing.T, resets bool) error {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		conn, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer conn.Close()
+		if resets {
+			conn.(*net.TCPConn).SetLinger(0)
+		}
+	}))
+	defer server.Close()
+	return postError(t.Context(), server.Client().Transport, server.URL)
+}
+
+func TestLostAnswerOfRoundTripperLooksLikeABrokenSocket(t *testing.T) {
+	var lost error
+	simbatest.Check(t, func(*rapid.T) simbatest.Spec {
+		return simbatest.Spec{
+			Start: func(ctx context.Context, p *simbatest.Process) error {
+				err := postError(ctx, simbatest.RoundTripper(p, http.NotFoundHandler()), "http://bank.test/")
+				if errors.Is(err, simbatest.ErrLostAnswer) {
+					lost = err
+				}
+				return nil
+			},
+			Always:    func() error { return nil },
+			Faults:    []simbatest.Fault{simbatest.LostAnswer},
+			Processes: 1,
+		}
+	})
+	afterReset, afterClose := breakingError(t, true), breakingError(t, false)
+	for name, matches := range map[string]func(error) bool{
+		"OpError":          func(err error) bool { return errors.As(err, new(*net.OpError)) },
+		"SyscallError":     func(err error) bool { return errors.As(err, new(*os.SyscallError)) },
+		"EOF":              func(err error) bool { return errors.Is(err, io.EOF) },
+		"ErrUnexpectedEOF": func(err error) bool { return errors.Is(err, io.ErrUnexpectedEOF) },
+		"Timeout":          os.IsTimeout,
+		"Errno":            func(err error) bool { return errors.As(err, new(syscall.Errno)) },
+	} {
+		if got, want := matches(lost), matches(afterReset) || matches(afterClose); got != want {
+			t.Errorf("%s: got %t for %v, want %t as for %v or %v", name, got, lost, want, afterReset, afterClose)
+		}
+	}
 }
