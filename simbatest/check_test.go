@@ -21,6 +21,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/testkit/testtier"
+	"github.com/simba-go/simba/simbatest/internal/resource"
 )
 
 var thorough = flag.Bool("thorough", false, "find and shrink each bug with 10 seeds, run 10,000 cases of each corrected service, and repeat each history 100 times")
@@ -179,7 +180,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 			for run := range runs {
 				runtime.GOMAXPROCS([]int{1, 8}[run%2])
 				var s *story
-				synctest.Test(t, func(*testing.T) { s = runTrial(service(false), plans.Example(seed), new(atomic.Uint64)) })
+				synctest.Test(t, func(*testing.T) { s = runTrial(service(false), plans.Example(seed), newEnvironment()) })
 				if first == nil {
 					first = s
 				}
@@ -302,7 +303,7 @@ func TestStoryShowsKeysAndTheirRecords(t *testing.T) {
 			got := runTrial(Spec{Start: func(ctx context.Context, p *Process) error {
 				_, err := p.OnceWith(ctx, "mail", "order 17", simba.OnceOptions{Keep: keep}, func(context.Context, *simba.Term) error { return nil })
 				return err
-			}}, plan{processes: 2}, new(atomic.Uint64)).String()
+			}}, plan{processes: 2}, newEnvironment()).String()
 			const key = `the key "order 17" of "mail" `
 			if !strings.Contains(got, "wins "+key) || strings.Count(got, "records "+key+record) != 1 {
 				t.Errorf("want the key and one record in:\n%s", got)
@@ -379,3 +380,5 @@ func TestLongestPlanShrinksQuickly(t *testing.T) {
 		t.Errorf("rapid has run %d plans with more than 6 steps, want 1 to 100", longFailures)
 	}
 }
+
+func newEnvironment() environment { return environment{new(atomic.Uint64), new(resource.Case)} }

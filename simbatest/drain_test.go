@@ -3,7 +3,6 @@ package simbatest
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +35,7 @@ func TestDeploymentWaitsForADrain(t *testing.T) {
 					return nil
 				},
 			}
-			s := runTrial(spec, plan{processes: 2, steps: []step{{fault: Deploy, leases: 1, moment: afterEffect}}}, new(atomic.Uint64))
+			s := runTrial(spec, plan{processes: 2, steps: []step{{fault: Deploy, leases: 1, moment: afterEffect}}}, newEnvironment())
 			if (s.failure != "") != wantFailure {
 				t.Errorf("with a drain of %v, the failure is %q", drain, s.failure)
 			}
@@ -60,7 +59,7 @@ func TestDeploymentWaitsForADrainingOnce(t *testing.T) {
 				})
 				return err
 			}}
-			s := runTrial(spec, plan{processes: 2, steps: []step{{fault: Deploy, leases: 1, moment: afterEffect}}}, new(atomic.Uint64))
+			s := runTrial(spec, plan{processes: 2, steps: []step{{fault: Deploy, leases: 1, moment: afterEffect}}}, newEnvironment())
 			if runs != wantRuns {
 				t.Errorf("with a drain of %v, got %d runs, want %d:\n%v", drain, runs, wantRuns, s)
 			}

@@ -44,6 +44,18 @@ func (h host) Call(label string, f func()) {
 	}})
 }
 
+func (h host) Later(f func()) {
+	t := h.trial
+	t.after(h.node.around(effectLatency), nil, func() {
+		before := t.story.effects
+		t.callResource(f)
+		if t.story.effects > before {
+			t.story.followUps += t.story.effects - before
+			t.overtake(t.instanceOf(h.Process))
+		}
+	})
+}
+
 func (h host) submit(label string, e *event) {
 	h.node.submit(submission{source: fromGoroutine, label: label, goroutine: goroutineID(), event: e})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/simbatest/internal/resource"
 )
 
 // idleRun runs a service without faults, and returns the minutes of its effects and the scheduler's steps.
@@ -23,7 +24,7 @@ func idleRun(t *testing.T, period time.Duration, start func(ctx context.Context,
 			return start(ctx, p, func(context.Context, *simba.Term) error {
 				return p.Effect("work", func() error { minutes = append(minutes, int(time.Since(began).Minutes())); return nil })
 			})
-		}}, plan{processes: 2}, &counter)
+		}}, plan{processes: 2}, environment{&counter, new(resource.Case)})
 		if s.failure != "" {
 			t.Error(s)
 		}

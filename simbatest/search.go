@@ -3,7 +3,6 @@ package simbatest
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"pgregory.net/rapid"
 )
@@ -15,14 +14,14 @@ type search struct {
 
 // run runs a plan. While rapid shrinks, it draws the same plans again and again. One that has only
 // ever passed does not run again, which at worst leaves the failing case larger.
-func (s *search) run(spec Spec, p plan, steps *atomic.Uint64) *story {
+func (s *search) run(spec Spec, p plan, env environment) *story {
 	shrinking := len(s.passed) > 0
 	key := fmt.Sprint(p)
 	passed, known := s.passed[key]
 	if passed {
 		return &story{}
 	}
-	result := runTrial(spec, p, steps)
+	result := runTrial(spec, p, env)
 	if result.discard != nil {
 		return result
 	}

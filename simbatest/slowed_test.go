@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,7 +40,7 @@ func crashFiveRuns(t *testing.T, work time.Duration) (s *story) {
 			},
 		}
 		crashes := slices.Repeat([]step{{fault: Crash, leases: 0.1, moment: afterEffect}}, 5)
-		s = runTrial(spec, plan{processes: 2, steps: crashes}, new(atomic.Uint64))
+		s = runTrial(spec, plan{processes: 2, steps: crashes}, newEnvironment())
 	})
 	return s
 }
@@ -87,7 +86,7 @@ func TestTimeoutAllowsForTheCrashBackoffOfATask(t *testing.T) {
 			},
 		}
 		crashes := slices.Repeat([]step{{fault: Crash, leases: 0.1, moment: afterEffect}}, 5)
-		s := runTrial(spec, plan{processes: 2, steps: crashes}, new(atomic.Uint64))
+		s := runTrial(spec, plan{processes: 2, steps: crashes}, newEnvironment())
 		if s.failure != "" || !strings.Contains(s.String(), "because 5 of its starts have died") {
 			t.Errorf("got the story:\n%v", s)
 		}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,7 +85,7 @@ func TestFaultsInATransaction(t *testing.T) {
 			{{fault: Pause, leases: 2}, {fault: fault, leases: 2, moment: atLeader}},
 		} {
 			synctest.Test(t, func(t *testing.T) {
-				if s := runTrial(transfers(false), plan{processes: 2, steps: steps}, new(atomic.Uint64)); s.failure != "" || s.faults == 0 {
+				if s := runTrial(transfers(false), plan{processes: 2, steps: steps}, newEnvironment()); s.failure != "" || s.faults == 0 {
 					t.Errorf("%v: want faults and no failure, got\n%v", steps, s)
 				}
 			})
@@ -105,7 +104,7 @@ func TestPollingWithoutASleepLetsTimePass(t *testing.T) {
 				_, err = tx.Exec("add", 0)
 			}
 			return errors.Join(err, tx.Rollback())
-		}}, plan{processes: 1}, new(atomic.Uint64))
+		}}, plan{processes: 1}, newEnvironment())
 		if !done {
 			t.Error("the loop has not seen a second pass")
 		}

@@ -2,6 +2,7 @@ package simbatest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -38,7 +39,7 @@ func (s *sweep) summary() string {
 	if s.draws {
 		add("In these runs, the values that the test draws were always the same.")
 	}
-	return strings.Join(append(lines, s.outcomes.neverSucceeded()...), "\n")
+	return strings.Join(slices.Concat(lines, s.outcomes.neverSucceeded(), s.remarks), "\n")
 }
 
 // triedFaults says how many targets have had all faults, and how many only some.
