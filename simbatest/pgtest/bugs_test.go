@@ -1,6 +1,7 @@
 package pgtest_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/simbatest"
+	"github.com/simba-go/simba/simbatest/pgtest"
 )
 
 var tables = flag.Int("tables", 0, "add this number of tables to the schema of TestWholeCheck")
@@ -30,14 +32,18 @@ func (s service) check(isBug bool) func(*testing.T) {
 		for i := range *tables {
 			schema += fmt.Sprintf("; CREATE TABLE other_%d (id serial PRIMARY KEY, key text REFERENCES tickets (key))", i)
 		}
-		server := newServer(t, schema)
+		var opts []pgtest.Option
+		if s.option != nil {
+			opts = append(opts, s.option)
+		}
+		server, url := newServerWithURL(t, schema, opts...)
 		simbatest.Check(t, func(t *rapid.T) simbatest.Spec {
 			db := server.Reset(t)
 			return simbatest.Spec{
 				Start: func(ctx context.Context, p *simbatest.Process) error {
 					ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 					defer cancel()
-					_ = s.request(shop{p.Client, p.Name(), db.Pool(p), db.DB(p), isBug}, ctx) // the buyer gets the error
+					_ = s.request(shop{p.Client, p.Name(), db.Pool(p), db.DB(p), db.Dialer(p), url, isBug}, ctx) // the buyer gets the error
 					return nil
 				},
 				Always: db.NoRows(s.broken),
@@ -49,7 +55,7 @@ func (s service) check(isBug bool) func(*testing.T) {
 func (s service) test(t *testing.T) {
 	t.Run("bug", func(t *testing.T) {
 		for seed := 1; seed <= max(*seeds, 1); seed++ {
-			output := wantFailure(t, seed, s.check(true), "Always is violated: "+s.broken)
+			output := wantFailure(t, seed, s.check(true), cmp.Or(s.advice, "Always is violated: "+s.broken))
 			if strings.Contains(output, "did not repeat") {
 				t.Error(output)
 			}

@@ -8,34 +8,51 @@ import (
 	"testing/synctest"
 
 	"pgregory.net/rapid"
+
+	"github.com/simba-go/simba/simbatest/internal/resource"
 )
 
 // Database is the database of a [Server] during one case.
 type Database struct {
-	server *Server
+	server  *Server
+	ownCase *resource.Case
 
 	// Only the scheduler's goroutine uses these, and the steps for which it waits.
 	relays   []*relay // that have a session, the oldest first
 	waiting  []*relay // whose request the server has not answered, the oldest first
 	sessions int      // that were opened
 
-	mu    sync.Mutex
-	pools []func() // close them
+	mu         sync.Mutex
+	pools      []func() // close them
+	readsClock bool     // a statement of the service has; see [Database.observe]
+	readsXmin  bool
 }
 
 // Reset gives the database the rows and sequences that it had after the migration. Call it once in
 // the setup of [simbatest.Check], with the T of that function. The pools and connections of the
 // service end with the case.
 //
-// It fails the test if an earlier case has created or dropped a table, or has added a column.
+// It fails the test if an earlier case has created or dropped a table, or has added a column. It
+// also compares the result with the database after the migration: in the first cases, in a few later
+// ones, and after a failure. The summary or the story names a difference, and [Strict] refuses it.
 func (s *Server) Reset(t *rapid.T) *Database {
 	if s.isInUse.Swap(true) {
 		s.abort(errors.New("the database is in use; call Reset once in each case, and New in each parallel test"))
 	}
-	d := &Database{server: s}
+	d := &Database{server: s, ownCase: resource.CaseOf(t)}
+	d.ownCase.OnEnd(d.review)
+	s.currentCase.Store(d.ownCase)
 	t.Cleanup(d.close)
 	s.must(s.resetObserver)
-	s.must(s.snapshot.restore)
+	s.must(s.snapshot.reset)
+	if s.isStrict && s.snapshot.leak != nil {
+		s.abort(s.snapshot.leak)
+	}
+	// setval leaves the values that a session has cached. In real time, this statement could start a
+	// reader of pgx outside of the bubble.
+	if _, err := s.observer.Exec(context.Background(), "DISCARD SEQUENCES"); err != nil {
+		s.abort(err)
+	}
 	return d
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba"
@@ -51,5 +52,32 @@ func ExampleDatabase_DB() {
 				return fmt.Errorf("the stock has %d items", items)
 			},
 		}
+	}
+}
+
+// The service builds its own pool. For lib/pq, pass the dialer to the method Dialer of a Connector.
+func ExampleDatabase_Dialer() {
+	_ = func(ctx context.Context, db *pgtest.Database, p *simbatest.Process) (*pgxpool.Pool, error) {
+		config, err := pgxpool.ParseConfig("host=127.0.0.1 pool_max_conns=4")
+		if err != nil {
+			return nil, err
+		}
+		config.ConnConfig.DialFunc = db.Dialer(p).DialContext
+		return pgxpool.NewWithConfig(ctx, config)
+	}
+}
+
+// Each hold expires after a minute of virtual time.
+func ExampleVirtualTime() {
+	_ = func(t *testing.T) *pgtest.Server {
+		migrate := script("CREATE TABLE holds (seat int, expires timestamptz DEFAULT now() + interval '1 minute')")
+		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), migrate, pgtest.VirtualTime())
+	}
+}
+
+// The check ends if a part of the service writes through a pool that it has opened from a URL.
+func ExampleStrict() {
+	_ = func(t *testing.T) *pgtest.Server {
+		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), script("CREATE TABLE payments (id text)"), pgtest.Strict())
 	}
 }

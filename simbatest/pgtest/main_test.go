@@ -11,9 +11,11 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"pgregory.net/rapid"
 
 	"github.com/simba-go/simba/internal/testkit/servers"
 	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
+	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/simbatest/pgtest"
 )
 
@@ -37,6 +39,51 @@ func serverURL(t *testing.T) string {
 
 func newServer(t *testing.T, schema string, opts ...pgtest.Option) *pgtest.Server {
 	return pgtest.New(t, serverURL(t), script(schema), opts...)
+}
+
+// newServerWithURL also returns the URL that the migration has received.
+func newServerWithURL(t *testing.T, schema string, opts ...pgtest.Option) (server *pgtest.Server, url string) {
+	server = pgtest.New(t, serverURL(t), func(ctx context.Context, own string) error {
+		url = own
+		return script(schema)(ctx, own)
+	}, opts...)
+	return server, url
+}
+
+// setCases sets the number of rapid's cases until the end of the test.
+func setCases(t *testing.T, n int) {
+	usual := flag.Lookup("rapid.checks").Value.String()
+	flag.Set("rapid.checks", fmt.Sprint(n))
+	t.Cleanup(func() { flag.Set("rapid.checks", usual) })
+}
+
+// checkBriefly runs a spec on one process. By default, its only fault is the drift of the clock.
+func checkBriefly(t *testing.T, server *pgtest.Server, setup func(*pgtest.Database) simbatest.Spec) {
+	setCases(t, 2)
+	simbatest.Check(t, func(t *rapid.T) simbatest.Spec {
+		spec := setup(server.Reset(t))
+		spec.Processes = max(spec.Processes, 1)
+		if spec.Faults == nil {
+			spec.Faults = []simbatest.Fault{simbatest.Drift}
+		}
+		if spec.Always == nil {
+			spec.Always = func() error { return nil }
+		}
+		return spec
+	})
+}
+
+// execute returns a function Start that runs each statement outside of a transaction.
+func execute(db *pgtest.Database, statements ...string) func(context.Context, *simbatest.Process) error {
+	return func(ctx context.Context, p *simbatest.Process) error {
+		pool := db.Pool(p)
+		for _, sql := range statements {
+			if _, err := pool.Exec(ctx, sql); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 }
 
 func script(sql string) func(context.Context, string) error {

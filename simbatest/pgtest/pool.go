@@ -23,7 +23,8 @@ import (
 //
 // After a crash of p, its statements fail, and a goroutine that asks for a connection ends.
 func (d *Database) Pool(p *simbatest.Process, configure ...func(*pgxpool.Config)) *pgxpool.Pool {
-	host, config := d.join(p)
+	host := d.join(p)
+	config := d.poolConfig(host)
 	for _, change := range configure {
 		change(config)
 	}
@@ -42,9 +43,11 @@ func (d *Database) Pool(p *simbatest.Process, configure ...func(*pgxpool.Config)
 }
 
 // DB is like [Database.Pool], for database/sql and the libraries that build on it. Its driver is
-// that of pgx, and the number of its connections is not limited.
+// that of pgx, so the server's errors are a [*pgconn.PgError]; for lib/pq, use [Database.Dialer]. The
+// number of its connections is not limited.
 func (d *Database) DB(p *simbatest.Process) *sql.DB {
-	host, config := d.join(p)
+	host := d.join(p)
+	config := d.poolConfig(host)
 	config.ConnConfig.Tracer = transactionGuard{}
 	db := stdlib.OpenDB(*config.ConnConfig, stdlib.OptionBeforeConnect(func(context.Context, *pgx.ConnConfig) error {
 		exitIfDead(host)
@@ -54,18 +57,22 @@ func (d *Database) DB(p *simbatest.Process) *sql.DB {
 	return db
 }
 
-// join returns the host of a process, and the configuration of a pool whose connections end with it.
-func (d *Database) join(p *simbatest.Process) (resource.Host, *pgxpool.Config) {
+// join returns the host of a process, and lets its connections end with it.
+func (d *Database) join(p *simbatest.Process) resource.Host {
 	host := resource.HostOf(p)
 	if host == nil {
 		d.server.abort(errors.New("the process is not one of simbatest.Check"))
 	}
 	host.OnDeath(func() { d.hangUpAll(host) })
+	return host
+}
+
+func (d *Database) poolConfig(host resource.Host) *pgxpool.Config {
 	config := d.server.clients.Copy()
 	config.ConnConfig.DialFunc = func(context.Context, string, string) (net.Conn, error) {
 		return newWire(d, host), nil
 	}
-	return host, config
+	return config
 }
 
 // newClientConfig returns a configuration that has no credentials, and names no real server. So a
@@ -73,7 +80,7 @@ func (d *Database) join(p *simbatest.Process) (resource.Host, *pgxpool.Config) {
 func newClientConfig(server *pgx.ConnConfig) (*pgxpool.Config, error) {
 	// The default size of a pool depends on the machine.
 	config, err := pgxpool.ParseConfig("host=/pgtest port=5432 user=pgtest password=none dbname=pgtest " +
-		"sslmode=disable channel_binding=disable target_session_attrs=any pool_max_conns=4")
+		"sslmode=disable channel_binding=disable require_auth=none target_session_attrs=any pool_max_conns=4")
 	if err != nil {
 		return nil, err
 	}

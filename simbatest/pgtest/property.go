@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -45,22 +47,56 @@ func (s *Server) resetObserver(ctx context.Context) (err error) {
 		s.observer.Close(ctx)
 	}
 	config := s.config.Copy()
+	if s.proxy != nil {
+		config = s.clients.ConnConfig.Copy()
+		config.Database, config.DialFunc = s.config.Database, s.proxy.dial
+	}
+	dial := config.DialFunc
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return newQueuedConn(conn), nil
+	}
 	config.RuntimeParams["lock_timeout"] = "2s"
 	config.Tracer = &propertyGuard{server: s}
-	s.observer, err = pgx.ConnectConfig(ctx, config)
-	return err
+	if s.observer, err = pgx.ConnectConfig(ctx, config); err != nil {
+		return err
+	}
+	// After a slow write, pgx may still read in the background. That reader must not wake a goroutine
+	// of the bubble.
+	return s.observer.PgConn().SyncConn(ctx)
 }
 
 // propertyGuard ends the check if the query of a property cannot work. The property might ignore
-// that error, or return it as a violation.
+// that error, or return it as a violation. It also gives each query its virtual time.
 type propertyGuard struct {
 	server *Server
 	query  string // the current one
 }
 
 // TraceQueryStart implements [pgx.QueryTracer].
-func (g *propertyGuard) TraceQueryStart(ctx context.Context, _ *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
+func (g *propertyGuard) TraceQueryStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
 	g.query = data.SQL
+	return g.setClock(ctx, conn)
+}
+
+// TraceBatchStart implements [pgx.BatchTracer].
+func (g *propertyGuard) TraceBatchStart(ctx context.Context, conn *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+	return g.setClock(ctx, conn)
+}
+
+// TraceBatchQuery implements [pgx.BatchTracer].
+func (*propertyGuard) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
+
+// TraceBatchEnd implements [pgx.BatchTracer].
+func (*propertyGuard) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
+
+func (g *propertyGuard) setClock(ctx context.Context, conn *pgx.Conn) context.Context {
+	if now := time.Now(); g.server.isVirtual {
+		_ = conn.PgConn().Exec(ctx, setClock(now, now)).Close() // after an error, the query fails too
+	}
 	return ctx
 }
 

@@ -3,7 +3,6 @@ package pgtest_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -71,13 +70,11 @@ const changeEverything = `SET application_name = service; LOCK teams; SET LOCAL 
 
 func TestResetWithFewRights(t *testing.T) {
 	url := strictServer(t)
-	usual := flag.Lookup("rapid.checks").Value.String()
-	flag.Set("rapid.checks", "5")
-	t.Cleanup(func() { flag.Set("rapid.checks", usual) })
-	for _, name := range []string{"one", "parallel"} {
+	setCases(t, 5)
+	for name, opts := range map[string][]pgtest.Option{"default": nil, "virtual time": {pgtest.VirtualTime()}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkReset(t, pgtest.New(t, url, script(unusualSchema)))
+			checkReset(t, pgtest.New(t, url, script(unusualSchema), opts...))
 		})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
+	"net"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -12,10 +14,12 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/fence/fencepgx"
 	"github.com/simba-go/simba/fence/fencesql"
+	"github.com/simba-go/simba/simbatest/pgtest"
 )
 
 const shopSchema = `
-	CREATE TABLE concerts (id int PRIMARY KEY, counted int NOT NULL DEFAULT 0, last_order int NOT NULL DEFAULT 0);
+	CREATE TABLE concerts (id int PRIMARY KEY, counted int NOT NULL DEFAULT 0, last_order int NOT NULL DEFAULT 0,
+		holder text, held_until timestamptz);
 	INSERT INTO concerts VALUES (1);
 	CREATE TABLE tickets (id serial, concert int, key text UNIQUE, at timestamptz DEFAULT now());
 	CREATE TABLE orders AS SELECT generate_series(1, 2) AS id, 0 AS handled;`
@@ -24,6 +28,7 @@ const shopSchema = `
 const (
 	soldTwice    = "SELECT count(*) FROM tickets HAVING count(*) > 1"
 	miscounted   = "SELECT counted FROM concerts WHERE counted <> (SELECT count(*) FROM tickets)"
+	paidTwice    = "SELECT concert FROM tickets GROUP BY concert HAVING count(*) > 1"
 	handledTwice = "SELECT id FROM orders WHERE handled > 1"
 )
 
@@ -35,30 +40,41 @@ const (
 // A shop is one process of a service. Each of its requests has a wrong form and a correct one.
 type shop struct {
 	*simba.Client
-	name  string
-	pool  *pgxpool.Pool
-	db    *sql.DB
-	isBug bool
+	name   string
+	pool   *pgxpool.Pool
+	db     *sql.DB
+	dialer *pgtest.Dialer
+	url    string // of the migration
+	isBug  bool
 }
 
 // A service has a request, and the query whose rows show its bug.
 type service struct {
 	request func(shop, context.Context) error
 	broken  string
+	option  pgtest.Option // may be nil
+	advice  string        // with which the bug ends the check; empty if it violates the property
 }
 
 var services = map[string]service{
-	"no fence":                          {shop.sellWithFence, soldTwice},
-	"no fence in database-sql":          {shop.sellWithDatabaseSQL, soldTwice},
-	"a commit after the lock":           {shop.commitInsideTheLock, soldTwice},
-	"a wrong name":                      {shop.lockTheConcert, soldTwice},
-	"a read before the fence":           {shop.readBehindTheFence, soldTwice},
-	"write skew":                        {shop.sellSerializably, soldTwice},
-	"an advisory lock that ends early":  {shop.sellWithAdvisoryLock, soldTwice},
-	"a key without a unique row":        {shop.sellOnce, soldTwice},
-	"a lost update":                     {shop.countForUpdate, miscounted},
-	"an offset outside its transaction": {shop.consumeWithOffset, handledTwice},
-	"a queue without a row lock":        {shop.consumeQueue, handledTwice},
+	"no fence":                          {request: shop.sellWithFence, broken: soldTwice},
+	"no fence in database-sql":          {request: shop.sellWithDatabaseSQL, broken: soldTwice},
+	"a commit after the lock":           {request: shop.commitInsideTheLock, broken: soldTwice},
+	"a wrong name":                      {request: shop.lockTheConcert, broken: soldTwice},
+	"a read before the fence":           {request: shop.readBehindTheFence, broken: soldTwice},
+	"write skew":                        {request: shop.sellSerializably, broken: soldTwice},
+	"an advisory lock that ends early":  {request: shop.sellWithAdvisoryLock, broken: soldTwice},
+	"a key without a unique row":        {request: shop.sellOnce, broken: soldTwice},
+	"a lost update":                     {request: shop.countForUpdate, broken: miscounted},
+	"an offset outside its transaction": {request: shop.consumeWithOffset, broken: handledTwice},
+	"a queue without a row lock":        {request: shop.consumeQueue, broken: handledTwice},
+	"a statement without a lock":        {request: shop.sellInOneStatement, broken: soldTwice},
+	"a retry after a network error":     {request: shop.payWithRetries, broken: paidTwice},
+	"a hold that has expired":           {request: shop.sellAfterHold, broken: soldTwice, option: pgtest.VirtualTime()},
+	"a pool without faults": {
+		request: shop.sellWithOwnPool, broken: soldTwice, option: pgtest.Strict(),
+		advice: "the service writes through its own connection",
+	},
 }
 
 func either[T any](s shop, wrong, correct T) T {
@@ -230,6 +246,64 @@ func (s shop) consumeQueue(context.Context) error {
 			return errOf(tx.Exec(ctx, "UPDATE orders SET handled = handled + 1 WHERE id = $1", id))
 		})
 	})
+}
+
+const insertWithKey = "INSERT INTO tickets (concert, key) VALUES ($1, $2) ON CONFLICT DO NOTHING"
+
+func (s shop) sellInOneStatement(ctx context.Context) error {
+	if s.isBug {
+		return errOf(s.pool.Exec(ctx, "INSERT INTO tickets (concert) SELECT $1 WHERE NOT EXISTS (SELECT FROM tickets)", 1))
+	}
+	return errOf(s.pool.Exec(ctx, insertWithKey, 1, "last seat"))
+}
+
+func (s shop) payWithRetries(ctx context.Context) error {
+	var request int
+	err := s.pool.QueryRow(ctx, "SELECT nextval('tickets_id_seq')").Scan(&request)
+	if err != nil {
+		return err
+	}
+	for range 3 {
+		_, err = s.pool.Exec(ctx, insertWithKey, request, either[any](s, nil, fmt.Sprint(request)))
+		if _, isBroken := errors.AsType[*net.OpError](err); !isBroken {
+			break
+		}
+	}
+	return err
+}
+
+func (s shop) sellAfterHold(ctx context.Context) error {
+	const hold = `UPDATE concerts SET holder = $1, held_until = now() + interval '10 seconds'
+		WHERE counted = 0 AND (holder IS NULL OR held_until < CURRENT_TIMESTAMP)`
+	buy := "WITH sold AS (UPDATE concerts SET counted = 1 " + either(s, "", "WHERE counted = 0") +
+		" RETURNING id) INSERT INTO tickets (concert) TABLE sold"
+	for range 2 {
+		if held, err := s.pool.Exec(ctx, hold, s.name); err != nil {
+			return err
+		} else if held.RowsAffected() == 1 {
+			return errOf(s.pool.Exec(ctx, buy))
+		}
+		time.Sleep(12 * time.Second)
+	}
+	return nil
+}
+
+// The wrong form has a race that no check could find, because its statements never overlap.
+func (s shop) sellWithOwnPool(ctx context.Context) error {
+	config, err := pgxpool.ParseConfig(s.url)
+	if err != nil {
+		return err
+	}
+	if !s.isBug {
+		config.ConnConfig.DialFunc = s.dialer.DialContext
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+	options := pgx.TxOptions{IsoLevel: either(s, pgx.ReadCommitted, pgx.Serializable)}
+	return pgx.BeginTxFunc(ctx, pool, options, sellLastSeat(ctx))
 }
 
 func errOf[T any](_ T, err error) error { return err }

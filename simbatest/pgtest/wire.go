@@ -2,7 +2,6 @@ package pgtest
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +19,9 @@ import (
 // A wire is the [net.Conn] of a client. It has no goroutine: Write passes each complete request to
 // the scheduler, and Read waits for what the relay delivers.
 type wire struct {
-	relay *relay
+	relay  *relay
+	dialer *Dialer // nil for the pools of this package
+	key    uint32  // for cancel requests; 0 without a dialer
 
 	mu       sync.Mutex
 	changed  chan struct{} // closed and replaced by each change
@@ -112,7 +113,7 @@ func (w *wire) decode() error {
 		}
 		switch message.(type) {
 		case *pgproto3.Terminate:
-			w.hangUp()
+			w.hangUp(io.EOF)
 			return nil
 		case *pgproto3.CopyDone, *pgproto3.CopyFail:
 			// pgx waits for its first answer with a mutex, so that answer must take no virtual time.
@@ -125,34 +126,56 @@ func (w *wire) decode() error {
 }
 
 // logIn accepts the client without the server. Pools connect on goroutines of their own, whose order
-// the seed does not decide. The client gets no key for cancel requests, so it closes the connection
-// instead.
+// the seed does not decide. Those of this package get no key for cancel requests, so they close the
+// connection instead.
 func (w *wire) logIn() error {
 	message, err := w.decoder.ReceiveStartupMessage()
-	startup, ok := message.(*pgproto3.StartupMessage)
-	if !ok {
-		return cmp.Or(err, fmt.Errorf("pgtest: %T is not supported", message))
+	if err != nil {
+		return err
 	}
-	w.requests, w.relay.parameters = newRequestBuilder(), maps.Clone(startup.Parameters)
-	w.decoder.Send(&pgproto3.AuthenticationOk{})
-	for name, value := range w.relay.database.server.statuses {
-		w.decoder.Send(&pgproto3.ParameterStatus{Name: name, Value: value})
+	switch m := message.(type) {
+	case *pgproto3.StartupMessage:
+		d := w.relay.database
+		w.requests, w.relay.parameters = newRequestBuilder(d), maps.Clone(m.Parameters)
+		greet(w.decoder, d.server.statuses, w.key)
+	case *pgproto3.CancelRequest:
+		w.err = io.EOF
+		if w.dialer != nil && m.ProcessID != w.key {
+			w.dialer.cancel(m.ProcessID)
+		}
+	default:
+		w.answers.WriteByte(noEncryption)
 	}
-	w.decoder.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 	return w.decoder.Flush()
 }
 
-// hangUp lets the scheduler end the session, after the requests that are on their way.
-func (w *wire) hangUp() {
+// noEncryption is the answer to a client that asks for TLS or GSSAPI.
+const noEncryption = 'N'
+
+// greet accepts a login. If key is not 0, the client can use it in a cancel request.
+func greet(client *pgproto3.Backend, statuses map[string]string, key uint32) {
+	client.Send(&pgproto3.AuthenticationOk{})
+	for name, value := range statuses {
+		client.Send(&pgproto3.ParameterStatus{Name: name, Value: value})
+	}
+	if key != 0 {
+		client.Send(&pgproto3.BackendKeyData{ProcessID: key, SecretKey: make([]byte, 4)})
+	}
+	client.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+}
+
+// hangUp lets the scheduler end the session, after the requests that are on their way. The client
+// then reads err.
+func (w *wire) hangUp(err error) {
 	if w.err == nil {
-		w.err = io.EOF
+		w.err = err
 		w.relay.host.Call(fmt.Sprint("close ", w.number), w.relay.clientLeft)
 	}
 }
 
 // Close implements [net.Conn].
 func (w *wire) Close() error {
-	w.change(w.hangUp)
+	w.change(func() { w.hangUp(io.EOF) })
 	return nil
 }
 

@@ -1,0 +1,167 @@
+package pgtest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// VirtualTime lets the server's clock follow virtual time, which begins with the year 2000. It covers
+// now, transaction_timestamp, statement_timestamp, clock_timestamp, CURRENT_TIMESTAMP, CURRENT_DATE,
+// CURRENT_TIME, LOCALTIMESTAMP and LOCALTIME: in the statements of the service and of [Database.Conn],
+// and in the defaults, functions, views and rows of the migration. Timeouts still follow real time.
+//
+// A clock that it cannot cover, such as timeofday or 'now'::timestamptz, ends the check with a
+// message. VirtualTime includes [Strict].
+func VirtualTime() Option {
+	return func(s *Server) { s.isVirtual, s.isStrict = true, true }
+}
+
+// Each statement passes the relay or the proxy, which put this schema before the name of each clock.
+// A search path could not do that, because CURRENT_TIMESTAMP is a keyword.
+const clockSchema = "pgtest_clock"
+
+// createClock defines the clocks. They read the times of the transaction and of the statement from a
+// setting of the session. Without that, as in the migration, they show when the cases begin.
+//
+// clock_timestamp does not advance within a statement, even if that waits for a lock.
+const createClock = `CREATE SCHEMA pgtest_clock;
+	GRANT USAGE ON SCHEMA pgtest_clock TO PUBLIC;
+	CREATE FUNCTION pgtest_clock.read(part int) RETURNS timestamptz LANGUAGE sql STABLE PARALLEL SAFE AS $$
+		SELECT coalesce(nullif(split_part(current_setting('pgtest.clock', true), ' ', part), ''),
+			'2000-01-01T00:00:00Z')::timestamptz $$;
+	DO $$
+	DECLARE
+		clock record;
+		header text := 'CREATE FUNCTION pgtest_clock.%I(%s) RETURNS %s LANGUAGE sql STABLE PARALLEL SAFE AS %L';
+	BEGIN
+		FOR clock IN SELECT * FROM (VALUES
+			('now', 'timestamptz', 1), ('transaction_timestamp', 'timestamptz', 1),
+			('statement_timestamp', 'timestamptz', 2), ('clock_timestamp', 'timestamptz', 2),
+			('current_timestamp', 'timestamptz', 1), ('localtimestamp', 'timestamp', 1),
+			('current_date', 'date', 1), ('current_time', 'timetz', 1), ('localtime', 'time', 1)
+		) clocks (name, type, part) LOOP
+			EXECUTE format(header, clock.name, '', clock.type,
+				format('SELECT pgtest_clock.read(%s)::%s', clock.part, clock.type));
+			EXECUTE format(header, clock.name, 'digits int', clock.type,
+				format('SELECT to_timestamp(round(extract(epoch FROM pgtest_clock.read(%s))::numeric, digits))::%s',
+					clock.part, clock.type));
+		END LOOP;
+	END $$`
+
+// setClock returns the statement that gives a session its time. It takes no snapshot, so it does not
+// change what a transaction sees.
+func setClock(transaction, statement time.Time) string {
+	const layout = "2006-01-02T15:04:05.000000Z"
+	return fmt.Sprintf("SET pgtest.clock = '%s %s'", transaction.UTC().Format(layout), statement.UTC().Format(layout))
+}
+
+var (
+	clockFunctions = []string{"now", "transaction_timestamp", "statement_timestamp", "clock_timestamp"}
+	clockKeywords  = []string{"current_timestamp", "current_date", "current_time", "localtimestamp", "localtime"}
+	clockLiterals  = []string{"'now'", "'now()'", "'today'", "'tomorrow'", "'yesterday'"}
+	timeTypes      = []string{"timestamptz", "timestamp", "date", "timetz", "time"}
+)
+
+// clockUse has the first clocks of the server that a text reads.
+type clockUse struct {
+	covered   string // by [VirtualTime]
+	uncovered string
+}
+
+// name returns any of the clocks, or nothing.
+func (u clockUse) name() string { return cmp.Or(u.covered, u.uncovered) }
+
+func errRealClock(clock string) error {
+	return fmt.Errorf("%s reads the server's real clock, which VirtualTime cannot replace; "+
+		"use now() or a parameter, or remove the option", clock)
+}
+
+// replace returns sql with the virtual clocks, and records those that it has found.
+func (u *clockUse) replace(sql string) string {
+	var b strings.Builder
+	copied := 0
+	put := func(start, end int, text string) {
+		b.WriteString(sql[copied:start] + text)
+		copied = end
+	}
+	for _, ts := range tokenize(sql) {
+		hasCode := false // the strings from here on are the body of a function, or dynamic SQL
+		for i, t := range ts {
+			start, isOwn := t.start, ts.word(i-1) != "."
+			if !isOwn && ts.word(i-2) == "pg_catalog" {
+				start, isOwn = ts[i-2].start, true
+			}
+			switch {
+			case isUncoveredClock(ts, i):
+				u.uncovered = cmp.Or(u.uncovered, t.text)
+			case t.word == "" && hasCode:
+				put(t.start, t.end(), mapString(t.text, u.replace))
+			case isOwn && isClock(ts, i):
+				u.covered = cmp.Or(u.covered, t.text)
+				call := clockSchema + "." + t.word
+				if ts.word(i+1) != "(" {
+					call += "()"
+				}
+				put(start, t.end(), call)
+			default:
+				hasCode = hasCode || beginsCode(ts, i)
+			}
+		}
+	}
+	return b.String() + sql[copied:]
+}
+
+func beginsCode(ts tokens, i int) bool {
+	switch ts.word(i) {
+	case "do":
+		return i == 0
+	case "execute":
+		return ts.word(0) != "execute" || ts.word(2) != "(" || ts.word(1) == "format" // not a prepared statement
+	case "function", "procedure":
+		return ts.word(i-1) == "create" || ts.word(i-1) == "replace"
+	}
+	return false
+}
+
+func isClock(ts tokens, i int) bool {
+	if slices.Contains(clockKeywords, ts.word(i)) {
+		return ts.word(i-1) != "as" // the name of a column
+	}
+	return slices.Contains(clockFunctions, ts.word(i)) && ts.word(i+1) == "(" && ts.word(i-1) != "function"
+}
+
+// isUncoveredClock misses 'now' without a type, and as an argument. Those look like any other text.
+func isUncoveredClock(ts tokens, i int) bool {
+	switch ts.word(i) {
+	case "":
+		isCast := ts.word(i+1) == ":" && slices.Contains(timeTypes, ts.word(i+3)) ||
+			ts.word(i+1) == "as" && ts.word(i-2) == "cast" && slices.Contains(timeTypes, ts.word(i+2))
+		hasType := isCast || slices.Contains(timeTypes, ts.word(i-1))
+		return hasType && slices.Contains(clockLiterals, strings.ToLower(ts[i].text))
+	case "timeofday":
+		return ts.word(i+1) == "("
+	case "age":
+		return ts.word(i+1) == "(" && hasOneArgument(ts[i+1:])
+	}
+	return false
+}
+
+// hasOneArgument takes the tokens from the opening parenthesis on.
+func hasOneArgument(ts tokens) bool {
+	depth := 0
+	for _, t := range ts {
+		switch t.word {
+		case "(":
+			depth++
+		case ")":
+			depth--
+		}
+		if depth == 0 || depth == 1 && t.word == "," {
+			break
+		}
+	}
+	return depth == 0
+}

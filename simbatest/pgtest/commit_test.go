@@ -1,0 +1,99 @@
+package pgtest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/simba-go/simba/simbatest"
+	"github.com/simba-go/simba/simbatest/pgtest"
+)
+
+// The sequence shows that a statement has run, even before its commit.
+func TestFaultsNeitherPreventNorDelayAnImplicitCommit(t *testing.T) {
+	const isUncommitted = "SELECT FROM tickets_id_seq WHERE is_called AND last_value > (SELECT count(*) FROM tickets)"
+	held := 0
+	checkBriefly(t, newServer(t, shopSchema), func(db *pgtest.Database) simbatest.Spec {
+		var since time.Time
+		return simbatest.Spec{
+			Start:  execute(db, "INSERT INTO tickets DEFAULT VALUES"),
+			Faults: []simbatest.Fault{simbatest.Crash, simbatest.Pause, simbatest.LostAnswer},
+			Always: func() error {
+				if !since.IsZero() && time.Since(since) > 20*time.Millisecond {
+					return fmt.Errorf("the commit has taken %v", time.Since(since))
+				}
+				if db.NoRows(isUncommitted)() == nil {
+					since = time.Time{}
+				} else if since.IsZero() {
+					since = time.Now()
+					held++
+				}
+				return nil
+			},
+			Eventually: db.NoRows(isUncommitted),
+		}
+	})
+	if held == 0 {
+		t.Error("each statement was committed immediately")
+	}
+}
+
+const routines = `CREATE FUNCTION sell() RETURNS void LANGUAGE sql
+		AS 'INSERT INTO tickets (concert) SELECT 1 WHERE NOT EXISTS (SELECT FROM tickets)';
+	CREATE FUNCTION clear() RETURNS void LANGUAGE sql AS 'TRUNCATE tickets';
+	CREATE PROCEDURE in_steps() LANGUAGE plpgsql AS 'BEGIN PERFORM sell(); COMMIT; PERFORM sell(); END';
+	CREATE TABLE seats (id int UNIQUE DEFERRABLE INITIALLY DEFERRED)`
+
+func TestWritesOfEachFormOverlap(t *testing.T) {
+	for name, sql := range map[string]string{
+		"a function":         "SELECT sell()",
+		"a block":            "DO $$ BEGIN PERFORM sell(); END $$",
+		"several statements": "SELECT ';'; /* ; */ SELECT sell();",
+	} {
+		t.Run(name, func(t *testing.T) {
+			wantFailure(t, 1, func(t *testing.T) {
+				checkBriefly(t, newServer(t, shopSchema+routines), func(db *pgtest.Database) simbatest.Spec {
+					return simbatest.Spec{Processes: 5, Start: execute(db, sql), Always: db.NoRows(soldTwice)}
+				})
+			}, "Always is violated", "implicit commit of")
+		})
+	}
+}
+
+// The property reads the table that these statements lock.
+func TestStatementsThatCannotOverlapKeepWorking(t *testing.T) {
+	checkBriefly(t, newServer(t, shopSchema+routines), func(db *pgtest.Database) simbatest.Spec {
+		return simbatest.Spec{
+			Processes: 2,
+			Start: execute(db, "SELECT sell()", "TRUNCATE tickets", "SELECT sell()", "SELECT clear()",
+				"VACUUM seats", "CALL in_steps()"),
+			Always: db.NoRows("SELECT FROM tickets WHERE concert <> 1"),
+		}
+	})
+}
+
+func TestErrorOfAnImplicitCommitReachesTheService(t *testing.T) {
+	checkBriefly(t, newServer(t, shopSchema+routines), func(db *pgtest.Database) simbatest.Spec {
+		var problem error
+		return simbatest.Spec{
+			Start: func(ctx context.Context, p *simbatest.Process) error {
+				pool := db.Pool(p)
+				for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeCacheStatement, pgx.QueryExecModeSimpleProtocol} {
+					var id int
+					err := pool.QueryRow(ctx, "INSERT INTO seats VALUES ($1), ($1) RETURNING id", mode, 1).Scan(&id)
+					if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "23505" {
+						problem = fmt.Errorf("%v: got %v, want a unique violation", mode, err)
+					}
+				}
+				return nil
+			},
+			Always:     db.NoRows("TABLE seats"),
+			Eventually: func() error { return problem },
+		}
+	})
+}

@@ -1,0 +1,50 @@
+package pgtest
+
+import (
+	"slices"
+	"strings"
+)
+
+// A statement is the text of a query or of a prepared statement. It has the types of its parameters
+// and columns, once the server has described it.
+type statement struct {
+	text  string   // in one line
+	sql   string   // as the server gets it
+	parts []string // of sql, between its semicolons
+
+	isData    bool     // all parts only read or write rows, so they behave the same in a transaction
+	hasWrite  bool     // it has a keyword that writes or locks rows
+	isListen  bool     // a part is LISTEN
+	calls     []string // the names before parentheses, which include those of all functions
+	clocks    clockUse
+	readsXmin bool // it asks for the oldest open transaction of the server
+
+	parameters, columns []uint32
+}
+
+var (
+	dataCommands  = []string{"select", "insert", "update", "delete", "merge", "with", "call", "do", "("}
+	writeKeywords = []string{"insert", "update", "delete", "merge", "share", "call", "do", "truncate", "copy"}
+)
+
+// newStatement examines sql. With isVirtual, it lets the statement read the virtual clock.
+func newStatement(sql string, isVirtual bool) *statement {
+	s := &statement{text: oneLine(sql), sql: sql, readsXmin: strings.Contains(strings.ToLower(sql), "snapshot_xmin")}
+	if virtual := s.clocks.replace(sql); isVirtual {
+		s.sql = virtual
+	}
+	parts := tokenize(s.sql)
+	s.isData = len(parts) > 0
+	for _, part := range parts {
+		s.parts = append(s.parts, s.sql[part[0].start:part[len(part)-1].end()])
+		s.isData = s.isData && slices.Contains(dataCommands, part.word(0))
+		s.isListen = s.isListen || part.word(0) == "listen"
+		for i, t := range part {
+			s.hasWrite = s.hasWrite || slices.Contains(writeKeywords, t.word)
+			if part.word(i+1) == "(" {
+				s.calls = append(s.calls, strings.Trim(t.word, `"`))
+			}
+		}
+	}
+	return s
+}

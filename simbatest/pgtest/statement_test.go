@@ -1,0 +1,61 @@
+package pgtest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestClocksAreReplacedOnlyInCode(t *testing.T) {
+	for sql, want := range map[string]string{ // @ stands for the schema; nothing means no change
+		"SELECT NOW (), pg_catalog.now(), Current_Date":                        "SELECT @now (), @now(), @current_date()",
+		"SELECT localtime(2) AS localtime":                                     "SELECT @localtime(2) AS localtime",
+		`SELECT now, app.now(), t.current_date, "current_date", know()`:        "",
+		`SELECT 'now()', $a$ now() $a$, E'\' now()' /* /* */ now() */`:         "",
+		"INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET a = 'now()'":       "",
+		"EXECUTE prepared('now()') -- now()":                                   "",
+		"DO 'BEGIN PERFORM now(), ''now()''; END'; SELECT 'now()'":             "DO 'BEGIN PERFORM @now(), ''now()''; END'; SELECT 'now()'",
+		"DO $$ BEGIN EXECUTE format('SELECT now()'); END $$":                   "DO $$ BEGIN EXECUTE format('SELECT @now()'); END $$",
+		"CREATE OR REPLACE FUNCTION now() RETURNS date AS $f$ SELECT now()$f$": "CREATE OR REPLACE FUNCTION now() RETURNS date AS $f$ SELECT @now()$f$",
+	} {
+		if want = strings.ReplaceAll(want, "@", clockSchema+"."); want == "" {
+			want = sql
+		}
+		if got := newStatement(sql, true).sql; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestUncoveredClocks(t *testing.T) {
+	for sql, want := range map[string]string{
+		"SELECT timestamp 'Now'":             "'Now'",
+		"SELECT CAST('today' AS date)":       "'today'",
+		"SELECT age(coalesce(a, b))":         "age",
+		"DO $$ PERFORM timeofday() $$":       "timeofday",
+		"SELECT age(a, b), age, 'now'::text": "",
+	} {
+		if got := newStatement(sql, true).clocks.uncovered; got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestPartsOfAText(t *testing.T) {
+	got := newStatement(`; SELECT ';', $1, a$b$ -- ;`+"\n"+`; DO $x$;$x$;; TABLE ";"`, false).parts
+	if want := []string{"SELECT ';', $1, a$b$", "DO $x$;$x$", `TABLE ";"`}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestInvalidTextWithoutAClockIsNotChanged(t *testing.T) {
+	pieces := []string{"DO ", "'", "E'", `"`, `\`, "$$", "$a$", "$", "/*", "*/", "--", "\n", ";", "(", ".", "age", "\xff"}
+	rapid.Check(t, func(t *rapid.T) {
+		sql := strings.Join(rapid.SliceOf(rapid.SampledFrom(pieces)).Draw(t, "pieces"), "")
+		if got := newStatement(sql, true).sql; got != sql {
+			t.Fatalf("got %q, want %q", got, sql)
+		}
+	})
+}
