@@ -46,6 +46,7 @@ func (h host) Call(label string, f func()) {
 
 func (h host) Later(f func()) {
 	t := h.trial
+	t.isUnfinished = true
 	t.after(h.node.around(effectLatency), nil, func() {
 		before := t.story.effects
 		t.callResource(f)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,10 +13,11 @@ import (
 
 // A catalog says what the code that the migration has stored in the database may do.
 type catalog struct {
-	writers    map[string]bool // the names of the volatile functions
-	realClocks map[string]bool // the names of the functions of extensions that read the server's clock
-	clock      string          // any other code that reads it, or nothing
-	readsXmin  bool            // see [statement]
+	writers     map[string]bool // the names of the volatile functions
+	realClocks  map[string]bool // the names of the functions of extensions that read the server's clock
+	clock       string          // any other code that reads it, or nothing
+	readsXmin   bool            // see [statement]
+	locksTables bool            // a function, such as that of a trigger, may lock a whole table
 }
 
 // selectCode returns the kind, the name and the source of each piece of code, whether it may write,
@@ -29,6 +31,8 @@ const selectCode = `
 	UNION ALL SELECT 'view', ev_class::regclass::text, pg_get_ruledef(r.oid), false, false FROM pg_rewrite r WHERE r.oid >= 16384
 		AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = ev_class AND deptype = 'e')`
 
+var tableLock = regexp.MustCompile(`(?i)\b(truncate|lock|refresh|alter|drop|cluster|reindex|partition|execute|table)\b`)
+
 func readCatalog(ctx context.Context, conn *pgx.Conn) (*catalog, error) {
 	c := &catalog{writers: make(map[string]bool), realClocks: make(map[string]bool)}
 	var kind, name, source string
@@ -38,6 +42,7 @@ func readCatalog(ctx context.Context, conn *pgx.Conn) (*catalog, error) {
 		code := newStatement(source, false)
 		if mayWrite {
 			c.writers[strings.ToLower(name)] = true
+			c.locksTables = c.locksTables || tableLock.MatchString(source)
 		}
 		switch clock := code.clocks.name(); {
 		case clock == "":

@@ -3,6 +3,7 @@ package pgtest
 import (
 	"bytes"
 	"context"
+	"regexp"
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -50,6 +51,14 @@ func (r *request) holdCommit() {
 		r.messages = bytes.TrimSuffix(r.messages, syncMessage)
 	}
 	r.messages = append(r.messages, flushMessage...)
+}
+
+var changedRows = regexp.MustCompile(`^(INSERT 0|UPDATE|DELETE|MERGE) [1-9]`)
+
+// isPlainWrite reports whether the answer shows that the request has written rows, and has locked no
+// whole table. That saves the most common writes a query.
+func (r *request) isPlainWrite(c *catalog) bool {
+	return r.err == nil && r.completeRuns == 1 && !c.locksTables && changedRows.MatchString(r.executions[0].tag)
 }
 
 // isHeld reports whether the server has run the current request, and waits for its Sync.
@@ -114,15 +123,15 @@ func (d *Database) settleWithCommits(ctx context.Context) (answered []*relay, er
 func (d *Database) commitNeedless(ctx context.Context) (hasSent bool, err error) {
 	var held []*relay
 	var pids, writers []int32
-	hasNews := len(d.waiting) > 0
+	isInDoubt := len(d.waiting) > 0
 	for _, r := range d.relays {
 		pids = append(pids, int32(r.session.PID))
 		if r.isHeld() {
 			held = append(held, r)
-			hasNews = hasNews || !r.current.isCommitPlanned
+			isInDoubt = isInDoubt || !r.current.isCommitPlanned && !r.current.isPlainWrite(d.server.catalog)
 		}
 	}
-	if len(held) == 0 || !hasNews {
+	if len(held) == 0 || !isInDoubt {
 		return false, nil
 	}
 	if err := d.server.admin.QueryRow(ctx, selectWriters, pids).Scan(&writers); err != nil {

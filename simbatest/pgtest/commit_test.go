@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,28 +18,25 @@ import (
 // The sequence shows that a statement has run, even before its commit.
 func TestFaultsNeitherPreventNorDelayAnImplicitCommit(t *testing.T) {
 	const isUncommitted = "SELECT FROM tickets_id_seq WHERE is_called AND last_value > (SELECT count(*) FROM tickets)"
-	held := 0
+	var held atomic.Int32
 	checkBriefly(t, newServer(t, shopSchema), func(db *pgtest.Database) simbatest.Spec {
-		var since time.Time
+		go func() { // the first statement and its commit take up to 15 ms each
+			for range 8 {
+				time.Sleep(4 * time.Millisecond)
+				if db.NoRows(isUncommitted)() != nil {
+					held.Add(1)
+				}
+			}
+			if err := db.NoRows(isUncommitted)(); err != nil {
+				t.Errorf("the commit is late: %v", err)
+			}
+		}()
 		return simbatest.Spec{
 			Start:  execute(db, "INSERT INTO tickets DEFAULT VALUES"),
 			Faults: []simbatest.Fault{simbatest.Crash, simbatest.Pause, simbatest.LostAnswer},
-			Always: func() error {
-				if !since.IsZero() && time.Since(since) > 20*time.Millisecond {
-					return fmt.Errorf("the commit has taken %v", time.Since(since))
-				}
-				if db.NoRows(isUncommitted)() == nil {
-					since = time.Time{}
-				} else if since.IsZero() {
-					since = time.Now()
-					held++
-				}
-				return nil
-			},
-			Eventually: db.NoRows(isUncommitted),
 		}
 	})
-	if held == 0 {
+	if held.Load() == 0 {
 		t.Error("each statement was committed immediately")
 	}
 }
@@ -47,6 +45,8 @@ const routines = `CREATE FUNCTION sell() RETURNS void LANGUAGE sql
 		AS 'INSERT INTO tickets (concert) SELECT 1 WHERE NOT EXISTS (SELECT FROM tickets)';
 	CREATE FUNCTION clear() RETURNS void LANGUAGE sql AS 'TRUNCATE tickets';
 	CREATE PROCEDURE in_steps() LANGUAGE plpgsql AS 'BEGIN PERFORM sell(); COMMIT; PERFORM sell(); END';
+	CREATE FUNCTION on_order() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM clear(); RETURN NULL; END';
+	CREATE TRIGGER clears AFTER INSERT ON orders EXECUTE FUNCTION on_order();
 	CREATE TABLE seats (id int UNIQUE DEFERRABLE INITIALLY DEFERRED)`
 
 func TestWritesOfEachFormOverlap(t *testing.T) {
@@ -71,7 +71,7 @@ func TestStatementsThatCannotOverlapKeepWorking(t *testing.T) {
 		return simbatest.Spec{
 			Processes: 2,
 			Start: execute(db, "SELECT sell()", "TRUNCATE tickets", "SELECT sell()", "SELECT clear()",
-				"VACUUM seats", "CALL in_steps()"),
+				"INSERT INTO orders VALUES (3)", "VACUUM seats", "CALL in_steps()"),
 			Always: db.NoRows("SELECT FROM tickets WHERE concert <> 1"),
 		}
 	})
