@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -60,6 +61,29 @@ func TestConnSendsALargeBatch(t *testing.T) {
 			})
 		})
 	}
+}
+
+// slowLogin returns late from its first write, as on a busy machine.
+type slowLogin struct {
+	net.Conn
+	once sync.Once
+}
+
+func (c *slowLogin) Write(data []byte) (int, error) {
+	defer c.once.Do(func() { time.Sleep(50 * time.Millisecond) })
+	return c.Conn.Write(data)
+}
+
+// pgx then starts a reader outside of virtual time. If that woke a query, the runtime would end the
+// test binary.
+func TestConnAfterASlowLogin(t *testing.T) {
+	wantPass(t, 1, func(t *testing.T) {
+		server := newServer(t, "")
+		server.WrapConnections(func(conn net.Conn) net.Conn { return &slowLogin{Conn: conn} })
+		checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
+			return simbatest.Spec{Start: execute(db, "SELECT 1"), Always: db.NoRows("SELECT WHERE false")}
+		})
+	})
 }
 
 func TestPoolIgnoresTheRequiredAuthentication(t *testing.T) {

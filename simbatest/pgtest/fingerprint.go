@@ -18,9 +18,11 @@ type fingerprint struct {
 }
 
 // selectHashed includes the tables of extensions, which are not restored. It omits materialized views,
-// because a refresh may rightly give them different rows.
-const selectHashed = `SELECT c.oid::regclass::text, CASE relkind
-		WHEN 'S' THEN format('(SELECT concat(last_value, is_called) FROM %s)', c.oid::regclass)
+// because a refresh may rightly give them different rows. Hashing a large table would take too long, so
+// it only counts those rows.
+const selectHashed = `SELECT c.oid::regclass::text, CASE
+		WHEN relkind = 'S' THEN format('(SELECT concat(last_value, is_called) FROM %s)', c.oid::regclass)
+		WHEN pg_table_size(c.oid) > 20e6 THEN format('(SELECT count(*)::text FROM ONLY %s)', c.oid::regclass)
 		ELSE format('(SELECT concat_ws('' '', count(*), sum(hashtext((t.*)::text))) FROM ONLY %s t)', c.oid::regclass) END
 	FROM pg_class c WHERE c.oid >= 16384 AND relpersistence <> 't' AND relkind IN ('r', 'S')
 		AND has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE')

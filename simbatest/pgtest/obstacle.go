@@ -10,27 +10,28 @@ import (
 // An obstacle is a part of the schema that is turned off while a table is rewritten, because it would
 // write other rows, refuse the saved ones, or take too long.
 type obstacle struct {
-	tables  []uint32 // the roots of those that it concerns; see [table]
+	tables  []uint32 // the ids or roots of those that it concerns; see [table]
 	off, on string
 }
 
 // concerned selects, as "near", the table "id", and the roots of the tables whose rewriting can run a
 // DELETE or an UPDATE on it. A cascade runs one even on a table that is empty.
-const concerned = `LATERAL (SELECT array_agg(coalesce(pg_partition_root(member)::oid, member)) FROM (
-		SELECT id UNION SELECT confrelid FROM pg_constraint
+const concerned = `LATERAL (SELECT array_agg(member) FROM (
+		SELECT CASE relkind WHEN 'p' THEN pg_partition_root(id)::oid ELSE id END
+		UNION SELECT coalesce(pg_partition_root(confrelid)::oid, confrelid) FROM pg_constraint
 		WHERE conrelid = id AND contype = 'f' AND confdeltype NOT IN ('a', 'r')
 	) members (member)) near (tables)`
 
 // selectSwitches returns the obstacles other than constraints.
 //
-// The row triggers of a partition follow those of its parent, and before PostgreSQL 15 only a
-// superuser can name them. So the parents come first, and their partitions then get their own state.
+// Before PostgreSQL 15, the row triggers of a partition are internal, and follow those of its parent.
 // A publication forbids deletions from a table that has no replica identity.
 const selectSwitches = `SELECT tables, format('ALTER TABLE %s %s;', id::regclass, off), format('ALTER TABLE %s %s;', id::regclass, "on")
 	FROM (
 		SELECT tgrelid, format('DISABLE TRIGGER %I', tgname),
 			format('ENABLE %s TRIGGER %I', CASE tgenabled WHEN 'A' THEN 'ALWAYS' END, tgname)
-			FROM pg_trigger WHERE NOT tgisinternal AND tgenabled IN ('O', 'A')
+			FROM pg_trigger JOIN pg_class t ON t.oid = tgrelid WHERE NOT tgisinternal AND tgenabled IN ('O', 'A')
+				AND (relkind = 'r' OR tgtype & 1 = 0 OR current_setting('server_version_num')::int < 150000)
 		UNION ALL SELECT ev_class, format('DISABLE RULE %I', rulename),
 			format('ENABLE %s RULE %I', CASE ev_enabled WHEN 'A' THEN 'ALWAYS' END, rulename)
 			FROM pg_rewrite WHERE ev_type <> '1' AND ev_enabled IN ('O', 'A')
@@ -40,7 +41,7 @@ const selectSwitches = `SELECT tables, format('ALTER TABLE %s %s;', id::regclass
 				OR relreplident = 'd' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary AND indimmediate))
 	) switches (id, off, "on") JOIN pg_class c ON c.oid = id, ` + concerned + `
 	WHERE id >= 16384 AND relkind IN ('r', 'p') AND pg_has_role(relowner, 'USAGE')
-	ORDER BY (SELECT count(*) FROM pg_partition_ancestors(id)), id, off`
+	ORDER BY id, off`
 
 // selectConstraints returns the foreign keys, and the constraints that older rows may violate.
 const selectConstraints = `SELECT coalesce(pg_partition_root(conrelid)::oid, conrelid),
@@ -91,10 +92,10 @@ func (s *snapshot) findObstacles(ctx context.Context) (err error) {
 func (s *snapshot) around(tables []*table) (before, after string) {
 	isRewritten := make(map[uint32]bool)
 	for _, t := range tables {
-		isRewritten[t.root] = true
+		isRewritten[t.id], isRewritten[t.root] = true, true
 	}
 	for _, o := range s.obstacles {
-		if slices.ContainsFunc(o.tables, func(root uint32) bool { return isRewritten[root] }) {
+		if slices.ContainsFunc(o.tables, func(id uint32) bool { return isRewritten[id] }) {
 			before, after = before+o.off, after+o.on
 		}
 	}

@@ -36,6 +36,13 @@ func startProxy(t testing.TB, s *Server) (*proxy, error) {
 	p := &proxy{server: s, socket: filepath.Join(folder, ".s.PGSQL.5432")}
 	p.url = fmt.Sprintf("postgres://%s@/%s?sslmode=disable&port=5432&host=%s",
 		url.User(s.config.User), s.config.Database, url.PathEscape(folder))
+	// These variables are meant for the real server. Older clients do not know their parameters.
+	if os.Getenv("PGREQUIREAUTH") != "" {
+		p.url += "&require_auth=none"
+	}
+	if os.Getenv("PGCHANNELBINDING") != "" {
+		p.url += "&channel_binding=disable"
+	}
 	listener, err := net.Listen("unix", p.socket)
 	if err != nil {
 		return nil, err
