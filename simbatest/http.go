@@ -17,8 +17,8 @@ import (
 // as one [Process.Effect]. So handler needs no lock, and must neither block nor call Effect.
 //
 // Like a real server, handler finishes a request even if its caller has gone. The caller then gets
-// the cause of its context, as from net/http, and cannot tell whether the request has had an effect.
-// A lost answer is a [*net.OpError] that matches ECONNRESET, [io.EOF] and [ErrLostAnswer].
+// the cause of its context, as from net/http, and cannot tell whether the request has had an
+// effect. A lost answer is a [*net.OpError] that matches ECONNRESET, [io.EOF] and [ErrLostAnswer].
 func RoundTripper(p *Process, handler http.Handler) http.RoundTripper {
 	return &roundTripper{p, handler}
 }

@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// VirtualTime lets the server's clock follow virtual time, which begins with the year 2000. It covers
-// now, transaction_timestamp, statement_timestamp, clock_timestamp, CURRENT_TIMESTAMP, CURRENT_DATE,
-// CURRENT_TIME, LOCALTIMESTAMP and LOCALTIME: in the statements of the service and of [Database.Conn],
-// and in the defaults, functions, views and rows of the migration. Timeouts still follow real time.
+// VirtualTime lets the server's clock follow virtual time, which begins with the year 2000. It
+// covers now, transaction_timestamp, statement_timestamp, clock_timestamp, CURRENT_TIMESTAMP,
+// CURRENT_DATE, CURRENT_TIME, LOCALTIMESTAMP and LOCALTIME: in the statements of the service and of
+// [Database.Conn], and in the defaults, functions, views and rows of the migration. Timeouts still
+// follow real time.
 //
 // A clock that it cannot cover, such as timeofday or 'now'::timestamptz, ends the check with a
 // message. VirtualTime includes [Strict].
@@ -19,12 +20,12 @@ func VirtualTime() Option {
 	return func(s *Server) { s.isVirtual, s.isStrict = true, true }
 }
 
-// Each statement passes the relay or the proxy, which put this schema before the name of each clock.
-// A search path could not do that, because CURRENT_TIMESTAMP is a keyword.
+// Each statement passes the relay or the proxy, which put this schema before the name of each
+// clock. A search path could not do that, because CURRENT_TIMESTAMP is a keyword.
 const clockSchema = "pgtest_clock"
 
-// createClock defines the clocks. They read the times of the transaction and of the statement from a
-// setting of the session. Without that, as in the migration, they show when the cases begin.
+// createClock defines the clocks. They read the times of the transaction and of the statement from
+// a setting of the session. Without that, as in the migration, they show when the cases begin.
 //
 // clock_timestamp does not advance within a statement, even if that waits for a lock.
 const createClock = `CREATE SCHEMA pgtest_clock;
@@ -51,8 +52,8 @@ const createClock = `CREATE SCHEMA pgtest_clock;
 		END LOOP;
 	END $$`
 
-// setClock returns the statement that gives a session its time. It takes no snapshot, so it does not
-// change what a transaction sees.
+// setClock returns the statement that gives a session its time. It takes no snapshot, so it does
+// not change what a transaction sees.
 func setClock(transaction, statement time.Time) string {
 	const layout = "2006-01-02T15:04:05.000000Z"
 	return fmt.Sprintf("SET pgtest.clock = '%s %s'", transaction.UTC().Format(layout), statement.UTC().Format(layout))

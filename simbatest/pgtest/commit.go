@@ -11,10 +11,11 @@ import (
 
 // The server commits a statement outside of a transaction at the Sync that follows it. If both were
 // one effect, such statements could never overlap, and each check-then-write within one would look
-// safe. So the relay holds the Sync back for a moment. The client has sent it already, so its faults
-// neither prevent nor delay that commit.
+// safe. So the relay holds the Sync back for a moment. The client has sent it already, so its
+// faults neither prevent nor delay that commit.
 //
-// COPY, and a text or a batch with other commands such as BEGIN, are committed with their statement.
+// COPY, and a text or a batch with other commands such as BEGIN, are committed with their
+// statement.
 
 var (
 	syncMessage  = encode(&pgproto3.Sync{})
@@ -36,8 +37,8 @@ func (r *request) canHoldCommit(c *catalog) bool {
 	return runsAll && !slices.ContainsFunc(r.executions, isOther) && slices.ContainsFunc(r.executions, mayWrite)
 }
 
-// holdCommit replaces the Sync of the request with a Flush. A simple query has no Sync, so it becomes
-// an extended one.
+// holdCommit replaces the Sync of the request with a Flush. A simple query has no Sync, so it
+// becomes an extended one.
 func (r *request) holdCommit() {
 	r.isUncommitted = true
 	if r.isSimple {
@@ -55,8 +56,8 @@ func (r *request) holdCommit() {
 
 var changedRows = regexp.MustCompile(`^(INSERT 0|UPDATE|DELETE|MERGE) [1-9]`)
 
-// isPlainWrite reports whether the answer shows that the request has written rows, and has locked no
-// whole table. That saves the most common writes a query.
+// isPlainWrite reports whether the answer shows that the request has written rows, and has locked
+// no whole table. That saves the most common writes a query.
 func (r *request) isPlainWrite(c *catalog) bool {
 	return r.err == nil && r.completeRuns == 1 && !c.locksTables && changedRows.MatchString(r.executions[0].tag)
 }
@@ -89,15 +90,16 @@ func (r *relay) commitLater() {
 	})
 }
 
-// selectWriters returns those of the sessions that have written or locked a row. It returns none while
-// a session has or wants a lock that would block the reads of a property, as for TRUNCATE.
+// selectWriters returns those of the sessions that have written or locked a row. It returns none
+// while a session has or wants a lock that would block the reads of a property, as for TRUNCATE.
 const selectWriters = `SELECT array_agg(pid) FILTER (WHERE locktype = 'transactionid' AND granted)
 	FROM pg_locks WHERE pid = ANY($1)
 	HAVING NOT bool_or(locktype = 'relation' AND mode = 'AccessExclusiveLock')
 	UNION ALL SELECT NULL LIMIT 1`
 
-// settleWithCommits is like [Database.settle], and leaves only the commits held that are worth it. The
-// planned commits come first in its result, because they have ended the waits of the other requests.
+// settleWithCommits is like [Database.settle], and leaves only the commits held that are worth it.
+// The planned commits come first in its result, because they have ended the waits of the other
+// requests.
 func (d *Database) settleWithCommits(ctx context.Context) (answered []*relay, err error) {
 	var commits, others []*relay
 	for hasSent := true; hasSent; {

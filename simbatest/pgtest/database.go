@@ -33,8 +33,9 @@ type Database struct {
 // service end with the case.
 //
 // It fails the test if an earlier case has created or dropped a table, or has added a column. It
-// also compares the result with the database after the migration: in the first cases, in a few later
-// ones, and after a failure. The summary or the story names a difference, and [Strict] refuses it.
+// also compares the result with the database after the migration: in the first cases, in a few
+// later ones, and after a failure. The summary or the story names a difference, and [Strict]
+// refuses it.
 func (s *Server) Reset(t *rapid.T) *Database {
 	if s.isInUse.Swap(true) {
 		s.abort(errors.New("the database is in use; call Reset once in each case, and New in each parallel test"))
@@ -48,8 +49,8 @@ func (s *Server) Reset(t *rapid.T) *Database {
 	if s.isStrict && s.snapshot.leak != nil {
 		s.abort(s.snapshot.leak)
 	}
-	// setval leaves the values that a session has cached. In real time, this statement could start a
-	// reader of pgx outside of the bubble.
+	// setval leaves the values that a session has cached. In real time, this statement could start
+	// a reader of pgx outside of the bubble.
 	if _, err := s.observer.Exec(context.Background(), "DISCARD SEQUENCES"); err != nil {
 		s.abort(err)
 	}

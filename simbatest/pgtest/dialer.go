@@ -27,7 +27,8 @@ type Dialer struct {
 }
 
 // Dialer returns a dialer for the process p, for a different driver or for code that builds its own
-// pool. Call it in Start. The connections end with the process, but the service must close its pool.
+// pool. Call it in Start. The connections end with the process, but the service must close its
+// pool.
 func (d *Database) Dialer(p *simbatest.Process) *Dialer {
 	return &Dialer{database: d, host: d.join(p)}
 }
@@ -62,8 +63,8 @@ func (d *Dialer) DialTimeout(network, address string, _ time.Duration) (net.Conn
 
 var errCancelled = &net.OpError{Op: "read", Net: "tcp", Err: errors.New("pgtest: the client has cancelled its request")}
 
-// cancel breaks the connection with this key. The server's own answer would take virtual time, which
-// cannot pass while database/sql waits for the statement with a mutex, in order to roll back.
+// cancel breaks the connection with this key. The server's own answer would take virtual time,
+// which cannot pass while database/sql waits for the statement with a mutex, in order to roll back.
 func (d *Dialer) cancel(key uint32) {
 	d.mu.Lock()
 	wires := d.wires

@@ -9,17 +9,17 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// A fingerprint has a hash of each table and sequence. It does not depend on how a restoration works,
-// so it notices a schema that the restoration does not handle.
+// A fingerprint has a hash of each table and sequence. It does not depend on how a restoration
+// works, so it notices a schema that the restoration does not handle.
 type fingerprint struct {
 	names  []string
 	query  string   // returns a hash for each name
 	hashes []string // after the migration
 }
 
-// selectHashed includes the tables of extensions, which are not restored. It omits materialized views,
-// because a refresh may rightly give them different rows. Hashing a large table would take too long, so
-// it only counts those rows.
+// selectHashed includes the tables of extensions, which are not restored. It omits materialized
+// views, because a refresh may rightly give them different rows. Hashing a large table would take
+// too long, so it only counts those rows.
 const selectHashed = `SELECT c.oid::regclass::text, CASE
 		WHEN relkind = 'S' THEN format('(SELECT concat(last_value, is_called) FROM %s)', c.oid::regclass)
 		WHEN pg_table_size(c.oid) > 20e6 THEN format('(SELECT count(*)::text FROM ONLY %s)', c.oid::regclass)

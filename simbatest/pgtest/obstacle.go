@@ -7,15 +7,15 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// An obstacle is a part of the schema that is turned off while a table is rewritten, because it would
-// write other rows, refuse the saved ones, or take too long.
+// An obstacle is a part of the schema that is turned off while a table is rewritten, because it
+// would write other rows, refuse the saved ones, or take too long.
 type obstacle struct {
 	tables  []uint32 // the ids or roots of those that it concerns; see [table]
 	off, on string
 }
 
-// concerned selects, as "near", the table "id", and the roots of the tables whose rewriting can run a
-// DELETE or an UPDATE on it. A cascade runs one even on a table that is empty.
+// concerned selects, as "near", the table "id", and the roots of the tables whose rewriting can run
+// a DELETE or an UPDATE on it. A cascade runs one even on a table that is empty.
 const concerned = `LATERAL (SELECT array_agg(member) FROM (
 		SELECT CASE relkind WHEN 'p' THEN pg_partition_root(id)::oid ELSE id END
 		UNION SELECT coalesce(pg_partition_root(confrelid)::oid, confrelid) FROM pg_constraint
@@ -24,8 +24,8 @@ const concerned = `LATERAL (SELECT array_agg(member) FROM (
 
 // selectSwitches returns the obstacles other than constraints.
 //
-// Before PostgreSQL 15, the row triggers of a partition are internal, and follow those of its parent.
-// A publication forbids deletions from a table that has no replica identity.
+// Before PostgreSQL 15, the row triggers of a partition are internal, and follow those of its
+// parent. A publication forbids deletions from a table that has no replica identity.
 const selectSwitches = `SELECT tables, format('ALTER TABLE %s %s;', id::regclass, off), format('ALTER TABLE %s %s;', id::regclass, "on")
 	FROM (
 		SELECT tgrelid, format('DISABLE TRIGGER %I', tgname),
@@ -55,7 +55,8 @@ const selectConstraints = `SELECT coalesce(pg_partition_root(conrelid)::oid, con
 // row. Without an index, those checks take quadratic time.
 const manyRows = 500
 
-// findObstacles also records the foreign keys that stay during a restoration. It needs the saved tables.
+// findObstacles also records the foreign keys that stay during a restoration. It needs the saved
+// tables.
 func (s *snapshot) findObstacles(ctx context.Context) (err error) {
 	rows, _ := s.conn.Query(ctx, selectSwitches)
 	s.obstacles, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (o obstacle, err error) {

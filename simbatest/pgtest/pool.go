@@ -43,8 +43,8 @@ func (d *Database) Pool(p *simbatest.Process, configure ...func(*pgxpool.Config)
 }
 
 // DB is like [Database.Pool], for database/sql and the libraries that build on it. Its driver is
-// that of pgx, so the server's errors are a [*pgconn.PgError]; for lib/pq, use [Database.Dialer]. The
-// number of its connections is not limited.
+// that of pgx, so the server's errors are a [*pgconn.PgError]; for lib/pq, use [Database.Dialer].
+// The number of its connections is not limited.
 func (d *Database) DB(p *simbatest.Process) *sql.DB {
 	host := d.join(p)
 	config := d.poolConfig(host)

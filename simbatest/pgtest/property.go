@@ -64,8 +64,8 @@ func (s *Server) resetObserver(ctx context.Context) (err error) {
 	if s.observer, err = pgx.ConnectConfig(ctx, config); err != nil {
 		return err
 	}
-	// After a slow write, pgx may still read in the background. That reader must not wake a goroutine
-	// of the bubble.
+	// After a slow write, pgx may still read in the background. That reader must not wake a
+	// goroutine of the bubble.
 	return s.observer.PgConn().SyncConn(ctx)
 }
 

@@ -25,8 +25,8 @@ type proxy struct {
 	url    string
 }
 
-// startProxy returns a proxy that ends with the test. It asks for no password, so it listens only on
-// a socket in a private folder.
+// startProxy returns a proxy that ends with the test. It asks for no password, so it listens only
+// on a socket in a private folder.
 func startProxy(t testing.TB, s *Server) (*proxy, error) {
 	folder, err := os.MkdirTemp("", "pgtest") // the path of t.TempDir can be too long for a socket
 	if err != nil {

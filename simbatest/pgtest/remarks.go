@@ -49,7 +49,8 @@ func (d *Database) review(hasFailed bool) (remarks []string) {
 	return remarks
 }
 
-// neighbours continues a sentence with the other databases that have an open transaction, if any do.
+// neighbours continues a sentence with the other databases that have an open transaction, if any
+// do.
 func (s *Server) neighbours() string {
 	const query = `SELECT DISTINCT datname::text FROM pg_stat_activity
 		WHERE backend_xid IS NOT NULL AND datname <> current_database() ORDER BY 1`

@@ -27,8 +27,8 @@ func (ts tokens) word(i int) string {
 
 var dollarQuote = regexp.MustCompile(`^\$(?:[\pL_][\pL\pN_]*)?\$`)
 
-// tokenize returns the statements of a text. It accepts any text, and leaves its errors to the server.
-// It assumes the default of standard_conforming_strings.
+// tokenize returns the statements of a text. It accepts any text, and leaves its errors to the
+// server. It assumes the default of standard_conforming_strings.
 func tokenize(sql string) (statements []tokens) {
 	var current tokens
 	for start := 0; start < len(sql); {

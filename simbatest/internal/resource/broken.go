@@ -6,9 +6,9 @@ import (
 	"syscall"
 )
 
-// BrokenConnection returns the error of a read from a socket that its peer has reset. It also matches
-// cause, and eof, which the client's library returns if the peer closes the socket instead. A real
-// failure is only one of the two, but one injected fault must reach a retry after either.
+// BrokenConnection returns the error of a read from a socket that its peer has reset. It also
+// matches cause, and eof, which the client's library returns if the peer closes the socket instead.
+// A real failure is only one of the two, but one injected fault must reach a retry after either.
 func BrokenConnection(cause, eof error) error {
 	return &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", reset{cause, eof})}
 }

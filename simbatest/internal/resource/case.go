@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// Case is one case of simbatest.Check, as a resource of its setup sees it. Any goroutine may use it.
+// Case is one case of simbatest.Check, as a resource of its setup sees it. Any goroutine may use
+// it.
 type Case struct {
 	// IsServiceTurn is true while the processes run, except during an effect or a property.
 	IsServiceTurn atomic.Bool

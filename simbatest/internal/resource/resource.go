@@ -17,9 +17,10 @@ type Host interface {
 	// Call calls f when the process is not paused, unless it has died. No fault hits f. label orders
 	// the calls of one instant.
 	Call(label string, f func())
-	// Later calls f after the latency of an effect, even if the process is paused or has died. It is
-	// for work that a server finishes by itself. No fault hits f. Only the functions above may call it.
-	// An effect that calls it must change nothing that a property can see, unless it also calls Report.
+	// Later calls f after the latency of an effect, even if the process is paused or has died. It
+	// is for work that a server finishes by itself. No fault hits f. Only the functions above may
+	// call it. An effect that calls it must change nothing that a property can see, unless it also
+	// calls Report.
 	Later(f func())
 	// Report adds a consequence of the current function to the story, as an effect of this process.
 	// Only the functions above may call it.
