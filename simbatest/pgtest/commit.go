@@ -33,8 +33,11 @@ func encode(messages ...pgproto3.FrontendMessage) (encoded []byte) {
 func (r *request) canHoldCommit(c *catalog) bool {
 	isOther := func(e *execution) bool { return !e.isData }
 	mayWrite := func(e *execution) bool { return c.mayWrite(e.statement) }
-	runsAll := r.isSimple && len(r.executions) == 1 || !r.isSimple && r.completeRuns == len(r.executions)
-	return runsAll && !slices.ContainsFunc(r.executions, isOther) && slices.ContainsFunc(r.executions, mayWrite)
+	canSplit := r.completeRuns == len(r.executions)
+	if r.isSimple { // as an extended query, one with a parameter would get a different error
+		canSplit = len(r.executions) == 1 && !r.executions[0].hasParameter
+	}
+	return canSplit && !slices.ContainsFunc(r.executions, isOther) && slices.ContainsFunc(r.executions, mayWrite)
 }
 
 // holdCommit replaces the Sync of the request with a Flush. A simple query has no Sync, so it

@@ -185,6 +185,12 @@ func TestProblemsEndTheCheck(t *testing.T) {
 		"table lock":  {statements("LOCK TABLE tickets"), []string{"of a property waits for a lock"}},
 		"listen":      {statements("LISTEN orders"), []string{"LISTEN is not supported"}},
 		"lost server": {statements(endAll), []string{"the connection to the server is lost"}},
+		"no argument": {
+			func(ctx context.Context, _ *simbatest.Process, pool *pgxpool.Pool) error {
+				return errOf(pool.Exec(ctx, insertTicket))
+			},
+			[]string{`AllowErrors("42P02")`},
+		},
 		"new table": {
 			statements("LOCK orders; CREATE TABLE IF NOT EXISTS late (); INSERT INTO tickets (concert) VALUES (1)"),
 			[]string{"has changed the schema", "late (id"},

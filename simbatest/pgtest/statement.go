@@ -12,12 +12,13 @@ type statement struct {
 	sql   string   // as the server gets it
 	parts []string // of sql, between its semicolons
 
-	isData    bool     // all parts only read or write rows, so they behave the same in a transaction
-	hasWrite  bool     // it has a keyword that writes or locks rows
-	isListen  bool     // a part is LISTEN
-	calls     []string // the names before parentheses, which include those of all functions
-	clocks    clockUse
-	readsXmin bool // it asks for the oldest open transaction of the server
+	isData       bool     // all parts only read or write rows, so they behave the same in a transaction
+	hasWrite     bool     // it has a keyword that writes or locks rows
+	hasParameter bool     // such as $1
+	isListen     bool     // a part is LISTEN
+	calls        []string // the names before parentheses, which include those of all functions
+	clocks       clockUse
+	readsXmin    bool // it asks for the oldest open transaction of the server
 
 	parameters, columns []uint32
 }
@@ -41,6 +42,7 @@ func newStatement(sql string, isVirtual bool) *statement {
 		s.isListen = s.isListen || part.word(0) == "listen"
 		for i, t := range part {
 			s.hasWrite = s.hasWrite || slices.Contains(writeKeywords, t.word)
+			s.hasParameter = s.hasParameter || strings.HasPrefix(t.word, "$")
 			if part.word(i+1) == "(" {
 				s.calls = append(s.calls, strings.Trim(t.word, `"`))
 			}
