@@ -20,7 +20,7 @@ func TestOwnConnectionsThatAreAllowed(t *testing.T) {
 	const write = "INSERT INTO outbox VALUES ('own')"
 	ctx := context.Background()
 	t.Run("in the setup, an effect and a property, and for reads", func(t *testing.T) {
-		server, url := newServerWithURL(t, outbox, pgtest.Strict())
+		server, url := newServerWithURL(t, outbox)
 		checkBriefly(t, server, func(*pgtest.Database) simbatest.Spec {
 			err := script(write)(ctx, url)
 			return simbatest.Spec{
@@ -31,14 +31,68 @@ func TestOwnConnectionsThatAreAllowed(t *testing.T) {
 			}
 		})
 	})
-	t.Run("in the service without Strict", func(t *testing.T) {
-		server, url := newServerWithURL(t, outbox)
-		checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
-			return simbatest.Spec{Start: func(ctx context.Context, p *simbatest.Process) error {
-				return errors.Join(script(write)(ctx, url), execute(db, write)(ctx, p))
+	t.Run("for reads that look like writes", func(t *testing.T) {
+		const reader = "CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'"
+		server, url := newServerWithURL(t, reader)
+		checkBriefly(t, server, func(*pgtest.Database) simbatest.Spec {
+			return simbatest.Spec{Start: func(_ context.Context, p *simbatest.Process) error {
+				return errors.Join(script("SELECT one() AS share, 'insert' AS call")(ctx, url), p.Effect("work", func() error { return nil }))
 			}}
 		})
 	})
+}
+
+func TestStrictRefusesFurtherWritesOfTheService(t *testing.T) {
+	const schema = outbox + "; CREATE FUNCTION add() RETURNS void LANGUAGE sql AS $$ INSERT INTO outbox VALUES ('own') $$"
+	for name, write := range map[string]func(ctx context.Context, db *pgtest.Database, url string) error{
+		"a function": func(ctx context.Context, _ *pgtest.Database, url string) error {
+			return script("SELECT add()")(ctx, url)
+		},
+		"Conn": func(ctx context.Context, db *pgtest.Database, _ string) error {
+			return errOf(db.Conn().Exec(ctx, "DELETE FROM outbox"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			wantFailure(t, 1, func(t *testing.T) {
+				server, url := newServerWithURL(t, schema, pgtest.Strict())
+				checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
+					return simbatest.Spec{Start: func(ctx context.Context, _ *simbatest.Process) error { return write(ctx, db, url) }}
+				})
+			}, "the service writes through its own connection")
+		})
+	}
+}
+
+func TestLoginsWithTheURLOfTheMigration(t *testing.T) {
+	_, url := newServerWithURL(t, "")
+	config, err := pgx.ParseConfig(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	currentUser := func(config *pgx.ConnConfig) (role string, err error) {
+		conn, err := pgx.ConnectConfig(t.Context(), config)
+		if err != nil {
+			return "", err
+		}
+		defer conn.Close(t.Context())
+		err = conn.QueryRow(t.Context(), "SELECT current_user").Scan(&role)
+		return role, err
+	}
+	guess := config.Copy()
+	guess.Password = "guess"
+	if _, err := currentUser(guess); err == nil || !strings.Contains(err.Error(), "wrong password") {
+		t.Errorf("a guessed password has got the error %v", err)
+	}
+
+	other := config.Copy()
+	other.User, other.Password = config.Database+"_reader", "secret"
+	if err := script("CREATE ROLE "+other.User+" LOGIN PASSWORD 'secret'")(t.Context(), url); err != nil {
+		t.Fatal(err)
+	}
+	defer script("DROP ROLE "+other.User)(t.Context(), url)
+	if role, err := currentUser(other); role != other.User || err != nil {
+		t.Errorf("a different role has logged in as %q, with the error %v", role, err)
+	}
 }
 
 // The server stops reading while its answers are unread.

@@ -75,7 +75,7 @@ func ExampleVirtualTime() {
 	}
 }
 
-// The check ends if a part of the service writes through a pool that it has opened from a URL.
+// The check ends if Reset cannot restore a table, or if the service writes through db.Conn.
 func ExampleStrict() {
 	_ = func(t *testing.T) *pgtest.Server {
 		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), script("CREATE TABLE payments (id text)"), pgtest.Strict())

@@ -47,9 +47,8 @@ func (s *Server) resetObserver(ctx context.Context) (err error) {
 		s.observer.Close(ctx)
 	}
 	config := s.config.Copy()
-	if s.proxy != nil {
-		config = s.clients.ConnConfig.Copy()
-		config.Database, config.DialFunc = s.config.Database, s.proxy.dial
+	if s.isStrict {
+		config = s.proxy.config.Copy()
 	}
 	dial := config.DialFunc
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -1,51 +1,37 @@
 package pgtest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/url"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// A proxy passes on the connections that get no faults: those to the URL of the migration, and that
-// of [Database.Conn]. It replaces their clocks, and refuses the writes of the service. It runs in
-// real time, and only with [Strict].
+// A proxy passes on the connections that get no faults: those to the URL of the migration, and with
+// [Strict], that of [Database.Conn]. It replaces their clocks, and refuses the writes of the
+// service. It runs in real time.
 type proxy struct {
-	server *Server
-	socket string
-	url    string
+	server   *Server
+	url      string
+	config   *pgx.ConnConfig // for url
+	password string          // stands for the credentials of the server's URL; empty on a Unix socket
 }
 
-// startProxy returns a proxy that ends with the test. It asks for no password, so it listens only
-// on a socket in a private folder.
+// startProxy returns a proxy that ends with the test.
 func startProxy(t testing.TB, s *Server) (*proxy, error) {
-	folder, err := os.MkdirTemp("", "pgtest") // the path of t.TempDir can be too long for a socket
+	p := &proxy{server: s}
+	listener, err := p.listen(t)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot listen for the connections of the migration: %w", err)
 	}
-	t.Cleanup(func() { os.RemoveAll(folder) })
-	p := &proxy{server: s, socket: filepath.Join(folder, ".s.PGSQL.5432")}
-	p.url = fmt.Sprintf("postgres://%s@/%s?sslmode=disable&port=5432&host=%s",
-		url.User(s.config.User), s.config.Database, url.PathEscape(folder))
-	// These variables are meant for the real server. Older clients do not know their parameters.
-	if os.Getenv("PGREQUIREAUTH") != "" {
-		p.url += "&require_auth=none"
-	}
-	if os.Getenv("PGCHANNELBINDING") != "" {
-		p.url += "&channel_binding=disable"
-	}
-	listener, err := net.Listen("unix", p.socket)
-	if err != nil {
-		return nil, err
+	if p.config, err = pgx.ParseConfig(p.url); err != nil {
+		return nil, errors.Join(err, listener.Close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -64,10 +50,6 @@ func startProxy(t testing.TB, s *Server) (*proxy, error) {
 		running.Wait()
 	})
 	return p, nil
-}
-
-func (p *proxy) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "unix", p.socket)
 }
 
 // serve returns when either side has closed its connection, or ctx is done.
@@ -96,31 +78,6 @@ func encodeFatal(err error) []byte {
 	const rejected = "08004"
 	encoded, _ := (&pgproto3.ErrorResponse{Severity: "FATAL", Code: rejected, Message: err.Error()}).Encode(nil)
 	return encoded
-}
-
-func (p *proxy) logIn(ctx context.Context, decoder *pgproto3.Backend, client net.Conn) (*session, error) {
-	for {
-		message, err := decoder.ReceiveStartupMessage()
-		if err != nil {
-			return nil, err
-		}
-		switch m := message.(type) {
-		case *pgproto3.CancelRequest:
-			return nil, errors.New("cancel requests are not supported")
-		case *pgproto3.StartupMessage:
-			config := p.server.config.Copy()
-			config.Database = cmp.Or(m.Parameters["database"], config.Database)
-			session, err := openSession(ctx, config, m.Parameters)
-			if err != nil {
-				return nil, err
-			}
-			greet(decoder, session.ParameterStatuses, 0)
-			_ = decoder.Flush() // the next read fails too
-			return session, nil
-		default:
-			client.Write([]byte{noEncryption})
-		}
-	}
 }
 
 // forward sends the client's messages to the server, each request with one write.
@@ -171,7 +128,7 @@ func (p *proxy) admit(s *statement) (err error) {
 	switch {
 	case server.isVirtual && s.clocks.uncovered != "":
 		err = fmt.Errorf("%q: %w", s.text, errRealClock(s.clocks.uncovered))
-	case current != nil && current.IsServiceTurn.Load() && server.catalog.mayWrite(s):
+	case current != nil && current.IsServiceTurn.Load() && p.isWrite(s):
 		err = fmt.Errorf("the service writes through its own connection, which gets no faults and overlaps with nothing:\n\t%s\n"+
 			"Give that code db.Pool(p), db.DB(p) or db.Dialer(p) in place of db.Conn() or the URL of the migration", s.text)
 	}
@@ -179,4 +136,10 @@ func (p *proxy) admit(s *statement) (err error) {
 		current.Refuse(server.explain(err))
 	}
 	return err
+}
+
+// isWrite counts the call of a function only with [Strict]. A function is volatile by default, even
+// if it only reads.
+func (p *proxy) isWrite(s *statement) bool {
+	return s.hasWrite || p.server.isStrict && p.server.catalog.mayWrite(s)
 }

@@ -72,7 +72,7 @@ var services = map[string]service{
 	"a retry after a network error":     {request: shop.payWithRetries, broken: paidTwice},
 	"a hold that has expired":           {request: shop.sellAfterHold, broken: soldTwice, option: pgtest.VirtualTime()},
 	"a pool without faults": {
-		request: shop.sellWithOwnPool, broken: soldTwice, option: pgtest.Strict(),
+		request: shop.sellWithOwnPool, broken: soldTwice,
 		advice: "the service writes through its own connection",
 	},
 }

@@ -25,7 +25,8 @@ type statement struct {
 
 var (
 	dataCommands  = []string{"select", "insert", "update", "delete", "merge", "with", "call", "do", "("}
-	writeKeywords = []string{"insert", "update", "delete", "merge", "share", "call", "do", "truncate", "copy"}
+	writeKeywords = []string{"insert", "update", "delete", "merge"}
+	writeCommands = []string{"call", "do", "truncate"}
 )
 
 // newStatement examines sql. With isVirtual, it lets the statement read the virtual clock.
@@ -41,7 +42,7 @@ func newStatement(sql string, isVirtual bool) *statement {
 		s.isData = s.isData && slices.Contains(dataCommands, part.word(0))
 		s.isListen = s.isListen || part.word(0) == "listen"
 		for i, t := range part {
-			s.hasWrite = s.hasWrite || slices.Contains(writeKeywords, t.word)
+			s.hasWrite = s.hasWrite || isWriteKeyword(part, i)
 			s.hasParameter = s.hasParameter || strings.HasPrefix(t.word, "$")
 			if part.word(i+1) == "(" {
 				s.calls = append(s.calls, strings.Trim(t.word, `"`))
@@ -49,4 +50,17 @@ func newStatement(sql string, isVirtual bool) *statement {
 		}
 	}
 	return s
+}
+
+// isWriteKeyword reports whether the word at i writes or locks rows. Some of these words are also
+// common names of columns.
+func isWriteKeyword(part tokens, i int) bool {
+	switch word := part.word(i); word {
+	case "share":
+		return part.word(i-1) == "for" || part.word(i-1) == "key"
+	case "stdin":
+		return part.word(0) == "copy"
+	default:
+		return slices.Contains(writeKeywords, word) || i == 0 && slices.Contains(writeCommands, word)
+	}
 }
