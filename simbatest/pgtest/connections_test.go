@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/simbatest/pgtest"
@@ -93,6 +94,38 @@ func TestLoginsWithTheURLOfTheMigration(t *testing.T) {
 	if role, err := currentUser(other); role != other.User || err != nil {
 		t.Errorf("a different role has logged in as %q, with the error %v", role, err)
 	}
+}
+
+// New refuses a URL that hides the server's process, as a pooler does.
+func TestURLOfTheMigrationServesAFurtherTest(t *testing.T) {
+	_, url := newServerWithURL(t, "")
+	pgtest.New(t, url, script(outbox))
+}
+
+func TestMigrationCanCancelAStatement(t *testing.T) {
+	const queryCanceled = "57014"
+	pgtest.New(t, serverURL(t), func(ctx context.Context, url string) error {
+		conn, err := pgconn.Connect(ctx, url)
+		if err != nil {
+			return err
+		}
+		defer conn.Close(ctx)
+		result := make(chan error)
+		go func() { result <- conn.Exec(ctx, "SELECT pg_sleep(30)").Close() }()
+		for {
+			select {
+			case err := <-result:
+				if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != queryCanceled {
+					t.Errorf("got the error %v, want a cancellation", err)
+				}
+				return nil
+			case <-time.After(20 * time.Millisecond): // the statement may not have begun yet
+				if err := conn.CancelRequest(ctx); err != nil {
+					t.Error(err)
+				}
+			}
+		}
+	})
 }
 
 // The server stops reading while its answers are unread.

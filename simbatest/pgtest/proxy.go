@@ -61,7 +61,7 @@ func (p *proxy) serve(ctx context.Context, client net.Conn) {
 	context.AfterFunc(ctx, func() { client.Close() })
 	decoder := pgproto3.NewBackend(client, client)
 	session, err := p.logIn(ctx, decoder, client)
-	if err == nil {
+	if session != nil {
 		context.AfterFunc(ctx, func() { session.Conn.Close() })
 		answering.Go(func() {
 			defer cancel()
@@ -102,7 +102,7 @@ func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer) error {
 		case *pgproto3.Query:
 			s := newStatement(m.String, p.server.isVirtual)
 			m.String, endsRequest, err = s.sql, true, p.admit(s)
-		case *pgproto3.Describe, *pgproto3.Execute, *pgproto3.Close, *pgproto3.CopyData:
+		case *pgproto3.Describe, *pgproto3.Execute, *pgproto3.Close:
 		default:
 			endsRequest = true
 		}

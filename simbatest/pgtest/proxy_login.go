@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"errors"
+	"io"
 	"net"
 	"net/url"
 	"os"
@@ -52,7 +53,7 @@ func (p *proxy) listen(t testing.TB) (listener net.Listener, err error) {
 	return listener, nil
 }
 
-// logIn returns the client's session at the server.
+// logIn returns the client's session at the server, or nil after a cancel request.
 func (p *proxy) logIn(ctx context.Context, decoder *pgproto3.Backend, client net.Conn) (*session, error) {
 	for {
 		message, err := decoder.ReceiveStartupMessage()
@@ -61,7 +62,7 @@ func (p *proxy) logIn(ctx context.Context, decoder *pgproto3.Backend, client net
 		}
 		switch m := message.(type) {
 		case *pgproto3.CancelRequest:
-			return nil, errors.New("cancel requests are not supported")
+			return nil, p.cancel(ctx, m)
 		case *pgproto3.StartupMessage:
 			config, err := p.authenticate(decoder, m.Parameters["user"])
 			if err != nil {
@@ -72,13 +73,31 @@ func (p *proxy) logIn(ctx context.Context, decoder *pgproto3.Backend, client net
 			if err != nil {
 				return nil, err
 			}
-			greet(decoder, session.ParameterStatuses, 0)
+			greet(decoder, session.ParameterStatuses, pgproto3.BackendKeyData{ProcessID: session.PID, SecretKey: session.SecretKey})
 			_ = decoder.Flush() // the next read fails too
 			return session, nil
 		default:
 			client.Write([]byte{noEncryption})
 		}
 	}
+}
+
+// cancel passes a request on, and waits until the server has handled it. If the server's URL has
+// several hosts, only the first gets it.
+func (p *proxy) cancel(ctx context.Context, request *pgproto3.CancelRequest) error {
+	config := p.server.config
+	network, address := pgconn.NetworkAddress(config.Host, config.Port)
+	server, err := config.DialFunc(ctx, network, address)
+	if err != nil {
+		return err
+	}
+	defer server.Close()
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	if _, err := server.Write(encode(request)); err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, server)
+	return err
 }
 
 // authenticate returns the credentials for the server. A migration may replace the role in its URL,

@@ -137,7 +137,7 @@ func (w *wire) logIn() error {
 	case *pgproto3.StartupMessage:
 		d := w.relay.database
 		w.requests, w.relay.parameters = newRequestBuilder(d), maps.Clone(m.Parameters)
-		greet(w.decoder, d.server.statuses, w.key)
+		greet(w.decoder, d.server.statuses, pgproto3.BackendKeyData{ProcessID: w.key, SecretKey: make([]byte, 4)})
 	case *pgproto3.CancelRequest:
 		w.err = io.EOF
 		if w.dialer != nil && m.ProcessID != w.key {
@@ -152,14 +152,14 @@ func (w *wire) logIn() error {
 // noEncryption is the answer to a client that asks for TLS or GSSAPI.
 const noEncryption = 'N'
 
-// greet accepts a login. If key is not 0, the client can use it in a cancel request.
-func greet(client *pgproto3.Backend, statuses map[string]string, key uint32) {
+// greet accepts a login. If key has a process id, the client can use it in a cancel request.
+func greet(client *pgproto3.Backend, statuses map[string]string, key pgproto3.BackendKeyData) {
 	client.Send(&pgproto3.AuthenticationOk{})
 	for name, value := range statuses {
 		client.Send(&pgproto3.ParameterStatus{Name: name, Value: value})
 	}
-	if key != 0 {
-		client.Send(&pgproto3.BackendKeyData{ProcessID: key, SecretKey: make([]byte, 4)})
+	if key.ProcessID != 0 {
+		client.Send(&key)
 	}
 	client.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 }
