@@ -94,6 +94,25 @@ func TestLoginsWithTheURLOfTheMigration(t *testing.T) {
 	if role, err := currentUser(other); role != other.User || err != nil {
 		t.Errorf("a different role has logged in as %q, with the error %v", role, err)
 	}
+
+	missing := config.Copy()
+	missing.Database = "missing"
+	_, err = currentUser(missing)
+	if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "3D000" {
+		t.Errorf("a missing database has got the error %v, want that of the server", err)
+	}
+}
+
+func TestClockOnAnOwnConnectionIsRefused(t *testing.T) {
+	wantFailure(t, 1, func(t *testing.T) {
+		server, url := newServerWithURL(t, "", pgtest.VirtualTime())
+		checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
+			return simbatest.Spec{
+				Start:  execute(db, "SELECT 1"),
+				Always: func() error { _ = script("SELECT now()")(context.Background(), url); return nil },
+			}
+		})
+	}, "now stands still on a connection to the URL of the migration")
 }
 
 // New refuses a URL that hides the server's process, as a pooler does.

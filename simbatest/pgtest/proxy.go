@@ -10,7 +10,9 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgxpool"
 )
 
 // A proxy passes on the connections that get no faults: those to the URL of the migration, and with
@@ -19,9 +21,12 @@ import (
 type proxy struct {
 	server   *Server
 	url      string
-	config   *pgx.ConnConfig // for url
+	config   *pgx.ConnConfig // of [Database.Conn]
 	password string          // stands for the credentials of the server's URL; empty on a Unix socket
 }
+
+// connMark is a setting by which the proxy knows [Database.Conn].
+const connMark = "pgtest.is_conn"
 
 // startProxy returns a proxy that ends with the test.
 func startProxy(t testing.TB, s *Server) (*proxy, error) {
@@ -30,9 +35,12 @@ func startProxy(t testing.TB, s *Server) (*proxy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for the connections of the migration: %w", err)
 	}
-	if p.config, err = pgx.ParseConfig(p.url); err != nil {
-		return nil, errors.Join(err, listener.Close())
+	pool, err := pgxpool.ParseConfig(p.url)
+	if err != nil { // its text has the URL
+		return nil, errors.Join(errors.New("cannot adapt the parameters of the URL to a connection without TLS"), listener.Close())
 	}
+	p.config = pool.ConnConfig
+	p.config.RuntimeParams[connMark] = "on"
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -60,28 +68,33 @@ func (p *proxy) serve(ctx context.Context, client net.Conn) {
 	defer cancel()
 	context.AfterFunc(ctx, func() { client.Close() })
 	decoder := pgproto3.NewBackend(client, client)
-	session, err := p.logIn(ctx, decoder, client)
+	session, isConn, err := p.logIn(ctx, decoder, client)
 	if session != nil {
 		context.AfterFunc(ctx, func() { session.Conn.Close() })
 		answering.Go(func() {
 			defer cancel()
 			io.Copy(client, session.Conn)
 		})
-		err = p.forward(decoder, session.Conn)
+		err = p.forward(decoder, session.Conn, isConn)
 	}
 	if err != nil { // the server is idle, or the client has left
-		client.Write(encodeFatal(p.server.explain(err)))
+		client.Write(p.encodeFatal(err))
 	}
 }
 
-func encodeFatal(err error) []byte {
+// encodeFatal returns the message that ends a connection. A refusal of the server keeps its code.
+func (p *proxy) encodeFatal(err error) []byte {
 	const rejected = "08004"
-	encoded, _ := (&pgproto3.ErrorResponse{Severity: "FATAL", Code: rejected, Message: err.Error()}).Encode(nil)
+	response := pgproto3.ErrorResponse{Severity: "FATAL", Code: rejected, Message: p.server.explain(err).Error()}
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		response.Code, response.Message = e.Code, e.Message
+	}
+	encoded, _ := response.Encode(nil)
 	return encoded
 }
 
 // forward sends the client's messages to the server, each request with one write.
-func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer) error {
+func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer, isConn bool) error {
 	const maxPending = 64 << 10
 	statements := make(map[string]*statement)
 	var pending []byte
@@ -93,15 +106,15 @@ func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer) error {
 		endsRequest := false
 		switch m := message.(type) {
 		case *pgproto3.Parse:
-			s := newStatement(m.Query, p.server.isVirtual)
+			s := p.examine(m.Query)
 			statements[m.Name], m.Query = s, s.sql
 		case *pgproto3.Bind:
 			if s := statements[m.PreparedStatement]; s != nil {
-				err = p.admit(s)
+				err = p.admit(s, isConn)
 			}
 		case *pgproto3.Query:
-			s := newStatement(m.String, p.server.isVirtual)
-			m.String, endsRequest, err = s.sql, true, p.admit(s)
+			s := p.examine(m.String)
+			m.String, endsRequest, err = s.sql, true, p.admit(s, isConn)
 		case *pgproto3.Describe, *pgproto3.Execute, *pgproto3.Close:
 		default:
 			endsRequest = true
@@ -121,8 +134,16 @@ func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer) error {
 	}
 }
 
+// examine saves the migration, whose texts can be large, the work that only cases and clocks need.
+func (p *proxy) examine(sql string) *statement {
+	if !p.server.isVirtual && p.server.currentCase.Load() == nil {
+		return &statement{sql: sql}
+	}
+	return newStatement(sql, p.server.isVirtual)
+}
+
 // admit returns an error if the statement must not run. During a case, that also ends the check.
-func (p *proxy) admit(s *statement) (err error) {
+func (p *proxy) admit(s *statement, isConn bool) (err error) {
 	server := p.server
 	current := server.currentCase.Load()
 	switch {
@@ -131,6 +152,9 @@ func (p *proxy) admit(s *statement) (err error) {
 	case current != nil && current.IsServiceTurn.Load() && p.isWrite(s):
 		err = fmt.Errorf("the service writes through its own connection, which gets no faults and overlaps with nothing:\n\t%s\n"+
 			"Give that code db.Pool(p), db.DB(p) or db.Dialer(p) in place of db.Conn() or the URL of the migration", s.text)
+	case current != nil && server.isVirtual && s.clocks.covered != "" && !isConn:
+		// A default or a function that reads the clock goes unnoticed here, and gets the same time.
+		err = fmt.Errorf("%q: %s stands still on a connection to the URL of the migration; use db.Conn()", s.text, s.clocks.covered)
 	}
 	if err != nil && current != nil {
 		current.Refuse(server.explain(err))

@@ -3,79 +3,41 @@ package pgtest
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/subtle"
 	"errors"
 	"io"
 	"net"
-	"net/url"
-	"os"
-	"path/filepath"
-	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// listen sets the URL of the proxy. It uses the same kind of socket as the server, so that a
-// migration can take that URL apart, or give it to a tool that knows only TCP. Other users of the
-// machine must not get the test's credentials: a Unix socket is in a private folder, and a port
-// needs a password.
-func (p *proxy) listen(t testing.TB) (listener net.Listener, err error) {
-	config := p.server.config
-	u := url.URL{Scheme: "postgres", User: url.User(config.User), Path: "/" + config.Database, RawQuery: "sslmode=disable"}
-	if network, _ := pgconn.NetworkAddress(config.Host, config.Port); network == "unix" {
-		folder, err := os.MkdirTemp("", "pgtest") // the path of t.TempDir can be too long for a socket
-		if err != nil {
-			return nil, err
-		}
-		t.Cleanup(func() { os.RemoveAll(folder) })
-		if listener, err = net.Listen("unix", filepath.Join(folder, ".s.PGSQL.5432")); err != nil {
-			return nil, err
-		}
-		u.RawQuery += "&port=5432&host=" + url.PathEscape(folder)
-	} else {
-		if listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-			return nil, err
-		}
-		p.password = rand.Text()
-		u.User, u.Host = url.UserPassword(config.User, p.password), listener.Addr().String()
-	}
-	// These variables are meant for the real server. Older clients do not know their parameters.
-	if os.Getenv("PGREQUIREAUTH") != "" {
-		u.RawQuery += "&require_auth=none,password"
-	}
-	if os.Getenv("PGCHANNELBINDING") != "" {
-		u.RawQuery += "&channel_binding=disable"
-	}
-	p.url = u.String()
-	return listener, nil
-}
-
-// logIn returns the client's session at the server, or nil after a cancel request.
-func (p *proxy) logIn(ctx context.Context, decoder *pgproto3.Backend, client net.Conn) (*session, error) {
+// logIn returns the client's session at the server, or nil after a cancel request. isConn says
+// that the client is [Database.Conn].
+func (p *proxy) logIn(ctx context.Context, decoder *pgproto3.Backend, client net.Conn) (_ *session, isConn bool, _ error) {
 	for {
 		message, err := decoder.ReceiveStartupMessage()
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		switch m := message.(type) {
 		case *pgproto3.CancelRequest:
-			return nil, p.cancel(ctx, m)
+			return nil, false, p.cancel(ctx, m)
 		case *pgproto3.StartupMessage:
 			config, err := p.authenticate(decoder, m.Parameters["user"])
 			if err != nil {
-				return nil, err
+				return nil, false, err
 			}
 			config.Database = cmp.Or(m.Parameters["database"], config.Database)
+			clear(config.RuntimeParams) // the client has those of the URL, and may have changed them
 			session, err := openSession(ctx, config, m.Parameters)
 			if err != nil {
-				return nil, err
+				return nil, false, err
 			}
 			greet(decoder, session.ParameterStatuses, pgproto3.BackendKeyData{ProcessID: session.PID, SecretKey: session.SecretKey})
 			_ = decoder.Flush() // the next read fails too
-			return session, nil
+			return session, m.Parameters[connMark] != "", nil
 		default:
 			client.Write([]byte{noEncryption})
 		}
@@ -106,8 +68,12 @@ func (p *proxy) authenticate(client *pgproto3.Backend, role string) (config *pgx
 	config = p.server.config.Copy()
 	if role != config.User {
 		config.User = role
-		if config.Password != "" {
-			config.Password, err = askForPassword(client)
+		if config.Password == "" {
+			return config, nil
+		}
+		password, err := askForPassword(client)
+		if !p.isOwnPassword(password) {
+			config.Password = password
 		}
 		return config, err
 	}
@@ -115,10 +81,14 @@ func (p *proxy) authenticate(client *pgproto3.Backend, role string) (config *pgx
 		return config, nil
 	}
 	password, err := askForPassword(client)
-	if err == nil && subtle.ConstantTimeCompare([]byte(password), []byte(p.password)) != 1 {
+	if err == nil && !p.isOwnPassword(password) {
 		err = errors.New("wrong password: want the one in the URL that the migration has received")
 	}
 	return config, err
+}
+
+func (p *proxy) isOwnPassword(password string) bool {
+	return p.password != "" && subtle.ConstantTimeCompare([]byte(password), []byte(p.password)) == 1
 }
 
 func askForPassword(client *pgproto3.Backend) (string, error) {
