@@ -88,8 +88,9 @@ func (u *clockUse) replace(sql string) string {
 		b.WriteString(sql[copied:start] + text)
 		copied = end
 	}
-	for _, ts := range tokenize(sql) {
-		hasCode := false // the strings from here on are the body of a function, or dynamic SQL
+	statements := tokenize(sql)
+	isCode := codeStrings(statements)
+	for _, ts := range statements {
 		for i, t := range ts {
 			start, isOwn := t.start, ts.word(i-1) != "."
 			if !isOwn && ts.word(i-2) == "pg_catalog" {
@@ -98,7 +99,7 @@ func (u *clockUse) replace(sql string) string {
 			switch {
 			case isUncoveredClock(ts, i):
 				u.uncovered = cmp.Or(u.uncovered, t.text)
-			case t.word == "" && hasCode:
+			case isCode[t.start]:
 				put(t.start, t.end(), mapString(t.text, u.replace))
 			case isOwn && isClock(ts, i):
 				u.covered = cmp.Or(u.covered, t.text)
@@ -107,24 +108,10 @@ func (u *clockUse) replace(sql string) string {
 					call += "()"
 				}
 				put(start, t.end(), call)
-			default:
-				hasCode = hasCode || beginsCode(ts, i)
 			}
 		}
 	}
 	return b.String() + sql[copied:]
-}
-
-func beginsCode(ts tokens, i int) bool {
-	switch ts.word(i) {
-	case "do":
-		return i == 0
-	case "execute":
-		return ts.word(0) != "execute" || ts.word(2) != "(" || ts.word(1) == "format" // not a prepared statement
-	case "function", "procedure":
-		return ts.word(i-1) == "create" || ts.word(i-1) == "replace"
-	}
-	return false
 }
 
 func isClock(ts tokens, i int) bool {

@@ -19,6 +19,17 @@ func TestClocksAreReplacedOnlyInCode(t *testing.T) {
 		"DO 'BEGIN PERFORM now(), ''now()''; END'; SELECT 'now()'":             "DO 'BEGIN PERFORM @now(), ''now()''; END'; SELECT 'now()'",
 		"DO $$ BEGIN EXECUTE format('SELECT now()'); END $$":                   "DO $$ BEGIN EXECUTE format('SELECT @now()'); END $$",
 		"CREATE OR REPLACE FUNCTION now() RETURNS date AS $f$ SELECT now()$f$": "CREATE OR REPLACE FUNCTION now() RETURNS date AS $f$ SELECT @now()$f$",
+
+		"CREATE FUNCTION f() RETURN g('current_time', now())":                "CREATE FUNCTION f() RETURN g('current_time', @now())",
+		"CREATE FUNCTION f(a text = 'now()') AS 'SELECT now()'":              "CREATE FUNCTION f(a text = 'now()') AS 'SELECT @now()'",
+		"CREATE TRIGGER t AFTER INSERT ON a EXECUTE FUNCTION f('localtime')": "",
+		"EXECUTE 'SELECT $1, now()' INTO r USING 'current_date'":             "EXECUTE 'SELECT $1, @now()' INTO r USING 'current_date'",
+		"FOR r IN EXECUTE q LOOP RAISE 'now()'":                              "",
+		"EXECUTE 'SELECT ' || quote_literal('now()') || ', now()'":           "EXECUTE 'SELECT ' || quote_literal('now()') || ', @now()'",
+		"EXECUTE format('SELECT ''%s'', %L, %I', 'now()', 'now()', 'now()')": "",
+		"EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', 'now()')":         "EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', '@now()')",
+		"DECLARE q text := 'SELECT now()'; a text := 'now()'; EXECUTE q":     "DECLARE q text := 'SELECT @now()'; a text := 'now()'; EXECUTE q",
+		"IF a THEN q = q || ' < now()'; END IF; EXECUTE format(q, a)":        "IF a THEN q = q || ' < @now()'; END IF; EXECUTE format(q, a)",
 	} {
 		if want = strings.ReplaceAll(want, "@", clockSchema+"."); want == "" {
 			want = sql

@@ -149,3 +149,22 @@ func mapString(text string, f func(content string) string) string {
 	}
 	return quote + f(content) + quote
 }
+
+// arguments splits the list whose opening parenthesis is at i. It also returns the index of the
+// closing one, or the length of ts if there is none.
+func (ts tokens) arguments(i int) (arguments []tokens, end int) {
+	depth, start := 0, i+1
+	for end = start; end < len(ts); end++ {
+		switch word := ts[end].word; {
+		case word == "(" || word == "[":
+			depth++
+		case depth > 0 && (word == ")" || word == "]"):
+			depth--
+		case depth == 0 && word == ",":
+			arguments, start = append(arguments, ts[start:end]), end+1
+		case word == ")":
+			return append(arguments, ts[start:end]), end
+		}
+	}
+	return append(arguments, ts[start:]), end
+}
