@@ -93,7 +93,7 @@ func (u *clockUse) replace(sql string) string {
 	for _, ts := range statements {
 		for i, t := range ts {
 			start, isOwn := t.start, ts.word(i-1) != "."
-			if !isOwn && ts.word(i-2) == "pg_catalog" {
+			if !isOwn && ts.name(i-2) == "pg_catalog" {
 				start, isOwn = ts[i-2].start, true
 			}
 			switch {
@@ -103,7 +103,7 @@ func (u *clockUse) replace(sql string) string {
 				put(t.start, t.end(), mapString(t.text, u.replace))
 			case isOwn && isClock(ts, i):
 				u.covered = cmp.Or(u.covered, t.text)
-				call := clockSchema + "." + t.word
+				call := clockSchema + "." + ts.name(i)
 				if ts.word(i+1) != "(" {
 					call += "()"
 				}
@@ -116,9 +116,35 @@ func (u *clockUse) replace(sql string) string {
 
 func isClock(ts tokens, i int) bool {
 	if slices.Contains(clockKeywords, ts.word(i)) {
-		return ts.word(i-1) != "as" // the name of a column
+		return !isAlias(ts, i)
 	}
-	return slices.Contains(clockFunctions, ts.word(i)) && ts.word(i+1) == "(" && ts.word(i-1) != "function"
+	isCall := ts.word(i+1) == "(" && ts.word(i+2) == ")" && ts.word(i-1) != "function"
+	return isCall && slices.Contains(clockFunctions, ts.name(i))
+}
+
+// isAlias reports whether the keyword at i names a column. Without AS, it must end an item of the
+// select list, and follow a token that is known to end an expression.
+func isAlias(ts tokens, i int) bool {
+	previous := ts.word(i - 1)
+	switch {
+	case previous == "as":
+		return true
+	case i == 0 || !slices.Contains([]string{",", ")", "from", ""}, ts.word(i+1)):
+		return false
+	case previous == ")":
+		for j := range i { // DISTINCT ON (a) and OPERATOR(<) come before an expression
+			if (ts.word(j) == "on" || ts.word(j) == "operator") && ts.word(j+1) == "(" {
+				if _, end := ts.arguments(j + 1); end == i-1 {
+					return false
+				}
+			}
+		}
+		return true
+	case previous == "" || previous == "]" || previous == "end" || previous[0] == '"':
+		return true
+	}
+	isOperand := isWordByte(previous[0]) && previous != "distinct" && previous != "all"
+	return isOperand && slices.Contains([]string{"select", ",", ".", ":"}, ts.word(i-2))
 }
 
 // isUncoveredClock misses 'now' without a type, and as an argument. Those look like any other text.

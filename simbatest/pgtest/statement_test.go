@@ -30,6 +30,13 @@ func TestClocksAreReplacedOnlyInCode(t *testing.T) {
 		"EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', 'now()')":         "EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', '@now()')",
 		"DECLARE q text := 'SELECT now()'; a text := 'now()'; EXECUTE q":     "DECLARE q text := 'SELECT @now()'; a text := 'now()'; EXECUTE q",
 		"IF a THEN q = q || ' < now()'; END IF; EXECUTE format(q, a)":        "IF a THEN q = q || ' < @now()'; END IF; EXECUTE format(q, a)",
+
+		"WITH now(t) AS (SELECT now()) TABLE now":                        "WITH now(t) AS (SELECT @now()) TABLE now",
+		"SELECT current_date::text current_date":                         "SELECT @current_date()::text current_date",
+		"SELECT a localtime, f(a) current_date, 'a' current_time FROM t": "",
+		"SELECT DISTINCT ON (a) localtime, a - localtime FROM t":         "SELECT DISTINCT ON (a) @localtime(), a - @localtime() FROM t",
+		"SELECT DISTINCT localtime, extract(hour FROM localtime)":        "SELECT DISTINCT @localtime(), extract(hour FROM @localtime())",
+		`SELECT "now"(), "pg_catalog"."now"(), "NOW"(), "app"."now"()`:   `SELECT @now(), @now(), "NOW"(), "app"."now"()`,
 	} {
 		if want = strings.ReplaceAll(want, "@", clockSchema+"."); want == "" {
 			want = sql

@@ -25,6 +25,14 @@ func (ts tokens) word(i int) string {
 	return ts[i].word
 }
 
+// name is like word, but returns a quoted name without its quotes.
+func (ts tokens) name(i int) string {
+	if word := ts.word(i); !strings.HasPrefix(word, `"`) {
+		return word
+	}
+	return strings.Trim(ts[i].text, `"`)
+}
+
 var dollarQuote = regexp.MustCompile(`^\$(?:[\pL_][\pL\pN_]*)?\$`)
 
 // tokenize returns the statements of a text. It accepts any text, and leaves its errors to the
