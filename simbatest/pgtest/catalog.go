@@ -31,6 +31,10 @@ const selectCode = `
 	UNION ALL SELECT 'view', ev_class::regclass::text, pg_get_ruledef(r.oid), false, false FROM pg_rewrite r WHERE r.oid >= 16384
 		AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = ev_class AND deptype = 'e')`
 
+// selectClockTrigger describes a trigger of the extension moddatetime, which reads the clock in C.
+const selectClockTrigger = `SELECT coalesce(min('moddatetime in the trigger ' || tgname), '')
+	FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid WHERE prosrc = 'moddatetime'`
+
 var tableLock = regexp.MustCompile(`(?i)\b(truncate|lock|refresh|alter|drop|cluster|reindex|partition|execute|table)\b`)
 
 func readCatalog(ctx context.Context, conn *pgx.Conn) (*catalog, error) {
@@ -54,6 +58,9 @@ func readCatalog(ctx context.Context, conn *pgx.Conn) (*catalog, error) {
 		c.readsXmin = c.readsXmin || code.readsXmin && !isOfExtension
 		return nil
 	})
+	if err == nil && c.clock == "" {
+		err = conn.QueryRow(ctx, selectClockTrigger).Scan(&c.clock)
+	}
 	return c, err
 }
 

@@ -3,6 +3,7 @@ package pgtest
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -97,7 +98,7 @@ func (u *clockUse) replace(sql string) string {
 				start, isOwn = ts[i-2].start, true
 			}
 			switch {
-			case isUncoveredClock(ts, i):
+			case isOwn && isUncoveredClock(ts, i):
 				u.uncovered = cmp.Or(u.uncovered, t.text)
 			case isCode[t.start]:
 				put(t.start, t.end(), mapString(t.text, u.replace))
@@ -147,35 +148,45 @@ func isAlias(ts tokens, i int) bool {
 	return isOperand && slices.Contains([]string{"select", ",", ".", ":"}, ts.word(i-2))
 }
 
-// isUncoveredClock misses 'now' without a type, and as an argument. Those look like any other text.
 func isUncoveredClock(ts tokens, i int) bool {
-	switch ts.word(i) {
-	case "":
-		isCast := ts.word(i+1) == ":" && slices.Contains(timeTypes, ts.word(i+3)) ||
-			ts.word(i+1) == "as" && ts.word(i-2) == "cast" && slices.Contains(timeTypes, ts.word(i+2))
-		hasType := isCast || slices.Contains(timeTypes, ts.word(i-1))
-		return hasType && slices.Contains(clockLiterals, strings.ToLower(ts[i].text))
-	case "timeofday":
-		return ts.word(i+1) == "("
-	case "age":
-		return ts.word(i+1) == "(" && hasOneArgument(ts[i+1:])
+	switch name := ts.name(i); {
+	case name == "":
+		return slices.Contains(clockLiterals, strings.ToLower(ts[i].text)) && isTime(ts, i)
+	case ts.word(i+1) != "(":
+		return false
+	case name == "age":
+		arguments, end := ts.arguments(i + 1)
+		return len(arguments) == 1 && end < len(ts) && !transactionID.MatchString(ts.name(end-1))
+	default:
+		return name == "timeofday"
 	}
-	return false
 }
 
-// hasOneArgument takes the tokens from the opening parenthesis on.
-func hasOneArgument(ts tokens) bool {
-	depth := 0
-	for _, t := range ts {
-		switch t.word {
-		case "(":
-			depth++
-		case ")":
-			depth--
+// transactionID matches the type xid and the system's columns of that type. Their age is no time.
+var transactionID = regexp.MustCompile(`(^|_|frozen)(xid|xmin|xmax)$|^transactionid$`)
+
+// isTime reports whether the string at i has a type of time, or is on the right of <, <=, > or >=.
+// It misses a string that gets its type from a column or a function, which looks like any text.
+func isTime(ts tokens, i int) bool {
+	isType := func(i int) bool {
+		if ts.name(i) == "pg_catalog" {
+			i += 2
 		}
-		if depth == 0 || depth == 1 && t.word == "," {
-			break
-		}
+		return slices.Contains(timeTypes, ts.name(i))
 	}
-	return depth == 0
+	if ts.word(i+1) == ":" {
+		next := i + 4 // after a cast to text, as in ('now'::text)::date
+		if ts.word(next) == ")" {
+			next++
+		}
+		return isType(i+3) || ts.name(i+3) == "text" && ts.word(next) == ":" && isType(next+2)
+	}
+	operator := ""
+	for j := i - 1; len(ts.word(j)) == 1 && strings.Contains("<>=-#@~|", ts.word(j)); j-- {
+		operator = ts.word(j) + operator
+	}
+	return slices.Contains([]string{"<", "<=", ">", ">="}, operator) ||
+		ts.word(i+1) == "as" && ts.word(i-2) == "cast" && isType(i+2) ||
+		isType(i-1) || ts.word(i-1) == ")" && isType(i-4) || // timestamp(3)
+		ts.word(i-1) == "zone" && strings.HasPrefix(ts.word(i-3), "with")
 }

@@ -82,6 +82,8 @@ func TestRealClockEndsACheckInVirtualTime(t *testing.T) {
 		"a statement":   {"", "SELECT 'now'::timestamptz"},
 		"the migration": {"CREATE TABLE log AS SELECT timeofday()", "SELECT 1"},
 		"stored code":   {"CREATE FUNCTION f() RETURNS timestamptz LANGUAGE sql AS E'SELECT now()'", "SELECT 1"},
+		"moddatetime": {`CREATE EXTENSION moddatetime; CREATE TABLE log (at timestamptz);
+			CREATE TRIGGER touch BEFORE UPDATE ON log FOR EACH ROW EXECUTE FUNCTION moddatetime(at)`, "SELECT 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantFailure(t, 1, checkStatement(c.schema, c.sql, pgtest.VirtualTime()), "reads the server's real clock")

@@ -54,6 +54,18 @@ func TestUncoveredClocks(t *testing.T) {
 		"SELECT age(coalesce(a, b))":         "age",
 		"DO $$ PERFORM timeofday() $$":       "timeofday",
 		"SELECT age(a, b), age, 'now'::text": "",
+
+		"SELECT age(xmin), age(c.relfrozenxid), age($1::xid), app.age(a)": "",
+		`SELECT "timeofday"()`:                                     `"timeofday"`,
+		"SELECT timestamp with time zone 'now'":                    "'now'",
+		"SELECT time(3) without time zone 'now'":                   "'now'",
+		"SELECT timestamp(3) 'now'":                                "'now'",
+		"SELECT 'now'::timestamp with time zone":                   "'now'",
+		`SELECT 'now'::pg_catalog."date"`:                          "'now'",
+		"SELECT ('now'::text)::date":                               "'now'",
+		"SELECT now() < 'now'":                                     "'now'",
+		"SELECT a >= 'today'":                                      "'today'",
+		"SELECT a->>'now', a <> 'now', a = 'now', a < 'now'::text": "",
 	} {
 		if got := newStatement(sql, true).clocks.uncovered; got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
