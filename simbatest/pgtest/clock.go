@@ -15,8 +15,19 @@ import (
 // [Database.Conn], and in the defaults, functions, views and rows of the migration. Timeouts still
 // follow real time.
 //
-// A clock that it cannot cover, such as timeofday or 'now'::timestamptz, ends the check with a
-// message. VirtualTime includes [Strict].
+// The clocks stand still during a statement, and during the migration. Only there, clock_timestamp
+// advances by a microsecond with each call.
+//
+// A clock that it cannot cover ends the check with a message: timeofday, age with one time, a
+// moddatetime trigger, or a string such as 'now' with a type of time or after <, <=, > or >=. These
+// still read the real clock, without a message:
+//   - such a string elsewhere, as in SET at = 'now', or as the value of a parameter
+//   - the time in a UUID that the server generates, as with uuidv7
+//   - dynamic SQL, unless the clock is in a string after EXECUTE, or in one that is assigned to
+//     the variable after EXECUTE
+//   - other functions in languages such as C, and the times in the server's statistics
+//
+// VirtualTime includes [Strict].
 func VirtualTime() Option {
 	return func(s *Server) { s.isVirtual, s.isStrict = true, true }
 }
@@ -28,7 +39,9 @@ const clockSchema = "pgtest_clock"
 // createClock defines the clocks. They read the times of the transaction and of the statement from
 // a setting of the session. Without that, as in the migration, they show when the cases begin.
 //
-// clock_timestamp does not advance within a statement, even if that waits for a lock.
+// clock_timestamp does not advance within a statement, even if that waits for a lock. Without the
+// setting, each call adds a microsecond, so that the rows of a migration differ. A sequence counts
+// the calls of all connections, and Reset restores it like any other.
 const createClock = `CREATE SCHEMA pgtest_clock;
 	GRANT USAGE ON SCHEMA pgtest_clock TO PUBLIC;
 	CREATE FUNCTION pgtest_clock.read(part int) RETURNS timestamptz LANGUAGE sql STABLE PARALLEL SAFE AS $$
@@ -51,7 +64,14 @@ const createClock = `CREATE SCHEMA pgtest_clock;
 				format('SELECT to_timestamp(round(extract(epoch FROM pgtest_clock.read(%s))::numeric, digits))::%s',
 					clock.part, clock.type));
 		END LOOP;
-	END $$`
+	END $$;
+	CREATE SEQUENCE pgtest_clock.calls MINVALUE 0;
+	GRANT USAGE ON SEQUENCE pgtest_clock.calls TO PUBLIC;
+	CREATE OR REPLACE FUNCTION pgtest_clock.clock_timestamp() RETURNS timestamptz LANGUAGE sql AS $$
+		SELECT pgtest_clock.read(2) + interval '1 microsecond' * CASE
+			WHEN current_setting('pgtest.clock', true) <> '' THEN 0
+			WHEN current_setting('transaction_read_only')::boolean THEN 0
+			ELSE nextval('pgtest_clock.calls') END $$`
 
 // setClock returns the statement that gives a session its time. It takes no snapshot, so it does
 // not change what a transaction sees.

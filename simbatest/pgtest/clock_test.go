@@ -69,6 +69,18 @@ func TestClocksFollowVirtualTime(t *testing.T) {
 	})
 }
 
+func TestClockTimestampAdvancesOnlyInTheMigration(t *testing.T) {
+	const schema = `CREATE TABLE log (at timestamptz DEFAULT clock_timestamp() PRIMARY KEY);
+		INSERT INTO log DEFAULT VALUES; INSERT INTO log DEFAULT VALUES`
+	checkBriefly(t, newServer(t, schema, pgtest.VirtualTime()), func(db *pgtest.Database) simbatest.Spec {
+		return simbatest.Spec{
+			Start: execute(db, "SELECT 1"),
+			Always: db.NoRows(`SELECT max(at) FROM log
+				HAVING max(at) <> '2000-01-01 00:00:00.000001Z' OR clock_timestamp() <> statement_timestamp()`),
+		}
+	})
+}
+
 func checkStatement(schema, sql string, opts ...pgtest.Option) func(*testing.T) {
 	return func(t *testing.T) {
 		checkBriefly(t, newServer(t, schema, opts...), func(db *pgtest.Database) simbatest.Spec {
