@@ -15,16 +15,17 @@ import (
 // [Database.Conn], and in the defaults, functions, views and rows of the migration. Timeouts still
 // follow real time.
 //
-// The clocks stand still during a statement, and during the migration. Only there, clock_timestamp
-// advances by a microsecond with each call.
+// The clocks do not advance during a statement or the migration, with one exception: in the
+// migration, each call of clock_timestamp returns one microsecond more than the previous call.
 //
 // A clock that it cannot cover ends the check with a message: timeofday, age with one time, a
 // moddatetime trigger, or a string such as 'now' with a type of time or after <, <=, > or >=. These
 // still read the real clock, without a message:
 //   - such a string elsewhere, as in SET at = 'now', or as the value of a parameter
 //   - the time in a UUID that the server generates, as with uuidv7
-//   - dynamic SQL, unless the clock is in a string after EXECUTE, or in one that is assigned to
-//     the variable after EXECUTE
+//   - dynamic SQL that is built in steps. VirtualTime follows the expression after EXECUTE, or the
+//     assignments to its variable, through ||, concat, replace and format. It reads each string
+//     separately, so it misreads one that begins inside a quoted value.
 //   - other functions in languages such as C, and the times in the server's statistics
 //
 // VirtualTime includes [Strict].

@@ -81,7 +81,8 @@ func dynamicParts(expression tokens) (parts tokens) {
 	return parts
 }
 
-// placeholder matches one of format: the start of a name or string before it, its position and type.
+// placeholder matches a specifier of format, such as %2$s. Its groups are a letter, digit or quote
+// directly before it, the position of its argument, and its type.
 var placeholder = regexp.MustCompile(`([\w'"]?)%(?:(\d+)\$)?-?\d*([sIL%])`)
 
 // becomesSQL reports whether a function copies its argument n, from 0, into its result as code.
