@@ -3,6 +3,7 @@ package pgtest
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,8 +15,20 @@ import (
 // [Database.Conn], and in the defaults, functions, views and rows of the migration. Timeouts still
 // follow real time.
 //
-// A clock that it cannot cover, such as timeofday or 'now'::timestamptz, ends the check with a
-// message. VirtualTime includes [Strict].
+// The clocks do not advance during a statement or the migration, with one exception: in the
+// migration, each call of clock_timestamp returns one microsecond more than the previous call.
+//
+// A clock that it cannot cover ends the check with a message: timeofday, age with one time, a
+// moddatetime trigger, or a string such as 'now' with a type of time or after <, <=, > or >=. These
+// still read the real clock, without a message:
+//   - such a string elsewhere, as in SET at = 'now', or as the value of a parameter
+//   - the time in a UUID that the server generates, as with uuidv7
+//   - dynamic SQL that is built in steps. VirtualTime follows the expression after EXECUTE, or the
+//     assignments to its variable, through ||, concat, replace and format. It reads each string
+//     separately, so it misreads one that begins inside a quoted value.
+//   - other functions in languages such as C, and the times in the server's statistics
+//
+// VirtualTime includes [Strict].
 func VirtualTime() Option {
 	return func(s *Server) { s.isVirtual, s.isStrict = true, true }
 }
@@ -27,7 +40,9 @@ const clockSchema = "pgtest_clock"
 // createClock defines the clocks. They read the times of the transaction and of the statement from
 // a setting of the session. Without that, as in the migration, they show when the cases begin.
 //
-// clock_timestamp does not advance within a statement, even if that waits for a lock.
+// clock_timestamp does not advance within a statement, even if that waits for a lock. Without the
+// setting, each call adds a microsecond, so that the rows of a migration differ. A sequence counts
+// the calls of all connections, and Reset restores it like any other.
 const createClock = `CREATE SCHEMA pgtest_clock;
 	GRANT USAGE ON SCHEMA pgtest_clock TO PUBLIC;
 	CREATE FUNCTION pgtest_clock.read(part int) RETURNS timestamptz LANGUAGE sql STABLE PARALLEL SAFE AS $$
@@ -50,7 +65,14 @@ const createClock = `CREATE SCHEMA pgtest_clock;
 				format('SELECT to_timestamp(round(extract(epoch FROM pgtest_clock.read(%s))::numeric, digits))::%s',
 					clock.part, clock.type));
 		END LOOP;
-	END $$`
+	END $$;
+	CREATE SEQUENCE pgtest_clock.calls MINVALUE 0;
+	GRANT USAGE ON SEQUENCE pgtest_clock.calls TO PUBLIC;
+	CREATE OR REPLACE FUNCTION pgtest_clock.clock_timestamp() RETURNS timestamptz LANGUAGE sql AS $$
+		SELECT pgtest_clock.read(2) + interval '1 microsecond' * CASE
+			WHEN current_setting('pgtest.clock', true) <> '' THEN 0
+			WHEN current_setting('transaction_read_only')::boolean THEN 0
+			ELSE nextval('pgtest_clock.calls') END $$`
 
 // setClock returns the statement that gives a session its time. It takes no snapshot, so it does
 // not change what a transaction sees.
@@ -88,81 +110,104 @@ func (u *clockUse) replace(sql string) string {
 		b.WriteString(sql[copied:start] + text)
 		copied = end
 	}
-	for _, ts := range tokenize(sql) {
-		hasCode := false // the strings from here on are the body of a function, or dynamic SQL
+	statements := tokenize(sql)
+	isCode := codeStrings(statements)
+	for _, ts := range statements {
 		for i, t := range ts {
 			start, isOwn := t.start, ts.word(i-1) != "."
-			if !isOwn && ts.word(i-2) == "pg_catalog" {
+			if !isOwn && ts.name(i-2) == "pg_catalog" {
 				start, isOwn = ts[i-2].start, true
 			}
 			switch {
-			case isUncoveredClock(ts, i):
+			case isOwn && isUncoveredClock(ts, i):
 				u.uncovered = cmp.Or(u.uncovered, t.text)
-			case t.word == "" && hasCode:
+			case isCode[t.start]:
 				put(t.start, t.end(), mapString(t.text, u.replace))
 			case isOwn && isClock(ts, i):
 				u.covered = cmp.Or(u.covered, t.text)
-				call := clockSchema + "." + t.word
+				call := clockSchema + "." + ts.name(i)
 				if ts.word(i+1) != "(" {
 					call += "()"
 				}
 				put(start, t.end(), call)
-			default:
-				hasCode = hasCode || beginsCode(ts, i)
 			}
 		}
 	}
 	return b.String() + sql[copied:]
 }
 
-func beginsCode(ts tokens, i int) bool {
-	switch ts.word(i) {
-	case "do":
-		return i == 0
-	case "execute":
-		return ts.word(0) != "execute" || ts.word(2) != "(" || ts.word(1) == "format" // not a prepared statement
-	case "function", "procedure":
-		return ts.word(i-1) == "create" || ts.word(i-1) == "replace"
-	}
-	return false
-}
-
 func isClock(ts tokens, i int) bool {
 	if slices.Contains(clockKeywords, ts.word(i)) {
-		return ts.word(i-1) != "as" // the name of a column
+		return !isAlias(ts, i)
 	}
-	return slices.Contains(clockFunctions, ts.word(i)) && ts.word(i+1) == "(" && ts.word(i-1) != "function"
+	isCall := ts.word(i+1) == "(" && ts.word(i+2) == ")" && ts.word(i-1) != "function"
+	return isCall && slices.Contains(clockFunctions, ts.name(i))
 }
 
-// isUncoveredClock misses 'now' without a type, and as an argument. Those look like any other text.
+// isAlias reports whether the keyword at i names a column. Without AS, it must end an item of the
+// select list, and follow a token that is known to end an expression.
+func isAlias(ts tokens, i int) bool {
+	previous := ts.word(i - 1)
+	switch {
+	case previous == "as":
+		return true
+	case i == 0 || !slices.Contains([]string{",", ")", "from", ""}, ts.word(i+1)):
+		return false
+	case previous == ")":
+		for j := range i { // DISTINCT ON (a) and OPERATOR(<) come before an expression
+			if (ts.word(j) == "on" || ts.word(j) == "operator") && ts.word(j+1) == "(" {
+				if _, end := ts.arguments(j + 1); end == i-1 {
+					return false
+				}
+			}
+		}
+		return true
+	case previous == "" || previous == "]" || previous == "end" || previous[0] == '"':
+		return true
+	}
+	isOperand := isWordByte(previous[0]) && previous != "distinct" && previous != "all"
+	return isOperand && slices.Contains([]string{"select", ",", ".", ":"}, ts.word(i-2))
+}
+
 func isUncoveredClock(ts tokens, i int) bool {
-	switch ts.word(i) {
-	case "":
-		isCast := ts.word(i+1) == ":" && slices.Contains(timeTypes, ts.word(i+3)) ||
-			ts.word(i+1) == "as" && ts.word(i-2) == "cast" && slices.Contains(timeTypes, ts.word(i+2))
-		hasType := isCast || slices.Contains(timeTypes, ts.word(i-1))
-		return hasType && slices.Contains(clockLiterals, strings.ToLower(ts[i].text))
-	case "timeofday":
-		return ts.word(i+1) == "("
-	case "age":
-		return ts.word(i+1) == "(" && hasOneArgument(ts[i+1:])
+	switch name := ts.name(i); {
+	case name == "":
+		return slices.Contains(clockLiterals, strings.ToLower(ts[i].text)) && isTime(ts, i)
+	case ts.word(i+1) != "(":
+		return false
+	case name == "age":
+		arguments, end := ts.arguments(i + 1)
+		return len(arguments) == 1 && end < len(ts) && !transactionID.MatchString(ts.name(end-1))
+	default:
+		return name == "timeofday"
 	}
-	return false
 }
 
-// hasOneArgument takes the tokens from the opening parenthesis on.
-func hasOneArgument(ts tokens) bool {
-	depth := 0
-	for _, t := range ts {
-		switch t.word {
-		case "(":
-			depth++
-		case ")":
-			depth--
+// transactionID matches the type xid and the system's columns of that type. Their age is no time.
+var transactionID = regexp.MustCompile(`(^|_|frozen)(xid|xmin|xmax)$|^transactionid$`)
+
+// isTime reports whether the string at i has a type of time, or is on the right of <, <=, > or >=.
+// It misses a string that gets its type from a column or a function, which looks like any text.
+func isTime(ts tokens, i int) bool {
+	isType := func(i int) bool {
+		if ts.name(i) == "pg_catalog" {
+			i += 2
 		}
-		if depth == 0 || depth == 1 && t.word == "," {
-			break
-		}
+		return slices.Contains(timeTypes, ts.name(i))
 	}
-	return depth == 0
+	if ts.word(i+1) == ":" {
+		next := i + 4 // after a cast to text, as in ('now'::text)::date
+		if ts.word(next) == ")" {
+			next++
+		}
+		return isType(i+3) || ts.name(i+3) == "text" && ts.word(next) == ":" && isType(next+2)
+	}
+	operator := ""
+	for j := i - 1; len(ts.word(j)) == 1 && strings.Contains("<>=-#@~|", ts.word(j)); j-- {
+		operator = ts.word(j) + operator
+	}
+	return slices.Contains([]string{"<", "<=", ">", ">="}, operator) ||
+		ts.word(i+1) == "as" && ts.word(i-2) == "cast" && isType(i+2) ||
+		isType(i-1) || ts.word(i-1) == ")" && isType(i-4) || // timestamp(3)
+		ts.word(i-1) == "zone" && strings.HasPrefix(ts.word(i-3), "with")
 }

@@ -69,6 +69,18 @@ func TestClocksFollowVirtualTime(t *testing.T) {
 	})
 }
 
+func TestClockTimestampAdvancesOnlyInTheMigration(t *testing.T) {
+	const schema = `CREATE TABLE log (at timestamptz DEFAULT clock_timestamp() PRIMARY KEY);
+		INSERT INTO log DEFAULT VALUES; INSERT INTO log DEFAULT VALUES`
+	checkBriefly(t, newServer(t, schema, pgtest.VirtualTime()), func(db *pgtest.Database) simbatest.Spec {
+		return simbatest.Spec{
+			Start: execute(db, "SELECT 1"),
+			Always: db.NoRows(`SELECT max(at) FROM log
+				HAVING max(at) <> '2000-01-01 00:00:00.000001Z' OR clock_timestamp() <> statement_timestamp()`),
+		}
+	})
+}
+
 func checkStatement(schema, sql string, opts ...pgtest.Option) func(*testing.T) {
 	return func(t *testing.T) {
 		checkBriefly(t, newServer(t, schema, opts...), func(db *pgtest.Database) simbatest.Spec {
@@ -82,6 +94,8 @@ func TestRealClockEndsACheckInVirtualTime(t *testing.T) {
 		"a statement":   {"", "SELECT 'now'::timestamptz"},
 		"the migration": {"CREATE TABLE log AS SELECT timeofday()", "SELECT 1"},
 		"stored code":   {"CREATE FUNCTION f() RETURNS timestamptz LANGUAGE sql AS E'SELECT now()'", "SELECT 1"},
+		"moddatetime": {`CREATE EXTENSION moddatetime; CREATE TABLE log (at timestamptz);
+			CREATE TRIGGER touch BEFORE UPDATE ON log FOR EACH ROW EXECUTE FUNCTION moddatetime(at)`, "SELECT 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantFailure(t, 1, checkStatement(c.schema, c.sql, pgtest.VirtualTime()), "reads the server's real clock")

@@ -19,6 +19,24 @@ func TestClocksAreReplacedOnlyInCode(t *testing.T) {
 		"DO 'BEGIN PERFORM now(), ''now()''; END'; SELECT 'now()'":             "DO 'BEGIN PERFORM @now(), ''now()''; END'; SELECT 'now()'",
 		"DO $$ BEGIN EXECUTE format('SELECT now()'); END $$":                   "DO $$ BEGIN EXECUTE format('SELECT @now()'); END $$",
 		"CREATE OR REPLACE FUNCTION now() RETURNS date AS $f$ SELECT now()$f$": "CREATE OR REPLACE FUNCTION now() RETURNS date AS $f$ SELECT @now()$f$",
+
+		"CREATE FUNCTION f() RETURN g('current_time', now())":                "CREATE FUNCTION f() RETURN g('current_time', @now())",
+		"CREATE FUNCTION f(a text = 'now()') AS 'SELECT now()'":              "CREATE FUNCTION f(a text = 'now()') AS 'SELECT @now()'",
+		"CREATE TRIGGER t AFTER INSERT ON a EXECUTE FUNCTION f('localtime')": "",
+		"EXECUTE 'SELECT $1, now()' INTO r USING 'current_date'":             "EXECUTE 'SELECT $1, @now()' INTO r USING 'current_date'",
+		"FOR r IN EXECUTE q LOOP RAISE 'now()'":                              "",
+		"EXECUTE 'SELECT ' || quote_literal('now()') || ', now()'":           "EXECUTE 'SELECT ' || quote_literal('now()') || ', @now()'",
+		"EXECUTE format('SELECT ''%s'', %L, %I', 'now()', 'now()', 'now()')": "",
+		"EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', 'now()')":         "EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', '@now()')",
+		"DECLARE q text := 'SELECT now()'; a text := 'now()'; EXECUTE q":     "DECLARE q text := 'SELECT @now()'; a text := 'now()'; EXECUTE q",
+		"IF a THEN q = q || ' < now()'; END IF; EXECUTE format(q, a)":        "IF a THEN q = q || ' < @now()'; END IF; EXECUTE format(q, a)",
+
+		"WITH now(t) AS (SELECT now()) TABLE now":                        "WITH now(t) AS (SELECT @now()) TABLE now",
+		"SELECT current_date::text current_date":                         "SELECT @current_date()::text current_date",
+		"SELECT a localtime, f(a) current_date, 'a' current_time FROM t": "",
+		"SELECT DISTINCT ON (a) localtime, a - localtime FROM t":         "SELECT DISTINCT ON (a) @localtime(), a - @localtime() FROM t",
+		"SELECT DISTINCT localtime, extract(hour FROM localtime)":        "SELECT DISTINCT @localtime(), extract(hour FROM @localtime())",
+		`SELECT "now"(), "pg_catalog"."now"(), "NOW"(), "app"."now"()`:   `SELECT @now(), @now(), "NOW"(), "app"."now"()`,
 	} {
 		if want = strings.ReplaceAll(want, "@", clockSchema+"."); want == "" {
 			want = sql
@@ -36,6 +54,18 @@ func TestUncoveredClocks(t *testing.T) {
 		"SELECT age(coalesce(a, b))":         "age",
 		"DO $$ PERFORM timeofday() $$":       "timeofday",
 		"SELECT age(a, b), age, 'now'::text": "",
+
+		"SELECT age(xmin), age(c.relfrozenxid), age($1::xid), app.age(a)": "",
+		`SELECT "timeofday"()`:                                     `"timeofday"`,
+		"SELECT timestamp with time zone 'now'":                    "'now'",
+		"SELECT time(3) without time zone 'now'":                   "'now'",
+		"SELECT timestamp(3) 'now'":                                "'now'",
+		"SELECT 'now'::timestamp with time zone":                   "'now'",
+		`SELECT 'now'::pg_catalog."date"`:                          "'now'",
+		"SELECT ('now'::text)::date":                               "'now'",
+		"SELECT now() < 'now'":                                     "'now'",
+		"SELECT a >= 'today'":                                      "'today'",
+		"SELECT a->>'now', a <> 'now', a = 'now', a < 'now'::text": "",
 	} {
 		if got := newStatement(sql, true).clocks.uncovered; got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)

@@ -25,6 +25,14 @@ func (ts tokens) word(i int) string {
 	return ts[i].word
 }
 
+// name is like word, but returns a quoted name without its quotes.
+func (ts tokens) name(i int) string {
+	if word := ts.word(i); !strings.HasPrefix(word, `"`) {
+		return word
+	}
+	return strings.Trim(ts[i].text, `"`)
+}
+
 var dollarQuote = regexp.MustCompile(`^\$(?:[\pL_][\pL\pN_]*)?\$`)
 
 // tokenize returns the statements of a text. It accepts any text, and leaves its errors to the
@@ -148,4 +156,23 @@ func mapString(text string, f func(content string) string) string {
 		return quote + strings.ReplaceAll(f(strings.ReplaceAll(content, "''", "'")), "'", "''") + quote
 	}
 	return quote + f(content) + quote
+}
+
+// arguments splits the list whose opening parenthesis is at i. It also returns the index of the
+// closing one, or the length of ts if there is none.
+func (ts tokens) arguments(i int) (arguments []tokens, end int) {
+	depth, start := 0, i+1
+	for end = start; end < len(ts); end++ {
+		switch word := ts[end].word; {
+		case word == "(" || word == "[":
+			depth++
+		case depth > 0 && (word == ")" || word == "]"):
+			depth--
+		case depth == 0 && word == ",":
+			arguments, start = append(arguments, ts[start:end]), end+1
+		case word == ")":
+			return append(arguments, ts[start:end]), end
+		}
+	}
+	return append(arguments, ts[start:]), end
 }
