@@ -1,6 +1,10 @@
 package simbatest
 
-import "github.com/simba-go/simba/simbatest/internal/resource"
+import (
+	"slices"
+
+	"github.com/simba-go/simba/simbatest/internal/resource"
+)
 
 func init() {
 	resource.HostOf = func(process any) resource.Host {
@@ -47,14 +51,27 @@ func (h host) Call(label string, f func()) {
 func (h host) Later(f func()) {
 	t := h.trial
 	t.isUnfinished = true
-	t.after(h.node.around(effectLatency), nil, func() {
+	e := new(event)
+	e.run = func() {
+		e.cancelled = true
+		t.serverWork = slices.DeleteFunc(t.serverWork, func(other *event) bool { return other == e })
 		before := t.story.effects
 		t.callResource(f)
 		if t.story.effects > before {
 			t.story.followUps += t.story.effects - before
 			t.overtake(t.instanceOf(h.Process))
 		}
-	})
+	}
+	t.serverWork = append(t.serverWork, e)
+	t.push(h.node.around(effectLatency), e)
+}
+
+// finishServerWork calls the functions of [host.Later] early. They free locks, for which a fake
+// would wait forever, because no other event runs during its effect.
+func (t *trial) finishServerWork() {
+	for len(t.serverWork) > 0 {
+		t.serverWork[0].run()
+	}
 }
 
 func (h host) submit(label string, e *event) {

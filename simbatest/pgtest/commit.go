@@ -85,12 +85,31 @@ func (r *relay) commitLater() {
 	q.isCommitPlanned = true
 	r.host.Later(func() {
 		if r.current == q && r.isHeld() {
-			r.database.step(nil, func(context.Context) error {
-				r.sendCommit()
-				return nil
-			})
+			r.commit()
 		}
 	})
+}
+
+func (r *relay) commit() {
+	r.database.step(nil, func(context.Context) error {
+		r.sendCommit()
+		return nil
+	})
+}
+
+// commitBefore sends the held commits if sql, a query of [Database.Conn], writes or locks rows.
+// Other queries leave them held, so that a property does not keep statements from overlapping.
+func (d *Database) commitBefore(sql string) {
+	if d.ownCase.IsServiceTurn.Load() { // the caller may not be the scheduler
+		return
+	}
+	for {
+		i := slices.IndexFunc(d.relays, (*relay).isHeld)
+		if i < 0 || !newStatement(sql, false).hasWrite {
+			return
+		}
+		d.relays[i].commit()
+	}
 }
 
 // selectWriters returns those of the sessions that have written or locked a row. It returns none

@@ -77,6 +77,49 @@ func TestStatementsThatCannotOverlapKeepWorking(t *testing.T) {
 	})
 }
 
+func TestHeldCommitBlocksNoFakeAndNoProperty(t *testing.T) {
+	const update = "UPDATE counter SET n = n + 1"
+	server, url := newServerWithURL(t, "CREATE TABLE counter AS SELECT 0 AS n")
+	for name, property := range map[string]string{"fake": "", "property": "FOR UPDATE"} {
+		t.Run(name, func(t *testing.T) {
+			own, err := pgx.Connect(t.Context(), url)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer own.Close(t.Context())
+			if _, err := own.Exec(t.Context(), "SET lock_timeout = '2s'"); err != nil {
+				t.Fatal(err)
+			}
+			checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
+				return simbatest.Spec{
+					Processes: 3,
+					Start: func(ctx context.Context, p *simbatest.Process) error {
+						if err := execute(db, update, update)(ctx, p); err != nil || name != "fake" {
+							return err
+						}
+						return p.Effect("pay", func() error {
+							if _, err := own.Exec(context.Background(), update); err != nil {
+								panic(err)
+							}
+							return nil
+						})
+					},
+					Always: db.NoRows("SELECT FROM (SELECT n FROM counter " + property + " OFFSET 0) c WHERE n < 0"),
+				}
+			})
+		})
+	}
+}
+
+func TestPropertyThatLocksRowsSeesAnOverlap(t *testing.T) {
+	wantFailure(t, 1, func(t *testing.T) {
+		checkBriefly(t, newServer(t, shopSchema+routines), func(db *pgtest.Database) simbatest.Spec {
+			always := db.NoRows("SELECT FROM tickets OFFSET 1 FOR UPDATE")
+			return simbatest.Spec{Processes: 5, Start: execute(db, "SELECT sell()"), Always: always}
+		})
+	}, "Always is violated", "implicit commit of")
+}
+
 func TestErrorOfAnImplicitCommitReachesTheService(t *testing.T) {
 	checkBriefly(t, newServer(t, shopSchema+routines), func(db *pgtest.Database) simbatest.Spec {
 		var problem error

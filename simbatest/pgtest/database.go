@@ -45,6 +45,7 @@ func (s *Server) Reset(t *rapid.T) *Database {
 	s.currentCase.Store(d.ownCase)
 	t.Cleanup(d.close)
 	s.must(s.resetObserver)
+	s.observer.Config().Tracer.(*propertyGuard).database = d
 	s.must(s.snapshot.reset)
 	if s.isStrict && s.snapshot.leak != nil {
 		s.abort(s.snapshot.leak)

@@ -71,18 +71,23 @@ func (s *Server) resetObserver(ctx context.Context) (err error) {
 // propertyGuard ends the check if the query of a property cannot work. The property might ignore
 // that error, or return it as a violation. It also gives each query its virtual time.
 type propertyGuard struct {
-	server *Server
-	query  string // the current one
+	server   *Server
+	database *Database // of the current case
+	query    string    // the current one
 }
 
 // TraceQueryStart implements [pgx.QueryTracer].
 func (g *propertyGuard) TraceQueryStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
 	g.query = data.SQL
+	g.database.commitBefore(data.SQL)
 	return g.setClock(ctx, conn)
 }
 
 // TraceBatchStart implements [pgx.BatchTracer].
-func (g *propertyGuard) TraceBatchStart(ctx context.Context, conn *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+func (g *propertyGuard) TraceBatchStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceBatchStartData) context.Context {
+	for _, query := range data.Batch.QueuedQueries {
+		g.database.commitBefore(query.SQL)
+	}
 	return g.setClock(ctx, conn)
 }
 
