@@ -55,6 +55,9 @@ func newStatement(sql string, isVirtual bool) *statement {
 // isWriteKeyword reports whether the word at i writes or locks rows. Some of these words are also
 // common names of columns.
 func isWriteKeyword(part tokens, i int) bool {
+	if before := part.word(i - 1); before == "." || before == "as" && part.word(0) != "prepare" {
+		return false
+	}
 	switch word := part.word(i); word {
 	case "share":
 		return part.word(i-1) == "for" || part.word(i-1) == "key"
