@@ -74,6 +74,15 @@ func (t *trial) finishServerWork() {
 	}
 }
 
+func (h host) ChooseEOF() bool {
+	t := h.trial
+	t.story.dependsOnEOF = true
+	if t.plan.choosesEOF {
+		t.tell(t.instanceOf(h.Process), "lost", "the connection ends with io.EOF, after which a driver may repeat the statement")
+	}
+	return t.plan.choosesEOF
+}
+
 func (h host) submit(label string, e *event) {
 	h.node.submit(submission{source: fromGoroutine, label: label, goroutine: goroutineID(), event: e})
 }

@@ -15,6 +15,10 @@ import (
 // Dialer connects one process to the database of a case, with the same faults as [Database.Pool].
 // It is a Dialer for lib/pq, and its method DialContext is a DialFunc for pgx.
 //
+// After a lost answer, a connection returns a [*net.OpError] in some cases, and a bare [io.EOF] in
+// others, which does not match [simbatest.ErrLostAnswer]. After that EOF, database/sql with lib/pq
+// silently repeats a statement outside of a transaction, as it does in production.
+//
 // It ignores the address, the user, the password and the name of the database, and offers no TLS.
 // A cancel request breaks the connection that it names. CopyIn of lib/pq does not work.
 type Dialer struct {

@@ -6,12 +6,14 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -149,5 +151,60 @@ func TestLostAnswerLooksLikeABrokenSocket(t *testing.T) {
 	})
 	if len(afterReset) != 6 || len(missing) > 0 {
 		t.Errorf("of %d calls, these have lost no answer: %v", len(afterReset), missing)
+	}
+}
+
+// eofConn notes a bare io.EOF, which lib/pq looks for.
+type eofConn struct {
+	net.Conn
+	hasEOF *atomic.Bool
+}
+
+func (c eofConn) Read(buffer []byte) (int, error) {
+	n, err := c.Conn.Read(buffer)
+	if err == io.EOF {
+		c.hasEOF.Store(true)
+	}
+	return n, err
+}
+
+func TestDialerReachesARetryAfterEachError(t *testing.T) {
+	for name, text := range map[string]string{"EOF": "ends with io.EOF", "net.Error": "is lost"} {
+		t.Run(name, func(t *testing.T) {
+			pay := func(ctx context.Context, dialer *pgtest.Dialer, id int32) (mayRetry bool) {
+				var hasEOF atomic.Bool
+				config, _ := pgconn.ParseConfig("host=/pgtest sslmode=disable require_auth=none")
+				config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+					conn, err := dialer.DialContext(ctx, network, address)
+					return eofConn{conn, &hasEOF}, err
+				}
+				conn, err := pgconn.ConnectConfig(ctx, config)
+				if err != nil {
+					return false
+				}
+				defer conn.Close(ctx)
+				err = conn.Exec(ctx, fmt.Sprintf("INSERT INTO payments VALUES (%d)", id)).Close()
+				if name == "EOF" {
+					return hasEOF.Load()
+				}
+				return errors.As(err, new(net.Error))
+			}
+			wantFailure(t, 1, func(t *testing.T) {
+				server := newServer(t, "CREATE TABLE payments (id int)")
+				checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
+					var ids atomic.Int32
+					return simbatest.Spec{
+						Start: func(ctx context.Context, p *simbatest.Process) error {
+							if dialer, id := db.Dialer(p), ids.Add(1); pay(ctx, dialer, id) {
+								pay(ctx, dialer, id)
+							}
+							return nil
+						},
+						Always: db.NoRows("SELECT id FROM payments GROUP BY id HAVING count(*) > 1"),
+						Faults: []simbatest.Fault{simbatest.LostAnswer},
+					}
+				})
+			}, "Always is violated", text)
+		})
 	}
 }

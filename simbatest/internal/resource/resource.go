@@ -22,6 +22,9 @@ type Host interface {
 	// call it. An effect that calls it must change nothing that a property can see, unless it also
 	// calls Report. f runs early if a Process.Effect comes first.
 	Later(f func())
+	// ChooseEOF reports whether a connection that has lost an answer ends with a bare io.EOF instead
+	// of a reset. A check tries both. Only the functions above may call it.
+	ChooseEOF() bool
 	// Report adds a consequence of the current function to the story, as an effect of this process.
 	// Only the functions above may call it.
 	Report(what, result string, err error)
