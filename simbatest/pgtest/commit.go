@@ -65,6 +65,13 @@ func (r *request) isPlainWrite(c *catalog) bool {
 	return r.err == nil && r.completeRuns == 1 && !c.locksTables && changedRows.MatchString(r.executions[0].tag)
 }
 
+// mayLockTable reports whether the request may want a lock that blocks the reads of a table.
+func (r *request) mayLockTable(c *catalog) bool {
+	return c.locksTables || slices.ContainsFunc(r.executions, func(e *execution) bool {
+		return !e.isData || tableLock.MatchString(e.sql)
+	})
+}
+
 // isHeld reports whether the server has run the current request, and waits for its Sync.
 func (r *relay) isHeld() bool {
 	q := r.current
@@ -147,7 +154,7 @@ func (d *Database) settleWithCommits(ctx context.Context) (answered []*relay, er
 func (d *Database) commitNeedless(ctx context.Context) (hasSent bool, err error) {
 	var held []*relay
 	var pids, writers []int32
-	isInDoubt := len(d.waiting) > 0
+	isInDoubt := slices.ContainsFunc(d.waiting, func(r *relay) bool { return r.current.mayLockTable(d.server.catalog) })
 	for _, r := range d.relays {
 		pids = append(pids, int32(r.session.PID))
 		if r.isHeld() {

@@ -3,6 +3,7 @@ package pgtest
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"time"
 )
@@ -15,6 +16,9 @@ import (
 func (d *Database) settle(ctx context.Context) (answered []*relay, err error) {
 	const first, longest = 2 * time.Millisecond, 50 * time.Millisecond
 	answered = slices.Clone(d.waiting)
+	if isBlocked, err := d.findLikelyWait(ctx); isBlocked || err != nil {
+		return nil, err
+	}
 	for limit := first; ; limit = min(2*limit, longest) {
 		// The server ends a deadlock by itself, so those sessions count as working.
 		for _, r := range slices.Clone(d.waiting) {
@@ -33,6 +37,24 @@ func (d *Database) settle(ctx context.Context) (answered []*relay, err error) {
 			return slices.DeleteFunc(answered, func(r *relay) bool { return slices.Contains(d.waiting, r) }), err
 		}
 	}
+}
+
+// findLikelyWait reports whether all requests wait, if a write has just been sent while a commit is
+// held. That is common with a hot row, and asking is much faster than the shortest timeout.
+func (d *Database) findLikelyWait(ctx context.Context) (isBlocked bool, err error) {
+	const attempts = 3
+	i := slices.IndexFunc(d.waiting, (*relay).isWorking)
+	if i < 0 || !d.waiting[i].current.isUncommitted || !slices.ContainsFunc(d.relays, (*relay).isHeld) {
+		return false, nil
+	}
+	runtime.Gosched() // for the goroutine of [session.send]
+	for range attempts {
+		err = d.findBlockers(ctx)
+		if isBlocked = !slices.ContainsFunc(d.waiting, (*relay).isWorking); isBlocked || err != nil {
+			break
+		}
+	}
+	return isBlocked, err
 }
 
 // selectBlockers also covers a DEFERRABLE transaction, which waits for older ones without a lock.
