@@ -14,8 +14,8 @@ import (
 // safe. So the relay holds the Sync back for a moment. The client has sent it already, so its
 // faults neither prevent nor delay that commit.
 //
-// COPY, and a text or a batch with other commands such as BEGIN, are committed with their
-// statement.
+// The COMMIT of a simple query that begins with BEGIN is held back in the same way. COPY, and a
+// text or a batch with other commands, are committed with their statement.
 
 var (
 	syncMessage  = encode(&pgproto3.Sync{})
@@ -29,9 +29,17 @@ func encode(messages ...pgproto3.FrontendMessage) (encoded []byte) {
 	return encoded
 }
 
+func encodeExtended(statements []string) (encoded []byte) {
+	for _, sql := range statements {
+		encoded = append(encoded, encode(&pgproto3.Parse{Query: sql}, &pgproto3.Bind{},
+			&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{})...)
+	}
+	return encoded
+}
+
 // canHoldCommit reports whether the request may write, and works without its Sync.
 func (r *request) canHoldCommit(c *catalog) bool {
-	isOther := func(e *execution) bool { return !e.isData }
+	isOther := func(e *execution) bool { return !e.isData && !(r.isSimple && e.isBlock) }
 	mayWrite := func(e *execution) bool { return c.mayWrite(e.statement) }
 	canSplit := r.completeRuns == len(r.executions)
 	if r.isSimple { // as an extended query, one with a parameter would get a different error
@@ -46,11 +54,10 @@ func (r *request) holdCommit() {
 	r.isUncommitted = true
 	if r.isSimple {
 		parts := r.executions[0].parts
-		r.messages, r.completeRuns, r.isConverted = nil, len(parts), true
-		for _, sql := range parts {
-			r.messages = append(r.messages, encode(&pgproto3.Parse{Query: sql}, &pgproto3.Bind{},
-				&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{})...)
+		if last := len(parts) - 1; r.executions[0].isBlock {
+			parts, r.heldMessages = parts[:last], encodeExtended(parts[last:])
 		}
+		r.messages, r.completeRuns, r.isConverted = encodeExtended(parts), len(parts), true
 	} else {
 		r.messages = bytes.TrimSuffix(r.messages, syncMessage)
 	}
@@ -83,7 +90,7 @@ func (r *relay) isHeld() bool {
 func (r *relay) sendCommit() {
 	r.current.isUncommitted = false
 	r.database.waiting = append(r.database.waiting, r)
-	r.session.send(syncMessage)
+	r.session.send(slices.Concat(r.current.heldMessages, syncMessage))
 }
 
 // commitLater plans the commit of a request that is held.

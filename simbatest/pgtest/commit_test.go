@@ -51,9 +51,11 @@ const routines = `CREATE FUNCTION sell() RETURNS void LANGUAGE sql
 
 func TestWritesOfEachFormOverlap(t *testing.T) {
 	for name, sql := range map[string]string{
-		"a function":         "SELECT sell()",
-		"a block":            "DO $$ BEGIN PERFORM sell(); END $$",
-		"several statements": "SELECT ';'; /* ; */ SELECT sell();",
+		"a function":          "SELECT sell()",
+		"a block":             "DO $$ BEGIN PERFORM sell(); END $$",
+		"several statements":  "SELECT ';'; /* ; */ SELECT sell();",
+		"a local setting":     "SET LOCAL lock_timeout = '5s'; SELECT sell()",
+		"a whole transaction": "BEGIN; SELECT sell(); COMMIT",
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantFailure(t, 1, func(t *testing.T) {
@@ -118,6 +120,48 @@ func TestPropertyThatLocksRowsSeesAnOverlap(t *testing.T) {
 			return simbatest.Spec{Processes: 5, Start: execute(db, "SELECT sell()"), Always: always}
 		})
 	}, "Always is violated", "implicit commit of")
+}
+
+func TestSplitTextBehavesLikeASimpleQuery(t *testing.T) {
+	texts := []string{
+		"SET LOCAL lock_timeout = '7s'; INSERT INTO seats VALUES (1) RETURNING current_setting('lock_timeout')",
+		"SHOW lock_timeout",
+		"BEGIN ISOLATION LEVEL SERIALIZABLE; DELETE FROM seats RETURNING current_setting('transaction_isolation'); END",
+		"BEGIN; DELETE FROM seats; COMMIT",
+		"BEGIN; INSERT INTO seats VALUES (2), (2); COMMIT",
+		"BEGIN; INSERT INTO seats SELECT 1 / count(*) FROM seats; COMMIT",
+		"ROLLBACK",
+	}
+	run := func(ctx context.Context, config *pgconn.Config) (answers string) {
+		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { answers += n.Message }
+		conn, err := pgconn.ConnectConfig(ctx, config)
+		if err != nil {
+			return err.Error()
+		}
+		defer conn.Close(ctx)
+		for _, sql := range texts {
+			results, err := conn.Exec(ctx, sql).ReadAll()
+			for _, result := range results {
+				answers += fmt.Sprintf("%s %s; ", result.CommandTag, result.Rows)
+			}
+			answers += fmt.Sprintf("%v %c\n", err, conn.TxStatus())
+		}
+		return answers
+	}
+	server, url := newServerWithURL(t, shopSchema+routines)
+	config, err := pgconn.ParseConfig(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := run(t.Context(), config)
+	checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
+		return simbatest.Spec{Start: func(ctx context.Context, p *simbatest.Process) error {
+			if got := run(ctx, &db.Pool(p).Config().ConnConfig.Config); got != want {
+				t.Errorf("got:\n%swant:\n%s", got, want)
+			}
+			return nil
+		}}
+	})
 }
 
 func TestErrorOfAnImplicitCommitReachesTheService(t *testing.T) {

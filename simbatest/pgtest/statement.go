@@ -12,7 +12,8 @@ type statement struct {
 	sql   string   // as the server gets it
 	parts []string // of sql, between its semicolons
 
-	isData       bool     // all parts only read or write rows, so they behave the same in a transaction
+	isData       bool     // all parts behave the same in a transaction; see [isDataCommand]
+	isBlock      bool     // the parts are BEGIN, others as for isData, and COMMIT
 	hasWrite     bool     // it has a keyword that writes or locks rows
 	hasParameter bool     // such as $1
 	isListen     bool     // a part is LISTEN
@@ -25,6 +26,7 @@ type statement struct {
 
 var (
 	dataCommands  = []string{"select", "insert", "update", "delete", "merge", "with", "call", "do", "("}
+	beginCommands = []string{"begin", "start"}
 	writeKeywords = []string{"insert", "update", "delete", "merge"}
 	writeCommands = []string{"call", "do", "truncate"}
 )
@@ -36,10 +38,14 @@ func newStatement(sql string, isVirtual bool) *statement {
 		s.sql = virtual
 	}
 	parts := tokenize(s.sql)
-	s.isData = len(parts) > 0
+	isOther := func(part tokens) bool { return !isDataCommand(part) }
+	s.isData = len(parts) > 0 && !slices.ContainsFunc(parts, isOther)
+	if last := len(parts) - 1; last > 1 {
+		s.isBlock = slices.Contains(beginCommands, parts[0].word(0)) && isPlainCommit(parts[last]) &&
+			!slices.ContainsFunc(parts[1:last], isOther)
+	}
 	for _, part := range parts {
 		s.parts = append(s.parts, s.sql[part[0].start:part[len(part)-1].end()])
-		s.isData = s.isData && slices.Contains(dataCommands, part.word(0))
 		s.isListen = s.isListen || part.word(0) == "listen"
 		for i, t := range part {
 			s.hasWrite = s.hasWrite || isWriteKeyword(part, i)
@@ -50,6 +56,16 @@ func newStatement(sql string, isVirtual bool) *statement {
 		}
 	}
 	return s
+}
+
+// isDataCommand includes SET LOCAL, which lasts until the implicit commit.
+func isDataCommand(part tokens) bool {
+	return slices.Contains(dataCommands, part.word(0)) || part.word(0) == "set" && part.word(1) == "local"
+}
+
+// isPlainCommit excludes COMMIT AND CHAIN and COMMIT PREPARED.
+func isPlainCommit(part tokens) bool {
+	return len(part) <= 2 && (part.word(0) == "commit" || part.word(0) == "end")
 }
 
 // isWriteKeyword reports whether the word at i writes or locks rows. Some of these words are also
