@@ -14,8 +14,8 @@ import (
 // safe. So the relay holds the Sync back for a moment. The client has sent it already, so its
 // faults neither prevent nor delay that commit.
 //
-// COPY, and a text or a batch with other commands such as BEGIN, are committed with their
-// statement.
+// The COMMIT of a simple query that begins with BEGIN is held back in the same way. COPY, and a
+// text or a batch with other commands, are committed with their statement.
 
 var (
 	syncMessage  = encode(&pgproto3.Sync{})
@@ -29,9 +29,17 @@ func encode(messages ...pgproto3.FrontendMessage) (encoded []byte) {
 	return encoded
 }
 
+func encodeExtended(statements []string) (encoded []byte) {
+	for _, sql := range statements {
+		encoded = append(encoded, encode(&pgproto3.Parse{Query: sql}, &pgproto3.Bind{},
+			&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{})...)
+	}
+	return encoded
+}
+
 // canHoldCommit reports whether the request may write, and works without its Sync.
 func (r *request) canHoldCommit(c *catalog) bool {
-	isOther := func(e *execution) bool { return !e.isData }
+	isOther := func(e *execution) bool { return !e.isData && !(r.isSimple && e.isBlock) }
 	mayWrite := func(e *execution) bool { return c.mayWrite(e.statement) }
 	canSplit := r.completeRuns == len(r.executions)
 	if r.isSimple { // as an extended query, one with a parameter would get a different error
@@ -46,11 +54,10 @@ func (r *request) holdCommit() {
 	r.isUncommitted = true
 	if r.isSimple {
 		parts := r.executions[0].parts
-		r.messages, r.completeRuns, r.isConverted = nil, len(parts), true
-		for _, sql := range parts {
-			r.messages = append(r.messages, encode(&pgproto3.Parse{Query: sql}, &pgproto3.Bind{},
-				&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{})...)
+		if last := len(parts) - 1; r.executions[0].isBlock {
+			parts, r.heldMessages = parts[:last], encodeExtended(parts[last:])
 		}
+		r.messages, r.completeRuns, r.isConverted = encodeExtended(parts), len(parts), true
 	} else {
 		r.messages = bytes.TrimSuffix(r.messages, syncMessage)
 	}
@@ -65,6 +72,13 @@ func (r *request) isPlainWrite(c *catalog) bool {
 	return r.err == nil && r.completeRuns == 1 && !c.locksTables && changedRows.MatchString(r.executions[0].tag)
 }
 
+// mayLockTable reports whether the request may want a lock that blocks the reads of a table.
+func (r *request) mayLockTable(c *catalog) bool {
+	return c.locksTables || slices.ContainsFunc(r.executions, func(e *execution) bool {
+		return !e.isData || tableLock.MatchString(e.sql)
+	})
+}
+
 // isHeld reports whether the server has run the current request, and waits for its Sync.
 func (r *relay) isHeld() bool {
 	q := r.current
@@ -76,7 +90,7 @@ func (r *relay) isHeld() bool {
 func (r *relay) sendCommit() {
 	r.current.isUncommitted = false
 	r.database.waiting = append(r.database.waiting, r)
-	r.session.send(syncMessage)
+	r.session.send(slices.Concat(r.current.heldMessages, syncMessage))
 }
 
 // commitLater plans the commit of a request that is held.
@@ -85,12 +99,31 @@ func (r *relay) commitLater() {
 	q.isCommitPlanned = true
 	r.host.Later(func() {
 		if r.current == q && r.isHeld() {
-			r.database.step(nil, func(context.Context) error {
-				r.sendCommit()
-				return nil
-			})
+			r.commit()
 		}
 	})
+}
+
+func (r *relay) commit() {
+	r.database.step(nil, func(context.Context) error {
+		r.sendCommit()
+		return nil
+	})
+}
+
+// commitBefore sends the held commits if sql, a query of [Database.Conn], writes or locks rows.
+// Other queries leave them held, so that a property does not keep statements from overlapping.
+func (d *Database) commitBefore(sql string) {
+	if d.ownCase.IsServiceTurn.Load() { // the caller may not be the scheduler
+		return
+	}
+	for {
+		i := slices.IndexFunc(d.relays, (*relay).isHeld)
+		if i < 0 || !newStatement(sql, false).hasWrite {
+			return
+		}
+		d.relays[i].commit()
+	}
 }
 
 // selectWriters returns those of the sessions that have written or locked a row. It returns none
@@ -128,7 +161,7 @@ func (d *Database) settleWithCommits(ctx context.Context) (answered []*relay, er
 func (d *Database) commitNeedless(ctx context.Context) (hasSent bool, err error) {
 	var held []*relay
 	var pids, writers []int32
-	isInDoubt := len(d.waiting) > 0
+	isInDoubt := slices.ContainsFunc(d.waiting, func(r *relay) bool { return r.current.mayLockTable(d.server.catalog) })
 	for _, r := range d.relays {
 		pids = append(pids, int32(r.session.PID))
 		if r.isHeld() {

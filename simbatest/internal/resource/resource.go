@@ -20,8 +20,11 @@ type Host interface {
 	// Later calls f after the latency of an effect, even if the process is paused or has died. It
 	// is for work that a server finishes by itself. No fault hits f. Only the functions above may
 	// call it. An effect that calls it must change nothing that a property can see, unless it also
-	// calls Report.
+	// calls Report. f runs early if a Process.Effect comes first.
 	Later(f func())
+	// ChooseEOF reports whether a connection that has lost an answer ends with a bare io.EOF instead
+	// of a reset. A check tries both. Only the functions above may call it.
+	ChooseEOF() bool
 	// Report adds a consequence of the current function to the story, as an effect of this process.
 	// Only the functions above may call it.
 	Report(what, result string, err error)
