@@ -113,6 +113,9 @@ func (r *relay) commit() {
 
 // commitBefore sends the held commits if sql, a query of [Database.Conn], writes or locks rows.
 // Other queries leave them held, so that a property does not keep statements from overlapping.
+//
+// A property that locks such a row only inside a function, or through the URL of the migration,
+// waits for the held commit. That ends the check with the message about a lock or about virtual time.
 func (d *Database) commitBefore(sql string) {
 	if d.ownCase.IsServiceTurn.Load() { // the caller may not be the scheduler
 		return
