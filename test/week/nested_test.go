@@ -19,12 +19,27 @@ func (r *replica) waitWithin(lock string) (end func()) {
 }
 
 // hasWaitedWithin reports whether the process of a has just been waiting for a minute within the lock
-// that a names. The warning may be late by a second and one call of the store.
+// that a names. A process warns at most once a minute for each name, so a wait that goes on can be
+// named a minute after the last warning. A warning may be late by a second and one call of the store.
 func (w *world) hasWaitedWithin(a alarm) bool {
+	late := time.Second + w.renewInterval()
+	var quietUntil time.Time // at the earliest
+	for _, last := range w.alarms {
+		if last.process == a.process && last.text == a.text && last.attr("name") == a.attr("name") && last.at.Before(a.at) {
+			quietUntil = last.at.Add(time.Minute - late)
+		}
+	}
 	return slices.ContainsFunc(w.lockWaits, func(wait *lockWait) bool {
-		due := wait.began.Add(time.Minute)
+		earliest := wait.began.Add(time.Minute)
+		latest := earliest.Add(late)
+		if quietUntil.After(earliest) {
+			earliest = quietUntil
+		}
+		if postponed := quietUntil.Add(2 * late); postponed.After(latest) {
+			latest = postponed
+		}
 		return wait.process == a.process && wait.within == a.attr("within") &&
-			(wait.ended.IsZero() || !wait.ended.Before(due)) &&
-			!a.at.Before(due) && a.at.Sub(due) <= time.Second+w.renewInterval()
+			(wait.ended.IsZero() || !wait.ended.Before(earliest)) &&
+			!a.at.Before(earliest) && !a.at.After(latest)
 	})
 }
