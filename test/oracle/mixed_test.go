@@ -46,12 +46,14 @@ func TestSemaphoreBesideLastRelease(t *testing.T) {
 				p.Send("")
 				check(p.Wait())
 			}
-			for _, v := range []version{old, next, next, next} {
+			// Four that look at the same time could each leave a different slot, and so take all.
+			for _, v := range []version{old, next, next} {
 				s.start(v)
 			}
 			s.await("three overtakers", func() bool { return s.running() >= 3 })
+			s.start(old)
 			s.start(next)
-			time.Sleep(3 * time.Second) // two looks of that one
+			time.Sleep(3 * time.Second) // two looks of those
 			if n := s.running(); n != 3 || !s.queueIsWith(next, "first") {
 				t.Fatalf("%d commands run, want 3: the last slot is for the first waiter, which has the queue", n)
 			}
