@@ -76,7 +76,7 @@ func connect(ctx context.Context, locks []lockFunc, workers int) error {
 func (f figures) setP99(waits []time.Duration) {
 	if len(waits) > 0 {
 		slices.Sort(waits)
-		f[p99Wait] = waits[(len(waits)*99-1)/100].Seconds() * 1000
+		f[p99Wait] = milliseconds(waits[(len(waits)*99-1)/100])
 		f[longestWait] = milliseconds(waits[len(waits)-1])
 	}
 }

@@ -74,7 +74,7 @@ func serveQueue(ctx context.Context, c config, s *store, first lockFunc, waiting
 	slices.SortFunc(served, time.Time.Compare)
 	longest := served[len(served)-1].Sub(begun)
 	f.setSpeed(float64(len(served)), longest)
-	f[p99Wait] = served[(len(served)*99-1)/100].Sub(begun).Seconds() * 1000
+	f[p99Wait] = milliseconds(served[(len(served)*99-1)/100].Sub(begun))
 	f[longestWait] = milliseconds(longest)
 	f["longest/median wait"] = longest.Seconds() / served[len(served)/2].Sub(begun).Seconds()
 	return f, nil
