@@ -83,9 +83,28 @@ func childrenAmong(procs []proc) func(pid int) []proc {
 }
 
 // descendants returns all processes below the guard, parents first.
-func descendants(guard, _ int) []proc {
-	children := childFinder()
-	return withDescendants(children(guard), children)
+func descendants(guard, _ int) []proc { return descendantsBy(childFinder(), guard) }
+
+// maxWalks bounds the search for descendants, which a process that keeps forking would prolong.
+const maxWalks = 5
+
+// descendantsBy lists the guard's children until they have no new one. If a parent exits during a
+// walk, its children move to the guard, whose earlier list does not have them.
+func descendantsBy(children func(pid int) []proc, guard int) (all []proc) {
+	seen := make(map[int]bool)
+	for range maxWalks {
+		unseen := slices.DeleteFunc(children(guard), func(p proc) bool { return seen[p.pid] })
+		if len(unseen) == 0 {
+			break
+		}
+		for _, p := range withDescendants(unseen, children) {
+			if !seen[p.pid] {
+				seen[p.pid] = true
+				all = append(all, p)
+			}
+		}
+	}
+	return all
 }
 
 func withDescendants(next []proc, children func(pid int) []proc) (all []proc) {
