@@ -65,6 +65,7 @@ func TestCandidateDoubtsItsPlaceForTwoLeases(t *testing.T) {
 	for range 2 * params.Lease / params.RenewInterval {
 		check(t, "retries", triesWithinAnInterval(), true)
 	}
+	// The doubt ends around now, so these two intervals may have a retry or not.
 	triesWithinAnInterval()
 	triesWithinAnInterval()
 	first, second := triesWithinAnInterval(), triesWithinAnInterval() // one may be a check of the queue

@@ -95,8 +95,14 @@ func TestMigrationRepairs(t *testing.T) {
 	c.mustRun(t, `DROP INDEX owned`, `DELETE FROM tokens`)
 	wantSteps(t, s.path, "create the index owned", "create the row of tokens", "create the table format", "record revision 2")
 	wantSteps(t, s.path)
-	if v := c.queryNumber(t, `PRAGMA user_version`); v != 3 || s.Holder("name").Token != token || s.MustAcquire(session, "other") <= token {
-		t.Errorf("the version is %d, and the leases are %v", v, s.MustRenew(session).Leases)
+	if v := c.queryNumber(t, `PRAGMA user_version`); v != 3 {
+		t.Errorf("the version is %d, want 3", v)
+	}
+	if held := s.Holder("name").Token; held != token {
+		t.Errorf("the lease has the token %d after the repair, want %d", held, token)
+	}
+	if next := s.MustAcquire(session, "other"); next <= token {
+		t.Errorf("the next token is %d, want one above %d", next, token)
 	}
 }
 

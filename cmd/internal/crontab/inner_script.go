@@ -22,10 +22,11 @@ var (
 // maxShellWords limits the words in which beforeScript looks for a shell.
 const maxShellWords = 16
 
-// A simpleCommand is the part of a simple command that has been read.
+// A simpleCommand collects the words of one program call, such as "bash -c", while a line is
+// scanned. They tell whether the next word is a script.
 type simpleCommand struct {
-	words    []string // with empty quotes
-	isRemote bool
+	words    []string // quoted text is replaced by "", so that it cannot match beforeScript
+	isRemote bool     // one of the words is in remotePrograms
 }
 
 func (c *simpleCommand) add(word string) {
