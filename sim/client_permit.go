@@ -26,7 +26,7 @@ func (c *Client) permitManager() actor.Ref {
 	if c.permits == nil {
 		c.permits = c.Spawn("permits", permit.New(permit.Config{
 			Session: c.Session, Store: &c.cluster.storeAddress, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn,
-			MayOvertake: func() bool { return c.Snapshot().ExtendedNotes }, TokensAreTimes: true,
+			MayOvertake: func() bool { return c.Snapshot().ExtendedNotes }, TokensAreTimes: !c.cluster.CountsTokens,
 		}))
 	}
 	return c.permits

@@ -32,8 +32,11 @@ type Cluster struct {
 	// TracksOutages tells sets and schedules when their process last lost the store, so they wait for
 	// the other replicas as those of a real client do. Set it before the first of them starts.
 	TracksOutages bool
-	Monitor       *Monitor
-	Clients       []*Client // in the order of their creation
+	// CountsTokens tells semaphores that the store's tokens are not times. Set it before
+	// the first permit, if the store does not take its tokens from [Cluster.StoreWallClock].
+	CountsTokens bool
+	Monitor      *Monitor
+	Clients      []*Client // in the order of their creation
 
 	tokenLead         time.Duration // how far new tokens are ahead of the store's clock; see StoreWallClock
 	lostData          bool          // the store has lost data

@@ -12,11 +12,21 @@ import (
 
 // permits is the state of a simulation in which the clients use a semaphore or a read-write lock.
 type permits struct {
-	limit int // of most callers; 0 for a read-write lock
-	calls []clientLock
+	limit  int // of most callers; 0 for a read-write lock
+	calls  []clientLock
+	tokens tokens
+	judge  *plainLockJudge // nil outside the rounds of checkPlainLock
 }
 
 const permitName = "p"
+
+// leaseName returns the name of a slot, the queue or a sign, given its last word.
+func (p *permits) leaseName(word string) string {
+	if p.limit > 0 {
+		return permitName + ":slot." + word
+	}
+	return permitName + ":reader." + word
+}
 
 func (s *Simulation) drawPermits() {
 	s.permits, s.names = &permits{}, []string{permitName, permitName + ":reader.0", permitName + ":reader.1"}
@@ -158,29 +168,4 @@ func (s *Simulation) checkRaise() {
 		l.Release()
 	}
 	s.RunFor(2 * lease)
-}
-
-// checkPlainLock puts a plain lock of the name between callers, and releases them in order.
-func (s *Simulation) checkPlainLock() {
-	r := s.sharedRequest()
-	r.Limit *= 2
-	first := s.Clients[0].Permit(false, r)
-	s.RunFor(lease)
-	plain := s.Clients[1].Lock(false, permitName)
-	s.RunFor(lease)
-	second := s.Clients[2].Permit(false, r)
-	want := func(holder, other *sim.Lock, what string) {
-		if s.RunFor(2 * lease); s.Err() == nil && (!holds(holder) || holds(other)) && !s.noQueues {
-			s.Violate(sim.PlainLockExcludes, "%s: one side should hold (%v), and the other should not (%v)", what, holds(holder), holds(other))
-		}
-	}
-	want(first, plain, "a plain lock comes second")
-	first.Release()
-	want(plain, second, "a plain lock gets the name before a later holder")
-	third := s.Clients[s.Choose("client", 3)].Permit(false, r)
-	want(plain, third, "a plain lock comes first")
-	plain.Release()
-	want(third, plain, "a plain lock is released")
-	second.Release()
-	third.Release()
 }

@@ -70,7 +70,7 @@ func (s *Simulation) askForPermits(cl *sim.Client, callers, limit int, change bo
 // how long the client keeps that.
 func (s *Simulation) freezeInTurn(cl *sim.Client, steps int64) time.Duration {
 	queue := func() backend.Holder {
-		return s.StoreData().Inspect(s.Store.Now(), []string{permitName + ":slot.queue"})[0]
+		return s.StoreData().Inspect(s.Store.Now(), []string{s.permits.leaseName("queue")})[0]
 	}
 	s.RunUntil(lease, func() bool { return queue().Held })
 	s.RunUntil(lease, func() bool {

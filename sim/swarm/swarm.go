@@ -218,8 +218,11 @@ func (s *Simulation) drawStore() {
 		s.MaxLease = s.drawMaxLease()
 	}
 	if s.yes("tokens count from 1") {
-		config.Wall = nil
+		config.Wall, s.CountsTokens = nil, true
 		s.faults.dataLosses, s.faults.otherServers = false, false // tokens would start at 1 again
+	}
+	if s.permits != nil {
+		config = s.permits.tokens.config(config.Wall)
 	}
 	s.ConfigureStore(config)
 	s.Withholds = s.yes("withholds leases")
