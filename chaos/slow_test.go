@@ -33,6 +33,9 @@ func slowStore(s *stage) {
 		rate, _ := l.steady(3*capacity, 2*stageLease)
 		capacity, overloaded = max(capacity, rate), overloaded+rate/float64(rounds)
 	}
+	// Package cas deletes up to 64 records at a time, which fills this link for several seconds. A
+	// call then takes about ten times as long, even without an overload. So on those stores, the
+	// result depends on whether deletions fall into the last phase, and can exceed the bound.
 	l.steady(best/2, 2*stageLease)
 	_, after := l.steady(best/2, stageLease)
 	l.running.Wait()

@@ -117,6 +117,8 @@ func (s *Simulation) checkPermitOrder() {
 		}
 		return len(holders) == 0 || !c.writes && !holders[0].writes
 	}
+	// A late duplicate of an attempt can leave an idle client in the queue, whose turn then outlasts
+	// this pause. That is a false alarm, in about one of 6,500 simulations with permits.
 	pause := 50 * time.Millisecond
 	if !s.storeNotifies {
 		pause = time.Duration(len(s.Clients)+1) * lease
