@@ -130,16 +130,31 @@ type overtaking struct {
 	resume  func()
 }
 
+func (o *overtaking) count() {
+	if o.effects--; o.effects == 0 {
+		o.resume()
+	}
+}
+
 // overtake counts an effect of leader for each paused process from which it has taken a lease.
 func (t *trial) overtake(leader *instance) {
 	holds := func(old backend.Lease) bool {
 		return slices.ContainsFunc(leader.terms, func(l backend.Lease) bool { return l.Name == old.Name && l.Token > old.Token })
 	}
 	for _, in := range t.instances {
-		if o := in.overtaken; o != nil && slices.ContainsFunc(in.terms, holds) {
-			if o.effects--; o.effects == 0 {
-				o.resume()
-			}
+		if in.overtaken != nil && slices.ContainsFunc(in.terms, holds) {
+			in.overtaken.count()
+		}
+	}
+}
+
+// meetUnfinished counts an effect that the server has not finished, such as a write whose commit is
+// held, for each paused process without a lease. No takeover would end that pause, so its effect
+// would meet others only by chance.
+func (t *trial) meetUnfinished(writer *instance) {
+	for _, in := range t.instances {
+		if in != writer && in.overtaken != nil && len(in.terms) == 0 {
+			in.overtaken.count()
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 // safe. So the relay holds the Sync back for a moment. The client has sent it already, so its
 // faults neither prevent nor delay that commit.
 //
-// The COMMIT of a simple query that begins with BEGIN is held back in the same way. COPY, and a
-// text or a batch with other commands, are committed with their statement.
+// The COMMIT of a simple query that begins with BEGIN is held back in the same way. COPY, a text or
+// a batch with other commands, and a procedure that commits, are committed with their statement.
 
 var (
 	syncMessage  = encode(&pgproto3.Sync{})
@@ -111,18 +111,18 @@ func (r *relay) commit() {
 	})
 }
 
-// commitBefore sends the held commits if sql, a query of [Database.Conn], writes or locks rows.
+// commitBefore sends the held commits if sql, a query of [Database.Conn], may write or lock rows.
 // Other queries leave them held, so that a property does not keep statements from overlapping.
 //
-// A property that locks such a row only inside a function, or through the URL of the migration,
-// waits for the held commit. That ends the check with the message about a lock or about virtual time.
+// A property that locks such a row through the URL of the migration waits for the held commit. So
+// does a service that uses Conn. That ends the check with a message about virtual time or a lock.
 func (d *Database) commitBefore(sql string) {
 	if d.ownCase.IsServiceTurn.Load() { // the caller may not be the scheduler
 		return
 	}
 	for {
 		i := slices.IndexFunc(d.relays, (*relay).isHeld)
-		if i < 0 || !newStatement(sql, false).hasWrite {
+		if i < 0 || !d.server.catalog.mayWrite(newStatement(sql, false)) {
 			return
 		}
 		d.relays[i].commit()

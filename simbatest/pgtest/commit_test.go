@@ -56,6 +56,9 @@ func TestWritesOfEachFormOverlap(t *testing.T) {
 		"several statements":  "SELECT ';'; /* ; */ SELECT sell();",
 		"a local setting":     "SET LOCAL lock_timeout = '5s'; SELECT sell()",
 		"a whole transaction": "BEGIN; SELECT sell(); COMMIT",
+		"a notification":      "SELECT sell(); NOTIFY sold",
+		"an isolation level":  "BEGIN; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT sell(); COMMIT",
+		"a weak lock":         "BEGIN; LOCK tickets IN ROW EXCLUSIVE MODE; SELECT sell(); COMMIT",
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantFailure(t, 1, func(t *testing.T) {
@@ -67,13 +70,33 @@ func TestWritesOfEachFormOverlap(t *testing.T) {
 	}
 }
 
+// No lease and no common start brings these statements together.
+func TestStatementsOverlapAlthoughOneProcessComesLater(t *testing.T) {
+	wantFailure(t, 1, func(t *testing.T) {
+		checkBriefly(t, newServer(t, shopSchema+routines), func(db *pgtest.Database) simbatest.Spec {
+			return simbatest.Spec{
+				Processes: 2,
+				Start: func(ctx context.Context, p *simbatest.Process) error {
+					if p.Name() == "b" {
+						time.Sleep(time.Second)
+					}
+					return execute(db, "SELECT sell()")(ctx, p)
+				},
+				Always: db.NoRows(soldTwice),
+				Faults: []simbatest.Fault{simbatest.Pause},
+			}
+		})
+	}, "Always is violated", "is paused for up to", "implicit commit of")
+}
+
 // The property reads the table that these statements lock.
 func TestStatementsThatCannotOverlapKeepWorking(t *testing.T) {
 	checkBriefly(t, newServer(t, shopSchema+routines), func(db *pgtest.Database) simbatest.Spec {
 		return simbatest.Spec{
 			Processes: 2,
 			Start: execute(db, "SELECT sell()", "TRUNCATE tickets", "SELECT sell()", "SELECT clear()",
-				"INSERT INTO orders VALUES (3)", "VACUUM seats", "CALL in_steps()"),
+				"INSERT INTO orders VALUES (3)", "VACUUM seats", "CALL in_steps()",
+				"BEGIN; LOCK tickets; SELECT sell(); COMMIT"),
 			Always: db.NoRows("SELECT FROM tickets WHERE concert <> 1"),
 		}
 	})
@@ -81,8 +104,9 @@ func TestStatementsThatCannotOverlapKeepWorking(t *testing.T) {
 
 func TestHeldCommitBlocksNoFakeAndNoProperty(t *testing.T) {
 	const update = "UPDATE counter SET n = n + 1"
-	server, url := newServerWithURL(t, "CREATE TABLE counter AS SELECT 0 AS n")
-	for name, property := range map[string]string{"fake": "", "property": "FOR UPDATE"} {
+	server, url := newServerWithURL(t, `CREATE TABLE counter AS SELECT 0 AS n;
+		CREATE FUNCTION locked() RETURNS int LANGUAGE sql AS 'SELECT n FROM counter FOR SHARE'`)
+	for name, property := range map[string]string{"fake": "", "property": "FOR UPDATE", "function": "WHERE n = locked()"} {
 		t.Run(name, func(t *testing.T) {
 			own, err := pgx.Connect(t.Context(), url)
 			if err != nil {
@@ -113,6 +137,26 @@ func TestHeldCommitBlocksNoFakeAndNoProperty(t *testing.T) {
 	}
 }
 
+func TestServiceThatWaitsForALockThroughConnGetsAdvice(t *testing.T) {
+	const update = "UPDATE counter SET n = n + 1"
+	wantFailure(t, 1, func(t *testing.T) {
+		checkBriefly(t, newServer(t, "CREATE TABLE counter AS SELECT 0 AS n"), func(db *pgtest.Database) simbatest.Spec {
+			return simbatest.Spec{Start: func(ctx context.Context, p *simbatest.Process) error {
+				tx, err := db.Pool(p).Begin(ctx)
+				if err != nil {
+					return err
+				}
+				defer tx.Rollback(ctx)
+				if _, err := tx.Exec(ctx, update); err != nil {
+					return err
+				}
+				_, err = db.Conn().Exec(context.Background(), update)
+				return err
+			}}
+		})
+	}, "of the service waits for a lock through db.Conn()", "db.Pool(p)")
+}
+
 func TestPropertyThatLocksRowsSeesAnOverlap(t *testing.T) {
 	wantFailure(t, 1, func(t *testing.T) {
 		checkBriefly(t, newServer(t, shopSchema+routines), func(db *pgtest.Database) simbatest.Spec {
@@ -127,6 +171,9 @@ func TestSplitTextBehavesLikeASimpleQuery(t *testing.T) {
 		"SET LOCAL lock_timeout = '7s'; INSERT INTO seats VALUES (1) RETURNING current_setting('lock_timeout')",
 		"SHOW lock_timeout",
 		"BEGIN ISOLATION LEVEL SERIALIZABLE; DELETE FROM seats RETURNING current_setting('transaction_isolation'); END",
+		"BEGIN; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; LOCK seats IN SHARE MODE; " +
+			"INSERT INTO seats VALUES (1) RETURNING current_setting('transaction_isolation'); COMMIT",
+		"INSERT INTO seats VALUES (3); NOTIFY sold",
 		"BEGIN; DELETE FROM seats; COMMIT",
 		"BEGIN; INSERT INTO seats VALUES (2), (2); COMMIT",
 		"BEGIN; INSERT INTO seats SELECT 1 / count(*) FROM seats; COMMIT",

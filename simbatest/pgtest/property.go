@@ -114,6 +114,10 @@ func (g *propertyGuard) TraceQueryEnd(_ context.Context, conn *pgx.Conn, data pg
 		g.server.abort(fmt.Errorf("the connection to the server is lost: %w", data.Err))
 	}
 	if e, ok := errors.AsType[*pgconn.PgError](data.Err); ok && e.Code == lockNotAvailable {
+		if g.database.ownCase.IsServiceTurn.Load() {
+			g.server.abort(fmt.Errorf("the statement %q of the service waits for a lock through db.Conn(), which stops all processes; "+
+				"give that code db.Pool(p) or db.DB(p)", oneLine(g.query)))
+		}
 		g.server.abort(fmt.Errorf("the query %q of a property waits for a lock of the service, as after LOCK TABLE or TRUNCATE; "+
 			"let the property read other tables, or return early while pg_locks shows that lock", oneLine(g.query)))
 	}

@@ -13,7 +13,7 @@ type statement struct {
 	parts []string // of sql, between its semicolons
 
 	isData       bool     // all parts behave the same in a transaction; see [isDataCommand]
-	isBlock      bool     // the parts are BEGIN, others as for isData, and COMMIT
+	isBlock      bool     // the parts are BEGIN, others, and COMMIT; see [isBlockCommand]
 	hasWrite     bool     // it has a keyword that writes or locks rows
 	hasParameter bool     // such as $1
 	isListen     bool     // a part is LISTEN
@@ -25,7 +25,7 @@ type statement struct {
 }
 
 var (
-	dataCommands  = []string{"select", "insert", "update", "delete", "merge", "with", "call", "do", "("}
+	dataCommands  = []string{"select", "insert", "update", "delete", "merge", "with", "call", "do", "notify", "("}
 	beginCommands = []string{"begin", "start"}
 	writeKeywords = []string{"insert", "update", "delete", "merge"}
 	writeCommands = []string{"call", "do", "truncate"}
@@ -41,8 +41,9 @@ func newStatement(sql string, isVirtual bool) *statement {
 	isOther := func(part tokens) bool { return !isDataCommand(part) }
 	s.isData = len(parts) > 0 && !slices.ContainsFunc(parts, isOther)
 	if last := len(parts) - 1; last > 1 {
+		isForeign := func(part tokens) bool { return !isBlockCommand(part) }
 		s.isBlock = slices.Contains(beginCommands, parts[0].word(0)) && isPlainCommit(parts[last]) &&
-			!slices.ContainsFunc(parts[1:last], isOther)
+			!slices.ContainsFunc(parts[1:last], isForeign)
 	}
 	for _, part := range parts {
 		s.parts = append(s.parts, s.sql[part[0].start:part[len(part)-1].end()])
@@ -61,6 +62,11 @@ func newStatement(sql string, isVirtual bool) *statement {
 // isDataCommand includes SET LOCAL, which lasts until the implicit commit.
 func isDataCommand(part tokens) bool {
 	return slices.Contains(dataCommands, part.word(0)) || part.word(0) == "set" && part.word(1) == "local"
+}
+
+// isBlockCommand adds the commands that need an explicit transaction.
+func isBlockCommand(part tokens) bool {
+	return isDataCommand(part) || part.word(0) == "lock" || part.word(0) == "set" && part.word(1) == "transaction"
 }
 
 // isPlainCommit excludes COMMIT AND CHAIN and COMMIT PREPARED.
