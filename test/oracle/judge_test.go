@@ -99,7 +99,7 @@ func stillWorse(suspects []difference, before, after results) (worse []differenc
 	for _, d := range suspects {
 		d.before = append(d.before, before[d.scenario][d.measure])
 		d.after = append(d.after, after[d.scenario][d.measure])
-		if d.isWorse() {
+		if d.isWorse() || d.corrected && len(d.before) < roundsForAMean {
 			worse = append(worse, d)
 		}
 	}
@@ -107,6 +107,7 @@ func stillWorse(suspects []difference, before, after results) (worse []differenc
 }
 
 // isWorse reports whether each value of the new version is worse than each value of the old one.
+// For a corrected result, it compares the means.
 func (d difference) isWorse() bool {
 	kind, _, _ := strings.Cut(d.measure, ":")
 	r, ok := rules[kind]
@@ -114,8 +115,9 @@ func (d difference) isWorse() bool {
 		panic(fmt.Sprintf("the measure %q has no rule", d.measure))
 	}
 	if d.corrected {
-		// A value near the tolerance must not make its correction look unused in some runs.
+		// A value that varies, or is near the tolerance, must not make its correction look unused.
 		r.fraction, r.amount = r.fraction/2, r.amount/2
+		return r.isWorse(mean(d.before), mean(d.after))
 	}
 	for _, before := range d.before {
 		for _, after := range d.after {
@@ -125,6 +127,17 @@ func (d difference) isWorse() bool {
 		}
 	}
 	return true
+}
+
+// roundsForAMean is the number of rounds that a corrected result gets before it is judged.
+const roundsForAMean = 3
+
+func mean(values []float64) float64 {
+	var sum float64
+	for _, v := range values {
+		sum += v
+	}
+	return sum / float64(len(values))
 }
 
 func (d difference) String() string {

@@ -39,6 +39,26 @@ func TestCorrectedResultHasHalfTheTolerance(t *testing.T) {
 	}
 }
 
+func TestCorrectionOfAResultThatVariesStaysInUse(t *testing.T) {
+	for _, c := range []struct {
+		before, after []float64
+		isUsed        bool
+	}{
+		{[]float64{54, 60, 56, 54}, []float64{60, 62, 62, 60}, true},
+		{[]float64{60, 54, 56, 54}, []float64{60, 60, 62, 62}, true},
+		{[]float64{54, 54, 54, 54}, []float64{54, 54, 54, 54}, false},
+		{[]float64{54, 60, 56, 54}, []float64{56, 56, 54, 54}, false},
+	} {
+		worse := []difference{{scenario: "a", measure: "warnings", corrected: true}}
+		for i := range c.before {
+			worse = stillWorse(worse, results{"a": {"warnings": c.before[i]}}, results{"a": {"warnings": c.after[i]}})
+		}
+		if isUsed := len(worse) > 0; isUsed != c.isUsed {
+			t.Errorf("%v, then %v: in use is %v, want %v", c.before, c.after, isUsed, c.isUsed)
+		}
+	}
+}
+
 func TestMissingMeasureIsZero(t *testing.T) {
 	before, after := results{"a": {"work done": 1}}, results{"a": {"overlaps": 1}}
 	if worse := stillWorse(differences(before, after), before, after); len(worse) != 2 {
