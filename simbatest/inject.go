@@ -130,6 +130,7 @@ type overtaking struct {
 	resume  func()
 }
 
+// count ends the pause after the last of its effects.
 func (o *overtaking) count() {
 	if o.effects--; o.effects == 0 {
 		o.resume()
