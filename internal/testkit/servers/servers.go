@@ -46,6 +46,7 @@ type Server struct {
 
 // serverSpec describes how to run one type of server.
 type serverSpec struct {
+	name         string // of the server in errors, if that of the program would mislead
 	program      string
 	conda        testprogram.Package // the package of conda-forge, if Debian has none
 	storage      *Server             // holds the data, and starts and ends with the server
@@ -70,7 +71,7 @@ func start(spec serverSpec) (*Server, error) {
 	s := &Server{spec: spec}
 	err := s.setUp()
 	if err != nil {
-		err = errors.Join(fmt.Errorf("servers: %s: %w", spec.program, err), s.Stop())
+		err = errors.Join(fmt.Errorf("servers: %s: %w", cmp.Or(spec.name, spec.program), err), s.Stop())
 		return nil, err
 	}
 	return s, nil

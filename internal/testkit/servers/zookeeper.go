@@ -39,6 +39,7 @@ func ZooKeeper(settings ...string) (*Server, error) {
 func zookeeper(settings []string) serverSpec {
 	classPath, err := zookeeperClassPath()
 	return serverSpec{
+		name:       "ZooKeeper",
 		program:    "java",
 		stopSignal: os.Kill,
 		prepare:    func(context.Context, *Server) error { return err },
