@@ -746,6 +746,26 @@ func ExampleSemaphore_ChangingLimit() {
 	// <nil>
 }
 
+// At most 100 requests call the vendor at the same time, in all processes together.
+func ExampleSemaphore_Unordered() {
+	ctx := context.Background()
+	client, err := simba.Connect(ctx, "memory:")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	vendor := client.Semaphore("vendor", 100).Unordered()
+	err = vendor.WithPermit(ctx, func(context.Context, int, *simba.Term) error {
+		fmt.Println("calling the vendor")
+		return nil
+	})
+	fmt.Println(err)
+	// Output:
+	// calling the vendor
+	// <nil>
+}
+
 func ExampleNameFor() {
 	fmt.Println(simba.NameFor("nightly-report"))
 	fmt.Println(simba.NameFor("user:ada@example.com"))

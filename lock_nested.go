@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/nestedwait"
 	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/term"
 )
 
@@ -46,7 +47,7 @@ func (c *Client) heldNames() map[*term.Term][]string {
 }
 
 // warnOfNestedWait asks the store for the holder, and logs the wait. For a semaphore or a read-write
-// lock, the lease of its name shows one of the holders.
+// lock, the lease of its name shows one of the holders. An unordered semaphore has only its slots.
 func (c *Client) warnOfNestedWait(ctx context.Context, wait nestedwait.Wait) {
 	holders, err := c.Holders(ctx, wait.Names...)
 	event := eventlog.NestedWait{Name: wait.Names[0], Within: wait.Within, Err: err, Suppressed: wait.Suppressed}
@@ -57,6 +58,11 @@ func (c *Client) warnOfNestedWait(ctx context.Context, wait nestedwait.Wait) {
 		event.Name, event.Holder = h.Name, h.Label
 		if h.Session != c.view.Load().Session { // LockAll may keep other names while it waits
 			break
+		}
+	}
+	if err == nil && event.Holder == "" {
+		if slots, err := c.Holders(ctx, permit.LeasesOf(event.Name).Slot(0)); err == nil {
+			event.Holder = slots[0].Label
 		}
 	}
 	c.events.Log(&eventlog.AboutClient, event)

@@ -54,6 +54,22 @@ func (r Request) prefix() string {
 	return Stem(r.Name) + readerInfix
 }
 
+// Leases has the names of the leases of one semaphore.
+type Leases struct{ prefix string }
+
+// LeasesOf returns them for the semaphore with this name.
+func LeasesOf(name string) Leases { return Leases{Request{Name: name, Kind: Slot}.prefix()} }
+
+// Slot returns the name of the slot with the number n.
+func (l Leases) Slot(n int) string { return l.prefix + strconv.Itoa(n) }
+
+// Queue returns the name of the lease for which waiting clients contend.
+func (l Leases) Queue() string { return l.prefix + queueWord }
+
+// Alone returns the name of the lease with which the holder of the queue asks that no other client
+// takes a slot.
+func (l Leases) Alone() string { return l.prefix + aloneWord }
+
 // Lease is the meaning of a name such as NAME:slot.0, NAME:slot.queue or NAME:reader.0.
 type Lease struct {
 	Name string // the [Stem] of the semaphore or read-write lock

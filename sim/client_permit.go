@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/unordered"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/term"
@@ -12,10 +13,25 @@ import (
 // Permit makes the client acquire a permit of a semaphore, a read lock or a write lock. If once is
 // set, it does not wait for a holder.
 func (c *Client) Permit(once bool, r permit.Request) *Lock {
-	l := &Lock{Acquired: &Reply{}, names: []string{r.Name}, ref: permit.NewTicket(c.permitManager(), r, func() {})}
+	return c.askTicket(permit.NewTicket(c.permitManager(), r, func() {}), once, r)
+}
+
+// UnorderedPermit is like [Client.Permit], for the unordered form of a semaphore.
+func (c *Client) UnorderedPermit(once bool, r permit.Request) *Lock {
+	if c.unordered == nil {
+		c.unordered = c.Spawn("unordered permits", unordered.New(unordered.Config{
+			Session: c.Session, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn, Costly: c.cluster.CostlyReads,
+		}))
+	}
+	return c.askTicket(unordered.NewTicket(c.unordered, r.Name, r.Limit, func() {}), once, r)
+}
+
+func (c *Client) askTicket(ticket actor.Ref, once bool, r permit.Request) *Lock {
+	l := &Lock{Acquired: &Reply{}, names: []string{r.Name}, ref: ticket}
+	_, isUnordered := ticket.(*unordered.Ticket)
 	ask(l.ref, lock.Acquire{Once: once}, func(answer actor.Message) {
 		if a, ok := answer.(lock.Acquired); ok {
-			c.cluster.Monitor.onPermit(c, r, a.Terms[0])
+			c.cluster.Monitor.onPermit(c, r, a.Terms[0], isUnordered)
 		}
 		l.Acquired.Tell(answer)
 	})
@@ -50,6 +66,7 @@ func (m *Monitor) onLimitCall(sender *simActor, name string, overtakes bool) {
 
 // limitFor returns how many permits may be valid with next. That is its own limit, unless a client
 // has overtaken: a frozen client may change the limit at that moment, and then the higher one counts.
+// It also does beside a permit of the unordered form.
 func (m *Monitor) limitFor(next heldPermit) int {
 	highest, overtaken := next.Limit, next.overtook
 	for _, other := range m.permits {
@@ -65,13 +82,13 @@ func (m *Monitor) limitFor(next heldPermit) int {
 
 // onPermit checks a new term against the others of its semaphore or read-write lock. Like invariant
 // 1, it leaves out terms whose leases the store has lost or ended early.
-func (m *Monitor) onPermit(c *Client, r permit.Request, t *term.Term) {
+func (m *Monitor) onPermit(c *Client, r permit.Request, t *term.Term, isUnordered bool) {
 	void := func(p heldPermit) bool {
 		return p.lease.processEnded || p.lease.mayOverlap || m.store.expiresEarly(p.term.Session()) ||
 			!p.lease.node.Now().Before(term.ExpiresAt(p.term))
 	}
 	node := m.nodeRecord(c.Node)
-	next := heldPermit{r, t, node.term(t.Name(), t.Token()), node.overtakes}
+	next := heldPermit{r, t, node.term(t.Name(), t.Token()), node.overtakes || isUnordered}
 	if m.permits = slices.DeleteFunc(m.permits, void); void(next) {
 		return
 	}

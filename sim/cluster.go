@@ -35,8 +35,10 @@ type Cluster struct {
 	// CountsTokens tells semaphores that the store's tokens are not times. Set it before
 	// the first permit, if the store does not take its tokens from [Cluster.StoreWallClock].
 	CountsTokens bool
-	Monitor      *Monitor
-	Clients      []*Client // in the order of their creation
+	// CostlyReads tells unordered semaphores to read few slots. Set it before the first permit.
+	CostlyReads bool
+	Monitor     *Monitor
+	Clients     []*Client // in the order of their creation
 
 	tokenLead         time.Duration // how far new tokens are ahead of the store's clock; see StoreWallClock
 	lostData          bool          // the store has lost data

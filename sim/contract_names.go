@@ -313,7 +313,9 @@ func (c *namesContract) onAttemptEnded(s *step, e observe.Attempted) {
 		if !o.contends() || o.candidacy.Candidacy != part.candidacy {
 			continue
 		}
-		o.lost, o.inQueue = true, n.queued && !failed // unless Won follows
+		// The refused try of a plain lock begins no watch, which would make a store announce brief locks.
+		givesUp := o.candidacy.Once && o.candidacy.Plain && !failed && answer.Outcomes[i].Holder.Held
+		o.lost, o.inQueue = o.lost || !givesUp, n.queued && !failed // unless Won follows
 		if o.inQueue && (o.missing == "" || n.name < o.missing) {
 			o.missing = n.name
 		}

@@ -13,6 +13,7 @@ import (
 // permits is the state of a simulation in which the clients use a semaphore or a read-write lock.
 type permits struct {
 	limit  int // of most callers; 0 for a read-write lock
+	forms  forms
 	calls  []clientLock
 	tokens tokens
 	judge  *plainLockJudge // nil outside the rounds of checkPlainLock
@@ -73,7 +74,7 @@ func (s *Simulation) usePermits() {
 }
 
 func (s *Simulation) callPermit(cl *sim.Client, r permit.Request) {
-	l := cl.Permit(s.OneIn("tries once", 4), r)
+	l := s.askInDrawnForm(cl, s.OneIn("tries once", 4), r)
 	s.permits.calls = append(s.permits.calls, clientLock{l, cl, cl.Generation()})
 	held := s.upTo("time held", lease/2)
 	l.Acquired.Then(func(actor.Message) {
@@ -117,8 +118,7 @@ func (s *Simulation) checkPermitOrder() {
 		}
 		return len(holders) == 0 || !c.writes && !holders[0].writes
 	}
-	// A late duplicate of an attempt can leave an idle client in the queue, whose turn then outlasts
-	// this pause. That is a false alarm, in about one of 6,500 simulations with permits.
+	s.drainPermitQueue()
 	pause := 50 * time.Millisecond
 	if !s.storeNotifies {
 		pause = time.Duration(len(s.Clients)+1) * lease
@@ -129,7 +129,7 @@ func (s *Simulation) checkPermitOrder() {
 		queued := func(c caller) bool { return c.client == cl && (c.writes || !c.Acquired.Done()) }
 		if step < 12 && !slices.ContainsFunc(slices.Concat(holders, waiters), queued) {
 			r := s.drawRequest()
-			waiters = append(waiters, caller{cl.Permit(false, r), cl, r.Kind == permit.Write})
+			waiters = append(waiters, caller{s.askInDrawnForm(cl, false, r), cl, r.Kind == permit.Write})
 		} else {
 			i := int(s.Choose("holder", int64(len(holders))))
 			holders[i].Release()
@@ -145,6 +145,14 @@ func (s *Simulation) checkPermitOrder() {
 			}
 		}
 	}
+}
+
+// drainPermitQueue passes the queue through the clients that a late duplicate of an attempt has left
+// in it. Each would delay one turn until its next renewal.
+func (s *Simulation) drainPermitQueue() {
+	l := s.Clients[0].Lock(false, s.permits.leaseName("queue"))
+	l.Acquired.Then(func(actor.Message) { l.Release() })
+	s.RunFor(time.Duration(len(s.Clients)) * lease)
 }
 
 func holds(l *sim.Lock) bool { return l.Terms() != nil && l.Terms()[0].Reason() == term.None }

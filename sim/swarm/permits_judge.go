@@ -14,7 +14,9 @@ import (
 const grantTime = 10 * maxRoundDelay
 
 // plainLockJudge checks R68 and R68a after each step, for one plain lock and the callers of its name.
-// It needs no exemption for the late release of a slot, because no release is late in these rounds.
+// It has no exemption for the late release of a slot (R68a), because the store delays no release in
+// these rounds. So it reports that limit if a caller gives up during the attempt for its slot, and
+// the next client reads before the release: in about one of 8,000 simulations with permits.
 type plainLockJudge struct {
 	*Simulation
 	plain  *judgedCall // nil until it asks

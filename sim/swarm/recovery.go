@@ -27,6 +27,11 @@ func (s *Simulation) recoverAndCheck() {
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen,
 			s.checkSetFollowsList, s.checkSetRests, s.checkEditDuringRun, s.checkNoUnusedLeases, s.checkClose,
 		}
+	case s.permits != nil && s.permits.forms != onlyPlain:
+		checks = []func(){
+			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder,
+			s.checkTriesFindRoom, s.checkLastSlotIsLeft, s.checkLowerLimitIsReached, s.checkLikeNew, s.checkClose,
+		}
 	case s.permits != nil:
 		checks = []func(){
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder, s.checkRaise,

@@ -101,6 +101,8 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	s.OnDeliver(s.triggerHook(false))
 	s.names = []string{"a", "b"}
 	switch s.Choose("many names", 32) { // the rare kinds of simulations
+	case 26:
+		s.drawUnordered()
 	case 27:
 		if config.Store == nil { // the checks need queues
 			s.drawSet()

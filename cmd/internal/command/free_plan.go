@@ -36,7 +36,7 @@ func readFreePlan(ctx context.Context, c *connection, name string, now bool) (fr
 	if err != nil {
 		return freePlan{}, err
 	}
-	if !isSlot(holders[0]) && !mayHavePermits(ctx, c, []string{name}) {
+	if holders[0].Held && !isSlot(holders[0]) && !mayHavePermits(ctx, c, []string{name}) {
 		return planFree(name, holders, now), nil
 	}
 	all, err := queryHolders(ctx, c, nil)

@@ -15,7 +15,8 @@ import (
 // After an error, the result is true.
 //
 // The queue of a semaphore has a note with its limit. A read-write lock gets such a note before it
-// has more than 16 readers.
+// has more than 16 readers. An unordered semaphore has neither that note nor a lease of its name, so
+// callers also need the list for a name without a holder.
 func mayHavePermits(ctx context.Context, c *connection, names []string) bool {
 	const readersWithoutNote = 16
 	const mostNames = 100 // for more, the list is likely to be cheaper
