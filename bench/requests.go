@@ -15,8 +15,12 @@ import (
 // requestClients is the number of replicas among which the requests are spread.
 const requestClients = 12
 
-// sortedSet is the name of the semaphore in a sorted set of Redis.
-const sortedSet = "sorted set"
+// The names of what is measured in turns with the plain form of a semaphore.
+const (
+	unorderedForm = "unordered"
+	ownLock       = "own lock"   // each request takes a different lock instead of a free permit
+	sortedSet     = "sorted set" // of Redis
+)
 
 // requests describes calls that arrive at a fixed rate, whether or not the earlier ones have ended.
 // The command in the folder service makes them, so that each version of Simba runs the same code.
@@ -27,19 +31,29 @@ type requests struct {
 }
 
 func (r requests) measurement() measurement {
-	return measurement{run: r.run, requests: true, permits: r.kind == "permits", clients: requestClients, rounds: 3}
+	m := measurement{run: r.run, requests: true, clients: requestClients, rounds: 3}
+	switch r.kind {
+	case "permits":
+		m.permits, m.variants = true, []library{{name: unorderedForm}, {name: ownLock}}
+	case "full", "overloaded":
+		m.variants = []library{{name: unorderedForm}}
+	}
+	return m
 }
 
 func (r requests) run(ctx context.Context, c config, s *store, l library) (figures, error) {
 	kind, program := r.kind, c.program(l.name)
-	if l.name == sortedSet {
+	switch l.name {
+	case sortedSet:
 		kind = "sortedset"
+	case ownLock:
+		kind = "locks"
 	}
 	ctx, cancel := context.WithTimeout(ctx, 4*c.turn+c.deadline)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "-url", servers.StoreURL(s.server.URL), "-kind", kind,
 		"-clients", fmt.Sprint(requestClients), "-rate", fmt.Sprint(r.rate), "-work", r.work.String(),
-		"-warm-up", c.turn.String(), "-time", (3 * c.turn).String())
+		"-warm-up", c.turn.String(), "-time", (3 * c.turn).String(), fmt.Sprint("-unordered=", l.name == unorderedForm))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil && ctx.Err() == context.DeadlineExceeded {

@@ -27,17 +27,20 @@ import (
 
 var (
 	url     = flag.String("url", "", "of the store")
-	kind    = flag.String("kind", "locks", "what a request takes: locks, hot, read, mixed, permits, full or sortedset")
+	kind    = flag.String("kind", "locks", "what a request takes: locks, hot, read, mixed, permits, full, overloaded or sortedset")
 	clients = flag.Int("clients", 12, "the number of replicas")
 	rate    = flag.Float64("rate", 120, "requests a second, at all replicas together")
 	work    = flag.Duration("work", 50*time.Millisecond, "for which a request holds its lock or permit")
 	warmUp  = flag.Duration("warm-up", time.Second, "for which requests arrive before they are measured")
 	length  = flag.Duration("time", 5*time.Second, "for which they are measured")
+
+	unordered = flag.Bool("unordered", false, "use the unordered form of a semaphore")
 )
 
 const (
 	limit      = 100 // the number of permits
 	fullLimit  = 3   // that of the kind full
+	overLimit  = 8   // that of the kind overloaded
 	writeEvery = 5   // of the kind mixed: one of this many requests writes, and the others read
 )
 
@@ -134,7 +137,6 @@ func openSimba(ctx context.Context) ([]replica, error) {
 
 func (r simbaReplica) hold(ctx context.Context, request int, f func()) error {
 	task := func(context.Context, *simba.Term) error { f(); return nil }
-	permitTask := func(context.Context, int, *simba.Term) error { f(); return nil }
 	switch *kind {
 	case "locks":
 		return r.WithLock(ctx, fmt.Sprint(prefix, request), task)
@@ -148,11 +150,25 @@ func (r simbaReplica) hold(ctx context.Context, request int, f func()) error {
 		}
 		return r.RWLock(prefix+"mixed").WithRLock(ctx, task)
 	case "permits":
-		return r.Semaphore(prefix+"permits", limit).WithPermit(ctx, permitTask)
+		return r.withPermit(ctx, limit, f)
 	case "full":
-		return r.Semaphore(prefix+"full", fullLimit).WithPermit(ctx, permitTask)
+		return r.withPermit(ctx, fullLimit, f)
+	case "overloaded":
+		return r.withPermit(ctx, overLimit, f)
 	}
-	return fmt.Errorf("unknown kind %q: want locks, hot, read, mixed, permits, full or sortedset", *kind)
+	return fmt.Errorf("unknown kind %q: want locks, hot, read, mixed, permits, full, overloaded or sortedset", *kind)
+}
+
+func (r simbaReplica) withPermit(ctx context.Context, limit int, f func()) error {
+	s := r.Semaphore(prefix+*kind, limit)
+	if *unordered {
+		newer, ok := any(s).(interface{ Unordered() *simba.Semaphore })
+		if !ok {
+			return errors.New("this version of Simba has no unordered semaphore")
+		}
+		s = newer.Unordered()
+	}
+	return s.WithPermit(ctx, func(context.Context, int, *simba.Term) error { f(); return nil })
 }
 
 func (r simbaReplica) close(ctx context.Context) error { return r.Close(ctx) }
