@@ -14,6 +14,8 @@
 // while slots are free, the other waiters overtake: they take slots without it, and then make sure
 // that their limit is the one in force (R67a).
 //
+// The callers of package internal/unordered take the same slots without a turn (R69).
+//
 // # Parts
 //
 // Each client has one actor, the manager. It has a resource for each semaphore or read-write lock
