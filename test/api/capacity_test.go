@@ -27,10 +27,10 @@ func (env *testEnv) openDirectly(opts ...simba.Option) *simba.Client {
 
 func TestSemaphoreHasAllOfItsPermits(t *testing.T) {
 	const limit = 500
-	virtualTime(t, func(t *testing.T, env *testEnv) {
-		mine, theirs := env.openDirectly().Semaphore("pool", limit), env.openDirectly()
-		var permits [limit]*simba.Permit
-		for range limit {
+	forEachForm(t, func(t *testing.T, env *testEnv, form semaphoreForm) {
+		mine, theirs := form(env.openDirectly().Semaphore("pool", limit)), env.openDirectly()
+		permits := [limit]*simba.Permit{must(theirs.Semaphore("pool", limit).Acquire(t.Context()))} // stores the limit
+		for range limit - 1 {
 			p := must(mine.TryAcquire(t.Context()))
 			if permits[p.Slot()] != nil {
 				t.Fatalf("slot %d is granted twice", p.Slot())
@@ -43,7 +43,7 @@ func TestSemaphoreHasAllOfItsPermits(t *testing.T) {
 			t.Errorf("with a different limit: got %v, want the limit %d", err, limit)
 		}
 		for _, slot := range []int{256, limit - 1} {
-			waiter := async(func() *simba.Permit { return must(theirs.Semaphore("pool", limit).Acquire(t.Context())) })
+			waiter := async(func() *simba.Permit { return must(form(theirs.Semaphore("pool", limit)).Acquire(t.Context())) })
 			if time.Sleep(interval); len(waiter) > 0 {
 				t.Fatal("a permit beyond the limit is granted")
 			}
@@ -154,6 +154,9 @@ func TestManyCallsLeaveNothing(t *testing.T) {
 		"permit": func(ctx context.Context, c *simba.Client, _ string, fn simba.TaskFunc) error {
 			return c.Semaphore("a", 2).WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error { return fn(ctx, t) })
 		},
+		"unordered permit": func(ctx context.Context, c *simba.Client, _ string, fn simba.TaskFunc) error {
+			return c.Semaphore("a", 2).Unordered().WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error { return fn(ctx, t) })
+		},
 		"read and write lock": func(ctx context.Context, c *simba.Client, key string, fn simba.TaskFunc) error {
 			if key[len(key)-1]%2 == 0 {
 				return c.RWLock("a").WithRLock(ctx, fn)
@@ -205,6 +208,7 @@ func TestArgumentsJustBeyondTheLimits(t *testing.T) {
 			"too short a period":      simba.CheckSchedule(simba.Rate(100*time.Microsecond - 1)),
 			"too long a lease":        simba.CheckOptions(simba.WithLease(tenYears + 1)),
 			"a cancelled permit":      errorOnly(c.Semaphore("a", 1).Acquire(canceledContext)),
+			"the same, unordered":     errorOnly(c.Semaphore("a", 1).Unordered().Acquire(canceledContext)),
 		} {
 			if err == nil {
 				t.Errorf("%s: no error", call)

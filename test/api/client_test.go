@@ -77,18 +77,19 @@ func TestCallsAfterClose(t *testing.T) {
 		term := l.Term
 		p.Close(t.Context())
 		calls := map[string]func() error{
-			"Elect":    func() error { _, err := p.Elect("n", simba.Listener{}); return err },
-			"Run":      func() error { _, err := p.Run("n", noTask); return err },
-			"Lead":     func() error { return p.Lead(t.Context(), "n", noTask) },
-			"Lock":     func() error { _, err := p.Lock(t.Context(), "n"); return err },
-			"TryLock":  func() error { _, err := p.TryLock(t.Context(), "n"); return err },
-			"LockAll":  func() error { _, err := p.LockAll(t.Context(), "n", "m"); return err },
-			"WithLock": func() error { return p.WithLock(t.Context(), "n", noTask) },
-			"Holders":  func() error { _, err := p.Holders(t.Context(), "n"); return err },
-			"Once":     func() error { return errorOnly(p.Once(t.Context(), "n", "key", noTask)) },
-			"Schedule": func() error { return errorOnly(p.Schedule("n", simba.Every(time.Hour), noTask)) },
-			"Share":    func() error { return errorOnly(p.Share("n", 1, noPartitionTask)) },
-			"Acquire":  func() error { return errorOnly(p.Semaphore("n", 1).Acquire(t.Context())) },
+			"Elect":     func() error { _, err := p.Elect("n", simba.Listener{}); return err },
+			"Run":       func() error { _, err := p.Run("n", noTask); return err },
+			"Lead":      func() error { return p.Lead(t.Context(), "n", noTask) },
+			"Lock":      func() error { _, err := p.Lock(t.Context(), "n"); return err },
+			"TryLock":   func() error { _, err := p.TryLock(t.Context(), "n"); return err },
+			"LockAll":   func() error { _, err := p.LockAll(t.Context(), "n", "m"); return err },
+			"WithLock":  func() error { return p.WithLock(t.Context(), "n", noTask) },
+			"Holders":   func() error { _, err := p.Holders(t.Context(), "n"); return err },
+			"Once":      func() error { return errorOnly(p.Once(t.Context(), "n", "key", noTask)) },
+			"Schedule":  func() error { return errorOnly(p.Schedule("n", simba.Every(time.Hour), noTask)) },
+			"Share":     func() error { return errorOnly(p.Share("n", 1, noPartitionTask)) },
+			"Acquire":   func() error { return errorOnly(p.Semaphore("n", 1).Acquire(t.Context())) },
+			"Unordered": func() error { return errorOnly(p.Semaphore("n", 1).Unordered().Acquire(t.Context())) },
 			"Observe": func() error {
 				var last error
 				for _, err := range p.Observe(t.Context(), "n") {

@@ -59,6 +59,11 @@ var nestings = map[string]nesting{
 			return fn(ctx, t)
 		})
 	},
+	"Unordered": func(ctx context.Context, c *simba.Client, name string, fn simba.TaskFunc) error {
+		return c.Semaphore(name, 1).Unordered().WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error {
+			return fn(ctx, t)
+		})
+	},
 	"Lead": func(ctx context.Context, c *simba.Client, name string, fn simba.TaskFunc) error {
 		return c.Lead(ctx, name, fn)
 	},

@@ -42,6 +42,11 @@ var ignoringWork = map[string]func(p *process, fn simba.TaskFunc){
 			return fn(ctx, t)
 		})
 	},
+	"unordered permit": func(p *process, fn simba.TaskFunc) {
+		go p.Semaphore("deaf", 2).Unordered().WithPermit(context.Background(), func(ctx context.Context, _ int, t *simba.Term) error {
+			return fn(ctx, t)
+		})
+	},
 	"OnElected": func(p *process, fn simba.TaskFunc) {
 		must(p.Elect("deaf", simba.Listener{OnElected: func(ctx context.Context, t *simba.Term) { fn(ctx, t) }}))
 	},

@@ -35,6 +35,9 @@ func TestWaitingLockDoesNotWinWhatCloseFrees(t *testing.T) {
 		"permit": func(ctx context.Context, c *simba.Client) (lockOrPermit, error) {
 			return c.Semaphore("n", 1).Acquire(ctx)
 		},
+		"unordered permit": func(ctx context.Context, c *simba.Client) (lockOrPermit, error) {
+			return c.Semaphore("n", 1).Unordered().Acquire(ctx)
+		},
 	} {
 		virtualTime(t, func(t *testing.T, env *testEnv) {
 			p := env.start()

@@ -97,10 +97,18 @@ func TestRefusedPermitsNameTheHolder(t *testing.T) {
 	tryPermit := func(ctx context.Context, c *simba.Client) error {
 		return errorOnly(c.Semaphore("a", 1).TryAcquire(ctx))
 	}
+	unordered := func(ctx context.Context, c *simba.Client) error {
+		return errorOnly(c.Semaphore("a", 1).Unordered().Acquire(ctx))
+	}
+	tryUnordered := func(ctx context.Context, c *simba.Client) error {
+		return errorOnly(c.Semaphore("a", 1).Unordered().TryAcquire(ctx))
+	}
 	tryRead := func(ctx context.Context, c *simba.Client) error { return errorOnly(c.RWLock("a").TryRLock(ctx)) }
 	tryWrite := func(ctx context.Context, c *simba.Client) error { return errorOnly(c.RWLock("a").TryLock(ctx)) }
 	for name, c := range map[string]struct{ hold, wait, try acquire }{
 		"permit": {permit, permit, tryPermit}, "writer after reader": {read, write, tryWrite}, "reader after writer": {write, read, tryRead},
+		"unordered": {unordered, unordered, tryUnordered}, "unordered after plain": {permit, unordered, tryUnordered},
+		"plain after unordered": {unordered, permit, tryPermit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualTime(t, func(t *testing.T, env *testEnv) {

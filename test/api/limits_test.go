@@ -32,6 +32,7 @@ func TestHugeArgumentHasShortError(t *testing.T) {
 			"Once":                 errOf(c.Once(ctx, huge, huge, nil)),
 			"Once with a huge key": errOf(c.Once(ctx, "x", huge, task)),
 			"Semaphore":            errOf(c.Semaphore(huge, 0).Acquire(ctx)),
+			"Unordered":            errOf(c.Semaphore(huge, 0).Unordered().Acquire(ctx)),
 			"RWLock":               errOf(c.RWLock(huge).Lock(ctx)),
 			"Schedule":             errOf(c.Schedule(huge, simba.Cron(huge, huge), nil, nil)),
 			"Share":                errOf(c.Share(huge, 0, nil)),

@@ -3,6 +3,7 @@ package api_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,7 +15,7 @@ import (
 )
 
 // A store may leave a brief release unannounced, so an older simba watch would see it late.
-func TestOnlyShortPlainLocksAreBrief(t *testing.T) {
+func TestOnlyShortPlainLocksAndUnorderedPermitsAreBrief(t *testing.T) {
 	hold := func(d time.Duration) simba.TaskFunc {
 		return func(context.Context, *simba.Term) error { time.Sleep(d); return nil }
 	}
@@ -31,13 +32,19 @@ func TestOnlyShortPlainLocksAreBrief(t *testing.T) {
 			}
 			return p.Release(ctx)
 		},
+		"a short unordered permit": func(ctx context.Context, c *simba.Client) error {
+			return lockForms["Unordered"](ctx, c, "a", sleeping(999*time.Millisecond))
+		},
+		"a long unordered permit": func(ctx context.Context, c *simba.Client) error {
+			return lockForms["Unordered"](ctx, c, "a", sleeping(time.Second))
+		},
 	} {
 		virtualTime(t, func(t *testing.T, env *testEnv) {
 			var releases atomic.Int64
 			store := teststore.Intercept(env.store, teststore.Before(func(ctx context.Context, call *teststore.Call) error {
 				if call.Method == "Release" {
 					releases.Add(1)
-					if got := backend.IsBriefRelease(ctx); got != (kind == "a short lock") {
+					if got := backend.IsBriefRelease(ctx); got != strings.HasPrefix(kind, "a short") {
 						t.Errorf("%s: brief is %v", kind, got)
 					}
 				}

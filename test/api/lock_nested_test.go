@@ -31,6 +31,9 @@ var lockForms = map[string]lockForm{
 	"WithPermit": func(ctx context.Context, c *simba.Client, name string, work func(context.Context) error) error {
 		return c.Semaphore(name, 1).WithPermit(ctx, func(ctx context.Context, _ int, _ *simba.Term) error { return work(ctx) })
 	},
+	"Unordered": func(ctx context.Context, c *simba.Client, name string, work func(context.Context) error) error {
+		return c.Semaphore(name, 1).Unordered().WithPermit(ctx, func(ctx context.Context, _ int, _ *simba.Term) error { return work(ctx) })
+	},
 	"writer": func(ctx context.Context, c *simba.Client, name string, work func(context.Context) error) error {
 		return c.RWLock(name).WithLock(ctx, asTask(work))
 	},
@@ -120,7 +123,7 @@ func TestNestedWaitWarnsOnceAndContinues(t *testing.T) {
 		test(form, "WithLock", "Lock")
 	}
 	for inner, holder := range map[string]string{
-		"Lock": "Lock", "LockAll": "Lock", "WithPermit": "WithPermit", "writer": "RLock", "RLock": "writer",
+		"Lock": "Lock", "LockAll": "Lock", "WithPermit": "WithPermit", "Unordered": "Unordered", "writer": "RLock", "RLock": "writer",
 	} {
 		test("WithLock", inner, holder)
 	}

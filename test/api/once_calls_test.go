@@ -220,6 +220,9 @@ func TestArgumentsAtAndBeyondTheLimits(t *testing.T) {
 			{share(plain, 1), "cannot keep notes"},
 			{c.Semaphore("s", 1).WithPermit(ctx, nil), "is nil"},
 			{errorOnly(c.Semaphore("s", 0).Acquire(ctx)), "limit"},
+			{c.Semaphore("s", 1).Unordered().WithPermit(ctx, nil), "is nil"},
+			{errorOnly(c.Semaphore("s", 0).Unordered().Acquire(ctx)), "limit"},
+			{errorOnly(c.Semaphore("s", 501).Unordered().TryAcquire(ctx)), "limit"},
 			{(<-startObserving(ctx, env.start(), "a b")).err, `name "a b"`},
 		} {
 			if !strings.Contains(fmt.Sprint(tt.err), tt.want) {

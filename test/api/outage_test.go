@@ -70,14 +70,14 @@ func TestCloseWithResultsThatCannotBeWritten(t *testing.T) {
 }
 
 func TestTryOfAPermitGivesUpAfterARenewInterval(t *testing.T) {
-	virtualTime(t, func(t *testing.T, env *testEnv) {
+	forEachForm(t, func(t *testing.T, env *testEnv, form semaphoreForm) {
 		p := env.start()
 		p.store.inject(hang)
 		time.Sleep(lease) // the client has lost its session
 		begin := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), lease)
 		defer cancel()
-		if _, err := p.Semaphore("n", 1).TryAcquire(ctx); !errors.Is(err, simba.ErrNotAcquired) || time.Since(begin) != interval {
+		if _, err := form(p.Semaphore("n", 1)).TryAcquire(ctx); !errors.Is(err, simba.ErrNotAcquired) || time.Since(begin) != interval {
 			t.Errorf("TryAcquire returned %v after %v", err, time.Since(begin))
 		}
 	})

@@ -16,6 +16,20 @@ import (
 	"github.com/simba-go/simba/simbatest"
 )
 
+// semaphoreForm returns a semaphore in one of its forms.
+type semaphoreForm func(*simba.Semaphore) *simba.Semaphore
+
+func plainForm(s *simba.Semaphore) *simba.Semaphore { return s }
+
+// forEachForm runs a test in virtual time, once for each form of a semaphore.
+func forEachForm(t *testing.T, test func(t *testing.T, env *testEnv, form semaphoreForm)) {
+	for name, form := range map[string]semaphoreForm{"plain": plainForm, "unordered": (*simba.Semaphore).Unordered} {
+		t.Run(name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) { test(t, env, form) })
+		})
+	}
+}
+
 func acquireWithin(ctx context.Context, s *simba.Semaphore, d time.Duration) (*simba.Permit, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
@@ -89,6 +103,24 @@ func TestTimeoutAfterAFailedReadNamesAHolder(t *testing.T) {
 	})
 }
 
+// An unordered waiter learns of holders only from its reads, so its error tells of the last one.
+func TestTimeoutOfAnUnorderedWaiterTellsOfItsLastRead(t *testing.T) {
+	for _, heals := range []bool{true, false} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			must(env.start().Semaphore("exports", 1).Acquire(t.Context()))
+			p := env.start()
+			p.store.inject(fail, opInspect)
+			if heals {
+				time.AfterFunc(time.Second, p.store.heal)
+			}
+			_, err := acquireWithin(t.Context(), p.Semaphore("exports", 1).Unordered(), interval)
+			if errors.As(err, new(*simba.HeldError)) != heals || errors.Is(err, errUnavailable) == heals {
+				t.Errorf("the reads succeed again: %v; got the error %v", heals, err)
+			}
+		})
+	}
+}
+
 func TestLongWaitForALowerLimitWarnsOnce(t *testing.T) {
 	for name, tt := range map[string]struct {
 		held []int
@@ -139,6 +171,7 @@ func TestStoreLearnsWhichSlotsAreAwaited(t *testing.T) {
 		want       string
 	}{
 		"a full semaphore":         {lockForms["WithPermit"], lockForms["WithPermit"], "n:slot.0"},
+		"an unordered semaphore":   {lockForms["Unordered"], lockForms["Unordered"], "n:slot.0"},
 		"a writer behind a reader": {lockForms["RLock"], lockForms["writer"], "n:reader.0"},
 	} {
 		t.Run(name, func(t *testing.T) {

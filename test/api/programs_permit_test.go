@@ -81,6 +81,9 @@ func (c *programClient) useSemaphore(key string) {
 	if c.roll(key, 3) == 0 {
 		s = draw(s.ChangingLimit)()
 	}
+	if c.roll(key, 2) == 0 {
+		s = draw(s.Unordered)()
+	}
 	c.askForPermit(key, &c.permits.pool, func(ctx context.Context) error {
 		if c.roll(key, 3) == 0 {
 			return draw(s.WithPermit)(ctx, func(_ context.Context, slot int, t *simba.Term) error {

@@ -20,13 +20,14 @@ import (
 // refusedClient has some work of each kind, and a store that can refuse connections.
 type refusedClient struct {
 	*simba.Client
-	restart  teststore.Restart
-	lock     *simba.Lock
-	permit   *simba.Permit
-	election *simba.Election
-	schedule *simba.Schedule
-	set      *simba.ScheduleSet
-	group    *simba.Group
+	restart   teststore.Restart
+	lock      *simba.Lock
+	permit    *simba.Permit
+	unordered *simba.Permit
+	election  *simba.Election
+	schedule  *simba.Schedule
+	set       *simba.ScheduleSet
+	group     *simba.Group
 }
 
 func newRefusedClient(t *testing.T) *refusedClient {
@@ -38,7 +39,7 @@ func newRefusedClient(t *testing.T) *refusedClient {
 		return ctx.Err()
 	}
 	daily := simba.Cron("0 3 * * *", "UTC")
-	var errs [7]error
+	var errs [8]error
 	c.lock, errs[0] = c.Lock(t.Context(), "held")
 	c.permit, errs[1] = c.Semaphore("used", 2).Acquire(t.Context())
 	c.election, errs[2] = c.Run("task", wait)
@@ -46,6 +47,7 @@ func newRefusedClient(t *testing.T) *refusedClient {
 	c.set, errs[4] = c.ScheduleSet("set")
 	errs[5] = c.set.Update([]simba.ScheduleEntry{{Name: "entry", When: daily, Func: wait}})
 	c.group, errs[6] = c.Share("group", 1, func(ctx context.Context, _ int, t *simba.Term) error { return wait(ctx, t) })
+	c.unordered, errs[7] = c.Semaphore("unordered", 2).Unordered().Acquire(t.Context())
 	if err := errors.Join(errs[:]...); err != nil {
 		t.Fatal(err)
 	}
@@ -88,6 +90,10 @@ func (c *refusedClient) calls(ctx context.Context) map[string]func() error {
 		"StepDown of a job":     func() error { return c.schedule.StepDown(ctx, 0) },
 		"StepDown in a group":   func() error { return c.group.StepDown(ctx, 0, 0) },
 		"Leave":                 func() error { return c.group.Leave(ctx) },
+
+		"Acquire unordered":    func() error { return errOf(c.Semaphore("new", 2).Unordered().Acquire(ctx)) },
+		"TryAcquire unordered": func() error { return errOf(c.Semaphore("new", 2).Unordered().TryAcquire(ctx)) },
+		"Release unordered":    func() error { return c.unordered.Release(ctx) },
 
 		"LoadCheckpoint":          func() error { return errOf(c.lock.LoadCheckpoint(ctx)) },
 		"LoadCheckpoint of a job": func() error { return errOf(c.schedule.Term().LoadCheckpoint(ctx)) },

@@ -47,7 +47,7 @@ func TestJSONHasEachFieldOfASnapshot(t *testing.T) {
 }
 
 func TestSnapshotListsAreSortedAndComplete(t *testing.T) {
-	virtualTime(t, func(t *testing.T, env *testEnv) {
+	forEachForm(t, func(t *testing.T, env *testEnv, form semaphoreForm) {
 		freeze := env.freezable()
 		c, ctx := env.openDirectly(simba.WithLabel("me")), t.Context()
 		want := simba.Snapshot{Label: "me", Store: "memory", State: simba.StateLive, Remaining: local, Lease: lease, Granted: lease, Interval: interval, TokensAreTimes: true}
@@ -60,7 +60,7 @@ func TestSnapshotListsAreSortedAndComplete(t *testing.T) {
 			must(c.Share(name, 1, noPartitionTask))
 		}
 		time.Sleep(lease)
-		plain, pool := must(c.LockAll(ctx, "e", "a")).Terms(), c.Semaphore("b", 2)
+		plain, pool := must(c.LockAll(ctx, "e", "a")).Terms(), form(c.Semaphore("b", 2))
 		first, second := must(pool.Acquire(ctx)), must(pool.Acquire(ctx))
 		read, write := must(c.RWLock("c").RLock(ctx)), must(c.RWLock("d").Lock(ctx))
 		must(c.RWLock("c").RLock(ctx))

@@ -26,6 +26,10 @@ func TestWaiterReportsNoHolderDuringAnOutage(t *testing.T) {
 			_, err := c.Semaphore("n", 1).Acquire(ctx)
 			return err
 		},
+		"Unordered": func(ctx context.Context, c *simba.Client) error {
+			_, err := c.Semaphore("n", 1).Unordered().Acquire(ctx)
+			return err
+		},
 		"RWLock": func(ctx context.Context, c *simba.Client) error {
 			_, err := c.RWLock("n").Lock(ctx)
 			return err

@@ -27,6 +27,10 @@ var withTerms = map[string]func(context.Context, *simba.Client, simba.TaskFunc) 
 		p := must(c.Semaphore("n", 2).TryAcquire(ctx))
 		return errors.Join(f(ctx, p.Term), p.Release(ctx))
 	},
+	"unordered TryAcquire": func(ctx context.Context, c *simba.Client, f simba.TaskFunc) error {
+		p := must(c.Semaphore("n", 2).Unordered().TryAcquire(ctx))
+		return errors.Join(f(ctx, p.Term), p.Release(ctx))
+	},
 	"WithLock": func(ctx context.Context, c *simba.Client, f simba.TaskFunc) error {
 		return c.WithLock(ctx, "n", f)
 	},
@@ -162,14 +166,14 @@ func TestChainOfLocksKeepsFewContexts(t *testing.T) {
 }
 
 func TestStallGivesUpLocksThatWereTakenWithTheContextsOfItsLocks(t *testing.T) {
-	virtualTime(t, func(t *testing.T, env *testEnv) {
+	forEachForm(t, func(t *testing.T, env *testEnv, form semaphoreForm) {
 		c := env.openDirectly()
 		inner, wake := make(chan []*simba.Term, 1), make(chan struct{})
 		defer close(wake)
 		go c.Lead(t.Context(), "job", func(ctx context.Context, term *simba.Term) error {
 			first := must(c.Lock(ctx, "first"))
 			second := must(c.Lock(first.Context(), "second"))
-			inner <- []*simba.Term{first.Term, second.Term, must(c.Semaphore("third", 1).Acquire(second.Context())).Term}
+			inner <- []*simba.Term{first.Term, second.Term, must(form(c.Semaphore("third", 1)).Acquire(second.Context())).Term}
 			term.Watchdog(time.Minute)
 			<-wake
 			return nil

@@ -17,6 +17,9 @@ var tries = map[string]func(context.Context, *simba.Client) error{
 	"TryAcquire": func(ctx context.Context, c *simba.Client) error {
 		return errorOnly(c.Semaphore("n", 1).TryAcquire(ctx))
 	},
+	"unordered TryAcquire": func(ctx context.Context, c *simba.Client) error {
+		return errorOnly(c.Semaphore("n", 1).Unordered().TryAcquire(ctx))
+	},
 	"RWLock.TryLock": func(ctx context.Context, c *simba.Client) error { return errorOnly(c.RWLock("n").TryLock(ctx)) },
 	"TryRLock":       func(ctx context.Context, c *simba.Client) error { return errorOnly(c.RWLock("n").TryRLock(ctx)) },
 }

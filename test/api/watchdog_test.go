@@ -209,6 +209,9 @@ var callsWithAFunction = map[string]func(context.Context, *simba.Client, simba.T
 	"permit": func(ctx context.Context, c *simba.Client, work simba.TaskFunc) error {
 		return c.Semaphore("job", 1).WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error { return work(ctx, t) })
 	},
+	"unordered permit": func(ctx context.Context, c *simba.Client, work simba.TaskFunc) error {
+		return c.Semaphore("job", 1).Unordered().WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error { return work(ctx, t) })
+	},
 	"Once": func(ctx context.Context, c *simba.Client, work simba.TaskFunc) error {
 		return errorOnly(c.Once(ctx, "job", "key", work))
 	},
@@ -399,7 +402,7 @@ func TestResultOfStalledCall(t *testing.T) {
 }
 
 func TestHungCallDoesNotBlockItsOwnProcess(t *testing.T) {
-	for _, name := range []string{"WithLock", "permit", "Once"} {
+	for _, name := range []string{"WithLock", "permit", "unordered permit", "Once"} {
 		t.Run(name, func(t *testing.T) {
 			testStall(t, func(s *stallTest) {
 				p := s.start("a")
@@ -491,10 +494,11 @@ func TestStalledWorkGivesUpWhatItHasTaken(t *testing.T) {
 				ctx = context.WithoutCancel(ctx)
 				locks := must(c.LockAll(ctx, "x", "y"))
 				permit := must(c.Semaphore("permits", 1).Acquire(ctx))
+				unordered := must(c.Semaphore("unordered", 1).Unordered().Acquire(ctx))
 				return c.WithLock(ctx, "z", func(ctx context.Context, z *simba.Term) error {
 					return errorOnly(c.OnceWith(ctx, "keys", "k", simba.OnceOptions{Drain: time.Hour}, func(ctx context.Context, key *simba.Term) error {
 						if s.callCount() == 0 {
-							held = append(locks.Terms(), permit.Term, z, key)
+							held = append(locks.Terms(), permit.Term, unordered.Term, z, key)
 						}
 						key.Watchdog(watchdogLimit + time.Second)
 						return work(ctx, t)
