@@ -21,22 +21,29 @@ import (
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
-var permitTime = flag.Duration("permits.time", 0, "run TestPermits on all nine stores, with faults for this long")
+var permitTime = flag.Duration("permits.time", 0, "inject faults on all nine stores in TestPermits, for this long")
 
 const (
 	permitCommand = "permit-worker"
 	permitLimit   = 2
 )
 
-// TestPermits lets three processes use a semaphore and a read-write lock. With -permits.time it
-// injects all faults that keep the data; otherwise it kills one process.
+// holdingKinds are the ways in which each process is served. The first two are the forms of one
+// semaphore, and "unordered" is a second one that has only unordered callers.
+var holdingKinds = []string{"permit", "mixed", "unordered", "read", "write"}
+
+// TestPermits lets three processes use two semaphores and a read-write lock, on each store. With
+// -permits.time it injects all faults that keep the data; otherwise it kills one process on three
+// of the stores.
 func TestPermits(t *testing.T) {
 	testtier.Long(t)
-	names, only := []string{"redis", "postgres", "nats"}, "process killed"
-	if *permitTime > 0 {
-		names, only = append(names, "sqlite", "mysql", "zookeeper", "etcd", "kubernetes", "s3"), "process|connections|answers|server"
-	}
-	for _, name := range names {
+	for name := range stores {
+		only := "^$"
+		if *permitTime > 0 {
+			only = "process|connections|answers|server"
+		} else if slices.Contains([]string{"redis", "postgres", "nats"}, name) {
+			only = "process killed"
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, err := stores[name](t.Context())
@@ -59,7 +66,7 @@ func TestPermits(t *testing.T) {
 				all = append(all, readHoldings(t, fmt.Sprint(r.dir, "/", i+1))...)
 			}
 			must(t, checkHoldings(all))
-			t.Logf("%d permits, read locks and write locks", len(all))
+			t.Logf("the holdings are %v", countKinds(all))
 		})
 	}
 }
@@ -86,7 +93,7 @@ func readHoldings(t *testing.T, path string) (all []holding) {
 func awaitPermits(t *testing.T, r *runner, after string) {
 	since, end := actor.SystemClock{}.Now(), time.Now().Add(3*time.Minute)
 	for _, p := range r.processes {
-		for _, kind := range []string{"permit", "read", "write"} {
+		for _, kind := range holdingKinds {
 			for !slices.ContainsFunc(readHoldings(t, p.journal), func(h holding) bool { return h.kind == kind && h.first > since }) {
 				if p.HasEnded() || time.Now().After(end) {
 					t.Fatalf("%s: %v gets no %s:\n%s", after, p, kind, p.stderr.String())
@@ -97,16 +104,21 @@ func awaitPermits(t *testing.T, r *runner, after string) {
 	}
 }
 
+func countKinds(all []holding) map[string]int {
+	n := make(map[string]int)
+	for _, h := range all {
+		n[h.kind]++
+	}
+	return n
+}
+
 func checkHoldings(all []holding) error {
 	slices.SortFunc(all, func(a, b holding) int { return cmp.Compare(a.first, b.first) })
 	var valid []holding
 	for _, h := range all {
 		valid = append(slices.DeleteFunc(valid, func(v holding) bool { return v.last < h.first }), h)
-		n := make(map[string]int)
-		for _, v := range valid {
-			n[v.kind]++
-		}
-		if n["permit"] > permitLimit || n["write"] > 0 && n["write"]+n["read"] > 1 {
+		n := countKinds(valid)
+		if n["permit"]+n["mixed"] > permitLimit || n["unordered"] > permitLimit || n["write"] > 0 && n["write"]+n["read"] > 1 {
 			return fmt.Errorf("valid at the same time: %v", valid)
 		}
 	}
@@ -116,6 +128,7 @@ func checkHoldings(all []holding) error {
 func TestCheckHoldings(t *testing.T) {
 	for _, all := range [][]holding{
 		{{"permit", 1, 9}, {"permit", 2, 9}, {"permit", 3, 4}}, {{"read", 1, 3}, {"write", 2, 4}}, {{"write", 1, 3}, {"write", 2, 4}},
+		{{"permit", 1, 9}, {"mixed", 2, 9}, {"mixed", 3, 4}}, {{"unordered", 1, 9}, {"unordered", 2, 9}, {"unordered", 3, 4}},
 	} {
 		if checkHoldings(all) == nil || checkHoldings(all[1:]) != nil {
 			t.Errorf("%v: want an error, but none without the first", all)
@@ -152,15 +165,20 @@ func usePermits(args []string) error {
 			return nil
 		}
 	}
+	withPermit := func(s *simba.Semaphore, kind string) func() error {
+		return func() error {
+			return s.WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error { return hold(kind)(ctx, t) })
+		}
+	}
 	rw, semaphore := client.RWLock("schema"), client.Semaphore("exports", permitLimit)
 	var users sync.WaitGroup
 	for _, use := range []func() error{
 		func() error {
 			return errors.Join(rw.WithRLock(ctx, hold("read")), rw.WithRLock(ctx, hold("read")), rw.WithLock(ctx, hold("write")))
 		},
-		func() error {
-			return semaphore.WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error { return hold("permit")(ctx, t) })
-		},
+		withPermit(semaphore, "permit"),
+		withPermit(semaphore.Unordered(), "mixed"),
+		withPermit(client.Semaphore("vendor", permitLimit).Unordered(), "unordered"),
 	} {
 		users.Go(func() {
 			for parent := os.Getppid(); ctx.Err() == nil && os.Getppid() == parent; {
