@@ -63,6 +63,9 @@ var operations = map[string]operation{
 	"Semaphore": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
 		return holding(ctx, hold)(c.Semaphore(name, 1).Acquire(ctx))
 	},
+	"Unordered": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
+		return holding(ctx, hold)(c.Semaphore(name, 1).Unordered().Acquire(ctx))
+	},
 	"ReadLock": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
 		return holding(ctx, hold)(c.RWLock(name).RLock(ctx))
 	},
@@ -130,4 +133,4 @@ var operations = map[string]operation{
 }
 
 // waiting are the operations whose calls for one name wait for the first one.
-var waiting = []string{"Lock", "LockAll", "Lead", "Once", "Semaphore", "WriteLock"}
+var waiting = []string{"Lock", "LockAll", "Lead", "Once", "Semaphore", "Unordered", "WriteLock"}

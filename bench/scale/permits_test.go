@@ -5,6 +5,7 @@ package scale
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -64,6 +65,58 @@ func BenchmarkPermits(b *testing.B) {
 			b.ReportMetric(float64(requests.Load())/float64(b.N*waiters*rounds), "calls/permit")
 			b.ReportMetric(100*float64(busy.Load())/float64(b.Elapsed())/float64(min(limit, waiters)), "%busy")
 		})
+	}
+}
+
+// BenchmarkFullSemaphores measures N full semaphores, each with a waiter in a second client, until
+// all waiters are served. BenchmarkConcurrent has the free ones.
+func BenchmarkFullSemaphores(b *testing.B) {
+	onEachStore(b, func(b *testing.B, e env) {
+		for _, op := range []string{"Semaphore", "Unordered"} {
+			b.Run(op, func(b *testing.B) {
+				compareFresh(b, 13, func(n int) float64 { return e.fullSemaphores(b, operations[op], n) })
+			})
+		}
+	})
+}
+
+func (e env) fullSemaphores(tb testing.TB, op operation, n int) float64 {
+	holder, waiter := e.open(tb), e.open(tb)
+	defer holder.Close(tb.Context())
+	defer waiter.Close(tb.Context())
+	names := make(chan string, n)
+	return e.cpu(func() {
+		release := start(tb, holder, op, n, func() string { name := newName(); names <- name; return name })
+		close(names)
+		var queues []string
+		var served sync.WaitGroup
+		for name := range names {
+			served.Go(func() {
+				if err := op(tb.Context(), waiter, name, func() {}); err != nil {
+					tb.Error(err)
+				}
+			})
+			queues = append(queues, name+":slot.queue")
+		}
+		awaitQueues(tb, holder, queues)
+		release()
+		served.Wait()
+	})
+}
+
+// awaitQueues returns when a different client holds each of these leases. Waiters read again after
+// pauses, so the process need not become idle.
+func awaitQueues(tb testing.TB, c *simba.Client, queues []string) {
+	own := c.SessionSnapshot().Session
+	for batch := range slices.Chunk(queues, 1000) {
+		for {
+			holders, err := c.Holders(tb.Context(), batch...)
+			check(tb, err)
+			if !slices.ContainsFunc(holders, func(h simba.Holder) bool { return !h.Held || h.Session == own }) {
+				break
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
 	}
 }
 

@@ -341,4 +341,5 @@ func TestOperationsSucceed(t *testing.T) {
 	for _, op := range waiting {
 		e.waiters(t, operations[op], "served", 3)
 	}
+	e.fullSemaphores(t, operations["Unordered"], 3)
 }
