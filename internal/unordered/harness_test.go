@@ -113,6 +113,15 @@ func roundTrip(d time.Duration) teststore.CallHook {
 	}
 }
 
+// noNotifications is a hook with which a client hears of no release and no expiry.
+func noNotifications(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+	if call.Method == "Watch" {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return do(ctx)
+}
+
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)

@@ -106,7 +106,7 @@ func TestDistantWaiterIsServedWhileNearClientsKeepTheSemaphoreFull(t *testing.T)
 			defer stop()
 			for range 3 {
 				s := f.open(teststore.Intercept(f.store, roundTrip(time.Millisecond))).Semaphore(name, limit).Unordered()
-				for range limit {
+				for range limit + 2 { // so that each client always has a waiter
 					near.Go(func() {
 						for ctx.Err() == nil {
 							s.WithPermit(ctx, func(context.Context, int, *simba.Term) error { time.Sleep(work); return nil })

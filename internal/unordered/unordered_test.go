@@ -44,9 +44,10 @@ func TestSlotOfACrashedHolderIsTakenAtItsExpiry(t *testing.T) {
 		f.take(f.unordered(3), 2)
 		slot := must(holder.Semaphore(name, 3).Unordered().Acquire(f.Context())).Name()
 		holder.Crash()
-		time.Sleep(6789 * time.Millisecond) // the others have renewed their leases
+		time.Sleep(6789 * time.Millisecond) // so that the expiry falls between two regular looks
+		s := f.open(teststore.Intercept(f.store, noNotifications)).Semaphore(name, 3).Unordered()
 		left := must(f.store.Inspect(f.Context(), []string{slot}))[0].Remaining
-		if p := f.await(f.ask(f.unordered(3)), left+200*time.Millisecond); p.Name() != slot {
+		if p := f.await(f.ask(s), left+200*time.Millisecond); p.Name() != slot {
 			f.Errorf("got %s, want %s", p.Name(), slot)
 		}
 	})
