@@ -264,3 +264,33 @@ func TestPlainTurnPassesASlotThatItsClientHasJustTaken(t *testing.T) {
 		}
 	})
 }
+
+// MySQL, SQLite and S3 do not notify a session of its own release.
+func TestWaiterLearnsOfAReleaseInItsOwnClient(t *testing.T) {
+	for kind, tt := range map[string]struct {
+		holderIsPlain, waiterIsPlain bool
+		holderLimit                  int
+	}{
+		"the same form":        {false, false, 1},
+		"a plain holder":       {true, false, 1},
+		"a plain waiter":       {false, true, 1},
+		"a holder's new limit": {false, false, 2},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				c := f.open(teststore.Intercept(f.store, noNotifications))
+				semaphore := func(limit int, isPlain bool) *simba.Semaphore {
+					if isPlain {
+						return c.Semaphore(name, limit)
+					}
+					return c.Semaphore(name, limit).Unordered()
+				}
+				held := f.take(semaphore(tt.holderLimit, tt.holderIsPlain), tt.holderLimit)
+				waiter := f.ask(semaphore(1, tt.waiterIsPlain))
+				time.Sleep(time.Second)
+				held[0].Release(f.Context())
+				f.await(waiter, soon)
+			})
+		})
+	}
+}
