@@ -222,7 +222,7 @@ type (
 		// Notes are written before the release, as for a [WriteNotesRequest]. If that fails, no
 		// lease is released.
 		Notes []NoteWrite
-		// Brief says that all leases are those of plain locks, which were held for less than a second.
+		// Brief says that all leases are those of plain locks or unordered permits, held for less than a second.
 		// Such releases are frequent, and rarely watched. A store whose notifications are expensive may
 		// first check that a client wants them. A driver calls [IsBriefRelease].
 		Brief bool

@@ -128,7 +128,8 @@ type (
 		Watcher actor.Ref
 		// Handovers also asks for a notification when Name passes directly to another session.
 		Handovers bool
-		// Awaited says that a caller waits for the release, so a store that polls reads Name sooner.
+		// Awaited says that a caller waits for the release, so a store that polls reads Name sooner, and
+		// the session also reports its own release.
 		Awaited bool
 	}
 	// Unwatch undoes one Watch with the same Name and Watcher.

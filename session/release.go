@@ -219,6 +219,7 @@ func (n *nameTable) confirmRelease(ctx actor.Context, l backend.Lease, now actor
 	}
 	n.releases.confirmed.push(confirmedRelease{lease: l, lastCallID: n.lastCallID, at: now})
 	p.notifyOwner(ctx)
+	n.tellAwaiting(ctx, l.Name)
 	if o := n.owners[l.Name]; o != nil {
 		n.enqueue(ctx, o)
 	} else {

@@ -199,3 +199,13 @@ func (n *nameTable) namesFreed(ctx actor.Context, names []string) {
 		}
 	}
 }
+
+// tellAwaiting notifies the watchers whose callers wait for a name that this session has released.
+// Stores that poll do not report that.
+func (n *nameTable) tellAwaiting(ctx actor.Context, name string) {
+	for w := range n.watches.watchers.all(name) {
+		if w.Awaited {
+			ctx.Send(w.Watcher, &backend.Freed{Names: []string{name}})
+		}
+	}
+}

@@ -23,7 +23,8 @@ package postgres
 //	election, a permit
 //	or a longer lock
 //	the release of a    Store.briefLocks, if a    all listeners           retry
-//	brief lock          client has an interest
+//	brief lock or       client has an interest
+//	unordered permit
 //	the release of a    none                      none; a waiter outside  retry
 //	key of Once                                   the queue polls
 //	a session closes    Store.notifier            all listeners           retry

@@ -66,7 +66,7 @@ func (s *semaphore) forget(ctx actor.Context, l *lease) {
 	for _, caller := range t.releasers {
 		ctx.Send(caller, session.Done{})
 	}
-	s.looks.due = true // some stores do not notify a session of its own release
+	s.looks.due = true // only the first in the queue is notified
 }
 
 // leaseChanged handles a message from the lock of a lease.

@@ -60,7 +60,7 @@ func (s *semaphore) planLook(ctx actor.Context) {
 }
 
 // mayWiden reports whether a waiter needs a look at all slots. On a costly store, one in the middle
-// of the queue does not.
+// of the queue does not, although it may then wait for a crashed client while several slots are free.
 func (s *semaphore) mayWiden() bool { return !s.Costly || !s.is(Queueing) || s.tries.Len() > 0 }
 
 func (s *semaphore) spare() int {
