@@ -127,7 +127,8 @@ func (s *semaphore) lockEnded(ctx actor.Context, l *lease, err error) {
 	s.giveUp(l)
 	switch err.(type) {
 	case *lock.HeldError:
-		s.why, s.looks.due = err, true
+		s.why = err
+		s.lookUnlessQueueing()
 	case *session.InUseError: // by the plain form; the store may not show that yet, so a pause follows
 	default:
 		s.failed(ctx, err)

@@ -59,6 +59,13 @@ func (s *semaphore) planLook(ctx actor.Context) {
 	}
 }
 
+// lookUnlessQueueing asks for a look after an arrival or a collision. A client in the queue waits for
+// its pause instead, unless a caller tries once. Otherwise all of them would contend for each slot of
+// an overloaded semaphore, and their collisions would slow the store down.
+func (s *semaphore) lookUnlessQueueing() {
+	s.looks.due = s.looks.due || !s.is(Queueing) || s.tries.Len() > 0
+}
+
 // mayWiden reports whether a waiter needs a look at all slots. On a costly store, one in the middle
 // of the queue does not, although it may then wait for a crashed client while several slots are free.
 func (s *semaphore) mayWiden() bool { return !s.Costly || !s.is(Queueing) || s.tries.Len() > 0 }
