@@ -191,7 +191,7 @@ func (s *service) writeInvoices(ctx context.Context, tick time.Time, customer in
 		}
 		p := invoice(tick, customer, item)
 		_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, key *simba.Term) error {
-			return s.useWarehouse(under(ctx, key), p, "report", customerLock(customer))
+			return s.useWarehouse(under(ctx, key), s.warehouse(), p, "report", customerLock(customer))
 		})
 		if err != nil {
 			return err
@@ -206,7 +206,7 @@ func (s *service) handleWebhook(ctx context.Context, p piece, customer int) erro
 	options := simba.OnceOptions{Keep: keepWebhooks, Drain: s.drain}
 	_, err := s.client.OnceWith(ctx, p.job, p.key, options, func(ctx context.Context, t *simba.Term) error {
 		return s.client.WithLock(watched(ctx, t), customerLock(customer), func(ctx context.Context, lock *simba.Term) error {
-			return s.useWarehouse(under(ctx, lock), p, customerLock(customer))
+			return s.useWarehouse(under(ctx, lock), s.warehouse().Unordered(), p, customerLock(customer))
 		})
 	})
 	if err == nil {
@@ -215,12 +215,14 @@ func (s *service) handleWebhook(ctx context.Context, p piece, customer int) erro
 	return err
 }
 
+func (s *service) warehouse() *simba.Semaphore { return s.client.Semaphore("warehouse", 2) }
+
 // useWarehouse does a piece of work in a database that allows two connections. The last of held
 // is the lock of the customer.
-func (s *service) useWarehouse(ctx context.Context, p piece, held ...string) error {
+func (s *service) useWarehouse(ctx context.Context, connections *simba.Semaphore, p piece, held ...string) error {
 	endWait := sync.OnceFunc(s.waitWithin(held[len(held)-1]))
 	defer endWait()
-	return s.client.Semaphore("warehouse", 2).WithPermit(ctx, func(ctx context.Context, slot int, permit *simba.Term) error {
+	return connections.WithPermit(ctx, func(ctx context.Context, slot int, permit *simba.Term) error {
 		endWait()
 		return s.work(under(ctx, permit), p, 8*time.Second, append(held, fmt.Sprint("warehouse slot ", slot))...)
 	})
