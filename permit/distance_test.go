@@ -269,3 +269,44 @@ func TestLongestNames(t *testing.T) {
 		wantHeld(t, func(ctx context.Context) (*simba.Lock, error) { return b.TryLock(ctx, name("1")) })
 	})
 }
+
+// The store still watches the slot from the first wait, so a new watch causes no notification.
+func TestReleaseDuringAReadIsNotMissed(t *testing.T) {
+	const readTime = 20 * time.Millisecond
+	slowReads := func(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+		if call.Method == "Inspect" {
+			defer time.Sleep(readTime)
+		}
+		return do(ctx)
+	}
+	withPermit := func(c *simba.Client) (*simba.Lock, error) {
+		p, err := c.Semaphore("x", 1).Acquire(bg)
+		return p.Lock, err
+	}
+	for kind, tt := range map[string]struct {
+		hold, wait func(*simba.Client) (*simba.Lock, error)
+	}{
+		"permit": {withPermit, withPermit},
+		"writer": {
+			func(c *simba.Client) (*simba.Lock, error) { return c.RWLock("x").RLock(bg) },
+			func(c *simba.Client) (*simba.Lock, error) { return c.RWLock("x").Lock(bg) },
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			clock := testclock.New(t)
+			store := memory.New(memory.WithClock(clock))
+			holder := must(simba.Open(bg, store, simba.WithClock(clock)))
+			defer holder.Close(bg)
+			waiter := must(simba.Open(bg, teststore.Intercept(store, slowReads), simba.WithClock(clock)))
+			defer waiter.Close(bg)
+			for _, heldFor := range []time.Duration{5 * readTime, readTime / 2} {
+				held, began := must(tt.hold(holder)), time.Now()
+				time.AfterFunc(heldFor, func() { held.Release(bg) })
+				must(tt.wait(waiter)).Release(bg)
+				if late := time.Since(began) - heldFor; late > 3*readTime {
+					t.Errorf("%s: the waiter is served %v after a release that came after %v", kind, late, heldFor)
+				}
+			}
+		})
+	}
+}

@@ -94,7 +94,7 @@ func (i Inspector) Footprint() int {
 		len(s.names.releases.tokens) + s.names.releases.confirmed.len() +
 		len(s.names.watches.subscribers) + len(s.names.watches.watchers) + len(s.names.watches.atStore) +
 		len(s.names.watches.changed) + len(s.names.watches.places) + len(s.names.watches.observers) + len(s.names.watches.lingering) +
-		len(s.names.watches.awaited) +
+		len(s.names.watches.awaited) + len(s.names.watches.freedAt) +
 		len(s.names.waitingJoins) + len(s.names.candidates) + len(s.polls.waiting) +
 		len(s.names.queues.joined) + len(s.names.queues.unwanted) + len(s.names.queues.leaving) + len(s.inspections) + len(s.lifecycle.closing.callers)
 }

@@ -131,6 +131,9 @@ type (
 		// Awaited says that a caller waits for the release, so a store that polls reads Name sooner, and
 		// the session also reports its own release.
 		Awaited bool
+		// ReadAt, unless it is zero, is when Watcher sent the read that has found Name held. It is also
+		// notified of a release since then.
+		ReadAt actor.Instant
 	}
 	// Unwatch undoes one Watch with the same Name and Watcher.
 	Unwatch struct {

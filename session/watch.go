@@ -21,6 +21,7 @@ type watches struct {
 	session     string                         // in the last WatchRequest
 	lingerTimer bool                           // lingerOver is on its way
 	lingering   map[string]struct{}            // names that have lost their last subscriber; see watchLinger
+	freedAt     map[string]actor.Instant       // of the last notification, for names in atStore
 }
 
 // watchLinger is the longest time for which a store with exchanges still watches a name that has no
@@ -36,6 +37,7 @@ func newWatches() watches {
 		places:      make(map[nameAndRef][]*list.Element),
 		observers:   make(map[string]int),
 		lingering:   make(map[string]struct{}),
+		freedAt:     make(map[string]actor.Instant),
 		atStore:     make(map[string]bool),
 		changed:     make(map[string]struct{}),
 		awaited:     make(map[string]struct{}),
@@ -128,6 +130,7 @@ func (n *nameTable) sendWatches(ctx actor.Context, linger bool) {
 		case !wanted && watched:
 			m.Remove = append(m.Remove, name)
 			delete(n.watches.atStore, name)
+			delete(n.watches.freedAt, name)
 		}
 	}
 	n.watches.changed, n.watches.awaited = emptied(n.watches.changed), emptied(n.watches.awaited)
@@ -147,6 +150,10 @@ func (n *nameTable) watch(ctx actor.Context, m Watch) {
 	}
 	if m.Awaited {
 		w.awaited[m.Name] = struct{}{}
+	}
+	// The store checks only a name that it does not watch yet.
+	if at, ok := w.freedAt[m.Name]; ok && m.ReadAt != 0 && !at.Before(m.ReadAt) {
+		ctx.Send(m.Watcher, &backend.Freed{Names: []string{m.Name}})
 	}
 	n.addSubscriber(m.Name)
 	n.scheduleFlush(ctx)
@@ -188,7 +195,11 @@ func (n *nameTable) unwatchAll(ctx actor.Context) {
 // (R27), and the watchers are told. A candidate with a pending attempt tries once more when that
 // has ended, however many notifications arrive before.
 func (n *nameTable) namesFreed(ctx actor.Context, names []string) {
+	now := ctx.Now()
 	for _, name := range names {
+		if _, ok := n.watches.atStore[name]; ok {
+			n.watches.freedAt[name] = now
+		}
 		if o := n.owners[name]; o != nil && o.candidacy != 0 {
 			o.notified()
 			o.tryAgain = true // after a pending attempt
