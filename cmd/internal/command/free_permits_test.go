@@ -89,26 +89,36 @@ func TestFreeOfASlotStopsOnlyItsHolder(t *testing.T) {
 
 // Such a semaphore has no lease of its name, and no note.
 func TestStatusAndFreeOfAnUnorderedSemaphore(t *testing.T) {
-	inVirtualTime(t, func(e *localEnv) {
-		var locks []*simba.Lock
-		for i := range 3 {
-			locks = append(locks, must(e.client(fmt.Sprint("web-", i+1)).Semaphore("x", 100).Unordered().Acquire(e.t.Context())).Lock)
-		}
-		for _, command := range []string{"status x", "status x --json"} {
-			_, out := e.start(command).wait()
-			for _, label := range []string{"web-1", "web-2", "web-3"} {
-				if !strings.Contains(out, label) {
-					e.t.Errorf("%s does not show %s:\n%s", command, label, out)
+	for _, x := range []string{"x", strings.Repeat("x", 128)} {
+		inVirtualTime(t, func(e *localEnv) {
+			var locks []*simba.Lock
+			for i := range 3 {
+				locks = append(locks, must(e.client(fmt.Sprint("web-", i+1)).Semaphore(x, 100).Unordered().Acquire(e.t.Context())).Lock)
+			}
+			for _, command := range []string{"status " + x, "status --json " + x} {
+				_, out := e.start(command).wait()
+				for _, label := range []string{"web-1", "web-2", "web-3"} {
+					if !strings.Contains(out, label) {
+						e.t.Errorf("%s does not show %s:\n%s", command, label, out)
+					}
 				}
 			}
-		}
-		for i, name := range []string{locks[1].Name(), "x"} {
-			if code, out := e.start("free --yes " + name).wait(); code != 0 {
-				e.t.Errorf("free %s: got %d and %s", name, code, out)
+			var status []struct {
+				Name string
+				Held bool
 			}
-			e.expectValid(locks, i == 0, false, i == 0)
-		}
-	})
+			_, out := e.start("status --json " + x).wait()
+			if err := json.Unmarshal([]byte(out), &status); err != nil || status[0].Name != x || !status[0].Held {
+				e.t.Errorf("got %s, want that x is held, as with the plain form", out)
+			}
+			for i, name := range []string{locks[1].Name(), x} {
+				if code, out := e.start("free --yes " + name).wait(); code != 0 {
+					e.t.Errorf("free %s: got %d and %s", name, code, out)
+				}
+				e.expectValid(locks, i == 0, false, i == 0)
+			}
+		})
+	}
 }
 
 func TestFreeNowFreesTheSlotsOfDeadHolders(t *testing.T) {

@@ -90,8 +90,8 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 
 func isVacant(h simba.Holder) bool { return !h.Held }
 
-// resolveVacant gives each crontab its active process, and explains other names that are in use
-// without a holder. It returns the names of those crontabs.
+// resolveVacant gives each crontab its active process, and each unordered semaphore one of its
+// holders. It explains other names that are in use without a holder, and returns those of crontabs.
 func resolveVacant(holders []simba.Holder, leases listing.Leases) (crontabs []string) {
 	for i, h := range holders {
 		if h.Held {
@@ -101,6 +101,10 @@ func resolveVacant(holders []simba.Holder, leases listing.Leases) (crontabs []st
 		if kind == listing.KindCrontab {
 			holders[i] = leases.Active(h.Name)
 			crontabs = append(crontabs, h.Name)
+		} else if permits := leases.PermitHolders(h.Name); len(permits) > 0 {
+			holders[i] = permits[0]
+			holders[i].Name = h.Name
+			continue
 		}
 		printHint(kind, h.Name)
 	}

@@ -20,6 +20,11 @@ type permitStatus struct {
 	next    simba.Holder // the first waiter
 }
 
+// hasName also accepts a long name of which p knows only the stem, as for an unordered semaphore.
+func (p *permitStatus) hasName(name string) bool {
+	return p.name == name || p.name == permit.Stem(name)
+}
+
 // findPermits separates the leases of semaphores and read-write locks from the others. A plain lock
 // of the same name stays among the others.
 func findPermits(holders []simba.Holder) (found []*permitStatus, others []simba.Holder) {

@@ -38,7 +38,7 @@ func (s Format) WriteStatus(w io.Writer, names []string, holders, all []simba.Ho
 		isUnwanted := func(g *Group) bool { return !slices.Contains(names, g.name) }
 		l.groups = slices.DeleteFunc(l.groups, isUnwanted)
 		l.sets = slices.DeleteFunc(l.sets, isUnwanted)
-		l.permits = slices.DeleteFunc(l.permits, func(p *permitStatus) bool { return !slices.Contains(names, p.name) })
+		l.permits = slices.DeleteFunc(l.permits, func(p *permitStatus) bool { return !slices.ContainsFunc(names, p.hasName) })
 	}
 	if len(l.groups)+len(l.sets)+len(l.permits)+len(rows) == 0 {
 		_, err := fmt.Fprintln(w, "No lease is held.")
