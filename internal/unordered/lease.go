@@ -128,7 +128,7 @@ func (s *semaphore) lockEnded(ctx actor.Context, l *lease, err error) {
 	switch err.(type) {
 	case *lock.HeldError:
 		s.why = err
-		s.lookUnlessQueueing()
+		s.lookSoon()
 	case *session.InUseError: // by the plain form; the store may not show that yet, so a pause follows
 	default:
 		s.failed(ctx, err)

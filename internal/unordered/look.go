@@ -25,7 +25,7 @@ type looks struct {
 	spare  int    // of the next look, if that is more than a first look has
 	due    bool   // something has changed since the last look was sent
 	timer  actor.Timer
-	pauses int // since the last slot was won
+	pauses int // that have begun since the last win or lookSoon; each is twice as long
 }
 
 // lookTimeUp is the message of the timer of [looks].
@@ -59,11 +59,17 @@ func (s *semaphore) planLook(ctx actor.Context) {
 	}
 }
 
-// lookUnlessQueueing asks for a look after an arrival or a collision. A client in the queue waits for
-// its pause instead, unless a caller tries once. Otherwise all of them would contend for each slot of
-// an overloaded semaphore, and their collisions would slow the store down.
-func (s *semaphore) lookUnlessQueueing() {
-	s.looks.due = s.looks.due || !s.is(Queueing) || s.tries.Len() > 0
+// lookSoon asks for a look after an arrival or a collision. A client in the queue first makes the
+// shortest pause, unless a caller tries once. Otherwise all of them would contend for each slot of an
+// overloaded semaphore, and their collisions would slow the store down.
+func (s *semaphore) lookSoon() {
+	switch l := &s.looks; {
+	case !s.is(Queueing) || s.tries.Len() > 0:
+		l.due = true
+	case l.timer == nil || l.pauses > 1: // the shortest pause is not under way
+		l.stopTimer()
+		l.pauses = 0
+	}
 }
 
 // mayWiden reports whether a waiter needs a look at all slots. On a costly store, one in the middle

@@ -83,7 +83,7 @@ func (s *semaphore) enter(ctx actor.Context, t *Ticket, caller actor.Ref, once b
 	if s.is(Idle) {
 		s.machine.Apply(ctx, Arrive)
 	}
-	s.lookUnlessQueueing()
+	s.lookSoon()
 }
 
 // answer ends the wait of a ticket.

@@ -294,3 +294,21 @@ func TestWaiterLearnsOfAReleaseInItsOwnClient(t *testing.T) {
 		})
 	}
 }
+
+// The client's pauses have grown while it waited.
+func TestNewCallerInTheQueueSoonPassesACrashedWaiter(t *testing.T) {
+	const limit = 10
+	for waited := time.Second; waited < 5*time.Second; waited += 700 * time.Millisecond {
+		withFleet(t, func(f *fleet) {
+			held, first, s := f.take(f.unordered(limit), limit), f.start(), f.unordered(limit)
+			f.ask(first.Semaphore(name, limit).Unordered())
+			f.ask(s)
+			time.Sleep(waited)
+			first.Crash()
+			for _, p := range held {
+				p.Release(f.Context())
+			}
+			f.await(f.ask(s), 150*time.Millisecond)
+		})
+	}
+}
