@@ -4,11 +4,11 @@ go 1.26.0
 
 require (
 	github.com/nats-io/nats-server/v2 v2.15.3
-	github.com/simba-go/simba v0.0.0-20270104142736-b470f5c13ea9
-	github.com/simba-go/simba/backend/etcd v0.0.0-20270104142736-b470f5c13ea9
-	github.com/simba-go/simba/backend/nats v0.0.0-20270104142736-b470f5c13ea9
-	github.com/simba-go/simba/backend/s3 v0.0.0-20270104142736-b470f5c13ea9
-	github.com/simba-go/simba/metrics v0.0.0-20270104142736-b470f5c13ea9
+	github.com/simba-go/simba v0.0.0-20270104180035-bd851f32ba51
+	github.com/simba-go/simba/backend/etcd v0.0.0-20270104180035-bd851f32ba51
+	github.com/simba-go/simba/backend/nats v0.0.0-20270104180035-bd851f32ba51
+	github.com/simba-go/simba/backend/s3 v0.0.0-20270104180035-bd851f32ba51
+	github.com/simba-go/simba/metrics v0.0.0-20270104180035-bd851f32ba51
 )
 
 require (
