@@ -30,6 +30,7 @@ func TestSemaphoreHasAllOfItsPermits(t *testing.T) {
 	forEachForm(t, func(t *testing.T, env *testEnv, form semaphoreForm) {
 		mine, theirs := form(env.openDirectly().Semaphore("pool", limit)), env.openDirectly()
 		permits := [limit]*simba.Permit{must(theirs.Semaphore("pool", limit).Acquire(t.Context()))} // stores the limit
+		time.Sleep(time.Second)                                                                     // until their turn has released the queue, a try leaves the last slot to it
 		for range limit - 1 {
 			p := must(mine.TryAcquire(t.Context()))
 			if permits[p.Slot()] != nil {
