@@ -62,6 +62,15 @@ func newPlan(name string, when When, opts []ScheduleOption) (*schedule.Plan, err
 	return plan, joinErrors(optionsErr, err)
 }
 
+// planFor is newPlan with the defaults that the client's store allows.
+func (c *Client) planFor(name string, when When, opts []ScheduleOption) (*schedule.Plan, error) {
+	plan, err := newPlan(name, when, opts)
+	if plan != nil {
+		plan.ChooseDefaults(c.view.Load().ExtendedNotes)
+	}
+	return plan, err
+}
+
 func applyScheduleOptions(name string, opts []ScheduleOption) (scheduleOptions, error) {
 	var o scheduleOptions
 	var broken []error

@@ -30,9 +30,9 @@ type scheduleOptions = schedule.Options
 // death is 40 s to six minutes. A tick is given up after eight deaths.
 func Reliable() ScheduleOption { return func(o *scheduleOptions) { o.Reliable = true } }
 
-// InitialDelay skips ticks in the first d of each term. With [Durable], one run makes up for them
-// when d is over. Requested runs and the retry of a failed run do not wait for it. There is no
-// delay by default. d must not be negative, nor above a hundred years.
+// InitialDelay skips ticks in the first d of each term. If the schedule is [Durable], one run makes
+// up for them when d is over. Requested runs and the retry of a failed run do not wait for it. There
+// is no delay by default. d must not be negative, nor above a hundred years.
 //
 // Each term begins the delay again, so keep d well below the time between two deployments.
 func InitialDelay(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Delay = d } }
@@ -48,10 +48,20 @@ func Jitter(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { 
 // it reports an interrupted run. One run makes up for all ticks that came while no client led.
 //
 // It works with [Cron], and with [Rate], whose rhythm then continues from term to term and follows the
-// wall clock. All stores of this module keep such notes; your own must answer backend.NoteRequest.
+// wall clock. Both are durable by default if their ticks are a minute or more apart. The option is for
+// a more frequent schedule, for one whose records must outlast [Schedule.Stop], and for a custom store
+// that answers backend.NoteRequest but has no extended notes.
 //
+// If the store reports that it may have lost records, a schedule without retries makes up for no
+// tick from before that, and logs a warning.
 // If the wall clocks of two leaders differ by too much, ticks may run again: see observe.TickAhead.
 func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = true } }
+
+// Volatile turns off the defaults of a schedule whose runs are a minute or more apart. Each term
+// starts it anew, so ticks without a leader are lost, and [Rate] and [Every] run when a term begins. A
+// handover cancels the run immediately, unless [Drain] is given. Use it for work that each new leader
+// must do, such as filling its cache. It cannot be combined with an option that implies [Durable].
+func Volatile() ScheduleOption { return func(o *scheduleOptions) { o.Volatile = true } }
 
 // Retry repeats a tick whose run has failed, was cancelled or has died, on whichever client leads,
 // until a run returns nil or the tick has had this many attempts (1 to 1,000,000). The pause starts
@@ -65,9 +75,9 @@ func Durable() ScheduleOption { return func(o *scheduleOptions) { o.Durable = tr
 // A run that a handover stops in time does not count towards the limit, and the next leader repeats it
 // without a pause. The exception is a limit of 1, with which the run of a tick begins at most once.
 //
-// A run that stops early must return an error, such as ctx.Err(). A crash between the work and its
-// record repeats the tick, so use [Tick.Time] as the work's idempotency key. A run can decide about
-// its retry with [Permanent] and [RetryAfter].
+// A run that a handover has cancelled counts as stopped even if it returns nil. A crash between the
+// work and its record also repeats the tick, so use [Tick.Time] as the work's idempotency key. A run
+// can decide about its retry with [Permanent] and [RetryAfter].
 func Retry(attempts int, backoff time.Duration) ScheduleOption {
 	return func(o *scheduleOptions) { o.Durable, o.Retry, o.Attempts, o.Backoff = true, true, attempts, backoff }
 }
@@ -81,7 +91,11 @@ func RetryWithin(d time.Duration) ScheduleOption {
 
 // Drain lets a run finish before a handover. After Stop, StepDown or Close, or when a partition is to
 // move, no new run starts, and the current one keeps its context and its renewed lease for up to d.
-// The usual handover follows. A lost term still cancels the run immediately. The default is zero.
+// The usual handover follows. A lost term still cancels the run immediately.
+//
+// If the runs are a minute or more apart, the default is 20 s, but at most half of the time until the
+// deadline of the call. Otherwise it is zero.
+//
 // A run that returns [ErrHandover] during the drain counts as stopped by the handover;
 // [CheckHandover] tells it when that loses no work.
 //

@@ -40,9 +40,7 @@ func (s *Schedule) withTick(fn TaskFunc, timeout time.Duration) TaskFunc {
 		run := &scheduledRun{schedule: s}
 		defer run.returned.Store(true)
 		ctx = context.WithValue(ctx, runKey{}, run)
-		if s.runs == nil {
-			return fn(ctx, t)
-		}
+		s.resigned.Store(false)
 		err := s.runs.Call(ctx, func(ctx context.Context) error { return fn(ctx, t) })
 		if s.finished.Load() && !isFailure(ctx, err) {
 			s.ref.Tell(schedule.End{})
@@ -51,16 +49,21 @@ func (s *Schedule) withTick(fn TaskFunc, timeout time.Duration) TaskFunc {
 	}
 }
 
-// checkingSuccess returns a task that runs fn, and warns if it may have stopped early without an
-// error. A run that ends its job with Stop cancels its own context.
-func (s *Schedule) checkingSuccess(fn TaskFunc, about *observe.Record) TaskFunc {
+// checkingSuccess returns a task that runs fn, and notices if it may have stopped early without an
+// error. Such a run counts as stopped if the next leader repeats it, and otherwise causes a warning.
+// A run that calls Stop or StepDown cancels its own context.
+func (s *Schedule) checkingSuccess(fn TaskFunc, plan *schedule.Plan, about *observe.Record) TaskFunc {
 	return func(ctx context.Context, t *Term) error {
 		err := fn(ctx, t)
-		if err == nil && ctx.Err() != nil && !s.finished.Load() {
-			event := eventlog.SucceededAfterCancel{Name: t.Name(), Token: t.Token(), Cause: context.Cause(ctx)}
-			s.election.client.events.Log(about, event)
+		if err != nil || ctx.Err() == nil || s.finished.Load() {
+			return err
 		}
-		return err
+		cause := context.Cause(ctx)
+		if cause == ErrHandover && plan.RepeatsStopped() && !s.resigned.Load() {
+			return ctx.Err()
+		}
+		s.election.client.events.Log(about, eventlog.SucceededAfterCancel{Name: t.Name(), Token: t.Token(), Cause: cause})
+		return nil
 	}
 }
 

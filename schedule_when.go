@@ -27,12 +27,14 @@ func (w When) NextTimes(after time.Time, n int) ([]time.Time, error) {
 }
 
 // Every is a fixed delay: each run begins an interval after the end of the previous one. The first
-// run begins with the term. The interval is at least 100µs.
+// run begins immediately. A new leader continues a pause of a minute or more, unless the last run was
+// cut off; a shorter pause ends with the term. The interval is at least 100µs.
 func Every(interval time.Duration) When { return When(schedule.Every(interval)) }
 
 // Rate is a fixed rate: ticks come an interval apart, however long a run takes. One run makes up for
-// all ticks that pass during a run, and later ticks keep to the rhythm. The first tick comes when
-// the term begins. The interval is at least 100µs.
+// all ticks that pass during a run, and later ticks keep to the rhythm. The first tick comes
+// immediately. A new leader continues the rhythm if the schedule is [Durable], which is the default for
+// a minute or more; otherwise each term begins with a tick. The interval is at least 100µs.
 func Rate(interval time.Duration) When { return When(schedule.Rate(interval)) }
 
 // Cron follows a cron line by the wall clock of a time zone of the tz database, such as

@@ -76,6 +76,9 @@ type Grant struct {
 	// Remaining is how long the session lives, by the store's clock, from the moment when the store handled
 	// the request. It may be less than the session asked for.
 	Remaining time.Duration
+	// SinceLoss is how long ago the store may last have lost notes, for example in a crash. It is zero
+	// if the store knows of no such event. Sessions that are open then get a [StoreWarning].
+	SinceLoss time.Duration
 }
 
 // Renewal is a store's answer to renewing a session. Remaining has the same meaning as in [Grant], and

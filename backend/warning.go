@@ -8,7 +8,8 @@ import (
 
 // StoreWarning is the notification that the store works, but may lose or repeat work: it may have
 // lost notes, it is nearly full, or it ignores a setting. The client logs it, at most once a minute
-// for each Cause. A store sends it to WarnTo of the [OpenRequest]; a driver calls [Warn].
+// for each Cause. After the Cause "data", a schedule without retries makes up for no earlier tick.
+// A store sends it to WarnTo of the [OpenRequest]; a driver calls [Warn].
 type StoreWarning struct {
 	Cause string // one word, such as "data", "capacity" or "configuration"
 	Text  string // what has happened, and what to do; it contains no password

@@ -51,6 +51,10 @@ type Config struct {
 	// OthersWaitUntil returns the time before which other processes may not contend for the job,
 	// because they leave it to its last leader after an outage. It is nil if they never do.
 	OthersWaitUntil func() actor.Instant
+	// ShortenDrain is that of [election.Config].
+	ShortenDrain func(drain time.Duration) time.Duration
+	// NotesLostAt returns when the store may last have lost notes, or zero. It may be nil.
+	NotesLostAt func() actor.Instant
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.

@@ -39,13 +39,17 @@
 //	steps_drain.go     letting a run finish, or stop early, in a handover
 //	steps_shutdown.go  recording that the process of a run is about to end
 //	steps_skip.go      leaving out what has passed in a pause
+//	steps_doubt.go     leaving out ticks that may have had a run
+//	steps_pause.go     continuing the pause of Every from the last leader
+//	steps_stop.go      removing a job that is durable only by default
 //	steps_delay.go     showing operators an initial delay
 //	steps_capacity.go  leaving a replica that leads too many jobs of its set
 //	steps_recovery.go  staying away from a replica that has stalled, and returning to it
 //
 // # Plans
 //
-// plan.go has the options and the arithmetic of ticks. edit.go has the rule for changed times: it
+// plan.go has the options and the arithmetic of ticks, and defaults.go has what a schedule gets
+// without options. edit.go has the rule for changed times: it
 // applies edits to the Record, and finds where to continue. when.go, cron.go, calendar.go and
 // relative.go parse times. record.go has the stored format of the Record, and config.go has the
 // actor's configuration.

@@ -15,6 +15,7 @@ type env struct {
 	term       *term.Term // nil while the schedule is idle
 	wallOffset Moment     // the wall clock minus the actor's clock, at the last reading
 	snapshot   Snapshot   // is published at the end of each step
+	stop       *job.Stop  // nil unless the program has stopped the schedule
 	outbox     []outgoing
 }
 

@@ -16,6 +16,7 @@ import (
 type Plan struct {
 	when When
 	Options
+	Defaults
 	// EditedAt is when a set of this process has received these times, or zero if it began with them.
 	EditedAt Moment
 	edits    *[]*Plan // see earlierTimes; a pointer, because programs may compare plans
@@ -55,8 +56,10 @@ type Options struct {
 	Limited bool
 	// Reliable lets [NewPlan] choose Attempts, Backoff and Drain, unless they were given.
 	Reliable bool
-	// DrainGiven says that Drain was given, so Reliable keeps it even if it is zero.
+	// DrainGiven says that Drain was given, so it stays even if it is zero.
 	DrainGiven bool
+	// Volatile says that the plan gets none of the [Defaults]. It excludes Durable.
+	Volatile bool
 }
 
 // Limit is a semaphore of which each attempt needs a permit.
@@ -113,6 +116,9 @@ func NewPlan(name string, w When, o Options) (*Plan, error) {
 	}
 	if o.Reliable {
 		p.chooseReliable()
+	}
+	if p.Volatile && p.Durable {
+		addProblem(FieldDurable, "Volatile excludes Durable, Reliable, Retry, LimitRuns and sets, which record each tick")
 	}
 	p.checkRunOptions(addProblem)
 	if o.Limited || o.Limit != (Limit{}) {

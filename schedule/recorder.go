@@ -28,6 +28,7 @@ const (
 	skipping                 // ticks get no run
 	beginning                // an attempt is about to begin
 	ending                   // an attempt has ended
+	removing                 // the program has stopped the job
 )
 
 func (r *recorder) isOpen() bool { return r.note != nil }
@@ -53,8 +54,14 @@ func (r *recorder) open(ctx actor.Context, name string) actor.Ref {
 }
 
 func (r *recorder) update(ctx actor.Context, note actor.Ref, edit job.Edit, p purpose) {
+	r.send(ctx, note, job.Update{Edit: edit}, p)
+}
+
+// send gives an update its ID, and sends it.
+func (r *recorder) send(ctx actor.Context, note actor.Ref, u job.Update, p purpose) {
 	r.id, r.purpose = r.id+1, p
-	ctx.Send(note, job.Update{ID: r.id, Edit: edit})
+	u.ID = r.id
+	ctx.Send(note, u)
 }
 
 func (r *recorder) awaits(m job.Result) bool { return m.ID == r.id && r.purpose != noUpdate }

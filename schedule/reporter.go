@@ -14,7 +14,7 @@ import (
 // It writes news promptly. A further run with the same result is routine, and waits for the budget
 // that the reporters of a process share.
 //
-// Invariant: no run waits for it. It begins at most one write per Timeout, and one more at a
+// Invariant: no run waits for its writes. It begins at most one write per Timeout, and one more at a
 // handover. One write is under way at a time.
 //
 // A repeated result is written within 45 s, or a renew interval if that is longer. On a
@@ -24,7 +24,7 @@ type reporter struct {
 	*env
 	active   bool          // the store allows reports, and the term has not ended
 	frequent bool          // it counts among the users of the budget
-	stop     *job.Stop     // nil unless the program has stopped the schedule
+	reading  bool          // the term waits for the record of the last leader; see steps_pause.go
 	note     actor.Ref     // has the record; nil before the first write of a term
 	delayEnd actor.Instant // of the initial delay
 	before   Record        // of this process, when the term began
@@ -75,7 +75,7 @@ func (r *reporter) wait() time.Duration { return min(maxReportWait, r.Timeout/2)
 
 // beginTerm plans the first write. record is the one that this process has from its earlier terms.
 func (r *reporter) beginTerm(ctx actor.Context, record Record) {
-	*r = reporter{env: r.env, id: r.id, stop: r.stop, before: record, sent: status{record: record}}
+	*r = reporter{env: r.env, id: r.id, before: record, sent: status{record: record}}
 	r.delayEnd = ctx.Now().Add(r.Plan.Delay)
 	if r.Budget == nil {
 		r.Budget = new(job.Budget)
@@ -83,8 +83,32 @@ func (r *reporter) beginTerm(ctx actor.Context, record Record) {
 	r.active = r.hasExtendedNotes()
 	if r.active {
 		r.count(1)
+	}
+	switch {
+	case r.Plan.KeepsPause:
+		r.id, r.reading = r.id+1, true
+		ctx.Send(r.open(ctx), job.Update{ID: r.id})
+	case r.active:
 		r.timer = ctx.After(r.wait(), reportDue{})
 	}
+}
+
+// open returns the actor of the note.
+func (r *reporter) open(ctx actor.Context) actor.Ref {
+	if r.note == nil {
+		name := job.RunsName(r.Name)
+		r.note = ctx.Spawn("note "+name, job.NewNote(r.noteConfig(ctx, name)))
+	}
+	return r.note
+}
+
+// readAnswered reports whether a result is that of the read, which goes on after an error.
+func (r *reporter) readAnswered(m job.Result) bool {
+	if !r.reading || r.flushing || m.ID != r.id {
+		return false
+	}
+	r.reading, r.failing = m.Err != nil, m.Err != nil
+	return true
 }
 
 // plan makes sure that a write follows if s is new.
@@ -92,7 +116,7 @@ func (r *reporter) plan(ctx actor.Context, s status) {
 	if r.active && s.next != 0 && s.record.Tick != 0 {
 		r.setFrequent(time.Duration(s.next-s.record.Tick) < job.MaxRoutinePause)
 	}
-	if !r.active || r.writing || s == r.sent {
+	if !r.active || r.reading || r.writing || s == r.sent {
 		return
 	}
 	at, patient := r.notBefore, r.isRoutine(s)
@@ -109,6 +133,8 @@ func (r *reporter) plan(ctx actor.Context, s status) {
 func (r *reporter) isRoutine(s status) bool {
 	now, sent := s.record, r.sent.record
 	switch {
+	case r.Plan.KeepsPause:
+		return false // the next leader needs the end of each run
 	case sent.Success == r.before.Success && sent.Failure == r.before.Failure:
 		return false // this term has written no result yet
 	case now.Tick == sent.Tick, sent.Running && !now.Running:
@@ -132,18 +158,16 @@ func (r *reporter) timerFired(ctx actor.Context, s status) {
 // write begins a write. It replaces the one that is under way.
 func (r *reporter) write(ctx actor.Context, s status) {
 	stopTimer(&r.timer)
-	if r.note == nil {
-		name := job.RunsName(r.Name)
-		r.note = ctx.Spawn("note "+name, job.NewNote(r.noteConfig(ctx, name)))
-	}
 	r.id++
 	r.sent, r.writing, r.notBefore = s, true, ctx.Now().Add(r.Timeout)
 	r.routineAt = ctx.Now().Add(r.Budget.Pause(r.Timeout))
-	if edit := r.newReport(ctx, s); r.flushing && r.stop != nil {
-		ctx.Send(r.note, r.lastUpdate(ctx, edit))
-	} else {
-		ctx.Send(r.note, job.Update{ID: r.id, Edit: edit})
+	edit := r.newReport(ctx, s)
+	var update job.Update
+	if r.flushing && r.stop != nil {
+		update = r.lastUpdate(ctx, &edit.news)
 	}
+	update.ID, update.Edit = r.id, edit
+	ctx.Send(r.open(ctx), update)
 }
 
 // newReport returns the edit with the news of this term, in moments of the wall clock.
@@ -179,7 +203,7 @@ func (r *reporter) newReport(ctx actor.Context, s status) report {
 		news.Failure, news.Error = byWall(own.Failure), own.Error
 		news.FailedBy, news.FailedTick = own.FailedBy, own.FailedTick
 	}
-	return report{news}
+	return report{news: news, keepsTimes: r.reading}
 }
 
 // answered takes in a result of the note's actor, and reports whether it was about the last write.
@@ -214,7 +238,7 @@ func (r *reporter) close(ctx actor.Context) {
 		r.count(-1)
 		r.setFrequent(false)
 	}
-	r.active, r.writing, r.flushing = false, false, false
+	r.active, r.reading, r.writing, r.flushing = false, false, false, false
 	stopTimer(&r.timer)
 	closeNote(ctx, &r.note)
 }
@@ -223,12 +247,18 @@ func (r *reporter) close(ctx actor.Context) {
 //
 // Its record names no plan. A durable leader of any version takes that for an edit of the times, so
 // it does not make up for ticks before Next, which have had their runs.
-type report struct{ news Record }
+type report struct {
+	news       Record
+	keepsTimes bool // the term has not learned when the pause of Every ends
+}
 
 // Apply implements [job.Edit].
 func (e report) Apply(old string) (string, bool) {
 	r := e.news
 	stored, _ := parseRecord(old)
+	if e.keepsTimes && stored.When != "" {
+		r.Next, r.When, r.Zone = stored.Next, stored.When, stored.Zone
+	}
 	if r.Tick == 0 {
 		if !stored.Volatile && (stored.Running || stored.RetryAt != 0) {
 			return old, false // a durable leader may come back for that tick, until a later one has run

@@ -47,7 +47,7 @@ func (d delay) Apply(old string) (string, bool) {
 // addTo sets the end of the delay. It also describes the job, unless a durable leader has done so.
 func (d delay) addTo(r *Record) {
 	r.DelayEnd = d.end
-	if away := time.Duration(d.start - r.Retired); d.plan.Set != "" && away >= 0 && away <= minRemoval {
+	if away := time.Duration(d.start - r.Retired); away >= 0 && away <= minRemoval {
 		r.Retired = 0 // the next leader could not know that the job was back in time; see wasRemoved
 	}
 	isNew := r.Pending || r.Next == 0 || d.fresh && r.Volatile

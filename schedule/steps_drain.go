@@ -29,6 +29,9 @@ func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
 	}
 	s.succession.stepsDown = m.Reason == term.SteppedDown
 	limit := s.Plan.Drain
+	if s.ShortenDrain != nil {
+		limit = s.ShortenDrain(limit)
+	}
 	if m.Unlimited {
 		limit = 0
 		s.succession.isReplaced = m.Reason == term.Stopped // otherwise the set moves the job

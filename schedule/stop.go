@@ -5,30 +5,31 @@ import (
 	"github.com/simba-go/simba/internal/job"
 )
 
-// Stop removes a job that is not durable, unless it is part of a shutdown. The last write of the term
-// cannot know that yet, so it records what is likely, and [job.NewStops] corrects it:
+// Stop removes a job that is volatile, or durable only by default, unless it is part of a shutdown. The
+// last write of the term cannot know that yet, so it records what is likely, and [job.NewStops]
+// corrects it:
 //
 //	the context of Stop  the last write   the correction
 //	is live              marks the job    Close within 40 s clears the mark
 //	is done              leaves the job   a client that is still open after 40 s marks it
 
-// lastUpdate returns the last write of a term that Stop has ended, and plans its correction.
-func (r *reporter) lastUpdate(ctx actor.Context, edit report) job.Update {
-	update := job.Update{ID: r.id}
-	stopped := job.Stopped{Note: job.RunsName(r.Name)}
-	if r.stop.Signalled {
-		edit.news.Slack += job.ShutdownTime + r.Timeout // the job is not overdue before its mark
-		mark := markStopped{writer: r.term.Token(), at: r.Wall()}
+// lastUpdate returns the last write of a term that Stop has ended, and plans its correction. It adds
+// to news, from which the caller makes the edit of that write.
+func (e *env) lastUpdate(ctx actor.Context, news *Record) job.Update {
+	var update job.Update
+	stopped := job.Stopped{Note: job.RunsName(e.Name)}
+	if e.stop.Signalled {
+		news.Slack += job.ShutdownTime + e.Timeout // the job is not overdue before its mark
+		mark := markStopped{writer: e.term.Token(), at: e.Wall()}
 		stopped.IfGoingOn = job.Update{Edit: mark, Lifetime: minRemoval}
 	} else {
-		edit.news.Retired = r.Wall()
+		news.Retired = e.Wall()
 		update.Lifetime = minRemoval // a leader that follows within it keeps the results
 		stopped.IfShutdown = job.Update{Edit: clearMark{}}
 	}
-	if r.stop.ReportTo != nil {
-		ctx.Send(r.stop.ReportTo, stopped)
+	if e.stop.ReportTo != nil {
+		ctx.Send(e.stop.ReportTo, stopped)
 	}
-	update.Edit = edit
 	return update
 }
 

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -49,6 +50,13 @@ func (n *tickNote) read(ctx actor.Context) { n.call(ctx, backend.Note{}) }
 func (n *tickNote) write(ctx actor.Context, m Moment) {
 	n.version++
 	n.call(ctx, backend.Note{Version: n.version, Text: job.TickText(int64(m))})
+}
+
+// writeExpiring writes a note that lives for a limited time. It is not retried.
+func (n *tickNote) writeExpiring(ctx actor.Context, m Moment, lifetime time.Duration) {
+	n.version++
+	n.sent = backend.Note{Version: n.version, Text: job.TickText(int64(m))}
+	n.calls.SendExpiring(ctx, n.term, n.sent, lifetime)
 }
 
 // revert restores the previous note, once. It has a greater version than the write that it undoes, so

@@ -108,6 +108,13 @@ func (t *timetable) setTick(ctx actor.Context, at actor.Instant) {
 	t.at, t.next, t.jitter = at, Moment(at), t.drawJitter(ctx)
 }
 
+// postpone moves the next tick of Every, unless it is later already.
+func (t *timetable) postpone(ctx actor.Context, to actor.Instant) {
+	if t.at.Before(to) {
+		t.setTick(ctx, to)
+	}
+}
+
 // runEnded sets the next tick of Every.
 func (t *timetable) runEnded(ctx actor.Context) {
 	if t.Plan.when.kind == every {

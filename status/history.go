@@ -193,6 +193,9 @@ func describe(r observe.Record) (event, bool) {
 	case observe.RunOverdue:
 		return set(bad, "a run ignores its timeout, and keeps later runs from starting in this process", nil)
 	case observe.TickLost:
+		if v.InDoubt {
+			return set(warning, "a tick gets no run, because it may have had one", nil)
+		}
 		return set(warning, "the term ended before a tick could run", nil)
 	case observe.RunEnded:
 		if v.Stopped {

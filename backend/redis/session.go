@@ -27,18 +27,18 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		return backend.Grant{}, err
 	}
 	var r replyReader
-	fields := r.fields(answer, 2)
+	fields := r.fields(answer, 3)
 	if fields == nil {
 		return backend.Grant{}, s.wrapErr(r.err)
 	}
-	state, ended := r.number(fields[0]), r.texts(fields[1])
+	state, ended, sinceLoss := r.number(fields[0]), r.texts(fields[1]), r.duration(fields[2])
 	if r.err != nil {
 		return backend.Grant{}, s.wrapErr(r.err)
 	}
 	s.warn(ctx, state)
 	s.cleanUpSessions(ended)
 	s.hasOpened.Store(true)
-	return backend.Grant{Session: id, Remaining: granted}, nil
+	return backend.Grant{Session: id, Remaining: granted, SinceLoss: sinceLoss}, nil
 }
 
 // Renew implements [backend.Driver].

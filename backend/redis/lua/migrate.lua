@@ -16,7 +16,7 @@ if not dry_run then withheld_time(0) end
 if withheld > 0 and inherited > 0 then return {steps, inherited, withheld} end
 steps[#steps + 1] = 'declare the namespace new, so that it grants leases immediately'
 if not dry_run then
-  redis.call('HSET', META, 'until', to_text(now))
+  redis.call('HSET', META, 'until', to_text(now), 'withheld', 0)
   withheld_time(0)
 end
 return {steps, 0, 0}
