@@ -74,7 +74,7 @@ func idleCalls(t *testing.T, n int, opts ...simba.ScheduleOption) (calls [2]int6
 
 // A standby checks its places in the queues once per lease, with up to 1,000 names in a call.
 func TestIdleSchedulesCostNoCalls(t *testing.T) {
-	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Volatile()}} {
 		one, many := idleCalls(t, 1, opts...), idleCalls(t, 50, opts...)
 		for i, role := range []string{"leader", "standby"} {
 			if one[i] == 0 || many[i] != one[i] {

@@ -20,17 +20,17 @@ func (f *fleet) wantState(state jobs.State, reason string) {
 
 func TestJobInItsInitialDelayIsListed(t *testing.T) {
 	for _, when := range []simba.When{simba.Rate(time.Hour), simba.Cron("10 * * * *", "UTC")} {
-		for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+		for _, opts := range [][]simba.ScheduleOption{nil, {simba.Volatile()}} {
 			inFleet(t, func(f *fleet) {
 				f.start("a", when, succeeds, append(opts, simba.InitialDelay(10*minute))...)
 				f.until(2 * second)
 				f.wantState(jobs.OK, "initial delay until 2000-01-01T00:10:00Z")
-				if j := f.job(); j.Durable != (opts != nil) || !j.Next.Equal(at(10*minute)) || j.When == "" {
+				if j := f.job(); j.Durable != (opts == nil) || !j.Next.Equal(at(10*minute)) || j.When == "" {
 					t.Errorf("%v is listed as %+v", when, j)
 				}
 				f.until(11 * minute)
 				f.wantRuns("00:10 a 00:10 #1")
-				if j := f.job(); j.State != jobs.OK || j.Reason != "" || j.Durable != (opts != nil) {
+				if j := f.job(); j.State != jobs.OK || j.Reason != "" || j.Durable != (opts == nil) {
 					t.Errorf("after its run, %v is listed as %+v", when, j)
 				}
 			})

@@ -113,7 +113,7 @@ func TestHandoversUseUpNoAttempts(t *testing.T) {
 	killed := func(ctx context.Context) error { <-ctx.Done(); return errors.New("signal: killed") }
 	withLeaders(t, func(l *leaders) {
 		for _, work := range []func(context.Context) error{hangs, killed, hangs} {
-			l.deploy(4*minute, nightly, work, simba.Retry(2, minute))
+			l.deploy(4*minute, nightly, work, simba.Retry(2, minute), simba.Drain(0))
 		}
 		if s := l.schedule.Snapshot(); s.LastErr != nil || !s.LastFailure.IsZero() {
 			t.Errorf("the handovers count as failures: %+v", s)

@@ -95,7 +95,7 @@ var nightly = simba.Cron("3 0 * * *", "UTC")
 func TestRetryOnEachLeader(t *testing.T) {
 	withLeaders(t, func(l *leaders) {
 		retry := simba.Retry(5, minute)
-		l.deploy(4*minute, nightly, hangs, retry)
+		l.deploy(4*minute, nightly, hangs, retry, simba.Drain(0))
 		l.deploy(2*minute, nightly, hangs, retry)
 		l.Crash()
 		l.Process = nil
@@ -167,7 +167,7 @@ func TestTickWithoutDurable(t *testing.T) {
 
 func TestScheduleIsNotSilent(t *testing.T) {
 	withLeaders(t, func(l *leaders) {
-		l.deploy(minute, simba.Cron("0 0 */2 * 1", "UTC"), succeeds)
+		l.deploy(minute, simba.Cron("0 0 */2 * 1", "UTC"), succeeds, simba.Volatile())
 		l.deploy(5*minute, simba.Rate(math.MaxInt64), succeeds, simba.Durable())
 		l.want("00:01 for 00:01 #1", "day of month AND the day of week", `ERROR msg="simba: a schedule has no next tick`)
 		if l.schedule.Snapshot().LastErr == nil {
@@ -177,7 +177,7 @@ func TestScheduleIsNotSilent(t *testing.T) {
 }
 
 func TestNeverIsNotStalled(t *testing.T) {
-	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Volatile()}} {
 		withLeaders(t, func(l *leaders) {
 			l.deploy(minute, onRequest, succeeds, opts...)
 			if s := l.schedule.Snapshot(); !s.OnRequest || !s.Next.IsZero() || s.LastErr != nil {

@@ -47,7 +47,7 @@ func TestInterruptedRunNamesTheProcessThatDied(t *testing.T) {
 }
 
 func TestRecordShowsTheTimes(t *testing.T) {
-	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Volatile()}} {
 		inFleet(t, func(f *fleet) {
 			f.start("a", simba.Cron("0 3 * * *", "Europe/Berlin"), succeeds, opts...)
 			f.until(minute)
@@ -55,7 +55,7 @@ func TestRecordShowsTheTimes(t *testing.T) {
 			if r.When != "0 3 * * *" || r.Zone != "Europe/Berlin" || r.Next != momentAt(2*time.Hour) {
 				t.Errorf("the record is %+v, want the times of the schedule", r)
 			}
-			if r.Volatile != (opts == nil) {
+			if r.Volatile != (opts != nil) {
 				t.Errorf("with %d options, Volatile is %t", len(opts), r.Volatile)
 			}
 		})
@@ -87,10 +87,10 @@ func TestHandoverWritesTheLastResult(t *testing.T) {
 func TestRunsAndHandoversDoNotWaitForTheRecord(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		must(f.cluster.Start("blocker").Lock(ctx, job.RunsName("report")))
-		a := f.start("a", simba.Rate(minute), succeeds)
+		a := f.start("a", simba.Rate(minute), succeeds, simba.Volatile())
 		f.until(minute)
 		a.Close(ctx)
-		f.start("b", simba.Rate(minute), succeeds).Close(ctx)
+		f.start("b", simba.Rate(minute), succeeds, simba.Volatile()).Close(ctx)
 		if took := time.Since(at(minute)); took > second {
 			t.Errorf("the handovers took %v, want at most 1s", took)
 		}
@@ -122,7 +122,7 @@ func TestScheduleThatIsDurableAgainRepeatsNoTick(t *testing.T) {
 // The run may have ended after the last write of the record.
 func TestDurableLeaderDoesNotRepeatARunThatWasNotDurable(t *testing.T) {
 	inFleet(t, func(f *fleet) {
-		a := f.start("a", nightly, hangs)
+		a := f.start("a", nightly, hangs, simba.Volatile())
 		f.start("b", nightly, succeeds, simba.Retry(3, second))
 		f.until(4 * minute)
 		if r := f.record(); !r.Running {
@@ -141,7 +141,7 @@ func TestRetryOutlastsALeaderThatIsNotDurable(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		retry := simba.Retry(2, 2*minute)
 		f.start("a", nightly, fails, retry)
-		b := f.start("b", simba.Cron("0 4 * * *", "UTC"), succeeds)
+		b := f.start("b", simba.Cron("0 4 * * *", "UTC"), succeeds, simba.Volatile())
 		f.until(4 * minute)
 		b.Close(ctx)
 		f.until(6 * minute)

@@ -114,6 +114,7 @@ func (s *schedule) claimAnswered(ctx actor.Context, r *job.Request) {
 
 // adoptRequest ends an attempt that an earlier leader has left without a result.
 func (s *schedule) adoptRequest(ctx actor.Context, r job.Request) {
+	s.timetable.runWasCutOff(ctx)
 	lastEnd := Moment(r.Ended) * Moment(time.Millisecond) // a retry has begun after it
 	lost := attemptID{r.ID, r.Attempt}
 	r.Deaths = s.attempts.addDeath(r.Deaths, lost, max(began(r), lastEnd), &s.requests.survivor)

@@ -122,6 +122,13 @@ func (t *timetable) runEnded(ctx actor.Context) {
 	}
 }
 
+// runWasCutOff makes the next tick of Every due, if its pause would otherwise go on.
+func (t *timetable) runWasCutOff(ctx actor.Context) {
+	if t.Plan.KeepsPause && ctx.Now().Before(t.at) {
+		t.setTick(ctx, ctx.Now())
+	}
+}
+
 // takeByOwnClock takes the tick of Every or Rate if it is due, and otherwise waits.
 func (t *timetable) takeByOwnClock(ctx actor.Context) (due dueTick, ok bool) {
 	now := ctx.Now()

@@ -41,6 +41,44 @@ func TestWarningsOfLostData(t *testing.T) {
 	expect(s, "at an emptied server", "data")
 }
 
+// A process that starts long after a crash must learn of it, or it would repeat a lost tick.
+func TestNewSessionLearnsOfALoss(t *testing.T) {
+	server := startServer(t)
+	s := openGranting(t, server, newNamespace())
+	sinceLoss := func() time.Duration {
+		t.Helper()
+		grant, err := s.Open(s.Ctx, time.Millisecond, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return grant.SinceLoss
+	}
+	session := s.OpenSession(waitLimit)
+	s.MustAcquireAll(session, "report")
+	s.CloseSession(s.Ctx, session)
+	if got := sinceLoss(); got != 0 {
+		t.Errorf("before the restart: got %v, want no loss", got)
+	}
+	s.admin("SAVE")
+	began := time.Now()
+	restart(t, server)
+	drivertest.Eventually(t, "the store answers", func() bool {
+		_, err := s.Open(s.Ctx, time.Millisecond, "")
+		return err == nil
+	})
+	noticed := time.Now()
+	drivertest.Eventually(t, "the server grants leases", func() bool {
+		least, got := time.Since(noticed), sinceLoss()
+		if most := time.Since(began); got <= 0 || got < least-time.Millisecond || got > most {
+			t.Fatalf("got %v, want %v to %v", got, least, most)
+		}
+		return !rawClient(t, server).HExists(s.Ctx, s.key("meta"), "withholding").Val()
+	})
+	if sinceLoss() == 0 {
+		t.Error("the loss is forgotten when the server grants leases again")
+	}
+}
+
 func TestMemorySettingsChange(t *testing.T) {
 	s := openGranting(t, startServer(t), newNamespace())
 	await := func(cause string) {

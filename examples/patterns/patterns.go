@@ -70,24 +70,6 @@ func runNow(ctx context.Context, store simba.Store) error {
 	return err
 }
 
-// scheduleWithPause runs fn again when pause has passed since its last success, in any process.
-func scheduleWithPause(client *simba.Client, pause time.Duration, fn simba.TaskFunc) error {
-	_, err := client.Schedule("crawl", simba.Every(time.Minute), func(ctx context.Context, t *simba.Term) error {
-		saved, err := t.LoadCheckpoint(ctx)
-		if err != nil {
-			return err
-		}
-		if ended, err := time.Parse(time.RFC3339, string(saved)); err == nil && time.Since(ended) < pause {
-			return nil
-		}
-		if err := fn(ctx, t); err != nil {
-			return err
-		}
-		return t.SaveCheckpoint(ctx, time.Now().AppendFormat(nil, time.RFC3339Nano))
-	}, simba.Reliable())
-	return err
-}
-
 // scheduleInWindow runs fn each hour from 08:00 to 17:00, for the ticks up to end.
 func scheduleInWindow(client *simba.Client, end time.Time, fn simba.TaskFunc) error {
 	_, err := client.Schedule("calls", simba.Cron("0 8-17 * * *", "Europe/Berlin"), func(ctx context.Context, t *simba.Term) error {

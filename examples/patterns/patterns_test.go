@@ -115,32 +115,6 @@ func TestRunNowReturnsTheResult(t *testing.T) {
 	})
 }
 
-func TestPauseOutlastsDeployments(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var runs []string
-		crawl := func(context.Context, *simba.Term) error {
-			runs = append(runs, time.Now().UTC().Format("15:04"))
-			if len(runs) == 2 {
-				return errors.New("down")
-			}
-			time.Sleep(10 * time.Minute)
-			return nil
-		}
-		cluster := simbatest.New(t)
-		for range 6 {
-			p := cluster.Start("replica", simba.WithLease(day))
-			if err := scheduleWithPause(p.Client, time.Hour, crawl); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(33 * time.Minute)
-			if err := p.Close(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		want(t, runs, "00:00", "01:10", "01:11", "02:21")
-	})
-}
-
 func TestWindowAndEndDate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// at returns a time in Berlin, in January 2000.

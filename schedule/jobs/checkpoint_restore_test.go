@@ -98,7 +98,7 @@ func TestRestoreAsksAllOwnersTogether(t *testing.T) {
 		"one member":     {1, 64, simba.CrashBackoff(), 8 * time.Second},
 		"twelve members": {12, 64, simba.CrashBackoff(), 8 * time.Second},
 		"two batches":    {2, 1001, simba.OnReturn(simba.Restart), 16 * time.Second},
-		"schedules":      {3, 8, simba.OnSchedule(simba.Rate(time.Hour), simba.Retry(3, time.Second)), 8 * time.Second},
+		"schedules":      {3, 8, simba.OnSchedule(simba.Rate(time.Hour), simba.Retry(3, time.Second), simba.Drain(0)), 8 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

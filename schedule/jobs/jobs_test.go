@@ -173,7 +173,7 @@ func TestStatesOfASchedule(t *testing.T) {
 }
 
 func TestRunWaitsForTheTickAndKeepsTheRhythm(t *testing.T) {
-	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Volatile()}} {
 		inFleet(t, func(t *testing.T, f *fleet) {
 			f.hourly(f.start("a"), takes(10*time.Minute), opts...)
 			time.Sleep(31 * time.Minute)

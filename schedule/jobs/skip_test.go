@@ -12,7 +12,7 @@ import (
 var skipMissed = jobs.ResumeOptions{SkipMissed: true}
 
 func TestSkipMissedWaitsForTheNextTick(t *testing.T) {
-	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Volatile()}} {
 		inFleet(t, func(t *testing.T, f *fleet) {
 			f.hourly(f.start("a"), quick, opts...)
 			must(f.Pause(ctx, "report", jobs.PauseOptions{}))
@@ -63,7 +63,7 @@ func TestSkipMissedWithoutTheWallClock(t *testing.T) {
 }
 
 func TestNeverRunsOnlyOnRequest(t *testing.T) {
-	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable(), simba.Retry(3, time.Minute)}} {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Volatile()}, {simba.Retry(3, time.Minute)}} {
 		inFleet(t, func(t *testing.T, f *fleet) {
 			run := func(context.Context, *simba.Term) error { f.log("run"); return nil }
 			must(f.start("a").Schedule("repair", simba.Cron("@never", ""), run, opts...))

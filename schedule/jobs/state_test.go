@@ -324,7 +324,7 @@ func TestTicksOutweighAnEarlierRequest(t *testing.T) {
 }
 
 func TestFailureKeepsItsProcessAfterAHandover(t *testing.T) {
-	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Durable()}} {
+	for _, opts := range [][]simba.ScheduleOption{nil, {simba.Volatile()}} {
 		inFleet(t, func(t *testing.T, f *fleet) {
 			a := f.start("a")
 			f.hourly(a, func(context.Context) error { return errors.New("disk full") }, opts...)
@@ -334,7 +334,7 @@ func TestFailureKeepsItsProcessAfterAHandover(t *testing.T) {
 			time.Sleep(time.Minute)
 			j := f.wantState("report", jobs.Failed)
 			got := []string{j.Leader, j.FailedBy, j.FailedTick.Format("15:04"), j.Error, j.When, j.Zone}
-			if strings.Join(got, "|") != "b|a|00:30|disk full|30 * * * *|UTC" || j.Durable != (opts != nil) {
+			if strings.Join(got, "|") != "b|a|00:30|disk full|30 * * * *|UTC" || j.Durable != (opts == nil) {
 				t.Errorf("got %+v", j)
 			}
 		})

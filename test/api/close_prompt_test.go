@@ -189,7 +189,7 @@ func TestTermOutlastsTheWaitOfCloseForALock(t *testing.T) {
 		"partition": func(c *simba.Client, work simba.TaskFunc) {
 			must(c.Share("job", 1, func(ctx context.Context, _ int, term *simba.Term) error { return work(ctx, term) }))
 		},
-		"run": func(c *simba.Client, work simba.TaskFunc) { must(c.Schedule("job", simba.Rate(time.Hour), work)) },
+		"run": func(c *simba.Client, work simba.TaskFunc) { must(c.Schedule("job", simba.Rate(time.Second), work)) },
 		"run with Retry and Drain": func(c *simba.Client, work simba.TaskFunc) {
 			must(c.Schedule("job", simba.Rate(time.Hour), work, simba.Retry(3, time.Second), simba.Drain(time.Second)))
 		},

@@ -80,6 +80,8 @@ func (c *programClient) ownPlan(key string) (jobPlan, simba.When, []simba.Schedu
 		opts = append(opts, draw(simba.Retry)(plan.attempts, plan.backoff), draw(simba.RetryWithin)(plan.retryIn))
 	} else if plan.durable {
 		opts = append(opts, draw(simba.Durable)())
+	} else if c.seed%16 < 8 {
+		opts = append(opts, draw(simba.Volatile)())
 	}
 	if plan.durable && c.seed%3 == 0 { // a permit is always free, so the judge expects the same runs
 		opts = append(opts, draw(simba.LimitRuns)("limit", []int{40, 16, 17, 500}[c.seed/3%4]))

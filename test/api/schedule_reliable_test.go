@@ -155,7 +155,7 @@ func TestRolloutToReliableKeepsAWaitingRetry(t *testing.T) {
 	}
 }
 
-func TestDrainOfZeroIsNoEdit(t *testing.T) {
+func TestDrainOfZeroIsAnEditOfTheDefault(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		set := must(env.start().ScheduleSet("reports"))
 		tokenWith := func(options ...simba.ScheduleOption) uint64 {
@@ -166,8 +166,8 @@ func TestDrainOfZeroIsNoEdit(t *testing.T) {
 			time.Sleep(time.Minute)
 			return env.holder("reports.a").Token
 		}
-		if before, after := tokenWith(), tokenWith(simba.Drain(0)); before == 0 || after != before {
-			t.Errorf("the token was %d, and is %d", before, after)
+		if before, after := tokenWith(), tokenWith(simba.Drain(0)); before == 0 || after <= before {
+			t.Errorf("the token was %d, and is %d; want a new term", before, after)
 		}
 	})
 }

@@ -104,8 +104,7 @@ func TestKeyOfAWorkerKeepsItsTimeForACleanup(t *testing.T) {
 	}
 }
 
-// The key begins its drain late, because a different schedule has a longer Drain. test/oracle
-// compares many more such cases with the releases.
+// The key begins its drain late, because a different schedule has a longer Drain.
 func TestRunKeepsItsTermWhileTheKeyOfItsWorkerDrains(t *testing.T) {
 	for _, row := range workerContexts[:3] {
 		virtualTime(t, func(t *testing.T, env *testEnv) {

@@ -45,7 +45,9 @@ func printedForms(t *testing.T) map[string][]simba.ScheduleOption {
 			}
 			options = append(options, printedOptions[call])
 		}
-		forms[strings.Join(calls, ",")] = options
+		if len(options) > 0 { // defaults_test.go has the form without any
+			forms[strings.Join(calls, ",")] = options
+		}
 	}
 	return forms
 }

@@ -21,12 +21,12 @@ func scheduleInvoices(client *simba.Client, sendAll simba.TaskFunc) error {
 }
 
 func scheduleOfTheReadme(client *simba.Client, sendAll simba.TaskFunc) (err error) {
-	_, err = client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll, simba.Reliable())
+	_, err = client.Schedule("invoices", simba.Cron("0 3 * * *", "Europe/Berlin"), sendAll)
 	return err
 }
 
 func scheduleOfTheTour(client *simba.Client, sendReport simba.TaskFunc) (err error) {
-	_, err = client.Schedule("report", simba.Cron("0 3 * * *", "Europe/Berlin"), sendReport, simba.Reliable())
+	_, err = client.Schedule("report", simba.Cron("0 3 * * *", "Europe/Berlin"), sendReport)
 	return err
 }
 
@@ -39,8 +39,7 @@ func scheduleOfTheReference(client *simba.Client, writeReport func(context.Conte
 	schedule, err := client.Schedule("report", simba.Cron("0 3 * * *", "Europe/Berlin"),
 		func(ctx context.Context, t *simba.Term) error {
 			return writeReport(ctx, simba.TickOf(ctx).Time)
-		},
-		simba.Reliable())
+		})
 	return schedule, err
 }
 
@@ -133,23 +132,6 @@ func remindWithSimba(client *simba.Client, remind func(ctx context.Context, from
 		tick := simba.TickOf(ctx)
 		from := tick.Time.Add(-time.Duration(tick.Skipped) * time.Minute)
 		return remind(ctx, from, tick.Time.Add(time.Minute))
-	}, simba.Reliable())
-	return err
-}
-
-func scheduleWithPause(client *simba.Client, pause time.Duration, fn simba.TaskFunc) error {
-	_, err := client.Schedule("crawl", simba.Every(time.Minute), func(ctx context.Context, t *simba.Term) error {
-		saved, err := t.LoadCheckpoint(ctx)
-		if err != nil {
-			return err
-		}
-		if ended, err := time.Parse(time.RFC3339, string(saved)); err == nil && time.Since(ended) < pause {
-			return nil
-		}
-		if err := fn(ctx, t); err != nil {
-			return err
-		}
-		return t.SaveCheckpoint(ctx, time.Now().AppendFormat(nil, time.RFC3339Nano))
 	}, simba.Reliable())
 	return err
 }

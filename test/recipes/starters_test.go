@@ -93,11 +93,6 @@ func reminders(_ context.Context, client *simba.Client, work workFunc) error {
 	return remindWithSimba(client, func(ctx context.Context, from, _ time.Time) error { return work(ctx, from.String()) })
 }
 
-// withPause has no ticks, so any run within the hour is a repetition.
-func withPause(_ context.Context, client *simba.Client, work workFunc) error {
-	return scheduleWithPause(client, time.Hour, func(ctx context.Context, _ *simba.Term) error { return work(ctx, "") })
-}
-
 func inWindow(_ context.Context, client *simba.Client, work workFunc) error {
 	return scheduleInWindow(client, time.Now().AddDate(1, 0, 0), work.task)
 }

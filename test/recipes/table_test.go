@@ -46,10 +46,10 @@ var (
 )
 
 var table = []row{
-	{page: "README.md", part: `"invoices"`, start: readme},
-	{page: "doc.go", part: `"report"`, start: tour},
+	{page: "README.md", part: `"invoices"`, start: readme, loses: withoutRetries},
+	{page: "doc.go", part: `"report"`, start: tour, loses: withoutRetries},
 	{page: "docs/getting-started.md", part: `"report"`, start: tutorial},
-	{page: "docs/schedules.md", part: `"report"`, start: reference},
+	{page: "docs/schedules.md", part: `"report"`, start: reference, loses: withoutRetries},
 	{page: nightlyPage, part: `"invoices"`, start: invoices},
 	{page: nightlyPage, part: "invoiceEach", start: invoicesWithKeys},
 	{page: "docs/recipes/customers.md", part: `"reports"`, start: reportOfEachCustomer},
@@ -57,7 +57,6 @@ var table = []row{
 	{page: switchingPage, part: "refreshAll", start: formerTickerWithPool},
 	{page: switchingPage, part: "reportWithSimba", start: formerRobfig, due: 210 * time.Minute},
 	{page: switchingPage, part: "remindWithSimba", start: reminders},
-	{page: patternsPage, part: "scheduleWithPause", start: withPause},
 	{page: patternsPage, part: "scheduleInWindow", start: inWindow, due: 7 * time.Hour},
 
 	{page: nightlyPage, part: "schedule invoices"},

@@ -17,18 +17,20 @@ import (
 // resolves the link to the clone, because Go would compile all of Simba again under a different path.
 func TestProgramOfTheReadme(t *testing.T) {
 	testtier.Core(t)
-	followReadme(t, `go mod edit -replace "github.com/simba-go/simba=$(cd ../simba && pwd -P)"
+	followReadme(t, readme, `go mod edit -replace "github.com/simba-go/simba=$(cd ../simba && pwd -P)"
 		cp ../simba/go.sum . && go list -mod=mod -deps . >/dev/null`)
 }
 
 func TestProgramOfTheReadmeWithTidy(t *testing.T) {
 	testtier.Long(t)
-	followReadme(t, "go mod tidy")
+	followReadme(t, readme, "go mod tidy")
 }
 
-// followReadme builds the README's program in an empty folder, and runs two replicas of it.
-func followReadme(t *testing.T, tidy string) {
-	program, setUp, request := readmeSteps(t)
+const readme = "../../README.md"
+
+// followReadme builds the program of a README in an empty folder, and runs two replicas of it.
+func followReadme(t *testing.T, path, tidy string) {
+	program, setUp, request := readmeSteps(t, path)
 	folder := folderBesideClone(t)
 	check(t, os.WriteFile(filepath.Join(folder, "main.go"), []byte(program), 0o600))
 	setUp, _, found := strings.Cut(setUp, "go run .") // go run would not pass a signal on
@@ -63,8 +65,8 @@ func followReadme(t *testing.T, tidy string) {
 }
 
 // readmeSteps returns the README's first Go code, and the two blocks of commands that follow it.
-func readmeSteps(t *testing.T) (program, setUp, request string) {
-	text, err := os.ReadFile("../../README.md")
+func readmeSteps(t *testing.T, path string) (program, setUp, request string) {
+	text, err := os.ReadFile(path)
 	check(t, err)
 	var blocks []string
 	for _, match := range instruction.FindAllStringSubmatch(string(text), -1) {

@@ -91,8 +91,8 @@ func (w *world) judgeSilence() {
 		}
 	}
 	for _, r := range w.runs {
-		// The next leader reports a crash, if the schedule is durable and still wanted.
-		isReported := r.job != "cleanup" && !w.operator.mayBePaused(r.job) && !w.wasRemoved(r.job, r.began) &&
+		// The next leader reports a crash, if the schedule is still wanted.
+		isReported := !w.operator.mayBePaused(r.job) && !w.wasRemoved(r.job, r.began) &&
 			w.operator.cancelled[r.tick.Time].IsZero()
 		if !r.failedByItself() && (r.err != errCrashed || !isReported) {
 			continue

@@ -23,6 +23,7 @@ func (w *world) judgeDueWork() {
 		w.expectReport(night)
 		w.expectTick("stock:0", night)
 		w.expectTick("stock:1", night)
+		w.expectRun("cleanup", night)
 	}
 	for customer := range customers + w.Exports {
 		w.expectExport(w.exportHistory(customer))
@@ -91,6 +92,18 @@ func (w *world) expectTick(job string, tick time.Time) {
 	isSkipped := !slices.ContainsFunc(w.operator.accepted, tick.Equal) && tick.Before(w.operator.skipped[job])
 	if !isSkipped && w.failedAttempts(job, tick) < attempts {
 		w.expectDone(tickPiece(job, tick))
+	}
+}
+
+// expectRun expects that a tick of a schedule without retries has had its one run. Trouble can end that
+// run before its function is called, but not in silence.
+func (w *world) expectRun(job string, tick time.Time) {
+	runs := w.runsOf(job, tick)
+	isPrevented := w.operator.mayBePaused(job) || tick.Before(w.operator.skipped[job])
+	if len(runs) > 1 {
+		w.fail("repeated work: %v has had %d runs", tickPiece(job, tick), len(runs))
+	} else if len(runs) == 0 && !isPrevented && w.failedAttempts(job, tick) == 0 {
+		w.fail("lost work: %v has had no run", tickPiece(job, tick))
 	}
 }
 

@@ -68,7 +68,7 @@ func (w *world) isRecorded(r *replica, at time.Time) bool {
 	return !w.wasHit(r, at.Add(-w.Lease), at.Add(w.renewInterval()+time.Second))
 }
 
-// lag is the time that the result of Once, a partition or a plain schedule may take to the store.
+// lag is the time that the result of Once or a partition may take to the store.
 func (v view) lag() time.Duration { return v.w.renewInterval() + time.Second }
 
 func (w *world) judgeState(v view) {
@@ -104,9 +104,6 @@ func (w *world) judgeSchedule(v view) {
 			last = r
 		}
 	}
-	if v.Name == "cleanup" && !w.judgePlainSchedule(v, isRunning || time.Since(last.ended) < v.lag()) {
-		return
-	}
 	if v.isCalmSince(time.Now()) {
 		v.expect(isRunning == v.Running, "that is not so: see its runs")
 		v.expect(v.State != jobs.Waiting || w.Limit > 0 && !v.atRest, "a permit is free")
@@ -125,17 +122,6 @@ func (w *world) judgeSchedule(v view) {
 		hasNoResult := len(runs) > 0 && last.ended.IsZero() // stopped by a handover, and then dropped
 		v.expect(v.State != jobs.Unknown || !v.atRest || hasNoResult, "all is known")
 	}
-}
-
-// judgePlainSchedule judges a schedule that is not durable, and reports whether its record must be
-// current. It lags behind a run and a change of leader, and no run waits for it.
-func (w *world) judgePlainSchedule(v view, hasNews bool) (isCurrent bool) {
-	night := lastTick(reportHour, time.Now().Add(-v.lag()))
-	if !hasNews && night.After(w.start) && w.done[tickPiece(v.Name, night)] == nil && v.isCalmSince(time.Now()) {
-		v.expect(v.State != jobs.OK, "its last tick is not done")
-		return v.atRest && len(w.runsOf(v.Name, night)) > 0
-	}
-	return !hasNews && (v.atRest || v.State != jobs.Unknown)
 }
 
 func (w *world) judgeOnce(v view) {

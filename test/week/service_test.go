@@ -16,7 +16,7 @@ const (
 	itemsPerCustomer = 2
 	partitions       = 4
 	attempts         = 3
-	cleanupDrain     = 10 * time.Minute
+	cleanupDrain     = 20 * time.Second // the default
 	exportTimeout    = 9 * time.Minute
 	keepWebhooks     = 3 * day
 )
@@ -59,8 +59,7 @@ func (s *service) start() error {
 		return s.consume(ctx, t)
 	})
 	_, errOutbox := s.client.Run("outbox", s.consume)
-	_, errCleanup := s.client.Schedule("cleanup", s.nightly, s.simpleJob("cleanup"),
-		simba.Drain(cleanupDrain))
+	_, errCleanup := s.client.Schedule("cleanup", s.nightly, s.simpleJob("cleanup"))
 	_, errStock := s.client.Share("stock", 2, func(ctx context.Context, _ int, t *simba.Term) error {
 		return s.simpleJob(t.Name())(ctx, t)
 	}, simba.OnSchedule(s.nightly, simba.Retry(attempts, s.backoff), simba.Drain(s.drain)))

@@ -1,0 +1,181 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testkit/teststore"
+	"github.com/simba-go/simba/observe"
+)
+
+// endingCalls start an hourly run, and return a call that ends its term.
+var endingCalls = map[string]func(*simba.Client, simba.TaskFunc, ...simba.ScheduleOption) func(context.Context) error{
+	"Close": func(c *simba.Client, fn simba.TaskFunc, opts ...simba.ScheduleOption) func(context.Context) error {
+		must(c.Schedule("job", simba.Rate(time.Hour), fn, opts...))
+		return c.Close
+	},
+	"Close during a drain": func(c *simba.Client, fn simba.TaskFunc, opts ...simba.ScheduleOption) func(context.Context) error {
+		s := must(c.Schedule("job", simba.Every(time.Hour), fn, opts...))
+		return func(ctx context.Context) error {
+			go s.StepDown(context.Background(), time.Hour)
+			time.Sleep(time.Nanosecond)
+			return c.Close(ctx)
+		}
+	},
+	"Stop": func(c *simba.Client, fn simba.TaskFunc, opts ...simba.ScheduleOption) func(context.Context) error {
+		return must(c.Schedule("job", simba.Rate(time.Hour), fn, opts...)).Stop
+	},
+	"StepDown": func(c *simba.Client, fn simba.TaskFunc, opts ...simba.ScheduleOption) func(context.Context) error {
+		s := must(c.Schedule("job", simba.Rate(time.Hour), fn, opts...))
+		return func(ctx context.Context) error { return s.StepDown(ctx, time.Hour) }
+	},
+	"Leave": func(c *simba.Client, fn simba.TaskFunc, opts ...simba.ScheduleOption) func(context.Context) error {
+		run := func(ctx context.Context, _ int, t *simba.Term) error { return fn(ctx, t) }
+		return must(c.Share("job", 1, run, simba.OnSchedule(simba.Rate(time.Hour), opts...))).Leave
+	},
+	"Stop of a set": func(c *simba.Client, fn simba.TaskFunc, opts ...simba.ScheduleOption) func(context.Context) error {
+		set := must(c.ScheduleSetWith("jobs", opts...))
+		must(0, set.Update([]simba.ScheduleEntry{{Name: "a", When: simba.Rate(time.Hour), Func: fn}}))
+		return set.Stop
+	},
+}
+
+func TestDefaultDrainLeavesHalfOfTheCallersTime(t *testing.T) {
+	for name, start := range endingCalls {
+		for _, c := range []struct {
+			opts          []simba.ScheduleOption
+			timeout, want time.Duration
+		}{
+			{nil, time.Hour, 20 * time.Second},
+			{nil, 30 * time.Second, 15 * time.Second},
+			{nil, 2 * time.Second, time.Second},
+			{nil, -time.Second, 20 * time.Second}, // as after SIGTERM
+			{[]simba.ScheduleOption{simba.Drain(25 * time.Second)}, 30 * time.Second, 25 * time.Second},
+			{[]simba.ScheduleOption{simba.Drain(0)}, 30 * time.Second, 0},
+		} {
+			t.Run(fmt.Sprint(name, "/", c.timeout, "/", len(c.opts)), func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					cancelled := make(chan time.Time, 1)
+					end := start(env.start().Client, func(ctx context.Context, _ *simba.Term) error {
+						<-ctx.Done()
+						cancelled <- time.Now()
+						return ctx.Err()
+					}, c.opts...)
+					time.Sleep(time.Minute)
+					began := time.Now()
+					ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+					defer cancel()
+					if err := end(ctx); err != nil {
+						t.Error(err)
+					}
+					if got := (<-cancelled).Sub(began).Round(time.Millisecond); got != c.want {
+						t.Errorf("the run was cancelled after %v, want %v", got, c.want)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestScheduleDoesNotWaitForAStoreThatIsSilentAboutNotes(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		silent := teststore.Filter(teststore.Basic(env.store), func(msg actor.Message) bool {
+			_, isNote := msg.(*backend.NoteRequest)
+			return !isNote
+		})
+		c := must(env.open(t.Context(), silent))
+		defer c.Close(t.Context())
+		var runs atomic.Int32
+		began := time.Now()
+		for i, when := range []simba.When{simba.Rate(time.Hour), simba.Every(time.Hour), simba.Cron("1 * * * *", "UTC")} {
+			must(c.Schedule(fmt.Sprint("job-", i), when, func(context.Context, *simba.Term) error {
+				runs.Add(1)
+				return nil
+			}))
+		}
+		if took := time.Since(began); took != 0 {
+			t.Errorf("Schedule took %v, want no wait", took)
+		}
+		time.Sleep(2 * time.Minute)
+		if runs.Load() != 3 {
+			t.Errorf("%d runs, want 3", runs.Load())
+		}
+	})
+}
+
+// lossAnswers passes the answers of a store on, and adds a loss of notes to each new session.
+type lossAnswers struct {
+	actor.Ref
+	at time.Time
+}
+
+func (l lossAnswers) Tell(msg actor.Message) {
+	if m, ok := msg.(*backend.OpenAnswer); ok {
+		m.Grant.SinceLoss = time.Since(l.at)
+	}
+	l.Ref.Tell(msg)
+}
+
+// The store shows no tick since midnight, and the next leader begins at 00:25.
+func TestNoTickFromBeforeALossIsMadeUpFor(t *testing.T) {
+	reports := map[string]func(*backend.OpenRequest, time.Time){
+		"grant": func(r *backend.OpenRequest, at time.Time) { r.ReplyTo = lossAnswers{r.ReplyTo, at} },
+		"warning": func(r *backend.OpenRequest, _ time.Time) {
+			r.WarnTo.Tell(&backend.StoreWarning{Cause: "data", Text: "restored"})
+		},
+	}
+	for _, when := range []simba.When{simba.Cron("*/10 * * * *", "UTC"), simba.Rate(10 * time.Minute)} {
+		for _, c := range []struct {
+			report string
+			lossAt time.Duration
+			opts   []simba.ScheduleOption
+			want   string
+			lost   int
+		}{
+			{"grant", 22 * time.Minute, nil, "00:30", 1},
+			{"grant", 22 * time.Minute, []simba.ScheduleOption{simba.Durable()}, "00:30", 1},
+			{"grant", 15 * time.Minute, nil, "00:20 00:30", 1},
+			{"grant", 5 * time.Minute, nil, "00:20 00:30", 0},
+			{"grant", 22 * time.Minute, []simba.ScheduleOption{simba.Reliable()}, "00:20 00:30", 0},
+			{"warning", 0, nil, "00:30", 1},
+		} {
+			t.Run(fmt.Sprint(when, "/", c.report, "/", c.lossAt, "/", len(c.opts)), func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					lossAt := time.Now().Add(c.lossAt)
+					first := must(env.open(t.Context(), env.store))
+					must(first.Schedule("job", when, noTask, c.opts...))
+					time.Sleep(time.Minute)
+					must(0, first.Close(t.Context()))
+					time.Sleep(24 * time.Minute)
+
+					events := eventLog{wait: env.wait}
+					next := must(env.open(t.Context(), teststore.Observe(env.store, func(msg actor.Message) {
+						if r, ok := msg.(*backend.OpenRequest); ok {
+							reports[c.report](r, lossAt)
+						}
+					})))
+					defer next.Close(t.Context())
+					must(0, next.Subscribe(events.add))
+					var ticks textLog
+					must(next.Schedule("job", when, func(ctx context.Context, _ *simba.Term) error {
+						ticks.add(simba.TickOf(ctx).Time.Format("15:04"))
+						return nil
+					}, c.opts...))
+					time.Sleep(6 * time.Minute)
+					if got := ticks.String(); got != c.want {
+						t.Errorf("the ticks %s have run, want %s", got, c.want)
+					}
+					if lost := eventsOf[observe.TickLost](&events); len(lost) != c.lost {
+						t.Errorf("got the events %+v, want %d", lost, c.lost)
+					}
+				})
+			})
+		}
+	}
+}
