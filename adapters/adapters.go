@@ -8,6 +8,7 @@
 package adapters
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
@@ -56,18 +57,23 @@ func leads(e *simba.Election) bool {
 
 // Locker is a [gocron.Locker]: each job runs on the replica that locks its name first, and the others skip it.
 //
-// Without a minimum time, a job that takes a millisecond runs on every replica whose clock is a little behind, because
-// the lock is free again when that replica tries it. The locker suits jobs that are due at the same time on all replicas,
-// such as [gocron.CronJob]. The times of a [gocron.DurationJob] depend on when each replica has started: use an [Elector]
-// for these.
+// The lock lasts for at least Hold. Otherwise a job that takes a millisecond would run on every
+// replica whose clock is a little behind. The locker suits jobs that are due at the same time on all
+// replicas, such as [gocron.CronJob]. The times of a [gocron.DurationJob] depend on when each replica
+// has started: use an [Elector] for these.
 type Locker struct {
 	// Client acquires the locks. Each replica needs a client of its own.
 	Client *simba.Client
 	// Hold is the time after the start of a run in which no replica runs the job again. It must be
 	// longer than the clocks of the replicas differ, and shorter than the time between two runs. With
 	// [gocron.LimitModeWait], add the longest time that a job waits for its turn.
+	//
+	// Zero means 900 ms, which suits a job that runs each second. With a negative value, the lock is
+	// free as soon as the run has ended.
 	Hold time.Duration
 }
+
+const defaultHold = 900 * time.Millisecond
 
 // Lock tries once to lock the name of a job. If another replica runs the job, or has started it
 // within Hold, the error is a [*simba.HeldError].
@@ -76,9 +82,10 @@ func (l Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.Hold = cmp.Or(l.Hold, defaultHold)
 	now := time.Now()
 	held := heldLock{Lock: lock, until: now.Add(l.Hold)}
-	if l.Hold <= 0 {
+	if l.Hold < 0 {
 		return held, nil
 	}
 	// The checkpoint has the last start, so that Hold outlasts the client that ran the job.

@@ -44,16 +44,19 @@ func startScheduler(t *testing.T, option gocron.SchedulerOption, run func()) goc
 	return scheduler
 }
 
-// Two replicas run a job that takes no time, and the clock of one of them is a second behind.
+// Two replicas run a job that takes no time, and the clock of one of them is behind.
 func TestLockerHoldsForAMinimumTime(t *testing.T) {
 	for _, test := range []struct {
-		hold time.Duration
-		runs int32 // in ten minutes
+		hold, behind time.Duration
+		runs         int32 // in ten minutes
 	}{
-		{hold: 0, runs: 20},
-		{hold: 5 * time.Second, runs: 10},
+		{hold: 0, behind: 20 * time.Millisecond, runs: 10},
+		{hold: 0, behind: 899 * time.Millisecond, runs: 10},
+		{hold: 0, behind: 901 * time.Millisecond, runs: 20},
+		{hold: -1, behind: 20 * time.Millisecond, runs: 20},
+		{hold: 5 * time.Second, behind: time.Second, runs: 10},
 	} {
-		t.Run(test.hold.String(), func(t *testing.T) {
+		t.Run(test.hold.String()+"/"+test.behind.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				open := cluster(t)
 				var runs atomic.Int32
@@ -63,7 +66,7 @@ func TestLockerHoldsForAMinimumTime(t *testing.T) {
 					locker := adapters.Locker{Client: client, Hold: test.hold}
 					scheduler := startScheduler(t, gocron.WithDistributedLocker(locker), func() { runs.Add(1) })
 					defer scheduler.Shutdown()
-					time.Sleep(time.Second)
+					time.Sleep(test.behind)
 				}
 				time.Sleep(10 * time.Minute)
 				if got := runs.Load(); got != test.runs {
