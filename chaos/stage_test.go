@@ -89,7 +89,7 @@ func (s *stage) jobRecords() (n int) {
 			n += s.d.LifetimeIndex
 		}
 	}
-	return n + min(s.d.Spare, 2*len(records)) // the unused names of keys and of their buckets
+	return n + min(s.d.Spare, len(records)) // the unused names of keys
 }
 
 // audit ends the clients, and reads all job records with a new one.

@@ -1,22 +1,10 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"strings"
-	"time"
-
-	"github.com/simba-go/simba"
 )
-
-// This runs before the init of upgrade_worker_test.go, and only in the new version.
-func init() {
-	keptOnce = func(ctx context.Context, c *simba.Client, name, key string, fn simba.TaskFunc) (bool, error) {
-		r, err := c.OnceWith(ctx, name, key, simba.OnceOptions{Keep: time.Hour}, fn)
-		return r.Ran, err
-	}
-}
 
 // jobLine is a line of the file to which all workers append what their jobs do.
 type jobLine struct {
@@ -45,9 +33,9 @@ func (u *upgrade) missingJobs(p *process, since int) (missing []string) {
 	for _, l := range u.readJobs()[since:] {
 		done[l.kind] = done[l.kind] || l.pid == p.Pid() && (l.what == "done" || l.kind == "retry")
 	}
-	kinds := []string{"key", "checkpoint", "retry"}
-	if u.migrated && p.Cmd.Path == os.Args[0] {
-		kinds = append(kinds, "kept")
+	kinds := []string{"key", "kept", "checkpoint", "retry"}
+	if u.name == upgradeBasicStore {
+		kinds = append(kinds, "basic")
 	}
 	for _, kind := range kinds {
 		if !done[kind] {

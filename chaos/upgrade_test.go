@@ -92,9 +92,8 @@ func runForUpgrade(ctx context.Context, dir, program string, args ...string) err
 // upgrade is the state of TestUpgrade on one store.
 type upgrade struct {
 	runner
-	t        *testing.T
-	ticks    string // the path of the file with the ticks that have run
-	migrated bool
+	t     *testing.T
+	ticks string // the path of the file with the ticks that have run
 }
 
 func newUpgrade(t *testing.T, name string) *upgrade {
@@ -131,7 +130,6 @@ func (u *upgrade) replace(i int, end func(*process) error, program string) {
 // migrate does what simba migrate does, and checks that no step is left.
 func (u *upgrade) migrate() {
 	ctx, url := u.t.Context(), servers.StoreURL(u.store.url)
-	u.migrated = true
 	switch u.name {
 	case "kubernetes": // the workers reach it without a URL of the store
 		u.must(migrate(ctx, u.name, url))

@@ -15,6 +15,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/mysql"
 	"github.com/simba-go/simba/backend/postgres"
 	"github.com/simba-go/simba/observe"
@@ -31,10 +33,9 @@ const (
 	upgradeInterval   = 400 * time.Millisecond // of the schedule
 	upgradePartitions = 4
 	upgradeJobsSuffix = ".jobs" // of the file for jobs, beside that of the ticks
+	// upgradeBasicStore also has keys of a client that uses only its basic notes, like a custom store.
+	upgradeBasicStore = "sqlite"
 )
-
-// keptOnce is Once with a time to keep the key. It is nil in the last release.
-var keptOnce func(ctx context.Context, c *simba.Client, name, key string, fn simba.TaskFunc) (bool, error)
 
 func init() {
 	var err error
@@ -105,10 +106,17 @@ func workDuringUpgrade(storeName, url, journalPath, ticksPath string) error {
 	if err != nil {
 		return err
 	}
+	var basic *simba.Client
+	if storeName == upgradeBasicStore {
+		basic, err = simba.Open(ctx, basicNotes{store.(noteDriver)}, simba.WithLease(lease), simba.WithLogger(logger))
+		if err != nil {
+			return err
+		}
+	}
 	group, err := client.Share("group", upgradePartitions, func(ctx context.Context, _ int, t *simba.Term) error {
 		return j.hold(ctx, t, time.Hour)
 	})
-	if err := errors.Join(err, scheduleInTurn(ctx, client, j), startJobs(ctx, client, ticksPath+upgradeJobsSuffix)); err != nil {
+	if err := errors.Join(err, scheduleInTurn(ctx, client, j), startJobs(ctx, client, basic, ticksPath+upgradeJobsSuffix)); err != nil {
 		return err
 	}
 	go func() { // the log does not say why a member cannot join
@@ -121,6 +129,16 @@ func workDuringUpgrade(storeName, url, journalPath, ticksPath string) error {
 	w := &worker{client: client, journal: j, lease: upgradeLease / 4} // short terms, many handovers
 	return errors.Join(w.run(ctx), closeStore())
 }
+
+type noteDriver interface {
+	backend.Driver
+	backend.NoteStore
+}
+
+// basicNotes hides the extended notes of a store.
+type basicNotes struct{ noteDriver }
+
+func (s basicNotes) Behavior() actor.Behavior { return backend.Serve(s) }
 
 // scheduleInTurn starts a schedule that steps down after each run, so that every process has to
 // continue from the note of another one.
@@ -149,16 +167,16 @@ func scheduleInTurn(ctx context.Context, client *simba.Client, j *journal) error
 }
 
 // startJobs completes keys, counts in a checkpoint, and runs a schedule whose first attempts fail
-// and step down. It appends each step to a file that all workers share.
-func startJobs(ctx context.Context, client *simba.Client, path string) error {
+// and step down. It appends each step to a file that all workers share. basic may be nil.
+func startJobs(ctx context.Context, client, basic *simba.Client, path string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
 	record := func(kind, what string, number int64) { fmt.Fprintln(file, os.Getpid(), kind, what, number) }
-	once := func(kind string, call func(context.Context, *simba.Client, string, string, simba.TaskFunc) (bool, error)) {
+	once := func(kind string, c *simba.Client, keep time.Duration) {
 		key := rand.Int64N(300) // so that keys of all earlier phases are asked for
-		if _, err := call(ctx, client, kind, fmt.Sprint(key), func(context.Context, *simba.Term) error {
+		if _, err := c.OnceWith(ctx, kind, fmt.Sprint(key), simba.OnceOptions{Keep: keep}, func(context.Context, *simba.Term) error {
 			record(kind, "run", key)
 			return nil
 		}); err == nil {
@@ -167,11 +185,10 @@ func startJobs(ctx context.Context, client *simba.Client, path string) error {
 	}
 	go func() { // an error is a step that did not happen, and the test waits for the steps
 		for range time.Tick(upgradeInterval / 2) {
-			once("key", func(ctx context.Context, c *simba.Client, name, key string, fn simba.TaskFunc) (bool, error) {
-				return c.Once(ctx, name, key, fn)
-			})
-			if keptOnce != nil {
-				once("kept", keptOnce)
+			once("key", client, 0)
+			once("kept", client, time.Hour)
+			if basic != nil {
+				once("basic", basic, 0)
 			}
 			client.WithLock(ctx, "counter", func(ctx context.Context, t *simba.Term) error {
 				value, err := t.LoadCheckpoint(ctx)

@@ -24,7 +24,7 @@ type instruments struct {
 	eventsDropped                                                    metric.Int64ObservableCounter
 
 	runsInterrupted, runsStopped, ticksAbandoned namedCounter
-	keysForgotten, termsUnrenewed                namedCounter
+	termsUnrenewed                               namedCounter
 	lastSuccess, lastFailure, nextRun, due       metric.Int64ObservableGauge
 
 	lastEvent                              namedGauge
@@ -86,7 +86,6 @@ func (m *meter) create() error {
 	named(&m.runsStopped, "simba.schedule.runs.stopped", "{run}", "Runs that a handover has stopped. They are neither successes nor failures.")
 	named(&m.runsInterrupted, "simba.schedule.runs.interrupted", "{run}", "Runs of earlier terms that were cancelled or have died.")
 	named(&m.ticksAbandoned, "simba.schedule.ticks.abandoned", "{tick}", "Ticks that were given up: after the last attempt, because it was too late to start, or because the term ended.")
-	named(&m.keysForgotten, "simba.once.keys.forgotten", "{key}", "Completed keys that Once has dropped for newer ones, because it has no time to keep them.")
 	counter(&m.storeFailures, "simba.store.failures", "{failure}", "Failed calls to the store, except for those that open or renew the session.")
 	counter(&m.engineFailures, "simba.engine.failures", "{failure}", "Bugs of the library or of a store.")
 

@@ -37,7 +37,5 @@ func (m *meter) recordTime(r observe.Record) {
 		set("run_interrupted", m.label(r), "")
 	case observe.TickAbandoned, observe.TickMissed, observe.TickLost:
 		set("tick_abandoned", m.label(r), "")
-	case observe.KeyForgotten:
-		set("key_forgotten", m.jobLabel(e.Name), "")
 	}
 }

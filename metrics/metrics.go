@@ -183,8 +183,6 @@ func (m *meter) recordLease(r observe.Record) {
 		m.ticksAbandoned.Add(background, 1, m.with(runKeys, name, "late"))
 	case observe.TickLost:
 		m.ticksAbandoned.Add(background, 1, m.with(runKeys, name, "lost"))
-	case observe.KeyForgotten:
-		m.keysForgotten.Add(background, 1, m.with(runKeys, m.jobLabel(e.Name)))
 	case observe.TicksSkipped:
 		m.ticksSkipped.Add(background, int64(e.Ticks), m.with(runKeys, name))
 	}

@@ -89,10 +89,6 @@ type (
 	CronAmbiguous struct{ Name, When, Reading string }
 )
 
-// KeyForgotten says that the bucket of a plain Once of Name has dropped its oldest key for a new one.
-// That key runs again if it is asked for.
-type KeyForgotten struct{ Name string }
-
 // aboutTick is [About] for the events of this file.
 func aboutTick(e Event) (name string, token uint64) {
 	switch e := e.(type) {
@@ -116,8 +112,6 @@ func aboutTick(e Event) (name string, token uint64) {
 		return e.Name, e.Token
 	case ScheduleStalled:
 		return e.Name, e.Token
-	case KeyForgotten:
-		return e.Name, 0
 	case CronAmbiguous:
 		return e.Name, 0
 	}

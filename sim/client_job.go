@@ -95,7 +95,7 @@ type Checkpoint struct{ ref actor.Ref }
 
 // Checkpoint returns the checkpoint of one of the client's terms. Close it when the term has ended.
 func (c *Client) Checkpoint(t *term.Term) *Checkpoint {
-	return &Checkpoint{c.Spawn("checkpoint "+t.Name(), job.NewCheckpoint(c.jobEnv(), t))}
+	return &Checkpoint{c.Spawn("checkpoint "+t.Name(), job.NewCheckpoint(c.jobEnv(), t, 0))}
 }
 
 // Load reads the checkpoint, and calls loaded if that succeeds.

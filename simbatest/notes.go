@@ -2,7 +2,6 @@ package simbatest
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/simba-go/simba/backend"
@@ -13,15 +12,14 @@ import (
 // onceKey is a key of Once that a process has asked for.
 type onceKey struct {
 	name, key string
-	record    backend.Note // the last one of a kept key
+	record    backend.Note // the last one that was written
 }
 
 func (k *onceKey) String() string { return fmt.Sprintf("the key %.64q of %q", k.key, k.name) }
 
 func (t *trial) addKey(name, key string) {
 	if lease := job.KeyName(name, key); t.keys[lease] == nil {
-		k, bucket := &onceKey{name: name, key: key}, job.BucketName(name, key)
-		t.keys[lease], t.buckets[bucket] = k, append(t.buckets[bucket], k)
+		t.keys[lease] = &onceKey{name: name, key: key}
 	}
 }
 
@@ -48,17 +46,9 @@ func (t *trial) onNote(in *instance, w backend.NoteWrite) {
 	} else if _, complete := job.ParseCompletion(text); complete && t.keys[lease] != nil && t.keys[lease].record != w.Note {
 		t.keys[lease].record = w.Note
 		if w.Lifetime == 0 {
-			tell(lease, "records %v as complete, while it waits for its bucket", t.keys[lease])
+			tell(lease, "records %v as complete", t.keys[lease])
 			return
 		}
 		tell(lease, "records %v as complete, for %v", t.keys[lease], w.Lifetime)
-	} else if open := t.buckets[lease]; open != nil {
-		t.buckets[lease] = slices.DeleteFunc(open, func(k *onceKey) bool {
-			listed := job.ListsKey(text, k.key)
-			if listed {
-				tell(job.KeyName(k.name, k.key), "records %v as complete", k)
-			}
-			return listed
-		})
 	}
 }

@@ -219,8 +219,6 @@ func describe(r observe.Record) (event, bool) {
 		return set(bad, "partitions do not run", v.Err)
 	case observe.GroupUnblocked:
 		return set(good, "the partitions can run again", nil)
-	case observe.KeyForgotten:
-		return set(warning, "Once has forgotten an old key, which runs again if it is asked for; set Keep", nil)
 	case observe.NoteFailed:
 		return set(warning, "the schedule cannot read or write its last tick, and does not run", v.Err)
 	case observe.JobPaused, observe.JobResumed, observe.RunRequested, observe.StepDownRequested, observe.RequestsFailed:

@@ -41,7 +41,7 @@ func NewBatcher(c BatcherConfig) actor.Behavior {
 		BatcherConfig: c,
 		calls:         make(map[uint64]*batch),
 		sweeper:       sweeper{BatcherConfig: c},
-		throttle:      throttle{BatcherConfig: c, buckets: make(map[string]*bucketQueue)},
+		throttle:      throttle{BatcherConfig: c},
 	}
 }
 
@@ -100,13 +100,9 @@ func (b *batcher) Receive(ctx actor.Context, msg actor.Message) {
 	case attemptBegan:
 		b.throttle.attemptBegan(ctx, m.call)
 	case recordBegan:
-		b.throttle.recordBegan(ctx, m)
+		b.throttle.recordBegan(ctx, m.call)
 	case stepEnded:
 		b.throttle.stepEnded(ctx, m)
-	case bucketIsTaken:
-		b.throttle.bucketIsTaken(ctx, m.bucket)
-	case bucketIsBlocked:
-		m.queue.block(ctx)
 	case checkThrottle:
 		b.throttle.check(ctx)
 	default:

@@ -16,7 +16,7 @@
 //   - [NewCheckpoint] keeps the checkpoint of a term. Its callers check [MaxCheckpoint].
 //   - [NewOnce] is one call of Once. once_table.go has its states, once_throttle.go waits for the
 //     throttle, once_read.go finds out whether the key is complete, and once_record.go records a
-//     success. They reach the store through once_notes.go, once_bucket.go and once_spare.go.
+//     success. They reach the store through once_notes.go and once_basic.go.
 //   - [NewSummarizer] writes the last results of each name of Once and of each task, for
 //     operators. It also removes those of names whose kept keys have expired (cleaner.go and
 //     cleanup.go).
@@ -45,7 +45,7 @@
 //	checkpoint.go              checkpoints
 //	deaths.go                  [Deaths], in the record of a schedule and in a request
 //	copy.go                    the mark of an unfinished copy
-//	bucket.go, kept.go         the two records of completed keys
+//	kept.go, bucket.go         the record of a completed key, and the lists of v0.16
 //	format_summary.go          [Summary]
 //	format_starts.go           [Starts]
 //	format_period.go           the runs of a job with a period

@@ -9,7 +9,7 @@ import (
 )
 
 // PeriodRun is the last run of simba once --per that has begun for a name. It is a stored format:
-// JSON in the checkpoint of [PeriodName], because the record of a key has no time.
+// JSON in the checkpoint of [PeriodName], because the record of a key has no start.
 type PeriodRun struct {
 	Key  string    `json:"key"`            // see [PeriodKey]
 	At   time.Time `json:"at"`             // in the zone of the periods

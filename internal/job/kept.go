@@ -9,8 +9,8 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
-// Completion is the record of a kept key: the note, with a lifetime, of its [KeyName]. Its text is
-// a stored format: "done", the milliseconds since 1970, and the label.
+// Completion is the record of a complete key: the note of its [KeyName]. Its text is a stored
+// format: "done", the milliseconds since 1970, and the label.
 //
 // A result follows the milliseconds: ":" and the value in base64, or ":!" and the size of a value
 // that was too large. v0.4 reads such a key as complete, with the right label and without a time.
@@ -91,6 +91,18 @@ func parseOutcome(text string) Outcome {
 
 // MinKeep is the shortest time for which a key can be kept.
 const MinKeep = time.Millisecond
+
+// minCheckpointLifetime lets a key that is kept only briefly continue after a long failure.
+const minCheckpointLifetime = 30 * 24 * time.Hour
+
+// CheckpointLifetime returns how long the checkpoint of a key stays after a save, if its record
+// would stay for keep. Zero means no limit, for both.
+func CheckpointLifetime(keep time.Duration) time.Duration {
+	if keep == 0 {
+		return 0
+	}
+	return max(keep, minCheckpointLifetime)
+}
 
 // checkpointVersions exceeds the number of checkpoints that one term can save. A run's checkpoint
 // is in the same note as its record, which must replace even a save whose outcome is unknown.

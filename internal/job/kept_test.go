@@ -1,11 +1,9 @@
 package job_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -18,7 +16,6 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testkit/testclock"
-	"github.com/simba-go/simba/observe"
 )
 
 const keep = 72 * time.Hour
@@ -258,31 +255,6 @@ func TestFailedRunIsNoUnknownOutcome(t *testing.T) {
 		})
 		if _, as := errors.AsType[*simba.NameError](err); !ran || errors.Is(err, simba.ErrUnknownOutcome) || !errors.Is(err, errBroken) || !as {
 			t.Errorf("got %t, %v", ran, err)
-		}
-	})
-}
-
-func TestForgottenKeysAreReported(t *testing.T) {
-	bothKinds(t, func(t *testing.T, basic bool) {
-		l := newStore().link(0)
-		l.basic = basic
-		var log bytes.Buffer
-		forgotten := 0
-		c := l.open(t, simba.WithLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))), simba.WithEvents(func(r observe.Record) {
-			if r.Event == (observe.KeyForgotten{Name: "job"}) {
-				forgotten++
-			}
-		}))
-		for i, n := 0, 0; n < job.BucketKeys+3; i++ {
-			if key := fmt.Sprint(i); job.BucketName("job", key) == job.BucketName("job", "0") {
-				wantOnce(t, c, key, true)
-				wantOnce(t, c, key, false)
-				n++
-			}
-		}
-		must(t, c.Close(t.Context()))
-		if forgotten != 3 || strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "OnceWith") {
-			t.Errorf("%d events, want 3, and one warning:\n%s", forgotten, &log)
 		}
 	})
 }

@@ -30,7 +30,7 @@ func SeatMarkName(set string, seat int) string {
 	return derive(set, "seat."+strconv.Itoa(seat)+".plan")
 }
 
-// BucketName returns the lease whose note lists key when it is complete.
+// BucketName returns the lease of the bucket that may list key as complete.
 func BucketName(name, key string) string {
 	_, bucket, _ := locate(name, key)
 	return bucket
@@ -54,7 +54,7 @@ func locate(name, key string) (keyName, bucketName string, f fingerprint) {
 }
 
 // KeyName returns the lease that the caller holds while it works on key. Its note is the
-// checkpoint of an unfinished run, or the [Completion] of a kept key.
+// checkpoint of an unfinished run, or the [Completion] of the key.
 func KeyName(name, key string) string { return derive(name, "key."+hexDigest(key)) }
 
 // IsKeyName reports whether lease is the [KeyName] of name and some key.

@@ -27,7 +27,6 @@ type NoteConfig struct {
 	Retry   bool
 	ReplyTo actor.Ref // receives the results
 
-	isBucket   bool // the batcher wants to know when the lease is taken
 	onlyIfFree bool // the actor closes if a different client holds the lease
 }
 
@@ -157,9 +156,6 @@ func (n *note) attempt(ctx actor.Context) {
 	n.timer = ctx.After(n.Timeout, leaseTimeout{})
 	if n.lock == nil {
 		l := lock.New(lock.Config{Names: []string{n.Name}, Session: n.Session, Sink: n.Sink})
-		if n.isBucket {
-			l = &reportingLock{l, n.Store, bucketIsTaken{n.Name}}
-		}
 		if n.onlyIfFree {
 			l = &reportingLock{l, ctx.Self(), Close{}}
 		}

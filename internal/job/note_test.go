@@ -52,7 +52,7 @@ func (s *noteStage) do(verb, arg string) {
 
 	// The checkpoint of "job".
 	case "start-checkpoint":
-		s.start(NewCheckpoint(s.Env, s.newTerm("job", 7)))
+		s.start(NewCheckpoint(s.Env, s.newTerm("job", 7), 0))
 	case "save":
 		s.ask(Save{Value(arg)})
 	case "load":

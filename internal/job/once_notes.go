@@ -8,8 +8,7 @@ import (
 
 // keyNotes has the notes that decide whether the function of a key may run.
 //
-// Invariant: key and bucket come from the same read. control comes from a read under the key's
-// lease, or is empty.
+// Invariant: control comes from a read under the key's lease, or is empty.
 type keyNotes struct {
 	names       []string // of the three notes
 	fingerprint fingerprint
@@ -35,6 +34,12 @@ func (n *keyNotes) set(entries []backend.NoteEntry) {
 	if len(entries) > ofControl {
 		n.control = entries[ofControl].Note.Text
 	}
+}
+
+// hasRecord reports whether the key's own note says that it is complete.
+func (n *keyNotes) hasRecord() bool {
+	_, complete := ParseCompletion(n.key.Text)
+	return complete
 }
 
 // pause returns the pause of the name that is in force by a wall clock, if any.

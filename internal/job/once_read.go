@@ -32,18 +32,28 @@ func (o *once) newRead(ctx actor.Context) *backend.ReadNotesRequest {
 
 func (o *once) readAnswered(ctx actor.Context, m *backend.ReadNotesAnswer) {
 	o.result.Last = nil // the throttle has let the call in
-	missing := errors.Is(m.Err, backend.ErrNoExtendedNotes)
-	switch {
+	switch state := o.machine.State(); {
 	case m.Err == nil:
+		o.basic = false
 		o.notesRead(ctx, m.Entries)
-	case missing && o.Keep == 0:
-		o.basic = true
-		o.openBucket(ctx, nil)
-	case missing && o.machine.State() != Recording:
-		o.end(ctx, fmt.Errorf("simba: cannot keep the keys of %q for a time: %w", o.Name, m.Err))
+	case errors.Is(m.Err, backend.ErrNoExtendedNotes) && state != Recording:
+		o.useBasicNotes(ctx, m.Err)
 	default:
 		ctx.After(Backoff(o.MinBackoff, o.Timeout, o.failures), retryRead{o.callID})
 		o.failed(ctx, m.Err)
+	}
+}
+
+// useBasicNotes continues after the store has refused a read without a lease.
+func (o *once) useBasicNotes(ctx actor.Context, refusal error) {
+	o.basic = true
+	switch {
+	case o.Keep > 0:
+		o.end(ctx, fmt.Errorf("simba: cannot keep the keys of %q for a time: %w", o.Name, refusal))
+	case o.machine.State() == Checking:
+		o.lockKey(ctx, Open)
+	default:
+		o.update(ctx, ofKey, o.notes.key, nil)
 	}
 }
 
@@ -53,7 +63,7 @@ func (o *once) notesRead(ctx actor.Context, entries []backend.NoteEntry) {
 	o.decide(ctx)
 }
 
-// decide continues after a read of both notes, or after a write of the bucket.
+// decide continues after a read of the notes, or after the last write to basic notes.
 func (o *once) decide(ctx actor.Context) {
 	record, kept := ParseCompletion(o.notes.key.Text)
 	listed, valid := o.notes.fingerprint.find(o.notes.bucket.Text)

@@ -9,8 +9,7 @@ import (
 	"github.com/simba-go/simba/lock"
 )
 
-// returned records a success. A kept key's record goes with the release of its lease, and any other
-// key goes into its bucket.
+// returned records a success. With extended notes, the record goes with the release of the key.
 func (o *once) returned(ctx actor.Context, m Returned) {
 	if ended := o.term.EnsureValid(0); ended != nil {
 		m.Err = errors.Join(m.Err, ended)
@@ -20,15 +19,13 @@ func (o *once) returned(ctx actor.Context, m Returned) {
 		return
 	}
 	o.machine.Apply(ctx, Succeed)
-	o.result.Err = errNoAnswer
+	o.result.Err, o.result.Record = errNoAnswer, m.Record
 	o.counted, o.patience = true, ctx.After(o.Patience, recordTimeout{})
-	if o.Keep == 0 {
-		ctx.Send(o.Store, recordBegan{call: ctx.Self(), bucket: o.notes.names[ofBucket]})
-		o.openBucket(ctx, o.notes.fingerprint)
-		o.bucket.writer = o.bucket.open
+	ctx.Send(o.Store, recordBegan{ctx.Self()})
+	if o.basic {
+		o.update(ctx, ofKey, o.notes.key, Replace(m.Record.Text()))
 		return
 	}
-	ctx.Send(o.Store, recordBegan{call: ctx.Self()})
 	write := &backend.NoteWrite{
 		Lease:    backend.Lease{Name: o.term.Name(), Token: o.term.Token()},
 		Note:     backend.Note{Version: o.notes.key.Version + 1, Text: m.Record.Text()},
@@ -37,7 +34,6 @@ func (o *once) returned(ctx actor.Context, m Returned) {
 	if m.Checkpointed {
 		write.Note.Version += checkpointVersions
 	}
-	o.result.Record = m.Record
 	ctx.Send(o.lock, actor.NewRequest(lock.Release{Note: write}, ctx.Self()))
 }
 

@@ -26,8 +26,6 @@ func (s onceStage) do(verb, arg string) {
 		}))
 	case "succeed": // optionally "checkpointed"
 		s.root.Tell(Returned{Record: Completion{AtMilli: 5, By: "me"}, Checkpointed: arg == "checkpointed"})
-	case "blocked":
-		s.root.Tell(writeSpare{})
 	case "return-error":
 		s.root.Tell(Returned{Err: errDown})
 	case "give-up":

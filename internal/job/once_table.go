@@ -15,7 +15,7 @@ const (
 	Rechecking
 	// Running: the function runs.
 	Running
-	// Recording: the function has succeeded, and the call writes the key's note or its bucket.
+	// Recording: the function has succeeded, and the call writes the key's record.
 	Recording
 	// Over: the result is known, and the call releases its leases.
 	Over

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"runtime"
 	"strings"
 	"sync"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/simbatest"
 )
 
@@ -117,40 +115,6 @@ func TestOnceErrors(t *testing.T) {
 	})
 }
 
-// TestOneBucket: keys of one bucket do not wait for each other, and exactly the newest 62 are kept.
-func TestOneBucket(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		keys := keysOfOneBucket("job", 63)
-		c := newStore().open(t)
-		_, err := c.Once(t.Context(), "job", keys[62], func(context.Context, *simba.Term) error {
-			for _, key := range keys[:62] {
-				wantOnce(t, c, key, true)
-			}
-			return nil
-		})
-		must(t, err)
-		for _, key := range keys[1:] {
-			wantOnce(t, c, key, false)
-		}
-		wantOnce(t, c, keys[0], true)
-	})
-}
-
-// TestStatedRetention computes the probability that 5,000 later keys fill the bucket of a key.
-func TestStatedRetention(t *testing.T) {
-	const later, p = 5000, 1.0 / job.Buckets
-	forgotten, exactly := 0.0, math.Pow(1-p, later)
-	for n := range later {
-		if n >= job.BucketKeys {
-			forgotten += exactly
-		}
-		exactly *= float64(later-n) / float64(n+1) * p / (1 - p)
-	}
-	if forgotten == 0 || forgotten >= 1e-13 {
-		t.Errorf("the probability is %g, want less than 1e-13", forgotten)
-	}
-}
-
 func BenchmarkOnceCompleted(b *testing.B) {
 	s := newStore()
 	c := s.open(b)
@@ -170,7 +134,7 @@ func BenchmarkOnceNewKeys(b *testing.B) {
 		wantOnce(b, c, fmt.Sprint(i), true)
 	}
 	b.ReportMetric(float64(s.calls.Load())/float64(b.N), "calls/op")
-	for i := max(0, b.N-5000); i < b.N; i++ {
+	for i := range b.N {
 		wantOnce(b, c, fmt.Sprint(i), false)
 	}
 	must(b, c.Close(b.Context()))

@@ -338,8 +338,8 @@ func TestSlowStoreRecordsABurst(t *testing.T) {
 	}
 }
 
-// The first records need the leases of their buckets, which come after the attempts for all other
-// keys. The store needs over two lease durations for those.
+// The first records compete with the attempts for all other keys. The store needs over two lease
+// durations for those.
 func TestRecordOutlastsTheAttemptsAheadOfIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 600

@@ -18,8 +18,6 @@ type listedCall struct {
 	ref   actor.Ref
 	since actor.Instant
 	read  *backend.ReadNotesRequest // of a call that waits
-
-	bucket string // in which the call records its key; empty for a kept key
 }
 
 func (l *callList) len() int { return len(l.byRef) }

@@ -19,10 +19,10 @@ func IsReadable(lease, text string) bool {
 	switch {
 	case job.HasRole(lease, job.KeyInfix):
 		_, isComplete := job.ParseCompletion(text)
-		return isComplete || isCheckpoint(text)
-	case job.HasRole(lease, job.BucketInfix):
 		const folded = "+" // see backend.NoteQuery.Fold
-		return job.IsBucket(text) || text == folded || isCheckpoint(text)
+		return isComplete || text == folded || isCheckpoint(text)
+	case job.HasRole(lease, job.BucketInfix):
+		return job.IsBucket(text) || isCheckpoint(text)
 	case hasRole(job.CheckpointName):
 		return isCheckpoint(text)
 	case hasRole(job.RunsName):

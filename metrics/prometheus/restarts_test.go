@@ -18,7 +18,7 @@ import (
 )
 
 // eventAlerts are those that a single event fires. The other rules judge the present state, or a rate.
-const eventAlerts = "SimbaEngineFailed SimbaKeysForgotten SimbaRunInterrupted SimbaRunsFail SimbaStoreNeedsAttention " +
+const eventAlerts = "SimbaEngineFailed SimbaRunInterrupted SimbaRunsFail SimbaStoreNeedsAttention " +
 	"SimbaTaskOverran SimbaTermsLost SimbaTickAbandoned SimbaWorkStalled"
 
 // startWithEvents starts the process "a" on a new store. Before its first scrape, it has one event for
@@ -50,7 +50,6 @@ func (f *fleet) startWithEvents() *process {
 		time.Sleep(25 * time.Second)
 		return nil
 	}))
-	forgetAKey(f.t, a.Client)
 	time.Sleep(time.Second)
 	f.store.Remove("removed")
 	return a

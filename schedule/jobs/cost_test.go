@@ -64,11 +64,13 @@ func (m *meter) cost(f func()) (calls, bytes int64) {
 	return m.calls.Load(), m.bytes.Load()
 }
 
-// addTenants adds names of Once with full sets of buckets. Each begins like the job "tenant".
+// addTenants adds names of Once with many permanent keys. Each begins like the job "tenant".
 func (f *fleet) addTenants(count int) {
 	for i := range count {
-		for _, bucket := range job.BucketNames(fmt.Sprint("tenant-", i)) {
-			f.put(bucket, "once "+strings.Repeat("0123456789abcdef", 20))
+		name := fmt.Sprint("tenant-", i)
+		f.put(job.SummaryName(name), job.Summary{Name: name})
+		for key := range 256 {
+			f.put(job.KeyName(name, fmt.Sprint(key)), job.Completion{By: strings.Repeat("0123456789", 20)}.Text())
 		}
 	}
 }
@@ -102,7 +104,18 @@ func TestListDoesNotTransferKeys(t *testing.T) {
 	})
 }
 
-// Even a store that sends all buckets in each search has little to do for an open page.
+// A name of v0.3 has no summary.
+func TestBucketsRevealTheirName(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.put(job.BucketName("billing", "k"), "once 0123456789abcdef")
+		if all := must(f.List(ctx)); len(all) != 1 || all[0].Kind != jobs.KindOnce {
+			t.Errorf("got %+v, want one name of Once", all)
+		}
+		f.wantState("billing", jobs.Unknown)
+	})
+}
+
+// Even a store that sends all keys in each search has little to do for an open page.
 func TestPollerKeepsToItsBudget(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.addTenants(40)

@@ -23,10 +23,13 @@ type discovery struct {
 func (r reader) discover(ctx context.Context) (notes, discovery, error) {
 	var d discovery
 	n, hasKeys := make(notes), make(map[string]bool)
-	query := backend.NoteQuery{Permanent: true, Fold: job.BucketInfix}
+	query := backend.NoteQuery{Permanent: true, Fold: job.KeyInfix}
 	err := r.pages(ctx, query, func(entries []backend.NoteEntry) error {
 		d.pages++
 		for _, e := range entries {
+			if job.HasRole(e.Name, job.KeyInfix) { // there may be millions, and the summary reveals their job
+				continue
+			}
 			name, isBucket := jobOf(e)
 			if name != "" {
 				hasKeys[name] = hasKeys[name] || isBucket

@@ -22,7 +22,7 @@ type evidence struct {
 	summary *job.Summary
 	period  *job.PeriodRun
 	runner  backend.Holder // of the key of period
-	hasKeys bool           // Once has completed keys without a lifetime
+	hasKeys bool           // Once has buckets
 
 	control job.Control
 	pause   Pause     // the one in force, which may be that of the group

@@ -23,8 +23,8 @@ import (
 // the records of durable schedules are current; the others show a changed result within a renew
 // interval, and a repeated one within 45 s, or ten minutes on a [backend.CostlyStore].
 //
-// A name without recorded runs causes a search. A name of Once without Keep has up to 256 notes.
-// PostgreSQL and Redis leave their keys out of the answer; the other stores send them.
+// A name without recorded runs causes a search. A name of Once has a note for each key without Keep.
+// PostgreSQL and Redis leave those out of the answer; the other stores send them.
 func (o *Operator) List(ctx context.Context, names ...string) (jobs []Job, err error) {
 	return o.list(ctx, names, reader.jobsOf)
 }

@@ -31,7 +31,7 @@ type jobs struct {
 type work struct {
 	key                 string
 	keep                time.Duration // with which most callers ask for the key, or 0
-	ranPlain            bool          // a call without keep has run the key, so it may have a spare record
+	ranPlain            bool          // a call without keep has run the key, so its record may be permanent
 	keyName, bucketName string
 	skipped             int // earlier ticks that a tick makes up for
 	runs                int
@@ -67,7 +67,10 @@ func (s *Simulation) drawJobs() {
 		switch m := msg.(type) {
 		case *backend.NoteAnswer, *backend.WriteNotesAnswer, *backend.ReleaseAnswer, *backend.ReadNotesAnswer, *backend.AcquireAnswer:
 			for _, w := range s.jobs.keys {
-				w.wasListed = w.wasListed || s.isListed(w)
+				if w.wasListed && !s.isListed(w) {
+					s.Violate(sim.SuccessIsFinal, "the bucket of %q has dropped it, so v0.16 would run it again", w.key)
+				}
+				w.wasListed = s.isListed(w)
 				w.recorded = w.recorded || w.wasListed || s.isKept(w) || s.Monitor.HadLifetime(w.keyName)
 			}
 		case *backend.ReleaseRequest:
@@ -84,11 +87,12 @@ func (s *Simulation) isKept(w *work) bool {
 	return kept
 }
 
-// checkLifetimes checks that each kept key is recorded for the time that its caller has asked for.
+// checkLifetimes checks that each key is recorded for the time that its caller has asked for.
 func (s *Simulation) checkLifetimes(writes []backend.NoteWrite) {
 	for _, write := range writes {
 		for _, w := range s.jobs.keys {
-			if write.Lease.Name == w.keyName && !write.Delete && write.Lifetime != w.keep {
+			isAskedFor := write.Lifetime == w.keep || write.Lifetime == 0 && w.ranPlain
+			if write.Lease.Name == w.keyName && !write.Delete && !isAskedFor {
 				s.Violate(sim.KeptForItsTime, "key %q is recorded for %v, want %v", w.key, write.Lifetime, w.keep)
 			}
 		}
@@ -240,7 +244,7 @@ func (s *Simulation) callOnce(cl *sim.Client, w *work) *sim.Reply {
 	}
 	reply := cl.OnceKept(onceName, w.key, keep, func(*term.Term) sim.TaskRun {
 		switch {
-		case w.wasListed || s.isListed(w):
+		case w.wasListed, w.keep == 0 && w.recorded:
 			s.Violate(sim.SuccessIsFinal, "%s runs %q after its success was recorded", cl, w.key)
 		case s.isKept(w):
 			s.Violate(sim.KeptForItsTime, "%s runs %q while the store keeps its success", cl, w.key)
@@ -282,12 +286,12 @@ func (s *Simulation) checkGoneNotesLeave() {
 		return
 	}
 	s.Clients[0].OnceKept(onceName, "last", time.Hour, func(*term.Term) sim.TaskRun { return sim.TaskRun{} })
-	isSweptOrSpare := func() bool {
+	isSweptOrPermanent := func() bool {
 		entry := s.Model.ReadNotes(s.Store.Now(), []string{w.keyName})[0]
-		isSpare := w.ranPlain && entry.Note.Text != "" && entry.Remaining == 0
-		return entry.Note.Version == 0 || isSpare
+		isPermanent := w.ranPlain && entry.Note.Text != "" && entry.Remaining == 0
+		return entry.Note.Version == 0 || isPermanent
 	}
-	s.within(time.Minute+2*lease, isSweptOrSpare, sim.GoneStaysGone, "the expired record of key %q stays in the store", w.key)
+	s.within(time.Minute+2*lease, isSweptOrPermanent, sim.GoneStaysGone, "the expired record of key %q stays in the store", w.key)
 }
 
 // checkTicksFinish waits for a new tick, which shows that all earlier ones are finished. A handover

@@ -2,6 +2,8 @@ package api_test
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
@@ -62,9 +64,14 @@ func TestForgetKeyKeepsTheOthersOfItsBucket(t *testing.T) {
 		for i := 0; len(keys) < 3; i++ {
 			if key := fmt.Sprint(i); job.BucketName("a", key) == job.BucketName("a", "0") {
 				keys = append(keys, key)
-				must(c.Once(t.Context(), "a", key, noTask))
 			}
 		}
+		bucket := "once "
+		for _, key := range keys {
+			sum := sha256.Sum256([]byte(key))
+			bucket += base64.RawURLEncoding.EncodeToString(sum[:12])
+		}
+		env.overwrite(job.BucketName("a", "0"), bucket) // as v0.16 has left it
 		if err := jobs.New(env.store, simba.WithClock(env.clock), simba.WithLogger(discardLogs)).ForgetKey(t.Context(), "a", keys[1]); err != nil {
 			t.Fatal(err)
 		}

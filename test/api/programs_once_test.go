@@ -265,7 +265,7 @@ func (o *onceCall) checkResult(ctx context.Context, began time.Time, alone bool,
 		fail(sim.NoFalseSuccess, "no run has succeeded, or its record should be gone")
 	case err == nil && ran:
 		own := strings.HasPrefix(result.By, o.id) && strings.HasPrefix(o.label(), result.By) && result.At.Sub(o.succeeded).Abs() < tolerance
-		if own || o.options.Keep == 0 {
+		if own || o.options == (simba.OnceOptions{}) { // Once does not return the record
 			o.markComplete()
 		} else if o.calm { // otherwise its write may be lost, and a later caller has completed the key
 			fail(sim.TrueResults, "the record is not that of this run")

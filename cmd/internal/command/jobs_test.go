@@ -99,7 +99,7 @@ func TestOnceKeeps(t *testing.T) {
 	once := func(flags string) []string { return strings.Fields("once x " + flags + " -- echo ran") }
 	w.expect(t, 0, "ran", once("--key a --keep 3d --id first")...)
 	w.expectStderr("A=", 0, "by=first", once("--key a --keep 3d")...)
-	w.expectStderr("A=", 3, "completed=2", once("--key a --skipped-code 3")...)
+	w.expectStderr("A=", 3, "completed=2", once("--key a --skipped-code 3 --log-level info")...)
 	w.expect(t, 0, "ran", once("--key b --keep 1ms")...)
 	w.waitFor("the key is forgotten", func() bool { _, out, _ := w.run(once("--key b --keep 1ms")...); return out != "" })
 	for _, flags := range []string{"--key a --keep 0", "--key a --keep 600w", "--per 1d --keep 1h"} {

@@ -53,8 +53,7 @@ func (r *onceRunner) withPlainKey(ctx context.Context, once func(plainComplete b
 	plainCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var result error
-	options := simba.OnceOptions{Keep: time.Duration(r.keep)}
-	plain, err := r.conn.OnceWith(plainCtx, r.name, r.plain.key, options, func(context.Context, *simba.Term) error {
+	plain, err := r.runOnce(plainCtx, r.plain.key, 0, func(context.Context, *simba.Term) error {
 		if result = once(false); result == nil {
 			return nil
 		}

@@ -39,7 +39,7 @@ func TestNotesOfUsersAreNotUnreadable(t *testing.T) {
 		e.damage("club:join", "open")
 		e.damage("plain", "mine")
 		e.damage(job.RunsName("plain"), `{"volatile":true}`)
-		e.damage(job.BucketName("once", "k"), "+") // as in a folded list
+		e.damage(job.KeyName("once", "k"), "+") // as in a folded list
 		for _, line := range []string{"jobs", "jobs clock", "jobs club", "jobs plain"} {
 			if _, output := e.start(line).wait(); strings.Contains(output, "WARN") {
 				e.t.Errorf("%s: want no warning, got:\n%s", line, output)

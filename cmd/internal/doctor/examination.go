@@ -52,6 +52,7 @@ func (e *examination) run(ctx context.Context) error {
 	if err == nil {
 		e.checkCopy(ctx)
 		e.checkLease()
+		e.checkKeys(ctx)
 	}
 	return err
 }
