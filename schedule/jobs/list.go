@@ -24,7 +24,7 @@ import (
 // interval, and a repeated one within 45 s, or ten minutes on a [backend.CostlyStore].
 //
 // A name without recorded runs causes a search. A name of Once has a note for each key without Keep.
-// PostgreSQL and Redis leave those out of the answer; the other stores send them.
+// PostgreSQL, Redis and SQLite skip most of those; the other stores send them.
 func (o *Operator) List(ctx context.Context, names ...string) (jobs []Job, err error) {
 	return o.list(ctx, names, reader.jobsOf)
 }
