@@ -52,8 +52,10 @@ func snippetsOf(t *testing.T, page string) (all []snippet) {
 	text := read(t, root+page)
 	switch {
 	case page == "doc.go":
-		for _, block := range commentBlock.FindAllString(text, -1) {
-			all = append(all, goSnippet(strings.ReplaceAll(block, "//\t", ""), ""))
+		for section := range strings.SplitSeq(text, "\n// # ") {
+			for _, at := range commentBlock.FindAllStringIndex(section, -1) {
+				all = append(all, goSnippet(strings.ReplaceAll(section[at[0]:at[1]], "//\t", ""), section[:at[0]]))
+			}
 		}
 	case strings.HasSuffix(page, ".go"):
 		for section := range strings.SplitSeq(helpExamples.FindStringSubmatch(text)[1], "  # ") {
