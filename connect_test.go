@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/internal/setting"
 	"github.com/simba-go/simba/internal/startup"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 )
@@ -47,7 +48,7 @@ func attemptOnSQL(ctx context.Context, t *testing.T, migrate, open func(context.
 }
 
 func TestServerStartsBetweenMigrationAndOpening(t *testing.T) {
-	for _, unusable := range []error{startup.ErrNoTables, backend.ErrVersion} {
+	for _, unusable := range []error{setting.ErrNoTables, backend.ErrVersion} {
 		synctest.Test(t, func(t *testing.T) {
 			isUp, tables := false, unusable
 			migrate := func(context.Context) error {

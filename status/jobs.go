@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -146,5 +147,22 @@ func printableJob(j jobs.Job) jobs.Job {
 		*text = printable(*text)
 	}
 	j.Error = printableLines(j.Error)
+	if key := j.FailedKey; key != "" {
+		j.FailedKey = beginningOf(key)
+		if len(key) >= minQuotedKey {
+			j.Error = strings.ReplaceAll(j.Error, key, j.FailedKey)
+		}
+	}
 	return j
+}
+
+// minQuotedKey is the length from which a key in an error is no chance match.
+const minQuotedKey = 8
+
+// beginningOf returns at most half of a key of Once. The page has no login, and a whole key may
+// fetch a saved answer from the service.
+func beginningOf(key string) string {
+	const most = 12
+	letters := []rune(key)
+	return string(letters[:min(len(letters)/2, most)]) + "…"
 }

@@ -23,6 +23,7 @@ import (
 // api is a client for the Lease objects of one namespace.
 type api struct {
 	client    *http.Client
+	login     *neturl.Userinfo // for a proxy before the server; may be nil
 	namespace string
 	leases    *neturl.URL
 	timedOut  atomic.Bool    // the last request had no answer in time
@@ -196,6 +197,10 @@ func (a *api) send(ctx context.Context, verb, name string, query neturl.Values, 
 		request, err := http.NewRequestWithContext(ctx, methods[verb], url.String(), bytes.NewReader(text))
 		if err != nil {
 			return nil, err
+		}
+		if a.login != nil {
+			password, _ := a.login.Password()
+			request.SetBasicAuth(a.login.Username(), password)
 		}
 		request.Header.Set("User-Agent", "simba")
 		request.Header.Set("Accept", "application/json")

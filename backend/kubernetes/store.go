@@ -143,8 +143,10 @@ func openRecords(options Options, account string) (*records, error) {
 		}
 		options.Client = &http.Client{Transport: newTransport(nil)}
 	}
+	login := server.User
+	server.User = nil // errors quote the URL
 	a := &api{
-		client: options.Client, namespace: options.Namespace, window: fanout.NewWindow(callWindow),
+		client: options.Client, login: login, namespace: options.Namespace, window: fanout.NewWindow(callWindow),
 		leases: server.JoinPath("apis/coordination.k8s.io/v1/namespaces", options.Namespace, "leases"),
 	}
 	return &records{api: a, labels: make(map[string]string)}, nil

@@ -21,7 +21,7 @@ var splitPassword = regexp.MustCompile(`^//[^/?#,]*@[^/?#,]*(?:[?#][^=,]*@|/[^=?
 // The network, here tcp, may be missing, or one that the program has registered with that driver.
 var dataSourceName = regexp.MustCompile(`(?s)^(?:.*@)?[\w.+-]*\([^@]*\)/`)
 
-// maxURL is the greatest length of a URL in bytes. The search for passwords is slow in a huge one.
+// maxURL is the greatest length of a URL in bytes.
 const maxURL = 64 << 10
 
 const backendPath = "github.com/simba-go/simba/backend/"

@@ -34,8 +34,8 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/passwordfile"
 	"github.com/simba-go/simba/internal/pgkeywords"
-	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/storeurl"
 )
 
 // Store is an open store. Pass it to simba.Open, and close it after its clients. Its dynamic type is
@@ -101,13 +101,13 @@ func Usages() []string {
 // Open opens the store at url. ctx bounds this call only. The error does not show the password, and
 // matches [backend.ErrURL] if the URL is invalid.
 func Open(ctx context.Context, url string) (Store, error) {
-	s, url, file, err := resolve(url)
+	s, u, err := resolve(url)
 	if err != nil {
 		return nil, err
 	}
-	store, err := s.Open(passwordfile.NewContext(ctx, file), url)
+	store, err := s.Open(u.ForDriver(ctx))
 	if err != nil {
-		return nil, redact.Error(err, url)
+		return nil, u.Error(err)
 	}
 	return store, nil
 }
@@ -118,25 +118,26 @@ func Open(ctx context.Context, url string) (Store, error) {
 // Only SQL databases may be migrated at each start. On the other stores, a migration just after a
 // loss of data can give a lease two holders.
 func Migrate(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
-	s, url, _, err := resolve(url)
+	s, u, err := resolve(url)
 	if err != nil || s.Migrate == nil {
 		return backend.Migration{}, err
 	}
+	ctx, url = u.ForDriver(ctx)
 	m, err := s.Migrate(ctx, url, options)
-	return m, redact.Error(err, url)
+	return m, u.Error(err)
 }
 
-// resolve returns the kind of store that a URL names, the URL to give it, and its password_file.
-func resolve(url string) (Scheme, string, *passwordfile.File, error) {
+// resolve returns the kind of store that a URL names, and that URL with the password of its file.
+func resolve(url string) (Scheme, storeurl.URL, error) {
 	url, warning := setting.StoreURL(url)
 	if warning != "" {
 		slog.Warn(warning)
 	}
 	s, err := Lookup(url)
 	if err != nil {
-		return s, "", nil, err
+		return s, storeurl.URL{}, err
 	}
 	url, _ = pgkeywords.ToURL(url) // Lookup has checked it
 	url, file, err := passwordfile.Resolve(s.Names[0], url)
-	return s, url, file, err
+	return s, storeurl.Read(s.Names[0], url, file), err
 }

@@ -21,6 +21,7 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 	if err != nil {
 		return backend.Migration{}, fmt.Errorf("simba: zookeeper: %w: %w", ErrURL, err)
 	}
+	storeOptions.usePasswordOf(ctx)
 	s, err := newStore(servers, storeOptions)
 	if err != nil {
 		return backend.Migration{}, fmt.Errorf("simba: zookeeper: %w", err)

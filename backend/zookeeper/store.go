@@ -101,6 +101,13 @@ type Options struct {
 	passwordFile *passwordfile.File // from which Password was read; may be nil
 }
 
+// usePasswordOf replaces the password of a URL with that of its file, if ctx has one.
+func (o *Options) usePasswordOf(ctx context.Context) {
+	if o.passwordFile = passwordfile.FromContext(ctx); o.passwordFile != nil {
+		o.Password = o.passwordFile.Password()
+	}
+}
+
 // Open opens a namespace of the ensemble at a URL:
 //
 //	zookeeper://host1:2181,host2:2181,host3:2181/namespace
@@ -117,7 +124,7 @@ func Open(ctx context.Context, url string) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("simba: zookeeper: %w: %w", ErrURL, err)
 	}
-	options.passwordFile = passwordfile.FromContext(ctx)
+	options.usePasswordOf(ctx)
 	return New(ctx, servers, options)
 }
 

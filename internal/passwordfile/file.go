@@ -31,6 +31,9 @@ func Open(path string) (*File, error) {
 	return &File{path: path, recent: []string{password}}, nil
 }
 
+// Fixed returns a File for a password that is in no file, and never changes.
+func Fixed(password string) *File { return &File{recent: []string{password}} }
+
 // Path returns the path if the file can be read again. It is empty for a pipe, for a file that was
 // removed, and if f is nil.
 func (f *File) Path() string {
@@ -63,7 +66,7 @@ func (f *File) Recent() []string {
 type contextKey struct{}
 
 // NewContext returns the context with which to open a store whose password is in f, which may be
-// nil. A store that ignores it keeps the password that [Resolve] has put into its URL.
+// nil. Each login of Simba's stores must use f, because their URL may have only a stand-in.
 func NewContext(ctx context.Context, f *File) context.Context {
 	return context.WithValue(ctx, contextKey{}, f)
 }

@@ -22,6 +22,9 @@ var otherCredentials = map[string]string{
 	"s3":         "put its keys into the file that AWS_SHARED_CREDENTIALS_FILE names",
 }
 
+// IsSupported reports whether a store takes the parameter. kind is its usual scheme.
+func IsSupported(kind string) bool { return otherCredentials[kind] == "" }
+
 var errTwoPasswords = errors.New("the URL also has a password; remove one of them")
 
 // Resolve replaces the parameter password_file of a URL with the password in that file. kind is the

@@ -1,3 +1,4 @@
+// Package redact hides the passwords in the arguments of a command.
 package redact
 
 import (
@@ -7,6 +8,12 @@ import (
 
 	"github.com/simba-go/simba/internal/redact/hide"
 )
+
+// redacted replaces a secret.
+const redacted = "xxxxx"
+
+// dsnPassword matches the password in USER:PASSWORD@tcp(HOST)/DATABASE, which may have any character.
+var dsnPassword = regexp.MustCompile(`(?s)^[^:]*:(.+)@[\w.+-]*\(`)
 
 // keywordPassword matches a password in PostgreSQL's form host=HOST password=SECRET, which allows
 // more than [hide.Parameter]: spaces around the =, escapes, & and ;.

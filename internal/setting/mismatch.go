@@ -2,6 +2,9 @@ package setting
 
 import "errors"
 
+// ErrNoTables means that a SQL database needs its first migration. The errors of the drivers match it.
+var ErrNoTables = errors.New("the tables are missing")
+
 // ErrMismatch matches the errors of [Mismatch].
 var ErrMismatch = errors.New("the URL does not fit the server")
 

@@ -7,17 +7,16 @@ import (
 	"github.com/simba-go/simba/internal/passwordfile"
 	"github.com/simba-go/simba/internal/pgkeywords"
 	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/storeurl"
 )
 
 // Address is a URL that was read once for several attempts, because its password_file may be a pipe.
 type Address struct {
 	Kind         string             // the usual scheme, such as "postgres"
-	URL          string             // for the functions of Scheme; may hold a password
+	URL          string             // may hold a password
 	Warning      string             // for the log, if the user probably means a different store
 	PasswordFile *passwordfile.File // nil without password_file
 	Scheme       registry.Scheme    // opens and migrates the store
-
-	unresolved string // the URL with its password_file
 }
 
 // Parse cleans a URL, checks its scheme, and reads its password_file. Its errors match
@@ -34,18 +33,11 @@ func Parse(url string) (Address, error) {
 	if err != nil {
 		return Address{}, err
 	}
-	return Address{Kind: kind, URL: resolved, Warning: warning, PasswordFile: file, Scheme: scheme, unresolved: url}, nil
+	return Address{Kind: kind, URL: resolved, Warning: warning, PasswordFile: file, Scheme: scheme}, nil
 }
 
-// CurrentURL returns the URL with the password that its file has now, if that can be read again.
-func (a Address) CurrentURL() string {
-	if a.PasswordFile.Path() != "" {
-		if url, _, err := passwordfile.Resolve(a.Kind, a.unresolved); err == nil {
-			return url
-		}
-	}
-	return a.URL
-}
+// Read returns the reading of the URL, which keeps its password from the driver's errors.
+func (a Address) Read() storeurl.URL { return storeurl.Read(a.Kind, a.URL, a.PasswordFile) }
 
 // MayMigrateAtStart reports whether the store is one of Simba's SQL databases. On any other, a
 // migration just after a loss of data can give a lease two holders.

@@ -2,6 +2,7 @@ package drivertest
 
 import (
 	"context"
+	"errors"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/internal/passwordfile"
 )
 
 // The passwords before and after a rotation.
@@ -28,10 +30,34 @@ func PasswordFile(t *testing.T) (parameter string, rotate func()) {
 	return "password_file=" + url.PathEscape(path), func() { write(SecondPassword) }
 }
 
+// checkLogins opens and migrates a store with its password_file, and with that password in the URL.
+// Either way, the driver's URL has only a stand-in.
+func checkLogins(t *testing.T, withFile string) {
+	scheme, err := registry.Lookup(withFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	withPassword, _, err := passwordfile.Resolve(scheme.Names[0], withFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, address := range []string{withFile, withPassword} {
+		store, err := registry.Open(Context(t), address)
+		if err == nil {
+			_, err = registry.Migrate(Context(t), address, backend.MigrateOptions{DryRun: true})
+			err = errors.Join(err, store.Close())
+		}
+		if err != nil {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}
+
 // CheckRotation checks that an open store follows its password_file. address ends with ? or &.
 // change makes the server demand [SecondPassword] instead of [FirstPassword], and ends all logins.
 func CheckRotation(t *testing.T, address string, change func()) {
 	parameter, rotate := PasswordFile(t)
+	checkLogins(t, address+parameter)
 	store, err := registry.Open(Context(t), address+parameter)
 	if err != nil {
 		t.Fatal(err)

@@ -70,7 +70,7 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 	if err != nil {
 		return exit.SignalOr(ctx, exit.Usagef("cannot restore %q, so nothing has changed: %v", path, err))
 	}
-	err = a.operateOn(ctx, func(c *connection, op *jobs.Operator) error {
+	err = a.operate(ctx, func(op *jobs.Operator) error {
 		unused := groupsWithoutCheckpoints(ctx, op, list)
 		progress := startRestoreProgress(len(list))
 		results := make(map[string]restoredJSON, len(list))
@@ -79,7 +79,7 @@ func (a *app) restoreCheckpoints(ctx context.Context, path string, asJSON bool) 
 			if result.Saved {
 				progress.saved.Add(1)
 			} else {
-				result.Error = c.location.Hide(startup.OneLine(err))
+				result.Error = startup.OneLine(err)
 				fmt.Fprintf(os.Stderr, "simba: %s: %s\n", name, result.Error)
 			}
 			results[name] = result

@@ -120,8 +120,7 @@ func (a *app) copyRecords(ctx context.Context, f *copyFlags) error {
 		Client: append(a.global.options(), simba.WithLease(lease)),
 	})
 	if err != nil {
-		hide := func(text string) string { return from.Hide(to.Hide(text)) }
-		return failedCopy{f, source, result, hide}.explain(ctx, err)
+		return failedCopy{f, source, result}.explain(ctx, err)
 	}
 	return f.writeResult(from.Kind, to.Kind, result)
 }

@@ -19,7 +19,6 @@ type failedCopy struct {
 	*copyFlags
 	source simba.Store
 	result jobs.CopyResult
-	hide   func(text string) string // removes the passwords of both stores
 }
 
 // explain adds the remedies to err. A dry run can have several refusals: explain then returns the
@@ -43,7 +42,7 @@ func (f failedCopy) explain(ctx context.Context, err error) error {
 }
 
 func (f failedCopy) withRemedies(ctx context.Context, err error) error {
-	parts := append([]string{f.hide(err.Error())}, f.remedies(ctx, err)...)
+	parts := append([]string{err.Error()}, f.remedies(ctx, err)...)
 	return errors.New(strings.Join(parts, "; "))
 }
 

@@ -152,7 +152,7 @@ func TestRemediesAfterAProcessHasInterfered(t *testing.T) {
 				service.expectLine("holds")
 			}
 		}})
-		got := exit.From(failedCopy{new(copyFlags), source, result, strings.Clone}.explain(t.Context(), err))
+		got := exit.From(failedCopy{new(copyFlags), source, result}.explain(t.Context(), err))
 		code, remedy, next := 69, "copy to a new namespace or file", "new"
 		if !writes {
 			code, remedy, next = 75, "stop that process, and copy again", "target"

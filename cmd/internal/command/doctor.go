@@ -13,7 +13,6 @@ import (
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/stores"
-	"github.com/simba-go/simba/internal/redact"
 	"github.com/spf13/cobra"
 )
 
@@ -63,7 +62,7 @@ func (a *app) doctor(ctx context.Context, asJSON bool) error {
 		if errors.Is(err, backend.ErrURL) {
 			return exit.With(exit.Usage, err)
 		}
-		r.Add(backend.Finding{Check: "store", Status: backend.Problem, Text: oneLine(redact.Error(err, l.URL))})
+		r.Add(backend.Finding{Check: "store", Status: backend.Problem, Text: oneLine(l.OpeningError(err))})
 	}
 	if asJSON {
 		if err := r.WriteJSON(os.Stdout); err != nil {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
-	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -67,18 +66,13 @@ func (j *jobsCommands) operate(ctx context.Context, f func(*jobs.Operator) error
 
 // operate calls f with an operator of the store, which must exist, and gives its error an exit code.
 func (a *app) operate(ctx context.Context, f func(*jobs.Operator) error) error {
-	return a.operateOn(ctx, func(_ *connection, op *jobs.Operator) error { return f(op) })
-}
-
-// operateOn is like operate, for a function that needs the connection to hide its password.
-func (a *app) operateOn(ctx context.Context, f func(*connection, *jobs.Operator) error) error {
 	c, err := a.connectReadOnly(ctx)
 	if err != nil {
 		return err
 	}
-	err = operatorError(ctx, c, f(c, a.operator(c)))
+	err = operatorError(ctx, f(a.operator(c)))
 	if closing := c.disconnect(a.signals); closing != nil {
-		a.global.logger().Warn("simba: the store was not closed", "err", redact.Error(closing, c.location.URL))
+		a.global.logger().Warn("simba: the store was not closed", "err", closing)
 	}
 	return err
 }
@@ -99,7 +93,7 @@ func (a *app) operator(c *connection) *jobs.Operator {
 	return jobs.New(c.store, options...)
 }
 
-func operatorError(ctx context.Context, c *connection, err error) error {
+func operatorError(ctx context.Context, err error) error {
 	if _, own := err.(*exit.Error); own || err == nil {
 		return err
 	}
@@ -120,7 +114,7 @@ func operatorError(ctx context.Context, c *connection, err error) error {
 	if stopped, ok := errors.AsType[*exit.SignalError](context.Cause(ctx)); ok {
 		code = stopped.Code() // the message stays, because it says what remains of the request
 	}
-	return exit.With(code, redact.Error(err, c.location.URL))
+	return exit.With(code, err)
 }
 
 // printResult prints value as JSON, or else a line of text.

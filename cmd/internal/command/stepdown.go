@@ -131,10 +131,10 @@ func (a *app) stepDownNow(
 	case err == nil:
 		return former, nil
 	case errors.Is(err, backend.ErrNoExtendedNotes), errors.Is(err, backend.ErrPermission):
-		err = fmt.Errorf("--now cannot reach the leader through the store: %w", withoutPrefix{operatorError(ctx, c, err)})
+		err = fmt.Errorf("--now cannot reach the leader through the store: %w", withoutPrefix{operatorError(ctx, err)})
 		return h, exit.With(exit.NotLeading, err)
 	}
-	return h, stepDownError(operatorError(ctx, c, err), h)
+	return h, stepDownError(operatorError(ctx, err), h)
 }
 
 // stepDownAfterDrain makes h step down, and returns the leader that has done so.
@@ -154,7 +154,7 @@ func (a *app) stepDownAfterDrain(
 	case errors.Is(err, control.ErrNotLeading):
 		former, err := op.StepDown(ctx, h.Name, cooldown)
 		if err != nil {
-			return h, stepDownError(operatorError(ctx, c, err), h)
+			return h, stepDownError(operatorError(ctx, err), h)
 		}
 		return former, nil
 	case err != nil:

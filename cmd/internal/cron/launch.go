@@ -27,7 +27,8 @@ type Launch struct {
 	Tick simba.Tick
 
 	args, env             []string
-	retried               bool // a failed run is repeated
+	hide                  func(string) string // removes the secrets of the store and of env from the output
+	retried               bool                // a failed run is repeated
 	dir                   string
 	user                  *child.User
 	stdin, stdout, stderr *os.File

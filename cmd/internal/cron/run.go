@@ -42,7 +42,7 @@ func (s *Service) run(t *Table, j *crontab.Job, log *slog.Logger, execute func(*
 	if err == nil {
 		log.Info("simba: the job has succeeded", "took", human.Duration(time.Since(start)))
 	}
-	text := body.take(s.Hide)
+	text := body.take(l.hide)
 	if err != nil && l.Stopped || text != "" && errors.Is(err, failover.ErrLeft) {
 		text = s.notice("the run has not finished: "+hide.ErrorText(err)) + "\n" + text
 	}
@@ -57,9 +57,10 @@ const flushTimeout = 5 * time.Second
 func (s *Service) connect(l *Launch, j *crontab.Job, body *mailBody) (err error) {
 	log := cmp.Or(s.OutputLog, s.Log).With("name", s.nameOf(j))
 	var pipes []*output.Pipe
-	outLog, errLog := newLineLog(log, "stdout", s.Hide), newLineLog(log, "stderr", s.Hide)
+	l.hide = output.HidingVariables(s.Hide, l.env)
+	outLog, errLog := newLineLog(log, "stdout", l.hide), newLineLog(log, "stderr", l.hide)
 	outLog.passTo, errLog.passTo = s.Stdout, s.Stderr
-	l.Stderr = output.NewTail(s.Hide)
+	l.Stderr = output.NewTail(l.hide)
 	l.Finish = sync.OnceFunc(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 		defer cancel()

@@ -27,7 +27,7 @@ func (s *Service) recordSources(ctx context.Context) {
 		pause := readInterval
 		if t := s.table.Load(); t != recorded {
 			if err := t.writeSources(ctx, access.Client(s.Client)); err != nil {
-				s.Log.Debug("simba: the lines of the jobs were not recorded", "err", s.Hide(err.Error()))
+				s.Log.Debug("simba: the lines of the jobs were not recorded", "err", err)
 				pause = sourcesTimeout
 			} else {
 				recorded = t

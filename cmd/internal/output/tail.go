@@ -8,7 +8,7 @@ import (
 	"sync"
 	"unicode"
 
-	"github.com/simba-go/simba/internal/redact"
+	"github.com/simba-go/simba/internal/redact/hide"
 )
 
 // tailSize is how many bytes a Tail keeps. It is far more than a record takes, because a secret is
@@ -49,7 +49,7 @@ var escapeSequence = regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\a\x1b\n
 func (t *Tail) Text(limit int) string {
 	text := t.hide(t.wholeWords())
 	text = strings.Map(printable, escapeSequence.ReplaceAllString(text, ""))
-	text = redact.Text(t.hide(text)) // again, because a control character may have split a secret
+	text = hide.Text(t.hide(text)) // again, because a control character may have split a secret
 	var lines []string
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) > 0 {

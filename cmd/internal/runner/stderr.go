@@ -41,7 +41,7 @@ func (r *Runner) teeStderr() (file *os.File, tail *output.Tail, flush func()) {
 	if !r.RecordStderr {
 		return nil, nil, func() {}
 	}
-	tail = output.NewTail(r.HidePassword)
+	tail = output.NewTail(output.HidingVariables(r.HidePassword, os.Environ()))
 	pipe, err := output.NewPipe(tail, os.Stderr)
 	if err != nil {
 		r.Log.Warn("simba: cannot record the standard error of CMD", "err", err)

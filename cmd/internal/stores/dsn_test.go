@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/mysql"
 	"github.com/simba-go/simba/internal/redact"
+	"github.com/simba-go/simba/internal/redact/hide"
 )
 
 func TestDataSourceNameOfMySQL(t *testing.T) {
@@ -95,7 +96,7 @@ func checkForm(t *testing.T, url string, want *driver.Config) {
 		t.Errorf("%s: got the kind %q and the error %v", url, l.Kind, err)
 	}
 	quoted := "cannot open " + url + ": refused"
-	for _, shown := range []string{l.Hide(quoted + want.Passwd), redact.Text(quoted), redact.Arguments(quoted, []string{url})} {
+	for _, shown := range []string{l.Hide(quoted + want.Passwd), hide.Text(quoted), redact.Arguments(quoted, []string{url})} {
 		if strings.ContainsAny(shown, "QZ") || !strings.HasPrefix(shown, "cannot open ") {
 			t.Errorf("%s is shown as %s", url, shown)
 		}

@@ -1,14 +1,13 @@
 package stores
 
 import (
-	"errors"
 	"os"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/storeurl"
 )
 
 // secretVariables are the variables from which the drivers take secrets, by the kind of store.
@@ -39,11 +38,10 @@ func (p *Parser) Parse(url string) (Location, error) {
 func (p *Parser) Reveals(text, url string) bool {
 	l, _ := p.Parse(url) // after an error, only the URL itself counts
 	url = setting.Trim(url)
-	secrets := append(l.PasswordFile.Recent(), url)
+	secrets := slices.Concat([]string{url}, l.read().Secrets(), storeurl.Read(l.Kind, url, nil).Secrets())
 	for _, name := range secretVariables[l.Kind] {
 		secrets = append(secrets, os.Getenv(name))
 	}
 	isInText := func(secret string) bool { return secret != "" && strings.Contains(text, secret) }
-	hasPassword := func(url string) bool { return redact.Error(errors.New(text), url).Error() != text }
-	return slices.ContainsFunc(secrets, isInText) || hasPassword(url) || hasPassword(l.URL)
+	return slices.ContainsFunc(secrets, isInText)
 }

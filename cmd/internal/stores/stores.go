@@ -25,9 +25,9 @@ import (
 	"github.com/simba-go/simba/backend/sqlite"
 	_ "github.com/simba-go/simba/backend/zookeeper"
 	"github.com/simba-go/simba/internal/passwordfile"
-	"github.com/simba-go/simba/internal/redact"
 	"github.com/simba-go/simba/internal/setting"
 	"github.com/simba-go/simba/internal/startup"
+	"github.com/simba-go/simba/internal/storeurl"
 )
 
 // go-redis logs failed connections, which simba's errors report already.
@@ -79,11 +79,20 @@ func (l Location) Private() bool { return l.Kind == "memory" }
 // IsOutage reports whether an error of opening the store may end by itself.
 func (l Location) IsOutage(err error) bool { return startup.IsOutage(l.Kind, err) }
 
-// Hide returns text without the password of the store.
+func (l Location) read() storeurl.URL { return storeurl.Read(l.Kind, l.URL, l.PasswordFile) }
+
+// OpeningError returns an error of opening the store or its first session, for any output.
+func (l Location) OpeningError(err error) error { return l.read().Error(err) }
+
+// Hide returns the output of a job without the secrets of the store. It is not for simba's own
+// errors, in which the mask could tell a password that is a common word.
 func (l Location) Hide(text string) string {
-	text = redact.Error(errors.New(text), l.URL, l.PasswordFile.Recent()...).Error()
+	secrets := l.read().Secrets()
 	for _, name := range append([]string{"PGPASSWORD", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"}, secretVariables[l.Kind]...) {
-		if secret := os.Getenv(name); secret != "" {
+		secrets = append(secrets, os.Getenv(name))
+	}
+	for _, secret := range secrets {
+		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "xxxxx")
 		}
 	}
@@ -118,8 +127,7 @@ func (l Location) WithFewConnections() Location {
 
 // Open opens the store.
 func (l Location) Open(ctx context.Context) (registry.Store, error) {
-	ctx = passwordfile.NewContext(ctx, l.PasswordFile)
-	store, err := l.scheme.Open(ctx, l.URL) // registry.Open would repeat the warning
+	store, err := l.scheme.Open(l.read().ForDriver(ctx)) // registry.Open would repeat the warning
 	if err != nil {
 		return nil, l.explain(err)
 	}
@@ -148,7 +156,7 @@ func (l Location) OpenExisting(ctx context.Context) (registry.Store, error) {
 	}
 	store, err := sqlite.OpenURL(ctx, l.URL, sqlite.MustExist())
 	if err != nil {
-		return nil, redact.Error(err, l.URL)
+		return nil, l.OpeningError(err)
 	}
 	return store, nil
 }
@@ -158,7 +166,8 @@ func (l Location) Migrate(ctx context.Context, options backend.MigrateOptions) (
 	if l.scheme.Migrate == nil {
 		return backend.Migration{}, nil
 	}
-	m, err := l.scheme.Migrate(ctx, l.URL, options)
+	ctx, url := l.read().ForDriver(ctx)
+	m, err := l.scheme.Migrate(ctx, url, options)
 	return m, l.explain(err)
 }
 
@@ -171,7 +180,7 @@ func (l Location) Script(inTransaction bool) (string, error) {
 	case "postgres":
 		_, options, err := postgres.ParseURL(l.URL)
 		if err != nil {
-			return "", redact.Error(err, l.URL)
+			return "", l.OpeningError(err)
 		}
 		if !inTransaction {
 			return postgres.ScriptWithoutTransaction(options)
@@ -183,8 +192,8 @@ func (l Location) Script(inTransaction bool) (string, error) {
 
 // explain hides the password, and adds the remedy to the error of a common mistake.
 func (l Location) explain(err error) error {
-	err = redact.Error(err, l.URL, l.PasswordFile.Recent()...)
-	if name := namespaceInPath(l.URL); name != "" && errors.Is(err, redis.ErrURL) {
+	err = l.OpeningError(err)
+	if name := namespaceInPath(l.URL); name != "" && l.read().IsPlain() && errors.Is(err, redis.ErrURL) {
 		return fmt.Errorf("%w; for the namespace %s, write ?namespace=%s instead of /%s", err, name, name, name)
 	}
 	return err
@@ -194,7 +203,7 @@ func (l Location) explain(err error) error {
 // In the URL of a Redis server, the path is the number of a database.
 func namespaceInPath(url string) string {
 	u, err := neturl.Parse(url)
-	if err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") { // it may be a part of the password
+	if err != nil {
 		return ""
 	}
 	name := strings.Trim(u.Path, "/")

@@ -75,10 +75,11 @@ func TestErrorsHideThePasswordAndSuggestANamespace(t *testing.T) {
 		{"db/shop?@db", redis.ErrURL, false}, {"db/shop#@db", redis.ErrURL, false},
 	} {
 		l := Location{Kind: "redis", URL: "redis://user:hunter2@" + c.url}
-		cause := fmt.Errorf("%s: %w", l.URL, c.cause)
-		l.scheme.Open = func(context.Context, string) (registry.Store, error) { return nil, cause }
-		l.scheme.Migrate = func(context.Context, string, backend.MigrateOptions) (backend.Migration, error) {
-			return backend.Migration{}, cause
+		l.scheme.Open = func(_ context.Context, url string) (registry.Store, error) {
+			return nil, fmt.Errorf("%s: %w", url, c.cause)
+		}
+		l.scheme.Migrate = func(_ context.Context, url string, _ backend.MigrateOptions) (backend.Migration, error) {
+			return backend.Migration{}, fmt.Errorf("%s: %w", url, c.cause)
 		}
 		_, openErr := l.OpenExisting(t.Context())
 		_, migrateErr := l.Migrate(t.Context(), backend.MigrateOptions{})

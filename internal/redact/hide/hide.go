@@ -1,4 +1,4 @@
-// Package hide is the part of package redact that the core may import, because it needs no package net.
+// Package hide removes secrets and control characters from texts of any origin, such as the error of a job.
 package hide
 
 import (

@@ -29,3 +29,27 @@ func TestControlsAndQuote(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestText(t *testing.T) {
+	for text, want := range map[string]string{
+		"dial redis://u:it's@host/0 failed": "dial [hidden] failed",
+		"host=h sslpassword=a key=b user=u": "host=h [hidden] [hidden] user=u",
+		"password='two words' user=u":       "[hidden] user=u",
+		"open postgres://u:a b@host/db: no": "open [hidden] no",
+		"open u:p@ss@tcp(db:3306)/app":      "open [hidden]/app",
+		"open u:p@(db:3306)/app":            "open [hidden]/app",
+		"open u:p@/app":                     "open [hidden]/app",
+		`{"dsn":"u:p@tcp(db)/app"}`:         `{"dsn":"[hidden]/app"}`,
+		"from:ann@example.com(Ann) bounced": "from:ann@example.com(Ann) bounced",
+		`no module {"path":"@/lib"}`:        `no module {"path":"@/lib"}`,
+		`password="a b" user=u`:             "[hidden] user=u",
+		`got {"api_token": "a\"b"}`:         `got {"[hidden]}`,
+		"sent Authorization: Basic dTpw":    "sent [hidden]",
+		"password authentication failed":    "password authentication failed",
+		"dial tcp 127.0.0.1:1: refused":     "dial tcp 127.0.0.1:1: refused",
+	} {
+		if got := Text(text); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
