@@ -47,7 +47,8 @@ type (
 	// of the lease, the Token of the term, the time Remaining, and Least, the argument of
 	// [Term.EnsureValid]: Remaining had to be greater.
 	InsufficientTimeError = term.InsufficientTimeError
-	// NameError means that Name is not valid for a lease. The field Why says what is wrong with it.
+	// NameError means that Name is not valid for a lease, is reserved, or clashes with a group of the
+	// client. The field Why says what is wrong with it.
 	NameError = backend.NameError
 	// ParamsError says which options of a client are invalid. The field Broken has one error for each
 	// rule that they break.
@@ -165,18 +166,6 @@ func joinErrors(errs ...error) error {
 		return errs[0]
 	}
 	return errors.Join(errs...)
-}
-
-// checkNames returns an error that lists the first few invalid names.
-func checkNames(names []string) error {
-	const mostListed = 5
-	var invalid []error
-	for _, name := range names {
-		if err := CheckName(name); err != nil && len(invalid) < mostListed {
-			invalid = append(invalid, err)
-		}
-	}
-	return joinErrors(invalid...)
 }
 
 func quoteAll(names []string) string {

@@ -31,7 +31,7 @@ type Holder struct {
 // There may be up to 1,000 names. The error is that of the store, a [*NameError], [ErrClosed] or
 // [ErrInline].
 func (c *Client) Holders(ctx context.Context, names ...string) ([]Holder, error) {
-	if err := checkNames(names); err != nil {
+	if err := checkNames(names, backend.CheckName); err != nil {
 		return nil, err
 	}
 	if len(names) > backend.MaxBatch {
@@ -72,7 +72,7 @@ func (c *Client) inspect(ctx context.Context, request actor.Message) ([]Holder, 
 // it yields the holder again. After a [*NameError], [ErrClosed] or [ErrInline] it ends.
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Holder, error] {
 	return func(yield func(Holder, error) bool) {
-		if err := CheckName(name); err != nil {
+		if err := backend.CheckName(name); err != nil {
 			yield(Holder{}, err)
 			return
 		}

@@ -18,6 +18,9 @@ type NameError struct {
 
 // Error says what is wrong with the name, and which names are valid.
 func (e *NameError) Error() string {
+	if CheckName(e.Name) == nil { // its form is not the problem
+		return fmt.Sprintf("simba: invalid name %q: %s", e.Name, e.Why)
+	}
 	return fmt.Sprintf("simba: invalid name %q: %s; a name has 1 to %d characters of A-Z a-z 0-9 . _ : - and is not \".\" or \"..\"; simba.NameFor makes one from any text",
 		e.Name, e.Why, MaxName)
 }
@@ -56,11 +59,17 @@ const (
 	hashDigits    = 32
 )
 
-// NameFor returns a valid name for any text. It implements simba.NameFor, which states the format.
+// NameFor returns a valid name for any text. simba.NameFor states the format, and also avoids
+// the names that Simba reserves.
 func NameFor(text string) string {
 	if CheckName(text) == nil && !endsInHash(text) {
 		return text
 	}
+	return HashedName(text)
+}
+
+// HashedName returns the name that [NameFor] derives from a text which is not a valid name.
+func HashedName(text string) string {
 	readable := make([]byte, 0, maxReadable)
 	for i := 0; i < len(text) && len(readable) < maxReadable; i++ {
 		switch c := text[i]; {

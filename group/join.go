@@ -17,14 +17,15 @@ import (
 // joining is the state of a member that takes its seats. Only one process of the group does that at a time: it holds
 // the lease of the group's join name. The note of that lease has the number of partitions.
 type joining struct {
-	gate     actor.Ref  // the lock of the join name; nil if the member is not joining
-	term     *term.Term // of that lock
-	calls    notecall.Client
-	note     backend.Note
-	written  bool // the last call has written the note
-	failures int
-	warned   bool   // the member has reported that it cannot join
-	blocker  uint64 // the token of the join name at the last check
+	gate      actor.Ref  // the lock of the join name; nil if the member is not joining
+	term      *term.Term // of that lock
+	calls     notecall.Client
+	note      backend.Note
+	written   bool // the last call has written the note
+	failures  int
+	warned    bool   // the member has reported that it cannot join
+	blocker   uint64 // the token of the join name at the last check
+	sizeWaits int    // counts the waits for members with a different size
 }
 
 // maxSeats is the largest number of seats of a group.
@@ -123,7 +124,11 @@ func (g *group) seatsRead(ctx actor.Context, seats, oldPartitions []backend.Hold
 		}
 	}
 	taken := slices.DeleteFunc(slices.Concat(seats, oldPartitions), func(h backend.Holder) bool { return !h.Held })
-	switch size := g.joining.size(); {
+	size := g.joining.size()
+	if size == g.Partitions {
+		g.endSizeWait()
+	}
+	switch {
 	case size == g.Partitions && len(free) < g.Weight:
 		g.joinFailed(ctx, fmt.Errorf("simba: group %q has no free seat: it can have %d members", g.Name, maxSeats))
 	case size == g.Partitions:
@@ -136,10 +141,8 @@ func (g *group) seatsRead(ctx actor.Context, seats, oldPartitions []backend.Hold
 	case size == 0:
 		g.blockedBy(taken[0])
 		g.joinFailed(ctx, fmt.Errorf("simba: the store has lost the number of partitions of group %q; this process joins when the other members have left", g.Name))
-	case g.AwaitSize:
-		g.joinFailed(ctx, &SizeError{Name: g.Name, Mine: g.Partitions, Size: size})
 	default:
-		g.refuse(ctx, &SizeError{Name: g.Name, Mine: g.Partitions, Size: size})
+		g.awaitSize(ctx, &SizeError{Name: g.Name, Mine: g.Partitions, Size: size})
 	}
 }
 

@@ -49,7 +49,6 @@ type member struct {
 	view       viewPointer
 	locks      map[int]actor.Ref
 	terms      map[int]*term.Term
-	refused    error
 	left       bool
 	events     []string // Elected and Revoked
 	partitions int
@@ -119,8 +118,6 @@ func (m *member) Receive(ctx actor.Context, msg actor.Message) {
 		delete(m.locks, msg.partition)
 		delete(m.terms, msg.partition)
 		ctx.Send(m.ref, group.Stopped{Partition: msg.partition})
-	case group.Refused:
-		m.refused = msg.Err
 	case actor.Exited: // a lock is over; if its term was lost, contend again
 		for p, ref := range m.locks {
 			if ref == msg.Ref && m.terms[p] != nil && m.terms[p].Reason() != term.Stopped {
@@ -338,15 +335,14 @@ func TestSizeOfAGroup(t *testing.T) {
 	waiting := w.join(group.Config{Partitions: 8, AwaitSize: true})
 	w.RunFor(lease)
 	var size *group.SizeError
-	if !errors.As(second.refused, &size) || size.Mine != 8 || size.Size != 4 {
-		t.Errorf("a member with another number of partitions is refused with %v", second.refused)
+	if v := second.view.Load(); v.State != group.Joining || !errors.As(v.Refusal, &size) || size.Mine != 8 || size.Size != 4 {
+		t.Errorf("a member with a different number of partitions: %+v", v)
 	}
-	if v := waiting.view.Load(); v.State != group.Joining || !errors.As(v.LastErr, &size) {
+	if v := waiting.view.Load(); v.State != group.Joining || !errors.As(v.LastErr, &size) || v.Refusal != nil {
 		t.Errorf("a member that waits for the number of partitions: %+v", v)
 	}
-	second.left = true
 	first.leave()
-	w.waitFor(2*lease, 8)
+	w.waitFor(2*lease, 4, 4)
 }
 
 func TestWeightAndLimit(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/testseed"
 	"github.com/simba-go/simba/internal/testkit/teststore"
@@ -172,7 +173,9 @@ func TestTryHearsOfAWriterPromptly(t *testing.T) {
 		w := <-writer
 		wantPrompt()
 		w.Release(bg)
-		must(s.open(t).LockAll(bg, "x", "x:reader.queue")) // as a writer of v0.3 does
+		old := s.open(t)
+		access.Client(old).MarkAsTool()
+		must(old.LockAll(bg, "x", "x:reader.queue")) // as a writer of v0.3 does
 		wantHeld(t, other.TryRLock)
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/permit"
@@ -291,7 +292,9 @@ func TestLimitsAreRefused(t *testing.T) {
 		for i := range permit.MaxSlots {
 			readers = append(readers, fmt.Sprint(longest, ":reader.", i))
 		}
-		must(c.start().LockAll(bg, readers...))
+		others := c.start()
+		access.Client(others.Client).MarkAsTool()
+		must(others.LockAll(bg, readers...))
 		_, full := p.RWLock(longest).RLock(bg)
 		for want, err := range map[string]error{
 			"limit 0":               p.Semaphore("x", 0).WithPermit(bg, nothing),

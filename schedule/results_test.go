@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -86,7 +87,9 @@ func TestHandoverWritesTheLastResult(t *testing.T) {
 
 func TestRunsAndHandoversDoNotWaitForTheRecord(t *testing.T) {
 	inFleet(t, func(f *fleet) {
-		must(f.cluster.Start("blocker").Lock(ctx, job.RunsName("report")))
+		blocker := f.cluster.Start("blocker")
+		access.Client(blocker.Client).MarkAsTool()
+		must(blocker.Lock(ctx, job.RunsName("report")))
 		a := f.start("a", simba.Rate(minute), succeeds)
 		f.until(minute)
 		a.Close(ctx)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -62,6 +63,7 @@ func TestRunThatHoldsUpTicksIsNotGreen(t *testing.T) {
 func TestOwnLeasesAreNoLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := simbatest.New(t).Start("web-1")
+		access.Client(p.Client).MarkAsTool()
 		own := cronnote.PresenceName("shop", 1)
 		for _, name := range []string{own, "refund"} {
 			if _, err := p.Lock(t.Context(), name); err != nil {

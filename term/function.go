@@ -19,6 +19,14 @@ type OverrunObserver interface {
 	CheckOverrun(t *Term)
 }
 
+// ReturnObserver may be implemented by the value of [SetClient].
+type ReturnObserver interface {
+	// ReturnedInTime is called when a function has returned before the end of its term. It is called
+	// both before and after [Goroutine] shows that, so that neither a reader nor a waiter can miss the
+	// return. It must not block.
+	ReturnedInTime()
+}
+
 // BeginWork says that a function starts under t, on the goroutine with this id.
 func BeginWork(t *Term, goroutine uint64) {
 	t.goroutine.Store(goroutine)
@@ -30,6 +38,10 @@ func BeginWork(t *Term, goroutine uint64) {
 
 // EndWork says that the function has returned, and reports whether it has stalled before.
 func EndWork(t *Term) (stalled bool) {
+	if o, ok := t.deadline.client.(ReturnObserver); ok && !t.ended() {
+		o.ReturnedInTime()
+		defer o.ReturnedInTime()
+	}
 	t.goroutine.Store(0)
 	if t.ended() {
 		t.checkOverrun()

@@ -86,7 +86,7 @@ var operations = map[string]operation{
 	},
 	"RunAndStepDown": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
 		return leading(ctx, hold, func(ran func()) (func(context.Context) error, error) {
-			e, err := c.Run(name, asTask(ran))
+			e, err := c.Run(name, asTask(ran), simba.OnReturn(simba.Hold))
 			return func(ctx context.Context) error { return errors.Join(e.StepDown(ctx, time.Hour), e.Stop(ctx)) }, err
 		})
 	},
@@ -98,7 +98,7 @@ var operations = map[string]operation{
 	},
 	"Share": func(ctx context.Context, c *simba.Client, name string, hold func()) error {
 		return leading(ctx, hold, func(ran func()) (func(context.Context) error, error) {
-			g, err := c.Share(name, 1, func(context.Context, int, *simba.Term) error { ran(); return nil })
+			g, err := c.Share(name, 1, func(context.Context, int, *simba.Term) error { ran(); return nil }, simba.OnReturn(simba.Hold))
 			return g.Leave, err
 		})
 	},

@@ -67,7 +67,7 @@ func (ts tasks) startMissing(ctx context.Context, client *simba.Client, feeds []
 				sleep(ctx, 5*time.Second) // after an error, Simba backs off
 			}
 			return err
-		}, simba.OnReturn(simba.Restart), simba.OnFailure(simba.Restart), simba.CrashBackoff())
+		}, simba.OnFailure(simba.Restart), simba.CrashBackoff())
 		if err != nil {
 			slog.Error("cannot follow a feed", "feed", feed, "err", err)
 			continue

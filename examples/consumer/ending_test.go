@@ -12,25 +12,14 @@ import (
 )
 
 func TestTimeForAFlushDuringClose(t *testing.T) {
-	afterSignal := func(client *simba.Client) {
-		ctx, cancel := context.WithCancel(context.Background())
-		cancel()
-		client.Close(ctx)
-	}
-	for name, c := range map[string]struct {
-		close func(*simba.Client)
-		flush time.Duration
-		saves bool
-	}{
-		"a cancelled context, a short flush": {afterSignal, 2900 * time.Millisecond, true},
-		"a cancelled context":                {afterSignal, 4 * time.Second, false},
-		"the recipe":                         {closeClient, 9 * time.Second, true},
-	} {
+	afterSignal, sigterm := context.WithCancel(context.Background())
+	sigterm()
+	for _, takes := range []time.Duration{time.Second, 4 * time.Second, 9 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			var saved atomic.Bool
 			flush := func(ctx context.Context, _ int, term *simba.Term) error {
 				<-ctx.Done()
-				time.Sleep(c.flush)
+				time.Sleep(takes)
 				saved.Store(term.SaveCheckpoint(term.Context(), []byte("1")) == nil)
 				return ctx.Err()
 			}
@@ -43,9 +32,9 @@ func TestTimeForAFlushDuringClose(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			saved.Store(false)
-			c.close(a.Client)
-			if got := saved.Load(); got != c.saves {
-				t.Errorf("%s: saved before the exit: %v, want %v", name, got, c.saves)
+			a.Close(afterSignal)
+			if !saved.Load() {
+				t.Errorf("a flush of %v was not saved before the exit", takes)
 			}
 		})
 	}

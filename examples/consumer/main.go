@@ -63,29 +63,16 @@ func run(delay time.Duration) error {
 	if err != nil {
 		return err
 	}
-	defer closeClient(client)
+	defer client.Close(ctx) // hands the partitions over, and waits for their tasks
 
-	group, err := shareOrders(client, delay, func(ctx context.Context, part int, t *simba.Term) error {
+	_, err = shareOrders(client, delay, func(ctx context.Context, part int, t *simba.Term) error {
 		return consumeNext(ctx, db, part, t)
 	})
 	if err != nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-group.Done(): // the other replicas use a different number of partitions
-		return group.Err()
-	}
-}
-
-// closeClient hands the partitions over, and waits for their tasks.
-func closeClient(client *simba.Client) {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	if err := client.Close(ctx); err != nil {
-		log.Print(err)
-	}
+	<-ctx.Done()
+	return nil
 }
 
 // shareOrders calls next again and again for each partition of this process.
@@ -102,7 +89,7 @@ func shareOrders(client *simba.Client, delay time.Duration, next simba.Partition
 				return ctx.Err()
 			}
 		}
-	}, simba.OnReturn(simba.Restart), simba.CrashBackoff())
+	}, simba.CrashBackoff())
 }
 
 // consumeNext reads the offset, handles the next order and moves the offset, in one transaction.

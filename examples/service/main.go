@@ -55,7 +55,7 @@ func run(address string) error {
 
 	_, err = client.Run("outbox", func(ctx context.Context, t *simba.Term) error {
 		return relay(ctx, t)
-	}, simba.OnReturn(simba.Restart), simba.CrashBackoff())
+	}, simba.CrashBackoff())
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,9 @@ type Parts struct {
 	ShowSchedules func(list any)
 	// Refusals takes the invalid configuration that its snapshots show.
 	Refusals *eventlog.Refusals
+	// MarkAsTool says that only Simba's own code uses the client. It may then take the reserved names,
+	// and its Close frees held locks without a wait, because no work runs under them by then.
+	MarkAsTool func()
 }
 
 // Client returns the parts of a *simba.Client. Package simba sets it when it is initialised.

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/teststore"
@@ -90,7 +91,9 @@ func TestTheTaskRunsIfTheStoreFails(t *testing.T) {
 func TestAProgramKeepsItsRecordUnderTheReservedName(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		save := func(ctx context.Context, t *simba.Term) error { return t.SaveCheckpoint(ctx, []byte("7")) }
-		if err := f.process().WithLock(f.Context(), job.StartsName("mailer"), save); err != nil {
+		old := f.process()
+		access.Client(old.Client).MarkAsTool() // v0.16 lets a program take the name
+		if err := old.WithLock(f.Context(), job.StartsName("mailer"), save); err != nil {
 			f.Fatal(err)
 		}
 		want := f.record()
@@ -106,7 +109,9 @@ func TestAProgramKeepsItsRecordUnderTheReservedName(t *testing.T) {
 
 func TestTheTaskRunsIfAProgramHoldsTheReservedName(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		lock := must(f.process().Lock(f.Context(), job.StartsName("mailer")))
+		old := f.process()
+		access.Client(old.Client).MarkAsTool() // v0.16 lets a program take the name
+		lock := must(old.Lock(f.Context(), job.StartsName("mailer")))
 		defer lock.Release(f.Context())
 		f.add()
 		f.next(0, 6*time.Second)

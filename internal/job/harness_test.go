@@ -14,6 +14,8 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 )
 
@@ -74,6 +76,9 @@ func must(t testing.TB, err error) {
 }
 
 func lock(t testing.TB, c *simba.Client, name string) *simba.Lock {
+	if _, isReserved := job.Stem(name); isReserved {
+		access.Client(c).MarkAsTool()
+	}
 	l, err := c.Lock(t.Context(), name)
 	must(t, err)
 	return l

@@ -11,6 +11,9 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
+// releaseWait is how long Close waits for the release of a lock.
+const releaseWait = 3 * s
+
 func TestPhases(t *testing.T) {
 	election := func(drain, takes time.Duration) *resource {
 		return &resource{phase: lifecycle.HandOver, drain: drain, takes: takes}
@@ -22,20 +25,21 @@ func TestPhases(t *testing.T) {
 		function   *resource // may be nil
 		firstPhase time.Duration
 		cancelled  time.Duration // the function
-		released   time.Duration // a lock that the user holds
+		released   time.Duration // a lock that the user holds, without the wait for its release
+		hangs      bool          // no time is left for that wait
 	}{
 		{name: "nothing runs"},
 		{name: "an election", elections: []*resource{election(0, 2*s)}, released: 2 * s},
 		{name: "a function", function: withLock(3 * s), released: 3 * s},
-		{name: "an election that hangs", elections: []*resource{election(0, never)}, released: lease},
-		{name: "a function that hangs", function: withLock(never), released: lease},
+		{name: "an election that hangs", elections: []*resource{election(0, never)}, released: lease, hangs: true},
+		{name: "a function that hangs", function: withLock(never), released: lease, hangs: true},
 		{
 			name: "both", elections: []*resource{election(0, 2*s)}, function: withLock(3 * s),
 			firstPhase: interval, cancelled: 2 * s, released: 5 * s,
 		},
 		{
 			name: "both hang", elections: []*resource{election(0, never)}, function: withLock(never),
-			firstPhase: interval, cancelled: interval, released: interval + lease,
+			firstPhase: interval, cancelled: interval, released: interval + lease, hangs: true,
 		},
 		{
 			name: "a run ends within its drain", elections: []*resource{election(60*s, 30*s)}, function: withLock(s),
@@ -43,19 +47,19 @@ func TestPhases(t *testing.T) {
 		},
 		{
 			name: "the picture of the manual", elections: []*resource{election(60*s, never)}, function: withLock(never),
-			firstPhase: 65 * s, cancelled: 65 * s, released: 80 * s,
+			firstPhase: 65 * s, cancelled: 65 * s, released: 80 * s, hangs: true,
 		},
 		{
 			name: "the longest drain counts", elections: []*resource{election(10*s, never), election(60*s, never), election(20*s, never)},
-			firstPhase: 60 * s, released: 75 * s,
+			firstPhase: 60 * s, released: 75 * s, hangs: true,
 		},
 		{
 			name: "the drain of an idle schedule does not count", elections: []*resource{election(60*s, 0), election(0, never)}, function: withLock(never),
-			firstPhase: 65 * s, cancelled: interval, released: interval + lease,
+			firstPhase: 65 * s, cancelled: interval, released: interval + lease, hangs: true,
 		},
 		{
 			name: "the times count from the end of the last drain", elections: []*resource{election(60*s, 32*s), election(0, never)}, function: withLock(never),
-			firstPhase: 65 * s, cancelled: 37 * s, released: 52 * s,
+			firstPhase: 65 * s, cancelled: 37 * s, released: 52 * s, hangs: true,
 		},
 	} {
 		run(t, tt.name, func(t *testing.T, c *client) {
@@ -75,8 +79,11 @@ func TestPhases(t *testing.T) {
 			if tt.function != nil {
 				c.wantTime("the function is cancelled", tt.function.stoppedAt(), tt.cancelled)
 			}
-			c.wantTime("the lock is released", lock.stoppedAt(), tt.released)
 			c.wantTime("all callers are refused", stopped(), tt.released)
+			if !tt.hangs {
+				tt.released += releaseWait
+			}
+			c.wantTime("the lock is released", lock.stoppedAt(), tt.released)
 		})
 	}
 }
@@ -121,7 +128,7 @@ func TestCloseWaitsForACallThatIsLeftBehind(t *testing.T) {
 		c.add(j.run, &resource{phase: lifecycle.Cancel, takes: 2 * s})
 		lock := c.lock(t.Context())
 		c.close(0)
-		c.wantTime("the lock is released", lock.stoppedAt(), 5*s)
+		c.wantTime("the lock is released", lock.stoppedAt(), 5*s+releaseWait)
 	})
 }
 
@@ -133,7 +140,7 @@ func TestCallOfAWorkerStopsWithItsRun(t *testing.T) {
 		stopped, finished time.Duration
 	}{
 		{name: "a function", stopped: 8 * s, finished: 14 * s},
-		{name: "a call of Lock that succeeds meanwhile", acquires: true, stopped: 10 * s, finished: 10 * s},
+		{name: "a call of Lock that succeeds meanwhile", acquires: true, stopped: 10*s + releaseWait, finished: 10 * s},
 	} {
 		run(t, tt.name, func(t *testing.T, c *client) {
 			j := c.startJob(s, 9*s)

@@ -46,11 +46,13 @@ func run(t *testing.T, name string, test func(t *testing.T, c *client)) {
 func newClient(t *testing.T, interval, granted time.Duration) *client {
 	c := &client{t: t, callers: task.NewCallerTracker(), clock: actor.NewGoClock(), began: time.Now()}
 	c.Registry = lifecycle.New(lifecycle.Config{
-		Mutex:         &c.mu,
-		Callers:       c.callers,
-		RenewInterval: interval,
-		DefaultLease:  lease,
-		Granted:       func() (time.Duration, time.Duration) { return interval, granted },
+		Mutex:          &c.mu,
+		Callers:        c.callers,
+		RenewInterval:  interval,
+		DefaultLease:   lease,
+		Granted:        func() (time.Duration, time.Duration) { return interval, granted },
+		AwaitsReleases: func() bool { return true },
+		NotReleased:    func([]*term.Term) {},
 	})
 	return c
 }

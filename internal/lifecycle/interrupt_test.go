@@ -22,21 +22,22 @@ func TestWhenTheContextOfALockIsCancelled(t *testing.T) {
 	detached := func(j job) context.Context { return context.WithoutCancel(j.run) }
 	other := func(job) context.Context { return context.Background() }
 	for _, tt := range []struct {
-		name       string
-		takenAt    time.Duration
-		ctx        func(job) context.Context
-		onItsStack bool
-		cleanup    time.Duration // of the run, after its cancellation
-		deadline   time.Duration // of Close
-		want       time.Duration
-		byRelease  bool
+		name        string
+		takenAt     time.Duration
+		ctx         func(job) context.Context
+		onItsStack  bool
+		cleanup     time.Duration // of the run, after its cancellation
+		deadline    time.Duration // of Close
+		want        time.Duration
+		byRelease   bool
+		byLastPhase bool // which waits for the release
 	}{
 		{name: "by the run", takenAt: beforeClose, ctx: ofRun, cleanup: never, want: 25 * s},
 		{name: "by the run, during Close", takenAt: 10 * s, ctx: ofRun, cleanup: never, want: 25 * s},
-		{name: "by a run that returns in time", takenAt: beforeClose, ctx: ofRun, cleanup: 4 * s, want: 24 * s, byRelease: true},
+		{name: "by a run that returns in time", takenAt: beforeClose, ctx: ofRun, cleanup: 4 * s, want: 24 * s, byLastPhase: true},
 		{name: "by a worker, during Close", takenAt: 10 * s, ctx: ofWorker, cleanup: never, want: 25 * s},
 		{name: "with a different context", takenAt: beforeClose, ctx: other, cleanup: never, want: 25 * s},
-		{name: "with a different context, and released first", takenAt: beforeClose, ctx: other, cleanup: 2 * s, want: 22 * s, byRelease: true},
+		{name: "with a different context, after all functions", takenAt: beforeClose, ctx: other, cleanup: 2 * s, want: 22 * s, byLastPhase: true},
 		{name: "for a cleanup", takenAt: 21 * s, ctx: detached, cleanup: never, want: 35 * s, byRelease: true},
 		{name: "on the run's goroutine", takenAt: 10 * s, ctx: other, onItsStack: true, cleanup: never, want: 35 * s, byRelease: true},
 
@@ -64,8 +65,11 @@ func TestWhenTheContextOfALockIsCancelled(t *testing.T) {
 			if cause := context.Cause(ctx); (cause != task.ErrHandover) != tt.byRelease {
 				t.Errorf("the cause is %v", cause)
 			}
-			if synctest.Wait(); c.Interrupts() == tt.byRelease {
-				t.Errorf("Interrupts is %v in a row whose byRelease is %v", c.Interrupts(), tt.byRelease)
+			if tt.byLastPhase {
+				time.Sleep(releaseWait)
+			}
+			if synctest.Wait(); c.Interrupts() == (tt.byRelease || tt.byLastPhase) {
+				t.Errorf("Interrupts is %v", c.Interrupts())
 			}
 		})
 	}

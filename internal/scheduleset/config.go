@@ -6,7 +6,8 @@
 //  1. It counts the processes (census.go, gaps.go).
 //  2. If those have changed, it reads who leads the jobs (survey.go), and orders their queues (steer.go).
 //  3. It offers the jobs above its share (spread.go).
-//  4. It marks the jobs that no process lists (retirement.go).
+//  4. It marks the jobs that no process lists (retirement.go), and warns of those that only other
+//     processes list (differences.go).
 //
 // Safety rests on the lease of each job, so a wrong count costs only moves or balance. A process
 // whose run has stalled takes no jobs for a while (stall.go).
@@ -71,6 +72,13 @@ type Job struct {
 type (
 	// Retired says that the job Name was marked as removed.
 	Retired struct{ Name string }
+	// ListsDiffer says that other processes have kept running jobs that this one does not list.
+	ListsDiffer struct {
+		Set    string // its name
+		Name   string // of the first such job
+		Holder string // the label of its leader
+		Jobs   int    // the number of such jobs
+	}
 	// RoundFailed says that a round has ended early.
 	RoundFailed struct {
 		Set string // its name

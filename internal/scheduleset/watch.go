@@ -17,7 +17,7 @@ func (s *set) adjustWatches(ctx actor.Context, names map[string]bool) {
 		switch isWanted := s.entries.unlisted[name]; {
 		case isWanted && !s.watched[name]:
 			s.watched[name] = true
-			ctx.Send(s.Env.Session, session.Watch{Name: name, Watcher: ctx.Self()})
+			ctx.Send(s.Env.Session, session.Watch{Name: name, Watcher: ctx.Self(), ReadAt: s.retiringSince})
 		case !isWanted && s.watched[name]:
 			s.unwatch(ctx, name)
 		}

@@ -1,6 +1,7 @@
 package stall
 
 import (
+	"context"
 	"slices"
 
 	"github.com/simba-go/simba/term"
@@ -52,7 +53,7 @@ func (m *Monitor) HasOnlyStalledWork() (found bool) {
 // RunningWork returns the names of the leases under which functions of the user run, in any order and
 // with repetitions.
 func (m *Monitor) RunningWork() (names []string) {
-	add := func(h Holder) {
+	m.eachHolder(func(h Holder) {
 		for _, t := range h.Terms() {
 			if term.Goroutine(t) != 0 {
 				names = append(names, t.Name())
@@ -61,21 +62,46 @@ func (m *Monitor) RunningWork() (names []string) {
 		if e, ok := h.(Election); ok && e.IsRevoking() {
 			names = append(names, e.Name())
 		}
+	})
+	for t := range m.Overruns.All() {
+		names = append(names, t.Name())
 	}
+	return names
+}
+
+// AwaitFunctions waits until no function runs under a valid term, or ctx is done. Call it after Close
+// has begun.
+func (m *Monitor) AwaitFunctions(ctx context.Context) {
+	for ctx.Err() == nil {
+		var busy []*term.Term
+		m.eachHolder(func(h Holder) {
+			for _, t := range h.Terms() {
+				if term.Goroutine(t) != 0 && t.Valid() {
+					busy = append(busy, t)
+				}
+			}
+		})
+		if len(busy) == 0 {
+			return
+		}
+		for _, t := range busy {
+			m.Registry.AwaitReturn(ctx, t)
+		}
+	}
+}
+
+// eachHolder calls f under the mutex for each resource with terms, and each election of a group.
+func (m *Monitor) eachHolder(f func(Holder)) {
 	m.Mutex.Lock()
 	defer m.Mutex.Unlock()
 	for r := range m.Registry.All() {
 		switch r := r.(type) { // the schedules of a set are resources themselves
 		case Holder:
-			add(r)
+			f(r)
 		case Group:
 			for e := range r.Elections() {
-				add(e)
+				f(e)
 			}
 		}
 	}
-	for t := range m.Overruns.All() {
-		names = append(names, t.Name())
-	}
-	return names
 }

@@ -76,7 +76,7 @@ func (o *Operator) check(names ...string) error {
 		return errorf(ErrInvalid, "the store is nil")
 	}
 	for _, name := range names {
-		if err := simba.CheckName(name); err != nil {
+		if err := backend.CheckName(name); err != nil {
 			return err
 		}
 	}
@@ -112,6 +112,9 @@ func openClient(ctx context.Context, store simba.Store, options []simba.Option) 
 	client, err := simba.Open(opening, store, options...)
 	if e, ok := errors.AsType[*simba.OpenError](err); ok && e.Last != nil && ctx.Err() == nil { // the user has set no deadline
 		return nil, errorf(err, "cannot open a session, which this request needs: %s (tried for %v)", strings.TrimPrefix(e.Last.Error(), "simba: "), callTimeout)
+	}
+	if err == nil {
+		access.Client(client).MarkAsTool()
 	}
 	return client, err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
@@ -66,7 +67,7 @@ func All(ctx context.Context, c *simba.Client) ([]Job, error) {
 // [KindOther].
 func Lookup(ctx context.Context, c *simba.Client, names ...string) ([]Job, error) {
 	for _, name := range names {
-		if err := simba.CheckName(name); err != nil {
+		if err := backend.CheckName(name); err != nil {
 			return nil, err
 		}
 	}

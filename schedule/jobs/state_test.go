@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/schedule"
@@ -236,10 +237,12 @@ func TestTickOfAPauseIsNotOverdue(t *testing.T) {
 			if failover {
 				leads = cronnote.ActiveName("tab")
 			}
+			leader := f.start("a")
+			access.Client(leader.Client).MarkAsTool()
 			f.put("tab.report", job.TickText(int64(in(0))))
 			f.put(job.RunsName("tab.report"), cronnote.Record{Failover: failover, Record: schedule.Record{
 				Set: "tab", When: "0 * * * *", Zone: "UTC", Success: in(0), Next: in(time.Hour),
-				Writer: must(f.start("a").Lock(ctx, leads)).Token(),
+				Writer: must(leader.Lock(ctx, leads)).Token(),
 			}})
 			time.Sleep(2 * time.Hour)
 			now := time.Now().UnixMilli()

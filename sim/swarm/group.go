@@ -155,16 +155,15 @@ func (s *Simulation) checkNewSize() {
 	if s.partitions == config.Partitions {
 		config.Partitions *= 2
 	}
-	refused := first.ShareWith(config, code)
+	plain := first.ShareWith(config, code)
 	isRefused := func() bool {
-		_, ok := errors.AsType[*group.SizeError](refused.Snapshot().LastErr)
-		return ok && refused.Snapshot().State == group.Left
+		_, ok := errors.AsType[*group.SizeError](plain.Snapshot().Refusal)
+		return ok && plain.Snapshot().State == group.Joining
 	}
 	if !s.within(maxShareTime, isRefused, sim.OrderlyMember, "%s wants another number of partitions, and is not refused", first) {
 		return
 	}
 	config.AwaitSize = true
-	plain := first.ShareWith(config, code)
 	config.Weight, config.Most = 1+int(s.Choose("weight", 3)), int(s.Choose("most partitions", 4))*3
 	special := second.ShareWith(config, code)
 	for _, g := range old {

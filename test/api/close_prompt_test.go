@@ -55,8 +55,8 @@ func TestCloseStopsWorkUnderTheContextOfALock(t *testing.T) {
 					}, simba.Drain(tt.drain)))
 					time.Sleep(time.Second)
 					began := time.Now()
-					if err := c.Close(canceledContext); err != nil || time.Since(began) != tt.want {
-						t.Errorf("Close returned %v after %v, want nil after %v", err, time.Since(began), tt.want)
+					if err := c.Close(canceledContext); err != nil || time.Since(began) != tt.want+releaseWait {
+						t.Errorf("Close returned %v after %v, want nil after %v", err, time.Since(began), tt.want+releaseWait)
 					}
 				})
 			})

@@ -271,7 +271,8 @@ func TestPolicies(t *testing.T) {
 		terms  func(int) bool // the number of terms
 		ends   bool           // the election stops
 	}{
-		{"hold by default", nil, nil, is(1), is(1), false},
+		{"restart by default", nil, nil, moreThan(10), is(1), false},
+		{"hold", nil, []simba.RunOption{simba.OnReturn(simba.Hold)}, is(1), is(1), false},
 		{"step down by default", fails, nil, moreThan(5), moreThan(5), false},
 		{"restart", nil, []simba.RunOption{simba.OnReturn(simba.Restart)}, moreThan(10), is(1), false},
 		{"restart after a failure", fails, []simba.RunOption{simba.OnFailure(simba.Restart)}, moreThan(10), is(1), false},
@@ -367,7 +368,7 @@ func TestHoldLastsForOneTerm(t *testing.T) {
 		e := must(p.Run("n", func(_ context.Context, term *simba.Term) error {
 			tokens = append(tokens, term.Token())
 			return nil
-		}))
+		}, simba.OnReturn(simba.Hold)))
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if s := e.Snapshot(); len(tokens) != 1 || s.Status != simba.StatusLeader || s.Running || s.Token != tokens[0] {

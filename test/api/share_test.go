@@ -107,32 +107,6 @@ func TestShare(t *testing.T) {
 	})
 }
 
-// A process with another number of partitions is not accepted, unless it waits.
-func TestShareWithAnotherSize(t *testing.T) {
-	virtualTime(t, func(t *testing.T, env *testEnv) {
-		log := &partitionLog{t: t, runsAt: make(map[int]string)}
-		a, b, c := env.start(), env.start(), env.start()
-		must(a.Share("jobs", 2, log.task("a")))
-		time.Sleep(lease)
-		refused := must(b.Share("jobs", 3, log.task("b")))
-		<-refused.Done()
-		var size *simba.GroupSizeError
-		if err := refused.Err(); !errors.As(err, &size) || size.Mine != 3 || size.Size != 2 {
-			t.Errorf("the error is %v", err)
-		}
-		within(t, lease, "the refusal of a second size in one client", must(a.Share("jobs", 3, log.task("a"))).Done())
-		waits := must(c.Share("jobs", 3, log.task("c"), simba.AwaitResize()))
-		time.Sleep(lease)
-		if s := waits.Snapshot(); s.State != simba.GroupJoining || !errors.As(s.LastErr, &size) {
-			t.Errorf("the snapshot is %+v", s)
-		}
-		log.expect("before the old member leaves", []int{2, 0, 0}, "a", "b", "c")
-		a.Close(t.Context())
-		time.Sleep(interval + 2*time.Second)
-		log.expect("after the old member has left", []int{0, 0, 3}, "a", "b", "c")
-	})
-}
-
 // Leaving and closing work from within the task of a partition, and while the group balances.
 func TestLeaveFromWithin(t *testing.T) {
 	for _, call := range []string{"Leave", "Close"} {
@@ -301,7 +275,10 @@ func TestResizeDoesNotOverlap(t *testing.T) {
 					a.store.inject(fail)
 					time.Sleep(2 * lease)
 					a.store.heal()
-					<-old.Done()
+					time.Sleep(lease)
+					if _, waits := errors.AsType[*simba.GroupSizeError](old.Err()); !waits {
+						t.Errorf("the error of the old member is %v", old.Err())
+					}
 				}
 				time.Sleep(lease)
 				mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"github.com/simba-go/simba/simbatest"
 )
 
-const taskHasEnded = "a task has ended by itself"
+const taskHasEnded = "use OnReturn(Hold)"
 
 func returnsAfter(d time.Duration, err error) simba.TaskFunc {
 	return func(ctx context.Context, _ *simba.Term) error {
@@ -43,33 +44,60 @@ func expectEndWarnings(t *testing.T, want int, program func(*simba.Client)) {
 	}
 }
 
-func TestTaskThatEndsByItselfCausesOneWarning(t *testing.T) {
-	ends := returnsAfter(time.Minute, nil)
-	watched := func(_ context.Context, t *simba.Term) error {
-		t.Watchdog(time.Minute)
-		return nil
+// taskStarters start fn as the only task of "orders".
+var taskStarters = map[string]func(*simba.Client, simba.TaskFunc){
+	"Run":   func(c *simba.Client, fn simba.TaskFunc) { must(c.Run("orders", fn)) },
+	"Share": func(c *simba.Client, fn simba.TaskFunc) { must(c.Share("orders", 1, forEachPartition(fn))) },
+}
+
+func TestTaskThatReturnsNilRunsAgainInItsTerm(t *testing.T) {
+	for call, start := range taskStarters {
+		for _, lasts := range []time.Duration{0, time.Second, interval, 5 * time.Minute} {
+			t.Run(call+"/"+lasts.String(), func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					var starts atomic.Int64
+					var first atomic.Pointer[simba.Term]
+					start(env.start().Client, func(ctx context.Context, term *simba.Term) error {
+						starts.Add(1)
+						if first.CompareAndSwap(nil, term); first.Load() != term {
+							t.Error("the task runs in a new term")
+						}
+						return returnsAfter(lasts, nil)(ctx, term)
+					})
+					const total = 20 * time.Minute
+					time.Sleep(total)
+					least, most := int64(total/(lasts+interval)), int64(total/max(lasts, interval))+10
+					if n := starts.Load(); n < least || n > most {
+						t.Errorf("the task has started %d times, want %d to %d", n, least, most)
+					}
+				})
+			})
+		}
 	}
+}
+
+func TestOnlyTheFirstRestartIsLogged(t *testing.T) {
+	ends := returnsAfter(time.Minute, nil)
 	usual := simba.OnFailure(simba.StepDown)
 	for name, c := range map[string]struct {
-		task           simba.TaskFunc
-		option         simba.RunOption
-		ofRun, ofShare int
+		task   simba.TaskFunc
+		option simba.RunOption
+		want   int
 	}{
-		"after a minute":  {ends, usual, 1, 1},
-		"sooner":          {returnsAfter(59*time.Second, nil), usual, 0, 1},
-		"with a watchdog": {watched, usual, 1, 1},
-		"Hold is chosen":  {ends, simba.OnReturn(simba.Hold), 0, 0},
-		"Restart":         {ends, simba.OnReturn(simba.Restart), 0, 0},
-		"a failure":       {returnsAfter(time.Minute, errors.New("down")), simba.OnFailure(simba.Hold), 0, 0},
-		"a handover":      {returnsAfter(time.Hour, nil), usual, 0, 0},
+		"after a minute":    {ends, usual, 1},
+		"immediately":       {noTask, usual, 1},
+		"Hold is chosen":    {ends, simba.OnReturn(simba.Hold), 0},
+		"Restart is chosen": {ends, simba.OnReturn(simba.Restart), 0},
+		"a failure":         {returnsAfter(time.Minute, errors.New("down")), simba.OnFailure(simba.Restart), 0},
+		"a handover":        {returnsAfter(time.Hour, nil), usual, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			expectEndWarnings(t, c.ofRun, func(client *simba.Client) {
+			expectEndWarnings(t, c.want, func(client *simba.Client) {
 				e := must(client.Run("orders", c.task, c.option))
 				time.Sleep(2 * time.Minute)
 				_ = e.StepDown(context.Background(), 0) // the next term adds no warning
 			})
-			expectEndWarnings(t, c.ofShare, func(client *simba.Client) {
+			expectEndWarnings(t, c.want, func(client *simba.Client) {
 				must(client.Share("orders", 3, forEachPartition(c.task), c.option))
 			})
 		})
@@ -83,16 +111,24 @@ func TestScheduledPartitionEndsWithoutAWarning(t *testing.T) {
 	})
 }
 
-func TestTaskThatEndsJustBeforeItsHandoverCausesNoWarning(t *testing.T) {
-	ends := returnsAfter(time.Minute, nil)
-	expectEndWarnings(t, 0, func(client *simba.Client) {
-		e := must(client.Run("orders", ends))
-		time.Sleep(61 * time.Second)
-		_ = e.Stop(context.Background())
-	})
-	expectEndWarnings(t, 0, func(client *simba.Client) {
-		must(client.Share("orders", 2, forEachPartition(ends)))
-		time.Sleep(63 * time.Second)
-		_ = client.Close(context.Background())
-	})
+func TestTaskThatClosesItsClientDoesNotRunAgain(t *testing.T) {
+	for call, start := range taskStarters {
+		t.Run(call, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				p := env.start()
+				var starts atomic.Int64
+				start(p.Client, func(ctx context.Context, _ *simba.Term) error {
+					starts.Add(1)
+					time.Sleep(time.Minute)
+					return p.Close(ctx)
+				})
+				time.Sleep(lease)
+				start(env.start().Client, returnsAfter(time.Hour, nil)) // delays the handover of a group
+				time.Sleep(3 * time.Minute)
+				if n := starts.Load(); n != 1 {
+					t.Errorf("the task has started %d times", n)
+				}
+			})
+		})
+	}
 }

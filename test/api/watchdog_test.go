@@ -689,7 +689,7 @@ func TestPartitionOfAHungFunctionGoesToAHealthyMember(t *testing.T) {
 	for name, policy := range map[string]simba.Policy{"StepDown": simba.StepDown, "Hold": simba.Hold} {
 		t.Run(name, func(t *testing.T) {
 			testStall(t, func(s *stallTest) {
-				s.startAll(startPartition(simba.OnFailure(policy)), func(context.Context, *simba.Term) error {
+				s.startAll(startPartition(simba.OnFailure(policy), simba.OnReturn(simba.Hold)), func(context.Context, *simba.Term) error {
 					<-s.wake
 					return nil
 				})

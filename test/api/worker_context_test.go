@@ -246,7 +246,7 @@ func TestWorkerOfADetachedFunctionEndsWithTheDrain(t *testing.T) {
 	}
 }
 
-func TestWorkerThatKeepsItsLockDoesNotDelayClose(t *testing.T) {
+func TestWorkerThatKeepsItsLockDelaysCloseOnlyBriefly(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		p := env.start()
 		taken := must(env.start().Lock(t.Context(), "taken"))
@@ -261,8 +261,8 @@ func TestWorkerThatKeepsItsLockDoesNotDelayClose(t *testing.T) {
 		})
 		time.Sleep(time.Second)
 		began := time.Now()
-		if err := p.Close(t.Context()); err != nil || time.Since(began) != 2*time.Second {
-			t.Errorf("Close returned %v after %v, want 2s", err, time.Since(began))
+		if err := p.Close(t.Context()); err != nil || time.Since(began) != 2*time.Second+releaseWait {
+			t.Errorf("Close returned %v after %v, want %v", err, time.Since(began), 2*time.Second+releaseWait)
 		}
 	})
 }

@@ -52,6 +52,7 @@ func TestEachKindOfNameWorksInEachCommand(t *testing.T) {
 		"cron": {
 			func(e *localEnv, c *simba.Client) { // a set, and a mark of the file's version
 				startSet(e, c)
+				(&connection{Client: c}).markAsTool()
 				must(c.Lock(e.t.Context(), "x:simba.crontab."+c.Snapshot().Label))
 			},
 			ofSet,

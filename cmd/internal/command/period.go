@@ -84,6 +84,7 @@ const periodRunTimeout = 3 * time.Second
 func withPeriodRun(ctx context.Context, c *connection, name string, f simba.TaskFunc) error {
 	ctx, cancel := context.WithTimeout(ctx, periodRunTimeout)
 	defer cancel()
+	c.markAsTool()
 	return c.WithLock(ctx, job.PeriodName(name), f)
 }
 

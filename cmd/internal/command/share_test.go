@@ -227,6 +227,7 @@ func TestSharePolicies(t *testing.T) {
 		p := w.share("a", 1, script+"0", "--log-level", "info")
 		p.beginToken()
 		w.waitFor("simba to hold the partition", func() bool { return strings.Contains(p.stderr.String(), "holding the lease without CMD") })
+		w.waitFor("the warning", func() bool { return strings.Contains(p.stderr.String(), "CMD has ended by itself") })
 		p.signal(syscall.SIGTERM)
 		p.expectExit(0)
 		if got := p.readRest(); got != "" {

@@ -108,7 +108,8 @@ func TestUsageErrors(t *testing.T) {
 		{"share x --partitions 0 -- true", 64, `--partitions: invalid number "0": want 1 to 10000`},
 		{"share x --partitions 4 --weight 101 -- true", 64, `--weight: invalid number "101": want 1 to 100`},
 		{"share x --partitions 4 --max -1 -- true", 64, `--max: invalid number "-1": want 1 to 10000`},
-		{"share " + strings.Repeat("x", 120) + " --partitions 4 -- true", 64, `invalid name "` + strings.Repeat("x", 120) + `": the name of a group has at most 117 characters; ...`},
+		{"share " + strings.Repeat("x", 120) + " --partitions 4 -- true", 64, `invalid name "` + strings.Repeat("x", 120) + `": the name of a group has at most 117 characters`},
+		{"lock a:simba.runs -- true", 64, `invalid name "a:simba.runs": Simba reserves the names that contain ":simba."; ...`},
 
 		{"status --lease 5", 64, `--lease: invalid duration "5": ...`},
 		{"status --lease 0s", 64, `--lease: 0s is too short to start CMD and to renew the lease in time; want at least 1s`},

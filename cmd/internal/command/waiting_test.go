@@ -166,6 +166,18 @@ func TestOnceExplainsWhyItSkips(t *testing.T) {
 	})
 }
 
+func TestOperatorsReachReservedNames(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.hold("old", "a:simba.runs", time.Hour)
+		if code, output := e.start("free a:simba.runs --now --yes").wait(); code != 0 || e.holder("a:simba.runs").Held {
+			e.t.Errorf("simba free has exited with %d: %s", code, output)
+		}
+		if code, output := e.start("status a:simba.runs").wait(); code == 64 {
+			e.t.Errorf("simba status has refused the name: %s", output)
+		}
+	})
+}
+
 func TestShareReportsWhyItWaits(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		e.joinGroup("other", 2)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
 )
 
@@ -26,6 +27,7 @@ const (
 
 // compareVersions warns of processes with a different crontab, until ctx is done.
 func (s *Service) compareVersions(ctx context.Context) {
+	access.Client(s.Client).MarkAsTool()
 	c := comparison{client: s.Client}
 	for {
 		round, cancel := context.WithTimeout(ctx, compareInterval)

@@ -36,6 +36,7 @@ type Crontab struct {
 // [Crontab.Stop], and then close the client.
 func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
 	parts := access.Client(config.Client)
+	parts.MarkAsTool()
 	c := &Crontab{store: newStore(config.Client, config.Name, config.Log), done: make(chan struct{})}
 	claims, err := c.store.claims(ctx)
 	if errors.Is(err, backend.ErrNoExtendedNotes) {

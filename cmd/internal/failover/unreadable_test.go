@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
 )
@@ -13,6 +14,7 @@ import (
 // damage gives a lease a note that is not JSON.
 func (m *machine) damage(lease string) {
 	save := func(ctx context.Context, t *simba.Term) error { return t.SaveCheckpoint(ctx, []byte("x")) }
+	access.Client(m.client).MarkAsTool()
 	m.cluster.check(m.client.WithLock(m.cluster.Context(), lease, save))
 }
 

@@ -15,7 +15,6 @@ import (
 
 	"github.com/redis/go-redis/v9/logging"
 
-	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	_ "github.com/simba-go/simba/backend/kubernetes"
 	"github.com/simba-go/simba/backend/mysql"
@@ -198,7 +197,7 @@ func namespaceInPath(url string) string {
 		return ""
 	}
 	name := strings.Trim(u.Path, "/")
-	if _, err := strconv.Atoi(name); err == nil || simba.CheckName(name) != nil {
+	if _, err := strconv.Atoi(name); err == nil || backend.CheckName(name) != nil {
 		return ""
 	}
 	return name
