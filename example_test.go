@@ -139,6 +139,38 @@ func ExampleClient_Lead() {
 	// no invoices today
 }
 
+// A task that returns is started again, here for the next message.
+func ExampleClient_Run_outbox() {
+	ctx := context.Background()
+	client, err := simba.Connect(ctx, "memory:")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	outbox := make(chan string)
+	relay := func(ctx context.Context, _ *simba.Term) error {
+		select {
+		case message := <-outbox:
+			fmt.Println("sent", message)
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	_, err = client.Run("outbox", func(ctx context.Context, t *simba.Term) error {
+		return relay(ctx, t)
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	outbox <- "first"
+	outbox <- "second"
+	// Output:
+	// sent first
+	// sent second
+}
+
 // Run is for services: it returns a handle at once, and runs the function for as long as this process leads.
 func ExampleClient_Run() {
 	ctx := context.Background()

@@ -23,6 +23,9 @@ import (
 const asCommand = "SIMBA_TEST_COMMAND"
 
 func TestMain(m *testing.M) {
+	if os.Getenv(withoutNamesVariable) != "" {
+		withoutNames()
+	}
 	if os.Getenv(asCommand) != "" {
 		main()
 	}

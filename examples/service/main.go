@@ -24,17 +24,22 @@ import (
 )
 
 func main() {
-	address := flag.String("http", "127.0.0.1:0", "the address of the service, the status page and the probes")
+	address := flag.String("http", "127.0.0.1:0", "the address of the service and the probes")
+	pageAddress := flag.String("status", "127.0.0.1:0", "the address of the status page, which has no login")
 	flag.Parse()
-	if err := run(*address); err != nil && !errors.Is(err, context.Canceled) {
+	if err := run(*address, *pageAddress); err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }
 
-func run(address string) error {
+func run(address, pageAddress string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	pageListener, err := net.Listen("tcp", pageAddress)
 	if err != nil {
 		return err
 	}
@@ -63,9 +68,9 @@ func run(address string) error {
 	mux := serviceRoutes()
 	mux.Handle("/livez", status.Live(client))
 	mux.Handle("/readyz", status.Ready(client))
-	mux.Handle("/leases", status.Page(client))
+	go http.Serve(pageListener, status.Page(client)) // not on the port that the service's users reach
 	routes.Store(mux)
-	fmt.Printf("status page at http://%s/leases\n", listener.Addr())
+	fmt.Printf("status page at http://%s\n", pageListener.Addr())
 	<-ctx.Done()
 	return nil
 }

@@ -52,15 +52,16 @@ func TestStandbyIsReadyAndTakesOver(t *testing.T) {
 	first := awaitToken(active)
 
 	standby := testprocess.Start(t, testprocess.Self(roleVariable+"=1"))
-	server := strings.TrimSuffix(strings.TrimSpace(standby.SkipTo("status page at ")), "/leases")
-	for _, path := range []string{"/livez", "/readyz", "/leases"} {
-		answer, err := http.Get(server + path)
+	server := strings.TrimSpace(standby.SkipTo("serving at "))
+	page := strings.TrimSpace(standby.SkipTo("status page at "))
+	for url, want := range map[string]int{server + "/livez": 200, server + "/readyz": 200, server + "/leases": 404, page: 200} {
+		answer, err := http.Get(url)
 		if err != nil {
 			t.Fatal(err)
 		}
 		answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			t.Errorf("%s of the standby: %s", path, answer.Status)
+		if answer.StatusCode != want {
+			t.Errorf("%s of the standby: got %s, want %d", url, answer.Status, want)
 		}
 	}
 

@@ -19,11 +19,12 @@ var otherCredentials = map[string]string{
 	"memory":     "it needs none",
 	"sqlite":     "the permissions of its file protect it",
 	"kubernetes": "it reads the token file of the pod's service account",
-	"s3":         "put its keys into the file that AWS_SHARED_CREDENTIALS_FILE names",
+	"s3":         "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name the file with its keys in AWS_SHARED_CREDENTIALS_FILE",
 }
 
-// IsSupported reports whether a store takes the parameter. kind is its usual scheme.
-func IsSupported(kind string) bool { return otherCredentials[kind] == "" }
+// Alternative says how a store without a password gets its credentials. It is empty for a store that
+// takes the parameter. kind is its usual scheme.
+func Alternative(kind string) string { return otherCredentials[kind] }
 
 var errTwoPasswords = errors.New("the URL also has a password; remove one of them")
 

@@ -60,10 +60,10 @@ func (u URL) Error(err error) error {
 		return err
 	}
 	text := "simba: " + u.kind + ": " + reasonOf(err) + "; the details could show a password. To see them, "
-	if passwordfile.IsSupported(u.kind) {
-		text += "move it to a file and name that with password_file=PATH, or write %40, %2F, %3F, %23 and %25 for @, /, ?, # and % in it"
+	if advice := passwordfile.Alternative(u.kind); advice != "" {
+		text += "remove it from the URL; this store has no password: " + advice
 	} else {
-		text += "remove all credentials from the URL"
+		text += "move it to a file and name that with password_file=PATH, or write %40, %2F, %3F, %23 and %25 for @, /, ?, # and % in it"
 	}
 	return backend.NewError(err, text)
 }

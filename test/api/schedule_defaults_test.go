@@ -179,3 +179,20 @@ func TestNoTickFromBeforeALossIsMadeUpFor(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainGivesADeadStoreNoTime(t *testing.T) {
+	for _, work := range []time.Duration{0, 3 * time.Second} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			p := env.start(simba.WithLease(time.Minute), simba.WithRenewInterval(interval))
+			must(p.Schedule("job", simba.Rate(time.Hour), lasting(time.Second+work)))
+			time.Sleep(time.Second + time.Millisecond)
+			p.store.inject(hang)
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel()
+			began := time.Now()
+			if err := p.Close(ctx); err == nil || time.Since(began) > work+interval {
+				t.Errorf("Close returned %v after %v, want an error within %v", err, time.Since(began), work+interval)
+			}
+		})
+	}
+}

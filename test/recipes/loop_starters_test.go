@@ -98,7 +98,7 @@ func sendNext(ctx context.Context) error { return outboxReceiver.Load().sendNext
 
 func outbox(client *simba.Client, r *receiver) error {
 	outboxReceiver.Store(r)
-	_, err := client.Run("outbox", relay, simba.OnReturn(simba.Restart), simba.CrashBackoff())
+	_, err := client.Run("outbox", relay, simba.CrashBackoff())
 	return err
 }
 

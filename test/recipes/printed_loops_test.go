@@ -99,7 +99,7 @@ func shareOrders(client *simba.Client, delay time.Duration, next simba.Partition
 				return ctx.Err()
 			}
 		}
-	}, simba.OnReturn(simba.Restart), simba.CrashBackoff())
+	}, simba.CrashBackoff())
 }
 
 // relay runs while this process leads.
