@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 const (
@@ -37,6 +38,15 @@ type budget struct {
 
 	unpausedStatements bool         // see [plan]
 	endedLoop          *atomic.Bool // see [plan]
+	start              time.Time    // no case begins before it; see [resource.TooEarly]
+}
+
+// beginning returns the virtual time at which a case begins, or zero for that of synctest.
+func (b budget) beginning(late lateStart) time.Time {
+	if late.at.After(b.start) {
+		return late.at
+	}
+	return b.start
 }
 
 // budgetOfFlags returns the budget for -rapid.checks and -short.

@@ -2,6 +2,7 @@ package simbatest
 
 import (
 	"slices"
+	"time"
 
 	"github.com/simba-go/simba/simbatest/internal/resource"
 )
@@ -64,6 +65,10 @@ func (h host) Later(f func()) {
 	}
 	t.serverWork = append(t.serverWork, e)
 	t.push(h.node.around(effectLatency), e)
+}
+
+func (h host) After(d time.Duration, f func()) {
+	h.trial.after(d, nil, func() { h.trial.callResource(f) })
 }
 
 // finishServerWork calls the functions of [host.Later] early. They free locks, for which a fake

@@ -2,6 +2,8 @@
 // have connections, and requests that wait for each other.
 package resource
 
+import "time"
+
 // Host is one life of a process in a case of simbatest.Check. Its methods do not wait. All functions
 // that they take run on the scheduler's goroutine, in an order that the seed decides, and not after
 // the case has failed.
@@ -22,6 +24,9 @@ type Host interface {
 	// call it. An effect that calls it must change nothing that a property can see, unless it also
 	// calls Report. f runs early if a Process.Effect comes first.
 	Later(f func())
+	// After calls f after d, even if the process is paused or has died. No fault hits f. Only the
+	// functions above may call it.
+	After(d time.Duration, f func())
 	// ChooseEOF reports whether a connection that has lost an answer ends with a bare io.EOF instead
 	// of a reset. A check tries both. Only the functions above may call it.
 	ChooseEOF() bool
