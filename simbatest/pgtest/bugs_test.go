@@ -17,7 +17,6 @@ import (
 
 	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/simbatest"
-	"github.com/simba-go/simba/simbatest/pgtest"
 )
 
 var tables = flag.Int("tables", 0, "add this number of tables to the schema of TestWholeCheck")
@@ -32,11 +31,7 @@ func (s service) check(isBug bool) func(*testing.T) {
 		for i := range *tables {
 			schema += fmt.Sprintf("; CREATE TABLE other_%d (id serial PRIMARY KEY, key text REFERENCES tickets (key))", i)
 		}
-		var opts []pgtest.Option
-		if s.option != nil {
-			opts = append(opts, s.option)
-		}
-		server, url := newServerWithURL(t, schema, opts...)
+		server, url := newServerWithURL(t, schema)
 		simbatest.Check(t, func(t *rapid.T) simbatest.Spec {
 			db := server.Reset(t)
 			return simbatest.Spec{
@@ -110,6 +105,7 @@ func TestStoryShowsStatementsAndWaits(t *testing.T) {
 
 // Each case prints the rows after each effect, with the time.
 func TestSeedDecidesAllCases(t *testing.T) {
+	t.Setenv("SIMBATEST_DATE", "2031-05-06")
 	check := func(t *testing.T) {
 		server := newServer(t, shopSchema)
 		simbatest.Check(t, func(t *rapid.T) simbatest.Spec {

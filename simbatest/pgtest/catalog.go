@@ -69,7 +69,7 @@ func (c *catalog) mayWrite(s *statement) bool {
 	return s.hasWrite || slices.ContainsFunc(s.calls, func(name string) bool { return c.writers[name] })
 }
 
-// uncoveredClock returns a clock in the statement that [VirtualTime] cannot replace, or nothing.
+// uncoveredClock returns a clock in the statement that virtual time cannot replace, or nothing.
 func (c *catalog) uncoveredClock(s *statement) string {
 	if i := slices.IndexFunc(s.calls, func(name string) bool { return c.realClocks[name] }); i >= 0 {
 		return s.calls[i]

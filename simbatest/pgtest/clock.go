@@ -9,28 +9,17 @@ import (
 	"time"
 )
 
-// VirtualTime lets the server's clock follow virtual time, which begins with the year 2000. It
-// covers now, transaction_timestamp, statement_timestamp, clock_timestamp, CURRENT_TIMESTAMP,
-// CURRENT_DATE, CURRENT_TIME, LOCALTIMESTAMP and LOCALTIME: in the statements of the service and of
-// [Database.Conn], and in the defaults, functions, views and rows of the migration. Timeouts still
-// follow real time.
-//
-// The clocks do not advance during a statement or the migration, with one exception: in the
-// migration, each call of clock_timestamp returns one microsecond more than the previous call.
-//
-// A clock that it cannot cover ends the check with a message: timeofday, age with one time, a
-// moddatetime trigger, or a string such as 'now' with a type of time or after <, <=, > or >=. These
-// still read the real clock, without a message:
-//   - such a string elsewhere, as in SET at = 'now', or as the value of a parameter
-//   - the time in a UUID that the server generates, as with uuidv7
-//   - dynamic SQL that is built in steps. VirtualTime follows the expression after EXECUTE, or the
-//     assignments to its variable, through ||, concat, replace and format. It reads each string
-//     separately, so it misreads one that begins inside a quoted value.
-//   - other functions in languages such as C, and the times in the server's statistics
-//
-// VirtualTime includes [Strict].
+// RealTime lets the server's clock follow real time, for SQL that virtual time cannot follow. Nothing
+// then expires by that clock, because a case takes only a moment. It also turns off the refusals of
+// [Strict], unless New gets that option too.
+func RealTime() Option {
+	return func(s *Server) { s.isVirtual = false }
+}
+
+// VirtualTime overrides an earlier [RealTime], such as one among the options that several tests
+// share. The package's documentation says which clocks follow virtual time.
 func VirtualTime() Option {
-	return func(s *Server) { s.isVirtual, s.isStrict = true, true }
+	return func(s *Server) { s.isVirtual = true }
 }
 
 // Each statement passes the relay or the proxy, which put this schema before the name of each
@@ -40,14 +29,15 @@ const clockSchema = "pgtest_clock"
 // createClock defines the clocks. They read the times of the transaction and of the statement from
 // a setting of the session. Without that, as in the migration, they show when the cases begin.
 //
-// clock_timestamp does not advance within a statement, even if that waits for a lock. Without the
-// setting, each call adds a microsecond, so that the rows of a migration differ. A sequence counts
-// the calls of all connections, and Reset restores it like any other.
+// clock_timestamp advances within a statement only while that waits or sleeps. The sequence latest
+// then has the time, because each snapshot sees the last value of a sequence. Without the setting,
+// each call adds a microsecond, so that the rows of a migration differ. A second sequence counts the
+// calls of all connections. Reset restores both like any other.
 const createClock = `CREATE SCHEMA pgtest_clock;
 	GRANT USAGE ON SCHEMA pgtest_clock TO PUBLIC;
 	CREATE FUNCTION pgtest_clock.read(part int) RETURNS timestamptz LANGUAGE sql STABLE PARALLEL SAFE AS $$
 		SELECT coalesce(nullif(split_part(current_setting('pgtest.clock', true), ' ', part), ''),
-			'2000-01-01T00:00:00Z')::timestamptz $$;
+			'{start}')::timestamptz $$;
 	DO $$
 	DECLARE
 		clock record;
@@ -67,12 +57,21 @@ const createClock = `CREATE SCHEMA pgtest_clock;
 		END LOOP;
 	END $$;
 	CREATE SEQUENCE pgtest_clock.calls MINVALUE 0;
-	GRANT USAGE ON SEQUENCE pgtest_clock.calls TO PUBLIC;
+	CREATE SEQUENCE pgtest_clock.latest MINVALUE 0;
+	GRANT USAGE, SELECT ON ALL SEQUENCES IN SCHEMA pgtest_clock TO PUBLIC;
+	CREATE FUNCTION pgtest_clock.slept() RETURNS bigint LANGUAGE sql AS $$
+		SELECT coalesce(nullif(current_setting('pgtest.slept', true), ''), '0')::bigint $$;
 	CREATE OR REPLACE FUNCTION pgtest_clock.clock_timestamp() RETURNS timestamptz LANGUAGE sql AS $$
-		SELECT pgtest_clock.read(2) + interval '1 microsecond' * CASE
+		SELECT greatest(pgtest_clock.read(2), (SELECT to_timestamp(0) + interval '1 microsecond' * last_value FROM pgtest_clock.latest))
+			+ interval '1 microsecond' * (pgtest_clock.slept() + CASE
 			WHEN current_setting('pgtest.clock', true) <> '' THEN 0
 			WHEN current_setting('transaction_read_only')::boolean THEN 0
-			ELSE nextval('pgtest_clock.calls') END $$`
+			ELSE nextval('pgtest_clock.calls') END) $$`
+
+// defineClock returns the statements that create the clocks, for cases that begin at start.
+func defineClock(start time.Time) []string {
+	return []string{strings.Replace(createClock, "{start}", start.Format(time.RFC3339), 1), createSleep}
+}
 
 // setClock returns the statement that gives a session its time. It takes no snapshot, so it does
 // not change what a transaction sees.
@@ -88,9 +87,13 @@ var (
 	timeTypes      = []string{"timestamptz", "timestamp", "date", "timetz", "time"}
 )
 
+// clockInText matches a clock in a string that cannot be read as SQL, even after an escape such as \n.
+var clockInText = regexp.MustCompile(`(?i)(?:\b|\\[nrt])((?:timeofday|` + strings.Join(clockFunctions, "|") + `)\s*\(\s*\)|(?:` +
+	strings.Join(clockKeywords, "|") + `)\b)`)
+
 // clockUse has the first clocks of the server that a text reads.
 type clockUse struct {
-	covered   string // by [VirtualTime]
+	covered   string // by virtual time
 	uncovered string
 }
 
@@ -98,8 +101,8 @@ type clockUse struct {
 func (u clockUse) name() string { return cmp.Or(u.covered, u.uncovered) }
 
 func errRealClock(clock string) error {
-	return fmt.Errorf("%s reads the server's real clock, which VirtualTime cannot replace; "+
-		"use now() or a parameter, or remove the option", clock)
+	return fmt.Errorf("%s reads the server's real clock, which virtual time cannot replace; "+
+		"use now() in plain SQL or a parameter, or pass pgtest.RealTime() to New", clock)
 }
 
 // replace returns sql with the virtual clocks, and records those that it has found.
@@ -111,7 +114,7 @@ func (u *clockUse) replace(sql string) string {
 		copied = end
 	}
 	statements := tokenize(sql)
-	isCode := codeStrings(statements)
+	isCode, isDynamic := codeStrings(statements)
 	for _, ts := range statements {
 		for i, t := range ts {
 			start, isOwn := t.start, ts.word(i-1) != "."
@@ -121,8 +124,14 @@ func (u *clockUse) replace(sql string) string {
 			switch {
 			case isOwn && isUncoveredClock(ts, i):
 				u.uncovered = cmp.Or(u.uncovered, t.text)
-			case isCode[t.start]:
+			case isCode[t.start] && !hasEscapes(t):
 				put(t.start, t.end(), mapString(t.text, u.replace))
+			case t.word == "" && (isCode[t.start] || isDynamic):
+				if match := clockInText.FindStringSubmatch(t.text); match != nil {
+					u.uncovered = cmp.Or(u.uncovered, match[1]+" in a string that may become SQL")
+				}
+			case isOwn && isSleep(ts, i):
+				put(start, t.end(), clockSchema+"."+ts.name(i))
 			case isOwn && isClock(ts, i):
 				u.covered = cmp.Or(u.covered, t.text)
 				call := clockSchema + "." + ts.name(i)
@@ -142,6 +151,10 @@ func isClock(ts tokens, i int) bool {
 	}
 	isCall := ts.word(i+1) == "(" && ts.word(i+2) == ")" && ts.word(i-1) != "function"
 	return isCall && slices.Contains(clockFunctions, ts.name(i))
+}
+
+func isSleep(ts tokens, i int) bool {
+	return slices.Contains(sleepFunctions, ts.name(i)) && ts.word(i+1) == "(" && ts.word(i-1) != "function"
 }
 
 // isAlias reports whether the keyword at i names a column. Without AS, it must end an item of the

@@ -1,19 +1,23 @@
 package pgtest
 
 import (
-	"regexp"
 	"slices"
-	"strconv"
+	"strings"
 )
 
 // codeStrings returns the offsets of the strings that are code: the bodies of functions and of DO,
-// and dynamic SQL. All other strings are the user's text.
-func codeStrings(statements []tokens) map[int]bool {
-	isCode := make(map[int]bool)
+// and the parts of dynamic SQL. isDynamic reports an EXECUTE, through which any other string might
+// become code too. Without one, all other strings are the user's text.
+func codeStrings(statements []tokens) (isCode map[int]bool, isDynamic bool) {
+	isCode = make(map[int]bool)
 	mark := func(parts tokens) {
 		for _, t := range parts {
-			if t.word == "" {
-				isCode[t.start] = true
+			if t.word != "" {
+				continue
+			}
+			isCode[t.start] = true
+			if endsInQuotes(t) {
+				return // the next part does not begin as code
 			}
 		}
 	}
@@ -26,7 +30,8 @@ func codeStrings(statements []tokens) map[int]bool {
 				isFunction = true
 			case ts.word(0) == "do", isFunction && ts.word(i-1) == "as":
 				mark(ts[i : i+1])
-			case t.word == "execute":
+			case t.word == "execute" && !slices.Contains([]string{"function", "procedure", "on", ","}, ts.word(i+1)):
+				isDynamic = true
 				parts := dynamicParts(ts[i+1:])
 				mark(parts)
 				if name := parts.word(0); name != "" {
@@ -42,7 +47,19 @@ func codeStrings(statements []tokens) map[int]bool {
 			}
 		}
 	}
-	return isCode
+	return isCode, isDynamic
+}
+
+// hasEscapes reports whether t is a string such as E'a\n'.
+func hasEscapes(t token) bool { return t.text[0] == 'E' || t.text[0] == 'e' }
+
+// endsInQuotes reports whether the content of a string opens a quoted value that it does not close.
+func endsInQuotes(t token) (isOpen bool) {
+	mapString(t.text, func(content string) string {
+		isOpen = strings.Count(content, "'")%2 == 1
+		return content
+	})
+	return isOpen
 }
 
 // assignedValue returns the expression that PL/pgSQL assigns to the variable at i, or nothing.
@@ -59,7 +76,8 @@ func assignedValue(ts tokens, i int) tokens {
 	return ts[i+1:]
 }
 
-// dynamicParts returns the tokens of an expression, without the arguments that do not become SQL.
+// dynamicParts returns the operands of an expression that joins strings with ||. Of a call of format,
+// it returns the template. It leaves out all else in parentheses.
 func dynamicParts(expression tokens) (parts tokens) {
 	for i := 0; i < len(expression); i++ {
 		switch word, previous := expression.word(i), expression.word(i-1); {
@@ -67,10 +85,8 @@ func dynamicParts(expression tokens) (parts tokens) {
 			return parts
 		case word == "(":
 			arguments, end := expression.arguments(i)
-			for n, argument := range arguments {
-				if becomesSQL(previous, arguments[0], n) {
-					parts = append(parts, dynamicParts(argument)...)
-				}
+			if previous == "format" || previous == "" || previous == "|" { // or only parentheses
+				parts = append(parts, dynamicParts(arguments[0])...)
 			}
 			i = end
 		case previous == "=" || previous == "when": // a condition of CASE
@@ -79,35 +95,4 @@ func dynamicParts(expression tokens) (parts tokens) {
 		}
 	}
 	return parts
-}
-
-// placeholder matches a specifier of format, such as %2$s. Its groups are a letter, digit or quote
-// directly before it, the position of its argument, and its type.
-var placeholder = regexp.MustCompile(`([\w'"]?)%(?:(\d+)\$)?-?\d*([sIL%])`)
-
-// becomesSQL reports whether a function copies its argument n, from 0, into its result as code.
-func becomesSQL(function string, first tokens, n int) bool {
-	switch {
-	case function == "" || function == "|" || function == "concat": // or only parentheses
-		return true
-	case n == 0:
-		return function == "format" || function == "replace"
-	case function != "format" || len(first) != 1:
-		return false
-	}
-	position, isCode := 0, false
-	for _, match := range placeholder.FindAllStringSubmatch(first[0].text, -1) {
-		if match[3] == "%" {
-			continue
-		}
-		if position++; match[2] != "" {
-			position, _ = strconv.Atoi(match[2])
-		}
-		if position == n {
-			if isCode = match[1] == "" && match[3] == "s"; !isCode {
-				break
-			}
-		}
-	}
-	return isCode
 }

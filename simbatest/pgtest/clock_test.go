@@ -50,7 +50,7 @@ func readClocks(ctx context.Context, tx pgx.Tx) error {
 }
 
 func TestClocksFollowVirtualTime(t *testing.T) {
-	checkBriefly(t, newServer(t, clockSchema, pgtest.VirtualTime()), func(db *pgtest.Database) simbatest.Spec {
+	checkBriefly(t, newServer(t, clockSchema), func(db *pgtest.Database) simbatest.Spec {
 		ctx := context.Background()
 		seeded := wantTime(ctx, db.Conn(), "SELECT ARRAY[a, b - interval '1 day'] FROM log", time.Now(), time.Now())
 		result := errors.New("the service has not finished")
@@ -69,14 +69,14 @@ func TestClocksFollowVirtualTime(t *testing.T) {
 	})
 }
 
-func TestClockTimestampAdvancesOnlyInTheMigration(t *testing.T) {
+func TestClockTimestampAdvancesWithEachCallOnlyInTheMigration(t *testing.T) {
 	const schema = `CREATE TABLE log (at timestamptz DEFAULT clock_timestamp() PRIMARY KEY);
 		INSERT INTO log DEFAULT VALUES; INSERT INTO log DEFAULT VALUES`
-	checkBriefly(t, newServer(t, schema, pgtest.VirtualTime()), func(db *pgtest.Database) simbatest.Spec {
+	checkBriefly(t, newServer(t, schema), func(db *pgtest.Database) simbatest.Spec {
 		return simbatest.Spec{
 			Start: execute(db, "SELECT 1"),
 			Always: db.NoRows(`SELECT max(at) FROM log
-				HAVING max(at) <> '2000-01-01 00:00:00.000001Z' OR clock_timestamp() <> statement_timestamp()`),
+				HAVING max(at) <> date_trunc('day', now(), 'UTC') + '1 us' OR clock_timestamp() <> statement_timestamp()`),
 		}
 	})
 }
@@ -94,16 +94,25 @@ func TestRealClockEndsACheckInVirtualTime(t *testing.T) {
 		"a statement":   {"", "SELECT 'now'::timestamptz"},
 		"the migration": {"CREATE TABLE log AS SELECT timeofday()", "SELECT 1"},
 		"stored code":   {"CREATE FUNCTION f() RETURNS timestamptz LANGUAGE sql AS E'SELECT now()'", "SELECT 1"},
+		"dynamic SQL":   {"", "DO $$ DECLARE a text := 'now()'; BEGIN EXECUTE format('SELECT %s', a); END $$"},
 		"moddatetime": {`CREATE EXTENSION moddatetime; CREATE TABLE log (at timestamptz);
 			CREATE TRIGGER touch BEFORE UPDATE ON log FOR EACH ROW EXECUTE FUNCTION moddatetime(at)`, "SELECT 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantFailure(t, 1, checkStatement(c.schema, c.sql, pgtest.VirtualTime()), "reads the server's real clock")
+			wantFailure(t, 1, checkStatement(c.schema, c.sql), "reads the server's real clock", "pgtest.RealTime()")
 		})
 	}
 }
 
-func TestSummaryNamesVirtualTime(t *testing.T) {
+func TestLaterOptionChoosesTheClock(t *testing.T) {
+	const sql = "SELECT timeofday()"
+	t.Run("real", checkStatement("", sql, pgtest.VirtualTime(), pgtest.RealTime()))
+	t.Run("virtual", func(t *testing.T) {
+		wantFailure(t, 1, checkStatement("", sql, pgtest.RealTime(), pgtest.VirtualTime()), "reads the server's real clock")
+	})
+}
+
+func TestSummaryNamesRealTime(t *testing.T) {
 	for name, c := range map[string]struct {
 		schema, sql string
 		want        bool
@@ -113,7 +122,7 @@ func TestSummaryNamesVirtualTime(t *testing.T) {
 		"no clock":    {"", "SELECT 'now()'", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if output := wantPass(t, 1, checkStatement(c.schema, c.sql)); strings.Contains(output, "pgtest.VirtualTime()") != c.want {
+			if output := wantPass(t, 1, checkStatement(c.schema, c.sql, pgtest.RealTime())); strings.Contains(output, "pgtest.RealTime()") != c.want {
 				t.Error(output)
 			}
 		})

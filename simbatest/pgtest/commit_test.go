@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/simbatest/pgtest"
 )
@@ -50,7 +51,11 @@ const routines = `CREATE FUNCTION sell() RETURNS void LANGUAGE sql
 	CREATE TABLE seats (id int UNIQUE DEFERRABLE INITIALLY DEFERRED)`
 
 func TestWritesOfEachFormOverlap(t *testing.T) {
+	testtier.Core(t)
+	const insert = "INSERT INTO tickets (concert) SELECT 1 WHERE NOT EXISTS (SELECT FROM tickets)"
 	for name, sql := range map[string]string{
+		"an insertion":        insert,
+		"a WITH statement":    "WITH sold AS (" + insert + " RETURNING id) TABLE sold",
 		"a function":          "SELECT sell()",
 		"a block":             "DO $$ BEGIN PERFORM sell(); END $$",
 		"several statements":  "SELECT ';'; /* ; */ SELECT sell();",
@@ -140,7 +145,7 @@ func TestHeldCommitBlocksNoFakeAndNoProperty(t *testing.T) {
 func TestServiceThatWaitsForALockThroughConnGetsAdvice(t *testing.T) {
 	const update = "UPDATE counter SET n = n + 1"
 	wantFailure(t, 1, func(t *testing.T) {
-		checkBriefly(t, newServer(t, "CREATE TABLE counter AS SELECT 0 AS n"), func(db *pgtest.Database) simbatest.Spec {
+		checkBriefly(t, newServer(t, "CREATE TABLE counter AS SELECT 0 AS n", pgtest.RealTime()), func(db *pgtest.Database) simbatest.Spec {
 			return simbatest.Spec{Start: func(ctx context.Context, p *simbatest.Process) error {
 				tx, err := db.Pool(p).Begin(ctx)
 				if err != nil {

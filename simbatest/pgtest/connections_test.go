@@ -34,7 +34,7 @@ func TestOwnConnectionsThatAreAllowed(t *testing.T) {
 	})
 	t.Run("for reads that look like writes", func(t *testing.T) {
 		const reader = "CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'"
-		server, url := newServerWithURL(t, reader)
+		server, url := newServerWithURL(t, reader, pgtest.RealTime())
 		checkBriefly(t, server, func(*pgtest.Database) simbatest.Spec {
 			return simbatest.Spec{Start: func(_ context.Context, p *simbatest.Process) error {
 				return errors.Join(script("SELECT one() AS share, 'insert' AS call")(ctx, url), p.Effect("work", func() error { return nil }))
@@ -43,7 +43,7 @@ func TestOwnConnectionsThatAreAllowed(t *testing.T) {
 	})
 }
 
-func TestStrictRefusesFurtherWritesOfTheService(t *testing.T) {
+func TestDefaultRefusesFurtherWritesOfTheService(t *testing.T) {
 	const schema = outbox + "; CREATE FUNCTION add() RETURNS void LANGUAGE sql AS $$ INSERT INTO outbox VALUES ('own') $$"
 	for name, write := range map[string]func(ctx context.Context, db *pgtest.Database, url string) error{
 		"a function": func(ctx context.Context, _ *pgtest.Database, url string) error {
@@ -55,7 +55,7 @@ func TestStrictRefusesFurtherWritesOfTheService(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantFailure(t, 1, func(t *testing.T) {
-				server, url := newServerWithURL(t, schema, pgtest.Strict())
+				server, url := newServerWithURL(t, schema)
 				checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
 					return simbatest.Spec{Start: func(ctx context.Context, _ *simbatest.Process) error { return write(ctx, db, url) }}
 				})
@@ -105,7 +105,7 @@ func TestLoginsWithTheURLOfTheMigration(t *testing.T) {
 
 func TestClockOnAnOwnConnectionIsRefused(t *testing.T) {
 	wantFailure(t, 1, func(t *testing.T) {
-		server, url := newServerWithURL(t, "", pgtest.VirtualTime())
+		server, url := newServerWithURL(t, "")
 		checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
 			return simbatest.Spec{
 				Start:  execute(db, "SELECT 1"),
@@ -115,10 +115,26 @@ func TestClockOnAnOwnConnectionIsRefused(t *testing.T) {
 	}, "now stands still on a connection to the URL of the migration")
 }
 
-// New refuses a URL that hides the server's process, as a pooler does.
-func TestURLOfTheMigrationServesAFurtherTest(t *testing.T) {
+// The proxy must show the server's process id, or New would take it for a pooler and fail the test.
+func TestNewAcceptsTheURLOfAMigration(t *testing.T) {
 	_, url := newServerWithURL(t, "")
 	pgtest.New(t, url, script(outbox))
+}
+
+func TestMigrationReadsTheClockOfADifferentDatabase(t *testing.T) {
+	pgtest.New(t, serverURL(t), func(ctx context.Context, url string) error {
+		config, err := pgx.ParseConfig(url)
+		if err != nil {
+			return err
+		}
+		config.Database = "postgres"
+		conn, err := pgx.ConnectConfig(ctx, config)
+		if err != nil {
+			return err
+		}
+		defer conn.Close(ctx)
+		return errOf(conn.Exec(ctx, "SELECT now(), timeofday()"))
+	})
 }
 
 func TestMigrationCanCancelAStatement(t *testing.T) {
@@ -149,7 +165,7 @@ func TestMigrationCanCancelAStatement(t *testing.T) {
 
 // The server stops reading while its answers are unread.
 func TestConnSendsALargeBatch(t *testing.T) {
-	for name, opts := range map[string][]pgtest.Option{"default": nil, "strict": {pgtest.Strict()}} {
+	for name, opts := range map[string][]pgtest.Option{"default": nil, "real time": {pgtest.RealTime()}} {
 		t.Run(name, func(t *testing.T) {
 			var batch pgx.Batch
 			for range 200 {
@@ -184,7 +200,7 @@ func (c *slowLogin) Write(data []byte) (int, error) {
 // test binary.
 func TestConnAfterASlowLogin(t *testing.T) {
 	wantPass(t, 1, func(t *testing.T) {
-		server := newServer(t, "")
+		server := newServer(t, "", pgtest.RealTime()) // Conn then connects without the proxy
 		server.WrapConnections(func(conn net.Conn) net.Conn { return &slowLogin{Conn: conn} })
 		checkBriefly(t, server, func(db *pgtest.Database) simbatest.Spec {
 			return simbatest.Spec{Start: execute(db, "SELECT 1"), Always: db.NoRows("SELECT WHERE false")}

@@ -3,9 +3,11 @@ package pgtest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"testing/synctest"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -34,9 +36,12 @@ type Database struct {
 //
 // It fails the test if an earlier case has created or dropped a table, or has added a column. It
 // also compares the result with the database after the migration: in the first cases, in a few
-// later ones, and after a failure. The summary or the story names a difference, and [Strict]
-// refuses it.
+// later ones, and after a failure. A difference ends the check. With [RealTime] and without
+// [Strict], the summary or the story only names it.
 func (s *Server) Reset(t *rapid.T) *Database {
+	if time.Now().Before(s.firstDay) {
+		panic(resource.Abort{Err: resource.TooEarly{Start: s.firstDay}})
+	}
 	if s.isInUse.Swap(true) {
 		s.abort(errors.New("the database is in use; call Reset once in each case, and New in each parallel test"))
 	}
@@ -48,7 +53,7 @@ func (s *Server) Reset(t *rapid.T) *Database {
 	s.observer.Config().Tracer.(*propertyGuard).database = d
 	s.must(s.snapshot.reset)
 	if s.isStrict && s.snapshot.leak != nil {
-		s.abort(s.snapshot.leak)
+		s.abort(fmt.Errorf("%w; or accept that with pgtest.RealTime() and without pgtest.Strict()", s.snapshot.leak))
 	}
 	// setval leaves the values that a session has cached. In real time, this statement could start
 	// a reader of pgx outside of the bubble.

@@ -60,7 +60,7 @@ func (d *Dialer) Dial(network, address string) (net.Conn, error) {
 	return d.DialContext(context.Background(), network, address)
 }
 
-// DialTimeout is like [Dialer.DialContext].
+// DialTimeout is like [Dialer.Dial]. It ignores the timeout, because dialing never waits.
 func (d *Dialer) DialTimeout(network, address string, _ time.Duration) (net.Conn, error) {
 	return d.Dial(network, address)
 }

@@ -67,17 +67,27 @@ func ExampleDatabase_Dialer() {
 	}
 }
 
-// Each hold expires after a minute of virtual time.
-func ExampleVirtualTime() {
+// The schema reads a clock that virtual time cannot replace.
+func ExampleRealTime() {
 	_ = func(t *testing.T) *pgtest.Server {
-		migrate := script("CREATE TABLE holds (seat int, expires timestamptz DEFAULT now() + interval '1 minute')")
-		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), migrate, pgtest.VirtualTime())
+		migrate := script("CREATE TABLE log (at text DEFAULT timeofday())")
+		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), migrate, pgtest.RealTime())
 	}
 }
 
-// The check ends if Reset cannot restore a table, or if the service writes through db.Conn.
+// This test needs holds that expire, although the options that all tests share have RealTime.
+func ExampleVirtualTime() {
+	_ = func(t *testing.T, shared []pgtest.Option) *pgtest.Server {
+		migrate := script("CREATE TABLE holds (seat int, expires timestamptz DEFAULT now() + interval '1 minute')")
+		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), migrate, append(shared, pgtest.VirtualTime())...)
+	}
+}
+
+// In real time too, the check ends if Reset cannot restore a table, or if the service writes through
+// db.Conn.
 func ExampleStrict() {
 	_ = func(t *testing.T) *pgtest.Server {
-		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), script("CREATE TABLE payments (id text)"), pgtest.Strict())
+		migrate := script("CREATE TABLE log (at text DEFAULT timeofday())")
+		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), migrate, pgtest.RealTime(), pgtest.Strict())
 	}
 }

@@ -15,14 +15,20 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// A proxy passes on the connections that get no faults: those to the URL of the migration, and with
-// [Strict], that of [Database.Conn]. It replaces their clocks, and refuses the writes of the
+// A proxy passes on the connections that get no faults: those to the URL of the migration, and in
+// a strict server, that of [Database.Conn]. It replaces their clocks, and refuses the writes of the
 // service. It runs in real time.
 type proxy struct {
 	server   *Server
 	url      string
 	config   *pgx.ConnConfig // of [Database.Conn]
 	password string          // stands for the credentials of the server's URL; empty on a Unix socket
+}
+
+// A peer describes a client of the proxy.
+type peer struct {
+	isConn    bool // it is [Database.Conn]
+	isVirtual bool // its database has the virtual clock, which only that of the test can have
 }
 
 // connMark is a setting by which the proxy knows [Database.Conn].
@@ -68,14 +74,14 @@ func (p *proxy) serve(ctx context.Context, client net.Conn) {
 	defer cancel()
 	context.AfterFunc(ctx, func() { client.Close() })
 	decoder := pgproto3.NewBackend(client, client)
-	session, isConn, err := p.logIn(ctx, decoder, client)
+	session, from, err := p.logIn(ctx, decoder, client)
 	if session != nil {
 		context.AfterFunc(ctx, func() { session.Conn.Close() })
 		answering.Go(func() {
 			defer cancel()
 			io.Copy(client, session.Conn)
 		})
-		err = p.forward(decoder, session.Conn, isConn)
+		err = p.forward(decoder, session.Conn, from)
 	}
 	if err != nil { // the server is idle, or the client has left
 		client.Write(p.encodeFatal(err))
@@ -94,7 +100,7 @@ func (p *proxy) encodeFatal(err error) []byte {
 }
 
 // forward sends the client's messages to the server, each request with one write.
-func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer, isConn bool) error {
+func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer, from peer) error {
 	const maxPending = 64 << 10
 	statements := make(map[string]*statement)
 	var pending []byte
@@ -106,15 +112,15 @@ func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer, isConn bool
 		endsRequest := false
 		switch m := message.(type) {
 		case *pgproto3.Parse:
-			s := p.examine(m.Query)
+			s := p.examine(m.Query, from)
 			statements[m.Name], m.Query = s, s.sql
 		case *pgproto3.Bind:
 			if s := statements[m.PreparedStatement]; s != nil {
-				err = p.admit(s, isConn)
+				err = p.admit(s, from)
 			}
 		case *pgproto3.Query:
-			s := p.examine(m.String)
-			m.String, endsRequest, err = s.sql, true, p.admit(s, isConn)
+			s := p.examine(m.String, from)
+			m.String, endsRequest, err = s.sql, true, p.admit(s, from)
 		case *pgproto3.Describe, *pgproto3.Execute, *pgproto3.Close:
 		default:
 			endsRequest = true
@@ -135,26 +141,26 @@ func (p *proxy) forward(decoder *pgproto3.Backend, server io.Writer, isConn bool
 }
 
 // examine saves the migration, whose texts can be large, the work that only cases and clocks need.
-func (p *proxy) examine(sql string) *statement {
-	if !p.server.isVirtual && p.server.currentCase.Load() == nil {
+func (p *proxy) examine(sql string, from peer) *statement {
+	if !from.isVirtual && p.server.currentCase.Load() == nil {
 		return &statement{sql: sql}
 	}
-	return newStatement(sql, p.server.isVirtual)
+	return newStatement(sql, from.isVirtual)
 }
 
 // admit returns an error if the statement must not run. During a case, that also ends the check.
-func (p *proxy) admit(s *statement, isConn bool) (err error) {
+func (p *proxy) admit(s *statement, from peer) (err error) {
 	server := p.server
 	current := server.currentCase.Load()
 	switch {
-	case server.isVirtual && s.clocks.uncovered != "":
+	case from.isVirtual && s.clocks.uncovered != "":
 		err = fmt.Errorf("%q: %w", s.text, errRealClock(s.clocks.uncovered))
 	case current != nil && current.IsServiceTurn.Load() && p.isWrite(s):
 		err = fmt.Errorf("the service writes through its own connection, which gets no faults and overlaps with nothing:\n\t%s\n"+
 			"Give that code db.Pool(p), db.DB(p) or db.Dialer(p) in place of db.Conn() or the URL of the migration", s.text)
-	case current != nil && server.isVirtual && s.clocks.covered != "" && !isConn:
+	case current != nil && from.isVirtual && s.clocks.covered != "" && !from.isConn:
 		// A default or a function that reads the clock goes unnoticed here, and gets the same time.
-		err = fmt.Errorf("%q: %s stands still on a connection to the URL of the migration; use db.Conn()", s.text, s.clocks.covered)
+		err = fmt.Errorf("%q: %s stands still on a connection to the URL of the migration; use db.Conn(), or pass pgtest.RealTime() to New", s.text, s.clocks.covered)
 	}
 	if err != nil && current != nil {
 		current.Refuse(server.explain(err))
@@ -162,8 +168,8 @@ func (p *proxy) admit(s *statement, isConn bool) (err error) {
 	return err
 }
 
-// isWrite counts the call of a function only with [Strict]. A function is volatile by default, even
-// if it only reads.
+// isWrite counts the call of a function only in a strict server. A function is volatile by default,
+// even if it only reads.
 func (p *proxy) isWrite(s *statement) bool {
 	return s.hasWrite || p.server.isStrict && p.server.catalog.mayWrite(s)
 }

@@ -13,31 +13,31 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// logIn returns the client's session at the server, or nil after a cancel request. isConn says
-// that the client is [Database.Conn].
-func (p *proxy) logIn(ctx context.Context, decoder *pgproto3.Backend, client net.Conn) (_ *session, isConn bool, _ error) {
+// logIn returns the client's session at the server, or nil after a cancel request.
+func (p *proxy) logIn(ctx context.Context, decoder *pgproto3.Backend, client net.Conn) (*session, peer, error) {
 	for {
 		message, err := decoder.ReceiveStartupMessage()
 		if err != nil {
-			return nil, false, err
+			return nil, peer{}, err
 		}
 		switch m := message.(type) {
 		case *pgproto3.CancelRequest:
-			return nil, false, p.cancel(ctx, m)
+			return nil, peer{}, p.cancel(ctx, m)
 		case *pgproto3.StartupMessage:
 			config, err := p.authenticate(decoder, m.Parameters["user"])
 			if err != nil {
-				return nil, false, err
+				return nil, peer{}, err
 			}
 			config.Database = cmp.Or(m.Parameters["database"], config.Database)
 			clear(config.RuntimeParams) // the client has those of the URL, and may have changed them
 			session, err := openSession(ctx, config, m.Parameters)
 			if err != nil {
-				return nil, false, err
+				return nil, peer{}, err
 			}
 			greet(decoder, session.ParameterStatuses, pgproto3.BackendKeyData{ProcessID: session.PID, SecretKey: session.SecretKey})
 			_ = decoder.Flush() // the next read fails too
-			return session, m.Parameters[connMark] != "", nil
+			isVirtual := p.server.isVirtual && config.Database == p.server.config.Database
+			return session, peer{isConn: m.Parameters[connMark] != "", isVirtual: isVirtual}, nil
 		default:
 			client.Write([]byte{noEncryption})
 		}

@@ -32,8 +32,8 @@ func (d *Database) review(hasFailed bool) (remarks []string) {
 	readsClock, readsXmin := d.readsClock || s.catalog.clock != "", d.readsXmin || s.catalog.readsXmin
 	d.mu.Unlock()
 	if readsClock && !s.isVirtual {
-		add("the service or its schema reads the server's clock, as with now(). That clock follows real time, " +
-			"so nothing expires in a case. Pass pgtest.VirtualTime() to New.")
+		add("the service or its schema reads the server's clock, as with now(). With pgtest.RealTime(), " +
+			"nothing expires by that clock in a case.")
 	}
 	if hasFailed && readsXmin {
 		add("the service reads the oldest open transaction of the whole server, so one in a different database, "+

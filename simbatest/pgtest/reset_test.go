@@ -15,7 +15,7 @@ import (
 type restoration struct{ schema, work, state, want string }
 
 func (r restoration) test(t *testing.T) {
-	checkBriefly(t, newServer(t, r.schema, pgtest.Strict()), func(db *pgtest.Database) simbatest.Spec {
+	checkBriefly(t, newServer(t, r.schema), func(db *pgtest.Database) simbatest.Spec {
 		var got string
 		err := db.Conn().QueryRow(context.Background(), r.state).Scan(&got)
 		if err == nil && got != r.want {
@@ -107,10 +107,13 @@ func TestResetVerifiesItself(t *testing.T) {
 		}
 	}
 	t.Run("in the summary", func(t *testing.T) {
-		if output := wantPass(t, 1, check("false")); !strings.Contains(output, message) {
+		if output := wantPass(t, 1, check("false", pgtest.RealTime())); !strings.Contains(output, message) {
 			t.Error(output)
 		}
 	})
-	t.Run("after a failure", func(t *testing.T) { wantFailure(t, 1, check("balance > 0"), "Always is violated", message) })
-	t.Run("strict", func(t *testing.T) { wantFailure(t, 1, check("false", pgtest.Strict()), message) })
+	t.Run("after a failure", func(t *testing.T) {
+		wantFailure(t, 1, check("balance > 0", pgtest.RealTime()), "Always is violated", message)
+	})
+	t.Run("by default", func(t *testing.T) { wantFailure(t, 1, check("false"), message, "RealTime") })
+	t.Run("strict", func(t *testing.T) { wantFailure(t, 1, check("false", pgtest.Strict(), pgtest.RealTime()), message) })
 }

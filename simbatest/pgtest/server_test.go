@@ -71,7 +71,7 @@ const changeEverything = `SET application_name = service; LOCK teams; SET LOCAL 
 func TestResetWithFewRights(t *testing.T) {
 	url := strictServer(t)
 	setCases(t, 5)
-	for name, opts := range map[string][]pgtest.Option{"default": nil, "virtual time": {pgtest.VirtualTime()}} {
+	for name, opts := range map[string][]pgtest.Option{"default": nil, "real time": {pgtest.RealTime()}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			checkReset(t, pgtest.New(t, url, script(unusualSchema), opts...))

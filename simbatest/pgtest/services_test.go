@@ -52,8 +52,7 @@ type shop struct {
 type service struct {
 	request func(shop, context.Context) error
 	broken  string
-	option  pgtest.Option // may be nil
-	advice  string        // with which the bug ends the check; empty if it violates the property
+	advice  string // with which the bug ends the check; empty if it violates the property
 }
 
 var services = map[string]service{
@@ -70,7 +69,7 @@ var services = map[string]service{
 	"a queue without a row lock":        {request: shop.consumeQueue, broken: handledTwice},
 	"a statement without a lock":        {request: shop.sellInOneStatement, broken: soldTwice},
 	"a retry after a network error":     {request: shop.payWithRetries, broken: paidTwice},
-	"a hold that has expired":           {request: shop.sellAfterHold, broken: soldTwice, option: pgtest.VirtualTime()},
+	"a hold that has expired":           {request: shop.sellAfterHold, broken: soldTwice},
 	"a pool without faults": {
 		request: shop.sellWithOwnPool, broken: soldTwice,
 		advice: "the service writes through its own connection",

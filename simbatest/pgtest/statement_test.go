@@ -11,6 +11,7 @@ import (
 func TestClocksAreReplacedOnlyInCode(t *testing.T) {
 	for sql, want := range map[string]string{ // @ stands for the schema; nothing means no change
 		"SELECT NOW (), pg_catalog.now(), Current_Date":                        "SELECT @now (), @now(), @current_date()",
+		"SELECT pg_sleep(1), pg_catalog.pg_sleep_for(a), app.pg_sleep(1)":      "SELECT @pg_sleep(1), @pg_sleep_for(a), app.pg_sleep(1)",
 		"SELECT localtime(2) AS localtime":                                     "SELECT @localtime(2) AS localtime",
 		`SELECT now, app.now(), t.current_date, "current_date", know()`:        "",
 		`SELECT 'now()', $a$ now() $a$, E'\' now()' /* /* */ now() */`:         "",
@@ -27,7 +28,7 @@ func TestClocksAreReplacedOnlyInCode(t *testing.T) {
 		"FOR r IN EXECUTE q LOOP RAISE 'now()'":                              "",
 		"EXECUTE 'SELECT ' || quote_literal('now()') || ', now()'":           "EXECUTE 'SELECT ' || quote_literal('now()') || ', @now()'",
 		"EXECUTE format('SELECT ''%s'', %L, %I', 'now()', 'now()', 'now()')": "",
-		"EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', 'now()')":         "EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', '@now()')",
+		"EXECUTE format('SELECT 1 %% %2$s, %1$L', 'now()', 'now()')":         "",
 		"DECLARE q text := 'SELECT now()'; a text := 'now()'; EXECUTE q":     "DECLARE q text := 'SELECT @now()'; a text := 'now()'; EXECUTE q",
 		"IF a THEN q = q || ' < now()'; END IF; EXECUTE format(q, a)":        "IF a THEN q = q || ' < @now()'; END IF; EXECUTE format(q, a)",
 
@@ -69,6 +70,30 @@ func TestUncoveredClocks(t *testing.T) {
 	} {
 		if got := newStatement(sql, true).clocks.uncovered; got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestClockThatMayBecomeDynamicSQLIsUncovered(t *testing.T) {
+	for sql, want := range map[string]bool{
+		"EXECUTE format('SELECT %s', 'now()')":                     true,
+		"EXECUTE concat('SELECT ', 'CURRENT_DATE')":                true,
+		"EXECUTE replace(q, '@', 'now()')":                         true,
+		"a := 'now()'; q := 'SELECT ' || a; EXECUTE q":             true,
+		"SELECT 'SELECT now()' INTO q; EXECUTE q":                  true,
+		"EXECUTE 'SELECT ''' || a || ''', now(), ''' || b || ''''": true,
+		`EXECUTE E'SELECT\nnow()'`:                                 true,
+		`DO E'BEGIN PERFORM now(); END'`:                           true,
+
+		"EXECUTE 'SELECT now(), ''' || a || ''''":              false,
+		"EXECUTE 'UPDATE ' || t || ' SET at = now()'":          false,
+		"q := format($$SELECT now() FROM %I$$, t); EXECUTE q":  false,
+		"EXECUTE q; RAISE 'not now, as we know()'":             false,
+		"GRANT EXECUTE ON FUNCTION f TO a; SELECT 'now()'":     false,
+		"CREATE TRIGGER t EXECUTE PROCEDURE f('current_date')": false,
+	} {
+		if got := newStatement(sql, true).clocks.uncovered; (got != "") != want {
+			t.Errorf("%s: got the uncovered clock %q, want one: %v", sql, got, want)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// settle returns when each request is either answered, or waits for a session that does nothing. It
+// settle returns when each request is answered, sleeps, or waits for a session that does nothing. It
 // returns the relays whose requests it has found answered, the oldest first.
 //
 // If one commit wakes several statements that want the same row, the server decides their order. It
@@ -32,11 +32,19 @@ func (d *Database) settle(ctx context.Context) (answered []*relay, err error) {
 		i := slices.IndexFunc(d.waiting, (*relay).isWorking)
 		switch {
 		case i >= 0 && ctx.Err() != nil:
-			return nil, fmt.Errorf("no answer to %q within %v of real time", d.waiting[i].current.text(), answerTimeout)
+			return nil, d.server.errNoAnswer(d.waiting[i].current)
 		case i < 0, err != nil:
 			return slices.DeleteFunc(answered, func(r *relay) bool { return slices.Contains(d.waiting, r) }), err
 		}
 	}
+}
+
+func (s *Server) errNoAnswer(q *request) error {
+	err := fmt.Errorf("no answer to %q within %v of real time", q.text(), answerTimeout)
+	if s.isVirtual {
+		return fmt.Errorf("%w; if it waits for the clock, let it call pg_sleep, or pass pgtest.RealTime() to New", err)
+	}
+	return err
 }
 
 // findLikelyWait reports whether all requests wait, if a write has just been sent while a commit is
@@ -89,5 +97,5 @@ func (r *relay) isWorking() bool {
 			}
 		}
 	}
-	return len(reached) == 0 || slices.Contains(reached, r)
+	return !r.isAsleep() && (len(reached) == 0 || slices.Contains(reached, r))
 }
