@@ -19,7 +19,8 @@ func (s *schedule) doubtedUntil(ctx actor.Context) Moment {
 		return 0
 	}
 	termStart := s.timetable.termStartByWall(ctx)
-	if s.attempts.followsVolatile && s.Plan.when.kind == cron {
+	// The entries of a set are volatile only in the modes of a failover, which have their rule.
+	if s.attempts.followsVolatile && s.Plan.when.kind == cron && s.Plan.Set == "" {
 		return termStart
 	}
 	if s.NotesLostAt == nil {

@@ -137,6 +137,9 @@ func openRecords(options Options, account string) (*records, error) {
 	if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.Host == "" {
 		return nil, fmt.Errorf("%w: invalid server; want https://HOST:PORT", ErrURL)
 	}
+	if strings.Contains(server.Path+server.RawQuery+server.Fragment, "@") { // the host may be a part of a password
+		return nil, fmt.Errorf("%w: invalid server: an @ follows its host", ErrURL)
+	}
 	if options.Client == nil {
 		if err := hosturl.CheckPorts(server.Host); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrURL, err)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/testkit/testlog"
 	"github.com/simba-go/simba/internal/testkit/testseed"
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )
@@ -104,7 +104,7 @@ func TestConnectShowsNoPartOfAPassword(t *testing.T) {
 	defer func(resolver *net.Resolver) { net.DefaultResolver = resolver }(net.DefaultResolver)
 	withoutNames()
 	eachPassword(t, 300, func(url string) string {
-		var log testprocess.Log
+		var log testlog.Buffer
 		withoutTime := func(_ []string, a slog.Attr) slog.Attr {
 			if a.Key == slog.TimeKey || a.Value.Kind() == slog.KindDuration { // digits match by chance
 				return slog.Attr{}

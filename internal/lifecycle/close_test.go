@@ -217,7 +217,7 @@ func TestAwaitUnlessStuck(t *testing.T) {
 			c.close(0)
 			done, cancel := context.WithTimeout(context.Background(), tt.done)
 			defer cancel()
-			isStuck := func() bool { return slices.Contains(tt.stuck, int(time.Since(c.began)/s)) }
+			isStuck := func() (time.Duration, bool) { return lease, slices.Contains(tt.stuck, int(time.Since(c.began)/s)) }
 			if got := c.AwaitUnlessStuck(done.Done(), c.began.Add(limit), isStuck); got != (tt.done < never) {
 				t.Errorf("the result is %v", got)
 			}

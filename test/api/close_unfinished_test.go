@@ -33,7 +33,7 @@ const gaveUp = "Close has stopped waiting"
 // ignoringWork starts each kind of function under the name "deaf". It runs fn, and does not wait for it.
 var ignoringWork = map[string]func(p *process, fn simba.TaskFunc){
 	"task":     func(p *process, fn simba.TaskFunc) { must(p.Run("deaf", fn)) },
-	"schedule": func(p *process, fn simba.TaskFunc) { must(p.Schedule("deaf", simba.Rate(time.Hour), fn)) },
+	"schedule": func(p *process, fn simba.TaskFunc) { must(p.Schedule("deaf", simba.Rate(time.Hour), fn, simba.Drain(0))) },
 	"Lead":     func(p *process, fn simba.TaskFunc) { go p.Lead(context.Background(), "deaf", fn) },
 	"lock":     func(p *process, fn simba.TaskFunc) { go p.WithLock(context.Background(), "deaf", fn) },
 	"key":      func(p *process, fn simba.TaskFunc) { go p.Once(context.Background(), "deaf", "k", fn) },

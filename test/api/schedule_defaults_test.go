@@ -190,8 +190,8 @@ func TestDrainGivesADeadStoreNoTime(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			began := time.Now()
-			if err := p.Close(ctx); err == nil || time.Since(began) > work+interval {
-				t.Errorf("Close returned %v after %v, want an error within %v", err, time.Since(began), work+interval)
+			if err := p.Close(ctx); err == nil || time.Since(began) > work+interval+time.Second { // it looks once a second
+				t.Errorf("Close returned %v after %v, want an error within %v", err, time.Since(began), work+interval+time.Second)
 			}
 		})
 	}

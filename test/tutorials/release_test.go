@@ -18,7 +18,9 @@ import (
 
 // exceptions has the tests of that release that assert a behaviour which has changed, each with the
 // heading of its entry in CHANGELOG.md.
-var exceptions = map[string]string{}
+var exceptions = map[string]string{
+	"TestCleanUpOverFiveDays": "Schedules continue from leader to leader",
+}
 
 // The examples become a module below Simba's path, because their tests import its internal packages.
 const extractRelease = `git archive "$(cat .ci/releases)" README.md docs examples test/outside | tar -x -C "$RELEASE"
