@@ -19,7 +19,8 @@ import (
 // exceptions has the tests of that release that assert a behaviour which has changed, each with the
 // heading of its entry in CHANGELOG.md.
 var exceptions = map[string]string{
-	"TestCleanUpOverFiveDays": "Schedules continue from leader to leader",
+	"TestTimeForAFlushDuringClose": "Close waits for functions and held locks",
+	"TestCleanUpOverFiveDays":      "Schedules continue from leader to leader",
 }
 
 // The examples become a module below Simba's path, because their tests import its internal packages.
