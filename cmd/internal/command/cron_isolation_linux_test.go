@@ -49,18 +49,3 @@ func TestCronChecksWhoCanWriteTheFile(t *testing.T) {
 	p.signal(syscall.SIGTERM)
 	p.expectExit(143)
 }
-
-func TestTheDefaultStoreWithinACrontab(t *testing.T) {
-	t.Parallel()
-	for rule, want := range map[string]int{"warn": 0, "refuse": exit.Usage} {
-		w := newTestEnv(t)
-		w.env = append(w.env, "SIMBA_DEFAULT_STORE="+rule)
-		w.mustRun("lock", "x", "--", "true")
-		w.env = append(w.env, "SIMBA_STORE=")
-		code, _, stderr := w.run("lock", "x", "--", "true")
-		expectEqual(t, rule, code, want)
-		wantParts(t, rule, stderr, "SIMBA_STORE=URL above the line")
-		_, err := os.Stat(w.path(".local/state/simba"))
-		expectEqual(t, "the default store exists", err == nil, want == 0)
-	}
-}

@@ -74,9 +74,6 @@ func (a *app) migrate(ctx context.Context, f *migrateFlags) error {
 	case f.print:
 		return printScript(l, !f.noTransaction)
 	}
-	if !f.dryRun {
-		a.warnOfNewDefaultFile(l)
-	}
 	if limit := time.Duration(f.timeout.duration); limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v (see --timeout)", limit))

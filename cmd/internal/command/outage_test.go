@@ -5,7 +5,6 @@ package command
 import (
 	"context"
 	"net"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,20 +96,6 @@ func TestLockSkipsQuietly(t *testing.T) {
 		e.expect("lock x --skipped-code 0 -- true", 64, "! simba: --skipped-code needs --timeout; …")
 		e.expect("lock x --timeout 0s --skipped-code 256 -- true", 64, "! simba: --skipped-code: invalid value 256: …")
 	})
-}
-
-func TestCreatingTheDefaultFileWarnsOnce(t *testing.T) {
-	t.Parallel()
-	for _, line := range []string{"once billing --per 1d -- true", "migrate"} {
-		w := newTestEnv(t)
-		w.env = []string{"HOME=" + w.home, "PATH=" + os.Getenv("PATH")}
-		if code, _, stderr := w.run(strings.Fields(line)...); code != 0 || strings.Count(stderr, "no store is set") != 1 {
-			t.Errorf("%s: got %d and %q", line, code, stderr)
-		}
-		if _, _, stderr := w.run(strings.Fields(line)...); strings.Contains(stderr, "WARN") {
-			t.Errorf("%s, again: got %q", line, stderr)
-		}
-	}
 }
 
 // A headless Service has no address while its server restarts.

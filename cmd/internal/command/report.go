@@ -13,7 +13,7 @@ import (
 
 // exitCodes is the last section of the help texts.
 const exitCodes = `Exit codes:
-  64     the command line is wrong
+  64     the command line is wrong, or no store is set
   66     simba jobs does not know the job or key
   68     no process holds NAME, or its leader has not confirmed a request
   69     the store is unavailable, or refuses or withholds leases

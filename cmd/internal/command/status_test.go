@@ -116,20 +116,6 @@ $`, token))
 	}
 }
 
-// TestDefaultStore: without --store and SIMBA_STORE, all processes of a user share a file.
-func TestDefaultStore(t *testing.T) {
-	t.Parallel()
-	w := newTestEnv(t)
-	w.env = slices.DeleteFunc(w.env, func(v string) bool { return strings.HasPrefix(v, storeVar) })
-	p := w.start("lock", "x", "--", "sh", "-c", exitsOnInput)
-	token := p.beginToken()
-	if h := w.status("x"); h.Token != token {
-		t.Errorf("got %+v, want token %d", h, token)
-	}
-	p.writeLine("0")
-	p.expectExit(0)
-}
-
 func TestWatch(t *testing.T) {
 	testtier.Race(t)
 	t.Parallel()

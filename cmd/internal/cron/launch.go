@@ -82,7 +82,7 @@ func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 
 // launchAs is like launchOf, but checks neither the account nor the folder.
 func (t *Table) launchAs(a *account, j *crontab.Job) *Launch {
-	variables := map[string]string{"HOME": a.home, "PATH": defaultPath, DefaultStoreVar: t.file.defaultStoreRule()}
+	variables := map[string]string{"HOME": a.home, "PATH": defaultPath}
 	for _, name := range t.file.KeepEnv {
 		if value, ok := os.LookupEnv(name); ok {
 			variables[name] = value

@@ -28,8 +28,6 @@ func TestEnvironmentAndFolder(t *testing.T) {
 		l, err := table.launchOf(table.Jobs[0])
 		if err != nil {
 			l = new(Launch)
-		} else {
-			c.env += " SIMBA_DEFAULT_STORE=warn"
 		}
 		if env := strings.ReplaceAll(strings.Join(l.env, " "), home, "~"); env != c.env || l.dir != c.dir {
 			t.Errorf("%q: got %s in %q, %v", c.variables, env, l.dir, err)

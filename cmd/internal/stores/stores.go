@@ -29,6 +29,10 @@ import (
 	"github.com/simba-go/simba/internal/storeurl"
 )
 
+// Variable is the environment variable with the URL of the store. It suits URLs with a password, since all users of a
+// machine can see the arguments of a process.
+const Variable = "SIMBA_STORE"
+
 // go-redis logs failed connections, which simba's errors report already.
 func init() { logging.Disable() }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -100,32 +99,6 @@ func TestScript(t *testing.T) {
 	}
 	if got, err := mustParse(t, "postgres://user:hunter2@db:port/x").Script(true); got != "" || !errors.Is(err, backend.ErrURL) || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("an invalid URL gives %v and the script %.100q", err, got)
-	}
-}
-
-func TestDefaultPath(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("other systems do not use XDG_STATE_HOME")
-	}
-	dir := t.TempDir()
-	t.Chdir(dir)
-	if err := os.WriteFile("file", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct{ home, state, folder string }{
-		{dir + "/a", "", "/a/.local/state/simba"}, {dir + "/b", "relative", "/b/.local/state/simba"}, {"", dir + "/c", "/c/simba"},
-		{"", "", ""}, {dir, dir + "/file", ""},
-	} {
-		t.Setenv("HOME", c.home)
-		t.Setenv("XDG_STATE_HOME", c.state)
-		path, err := DefaultPath()
-		if c.folder == "" {
-			if err == nil || !strings.HasSuffix(err.Error(), "set --store or SIMBA_STORE") {
-				t.Errorf("%+v: got %q, %v", c, path, err)
-			}
-		} else if info, _ := os.Stat(dir + c.folder); err != nil || path != dir+c.folder+"/leases.db" || info == nil || info.Mode().Perm() != 0o700 {
-			t.Errorf("%+v: got %q, %v and the folder %+v", c, path, err, info)
-		}
 	}
 }
 
