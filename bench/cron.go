@@ -46,7 +46,7 @@ func cron(ctx context.Context, c config, s *store, _ library) (f figures, err er
 	}
 	var pids []int
 	for range cronProcesses {
-		cmd := exec.Command(c.simba, "cron", tab.path(), "--tz", "UTC", "--log-level", "error")
+		cmd := exec.Command(c.simba, "cron", tab.path(), "--name", "cron", "--tz", "UTC", "--log-level", "error")
 		cmd.Env, cmd.Stderr = append(os.Environ(), "SIMBA_STORE="+s.sharedURL()), os.Stderr
 		if err := cmd.Start(); err != nil {
 			return nil, err

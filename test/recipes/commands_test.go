@@ -47,7 +47,8 @@ func realTiming() timing {
 // name, times and work, and drop flags for output. All others stay as they are printed.
 var rewrites = [][2]string{
 	{`(--[\w-]+)=`, "$1 "},
-	{` --((tz|name|period-start|http) \S+|record-stderr)`, ""},
+	{` --((tz|period-start|http) \S+|record-stderr)`, ""},
+	{`--name \S+`, "--name cron"},
 	{`^simba (schedule|once|lock) \S+`, "simba $1 job"},
 	{`^(simba cron.*) \S*crontab\b`, "$1 crontab"},
 	{`name=\S+`, "name=job"},
@@ -83,7 +84,7 @@ func formOf(t *testing.T, r row) form {
 	if !strings.HasPrefix(code, "# simba:") {
 		code = "# simba: name=job\n" + code
 	}
-	return form{"simba cron --failover crontab", code}
+	return form{"simba cron --name cron --failover crontab", code}
 }
 
 func TestJobsAsCommands(t *testing.T) {

@@ -57,7 +57,7 @@ func TestFailoverLeavesItsRuns(t *testing.T) {
 	w.writeFile("worker", "#!/bin/sh\necho ready\nwhile [ -e ~/crontab -a ! -e ~/go ]; do sleep 0.1; done\n"+
 		"seq 100000 && echo yes > ~/alive\n")
 	w.writeFile("crontab", "MAILTO=ops\n# simba: name=worker\n@never ~/worker\n")
-	w.start("cron", "crontab", "--leave-runs").expectExit(64)
+	w.start("cron", "--name", "cron", "crontab", "--leave-runs").expectExit(64)
 	p := w.startCron("--failover", "--leave-runs", "--drain", "10ms")
 	w.requestRun("cron.worker")
 	w.waitForLog(p, "text=ready")
@@ -91,7 +91,7 @@ func TestFailoverOutlastsABlockedLog(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
 			w.writeFile("crontab", `@every 1s seq -f '\%1000g' 1000; echo >> ~/runs`+"\n")
-			script := `mkfifo log && exec "$0" cron crontab --failover ` + flags + ` 2<>log >&2`
+			script := `mkfifo log && exec "$0" cron --name cron crontab --failover ` + flags + ` 2<>log >&2`
 			p := w.startCommand(exec.Command("sh", "-c", script, binary))
 			w.waitFor("five runs", func() bool { return len(w.contentOf("runs")) >= 5 })
 			p.signal(syscall.SIGTERM)

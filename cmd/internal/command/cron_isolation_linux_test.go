@@ -20,7 +20,7 @@ func TestCronGivesNoTerminalToAJobOrItsMail(t *testing.T) {
 	w.writeFile("crontab", "MAILTO=ops\n@reboot timeout 100 sh -c 'sleep 0.2; ~/sendmail; echo output' &\n")
 	_, tty := testprocess.OpenTerminal(t)
 	defer tty.Close()
-	cmd := exec.CommandContext(t.Context(), binary, "cron", "crontab")
+	cmd := exec.CommandContext(t.Context(), binary, "cron", "--name", "cron", "crontab")
 	cmd.Env, cmd.Dir, cmd.Stdin = w.env, w.home, tty
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	if err := cmd.Start(); err != nil {
@@ -39,7 +39,7 @@ func TestCronChecksWhoCanWriteTheFile(t *testing.T) {
 	os.Chmod(w.path("crontab"), 0o666)
 	const problem = "crontab: every user can write the file"
 	wantParts(t, "the check", w.mustRun("cron", "--check", "crontab"), "warning: "+problem)
-	p := w.start("cron", "crontab")
+	p := w.start("cron", "--name", "cron", "crontab")
 	w.waitForLog(p, problem)
 	if os.Geteuid() == 0 {
 		p.expectExit(exit.BadCrontab)

@@ -46,7 +46,7 @@ func (w *testEnv) stubSendmail() {
 // startCron starts simba cron, and waits until it has read the file crontab.
 func (w *testEnv) startCron(flags ...string) *process {
 	w.t.Helper()
-	p := w.start(append([]string{"cron", "crontab", "--renew-interval", "300ms"}, flags...)...)
+	p := w.start(append([]string{"cron", "crontab", "--name", "cron", "--renew-interval", "300ms"}, flags...)...)
 	w.waitForLog(p, "running the crontab")
 	return p
 }
@@ -102,7 +102,7 @@ func TestCronCheck(t *testing.T) {
 		"crontab --name a:b":             "64 simba: --name: invalid name",
 		"crontab --keep-env SIMBA_STORE": "64 simba: --keep-env: the jobs do not get SIMBA_STORE",
 	} {
-		code, _, stderr := w.run(append([]string{"cron"}, strings.Fields(args)...)...)
+		code, _, stderr := w.run(append([]string{"cron", "--name", "shop"}, strings.Fields(args)...)...)
 		wantParts(t, args, fmt.Sprint(code, " ", stderr), want)
 	}
 	if w.contentOf("leases.db") != "" {
@@ -157,13 +157,13 @@ func TestCronRunsALineAsItsUser(t *testing.T) {
 	w := newTestEnv(t)
 	if os.Geteuid() != 0 {
 		w.writeFile("crontab", "HOME=/\n@every 100ms root true\n")
-		p := w.start("cron", "--system", "crontab")
+		p := w.start("cron", "--name", "cron", "--system", "crontab")
 		p.expectExit(exit.BadCrontab)
 		wantParts(t, "the error", p.stderr.String(), "crontab:2: only root can run a job as the user root")
 		return
 	}
 	w.writeFile("crontab", "HOME=/\n@every 100ms nobody echo $LOGNAME $(id -u) $(id -G)\n")
-	p := w.start("cron", "--system", "crontab")
+	p := w.start("cron", "--name", "cron", "--system", "crontab")
 	w.waitForLog(p, fmt.Sprintf(`text="nobody %s %s"`, nobody.Uid, nobody.Gid))
 	p.signal(syscall.SIGTERM)
 	p.expectExit(143)

@@ -19,7 +19,7 @@ func TestCronWithJSONLogs(t *testing.T) {
 	log := p.stderr.String()
 	w.writeFile("broken", "a\nb\n")
 	for _, file := range []string{"broken", "missing"} {
-		_, _, stderr := w.run("cron", file, "--log-format", "json")
+		_, _, stderr := w.run("cron", "--name", "cron", file, "--log-format", "json")
 		log += "\n" + stderr
 	}
 	wantParts(t, "the log", log, "\n"+`{"to": "err"}`+"\n", `"level":"WARN"`, "broken:2", "cannot read missing")

@@ -18,8 +18,8 @@ func TestCronWarnsOfATZThatCannotBeLoaded(t *testing.T) {
 			t.Errorf("%s: want %d warnings in %s", args, want, out)
 		}
 	}
-	w.waitForLog(w.start("cron", "local"), "Asia/Beijing")
-	w.waitForLog(w.start("cron", "local", "--name", "other", "--failover"), "Asia/Beijing")
+	w.waitForLog(w.start("cron", "--name", "cron", "local"), "Asia/Beijing")
+	w.waitForLog(w.start("cron", "--name", "cron", "local", "--name", "other", "--failover"), "Asia/Beijing")
 }
 
 func TestCronFindsAMountedZone(t *testing.T) {

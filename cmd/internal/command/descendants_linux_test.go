@@ -29,8 +29,8 @@ func TestDaemonOfAFailedCommand(t *testing.T) {
 		"schedule":         {"schedule x --rate 24h -- sh script", false},
 		"retried schedule": {"schedule x --rate 24h --attempts 2 -- sh script", true},
 		"share":            {"share x --partitions 1 -- sh script", true},
-		"cron":             {"cron crontab", false},
-		"retried cron":     {"cron retried", true},
+		"cron":             {"cron --name cron crontab", false},
+		"retried cron":     {"cron --name cron retried", true},
 	} {
 		command, args, _ := strings.Cut(tt.args, " ")
 		for _, flag := range []string{"", "--spare-after-failure"} {

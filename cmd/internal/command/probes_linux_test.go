@@ -17,7 +17,7 @@ func (w *testEnv) waitForAnswer(page *url.URL, path string, want int) {
 
 func TestOnlyTheLeaderAnswersALoadBalancer(t *testing.T) {
 	t.Parallel()
-	for _, line := range []string{"run x -- sleep 1000", "schedule x --every 1h -- true", "cron --failover crontab"} {
+	for _, line := range []string{"run x -- sleep 1000", "schedule x --every 1h -- true", "cron --name cron --failover crontab"} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
@@ -49,7 +49,7 @@ func TestCrontabThatStartsDuringAnOutage(t *testing.T) {
 	}
 	w.writeFile("crontab", "@never kept\n@never removed\n")
 	e.fail("Connect", errRefused)
-	r := e.start("cron --failover --await-store --http 0 --log-level info", w.path("crontab"))
+	r := e.start("cron --name cron --failover --await-store --http 0 --log-level info", w.path("crontab"))
 	page := must(url.Parse(awaitLine(`status page" url=`)))
 	w.waitForAnswer(page, "/livez", 200)
 	w.waitForAnswer(page, "/readyz", 503)

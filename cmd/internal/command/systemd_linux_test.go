@@ -20,12 +20,12 @@ func (w *testEnv) startAtJournal(line string) *process {
 func TestOwnLinesHaveTheirPriorityInTheJournal(t *testing.T) {
 	t.Parallel()
 	for line, patterns := range map[string][]string{
-		"cron crontab --failover --passthrough-logs": {`<6>time=.*the job starts`, `<4>time=.*has failed`, `level=ERROR$`},
-		"cron crontab --log-format json":             {`<6>\{.*simba: output`, `<4>\{.*has failed`},
-		"cron wrong":                                 {`<3>wrong:1:`, `<3>wrong:2:`},
-		"lock x -- ./none":                           {`<3>simba: command`},
-		"lock x --log-format json -- ./none":         {`<3>\{`},
-		"lock x -- ./none 2>&1 | cat >&2":            {`simba: command`},
+		"cron --name cron crontab --failover --passthrough-logs": {`<6>time=.*the job starts`, `<4>time=.*has failed`, `level=ERROR$`},
+		"cron --name cron crontab --log-format json":             {`<6>\{.*simba: output`, `<4>\{.*has failed`},
+		"cron --name cron wrong":                                 {`<3>wrong:1:`, `<3>wrong:2:`},
+		"lock x -- ./none":                                       {`<3>simba: command`},
+		"lock x --log-format json -- ./none":                     {`<3>\{`},
+		"lock x -- ./none 2>&1 | cat >&2":                        {`simba: command`},
 	} {
 		w := newTestEnv(t)
 		w.writeFile("crontab", "@reboot echo level=ERROR >&2; exit 3\n")
@@ -60,7 +60,7 @@ func TestOnlyAnAcceptedCrontabIsReadyForSystemd(t *testing.T) {
 	}
 
 	w.writeFile("crontab", "61 * * * * true\n")
-	w.start("cron", "crontab").expectExit(65)
+	w.start("cron", "--name", "cron", "crontab").expectExit(65)
 	expectEqual(t, "with a wrong file", firstMessage(), "none")
 
 	w.writeFile("crontab", "@never true\n")
@@ -68,14 +68,14 @@ func TestOnlyAnAcceptedCrontabIsReadyForSystemd(t *testing.T) {
 		"postgers://127.0.0.1:1/x", "postgres://127.0.0.1:1/x?sslmode=of", "redis://127.0.0.1:1/shop",
 		"redis://127.0.0.1:1?max_lease=2s", "mysql://127.0.0.1:1", "zookeeper://127.0.0.1:1/x?tsl=on", "sqlite:",
 	} {
-		w.start("cron", "crontab", "--store", url).expectExit(64)
+		w.start("cron", "--name", "cron", "crontab", "--store", url).expectExit(64)
 		expectEqual(t, "with "+url, firstMessage(), "none")
 	}
 	taken := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer taken.Close()
-	w.start("cron", "crontab", "--http", taken.Addr().String()).expectExit(69)
+	w.start("cron", "--name", "cron", "crontab", "--http", taken.Addr().String()).expectExit(69)
 	expectEqual(t, "with a port that is taken", firstMessage(), "none")
 
-	w.start("cron", "crontab", "--store", "sqlite:crontab/leases.db").expectExit(69)
+	w.start("cron", "--name", "cron", "crontab", "--store", "sqlite:crontab/leases.db").expectExit(69)
 	expectEqual(t, "without the store", firstMessage(), "READY=1")
 }
