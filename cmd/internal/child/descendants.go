@@ -9,15 +9,16 @@ import "time"
 type Descendants int
 
 const (
-	// StopGroup stops those in the command's process group. The others live on.
-	StopGroup Descendants = iota
-	// StopSession also stops those in other process groups. Daemons, which have a separate session, live on.
-	StopSession
+	// StopSession stops those in any process group. Daemons, which have a separate session, live on.
+	StopSession Descendants = iota
 	// AwaitSession waits for the processes that StopSession would stop.
 	AwaitSession
 	// AwaitAll waits for daemons too.
 	AwaitAll
 )
+
+// quietWait is how long a wait for descendants lasts before [Config.OnWait] gets them.
+const quietWait = 5 * time.Second
 
 func (d Descendants) awaited() bool { return d == AwaitSession || d == AwaitAll }
 
@@ -25,9 +26,15 @@ func (d Descendants) awaited() bool { return d == AwaitSession || d == AwaitAll 
 // processes must be stopped before they have ended.
 func (p *Process) awaitDescendants() bool {
 	p.group.spare(p.descendants)
+	long := time.After(quietWait)
 	for pause := time.Millisecond; !p.descendantsEnded(); pause = min(2*pause, maxPollInterval) {
 		select {
 		case <-time.After(pause):
+			continue
+		case <-long:
+			if pids := p.group.members(); p.onWait != nil && len(pids) > 0 {
+				p.onWait(p.group.programs(), pids)
+			}
 			continue
 		case <-p.stop:
 		case <-p.kill:

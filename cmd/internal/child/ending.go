@@ -14,7 +14,7 @@ type Ending struct {
 	Typed bool
 	// Leftovers is the number of processes that had to be stopped after the command had ended by itself.
 	Leftovers int
-	// Daemons is the number of processes that live on, outside the command's process group. Only Linux finds them.
+	// Daemons is the number of processes that live on, in a separate session. Only Linux finds them.
 	Daemons int
 	// StoppedDaemons is the number of Leftovers that [Config.SpareAfterFailure] would have spared.
 	StoppedDaemons int

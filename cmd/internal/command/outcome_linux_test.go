@@ -51,12 +51,13 @@ func TestOutcomes(t *testing.T) {
 		"exit 9": {"", "exit 9", "act", verdicts{
 			"once": {false, 9, ""}, "schedule": {false, continues, failed}, "run": {false, continues, "exit code 9"}, "share": {false, continues, "exit code 9"},
 		}},
+		"background work": {"--grace 0s", "sleep 0.3 & timeout 9 sleep 0.3 & exit 0", "act", verdicts{
+			"once": success["once"], "schedule": success["schedule"],
+		}},
 		"leftovers": {"--grace 100ms", "sleep 600 & exit 0", "act", verdicts{
-			"once": {true, 0, leftovers}, "schedule": {true, continues, leftovers},
+			"run": {true, 0, leftovers}, "share": {true, continues, leftovers},
 		}},
 		"awaited descendants": {"--grace 0s --wait-descendants", "sleep 0.3 & setsid sleep 0.3 & exit 0", "act", success},
-		"service in its own group": {"", `timeout 600 sh -c ': >up; while kill -0 $SIMBA_PID; do sleep 0.1; done' >/dev/null 2>&1 & ` +
-			`until [ -e up ]; do sleep 0.02; done; exit 0`, "act", verdicts{"once": {true, 0, "run on without the lease"}}},
 		"strict, leftovers": {"--grace 100ms --strict-descendants", "sleep 600 & exit 0", "act", verdicts{
 			"once": {false, 143, leftovers}, "schedule": {false, continues, leftovers}, "run": {true, 0, leftovers}, "share": {true, continues, leftovers},
 		}},

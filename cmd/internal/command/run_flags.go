@@ -7,30 +7,33 @@ import (
 )
 
 // descendantFlags say what happens to the processes that CMD leaves behind.
-type descendantFlags struct{ wait, strict, spareAfterFailure bool }
+type descendantFlags struct {
+	wait, strict, spareAfterFailure bool
+	isService                       bool // CMD is that of run or share, whose restart a helper process must not delay
+}
 
 func (f *descendantFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.wait, "wait-descendants", false,
-		"when CMD exits, keep the lease until all processes that it has started have ended")
+		"when CMD exits, keep the lease until all its processes have ended, even daemons")
 	cmd.Flags().BoolVar(&f.strict, "strict-descendants", false,
-		"when CMD exits, also stop its other process groups; for once and schedule, a run that leaves any has failed")
+		"when CMD exits, stop its background processes, as run and share do by default; a run of once or schedule then fails")
 	cmd.MarkFlagsMutuallyExclusive("wait-descendants", "strict-descendants")
 	f.addSpare(cmd)
 }
 
 func (f *descendantFlags) addSpare(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.spareAfterFailure, "spare-after-failure", false,
-		"let the processes that outlive a successful run also outlive a failed one")
+		"let the daemons of CMD also outlive a failed run")
 }
 
 func (f descendantFlags) mode() child.Descendants {
 	switch {
 	case f.wait:
 		return child.AwaitAll
-	case f.strict:
+	case f.strict, f.isService:
 		return child.StopSession
 	}
-	return child.StopGroup
+	return child.AwaitSession
 }
 
 // recordStderrUsage describes the flag --record-stderr.

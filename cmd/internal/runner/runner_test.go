@@ -81,8 +81,8 @@ func TestEndOfCommandAndSignals(t *testing.T) {
 		{"exit 0", "stopped drains doubts early", "0", ""},
 		{"exit 0", "drains", "0", ""},
 		{"exec sleep 600", "stopped drains killed", "143", ""},
-		{"sleep 600 & exit 0", "", "0", leftovers},
-		{"sleep 600 & exit 0", "strict", "143 the work is unfinished, …", leftovers},
+		{"sleep 0.1 & exit 0", "awaits", "0", ""},
+		{"sleep 600 & exit 0", "", "143 the work is unfinished, …", leftovers},
 		{"sleep 600 & exit 9", "", "9", ""},
 		{"exec sleep 600", "late", `76 the term of "x" with token … could not be renewed in time`, ""},
 		{"trap '' TERM; echo; exec sleep 600", "stopped drains cancels", "70 CMD was stopped: boom", ""},
@@ -114,7 +114,7 @@ func TestEndOfCommandAndSignals(t *testing.T) {
 			for word := range strings.FieldsSeq(c.set) {
 				map[string]func(){
 					"stopped": e.stop,
-					"strict":  func() { r.Descendants = child.StopSession },
+					"awaits":  func() { r.Descendants = child.AwaitSession },
 					"unhandled": func() {
 						r.Signals.arrived = func() bool { time.AfterFunc(50*time.Millisecond, e.stop); return true }
 					},
