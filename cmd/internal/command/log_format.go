@@ -57,10 +57,9 @@ func asText(_ []string, a slog.Attr) slog.Attr {
 // errorOutput returns the writer for the errors with which simba exits.
 func (f *logFormat) errorOutput() io.Writer {
 	if f.json {
-		direct := logFormat{json: true} // the exit would not wait for a queue
-		return slog.NewLogLogger(direct.handler(slog.LevelError), slog.LevelError).Writer()
+		return slog.NewLogLogger(f.handler(slog.LevelError), slog.LevelError).Writer()
 	}
-	return withPriorities(os.Stderr)
+	return withPriorities(f.output())
 }
 
 // withoutTaskFailures drops the library's warning about a failed task. logOutcome reports the same

@@ -51,7 +51,9 @@ func patientMain(delay time.Duration) int {
 		time.Sleep(delay)
 		cancel(context.Cause(a.signals.StopRequested))
 	})
-	return report(os.Stderr, a.root().ExecuteContext(ctx), a.args...)
+	err := a.root().ExecuteContext(ctx)
+	a.global.flushLogs()
+	return report(os.Stderr, err, a.args...)
 }
 
 func testMain(m *testing.M) int {

@@ -1,6 +1,8 @@
 package runner
 
 import (
+	"cmp"
+	"io"
 	"os"
 
 	"github.com/simba-go/simba/cmd/internal/output"
@@ -42,7 +44,7 @@ func (r *Runner) teeStderr() (file *os.File, tail *output.Tail, flush func()) {
 		return nil, nil, func() {}
 	}
 	tail = output.NewTail(output.HidingVariables(r.HidePassword, os.Environ()))
-	pipe, err := output.NewPipe(tail, os.Stderr)
+	pipe, err := output.NewPipe(tail, cmp.Or[io.Writer](r.Stderr, os.Stderr))
 	if err != nil {
 		r.Log.Warn("simba: cannot record the standard error of CMD", "err", err)
 		return nil, nil, func() {}
