@@ -30,9 +30,9 @@ the holder's lease. No process leads meanwhile, and two never do.
 If the holder has certainly ended, because its machine is gone, --now frees the
 lease at once.
 
-For a semaphore or a read lock, this stops all holders, and --now is safe only
-if all have ended. To stop one, name its slot, such as NAME:slot.2 or
-NAME:reader.2. simba status NAME --json shows the slots.
+For a semaphore or a read lock, this stops all holders. To stop one, name its
+slot, such as NAME:slot.2 or NAME:reader.2. If several processes hold NAME,
+--now is refused, and simba prints the command for each slot.
 
 Prefer simba stepdown: it lets CMD end first, and another process takes over at
 once.`
@@ -94,6 +94,11 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 			return exit.With(exit.NotLeading, fmt.Errorf("another simba free has taken %q away and will free it; if that one has ended, the lease expires in %v", name, human.Duration(first.Remaining)))
 		}
 	}
+	if f.now && plan.stopsSeveralProcesses() {
+		fmt.Fprint(os.Stderr, plan.commandsForSlots())
+		return exit.Usagef("several processes hold %q, and --now would let a live one overlap with its successor; "+
+			"run the line of each holder that has ended, or leave out --now; nothing was changed", name)
+	}
 	if !f.yes {
 		fmt.Fprint(os.Stderr, plan.question(c.format.GrantedAt))
 		question := "Free the lease?"
@@ -103,8 +108,6 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 		if ok, err := confirm(ctx, question); err != nil || !ok {
 			return err
 		}
-	} else if f.now && len(plan.holders) > 1 {
-		fmt.Fprintf(os.Stderr, "simba: freeing all %d leases without a wait; a holder that is alive overlaps with its successor until its next renewal\n", len(plan.holders))
 	}
 	lost, err := a.takeAway(ctx, c.location, store, plan)
 	switch {
@@ -115,8 +118,7 @@ func (a *app) free(ctx context.Context, name string, f *freeFlags) (err error) {
 	case !slices.ContainsFunc(lost, isSlot):
 		return reportFreed(ctx, c, lost[0])
 	}
-	notPrinted := reportFreedSlots(lost)
-	return errors.Join(a.skipEndedWaiters(ctx, c.location, store, plan, lost), notPrinted)
+	return reportFreedSlots(lost)
 }
 
 // subject returns the labels of holders with the verb that fits their number, as in "a and b have".

@@ -121,11 +121,35 @@ func TestStatusAndFreeOfAnUnorderedSemaphore(t *testing.T) {
 	}
 }
 
+func TestFreeNowRefusesSeveralProcesses(t *testing.T) {
+	for _, kind := range []string{"slot", "reader"} {
+		inVirtualTime(t, func(e *localEnv) {
+			locks := e.holdPermits("x", kind)
+			line := "! simba free x:" + kind
+			e.expect("free x --yes --now", 64, line+".0 --now  # web-1", line+".1 --now  # web-2", line+".2 --now  # web-3",
+				`! simba: several processes hold "x", …; nothing was changed`)
+			time.Sleep(time.Minute)
+			e.expectValid(locks, true, true, true)
+		})
+	}
+}
+
+func TestFreeNowFreesAllSlotsOfOneProcess(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		permits := e.client("web").Semaphore("x", 2)
+		for range 2 {
+			must(permits.Acquire(e.t.Context()))
+		}
+		e.expectAfter(0, "free x --yes --now", 0, "web has lost…", "web has lost…", "To stop only one…")
+	})
+}
+
 func TestFreeNowFreesTheSlotsOfDeadHolders(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		e.leaveDeadHolders()
-		e.expectAfter(0, "free x --yes --now", 0, "dead-0 has lost…", "dead-1 has lost…", "dead-2 has lost…", "To stop only one…",
-			"! simba: freeing all 3 leases without a wait; a holder that is alive overlaps…")
+		for slot := range 3 {
+			e.expectAfter(0, fmt.Sprintf("free x:slot.%d --now --yes", slot), 0, fmt.Sprintf("dead-%d has lost…", slot))
+		}
 		next := e.client("next").Semaphore("x", 3)
 		for range 3 {
 			must(next.TryAcquire(e.t.Context()))

@@ -18,7 +18,8 @@ import (
 //
 // One holder of a semaphore or read lock also has the lease NAME, and the others wait for it. If a
 // session has that lease without a slot, all holders take it for a plain lock, and stop. So simba
-// free takes NAME only together with a slot.
+// free takes NAME only together with a slot. A holder that has ended and waits for NAME stays in the
+// store's queue, and has that effect if NAME reaches it before its session expires.
 type freePlan struct {
 	name    string         // the argument
 	now     bool           // the holders have ended
@@ -83,6 +84,24 @@ func isSlot(h simba.Holder) bool {
 
 func hasSession(holders []simba.Holder, session string) bool {
 	return slices.ContainsFunc(holders, func(h simba.Holder) bool { return h.Session == session })
+}
+
+// stopsSeveralProcesses reports whether the holders have different sessions.
+func (p freePlan) stopsSeveralProcesses() bool {
+	return slices.ContainsFunc(p.holders, func(h simba.Holder) bool { return h.Session != p.holders[0].Session })
+}
+
+// commandsForSlots returns a line for each holder, with the command that frees only its slot.
+func (p freePlan) commandsForSlots() string {
+	var text strings.Builder
+	for _, h := range p.holders {
+		if label := listing.Printable(h.Label); isSlot(h) {
+			fmt.Fprintf(&text, "simba free %s --now  # %s\n", h.Name, label)
+		} else {
+			fmt.Fprintf(&text, "# %s holds %s without a slot; --now frees that once the slots are free\n", label, h.Name)
+		}
+	}
+	return text.String()
 }
 
 // further returns the names that go with the leases of the holders.

@@ -155,34 +155,3 @@ func keepSession(ctx context.Context, store backend.Driver, g backend.Grant, d t
 		}
 	}
 }
-
-// skipEndedWaiters frees the lease NAME of a semaphore or read lock each time that it passes to a
-// holder that has ended. Those are still in the store's queue for it, and each would keep all
-// callers out until its session expires.
-//
-// One that waits behind a remaining holder stays in the queue, because only its own session can
-// leave it. If NAME reaches it before that session expires, it has the effect of a plain lock until
-// then.
-func (a *app) skipEndedWaiters(ctx context.Context, l stores.Location, store takingStore, p freePlan, lost []simba.Holder) error {
-	if !p.now || p.shared == "" {
-		return nil
-	}
-	for range lost {
-		var next []backend.Holder
-		err := withConnectTimeout(ctx, func(ctx context.Context) (err error) {
-			next, err = store.Inspect(ctx, []string{p.shared})
-			return err
-		})
-		if err != nil {
-			return exit.SignalOr(ctx, toUnavailable(fmt.Errorf("%w; a former holder may still have %q", err, p.shared)))
-		}
-		if !next[0].Held || !hasSession(lost, next[0].Session) {
-			return nil
-		}
-		again := freePlan{name: p.shared, now: true, holders: []simba.Holder{simba.Holder(next[0])}}
-		if _, err := a.takeAway(ctx, l, store, again); err != nil {
-			return err
-		}
-	}
-	return nil
-}
