@@ -15,4 +15,5 @@ require (
 	github.com/jonboulle/clockwork v0.5.0 // indirect
 	github.com/looplab/fsm v1.0.3 // indirect
 	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/text v0.41.0 // indirect
 )

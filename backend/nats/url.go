@@ -33,7 +33,7 @@ func parseURL(url string) (servers string, connect []nats.Option, options Option
 		return "", nil, options, err
 	}
 	if parameters.Has("creds") {
-		connect = append(connect, nats.UserCredentials(parameters.Get("creds")))
+		connect = append(connect, userCredentials(parameters.Get("creds")))
 	}
 	if text := parameters.Get("replicas"); parameters.Has("replicas") {
 		if options.Replicas, err = strconv.Atoi(text); err != nil || options.Replicas < 1 || options.Replicas > 5 {

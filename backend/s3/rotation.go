@@ -13,6 +13,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
+
+	"github.com/simba-go/simba/backend/internal/pemfile"
 )
 
 // fileCredentials follows changes of the keys in the files of ~/.aws, which the library reads only
@@ -69,7 +71,7 @@ func stampOf(file string) string {
 
 // trustFile makes a transport trust the CAs that a file has now, if it has any.
 func trustFile(file string) func(*http.Transport) {
-	certificates, _ := os.ReadFile(file)
+	certificates, _ := pemfile.Read(file)
 	roots := x509.NewCertPool()
 	found := roots.AppendCertsFromPEM(certificates)
 	return func(t *http.Transport) {

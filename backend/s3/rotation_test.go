@@ -72,7 +72,8 @@ func TestRotatedCA(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	rotated := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	writeFile(t, file, append([]byte("\ufeff"), rotated...)) // as some editors save it
 	drivertest.Eventually(t, "the store opens", func() bool {
 		store, err := s3.New(t.Context(), client, options)
 		return err == nil && store.Close() == nil

@@ -2,6 +2,7 @@ package passwordfile
 
 import (
 	"errors"
+	neturl "net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,6 +37,21 @@ func TestPlaceOfThePassword(t *testing.T) {
 		want = strings.ReplaceAll(want, "PW", "%20%241%40%2F%2C%26%2B%25%27%C3%A9")
 		if got, err := withFile(t, url, "\ufeff $1@/,&+%'é\r\n"); got != want || err != nil {
 			t.Errorf("%s: got %s, %v; want %s", url, got, err, want)
+		}
+	}
+}
+
+func TestFormsOfTheFile(t *testing.T) {
+	for content, want := range map[string]string{
+		"pw": "pw", "p": "p", "pw\r\n\r\n": "pw", "pw\n \t\n": "pw", "pw\r\n  ": "pw",
+		" pw \t\n \n": " pw \t", "  \n": "  ", `"pw"`: `"pw"`,
+		"caf\xe9\n": "caf\xe9", "\ufeffcaf\xe9\n": "caf\xe9",
+		"\xff\xfep\x00\xe9\x00\r\x00\n\x00": "pé", "\xfe\xff\x00p\x00\xe9": "pé",
+	} {
+		url, err := withFile(t, "postgres://db?FILE", content)
+		_, escaped, _ := strings.Cut(url, "password=")
+		if got, _ := neturl.PathUnescape(escaped); got != want || err != nil {
+			t.Errorf("%q: got %q, %v; want %q", content, got, err, want)
 		}
 	}
 }

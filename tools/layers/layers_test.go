@@ -17,7 +17,7 @@ func TestTable(t *testing.T) {
 
 // A new dependency of the core needs a change of this test.
 func TestCoreImportsNoDriver(t *testing.T) {
-	light := []string{"github.com/looplab/fsm", "golang.org/x/sys"}
+	light := []string{"github.com/looplab/fsm", "golang.org/x/sys", "golang.org/x/text"}
 	core := map[string]bool{}
 	for _, row := range layers {
 		if !row.core {

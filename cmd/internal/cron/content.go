@@ -2,10 +2,10 @@ package cron
 
 import (
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/simba-go/simba/cmd/internal/crontab"
+	"github.com/simba-go/simba/internal/textfile"
 )
 
 // Content is the text of a file at one time, and who could write it then.
@@ -30,7 +30,7 @@ func (f *File) Read() (Content, error) {
 		return Content{}, fmt.Errorf("%s is a folder; want one file; start one simba cron for each file, each with a different --name", f.Path)
 	}
 	c := Content{file: f, writers: writersOf(f.Path, info, isMountedReadOnly)}
-	c.text, err = io.ReadAll(io.LimitReader(file, crontab.MaxSize+1))
+	c.text, err = textfile.ReadStart(file, crontab.MaxSize+1)
 	return c, err
 }
 

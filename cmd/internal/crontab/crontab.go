@@ -167,9 +167,6 @@ func (p *parser) splitLines(text string) []string {
 	case len(text) > MaxSize:
 		p.Refuse(0, "the file is larger than %d MiB; split it", MaxSize>>20)
 		return nil
-	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
-		p.Refuse(0, "the file is in UTF-16; save it as UTF-8")
-		return nil
 	case strings.Contains(text, "\x00"):
 		before, _, _ := strings.Cut(text, "\x00")
 		p.Refuse(1+strings.Count(before, "\n"), "the line has a zero byte; want a text file in UTF-8")

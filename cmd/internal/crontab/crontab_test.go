@@ -169,7 +169,6 @@ func TestErrors(t *testing.T) {
 		"# simba: backoff=5s\n@daily a":       "f:2: backoff needs attempts",
 		"# simba: name=a/b\n@daily a":         `f:1: invalid name "a/b"`,
 		"# simba: attempts=2\n@reboot a":      "f:2: @reboot takes no options",
-		"\xff\xfe0\x00":                       "f: the file is in UTF-16",
 		"@daily a\n\x00":                      "f:2: the line has a zero byte",
 		strings.Repeat("#\n", MaxSize/2+1):    "f: the file is larger than 1 MiB",
 		strings.Repeat("a", maxLine+1):        "f:1: the line is longer than 64 KiB",
