@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -74,5 +75,21 @@ func TestHugeTrace(t *testing.T) {
 	}
 	if _, err := readTrace(path); err == nil || !strings.Contains(err.Error(), "too large") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestLargeWrongTraceNeedsLittleMemory(t *testing.T) {
+	for _, element := range []string{"{},", "null,", "0,", "[],", `{"label":"a"},`} {
+		data := []byte(`{"format":"simba-sim trace 1","decisions":[` + strings.Repeat(element, 1<<19) + "{}]}")
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := parseTrace("wrong.json", data)
+		runtime.ReadMemStats(&after)
+		if err == nil || !strings.Contains(err.Error(), "wrong.json: decision 1") {
+			t.Errorf("%s: got %v", element, err)
+		}
+		if used := after.TotalAlloc - before.TotalAlloc; used > uint64(len(data)) {
+			t.Errorf("%s: %d bytes were allocated for a file of %d", element, used, len(data))
+		}
 	}
 }
