@@ -109,6 +109,8 @@ func TestBadFileRestoresNothing(t *testing.T) {
 		for text, want := range map[string]string{
 			"": "the file is empty", " \n": "the file is empty", "[]": "the array is empty",
 			"null": "has null instead of a JSON array", "{}": "has an object instead", `"[]"`: "has a string instead",
+			`{"name":"g:0","value":"1"}`:                                       "the array is missing",
+			`{"name":"g:0","value":"1"}` + "\n" + `{"name":"g:1","value":"2"}`: "the array is missing",
 			"[[]]": "entry 1: got an array", "PARTITION  CHECKPOINT": "line 1: invalid character 'P'",
 		} {
 			if code, out := e.restore(text, ""); code != 64 || !strings.Contains(out, want) {
