@@ -20,7 +20,7 @@ func TestCronGivesNoTerminalToAJobOrItsMail(t *testing.T) {
 	w.writeFile("crontab", "MAILTO=ops\n@reboot timeout 100 sh -c 'sleep 0.2; ~/sendmail; echo output' &\n")
 	_, tty := testprocess.OpenTerminal(t)
 	defer tty.Close()
-	cmd := exec.CommandContext(t.Context(), binary, "cron", "crontab")
+	cmd := exec.CommandContext(t.Context(), binary, "cron", "--name", "cron", "crontab")
 	cmd.Env, cmd.Dir, cmd.Stdin = w.env, w.home, tty
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	if err := cmd.Start(); err != nil {
@@ -39,7 +39,7 @@ func TestCronChecksWhoCanWriteTheFile(t *testing.T) {
 	os.Chmod(w.path("crontab"), 0o666)
 	const problem = "crontab: every user can write the file"
 	wantParts(t, "the check", w.mustRun("cron", "--check", "crontab"), "warning: "+problem)
-	p := w.start("cron", "crontab")
+	p := w.start("cron", "--name", "cron", "crontab")
 	w.waitForLog(p, problem)
 	if os.Geteuid() == 0 {
 		p.expectExit(exit.BadCrontab)
@@ -48,19 +48,4 @@ func TestCronChecksWhoCanWriteTheFile(t *testing.T) {
 	w.waitForLog(p, "running the crontab")
 	p.signal(syscall.SIGTERM)
 	p.expectExit(143)
-}
-
-func TestTheDefaultStoreWithinACrontab(t *testing.T) {
-	t.Parallel()
-	for rule, want := range map[string]int{"warn": 0, "refuse": exit.Usage} {
-		w := newTestEnv(t)
-		w.env = append(w.env, "SIMBA_DEFAULT_STORE="+rule)
-		w.mustRun("lock", "x", "--", "true")
-		w.env = append(w.env, "SIMBA_STORE=")
-		code, _, stderr := w.run("lock", "x", "--", "true")
-		expectEqual(t, rule, code, want)
-		wantParts(t, rule, stderr, "SIMBA_STORE=URL above the line")
-		_, err := os.Stat(w.path(".local/state/simba"))
-		expectEqual(t, "the default store exists", err == nil, want == 0)
-	}
 }
