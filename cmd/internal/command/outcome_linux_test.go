@@ -79,6 +79,7 @@ func TestOutcomes(t *testing.T) {
 			"once": {false, 76, "has ended"}, "schedule": {false, continues, failed}, "run": {false, continues, "contending again"}, "share": {false, continues, "contending again"},
 		}},
 		"drain":                {"--drain 1h", "sleep 1; exit 0", "simba draining act", verdicts{"once": {true, 0, ""}, "schedule": {true, 143, ""}}},
+		"drain by default":     {"", "sleep 1; exit 0", "simba draining act", verdicts{"schedule": {true, 143, ""}}},
 		"drain of reliable":    {"--reliable", "sleep 1; exit 0", "simba draining act", verdicts{"schedule": {true, 143, ""}}},
 		"drain, too short":     {"--drain 50ms", "", "simba", verdicts{"once": deployment["once"], "schedule": deployment["schedule"]}},
 		"drain, signal to all": {"--drain 1h", "", "simba guard CMD", doubted},
@@ -100,7 +101,11 @@ func checkOutcome(t *testing.T, command, flags, action string, steps []string, w
 	flags += map[string]string{
 		"once": " --key k --skipped-code 3", "schedule": " --rate 24h --attempts 2 --backoff 1ms --http :0", "share": " --partitions 1",
 	}[command]
-	args := append(strings.Fields(command+" x --log-level debug "+flags), "--", "sh", "-c", endsOnRequest, "sh", action)
+	line := command + " x --log-level debug " + flags
+	if command == "schedule" && !strings.Contains(flags, "--drain") && !slices.Contains(steps, "draining") {
+		line += " --drain 0s"
+	}
+	args := append(strings.Fields(line), "--", "sh", "-c", endsOnRequest, "sh", action)
 	start := w.start
 	// The test may stall between two signals. That is harmless only if the first one makes simba stop CMD.
 	if i := slices.Index(steps, "simba"); slices.Contains(steps, "CMD") && (i > 0 || i == 0 && strings.Contains(flags, "--drain")) {
@@ -119,7 +124,7 @@ func checkOutcome(t *testing.T, command, flags, action string, steps []string, w
 			w.endSessions()
 		case "draining":
 			limit := "limit=1h"
-			if strings.Contains(flags, "--reliable") {
+			if !strings.Contains(flags, "--drain") {
 				limit = "limit=20s"
 			}
 			w.waitFor("the drain", func() bool { return strings.Contains(p.stderr.String(), limit) })

@@ -245,9 +245,9 @@ func TestOnceSavesTheStartOfAPeriod(t *testing.T) {
 }
 
 func TestScheduleIsRecordedAsDurableOrNot(t *testing.T) {
-	for flag, want := range map[string]bool{"": false, "--durable": true} {
+	for flag, want := range map[string]bool{"1h": true, "1h --durable=false": false, "30s": false, "30s --durable": true} {
 		inVirtualTime(t, func(e *localEnv) {
-			e.start("schedule x --rate 1h " + flag + " -- " + e.vanishingCommand(0)).stopAfter(time.Second).wait()
+			e.start("schedule x --rate " + flag + " -- " + e.vanishingCommand(0)).stopAfter(time.Second).wait()
 			_, out := e.start("jobs --json").wait()
 			fields := strings.Join(strings.Fields(out), "")
 			expectEqual(e.t, out, strings.Contains(fields, `"kind":"schedule"`), true)
