@@ -32,11 +32,13 @@ const gaveUp = "Close has stopped waiting"
 
 // ignoringWork starts each kind of function under the name "deaf". It runs fn, and does not wait for it.
 var ignoringWork = map[string]func(p *process, fn simba.TaskFunc){
-	"task":     func(p *process, fn simba.TaskFunc) { must(p.Run("deaf", fn)) },
-	"schedule": func(p *process, fn simba.TaskFunc) { must(p.Schedule("deaf", simba.Rate(time.Hour), fn, simba.Drain(0))) },
-	"Lead":     func(p *process, fn simba.TaskFunc) { go p.Lead(context.Background(), "deaf", fn) },
-	"lock":     func(p *process, fn simba.TaskFunc) { go p.WithLock(context.Background(), "deaf", fn) },
-	"key":      func(p *process, fn simba.TaskFunc) { go p.Once(context.Background(), "deaf", "k", fn) },
+	"task": func(p *process, fn simba.TaskFunc) { must(p.Run("deaf", fn)) },
+	"schedule": func(p *process, fn simba.TaskFunc) {
+		must(p.Schedule("deaf", simba.Rate(time.Hour), fn, simba.Drain(0)))
+	},
+	"Lead": func(p *process, fn simba.TaskFunc) { go p.Lead(context.Background(), "deaf", fn) },
+	"lock": func(p *process, fn simba.TaskFunc) { go p.WithLock(context.Background(), "deaf", fn) },
+	"key":  func(p *process, fn simba.TaskFunc) { go p.Once(context.Background(), "deaf", "k", fn) },
 	"permit": func(p *process, fn simba.TaskFunc) {
 		go p.Semaphore("deaf", 2).WithPermit(context.Background(), func(ctx context.Context, _ int, t *simba.Term) error {
 			return fn(ctx, t)
