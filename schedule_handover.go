@@ -18,7 +18,7 @@ import (
 // cancel other items: use an errgroup without WithContext, check in the loop that starts them, and
 // then call Wait.
 //
-// A run that would be lost gets nil, and keeps its [Drain]. That is so without [Reliable] or
+// A run without a retry gets nil, and keeps its [Drain]. That is so without [Reliable] or
 // [Retry], with [Every], in a pause, and for an entry that its set has removed. With [RetryWithin],
 // it is so if less than two renew intervals plus the [InitialDelay] are left of that time, or if
 // the run would wait for [LimitRuns] again.

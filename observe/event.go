@@ -196,7 +196,7 @@ type (
 		// If the schedule repeats the run, any Err counts as that, such as "signal: killed". Such a run
 		// has neither succeeded nor failed.
 		Stopped bool
-		// Repeats says that the run was Stopped, and that its tick has an attempt left, so no work is lost.
+		// Repeats says that the run was Stopped, and that the next leader repeats it, so no work is lost.
 		Repeats bool
 		// Every says that the run was Stopped, and that its schedule has the times of simba.Every.
 		Every bool

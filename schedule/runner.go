@@ -104,7 +104,7 @@ func (r *runner) exited(ctx actor.Context, m election.TaskExited, was State) run
 	}
 	r.Sink(observe.RunEnded{
 		Name: r.Name, Token: r.term.Token(), Took: r.snapshot.Took, Err: m.Err,
-		Stopped: noFailure, Repeats: noFailure && repeats, Every: noFailure && r.Plan.when.kind == every,
+		Stopped: noFailure, Repeats: noFailure && (repeats || r.Plan.KeepsPause), Every: noFailure && r.Plan.when.kind == every,
 	})
 	return runEnd{err: m.Err, stopped: stopped, obeyed: obeyed}
 }

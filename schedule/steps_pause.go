@@ -9,8 +9,8 @@ import (
 )
 
 // This file lets Every continue its pause from leader to leader. The [reporter] writes the end of
-// the pause as the Next of the record. No run waits for that write, so a crash just after a run
-// repeats it, like a run that was cut off.
+// the pause as the Next of the record. No run waits for that write, so after a crash or an outage,
+// a different process may repeat a run, like one that was cut off.
 
 // pauseRead begins the work of a term with the record of the last leader.
 func (s *schedule) pauseRead(ctx actor.Context, m job.Result) {
@@ -23,6 +23,7 @@ func (s *schedule) pauseRead(ctx actor.Context, m job.Result) {
 	if left := record.pauseLeft(s.Wall(), s.Plan.when.interval); left > 0 {
 		s.timetable.postpone(ctx, ctx.Now().Add(left))
 	}
+	s.timetable.postpone(ctx, s.timetable.pauseEnd)
 	s.findWork(ctx)
 }
 

@@ -26,7 +26,8 @@ type timetable struct {
 	next       Moment        // the next tick by the clock of the plan, for operators; zero or never if none is known
 	jitter     time.Duration // delay of the next run after its tick
 
-	at actor.Instant // the next tick by the actor's clock
+	at       actor.Instant // the next tick by the actor's clock
+	pauseEnd actor.Instant // of Every, after the last run that has finished here; the store may not know that run
 
 	// The other fields are about the wall clock.
 	delayEnd      actor.Instant // a durable schedule takes no tick before it
@@ -58,7 +59,7 @@ func (p *Plan) usesWallClock() bool { return p.when.kind == cron || p.Durable }
 
 // beginTerm forgets the ticks of earlier terms, because other leaders may have come in between.
 func (t *timetable) beginTerm(ctx actor.Context) {
-	*t = timetable{env: t.env, generation: t.generation, started: t.started, isNew: t.isNew, edits: t.edits}
+	*t = timetable{env: t.env, generation: t.generation, started: t.started, isNew: t.isNew, edits: t.edits, pauseEnd: t.pauseEnd}
 	t.termStart, t.fresh, t.jitterFor = ctx.Now(), true, math.MinInt64
 	if t.Plan.Durable {
 		t.delayEnd = t.termStart.Add(t.Plan.Delay)
@@ -118,12 +119,14 @@ func (t *timetable) postpone(ctx actor.Context, to actor.Instant) {
 // runEnded sets the next tick of Every.
 func (t *timetable) runEnded(ctx actor.Context) {
 	if t.Plan.when.kind == every {
-		t.setTick(ctx, ctx.Now().Add(t.Plan.when.interval))
+		t.pauseEnd = ctx.Now().Add(t.Plan.when.interval)
+		t.setTick(ctx, t.pauseEnd)
 	}
 }
 
 // runWasCutOff makes the next tick of Every due, if its pause would otherwise go on.
 func (t *timetable) runWasCutOff(ctx actor.Context) {
+	t.pauseEnd = 0
 	if t.Plan.KeepsPause && ctx.Now().Before(t.at) {
 		t.setTick(ctx, ctx.Now())
 	}

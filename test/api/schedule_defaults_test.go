@@ -3,15 +3,20 @@ package api_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/testkit/testlog"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/simbatest"
 )
 
 // endingCalls start an hourly run, and return a call that ends its term.
@@ -195,4 +200,42 @@ func TestDrainGivesADeadStoreNoTime(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEveryDoesNotRepeatARunThatItHasFinishedInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var runs atomic.Int32
+		p := simbatest.New(t).Start("a")
+		must(p.Schedule("job", simba.Every(time.Hour), func(context.Context, *simba.Term) error {
+			runs.Add(1)
+			time.Sleep(3 * time.Second)
+			return nil
+		}))
+		time.Sleep(2 * time.Second)
+		p.Disconnect()
+		time.Sleep(time.Minute)
+		p.Reconnect()
+		for want, wait := range []time.Duration{58 * time.Minute, 2 * time.Minute} {
+			time.Sleep(wait)
+			if got := int(runs.Load()); got != want+1 {
+				t.Errorf("got %d runs, want %d", got, want+1)
+			}
+		}
+	})
+}
+
+func TestLogSaysThatEveryRepeatsARunThatWasCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log testlog.Buffer
+		p := simbatest.New(t).Start("a", simba.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		must(p.Schedule("job", simba.Every(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}))
+		time.Sleep(time.Minute)
+		must(0, p.Close(t.Context()))
+		if text := log.String(); !strings.Contains(text, "it will be repeated") || strings.Contains(text, "is lost") {
+			t.Errorf("got the log:\n%s", text)
+		}
+	})
 }
