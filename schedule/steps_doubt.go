@@ -30,6 +30,9 @@ func (s *schedule) doubtedUntil(ctx actor.Context) Moment {
 	if lostAt == 0 {
 		return 0
 	}
+	if s.Plan.when.kind == rate {
+		termStart-- // a new Rate has its first tick then
+	}
 	return min(s.wallNow(ctx)-Moment(ctx.Now().Sub(lostAt)), termStart)
 }
 
