@@ -3,6 +3,7 @@ package api_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -222,6 +223,36 @@ func TestEveryDoesNotRepeatARunThatItHasFinishedInAnOutage(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestEveryRepeatsARunThatAnOutageHasCancelled(t *testing.T) {
+	results := map[string]error{"cancelled": context.Canceled, "nil": nil, "other": io.ErrClosedPipe}
+	for name, result := range results {
+		for _, cleanUp := range []time.Duration{0, time.Second, 2 * time.Minute} {
+			t.Run(fmt.Sprint(name, "/", cleanUp), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var runs atomic.Int32
+					p := simbatest.New(t).Start("a")
+					must(p.Schedule("job", simba.Every(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+						if runs.Add(1) > 1 {
+							return nil
+						}
+						<-ctx.Done()
+						time.Sleep(cleanUp)
+						return result
+					}))
+					time.Sleep(2 * time.Second)
+					p.Disconnect()
+					time.Sleep(time.Minute)
+					p.Reconnect()
+					time.Sleep(30 * time.Minute)
+					if got := runs.Load(); got != 2 {
+						t.Errorf("got %d runs, want 2", got)
+					}
+				})
+			})
+		}
+	}
 }
 
 func TestLogSaysThatEveryRepeatsARunThatWasCutOff(t *testing.T) {
