@@ -31,8 +31,9 @@ type scheduleOptions = schedule.Options
 func Reliable() ScheduleOption { return func(o *scheduleOptions) { o.Reliable = true } }
 
 // InitialDelay skips ticks in the first d of each term. If the schedule is [Durable], one run makes
-// up for them when d is over. Requested runs and the retry of a failed run do not wait for it. There
-// is no delay by default. d must not be negative, nor above a hundred years.
+// up for them when d is over, but the ticks of a new job outside a set count only from then on.
+// Requested runs and the retry of a failed run do not wait for it. There is no delay by default. d
+// must not be negative, nor above a hundred years.
 //
 // Each term begins the delay again, so keep d well below the time between two deployments.
 func InitialDelay(d time.Duration) ScheduleOption { return func(o *scheduleOptions) { o.Delay = d } }
