@@ -243,6 +243,7 @@ func (m *machines) serveRun(conn net.Conn, l *ledger) {
 // TestMain is also the command of serveWork.
 func TestMain(m *testing.M) {
 	if len(os.Args) != 3 || os.Args[1] != "work" {
+		os.Setenv("TZ", "UTC") // for simba.LocalZone; Go reads it only once, so a test cannot set it
 		testmachine.UsePlainSettings()
 		m.Run()
 		return

@@ -40,7 +40,6 @@ func (r row) requireCopy(t *testing.T) {
 }
 
 func TestJobsInGo(t *testing.T) {
-	t.Setenv("TZ", "UTC") // for simba.LocalZone
 	for _, r := range table {
 		if r.start == nil {
 			continue
