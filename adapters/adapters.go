@@ -19,6 +19,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/setting"
 )
 
 // ErrNotLeader is the error of [Elector.IsLeader] when this process does not lead.
@@ -89,6 +90,7 @@ func (l Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 		return held, nil
 	}
 	// The checkpoint has the last start, so that Hold outlasts the client that ran the job.
+	ctx = setting.AllowLoss(ctx) // after a crash, the store withholds the lock
 	if last, err := lock.LoadCheckpoint(ctx); err == nil {
 		if at, err := time.Parse(time.RFC3339Nano, string(last)); err == nil && now.Sub(at).Abs() < l.Hold {
 			_ = lock.Release(ctx) // it continues in the background

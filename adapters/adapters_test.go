@@ -16,12 +16,13 @@ import (
 	"github.com/simba-go/simba/adapters"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testkit/testclock"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 // cluster opens clients of one store that follow the virtual time of the test.
 func cluster(t *testing.T) (open func() *simba.Client) {
 	clock := testclock.New(t)
-	store := memory.New(memory.WithClock(clock))
+	store := &teststore.Lossy{Store: memory.New(memory.WithClock(clock))} // the adapters need no persistence
 	return func() *simba.Client {
 		client, err := simba.Open(t.Context(), store, simba.WithClock(clock))
 		if err != nil {

@@ -21,6 +21,10 @@ var (
 // [io.EOF] have the same effect without matching it.
 var ErrUnreachable = errors.New("simba: the store is unreachable")
 
+// ErrNotDurable means that the server is known to lose notes when its process is killed; see
+// [Grant.NotDurable].
+var ErrNotDurable = errors.New("simba: the store loses job records in a crash")
+
 // NewError returns a distinct error with the given text that also matches kind. A store uses it to
 // declare its variant of a common error, such as [ErrClosed].
 func NewError(kind error, text string) error { return &kindError{kind, text} }

@@ -79,12 +79,17 @@ type Grant struct {
 	// SinceLoss is how long ago the store may last have lost notes, for example in a crash. It is zero
 	// if the store knows of no such event. Sessions that are open then get a [StoreWarning].
 	SinceLoss time.Duration
+	// NotDurable says that the server is known to lose notes when its process is killed, and that the
+	// user has not accepted that. It matches [ErrNotDurable], and says what to change. The client then
+	// refuses keys and checkpoints with this error. The store still serves all requests.
+	NotDurable error
 }
 
-// Renewal is a store's answer to renewing a session. Remaining has the same meaning as in [Grant], and
-// Leases are those that the session owns.
+// Renewal is a store's answer to renewing a session. Remaining and NotDurable have the same meaning as
+// in [Grant], and Leases are those that the session owns.
 type Renewal struct {
-	Remaining time.Duration
+	Remaining  time.Duration
+	NotDurable error
 	// Revision identifies the session's set of leases: within a session, no two sets have the same
 	// revision. This includes sets that the store has forgotten: after it was restored from older data, or
 	// lost its last writes, it must not reuse a revision that it gave to another set before. So a revision

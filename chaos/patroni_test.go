@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -17,15 +16,12 @@ import (
 // The timing that docs/outage.md advises for outlasting a failover.
 const outlastingLease, outlastingInterval = time.Minute, 5 * time.Second
 
-// doubledName is the only one that may have two holders.
-const doubledName = "lost-long"
-
 func patroniScenarios(t *testing.T) {
 	p, err := deployment.StartPatroni()
 	must(t, err)
 	t.Cleanup(func() { must(t, p.Stop()) })
-	t.Run("Switchover", func(t *testing.T) { newPatroniStage(t, p).survive(p.SwitchOver) })
-	t.Run("Restart", func(t *testing.T) { newPatroniStage(t, p).survive(p.Restart) })
+	t.Run("Switchover", func(t *testing.T) { newPatroniStage(t, p).survive(outlastingLease, p.SwitchOver) })
+	t.Run("Restart", func(t *testing.T) { newPatroniStage(t, p).survive(0, p.Restart) })
 	t.Run("PrimaryKilled", func(t *testing.T) { newPatroniStage(t, p).loseWrites(p) })
 }
 
@@ -47,8 +43,7 @@ func newPatroniStage(t *testing.T, p *deployment.Patroni) *patroniStage {
 		s.running.Wait()
 		s.closeClients()
 		history, err := readJournals(s.dir)
-		others := slices.DeleteFunc(history, func(t term) bool { return t.name == doubledName })
-		if err := errors.Join(err, check(others)); err != nil || t.Failed() {
+		if err := errors.Join(err, check(history)); err != nil || t.Failed() {
 			t.Errorf("%v; the clients logged:\n%s", err, s.log.String())
 		}
 	})
@@ -108,14 +103,16 @@ func (s *patroniStage) awaitWork() time.Duration {
 	return now().Sub(since).Round(100 * time.Millisecond)
 }
 
-// survive checks that work continues after a fault, and that a long lease outlasts it.
-func (s *patroniStage) survive(fault func(context.Context) error) {
+// survive checks that work continues after a fault, and that a long lease outlasts it. A promoted
+// standby withholds leases from each client for the lease duration of that client.
+func (s *patroniStage) survive(withheld time.Duration, fault func(context.Context) error) {
 	backup, err := s.long.Lock(s.Context(), "backup")
 	must(s, err)
 	must(s, fault(s.Context()))
 	took := s.awaitWork()
-	s.Logf("a leader after %v, target %v", took, simba.DefaultLease) // the command matrix reads this line
-	if took > simba.DefaultLease+*slack {
+	target := simba.DefaultLease + withheld
+	s.Logf("a leader after %v, target %v", took, target) // the command matrix reads this line
+	if took > target+*slack {
 		s.Errorf("the work is late by more than -slack=%v", *slack)
 	}
 	time.Sleep(outlastingInterval) // for a renewal
@@ -128,7 +125,7 @@ func (s *patroniStage) survive(fault func(context.Context) error) {
 func (s *patroniStage) loseWrites(p *deployment.Patroni) {
 	released, err := s.long.Lock(s.Context(), "lost-release")
 	must(s, err)
-	holders := map[string]patroniClient{"lost-usual": s.usual, doubledName: s.long}
+	holders := map[string]patroniClient{"lost-usual": s.usual, "lost-long": s.long}
 	write := func() error {
 		for name, holder := range holders {
 			lock, err := holder.Lock(s.Context(), name)
@@ -139,11 +136,11 @@ func (s *patroniStage) loseWrites(p *deployment.Patroni) {
 		}
 		return released.Release(s.Context())
 	}
-	names := []string{"lost-usual", doubledName, "lost-release"}
-	s.survive(func(ctx context.Context) error {
+	names := []string{"lost-usual", "lost-long", "lost-release"}
+	s.survive(outlastingLease, func(ctx context.Context) error {
 		must(s, p.Settle(ctx))
 		must(s, p.KillPrimary(ctx, write))
-		newcomer := s.start(p, simba.DefaultLease) // it has no back-off, so its overlap is the longest
+		newcomer := s.start(p, simba.DefaultLease) // it has no back-off, so it would be the first second holder
 		for _, name := range names {
 			s.contend(newcomer, name, time.Hour)
 		}
@@ -152,29 +149,5 @@ func (s *patroniStage) loseWrites(p *deployment.Patroni) {
 	for _, name := range names {
 		_, err := s.awaitTerm("a new holder of "+name, s.journals[len(s.journals)-1:], func(t term) bool { return t.name == name })
 		must(s, err)
-	}
-	s.checkOverlap()
-}
-
-func (s *patroniStage) checkOverlap() {
-	_, err := s.awaitTerm("the end of the lost grant", s.journals, func(t term) bool { return t.name == doubledName && t.ended != 0 })
-	must(s, err)
-	history, err := readJournals(s.dir)
-	must(s, err)
-	terms := slices.DeleteFunc(history, func(t term) bool { return t.name != doubledName })
-	if len(terms) != 2 {
-		s.Fatalf("got the terms %+v, want two", terms)
-	}
-	lost, next := terms[0], terms[1]
-	if next.first < lost.first {
-		lost, next = next, lost
-	}
-	overlap := max(0, lost.last.Sub(next.first)).Round(100 * time.Millisecond)
-	s.Logf("strain: a lost grant of a long lease had two holders for %v", overlap) // for the command matrix
-	if overlap > outlastingInterval+time.Second {
-		s.Errorf("the overlap is longer than the renew interval of %v and a call", outlastingInterval)
-	}
-	if next.token <= lost.token {
-		s.Errorf("the token %d follows %d", next.token, lost.token)
 	}
 }

@@ -55,9 +55,7 @@ func newStage(t *testing.T, d *deployment.Deployment) *stage {
 		s.closeClients()
 		history, err := readJournals(s.dir)
 		must(t, err)
-		if err := check(history); err != nil && d.LosesLeases {
-			t.Log("as doctor has announced:", err)
-		} else if err != nil {
+		if err := check(history); err != nil {
 			t.Error(err)
 		}
 		writes, err := calls.check()

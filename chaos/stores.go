@@ -66,7 +66,7 @@ func startSQLite(context.Context) (*store, error) {
 
 func startRedis(context.Context) (*store, error) {
 	// Unlike everysec, this never postpones a write to the file, so a killed server loses nothing.
-	return onServer(servers.Redis("--appendonly", "yes", "--appendfsync", "no"))
+	return onServer(servers.Redis())
 }
 
 func startPostgres(context.Context) (*store, error) { return onSQLServer(servers.Postgres()) }

@@ -9,10 +9,12 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-// loss says when the store may last have lost notes.
+// loss says when the store may last have lost notes, and whether it would in a crash.
 type loss struct {
 	at       actor.Instant // see [Snapshot.NotesLostAt]
 	warnedAt actor.Instant // when the store has last warned of a loss, or zero
+
+	notDurable error // see [backend.Grant.NotDurable]
 }
 
 // record notes a loss that has happened some time before now.

@@ -77,6 +77,12 @@ func readCatalog(ctx context.Context, conn *sql.Conn) (*catalog, error) {
 			return nil, err
 		}
 	}
+	if c.objects["table simba_origin"] { // a user with grants on single tables may not see it
+		err := forEachRow(ctx, conn, "SELECT id FROM simba_origin", func() { c.objects["row of simba_origin"] = true }, &n)
+		if err != nil {
+			return nil, err
+		}
+	}
 	return c, c.readCallers(ctx, conn)
 }
 
@@ -172,6 +178,9 @@ func (c *catalog) plan() (plan sqlstore.Plan) {
 		case c.differs(p) && !c.keepsProcedures():
 			plan.Add("replace the procedure "+p.name, c.replaceProcedure(p)...)
 		}
+	}
+	if _, exists := c.bodies[retiredProcedure]; exists {
+		plan.Add("remove the procedure "+retiredProcedure, "DROP PROCEDURE "+retiredProcedure)
 	}
 	if c.format.Version != Version {
 		plan.Add(fmt.Sprint("record version ", Version), setVersion(Version)...)

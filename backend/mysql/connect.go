@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/simba-go/simba/backend/internal/durability"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 	"github.com/simba-go/simba/internal/passwordfile"
 	"github.com/simba-go/simba/internal/setting"
@@ -47,6 +48,7 @@ type connector struct {
 	config       *mysql.Config
 	passwordFile *passwordfile.File // may be nil
 	timeout      time.Duration      // for connecting and logging in; the driver's own timeout does not include the login
+	acceptsLoss  bool               // the configuration has the parameter durability=optional
 
 	connected atomic.Bool // set by each new connection; see Store.checkWitnessAfterConnect
 }
@@ -63,6 +65,11 @@ func newConnector(config *mysql.Config, options ...mysql.Option) (*connector, er
 	if c.Timeout == 0 {
 		c.Timeout = connectTimeout
 	}
+	optional, err := acceptsLoss(c)
+	if err != nil {
+		return nil, err
+	}
+	delete(c.Params, durability.Parameter)
 	params := maps.Clone(settings)
 	for name, value := range c.Params {
 		if sqlstore.AboutTLS(name) {
@@ -74,7 +81,15 @@ func newConnector(config *mysql.Config, options ...mysql.Option) (*connector, er
 	}
 	c.Params = params
 	inner, err := mysql.NewConnector(c)
-	return &connector{Connector: inner, config: c, timeout: c.Timeout}, err
+	return &connector{Connector: inner, config: c, timeout: c.Timeout, acceptsLoss: optional}, err
+}
+
+// acceptsLoss reads the parameter durability, which the driver takes for a variable of the server.
+func acceptsLoss(c *mysql.Config) (bool, error) {
+	if value, given := c.Params[durability.Parameter]; given {
+		return durability.Parse(value)
+	}
+	return false, nil
 }
 
 // Connect implements [driver.Connector].

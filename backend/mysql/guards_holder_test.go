@@ -1,13 +1,11 @@
 package mysql
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/backend/internal/sqlstore"
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
@@ -45,17 +43,6 @@ func newGuards(s *store, conn *testConn) drivertest.Guards {
 	}
 }
 
-// keepNote writes a note of the session me as older programs do.
-func (s *store) keepNote(ctx context.Context, w backend.NoteWrite) (r backend.NoteResult, err error) {
-	var result sqlstore.NoteResult
-	err = s.query(ctx, s.mainPool, scanRows(result.Scan), "CALL simba_note_keep('me', ?, ?, ?, ?)",
-		w.Lease.Name, w.Lease.Token, w.Note.Version, []byte(w.Note.Text))
-	if err == nil {
-		r.Note, r.Held, err = result.Note()
-	}
-	return r, err
-}
-
 func TestGuardsOfARenewal(t *testing.T) {
 	testtier.Core(t)
 	g := newGuards(newTestStore(t))
@@ -69,9 +56,6 @@ func TestGuardsOfAWrite(t *testing.T) {
 	s, conn := newTestStore(t)
 	g := newGuards(s, conn)
 	g.RunWrites(t)
-	t.Run("simba_note_keep", func(t *testing.T) {
-		g.RunWriter(t, drivertest.NoteWriter{Write: s.keepNote, OnlyPermanent: true})
-	})
 }
 
 // The leases of one batch have the same token, so the revision must also depend on their names.
@@ -110,8 +94,6 @@ func (s *store) callProcedure(procedure string) (err error) {
 	switch procedure {
 	case "simba_renew":
 		_, err = s.Renew(s.Ctx, "me", 0, true)
-	case "simba_note_keep":
-		_, err = s.keepNote(s.Ctx, w)
 	case "simba_notes_write":
 		_, err = s.WriteNotes(s.Ctx, "me", []backend.NoteWrite{w})
 	default:
@@ -131,7 +113,7 @@ func (c *testConn) wantNoNote(t *testing.T) {
 func TestGuardsOfAFormerPrimary(t *testing.T) {
 	testtier.Core(t)
 	s, conn := newTestStore(t)
-	for _, procedure := range []string{"simba_renew", "simba_note_keep", "simba_notes_write"} {
+	for _, procedure := range []string{"simba_renew", "simba_notes_write"} {
 		s.inState(t, conn, procedure, heldBy("me")+setReadOnly, func(t *testing.T) {
 			wantError(t, s.callProcedure(procedure), ErrReadOnly)
 			conn.wantNoNote(t)
@@ -145,7 +127,7 @@ func TestGuardsOfAFormerPrimary(t *testing.T) {
 
 func TestGuardsOfTheCommitOfAWrite(t *testing.T) {
 	testtier.Core(t)
-	for _, procedure := range []string{"simba_note_keep", "simba_notes_write"} {
+	for _, procedure := range []string{"simba_notes_write"} {
 		s, conn := newTestStore(t)
 		// With the trigger, confirmSQL changes no row, as if the session had just ended.
 		repeated := heldBy("me") + "INSERT INTO simba_note VALUES ('a', 1, '');" + keepDeadline

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
@@ -125,13 +126,14 @@ func TestGuardsOfAHandover(t *testing.T) {
 			conn.wantOwner(t, c.owner)
 		})
 	}
+	s.OpenSession(time.Hour) // so the store knows its server
 	s.inState(t, conn, "the server is read-only", heldBy("me")+setReadOnly, func(t *testing.T) {
 		if s.confirmHandovers(s.Ctx, "me", []backend.Lease{{Name: "a", Token: 1}}) {
 			t.Error("the lease is confirmed")
 		}
 		p := &poller{store: s.Store, session: "me"}
 		p.awaited.Name = "a"
-		if l, _ := p.claim(s.Ctx); l.Session == "me" {
+		if l, _ := p.claim(s.Ctx, *s.granting.Load()); l.Session == "me" {
 			t.Error("the lease is claimed")
 		}
 	})

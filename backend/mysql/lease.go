@@ -15,7 +15,7 @@ import (
 // finds out why. They are prepared, because parsing takes as long as the rest.
 const (
 	acquireSQL = `UPDATE simba_lease SET session = ?, released = FALSE, token = LAST_INSERT_ID(GREATEST(token + 1, {{now}}))
-WHERE name = ? AND released AND NOT queued AND (SELECT expires_at FROM simba_session WHERE id = ?) > {{now}} AND ` + isWritable
+WHERE name = ? AND released AND NOT queued AND (SELECT expires_at FROM simba_session WHERE id = ?) > {{now}} AND ` + isWritable + atServer
 	releaseSQL = `UPDATE simba_lease SET released = TRUE
 WHERE name = ? AND session = ? AND token = ? AND NOT released AND NOT queued AND ` + isWritable
 )
@@ -32,14 +32,23 @@ func (s *Store) Acquire(ctx context.Context, session string, names []string, mod
 func (s *Store) acquireEach(
 	ctx context.Context, session string, names []string, mode backend.Mode,
 ) ([]backend.Outcome, error) {
-	if len(names) == 1 && !s.contention.has(names[0]) {
-		won, token, err := s.exec(ctx, s.acquire, session, names[0], session)
+	at, wait, err := s.grantingServer(ctx, session)
+	switch {
+	case err != nil:
+		return nil, err
+	case wait > 0:
+		return sqlstore.Withhold(ctx, s, session, names, wait)
+	case len(names) == 1 && !s.contention.has(names[0]):
+		won, token, err := s.exec(ctx, s.acquire, session, names[0], session, *at)
 		if won || err != nil {
 			return []backend.Outcome{{Name: names[0], Won: true, Token: uint64(token)}}, err
 		}
 	}
 	result := newAcquireResult(names)
-	err := s.query(ctx, s.mainPool, result.scan, "CALL simba_acquire(?, ?, ?)", session, nameList(names), int(mode))
+	err = s.query(ctx, s.mainPool, result.scan, "CALL simba_acquire("+sessionAtServer+", ?, ?)", *at, session, nameList(names), int(mode))
+	if s.hasLeft(at, err) {
+		return s.acquireEach(ctx, session, names, mode)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 // claimSQL does what confirmHandoversSQL does for one name, and returns its token. It changes nothing
 // unless the session has the lease, so the next owner can poll with it. It is not prepared, because
 // large fleets have chosen max_prepared_stmt_count for two statements on each connection.
-var claimSQL = placeholders.Replace(confirmSQL + ` ? AND expires_at > {{now}} AND ` + isWritable + `
+var claimSQL = placeholders.Replace(confirmSQL + ` ? AND expires_at > {{now}} AND ` + isWritable + atServer + `
 	AND LAST_INSERT_ID((SELECT token FROM simba_lease FORCE INDEX (PRIMARY) WHERE name = ? AND session = ? AND NOT released)) > 0`)
 
 // poller makes the calls of one watch. While the session is the first in the only queue in which it
@@ -36,8 +36,8 @@ type poller struct {
 // read implements the function Read of [pollwatch.Source].
 func (p *poller) read(ctx context.Context, names []string) ([]pollwatch.Lease, error) {
 	p.claimed = backend.Lease{}
-	if p.mayClaim(names) {
-		if l, err := p.claim(ctx); err == nil {
+	if at := p.store.granting.Load(); at != nil && p.mayClaim(names) {
+		if l, err := p.claim(ctx, *at); err == nil {
 			return []pollwatch.Lease{l}, nil
 		}
 		p.failed = p.awaited.Token
@@ -88,9 +88,9 @@ func (p *poller) mayClaim(names []string) bool {
 }
 
 // claim returns the state of the awaited lease. Unless the session has it, it counts as unchanged.
-func (p *poller) claim(ctx context.Context) (pollwatch.Lease, error) {
+func (p *poller) claim(ctx context.Context, at serverID) (pollwatch.Lease, error) {
 	l := p.awaited
-	won, token, err := p.store.execText(ctx, claimSQL, p.session, l.Name, p.session)
+	won, token, err := p.store.execText(ctx, claimSQL, p.session, at, l.Name, p.session)
 	if !won || err != nil {
 		age := time.Since(p.readAt)
 		l.Remaining, l.HeldFor = l.Remaining-age, l.HeldFor+age

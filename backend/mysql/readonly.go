@@ -52,7 +52,7 @@ const lookAtPrimarySQL = "CALL simba_look(IF(~0 + (NOT " + isWritable + "), ?, N
 func (s *Store) lookAtPrimary(ctx context.Context, names []string, scan scanFunc) error {
 	return s.call(ctx, s.mainPool, func(ctx context.Context) (answered bool, err error) {
 		answered, err = queryOnce(ctx, s.mainPool, scan, lookAtPrimarySQL, jsonNames(names))
-		if e, ok := errors.AsType[*mysql.MySQLError](err); ok && e.Number == 1690 { // out of range
+		if e, ok := errors.AsType[*mysql.MySQLError](err); ok && e.Number == outOfRange {
 			err = ErrReadOnly
 		}
 		return answered, err

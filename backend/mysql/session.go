@@ -173,14 +173,16 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 		return backend.Grant{}, err
 	}
 	s.checkWitness(ctx)
-	s.warnIfReplica(ctx)
 	id := rand.Text() // R3: 128 random bits
 	err := s.query(ctx, s.mainPool, nil, "CALL simba_open(?, ?, ?)", id, lease.Microseconds(), strings.ToValidUTF8(label, "\uFFFD"))
 	if err != nil {
 		return backend.Grant{}, err
 	}
 	s.hasOpened.Store(true)
-	return backend.Grant{Session: id, Remaining: lease}, nil
+	if s.review(ctx, id) != nil {
+		s.granting.Store(nil) // so the first acquisition tries again
+	}
+	return backend.Grant{Session: id, Remaining: lease, NotDurable: s.notDurable()}, nil
 }
 
 // Renew implements [backend.Driver].
@@ -206,7 +208,8 @@ func (s *Store) Renew(ctx context.Context, session string, known uint64, full bo
 	if r.Revision == 0 {
 		return backend.Renewal{}, backend.ErrExpired // R2
 	}
-	r.Remaining = sqlstore.Microseconds(remaining)
+	s.reviewIfDue(session)
+	r.Remaining, r.NotDurable = sqlstore.Microseconds(remaining), s.notDurable()
 	r.Complete = full || known != r.Revision
 	return r, nil
 }

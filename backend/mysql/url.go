@@ -30,6 +30,10 @@ var migrateForm = regexp.MustCompile(`(?s)^(?:(.*)@)?([\w.+-]*\([^@]*\)/.*)`)
 // It understands how other clients ask for TLS, such as ssl-mode=REQUIRED and ssl-ca=FILE, and refuses
 // parameters about TLS that it does not know. Errors match backend.ErrURL.
 //
+// The parameter durability=optional accepts keys of Once and checkpoints on a server with
+// innodb_flush_log_at_trx_commit = 0, which loses the latest ones when it is killed. For [New], put
+// it into Params.
+//
 // If parameters about TLS disagree, the strictest counts. Those that only tune other clients, such
 // as connection_limit, allowMultiQueries and sessionVariables, are ignored. The rest go to the
 // server as variables, so it refuses JDBC's parameters for key stores, the login or the route.

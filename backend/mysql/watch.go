@@ -34,13 +34,17 @@ func (s *Store) wakeWatches(session string, outcomes []backend.Outcome) {
 
 // confirmHandoversSQL does what confirmSQL does, if the session is alive and has some leases.
 // One statement does both, because two could reach different servers.
-var confirmHandoversSQL = placeholders.Replace(confirmSQL + ` ? AND expires_at > {{now}} AND ` + isWritable + `
+var confirmHandoversSQL = placeholders.Replace(confirmSQL + ` ? AND expires_at > {{now}} AND ` + isWritable + atServer + `
 	AND ? = (SELECT COUNT(*) FROM simba_lease FORCE INDEX (PRIMARY)
 		WHERE name IN (%s) AND (name, token) IN (%s) AND session = ? AND NOT released)`)
 
 // confirmHandovers reports whether a session has the leases, and makes them durable.
 func (s *Store) confirmHandovers(ctx context.Context, session string, leases []backend.Lease) bool {
-	args := []any{session, len(leases)}
+	at := s.granting.Load()
+	if at == nil {
+		return false
+	}
+	args := []any{session, *at, len(leases)}
 	for _, l := range leases {
 		args = append(args, l.Name)
 	}

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -60,18 +61,21 @@ func TestIgnoredSchema(t *testing.T) {
 	connect(t, db).MustExec("CREATE DATABASE " + name)
 	url := strings.Replace(db.URL, "/postgres?", "/"+name+"?", 1)
 	mustMigrate(t, url)
-	for parameters, warns := range map[string]bool{
+	for parameters, isRefused := range map[string]bool{
 		"schema=staging": true, "search_path=staging,public": true, "options=-csearch_path%3Dstaging": true, "currentSchema=staging": true,
 		"schema=public": false, "search_path=%22$user%22,public": false, "schema=staging&simba_schema=simba": false,
 	} {
-		s := openStore(t, url+"&"+parameters)
-		if got := s.warningsAtOpen(); strings.Contains(got["configuration"], "staging") != warns || !warns && len(got) > 0 {
-			t.Errorf("%s: got the warnings %q", parameters, got)
+		_, migrateErr := MigrateURL(t.Context(), url+"&"+parameters, backend.MigrateOptions{})
+		s, openErr := Open(t.Context(), url+"&"+parameters)
+		if openErr == nil {
+			s.Close()
 		}
-		if warns {
-			s.wantFinding("schema", backend.Warning, "staging")
+		for _, err := range []error{migrateErr, openErr} {
+			hasAdvice := errors.Is(err, backend.ErrURL) && contains(err, "staging") && contains(err, "simba_schema=simba ")
+			if isRefused && !hasAdvice || !isRefused && err != nil {
+				t.Errorf("%s: got %v", parameters, err)
+			}
 		}
-		s.Close()
 	}
 }
 

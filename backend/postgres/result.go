@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -22,6 +24,7 @@ type acquireResult struct {
 	session  string   // the state in the last row
 	answer   int64    // the number in the last row; see tracker
 	notes    noteRows
+	withheld time.Duration // if above zero, the function was not called; see withhold.go
 
 	row struct {
 		name, state, holder, label pgtype.Text
@@ -36,10 +39,7 @@ var errIncomplete = errors.New("the result of the acquisition is incomplete")
 func (s *Store) callAcquire(ctx context.Context, function, session string, args ...any) (r *acquireResult, repeated bool, err error) {
 	r = &acquireResult{outcomes: make(map[string]backend.Outcome), notes: make(noteRows)}
 	seen := s.tracker.lastAnswer(session)
-	repeated, err = s.query(ctx, s.mainPool, r.scan, s.statement(function), append([]any{session}, args...)...)
-	if err == nil && r.session == "" {
-		err = s.wrapErr(errIncomplete)
-	}
+	repeated, err = s.callAtGrantingServer(ctx, r, function, session, args)
 	s.tracker.answered(session, seen, r.answer)
 	for name, o := range r.outcomes {
 		if o.Holder.Held {
@@ -52,6 +52,22 @@ func (s *Store) callAcquire(ctx context.Context, function, session string, args 
 		}
 	}
 	return r, repeated, err
+}
+
+// callAtGrantingServer fills r. The result has no rows if the server has changed.
+func (s *Store) callAtGrantingServer(ctx context.Context, r *acquireResult, function, session string, args []any) (repeated bool, err error) {
+	sql := s.statement(function) + atServer(1+len(args))
+	for {
+		var at *serverRun
+		if at, r.withheld, err = s.grantingServer(ctx, session); at == nil {
+			return repeated, err
+		}
+		twice, err := s.query(ctx, s.mainPool, r.scan, sql, slices.Concat([]any{session}, args, []any{at.started, at.synchronous})...)
+		if repeated = repeated || twice; err != nil || r.session != "" {
+			return repeated, err
+		}
+		s.granting.CompareAndSwap(at, nil)
+	}
 }
 
 func (r *acquireResult) scan(row sqlstore.Row) error {

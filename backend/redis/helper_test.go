@@ -28,7 +28,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(servers.StopAfter(m, shared)
 // startServer starts a server for one test.
 func startServer(tb testing.TB, args ...string) *servers.Server {
 	tb.Helper()
-	server, err := servers.Redis(args...)
+	server, err := servers.Redis(append([]string{"--appendonly", "no"}, args...)...)
 	servers.Check(tb, err)
 	tb.Cleanup(func() {
 		if err := server.Stop(); err != nil {

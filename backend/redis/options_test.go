@@ -17,12 +17,12 @@ import (
 func TestAcceptedURLs(t *testing.T) {
 	longest := "redis://:" + strings.Repeat("x", maxURL-len("redis://:@h")) + "@h"
 	for raw, want := range map[string]string{
-		longest:                "single h:6379 { 0 0s false}",
-		"unix:///r.sock?db=2":  "single /r.sock/2 { 0 0s false}",
-		"redis://h/0?addr=g:2": "cluster h:6379,g:2 { 0 0s false}",
-		"redis://h:1?addr=g:2&client_name=a@b&failover_detection=required":                     "cluster h:1,g:2 { 0 0s false}",
-		"valkey://h:1/3?master_name=m&addr=g:2#remark":                                         "sentinel m behind h:1,g:2 { 0 0s false}",
-		"redis://h/3?namespace=n&replicas=2&max_lease=1m&failover_detection=optional&family=6": "single h:6379/3 {n 2 1m0s true}",
+		longest:                "single h:6379 { 0 0s false false}",
+		"unix:///r.sock?db=2":  "single /r.sock/2 { 0 0s false false}",
+		"redis://h/0?addr=g:2": "cluster h:6379,g:2 { 0 0s false false}",
+		"redis://h:1?addr=g:2&client_name=a@b&failover_detection=required":                                         "cluster h:1,g:2 { 0 0s false false}",
+		"valkey://h:1/3?master_name=m&addr=g:2#remark":                                                             "sentinel m behind h:1,g:2 { 0 0s false false}",
+		"redis://h/3?namespace=n&replicas=2&max_lease=1m&failover_detection=optional&durability=optional&family=6": "single h:6379/3 {n 2 1m0s true true}",
 	} {
 		c, err := parseURL(raw, false)
 		kind := map[bool]string{c.single != nil: "single", c.sentinel != nil: "sentinel", c.cluster != nil: "cluster"}[true]

@@ -38,7 +38,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	s.warn(ctx, state)
 	s.cleanUpSessions(ended)
 	s.hasOpened.Store(true)
-	return backend.Grant{Session: id, Remaining: granted, SinceLoss: sinceLoss}, nil
+	return backend.Grant{Session: id, Remaining: granted, SinceLoss: sinceLoss, NotDurable: s.notDurable()}, nil
 }
 
 // Renew implements [backend.Driver].
@@ -63,6 +63,8 @@ func (s *Store) Renew(ctx context.Context, session string, known uint64, full bo
 		Remaining: r.duration(fields[0]),
 		Revision:  uint64(r.number(fields[1])),
 		Complete:  len(fields) > 4,
+
+		NotDurable: s.notDurable(),
 	}
 	if count := r.number(fields[2]); count >= 0 {
 		renewal.Tracked, renewal.Count = true, int(count)

@@ -45,6 +45,7 @@ type Store struct {
 	keys         []string // the keys that every script gets; see lua/prelude.lua
 	replicas     int
 	maxLease     time.Duration
+	acceptsLoss  bool          // see Options.OptionalDurability
 	pingInterval time.Duration // the constant pingInterval, except in tests
 	pingTimeout  time.Duration // the constant pingTimeout, except in tests
 
@@ -98,6 +99,10 @@ type Options struct {
 	// can hold one lease for up to a lease duration. Other servers are not affected. In a URL, it is
 	// failover_detection=optional.
 	OptionalFailoverDetection bool
+	// OptionalDurability accepts keys of Once and checkpoints on a server without appendonly. After
+	// a crash of that server, completed keys run again, and checkpoints go back. In a URL, it is
+	// durability=optional.
+	OptionalDurability bool
 }
 
 // Open opens a namespace of the server at a URL. The URL has the form that go-redis reads:
@@ -107,8 +112,8 @@ type Options struct {
 //	redis://host:26379/0?master_name=mymaster&addr=host2:26379    behind Sentinel
 //	redis://host:7000?addr=host2:7000&addr=host3:7000             a cluster
 //
-// The URL accepts the parameters of go-redis; namespace, replicas, max_lease and failover_detection, as in [Options];
-// and for TLS the files ca, cert and key. The parameters addr of a cluster are optional: Open
+// The URL accepts the parameters of go-redis; namespace, replicas, max_lease, failover_detection and
+// durability, as in [Options]; and for TLS the files ca, cert and key. The parameters addr of a cluster are optional: Open
 // detects that a server belongs to a cluster.
 //
 // Open connects and checks that the server can be used. ctx limits only this check. Errors match [ErrURL], [ErrEviction],
@@ -181,7 +186,7 @@ func open(ctx context.Context, config clientConfig) (*Store, error) {
 	s := &Store{
 		addr: config.addr, namespace: namespace, replicas: config.options.Replicas,
 		pingInterval: pingInterval, pingTimeout: pingTimeout,
-		maxLease: config.options.MaxLease,
+		maxLease: config.options.MaxLease, acceptsLoss: config.options.OptionalDurability,
 	}
 	s.keys = []string{s.key(""), s.key("leases")}
 	s.lifetime, s.cancel = context.WithCancel(context.Background())

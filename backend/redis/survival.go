@@ -4,7 +4,18 @@ import (
 	"fmt"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/durability"
 )
+
+var errNoAppendOnly = durability.Refusal("Redis has appendonly no", "set appendonly yes")
+
+// notDurable returns the value of [backend.Grant.NotDurable], by the last reading of INFO.
+func (s *Store) notDurable() error {
+	if s.acceptsLoss || infoField(s.recentCapacity().info, "aof_enabled") != "0" {
+		return nil
+	}
+	return errNoAppendOnly
+}
 
 // undetected describes leases at a server without an identity.
 const undetected = "leases: two clients can hold one for up to a lease duration, because with " + detectionParameter + "=optional a server with old data is not recognized"

@@ -11,6 +11,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/simba-go/simba/backend/internal/durability"
 	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/internal/setting"
@@ -173,6 +174,12 @@ func splitURL(raw string) (*url.URL, Options, error) {
 			return nil, Options{}, fmt.Errorf("simba: redis: %w: invalid %s %.40q: want required or optional", ErrURL, detectionParameter, value)
 		}
 	}
+	if q.Has(durability.Parameter) {
+		if options.OptionalDurability, err = durability.Parse(q.Get(durability.Parameter)); err != nil {
+			return nil, Options{}, fmt.Errorf("simba: redis: %w: %w", ErrURL, err)
+		}
+	}
+	q.Del(durability.Parameter)
 	q.Del(detectionParameter)
 	q.Del("family") // ioredis needs it for IPv6; Go tries both families
 	q.Del(maxlease.Parameter)

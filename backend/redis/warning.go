@@ -9,7 +9,7 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
-// memoryInterval is how often a store with sessions reads the server's memory settings again.
+// memoryInterval is how often a store with sessions reads the server's settings again.
 const memoryInterval = time.Minute
 
 // serverWatch has what a store needs to warn its clients about the server.

@@ -85,8 +85,6 @@ type Deployment struct {
 	SpareKeys int
 	// LosesRecords lists the events in which the servers, with their settings, can lose confirmed writes.
 	LosesRecords []Event
-	// LosesLeases says that a lease can have two holders after such an event.
-	LosesLeases bool
 	// RestoresOffline says that no client may run during a [Restore], which may change the URL.
 	RestoresOffline bool
 	// Withholds returns for how long the store grants nothing on a new primary, or after a restore.

@@ -77,7 +77,7 @@ func (m *mySQLServers) start(ctx context.Context, nodes int) (err error) {
 	d.lack("all scenarios use one address, which moves to the new primary", OneAddress)
 	d.handOver = func(ctx context.Context, i int) error { return m.admins[i].exec(ctx, "SET GLOBAL read_only = ON") }
 	if d.defaults { // replication is asynchronous
-		d.LosesRecords, d.LosesLeases = []Event{Failover}, true
+		d.replicatesAsynchronously()
 	}
 	return nil
 }

@@ -119,7 +119,8 @@ func (p *postgresServers) startStandby(ctx context.Context) error {
 	p.isolate = p.disconnectStandby
 	state := "sync"
 	if p.defaults {
-		state, p.LosesRecords, p.LosesLeases = "async", []Event{Failover}, true
+		state = "async"
+		p.replicatesAsynchronously()
 	}
 	p.replicated = func(ctx context.Context, i int) error {
 		return p.admins[i].holds(ctx, "SELECT sync_state = '"+state+"' AND flush_lsn >= pg_current_wal_flush_lsn() FROM pg_stat_replication")

@@ -75,7 +75,7 @@ func (r *redisServers) finish(ctx context.Context, addresses []string) (err erro
 		}
 		client := goredis.NewUniversalClient(options)
 		r.onStop(client.Close)
-		return redis.New(ctx, client, redis.Options{Namespace: namespace})
+		return redis.New(ctx, client, redis.Options{Namespace: namespace, OptionalDurability: true})
 	}
 	if r.leads == nil {
 		r.leads = r.writable
@@ -92,6 +92,7 @@ func (r *redisServers) url(user, name string, addresses []string) string {
 	if r.sentinels > 0 {
 		url = fmt.Sprintf("rediss://%s?master_name=%s&username=%s&password=%s&namespace=%s", addresses[0], masterName, user, Password, name)
 	}
+	url += "&durability=optional" // the scenarios show what a server without appendonly loses
 	return strings.Join(append([]string{url}, addresses[1:]...), "&addr=")
 }
 

@@ -109,6 +109,9 @@ func (o *Operator) SaveCheckpoint(ctx context.Context, name string, value []byte
 		return err
 	}
 	return o.write(ctx, name, func(s *session) error {
+		if err := s.parts.Env.View().NotDurable; err != nil { // before the leader is disturbed
+			return fmt.Errorf("simba: cannot keep the checkpoint of %q: %w", name, err)
+		}
 		n, err := s.notes(ctx, name, joinName(name))
 		if err == nil {
 			err = n.checkNotGroup(name)

@@ -9,7 +9,7 @@ import (
 )
 
 // HasUnfinishedCopy reports whether a [Copy] to the store has begun, and has not verified all records.
-// Finished work can run again on such a store. [simba.Open] does not check that.
+// Finished work can run again on such a store. So [simba.Open] refuses it.
 //
 // Repeat the copy. To accept the store as it is, [Operator.Forget] the name "simba.copy".
 func (o *Operator) HasUnfinishedCopy(ctx context.Context) (unfinished bool, err error) {

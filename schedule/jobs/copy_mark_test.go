@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -78,5 +80,25 @@ func TestCopyOutlastsItsSession(t *testing.T) {
 			}
 		}}))
 		m.wantCopied()
+	})
+}
+
+func TestClientsRefuseAnUnfinishedCopy(t *testing.T) {
+	inMove(t, func(m *move) {
+		m.interruptAt(jobs.CopyWriting)
+		var failures atomic.Int32
+		flaky := teststore.Refuse(m.to, func(msg actor.Message) error {
+			if _, isRead := msg.(*backend.ReadNotesRequest); isRead && failures.Add(1) <= 3 {
+				return errors.New("no route")
+			}
+			return nil
+		})
+		if _, err := simba.Open(m.Context(), flaky, m.client...); !errors.Is(err, simba.ErrUnfinishedCopy) {
+			m.Fatalf("got %v", err)
+		}
+		must(m.copy(m.to, jobs.CopyOptions{}))
+		if err := must(simba.Open(m.Context(), m.to, m.client...)).Close(m.Context()); err != nil {
+			m.Error(err)
+		}
 	})
 }

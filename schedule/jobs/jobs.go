@@ -20,6 +20,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/setting"
 	"github.com/simba-go/simba/internal/storecall"
 )
 
@@ -109,7 +110,7 @@ func (o *Operator) write(ctx context.Context, name string, f func(*session) erro
 func openClient(ctx context.Context, store simba.Store, options []simba.Option) (*simba.Client, error) {
 	opening, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	client, err := simba.Open(opening, store, options...)
+	client, err := simba.Open(setting.AllowUnfinishedCopy(opening), store, options...)
 	if e, ok := errors.AsType[*simba.OpenError](err); ok && e.Last != nil && ctx.Err() == nil { // the user has set no deadline
 		return nil, errorf(err, "cannot open a session, which this request needs: %s (tried for %v)", strings.TrimPrefix(e.Last.Error(), "simba: "), callTimeout)
 	}

@@ -13,9 +13,8 @@ import (
 // statements, with their own copy of the conditions.
 type NoteWriter struct {
 	// Write makes the call.
-	Write         func(context.Context, backend.NoteWrite) (backend.NoteResult, error)
-	OnlyPermanent bool // it cannot see notes with a lifetime
-	releases      bool // it releases the lease after the write
+	Write    func(context.Context, backend.NoteWrite) (backend.NoteResult, error)
+	releases bool // it releases the lease after the write
 }
 
 // RunWrites tries each of the driver's ways to write a note.
@@ -67,10 +66,7 @@ func (g Guards) RunWriter(t *testing.T, writer NoteWriter) {
 		"timed, then permanent": {earlierWrite(1, time.Hour), earlierWrite(5, 0)},
 		"permanent, then timed": {earlierWrite(1, 0), earlierWrite(5, time.Hour)},
 	} {
-		isTimed := func(w backend.NoteWrite) bool { return w.Delete || w.Lifetime > 0 }
-		if !writer.OnlyPermanent || !slices.ContainsFunc(earlier, isTimed) {
-			t.Run(name, func(t *testing.T) { g.checkVersions(t, writer, earlier) })
-		}
+		t.Run(name, func(t *testing.T) { g.checkVersions(t, writer, earlier) })
 	}
 }
 

@@ -331,43 +331,6 @@ BEGIN
 	COMMIT;
 END
 //
--- simba_note_keep stores the note of a lease if the session owns the lease with exactly this token, and the note's
--- version is greater than that of the stored note. It returns the note that is then stored. It locks the lease, so that
--- its owner cannot change meanwhile. Only older programs call it, and it knows only permanent notes.
-CREATE PROCEDURE simba_note_keep(p_session {{id_type}}, p_name {{name_type}},
-	p_token BIGINT, p_version BIGINT, p_note BLOB) SQL SECURITY INVOKER
-BEGIN
-	DECLARE v_held, v_repeated BOOLEAN DEFAULT FALSE;
-	DECLARE v_alive BOOLEAN DEFAULT FALSE;
-	DECLARE v_begun BIGINT DEFAULT {{now}};
-	DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
-
-	{{check_writable}};
-	-- This waits for a renewal that began in time and is not committed yet.
-	SELECT expires_at > {{now}} INTO v_alive FROM simba_session WHERE id = p_session LOCK IN SHARE MODE;
-	IF v_alive THEN
-		START TRANSACTION;
-		SELECT COALESCE(session = p_session AND token = p_token AND NOT released, FALSE) INTO v_held FROM simba_lease WHERE name = p_name FOR UPDATE;
-		IF v_held AND p_version > 0 THEN
-			INSERT INTO simba_note (name, version, note) VALUES (p_name, p_version, p_note)
-			ON DUPLICATE KEY UPDATE note = IF(VALUES(version) > version, VALUES(note), note), version = GREATEST(version, VALUES(version));
-			SET v_repeated = ROW_COUNT() = 0;
-		END IF;
-		IF {{now}} > v_begun + {{timeout}} THEN
-			SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 1205, MESSAGE_TEXT = 'simba: the call waited too long for locks';
-		END IF;
-		COMMIT;
-		IF v_repeated THEN
-			{{confirm}} p_session;
-			SET v_alive = ROW_COUNT() > 0;
-		END IF;
-	ELSE
-		CALL simba_end(p_session, TRUE);
-	END IF;
-	SELECT v_alive AS alive, v_held AS held, n.version, n.note
-	FROM (SELECT p_name AS name) p LEFT JOIN simba_note n ON n.name = p.name AND v_held;
-END
-//
 -- simba_look returns the state of leases: a row for each name that has one. The holder is NULL if the lease is vacant.
 CREATE PROCEDURE simba_look(p_names LONGTEXT CHARACTER SET utf8mb4) SQL SECURITY INVOKER
 BEGIN

@@ -86,3 +86,15 @@ CREATE TABLE simba_timed_note (
 
 -- object: index simba_timed_note.expiry
 ALTER TABLE simba_timed_note ADD KEY expiry (expires_at)
+
+-- object: table simba_origin
+-- It has one row, by which clients notice a failover; see withhold.go.
+CREATE TABLE simba_origin (
+	id          INT NOT NULL PRIMARY KEY,
+	server_id   BIGINT NOT NULL, -- of the last primary
+	synchronous BOOLEAN NOT NULL, -- its commits waited for a replica
+	lost_at     BIGINT NOT NULL -- when a client first found an asynchronous replica promoted, or 0
+) ENGINE = InnoDB
+
+-- object: row of simba_origin
+INSERT IGNORE INTO simba_origin VALUES (1, @@global.server_id, FALSE, 0)

@@ -34,6 +34,6 @@ end
 local info = ''
 if type(redis.pcall('INFO', 'replication')) == 'string' then
   info = redis.call('INFO', 'server') .. redis.call('INFO', 'memory') .. redis.call('INFO', 'replication')
-  info = info .. redis.call('INFO', 'keyspace')
+  info = info .. redis.call('INFO', 'keyspace') .. redis.call('INFO', 'persistence')
 end
 return {info, refused, writes and 1 or 0}

@@ -95,3 +95,27 @@ func TestDemoOnRedis(t *testing.T) {
 		}
 	}
 }
+
+func TestRedisWithoutAppendOnly(t *testing.T) {
+	t.Parallel()
+	server, err := servers.Redis("--appendonly", "no")
+	servers.Check(t, err)
+	t.Cleanup(func() { server.Stop() })
+	w := newTestEnv(t)
+	w.env = append(w.env, "SIMBA_STORE="+server.URL)
+	w.mustRun("lock", "job", "--lease", "1s", "--", "true")
+	for _, args := range [][]string{
+		{"once", "billing", "--key", "january", "--", "echo", "ran"},
+		{"once", "billing", "--per", "1h", "--", "echo", "ran"},
+		{"lock", "job", "--", binary, "checkpoint", "load"},
+		{"checkpoint", "save", "--name", "job", "7"},
+	} {
+		code, out, stderr := w.run(args...)
+		if code != exit.Unavailable || out != "" || !strings.Contains(stderr, "appendonly yes") || !strings.Contains(stderr, "durability=optional") {
+			t.Errorf("%q: exit code %d, output %q, stderr %q", args, code, out, stderr)
+		}
+	}
+	if out := w.mustRun("once", "billing", "--key", "january", "--store", server.URL+"?durability=optional", "--", "echo", "ran"); out != "ran\n" {
+		t.Errorf("with the parameter, it prints %q", out)
+	}
+}

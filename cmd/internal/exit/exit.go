@@ -74,6 +74,8 @@ func From(err error) *Error {
 		return With(NotAcquired, err)
 	case errors.Is(err, simba.ErrNotAcquired): // the store has refused the lease, or has not answered
 		return With(Unavailable, err)
+	case errors.Is(err, simba.ErrNotDurable):
+		return With(Unavailable, err)
 	case errors.As(err, &ended):
 		return With(TermLost, err)
 	}

@@ -42,7 +42,7 @@ func mariaDBOptions(s *Server) []string {
 	return []string{
 		"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--innodb-log-file-size=8M",
 		"--tmpdir=" + s.dir, // at its start, a server deletes temporary tables, also those of others
-		"--innodb-buffer-pool-size=128M", "--innodb-flush-log-at-trx-commit=0",
+		"--innodb-buffer-pool-size=128M", "--innodb-flush-log-at-trx-commit=2",
 	}
 }
 

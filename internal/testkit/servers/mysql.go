@@ -55,7 +55,7 @@ func mySQLOptions(s *Server, data string) []string {
 	return []string{
 		"--no-defaults", "--user=root", // the user is ignored unless root starts the server
 		"--datadir=" + data, "--tmpdir=" + s.dir, "--loose-mysqlx=0", "--skip-log-bin", "--sync-binlog=0",
-		"--loose-innodb-redo-log-capacity=32M", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=OFF",
+		"--loose-innodb-redo-log-capacity=32M", "--innodb-flush-log-at-trx-commit=2", "--innodb-doublewrite=OFF",
 		"--innodb-flush-method=nosync", "--innodb-use-native-aio=OFF", "--loose-innodb-log-writer-threads=OFF",
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Redis starts a Redis server. args are appended to its command line, for example "--cluster-enabled", "yes".
+// Redis starts a Redis server that keeps its data when it is killed. args are appended to its command line, for example "--cluster-enabled", "yes".
 func Redis(args ...string) (*Server, error) { return start(redis(args...)) }
 
 func redis(args ...string) serverSpec {
@@ -22,7 +22,10 @@ func redis(args ...string) serverSpec {
 		stopSignal: os.Kill,
 		prepare:    func(_ context.Context, s *Server) error { return os.Mkdir(filepath.Join(s.dir, "data"), 0o700) },
 		args: func(s *Server) []string {
-			return append([]string{"--port", strconv.Itoa(s.port), "--bind", "127.0.0.1", "--save", "", "--dir", filepath.Join(s.dir, "data")}, args...)
+			return append([]string{
+				"--port", strconv.Itoa(s.port), "--bind", "127.0.0.1", "--dir", filepath.Join(s.dir, "data"),
+				"--save", "", "--appendonly", "yes", "--appendfsync", "no",
+			}, args...)
 		},
 		url:  func(s *Server) string { return fmt.Sprintf("redis://%s/0", s.Addr) },
 		ping: pingRedis,
