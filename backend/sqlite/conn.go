@@ -39,9 +39,16 @@ func dial(path, mode string) (*conn, error) {
 		return nil, err
 	}
 	c := &conn{raw: raw, prepared: make(map[string]driver.Stmt), durable: true}
-	// Store.retry waits for locks: SQLite's own waiting is unfair and ignores contexts.
-	if err := c.run("PRAGMA busy_timeout = 0"); err != nil {
-		return nil, errors.Join(err, c.close())
+	for _, setting := range []string{
+		// Store.retry waits for locks: SQLite's own waiting is unfair and ignores contexts.
+		"PRAGMA busy_timeout = 0",
+		// On macOS, fsync leaves the data in the cache of the disk. This setting covers commits and
+		// checkpoints, so checkpoint_fullfsync would add nothing.
+		"PRAGMA fullfsync = ON",
+	} {
+		if err := c.run(setting); err != nil {
+			return nil, errors.Join(err, c.close())
+		}
 	}
 	return c, nil
 }

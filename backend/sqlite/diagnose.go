@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -19,7 +18,7 @@ const maxWAL = 64 << 20
 func (s *Store) Diagnose(context.Context) ([]backend.Finding, error) {
 	findings := []backend.Finding{
 		s.fileFinding(),
-		crashFinding(runtime.GOOS),
+		crashFinding,
 		{Check: "failover", Status: backend.OK, Text: "a file has no replicas, so there is no failover that could lose leases or job records"},
 	}
 	if errors.Is(s.readOnly, ErrFull) {
@@ -41,14 +40,9 @@ func (s *Store) Diagnose(context.Context) ([]backend.Finding, error) {
 	return append(findings, wal), nil
 }
 
-// crashFinding says what a crash of the machine can do on an operating system.
-func crashFinding(goos string) backend.Finding {
-	const leases = "leases end with the machine's processes, and later tokens are greater; "
-	if goos == "darwin" {
-		return backend.Finding{
-			Check: "crash", Status: backend.Warning, Advice: "keep important job records in a store with a server",
-			Text: leases + "a power failure can lose the latest job records, because fsync on macOS does not flush the disk's cache",
-		}
-	}
-	return backend.Finding{Check: "crash", Status: backend.OK, Text: leases + "job records survive, because Simba writes them with synchronous = FULL"}
+// crashFinding says what a crash of the machine can do.
+var crashFinding = backend.Finding{
+	Check: "crash", Status: backend.OK,
+	Text: "leases end with the machine's processes, and later tokens are greater; " +
+		"job records survive, because Simba writes them with synchronous = FULL",
 }

@@ -294,3 +294,14 @@ func TestReservationIsOutOfDate(t *testing.T) {
 		s.MustRelease(session, "name", token)
 	}
 }
+
+// Only macOS acts on the setting, but each system reports it.
+func TestConnectionsSyncFully(t *testing.T) {
+	s := newStore(t, environment{})
+	s.MustRenew(s.OpenSession(time.Hour))
+	for name, c := range map[string]*conn{"writer": s.writer.conn, "renewer": s.renewer.conn} {
+		if got := c.queryNumber(t, "PRAGMA fullfsync"); got != 1 {
+			t.Errorf("the %s has fullfsync = %d, want 1", name, got)
+		}
+	}
+}

@@ -19,7 +19,7 @@ import (
 // It leaves the file of a newer program as it is. The error matches [ErrVersion] if this program
 // cannot use that file, or if processes that need an older format are running.
 //
-// Unlike with stores that are not SQL databases, a program may call it at each start.
+// A program may call it at each start.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	path, err := parseURL(url)
 	if err == nil {

@@ -99,7 +99,4 @@ func TestDiagnoseCrashAndFailover(t *testing.T) {
 			t.Errorf("%s is missing: %+v, %v", check, findings, err)
 		}
 	}
-	if crashFinding("linux").Status != backend.OK || crashFinding("darwin").Status != backend.Warning {
-		t.Error("only macOS can lose what fsync has confirmed")
-	}
 }

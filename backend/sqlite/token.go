@@ -32,9 +32,8 @@ var errReserve = errors.New("no token is reserved")
 // for the disk only when it reserves tokens, about ten times a second. After a crash, all processes have new
 // connections, and the first token of each connection is above all that were reserved.
 //
-// On macOS, fsync does not flush the disk's cache, so after a power failure new tokens may depend
-// on the wall clock. A snapshot of a virtual machine with its disk is consistent, but tokens go
-// back with it, as far as the wall clock does.
+// A snapshot of a virtual machine with its disk is consistent, but tokens go back with it, as far as
+// the wall clock does.
 func (t *tx) nextToken() (uint64, error) {
 	if t.token > 0 {
 		return t.token, nil
