@@ -170,3 +170,24 @@ func plainClient(tb testing.TB, endpoints ...string) *clientv3.Client {
 	tb.Cleanup(func() { client.Close() })
 	return client
 }
+
+// A load of a note writes nothing. A member that cannot reach the others must not answer it, because
+// its data may be old. The session would take their revision for that of a restored backup.
+func TestTransactionWithoutOperationsNeedsTheLeader(t *testing.T) {
+	t.Parallel()
+	members := startCluster(t)
+	s := openStore(t, Options{}, members[0].Addr)
+	session := s.OpenSession(maxLease)
+	s.MustAcquire(session, "name")
+	sess := must(s.findSession(s.Ctx, session))
+	for _, member := range members[1:] {
+		member.Kill()
+	}
+	for _, steps := range [][]step{nil, {{}}} {
+		ctx, cancel := context.WithTimeout(s.Ctx, time.Second)
+		defer cancel()
+		if _, revision, err := s.transact(ctx, sess, func(clockData) []step { return steps }); err == nil {
+			t.Errorf("with %d steps, the member has answered from its own data of revision %d", len(steps), revision)
+		}
+	}
+}

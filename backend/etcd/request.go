@@ -192,16 +192,27 @@ func (s *Store) newTransaction(sess *session, build func(clockData) []step) (*tr
 		t.whole.when = append(t.whole.when, t.steps[0].when...)
 		t.whole.then = append(t.whole.then, t.steps[0].then...)
 		t.whole.otherwise = t.steps[0].otherwise
-		return t, nil
+	} else {
+		t.whole.then = append(t.whole.then, nest(t.steps)...)
 	}
-	for part := range slices.Chunk(t.steps, maxTogether) {
+	if len(t.whole.then)+len(t.whole.otherwise) == 0 {
+		// A member answers a transaction without operations from its own data, which may be old. With a
+		// read, it asks the leader first.
+		t.whole.otherwise = []clientv3.Op{clientv3.OpGet(s.keys.clock(), clientv3.WithCountOnly())}
+	}
+	return t, nil
+}
+
+// nest returns a transaction for each maxTogether steps, which has one for each step.
+func nest(steps []step) (parts []clientv3.Op) {
+	for part := range slices.Chunk(steps, maxTogether) {
 		var nested []clientv3.Op
 		for _, st := range part {
 			nested = append(nested, clientv3.OpTxn(st.when, st.then, st.otherwise))
 		}
-		t.whole.then = append(t.whole.then, clientv3.OpTxn(nil, nested, nil))
+		parts = append(parts, clientv3.OpTxn(nil, nested, nil))
 	}
-	return t, nil
+	return parts
 }
 
 // unchanged returns the condition that a key was last written at a revision, or does not exist if that is 0.
