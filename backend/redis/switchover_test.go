@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/internal/neterr"
 	"github.com/simba-go/simba/internal/testkit/servers"
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )
@@ -43,8 +44,10 @@ func TestPlannedFailoverKeepsNotes(t *testing.T) {
 	drivertest.Eventually(t, "the new master confirms a note", func() bool {
 		began = began || admin.Do(s.Ctx, "SENTINEL", "FAILOVER", "mymaster").Err() == nil
 		note = backend.Note{Version: note.Version + 1, Text: fmt.Sprint(note.Version)}
-		if _, held, err := s.PutNote(s.Ctx, session, lease, note); err != nil {
+		if _, held, err := s.PutNote(s.Ctx, session, lease, note); neterr.IsUnreachable(err) { // so a save waits
 			return false
+		} else if err != nil {
+			t.Fatal(err)
 		} else if !held {
 			t.Fatal("the lease is lost")
 		}
@@ -91,7 +94,7 @@ func TestWritableReplica(t *testing.T) {
 	if h := observer.Holder("mine"); h.Session != session {
 		t.Errorf("a store without a session got the holder %+v", h)
 	}
-	expectError(t, s.Migrate(s.Ctx), ErrReplica.Error())
+	expectError(t, s.MigrateNew(s.Ctx), ErrReplica.Error())
 	expectError(t, tryOpen(t, server.URL), ErrReplica.Error())
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/simba-go/simba/backend/backendtest"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/internal/hosturl"
+	"github.com/simba-go/simba/internal/neterr"
 	"github.com/simba-go/simba/internal/testkit/proxy"
 	"github.com/simba-go/simba/internal/testkit/servers"
 	"github.com/simba-go/simba/internal/testkit/testtier"
@@ -165,7 +166,7 @@ func (c *cluster) slotMoves(t *testing.T) {
 	host, port, _ := strings.Cut(to.Addr, ":")
 	for _, key := range do(source, "CLUSTER", "GETKEYSINSLOT", slot, 100).([]any) {
 		do(source, "MIGRATE", host, port, key, 0, 5000)
-		if _, err := s.Renew(s.Ctx, session, 0, true); err == nil || errors.Is(err, backend.ErrExpired) {
+		if _, err := s.Renew(s.Ctx, session, 0, true); !neterr.IsUnreachable(err) || errors.Is(err, backend.ErrExpired) {
 			t.Errorf("after %v has moved, and before the slot has, Renew returned %v", key, err)
 		}
 	}

@@ -24,6 +24,13 @@ func TestRestartsCountAsUnreachable(t *testing.T) {
 			server("READONLY You can't write against a read only replica."),
 			server("ERR Error running script: @user_script:1: -READONLY You can't write against a read only replica."),
 			server("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"),
+			errReplaced,
+			errServerChanged,
+
+			// A cluster moves the namespace to a different node.
+			server("TRYAGAIN Multiple keys request during rehashing of slot"),
+			server("ASK 3999 127.0.0.1:6381"),
+			server("MOVED 3999 127.0.0.1:6381"),
 
 			// A replica restarts, and the master needs it for each write.
 			server("NOREPLICAS Not enough good replicas to write."),
@@ -37,6 +44,7 @@ func TestRestartsCountAsUnreachable(t *testing.T) {
 			server("OOM command not allowed when used memory > 'maxmemory'."),
 			server("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk."),
 			server("WRONGTYPE Operation against a key holding the wrong kind of value"),
+			fmt.Errorf("%w: %w", ErrCluster, server("MOVED 3999 127.0.0.1:6381")),
 			server(versionCode + "upgrade this program"),
 		},
 	}.Check(t, (&Store{addr: "a:1"}).wrapErr)

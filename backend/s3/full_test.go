@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/backend/cas"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/s3"
+	"github.com/simba-go/simba/internal/neterr"
 )
 
 // The scenario Full of make matrix runs a real SeaweedFS. The other answers are from the sources of
@@ -46,6 +47,9 @@ func TestFullBucket(t *testing.T) {
 			_, err = store.Open(drivertest.Context(t), time.Hour, "")
 			if errors.Is(err, cas.ErrFull) != c.full || errors.Is(err, backend.ErrPermission) == c.full {
 				t.Errorf("got %v", err)
+			}
+			if neterr.IsUnreachable(err) != (c.status == 500) { // SeaweedFS also answers that while it restarts
+				t.Errorf("whether a save waits is wrong for %v", err)
 			}
 			if got := drivertest.Statuses(t, store); (got["space"] == backend.Problem) != c.full {
 				t.Errorf("the findings are %v", got)

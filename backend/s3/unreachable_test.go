@@ -28,7 +28,8 @@ func TestRestartsCountAsUnreachable(t *testing.T) {
 			server(503, "XMinioServerNotInitialized"),
 			server(503, "SlowDownWrite"), // MinIO has no quorum
 			server(503, "ServiceUnavailable"),
-			server(502, "BadGateway"), // of a load balancer
+			server(500, "InternalError"), // of a gateway whose storage restarts
+			server(502, "BadGateway"),    // of a load balancer
 			failure(0, &smithyhttp.RequestSendError{Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}),
 			failure(0, &smithyhttp.RequestSendError{Err: io.EOF}),
 		},
