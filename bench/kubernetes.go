@@ -59,7 +59,7 @@ func startKubernetes(c config) (*store, error) {
 				return err
 			}
 			defer s.Close()
-			return s.Migrate(ctx)
+			return s.MigrateNew(ctx)
 		},
 		libraries:  libraries,
 		url:        "kubernetes:" + namespace + "?server=" + gateway.URL,

@@ -165,12 +165,12 @@ func migrate(ctx context.Context, name, url string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(store.(interface{ Migrate(context.Context) error }).Migrate(ctx), closeStore())
+	return errors.Join(store.(interface{ MigrateNew(context.Context) error }).MigrateNew(ctx), closeStore())
 }
 
-// migrateURL does what simba migrate does. Unlike migrate, it needs no store that can be opened.
+// migrateURL does what simba migrate --new does. Unlike migrate, it needs no store that can be opened.
 func migrateURL(ctx context.Context, url string) error {
-	_, err := registry.Migrate(ctx, servers.StoreURL(url), backend.MigrateOptions{})
+	_, err := registry.Migrate(ctx, servers.StoreURL(url), backend.MigrateOptions{New: true})
 	return err
 }
 

@@ -22,7 +22,7 @@ type machine struct {
 
 const jobLease = 15 * time.Second
 
-// start starts a process, without Migrate.
+// start starts a process, without MigrateNew.
 func (m machine) start() *driver {
 	d := &driver{Store: cas.New(m.kv), t: m.t}
 	m.t.Cleanup(func() { d.Close() })

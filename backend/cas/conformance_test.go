@@ -47,7 +47,7 @@ func open(tb testing.TB, kv cas.KV) *cas.Store {
 	tb.Helper()
 	store := cas.New(kv)
 	tb.Cleanup(func() { store.Close() })
-	if err := store.Migrate(context.Background()); err != nil {
+	if err := store.MigrateNew(context.Background()); err != nil {
 		tb.Fatal(err)
 	}
 	return store

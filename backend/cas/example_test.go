@@ -14,7 +14,7 @@ func ExampleNew() {
 	store := cas.New(cas.NewMemory())
 	defer store.Close()
 	ctx := context.Background()
-	if err := store.Migrate(ctx); err != nil { // no process has used this store before
+	if err := store.MigrateNew(ctx); err != nil { // no process has used this store before
 		fmt.Println(err)
 		return
 	}

@@ -154,7 +154,7 @@ func story(ctx context.Context, a, b *cas.Store) []storyStep {
 		return err
 	})
 	return []storyStep{
-		do(func() error { return a.Migrate(ctx) }), open(a, "a"), open(b, "b"),
+		do(func() error { return a.MigrateNew(ctx) }), open(a, "a"), open(b, "b"),
 		acquire(a, backend.AllOrNone, "x=won y=won z=won", "x", "y", "z"), acquire(b, backend.EachOrQueue, "w=won x=a", "w", "x"),
 		write("x", 1, 0), write("y", 1, 2*time.Minute), read("x:0 y:2"), list("x:0 y:2"),
 		inspect("w=b x=a y=a z=a"), inspect("v= x=a", "v", "x"),
@@ -236,7 +236,7 @@ func TestClosedStoreRefusesEachCall(t *testing.T) {
 	for call, err := range map[string]error{
 		"Open": errOf(d.Open(ctx, time.Hour, "")), "Renew": errOf(d.Renew(ctx, d.session, 0, false)),
 		"Acquire": errOf(d.Acquire(ctx, d.session, []string{"a"}, backend.Each)), "Release": d.Release(ctx, d.session, nil), "Take": taking,
-		"Inspect": errOf(d.Inspect(ctx, nil)), "Diagnose": errOf(d.Diagnose(ctx)), "Migrate": d.Migrate(ctx),
+		"Inspect": errOf(d.Inspect(ctx, nil)), "Diagnose": errOf(d.Diagnose(ctx)), "Migrate": d.MigrateNew(ctx),
 		"ReadNotes": errOf(d.ReadNotes(ctx, []string{"a"})), "ListNotes": errOf(d.ListNotes(ctx, backend.NoteQuery{})),
 		"WriteNotes": errOf(d.WriteNotes(ctx, d.session, nil)), "SweepNotes": errOf(d.SweepNotes(ctx)),
 	} {

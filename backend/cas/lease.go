@@ -146,11 +146,22 @@ func (a *attempt) acquireAll(ctx context.Context, names []string) error {
 	})
 }
 
+// read reads the record of a name. It need not be sure that a record is missing, because creating
+// it then fails. The exception is a name that the session may own, which it must not forget.
+func (a *attempt) read(ctx context.Context, name string) (nameState, error) {
+	if peeker, ok := a.store.kv.(Peeker); ok {
+		if _, owned, possible := a.ownership(name); !owned && !possible {
+			return readLeaseWith(ctx, peeker.Peek, name)
+		}
+	}
+	return a.store.readLease(ctx, name)
+}
+
 // settle finds out who holds a name, and sets the outcome. It gives a vacant name to the first session in its queue that is
 // alive. It returns the state of the name if it is vacant then.
 func (a *attempt) settle(ctx context.Context, i int, name string) (nameState, error) {
 	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
-		state, err := a.store.readLease(ctx, name)
+		state, err := a.read(ctx, name)
 		if err != nil {
 			return state, err
 		}

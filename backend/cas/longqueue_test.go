@@ -12,7 +12,7 @@ import (
 func TestQueueHasRoomForAllHoldersOfASemaphore(t *testing.T) {
 	ctx, store := t.Context(), cas.New(cas.NewMemory())
 	defer store.Close()
-	if err := store.Migrate(ctx); err != nil {
+	if err := store.MigrateNew(ctx); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 500 {

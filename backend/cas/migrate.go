@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
 	"github.com/simba-go/simba/backend/internal/dataformat"
+	"github.com/simba-go/simba/backend/internal/withholding"
 )
 
 // format is the format of the records. Format 2 adds only fields that format 1 may ignore and drop.
@@ -21,26 +22,31 @@ func (s *Store) checkFormat(ctx context.Context) error {
 	return err
 }
 
-// Migrate records the format of the data, and declares that the store is new, so that it grants
-// leases immediately. Without it, an empty store withholds leases (see [Options]), because it may
-// have replaced one whose leases are still valid. So do not call Migrate just after a loss of data.
-// At any other time it is safe, even beside running clients and other calls of Migrate.
-//
-// If the store can lose data, do not call it at each start: a start may follow such a loss.
+// Migrate records the format of the data, and waits while an empty store withholds leases; see
+// [backend.MigrateOptions]. It is safe at any time, even beside running clients and other migrations.
 func (s *Store) Migrate(ctx context.Context) error {
 	_, err := s.MigrateWithOptions(ctx, backend.MigrateOptions{})
 	return err
 }
 
+// MigrateNew is like [Store.Migrate], but declares that no client has ever used the store, so that
+// it grants leases immediately. See [backend.MigrateOptions.New] for when that is safe.
+// A KV that never loses data may call it at each start.
+func (s *Store) MigrateNew(ctx context.Context) error {
+	_, err := s.MigrateWithOptions(ctx, backend.MigrateOptions{New: true})
+	return err
+}
+
 // MigrateWithOptions is like [Store.Migrate], and lists the steps.
-//
-// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func (s *Store) MigrateWithOptions(ctx context.Context, options backend.MigrateOptions) (m backend.Migration, err error) {
 	if s.life.Ended() {
 		return m, ErrClosed
 	}
 	if m.Steps, err = s.recordFormat(ctx, options); err != nil {
 		return backend.Migration{}, err
+	}
+	if !options.New {
+		return m, withholding.Await(ctx, options, (&migrationWait{store: s}).remaining)
 	}
 	declare := false
 	err = s.changeState(ctx, func(state *stateRecord, exists bool) bool {

@@ -79,8 +79,10 @@ type stateRecord struct {
 	Floor uint64 `json:"token_floor"`
 	// New says that the store has granted no lease yet, because it may have replaced another one; see Migrate.
 	New bool `json:"new,omitempty"`
-	// Written is the wall clock of the client that found the store empty; see overdue.
+	// Written is the wall clock of the client that found the store empty or set Waited; see overdue.
 	Written uint64 `json:"written_us,omitempty"`
+	// Waited is how long a new store had withheld leases at least, before this version was written.
+	Waited time.Duration `json:"waited_ns,omitempty"`
 }
 
 // nameState is the record of a name as it was read or written last.
@@ -195,7 +197,12 @@ func decodeLease(e Entry) (nameState, error) {
 }
 
 func (s *Store) readLease(ctx context.Context, name string) (nameState, error) {
-	e, err := s.kv.Get(ctx, leasePrefix+name)
+	return readLeaseWith(ctx, s.kv.Get, name)
+}
+
+// readLeaseWith is readLease with the method Get or Peek of the KV.
+func readLeaseWith(ctx context.Context, get func(context.Context, string) (Entry, error), name string) (nameState, error) {
+	e, err := get(ctx, leasePrefix+name)
 	if err != nil || e.Version == "" {
 		return nameState{name: name}, err
 	}

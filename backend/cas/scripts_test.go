@@ -341,9 +341,9 @@ func (p *process) do(ctx context.Context, verb string, args []string) (result []
 		err = p.CloseSession(ctx, p.c.processes[append(args, p.label)[0]].session)
 	case "stop":
 		err = p.Close()
-	case "migrate": // [dry]
+	case "migrate": // [dry]; it declares the store new
 		var m backend.Migration
-		m, err = p.MigrateWithOptions(ctx, backend.MigrateOptions{DryRun: len(args) > 0})
+		m, err = p.MigrateWithOptions(ctx, backend.MigrateOptions{DryRun: len(args) > 0, New: true})
 		for _, step := range m.Steps {
 			say("%s", strings.Fields(step)[0])
 		}

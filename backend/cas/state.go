@@ -8,14 +8,12 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
+	"github.com/simba-go/simba/backend/internal/withholding"
 )
 
 // errLostData is the error of an attempt that found that the store has lost its data. The next renewal finds that the session has
 // expired.
 var errLostData = errors.New("the store has lost its data")
-
-// minWithheld is the shortest time for which a new store without MaxLease grants no lease: the default lease. Sessions with a longer lease wait longer.
-const minWithheld = 15 * time.Second
 
 func (s *Store) readState(ctx context.Context) (state stateRecord, version string, err error) {
 	e, err := s.kv.Get(ctx, stateKey)
@@ -46,12 +44,12 @@ func (sess *session) beginWithholding(ctx context.Context) error {
 	if err != nil || !state.New {
 		return err
 	}
-	wait := cmp.Or(s.maxLease, max(sess.lease, minWithheld))
-	if s.waitedEnough(ctx, state, version, wait) {
+	wait := cmp.Or(s.maxLease, max(sess.lease, withholding.DefaultLease)) - state.Waited
+	if wait <= 0 || s.waitedEnough(ctx, state, version, wait) {
 		return sess.endWithholding(ctx)
 	}
 	sess.grantsAt = s.clock.Now().Add(wait)
-	warnOfLoss(ctx, "the store was empty: if it is new, run simba migrate, and otherwise it has lost its data")
+	warnOfLoss(ctx, "the store was empty: if it is new, run simba migrate --new, and otherwise it has lost its data")
 	return nil
 }
 

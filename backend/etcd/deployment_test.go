@@ -38,6 +38,12 @@ func TestNewStore(t *testing.T) {
 	drivertest.CheckNewStore(t, "etcd://"+sharedServer.For(t).Addr+"/"+newNamespace()+"?", Open, MigrateURL)
 }
 
+func TestMigrationWaits(t *testing.T) {
+	t.Parallel()
+	address := sharedServer.For(t).Addr
+	drivertest.CheckMigrationWaits(t, func() string { return "etcd://" + address + "/" + newNamespace() }, Open, MigrateURL)
+}
+
 // The format changes while the store is open.
 func TestFormats(t *testing.T) {
 	t.Parallel()
@@ -52,7 +58,7 @@ func TestFormats(t *testing.T) {
 	for record, want := range map[string]error{`{"format":9,"oldest_client":2}`: nil, `{"format":9,"oldest_client":3}`: backend.ErrVersion} {
 		must(s.client.Put(s.Ctx, s.keys.format(), record))
 		_, opened := s.Open(s.Ctx, time.Minute, "")
-		migrated := s.Migrate(s.Ctx)
+		migrated := s.MigrateNew(s.Ctx)
 		if left := value(must(s.client.Get(s.Ctx, s.keys.format())).Kvs); !errors.Is(opened, want) || !errors.Is(migrated, want) || string(left) != record {
 			t.Errorf("%s: Open returned %v and Migrate %v, and left %s; want %v", record, opened, migrated, left, want)
 		}

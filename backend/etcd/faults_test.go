@@ -100,7 +100,7 @@ func TestDeletedKeys(t *testing.T) {
 	if o := s.TryAcquire(session, "a"); o.Won || o.Withheld <= 0 || o.Withheld > lease {
 		t.Errorf("a session of a new namespace got %+v", o)
 	}
-	if err := s.Migrate(s.Ctx); err != nil {
+	if err := s.MigrateNew(s.Ctx); err != nil {
 		t.Fatal(err)
 	}
 	if token := s.MustAcquire(session, "a"); token <= theirs {

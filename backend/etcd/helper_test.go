@@ -66,17 +66,17 @@ type store struct {
 	*drivertest.Client
 }
 
-// openStore opens a namespace, calls Migrate, so that it grants leases at once, and closes the store after the test.
+// openStore opens a namespace, calls MigrateNew, so that it grants leases at once, and closes the store after the test.
 func openStore(tb testing.TB, options Options, endpoints ...string) *store {
 	tb.Helper()
 	s := openUndeclared(tb, options, endpoints...)
-	if err := s.Migrate(s.Ctx); err != nil {
+	if err := s.MigrateNew(s.Ctx); err != nil {
 		tb.Fatal(err)
 	}
 	return s
 }
 
-// openUndeclared opens a namespace without Migrate.
+// openUndeclared opens a namespace without MigrateNew.
 func openUndeclared(tb testing.TB, options Options, endpoints ...string) *store {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)

@@ -18,6 +18,6 @@ func (s *Store) checkLoss(ctx context.Context, sess *session) {
 	case before != 0 && before != sess.namespace:
 		warnOfLoss(ctx, "the namespace was lost or restored")
 	case s.tokens.state().Undeclared:
-		warnOfLoss(ctx, "the namespace was lost or restored, unless it is new and needs simba migrate")
+		warnOfLoss(ctx, "the namespace was lost or restored, unless it is new")
 	}
 }

@@ -2,12 +2,14 @@ package etcd
 
 import (
 	"context"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
 	"github.com/simba-go/simba/backend/internal/dataformat"
+	"github.com/simba-go/simba/backend/internal/withholding"
 )
 
 // format is the format of the keys. Format 2 adds only keys that format 1 does not read.
@@ -22,20 +24,21 @@ func (s *Store) checkFormat(ctx context.Context) error {
 	return err
 }
 
-// Migrate records the format of the data, and declares that the namespace is new, so that it grants
-// leases immediately. Without it, a namespace that a client has created withholds leases (see
-// [Options]), because the cluster may have lost its data. So do not call Migrate just after a loss
-// or a restore. At any other time it is safe, even beside running clients and other calls of Migrate.
-//
-// Do not call it at each start, because a process may start just after such a loss.
+// Migrate records the format of the data, and waits while an empty namespace withholds leases; see
+// [backend.MigrateOptions]. It is safe at any time, even beside running clients and other migrations.
 func (s *Store) Migrate(ctx context.Context) error {
 	_, err := s.migrate(ctx, backend.MigrateOptions{})
 	return err
 }
 
+// MigrateNew is like [Store.Migrate], but declares that no client has ever used the namespace, so that
+// it grants leases immediately. See [backend.MigrateOptions.New] for when that is safe.
+func (s *Store) MigrateNew(ctx context.Context) error {
+	_, err := s.migrate(ctx, backend.MigrateOptions{New: true})
+	return err
+}
+
 // MigrateURL does the work of [Store.Migrate] for the namespace of a URL, and lists the steps.
-//
-// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	s, err := Open(ctx, url)
 	if err != nil {
@@ -46,14 +49,40 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 }
 
 func (s *Store) migrate(ctx context.Context, options backend.MigrateOptions) (m backend.Migration, err error) {
-	for _, part := range []func(context.Context, backend.MigrateOptions) ([]string, error){s.recordFormat, s.declare} {
-		steps, err := part(ctx, options)
-		if err != nil {
-			return m, s.wrapErr(err)
-		}
-		m.Steps = append(m.Steps, steps...)
+	if m.Steps, err = s.recordFormat(ctx, options); err != nil {
+		return backend.Migration{}, s.wrapErr(err)
 	}
-	return m, nil
+	if !options.New {
+		return m, s.wrapErr(withholding.Await(ctx, options, s.withheldByDefault))
+	}
+	steps, err := s.declare(ctx, options)
+	m.Steps = append(m.Steps, steps...)
+	return m, s.wrapErr(err)
+}
+
+// withheldByDefault returns for how long the namespace withholds leases from a new client with the
+// default lease. In an empty namespace, that time begins now.
+func (s *Store) withheldByDefault(ctx context.Context) (time.Duration, error) {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
+		if err := s.readClock(ctx); err != nil {
+			return 0, err
+		}
+		switch clock := s.tokens.state(); {
+		case clock.revision == 0:
+			data, _, err := s.tokens.adjust(clock, s.revision.Load())
+			if err == nil {
+				err = s.replaceClock(ctx, clock, data)
+			}
+			if err != nil {
+				return 0, err
+			}
+		case clock.Undeclared:
+			elapsed, err := s.readOrStartTimer(ctx, nil, clock.Created)
+			return min(withholding.Duration(s.maxLease), maxLease) - elapsed, err
+		default:
+			return 0, nil
+		}
+	}
 }
 
 // recordFormat writes the key of the format, unless it is up to date.
@@ -89,10 +118,16 @@ func (s *Store) declare(ctx context.Context, options backend.MigrateOptions) (st
 			return steps, err
 		}
 		data.Undeclared = false
-		if _, err := s.writeIf(ctx, unchanged(s.keys.clock(), clock.revision), s.putClock(data), s.saveOffset(data.Offset)); err != nil {
+		if err := s.replaceClock(ctx, clock, data); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// replaceClock writes the key of the offset, unless it has changed since it was read.
+func (s *Store) replaceClock(ctx context.Context, old clockState, data clockData) error {
+	_, err := s.writeIf(ctx, unchanged(s.keys.clock(), old.revision), s.putClock(data), s.saveOffset(data.Offset))
+	return err
 }
 
 // writeIf executes operations if a condition holds, which they must make false.

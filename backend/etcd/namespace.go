@@ -37,38 +37,47 @@ type timerData struct {
 	Lease   clientv3.LeaseID `json:"lease"`
 }
 
-// joinUndeclared reads the timer of an undeclared namespace. If there is none, it records the
-// format and starts the timer.
+// joinUndeclared finds out for how long an undeclared namespace has withheld leases.
 func (sess *session) joinUndeclared(ctx context.Context) error {
 	s := sess.store
+	elapsed, err := s.readOrStartTimer(ctx, sess, sess.namespace)
+	if err == nil {
+		s.tokens.backdate(sess.namespace, s.clock.Now().Add(-elapsed))
+	}
+	return err
+}
+
+// readOrStartTimer returns for how long the timer of the undeclared namespace with this time of
+// creation has run at least. If there is none, it records the format and starts the timer. sess may
+// be nil.
+func (s *Store) readOrStartTimer(ctx context.Context, sess *session, created int64) (elapsed time.Duration, err error) {
 	answers, _, err := s.read(ctx, clientv3.OpGet(s.keys.timer()))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	var timer timerData
-	if decode(answers[0].Kvs, &timer) != nil || timer.Created != sess.namespace {
+	if decode(answers[0].Kvs, &timer) != nil || timer.Created != created {
 		if _, err := s.recordFormat(ctx, backend.MigrateOptions{}); err != nil {
-			return err
+			return 0, err
 		}
-		return s.repeat(ctx, func() error { return sess.startTimer(ctx, modRevision(answers[0].Kvs)) })
+		return 0, s.repeat(ctx, func() error { return s.startTimer(ctx, sess, created, modRevision(answers[0].Kvs)) })
 	}
-	return s.repeat(ctx, func() error {
+	err = s.repeat(ctx, func() error {
 		return s.once(ctx, func(ctx context.Context) error {
 			left, err := s.client.TimeToLive(ctx, timer.Lease)
 			if err == nil { // TTL is rounded down, and -1 after the lease has expired
-				remaining := time.Duration(min(max(left.TTL+1, 0), timerSeconds)) * time.Second
-				s.tokens.backdate(timer.Created, s.clock.Now().Add(remaining-maxLease))
+				elapsed = maxLease - time.Duration(min(max(left.TTL+1, 0), timerSeconds))*time.Second
 			}
 			return err
 		})
 	})
+	return elapsed, err
 }
 
 const timerSeconds = int64(maxLease / time.Second)
 
 // startTimer starts the timer, unless its key was written after the given revision.
-func (sess *session) startTimer(ctx context.Context, revision int64) error {
-	s := sess.store
+func (s *Store) startTimer(ctx context.Context, sess *session, created, revision int64) error {
 	var granted *clientv3.LeaseGrantResponse
 	err := s.once(ctx, func(ctx context.Context) (err error) {
 		granted, err = s.client.Grant(ctx, timerSeconds)
@@ -77,7 +86,7 @@ func (sess *session) startTimer(ctx context.Context, revision int64) error {
 	if err != nil {
 		return err
 	}
-	data, err := json.Marshal(timerData{Created: sess.namespace, Lease: granted.ID})
+	data, err := json.Marshal(timerData{Created: created, Lease: granted.ID})
 	if err != nil {
 		return err
 	}

@@ -186,7 +186,7 @@ func TestRestoreKeepsNotes(t *testing.T) {
 	later := openUndeclared(t, Options{}, server.Addr)
 	must(later.Open(ctx, time.Minute, ""))
 	expectWarning("for a new process")
-	must(0, later.Migrate(ctx))
+	must(0, later.MigrateNew(ctx))
 	must(s.Open(ctx, time.Minute, ""))
 	expectWarning("for a running process, after a migration")
 	if permanent.Read().Note != firstNote || timed.Read().Note != firstNote {

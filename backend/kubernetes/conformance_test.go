@@ -20,7 +20,7 @@ func openStore(tb testing.TB, options kubernetes.Options) *kubernetes.Store {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { store.Close() })
-	if err := store.Migrate(drivertest.Context(tb)); err != nil {
+	if err := store.MigrateNew(drivertest.Context(tb)); err != nil {
 		tb.Fatal(err)
 	}
 	return store

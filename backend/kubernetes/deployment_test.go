@@ -82,11 +82,11 @@ func TestRotatedCA(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	if err := store.Migrate(t.Context()); !errors.As(err, new(*tls.CertificateVerificationError)) {
+	if err := store.MigrateNew(t.Context()); !errors.As(err, new(*tls.CertificateVerificationError)) {
 		t.Errorf("with the old CA: got %v", err)
 	}
 	for _, text := range [][]byte{pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), []byte("half written")} {
-		if err := errors.Join(write("ca.crt", text), store.Migrate(t.Context())); err != nil {
+		if err := errors.Join(write("ca.crt", text), store.MigrateNew(t.Context())); err != nil {
 			t.Errorf("with the file %.20q: %v", text, err)
 		}
 	}

@@ -314,7 +314,7 @@ func TestErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	if err := store.Migrate(drivertest.Context(t)); err == nil || !strings.Contains(err.Error(), "kubectl create namespace missing") {
+	if err := store.MigrateNew(drivertest.Context(t)); err == nil || !strings.Contains(err.Error(), "kubectl create namespace missing") {
 		t.Errorf("without the namespace, got %v", err)
 	}
 }
@@ -391,7 +391,7 @@ func TestInPod(t *testing.T) {
 	for _, secret := range []string{"first", "second"} {
 		token.Store(secret)
 		write("token", secret+"\n")
-		if err := store.Migrate(drivertest.Context(t)); err != nil {
+		if err := store.MigrateNew(drivertest.Context(t)); err != nil {
 			t.Errorf("with the %s token: %v", secret, err)
 		}
 	}

@@ -84,8 +84,6 @@ func parseURL(url string) (Options, error) {
 }
 
 // MigrateURL does the work of [cas.Store.Migrate] for the store of a URL, and lists the steps.
-//
-// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	store, err := Open(ctx, url)
 	if err != nil {

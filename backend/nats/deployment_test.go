@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -32,6 +33,12 @@ func must[T any](value T, err error) T {
 
 func TestNewStore(t *testing.T) {
 	drivertest.CheckNewStore(t, newBucket(startServer(t, t.TempDir(), -1).Addr().String())+"&", nats.Open, nats.MigrateURL)
+}
+
+func TestMigrationWaits(t *testing.T) {
+	t.Parallel()
+	address := startServer(t, t.TempDir(), -1).Addr().String()
+	drivertest.CheckMigrationWaits(t, func() string { return newBucket(address) }, nats.Open, nats.MigrateURL)
 }
 
 // The bucket is as nats kv add makes it, with direct reads, which the users may not use.
@@ -129,6 +136,23 @@ func TestTLS(t *testing.T) {
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	must(0, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}), 0o600))
 	openStore(t, url+"?ca="+ca)
+}
+
+func TestReplicasOfANewBucket(t *testing.T) {
+	t.Parallel()
+	three := startCluster(t).addresses()
+	for url, want := range map[string]string{
+		newBucket(three):                                           "3",
+		newBucket(three) + "&replicas=1":                           "1",
+		newBucket(startClusterOf(t, 2).addresses()):                "1",
+		newBucket(startServer(t, t.TempDir(), -1).Addr().String()): "1",
+	} {
+		findings := must(openStore(t, url).Diagnose(drivertest.Context(t)))
+		i := slices.IndexFunc(findings, func(f backend.Finding) bool { return f.Check == "replicas" })
+		if !strings.HasPrefix(findings[i].Text, want) {
+			t.Errorf("%s: got %+v, want %s replicas", url, findings[i], want)
+		}
+	}
 }
 
 // With three replicas, a list has each answered write, and racing creations of a deleted key are

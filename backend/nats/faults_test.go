@@ -110,16 +110,17 @@ func TestClusterLosesItsLeader(t *testing.T) {
 	})
 }
 
-// cluster has three servers in this process.
+// cluster has several servers in this process.
 type cluster struct {
 	t       *testing.T
 	options []*server.Options
 	servers []*server.Server
 }
 
-func startCluster(t *testing.T) *cluster {
+func startCluster(t *testing.T) *cluster { return startClusterOf(t, 3) }
+
+func startClusterOf(t *testing.T, size int) *cluster {
 	testtier.Long(t)
-	const size = 3
 	c := &cluster{t: t, servers: make([]*server.Server, size)}
 	var routes []string
 	for range size {

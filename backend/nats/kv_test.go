@@ -21,17 +21,24 @@ import (
 
 // openTestBucket opens a bucket of a new server. syncAlways makes the server wait for the disk after each write.
 func openTestBucket(tb testing.TB, syncAlways bool) *bucket {
+	b, _ := openBucketIn(tb, tb.TempDir(), syncAlways)
+	return b
+}
+
+// openBucketIn is openTestBucket with the server's data in folder. stop ends that server.
+func openBucketIn(tb testing.TB, folder string, syncAlways bool) (b *bucket, stop func()) {
 	s, err := server.NewServer(&server.Options{
-		Host: "127.0.0.1", Port: -1, JetStream: true, StoreDir: tb.TempDir(), NoSigs: true, NoLog: true, SyncAlways: syncAlways,
+		Host: "127.0.0.1", Port: -1, JetStream: true, StoreDir: folder, NoSigs: true, NoLog: true, SyncAlways: syncAlways,
 	})
 	if err != nil {
 		tb.Fatal(err)
 	}
 	s.Start()
-	tb.Cleanup(func() {
+	stop = func() {
 		s.Shutdown()
 		s.WaitForShutdown()
-	})
+	}
+	tb.Cleanup(stop)
 	if !s.ReadyForConnections(drivertest.Timeout) {
 		tb.Fatal("the server does not accept connections")
 	}
@@ -40,11 +47,11 @@ func openTestBucket(tb testing.TB, syncAlways bool) *bucket {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(conn.Close)
-	b, err := openBucket(drivertest.Context(tb), conn, Options{Bucket: "test"})
+	b, err = openBucket(drivertest.Context(tb), conn, Options{Bucket: "test"})
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return b
+	return b, stop
 }
 
 // Keys that were deleted leave nothing behind.
@@ -106,7 +113,7 @@ func BenchmarkAcquireRelease(b *testing.B) {
 			bucket := openTestBucket(b, syncAlways)
 			store := cas.New(bucket)
 			defer store.Close()
-			if err := store.Migrate(context.Background()); err != nil {
+			if err := store.MigrateNew(context.Background()); err != nil {
 				b.Fatal(err)
 			}
 			driver := drivertest.NewBench(b, store)
@@ -132,7 +139,7 @@ func BenchmarkRenewMany(b *testing.B) {
 	drivertest.RenewMany(b, func() backend.Driver {
 		store := cas.New(openTestBucket(b, false))
 		b.Cleanup(func() { store.Close() })
-		if err := store.Migrate(context.Background()); err != nil {
+		if err := store.MigrateNew(context.Background()); err != nil {
 			b.Fatal(err)
 		}
 		return store

@@ -15,8 +15,6 @@ import (
 
 // MigrateURL creates the bucket of a URL if it is missing, does the work of [cas.Store.Migrate],
 // and lists the steps.
-//
-// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	conn, location, err := connect(ctx, url)
 	if err != nil {
@@ -36,7 +34,10 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 		defer b.close()
 		kv = b
 	}
-	store := cas.New(kv)
+	store, err := cas.NewWithOptions(kv, cas.Options{MaxLease: location.MaxLease})
+	if err != nil {
+		return backend.Migration{}, err
+	}
 	defer store.Close()
 	m, err := store.MigrateWithOptions(ctx, options)
 	if missing {

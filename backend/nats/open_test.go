@@ -122,7 +122,7 @@ func TestMigrateWaitsUntilTheBucketTakesWrites(t *testing.T) {
 		}
 	}))
 	must(0, conn.Flush())
-	if err := store.Migrate(ctx); err != nil {
+	if err := store.MigrateNew(ctx); err != nil {
 		t.Error(err)
 	}
 }

@@ -2,7 +2,6 @@ package nats
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -50,14 +49,12 @@ func (b *bucket) readFrom(ctx context.Context, filter string, from uint64, limit
 		}
 	}
 	for read := 0; ; {
-		m, err := call(ctx, b.link, func(ctx context.Context) (*jetstream.RawStreamMsg, error) {
-			return b.stream.GetMsg(ctx, from, jetstream.WithGetMsgSubject(filter))
-		})
-		if errors.Is(err, jetstream.ErrMsgNotFound) {
-			return entries, "", nil
-		}
+		m, err := b.next(ctx, filter, from)
 		if err != nil {
 			return nil, "", err
+		}
+		if m == nil {
+			return entries, "", nil
 		}
 		if read >= min(limit, maxSteps) {
 			return entries, strconv.FormatUint(m.Sequence, 10), nil

@@ -11,12 +11,12 @@ import (
 	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
-// A bucket has one replica by default. While that server restarts, the others answer each write
-// immediately, with an error.
+// While the server with the only replica restarts, the others answer each write immediately,
+// with an error.
 func TestSavesOutlastARestartInACluster(t *testing.T) {
 	t.Parallel()
 	c, ctx := startCluster(t), drivertest.Context(t)
-	store := openStore(t, "nats://"+c.addresses()+"/?bucket=saves")
+	store := openStore(t, "nats://"+c.addresses()+"/?bucket=saves&replicas=1")
 	client, err := simba.Open(ctx, store, simba.WithLease(time.Minute), simba.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		t.Fatal(err)

@@ -32,7 +32,8 @@ type Store struct {
 type Options struct {
 	// Bucket is the name of the key-value bucket, "simba" by default. New creates the bucket if it does not exist.
 	Bucket string
-	// Replicas is the number of servers that have the data of a new bucket, 1 by default. Use 3 in a cluster.
+	// Replicas is the number of servers that have the data of a new bucket. By default it is 3,
+	// or 1 if the servers cannot place three.
 	Replicas int
 	// MaxLease is the longest lease duration that the store accepts, and the time for which it
 	// withholds leases after a loss of all data; see [cas.Options]. In a URL, it is max_lease.
@@ -111,7 +112,7 @@ func bindBucket(ctx context.Context, l *link, options Options) (*bucket, error) 
 	}
 	name, subjects := "KV_"+options.Bucket, "$KV."+options.Bucket+"."
 	stream, err := openStream(ctx, js, jetstream.StreamConfig{
-		Name: name, Subjects: []string{subjects + ">"}, Replicas: max(options.Replicas, 1),
+		Name: name, Subjects: []string{subjects + ">"}, Replicas: options.Replicas,
 		MaxMsgsPerSubject: 1, Discard: jetstream.DiscardNew, DenyDelete: true, AllowRollup: true,
 		AllowMsgTTL: true,  // only for the markers of deleted keys
 		AllowDirect: false, // direct reads may be answered by a replica that is behind
@@ -143,7 +144,7 @@ func bindBucket(ctx context.Context, l *link, options Options) (*bucket, error) 
 func openStream(ctx context.Context, js jetstream.JetStream, config jetstream.StreamConfig) (jetstream.Stream, error) {
 	stream, err := js.Stream(ctx, config.Name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		stream, err = js.CreateStream(ctx, config)
+		stream, err = createStream(ctx, js, config)
 	}
 	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another process has just created it
 		return js.Stream(ctx, config.Name)

@@ -106,9 +106,9 @@ func TestFailedOpenLeavesNoConnection(t *testing.T) {
 	server, s := shared.For(t), testStore(t)
 	c, ns := rawClient(t, server), s.namespace
 	url := namespaceURL(server, ns) + "&client_name=" + ns
-	_, err := registry.Migrate(s.Ctx, url, backend.MigrateOptions{})
+	_, err := registry.Migrate(s.Ctx, url, backend.MigrateOptions{New: true})
 	expectText(t, "MigrateURL", err, "<nil>")
-	_, err = MigrateURL(s.Ctx, url+"&x=1", backend.MigrateOptions{})
+	_, err = MigrateURL(s.Ctx, url+"&x=1", backend.MigrateOptions{New: true})
 	expectError(t, err, "unexpected option: x")
 	_, err = Open(s.Ctx, addUser(t, c, server.Addr, ns, ns, append(documentedRules(t, ns), "+client|setname", "-hsetnx"))+"&client_name="+ns)
 	expectError(t, err, "HSETNX")

@@ -20,8 +20,8 @@ func ExampleOpen() {
 	defer store.Close() // after the clients that use it
 }
 
-// Call Migrate once, when you set up the namespace. Otherwise the server grants the first lease only after one lease duration.
-func ExampleStore_Migrate() {
+// Call MigrateNew once, when you set up the namespace. Otherwise the server grants the first lease only after one lease duration.
+func ExampleStore_MigrateNew() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	store, err := redis.Open(ctx, "redis://redis.example:6379/0?namespace=orders")
@@ -29,7 +29,7 @@ func ExampleStore_Migrate() {
 		log.Fatal(err)
 	}
 	defer store.Close()
-	if err := store.Migrate(ctx); err != nil {
+	if err := store.MigrateNew(ctx); err != nil {
 		log.Fatal(err)
 	}
 }

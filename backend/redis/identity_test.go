@@ -43,7 +43,7 @@ func openBesideScripts(t *testing.T, server *servers.Server, observe func([]byte
 // migrateAndUse declares the namespace new, and makes each call once.
 func (s *store) migrateAndUse() {
 	s.TB.Helper()
-	if err := s.Migrate(s.Ctx); err != nil {
+	if err := s.MigrateNew(s.Ctx); err != nil {
 		s.TB.Fatal(err)
 	}
 	for name := range operations(s, "", 0) {

@@ -60,7 +60,7 @@ func (s *store) expectRefused(t *testing.T, url, advice string) {
 	t.Helper()
 	before := s.dump()
 	_, sessionErr := s.Open(s.Ctx, waitLimit, "")
-	_, migrateErr := MigrateURL(s.Ctx, url, backend.MigrateOptions{})
+	_, migrateErr := MigrateURL(s.Ctx, url, backend.MigrateOptions{New: true})
 	for _, err := range []error{tryOpen(t, url), sessionErr, migrateErr} {
 		if !errors.Is(err, backend.ErrVersion) {
 			t.Errorf("got %v, want ErrVersion", err)
@@ -90,7 +90,7 @@ func TestFormat1IsConverted(t *testing.T) {
 	var migrations sync.WaitGroup
 	for range 4 {
 		migrations.Go(func() {
-			if _, err := MigrateURL(s.Ctx, url, backend.MigrateOptions{}); err != nil {
+			if _, err := MigrateURL(s.Ctx, url, backend.MigrateOptions{New: true}); err != nil {
 				t.Error(err)
 			}
 		})
@@ -119,12 +119,12 @@ func TestMigrateRepairs(t *testing.T) {
 	} {
 		s.admin(change...)
 		before := s.dump()
-		planned, err1 := MigrateURL(s.Ctx, url, backend.MigrateOptions{DryRun: true})
+		planned, err1 := MigrateURL(s.Ctx, url, backend.MigrateOptions{DryRun: true, New: true})
 		if !maps.Equal(s.dump(), before) {
 			t.Errorf("%v: the dry run has changed keys", change)
 		}
-		done, err2 := MigrateURL(s.Ctx, url, backend.MigrateOptions{})
-		left, err3 := MigrateURL(s.Ctx, url, backend.MigrateOptions{})
+		done, err2 := MigrateURL(s.Ctx, url, backend.MigrateOptions{New: true})
+		left, err3 := MigrateURL(s.Ctx, url, backend.MigrateOptions{New: true})
 		if err := errors.Join(err1, err2, err3); err != nil || len(done.Steps) == 0 || !slices.Equal(planned.Steps, done.Steps) || len(left.Steps) > 0 {
 			t.Errorf("%v: planned %q, done %q, left %q, %v", change, planned, done, left, err)
 		}
@@ -150,4 +150,55 @@ func TestFormat1IsLockedOut(t *testing.T) {
 	s := testStore(t)
 	s.OpenSession(waitLimit)
 	expectError(t, rawClient(t, shared.For(t)).HVals(s.Ctx, s.key("about")).Err(), "WRONGTYPE")
+}
+
+func TestMigrationWaits(t *testing.T) {
+	t.Parallel()
+	server := shared.For(t)
+	drivertest.CheckMigrationWaits(t, func() string { return namespaceURL(server, newNamespace()) }, Open, MigrateURL)
+}
+
+// The server loses a held lease, and an init container migrates. The holder may still rely on it.
+func TestMigrationAfterARestartKeepsWithholding(t *testing.T) {
+	server, namespace := startServer(t), newNamespace()
+	s := openGranting(t, server, namespace)
+	s.MustAcquire(s.OpenSession(time.Hour), "name")
+	restart(t, server)
+	_, err := MigrateURL(s.Ctx, namespaceURL(server, namespace)+"&max_lease=1h", backend.MigrateOptions{})
+	if withheld, ok := errors.AsType[*backend.WithheldError](err); !ok || withheld.For < 59*time.Minute {
+		t.Errorf("the migration returned %v, want a WithheldError for an hour", err)
+	}
+	if o := s.TryAcquire(s.OpenSession(time.Hour), "name"); o.Withheld < 59*time.Minute {
+		t.Errorf("got %+v, want the lease withheld for an hour", o)
+	}
+}
+
+// The time at which a migration has found the namespace empty does not count for a later loss.
+func TestEarlierMigrationShortensNoLaterWait(t *testing.T) {
+	server, namespace := shared.For(t), newNamespace()
+	s := openStore(t, namespaceURL(server, namespace))
+	if _, err := MigrateURL(s.Ctx, namespaceURL(server, namespace)+"&max_lease=1ms", backend.MigrateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	s.admin("HINCRBY", s.key("meta"), "seen", -time.Hour.Microseconds())
+	session := s.OpenSession(time.Minute)
+	s.MustAcquire(session, "name")
+	s.admin("DEL", s.key("leases"))
+	if o := s.TryAcquire(session, "other"); o.Withheld == 0 {
+		t.Errorf("got %+v, want the lease withheld", o)
+	}
+}
+
+// A snapshot without sessions may lack later ones.
+func TestUsedNamespaceIsNotNew(t *testing.T) {
+	server := startServer(t)
+	s := openGranting(t, server, newNamespace())
+	if err := rawClient(t, server).Save(s.Ctx).Err(); err != nil {
+		t.Fatal(err)
+	}
+	s.MustAcquire(s.OpenSession(time.Hour), "name")
+	restart(t, server)
+	if err := s.MigrateNew(s.Ctx); !errors.Is(err, ErrInherited) {
+		t.Errorf("got %v, want ErrInherited", err)
+	}
 }

@@ -186,7 +186,7 @@ func TestOutcomesWhileWithheld(t *testing.T) {
 	}
 }
 
-// After Migrate, the server grants leases at once, even to sessions that were opened before.
+// After MigrateNew, the server grants leases at once, even to sessions that were opened before.
 func TestMigrate(t *testing.T) {
 	for what, waiting := range map[string]bool{"unused": false, "with a session that waits": true} {
 		t.Run(what, func(t *testing.T) {
@@ -198,14 +198,14 @@ func TestMigrate(t *testing.T) {
 					t.Fatalf("a server that does not know the namespace granted %+v", o)
 				}
 			}
-			if err := s.Migrate(s.Ctx); err != nil {
+			if err := s.MigrateNew(s.Ctx); err != nil {
 				t.Fatal(err)
 			}
 			if !waiting {
 				session = s.OpenSession(waitLimit)
 			}
 			token := s.MustAcquire(session, "name")
-			if err := s.Migrate(s.Ctx); err != nil {
+			if err := s.MigrateNew(s.Ctx); err != nil {
 				t.Errorf("the second Migrate returned %v", err)
 			}
 			if h := s.Holder("name"); h.Session != session || h.Token != token {
@@ -215,7 +215,7 @@ func TestMigrate(t *testing.T) {
 	}
 }
 
-// Migrate fails if the namespace has sessions from before a restart: they may hold leases that the server has lost.
+// MigrateNew fails if the namespace has sessions from before a restart: they may hold leases that the server has lost.
 func TestMigrateWithOldSessions(t *testing.T) {
 	for what, noticed := range map[string]bool{"at once": false, "after a session has noticed the restart": true} {
 		t.Run(what, func(t *testing.T) {
@@ -231,11 +231,11 @@ func TestMigrateWithOldSessions(t *testing.T) {
 			if noticed {
 				s.MustRenew(next)
 			}
-			err := s.Migrate(s.Ctx)
+			err := s.MigrateNew(s.Ctx)
 			if !errors.Is(err, ErrInherited) {
 				t.Errorf("Migrate returned %v", err)
 			}
-			expectError(t, err, "1 old sessions", "again in ")
+			expectError(t, err, "is not new", "again in ")
 			if o := s.TryAcquire(next, "name"); o.Won {
 				t.Errorf("the lease was granted: %+v", o)
 			}

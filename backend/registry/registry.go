@@ -113,10 +113,7 @@ func Open(ctx context.Context, url string) (Store, error) {
 }
 
 // Migrate prepares the store at url or brings it up to date, like simba migrate. Its errors are like
-// those of [Open].
-//
-// Only SQL databases may be migrated at each start. On the other stores, a migration just after a
-// loss of data can give a lease two holders.
+// those of [Open]. It waits while the store withholds leases; see [backend.MigrateOptions].
 func Migrate(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	s, u, err := resolve(url)
 	if err != nil || s.Migrate == nil {

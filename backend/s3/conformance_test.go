@@ -53,7 +53,7 @@ func openStore(tb testing.TB, url string) *s3.Store {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { store.Close() })
-	if err := store.Migrate(drivertest.Context(tb)); err != nil {
+	if err := store.MigrateNew(drivertest.Context(tb)); err != nil {
 		tb.Fatal(err)
 	}
 	return store

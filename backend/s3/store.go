@@ -80,8 +80,6 @@ func New(ctx context.Context, client *s3.Client, options Options) (*Store, error
 
 // MigrateURL does the work of [cas.Store.Migrate] for the store of a URL, and lists the steps. A
 // dry run writes nothing, so it does not check the server's conditional writes.
-//
-// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	client, location, err := clientOf(ctx, url)
 	if err != nil {
@@ -94,7 +92,10 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 	if err != nil {
 		return backend.Migration{}, fmt.Errorf("simba: s3: bucket %.100s: %w", location.Bucket, err)
 	}
-	store := cas.New(b)
+	store, err := cas.NewWithOptions(b, cas.Options{MaxLease: location.MaxLease})
+	if err != nil {
+		return backend.Migration{}, err
+	}
 	defer store.Close()
 	return store.MigrateWithOptions(ctx, options)
 }

@@ -188,7 +188,7 @@ func TestManuallyDeletedNodes(t *testing.T) {
 	s.WantExpired("unknown")
 	s.WantExpired(other)
 	session = s.OpenSession(time.Minute)
-	if err := s.Migrate(s.Ctx); err != nil { // Open has created the namespace again
+	if err := s.MigrateNew(s.Ctx); err != nil { // Open has created the namespace again
 		t.Fatal(err)
 	}
 	if token := s.MustAcquire(session, "z"); token <= before {

@@ -47,17 +47,17 @@ type store struct {
 	*drivertest.Client
 }
 
-// openStore opens a namespace, calls Migrate, so that it grants leases at once, and closes the store after the test.
+// openStore opens a namespace, calls MigrateNew, so that it grants leases at once, and closes the store after the test.
 func openStore(tb testing.TB, addresses []string, options Options) *store {
 	tb.Helper()
 	s := openUndeclared(tb, addresses, options)
-	if err := s.Migrate(s.Ctx); err != nil {
+	if err := s.MigrateNew(s.Ctx); err != nil {
 		tb.Fatal(err)
 	}
 	return s
 }
 
-// openUndeclared opens a namespace without Migrate.
+// openUndeclared opens a namespace without MigrateNew.
 func openUndeclared(tb testing.TB, addresses []string, options Options) *store {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)

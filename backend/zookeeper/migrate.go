@@ -9,13 +9,12 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/withholding"
 )
 
-// MigrateURL creates or updates the namespace at a URL, and declares it new as [Store.Migrate] does.
+// MigrateURL creates or updates the namespace at a URL, and waits as [Store.Migrate] does.
 // While a process of format 1 has a session, the error matches [backend.ErrVersion]. It is safe to
 // interrupt, to repeat and to run concurrently.
-//
-// Do not call it at each start: just after a loss of data, it can give a lease two holders.
 func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error) {
 	servers, storeOptions, err := parseURL(url)
 	if err != nil {
@@ -27,19 +26,21 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 		return backend.Migration{}, fmt.Errorf("simba: zookeeper: %w", err)
 	}
 	defer s.closeWithin(ctx)
-	steps, err := s.migrate(ctx, options.DryRun)
+	steps, err := s.migrate(ctx, options)
 	return backend.Migration{Steps: steps}, s.wrapErr(err)
 }
 
-// Migrate declares that the namespace is new, so that it grants leases at once. Without it, a namespace that a client has created
-// grants no lease for its first 17 seconds, because the ensemble may have replaced another one. Migrate is safe if, in the last
-// 17 seconds, no process has used the namespace at another ensemble, or before it was deleted.
-//
-// Migrate also brings the nodes up to date, as [MigrateURL] does.
-//
-// Do not call it at each start: just after a loss of data, it can give a lease two holders.
+// Migrate brings the nodes up to date, and waits while an empty namespace withholds leases; see
+// [backend.MigrateOptions]. That takes 17 seconds, or [Options.MaxLease]. It is safe at any time.
 func (s *Store) Migrate(ctx context.Context) error {
-	_, err := s.migrate(ctx, false)
+	_, err := s.migrate(ctx, backend.MigrateOptions{})
+	return s.wrapErr(err)
+}
+
+// MigrateNew is like [Store.Migrate], but declares that no client has ever used the namespace, so that
+// it grants leases immediately. See [backend.MigrateOptions.New] for when that is safe.
+func (s *Store) MigrateNew(ctx context.Context) error {
+	_, err := s.migrate(ctx, backend.MigrateOptions{New: true})
 	return s.wrapErr(err)
 }
 
@@ -49,25 +50,28 @@ type migrationStep struct {
 	run  func() error
 }
 
-func (s *Store) migrate(ctx context.Context, dryRun bool) (done []string, err error) {
+func (s *Store) migrate(ctx context.Context, options backend.MigrateOptions) (done []string, err error) {
 	r, err := s.reader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	steps, err := s.planMigration(ctx, r.client)
+	steps, err := s.planMigration(ctx, r.client, options.New)
+	if err != nil {
+		return nil, err
+	}
 	for _, step := range steps {
-		if !dryRun {
+		if !options.DryRun {
 			if err := step.run(); err != nil {
 				return done, err
 			}
 		}
 		done = append(done, step.text)
 	}
-	return done, err
+	return done, withholding.Await(ctx, options, s.withheldByDefault)
 }
 
 // planMigration compares the nodes with those that this client needs.
-func (s *Store) planMigration(ctx context.Context, cl *client) (steps []migrationStep, err error) {
+func (s *Store) planMigration(ctx context.Context, cl *client, isNew bool) (steps []migrationStep, err error) {
 	if err := syncServer(ctx, cl, s.tree.root); err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return nil, err
 	}
@@ -104,7 +108,7 @@ func (s *Store) planMigration(ctx context.Context, cl *client) (steps []migratio
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return nil, err
 	}
-	if !info.declared {
+	if isNew && !info.declared {
 		steps = append(steps, migrationStep{"declare the namespace " + backend.StepDeclaresNew,
 			func() error { return s.declareNew(ctx, cl) }})
 	}

@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/drivertest"
 )
 
 func (s *store) url() string { return "zookeeper://" + s.servers[0] + s.tree.root }
@@ -48,13 +50,13 @@ func expectMigration(t *testing.T, url string, steps int) {
 	t.Helper()
 	plan := func(want int) {
 		t.Helper()
-		if m, err := MigrateURL(t.Context(), url, backend.MigrateOptions{DryRun: true}); err != nil || len(m.Steps) != want {
+		if m, err := MigrateURL(t.Context(), url, backend.MigrateOptions{DryRun: true, New: true}); err != nil || len(m.Steps) != want {
 			t.Errorf("the steps are %q, %v; want %d", m.Steps, err, want)
 		}
 	}
 	plan(steps)
 	plan(steps)
-	if err := parallel(3, func(int) error { _, err := MigrateURL(t.Context(), url, backend.MigrateOptions{}); return err }); err != nil {
+	if err := parallel(3, func(int) error { _, err := MigrateURL(t.Context(), url, backend.MigrateOptions{New: true}); return err }); err != nil {
 		t.Error(err)
 	}
 	plan(0)
@@ -115,4 +117,10 @@ func TestOtherVersions(t *testing.T) {
 	s.expectRefused("upgrade this program")
 	s.edit(c, setOp(s.tree.sessions(), "damaged"))
 	expectMigration(t, s.url(), 1)
+}
+
+func TestMigrationWaits(t *testing.T) {
+	t.Parallel()
+	url, n := testStore(t).url(), 0
+	drivertest.CheckMigrationWaits(t, func() string { n++; return fmt.Sprint(url, "-", n) }, Open, MigrateURL)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend/internal/backoff"
 )
 
 // undeclared is the content of a namespace node that a client has created because it did not exist. It means that the ensemble
@@ -23,7 +24,8 @@ var minWithheld = maxGrant(40 * time.Second)
 // namespaceInfo describes the creation of the namespace node.
 type namespaceInfo struct {
 	created  int64 // milliseconds since 1970, by the leader's clock
-	declared bool  // new, by Migrate or by a session that has waited
+	declared bool  // new, by MigrateNew or by a session that has waited
+	version  int32 // of the node's content
 }
 
 func (s *Store) readNamespace(ctx context.Context, cl *client) (namespaceInfo, error) {
@@ -32,7 +34,7 @@ func (s *Store) readNamespace(ctx context.Context, cl *client) (namespaceInfo, e
 		if err != nil {
 			return namespaceInfo{}, err
 		}
-		return namespaceInfo{created: max(stat.Ctime, 0), declared: string(data) != undeclared}, nil
+		return namespaceInfo{created: max(stat.Ctime, 0), declared: string(data) != undeclared, version: stat.Version}, nil
 	})
 	if errors.Is(err, zk.ErrNoNode) {
 		err = fmt.Errorf("the node %s does not exist: %w", s.tree.root, err)
@@ -77,6 +79,30 @@ func (sess *session) withheldTime(ctx context.Context) (time.Duration, error) {
 	}
 	sess.grantsFrom.Store(0)
 	return 0, nil
+}
+
+// withheldByDefault returns for how long the namespace withholds leases from a new client with the
+// default lease. It writes the content undeclared again, which tells the time of the leader's clock.
+func (s *Store) withheldByDefault(ctx context.Context) (time.Duration, error) {
+	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
+		r, err := s.reader(ctx)
+		if err != nil {
+			return 0, err
+		}
+		info, err := s.readNamespace(ctx, r.client)
+		if err != nil || info.declared {
+			return 0, err
+		}
+		stat, err := do(ctx, r.client, func(c *zk.Conn) (*zk.Stat, error) {
+			return c.Set(s.tree.root, []byte(undeclared), info.version)
+		})
+		if err == nil {
+			return namespaceInfo{created: stat.Ctime}.withheldTime(stat.Mtime, 0, s.maxLease), nil
+		}
+		if !errors.Is(err, zk.ErrBadVersion) {
+			return 0, err
+		}
+	}
 }
 
 // declareNew removes the content undeclared.

@@ -48,7 +48,7 @@ func TestOtherServerAtAddress(t *testing.T) {
 	}
 }
 
-// If an operator creates the namespace, or calls Migrate, leases are granted at once.
+// If an operator creates the namespace, or calls MigrateNew, leases are granted at once.
 func TestDeclaredNamespace(t *testing.T) {
 	t.Parallel()
 	s := testStore(t)
@@ -62,7 +62,7 @@ func TestDeclaredNamespace(t *testing.T) {
 
 	later := openUndeclared(t, s.servers, Options{Namespace: newNamespace()})
 	session := later.OpenSession(time.Minute)
-	if err := later.Migrate(later.Ctx); err != nil {
+	if err := later.MigrateNew(later.Ctx); err != nil {
 		t.Fatal(err)
 	}
 	later.MustAcquire(session, "a")

@@ -223,7 +223,7 @@ func TestWarningOfLostData(t *testing.T) {
 		}
 	}
 	expect("in a namespace that a client has created", 1)
-	must(0, s.Migrate(ctx))
+	must(0, s.MigrateNew(ctx))
 	expect("after the migration", 0)
 	s.loss.seen.zxid += 1 << 32
 	expect("after the transactions have gone back", 1)

@@ -149,7 +149,7 @@ func (sess *session) start(ctx context.Context, lease time.Duration, label strin
 	sess.namespace, sess.tokenBase = info.created, info.tokenBase()
 	sess.store.loss.record(ctx, before, history{info.created, node.Czxid})
 	if !info.declared {
-		warnOfLoss(ctx, "the namespace was lost, unless it is new and needs simba migrate")
+		warnOfLoss(ctx, "the namespace was lost, unless it is new")
 		sess.grantsFrom.Store(int64(answered.Add(info.withheldTime(node.Ctime, conn.timeout, sess.store.maxLease))))
 	}
 	return sess.recordWrite(conn, answeredRequest{sent, answered})

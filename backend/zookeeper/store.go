@@ -82,7 +82,7 @@ var (
 // Options configure a store that [New] opens. The zero value is ready to use.
 type Options struct {
 	// Namespace is the path of the node below which the store keeps its data. The default is "/simba". The store
-	// creates the node if it does not exist, and then grants no lease for 17 seconds: see [Store.Migrate]. Its elements have
+	// creates the node if it does not exist, and then grants no lease for 17 seconds: see [Store.MigrateNew]. Its elements have
 	// the form of lease names. The path can have up to 128 bytes.
 	Namespace string
 	// User and Password are for the digest scheme. With a user, only that user can access the nodes. Without one, every

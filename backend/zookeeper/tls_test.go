@@ -50,7 +50,7 @@ func TestTLS(t *testing.T) {
 	defer opened.Close()
 	s := &store{opened, drivertest.NewClient(t, opened)}
 	session := s.OpenSession(time.Minute)
-	if err := s.Migrate(ctx); err != nil {
+	if err := s.MigrateNew(ctx); err != nil {
 		t.Fatal(err)
 	}
 	s.MustAcquire(session, "a")

@@ -139,7 +139,7 @@ func TestAccessControl(t *testing.T) {
 	defer opened.Close()
 	s := &store{opened, drivertest.NewClient(t, opened)}
 	session := s.OpenSession(waitLimit)
-	if err := s.Migrate(ctx); err != nil {
+	if err := s.MigrateNew(ctx); err != nil {
 		t.Fatal(err)
 	}
 	s.MustAcquire(session, "a")

@@ -61,7 +61,7 @@ func onRedis(b *testing.B) env {
 	check(b, err)
 	admin := goredis.NewClient(&goredis.Options{Addr: server.Addr})
 	b.Cleanup(func() { store.Close(); admin.Close() })
-	check(b, store.Migrate(b.Context()))
+	check(b, store.MigrateNew(b.Context()))
 	return env{store, func(section, field string) float64 {
 		v, err := strconv.ParseFloat(admin.InfoMap(b.Context(), section).Item(section, field), 64)
 		if err != nil {

@@ -275,7 +275,7 @@ func byURL[S Store](open func(context.Context, string) (S, error)) func(context.
 
 // migrated calls the function MigrateURL of a store's package, and returns url.
 func migrated(ctx context.Context, migrate func(context.Context, string, backend.MigrateOptions) (backend.Migration, error), url string) (string, error) {
-	_, err := migrate(ctx, url, backend.MigrateOptions{})
+	_, err := migrate(ctx, url, backend.MigrateOptions{New: true})
 	return url, err
 }
 

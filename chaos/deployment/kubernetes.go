@@ -96,7 +96,7 @@ func (k *controlPlane) createNamespace(ctx context.Context, name string) (string
 	if err != nil {
 		return "", err
 	}
-	return name, errors.Join(store.Migrate(ctx), store.Close())
+	return name, errors.Join(store.MigrateNew(ctx), store.Close())
 }
 
 func (k *controlPlane) openAs(user, name string, http2 bool) (*kubernetes.Store, error) {

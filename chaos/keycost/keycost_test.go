@@ -166,7 +166,7 @@ func keyCompleter(b *testing.B, url string) func() {
 // time and the pages of the first and the last tenth, which differ if the cost grows.
 func measure(b *testing.B, s subject, backup bool) {
 	ctx := b.Context()
-	must(registry.Migrate(ctx, s.url, backend.MigrateOptions{}))
+	must(registry.Migrate(ctx, s.url, backend.MigrateOptions{New: true}))
 	complete := keyCompleter(b, s.url)
 	complete()
 	if backup {

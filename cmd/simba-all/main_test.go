@@ -78,7 +78,7 @@ func checkCommands(t *testing.T, url string) {
 	t.Helper()
 	exe := testmachine.Executable(t)
 	for _, c := range []struct{ args, want string }{
-		{"migrate", "simba: the store is ready"},
+		{"migrate --new", "simba: the store is ready"},
 		{"lock job --timeout 0 -- " + exe + " status", "job "},
 		{"migrate --dry-run --json", `"steps":[]`},
 		{"doctor", "the store is up to date"},

@@ -48,7 +48,7 @@ func TestRunbook(t *testing.T) {
 }
 
 func performRunbook(t *testing.T, url string) {
-	newShell(t, url).want(0, "ready", "migrate")
+	newShell(t, url).want(0, "ready", "migrate", "--new")
 	var entries sync.WaitGroup // they mostly wait, so they need not count as parallel tests
 	for name, perform := range map[string]func(*shell){
 		"a job failed, run it again": failedAndRunAgain,

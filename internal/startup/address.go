@@ -39,8 +39,8 @@ func Parse(url string) (Address, error) {
 // Read returns the reading of the URL, which keeps its password from the driver's errors.
 func (a Address) Read() storeurl.URL { return storeurl.Read(a.Kind, a.URL, a.PasswordFile) }
 
-// MayMigrateAtStart reports whether the store is one of Simba's SQL databases. On any other, a
-// migration just after a loss of data can give a lease two holders.
+// MayMigrateAtStart reports whether the store is one of Simba's SQL databases. The others work
+// without a migration, which would wait while they withhold leases.
 func (a Address) MayMigrateAtStart() bool {
 	return a.Scheme.Migrate != nil && (a.Kind == "postgres" || a.Kind == "mysql" || a.Kind == "sqlite")
 }

@@ -36,7 +36,7 @@ func (p *program) createStore() {
 	p.kv = cas.NewMemory()
 	s := p.newCAS()
 	p.t.Cleanup(func() { s.Close() })
-	if p.direct = s; s.Migrate(context.Background()) != nil {
+	if p.direct = s; s.MigrateNew(context.Background()) != nil {
 		p.t.Fatal("the new store cannot be migrated")
 	}
 }

@@ -125,7 +125,7 @@ func TestGroup(t *testing.T) {
 	servers.Check(t, err)
 	t.Cleanup(func() { server.Stop() })
 	// Otherwise Redis grants no lease at first, because it may have been restarted.
-	if _, err := registry.Migrate(t.Context(), server.URL, backend.MigrateOptions{}); err != nil {
+	if _, err := registry.Migrate(t.Context(), server.URL, backend.MigrateOptions{New: true}); err != nil {
 		t.Fatal(err)
 	}
 	lease := time.Minute // so that none expires on a busy machine

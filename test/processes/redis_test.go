@@ -20,7 +20,7 @@ import (
 )
 
 // A server that is new to a namespace grants no lease for a while. Errors and the log say so, and for how long. After
-// Migrate, which declares the namespace new, the first attempt succeeds.
+// MigrateNew, which declares the namespace new, the first attempt succeeds.
 func TestFirstLockOnRedis(t *testing.T) {
 	server, err := servers.Redis()
 	servers.Check(t, err)
@@ -60,7 +60,7 @@ func TestFirstLockOnRedis(t *testing.T) {
 			t.Fatalf("Lock returned %v", err)
 		}
 	}
-	if err := store.Migrate(t.Context()); err != nil {
+	if err := store.MigrateNew(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := client.TryLock(t.Context(), "name"); err != nil {

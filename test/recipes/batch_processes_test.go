@@ -35,7 +35,7 @@ func TestABatchSurvivesTwelveDeployments(t *testing.T) {
 	server, err := servers.Postgres()
 	servers.Check(t, err)
 	t.Cleanup(func() { server.Stop() })
-	_, err = registry.Migrate(t.Context(), server.URL, backend.MigrateOptions{})
+	_, err = registry.Migrate(t.Context(), server.URL, backend.MigrateOptions{New: true})
 	check(t, err)
 	start := func() *testprocess.Process {
 		return testprocess.Start(t, testprocess.Self(batchStoreVariable+"="+server.URL, "-test.run=^"+t.Name()+"$"))

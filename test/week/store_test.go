@@ -37,7 +37,7 @@ func newCASStore(clock *leaseClock) store {
 	}
 	first := open()
 	defer first.Close()
-	if err := first.Migrate(context.Background()); err != nil {
+	if err := first.MigrateNew(context.Background()); err != nil {
 		panic(err)
 	}
 	return func(l *link) (simba.Store, func()) {

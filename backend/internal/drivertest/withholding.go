@@ -27,7 +27,7 @@ func CheckNewStore[S interface {
 	url += "max_lease=4m"
 	migrate := func(dryRun bool) []string {
 		t.Helper()
-		m, err := migrateURL(ctx, url, backend.MigrateOptions{DryRun: dryRun})
+		m, err := migrateURL(ctx, url, backend.MigrateOptions{DryRun: dryRun, New: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,6 +48,15 @@ func CheckNewStore[S interface {
 	session := c.OpenSession(time.Minute)
 	if o := c.TryAcquire(session, "a"); o.Withheld < 3*time.Minute || o.Withheld > 4*time.Minute {
 		t.Errorf("got %+v, want the lease withheld for max_lease", o)
+	}
+	short, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	_, err = migrateURL(short, url, backend.MigrateOptions{})
+	if withheld, ok := errors.AsType[*backend.WithheldError](err); !ok || withheld.For < 3*time.Minute || withheld.For > 4*time.Minute {
+		t.Errorf("a migration with a deadline before max_lease returned %v, want a WithheldError for that time", err)
+	}
+	if o := c.TryAcquire(session, "a"); o.Withheld == 0 {
+		t.Errorf("got %+v after that migration, want the lease withheld", o)
 	}
 	if planned, done, again := migrate(true), migrate(false), migrate(false); len(done) != 1 || !slices.Equal(planned, done) || len(again) > 0 {
 		t.Errorf("a dry run lists %q, the migration %q, and the next one %q", planned, done, again)

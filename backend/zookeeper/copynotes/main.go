@@ -3,13 +3,13 @@
 //
 //	copynotes FROM_URL TO_URL
 //
-// Stop all clients first, and run simba migrate for TO_URL. Notes keep their versions and the rest of
-// their lifetimes, and replace only older ones. So the command is safe to interrupt and to repeat.
+// Stop all clients first, and run simba migrate --new for TO_URL. Notes keep their versions and the rest
+// of their lifetimes, and replace only older ones. So the command is safe to interrupt and to repeat.
 //
 // Unlike simba copy, it compares no tokens, and ignores the holders of leases at FROM_URL. So it also
 // works for a namespace that was restored from a backup. Check the tokens yourself:
 //
-//  1. Stop all clients, and run simba migrate --store TO_URL for a namespace that does not exist yet.
+//  1. Stop all clients, and run simba migrate --new --store TO_URL for a namespace that does not exist yet.
 //  2. Run simba lock probe --store TO_URL -- printenv SIMBA_TOKEN. The token must exceed all that
 //     your resources have seen. Each missing million is one second: wait that long, and begin again
 //     with a further new namespace.

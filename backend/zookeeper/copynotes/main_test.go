@@ -25,7 +25,7 @@ func TestCopy(t *testing.T) {
 		s, err := zookeeper.Open(ctx, url)
 		if err == nil {
 			t.Cleanup(func() { s.Close() })
-			err = s.Migrate(ctx)
+			err = s.MigrateNew(ctx)
 		}
 		if err != nil {
 			t.Fatal(err)

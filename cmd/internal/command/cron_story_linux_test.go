@@ -43,7 +43,7 @@ func TestCronStory(t *testing.T) {
 	t.Cleanup(func() { server.Stop() })
 	w := newTestEnv(t)
 	w.env = append(w.env, storeVar+"="+strings.Replace(server.URL, "postgres@", "postgres:hunter2@", 1))
-	w.run("migrate")
+	w.run("migrate", "--new")
 	w.stubSendmail()
 	w.writeFile("crontab", storyCrontab)
 	w.writeFile("work", storyWork)

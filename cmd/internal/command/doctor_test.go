@@ -70,7 +70,7 @@ func TestDoctor(t *testing.T) {
 			defer server.Stop()
 			w := newTestEnv(t)
 			w.env = append(w.env, "SIMBA_STORE="+fmt.Sprintf(test.url, server.Addr))
-			w.run("migrate")
+			w.run("migrate", "--new")
 			findings := w.doctor(0)
 			expectStatus(t, findings, backend.OK, append(test.ok, "connection", "calls", "rights", "handover")...)
 			if out := w.mustRun("status"); out != "No lease is held.\n" {
@@ -119,7 +119,7 @@ func TestDoctorFindsMistakes(t *testing.T) {
 
 func (w *testEnv) mustMigrate(url string) {
 	w.t.Helper()
-	if code, _, stderr := w.run("migrate", "--store", url); code != 0 {
+	if code, _, stderr := w.run("migrate", "--new", "--store", url); code != 0 {
 		w.t.Fatalf("simba migrate: exit code %d, %s", code, stderr)
 	}
 }

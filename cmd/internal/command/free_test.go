@@ -30,7 +30,7 @@ func TestFree(t *testing.T) {
 		t.Run(fmt.Sprintf("frozen %t", frozen), func(t *testing.T) {
 			t.Parallel()
 			w, server := startRedis(t)
-			w.run("migrate")
+			w.run("migrate", "--new")
 			first := w.start("run", "x", "--id", "first", "--lease", shortLease, "--", "sh", "-c", workUntilKilled)
 			token := first.beginToken()
 			w.waitForJournal(token, 5)

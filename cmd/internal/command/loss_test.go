@@ -152,7 +152,7 @@ func TestOutageIsNoFailureOfATask(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
 	w, server := startRedis(t)
-	w.run("migrate")
+	w.run("migrate", "--new")
 	p := w.start(append(strings.Fields("run x "+longNotice), "--", "sh", "-c", exitsOnTerm)...)
 	p.beginToken()
 	servers.Check(t, server.Pause())

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -24,12 +25,11 @@ use leases need fewer privileges. --print prints the SQL without connecting to
 the database, for administrators who run it themselves. For PostgreSQL, add
 --no-transaction if a tool such as goose wraps the SQL in its own transaction.
 
-Other servers, such as Redis: it also declares an empty namespace new, so that
-the first lock does not have to wait. Otherwise the store grants no leases there
-for the duration of a lease, because clients may still hold leases from another
-server. So after a loss of data or a change of the server, wait for the longest
-lease before you run simba migrate. Do not run it at each start of a service:
-just after a loss, it can give a lease two holders.
+Other servers, such as Redis, grant no leases for about one lease duration if
+the namespace is empty or may have lost data, because clients may still hold
+earlier leases. simba migrate waits for that time, and says for how long. So it
+is safe at each start of a service. --new skips the wait: it declares that no
+client has ever used the namespace. Give it only once, when you create that.
 
 --json prints an object with the fields store, dry_run and steps. The array
 steps is empty if the store was up to date. If the migration is incomplete, the
@@ -37,6 +37,7 @@ array skipped has the steps that are left.`
 
 type migrateFlags struct {
 	print, dryRun, json bool
+	isNew               bool
 	noTransaction       bool
 	timeout             nonNegative
 }
@@ -47,16 +48,17 @@ func (a *app) migrateCommand() *cobra.Command {
 		Use:     "migrate",
 		Short:   "Prepare a store, or bring it up to date",
 		Long:    migrateHelp,
-		Example: "  simba migrate --store postgres://admin@db/app\n  simba migrate --store mysql://db/app --print | mysql app\n  simba migrate --store redis://db --dry-run",
+		Example: "  simba migrate --store postgres://admin@db/app\n  simba migrate --store mysql://db/app --print | mysql app\n  simba migrate --store redis://db --new",
 		GroupID: groupMore,
 		Args:    noArgs,
 		RunE:    runE(func(ctx context.Context, _ []string) error { return a.migrate(ctx, f) }),
 	}
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the steps that are needed, and change nothing")
+	cmd.Flags().BoolVar(&f.isNew, "new", false, "declare that the namespace was never used, so that it grants leases immediately")
 	cmd.Flags().BoolVar(&f.json, "json", false, "print a JSON object")
 	cmd.Flags().BoolVar(&f.print, "print", false, "print the SQL without running it")
 	cmd.Flags().BoolVar(&f.noTransaction, "no-transaction", false, "with --print: leave out BEGIN and COMMIT (PostgreSQL)")
-	cmd.Flags().Var(&f.timeout, "timeout", "give up after this time; 0 for no limit")
+	cmd.Flags().Var(&f.timeout, "timeout", "give up after this time, plus that for which the store withholds leases; 0 for no limit")
 	return cmd
 }
 
@@ -74,20 +76,45 @@ func (a *app) migrate(ctx context.Context, f *migrateFlags) error {
 	case f.print:
 		return printScript(l, !f.noTransaction)
 	}
+	m, err := f.migrateAndWait(ctx, l)
+	if err != nil {
+		return exit.SignalOr(ctx, toUnavailable(err))
+	}
+	return f.writeResult(l.Kind, m)
+}
+
+// migrateAndWait migrates the store. If that withholds leases beyond the time limit, it migrates
+// again with a limit that covers the wait.
+func (f *migrateFlags) migrateAndWait(ctx context.Context, l stores.Location) (backend.Migration, error) {
+	var steps []string
+	for wait := time.Duration(0); ; {
+		m, err := f.migrateOnce(ctx, l, wait)
+		steps = append(steps, m.Steps...)
+		withheld, ok := errors.AsType[*backend.WithheldError](err)
+		if !ok || ctx.Err() != nil {
+			m.Steps = steps
+			return m, err
+		}
+		wait = withheld.For
+	}
+}
+
+// migrateOnce migrates the store within the time limit plus wait.
+func (f *migrateFlags) migrateOnce(ctx context.Context, l stores.Location, wait time.Duration) (backend.Migration, error) {
 	if limit := time.Duration(f.timeout.duration); limit > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v (see --timeout)", limit))
+		ctx, cancel = context.WithTimeoutCause(ctx, limit+wait, fmt.Errorf("timed out after %v (see --timeout)", limit))
 		defer cancel()
 	}
 	slow := time.AfterFunc(connectTimeout, func() {
 		fmt.Fprintln(os.Stderr, "simba: still waiting for the store; it is safe to interrupt simba migrate")
 	})
-	m, err := l.Migrate(ctx, backend.MigrateOptions{DryRun: f.dryRun})
-	slow.Stop()
-	if err != nil {
-		return exit.SignalOr(ctx, toUnavailable(err))
-	}
-	return f.writeResult(l.Kind, m)
+	defer slow.Stop()
+	return l.Migrate(ctx, backend.MigrateOptions{DryRun: f.dryRun, New: f.isNew, OnWait: func(remaining time.Duration) {
+		slow.Stop()
+		fmt.Fprintf(os.Stderr, "simba: waiting for %v: the store is new or may have lost leases that are still valid; "+
+			"for a namespace that was never used, --new skips the wait\n", max(remaining.Round(time.Second), time.Second))
+	}})
 }
 
 func printScript(l stores.Location, inTransaction bool) error {

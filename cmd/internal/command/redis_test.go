@@ -27,7 +27,7 @@ func startRedis(t *testing.T) (*testEnv, *servers.Server) {
 func TestRedis(t *testing.T) {
 	t.Parallel()
 	w, server := startRedis(t)
-	w.run("migrate")
+	w.run("migrate", "--new")
 	if out := w.mustRun("lock", "job", "--log-level", "error", "--", binary, "status"); !strings.Contains(out, "job") || strings.Contains(out, "No lease") {
 		t.Errorf("while it is held, status prints %q", out)
 	}
@@ -50,7 +50,7 @@ func TestRedis(t *testing.T) {
 }
 
 // TestFirstLockOnRedis: a server that is new to a namespace grants no leases at first. The command reports that, and for how
-// long, and simba migrate ends it.
+// long, and simba migrate --new ends it.
 func TestFirstLockOnRedis(t *testing.T) {
 	t.Parallel()
 	w, _ := startRedis(t)
@@ -60,7 +60,7 @@ func TestFirstLockOnRedis(t *testing.T) {
 	}
 	waiting := w.start("run", "job", "--lease", "1h", "--", "echo", "ran")
 	w.waitFor("a message", func() bool { return strings.Contains(waiting.stderr.String(), "grants no lease yet") })
-	if code, _, stderr := w.run("migrate"); code != 0 || stderr != "simba: the store is ready and grants leases in this namespace" {
+	if code, _, stderr := w.run("migrate", "--new"); code != 0 || stderr != "simba: the store is ready and grants leases in this namespace" {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 	if out := w.mustRun("lock", "another", "--timeout", "0", "--", "echo", "ran"); out != "ran\n" {
@@ -94,4 +94,16 @@ func TestDemoOnRedis(t *testing.T) {
 			t.Errorf("it does not say %q:\n%s", want, out)
 		}
 	}
+}
+
+// simba migrate waits even if that takes longer than --timeout, and then a lock is granted.
+func TestMigrateWaitsOnRedis(t *testing.T) {
+	t.Parallel()
+	w, server := startRedis(t)
+	url := server.URL + "?max_lease=6s"
+	code, stdout, stderr := w.run("migrate", "--store", url, "--timeout", "5s")
+	if code != 0 || strings.Count(stdout, "record format") != 1 || !strings.Contains(stderr, "simba: waiting for ") || !strings.Contains(stderr, "--new") {
+		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
+	}
+	w.mustRun("lock", "job", "--store", url, "--lease", "6s", "--timeout", "0", "--", "true")
 }

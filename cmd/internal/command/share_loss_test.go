@@ -16,7 +16,7 @@ func TestShareWarnsOnceOfAnOutage(t *testing.T) {
 	t.Parallel()
 	const partitions = 3
 	w, server := startRedis(t)
-	w.run("migrate")
+	w.run("migrate", "--new")
 	p := w.start("share", "x", "--partitions", "3", "--lease", "4s", "--", "sh", "-c", "echo begin; exec sleep 100")
 	awaitStarts := func() {
 		for range partitions {

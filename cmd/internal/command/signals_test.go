@@ -52,7 +52,7 @@ func TestSignalFreesLease(t *testing.T) {
 			}
 			w := newTestEnv(t)
 			w.env = append(w.env, "SIMBA_STORE="+url)
-			w.run("migrate")
+			w.run("migrate", "--new")
 			for _, command := range []string{"lock", "run"} {
 				p := w.start(command, "x", "--lease", "10s", "--log-level", "error", "--", "sh", "-c", exitsOnTerm)
 				p.beginToken()

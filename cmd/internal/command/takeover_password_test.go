@@ -30,7 +30,7 @@ func TestWillFollowsThePasswordFile(t *testing.T) {
 	}
 	setPassword("first")
 	l := must(stores.Parse("redis://app@" + server.Addr + "?password_file=" + path))
-	must(l.Migrate(ctx, backend.MigrateOptions{}))
+	must(l.Migrate(ctx, backend.MigrateOptions{New: true}))
 	store := must(l.Open(ctx))
 	defer store.Close()
 	client := must(simba.Open(ctx, store))

@@ -19,7 +19,7 @@ func TestZooKeeperGrantsLess(t *testing.T) {
 	defer server.Stop()
 	w := newTestEnv(t)
 	w.env = append(w.env, "SIMBA_STORE="+server.URL)
-	w.run("migrate")
+	w.run("migrate", "--new")
 	node := func(label string) *process {
 		return w.start("run", "job", "--lease", "1m", "--id", label, "--", "sh", "-c", "echo "+label+"; exec cat")
 	}
@@ -56,7 +56,7 @@ func TestZooKeeperDemo(t *testing.T) {
 	servers.Check(t, err)
 	defer server.Stop()
 	w := newTestEnv(t)
-	w.run("migrate", "--store", server.URL)
+	w.run("migrate", "--new", "--store", server.URL)
 	if output := w.mustRun("demo", "--log-level", "error", "--store", server.URL); !strings.Contains(output, "never two leaders at once") {
 		t.Errorf("got %s", output)
 	}

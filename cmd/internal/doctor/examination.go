@@ -109,7 +109,7 @@ func (e *examination) check(ctx context.Context) error {
 		e.report.Add(backend.Finding{
 			Check: "grants", Status: backend.Warning,
 			Text:   (&backend.WithheldError{For: outcomes[0].Withheld}).Error()[len("simba: "):],
-			Advice: "wait, or run simba migrate if no client has used the namespace in that time",
+			Advice: "wait, or run simba migrate --new if no client has ever used the namespace",
 		})
 		return nil
 	case !outcomes[0].Won:

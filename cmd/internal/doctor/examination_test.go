@@ -292,7 +292,7 @@ func TestExaminationEndsEarly(t *testing.T) {
 		{func(s *fakeStore) { s.outcome.Won = false }, 2, []string{"error: another simba doctor uses the lease simba-doctor-N at the moment; run it again"}},
 		{func(s *fakeStore) { s.outcome = backend.Outcome{Withheld: time.Minute} }, 2, []string{
 			"grants: warning: the store sees this namespace for the first time, or was restarted, and grants no lease for another 1m0s: earlier leases may still be valid" +
-				" -> wait, or run simba migrate if no client has used the namespace in that time", healthy[6],
+				" -> wait, or run simba migrate --new if no client has ever used the namespace", healthy[6],
 		}},
 	} {
 		for range 8 { // a select chooses at random among the cases that are ready

@@ -30,9 +30,6 @@ func CheckMigration(ctx context.Context, migrate MigrateFunc, examined error, re
 		f.Text, f.Advice = cannotTell+"this user lacks a privilege, and may not see all of it", askAdministrator
 	case len(m.Steps) > 0:
 		f.Text, f.Advice = "simba migrate would "+strings.Join(m.Steps, "; "), "see simba migrate --help, and run it"
-		if strings.Contains(f.Text, backend.StepDeclaresNew) {
-			f.Advice = "if the store has lost its data, wait for the longest lease of its clients first, or two can lead; then run simba migrate"
-		}
 	case len(m.Skipped) > 0:
 		f.Text, f.Advice = "this user cannot "+strings.Join(m.Skipped, "; "), "run simba migrate as an administrator"
 	default:

@@ -11,7 +11,7 @@ import (
 
 func open(ctx context.Context, url string) (registry.Store, error) {
 	store := cas.New(cas.NewMemory()) // connect your store to url instead
-	return store, store.Migrate(ctx)
+	return store, store.MigrateNew(ctx)
 }
 
 func main() {
