@@ -297,7 +297,7 @@ func TestReservationIsOutOfDate(t *testing.T) {
 
 // Only macOS acts on the setting, but each system reports it.
 func TestConnectionsSyncFully(t *testing.T) {
-	s := newStore(t, environment{})
+	s := newStore(t, systemEnvironment())
 	s.MustRenew(s.OpenSession(time.Hour))
 	for name, c := range map[string]*conn{"writer": s.writer.conn, "renewer": s.renewer.conn} {
 		if got := c.queryNumber(t, "PRAGMA fullfsync"); got != 1 {

@@ -100,7 +100,7 @@ func TestDemoOnRedis(t *testing.T) {
 func TestMigrateWaitsOnRedis(t *testing.T) {
 	t.Parallel()
 	w, server := startRedis(t)
-	url := server.URL + "?max_lease=6s"
+	url := "redis://:tiger@" + server.Addr + "?max_lease=6s"
 	code, stdout, stderr := w.run("migrate", "--store", url, "--timeout", "5s")
 	if code != 0 || strings.Count(stdout, "record format") != 1 || !strings.Contains(stderr, "simba: waiting for ") || !strings.Contains(stderr, "--new") {
 		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
