@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
@@ -112,6 +113,7 @@ type link struct {
 	name    string // of the bucket
 	life    *lifetime.Lifetime
 	probing atomic.Bool
+	opened  atomic.Pointer[time.Time] // when the bucket was last found or created; nil before that
 }
 
 func newLink(conn *nats.Conn, name string) *link {
@@ -122,6 +124,15 @@ func newLink(conn *nats.Conn, name string) *link {
 func (l *link) close() {
 	l.life.End()
 	l.life.Wait()
+}
+
+// markOpened records that the bucket exists now.
+func (l *link) markOpened() { l.opened.Store(new(time.Now())) }
+
+// isSpreading reports whether the bucket may be so new that some servers of a cluster deny it.
+func (l *link) isSpreading() bool {
+	opened := l.opened.Load()
+	return opened != nil && time.Since(*opened) < answerTimeout
 }
 
 // callTimeout limits a call whose context has no deadline.
@@ -147,6 +158,7 @@ func call[T any](ctx context.Context, l *link, request func(context.Context) (T,
 		case errors.Is(err, nats.ErrConnectionClosed):
 			return answer, fmt.Errorf("%w; a connection for New needs the options MaxReconnects(-1) and IgnoreAuthErrorAbort()", err)
 		case errors.Is(err, errNoLeader), errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrDisconnected):
+		case errors.Is(err, jetstream.ErrStreamNotFound) && l.isSpreading():
 		default:
 			return answer, markRestart(err)
 		}

@@ -79,14 +79,18 @@ func (b *bucket) isListed(ctx context.Context, subject string) (bool, error) {
 			return false, err
 		}
 		var answer struct {
-			Error *jetstream.APIError   `json:"error"`
-			State jetstream.StreamState `json:"state"`
+			Error   *jetstream.APIError    `json:"error"`
+			State   jetstream.StreamState  `json:"state"`
+			Cluster *jetstream.ClusterInfo `json:"cluster"`
 		}
 		if err := json.Unmarshal(reply.Data, &answer); err != nil {
 			return false, err
 		}
 		if answer.Error != nil {
 			return false, answer.Error
+		}
+		if answer.Cluster != nil && answer.Cluster.Leader == "" { // a replica has answered, and may be behind
+			return false, errNoLeader
 		}
 		return len(answer.State.Subjects) > 0, nil
 	})

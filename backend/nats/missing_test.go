@@ -1,6 +1,7 @@
 package nats
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -139,5 +140,21 @@ func BenchmarkMissingRecord(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// A server of a cluster can deny a bucket that a different one has just created.
+func TestNewBucketIsAwaited(t *testing.T) {
+	b := openTestBucket(t, false)
+	b.opened.Store(new(time.Now().Add(time.Hour))) // so that a slow machine does not end the wait
+	denials := 2
+	_, err := call(t.Context(), b.link, func(context.Context) (struct{}, error) {
+		if denials--; denials >= 0 {
+			return struct{}{}, jetstream.ErrStreamNotFound
+		}
+		return struct{}{}, nil
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }

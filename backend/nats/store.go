@@ -120,6 +120,7 @@ func bindBucket(ctx context.Context, l *link, options Options) (*bucket, error) 
 	if err != nil {
 		return nil, err
 	}
+	l.markOpened()
 	config := stream.CachedInfo().Config
 	if config.MaxAge != 0 {
 		return nil, fmt.Errorf("%w: the bucket deletes its keys after %v; want a bucket without a TTL", ErrURL, config.MaxAge)
