@@ -87,7 +87,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	s.opened.Store(true)
 	s.sweepSoon()
 	s.deleteLostSoon()
-	return backend.Grant{Session: sess.id, Remaining: lease}, nil
+	return backend.Grant{Session: sess.id, Remaining: lease, NotDurable: s.notDurable}, nil
 }
 
 // newRevision returns the revision of a new set of leases.
@@ -169,7 +169,7 @@ func (s *Store) Renew(ctx context.Context, id string, known uint64, full bool) (
 		sess.alerted--
 		sess.mu.Unlock()
 	}
-	renewal.Remaining = sess.lease
+	renewal.Remaining, renewal.NotDurable = sess.lease, s.notDurable
 	return renewal, err
 }
 

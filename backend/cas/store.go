@@ -68,14 +68,15 @@ type Store struct {
 	clock actor.Clock
 	wall  func() uint64 // microseconds since 1970
 
-	maxLease time.Duration
-	life     *lifetime.Lifetime
-	opened   atomic.Bool   // a session was opened; until then, Inspect and Watch only read
-	strays   atomic.Bool   // the store has ended a session without an index; see sweepStrays
-	newNotes atomic.Int64  // above 0 if it is time to check the capacity
-	deleting chan struct{} // has a value for each record of a free name that is being deleted
-	room     roomMaker
-	lost     lostSessions
+	maxLease   time.Duration
+	notDurable error
+	life       *lifetime.Lifetime
+	opened     atomic.Bool   // a session was opened; until then, Inspect and Watch only read
+	strays     atomic.Bool   // the store has ended a session without an index; see sweepStrays
+	newNotes   atomic.Int64  // above 0 if it is time to check the capacity
+	deleting   chan struct{} // has a value for each record of a free name that is being deleted
+	room       roomMaker
+	lost       lostSessions
 
 	mu       sync.Mutex
 	sessions map[string]*session    // those that this store has opened, and that have not ended
@@ -121,6 +122,9 @@ type Options struct {
 	// withholds leases after a loss of all data. Give all clients the same value. With 0 there is
 	// no limit, and a session waits for its own lease duration, but at least for 15 s.
 	MaxLease time.Duration
+	// NotDurable is for a server that loses records when its process is killed. Clients then refuse
+	// keys and checkpoints with this error; see [backend.Grant.NotDurable].
+	NotDurable error
 }
 
 // NewWithOptions is like [New]. The error for an invalid option matches [backend.ErrURL].
@@ -129,7 +133,7 @@ func NewWithOptions(kv KV, options Options) (*Store, error) {
 		return nil, backend.NewError(backend.ErrURL, err.Error())
 	}
 	s := New(kv)
-	s.maxLease = options.MaxLease
+	s.maxLease, s.notDurable = options.MaxLease, options.NotDurable
 	return s, nil
 }
 

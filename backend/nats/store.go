@@ -38,6 +38,10 @@ type Options struct {
 	// MaxLease is the longest lease duration that the store accepts, and the time for which it
 	// withholds leases after a loss of all data; see [cas.Options]. In a URL, it is max_lease.
 	MaxLease time.Duration
+	// OptionalDurability accepts keys of Once and checkpoints in a bucket with storage: memory or
+	// persist_mode: async. After a crash of the servers, completed keys run again, and checkpoints go
+	// back. In a URL, it is durability=optional.
+	OptionalDurability bool
 }
 
 // Open connects to the servers of a URL, and opens a bucket:
@@ -71,7 +75,11 @@ func New(ctx context.Context, conn *nats.Conn, options Options) (*Store, error) 
 	if err != nil {
 		return nil, fmt.Errorf("simba: nats: bucket %.100s: %w", options.Bucket, err)
 	}
-	store, err := cas.NewWithOptions(b, cas.Options{MaxLease: options.MaxLease})
+	casOptions := cas.Options{MaxLease: options.MaxLease}
+	if !options.OptionalDurability {
+		casOptions.NotDurable = notDurable(b.config)
+	}
+	store, err := cas.NewWithOptions(b, casOptions)
 	if err != nil {
 		b.close()
 		return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/simba-go/simba/backend/internal/durability"
 	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/pemfile"
@@ -25,7 +26,7 @@ func parseURL(url string) (servers string, connect []nats.Option, options Option
 	if servers, err = parseServers(url); err != nil {
 		return "", nil, options, err
 	}
-	parameters, err := hosturl.ParseParameters(query, "bucket", "replicas", maxlease.Parameter, "creds", "tls", "ca", "cert", "key")
+	parameters, err := hosturl.ParseParameters(query, "bucket", "replicas", maxlease.Parameter, durability.Parameter, "creds", "tls", "ca", "cert", "key")
 	if err != nil {
 		return "", nil, options, err
 	}
@@ -38,6 +39,11 @@ func parseURL(url string) (servers string, connect []nats.Option, options Option
 	if text := parameters.Get("replicas"); parameters.Has("replicas") {
 		if options.Replicas, err = strconv.Atoi(text); err != nil || options.Replicas < 1 || options.Replicas > 5 {
 			return "", nil, options, fmt.Errorf("invalid parameter replicas=%.40q: want 1 to 5", text)
+		}
+	}
+	if parameters.Has(durability.Parameter) {
+		if options.OptionalDurability, err = durability.Parse(parameters.Get(durability.Parameter)); err != nil {
+			return "", nil, options, err
 		}
 	}
 	options.Bucket = cmp.Or(parameters.Get("bucket"), defaultBucket)

@@ -166,6 +166,7 @@ func TestReceivedNotifications(t *testing.T) {
 	set.Update([]string{"seen", "awaited"}, nil)
 	set.Observe("seen")
 	c := &notifyConn{listener: new(listener), set: set, freed: make(chan []string, 2), granted: map[string]bool{"given": true, "stale": true}}
+	c.mayGrant = func() bool { return true }
 	for _, tt := range []struct{ channel, payload, want string }{
 		{o.channel(), testPrefix + "X", ""},
 		{o.channel(), "a,b", "[a b]"},
