@@ -1,4 +1,4 @@
-package nats
+package nats_test
 
 import (
 	"errors"
@@ -6,18 +6,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go"
+	natsclient "github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
+	"github.com/simba-go/simba/backend/nats"
 )
 
 func TestBucketsThatLoseRecordsAreNotDurable(t *testing.T) {
 	t.Parallel()
 	ctx := drivertest.Context(t)
 	address := startServer(t, t.TempDir(), -1).Addr().String()
-	conn := must(nats.Connect(address))
+	conn := must(natsclient.Connect(address))
 	defer conn.Close()
 	for _, tt := range []struct {
 		bucket  string
@@ -32,7 +33,7 @@ func TestBucketsThatLoseRecordsAreNotDurable(t *testing.T) {
 		tt.config.MaxMsgsPerSubject = 1
 		must(must(jetstream.New(conn)).CreateStream(ctx, tt.config))
 		for parameter, refused := range map[string]bool{"": tt.setting != "", "&durability=optional": false} {
-			store := must(Open(ctx, "nats://"+address+"/?bucket="+tt.bucket+parameter))
+			store := must(nats.Open(ctx, "nats://"+address+"/?bucket="+tt.bucket+parameter))
 			defer store.Close()
 			grant := must(store.Open(ctx, time.Hour, ""))
 			renewal := must(store.Renew(ctx, grant.Session, 0, false))
@@ -43,7 +44,7 @@ func TestBucketsThatLoseRecordsAreNotDurable(t *testing.T) {
 			}
 		}
 	}
-	if _, err := Open(ctx, "nats://"+address+"/?durability=no"); !errors.Is(err, backend.ErrURL) {
+	if _, err := nats.Open(ctx, "nats://"+address+"/?durability=no"); !errors.Is(err, backend.ErrURL) {
 		t.Errorf("an invalid value: %v", err)
 	}
 }

@@ -22,13 +22,18 @@ func (g *Registry) releaseWait() time.Duration {
 	return longestReleaseWait // the deadline has passed, so there is no reason to hurry
 }
 
-// heldTerms returns the valid terms of the locks that the program has to release. It needs the mutex.
+// heldTerms returns the terms of the locks that the program has to release. It needs the mutex.
 func (g *Registry) heldTerms() (terms []*term.Term) {
 	for r := range g.resources {
 		if r.Phase() == Release {
 			terms = append(terms, r.(Holder).Terms()...)
 		}
 	}
+	return terms
+}
+
+// onlyValid removes the terms that have ended. It reads the program's clock, so call it without the mutex.
+func onlyValid(terms []*term.Term) []*term.Term {
 	return slices.DeleteFunc(terms, func(t *term.Term) bool { return !t.Valid() })
 }
 
@@ -49,7 +54,7 @@ func (g *Registry) awaitReleases(ctx context.Context, terms []*term.Term) {
 	for _, t := range terms {
 		waitFor(ctx, t.Context().Done())
 	}
-	if left := slices.DeleteFunc(terms, func(t *term.Term) bool { return !t.Valid() }); len(left) > 0 {
+	if left := onlyValid(terms); len(left) > 0 {
 		g.config.NotReleased(left)
 	}
 	g.NoteProgress()

@@ -20,6 +20,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/setting"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/internal/testkit/transcript"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -225,7 +226,7 @@ func (s *script) call(store simba.Store, verb, name, arg string) (any, error) {
 	case "List":
 		return o.List(s.ctx, names...)
 	case "Lookup", "All":
-		c := must(simba.Open(ctx, store, options("ann")...))
+		c := must(simba.Open(setting.AllowUnfinishedCopy(ctx), store, options("ann")...)) // the faults are for the call
 		defer c.Close(ctx)
 		if verb == "All" {
 			return jobs.All(s.ctx, c)

@@ -83,7 +83,8 @@ type losesNotes struct {
 func (s losesNotes) Release(ctx context.Context, session string, leases []backend.Lease) error {
 	for _, l := range leases {
 		if l.Name == s.name {
-			s.PutNote(ctx, session, l, backend.Note{Version: 1 << 20})
+			kept, _, _ := s.PutNote(ctx, session, l, backend.Note{})
+			s.PutNote(ctx, session, l, backend.Note{Version: kept.Version + 1})
 		}
 	}
 	return s.Store.Release(ctx, session, leases)

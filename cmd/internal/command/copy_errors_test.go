@@ -76,7 +76,7 @@ func TestInterruptedCopyIsNamed(t *testing.T) {
 			t.Errorf("after SIGTERM, the copy says %q", p.stderr.String())
 		}
 		w.answers(0, "this store is incomplete", "jobs", "--store", backup)
-		w.saveFeed(backup, "17") // a client can use the store
+		w.answers(69, "a copy to it has not finished", "lock", "feed", "--store", backup, "--", "true")
 		restore := []string{"copy", "--store", backup, "--to", w.sqliteURL("restored")}
 		forget := w.answers(64, `repeat that copy.*: simba (jobs forget \S+)`, restore...)
 		if remedy == "repeat" {
@@ -85,6 +85,7 @@ func TestInterruptedCopyIsNamed(t *testing.T) {
 		} else {
 			w.succeeds(append(forget, "--yes", "--store", backup)...)
 		}
+		w.saveFeed(backup, "17") // a client can use the store
 		w.succeeds(restore...)
 		if _, _, stderr := w.run("jobs", "--store", backup); stderr != "" {
 			t.Errorf("after the remedy %q, simba jobs says %q", remedy, stderr)

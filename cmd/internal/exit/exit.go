@@ -74,7 +74,7 @@ func From(err error) *Error {
 		return With(NotAcquired, err)
 	case errors.Is(err, simba.ErrNotAcquired): // the store has refused the lease, or has not answered
 		return With(Unavailable, err)
-	case errors.Is(err, simba.ErrNotDurable):
+	case errors.Is(err, simba.ErrNotDurable), errors.Is(err, simba.ErrUnfinishedCopy):
 		return With(Unavailable, err)
 	case errors.As(err, &ended):
 		return With(TermLost, err)
