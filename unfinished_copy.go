@@ -15,7 +15,7 @@ import (
 // ErrUnfinishedCopy means that a copy to the store has begun and has not finished, so the store may
 // lack the records of finished work. [Open] and [Connect] refuse such a store.
 var ErrUnfinishedCopy = setting.Mismatch(errors.New("simba: the store lacks job records, because a copy to it has not finished; " +
-	"run that simba copy again, or accept that finished work runs again with: simba jobs forget " + job.CopyName))
+	"run that simba copy again, or accept that finished work runs again with: simba jobs forget " + job.CopyName + " --store URL_OF_THIS_STORE"))
 
 // refuseUnfinishedCopy reads the mark of a copy. Like the opening of a session, it retries until ctx is done.
 func (c *Client) refuseUnfinishedCopy(ctx context.Context) error {

@@ -55,7 +55,7 @@ type WithheldError struct{ For time.Duration }
 
 // Error gives the reason and the remaining time in whole seconds.
 func (e *WithheldError) Error() string {
-	return fmt.Sprintf("simba: the store sees this namespace for the first time, or was restarted, and grants no lease for another %v: earlier leases may still be valid",
+	return fmt.Sprintf("simba: the store is new, or has restarted or failed over, and grants no lease for another %v: earlier leases may still be valid",
 		max(e.For.Round(time.Second), time.Second))
 }
 

@@ -63,7 +63,7 @@ func TestIgnoredSchema(t *testing.T) {
 	mustMigrate(t, url)
 	for parameters, isRefused := range map[string]bool{
 		"schema=staging": true, "search_path=staging,public": true, "options=-csearch_path%3Dstaging": true, "currentSchema=staging": true,
-		"schema=public": false, "search_path=%22$user%22,public": false, "schema=staging&simba_schema=simba": false,
+		"search_path=public,staging": true, "schema=public": false, "search_path=%22$user%22,public": false, "schema=staging&simba_schema=simba": false,
 	} {
 		_, migrateErr := MigrateURL(t.Context(), url+"&"+parameters, backend.MigrateOptions{})
 		s, openErr := Open(t.Context(), url+"&"+parameters)

@@ -7,7 +7,11 @@ import (
 	"github.com/simba-go/simba/backend/internal/durability"
 )
 
-var errNoAppendOnly = durability.Refusal("Redis has appendonly no", "set appendonly yes")
+// enableAppendOnly names the safe way: a server that starts with appendonly yes ignores its snapshot.
+const enableAppendOnly = "run CONFIG SET appendonly yes on the running server, and only then add it to the configuration " +
+	"(a restart with the new setting alone loses all data)"
+
+var errNoAppendOnly = durability.Refusal("Redis has appendonly no", enableAppendOnly)
 
 // notDurable returns the value of [backend.Grant.NotDurable], by the last reading of INFO.
 func (s *Store) notDurable() error {
@@ -28,6 +32,7 @@ func crashFinding(info string, config map[string]string, identity identitySource
 	switch aof := infoField(info, "aof_enabled"); {
 	case aof == "0":
 		records = "all since the last snapshot are lost with appendonly no" + lost
+		f.Advice = enableAppendOnly + "; set appendfsync always and no-appendfsync-on-rewrite no"
 	case aof == "" || config["appendfsync"] == "":
 		records = "the latest can be lost unless appendonly is yes and appendfsync is always, which this user cannot read"
 	case config["appendfsync"] != "always":

@@ -8,6 +8,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/job"
 )
 
@@ -101,9 +102,12 @@ func (c *copier) claimTarget(ctx context.Context) (err error) {
 			return atTarget(err)
 		}
 	}
+	if err := access.Client(c.client).Env.View().NotDurable; err != nil { // its clients would refuse the records
+		return atTarget(err)
+	}
 	claim, err := c.client.TryLock(ctx, job.CopyName)
 	if withheld, ok := errors.AsType[*backend.WithheldError](err); ok {
-		return atTarget(errorf(withheld, "it withholds leases, because it is new or has lost data; run simba migrate for it first"))
+		return atTarget(errorf(withheld, "it withholds leases, because it is new, or has restarted or failed over; run simba migrate for it first, or wait for a lease duration"))
 	}
 	if held, ok := errors.AsType[*simba.HeldError](err); ok {
 		c.report(CopyProgress{Step: CopyAwaitsLease, Wait: held.Holder.Remaining})

@@ -103,7 +103,7 @@ func TestRedisWithoutAppendOnly(t *testing.T) {
 	t.Cleanup(func() { server.Stop() })
 	w := newTestEnv(t)
 	w.env = append(w.env, "SIMBA_STORE="+server.URL)
-	w.mustRun("lock", "job", "--lease", "1s", "--", "true")
+	w.succeeds("lock", "job", "--lease", "1s", "--", "true")
 	for _, args := range [][]string{
 		{"once", "billing", "--key", "january", "--", "echo", "ran"},
 		{"once", "billing", "--per", "1h", "--", "echo", "ran"},
@@ -114,6 +114,18 @@ func TestRedisWithoutAppendOnly(t *testing.T) {
 		if code != exit.Unavailable || out != "" || !strings.Contains(stderr, "appendonly yes") || !strings.Contains(stderr, "durability=optional") {
 			t.Errorf("%q: exit code %d, output %q, stderr %q", args, code, out, stderr)
 		}
+	}
+	const refused = "checkpoints are refused"
+	if _, out, _ := w.run("doctor", "--lease", "1s"); !strings.Contains(out, refused) || !strings.Contains(out, "CONFIG SET") {
+		t.Errorf("the doctor says %q", out)
+	}
+	if _, out, _ := w.run("doctor", "--lease", "1s", "--store", server.URL+"?durability=optional"); strings.Contains(out, refused) {
+		t.Errorf("with the parameter, the doctor says %q", out)
+	}
+	source := w.sqliteURL("source")
+	w.saveFeed(source, "17")
+	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
+		w.answers(exit.Unavailable, "the target: .*durability=optional", "copy", "--store", source, "--to", server.URL, flag)
 	}
 	if out := w.mustRun("once", "billing", "--key", "january", "--store", server.URL+"?durability=optional", "--", "echo", "ran"); out != "ran\n" {
 		t.Errorf("with the parameter, it prints %q", out)

@@ -49,6 +49,13 @@ func (e *examination) run(ctx context.Context) error {
 	}
 	e.session, e.granted = grant.Session, grant.Remaining
 	err = errors.Join(e.check(ctx), e.close(ctx))
+	if grant.NotDurable != nil {
+		e.report.Add(backend.Finding{
+			Check: "durability", Status: backend.Warning,
+			Text:   "Once, simba once and checkpoints are refused; locks, elections and schedules work",
+			Advice: grant.NotDurable.Error(),
+		})
+	}
 	if err == nil {
 		e.checkCopy(ctx)
 		e.checkLease()

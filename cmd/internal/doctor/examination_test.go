@@ -291,7 +291,7 @@ func TestExaminationEndsEarly(t *testing.T) {
 		{interruptIn("Release"), 5, []string{"error: signal"}},
 		{func(s *fakeStore) { s.outcome.Won = false }, 2, []string{"error: another simba doctor uses the lease simba-doctor-N at the moment; run it again"}},
 		{func(s *fakeStore) { s.outcome = backend.Outcome{Withheld: time.Minute} }, 2, []string{
-			"grants: warning: the store sees this namespace for the first time, or was restarted, and grants no lease for another 1m0s: earlier leases may still be valid" +
+			"grants: warning: the store is new, or has restarted or failed over, and grants no lease for another 1m0s: earlier leases may still be valid" +
 				" -> wait, or run simba migrate --new if no client has ever used the namespace", healthy[6],
 		}},
 	} {
