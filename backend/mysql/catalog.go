@@ -180,7 +180,7 @@ func (c *catalog) plan() (plan sqlstore.Plan) {
 		}
 	}
 	if _, exists := c.bodies[retiredProcedure]; exists {
-		plan.Add("remove the procedure "+retiredProcedure, "DROP PROCEDURE "+retiredProcedure)
+		plan.Add(removeRetired, "DROP PROCEDURE "+retiredProcedure)
 	}
 	if c.format.Version != Version {
 		plan.Add(fmt.Sprint("record version ", Version), setVersion(Version)...)
@@ -192,6 +192,9 @@ func (c *catalog) plan() (plan sqlstore.Plan) {
 	}
 	return plan
 }
+
+// removeRetired is the text of the one step on which no client depends.
+const removeRetired = "remove the procedure " + retiredProcedure
 
 func (c *catalog) createObject(object sqlstore.Object) []string {
 	statements := []string{object.SQL}
