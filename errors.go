@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/task"
@@ -47,8 +48,8 @@ type (
 	// of the lease, the Token of the term, the time Remaining, and Least, the argument of
 	// [Term.EnsureValid]: Remaining had to be greater.
 	InsufficientTimeError = term.InsufficientTimeError
-	// NameError means that Name is not valid for a lease, is reserved, or clashes with a group of the
-	// client. The field Why says what is wrong with it.
+	// NameError means that Name is not valid for a lease, is reserved, or clashes with a group or a
+	// different kind of lock of the client. The field Why says what is wrong with it.
 	NameError = backend.NameError
 	// ParamsError says which options of a client are invalid. The field Broken has one error for each
 	// rule that they break.
@@ -68,12 +69,21 @@ type HeldError struct {
 	Holder Holder // Holder.Remaining says for how long, if the holder does not renew its session
 	// ThisClient says that the name is in use by this client. Holder then has only the Name.
 	ThisClient bool
+	// Permits is the limit of a semaphore if all of its permits are taken, and otherwise 0. Holder then
+	// has one of them.
+	Permits int
 }
 
-// Error names the lease, its holder and the time that is left.
+// Error names the lease, its holder and the time that is left, or says why a semaphore has no permit.
 func (e *HeldError) Error() string {
 	if e.ThisClient {
 		return fmt.Sprintf("simba: lease %q is in use by another lock or election of this client", e.Holder.Name)
+	}
+	if e.Permits > 0 {
+		return (&slots.FullError{Limit: e.Permits, Holder: backend.Holder(e.Holder)}).Error()
+	}
+	if l, ok := slots.ParseName(e.Holder.Name); ok && l.Kind == slots.Permit && l.Slot < 0 {
+		return fmt.Sprintf("simba: the free permits of %q are left to %.256q, which has asked earlier", l.Name, e.Holder.Label)
 	}
 	return (&lock.HeldError{Holder: backend.Holder(e.Holder)}).Error()
 }
@@ -123,6 +133,8 @@ func errorOf(answer actor.Message) error {
 		return &HeldError{Holder: Holder{Name: err.Name}, ThisClient: true}
 	case *lock.HeldError:
 		return &HeldError{Holder: Holder(err.Holder)}
+	case *slots.FullError:
+		return &HeldError{Holder: Holder(err.Holder), Permits: err.Limit}
 	case error:
 		return err
 	}

@@ -750,34 +750,6 @@ func ExampleDrain() {
 	// Output: the report is written
 }
 
-// A deployment raises the limit from 1 to 2 while an old process holds a permit.
-func ExampleSemaphore_ChangingLimit() {
-	ctx := context.Background()
-	client, err := simba.Connect(ctx, "memory:")
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close(ctx)
-
-	old, err := client.Semaphore("exports", 1).Acquire(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer old.Release(ctx)
-
-	export := func(_ context.Context, slot int, _ *simba.Term) error {
-		fmt.Println("exporting in slot", slot)
-		return nil
-	}
-	exports := client.Semaphore("exports", 2)
-	fmt.Println(exports.WithPermit(ctx, export))
-	fmt.Println(exports.ChangingLimit().WithPermit(ctx, export))
-	// Output:
-	// simba: lock "exports" was not acquired: semaphore "exports" has the limit 1, and this caller wants 2
-	// exporting in slot 1
-	// <nil>
-}
-
 // At most 100 requests call the vendor at the same time, in all processes together.
 func ExampleSemaphore_Unordered() {
 	ctx := context.Background()

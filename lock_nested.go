@@ -6,8 +6,8 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/eventlog"
 	"github.com/simba-go/simba/internal/nestedwait"
+	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/lock"
-	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/term"
 )
 
@@ -46,8 +46,8 @@ func (c *Client) heldNames() map[*term.Term][]string {
 	return held
 }
 
-// warnOfNestedWait asks the store for the holder, and logs the wait. For a semaphore or a read-write
-// lock, the lease of its name shows one of the holders. An unordered semaphore has only its slots.
+// warnOfNestedWait asks the store for the holder, and logs the wait. If no lease has the name itself,
+// it looks for a holder among the first slots.
 func (c *Client) warnOfNestedWait(ctx context.Context, wait nestedwait.Wait) {
 	holders, err := c.Holders(ctx, wait.Names...)
 	event := eventlog.NestedWait{Name: wait.Names[0], Within: wait.Within, Err: err, Suppressed: wait.Suppressed}
@@ -61,9 +61,22 @@ func (c *Client) warnOfNestedWait(ctx context.Context, wait nestedwait.Wait) {
 		}
 	}
 	if err == nil && event.Holder == "" {
-		if slots, err := c.Holders(ctx, permit.LeasesOf(event.Name).Slot(0)); err == nil {
-			event.Holder = slots[0].Label
-		}
+		event.Holder = c.holderOfASlot(ctx, event.Name)
 	}
 	c.events.Log(&eventlog.AboutClient, event)
+}
+
+// holderOfASlot returns the label of a client that has a permit or a read lock of name, or "".
+func (c *Client) holderOfASlot(ctx context.Context, name string) string {
+	names := []string{slots.LeasesOf(name, slots.Permit).Slot(0)}
+	for n := range slots.FirstSpan {
+		names = append(names, slots.LeasesOf(name, slots.Read).Slot(n))
+	}
+	holders, _ := c.Holders(ctx, names...) // the warning is of use without a holder too
+	for _, h := range holders {
+		if h.Held {
+			return h.Label
+		}
+	}
+	return ""
 }

@@ -70,10 +70,16 @@ func (c *Client) checkUsable(names ...string) error {
 }
 
 // checkClashes returns a [*NameError] if r and a different resource of this client would contend for
-// the leases of a group. One of them would wait forever. The caller holds the client's mutex.
+// the leases of a group. One of them would wait forever. It also refuses two kinds of locks of one
+// name. The caller holds the client's mutex.
 func (c *Client) checkClashes(r resource) error {
 	if g, ok := r.(*groupResource); ok {
 		return c.checkGroupIsUnused(g.name)
+	}
+	if l, ok := r.(*lockResource); ok {
+		if err := c.checkKinds((*Locks)(l)); err != nil {
+			return err
+		}
 	}
 	if c.services.groups == 0 {
 		return nil

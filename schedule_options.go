@@ -129,8 +129,8 @@ func StartWithin(d time.Duration) ScheduleOption {
 // handover, survives a crash, and obeys a pause. [StartWithin] and [RetryWithin] still count from the
 // tick. Processes take turns, and each starts the work first that has been due longest.
 //
-// A new n takes effect as with [Semaphore.ChangingLimit]. The function must not wait for a further
-// permit of the same name.
+// While processes use different values of n, the runs never exceed the highest. The function must not
+// wait for a further permit of the same name.
 func LimitRuns(name string, n int) ScheduleOption {
 	return func(o *scheduleOptions) {
 		o.Durable, o.Limited, o.Limit = true, true, schedule.Limit{Name: name, Runs: n}

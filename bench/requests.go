@@ -15,7 +15,7 @@ import (
 // requestClients is the number of replicas among which the requests are spread.
 const requestClients = 12
 
-// The names of what is measured in turns with the plain form of a semaphore.
+// The names of what is measured in turns with the default form of a semaphore.
 const (
 	unorderedForm = "unordered"
 	ownLock       = "own lock"   // each request takes a different lock instead of a free permit

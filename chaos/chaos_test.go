@@ -15,12 +15,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == permitCommand {
-		if err := usePermits(os.Args[2:]); err != nil {
-			panic(err)
-		}
-		return
-	}
 	if os.Getenv(workerVariable) != "" {
 		runWorker(os.Args[2:])
 		return

@@ -2,31 +2,21 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"regexp"
 	"slices"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/testkit/servers"
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
-var permitTime = flag.Duration("permits.time", 0, "inject faults on all nine stores in TestPermits, for this long")
-
-const (
-	permitCommand = "permit-worker"
-	permitLimit   = 2
-)
+var permitTime = flag.Duration("permits.time", 0, "inject faults for this long in the tests of permits, and on all nine stores in TestPermits")
 
 // holdingKinds are the ways in which each process is served. The first two are the forms of one
 // semaphore, and "unordered" is a second one that has only unordered callers.
@@ -61,14 +51,49 @@ func TestPermits(t *testing.T) {
 					awaitPermits(t, r, f.name)
 				}
 			}
-			var all []holding
-			for i := range r.started {
-				all = append(all, readHoldings(t, fmt.Sprint(r.dir, "/", i+1))...)
-			}
-			must(t, checkHoldings(all))
-			t.Logf("the holdings are %v", countKinds(all))
+			checkJournals(t, r)
 		})
 	}
+}
+
+// TestPermitsBesideTheLastRelease lets two processes of each version share the semaphores and the
+// read-write lock, and kills each in turn. Together they have more readers than a new lock has slots.
+func TestPermitsBesideTheLastRelease(t *testing.T) {
+	testtier.Long(t)
+	released, current := buildRelease(t), os.Args[0]
+	programs := []string{released, current, released, current}
+	for _, name := range []string{"sqlite", "redis", "postgres", "mysql"} {
+		t.Run(name, func(t *testing.T) {
+			u := newUpgrade(t, name)
+			u.must(runForUpgrade(t.Context(), ".", released, upgradeInstallCommand, name, u.store.url))
+			launch := func(program string) *process {
+				p, err := u.runner.launch(program, manyReadersCommand, u.store.url, upgradeLease.String())
+				u.must(err)
+				return p
+			}
+			for _, program := range programs {
+				u.processes = append(u.processes, launch(program))
+			}
+			awaitPermits(t, &u.runner, "the start")
+			for begun, first := time.Now(), true; first || time.Since(begun) < *permitTime; first = false {
+				for i, program := range programs {
+					u.must(u.processes[i].kill())
+					u.processes[i] = launch(program)
+					awaitPermits(t, &u.runner, "a kill")
+				}
+			}
+			checkJournals(t, &u.runner)
+		})
+	}
+}
+
+func checkJournals(t *testing.T, r *runner) {
+	var all []holding
+	for i := range r.started {
+		all = append(all, readHoldings(t, fmt.Sprint(r.dir, "/", i+1))...)
+	}
+	must(t, checkHoldings(all))
+	t.Logf("the holdings are %v", countKinds(all))
 }
 
 // holding is a time in which a term was certainly valid.
@@ -134,60 +159,4 @@ func TestCheckHoldings(t *testing.T) {
 			t.Errorf("%v: want an error, but none without the first", all)
 		}
 	}
-}
-
-// usePermits is a worker. Its arguments are those of runWorker.
-func usePermits(args []string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	defer stop()
-	lease, invalid := time.ParseDuration(args[3])
-	journal, err := os.OpenFile(args[2], os.O_WRONLY|os.O_APPEND, 0)
-	if err := errors.Join(invalid, err); err != nil {
-		return err
-	}
-	defer journal.Close()
-	store, closeStore, err := openStore(ctx, args[0], args[1])
-	if err != nil {
-		return err
-	}
-	defer closeStore()
-	client, err := simba.Open(ctx, store, simba.WithLease(lease))
-	if err != nil {
-		return err
-	}
-	hold := func(kind string) simba.TaskFunc {
-		return func(_ context.Context, t *simba.Term) error {
-			first := actor.SystemClock{}.Now()
-			time.Sleep(random.Duration(300 * time.Millisecond))
-			if last := (actor.SystemClock{}).Now(); t.Valid() {
-				fmt.Fprintln(journal, kind, first, last)
-			}
-			return nil
-		}
-	}
-	withPermit := func(s *simba.Semaphore, kind string) func() error {
-		return func() error {
-			return s.WithPermit(ctx, func(ctx context.Context, _ int, t *simba.Term) error { return hold(kind)(ctx, t) })
-		}
-	}
-	rw, semaphore := client.RWLock("schema"), client.Semaphore("exports", permitLimit)
-	var users sync.WaitGroup
-	for _, use := range []func() error{
-		func() error {
-			return errors.Join(rw.WithRLock(ctx, hold("read")), rw.WithRLock(ctx, hold("read")), rw.WithLock(ctx, hold("write")))
-		},
-		withPermit(semaphore, "permit"),
-		withPermit(semaphore.Unordered(), "mixed"),
-		withPermit(client.Semaphore("vendor", permitLimit).Unordered(), "unordered"),
-	} {
-		users.Go(func() {
-			for parent := os.Getppid(); ctx.Err() == nil && os.Getppid() == parent; {
-				if err := use(); err != nil {
-					fmt.Fprintln(os.Stderr, err)
-				}
-			}
-		})
-	}
-	users.Wait()
-	return client.Close(context.Background())
 }

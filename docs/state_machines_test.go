@@ -13,9 +13,8 @@ import (
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/scheduleset"
-	"github.com/simba-go/simba/internal/unordered"
+	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/lock"
-	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
 )
@@ -38,8 +37,8 @@ func TestStateMachines(t *testing.T) {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n```mermaid\n%s```\n", title, text, mermaid)
 	}
 	section("Lock", "A lock takes one term of a name, or one term of each of several names together. OVER is final.", lock.Table.Mermaid())
-	section("Semaphore and read-write lock", "A client takes one turn at a time for each name. From CHECKING on, it holds the lease of the queue.", permit.Table.Mermaid())
-	section("Unordered semaphore", "A client joins the queue only if it finds no room. In each state but IDLE, it looks for free slots and tries them.", unordered.Table.Mermaid())
+	section("Read-write lock", "A client serves one writer at a time, or all readers up to the next writer.", slots.RWTable.Mermaid())
+	section("Semaphore", "A client joins the queue only if it finds no room. In each state but IDLE, it looks for free slots and tries them.", slots.SemaphoreTable.Mermaid())
 	section("Schedule", "A schedule runs a function repeatedly while its election leads. For the election, the schedule is a task, which "+
 		"has returned when the schedule is IDLE.", schedule.Table.Mermaid())
 	section("Set of schedules", "A round spreads the jobs and marks removed ones. A new list takes effect in each state but STOPPING.", scheduleset.Table.Mermaid())

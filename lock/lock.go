@@ -74,7 +74,7 @@ func (e *AbortedError) Error() string {
 // Is makes the error match [ErrNotAcquired].
 func (e *AbortedError) Is(target error) bool { return target == ErrNotAcquired }
 
-// Config configures a lock. All fields except Notes and Quiet are required.
+// Config configures a lock. All fields except Notes, Quiet and Delayed are required.
 type Config struct {
 	Names   []string     // 1 to [backend.MaxBatch] valid and distinct names
 	Session actor.Ref    // of this client
@@ -85,6 +85,8 @@ type Config struct {
 	Quiet func() bool
 	// Plain is that of [session.Contend].
 	Plain bool
+	// Delayed is told why an attempt has not won, if the lock goes on to wait. It must not block.
+	Delayed func(why error)
 }
 
 // New returns the behaviour of a lock. Its actor stops by itself when the lock is OVER.
@@ -234,6 +236,8 @@ func (l *lock) notWon(ctx actor.Context, m session.NotWon) {
 	_, closed := m.Err.(*session.ClosedError)
 	if l.once || closed {
 		l.end(ctx, l.whyNotWon())
+	} else if l.Delayed != nil {
+		l.Delayed(l.whyNotWon().(error))
 	}
 }
 

@@ -14,7 +14,7 @@ var background = context.Background()
 
 // instruments are all metrics.
 type instruments struct {
-	callDuration, renewalTimeLeft, handoverDuration, runDuration metric.Float64Histogram
+	callDuration, renewalTimeLeft, handoverDuration, runDuration, lockWait metric.Float64Histogram
 
 	openFailures, sessionsEnded, engineFailures          metric.Int64Counter
 	termsEnded, taskFailures, taskOverruns, ticksSkipped namedCounter
@@ -40,6 +40,7 @@ type instruments struct {
 var (
 	callBuckets     = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
 	timeLeftBuckets = []float64{.1, .25, .5, 1, 2, 3, 4, 5, 7.5, 10, 15, 30, 60}
+	waitBuckets     = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 60, 300}
 	workBuckets     = []float64{.01, .1, .5, 1, 5, 10, 30, 60, 300, 900, 3600}
 )
 
@@ -73,6 +74,7 @@ func (m *meter) create() error {
 	histogram(&m.callDuration, "simba.store.call.duration", "Duration of calls to the store that renew the session, or acquire or release leases.", callBuckets)
 	histogram(&m.renewalTimeLeft, "simba.session.renewal.time_left", "Time that was left before all leases would have ended, when a renewal succeeded.", timeLeftBuckets)
 	histogram(&m.handoverDuration, "simba.handover.duration", "Time from the beginning of a handover to the end of the term.", workBuckets)
+	histogram(&m.lockWait, "simba.lock.wait.duration", "Time until a call for a lock or permit succeeded or was refused.", waitBuckets)
 	histogram(&m.runDuration, "simba.schedule.run.duration", "Duration of the runs of a schedule.", workBuckets)
 
 	counter(&m.openFailures, "simba.session.open.failures", "{failure}", "Failed attempts to open a session at the store.")
@@ -152,6 +154,7 @@ var (
 	termKeys     = &[maxKeys]attribute.Key{"simba.kind", "simba.name", "simba.reason"}
 	nameKeys     = &[maxKeys]attribute.Key{"simba.kind", "simba.name"}
 	handoverKeys = &[maxKeys]attribute.Key{"simba.kind", "error.type"}
+	waitKeys     = &[maxKeys]attribute.Key{"simba.kind", "error.type"}
 	failureKeys  = &[maxKeys]attribute.Key{"simba.kind", "simba.name", "error.type"}
 	eventKeys    = &[maxKeys]attribute.Key{"simba.event", "simba.name", "simba.reason"}
 	runKeys      = &[maxKeys]attribute.Key{"simba.name", "error.type"}

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/access"
 	"github.com/simba-go/simba/internal/taskresult"
 	"github.com/simba-go/simba/observe"
 )
@@ -44,7 +45,14 @@ func Register(c *simba.Client, options ...Option) error {
 	if err := c.Subscribe(m.record); err != nil {
 		return errors.Join(err, m.unregister())
 	}
+	access.Client(c).ObserveWaits(m.recordWait)
 	return nil
+}
+
+// recordWait measures a call for a lock or permit, on the goroutine of that call.
+func (m *meter) recordWait(w access.Wait) {
+	series := seriesKey{keys: waitKeys, values: [maxKeys]string{w.Kind, w.Refusal}}
+	m.lockWait.Record(background, w.Took.Seconds(), series.option())
 }
 
 // systemName returns the name of a store in OpenTelemetry's conventions.
@@ -55,7 +63,7 @@ func systemName(store string) string {
 	return store
 }
 
-// meter measures one client. Its methods run on the goroutine that gets the events, except for those that observe.
+// meter measures one client. Its methods run on the goroutine that gets the events, except for recordWait and those that observe.
 type meter struct {
 	client       *simba.Client
 	provider     metric.MeterProvider

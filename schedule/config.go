@@ -42,7 +42,7 @@ type Config struct {
 	Budget *job.Budget
 	// HandsRetriesOver makes the election step down after a failed run that will be repeated.
 	HandsRetriesOver bool
-	Permits          actor.Ref // the manager of package permit; needed if the plan has a Limit
+	Permits          actor.Ref // the manager of package slots; needed if the plan has a Limit
 	IsPartition      bool      // the schedule is that of a group's partition
 	// LastOutage has the last [Moment] at which this process could not keep its session. It may be nil.
 	LastOutage *atomic.Int64

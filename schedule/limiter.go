@@ -2,8 +2,8 @@ package schedule
 
 import (
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/lock"
-	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/term"
 )
 
@@ -11,9 +11,8 @@ import (
 //
 // Invariant: it has a ticket only while work is due, is about to start, or runs.
 //
-// While processes name different limits, a run starts if fewer than its own limit are under way. A
-// run continues if an operator frees its permit. A plain semaphore of the same name waits behind
-// the jobs of its process. A set does not rebalance a job that waits for a permit.
+// While processes name different limits, the runs never exceed the highest. A run continues if an
+// operator frees its permit. A set does not rebalance a job that waits for a permit.
 type limiter struct {
 	*env
 	ticket actor.Ref  // waits for the permit or holds it; otherwise nil
@@ -45,9 +44,8 @@ func (l *limiter) isWaiting() bool { return l.ticket != nil && l.permit == nil }
 // the same jobs are not last after each takeover.
 func (l *limiter) request(ctx actor.Context, due Moment) {
 	l.release(ctx)
-	// With Change, a deployment can alter the limit while runs go on.
-	wanted := permit.Request{Name: l.Plan.Limit.Name, Kind: permit.Slot, Limit: l.Plan.Limit.Runs, Change: true}
-	ticket := permit.NewTicket(l.Permits, wanted, func() {})
+	wanted := slots.Request{Name: l.Plan.Limit.Name, Kind: slots.Permit, Limit: l.Plan.Limit.Runs, Form: slots.Scheduled}
+	ticket := slots.NewTicket(l.Permits, wanted, func() {})
 	ticket.Rank = int64(due)
 	l.ticket, l.id = ticket, l.id+1
 	ctx.Send(ticket, actor.NewRequest(lock.Acquire{}, permitReply{ctx.Self(), l.id}))

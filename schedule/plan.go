@@ -9,7 +9,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // Plan is a valid [When] with its options.
@@ -183,8 +183,8 @@ func (p *Plan) checkLimit(name string, addProblem func(f Field, format string, a
 	} else if p.Limit.Name == name {
 		addProblem(FieldLimit, "it has the name of the schedule, which would wait for its own lease; use a different name")
 	}
-	if p.Limit.Runs < 1 || p.Limit.Runs > permit.MaxSlots {
-		addProblem(FieldLimit, "invalid value %d: want 1 to %d runs", p.Limit.Runs, permit.MaxSlots)
+	if p.Limit.Runs < 1 || p.Limit.Runs > slots.MaxSlots {
+		addProblem(FieldLimit, "invalid value %d: want 1 to %d runs", p.Limit.Runs, slots.MaxSlots)
 	}
 	if !p.Durable {
 		addProblem(FieldDurable, "only a durable schedule can wait for a permit")

@@ -55,8 +55,8 @@ type (
 		Once bool
 		// Report asks for a [NotWon] after each attempt that did not win.
 		Report bool
-		// Plain says that the owner is a lock of the program or an unordered permit, and no part of an
-		// election, a group or a turn of package permit. See Brief in [backend.ReleaseRequest].
+		// Plain says that the owner is a lock of the program or the slot of a permit or read lock, and
+		// no part of an election, a group or a queue. See Brief in [backend.ReleaseRequest].
 		Plain bool
 		// Courteous says that the name should return to its holder after an outage. If the session ends while
 		// it waits in the queue, and holds a different such name, the next one gives that holder a head

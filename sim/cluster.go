@@ -32,10 +32,7 @@ type Cluster struct {
 	// TracksOutages tells sets and schedules when their process last lost the store, so they wait for
 	// the other replicas as those of a real client do. Set it before the first of them starts.
 	TracksOutages bool
-	// CountsTokens tells semaphores that the store's tokens are not times. Set it before
-	// the first permit, if the store does not take its tokens from [Cluster.StoreWallClock].
-	CountsTokens bool
-	// CostlyReads tells unordered semaphores to read few slots. Set it before the first permit.
+	// CostlyReads tells semaphores to read few slots. Set it before the first permit.
 	CostlyReads bool
 	Monitor     *Monitor
 	Clients     []*Client // in the order of their creation

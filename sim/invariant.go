@@ -83,10 +83,10 @@ var (
 	PartitionsStay      = Invariant{62, "partitions stay", "A group at rest moves nothing, and neither a crash loop nor a failing task takes the share of a healthy member."}
 	NoIdleProcess       = Invariant{63, "no idle process", "Processes that share several small groups run equal numbers of their partitions, within one."}
 	BlockerNamed        = Invariant{64, "blockers are named", "If a plain lock keeps partitions from running, a member names its holder."}
-	WithinLimit         = Invariant{65, "within the limit", "A semaphore never has more valid permits than its limit, and no slot has two. If the limit changes while a waiter overtakes, or with the unordered form, the higher one counts."}
+	WithinLimit         = Invariant{65, "within the limit", "A semaphore never has more valid permits than the highest limit of their callers, and no slot has two."}
 	WriterAlone         = Invariant{66, "a writer is alone", "A valid write lock has no other valid read or write lock at the same time."}
 	WaitersServed       = Invariant{67, "waiters are served", "Once all faults have ended, each waiter for a permit, read lock or write lock is served, in order, and as soon as there is room."}
-	PlainLockExcludes   = Invariant{68, "plain locks exclude", "A plain lock and the permits or read locks of its name wait for each other, or those terms end within a lease."}
+	WaiterNotPassed     = Invariant{68, "no waiter is passed", "Later callers leave the last free permit to a waiting client. Unless they are unordered, they also leave half of all permits."}
 )
 
 // The invariants of the requests of operators. Package swarm checks 80 and 81 when a run starts, and
@@ -122,7 +122,7 @@ func Invariants() []Invariant {
 		TrueSnapshots, RenewsInTime, NoNeedlessWait, TrueResults, FollowsPolicy, TrueAnswers, OrderlyMember,
 		SuccessIsFinal, NoFalseSuccess, WorkFinishes, FreshCheckpoint, RunDrains,
 		KeptForItsTime, GoneStaysGone,
-		PartitionsRun, SharesFollowWeights, PartitionsStay, NoIdleProcess, BlockerNamed, WithinLimit, WriterAlone, WaitersServed, PlainLockExcludes,
+		PartitionsRun, SharesFollowWeights, PartitionsStay, NoIdleProcess, BlockerNamed, WithinLimit, WriterAlone, WaitersServed, WaiterNotPassed,
 		PauseHolds, RequestRunsOnce, RequestsObeyed, CheapListening,
 		SetCancelsNoRun, SetFollowsList, SetComesToRest, EditKeepsTicks, RunsWithinLimit,
 		OnlyHangsStall,

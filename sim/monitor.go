@@ -135,9 +135,6 @@ func (m *Monitor) onSend(from, to actor.Ref, msg actor.Message) {
 		m.checkClose(sender, msg.Session)
 	case *backend.NoteRequest:
 		m.onNoteRequest(sender, msg)
-		m.onLimitCall(sender, msg.Lease.Name, false)
-	case *backend.ReadNotesRequest:
-		m.onLimitCall(sender, msg.Names[0], true)
 	case election.StartTask:
 		m.onTaskStart(sender, msg.Term)
 	case election.TaskExited:

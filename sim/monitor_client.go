@@ -36,8 +36,6 @@ type nodeRecord struct {
 
 	retried [retriedCalls]retriedCall
 
-	overtakes bool // it has last read the limit of a semaphore without holding the queue
-
 	// Names.
 	attempts       map[uint64]attempt      // by the id of the call
 	lastAttempts   map[string]pendingCall  // by name

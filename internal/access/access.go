@@ -4,6 +4,7 @@ package access
 
 import (
 	"context"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/eventlog"
@@ -30,6 +31,17 @@ type Parts struct {
 	// MarkAsTool says that only Simba's own code uses the client. It may then take the reserved names,
 	// and its Close frees held locks without a wait, because no work runs under them by then.
 	MarkAsTool func()
+	// ObserveWaits adds a function that gets each call for a lock or permit when that returns. It runs
+	// on the goroutine of the call.
+	ObserveWaits func(func(Wait))
+}
+
+// Wait describes a call for a lock or permit that has returned.
+type Wait struct {
+	Kind string // "lock", "permit", "read" or "write"
+	// Refusal is empty if the call has succeeded, "held" if others were in its way, and otherwise "error".
+	Refusal string
+	Took    time.Duration
 }
 
 // Client returns the parts of a *simba.Client. Package simba sets it when it is initialised.

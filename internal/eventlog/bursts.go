@@ -10,8 +10,8 @@ import (
 	"github.com/simba-go/simba/group"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/scheduleset"
+	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/permit"
 	"github.com/simba-go/simba/term"
 )
 
@@ -120,7 +120,7 @@ func (b *bursts) classify(about observe.Record, level slog.Level) (kind burstKin
 			break
 		}
 		stem, _ := job.Stem(e.Name)
-		if slot, ok := permit.ParseName(e.Name); ok {
+		if slot, ok := slots.ParseName(e.Name); ok {
 			stem = slot.Name
 		}
 		if kind.whole = cmp.Or(about.Group, stem); kind.whole != "" && e.Reason != term.TakenOver {

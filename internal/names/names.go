@@ -6,7 +6,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // infix is a part of the name of each record that belongs to a job or a set.
@@ -30,7 +30,7 @@ func whyReserved(name string) string {
 	if name == job.RequestsName || name == job.CopyName {
 		return "Simba reserves it"
 	}
-	if _, ok := permit.ParseName(name); ok {
+	if _, ok := slots.ParseName(name); ok {
 		return "Simba reserves it for a semaphore or a read-write lock"
 	}
 	return ""

@@ -15,7 +15,6 @@ type Config struct {
 // useCustomStore replaces the reference store, and turns off the faults that need it.
 func (s *Simulation) useCustomStore(store sim.CustomStore) {
 	s.UseStore(store)
-	s.CountsTokens = true // its tokens may be of any kind
 	s.customStore, s.noQueues, s.storeNotifies = true, store.NoQueues, !store.NoNotifications
 	f := &s.faults
 	f.dataLosses, f.otherServers, f.leaseRemovals, f.clockJumps = false, false, false, false

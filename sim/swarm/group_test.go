@@ -32,6 +32,5 @@ func runRare(t *testing.T, fixed map[string]int64) {
 	}
 }
 
-func TestGroups(t *testing.T)  { runRare(t, map[string]int64{"many names": 31, "crowd": 2}) }
-func TestFleets(t *testing.T)  { runRare(t, map[string]int64{"many names": 29}) }
-func TestPermits(t *testing.T) { runRare(t, map[string]int64{"many names": 30}) }
+func TestGroups(t *testing.T) { runRare(t, map[string]int64{"many names": 31, "crowd": 2}) }
+func TestFleets(t *testing.T) { runRare(t, map[string]int64{"many names": 29}) }

@@ -9,7 +9,7 @@ import (
 
 var (
 	setSeeds    = flag.Uint64("set-seeds", 25, "number of simulations in TestSets")
-	permitSeeds = flag.Uint64("permit-seeds", 25, "number of simulations in TestPermits and in TestUnorderedPermits")
+	permitSeeds = flag.Uint64("permit-seeds", 25, "number of simulations in TestPermits and in TestRWLocks")
 )
 
 // withKind makes each simulation one of a kind that is otherwise rare; see [Config.New].
@@ -26,9 +26,9 @@ func (c withKind) Choose(label string, n int64) int64 {
 }
 
 func TestSets(t *testing.T)    { runKind(t, 27, *setSeeds) }
-func TestPermits(t *testing.T) { runKind(t, 30, *permitSeeds) }
+func TestPermits(t *testing.T) { runKind(t, 26, *permitSeeds) }
 
-func TestUnorderedPermits(t *testing.T) { runKind(t, 26, *permitSeeds) }
+func TestRWLocks(t *testing.T) { runKind(t, 30, *permitSeeds) }
 
 func runKind(t *testing.T, kind int64, seeds uint64) {
 	t.Parallel()

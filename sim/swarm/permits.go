@@ -5,55 +5,41 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
 )
 
 // permits is the state of a simulation in which the clients use a semaphore or a read-write lock.
 type permits struct {
-	limit  int // of most callers; 0 for a read-write lock
-	forms  forms
-	calls  []clientLock
-	tokens tokens
-	judge  *plainLockJudge // nil outside the rounds of checkPlainLock
+	limit int          // of most callers; 0 for a read-write lock
+	forms []slots.Form // that the callers of a semaphore use
+	calls []clientLock
 }
 
 const permitName = "p"
 
-// leaseName returns the name of a slot, the queue or a sign, given its last word.
-func (p *permits) leaseName(word string) string {
+// lookTime suffices for the calls of a few clients that find room, while the store has no fault.
+const lookTime = 50 * time.Millisecond
+
+func (p *permits) queueName() string {
 	if p.limit > 0 {
-		return permitName + ":slot." + word
+		return slots.LeasesOf(permitName, slots.Permit).Queue()
 	}
-	return permitName + ":reader." + word
+	return slots.LeasesOf(permitName, slots.Read).Queue()
 }
 
-func (s *Simulation) drawPermits() {
-	s.permits, s.names = &permits{}, []string{permitName, permitName + ":reader.0", permitName + ":reader.1"}
-	if s.yes("semaphore") {
-		s.permits.limit = 1 + int(s.Choose("limit", 4))
-		s.names = []string{permitName, permitName + ":slot.0", permitName + ":slot.1"}
-	}
-}
-
-// sharedRequest returns the request for a permit or a read lock.
-func (s *Simulation) sharedRequest() permit.Request {
-	if s.permits.limit > 0 {
-		return permit.Request{Name: permitName, Kind: permit.Slot, Limit: s.permits.limit}
-	}
-	return permit.Request{Name: permitName, Kind: permit.Read}
-}
-
-func (s *Simulation) drawRequest() permit.Request {
-	r := s.sharedRequest()
+func (s *Simulation) drawRequest() slots.Request {
 	switch {
-	case r.Kind == permit.Read && s.OneIn("writer", 3):
-		r.Kind = permit.Write
-	case r.Kind == permit.Slot && !s.recovering && s.OneIn("another limit", 5):
-		r.Limit, r.Change = 1+int(s.Choose("limit", 5)), s.yes("changes the limit")
+	case s.permits.limit == 0 && s.OneIn("writer", 3):
+		return writeRequest
+	case s.permits.limit == 0:
+		return readRequest
+	case !s.recovering && s.OneIn("another limit", 5):
+		return s.drawPermit(1 + int(s.Choose("limit", 5)))
 	}
-	return r
+	return s.drawPermit(s.permits.limit)
 }
 
 // usePermits starts some callers. They release twice, and some give up while they wait.
@@ -73,8 +59,8 @@ func (s *Simulation) usePermits() {
 	}
 }
 
-func (s *Simulation) callPermit(cl *sim.Client, r permit.Request) {
-	l := s.askInDrawnForm(cl, s.OneIn("tries once", 4), r)
+func (s *Simulation) callPermit(cl *sim.Client, r slots.Request) {
+	l := cl.Permit(s.OneIn("tries once", 4), r)
 	s.permits.calls = append(s.permits.calls, clientLock{l, cl, cl.Generation()})
 	held := s.upTo("time held", lease/2)
 	l.Acquired.Then(func(actor.Message) {
@@ -129,7 +115,7 @@ func (s *Simulation) checkPermitOrder() {
 		queued := func(c caller) bool { return c.client == cl && (c.writes || !c.Acquired.Done()) }
 		if step < 12 && !slices.ContainsFunc(slices.Concat(holders, waiters), queued) {
 			r := s.drawRequest()
-			waiters = append(waiters, caller{s.askInDrawnForm(cl, false, r), cl, r.Kind == permit.Write})
+			waiters = append(waiters, caller{cl.Permit(false, r), cl, r.Kind == slots.Write})
 		} else {
 			i := int(s.Choose("holder", int64(len(holders))))
 			holders[i].Release()
@@ -150,30 +136,40 @@ func (s *Simulation) checkPermitOrder() {
 // drainPermitQueue passes the queue through the clients that a late duplicate of an attempt has left
 // in it. Each would delay one turn until its next renewal.
 func (s *Simulation) drainPermitQueue() {
-	l := s.Clients[0].Lock(false, s.permits.leaseName("queue"))
+	l := s.Clients[0].Lock(false, s.permits.queueName())
 	l.Acquired.Then(func(actor.Message) { l.Release() })
 	s.RunFor(time.Duration(len(s.Clients)) * lease)
 }
 
 func holds(l *sim.Lock) bool { return l.Terms() != nil && l.Terms()[0].Reason() == term.None }
 
-// checkRaise raises the limit of a full semaphore while a caller of a different client waits.
-func (s *Simulation) checkRaise() {
-	if s.permits.limit == 0 || s.noQueues {
-		return
-	}
-	r := permit.Request{Name: permitName, Kind: permit.Slot, Limit: 1}
-	var calls []*sim.Lock
-	for i, cl := range s.Clients[:3] {
-		if i == 2 {
-			r.Limit, r.Change = 2, true
+func countHolders(calls []*sim.Lock) (n int) {
+	for _, l := range calls {
+		if holds(l) {
+			n++
 		}
-		calls = append(calls, cl.Permit(false, r))
-		s.RunFor(2 * lease)
 	}
-	if s.RunFor(2 * lease); s.Err() == nil && !(holds(calls[0]) && holds(calls[2])) {
-		s.Violate(sim.WaitersServed, "the holder (%v) and the caller that raises the limit (%v) should hold", holds(calls[0]), holds(calls[2]))
+	return n
+}
+
+// freezeInTurn pauses a client a number of steps after the store has given it the queue. It returns
+// how long the client keeps that.
+func (s *Simulation) freezeInTurn(cl *sim.Client, steps int64) time.Duration {
+	queue := func() backend.Holder {
+		return s.StoreData().Inspect(s.Store.Now(), []string{s.permits.queueName()})[0]
 	}
+	s.RunUntil(lease, func() bool { return queue().Held })
+	s.RunUntil(lease, func() bool {
+		steps--
+		return steps < 0
+	})
+	cl.Pause()
+	return queue().Remaining
+}
+
+func (s *Simulation) thawAndRelease(cl *sim.Client, calls []*sim.Lock) {
+	cl.Resume()
+	s.RunFor(2 * lease)
 	for _, l := range calls {
 		l.Release()
 	}

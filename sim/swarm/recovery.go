@@ -27,15 +27,15 @@ func (s *Simulation) recoverAndCheck() {
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen,
 			s.checkSetFollowsList, s.checkSetRests, s.checkEditDuringRun, s.checkNoUnusedLeases, s.checkClose,
 		}
-	case s.permits != nil && s.permits.forms != onlyPlain:
+	case s.permits != nil && s.permits.limit > 0:
 		checks = []func(){
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder,
-			s.checkTriesFindRoom, s.checkLastSlotIsLeft, s.checkLowerLimitIsReached, s.checkLikeNew, s.checkClose,
+			s.checkTriesFindRoom, s.checkSlotsAreLeft, s.checkLikeNew, s.checkClose,
 		}
 	case s.permits != nil:
 		checks = []func(){
-			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder, s.checkRaise,
-			s.checkStandstill, s.checkFrozenChange, s.checkPlainLock, s.checkLikeNew, s.checkClose,
+			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder,
+			s.checkReadersMeetWriters, s.checkLikeNew, s.checkClose,
 		}
 	case s.fleet != nil:
 		checks = []func(){

@@ -102,7 +102,7 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	s.names = []string{"a", "b"}
 	switch s.Choose("many names", 32) { // the rare kinds of simulations
 	case 26:
-		s.drawUnordered()
+		s.drawSemaphore()
 	case 27:
 		if config.Store == nil { // the checks need queues
 			s.drawSet()
@@ -112,7 +112,7 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	case 29:
 		s.drawFleet()
 	case 30:
-		s.drawPermits()
+		s.drawRWLock()
 	case 31:
 		for i := range 20 {
 			s.names = append(s.names, fmt.Sprint("n", i))
@@ -220,11 +220,8 @@ func (s *Simulation) drawStore() {
 		s.MaxLease = s.drawMaxLease()
 	}
 	if s.yes("tokens count from 1") {
-		config.Wall, s.CountsTokens = nil, true
+		config.Wall = nil
 		s.faults.dataLosses, s.faults.otherServers = false, false // tokens would start at 1 again
-	}
-	if s.permits != nil {
-		config = s.permits.tokens.config(config.Wall)
 	}
 	s.ConfigureStore(config)
 	s.Withholds = s.yes("withholds leases")

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -29,8 +28,9 @@ func TestSemaphoreHasAllOfItsPermits(t *testing.T) {
 	const limit = 500
 	forEachForm(t, func(t *testing.T, env *testEnv, form semaphoreForm) {
 		mine, theirs := form(env.openDirectly().Semaphore("pool", limit)), env.openDirectly()
-		permits := [limit]*simba.Permit{must(theirs.Semaphore("pool", limit).Acquire(t.Context()))} // stores the limit
-		time.Sleep(time.Second)                                                                     // until their turn has released the queue, a try leaves the last slot to it
+		var permits [limit]*simba.Permit
+		first := must(theirs.Semaphore("pool", limit).Acquire(t.Context()))
+		permits[first.Slot()] = first
 		for range limit - 1 {
 			p := must(mine.TryAcquire(t.Context()))
 			if permits[p.Slot()] != nil {
@@ -38,10 +38,9 @@ func TestSemaphoreHasAllOfItsPermits(t *testing.T) {
 			}
 			permits[p.Slot()] = p
 		}
-		synctest.Wait() // until the last turn has ended; a try that finds no room does not wait for its own
-		var other *simba.LimitError
-		if _, err := theirs.Semaphore("pool", limit%256).TryAcquire(t.Context()); !errors.As(err, &other) || other.Limit != limit {
-			t.Errorf("with a different limit: got %v, want the limit %d", err, limit)
+		_, err := mine.TryAcquire(t.Context())
+		if held, ok := errors.AsType[*simba.HeldError](err); !ok || held.Permits != limit {
+			t.Errorf("got %v, want that all %d permits are taken", err, limit)
 		}
 		for _, slot := range []int{256, limit - 1} {
 			waiter := async(func() *simba.Permit { return must(form(theirs.Semaphore("pool", limit)).Acquire(t.Context())) })
@@ -221,10 +220,6 @@ func TestArgumentsJustBeyondTheLimits(t *testing.T) {
 			if (g.Term(partition) != nil) != owned {
 				t.Errorf("partition %d has the term %v", partition, g.Term(partition))
 			}
-		}
-		must(c.Semaphore("pool", 1).Acquire(ctx))
-		if _, err := env.openDirectly().Semaphore("pool", 2).TryAcquire(ctx); !errors.Is(err, simba.ErrNotAcquired) {
-			t.Errorf("a different limit has the error %v, want one that matches ErrNotAcquired", err)
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // A store may leave a brief release unannounced, so an older simba watch would see it late.
-func TestOnlyShortPlainLocksAndUnorderedPermitsAreBrief(t *testing.T) {
+func TestOnlyShortPlainLocksAndPermitsAreBrief(t *testing.T) {
 	hold := func(d time.Duration) simba.TaskFunc {
 		return func(context.Context, *simba.Term) error { time.Sleep(d); return nil }
 	}
@@ -25,7 +25,7 @@ func TestOnlyShortPlainLocksAndUnorderedPermitsAreBrief(t *testing.T) {
 		},
 		"a long lock": func(ctx context.Context, c *simba.Client) error { return c.WithLock(ctx, "a", hold(time.Second)) },
 		"an election": func(ctx context.Context, c *simba.Client) error { return c.Lead(ctx, "a", hold(0)) },
-		"a permit": func(ctx context.Context, c *simba.Client) error {
+		"a short permit": func(ctx context.Context, c *simba.Client) error {
 			p, err := c.Semaphore("a", 2).Acquire(ctx)
 			if err != nil {
 				return err

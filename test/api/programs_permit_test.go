@@ -78,9 +78,6 @@ func (c *programClient) askForPermit(key string, others *crowd, call func(contex
 
 func (c *programClient) useSemaphore(key string) {
 	s := draw(c.Semaphore)(semaphoreName, c.permits.limit)
-	if c.roll(key, 3) == 0 {
-		s = draw(s.ChangingLimit)()
-	}
 	if c.roll(key, 2) == 0 {
 		s = draw(s.Unordered)()
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/cmd/internal/tty"
+	"github.com/simba-go/simba/internal/slots"
 	"github.com/spf13/cobra"
 )
 
@@ -160,13 +161,15 @@ func confirm(ctx context.Context, question string) (bool, error) {
 
 // reportFreed prints who has the lease now.
 func reportFreed(ctx context.Context, c *connection, last simba.Holder) error {
-	holders, err := queryHolders(ctx, c, []string{last.Name})
+	holders, err := queryHolders(ctx, c, []string{last.Name, slots.LeasesOf(last.Name, slots.Write).Queue()})
 	if err != nil {
 		return exit.SignalOr(ctx, toUnavailable(err))
 	}
 	next := "No process waits for it."
 	if h := holders[0]; h.Held {
 		next = fmt.Sprintf("%s holds it now, with token %d.", listing.Printable(h.Label), h.Token)
+	} else if writer := holders[1]; writer.Held && writer.Session != last.Session {
+		next = fmt.Sprintf("%s is next.", listing.Printable(writer.Label))
 	}
 	_, err = fmt.Printf("%s has lost %q (token %d). %s\n", listing.Printable(last.Label), last.Name, last.Token, next)
 	return err

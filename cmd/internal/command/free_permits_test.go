@@ -15,7 +15,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // holdPermits lets web-1, web-2 and web-3 hold the slots 0 to 2 of a semaphore, or of a read lock
@@ -24,7 +24,12 @@ func (e *localEnv) holdPermits(name, kind string) (locks []*simba.Lock) {
 	for i := range 3 {
 		c := e.client(fmt.Sprint("web-", i+1))
 		if kind == "reader" {
-			locks = append(locks, must(c.RWLock(name).RLock(e.t.Context())))
+			l := must(c.RWLock(name).RLock(e.t.Context()))
+			for !strings.HasSuffix(l.Name(), fmt.Sprint(".", i)) { // the slot is a random one
+				l.Release(e.t.Context())
+				l = must(c.RWLock(name).RLock(e.t.Context()))
+			}
+			locks = append(locks, l)
 		} else {
 			locks = append(locks, must(c.Semaphore(name, 3).Acquire(e.t.Context())).Lock)
 		}
@@ -32,10 +37,9 @@ func (e *localEnv) holdPermits(name, kind string) (locks []*simba.Lock) {
 	return locks
 }
 
-// leaveDeadHolders leaves the semaphore x as three processes do that crash with a lease of an hour.
+// leaveDeadHolders leaves the semaphore x as three processes of v0.16 do that crash with a lease of
+// an hour.
 func (e *localEnv) leaveDeadHolders() {
-	must(e.client("first").Semaphore("x", 3).Acquire(e.t.Context())).Release(e.t.Context())
-	time.Sleep(time.Second)
 	for i := range 3 {
 		session := e.hold(fmt.Sprint("dead-", i), fmt.Sprint("x:slot.", i), time.Hour)
 		must(e.memory.Acquire(e.t.Context(), session, []string{"x"}, backend.EachOrQueue))
@@ -55,7 +59,7 @@ func TestFreeNamesEachHolderThatItStops(t *testing.T) {
 	for _, name := range []string{"x", strings.Repeat("x", 128)} {
 		for _, kind := range []string{"slot", "reader"} {
 			inVirtualTime(t, func(e *localEnv) {
-				locks, slot := e.holdPermits(name, kind), permit.Stem(name)+":"+kind
+				locks, slot := e.holdPermits(name, kind), slots.Stem(name)+":"+kind
 				e.expect("free --yes "+name, 0,
 					`web-1 has lost "`+slot+`.0" (token …).`,
 					`web-2 has lost "`+slot+`.1" (token …).`,
@@ -71,7 +75,7 @@ func TestFreeNamesEachHolderThatItStops(t *testing.T) {
 
 func TestFreeOfASlotStopsOnlyItsHolder(t *testing.T) {
 	for _, kind := range []string{"slot", "reader"} {
-		for slot := range 3 { // the holder of the first slot also has the lease x
+		for slot := range 3 {
 			for _, flag := range []string{"", "--now"} {
 				inVirtualTime(t, func(e *localEnv) {
 					locks := e.holdPermits("x", kind)
@@ -87,7 +91,6 @@ func TestFreeOfASlotStopsOnlyItsHolder(t *testing.T) {
 	}
 }
 
-// Such a semaphore has no lease of its name, and no note.
 func TestStatusAndFreeOfAnUnorderedSemaphore(t *testing.T) {
 	for _, x := range []string{"x", strings.Repeat("x", 128)} {
 		inVirtualTime(t, func(e *localEnv) {
@@ -109,7 +112,7 @@ func TestStatusAndFreeOfAnUnorderedSemaphore(t *testing.T) {
 			}
 			_, out := e.start("status --json " + x).wait()
 			if err := json.Unmarshal([]byte(out), &status); err != nil || status[0].Name != x || !status[0].Held {
-				e.t.Errorf("got %s, want that x is held, as with the plain form", out)
+				e.t.Errorf("got %s, want that x is held", out)
 			}
 			for i, name := range []string{locks[1].Name(), x} {
 				if code, out := e.start("free --yes " + name).wait(); code != 0 {
@@ -211,15 +214,15 @@ func TestFreeSparesAHolderThatCameAfterTheQuestion(t *testing.T) {
 	})
 }
 
-func TestFreeOfAPlainLockSparesTheWaiterForAPermit(t *testing.T) {
+func TestFreeOfAPlainLockSparesAWaitingWriter(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		must(e.client("plain").Lock(e.t.Context(), "x"))
-		waiter, acquired := e.client("waiter"), make(chan *simba.Permit)
-		go func() { acquired <- must(waiter.Semaphore("x", 3).Acquire(e.t.Context())) }()
+		waiter, acquired := e.client("waiter"), make(chan *simba.Lock)
+		go func() { acquired <- must(waiter.RWLock("x").Lock(e.t.Context())) }()
 		time.Sleep(time.Second)
 		e.expect("free x --yes", 0, `plain has lost "x" (token …). waiter holds it now…`, "! simba: plain has lost the lease; …")
 		if !(<-acquired).Valid() {
-			t.Error("the waiter has lost its permit")
+			t.Error("the waiter has lost its lock")
 		}
 	})
 }
@@ -309,11 +312,12 @@ func TestStatusListsAllHoldersInJSON(t *testing.T) {
 		"":         func(e *localEnv) { must(e.client("plain").Lock(e.t.Context(), "x")) },
 		"x:slot.9=a x:slot.20=a": func(e *localEnv) {
 			s := e.client("a").Semaphore("x", 30)
-			var permits []*simba.Permit
-			for range 21 {
-				permits = append(permits, must(s.Acquire(e.t.Context())))
+			var permits [30]*simba.Permit
+			for range permits {
+				p := must(s.Acquire(e.t.Context()))
+				permits[p.Slot()] = p
 			}
-			for _, p := range slices.Concat(permits[:9], permits[10:20]) {
+			for _, p := range slices.Concat(permits[:9], permits[10:20], permits[21:]) {
 				p.Release(e.t.Context())
 			}
 		},
@@ -332,7 +336,8 @@ func TestStatusListsAllHoldersInJSON(t *testing.T) {
 // On S3, NATS and Kubernetes, a list of all leases may need thousands of requests.
 func TestAPlainLockNeedsNoListOfAllLeases(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
-		e.hold("old", "x", time.Hour)
+		session := e.hold("old", "x", time.Hour)
+		must(e.memory.Acquire(e.t.Context(), session, []string{"x:reader.queue", "x:reader.alone"}, backend.Each)) // like simba lock
 		e.wrap = func(s hookedStore) registry.Store { return unlistedStore{s} }
 		for _, line := range []string{"status x --json", "free x --yes --now"} {
 			if code, out := e.start(line).wait(); code != 0 {

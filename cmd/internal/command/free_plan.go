@@ -11,15 +11,13 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/cmd/internal/listing"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // A freePlan says which leases simba free takes away.
 //
-// One holder of a semaphore or read lock also has the lease NAME, and the others wait for it. If a
-// session has that lease without a slot, all holders take it for a plain lock, and stop. So simba
-// free takes NAME only together with a slot. A holder that has ended and waits for NAME stays in the
-// store's queue, and has that effect if NAME reaches it before its session expires.
+// A holder of a permit or read lock that runs v0.16 may also have the lease NAME. Its peers stop if
+// a session has that lease without a slot, so simba free takes NAME only together with a slot.
 type freePlan struct {
 	name    string         // the argument
 	now     bool           // the holders have ended
@@ -37,27 +35,24 @@ func readFreePlan(ctx context.Context, c *connection, name string, now bool) (fr
 	if err != nil {
 		return freePlan{}, err
 	}
-	if holders[0].Held && !isSlot(holders[0]) && !mayHavePermits(ctx, c, []string{name}) {
-		return planFree(name, holders, now), nil
-	}
-	all, err := queryHolders(ctx, c, nil)
+	all, err := withRelatedHolders(ctx, c, holders)
 	return planFree(name, all, now), err
 }
 
-// planFree returns the plan for a name. all has the holders of all leases, or only that of the name
-// if it is a plain lease.
+// planFree returns the plan for a name. all has the holders of all leases, or at least of those
+// that belong to the name.
 func planFree(name string, all []simba.Holder, now bool) freePlan {
 	p := freePlan{name: name, now: now, holders: listing.Arrange(all).PermitHolders(name)}
 	var h simba.Holder
 	if i := slices.IndexFunc(all, func(o simba.Holder) bool { return o.Name == name }); i >= 0 {
 		h = all[i]
 	}
-	stem := permit.Stem(name)
-	switch slot, _ := permit.ParseName(name); {
+	stem := slots.Stem(name)
+	switch slot, _ := slots.ParseName(name); {
 	case isSlot(h) && h.Held:
 		p.holders, stem = []simba.Holder{h}, slot.Name
 		hasOtherSlot := func(o simba.Holder) bool {
-			l, _ := permit.ParseName(o.Name)
+			l, _ := slots.ParseName(o.Name)
 			return isSlot(o) && l.Name == stem && o.Session == h.Session && o.Name != h.Name
 		}
 		if slices.ContainsFunc(all, hasOtherSlot) {
@@ -67,8 +62,8 @@ func planFree(name string, all []simba.Holder, now bool) freePlan {
 		p.holders = append(p.holders, h)
 	}
 	for _, o := range all {
-		switch l, isPermit := permit.ParseName(o.Name); {
-		case permit.Stem(o.Name) == stem && slices.ContainsFunc(p.holders, isSlot):
+		switch l, isPermit := slots.ParseName(o.Name); {
+		case slots.Stem(o.Name) == stem && slices.ContainsFunc(p.holders, isSlot):
 			p.shared = o.Name
 		case isPermit && l.Name == stem && l.Slot < 0 && now && hasSession(p.holders, o.Session):
 			p.queues = append(p.queues, o.Name)
@@ -78,7 +73,7 @@ func planFree(name string, all []simba.Holder, now bool) freePlan {
 }
 
 func isSlot(h simba.Holder) bool {
-	l, ok := permit.ParseName(h.Name)
+	l, ok := slots.ParseName(h.Name)
 	return ok && l.Slot >= 0
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -25,9 +26,15 @@ func (a *app) reportHolders(ctx context.Context, c *connection, name string) {
 }
 
 func printHolders(ctx context.Context, w io.Writer, c *connection, name string) {
-	c.observeOthers(ctx, name, func(h simba.Holder) {
-		fmt.Fprintf(w, "simba: waiting for %q, held by %s (token %d)\n", name, listing.Printable(h.Label), h.Token)
-	})
+	c.observeOthers(ctx, name, func(h simba.Holder) { printHolder(w, name, h) })
+}
+
+func printHolder(w io.Writer, name string, h simba.Holder) {
+	fmt.Fprintf(w, "simba: waiting for %q, held by %s (token %d)\n", name, listing.Printable(h.Label), h.Token)
+}
+
+func logHolder(log *slog.Logger, name string, h simba.Holder) {
+	log.Info("simba: waiting for the lock", "name", name, "holder", h.Label, "token", h.Token)
 }
 
 // logHolders is like reportHolders, for a log that is not a terminal.
@@ -42,10 +49,27 @@ func (a *app) logHolders(ctx context.Context, c *connection, name string) {
 			return
 		case <-time.After(quietWait):
 		}
-		c.observeOthers(ctx, name, func(h simba.Holder) {
-			log.Info("simba: waiting for the lock", "name", name, "holder", h.Label, "token", h.Token)
-		})
+		c.observeOthers(ctx, name, func(h simba.Holder) { logHolder(log, name, h) })
 	}()
+}
+
+// reportSlotHolder prints or logs one holder of these slots of name, if ctx lasts for a while.
+func (a *app) reportSlotHolder(ctx context.Context, c *connection, name string, slots []string) {
+	log, isTerminal := a.global.logger(), tty.IsTerminal(os.Stderr)
+	if len(slots) == 0 || !isTerminal && !log.Enabled(ctx, slog.LevelInfo) {
+		return
+	}
+	timer := time.AfterFunc(quietWait, func() {
+		holders, _ := c.Holders(ctx, slots...) // the wait itself reports a store that fails
+		switch held := slices.DeleteFunc(holders, isVacant); {
+		case len(held) == 0:
+		case isTerminal:
+			printHolder(os.Stderr, name, held[0])
+		default:
+			logHolder(log, name, held[0])
+		}
+	})
+	context.AfterFunc(ctx, func() { timer.Stop() })
 }
 
 // observeOthers calls report for each holder of a lease other than this process, until ctx is done.

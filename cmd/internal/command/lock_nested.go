@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // parentLease returns the lease under which a simba has started this process, if that is the lock
 // name or one of its slots. Otherwise the result is empty.
 func parentLease(name string) string {
 	lease := os.Getenv("SIMBA_NAME")
-	if slot, ok := permit.ParseName(lease); lease == name || ok && slot.Name == permit.Stem(name) {
+	if slot, ok := slots.ParseName(lease); lease == name || ok && slot.Name == slots.Stem(name) {
 		return lease
 	}
 	return ""

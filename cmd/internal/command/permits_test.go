@@ -38,16 +38,15 @@ func TestLockWithLimit(t *testing.T) {
 	w := newTestEnv(t)
 	a := w.lockUntilInput("a", "--limit", "1")
 	a.expectLine("slot=0")
-	w.expectLockFails(exit.Usage, "--limit 1, not 2", "--limit", "2")
-	w.lockUntilInput("b", "--limit", "2", "--change-limit").expectLine("slot=1")
-	w.expectLockFails(75, `held by "a"`, "--limit", "2")
+	w.lockUntilInput("b", "--limit", "2").expectLine("slot=1")
+	w.expectLockFails(75, "all 2 permits are taken", "--limit", "2")
 	c := w.lockUntilInput("c", "--limit", "2")
 	w.awaitLockLine("x semaphore 2 a, b c")
 	a.writeLine("")
 	a.expectExit(0)
 	c.expectLine("slot=0")
 	w.expectLockFails(exit.Usage, "only one of", "--limit", "2", "--shared")
-	w.expectLockFails(exit.Usage, "needs --limit", "--change-limit")
+	w.expectLockFails(exit.Usage, "unknown flag", "--change-limit")
 	w.expectLockFails(exit.Usage, "want 1 to 500", "--limit", "501")
 }
 
@@ -59,11 +58,17 @@ func TestLockSharedAndExclusive(t *testing.T) {
 	w.mustRun("lock", "x", "--shared", "--timeout", "0", "--", "true")
 	w.expectLockFails(75, `held by "a"`)
 	w.expectLockFails(75, `held by "a"`, "--exclusive")
-	writer := w.lockUntilInput("b", "--exclusive")
+	writer := w.lockUntilInput("b")
 	w.awaitLockLine("x shared 1 a b")
 	reader.writeLine("")
 	writer.expectLine("slot=")
-	w.awaitLockLine("x exclusive 1 b -")
+	if got := w.mustRun("status"); !regexp.MustCompile(`^NAME .*\nx +b +\d+ .*\n$`).MatchString(got) {
+		t.Errorf("got the status %q, want one row with the writer and its token", got)
+	}
+	if got := w.mustRun("status", "--json"); strings.Contains(got, ":reader.") {
+		t.Errorf("got the status %s, want only the lease x", got)
+	}
+	w.expectLockFails(75, `"x" is held by "b"`)
 	w.expectLockFails(75, `held by "b"`, "--shared")
 }
 

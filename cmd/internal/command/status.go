@@ -70,8 +70,12 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 	}
 	holders, err := queryHolders(ctx, c, names)
 	all := holders
-	if err == nil && len(names) > 0 && (!asJSON || slices.ContainsFunc(holders, isVacant) || mayHavePermits(ctx, c, names)) { // to resolve the names
-		all, err = queryHolders(ctx, c, nil)
+	switch {
+	case err != nil || len(names) == 0:
+	case asJSON:
+		all, err = withRelatedHolders(ctx, c, holders)
+	default:
+		all, err = queryHolders(ctx, c, nil) // to resolve the names
 	}
 	if err == nil {
 		c.format.RestingSets = restingSets(ctx, c, all, names)
@@ -90,7 +94,7 @@ func (a *app) status(ctx context.Context, names []string, asJSON bool) (err erro
 
 func isVacant(h simba.Holder) bool { return !h.Held }
 
-// resolveVacant gives each crontab its active process, and each unordered semaphore one of its
+// resolveVacant gives each crontab its active process, and each semaphore or read lock one of its
 // holders. It explains other names that are in use without a holder, and returns those of crontabs.
 func resolveVacant(holders []simba.Holder, leases listing.Leases) (crontabs []string) {
 	for i, h := range holders {

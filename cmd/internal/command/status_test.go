@@ -32,6 +32,8 @@ func checkFields(t *testing.T, object map[string]any, more ...string) {
 		switch field {
 		case "held":
 			_, ok = value.(bool)
+		case "holders":
+			_, ok = value.([]any)
 		case "token", "remaining_ms":
 			_, ok = value.(float64)
 		default:
@@ -88,9 +90,8 @@ func (w *testEnv) checkStatusJSON(token uint64) {
 	if err := json.Unmarshal([]byte(w.mustRun("status", "c", "b", "--json")), &objects); err != nil || len(objects) != 2 {
 		t.Fatalf("got %v, %v", objects, err)
 	}
-	for _, o := range objects {
-		checkFields(t, o)
-	}
+	checkFields(t, objects[0])
+	checkFields(t, objects[1], "holders") // simba lock is a writer
 	vacant, held := w.status("c"), w.status("b")
 	if vacant != (holderJSON{Name: "c"}) {
 		t.Errorf("vacant: got %+v", vacant)

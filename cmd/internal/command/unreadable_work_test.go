@@ -73,26 +73,27 @@ func TestCronNamesAnUnreadableSource(t *testing.T) {
 	}
 }
 
-func TestGroupsAndPermitsNameAnUnreadableSize(t *testing.T) {
-	for lease, use := range map[string]func(context.Context, *simba.Client){
-		"orders:join": func(_ context.Context, c *simba.Client) {
+func TestGroupsNameAnUnreadableSize(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		const lease = "orders:join"
+		e.damage(lease, "{")
+		first, second := e.client("first"), e.client("second")
+		for _, c := range []*simba.Client{first, second} {
 			must(c.Share("orders", 2, func(ctx context.Context, _ int, t *simba.Term) error {
 				return untilStopped(ctx, t)
 			}))
-		},
-		"pool:slot.queue": func(ctx context.Context, c *simba.Client) {
-			must(c.Semaphore("pool", 2).Acquire(ctx)).Release(ctx)
-		},
-	} {
-		inVirtualTime(t, func(e *localEnv) {
-			e.damage(lease, "{")
-			first, second := e.client("first"), e.client("second")
-			for _, c := range []*simba.Client{first, second} {
-				use(e.t.Context(), c)
-				time.Sleep(time.Minute)
-			}
-			e.expectNamed(first, lease)
-			expectEqual(e.t, "warnings after the repair", len(second.Snapshot().Warnings), 0)
-		})
-	}
+			time.Sleep(time.Minute)
+		}
+		e.expectNamed(first, lease)
+		expectEqual(e.t, "warnings after the repair", len(second.Snapshot().Warnings), 0)
+	})
+}
+
+func TestWriterNamesAnUnreadableNumberOfSlots(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.damage("table:reader.queue", "{")
+		c := e.client("writer")
+		must(c.RWLock("table").Lock(e.t.Context())).Release(e.t.Context())
+		e.expectNamed(c, "table:reader.queue")
+	})
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // Kind says what a name that a user has chosen stands for.
@@ -45,9 +45,10 @@ func Arrange(all []simba.Holder, sets ...string) Leases {
 	l.permits, l.others = findPermits(l.others)
 	l.byStem = make(map[string][]*permitStatus)
 	for _, p := range l.permits {
-		stem := permit.Stem(p.name)
+		stem := slots.Stem(p.name)
 		l.byStem[stem] = append(l.byStem[stem], p)
 	}
+	l.permits = slices.DeleteFunc(l.permits, func(p *permitStatus) bool { return p.kind == slots.Write })
 	l.crontabs, l.others = findCrontabs(l.others)
 	l.sets, l.others = findSets(l.others, l.held, sets)
 	return l

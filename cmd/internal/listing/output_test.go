@@ -15,7 +15,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // leases takes words such as "orders:0=a", with the label and session of the holder, and "free=".
@@ -60,7 +60,7 @@ func wantOutput(t *testing.T, want string, write func(io.Writer) error) {
 
 func TestStatusTables(t *testing.T) {
 	const groups = "b:0=y b:1=x b:2=y b:3=gone b:join=new b:member:0=y b:member:1=x b:member:2=idle b:member:3=y b:full:0=y b:0.v2=y a:member:0=\a "
-	long, key := strings.Repeat("n", permit.MaxName+1), job.KeyName("once", "k")
+	long, key := strings.Repeat("n", slots.MaxName+1), job.KeyName("once", "k")
 	var eight string
 	for i := range 8 {
 		eight += fmt.Sprintf("s:slot.%d=%d ", i, i)
@@ -83,14 +83,14 @@ func TestStatusTables(t *testing.T) {
 		{"s:slot.0=a t:slot.0=b", "s y", plain + "y|(vacant)|-|-|-\n" + locks + "s|semaphore|1|a|-\n"},
 		{"s:slot.0=", "", plain + "s:slot.0|(vacant)|-|-|-\n"},
 		{"s=a s:slot.0=a x=a", "s x", plain + "x|a" + rest + locks + "s|semaphore|1|a|-\n"},
-		{"r=w r:reader.alone=w r:reader.queue=w", "", locks + "r|exclusive|1|w|-\n"},
-		{"r=w r:reader.queue=w", "r", locks + "r|exclusive|1|w|-\n"},
+		{"r=w r:reader.alone=w r:reader.queue=w", "", plain + "r|w" + rest},
+		{"r=w r:reader.queue=w", "r", plain + "r|w" + rest},
 		{"r=a r:reader.0=a r:reader.1=b r:reader.queue=a", "", locks + "r|shared|2|a, b|a\n"},
-		{long + "=a " + permit.Stem(long) + ":slot.0=a", long, locks + long + "|semaphore|1|a|-\n"},
-		// A plain lock of the same name keeps the first waiter out.
+		{long + "=a " + slots.Stem(long) + ":slot.0=a", long, locks + long + "|semaphore|1|a|-\n"},
+		// A plain lock of the same name has its own row.
 		{"r=p r:reader.queue=w", "", plain + "r|p" + rest + locks + "r|shared|0|-|w\n"},
 		{"s=p s:slot.queue=p", "", plain + "s|p" + rest + locks + "s|semaphore|0|-|p\n"},
-		{"s=p s:slot.0=a s:slot.1=w s:slot.queue=w", "s", plain + "s|p" + rest + locks + "s|semaphore|1|a|w\n"},
+		{"s=p s:slot.0=a s:slot.1=w s:slot.queue=w", "s", plain + "s|p" + rest + locks + "s|semaphore|2|a, w|w\n"},
 	} {
 		names, all := strings.Fields(c.names), leases(c.all)
 		var holders []simba.Holder

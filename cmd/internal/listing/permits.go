@@ -9,33 +9,28 @@ import (
 	"text/tabwriter"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/permit"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // permitStatus says who holds a semaphore or a read-write lock.
 type permitStatus struct {
 	name    string
-	kind    permit.Kind
+	kind    slots.Kind
 	holders []simba.Holder
 	next    simba.Holder // the first waiter
 }
 
-// hasName also accepts a long name of which p knows only the stem, as for an unordered semaphore.
-func (p *permitStatus) hasName(name string) bool {
-	return p.name == name || p.name == permit.Stem(name)
-}
-
 // findPermits separates the leases of semaphores and read-write locks from the others. A plain lock
-// of the same name stays among the others.
+// of the same name stays among the others, and so does a writer, which has a token like it.
 func findPermits(holders []simba.Holder) (found []*permitStatus, others []simba.Holder) {
-	byName := make(map[permit.Lease]*permitStatus)
+	byName := make(map[slots.Lease]*permitStatus)
 	for _, h := range holders {
-		l, ok := permit.ParseName(h.Name)
+		l, ok := slots.ParseName(h.Name)
 		if !ok || !h.Held {
 			others = append(others, h)
 			continue
 		}
-		key := permit.Lease{Name: l.Name, Kind: l.Kind}
+		key := slots.Lease{Name: l.Name, Kind: l.Kind}
 		if byName[key] == nil {
 			byName[key] = &permitStatus{name: l.Name, kind: l.Kind}
 			found = append(found, byName[key])
@@ -47,32 +42,56 @@ func findPermits(holders []simba.Holder) (found []*permitStatus, others []simba.
 		}
 	}
 	return found, slices.DeleteFunc(others, func(h simba.Holder) bool {
-		stem := permit.Stem(h.Name)
-		return byName[permit.Lease{Name: stem, Kind: permit.Slot}].claim(h) || byName[permit.Lease{Name: stem, Kind: permit.Read}].claim(h)
+		stem := slots.Stem(h.Name)
+		return byName[slots.Lease{Name: stem, Kind: slots.Permit}].claim(h) || byName[slots.Lease{Name: stem, Kind: slots.Read}].claim(h)
 	})
 }
 
-// claim reports whether h, the holder of the name itself, is one of the holders of p.
+// claim reports whether h, the holder of the name itself, has a slot of p, as in v0.16. It also notes
+// a writer.
 func (p *permitStatus) claim(h simba.Holder) bool {
 	if p == nil {
 		return false
 	}
 	p.name = h.Name // a slot has only the stem
-	switch {
-	case p.kind == permit.Read && len(p.holders) == 0 && p.next.Session == h.Session:
-		p.kind, p.holders, p.next = permit.Write, []simba.Holder{h}, simba.Holder{}
-	case !slices.ContainsFunc(p.holders, func(o simba.Holder) bool { return o.Session == h.Session }):
-		// The first waiter has taken its slot, and waits for a plain lock.
-		p.holders = slices.DeleteFunc(p.holders, func(o simba.Holder) bool { return o.Session == p.next.Session })
-		return false
+	if p.kind == slots.Read && len(p.holders) == 0 && p.next.Session == h.Session {
+		p.kind, p.holders, p.next = slots.Write, []simba.Holder{h}, simba.Holder{}
 	}
-	return true
+	return p.kind != slots.Write && slices.ContainsFunc(p.holders, func(o simba.Holder) bool { return o.Session == h.Session })
+}
+
+// withoutQueuesOfWriters leaves out the further leases of each writer that has its lock.
+func withoutQueuesOfWriters(holders []simba.Holder) []simba.Holder {
+	sessions := make(map[string]string) // by stem
+	for _, h := range holders {
+		sessions[slots.Stem(h.Name)] = h.Session
+	}
+	return slices.DeleteFunc(holders, func(h simba.Holder) bool {
+		l, ok := slots.ParseName(h.Name)
+		return ok && l.Kind == slots.Read && l.Slot < 0 && sessions[l.Name] == h.Session
+	})
+}
+
+// withNamesOfPermits adds the name of each semaphore and read lock to holders, with one of its
+// holders, before its first lease.
+func (l Leases) withNamesOfPermits(holders []simba.Holder) (all []simba.Holder) {
+	added := make(map[string]bool)
+	for _, h := range holders {
+		slot, ok := slots.ParseName(h.Name)
+		if found := l.byStem[slot.Name]; ok && slot.Slot >= 0 && len(found) > 0 && !l.held[found[0].name] && !added[slot.Name] {
+			first := l.PermitHolders(slot.Name)[0]
+			first.Name, added[slot.Name] = slot.Name, true
+			all = append(all, first)
+		}
+		all = append(all, h)
+	}
+	return all
 }
 
 // PermitHolders returns the holders of the semaphore or read-write lock with this name, in the
 // order of their slots. Each has the name of its slot, except a writer, which has the name itself.
 func (l Leases) PermitHolders(name string) (holders []simba.Holder) {
-	for _, p := range l.byStem[permit.Stem(name)] {
+	for _, p := range l.byStem[slots.Stem(name)] {
 		holders = append(holders, p.holders...)
 	}
 	slices.SortFunc(holders, func(a, b simba.Holder) int {
@@ -84,7 +103,7 @@ func (l Leases) PermitHolders(name string) (holders []simba.Holder) {
 // writePermits writes a line for each semaphore and read-write lock.
 func writePermits(w io.Writer, found []*permitStatus) error {
 	const mostLabels = 8
-	modes := map[permit.Kind]string{permit.Slot: "semaphore", permit.Read: "shared", permit.Write: "exclusive"}
+	modes := map[slots.Kind]string{slots.Permit: "semaphore", slots.Read: "shared"}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "LOCK\tMODE\tHELD\tHOLDERS\tNEXT")
 	for _, p := range found {

@@ -8,12 +8,13 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // WriteStatusJSON writes the holders of names, or without names those of all leases, as an array.
 func (s Format) WriteStatusJSON(w io.Writer, names []string, holders []simba.Holder) error {
 	if len(names) == 0 {
-		holders = withoutMemberFlags(holders)
+		holders = s.Leases.withNamesOfPermits(withoutQueuesOfWriters(withoutMemberFlags(holders)))
 	}
 	return s.writeArray(w, holders)
 }
@@ -33,12 +34,15 @@ func (s Format) WriteStatus(w io.Writer, names []string, holders, all []simba.Ho
 		}
 	} else {
 		for _, h := range holders {
+			for _, p := range l.byStem[slots.Stem(h.Name)] {
+				p.name = h.Name // a slot has only the stem
+			}
 			rows = append(rows, l.rowsOf(h)...)
 		}
 		isUnwanted := func(g *Group) bool { return !slices.Contains(names, g.name) }
 		l.groups = slices.DeleteFunc(l.groups, isUnwanted)
 		l.sets = slices.DeleteFunc(l.sets, isUnwanted)
-		l.permits = slices.DeleteFunc(l.permits, func(p *permitStatus) bool { return !slices.ContainsFunc(names, p.hasName) })
+		l.permits = slices.DeleteFunc(l.permits, func(p *permitStatus) bool { return !slices.Contains(names, p.name) })
 	}
 	if len(l.groups)+len(l.sets)+len(l.permits)+len(rows) == 0 {
 		_, err := fmt.Fprintln(w, "No lease is held.")

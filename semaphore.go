@@ -1,0 +1,83 @@
+package simba
+
+import (
+	"context"
+
+	"github.com/simba-go/simba/internal/slots"
+	"github.com/simba-go/simba/lock"
+)
+
+// Semaphore lets a limited number of callers, in any processes, hold a permit at the same time. All
+// methods are safe for concurrent use.
+type Semaphore struct {
+	client  *Client
+	request slots.Request
+}
+
+// Semaphore returns the semaphore with this name and a limit from 1 to 500.
+// It does not call the store: the methods report invalid arguments.
+//
+// The limit is not stored. If callers use different ones, as during a rollout, the holders never
+// exceed the highest.
+//
+// A plain lock of the same name excludes no permit. So a client that holds one of the two gets a
+// [*NameError] for the other.
+func (c *Client) Semaphore(name string, limit int) *Semaphore {
+	return &Semaphore{c, slots.Request{Name: name, Kind: slots.Permit, Limit: limit}}
+}
+
+// Unordered returns the same semaphore for callers that pass a waiting process whenever two permits
+// are free. That keeps more permits in use under overload. No waiter starves: the last free permit is
+// left to the first, even if that has a lower limit or has crashed. The slot is always a random one.
+//
+// Both forms share their slots, so processes may use either at the same time.
+func (s *Semaphore) Unordered() *Semaphore {
+	form := *s
+	form.request.Form = slots.Unordered
+	return &form
+}
+
+// Permit is the lock of one slot of a semaphore. Its token can be compared only with those of the
+// same slot.
+type Permit struct{ *Lock }
+
+// Slot returns the number of the slot, from 0 to the limit minus 1. With a limit of up to 16, a caller
+// tries the lowest free slot first, unless it is unordered. Otherwise the slot is a random one.
+func (p *Permit) Slot() int { return slotOf(p.Term) }
+
+func slotOf(t *Term) int {
+	l, _ := slots.ParseName(t.Name())
+	return l.Slot
+}
+
+func asPermit(l *Lock, err error) (*Permit, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &Permit{l}, nil
+}
+
+// Acquire waits for a permit, like [Client.Lock]. A free one takes two round trips to the store.
+//
+// Each client serves its callers in order. It passes a waiting client only while more than half of the
+// permits are free, so clients take turns in the order in which they came whenever permits are scarce.
+// Then a waiting client that crashes can delay the others for up to a lease duration.
+func (s *Semaphore) Acquire(ctx context.Context) (*Permit, error) {
+	return asPermit(s.client.request(ctx, s.request, lock.Acquire{}))
+}
+
+// TryAcquire returns a [*HeldError] instead of waiting for a holder, like [Client.TryLock].
+//
+// It also does that if the free permits are left to a client that waits.
+func (s *Semaphore) TryAcquire(ctx context.Context) (*Permit, error) {
+	return asPermit(s.client.request(ctx, s.request, lock.Acquire{Once: true}))
+}
+
+// WithPermit runs fn while holding a permit, like [Client.WithLock].
+func (s *Semaphore) WithPermit(ctx context.Context, fn func(ctx context.Context, slot int, t *Term) error) error {
+	var task TaskFunc
+	if fn != nil {
+		task = func(ctx context.Context, t *Term) error { return fn(ctx, slotOf(t), t) }
+	}
+	return s.client.withRequest(ctx, s.request, task)
+}
