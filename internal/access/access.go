@@ -41,7 +41,7 @@ type Wait struct {
 	Kind string // "lock", "permit", "read" or "write"
 	// Refusal is empty if the call has succeeded, "held" if others were in its way, and otherwise "error".
 	Refusal string
-	Took    time.Duration
+	Took    time.Duration // from the call to its return
 }
 
 // Client returns the parts of a *simba.Client. Package simba sets it when it is initialised.

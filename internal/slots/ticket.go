@@ -37,9 +37,9 @@ const (
 // Request describes what a caller asks for.
 type Request struct {
 	Name  string // of the semaphore or read-write lock
-	Kind  Kind
-	Limit int  // of a semaphore: 1 to [MaxSlots]
-	Form  Form // of a semaphore
+	Kind  Kind   // Permit, Read or Write
+	Limit int    // of a semaphore: 1 to [MaxSlots]
+	Form  Form   // of a semaphore
 }
 
 // Check returns an error for an invalid limit.
@@ -111,7 +111,7 @@ type call struct {
 
 // FullError means that all permits of a semaphore are taken.
 type FullError struct {
-	Limit  int
+	Limit  int            // of the caller
 	Holder backend.Holder // of the slot that expires first
 }
 

@@ -101,7 +101,7 @@ func (w *testEnv) checkStatusJSON(token uint64) {
 	if held != (holderJSON{"b", true, "the holder", token, session, since, remaining}) || session == "" || remaining <= 0 || remaining > 30_000 {
 		t.Errorf("held: got %+v", held)
 	}
-	if all := w.mustRun("status", "--json"); strings.Count(all, `"name"`) != 1 || !strings.Contains(all, session) {
+	if all := w.mustRun("status", "--json"); json.Unmarshal([]byte(all), &objects) != nil || len(objects) != 1 || objects[0]["session"] != session {
 		t.Errorf("all held leases: got %s", all)
 	}
 }
