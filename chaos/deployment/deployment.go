@@ -85,8 +85,6 @@ type Deployment struct {
 	SpareKeys int
 	// LosesRecords lists the events in which the servers, with their settings, can lose confirmed writes.
 	LosesRecords []Event
-	// LosesLeases says that a lease can have two holders after such an event.
-	LosesLeases bool
 	// RestoresOffline says that no client may run during a [Restore], which may change the URL.
 	RestoresOffline bool
 	// Withholds returns for how long the store grants nothing on a new primary, or after a restore.
@@ -275,7 +273,7 @@ func byURL[S Store](open func(context.Context, string) (S, error)) func(context.
 
 // migrated calls the function MigrateURL of a store's package, and returns url.
 func migrated(ctx context.Context, migrate func(context.Context, string, backend.MigrateOptions) (backend.Migration, error), url string) (string, error) {
-	_, err := migrate(ctx, url, backend.MigrateOptions{})
+	_, err := migrate(ctx, url, backend.MigrateOptions{New: true})
 	return url, err
 }
 
