@@ -30,7 +30,9 @@ func (b *bank) handleSettle(w http.ResponseWriter, r *http.Request) {
 	}
 	defer lock.Release(wait) // works even after the deadline
 
-	ctx := lock.Context()
+	ctx, stop := context.WithCancel(lock.Context())
+	defer stop()
+	context.AfterFunc(r.Context(), stop) // the work ends with the request too
 	err = b.guard.Do(ctx, b.db, lock.Name(), lock.Token(), func(tx *sql.Tx) error {
 		return b.settle(ctx, tx, account)
 	})

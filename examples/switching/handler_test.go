@@ -138,3 +138,35 @@ func TestHandlerLosesNoUpdate(t *testing.T) {
 		})
 	})
 }
+
+func TestLockEndsWithTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web := simbatest.New(t).Start("web")
+		b := newBank(t, web.Client)
+		b.settle = func(ctx context.Context, _ *sql.Tx, _ string) error { return hang(ctx) }
+		request, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		go b.request(request, "7")
+		wantHoldersUntil(t, web, request)
+	})
+}
+
+func hang(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// wantHoldersUntil checks that a lease is held a second before the deadline of the request, and none a
+// second after it.
+func wantHoldersUntil(t *testing.T, p *simbatest.Process, request context.Context) {
+	t.Helper()
+	deadline, _ := request.Deadline()
+	time.Sleep(time.Until(deadline) - time.Second)
+	if held, err := p.Holders(t.Context()); err != nil || len(held) != 1 {
+		t.Errorf("during the request: got %+v and %v, want one holder", held, err)
+	}
+	time.Sleep(2 * time.Second)
+	if held, err := p.Holders(t.Context()); err != nil || len(held) != 0 {
+		t.Errorf("after the request: got %+v and %v, want no holder", held, err)
+	}
+}

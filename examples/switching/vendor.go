@@ -23,9 +23,12 @@ func (s *shop) handleQuote(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "try again later", http.StatusServiceUnavailable)
 		return
 	}
-	defer permit.Release(wait) // works even after the deadline
+	defer func() { go permit.Release(wait) }() // the answer need not wait for the store
 
-	if err := s.askVendor(permit.Context(), w); err != nil {
+	ctx, stop := context.WithCancel(permit.Context())
+	defer stop()
+	context.AfterFunc(r.Context(), stop) // the work ends with the request too
+	if err := s.askVendor(ctx, w); err != nil {
 		log.Print(err)
 		http.Error(w, "the vendor has failed", http.StatusBadGateway)
 	}

@@ -43,3 +43,29 @@ func TestVendorGetsAHundredCallsAtATime(t *testing.T) {
 		}
 	})
 }
+
+func TestPermitEndsWithTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web := simbatest.New(t).Start("web")
+		s := &shop{client: web.Client, askVendor: func(ctx context.Context, _ http.ResponseWriter) error { return hang(ctx) }}
+		request, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		go s.handleQuote(httptest.NewRecorder(), httptest.NewRequestWithContext(request, http.MethodGet, "/", nil))
+		wantHoldersUntil(t, web, request)
+	})
+}
+
+func TestAnswerDoesNotWaitForASilentStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web := simbatest.New(t).Start("web")
+		s := &shop{client: web.Client, askVendor: func(context.Context, http.ResponseWriter) error {
+			web.Disconnect()
+			return nil
+		}}
+		began := time.Now()
+		s.handleQuote(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+		if took := time.Since(began); took > 0 {
+			t.Errorf("the handler has waited for %v, want no wait", took)
+		}
+	})
+}
