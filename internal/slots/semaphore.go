@@ -23,7 +23,7 @@ const shortRun = time.Second
 // semaphore is the protocol of a semaphore.
 //
 // Invariant: between two messages, it is Idle exactly if no caller waits. If there are more waiters
-// than attempts, a look is under way or planned.
+// than attempts, a look is under way or planned; for schedules, once all attempts have their answers.
 type semaphore struct {
 	*resource
 	machine  actor.Machine[SemaphoreState, SemaphoreEvent]
@@ -60,6 +60,8 @@ func (s *semaphore) arrived(ctx actor.Context) {
 func (s *semaphore) left(ctx actor.Context, t *Ticket) {
 	if s.form == Scheduled && ctx.Now().Sub(t.granted) < shortRun {
 		s.looks.shortRuns++
+	} else {
+		s.looks.shortRuns = 0
 	}
 	s.release(ctx, t.lease, t)
 }
@@ -122,6 +124,8 @@ func (s *semaphore) handle(_ actor.Context, e envelope) {
 
 func (s *semaphore) advance(ctx actor.Context) {
 	switch {
+	case s.wanted() > 0 && s.form == Scheduled && len(s.attempts) > 0:
+		// A look between the answers would split the free slots into ever smaller batches.
 	case s.wanted() > 0:
 		s.planRead(ctx, s.look)
 	case s.waiters.Len() == 0 && !s.is(Idle):

@@ -37,7 +37,7 @@ type looks struct {
 
 	collided   bool // an attempt has, since the last look
 	collisions int  // such looks since the last win
-	shortRuns  int  // that have ended since the last attempts
+	shortRuns  int  // that have ended since the last longer run
 }
 
 // lookSoon asks for a look after an arrival or a collision. A client in the queue first makes the
@@ -141,7 +141,7 @@ func (s *semaphore) found(ctx actor.Context, id uint64, holders []backend.Holder
 	count := min(len(room), s.wanted(), s.mostAttempts())
 	for _, n := range room[:count] {
 		l := s.try(ctx, n)
-		s.attempts[l.id], s.looks.shortRuns = l, 0
+		s.attempts[l.id] = l
 	}
 	switch mustCount := s.keepsOrder(seen) && !seen.complete && len(room) == 0; {
 	case s.wanted() == 0:
@@ -189,13 +189,13 @@ func (s *semaphore) share(seen finding) []int {
 	return room
 }
 
-// mostAttempts returns how many attempts a look may start. Schedules replace their short runs in
-// addition to their part. Doing that for all runs would gather them in one process over time.
+// mostAttempts returns how many attempts a look may start. Each short run of a schedule adds two to
+// its part, until a longer run ends. Doing that for all runs would gather them in one process.
 func (s *semaphore) mostAttempts() int {
 	if s.form != Scheduled {
 		return s.limit
 	}
-	return max(0, (s.limit+looksToFill-1)/looksToFill+s.looks.shortRuns-len(s.attempts))
+	return max(0, (s.limit+looksToFill-1)/looksToFill+2*s.looks.shortRuns-len(s.attempts))
 }
 
 // noRoom lets the waiters without an attempt wait. leavesSlots says that some are free, but left to
