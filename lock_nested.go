@@ -2,6 +2,7 @@ package simba
 
 import (
 	"context"
+	"maps"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/eventlog"
@@ -32,17 +33,16 @@ func (c *Client) warnOfNestedWaits(ctx context.Context, waits []nestedwait.Wait)
 // heldNames returns the names of the lock or permit of each valid term.
 func (c *Client) heldNames() map[*term.Term][]string {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	held := make(map[*term.Term][]string)
 	for r := range c.life.All() {
 		if l, ok := r.(*lockResource); ok {
 			for _, t := range l.terms {
-				if t.Valid() {
-					held[t.engine()] = l.names
-				}
+				held[t.engine()] = l.names
 			}
 		}
 	}
+	c.mu.Unlock() // Valid reads the program's clock
+	maps.DeleteFunc(held, func(t *term.Term, _ []string) bool { return !t.Valid() })
 	return held
 }
 
