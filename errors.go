@@ -82,8 +82,12 @@ func (e *HeldError) Error() string {
 	if e.Permits > 0 {
 		return (&slots.FullError{Limit: e.Permits, Holder: backend.Holder(e.Holder)}).Error()
 	}
-	if l, ok := slots.ParseName(e.Holder.Name); ok && l.Kind == slots.Permit && l.Slot < 0 {
+	switch l, ok := slots.ParseName(e.Holder.Name); {
+	case !ok || l.Slot >= 0:
+	case l.Kind == slots.Permit:
 		return fmt.Sprintf("simba: the free permits of %q are left to %.256q, which has asked earlier", l.Name, e.Holder.Label)
+	default:
+		return fmt.Sprintf("simba: the next turn at the lock %q is held by %.256q, which has asked earlier", l.Name, e.Holder.Label)
 	}
 	return (&lock.HeldError{Holder: backend.Holder(e.Holder)}).Error()
 }

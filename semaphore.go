@@ -42,7 +42,8 @@ func (s *Semaphore) Unordered() *Semaphore {
 type Permit struct{ *Lock }
 
 // Slot returns the number of the slot, from 0 to the limit minus 1. With a limit of up to 16, a caller
-// tries the lowest free slot first, unless it is unordered. Otherwise the slot is a random one.
+// tries the lowest free slot first, unless it is unordered or passes a waiting client. Otherwise the
+// slot is a random one.
 func (p *Permit) Slot() int { return slotOf(p.Term) }
 
 func slotOf(t *Term) int {

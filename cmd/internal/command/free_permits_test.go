@@ -358,3 +358,19 @@ func (s unlistedStore) Inspect(ctx context.Context, names []string) ([]backend.H
 	}
 	return s.hookedStore.Inspect(ctx, names)
 }
+
+// A waiter that has died keeps its turn, so all others wait although the name has no holder.
+func TestFreeTakesTheTurnOfADeadWaiter(t *testing.T) {
+	for _, queue := range []string{"x:reader.queue", "x:slot.queue"} {
+		inVirtualTime(t, func(e *localEnv) {
+			session := e.hold("dead", queue, time.Hour)
+			if queue == "x:reader.queue" {
+				must(e.memory.Acquire(e.t.Context(), session, []string{"x:reader.alone"}, backend.Each))
+			}
+			e.expect("free x --yes --now", 0, `dead has lost "`+queue+`" (token …`)
+			if left := must(e.memory.Inspect(e.t.Context(), nil)); len(left) > 0 {
+				e.t.Errorf("these leases are left: %+v", left)
+			}
+		})
+	}
+}

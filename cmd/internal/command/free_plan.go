@@ -60,16 +60,26 @@ func planFree(name string, all []simba.Holder, now bool) freePlan {
 		}
 	case h.Held && !hasSession(p.holders, h.Session):
 		p.holders = append(p.holders, h)
+	case len(p.holders) == 0:
+		p.holders = firstWaiters(name, all)
 	}
 	for _, o := range all {
 		switch l, isPermit := slots.ParseName(o.Name); {
 		case slots.Stem(o.Name) == stem && slices.ContainsFunc(p.holders, isSlot):
 			p.shared = o.Name
-		case isPermit && l.Name == stem && l.Slot < 0 && now && hasSession(p.holders, o.Session):
+		case isPermit && l.Name == stem && l.Slot < 0 && now && hasSession(p.holders, o.Session) &&
+			!slices.Contains(namesOf(p.holders), o.Name):
 			p.queues = append(p.queues, o.Name)
 		}
 	}
 	return p
+}
+
+// firstWaiters returns the holders of the queues of name. If the name has no holder, they keep all
+// others out only because they have crashed or are frozen.
+func firstWaiters(name string, all []simba.Holder) []simba.Holder {
+	queues := []string{slots.LeasesOf(name, slots.Write).Queue(), slots.LeasesOf(name, slots.Permit).Queue()}
+	return slices.DeleteFunc(slices.Clone(all), func(h simba.Holder) bool { return !h.Held || !slices.Contains(queues, h.Name) })
 }
 
 func isSlot(h simba.Holder) bool {

@@ -88,7 +88,7 @@ func TestStatusTables(t *testing.T) {
 		{"r=a r:reader.0=a r:reader.1=b r:reader.queue=a", "", locks + "r|shared|2|a, b|a\n"},
 		{long + "=a " + slots.Stem(long) + ":slot.0=a", long, locks + long + "|semaphore|1|a|-\n"},
 		// A plain lock of the same name has its own row.
-		{"r=p r:reader.queue=w", "", plain + "r|p" + rest + locks + "r|shared|0|-|w\n"},
+		{"r=p r:reader.queue=w", "", plain + "r|p" + rest + locks + "r|exclusive|0|-|w\n"},
 		{"s=p s:slot.queue=p", "", plain + "s|p" + rest + locks + "s|semaphore|0|-|p\n"},
 		{"s=p s:slot.0=a s:slot.1=w s:slot.queue=w", "s", plain + "s|p" + rest + locks + "s|semaphore|2|a, w|w\n"},
 	} {

@@ -114,7 +114,11 @@ func writePermits(w io.Writer, found []*permitStatus) error {
 		if len(labels) > mostLabels {
 			labels = append(labels[:mostLabels], "...")
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", p.name, modes[p.kind], len(p.holders), cmp.Or(strings.Join(labels, ", "), "-"), cmp.Or(Printable(p.next.Label), "-"))
+		mode := modes[p.kind]
+		if p.kind == slots.Read && len(p.holders) == 0 { // a reader has the queue only for a moment
+			mode = "exclusive"
+		}
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", p.name, mode, len(p.holders), cmp.Or(strings.Join(labels, ", "), "-"), cmp.Or(Printable(p.next.Label), "-"))
 	}
 	return t.Flush()
 }
