@@ -103,7 +103,8 @@ func TestRedisWithoutAppendOnly(t *testing.T) {
 	t.Cleanup(func() { server.Stop() })
 	w := newTestEnv(t)
 	w.env = append(w.env, "SIMBA_STORE="+server.URL)
-	w.succeeds("lock", "job", "--lease", "1s", "--", "true")
+	w.mustRun("migrate", "--new", "--json")
+	w.mustRun("lock", "job", "--", "true")
 	for _, args := range [][]string{
 		{"once", "billing", "--key", "january", "--", "echo", "ran"},
 		{"once", "billing", "--per", "1h", "--", "echo", "ran"},
@@ -122,10 +123,13 @@ func TestRedisWithoutAppendOnly(t *testing.T) {
 	if _, out, _ := w.run("doctor", "--lease", "1s", "--store", server.URL+"?durability=optional"); strings.Contains(out, refused) {
 		t.Errorf("with the parameter, the doctor says %q", out)
 	}
-	source := w.sqliteURL("source")
-	w.saveFeed(source, "17")
+	source := "sqlite:" + w.path("source.db")
+	w.mustRun("lock", "feed", "--store", source, "--", binary, "checkpoint", "save", "17")
 	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
-		w.answers(exit.Unavailable, "the target: .*durability=optional", "copy", "--store", source, "--to", server.URL, flag)
+		code, _, stderr := w.run("copy", "--store", source, "--to", server.URL, flag)
+		if code != exit.Unavailable || !strings.Contains(stderr, "the target: Redis has appendonly no") {
+			t.Errorf("copy %s: exit code %d, stderr %q", flag, code, stderr)
+		}
 	}
 	if out := w.mustRun("once", "billing", "--key", "january", "--store", server.URL+"?durability=optional", "--", "echo", "ran"); out != "ran\n" {
 		t.Errorf("with the parameter, it prints %q", out)
