@@ -18,9 +18,10 @@ import (
 
 // exceptions has the tests of that release that assert a behaviour which has changed, each with the
 // heading of its entry in CHANGELOG.md.
-var exceptions = map[string]string{
-	"TestTimeForAFlushDuringClose": "Close waits for functions and held locks",
-	"TestCleanUpOverFiveDays":      "Schedules continue from leader to leader",
+var exceptions = map[string]struct{ module, heading string }{
+	"TestTimeForAFlushDuringClose":    {".", "Close waits for functions and held locks"},
+	"TestCleanUpOverFiveDays":         {".", "Schedules continue from leader to leader"},
+	"TestCommandUsesRegisteredStores": {"test/outside", "A migration waits while the store withholds leases"},
 }
 
 // The examples become a module below Simba's path, because their tests import its internal packages.
@@ -61,11 +62,11 @@ func TestProgramsOfTheLastRelease(t *testing.T) {
 	}
 	changelog, err := os.ReadFile("../../CHANGELOG.md")
 	check(t, err)
-	for test, heading := range exceptions {
-		if !strings.Contains(string(changelog), "### "+heading+"\n") {
-			t.Errorf("%s: CHANGELOG.md has no entry %q", test, heading)
+	for test, e := range exceptions {
+		if !strings.Contains(string(changelog), "### "+e.heading+"\n") {
+			t.Errorf("%s: CHANGELOG.md has no entry %q", test, e.heading)
 		}
-		if out, _ := goTest(t, release, "-run", "^"+test+"$"); !strings.Contains(out, "--- FAIL: "+test) {
+		if out, _ := goTest(t, filepath.Join(release, e.module), "-run", "^"+test+"$"); !strings.Contains(out, "--- FAIL: "+test) {
 			t.Errorf("%s does not fail, so it needs no exception:\n%s", test, out)
 		}
 	}
