@@ -328,7 +328,9 @@ func (m *member) run(ctx context.Context, t *simba.Term) (err error) {
 			delete(m.running, t.Name())
 			m.idle[t.Name()] = time.Now()
 			if err == nil {
-				model.succeeded, model.final = true, m.calm && m.exact().Add(tolerance) < expiry(t)
+				// With retries, nil after the cancellation by a handover counts as a stop, so the run is repeated.
+				isRepeated := m.own.attempts > 1 && context.Cause(ctx) == simba.ErrHandover
+				model.succeeded, model.final = true, m.calm && !isRepeated && m.exact().Add(tolerance) < expiry(t)
 			} else if ctx.Err() == nil || errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 				model.failures++
 				failed := failedRun{tick: model, at: time.Now()}

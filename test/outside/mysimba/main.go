@@ -10,7 +10,8 @@ import (
 )
 
 func open(ctx context.Context, url string) (registry.Store, error) {
-	store := cas.New(cas.NewMemory()) // connect your store to url instead
+	// Connect your store to url instead. If it can lose data, remove the call of MigrateNew.
+	store := cas.New(cas.NewMemory())
 	return store, store.MigrateNew(ctx)
 }
 
