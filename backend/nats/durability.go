@@ -6,8 +6,8 @@ import (
 	"github.com/simba-go/simba/backend/internal/durability"
 )
 
-// notDurable returns the value of [backend.Grant.NotDurable] for a bucket. The server lets nobody
-// change these settings of a stream.
+// notDurable returns the value of [backend.Grant.NotDurable] for a bucket. The server refuses
+// each update of these settings, so the store reads them only when it opens.
 func notDurable(config jetstream.StreamConfig) error {
 	switch {
 	case config.Storage == jetstream.MemoryStorage:
