@@ -11,8 +11,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/setting"
 	"github.com/simba-go/simba/internal/startup"
+	"github.com/simba-go/simba/internal/startup/setting"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/simba-go/simba/internal/crashloop"
+	"github.com/simba-go/simba/internal/job/crashloop"
 	"github.com/simba-go/simba/observe"
 )
 

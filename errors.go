@@ -10,12 +10,12 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/eventlog"
+	"github.com/simba-go/simba/internal/client/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/slots"
+	"github.com/simba-go/simba/internal/task"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
-	"github.com/simba-go/simba/task"
 	"github.com/simba-go/simba/term"
 )
 

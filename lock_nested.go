@@ -5,8 +5,8 @@ import (
 	"maps"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/eventlog"
-	"github.com/simba-go/simba/internal/nestedwait"
+	"github.com/simba-go/simba/internal/client/eventlog"
+	"github.com/simba-go/simba/internal/client/nestedwait"
 	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/term"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/client/access"
 )
 
 // addWaitObserver implements [access.Parts.ObserveWaits].

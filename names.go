@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/group"
-	"github.com/simba-go/simba/internal/names"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/client/names"
+	"github.com/simba-go/simba/internal/group"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // CheckName returns a [*NameError] unless a program may use name for a lease or a job: 1 to 128

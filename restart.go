@@ -3,7 +3,7 @@ package simba
 import (
 	"context"
 
-	"github.com/simba-go/simba/internal/eventlog"
+	"github.com/simba-go/simba/internal/client/eventlog"
 )
 
 // watchingRestarts returns the task of an election with the policy [Restart] after nil. It logs the

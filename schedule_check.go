@@ -3,7 +3,7 @@ package simba
 import (
 	"fmt"
 
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // ScheduleError says what is wrong with a schedule. Its fields are the Name of the schedule, which

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/simba-go/simba/task"
+	"github.com/simba-go/simba/internal/task"
 )
 
 // CheckHandover lets a long run of a schedule stop between two items, instead of being cancelled in

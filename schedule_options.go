@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // ScheduleOption configures [Client.Schedule].

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // ScheduleSnapshot is the state of a schedule, for status pages and metrics. Its counts are those of

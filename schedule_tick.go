@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/eventlog"
+	"github.com/simba-go/simba/internal/client/eventlog"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 )
 
 // Tick says what a run of a schedule is for.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/simba-go/simba/internal/localzone"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
+	"github.com/simba-go/simba/internal/schedule/localzone"
 )
 
 // When says when a scheduled function runs. [Every], [Rate], [Cron] and [CronWithSeconds] return

@@ -19,7 +19,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/setting"
 )
 
 // ErrNotLeader is the error of [Elector.IsLeader] when this process does not lead.

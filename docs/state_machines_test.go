@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/scheduleset"
+	"github.com/simba-go/simba/internal/schedule"
+	"github.com/simba-go/simba/internal/schedule/scheduleset"
 	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/lock"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
 )
 

@@ -12,8 +12,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/access"
-	"github.com/simba-go/simba/internal/taskresult"
+	"github.com/simba-go/simba/internal/client/access"
+	"github.com/simba-go/simba/internal/client/taskresult"
 	"github.com/simba-go/simba/observe"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/statemodel"
+	"github.com/simba-go/simba/internal/statemachine/statemodel"
 )
 
 // simActor is an actor on a node. It is also the [actor.Context] of its behaviour.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/simba-go/simba/internal/crashloop"
+	"github.com/simba-go/simba/internal/job/crashloop"
 	"github.com/simba-go/simba/observe"
 )
 

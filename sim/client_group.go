@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/term"
 )
 

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/assembly"
+	"github.com/simba-go/simba/internal/client/assembly"
 	"github.com/simba-go/simba/internal/job"
 )
 

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/assembly"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/client/assembly"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // wallEpoch is the reading of wall clocks at the start of a simulation.

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/scheduleset"
+	"github.com/simba-go/simba/internal/schedule"
+	"github.com/simba-go/simba/internal/schedule/scheduleset"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 )
 
 // Set is a set of schedules of a client.

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/session"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"

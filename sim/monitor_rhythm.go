@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 )
 
 // rhythm says when the next run of a schedule must begin. The monitor computes it from the beginning of the term and the events of

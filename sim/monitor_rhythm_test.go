@@ -6,8 +6,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/sim"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 )
 
 // tickRecord is what the monitor knows about the schedules of a name.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/access"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/client/access"
+	"github.com/simba-go/simba/internal/job/cronnote"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
 )
 
 const (

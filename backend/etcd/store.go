@@ -30,7 +30,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/maxlease"
 	"github.com/simba-go/simba/backend/internal/pace"
 	"github.com/simba-go/simba/backend/internal/room"
-	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
 )
 
 // Store stores the leases of one namespace in an etcd cluster. It is safe for concurrent use, and all clients of a process can share

@@ -14,8 +14,8 @@ import (
 
 	"github.com/simba-go/simba/backend/internal/durability"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
-	"github.com/simba-go/simba/internal/passwordfile"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
+	"github.com/simba-go/simba/internal/startup/setting"
 )
 
 // Timeout is the server's time limit for one call. The driver does not cancel a call at the server when

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/setting"
 	"github.com/simba-go/simba/internal/testkit/servers"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
 	"github.com/simba-go/simba/backend/internal/lifetime"
-	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
 )
 
 // answerTimeout is how long a server has for a handshake, a ping, or the first attempt of a request.

@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/simba-go/simba/internal/neterr"
+	"github.com/simba-go/simba/internal/startup/neterr"
 )
 
 // errNoLeader matches the answer "JetStream system temporarily unavailable".

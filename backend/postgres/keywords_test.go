@@ -11,7 +11,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/pgkeywords"
+	"github.com/simba-go/simba/internal/startup/pgkeywords"
 	_ "github.com/simba-go/simba/internal/testkit/testseed/rapidseed"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/setting"
 	"github.com/simba-go/simba/internal/testkit/servers"
 )
 

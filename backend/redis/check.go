@@ -10,7 +10,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/setting"
 )
 
 // checkServer returns an error if the store cannot use the server.

@@ -32,7 +32,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/maxlease"
-	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
 )
 
 // Store stores the leases of one namespace. It is safe for concurrent use, and all clients of a process can share one.

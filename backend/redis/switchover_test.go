@@ -10,7 +10,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/drivertest"
-	"github.com/simba-go/simba/internal/neterr"
+	"github.com/simba-go/simba/internal/startup/neterr"
 	"github.com/simba-go/simba/internal/testkit/servers"
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/simba-go/simba/backend/internal/durability"
 	"github.com/simba-go/simba/backend/internal/hosturl"
 	"github.com/simba-go/simba/backend/internal/maxlease"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/setting"
 )
 
 // maxURL is the greatest length of a URL in bytes. It leaves room for an access token as a password.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/pgkeywords"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/pgkeywords"
+	"github.com/simba-go/simba/internal/startup/setting"
 )
 
 var schemeName = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)

@@ -32,10 +32,10 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/passwordfile"
-	"github.com/simba-go/simba/internal/pgkeywords"
-	"github.com/simba-go/simba/internal/setting"
-	"github.com/simba-go/simba/internal/storeurl"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
+	"github.com/simba-go/simba/internal/startup/pgkeywords"
+	"github.com/simba-go/simba/internal/startup/setting"
+	"github.com/simba-go/simba/internal/startup/storeurl"
 )
 
 // Store is an open store. Pass it to simba.Open, and close it after its clients. Its dynamic type is

@@ -13,7 +13,7 @@ import (
 	"github.com/simba-go/simba/backend/cas"
 	"github.com/simba-go/simba/backend/internal/drivertest"
 	"github.com/simba-go/simba/backend/s3"
-	"github.com/simba-go/simba/internal/neterr"
+	"github.com/simba-go/simba/internal/startup/neterr"
 )
 
 // The scenario Full of make matrix runs a real SeaweedFS. The other answers are from the sources of

@@ -6,7 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/notecall"
+	"github.com/simba-go/simba/internal/job/notecall"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"

@@ -4,10 +4,10 @@ package startup
 
 import (
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/passwordfile"
-	"github.com/simba-go/simba/internal/pgkeywords"
-	"github.com/simba-go/simba/internal/setting"
-	"github.com/simba-go/simba/internal/storeurl"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
+	"github.com/simba-go/simba/internal/startup/pgkeywords"
+	"github.com/simba-go/simba/internal/startup/setting"
+	"github.com/simba-go/simba/internal/startup/storeurl"
 )
 
 // Address is a URL that was read once for several attempts, because its password_file may be a pipe.

@@ -1,8 +1,8 @@
 package startup
 
 import (
-	"github.com/simba-go/simba/internal/neterr"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/neterr"
+	"github.com/simba-go/simba/internal/startup/setting"
 )
 
 // OnRefusal returns a function for the errors of opening a session, which the session would repeat

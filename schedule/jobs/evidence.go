@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // evidence is all that the store has about one job. A pointer is nil if there is no such record.

@@ -18,9 +18,9 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/setting"
 	"github.com/simba-go/simba/internal/storecall"
 )
 

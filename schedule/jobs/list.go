@@ -9,8 +9,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/group"
-	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/client/access"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/internal/job"
 )
 

@@ -2,7 +2,7 @@ package jobs
 
 import (
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/internal/job"
 )
 

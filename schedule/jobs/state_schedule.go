@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/purge"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/job/purge"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // addSchedule adds the record of a schedule, and its requested runs.

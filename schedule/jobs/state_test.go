@@ -11,10 +11,10 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/access"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

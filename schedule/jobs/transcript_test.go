@@ -20,7 +20,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/setting"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/internal/testkit/transcript"
 	"github.com/simba-go/simba/schedule/jobs"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
 )

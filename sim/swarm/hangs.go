@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/sim"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
 )

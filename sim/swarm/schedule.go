@@ -3,7 +3,7 @@ package swarm
 import (
 	"time"
 
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/sim"
 )
 

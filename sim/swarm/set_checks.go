@@ -9,7 +9,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/sim"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/simbatest"
 )
 

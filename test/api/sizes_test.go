@@ -5,7 +5,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/task"
+	"github.com/simba-go/simba/internal/task"
 )
 
 // sizesOf returns the numbers of entries in all maps of a client, by the names of the fields. The client must have nothing to do. The state of

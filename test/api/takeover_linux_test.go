@@ -14,7 +14,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/liveness"
+	"github.com/simba-go/simba/internal/client/liveness"
 )
 
 // leaveDeadFile leaves the file in dir that a killed process with this session would leave.

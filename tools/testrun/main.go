@@ -4,7 +4,7 @@
 //
 //	testrun quick                 what make test runs
 //	testrun races stores          some of the parts that make test-all adds
-//	testrun -stress ./group       packages again and again, with new seeds, beside a busy core
+//	testrun -stress ./internal/group       packages again and again, with new seeds, beside a busy core
 //
 // Tests declare their tiers with internal/testkit/testtier. With CI=true, a missing program is a failure.
 package main

@@ -25,7 +25,7 @@ import (
 )
 
 func main() {
-	p := &project{root: ".", libraries: repo.Libraries[1:], command: "cmd/simba-all", private: []string{"bench", "chaos"}}
+	p := &project{root: ".", libraries: repo.Libraries[1:], command: "cmd/simba-all", private: []string{"test/bench", "test/chaos"}}
 	if err := p.run(os.Stdout, os.Args[1:]...); err != nil {
 		fmt.Fprintln(os.Stderr, "versions:", err)
 		os.Exit(1)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/registry"
-	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
 )
 
 // The passwords before and after a rotation.

@@ -3,7 +3,7 @@ package drivertest
 import (
 	"testing"
 
-	"github.com/simba-go/simba/internal/neterr"
+	"github.com/simba-go/simba/internal/startup/neterr"
 )
 
 // ErrorTable has the errors of a server, as its client library returns them.

@@ -17,7 +17,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/stores"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/internal/startup"
 	"github.com/simba-go/simba/schedule/jobs"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
-	inner "github.com/simba-go/simba/internal/access"
+	inner "github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )

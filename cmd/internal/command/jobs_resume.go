@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	inner "github.com/simba-go/simba/internal/access"
+	inner "github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/failover"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 )
 
 // Two processes, first a and then b, use the name x. Each command tells the truth about it, or names

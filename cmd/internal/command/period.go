@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/durations"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/schedule/durations"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
-	"github.com/simba-go/simba/group"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/group"
+	"github.com/simba-go/simba/internal/job/cronnote"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )

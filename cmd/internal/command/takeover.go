@@ -7,7 +7,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/cmd/internal/stores"
-	"github.com/simba-go/simba/internal/passwordfile"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
 )
 
 // closeDeadSession runs in the guard, when simba and all processes of its CMDs are gone. After any

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // These are the remedies of docs/cli-operators.md for a job that no process runs.

@@ -12,7 +12,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job/cronnote"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )

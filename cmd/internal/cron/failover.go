@@ -9,9 +9,9 @@ import (
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/crontab"
 	"github.com/simba-go/simba/cmd/internal/failover"
-	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // failoverMode runs the whole file on one machine.

@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/cmd/internal/crontab"
-	"github.com/simba-go/simba/internal/access"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/storecall"
 )

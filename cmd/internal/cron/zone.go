@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/crontab"
-	"github.com/simba-go/simba/internal/localzone"
+	"github.com/simba-go/simba/internal/schedule/localzone"
 )
 
 // UseMachineZone makes the lines without CRON_TZ follow this machine's time zone, which is looked

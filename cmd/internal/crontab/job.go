@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // timeField matches a word that is a field of a cron expression, and no command.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/durations"
+	"github.com/simba-go/simba/internal/schedule/durations"
 )
 
 // Options are the options of a job's schedule. Zero means that an option is not used.

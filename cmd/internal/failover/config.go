@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 )
 
 // DefaultStartWithin is how late a time may start, unless the user has chosen a limit.

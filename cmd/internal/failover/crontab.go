@@ -12,9 +12,9 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/access"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 	"github.com/simba-go/simba/term"
 )
 

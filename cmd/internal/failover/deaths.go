@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // The record of a reliable line counts the runs whose process has disappeared, so that a line that

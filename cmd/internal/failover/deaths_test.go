@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/testkit/testtier"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

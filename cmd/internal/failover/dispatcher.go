@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/access"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/purge"
+	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/job/purge"
 	"github.com/simba-go/simba/term"
 )
 

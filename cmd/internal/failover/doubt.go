@@ -6,7 +6,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // beginDoubt remembers the time whose claim has no answer at the end of the term.

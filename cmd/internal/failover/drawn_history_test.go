@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // The bounds that the judge grants.

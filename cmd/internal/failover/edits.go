@@ -1,8 +1,8 @@
 package failover
 
 import (
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // editFunc is a [job.Edit] that returns the new text of a note.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/access"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/storecall"
-	"github.com/simba-go/simba/schedule"
 )
 
 // AwaitEnd is for a process without --failover. It returns when no process runs the crontab with

@@ -18,12 +18,12 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/observe"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 type moment = schedule.Moment

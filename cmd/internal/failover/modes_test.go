@@ -9,7 +9,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/crontab"
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 var halfMinute = entry{name: "sync", times: "* * * * *", takes: 30 * time.Second}

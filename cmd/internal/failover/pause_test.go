@@ -7,9 +7,9 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/internal/testkit/testtier"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

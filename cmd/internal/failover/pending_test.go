@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/testkit/testseed"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // showPresence holds a lease whenever the client has a session, until the client is closed.

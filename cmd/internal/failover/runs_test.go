@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/testkit/testtier"
-	"github.com/simba-go/simba/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

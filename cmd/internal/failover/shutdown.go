@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // How long a process without runs waits for the store to take its results.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // open enters this term in the claims. No time that either mode has started is due afterwards.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/schedule"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 

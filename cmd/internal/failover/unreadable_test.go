@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/access"
-	"github.com/simba-go/simba/internal/cronnote"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // damage gives a lease a note that is not JSON.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/internal/cronnote"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
 // crontab has the processes of simba cron --failover that share a name.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/group"
+	"github.com/simba-go/simba/internal/group"
 )
 
 // Group says how many partitions of a group, or jobs of a set, each member owns.

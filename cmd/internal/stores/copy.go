@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/backend/postgres"
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/backend/sqlite"
-	"github.com/simba-go/simba/internal/setting"
+	"github.com/simba-go/simba/internal/startup/setting"
 )
 
 // OpenSource is like OpenExisting, but accepts a read-only server if the URL leads to no other.

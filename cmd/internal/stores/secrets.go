@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/simba-go/simba/internal/setting"
-	"github.com/simba-go/simba/internal/storeurl"
+	"github.com/simba-go/simba/internal/startup/setting"
+	"github.com/simba-go/simba/internal/startup/storeurl"
 )
 
 // secretVariables are the variables from which the drivers take secrets, by the kind of store.

@@ -23,10 +23,10 @@ import (
 	"github.com/simba-go/simba/backend/registry"
 	"github.com/simba-go/simba/backend/sqlite"
 	_ "github.com/simba-go/simba/backend/zookeeper"
-	"github.com/simba-go/simba/internal/passwordfile"
-	"github.com/simba-go/simba/internal/setting"
 	"github.com/simba-go/simba/internal/startup"
-	"github.com/simba-go/simba/internal/storeurl"
+	"github.com/simba-go/simba/internal/startup/passwordfile"
+	"github.com/simba-go/simba/internal/startup/setting"
+	"github.com/simba-go/simba/internal/startup/storeurl"
 )
 
 // Variable is the environment variable with the URL of the store. It suits URLs with a password, since all users of a

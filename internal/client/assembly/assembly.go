@@ -1,0 +1,149 @@
+// Package assembly puts an election together from its parts. Package simba and the simulator both use
+// it, so the simulator runs the elections that programs run.
+package assembly
+
+import (
+	"strings"
+	"sync/atomic"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/group"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/crashloop"
+	"github.com/simba-go/simba/internal/recovery"
+	"github.com/simba-go/simba/internal/schedule"
+)
+
+// Election has the parts of an election. Its request to start the task passes the gate of the group,
+// the gate for operators, and the schedule or the gate for crashes, in this order, before it reaches
+// the host.
+type Election struct {
+	election.Config // its Host runs the user's code
+
+	Env       job.Env     // of the client; needed with a schedule or operators
+	Schedule  *Schedule   // nil to run the task once per term
+	Operators *Operators  // nil if operators cannot pause the election or make it step down
+	Group     string      // the name of the group; empty unless the election is for a partition
+	GroupGate *group.Gate // nil unless the election is for a partition
+	Set       actor.Ref   // learns of stalls; nil unless the election is for an entry of a set
+
+	Crashes *crashloop.Config // nil unless the task is slowed after deaths; not with a schedule
+}
+
+// Schedule makes the host run the task at each tick. The fields are those of [schedule.Config].
+type Schedule struct {
+	Plan          *schedule.Plan                     // the times and options
+	Wall          func() schedule.Moment             // reads the wall clock
+	View          *atomic.Pointer[schedule.Snapshot] // receives the snapshots
+	Progress      *atomic.Pointer[schedule.Progress] // receives the ticks and results
+	Label         string                             // of the process
+	ExtendedNotes func() bool                        // reports whether the store has them
+	Reporters     *atomic.Int64                      // shared by the schedules of the process
+	Budget        *job.Budget                        // for their routine writes
+	Permits       actor.Ref                          // of the process; needed if the plan has a limit
+	LastOutage    *atomic.Int64                      // of the process
+	IsClosing     func() bool                        // reports whether the client has begun to close
+	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
+	// That of a partition always does, because its group decides where it runs.
+	KeepsRetries bool
+	// Spawn starts the schedule's actor. The caller stops it when the election has ended.
+	Spawn func(name string, behavior actor.Behavior) actor.Ref
+}
+
+// losesTicks reports whether a tick without a leader gets no run. Intervals begin anew in each term.
+func (s *Schedule) losesTicks() bool {
+	return !s.Plan.Durable && strings.HasPrefix(s.Plan.When().String(), "Cron")
+}
+
+// awaitsLastLeader reports whether the job should return to its leader after an outage. A job with a
+// time limit or an initial delay could lose a tick by that wait.
+func (s *Schedule) awaitsLastLeader() bool {
+	p := s.Plan
+	return p.Set != "" && p.StartWithin == 0 && p.RetryWithin == 0 && p.Delay == 0
+}
+
+// Operators connects an election to the requests of operators. The fields are those of [job.GateConfig].
+type Operators struct {
+	Listener actor.Ref    // reads the requests for the client
+	Wall     func() int64 // reads the wall clock, in nanoseconds since 1970
+}
+
+// Behavior spawns the schedule, if there is one, and returns the behaviour of the election's actor.
+func (e Election) Behavior() actor.Behavior {
+	if e.Crashes == nil {
+		return e.behavior()
+	}
+	gate := &crashloop.Gate{Config: *e.Crashes}
+	e.Host, e.Sink = gate.Host(e.Host), gate.Sink(e.Sink)
+	return gate.Around(e.behavior())
+}
+
+func (e Election) behavior() actor.Behavior {
+	config := e.Config
+	if e.Schedule != nil {
+		config.Host, config.Drain = e.spawnSchedule(), e.Schedule.Plan.Drain
+		config.Courteous = e.Schedule.awaitsLastLeader()
+	}
+	var operators *job.Gate
+	if e.Operators != nil {
+		operators = e.operatorGate()
+		config.Host, config.Sink = operators.Host(config.Host), operators.Sink()
+	}
+	if e.GroupGate != nil {
+		if e.Schedule != nil {
+			config.Host = recovery.ScheduledHost{Ref: config.Host, LosesTicks: e.Schedule.losesTicks()}
+		}
+		config.Host = e.GroupGate.Host(config.Host)
+	}
+	behavior := election.New(config)
+	if e.GroupGate != nil {
+		e.GroupGate.Watch(e.View)
+		behavior = e.GroupGate.Around(behavior)
+	}
+	if operators != nil {
+		behavior = operators.Around(behavior)
+	}
+	if e.Set != nil {
+		behavior = reportingStalls(e.Set, behavior)
+	}
+	return behavior
+}
+
+// reportingStalls tells a set of each stall, before the election cancels the run.
+func reportingStalls(set actor.Ref, behavior actor.Behavior) actor.Behavior {
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		if m, ok := msg.(election.Stall); ok {
+			ctx.Send(set, recovery.StallOf(m.Term))
+		}
+		behavior.Receive(ctx, msg)
+	})
+}
+
+func (e Election) spawnSchedule() actor.Ref {
+	s := e.Schedule
+	var othersWaitUntil func() actor.Instant
+	if view := e.Env.View; view != nil && s.awaitsLastLeader() {
+		othersWaitUntil = func() actor.Instant { return view().OthersWaitUntil }
+	}
+	var notesLostAt func() actor.Instant
+	if view := e.Env.View; view != nil {
+		notesLostAt = func() actor.Instant { return view().NotesLostAt }
+	}
+	return s.Spawn("schedule "+e.Name, schedule.New(schedule.Config{
+		Name: e.Name, Plan: s.Plan, Host: e.Host, Wall: s.Wall, Sink: e.Sink, View: s.View, Progress: s.Progress,
+		Store: e.Env.Store, Paced: e.Env.Paced, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
+		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label, ExtendedNotes: s.ExtendedNotes,
+		Reporters: s.Reporters, Budget: s.Budget, LastOutage: s.LastOutage, IsPartition: e.GroupGate != nil,
+		Permits: s.Permits, IsClosing: s.IsClosing, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
+		OthersWaitUntil: othersWaitUntil, NotesLostAt: notesLostAt, ShortenDrain: e.ShortenDrain,
+	}))
+}
+
+func (e Election) operatorGate() *job.Gate {
+	return &job.Gate{GateConfig: job.GateConfig{
+		Env: e.Env, Name: e.Name, Group: e.Group, Listener: e.Operators.Listener, Wall: e.Operators.Wall,
+		View: e.View, Events: e.Sink, HasTask: e.HasTask, Scheduled: e.Schedule != nil,
+		InSet: e.Set != nil,
+	}}
+}
