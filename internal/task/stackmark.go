@@ -53,9 +53,9 @@ func (c *CallerTracker) insideCall() bool {
 	for more := true; more; {
 		var frame runtime.Frame
 		switch frame, more = frames.Next(); {
-		case strings.HasSuffix(frame.Function, "simba/task.markOne"):
+		case strings.HasSuffix(frame.Function, "simba/internal/task.markOne"):
 			bit = 1
-		case strings.HasSuffix(frame.Function, "simba/task.markBits"):
+		case strings.HasSuffix(frame.Function, "simba/internal/task.markBits"):
 			number, bit = number<<1|bit, 0
 		case number == c.number:
 			return true
