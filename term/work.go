@@ -1,9 +1,8 @@
 package term
 
 import (
+	"cmp"
 	"context"
-
-	"github.com/simba-go/simba/internal/watchdog"
 )
 
 // WorkContext returns a context that ends with [Term.Context], or earlier with [Interrupt]. It has the
@@ -19,19 +18,18 @@ func HasWorkContext(t *Term) bool { return t.work.Load() != nil }
 // SetValues gives the [WorkContext] of t the values of *from, except those of a [CallerKey]. It takes
 // a pointer, so that a lock needs no allocation for it. *from must not change afterwards.
 func SetValues(t *Term, from *context.Context) {
-	outer := from
-	for range maxNesting {
-		work, ok := (*outer).Value(innermostKey{}).(*workContext)
+	depth := 0
+	for scope := range Scopes(*from) {
+		outer, ok := scope.(*Term)
 		if !ok {
-			t.values.Store(from)
-			return
+			continue
 		}
-		if outer = work.term.values.Load(); outer == nil {
-			t.values.Store(from)
-			return
+		if depth++; depth == maxNesting {
+			from = cmp.Or(outer.values.Load(), from)
+			break
 		}
 	}
-	t.values.Store(outer)
+	t.values.Store(from)
 }
 
 // maxNesting limits the terms whose contexts one term keeps. A loop that takes each lock with the
@@ -39,26 +37,11 @@ func SetValues(t *Term, from *context.Context) {
 // Such a lock succeeds, but its context may lack the values that were added in between.
 const maxNesting = 16
 
-// innermostKey is the key under which a context has the nearest work context.
-type innermostKey struct{}
-
-// CallerKey is the key of a value by which a client recognizes the calls of one of its functions. A
-// term may outlast that function, so its context does not get such values.
+// CallerKey is the key of a value that marks the calls of a callback, which must not wait for it
+// (ADR 10). A term may outlast that callback, so its context does not get such values.
 type CallerKey interface {
 	// IdentifiesCaller only marks the type.
 	IdentifiesCaller()
-}
-
-// stepKey is a key that a work context does not pass on. It returns the argument of [SetValues], so
-// that the search can continue there without entering a context twice at the same time.
-type stepKey interface{ TakesSteps() }
-
-// workKey is the key under which the work context of a term has itself.
-type workKey struct{ term *Term }
-
-// IsUnder reports whether ctx, which may be nil, has the values of the [WorkContext] of t.
-func IsUnder(ctx context.Context, t *Term) bool {
-	return ctx != nil && HasWorkContext(t) && ctx.Value(workKey{t}) != nil
 }
 
 type workContext struct {
@@ -80,11 +63,8 @@ func (t *Term) workContext() *workContext {
 
 // Value implements [context.Context].
 func (c *workContext) Value(key any) any {
-	if trail, ok := key.(*watchdog.Trail[*Term]); ok {
-		*trail = append(*trail, c.term)
-	}
-	if key == (workKey{c.term}) || key == (innermostKey{}) {
-		return c
+	if key == (ScopeKey{}) {
+		return c.term
 	}
 	if v := c.Context.Value(key); v != nil { // the cause of the cancellation is the term's own
 		return v
@@ -92,9 +72,6 @@ func (c *workContext) Value(key any) any {
 	values := c.term.values.Load()
 	if _, hidden := key.(CallerKey); hidden || values == nil {
 		return nil
-	}
-	if _, ok := key.(stepKey); ok {
-		return values
 	}
 	defer c.lookups.leave() //deterministic:ignore it only counts
 	if !c.lookups.enter() { //deterministic:ignore a loop finds no value, wherever it ends

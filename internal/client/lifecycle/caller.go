@@ -2,11 +2,11 @@ package lifecycle
 
 import (
 	"context"
+	"iter"
 	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/internal/task"
-	"github.com/simba-go/simba/internal/watchdog"
 	"github.com/simba-go/simba/term"
 )
 
@@ -46,77 +46,42 @@ type Function struct {
 	innerDrain atomic.Int64
 }
 
-// functionKey is the key under which a context has the innermost function of a client.
-type functionKey struct{ gate *Gate }
-
-// IdentifiesCaller implements [term.CallerKey].
-func (functionKey) IdentifiesCaller() {}
-
-// originKey is like functionKey, but the context of a lock or term answers with that of its caller.
-type originKey struct{ gate *Gate }
-
-// TakesSteps marks the key for package term.
-func (originKey) TakesSteps() {}
-
-// maxDepth ends a search through contexts. A framework that reuses them can form a loop.
-const maxDepth = 32
-
 // NewFunction returns the context for the user's code. Call End when that code has returned.
 func (g *Gate) NewFunction(ctx context.Context, lock *term.Term) *Function {
 	return &Function{Context: ctx, gate: g, Lock: lock}
 }
 
-// FunctionOf returns the function from whose context ctx is derived, or nil.
-func (g *Gate) FunctionOf(ctx context.Context) *Function {
-	f, _ := ctx.Value(functionKey{g}).(*Function)
-	return f
-}
+// FunctionOf returns the function from whose own context ctx is derived, or nil.
+func (g *Gate) FunctionOf(ctx context.Context) *Function { return g.callerByContext(ctx).Function }
 
-// originOf is like FunctionOf, but also follows the contexts of locks and terms.
-func (g *Gate) originOf(ctx context.Context) *Function {
-	for range maxDepth {
-		switch found := ctx.Value(originKey{g}).(type) {
-		case *Function:
-			return found
-		case *context.Context:
-			ctx = *found
-		default:
-			return nil
-		}
-	}
-	return nil
-}
-
-// MayBeUnderLock reports whether ctx is derived from the context of a term, or of a function under a
-// lock, a permit or a key. Unlike TermsAround, it does not allocate.
+// MayBeUnderLock reports whether TermsAround would return a term. It does not allocate.
 func (g *Gate) MayBeUnderLock(ctx context.Context) bool {
-	for range maxDepth {
-		found := ctx.Value(originKey{g})
-		f, ok := found.(*Function)
-		if !ok || f.Lock != nil {
-			return found != nil
+	for scope := range term.Scopes(ctx) {
+		if g.heldIn(scope) != nil {
+			return true
 		}
-		ctx = f.Context
 	}
 	return false
 }
 
 // TermsAround returns the terms from whose contexts ctx is derived, and the Lock of each function from
 // which it is derived. They may have ended, and may be repeated.
-func (g *Gate) TermsAround(ctx context.Context) []*term.Term {
-	var terms watchdog.Trail[*term.Term]
-	ctx.Value(&terms)
-	for range maxDepth {
-		f := g.originOf(ctx)
-		if f == nil {
-			break
+func (g *Gate) TermsAround(ctx context.Context) (terms []*term.Term) {
+	for scope := range term.Scopes(ctx) {
+		if t := g.heldIn(scope); t != nil {
+			terms = append(terms, t)
 		}
-		if f.Lock != nil {
-			terms = append(terms, f.Lock)
-		}
-		ctx = f.Context
 	}
 	return terms
+}
+
+// heldIn returns scope if it is a term, its Lock if it is a function of this client, and otherwise nil.
+func (g *Gate) heldIn(scope term.Scope) *term.Term {
+	if f, ok := scope.(*Function); ok && f.gate == g {
+		return f.Lock
+	}
+	t, _ := scope.(*term.Term)
+	return t
 }
 
 // ShareWith gives the context of t the values of f. Call it at most once, before f runs.
@@ -127,11 +92,14 @@ func (f *Function) ShareWith(t *term.Term) {
 
 // Value implements [context.Context].
 func (f *Function) Value(key any) any {
-	if key == (functionKey{f.gate}) || key == (originKey{f.gate}) {
+	if key == (term.ScopeKey{}) {
 		return f
 	}
 	return f.Context.Value(key)
 }
+
+// Enclosing implements [term.Scope].
+func (f *Function) Enclosing() context.Context { return f.Context }
 
 // End says that the user's code has returned.
 func (f *Function) End() { f.returned.Store(true) }
@@ -158,13 +126,25 @@ func (f *Function) IsActive() bool {
 // Outer returns the function that has made the call in which f runs, or nil.
 func (f *Function) Outer() *Function { return f.gate.FunctionOf(f.Context) }
 
+// outwards yields f and the functions of its client that enclose it, even through a lock or term.
+func (f *Function) outwards() iter.Seq[*Function] {
+	return func(yield func(*Function) bool) {
+		for scope := range term.Scopes(f) {
+			if outer, ok := scope.(*Function); ok && outer.gate == f.gate && !yield(outer) {
+				return
+			}
+		}
+	}
+}
+
 // Caller says where a call of the client comes from. The zero value is outside of all functions.
 type Caller struct {
 	Function *Function // whose context the call has; may be nil
 	// onStack says that the call blocks the goroutine of a function. To find that out takes some
 	// microseconds, so short calls do it only while the client closes.
 	onStack bool
-	// origin is the function from whose lock or term the call has its context; may be nil.
+	// origin is the function from whose lock or term the call has its context; may be nil. Such a
+	// context does not end when the function is cancelled, so Close cannot leave the call to it.
 	origin *Function
 }
 
@@ -172,18 +152,16 @@ type Caller struct {
 // lock or term (R74). It returns nil if that function, or one between them, was cancelled or has
 // returned, and for a call from inside a function.
 func (from Caller) WorksFor() *Function {
-	if from.isInside() {
+	if from.isInside() || from.origin == nil {
 		return nil
 	}
-	f := from.origin
-	for range maxDepth {
-		if f == nil || f.HasReturned() || f.Err() != nil {
+	for f := range from.origin.outwards() {
+		if f.HasReturned() || f.Err() != nil {
 			return nil
 		}
 		if f.Drains {
 			return f
 		}
-		f = f.gate.originOf(f.Context)
 	}
 	return nil
 }
@@ -207,11 +185,20 @@ func (g *Gate) QuickCallerOf(ctx context.Context) Caller {
 	return g.callerByContext(ctx)
 }
 
+// callerByContext finds the innermost function of this client among the scopes of ctx.
 func (g *Gate) callerByContext(ctx context.Context) Caller {
-	if f := g.FunctionOf(ctx); f != nil {
-		return Caller{Function: f}
+	viaTerm := false
+	for scope := range term.Scopes(ctx) {
+		switch f, isFunction := scope.(*Function); {
+		case !isFunction:
+			viaTerm = true
+		case f.gate == g && viaTerm:
+			return Caller{origin: f}
+		case f.gate == g:
+			return Caller{Function: f}
+		}
 	}
-	return Caller{origin: g.originOf(ctx)}
+	return Caller{}
 }
 
 // Admits reports whether the client serves a caller. While it closes, it serves only its functions

@@ -15,7 +15,7 @@ import (
 // watchWorkerKey extends the term of the run for which a key works, if Close cancels that run.
 // drained is the context of the key's function.
 func (g *Registry) watchWorkerKey(drained context.Context, d *Drain) {
-	run := g.runOf(d.Worker)
+	run := runOf(d.Worker)
 	// The worker of a key within a run does not notice the end of the run's term. A key that it begins
 	// during Close goes on like one without a Drain, even beyond that term.
 	if run == nil || run != d.Worker && g.Closing.Err() != nil {
@@ -28,13 +28,15 @@ func (g *Registry) watchWorkerKey(drained context.Context, d *Drain) {
 	})
 }
 
-// runOf returns the task or run for which f works, or nil.
-func (g *Gate) runOf(f *Function) *Function {
-	for range maxDepth {
-		if f == nil || f.Leads != nil {
-			return f
+// runOf returns the task or run for which f works, or nil. f may be nil.
+func runOf(f *Function) *Function {
+	if f == nil {
+		return nil
+	}
+	for outer := range f.outwards() {
+		if outer.Leads != nil {
+			return outer
 		}
-		f = g.originOf(f.Context)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/simba-go/simba/internal/watchdog"
 	"github.com/simba-go/simba/term"
 )
 
@@ -117,12 +116,10 @@ func (x *workIndex) startedWithContextOf(t *term.Term) []heldBy {
 	if x.byContext == nil {
 		x.byContext = make(map[*term.Term][]heldBy)
 		for _, held := range x.all {
-			var outer watchdog.Trail[*term.Term]
-			if ctx := held.CallContext(); ctx != nil {
-				ctx.Value(&outer)
-			}
-			for _, t := range outer {
-				x.byContext[t] = append(x.byContext[t], held)
+			for scope := range term.Scopes(held.CallContext()) {
+				if t, ok := scope.(*term.Term); ok {
+					x.byContext[t] = append(x.byContext[t], held)
+				}
 			}
 		}
 	}
