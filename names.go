@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/client/lifecycle"
 	"github.com/simba-go/simba/internal/client/names"
 	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/internal/schedule"
@@ -81,7 +82,7 @@ func (c *Client) checkClashes(r resource) error {
 			return err
 		}
 	}
-	if c.services.groups == 0 {
+	if !c.services.HasGroups() {
 		return nil
 	}
 	return c.checkOutsideGroups(namesInUse(r))
@@ -90,7 +91,7 @@ func (c *Client) checkClashes(r resource) error {
 // checkOutsideGroups needs the client's mutex.
 func (c *Client) checkOutsideGroups(names []string) error {
 	for _, name := range names {
-		if l, ok := group.ParseName(name); ok && c.services.inUse(serviceName{Name: l.Group, Group: true}) {
+		if l, ok := group.ParseName(name); ok && c.services.InUse(lifecycle.ServiceName{Name: l.Group, Group: true}) {
 			const why = "it belongs to the group %q, which this client shares; use a different prefix"
 			return &NameError{Name: name, Why: fmt.Sprintf(why, l.Group)}
 		}
@@ -116,11 +117,11 @@ func (c *Client) checkGroupIsUnused(name string) error {
 func namesInUse(r resource) []string {
 	switch r := r.(type) {
 	case *electionResource:
-		if v := r.view.Load(); Status(v.Status) != StatusStopped {
+		if !r.HasStopped() {
 			return append([]string{r.name}, r.limitNames...)
 		}
 	case *groupResource:
-		if !hasStopped(r) {
+		if !r.HasStopped() {
 			return limitNames(r.run.plan)
 		}
 	case *lockResource:

@@ -45,7 +45,7 @@ func Register(c *simba.Client, options ...Option) error {
 	if err := c.Subscribe(m.record); err != nil {
 		return errors.Join(err, m.unregister())
 	}
-	access.Client(c).ObserveWaits(m.recordWait)
+	access.Of(c).ObserveWaits(m.recordWait)
 	return nil
 }
 

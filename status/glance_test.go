@@ -63,7 +63,7 @@ func TestRunThatHoldsUpTicksIsNotGreen(t *testing.T) {
 func TestOwnLeasesAreNoLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := simbatest.New(t).Start("web-1")
-		access.Client(p.Client).MarkAsTool()
+		access.Of(p.Client).MarkAsTool()
 		own := cronnote.PresenceName("shop", 1)
 		for _, name := range []string{own, "refund"} {
 			if _, err := p.Lock(t.Context(), name); err != nil {

@@ -77,7 +77,7 @@ func must(t testing.TB, err error) {
 
 func lock(t testing.TB, c *simba.Client, name string) *simba.Lock {
 	if _, isReserved := job.Stem(name); isReserved {
-		access.Client(c).MarkAsTool()
+		access.Of(c).MarkAsTool()
 	}
 	l, err := c.Lock(t.Context(), name)
 	must(t, err)

@@ -88,7 +88,7 @@ func TestHandoverWritesTheLastResult(t *testing.T) {
 func TestRunsAndHandoversDoNotWaitForTheRecord(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		blocker := f.cluster.Start("blocker")
-		access.Client(blocker.Client).MarkAsTool()
+		access.Of(blocker.Client).MarkAsTool()
 		must(blocker.Lock(ctx, job.RunsName("report")))
 		a := f.start("a", simba.Rate(minute), succeeds, simba.Volatile())
 		f.until(minute)

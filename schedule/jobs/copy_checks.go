@@ -102,7 +102,7 @@ func (c *copier) claimTarget(ctx context.Context) (err error) {
 			return atTarget(err)
 		}
 	}
-	if err := access.Client(c.client).Env.View().NotDurable; err != nil { // its clients would refuse the records
+	if err := access.Of(c.client).Env.View().NotDurable; err != nil { // its clients would refuse the records
 		return atTarget(err)
 	}
 	claim, err := c.client.TryLock(ctx, job.CopyName)

@@ -52,6 +52,21 @@ func ExampleOperator_List() {
 	// Output: billing once failed true the bank is closed
 }
 
+func ExampleOperator_ListWithSets() {
+	client, operator := service()
+	defer client.Close(ctx)
+	ran := make(chan struct{})
+	report := func(context.Context, *simba.Term) error { close(ran); return nil }
+	reports := must(client.ScheduleSet("reports"))
+	reports.Update([]simba.ScheduleEntry{{Name: "acme", When: simba.Rate(time.Hour), Func: report}})
+	<-ran
+
+	for _, job := range must(operator.ListWithSets(ctx, "reports")) {
+		fmt.Println(job.Name)
+	}
+	// Output: reports.acme
+}
+
 func ExamplePoller() {
 	client, _ := service()
 	defer client.Close(ctx)

@@ -103,7 +103,7 @@ func (o *Operator) write(ctx context.Context, name string, f func(*session) erro
 	defer closeClient(ctx, client)
 	r := readerOf(client)
 	r.lineLeaders = make(map[string]string)
-	return f(&session{r, client, access.Client(client)})
+	return f(&session{r, client, access.Of(client)})
 }
 
 // openClient opens a client, and gives up after the time of one call.
@@ -115,7 +115,7 @@ func openClient(ctx context.Context, store simba.Store, options []simba.Option) 
 		return nil, errorf(err, "cannot open a session, which this request needs: %s (tried for %v)", strings.TrimPrefix(e.Last.Error(), "simba: "), callTimeout)
 	}
 	if err == nil {
-		access.Client(client).MarkAsTool()
+		access.Of(client).MarkAsTool()
 	}
 	return client, err
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/internal/job"
 )
@@ -30,10 +29,10 @@ func (o *Operator) List(ctx context.Context, names ...string) (jobs []Job, err e
 	return o.list(ctx, names, reader.jobsOf)
 }
 
-func init() {
-	access.ListWithSets = func(ctx context.Context, operator any, names []string) (any, error) {
-		return operator.(*Operator).list(ctx, names, reader.jobsOrSetOf)
-	}
+// ListWithSets is like [Operator.List], but the name of a set of schedules or of a crontab stands for
+// its jobs.
+func (o *Operator) ListWithSets(ctx context.Context, names ...string) ([]Job, error) {
+	return o.list(ctx, names, reader.jobsOrSetOf)
 }
 
 func (o *Operator) list(

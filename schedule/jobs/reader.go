@@ -26,7 +26,7 @@ type reader struct {
 }
 
 func readerOf(c *simba.Client) reader {
-	parts := access.Client(c)
+	parts := access.Of(c)
 	checker := recordcheck.ForEvents(parts.ScheduleEvents)
 	return reader{store: parts.Store, closed: parts.Closed, clientChecker: checker}
 }

@@ -238,7 +238,7 @@ func TestTickOfAPauseIsNotOverdue(t *testing.T) {
 				leads = cronnote.ActiveName("tab")
 			}
 			leader := f.start("a")
-			access.Client(leader.Client).MarkAsTool()
+			access.Of(leader.Client).MarkAsTool()
 			f.put("tab.report", job.TickText(int64(in(0))))
 			f.put(job.RunsName("tab.report"), cronnote.Record{Failover: failover, Record: schedule.Record{
 				Set: "tab", When: "0 * * * *", Zone: "UTC", Success: in(0), Next: in(time.Hour),

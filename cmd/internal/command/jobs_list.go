@@ -11,7 +11,6 @@ import (
 
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
-	inner "github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -56,8 +55,7 @@ func (j *jobsCommands) listCommand() *cobra.Command {
 
 func (j *jobsCommands) list(ctx context.Context, names []string, onlyTroubled bool) error {
 	return j.operate(ctx, func(op *jobs.Operator) error {
-		found, err := inner.ListWithSets(ctx, op, names)
-		all := found.([]jobs.Job)
+		all, err := op.ListWithSets(ctx, names...)
 		if err == nil || errors.Is(err, jobs.ErrNotFound) {
 			j.warnOfUnfinishedCopy(ctx, op)
 		}

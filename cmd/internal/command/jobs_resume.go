@@ -7,7 +7,6 @@ import (
 	"os"
 	"time"
 
-	inner "github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -89,9 +88,9 @@ func (j *jobsResume) printKeptRetries(ctx context.Context, op *jobs.Operator, na
 	if !j.options.SkipMissed || j.asJSON {
 		return
 	}
-	found, _ := inner.ListWithSets(ctx, op, []string{name}) // the pause has ended even if this fails
+	found, _ := op.ListWithSets(ctx, name) // the pause has ended even if this fails
 	var names []string
-	for _, job := range found.([]jobs.Job) {
+	for _, job := range found {
 		if job.State == jobs.Retrying && job.Kind != jobs.KindGroup {
 			names = append(names, job.Name)
 		}

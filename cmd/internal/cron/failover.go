@@ -24,7 +24,7 @@ type failoverMode struct {
 
 func (m *failoverMode) start(ctx context.Context, t *Table) (err error) {
 	m.prepareForRuns()
-	parts := access.Client(m.Client)
+	parts := access.Of(m.Client)
 	m.crontab, err = failover.Start(ctx, failover.Config{
 		Client: m.Client, Name: t.file.Name, Log: m.Log, Events: parts.ScheduleEvents,
 		Wall: schedule.WallClock, Notify: m.mailNotices, LeaveRuns: m.LeaveRuns,
@@ -32,7 +32,7 @@ func (m *failoverMode) start(ctx context.Context, t *Table) (err error) {
 	if err != nil {
 		return err
 	}
-	parts.ShowSchedules(m.crontab.Schedules)
+	access.ShowSchedules(m.Client, m.crontab.Schedules)
 	go m.compareWithActive(ctx)
 	return nil
 }

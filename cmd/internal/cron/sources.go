@@ -26,7 +26,7 @@ func (s *Service) recordSources(ctx context.Context) {
 	for {
 		pause := readInterval
 		if t := s.table.Load(); t != recorded {
-			if err := t.writeSources(ctx, access.Client(s.Client)); err != nil {
+			if err := t.writeSources(ctx, access.Of(s.Client)); err != nil {
 				s.Log.Debug("simba: the lines of the jobs were not recorded", "err", err)
 				pause = sourcesTimeout
 			} else {

@@ -27,7 +27,7 @@ const (
 
 // compareVersions warns of processes with a different crontab, until ctx is done.
 func (s *Service) compareVersions(ctx context.Context) {
-	access.Client(s.Client).MarkAsTool()
+	access.Of(s.Client).MarkAsTool()
 	c := comparison{client: s.Client}
 	for {
 		round, cancel := context.WithTimeout(ctx, compareInterval)

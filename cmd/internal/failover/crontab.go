@@ -35,7 +35,7 @@ type Crontab struct {
 // Start contends for a crontab, and runs lines while this process is active. The caller must call
 // [Crontab.Stop], and then close the client.
 func Start(ctx context.Context, config Config, lines []Line) (*Crontab, error) {
-	parts := access.Client(config.Client)
+	parts := access.Of(config.Client)
 	parts.MarkAsTool()
 	c := &Crontab{store: newStore(config.Client, config.Name, config.Log), done: make(chan struct{})}
 	claims, err := c.store.claims(ctx)

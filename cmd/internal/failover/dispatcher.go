@@ -80,7 +80,7 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 	case actor.Started:
 		d.listener = ctx.Spawn("crontab listener", job.NewListener(d.env))
 		d.purger = ctx.Spawn("purger "+d.Name, purge.New(purge.Config{
-			Set: d.Name, Env: d.env, Wall: d.Wall, Log: access.Client(d.Client).Log,
+			Set: d.Name, Env: d.env, Wall: d.Wall, Log: access.Of(d.Client).Log,
 		}))
 		ctx.After(d.env.Timeout, watchRound{})
 	case lead:

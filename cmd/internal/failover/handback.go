@@ -22,7 +22,7 @@ import (
 // that flag, and the lines continue after the last time that was claimed. For a crontab that has
 // never had the flag, that takes one read. The only error is the cause of ctx.
 func AwaitEnd(ctx context.Context, client *simba.Client, name string, lines []Line, log *slog.Logger) error {
-	h := handback{store: newStore(client, name, log), parts: access.Client(client), lines: lines, log: log}
+	h := handback{store: newStore(client, name, log), parts: access.Of(client), lines: lines, log: log}
 	for {
 		done, err := h.try(ctx)
 		if done {

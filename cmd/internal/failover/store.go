@@ -24,7 +24,7 @@ type store struct {
 }
 
 func newStore(client *simba.Client, name string, log *slog.Logger) store {
-	parts := access.Client(client)
+	parts := access.Of(client)
 	return store{name, storecall.Store{Ref: parts.Store, Timeout: parts.Env.Timeout}, recordcheck.New(log)}
 }
 

@@ -14,7 +14,7 @@ import (
 // damage gives a lease a note that is not JSON.
 func (m *machine) damage(lease string) {
 	save := func(ctx context.Context, t *simba.Term) error { return t.SaveCheckpoint(ctx, []byte("x")) }
-	access.Client(m.client).MarkAsTool()
+	access.Of(m.client).MarkAsTool()
 	m.cluster.check(m.client.WithLock(m.cluster.Context(), lease, save))
 }
 

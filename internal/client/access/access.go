@@ -1,15 +1,17 @@
-// Package access lets packages above package simba use the actors of a client, which are not part
-// of its API.
+// Package access lets packages above package simba use the parts of a client that are not in its API.
+// A client embeds a [Handle], whose methods only this package can call.
 package access
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/client/eventlog"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/term"
 )
 
 // Parts are the inner parts of a client.
@@ -24,8 +26,6 @@ type Parts struct {
 	ScheduleEvents observe.Sink
 	// Log takes events that are for its log only.
 	Log observe.Sink
-	// ShowSchedules adds such schedules to its snapshots. list is a func() []simba.ScheduleSnapshot.
-	ShowSchedules func(list any)
 	// Refusals takes the invalid configuration that its snapshots show.
 	Refusals *eventlog.Refusals
 	// MarkAsTool says that only Simba's own code uses the client. It may then take the reserved names,
@@ -34,6 +34,9 @@ type Parts struct {
 	// ObserveWaits adds a function that gets each call for a lock or permit when that returns. It runs
 	// on the goroutine of the call.
 	ObserveWaits func(func(Wait))
+	// LoadCheckpoint is like that method of a *simba.Term, but warns if it finds only a note of an
+	// unknown format. The method cannot do that, because its program may have written the note.
+	LoadCheckpoint func(context.Context, *term.Term) ([]byte, error)
 }
 
 // Wait describes a call for a lock or permit that has returned.
@@ -44,15 +47,37 @@ type Wait struct {
 	Took    time.Duration // from the call to its return
 }
 
-// Client returns the parts of a *simba.Client. Package simba sets it when it is initialised.
-var Client func(client any) Parts
+// Handle is the field by which a client offers its parts. Snapshot is simba.ScheduleSnapshot, which
+// this package cannot import.
+type Handle[Snapshot any] struct {
+	own            Parts
+	otherSchedules atomic.Pointer[func() []Snapshot]
+}
 
-// LoadCheckpoint is like that method of a *simba.Term, but warns if it finds only a note of an unknown
-// format. The method cannot do that, because its program may have written the note. Package simba
-// sets it when it is initialised.
-var LoadCheckpoint func(ctx context.Context, term any) ([]byte, error)
+func (h *Handle[Snapshot]) parts() Parts              { return h.own }
+func (h *Handle[Snapshot]) handle() *Handle[Snapshot] { return h }
 
-// ListWithSets is like the method List of a *jobs.Operator, and returns a []jobs.Job. The name of a
-// set or crontab stands for its jobs. List cannot do that, because its callers take the first job
-// for the one that they have named. Package jobs sets it when it is initialised.
-var ListWithSets func(ctx context.Context, operator any, names []string) (any, error)
+// Offer sets the parts of a client, before the program gets that client.
+func Offer[Snapshot any](h *Handle[Snapshot], parts Parts) { h.own = parts }
+
+// Client is a *simba.Client.
+type Client interface{ parts() Parts }
+
+// Of returns the parts of a client.
+func Of(c Client) Parts { return c.parts() }
+
+// OfTerm returns the parts of the client that has won t. It panics if no client has.
+func OfTerm(t *term.Term) Parts { return Of(term.Client(t).(Client)) }
+
+// ShowSchedules adds schedules that a client does not run itself to its snapshots.
+func ShowSchedules[Snapshot any](c interface{ handle() *Handle[Snapshot] }, list func() []Snapshot) {
+	c.handle().otherSchedules.Store(&list)
+}
+
+// OtherSchedules returns the schedules of [ShowSchedules].
+func OtherSchedules[Snapshot any](h *Handle[Snapshot]) []Snapshot {
+	if list := h.otherSchedules.Load(); list != nil {
+		return (*list)()
+	}
+	return nil
+}

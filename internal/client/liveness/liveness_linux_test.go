@@ -1,7 +1,6 @@
 package liveness
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"os"
@@ -11,6 +10,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 func check(t *testing.T, err error) {
@@ -125,21 +128,34 @@ func TestUnsupported(t *testing.T) {
 	}
 }
 
+// failsOnce is a store that fails the first request to close a session.
+type failsOnce struct{ calls int }
+
+func (s *failsOnce) String() string { return "store" }
+
+func (s *failsOnce) Tell(msg actor.Message) {
+	answer := new(backend.CloseAnswer)
+	if s.calls++; s.calls == 1 {
+		answer.Err = backend.ErrUnreachable
+	}
+	msg.(*backend.CloseRequest).ReplyTo.Tell(answer)
+}
+
 // Clients of different stores share the directory, so each must get its turn.
 func TestEachWatcherClosesUntilConfirmed(t *testing.T) {
 	dir := t.TempDir()
 	create(t, dir).die()
 	for range 2 {
-		calls := 0
+		store, confirmed := new(failsOnce), 0
 		w := Watcher{
 			File: create(t, dir), Session: func() string { return "" },
-			CloseSession: func(context.Context, string) bool { calls++; return calls > 1 },
+			Store: storecall.Store{Ref: store, Timeout: time.Minute}, Closed: func(string) { confirmed++ },
 		}
 		for range 4 {
 			w.Check(t.Context())
 		}
-		if calls != 2 {
-			t.Errorf("%d calls, want one that fails and one that succeeds", calls)
+		if store.calls != 2 || confirmed != 1 {
+			t.Errorf("%d calls, %d confirmed; want one that fails and one that succeeds", store.calls, confirmed)
 		}
 	}
 }

@@ -3,6 +3,10 @@ package liveness
 import (
 	"context"
 	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/storecall"
 )
 
 // The pause between two scans grows with the number of files, which limits the work of a machine with
@@ -21,8 +25,10 @@ type Watcher struct {
 	File *File
 	// Session returns the current session of the client, or "" if it has none.
 	Session func() string
-	// CloseSession closes a session at the store, and reports whether the store has confirmed it.
-	CloseSession func(ctx context.Context, session string) bool
+	// Store closes the sessions.
+	Store storecall.Store
+	// Closed gets each session whose end the store has confirmed.
+	Closed func(session string)
 	// Failed is called once, if the session cannot be recorded. Those of others are still closed.
 	Failed func(error)
 
@@ -43,7 +49,7 @@ func (w *Watcher) Check(ctx context.Context) time.Duration {
 	closed, available := make(map[string]bool), true
 	for _, session := range dead {
 		if closed[session] = w.closed[session]; !closed[session] && available {
-			available = w.CloseSession(ctx, session)
+			available = w.closeSession(ctx, session)
 			closed[session] = available
 		}
 	}
@@ -51,6 +57,18 @@ func (w *Watcher) Check(ctx context.Context) time.Duration {
 		return max(pause, retryDelay)
 	}
 	return pause
+}
+
+// closeSession closes the session of a different process, and reports whether the store has confirmed it.
+func (w *Watcher) closeSession(ctx context.Context, session string) bool {
+	answer, err := storecall.Do[backend.CloseAnswer](ctx, w.Store, func(call backend.Call) actor.Message {
+		return &backend.CloseRequest{Call: call, Session: session}
+	})
+	if err != nil || answer.Err != nil {
+		return false
+	}
+	w.Closed(session)
+	return true
 }
 
 // Run calls Check repeatedly until ctx is done.

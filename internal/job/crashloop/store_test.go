@@ -92,7 +92,7 @@ func TestAProgramKeepsItsRecordUnderTheReservedName(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		save := func(ctx context.Context, t *simba.Term) error { return t.SaveCheckpoint(ctx, []byte("7")) }
 		old := f.process()
-		access.Client(old.Client).MarkAsTool() // v0.16 lets a program take the name
+		access.Of(old.Client).MarkAsTool() // v0.16 lets a program take the name
 		if err := old.WithLock(f.Context(), job.StartsName("mailer"), save); err != nil {
 			f.Fatal(err)
 		}
@@ -110,7 +110,7 @@ func TestAProgramKeepsItsRecordUnderTheReservedName(t *testing.T) {
 func TestTheTaskRunsIfAProgramHoldsTheReservedName(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		old := f.process()
-		access.Client(old.Client).MarkAsTool() // v0.16 lets a program take the name
+		access.Of(old.Client).MarkAsTool() // v0.16 lets a program take the name
 		lock := must(old.Lock(f.Context(), job.StartsName("mailer")))
 		defer lock.Release(f.Context())
 		f.add()
