@@ -61,12 +61,11 @@ var table = []row{
 
 	{page: nightlyPage, part: "schedule invoices"},
 	{page: nightlyPage, part: "invoices.sh", daily: true},
-	{page: rootHelp, part: "schedule report"},
+	{page: rootHelp, part: "schedule report", daily: true, loses: withoutRetries},
 	{page: scheduleHelp, part: "schedule report"},
 	{page: scheduleHelp, part: "schedule mailbox", loses: faults},
 	{page: scheduleHelp, part: "schedule metrics", loses: faults},
 
-	{page: rootHelp, part: "once nightly-report"},
 	{page: "cmd/internal/command/once.go", part: "once backup"},
 	{page: podsPage, part: "once backup"},
 	{page: "docs/deployment.md", part: "once backup"},
