@@ -16,7 +16,6 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/simba-go/simba/internal/testkit/servers"
-	"github.com/simba-go/simba/internal/testkit/testmachine"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -137,7 +136,7 @@ func forgetJob(s *shell) {
 	s.want(66, "no job", "jobs", "cleanup")
 }
 
-// shell runs simba in a folder. Each process has its own sockets, as if on a different machine.
+// shell runs simba in a folder.
 type shell struct {
 	t             *testing.T
 	exe, url, dir string
@@ -152,10 +151,9 @@ func newShell(t *testing.T, url string) *shell {
 }
 
 func (s *shell) command(args []string) *exec.Cmd {
-	sockets := testmachine.ShortDir(s.t)
 	cmd := exec.Command(s.exe, args...)
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), asCommand+"=1", "SIMBA_STORE="+s.url, "SIMBA_RUNTIME_DIR="+sockets, "GORACE=atexit_sleep_ms=0")
+	cmd.Env = append(os.Environ(), asCommand+"=1", "SIMBA_STORE="+s.url, "GORACE=atexit_sleep_ms=0")
 	return cmd
 }
 

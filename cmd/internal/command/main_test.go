@@ -19,7 +19,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/simba-go/simba/cmd/internal/child"
-	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/runner"
 	"github.com/simba-go/simba/internal/testkit/testmachine"
 	"github.com/simba-go/simba/internal/testkit/testprocess"
@@ -91,16 +90,15 @@ func catchIgnoredSignals() {
 
 // testEnv is the environment of the processes of one test.
 type testEnv struct {
-	t       *testing.T
-	home    string // the home folder
-	sockDir string // the folder for sockets
-	env     []string
+	t    *testing.T
+	home string // the home folder
+	env  []string
 }
 
 func newTestEnv(t *testing.T) *testEnv {
 	t.Helper()
 	home := t.TempDir()
-	w := &testEnv{t: t, home: home, sockDir: shortDir(t)}
+	w := &testEnv{t: t, home: home}
 	// The guard of a killed simba may open the store, and so create files, while the folder is removed.
 	t.Cleanup(func() { w.waitFor("the removal of the home folder", func() bool { return os.RemoveAll(home) == nil }) })
 	for _, v := range os.Environ() {
@@ -109,14 +107,11 @@ func newTestEnv(t *testing.T) *testEnv {
 		}
 	}
 	w.env = append(w.env, "HOME="+home, "LocalAppData="+home, "TMPDIR="+home,
-		"SIMBA_STORE=sqlite:"+w.path("leases.db"), control.FolderVar+"="+w.sockDir,
+		"SIMBA_STORE=sqlite:"+w.path("leases.db"),
 		// Exit with 66 after a race, and without the second that the detector waits by default.
 		"GORACE=atexit_sleep_ms=0 halt_on_error=1")
 	return w
 }
-
-// shortDir returns a folder whose path is short enough for sockets.
-func shortDir(t *testing.T) string { return testmachine.ShortDir(t) }
 
 func (w *testEnv) path(name string) string { return filepath.Join(w.home, name) }
 

@@ -85,7 +85,7 @@ func TestUnitOfTheManual(t *testing.T) {
 	if limit, _ := time.ParseDuration(unit["[Service]TimeoutStopSec"] + "s"); limit <= grace {
 		t.Errorf("systemd kills simba after %v, within the grace period of %v", limit, grace)
 	}
-	w.env = []string{unit["[Service]Environment"], "PATH=/usr/bin:/bin", "SIMBA_RUNTIME_DIR=" + w.sockDir}
+	w.env = []string{unit["[Service]Environment"], "PATH=/usr/bin:/bin"}
 	args := strings.Fields(start)
 	p := w.startCommand(exec.Command(args[0], args[1:]...))
 	p.beginToken()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/cmd/internal/control"
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/internal/group"
@@ -30,8 +29,7 @@ the function has returned. The status page of that process shows this.
 
 A scheduled run may first finish within its drain, which is 24h by default for
 simba cron. --now cancels the run, even if its drain is already under way. A job
-with further attempts then repeats that run, so pause it first. --now always
-goes through the store.
+with further attempts then repeats that run, so pause it first.
 
 For a partition of simba share, NAME is GROUP:3. Its CMD starts again in a new
 term, here or at another member, and --for is 0s by default. The partition
@@ -41,14 +39,9 @@ To hand over all partitions of a process, send it SIGTERM.
 For simba cron --failover, NAME is the crontab or one of its jobs. The whole
 crontab moves, and its runs go on. --now cancels those of the named job.
 
-A simba process of your user on this machine obeys immediately, and others within
-their renew interval. A lock cannot step down, nor can an older release on a
-different machine: simba then exits with 68, after about one lease duration.
-Send those SIGTERM, or take the lease away with simba free.
-
-Local processes listen on a socket in $SIMBA_RUNTIME_DIR, or else in
-/tmp/simba-UID (Windows: %LocalAppData%\simba-run). A process that cannot listen
-there logs a warning and continues.`
+The request goes through the store, and the leader obeys within its renew
+interval. A lock cannot step down: simba then exits with 68, after about one
+lease duration. Send it SIGTERM, or take the lease away with simba free.`
 
 // unownedPartition is the warning about a cooldown. It takes the partition's name and that time.
 const unownedPartition = "simba: %q will probably have no owner for %v, because the other members have their shares; " +
@@ -98,12 +91,7 @@ func (a *app) stepDown(ctx context.Context, name string, opts jobs.StepDownOptio
 	if isPartition && !isChosen {
 		opts.Cooldown = 0 // often no other member contends for it
 	}
-	if opts.Now {
-		h, err = a.stepDownNow(ctx, c, h, opts)
-	} else {
-		h, err = a.stepDownAfterDrain(ctx, c, h, opts.Cooldown)
-	}
-	if err != nil {
+	if h, err = requestStepDown(ctx, a.operator(c), h, opts); err != nil {
 		return err
 	}
 	if isPartition && opts.Cooldown >= time.Second { // a shorter gap is like that of a restart
@@ -122,46 +110,22 @@ func (a *app) stepDown(ctx context.Context, name string, opts jobs.StepDownOptio
 		"%s has stepped down from %q (token %d) and contends again %s.", listing.Printable(h.Label), name, h.Token, again)
 }
 
-// stepDownNow makes h step down without a drain, and returns the leader that has done so.
-func (a *app) stepDownNow(
-	ctx context.Context, c *connection, h simba.Holder, opts jobs.StepDownOptions,
+// requestStepDown makes h step down, and returns the leader that has done so.
+func requestStepDown(
+	ctx context.Context, op *jobs.Operator, h simba.Holder, opts jobs.StepDownOptions,
 ) (simba.Holder, error) {
-	former, err := a.operator(c).StepDownWith(ctx, h.Name, opts)
-	switch {
-	case err == nil:
-		return former, nil
-	case errors.Is(err, backend.ErrNoExtendedNotes), errors.Is(err, backend.ErrPermission):
-		err = fmt.Errorf("--now cannot reach the leader through the store: %w", withoutPrefix{operatorError(ctx, err)})
-		return h, exit.With(exit.NotLeading, err)
+	if !opts.Now {
+		waiting, stop := context.WithCancel(ctx)
+		var reporter sync.WaitGroup
+		reporter.Go(func() { reportRun(waiting, op, h.Name) })
+		defer reporter.Wait()
+		defer stop()
 	}
-	return h, stepDownError(operatorError(ctx, err), h)
-}
-
-// stepDownAfterDrain makes h step down, and returns the leader that has done so.
-func (a *app) stepDownAfterDrain(
-	ctx context.Context, c *connection, h simba.Holder, cooldown time.Duration,
-) (simba.Holder, error) {
-	op := a.operator(c)
-	waiting, stop := context.WithCancel(ctx)
-	var reporter sync.WaitGroup
-	reporter.Go(func() { reportRun(waiting, op, h.Name) })
-	defer reporter.Wait()
-	defer stop()
-
-	// The socket is faster, needs no permission to write, and reaches older releases.
-	token, err := control.StepDown(ctx, control.Folder(), h.Name, h.Session, cooldown)
-	switch {
-	case errors.Is(err, control.ErrNotLeading):
-		former, err := op.StepDown(ctx, h.Name, cooldown)
-		if err != nil {
-			return h, stepDownError(operatorError(ctx, err), h)
-		}
-		return former, nil
-	case err != nil:
-		return h, exit.SignalOr(ctx, stepDownError(err, h))
+	former, err := op.StepDownWith(ctx, h.Name, opts)
+	if err != nil {
+		return h, stepDownError(operatorError(ctx, err), h)
 	}
-	h.Token = token
-	return h, nil
+	return former, nil
 }
 
 // reportRun says once that name has a run under way, unless ctx ends first. It looks several times,
@@ -182,8 +146,7 @@ func reportRun(ctx context.Context, op *jobs.Operator, name string) {
 	}
 }
 
-// holderOf returns the holder of name in the store, and whether name is a partition of a group. The session of the holder
-// identifies the leader among all processes on this machine, which may use several stores.
+// holderOf returns the holder of name in the store, and whether name is a partition of a group.
 func holderOf(ctx context.Context, c *connection, name string) (h simba.Holder, isPartition bool, err error) {
 	holders, err := queryHolders(ctx, c, []string{name})
 	if err != nil {
@@ -231,19 +194,16 @@ func notHeld(ctx context.Context, c *connection, name, verb string) error {
 	return exit.With(exit.NotLeading, fmt.Errorf("no process %s %q", verb, name))
 }
 
-// stepDownError adds the holder to an error of either way to reach it.
+// stepDownError adds the holder to the error of a request.
 func stepDownError(err error, h simba.Holder) error {
-	const advice = "end a lock or an older release with SIGTERM; simba free takes the lease away from each of them"
-	var noResponse *control.NoResponseError
+	const advice = "end it with SIGTERM, or take the lease away with simba free"
 	var notConfirmed *jobs.NotConfirmedError
 	holder := fmt.Sprintf("%q is held by %s (session %s)", h.Name, listing.Printable(h.Label), h.Session)
 	switch {
 	case errors.As(err, &notConfirmed) && !errors.Is(err, simba.ErrUnknownOutcome):
-		return exit.With(exit.NotLeading, fmt.Errorf("%s, which has not confirmed the request: it is frozen, a lock, or an older release that cannot obey; %s", holder, advice))
+		return exit.With(exit.NotLeading, fmt.Errorf("%s, which has not confirmed the request: it is frozen, or a lock; %s", holder, advice))
 	case errors.Is(err, backend.ErrNoExtendedNotes), errors.Is(err, backend.ErrPermission):
-		return exit.With(exit.NotLeading, fmt.Errorf("%s, which is not a simba process of your user on this machine, and cannot be reached through the store: %w; %s", holder, withoutPrefix{err}, advice))
-	case errors.As(err, &noResponse):
-		return exit.With(exit.NotLeading, fmt.Errorf("%s; %w", holder, withoutPrefix{err}))
+		return exit.With(exit.NotLeading, fmt.Errorf("%s, which cannot be reached through the store: %w; %s", holder, withoutPrefix{err}, advice))
 	}
 	if coded, ok := err.(*exit.Error); ok {
 		return exit.With(coded.Code, fmt.Errorf("%s: %w", holder, withoutPrefix{err}))

@@ -4,8 +4,6 @@ package command
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,19 +20,18 @@ func TestStepDown(t *testing.T) {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
-			args := append(args, "--", "sh", "-c", writesJournal)
+			args := append(args, "--renew-interval", "1s", "--", "sh", "-c", writesJournal)
 			first := w.start(args...)
 			token := first.beginToken()
 			w.waitForJournal(token, 5)
 			second := w.start(args...)
-			w.waitFor("both to listen", func() bool { return len(w.sockets()) == 2 })
 
 			stdout := w.mustRun("stepdown", "x", "--for", "1h")
 			next := second.beginToken() // at once, although the lease is 15 s
 			if next <= token {
 				t.Errorf("token %d after %d", next, token)
 			}
-			if !strings.Contains(stdout, "has stepped down from \"x\"") || !strings.Contains(first.stderr.String(), "as requested by simba stepdown") {
+			if !strings.Contains(stdout, "has stepped down from \"x\"") || !strings.Contains(first.stderr.String(), "as requested by an operator") {
 				t.Errorf("stepdown prints %q, and the leader logs %q", stdout, first.stderr)
 			}
 			w.waitForJournal(next, 5)
@@ -48,9 +45,6 @@ func TestStepDown(t *testing.T) {
 				p.signal(syscall.SIGTERM)
 				p.wait()
 			}
-			if left := w.sockets(); len(left) > 0 {
-				t.Errorf("the processes have left the sockets %q", left)
-			}
 		})
 	}
 }
@@ -61,7 +55,6 @@ func TestStepDownOfPartition(t *testing.T) {
 	w := newTestEnv(t)
 	p := w.share("first", 2, reportsPartition)
 	p.expectPartitions(2, "begin %d of 2")
-	w.waitFor("simba to listen", func() bool { return len(w.sockets()) == 1 })
 	before := []holderJSON{w.status("g:0"), w.status("g:1")}
 	want := fmt.Sprintf("first has stepped down from \"g:1\" (token %d) and contends again immediately.\n", before[1].Token)
 	if out := w.mustRun("stepdown", "g:1"); out != want {
@@ -81,29 +74,15 @@ func TestStepDownOfPartition(t *testing.T) {
 	}
 	p.signal(syscall.SIGTERM)
 	p.expectExit(0)
-	if left := w.sockets(); len(left) > 0 {
-		t.Errorf("it has left the sockets %q", left)
-	}
-}
-
-// sockets returns the sockets of the processes that listen for simba stepdown.
-func (w *testEnv) sockets() []string {
-	w.t.Helper()
-	found, err := filepath.Glob(filepath.Join(w.sockDir, "*.sock"))
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return found
 }
 
 // TestStepDownWaitsForCommand: simba stepdown waits until CMD has ended.
 func TestStepDownWaitsForCommand(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	p := w.start("run", "x", "--grace", "1h", "--lease", "1h", "--", "sh", "-c",
+	p := w.start("run", "x", "--grace", "1h", "--lease", "1h", "--renew-interval", "1s", "--", "sh", "-c",
 		`trap "echo asked; read line; exit 0" TERM; echo "begin $SIMBA_TOKEN"; while :; do sleep 0.01; done`)
 	token := p.beginToken()
-	w.waitFor("simba to listen", func() bool { return len(w.sockets()) == 1 })
 	caller := w.start("stepdown", "x", "--for", "1h")
 	p.expectLine("asked")
 	if h := w.status("x"); !h.Held || h.Token != token {
@@ -126,9 +105,8 @@ func TestStepDownWaitsForCommand(t *testing.T) {
 func TestStepDownOnce(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	p := w.start("run", "x", "--once", "--", "sh", "-c", exitsOnTerm)
+	p := w.start("run", "x", "--once", "--renew-interval", "1s", "--", "sh", "-c", exitsOnTerm)
 	p.beginToken()
-	w.waitFor("simba to listen", func() bool { return len(w.sockets()) == 1 })
 	w.mustRun("stepdown", "x")
 	p.expectLine("asked")
 	p.expectExit(3)
@@ -138,9 +116,8 @@ func TestStepDownOnce(t *testing.T) {
 func TestStepDownKillsAfterGrace(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	p := w.start("run", "x", "--grace", "50ms", "--lease", "1h", "--", "sh", "-c", ignoresTerm)
+	p := w.start("run", "x", "--grace", "50ms", "--lease", "1h", "--renew-interval", "1s", "--", "sh", "-c", ignoresTerm)
 	p.beginToken()
-	w.waitFor("simba to listen", func() bool { return len(w.sockets()) == 1 })
 	w.mustRun("stepdown", "x", "--for", "1h")
 	if !w.vacant("x") {
 		t.Error("the lease was not released")
@@ -155,11 +132,6 @@ func TestStepDownKillsAfterGrace(t *testing.T) {
 func TestStepDownNotLeading(t *testing.T) {
 	t.Parallel()
 	w, elsewhere := newTestEnv(t), newTestEnv(t)
-	for i, v := range elsewhere.env { // use the same folder for sockets, as for the same user
-		if strings.HasPrefix(v, "SIMBA_RUNTIME_DIR=") {
-			elsewhere.env[i] = "SIMBA_RUNTIME_DIR=" + w.sockDir
-		}
-	}
 	holder := w.start("lock", "x", "--id", "the-lock", "--lease", shortLease, "--", "sh", "-c", exitsOnInput)
 	holder.beginToken()
 	waiter := w.start("run", "x", "--", "sh", "-c", exitsOnTerm)
@@ -167,10 +139,9 @@ func TestStepDownNotLeading(t *testing.T) {
 	other.beginToken()
 	otherStore := elsewhere.start("run", "x", "--", "sh", "-c", exitsOnTerm)
 	otherStore.beginToken()
-	w.waitFor("all to listen", func() bool { return len(w.sockets()) == 3 })
 	code, stdout, stderr := w.run("stepdown", "x")
 	if code != 68 || stdout != "" || !strings.HasPrefix(stderr, `simba: "x" is held by the-lock (session `) ||
-		!strings.HasSuffix(strings.TrimSpace(stderr), "simba free takes the lease away from each of them") {
+		!strings.HasSuffix(strings.TrimSpace(stderr), "take the lease away with simba free") {
 		t.Errorf("exit code %d, %q, %q", code, stdout, stderr)
 	}
 	if code, _, stderr := w.run("stepdown", "z"); code != 68 || strings.TrimSpace(stderr) != `simba: no process leads "z"` {
@@ -187,22 +158,21 @@ func TestStepDownNotLeading(t *testing.T) {
 	holder.expectExit(0)
 }
 
-// TestStepDownOfFrozenAndKilled: a frozen leader does not answer, and a killed one does not exist.
+// TestStepDownOfFrozenAndKilled: neither a frozen leader nor a killed one confirms the request.
 func TestStepDownOfFrozenAndKilled(t *testing.T) {
 	testtier.Long(t)
 	t.Parallel()
 	w := newTestEnv(t)
-	p := w.start("run", "x", "--lease", "1h", "--", "sh", "-c", exitsOnTerm)
+	p := w.start("run", "x", "--lease", "4s", "--", "sh", "-c", exitsOnTerm)
 	p.beginToken()
-	w.waitFor("simba to listen", func() bool { return len(w.sockets()) == 1 })
 	p.freeze()
 	code, _, stderr := w.run("stepdown", "x")
-	if code != 68 || !strings.Contains(stderr, "did not answer") || !strings.Contains(stderr, w.sockets()[0]) {
+	if code != 68 || !strings.Contains(stderr, "before it confirmed") && !strings.Contains(stderr, "no process leads") {
 		t.Errorf("frozen: exit code %d, %q", code, stderr)
 	}
 	p.signal(syscall.SIGKILL)
 	p.wait()
-	// Through the store, a killed leader looks like a slow one until its lease is over.
+	// A killed leader looks like a slow one until its lease is over.
 	q := w.start("run", "y", "--lease", "4s", "--await-expiry", "--", "sh", "-c", exitsOnTerm)
 	q.beginToken()
 	q.signal(syscall.SIGKILL)
@@ -210,23 +180,5 @@ func TestStepDownOfFrozenAndKilled(t *testing.T) {
 	code, _, stderr = w.run("stepdown", "y")
 	if code != 68 || !strings.Contains(stderr, "before it confirmed") && !strings.Contains(stderr, "no process leads") {
 		t.Errorf("killed: exit code %d, %q", code, stderr)
-	}
-}
-
-// TestRunWithoutASocket: simba runs CMD even if it cannot listen for simba stepdown.
-func TestRunWithoutASocket(t *testing.T) {
-	t.Parallel()
-	w := newTestEnv(t)
-	if err := os.Chmod(w.sockDir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	code, stdout, stderr := w.run("run", "x", "--", "echo", "ran")
-	if code != 0 || stdout != "ran\n" || !strings.Contains(stderr, "cannot listen for simba stepdown") || !strings.Contains(stderr, "chmod 700") {
-		t.Errorf("exit code %d, %q, %q", code, stdout, stderr)
-	}
-	// With a private store, no other process can request a step-down, so simba does not listen.
-	code, _, stderr = w.run("run", "x", "--store", "memory:", "--", "true")
-	if code != 0 || strings.Contains(stderr, "stepdown") {
-		t.Errorf("exit code %d, %q", code, stderr)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/simba-go/simba/internal/testkit/testmachine"
 )
 
 // startAtJournal starts simba as if its standard error were the journal.
@@ -48,7 +50,7 @@ func TestPriorityOfTheDefaultLogger(t *testing.T) {
 func TestOnlyAnAcceptedCrontabIsReadyForSystemd(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	address := &net.UnixAddr{Net: "unixgram", Name: filepath.Join(w.sockDir, "notify")}
+	address := &net.UnixAddr{Net: "unixgram", Name: filepath.Join(testmachine.ShortDir(t), "notify")}
 	systemd := must(net.ListenUnixgram("unixgram", address))
 	defer systemd.Close()
 	systemd.SetDeadline(time.Now().Add(testTimeout))
