@@ -10,7 +10,7 @@ type Diagnoser interface {
 
 // Finding is the result of one check of a store.
 type Finding struct {
-	Check  string // one word, such as "persistence"
+	Check  string // one word, such as "failover"
 	Status Status // whether it needs attention
 	Text   string // what was found, and what follows from it
 	Advice string // what to do about it; empty if the status is OK

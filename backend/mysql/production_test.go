@@ -148,11 +148,11 @@ func TestTLS(t *testing.T) {
 
 func TestDiagnoseReplication(t *testing.T) {
 	settings := map[string]string{"replicas": "2"}
-	if f := diagnoseReplication(settings); f.Status != backend.Warning {
+	if f := diagnoseFailover(settings); f.Status != backend.Warning {
 		t.Errorf("asynchronous replicas: %+v", f)
 	}
 	s, _ := newTestStore(t)
-	if findings, err := s.Diagnose(s.Ctx); err != nil || !strings.Contains(fmt.Sprint(findings), "replication ok no replicas") {
+	if findings, err := s.Diagnose(s.Ctx); err != nil || !strings.Contains(fmt.Sprint(findings), "failover ok no replica is connected") {
 		t.Errorf("a single server: %v, %v", findings, err)
 	}
 }

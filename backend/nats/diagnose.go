@@ -29,9 +29,6 @@ func (b *bucket) Diagnose(ctx context.Context) (findings []backend.Finding, err 
 	} else {
 		add("replicas", backend.OK, strconv.Itoa(config.Replicas), "")
 	}
-	if config.Storage == jetstream.MemoryStorage {
-		add("persistence", backend.Warning, "the bucket is in memory: a restart loses all leases and notes", "use a bucket with file storage")
-	}
 	if config.MaxAge != 0 || config.Discard == jetstream.DiscardOld && (config.MaxBytes > 0 || config.MaxMsgs > 0) {
 		add("eviction", backend.Problem, "the bucket deletes old keys, even those of held leases", "remove its TTL, and set its discard policy to new")
 	}

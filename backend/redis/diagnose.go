@@ -30,7 +30,7 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	var findings []backend.Finding
 	if info != "" {
 		c := s.readCapacity(ctx, info)
-		findings = diagnose(c, s.namespace, s.replicas)
+		findings = diagnose(c, s.namespace)
 		if serverMode(info) == "cluster" {
 			findings = append(findings, c.reshardingFinding())
 		}
@@ -70,10 +70,9 @@ func (s *Store) diagnoseSessions(ctx context.Context) ([]backend.Finding, error)
 	return findings, s.wrapErr(r.err)
 }
 
-// diagnose checks the output of INFO. replicas is how many replicas must confirm a write.
-func diagnose(c capacity, namespace string, replicas int) []backend.Finding {
+// diagnose checks the output of INFO.
+func diagnose(c capacity, namespace string) []backend.Finding {
 	info := c.info
-	number := func(name string) int64 { return infoNumber(info, name) }
 	server := "Redis " + infoField(info, "redis_version")
 	if version := infoField(info, "valkey_version"); version != "" {
 		server = "Valkey " + version
@@ -87,31 +86,5 @@ func diagnose(c capacity, namespace string, replicas int) []backend.Finding {
 	} else if infoField(info, "maxmemory_policy") == "" {
 		findings[1] = backend.Finding{Check: "eviction", Status: backend.Warning, Text: "the server does not report its maxmemory-policy", Advice: "make sure that it evicts no keys"}
 	}
-	persistence := backend.Finding{Check: "persistence", Status: backend.OK, Text: "appendonly is on: sessions survive a restart"}
-	switch {
-	case infoField(info, "aof_last_write_status") == "err", infoField(info, "rdb_last_bgsave_status") == "err":
-		persistence.Status = backend.Problem
-		persistence.Text = "the server could not save its data, and refuses writes by default until it can"
-		persistence.Advice = "look for the reason in the log of the server, such as a full disk"
-	case number("aof_enabled") == 0:
-		persistence.Status = backend.Warning
-		persistence.Text = "appendonly is off: a restart can end all sessions, and lose checkpoints and completed keys"
-		persistence.Advice = "set appendonly yes, unless that is acceptable"
-	}
-	findings = append(findings, c.memoryFinding(), persistence)
-	connected := int(number("connected_slaves"))
-	replication := backend.Finding{Check: "replication", Status: backend.OK, Text: "no replicas"}
-	switch {
-	case connected < replicas:
-		replication.Status = backend.Problem
-		replication.Text = fmt.Sprintf("%d replicas are connected, and the URL requires %d to confirm each write: no lease can be acquired or renewed", connected, replicas)
-		replication.Advice = "repair the replicas, or lower the parameter replicas"
-	case replicas > 0:
-		replication.Text = fmt.Sprintf("%d of %d replicas confirm each write", replicas, connected)
-	case connected > 0:
-		replication.Status = backend.Warning
-		replication.Text = fmt.Sprintf("%d replicas, which do not confirm writes: a failover can lose the latest leases and job records", connected)
-		replication.Advice = "add replicas=1 to the URL, and check fencing tokens"
-	}
-	return append(findings, replication)
+	return append(findings, c.memoryFinding())
 }

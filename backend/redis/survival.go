@@ -30,6 +30,11 @@ func crashFinding(info string, config map[string]string, identity identitySource
 	const lost = ", so completed keys can run again and checkpoints can go back"
 	var records string
 	switch aof := infoField(info, "aof_enabled"); {
+	case infoField(info, "aof_last_write_status") == "err", infoField(info, "rdb_last_bgsave_status") == "err":
+		f.Status = backend.Problem
+		f.Text = "the server could not save its data, and refuses writes by default until it can"
+		f.Advice = "look for the reason in the log of the server, such as a full disk"
+		return f
 	case aof == "0":
 		records = "all since the last snapshot are lost with appendonly no" + lost
 		f.Advice = enableAppendOnly + "; set appendfsync always and no-appendfsync-on-rewrite no"
@@ -56,6 +61,9 @@ func failoverFinding(info string, replicas int, identity identitySource) backend
 	const records = "job records: the latest can be lost, so completed keys can run again and checkpoints can go back"
 	connected := int(infoNumber(info, "connected_slaves"))
 	switch {
+	case connected < replicas && info != "": // without INFO, the number of replicas is unknown
+		f.Status, f.Advice = backend.Problem, "repair the replicas, or lower the parameter replicas"
+		f.Text = fmt.Sprintf("%d replicas are connected, and the URL requires %d to confirm each write: no lease can be acquired or renewed", connected, replicas)
 	case identity == noIdentity:
 		f.Text, f.Advice = undetected+"; "+records, "check fencing tokens and make jobs safe to repeat, unless your provider loses no confirmed write"
 	case connected == 0 && replicas == 0:

@@ -51,15 +51,17 @@ func TestDoctor(t *testing.T) {
 	}{
 		"PostgreSQL": {
 			func() (*servers.Server, error) { return servers.Postgres("-c", "fsync=on") }, "postgres://postgres@%s/postgres?sslmode=disable",
-			[]string{"server", "notifications", "durability", "replication", "connections", "wall clock", "clock rate"},
+			[]string{"server", "notifications", "crash", "failover", "connections", "wall clock", "clock rate"},
 		},
 		"MariaDB": {
 			func() (*servers.Server, error) { return servers.MariaDB("--innodb-flush-log-at-trx-commit=1") }, "mysql://root@%s/simba",
-			[]string{"server", "notifications", "durability", "connections", "wall clock", "clock rate"},
+			[]string{"server", "notifications", "crash", "connections", "wall clock", "clock rate"},
 		},
 		"Redis": {
-			func() (*servers.Server, error) { return servers.Redis("--appendonly", "yes") }, "redis://%s",
-			[]string{"server", "eviction", "memory", "persistence", "replication", "wall clock", "clock rate"},
+			func() (*servers.Server, error) {
+				return servers.Redis("--appendonly", "yes", "--appendfsync", "always")
+			}, "redis://%s",
+			[]string{"server", "eviction", "memory", "crash", "failover", "wall clock", "clock rate"},
 		},
 		"ZooKeeper": {func() (*servers.Server, error) { return servers.ZooKeeper() }, "zookeeper://%s/simba", nil},
 	} {
@@ -105,7 +107,7 @@ func TestDoctorFindsMistakes(t *testing.T) {
 	const url = "postgres://postgres@%s/postgres?sslmode=disable"
 	w.mustMigrate(fmt.Sprintf(url, postgres.Addr))
 	findings := w.doctor(exit.Unavailable, "--store", fmt.Sprintf(url, pooler.Addr))
-	expectStatus(t, findings, backend.Problem, "durability")
+	expectStatus(t, findings, backend.Problem, "crash")
 	expectStatus(t, findings, backend.Warning, "notifications")
 
 	w.store()

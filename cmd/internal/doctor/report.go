@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/simba-go/simba/backend"
@@ -23,32 +22,21 @@ func (r *Report) OK(check, format string, args ...any) {
 }
 
 // Add adds the result of a check.
-func (r *Report) Add(f backend.Finding) { r.AddAll([]backend.Finding{f}) }
-
-// AddAll adds several results. It does not write those that only repeat a different one of them.
-func (r *Report) AddAll(findings []backend.Finding) {
-	for _, f := range findings {
-		r.findings = append(r.findings, f)
-		if f.Status == backend.Problem {
-			r.Problems++
-		}
-		if r.Output != nil && !isRepeated(f, findings) {
-			r.write(f)
-		}
+func (r *Report) Add(f backend.Finding) {
+	r.findings = append(r.findings, f)
+	if f.Status == backend.Problem {
+		r.Problems++
+	}
+	if r.Output != nil {
+		r.write(f)
 	}
 }
 
-// coveredBy maps a check that stays in the JSON for scripts to the check that covers its topic.
-var coveredBy = map[string]string{"durability": "crash", "persistence": "crash", "replication": "failover"}
-
-var severity = map[backend.Status]int{backend.OK: 0, backend.Warning: 1, backend.Problem: 2}
-
-// isRepeated reports whether a different finding covers the topic of f, and is at least as severe.
-func isRepeated(f backend.Finding, all []backend.Finding) bool {
-	check, isCovered := coveredBy[f.Check]
-	return isCovered && slices.ContainsFunc(all, func(other backend.Finding) bool {
-		return other.Check == check && severity[other.Status] >= severity[f.Status]
-	})
+// AddAll adds several results.
+func (r *Report) AddAll(findings []backend.Finding) {
+	for _, f := range findings {
+		r.Add(f)
+	}
 }
 
 func (r *Report) write(f backend.Finding) {

@@ -39,25 +39,3 @@ func TestReport(t *testing.T) {
 		t.Errorf("got %s, %v", &array, err)
 	}
 }
-
-func TestEachTopicIsWrittenOnce(t *testing.T) {
-	var text, array strings.Builder
-	r := Report{Output: &text}
-	r.AddAll([]backend.Finding{
-		{Check: "durability", Status: backend.Problem, Text: "fsync = off"},
-		{Check: "replication", Status: backend.Problem, Text: "a replica is missing"},
-		{Check: "crash", Status: backend.Problem, Text: "fsync = off"},
-		{Check: "failover", Status: backend.OK, Text: "safe"},
-	})
-	r.AddAll([]backend.Finding{{Check: "persistence", Status: backend.OK, Text: "of a custom store"}})
-	expectLines(t, strings.Split(text.String(), "\n"), []string{
-		"problem  replication   a replica is missing",
-		"problem  crash         fsync = off",
-		"ok       failover      safe",
-		"ok       persistence   of a custom store",
-		"",
-	})
-	if err := r.WriteJSON(&array); err != nil || strings.Count(array.String(), `"check"`) != 5 {
-		t.Errorf("the JSON lacks a finding: %s, %v", &array, err)
-	}
-}
