@@ -48,7 +48,6 @@ type listener struct {
 	Env
 	subscribers   subscribers
 	announcements announcements
-	lockedReads   lockedReads
 	poll          actor.Timer // nil while nothing is listened to
 	pollDue       bool
 
@@ -84,8 +83,6 @@ func (l *listener) Receive(ctx actor.Context, msg actor.Message) {
 		if l.call != nil && m.ID == l.call.ID {
 			l.answered(ctx, m.Entries, m.Err)
 		}
-	case Amended:
-		l.lockedReads.answered(ctx, m)
 	}
 	if l.timer == nil && l.call == nil && l.mustRead() {
 		l.timer = ctx.After(0, readControls{}) // after the messages of terms that began at the same time
@@ -138,7 +135,6 @@ func (l *listener) answered(ctx actor.Context, entries []backend.NoteEntry, err 
 		l.Sink(observe.CallsResumed{Operation: observe.ReadRequests})
 	}
 	l.failures = 0
-	l.lockedReads.cancel(ctx)
 	for i, subscriptions := range asked {
 		for _, s := range subscriptions {
 			s.serve(ctx, entries[i].Note)
@@ -166,12 +162,8 @@ func (l *listener) failed(ctx actor.Context, controls []string, asked [][]*subsc
 		l.announcements.skip()
 	}
 	for i, control := range controls {
-		switch {
-		case !refused:
+		if !refused || slices.ContainsFunc(asked[i], (*subscription).mayBeWaiting) {
 			l.subscribers.markStale(control)
-		case slices.ContainsFunc(asked[i], (*subscription).mayBeWaiting):
-			l.subscribers.markStale(control)
-			l.lockedReads.begin(ctx, l.Env, control, asked[i])
 		}
 	}
 	if l.subscribers.hasStale() || l.announcements.haveGap() {

@@ -56,14 +56,11 @@ var jobKinds = map[string]func(c *simba.Client, work simba.TaskFunc) error{
 
 var errRefused = backend.NewError(backend.ErrPermission, "the server has refused the login")
 
-// refusingLink refuses reads without a lease, and while all is set, also calls for a control.
-func refusingLink(s *store, all *atomic.Bool) *link {
+// refusingLink refuses reads without a lease while refuses is set.
+func refusingLink(s *store, refuses *atomic.Bool) *link {
 	l := s.link(time.Millisecond)
 	l.intercept = func(x backend.NoteExchange) (before, after error) {
-		forControl := slices.ContainsFunc(x.Writes, func(w backend.NoteWrite) bool {
-			return strings.HasSuffix(w.Lease.Name, ":simba.control")
-		})
-		if len(x.Read) > 0 || forControl && all.Load() {
+		if len(x.Read) > 0 && refuses.Load() {
 			return errRefused, nil
 		}
 		return nil, nil
@@ -77,9 +74,9 @@ func TestRefusedReadStartsNoPausedJob(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newStore()
 				s.pause(t, "job")
-				var refuseAll, warned, ran atomic.Bool
-				refuseAll.Store(true)
-				c := refusingLink(s, &refuseAll).open(t, simba.WithEvents(func(r observe.Record) {
+				var refuses, warned, ran atomic.Bool
+				refuses.Store(true)
+				c := refusingLink(s, &refuses).open(t, simba.WithEvents(func(r observe.Record) {
 					if e, ok := r.Event.(observe.RequestsFailed); ok && errors.Is(e.Err, backend.ErrPermission) {
 						warned.Store(true)
 					}
@@ -93,8 +90,8 @@ func TestRefusedReadStartsNoPausedJob(t *testing.T) {
 					t.Fatalf("without any access to the control: ran %t, warned %t", ran.Load(), warned.Load())
 				}
 
-				// The permissions of v0.3 are enough to see the pause, and its end.
-				refuseAll.Store(false)
+				// With the permission, it sees the pause, and its end.
+				refuses.Store(false)
 				time.Sleep(time.Minute)
 				if ran.Load() {
 					t.Fatal("the paused job has run")
