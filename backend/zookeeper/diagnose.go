@@ -46,7 +46,8 @@ func (s *Store) diagnoseLeases(ctx context.Context, cl *client) (backend.Finding
 	if err != nil {
 		return backend.Finding{}, err
 	}
-	ids = slices.DeleteFunc(ids, func(id string) bool { return strings.Contains(id, ".") }) // aliases
+	// A session of v0.16 has a second node, with a dot.
+	ids = slices.DeleteFunc(ids, func(id string) bool { return strings.Contains(id, ".") })
 	leases := make([]time.Duration, len(ids))
 	err = parallel(len(ids), func(i int) error {
 		data, err := s.readSession(ctx, cl, ids[i], false)

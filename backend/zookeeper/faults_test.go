@@ -158,7 +158,7 @@ func TestManuallyDeletedNodes(t *testing.T) {
 		t.Errorf("b has the owners %v", owners)
 	}
 	// A deleted session.
-	remove(s.tree.session(session), s.tree.session(aliasOf(session)))
+	remove(s.tree.session(session))
 	if h := s.Holder("b"); h.Held && h.Session != other {
 		t.Errorf("the holder is %+v", h)
 	}
@@ -181,7 +181,7 @@ func TestManuallyDeletedNodes(t *testing.T) {
 	if token := s.MustAcquire(other, "z"); token <= before {
 		t.Errorf("R19: token %d came after %d", token, before)
 	}
-	remove(s.tree.session(aliasOf(other)), s.tree.session(other), s.entryPath("z", other), s.tree.lease("z"), s.tree.leases(), s.tree.sessions(), s.tree.notes(), s.tree.root)
+	remove(s.tree.session(other), s.entryPath("z", other), s.tree.lease("z"), s.tree.leases(), s.tree.sessions(), s.tree.notes(), s.tree.root)
 	if held, err := s.Inspect(s.Ctx, nil); err != nil || len(held) > 0 || s.Holder("z").Held {
 		t.Errorf("without the namespace, Inspect returned %v, %v", held, err)
 	}

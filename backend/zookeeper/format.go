@@ -12,8 +12,8 @@ import (
 	"github.com/simba-go/simba/backend/internal/dataformat"
 )
 
-// currentFormat is the version that this client records. It is the content of the node sessions,
-// which earlier clients neither read nor overwrite. Format 1 had no queues: an entry was just SESSION.
+// currentFormat is the version that this client records. It is the content of the node sessions.
+// Format 1 had no queues: an entry was just SESSION.
 var currentFormat = dataformat.Record{Format: 2, OldestClient: 2}
 
 // formatRecord is the stored version of a namespace.
@@ -41,19 +41,12 @@ func (s *Store) checkFormat(ctx context.Context, cl *client) error {
 	if err != nil {
 		return err
 	}
-	if _, err := currentFormat.Check(record.data); err != nil {
-		return err
-	}
-	return s.refuseFormat1(ctx, cl)
+	_, err = currentFormat.Check(record.data)
+	return err
 }
 
-// aliasOf returns the name of a session's second node. A process of format 1 takes the whole name of
-// an entry for a session, and deletes the entry if that session has no node. The alias protects the
-// leases that the session has acquired without waiting; the names of other entries are not known in
-// advance. It also shows, without a read, that the session is not one of format 1.
-func aliasOf(session string) string { return firstEntry(session) }
-
-// refuseFormat1 returns an error if a process of format 1 has a session.
+// refuseFormat1 returns an error if a process of format 1 has a session. A migration would
+// delete its leases.
 func (s *Store) refuseFormat1(ctx context.Context, cl *client) error {
 	alive, err := s.aliveSessions(ctx, cl)
 	if err != nil {
@@ -61,7 +54,7 @@ func (s *Store) refuseFormat1(ctx context.Context, cl *client) error {
 	}
 	var ids []string
 	for id := range alive {
-		if !strings.Contains(id, ".") && !alive[aliasOf(id)] {
+		if !strings.Contains(id, ".") { // a session of v0.16 has a second node, with a dot
 			ids = append(ids, id)
 		}
 	}

@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,12 +73,19 @@ func TestFormat1(t *testing.T) {
 	t.Parallel()
 	s := testStore(t)
 	c := s.rawClient()
+	expectNoMigration := func() {
+		t.Helper()
+		_, err := MigrateURL(s.Ctx, s.url(), backend.MigrateOptions{})
+		if !errors.Is(err, backend.ErrVersion) || !strings.Contains(err.Error(), "web-3:4711") {
+			t.Errorf("got %v, want ErrVersion with the label of the process", err)
+		}
+	}
 	const old = `{"label":"web-3:4711","lease":"15s"}`
 	s.edit(c, setOp(s.tree.sessions(), ""), createOp(s.tree.session("OLD"), old), createOp(s.tree.lease("job"), ""),
 		createOp(s.tree.note("job"), `{"version":7,"text":"done"}`))
-	s.expectRefused("web-3:4711")
+	expectNoMigration()
 	s.edit(c, setOp(s.tree.session("OLD"), old), createOp(s.tree.entry("job", "OLD"), "")) // an acquisition
-	s.expectRefused("web-3:4711")
+	expectNoMigration()
 	_, root, err1 := c.Get(s.tree.root)
 	_, name, err2 := c.Get(s.tree.lease("job"))
 	if err := errors.Join(err1, err2); err != nil {
@@ -95,8 +101,21 @@ func TestFormat1(t *testing.T) {
 	if lease.Token <= oldToken || note != (backend.Note{Version: 7, Text: "done"}) {
 		t.Errorf("token %d after %d, note %+v, %v", lease.Token, oldToken, note, err)
 	}
-	if entry := s.children(c, s.tree.lease("job"))[0]; !slices.Contains(s.children(c, s.tree.sessions()), entry) {
-		t.Errorf("a process of format 1 would delete the entry %s", entry)
+}
+
+// v0.16 refuses to start beside a session whose node was not written exactly once, in the
+// transaction that created it.
+func TestSessionShowsItsFormat(t *testing.T) {
+	t.Parallel()
+	s := testStore(t)
+	session := s.OpenSession(time.Minute)
+	s.MustAcquire(session, "job")
+	if _, err := s.Renew(s.Ctx, session, 0, false); err != nil {
+		t.Fatal(err)
+	}
+	_, stat, err := s.rawClient().Get(s.tree.session(session))
+	if err != nil || stat.Version != 1 || stat.Mzxid != stat.Czxid {
+		t.Errorf("got %+v, %v, want version 1 from the transaction that created the node", stat, err)
 	}
 }
 

@@ -164,8 +164,9 @@ func (sess *session) createNode(ctx context.Context) (*zk.Stat, error) {
 	node := sess.store.tree.session(sess.id)
 	operations := []any{
 		&zk.CreateRequest{Path: node, Acl: sess.store.nodeACL(), Flags: zk.FlagEphemeral},
-		&zk.SetDataRequest{Path: node, Data: data, Version: -1}, // only its answer has a time
-		&zk.CreateRequest{Path: sess.store.tree.session(aliasOf(sess.id)), Data: data, Acl: sess.store.nodeACL(), Flags: zk.FlagEphemeral},
+		// Only this answer has a time. The write also tells the session from one of format 1, which
+		// v0.16 and refuseFormat1 refuse.
+		&zk.SetDataRequest{Path: node, Data: data, Version: -1},
 	}
 	return do(ctx, sess.client, func(c *zk.Conn) (*zk.Stat, error) {
 		answers, _, err := transact(c, operations)

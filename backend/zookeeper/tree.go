@@ -18,7 +18,6 @@ import (
 //	root                            its creation time is the base of all tokens
 //	root/sessions                   the format; see formatRecord
 //	root/sessions/SESSION           ephemeral; the session is alive while this node exists
-//	root/sessions/ALIAS             ephemeral; see aliasOf
 //	root/leases/NAME                exists while a session owns the name or waits for it
 //	root/leases/NAME/SESSION.NUMBER an entry of a session that owns the name or waits for it
 //	root/notes/NAME                 the permanent note of the name
