@@ -196,21 +196,15 @@ func (sess *session) shrinkIndex(ctx context.Context, all bool) {
 	_ = parallel(len(unused), func(i int) error { return sess.store.delete(ctx, unused[i].key, unused[i].version) })
 }
 
-// readHeld returns the records of all held names, and perhaps others. It lists all leases only
-// while a session without an index is alive.
+// readHeld returns the records of all held names, and perhaps others.
 func (s *Store) readHeld(ctx context.Context) ([]nameState, error) {
 	sessions, err := s.kv.List(ctx, sessionPrefix)
 	if err != nil || len(sessions) == 0 {
 		return nil, err
 	}
-	indexed := make(map[string]bool, len(sessions))
+	exists := make(map[string]bool, len(sessions))
 	for _, e := range sessions {
-		var record sessionRecord
-		if decode(e, &record) == nil && record.Indexed {
-			indexed[e.Key[len(sessionPrefix):]] = true
-		} else if live, err := s.judge(ctx, e, false); live != nil || err != nil {
-			return s.listLeases(ctx, nil)
-		}
+		exists[e.Key[len(sessionPrefix):]] = true
 	}
 	pages, err := s.kv.List(ctx, indexPrefix)
 	if err != nil {
@@ -219,7 +213,7 @@ func (s *Store) readHeld(ctx context.Context) ([]nameState, error) {
 	var names []string
 	for _, e := range pages {
 		var record namesRecord
-		if !indexed[sessionOfPage(e.Key)] {
+		if !exists[sessionOfPage(e.Key)] {
 			continue
 		}
 		if err := decode(e, &record); err != nil {

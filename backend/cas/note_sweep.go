@@ -37,7 +37,7 @@ func (s *Store) sweepNotes(ctx context.Context) (more bool, err error) {
 	if more {
 		return true, nil
 	}
-	if _, _, more, err = s.sweepSessions(ctx, pagesPerSweep); more || err != nil {
+	if _, more, err = s.sweepSessions(ctx, pagesPerSweep); more || err != nil {
 		return more, err
 	}
 	return s.sweepDue(ctx)

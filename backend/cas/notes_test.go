@@ -308,8 +308,8 @@ func TestLifetimeByWallClocks(t *testing.T) {
 	})
 }
 
-// An earlier release knows neither moved notes nor the index.
-func TestBesideAnEarlierRelease(t *testing.T) {
+// A permanent note stays in the record of its lease, and counts before a moved one.
+func TestPermanentNoteHidesAMovedOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kv := cas.NewMemory()
 		d := openDriver(t, kv, 24*time.Hour)
@@ -317,15 +317,11 @@ func TestBesideAnEarlierRelease(t *testing.T) {
 		d.keep(done, 0, "permanent")
 		sweepNotes(t, d.Store)
 		if e, _ := kv.Get(t.Context(), "lease/permanent"); !strings.Contains(string(e.Value), `"note":{"version":1,"text":"done"}`) {
-			t.Errorf("an earlier release finds no note in %s", e.Value)
+			t.Errorf("got %s, want a record with the note", e.Value)
 		}
 		overwrite(t, kv, "session/OLD", `{"label":"old","lease_ns":15000000000,"renewals":1,"written_us":1,"format":2}`)
 		overwrite(t, kv, "lease/a", `{"token":5,"session":"OLD","note":{"version":1,"text":"done"}}`)
-		overwrite(t, kv, "lease/b", `{"token":5,"session":"OLD"}`)
 		expectNote(t, d.Store, "a", done)
-		if holders, err := d.Inspect(t.Context(), nil); err != nil || len(holders) != 2 {
-			t.Errorf("got %+v, %v, want the two leases of the earlier release", holders, err)
-		}
 		time.Sleep(time.Hour)
 		machine{t, kv, 0}.try("next")
 		sweepNotes(t, d.Store)

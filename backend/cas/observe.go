@@ -135,7 +135,6 @@ func (s *Store) lookOrEnd(ctx context.Context, id string, end bool) (*liveSessio
 		}
 		switch {
 		case err == nil:
-			s.noticeStrays(record)
 			s.recordEnd(id)
 			return nil, nil
 		case !errors.Is(err, ErrChanged):

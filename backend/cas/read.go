@@ -2,8 +2,6 @@ package cas
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/simba-go/simba/backend"
 )
@@ -45,8 +43,7 @@ func (s *Store) isWorthAList(ctx context.Context, n int, share float64) bool {
 	return err == nil && size.Records >= 0 && float64(n) >= share*float64(size.Records)
 }
 
-// listLeases is readLeases with one List. Without names, it returns all records. An invalid
-// record of a different name is no error.
+// listLeases is readLeases with one List. An invalid record of a different name is no error.
 func (s *Store) listLeases(ctx context.Context, names []string) ([]nameState, error) {
 	entries, err := s.kv.List(ctx, leasePrefix)
 	if err != nil {
@@ -55,9 +52,6 @@ func (s *Store) listLeases(ctx context.Context, names []string) ([]nameState, er
 	byName := make(map[string]Entry, len(entries))
 	for _, e := range entries {
 		byName[e.Key[len(leasePrefix):]] = e
-	}
-	if len(names) == 0 {
-		names = slices.Collect(maps.Keys(byName))
 	}
 	leases := make([]nameState, len(names))
 	for i, name := range names {

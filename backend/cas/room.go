@@ -71,7 +71,7 @@ func (s *Store) makeRoom(ctx context.Context) {
 	before := r.removed.Load()
 	dueErr := room.Repeat(ctx, s.sweepDue)
 	sessionsErr := room.Repeat(ctx, func(ctx context.Context) (more bool, err error) {
-		_, _, more, err = s.sweepSessions(ctx, pagesPerSweep)
+		_, more, err = s.sweepSessions(ctx, pagesPerSweep)
 		return more, err
 	})
 	ownErr := room.Repeat(ctx, s.sweepNotes)

@@ -72,7 +72,6 @@ type Store struct {
 	notDurable error
 	life       *lifetime.Lifetime
 	opened     atomic.Bool   // a session was opened; until then, Inspect and Watch only read
-	strays     atomic.Bool   // the store has ended a session without an index; see sweepStrays
 	newNotes   atomic.Int64  // above 0 if it is time to check the capacity
 	deleting   chan struct{} // has a value for each record of a free name that is being deleted
 	room       roomMaker

@@ -66,22 +66,20 @@ func (s *Store) awaitSweep(ctx context.Context) {
 // sweep deletes what dead processes have left: expired sessions, and the records of their names. It
 // returns the longest lease of a live session.
 func (s *Store) sweep(ctx context.Context) (longest time.Duration, err error) {
-	alive, longest, _, err := s.sweepSessions(ctx, math.MaxInt)
-	if err == nil && s.strays.Swap(false) {
-		err = s.sweepStrays(ctx, alive)
-	}
+	longest, _, err = s.sweepSessions(ctx, math.MaxInt)
 	return longest, err
 }
 
-// sweepSessions ends the expired sessions, and returns the others like endExpired. It deletes up to
-// limit pages of ended sessions, each after its records, and reports whether there are more.
-func (s *Store) sweepSessions(ctx context.Context, limit int) (alive map[string]bool, longest time.Duration, more bool, err error) {
-	if alive, longest, err = s.endExpired(ctx); err != nil {
-		return nil, 0, false, err
+// sweepSessions ends the expired sessions, and returns the longest lease of the others. It deletes
+// up to limit pages of ended sessions, each after its records, and reports whether there are more.
+func (s *Store) sweepSessions(ctx context.Context, limit int) (longest time.Duration, more bool, err error) {
+	alive, longest, err := s.endExpired(ctx)
+	if err != nil {
+		return 0, false, err
 	}
 	pages, err := s.kv.List(ctx, indexPrefix)
 	if err != nil {
-		return nil, 0, false, err
+		return 0, false, err
 	}
 	pages = slices.DeleteFunc(pages, func(e Entry) bool { return alive[sessionOfPage(e.Key)] })
 	var removed atomic.Int64
@@ -101,13 +99,13 @@ func (s *Store) sweepSessions(ctx context.Context, limit int) (alive map[string]
 			return skipInvalid(err)
 		})
 		if err != nil {
-			return nil, 0, false, err
+			return 0, false, err
 		}
 	}
 	if err := full.Load(); err != nil {
-		return nil, 0, false, *err
+		return 0, false, *err
 	}
-	return alive, longest, len(pages) > 0, nil
+	return longest, len(pages) > 0, nil
 }
 
 // sweepPage deletes a page and its unused records, and returns true, if its session has ended.
@@ -143,30 +141,6 @@ func (s *Store) deleteUnused(ctx context.Context, names []string) error {
 		return err
 	}
 	return s.deleteVacant(ctx, slices.DeleteFunc(states, func(n nameState) bool { return n.version == "" || n.isPermanent() }))
-}
-
-// noticeStrays is called with the record of a session that the store has ended.
-func (s *Store) noticeStrays(record sessionRecord) {
-	if record.Lease > 0 && !record.Indexed {
-		s.strays.Store(true)
-	}
-}
-
-// sweepStrays deletes what a dead process of an earlier release has left. It had no index, so this
-// needs a list of all leases.
-func (s *Store) sweepStrays(ctx context.Context, alive map[string]bool) error {
-	entries, err := s.kv.List(ctx, leasePrefix)
-	if err != nil {
-		return err
-	}
-	var unused []nameState
-	for _, e := range entries {
-		if state, err := decodeLease(e); err == nil && !alive[state.Session] && !state.isPermanent() {
-			unused = append(unused, state)
-		}
-	}
-	slices.SortFunc(unused, func(a, b nameState) int { return cmp.Compare(a.Token, b.Token) }) // the oldest first
-	return s.deleteVacant(ctx, unused)
 }
 
 // deleteVacant deletes the records of those names that no live session owns or waits for. It works in
@@ -212,9 +186,6 @@ func (s *Store) endExpired(ctx context.Context) (alive map[string]bool, longest 
 			alive[id], longest = true, max(longest, live.Lease)
 		case live == nil && err == nil:
 			if err := s.kv.Delete(ctx, e.Key, e.Version); err == nil {
-				var record sessionRecord
-				_ = decode(e, &record) // as judge has done
-				s.noticeStrays(record)
 				s.recordEnd(id)
 				s.room.removed.Add(1)
 			} else if !errors.Is(err, ErrChanged) { // renewed, or ended by another client
