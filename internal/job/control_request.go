@@ -63,13 +63,9 @@ func (r *Request) Cancel() {
 	if !r.IsOpen() {
 		return
 	}
-	var finishing uint64
-	if r.Began != 0 { // otherwise the leader may run v0.4, which would leave Finishing behind
-		finishing = r.Token
-	}
 	// Without the token, no leader can replace the request by one that waits for a retry.
 	*r = Request{
-		ID: r.ID, Tick: r.Tick, Attempt: r.Attempt, Finishing: finishing,
+		ID: r.ID, Tick: r.Tick, Attempt: r.Attempt, Finishing: r.Token,
 		State: RequestFailed, Code: cancelledCode, Error: cancelledError,
 	}
 }

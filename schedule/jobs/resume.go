@@ -68,7 +68,7 @@ func (o *Operator) ResumeWith(ctx context.Context, name string, opts ResumeOptio
 		r.WasPaused = p.At(now).ID != 0
 		skip := opts.SkipMissed && r.WasPaused
 		if skip {
-			if p.ID, err = s.checkSkipping(ctx, name, leases, p.ID); err != nil {
+			if err := s.checkSkipping(ctx, name, leases, p.ID); err != nil {
 				return fmt.Errorf("%w; the job stays paused", err)
 			}
 		}
@@ -99,31 +99,21 @@ func (o *Operator) ResumeWith(ctx context.Context, name string, opts ResumeOptio
 }
 
 // checkSkipping returns an error unless each leader has confirmed the pause with an id as one that
-// can skip runs. It returns the id that the pause has afterwards.
-func (s *session) checkSkipping(ctx context.Context, name string, leases []string, id uint64) (uint64, error) {
+// can skip runs.
+func (s *session) checkSkipping(ctx context.Context, name string, leases []string, id uint64) error {
 	h, err := s.leaderThatCannotSkip(ctx, leases, id)
 	if err != nil || !h.Held {
-		return id, err
+		return err
 	}
-	// An operator of v0.4 may have rewritten the confirmation. A new id makes each leader repeat it.
-	renewed := newID()
-	_, err = s.change(ctx, name, func(c *job.Control) {
-		if c.Pause.ID == id {
-			c.Pause.ID = renewed
-		}
-	})
-	if err == nil {
-		err = s.awaitPause(ctx, name, slices.Clone(leases), renewed)
+	// A new leader may not have confirmed the pause yet.
+	if err := s.awaitPause(ctx, name, slices.Clone(leases), id); err != nil {
+		return err
 	}
-	if err == nil {
-		h, err = s.leaderThatCannotSkip(ctx, leases, renewed)
+	if h, err = s.leaderThatCannotSkip(ctx, leases, id); err != nil || !h.Held {
+		return err
 	}
-	if err == nil && h.Held {
-		err = errorf(&NotConfirmedError{Name: h.Name, Leader: h.Label},
-			"%q is held by %q, which cannot skip missed runs: it runs an older release, or a task without a schedule",
-			h.Name, h.Label)
-	}
-	return renewed, err
+	return errorf(&NotConfirmedError{Name: h.Name, Leader: h.Label},
+		"%q is held by %q, which cannot skip missed runs: it runs a task without a schedule", h.Name, h.Label)
 }
 
 // leaderThatCannotSkip returns such a holder of one of leases, or one that is not held.

@@ -64,10 +64,6 @@ func (l *eventLog) renewed(at time.Time, e observe.Renewed) {
 	}
 }
 
-// longOutage is the duration from which the line about a new session says how long the outage has
-// lasted. Below it, the line stays exactly as the programs of earlier releases expect it.
-const longOutage = 20 * time.Second
-
 func (l *eventLog) sessionOpened(at time.Time, e observe.SessionOpened) {
 	level := slog.LevelDebug
 	if l.warnings.end(noSession) {
@@ -77,7 +73,7 @@ func (l *eventLog) sessionOpened(at time.Time, e observe.SessionOpened) {
 		l.expiriesUntil = at.Add(e.Remaining + outageMargin)
 	}
 	args := []any{"session", e.Session, "remaining", e.Remaining}
-	if lasted := l.storeFound(at); lasted >= longOutage {
+	if lasted := l.storeFound(at); lasted > 0 {
 		args = append(args, "after", lasted)
 		for _, w := range callWarnings { // this line is their recovery, too
 			l.warnings.end(w)
