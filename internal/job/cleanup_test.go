@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // keepFor completes one key of name, or fails it with err.
@@ -92,7 +93,7 @@ func TestCleanupKeepsWhatOperatorsStillNeed(t *testing.T) {
 			s.pause(t, name)
 		}
 		for _, name := range []string{"resumed", "scheduled"} {
-			_, err := s.operator().Resume(t.Context(), name)
+			_, err := s.operator().Resume(t.Context(), name, jobs.ResumeOptions{})
 			must(t, err)
 		}
 		must(t, other.Close(t.Context()))

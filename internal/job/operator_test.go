@@ -96,7 +96,7 @@ func TestRefusedReadStartsNoPausedJob(t *testing.T) {
 				if ran.Load() {
 					t.Fatal("the paused job has run")
 				}
-				_, err := s.operator().Resume(t.Context(), "job")
+				_, err := s.operator().Resume(t.Context(), "job", jobs.ResumeOptions{})
 				must(t, err)
 				time.Sleep(time.Minute)
 				if !ran.Load() {
@@ -126,8 +126,10 @@ func TestRefusedReadRunsNoKey(t *testing.T) {
 
 func TestDrainingLeaderConfirmsAPause(t *testing.T) {
 	for cause, handOver := range map[string]func(s *store, c *simba.Client){
-		"step down": func(s *store, _ *simba.Client) { s.operator().StepDown(context.Background(), "job", 0) },
-		"close":     func(_ *store, c *simba.Client) { c.Close(context.Background()) },
+		"step down": func(s *store, _ *simba.Client) {
+			s.operator().StepDown(context.Background(), "job", jobs.StepDownOptions{})
+		},
+		"close": func(_ *store, c *simba.Client) { c.Close(context.Background()) },
 	} {
 		t.Run(cause, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -83,7 +83,7 @@ func at(d time.Duration) time.Time { return time.Date(2000, 1, 1, 0, 0, 0, 0, ti
 func momentAt(d time.Duration) schedule.Moment { return schedule.Moment(at(d).UnixNano()) }
 
 func (f *fleet) pause()  { must(f.Pause(ctx, "report", jobs.PauseOptions{})) }
-func (f *fleet) resume() { must(f.Resume(ctx, "report")) }
+func (f *fleet) resume() { must(f.Resume(ctx, "report", jobs.ResumeOptions{})) }
 
 // request asks for a run whose tick is the current time.
 func (f *fleet) request() { must(f.Run(ctx, "report", jobs.RunOptions{})) }

@@ -82,7 +82,7 @@ func TestRetryThatAPauseHasMadeLateIsNoFailure(t *testing.T) {
 					f.request()
 				}
 				f.pause()
-				must(f.StepDown(ctx, "report", 0))
+				must(f.StepDown(ctx, "report", jobs.StepDownOptions{}))
 				f.until(7 * minute)
 				f.resume()
 				f.until(9 * minute)
@@ -127,7 +127,7 @@ func TestCancelledRequestThatAHandoverStopsIsNoFailure(t *testing.T) {
 			f.start("a", onRequest, hangs, simba.Retry(attempts, minute))
 			f.request()
 			must(f.Cancel(ctx, "report", jobs.CancelOptions{}))
-			must(f.StepDown(ctx, "report", 0))
+			must(f.StepDown(ctx, "report", jobs.StepDownOptions{}))
 			f.until(3 * minute)
 			f.wantRuns("00:00 a 00:00 #1")
 			f.wantNoFailure()

@@ -161,7 +161,7 @@ func TestReturningLeaderKnowsWhetherItsFailureIsResolved(t *testing.T) {
 			a := f.start("a", eachTenMinutes, fails)
 			b := f.start("b", eachTenMinutes, succeeds)
 			f.until(4 * minute)
-			must(f.StepDown(ctx, "report", 0))
+			must(f.StepDown(ctx, "report", jobs.StepDownOptions{}))
 			time.Sleep(absence)
 			b.Close(ctx)
 			time.Sleep(minute)

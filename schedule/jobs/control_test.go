@@ -75,12 +75,12 @@ func TestCancelStoppedRequest(t *testing.T) {
 		f.hourly(f.start("a"), takes(time.Hour), simba.Durable(), simba.Retry(3, time.Minute))
 		f.request(1)
 		must(f.Pause(ctx, "report", jobs.PauseOptions{}))
-		must(f.StepDown(ctx, "report", 0))
+		must(f.StepDown(ctx, "report", jobs.StepDownOptions{}))
 		time.Sleep(time.Minute)
 		if got := must(f.Cancel(ctx, "report", jobs.CancelOptions{})); len(got) != 1 || got[0].Running {
 			t.Errorf("got %+v", got)
 		}
-		if r := must(f.ResumeWith(ctx, "report", jobs.ResumeOptions{})); r.Requests != 0 || r.Missed != jobs.MissedNone {
+		if r := must(f.Resume(ctx, "report", jobs.ResumeOptions{})); r.Requests != 0 || r.Missed != jobs.MissedNone {
 			t.Errorf("got %+v", r)
 		}
 		time.Sleep(20 * time.Minute)
@@ -104,10 +104,10 @@ func TestPauseFitsBesideAFullQueue(t *testing.T) {
 		if !strings.HasPrefix(p.Reason, "障") || !strings.HasSuffix(p.Reason, "...") {
 			t.Errorf("the reason is %q", p.Reason)
 		}
-		must(long.StepDown(ctx, "report", time.Second))
+		must(long.StepDown(ctx, "report", jobs.StepDownOptions{Cooldown: time.Second}))
 		time.Sleep(time.Minute)
 		f.wantState("report", jobs.Paused)
-		if r := must(f.ResumeWith(ctx, "report", jobs.ResumeOptions{})); r.Requests != 8 {
+		if r := must(f.Resume(ctx, "report", jobs.ResumeOptions{})); r.Requests != 8 {
 			t.Errorf("got %+v, want all requests", r)
 		}
 		p = must(long.Pause(ctx, "other", jobs.PauseOptions{Reason: reason}))
@@ -138,7 +138,7 @@ func TestResumeSaysWhetherARunFollows(t *testing.T) {
 			f.wantRuns()
 			must(f.Pause(ctx, "report", jobs.PauseOptions{}))
 			time.Sleep(20 * time.Minute)
-			if r := must(f.ResumeWith(ctx, "report", jobs.ResumeOptions{})); r.Missed != want || !r.Next.Equal(tick) {
+			if r := must(f.Resume(ctx, "report", jobs.ResumeOptions{})); r.Missed != want || !r.Next.Equal(tick) {
 				t.Errorf("got %+v, want %s", r, want)
 			}
 			time.Sleep(time.Minute)
@@ -162,7 +162,7 @@ func TestRequestsDoNotReadOtherJobs(t *testing.T) {
 		for _, name := range []string{"report", "billing", "new"} {
 			must(o.Pause(ctx, name, jobs.PauseOptions{}))
 			must(o.Cancel(ctx, name, jobs.CancelOptions{}))
-			must(o.ResumeWith(ctx, name, jobs.ResumeOptions{SkipMissed: true}))
+			must(o.Resume(ctx, name, jobs.ResumeOptions{SkipMissed: true}))
 		}
 	})
 }
@@ -184,7 +184,7 @@ func TestForgetFreesTheSpace(t *testing.T) {
 		must(0, f.store.CloseSession(ctx, session))
 		var steps []jobs.ForgetProgress
 		progress := func(p jobs.ForgetProgress) { steps = append(steps, p) }
-		removed := must(f.ForgetWith(ctx, "hooks", jobs.ForgetOptions{Progress: progress}))
+		removed := must(f.Forget(ctx, "hooks", jobs.ForgetOptions{Progress: progress}))
 		last := jobs.ForgetProgress{Removed: len(names), Freeing: true}
 		if removed != len(names) || steps[0].Freeing || steps[0].Removed >= removed || steps[len(steps)-1] != last {
 			t.Errorf("removed %d notes in the steps %v", removed, steps)

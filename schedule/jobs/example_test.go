@@ -131,25 +131,26 @@ func ExampleOperator_Resume() {
 	defer client.Close(ctx)
 	must(operator.Pause(ctx, "billing", jobs.PauseOptions{}))
 
-	fmt.Println(operator.Resume(ctx, "billing"))
+	r, err := operator.Resume(ctx, "billing", jobs.ResumeOptions{})
+	fmt.Println(r.WasPaused, err)
 	fmt.Println(client.Once(ctx, "billing", "2027-01", succeed))
 	// Output:
 	// true <nil>
 	// true <nil>
 }
 
-func ExampleOperator_ResumeWith() {
+func ExampleOperator_Resume_skipMissed() {
 	client, operator := service()
 	defer client.Close(ctx)
 	nightly(client)
 	must(operator.Pause(ctx, "report", jobs.PauseOptions{}))
 
-	r, err := operator.ResumeWith(ctx, "report", jobs.ResumeOptions{SkipMissed: true})
+	r, err := operator.Resume(ctx, "report", jobs.ResumeOptions{SkipMissed: true})
 	fmt.Println(r.Missed, r.Next.Format("January 2"), err)
 	// Output: none February 29 <nil>
 }
 
-func ExampleOperator_StepDownWith() {
+func ExampleOperator_StepDown_now() {
 	client, operator := service()
 	defer client.Close(ctx)
 	started := make(chan struct{})
@@ -160,7 +161,7 @@ func ExampleOperator_StepDownWith() {
 	}, simba.Drain(24*time.Hour)))
 	<-started
 
-	former, err := operator.StepDownWith(ctx, "export", jobs.StepDownOptions{Cooldown: time.Hour, Now: true})
+	former, err := operator.StepDown(ctx, "export", jobs.StepDownOptions{Cooldown: time.Hour, Now: true})
 	fmt.Println(former.Name, err)
 	// Output: export <nil>
 }
@@ -182,12 +183,12 @@ func ExampleOperator_Cancel() {
 	// Output: cancelled <nil>
 }
 
-func ExampleOperator_ForgetWith() {
+func ExampleOperator_Forget_progress() {
 	client, operator := service()
 	nightly(client)
 	client.Close(ctx)
 
-	must(operator.ForgetWith(ctx, "report", jobs.ForgetOptions{Progress: func(p jobs.ForgetProgress) {
+	must(operator.Forget(ctx, "report", jobs.ForgetOptions{Progress: func(p jobs.ForgetProgress) {
 		if p.Freeing {
 			fmt.Println("freeing the space")
 		}
@@ -200,7 +201,7 @@ func ExampleOperator_Forget() {
 	nightly(client)
 	client.Close(ctx) // the job was deleted from the program
 
-	must(operator.Forget(ctx, "report"))
+	must(operator.Forget(ctx, "report", jobs.ForgetOptions{}))
 	fmt.Println(operator.List(ctx))
 	// Output: [] <nil>
 }
@@ -298,7 +299,7 @@ func ExampleOperator_StepDown() {
 	defer client.Close(ctx)
 	<-consume(client)
 
-	former, err := operator.StepDown(ctx, "outbox", time.Minute)
+	former, err := operator.StepDown(ctx, "outbox", jobs.StepDownOptions{Cooldown: time.Minute})
 	fmt.Println(former.Label, err)
 	// Output: web-1 <nil>
 }

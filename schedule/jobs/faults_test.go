@@ -69,14 +69,16 @@ func operatorCalls() map[string]operatorCall {
 			return errOf(o.Pause(ctx, "report", jobs.PauseOptions{}))
 		}, paused, false},
 		"Resume": {func(f *fleet, p *process) { schedule(f, p); must(f.Pause(ctx, "report", jobs.PauseOptions{})) },
-			func(ctx context.Context, o *jobs.Operator) error { return errOf(o.Resume(ctx, "report")) },
+			func(ctx context.Context, o *jobs.Operator) error {
+				return errOf(o.Resume(ctx, "report", jobs.ResumeOptions{}))
+			},
 			func(f *fleet, p *process) bool { return !paused(f, p) }, false},
 		"Cancel": {func(f *fleet, p *process) { f.hourly(p, takes(time.Hour)); f.request(1); f.request(2) },
 			func(ctx context.Context, o *jobs.Operator) error {
 				return errOf(o.Cancel(ctx, "report", jobs.CancelOptions{}))
 			}, func(f *fleet, _ *process) bool { return must(f.List(ctx, "report"))[0].Requests == 0 }, true},
 		"StepDown": {schedule, func(ctx context.Context, o *jobs.Operator) error {
-			return errOf(o.StepDown(ctx, "report", time.Hour))
+			return errOf(o.StepDown(ctx, "report", jobs.StepDownOptions{Cooldown: time.Hour}))
 		}, func(f *fleet, _ *process) bool { return must(f.List(ctx, "report"))[0].Leader == "" }, false},
 		"checkpoints": {schedule, func(ctx context.Context, o *jobs.Operator) error {
 			if err := o.SaveCheckpoint(ctx, "report", []byte("7")); err != nil {
@@ -88,7 +90,9 @@ func operatorCalls() map[string]operatorCall {
 			}
 			return err
 		}, func(f *fleet, _ *process) bool { return string(must(f.LoadCheckpoint(ctx, "report"))) == "7" }, false},
-		"Forget":    {once, func(ctx context.Context, o *jobs.Operator) error { return errOf(o.Forget(ctx, "billing")) }, runsAgain, false},
+		"Forget": {once, func(ctx context.Context, o *jobs.Operator) error {
+			return errOf(o.Forget(ctx, "billing", jobs.ForgetOptions{}))
+		}, runsAgain, false},
 		"ForgetKey": {once, func(ctx context.Context, o *jobs.Operator) error { return o.ForgetKey(ctx, "billing", "k") }, runsAgain, true},
 	}
 }
@@ -141,33 +145,33 @@ func TestInvalidRequestsChangeNothing(t *testing.T) {
 		long := func(n int) string { return strings.Repeat("x", n) }
 		for _, c := range []struct{ err, want error }{
 			{errOf(jobs.New(nil).List(ctx)), jobs.ErrInvalid},
-			{errOf(jobs.New(nil).Resume(ctx, "a")), jobs.ErrInvalid},
+			{errOf(jobs.New(nil).Resume(ctx, "a", jobs.ResumeOptions{})), jobs.ErrInvalid},
 			{errOf(f.Pause(ctx, "a", jobs.PauseOptions{For: -1})), jobs.ErrInvalid},
 			{errOf(f.Pause(ctx, "a", jobs.PauseOptions{Reason: long(jobs.MaxReason + 1)})), jobs.ErrInvalid},
 			{errOf(f.Pause(ctx, "a", jobs.PauseOptions{Reason: "\xff"})), jobs.ErrInvalid},
 			{errOf(f.Run(ctx, "a", jobs.RunOptions{Tick: time.Unix(0, 0)})), jobs.ErrInvalid},
 			{errOf(f.Run(ctx, "shops", jobs.RunOptions{})), jobs.ErrInvalid},
-			{errOf(f.StepDown(ctx, "billing", 0)), jobs.ErrInvalid},
-			{errOf(f.StepDown(ctx, "a", 0)), jobs.ErrNoLeader},
+			{errOf(f.StepDown(ctx, "billing", jobs.StepDownOptions{})), jobs.ErrInvalid},
+			{errOf(f.StepDown(ctx, "a", jobs.StepDownOptions{})), jobs.ErrNoLeader},
 			{errOf(f.LoadCheckpoint(ctx, "shops")), jobs.ErrInvalid},
 			{f.SaveCheckpoint(ctx, "shops", nil), jobs.ErrInvalid},
 			{f.SaveCheckpoint(ctx, "a", []byte(long(simba.MaxCheckpoint+1))), simba.ErrCheckpointSize},
 			{f.ForgetKey(ctx, "billing", ""), jobs.ErrInvalid},
 			{f.ForgetKey(ctx, "billing", long(simba.MaxKey+1)), jobs.ErrInvalid},
 			{f.ForgetKey(ctx, "billing", long(simba.MaxKey)), jobs.ErrNotFound},
-			{errOf(f.Forget(ctx, "a")), jobs.ErrNotFound},
+			{errOf(f.Forget(ctx, "a", jobs.ForgetOptions{})), jobs.ErrNotFound},
 		} {
 			wantError(t, c.err, c.want)
 		}
-		for _, err := range []error{errOf(f.List(ctx, "a b")), errOf(f.Resume(ctx, "a b")), errOf(jobs.Lookup(ctx, p.Client, "a b"))} {
+		for _, err := range []error{errOf(f.List(ctx, "a b")), errOf(f.Resume(ctx, "a b", jobs.ResumeOptions{})), errOf(jobs.Lookup(ctx, p.Client, "a b"))} {
 			if _, ok := errors.AsType[*simba.NameError](err); !ok {
 				t.Errorf("an invalid name has the error %v", err)
 			}
 		}
-		if _, ok := errors.AsType[*simba.CooldownError](errOf(f.StepDown(ctx, "shops:0", -1))); !ok {
+		if _, ok := errors.AsType[*simba.CooldownError](errOf(f.StepDown(ctx, "shops:0", jobs.StepDownOptions{Cooldown: -1}))); !ok {
 			t.Error("a negative cooldown is accepted")
 		}
-		if all := must(f.List(ctx)); must(f.Resume(ctx, "a")) || len(all) != 1 {
+		if all := must(f.List(ctx)); must(f.Resume(ctx, "a", jobs.ResumeOptions{})).WasPaused || len(all) != 1 {
 			t.Errorf("the store has a pause, or more than one job: %+v", all)
 		}
 	})
@@ -178,7 +182,7 @@ func TestRequestOutlivesTheLastLeader(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		for _, request := range []func() error{
 			func() error { return errOf(f.Run(ctx, "report", jobs.RunOptions{})) },
-			func() error { return errOf(f.StepDown(ctx, "report", 0)) },
+			func() error { return errOf(f.StepDown(ctx, "report", jobs.StepDownOptions{})) },
 		} {
 			p := f.start("a")
 			f.hourly(p, quick, simba.Durable())

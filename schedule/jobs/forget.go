@@ -14,13 +14,13 @@ import (
 	"github.com/simba-go/simba/internal/job"
 )
 
-// ForgetOptions are the options of [Operator.ForgetWith].
+// ForgetOptions are the options of [Operator.Forget].
 type ForgetOptions struct {
 	// Progress is called after each step, on the caller's goroutine. It may be nil.
 	Progress func(ForgetProgress)
 }
 
-// ForgetProgress says how far [Operator.ForgetWith] has come.
+// ForgetProgress says how far [Operator.Forget] has come.
 type ForgetProgress struct {
 	Removed int  // notes so far
 	Freeing bool // all notes are removed, and the store frees their space
@@ -33,12 +33,7 @@ type ForgetProgress struct {
 //
 // The error matches [ErrBusy] if a process leads the job, is a member of the group or runs a key,
 // and [ErrNotFound] if there is nothing to remove. After a different error, call it again.
-func (o *Operator) Forget(ctx context.Context, name string) (removed int, err error) {
-	return o.ForgetWith(ctx, name, ForgetOptions{})
-}
-
-// ForgetWith is like [Operator.Forget], with options.
-func (o *Operator) ForgetWith(ctx context.Context, name string, opts ForgetOptions) (removed int, err error) {
+func (o *Operator) Forget(ctx context.Context, name string, opts ForgetOptions) (removed int, err error) {
 	report := func(freeing bool) {
 		if opts.Progress != nil {
 			opts.Progress(ForgetProgress{Removed: removed, Freeing: freeing})

@@ -301,7 +301,7 @@ func TestPauseOutlastsLeadersAndOneRunMakesUp(t *testing.T) {
 			t.Errorf("%+v", j)
 		}
 		f.wantRuns()
-		must(f.Resume(ctx, "report"))
+		must(f.Resume(ctx, "report", jobs.ResumeOptions{}))
 		f.wantRuns("02:30/1")
 
 		must(f.Pause(ctx, "report", jobs.PauseOptions{For: 45 * time.Minute}))
@@ -342,11 +342,11 @@ func TestPauseOfAGroupAndAPartition(t *testing.T) {
 		if j := f.wantState("orders:2", jobs.Paused); j.Pause.Group != "orders" || len(must(f.List(ctx))) != 5 {
 			t.Errorf("%+v", must(f.List(ctx)))
 		}
-		_, err := f.Resume(ctx, "orders:2")
+		_, err := f.Resume(ctx, "orders:2", jobs.ResumeOptions{})
 		wantError(t, err, jobs.ErrInvalid)
-		must(f.Resume(ctx, "orders"))
+		must(f.Resume(ctx, "orders", jobs.ResumeOptions{}))
 		want(3)
-		must(f.Resume(ctx, "orders:1"))
+		must(f.Resume(ctx, "orders:1", jobs.ResumeOptions{}))
 		want(4)
 		if all := must(f.List(ctx)); len(all) != 0 {
 			t.Errorf("%+v", all)
@@ -360,7 +360,7 @@ func TestAnOlderLeaderNeverLooksObedient(t *testing.T) {
 		f.hourly(old, quick, simba.Durable())
 		_, err := f.Run(ctx, "report", jobs.RunOptions{})
 		wantNotConfirmed(t, err, "old")
-		_, err = f.StepDown(ctx, "report", 0)
+		_, err = f.StepDown(ctx, "report", jobs.StepDownOptions{})
 		wantNotConfirmed(t, err, "old")
 		wantNotConfirmed(t, f.SaveCheckpoint(ctx, "report", []byte("1")), "old")
 		_, err = f.Pause(ctx, "report", jobs.PauseOptions{})
@@ -375,7 +375,7 @@ func TestAnOlderLeaderNeverLooksObedient(t *testing.T) {
 		old.Close(ctx)
 		f.hourly(f.start("new"), quick, simba.Durable())
 		f.wantState("report", jobs.Paused)
-		must(f.Resume(ctx, "report"))
+		must(f.Resume(ctx, "report", jobs.ResumeOptions{}))
 		time.Sleep(time.Minute)
 		f.wantRuns() // the request was withdrawn
 	})
@@ -419,13 +419,13 @@ func TestForget(t *testing.T) {
 			}
 			must(p.Once(ctx, name, "running", func(context.Context, *simba.Term) error {
 				wantError(t, f.ForgetKey(ctx, name, "running"), jobs.ErrBusy)
-				_, err := f.Forget(ctx, name)
+				_, err := f.Forget(ctx, name, jobs.ForgetOptions{})
 				wantError(t, err, jobs.ErrBusy)
 				return nil
 			}))
 			time.Sleep(2 * interval)
 			f.wantState(name, jobs.OK)
-			must(f.Forget(ctx, name))
+			must(f.Forget(ctx, name, jobs.ForgetOptions{}))
 			if all := must(f.List(ctx)); len(all) != 1 || all[0].Name != neighbour {
 				t.Errorf("%+v", all)
 			}
@@ -450,10 +450,10 @@ func TestForgetAGroup(t *testing.T) {
 		if value := must(f.LoadCheckpoint(ctx, "shops:3")); string(value) != "x" {
 			t.Errorf("the checkpoint is %q", value)
 		}
-		_, err := f.Forget(ctx, "shops")
+		_, err := f.Forget(ctx, "shops", jobs.ForgetOptions{})
 		wantError(t, err, jobs.ErrBusy)
 		p.Close(ctx)
-		must(f.Forget(ctx, "shops"))
+		must(f.Forget(ctx, "shops", jobs.ForgetOptions{}))
 		if left := must(f.store.ListNotes(ctx, backend.NoteQuery{Prefix: "shops", Limit: 100})).Entries; len(left) > 0 {
 			t.Errorf("the store still has %+v", left)
 		}

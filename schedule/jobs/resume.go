@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/internal/job"
 )
 
-// ResumeOptions are the options of [Operator.ResumeWith].
+// ResumeOptions are the options of [Operator.Resume].
 type ResumeOptions struct {
 	// SkipMissed drops the ticks that have passed and the retries of ticks that have become due. A
 	// retry that is not due yet still runs, except for a line of simba cron --failover. Requested
@@ -39,19 +39,12 @@ const (
 )
 
 // Resume ends the pause of name, and waits until the leaders that obey it have confirmed that. It
-// reports whether there was a pause. A partition cannot resume while its group is paused, and
-// resuming a group does not end the pause of a single partition.
-func (o *Operator) Resume(ctx context.Context, name string) (wasPaused bool, err error) {
-	r, err := o.ResumeWith(ctx, name, ResumeOptions{})
-	return r.WasPaused, err
-}
-
-// ResumeWith is like [Operator.Resume], but has options, and says whether a run will follow.
+// reports whether there was a pause, and whether a run will follow. A partition cannot resume while
+// its group is paused, and resuming a group does not end the pause of a single partition.
 //
-// With SkipMissed, the job stays paused if a leader cannot skip runs, because it has no schedule or
-// runs v0.4; the error is then a [*NotConfirmedError]. If no process leads, the next leader skips
-// the runs, unless it runs v0.4.
-func (o *Operator) ResumeWith(ctx context.Context, name string, opts ResumeOptions) (r Resumption, err error) {
+// With SkipMissed, the job stays paused if a leader cannot skip runs, because it has no schedule;
+// the error is then a [*NotConfirmedError]. If no process leads, the next leader skips the runs.
+func (o *Operator) Resume(ctx context.Context, name string, opts ResumeOptions) (r Resumption, err error) {
 	err = o.write(ctx, name, func(s *session) error {
 		n, err := s.jobNotes(ctx, name)
 		if err != nil {

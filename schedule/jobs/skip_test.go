@@ -17,7 +17,7 @@ func TestSkipMissedWaitsForTheNextTick(t *testing.T) {
 			f.hourly(f.start("a"), quick, opts...)
 			must(f.Pause(ctx, "report", jobs.PauseOptions{}))
 			time.Sleep(2 * time.Hour)
-			if r := must(f.ResumeWith(ctx, "report", skipMissed)); r.Missed != jobs.MissedSkipped {
+			if r := must(f.Resume(ctx, "report", skipMissed)); r.Missed != jobs.MissedSkipped {
 				t.Errorf("got %+v", r)
 			}
 			time.Sleep(10 * time.Minute)
@@ -39,7 +39,7 @@ func TestSkipMissedAppliesToTheNextLeader(t *testing.T) {
 		must(f.Pause(ctx, "report", jobs.PauseOptions{}))
 		p.Close(ctx) // leaves a retry
 		time.Sleep(80 * time.Minute)
-		must(f.ResumeWith(ctx, "report", skipMissed))
+		must(f.Resume(ctx, "report", skipMissed))
 		f.hourly(f.start("b"), quick, simba.Durable(), simba.Retry(3, time.Minute))
 		time.Sleep(40 * time.Minute)
 		f.wantRuns("00:30/1", "02:30/1")
@@ -53,7 +53,7 @@ func TestSkipMissedWithoutTheWallClock(t *testing.T) {
 			time.Sleep(time.Minute)
 			must(f.Pause(ctx, "sync", jobs.PauseOptions{}))
 			time.Sleep(90 * time.Minute)
-			must(f.ResumeWith(ctx, "sync", skipMissed))
+			must(f.Resume(ctx, "sync", skipMissed))
 			time.Sleep(10 * time.Minute)
 			f.wantRuns("run")
 			time.Sleep(time.Hour)

@@ -162,7 +162,7 @@ func TestMissedPeriodIsOverdue(t *testing.T) {
 
 		must(f.Pause(ctx, "backup", jobs.PauseOptions{}))
 		time.Sleep(100 * time.Hour)
-		must(f.Resume(ctx, "backup"))
+		must(f.Resume(ctx, "backup", jobs.ResumeOptions{}))
 		time.Sleep(24 * time.Hour)
 		f.wantAttention() // the periods of a pause are not missed
 		time.Sleep(24 * time.Hour)
@@ -351,7 +351,7 @@ func TestForgottenGroupLeavesNoFailure(t *testing.T) {
 		time.Sleep(time.Minute)
 		p.Close(ctx)
 		f.wantAttention("orders", "orders:0", "orders:1")
-		must(f.Forget(ctx, "orders"))
+		must(f.Forget(ctx, "orders", jobs.ForgetOptions{}))
 		f.wantAttention()
 	})
 }

@@ -10,13 +10,12 @@ import (
 	"github.com/simba-go/simba/internal/job"
 )
 
-// StepDownOptions are the options of [Operator.StepDownWith].
+// StepDownOptions are the options of [Operator.StepDown].
 type StepDownOptions struct {
 	// Cooldown is how long the leader waits before it contends again.
 	Cooldown time.Duration
 	// Now cancels a run without the time of [simba.Drain], even if its drain is already under way.
-	// With [simba.Retry], the next leader repeats that run, unless the job is paused. A leader of
-	// v0.4 ignores Now, and drains.
+	// With [simba.Retry], the next leader repeats that run, unless the job is paused.
 	Now bool
 }
 
@@ -28,12 +27,7 @@ type StepDownOptions struct {
 // A request that the leader has not confirmed is withdrawn, unless the error matches
 // [simba.ErrUnknownOutcome]. Other errors match [ErrNoLeader] or [ErrInvalid], or are a
 // [*NotConfirmedError].
-func (o *Operator) StepDown(ctx context.Context, name string, cooldown time.Duration) (former simba.Holder, err error) {
-	return o.StepDownWith(ctx, name, StepDownOptions{Cooldown: cooldown})
-}
-
-// StepDownWith is like [Operator.StepDown], but has options.
-func (o *Operator) StepDownWith(
+func (o *Operator) StepDown(
 	ctx context.Context, name string, opts StepDownOptions,
 ) (former simba.Holder, err error) {
 	if opts.Cooldown < 0 {

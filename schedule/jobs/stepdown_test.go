@@ -12,7 +12,7 @@ import (
 func TestStepDownNowCancelsOneRunWithoutItsDrain(t *testing.T) {
 	for name, beginDrain := range map[string]func(*fleet, *process, *simba.ScheduleSet){
 		"no drain yet": func(*fleet, *process, *simba.ScheduleSet) {},
-		"step-down":    func(f *fleet, _ *process, _ *simba.ScheduleSet) { f.StepDown(ctx, "shop.slow", 0) },
+		"step-down":    func(f *fleet, _ *process, _ *simba.ScheduleSet) { f.StepDown(ctx, "shop.slow", jobs.StepDownOptions{}) },
 		"close":        func(_ *fleet, p *process, _ *simba.ScheduleSet) { p.Close(ctx) },
 		"unlimited":    func(_ *fleet, _ *process, set *simba.ScheduleSet) { set.Update(nil) },
 	} {
@@ -38,7 +38,7 @@ func TestStepDownNowCancelsOneRunWithoutItsDrain(t *testing.T) {
 				f.wantRuns()
 
 				began := time.Now()
-				must(f.StepDownWith(ctx, "shop.slow", jobs.StepDownOptions{Now: true}))
+				must(f.StepDown(ctx, "shop.slow", jobs.StepDownOptions{Now: true}))
 				if took := time.Since(began); took > 2*interval {
 					t.Errorf("it took %v", took)
 				}

@@ -237,13 +237,14 @@ func (s *script) call(store simba.Store, verb, name, arg string) (any, error) {
 	case "Pause":
 		return o.Pause(s.ctx, name, jobs.PauseOptions{For: d, Reason: map[bool]string{true: arg}[d == 0]})
 	case "Resume":
-		return o.Resume(s.ctx, name)
+		r, err := o.Resume(s.ctx, name, jobs.ResumeOptions{})
+		return r.WasPaused, err
 	case "Skip":
-		return o.ResumeWith(s.ctx, name, jobs.ResumeOptions{SkipMissed: true})
+		return o.Resume(s.ctx, name, jobs.ResumeOptions{SkipMissed: true})
 	case "Cancel":
 		return o.Cancel(s.ctx, name, jobs.CancelOptions{})
 	case "StepDown":
-		return o.StepDown(s.ctx, name, d)
+		return o.StepDown(s.ctx, name, jobs.StepDownOptions{Cooldown: d})
 	case "Load":
 		value, err := o.LoadCheckpoint(s.ctx, name)
 		if value == nil {
@@ -253,7 +254,7 @@ func (s *script) call(store simba.Store, verb, name, arg string) (any, error) {
 	case "Save":
 		return nil, o.SaveCheckpoint(s.ctx, name, []byte(arg))
 	case "Forget":
-		return o.Forget(s.ctx, name)
+		return o.Forget(s.ctx, name, jobs.ForgetOptions{})
 	case "ForgetKey":
 		return nil, o.ForgetKey(s.ctx, name, arg)
 	}

@@ -47,7 +47,7 @@ func TestEachRequestOfAnOperatorHasOneEvent(t *testing.T) {
 		want("a second pause", "")
 		time.Sleep(2 * time.Minute)
 		want("the end of the pause", "JobResumed")
-		must(o.StepDown(ctx, "report", time.Second))
+		must(o.StepDown(ctx, "report", jobs.StepDownOptions{Cooldown: time.Second}))
 		time.Sleep(lease)
 		want("a step-down", "StepDownRequested")
 		paused, stepDown := eventsOf[observe.JobPaused](log)[0], eventsOf[observe.StepDownRequested](log)[0]

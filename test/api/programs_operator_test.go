@@ -128,10 +128,7 @@ func (o *operator) cancel(ctx context.Context, r jobs.Request, model *tickModel)
 
 // resume ends a pause. It skips only for Once, because the judge expects a run for each missed tick.
 func (o *operator) resume(ctx context.Context, name string) (wasPaused bool, err error) {
-	if o.roll(operatorKey, 2) == 0 {
-		return draw(o.calls.Resume)(ctx, name)
-	}
-	r, err := draw(o.calls.ResumeWith)(ctx, name, drawFields(jobs.ResumeOptions{SkipMissed: name == onceName}))
+	r, err := draw(o.calls.Resume)(ctx, name, drawFields(jobs.ResumeOptions{SkipMissed: o.roll(operatorKey, 2) != 0 && name == onceName}))
 	return r.WasPaused, err
 }
 
@@ -207,13 +204,8 @@ func (o *operator) pauseJob(ctx context.Context, name string) error {
 
 func (o *operator) stepDown(ctx context.Context, name string) error {
 	opts := jobs.StepDownOptions{Cooldown: o.below(operatorKey, o.interval), Now: o.roll(operatorKey, 2) == 0}
-	return except(o.makeHandover(name, &handoverCall{now: opts.Now}, func() (err error) {
-		var former simba.Holder
-		if opts.Now {
-			former, err = draw(o.calls.StepDownWith)(ctx, name, drawFields(opts))
-		} else {
-			former, err = draw(o.calls.StepDown)(ctx, name, opts.Cooldown)
-		}
+	return except(o.makeHandover(name, &handoverCall{now: opts.Now}, func() error {
+		former, err := draw(o.calls.StepDown)(ctx, name, drawFields(opts))
 		if h := o.holder(name); err == nil && h.Held && h.Token == former.Token {
 			o.judge.violate(sim.FreeAfterReturn, "StepDown has returned, but the holder is still %+v", h)
 		}
@@ -291,13 +283,13 @@ func (o *operator) forget(ctx context.Context, _ string) error {
 	name := oneOf(&o.dice, operatorKey, programNames...)
 	return except(o.saving(name, nil, func() error {
 		if o.roll(operatorKey, 2) == 0 {
-			return errorOnly(draw(o.calls.Forget)(ctx, name))
+			return errorOnly(draw(o.calls.Forget)(ctx, name, jobs.ForgetOptions{}))
 		}
 		var last jobs.ForgetProgress
 		opts := jobs.ForgetOptions{Progress: func(p jobs.ForgetProgress) { last = p }}
-		removed, err := draw(o.calls.ForgetWith)(ctx, name, drawFields(opts))
+		removed, err := draw(o.calls.Forget)(ctx, name, drawFields(opts))
 		if removed != last.Removed {
-			o.judge.violate(sim.TrueSnapshots, "ForgetWith has removed %d notes, and reported %+v", removed, last)
+			o.judge.violate(sim.TrueSnapshots, "Forget has removed %d notes, and reported %+v", removed, last)
 		}
 		return err
 	}), jobs.ErrBusy, jobs.ErrNotFound)

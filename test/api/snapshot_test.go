@@ -148,7 +148,7 @@ func TestSnapshotsOfADurableSchedule(t *testing.T) {
 		if !s.Snapshot().Paused {
 			t.Errorf("during a pause: %+v", s.Snapshot())
 		}
-		must(operator.Resume(ctx, "n"))
+		must(operator.Resume(ctx, "n", jobs.ResumeOptions{}))
 		time.Sleep(time.Until(begin.Add(121 * time.Second)))
 		go s.Stop(ctx)
 		for range 2 { // in the drain, and in the handover after it

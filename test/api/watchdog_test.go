@@ -694,7 +694,7 @@ func TestPartitionOfAHungFunctionGoesToAHealthyMember(t *testing.T) {
 					return nil
 				})
 				hung, began := s.call(0).process.Client, time.Now()
-				must(jobs.New(s.store).StepDown(s.Context(), "job:0", 0))
+				must(jobs.New(s.store).StepDown(s.Context(), "job:0", jobs.StepDownOptions{}))
 				if took := s.call(1).at.Sub(began); took > 3*simba.DefaultLease {
 					s.Errorf("the partition has moved after %v", took)
 				}

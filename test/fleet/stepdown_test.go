@@ -26,7 +26,7 @@ func TestSetMovesADifferentJobAfterAStepDown(t *testing.T) {
 			time.Sleep(evenWithin)
 			for from, cooldown := range []time.Duration{0, simba.DefaultLease} {
 				name := f.led()[from][0]
-				if _, err := operator.StepDown(t.Context(), name, cooldown); err != nil {
+				if _, err := operator.StepDown(t.Context(), name, jobs.StepDownOptions{Cooldown: cooldown}); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(2 * time.Minute)

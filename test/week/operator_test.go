@@ -109,7 +109,7 @@ func (p pause) plan(w *world) {
 func (o *operator) resume(job string, skip bool) error {
 	return o.command(fmt.Sprintf("resume %s --skip-missed=%v", job, skip), func(ctx context.Context) error {
 		o.w.do(func() { o.paused[job], o.resuming = false, time.Now() })
-		_, err := o.ResumeWith(ctx, job, jobs.ResumeOptions{SkipMissed: skip})
+		_, err := o.Resume(ctx, job, jobs.ResumeOptions{SkipMissed: skip})
 		o.w.do(func() {
 			o.resumed = time.Now()
 			if skip {
@@ -179,7 +179,7 @@ func (s stepDown) plan(w *world) {
 	w.at(s.At, func() {
 		o.command("stepdown "+s.Job, func(ctx context.Context) error {
 			w.do(func() { o.steppedDown = time.Now() })
-			_, err := o.StepDown(ctx, s.Job, 0)
+			_, err := o.StepDown(ctx, s.Job, jobs.StepDownOptions{})
 			return err
 		}, jobs.ErrNoLeader)
 	})
@@ -251,7 +251,7 @@ func (o *operator) forgetAll(ctx context.Context) error {
 		}
 	})
 	return o.release(all, func() error {
-		_, err := o.Forget(ctx, "webhooks")
+		_, err := o.Forget(ctx, "webhooks", jobs.ForgetOptions{})
 		o.w.do(func() { o.forgot = time.Now() })
 		return err
 	})

@@ -60,7 +60,7 @@ func (j *jobsForget) run(ctx context.Context, args []string) error {
 		if j.given("key") {
 			result.Removed, err = 1, op.ForgetKey(ctx, result.Name, j.key)
 		} else {
-			result.Removed, err = op.ForgetWith(ctx, result.Name, jobs.ForgetOptions{Progress: forgetProgress()})
+			result.Removed, err = op.Forget(ctx, result.Name, jobs.ForgetOptions{Progress: forgetProgress()})
 		}
 		if err != nil {
 			return err

@@ -59,7 +59,7 @@ func (j *jobsResume) run(ctx context.Context, args []string) error {
 		})
 	}
 	return j.operate(ctx, func(op *jobs.Operator) error {
-		r, err := op.ResumeWith(ctx, name, j.options)
+		r, err := op.Resume(ctx, name, j.options)
 		if err != nil {
 			return err
 		}

@@ -121,7 +121,7 @@ func requestStepDown(
 		defer reporter.Wait()
 		defer stop()
 	}
-	former, err := op.StepDownWith(ctx, h.Name, opts)
+	former, err := op.StepDown(ctx, h.Name, opts)
 	if err != nil {
 		return h, stepDownError(operatorError(ctx, err), h)
 	}

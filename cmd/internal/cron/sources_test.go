@@ -26,7 +26,7 @@ func TestTheSourceFollowsTheLineUntilItIsForgotten(t *testing.T) {
 		expect(m.file.Path + ":3")
 		m.stop()
 		expect(m.file.Path + ":3")
-		if _, err := op.Forget(t.Context(), "cron.x"); err != nil {
+		if _, err := op.Forget(t.Context(), "cron.x", jobs.ForgetOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		expect("")

@@ -88,7 +88,7 @@ func (p *play) run(tick time.Time) {
 func (p *play) pauseUntil(end string, opts jobs.ResumeOptions) {
 	p.pause("bill", 0)
 	p.until(end)
-	r, err := p.operator.ResumeWith(p.Context(), bill, opts)
+	r, err := p.operator.Resume(p.Context(), bill, opts)
 	p.check(err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -255,7 +255,7 @@ func TestBothModes(t *testing.T) {
 			name: "stepdown moves a waiting retry", line: entry{failures: 1, options: retried},
 			story: func(p *play) {
 				p.join("b")
-				_, err := p.operator.StepDown(p.Context(), bill, time.Hour)
+				_, err := p.operator.StepDown(p.Context(), bill, jobs.StepDownOptions{Cooldown: time.Hour})
 				p.check(err)
 				p.list()
 			},
@@ -265,7 +265,7 @@ func TestBothModes(t *testing.T) {
 			name: "stepdown --now", line: entry{takes: 2 * minute, options: retried},
 			story: func(p *play) {
 				p.join("b")
-				_, err := p.operator.StepDownWith(p.Context(), bill, jobs.StepDownOptions{Cooldown: time.Hour, Now: true})
+				_, err := p.operator.StepDown(p.Context(), bill, jobs.StepDownOptions{Cooldown: time.Hour, Now: true})
 				p.check(err)
 			},
 			want: "1#1@1 1#2@1b 31#1@31b", failover: "1#1@1 1#2@3b 31#1@31b",
@@ -273,7 +273,7 @@ func TestBothModes(t *testing.T) {
 		{
 			name: "jobs forget is refused", line: entry{failures: 1, options: retried},
 			story: func(p *play) {
-				_, err := p.operator.Forget(p.Context(), bill)
+				_, err := p.operator.Forget(p.Context(), bill, jobs.ForgetOptions{})
 				p.note("refused=%t", err != nil)
 			},
 			want: "1#1@1 refused=true 1#2@3 31#1@31",

@@ -111,7 +111,7 @@ func TestPauseOutlastsATakeoverAndSkipsItsTimes(t *testing.T) {
 		c.start("b", minutely)
 		c.until("10m10s")
 		c.wantJob("tick", jobs.Paused, "")
-		if r, err := c.operator.ResumeWith(c.Context(), "shop.tick", jobs.ResumeOptions{}); r.Missed != jobs.MissedSkipped {
+		if r, err := c.operator.Resume(c.Context(), "shop.tick", jobs.ResumeOptions{}); r.Missed != jobs.MissedSkipped {
 			c.Errorf("got %+v, %v; want that the times are skipped", r, err)
 		}
 		c.until("11m10s")
@@ -128,7 +128,7 @@ func TestRequestedRunOutlastsAStepDown(t *testing.T) {
 		c.start("a", line)
 		c.start("b", line)
 		time.AfterFunc(time.Minute, func() {
-			if _, err := c.operator.StepDown(c.Context(), "shop.export", time.Minute); err != nil {
+			if _, err := c.operator.StepDown(c.Context(), "shop.export", jobs.StepDownOptions{Cooldown: time.Minute}); err != nil {
 				c.Error(err)
 			}
 		})
@@ -138,7 +138,7 @@ func TestRequestedRunOutlastsAStepDown(t *testing.T) {
 		if j := c.wantJob("export", jobs.OK, ""); j.Leader != "b" {
 			c.Errorf("%q leads, want b", j.Leader)
 		}
-		if _, err := c.operator.Forget(c.Context(), "shop.export"); !errors.Is(err, jobs.ErrBusy) {
+		if _, err := c.operator.Forget(c.Context(), "shop.export", jobs.ForgetOptions{}); !errors.Is(err, jobs.ErrBusy) {
 			c.Errorf("forgetting a current line: got %v, want ErrBusy", err)
 		}
 	})
@@ -150,7 +150,7 @@ func TestStepDownNowCancelsOnlyItsLine(t *testing.T) {
 		other.name = "other"
 		c.start("a", backup, other)
 		c.until("1m5s")
-		_, err := c.operator.StepDownWith(c.Context(), "shop.backup", jobs.StepDownOptions{Now: true})
+		_, err := c.operator.StepDown(c.Context(), "shop.backup", jobs.StepDownOptions{Now: true})
 		c.check(err)
 		c.until("5m")
 		c.wantJob("backup", jobs.Failed, "an operator has cancelled")
@@ -299,7 +299,7 @@ func TestTimesWaitForARetryUntilItIsSkipped(t *testing.T) {
 		}
 		c.wantStarts("sync 1m0s a")
 		c.pause("sync", 0)
-		_, err := c.operator.ResumeWith(c.Context(), "shop.sync", jobs.ResumeOptions{SkipMissed: true})
+		_, err := c.operator.Resume(c.Context(), "shop.sync", jobs.ResumeOptions{SkipMissed: true})
 		c.check(err)
 		c.until("4m30s")
 		c.wantStarts("sync 4m0s a")

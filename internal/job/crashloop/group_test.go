@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/simba-go/simba/simbatest"
 )
 
@@ -37,7 +38,7 @@ func TestHealthyPartitionsGetAwayFromAFatalOne(t *testing.T) {
 				f.Errorf("got %+v", j)
 			}
 		}
-		must(f.operator.StepDown(f.Context(), "orders:2", 0))
+		must(f.operator.StepDown(f.Context(), "orders:2", jobs.StepDownOptions{}))
 		f.next(0, 6*time.Second)
 		time.Sleep(2 * time.Minute)
 		if listed := must(f.operator.List(f.Context())); len(listed) != 0 {

@@ -71,10 +71,10 @@ func TestThePauseKeepsItsEndWhenItsTermEnds(t *testing.T) {
 
 func TestAnOperatorEndsThePause(t *testing.T) {
 	for name, command := range map[string]func(f *fleet){
-		"stepdown": func(f *fleet) { must(f.operator.StepDown(f.Context(), "mailer", 0)) },
+		"stepdown": func(f *fleet) { must(f.operator.StepDown(f.Context(), "mailer", jobs.StepDownOptions{})) },
 		"pause and resume": func(f *fleet) {
 			must(f.operator.Pause(f.Context(), "mailer", jobs.PauseOptions{}))
-			must(f.operator.Resume(f.Context(), "mailer"))
+			must(f.operator.Resume(f.Context(), "mailer", jobs.ResumeOptions{}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

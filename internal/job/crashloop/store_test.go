@@ -124,7 +124,7 @@ func TestCopyKeepsTheCountAndForgetRemovesIt(t *testing.T) {
 		f.newest().Close(f.Context())
 		target := memory.New(memory.WithClock(testclock.New(f.T)))
 		must(jobs.Copy(f.Context(), f.store, target, jobs.CopyOptions{}))
-		must(f.operator.Forget(f.Context(), "mailer"))
+		must(f.operator.Forget(f.Context(), "mailer", jobs.ForgetOptions{}))
 		if got := f.record(); got != "" {
 			f.Errorf("Forget has left %q", got)
 		}

@@ -254,7 +254,7 @@ func TestCheckpointStaysUntilItIsForgotten(t *testing.T) {
 			}
 			return err
 		}))
-		_, err := c.operator.Forget(c.Context(), "shop.a")
+		_, err := c.operator.Forget(c.Context(), "shop.a", jobs.ForgetOptions{})
 		c.check(err)
 		c.wantRecords("")
 	})
@@ -277,7 +277,7 @@ func TestPauseStaysUntilItIsForgotten(t *testing.T) {
 			c.Errorf("got %+v, want a paused job", j)
 		}
 		p.close()
-		_, err := c.operator.Forget(c.Context(), "shop.a")
+		_, err := c.operator.Forget(c.Context(), "shop.a", jobs.ForgetOptions{})
 		c.check(err)
 		c.wantRecords("")
 	})
