@@ -34,10 +34,8 @@ With simba cron --failover, or before a schedule's first tick, an earlier
 request without --tick also counts as a tick. If --failover has dropped several
 times together, --tick last is the first of them.
 
---tick takes a time as ISO 8601, date, psql or simba jobs print it. Without a
-zone it is a local time, and without a date it is today. It also takes @SECONDS
-since 1970, and a zone such as Europe/Berlin after the time. An abbreviation
-such as CET must be that of the local zone.
+--tick takes a time in RFC 3339, such as 2027-01-31T03:00:00Z, or a local time
+as simba jobs prints it: "2027-01-31 04:00", or 04:00:00 for today.
 
 --json prints an object with the fields name, id, tick, state (accepted,
 started, succeeded, failed or cancelled), attempt, error and exit_code.`
