@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/wait"
 	"github.com/simba-go/simba/term"
 )
 
@@ -100,11 +101,7 @@ func (p Params) ClockBound() term.ClockBound {
 // least MinBackoff. The delay is random so that many clients do not call at the same time when the
 // store is available again.
 func (p Params) backoff(ctx actor.Context, failures int) time.Duration {
-	upper := p.RenewInterval
-	// The comparison shifts upper to the right, because MinBackoff<<shift could overflow.
-	if shift := min(failures, 61) + 1; p.MinBackoff <= upper>>shift {
-		upper = p.MinBackoff << shift
-	}
+	upper := p.Pause(min(failures, 61) + 1)
 	lower := max(p.MinBackoff, upper/2)
 	return lower + time.Duration(ctx.Random(int64(upper-lower)+1))
 }
@@ -112,10 +109,7 @@ func (p Params) backoff(ctx actor.Context, failures int) time.Duration {
 // Pause returns the pause of an election or a group after a number of failures in a row. It doubles from MinBackoff to
 // RenewInterval.
 func (p Params) Pause(failures int) time.Duration {
-	if shift := min(failures, 62); p.MinBackoff <= p.RenewInterval>>shift { // MinBackoff<<shift could overflow
-		return p.MinBackoff << shift
-	}
-	return p.RenewInterval
+	return wait.Backoff(p.MinBackoff, p.RenewInterval, failures)
 }
 
 // ParamsError reports invalid [Params]. Broken has one error for each broken rule.

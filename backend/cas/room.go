@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend/internal/room"
+	"github.com/simba-go/simba/internal/wait"
 )
 
 const (
@@ -46,7 +47,7 @@ func (s *Store) withRoom(ctx context.Context, call func() error) error {
 		case !expected:
 			return err
 		}
-		if sleep(ctx, roomRetry); ctx.Err() != nil || s.life.Ended() {
+		if wait.Sleep(ctx, roomRetry); ctx.Err() != nil || s.life.Ended() {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/wait"
 )
 
 // A session keeps the records of up to 256 released names until it closes. A sweep deletes those of
@@ -34,10 +35,10 @@ func (s *Store) sweepSoon() {
 		longest, err := s.sweep(ctx)
 		close(swept)
 		if err == nil {
-			sleep(ctx, longest)
+			wait.Sleep(ctx, longest)
 			_, _ = s.sweep(ctx)
 		}
-		sleep(ctx, sweepInterval)
+		wait.Sleep(ctx, sweepInterval)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.swept = nil
@@ -195,17 +196,4 @@ func (s *Store) endExpired(ctx context.Context) (alive map[string]bool, longest 
 		return nil
 	})
 	return alive, longest, err
-}
-
-// sleep waits for d, or until ctx is done.
-func sleep(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

@@ -3,6 +3,8 @@ package job
 import (
 	"fmt"
 	"time"
+
+	"github.com/simba-go/simba/internal/wait"
 )
 
 // Deaths counts the runs of a job whose process has died during the run. The job may be the cause,
@@ -61,7 +63,7 @@ func (d Deaths) Pause(name string) time.Duration {
 		return 0
 	}
 	doublings := min(n-suspiciousDeaths, MaxDoublings)
-	return Backoff(firstDeathPause, longestDeathPause, doublings) + share(firstDeathPause, name, n)
+	return wait.Backoff(firstDeathPause, longestDeathPause, doublings) + share(firstDeathPause, name, n)
 }
 
 // Explain returns the error for a run without a result. That is usual, unless d is suspicious.

@@ -47,11 +47,6 @@ func isFinal(err error) bool {
 	return ended || errors.Is(err, backend.ErrNoNotes)
 }
 
-// Backoff returns least, doubled for each failure, up to most.
-func Backoff(least, most time.Duration, failures int) time.Duration {
-	return notecall.Backoff(least, most, failures)
-}
-
 // acquire starts a lock, which sends [lock.Acquired] when it has won, and [actor.Exited] at its end.
 func acquire(ctx actor.Context, session actor.Ref, name string, sink observe.Sink) actor.Ref {
 	return startLock(ctx, name, lock.New(lock.Config{Names: []string{name}, Session: session, Sink: sink}))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/internal/redact/hide"
+	"github.com/simba-go/simba/internal/wait"
 )
 
 // Timeout limits one attempt to open a store and a session.
@@ -17,31 +18,41 @@ const Timeout = 10 * time.Second
 // ErrTimeout is the cause with which [Timeout] ends an attempt.
 var ErrTimeout = fmt.Errorf("timed out after %v", Timeout)
 
-// The pause between two attempts doubles from MinPause to MaxPause.
+// The pause between two attempts doubles from minPause to maxPause.
 const (
-	MinPause = 100 * time.Millisecond
-	MaxPause = time.Second
+	minPause = 100 * time.Millisecond
+	maxPause = time.Second
 )
 
-// Await repeats attempt until its error is nil or no outage, or until ctx is done. It returns the
-// last result, and warns once a minute.
+// Retry repeats attempt until its error is nil, shouldRetry refuses the error, or ctx is done. It
+// returns the last result.
+func Retry[T any](ctx context.Context, attempt func() (T, error), shouldRetry func(error) bool) (T, error) {
+	for failures := 0; ; failures++ {
+		result, err := attempt()
+		if err == nil || ctx.Err() != nil || !shouldRetry(err) {
+			return result, err
+		}
+		// The pause is random, because cron starts all machines at the same time.
+		pause := wait.Backoff(minPause, maxPause, failures)
+		if !wait.Sleep(ctx, pause/2+rand.N(pause/2)) {
+			return result, err
+		}
+	}
+}
+
+// Await is like [Retry] for the errors of an outage, and warns once a minute.
 func Await[T any](ctx context.Context, log *slog.Logger, attempt func() (T, error), isOutage func(error) bool) (T, error) {
 	var warned time.Time
-	for pause := MinPause; ; pause = min(2*pause, MaxPause) {
-		result, err := attempt()
-		if err == nil || ctx.Err() != nil || !isOutage(err) {
-			return result, err
+	return Retry(ctx, attempt, func(err error) bool {
+		if !isOutage(err) {
+			return false
 		}
 		if time.Since(warned) >= time.Minute {
 			warned = time.Now()
 			log.Warn("simba: the store is unavailable; trying again", "err", OneLine(err))
 		}
-		select {
-		case <-ctx.Done():
-			return result, err
-		case <-time.After(pause/2 + rand.N(pause/2)):
-		}
-	}
+		return true
+	})
 }
 
 // OneLine returns the text of err as one line, without control characters and Simba's prefix.

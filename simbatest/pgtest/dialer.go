@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/simba-go/simba/internal/wait"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/simbatest/internal/resource"
 )
@@ -43,7 +44,7 @@ func (d *Dialer) DialContext(_ context.Context, network, _ string) (net.Conn, er
 	const maxRefused = 100
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if isClosed(d.host.Died()) {
+	if wait.IsClosed(d.host.Died()) {
 		if d.refused++; d.refused > maxRefused {
 			runtime.Goexit()
 		}

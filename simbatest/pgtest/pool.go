@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/simba-go/simba/internal/wait"
 	"github.com/simba-go/simba/simbatest"
 	"github.com/simba-go/simba/simbatest/internal/resource"
 )
@@ -91,7 +92,7 @@ func newClientConfig(server *pgx.ConnConfig) (*pgxpool.Config, error) {
 
 // exitIfDead ends a goroutine of a dead process, which might otherwise repeat its statement forever.
 func exitIfDead(host resource.Host) {
-	if isClosed(host.Died()) {
+	if wait.IsClosed(host.Died()) {
 		runtime.Goexit()
 	}
 }

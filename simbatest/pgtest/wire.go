@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/simba-go/simba/internal/wait"
 	"github.com/simba-go/simba/simbatest/internal/resource"
 )
 
@@ -55,9 +56,9 @@ func (w *wire) change(f func()) {
 // failure returns the reason for which the client can neither write nor wait, or nil.
 func (w *wire) failure() error {
 	switch {
-	case isClosed(w.relay.host.Died()):
+	case wait.IsClosed(w.relay.host.Died()):
 		return net.ErrClosed
-	case !w.deadline.IsZero() && !time.Now().Before(w.deadline), isClosed(w.transactionEnded):
+	case !w.deadline.IsZero() && !time.Now().Before(w.deadline), wait.IsClosed(w.transactionEnded):
 		return os.ErrDeadlineExceeded
 	}
 	return w.err
@@ -189,12 +190,3 @@ func (w *wire) SetReadDeadline(t time.Time) error { return w.SetDeadline(t) }
 func (w *wire) SetWriteDeadline(time.Time) error  { return nil }
 func (w *wire) LocalAddr() net.Addr               { return w.RemoteAddr() }
 func (w *wire) RemoteAddr() net.Addr              { return &net.UnixAddr{Net: "unix", Name: "pgtest"} }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}

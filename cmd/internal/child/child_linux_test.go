@@ -90,7 +90,7 @@ func TestNoDescriptorLeaks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wait(t, p)
+		waitForExit(t, p)
 		for _, name := range []string{"/proc/version", textFile(t)} {
 			if _, err := Start(t.Context(), Config{Args: []string{name}}); err == nil {
 				t.Fatal("started", name)
@@ -112,7 +112,7 @@ func TestNoDescriptorLeaks(t *testing.T) {
 		p, err := Start(t.Context(), cfg)
 		unix.Setrlimit(unix.RLIMIT_NOFILE, &usual)
 		if err == nil {
-			wait(t, p)
+			waitForExit(t, p)
 			break
 		}
 		if strings.Contains(err.Error(), "ended before it was ready") {

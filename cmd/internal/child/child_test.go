@@ -136,7 +136,7 @@ func stopNow(p *Process) {
 	p.Stop(now)
 }
 
-func wait(t *testing.T, p *Process) Exit {
+func waitForExit(t *testing.T, p *Process) Exit {
 	t.Helper()
 	select {
 	case <-p.Done():
@@ -163,7 +163,7 @@ func TestExit(t *testing.T) {
 	} {
 		t.Run(script, func(t *testing.T) {
 			p, _ := start(t, Config{Grace: time.Hour}, script)
-			if got := wait(t, p); got != want {
+			if got := waitForExit(t, p); got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		})
@@ -255,7 +255,7 @@ func TestEnvironmentAndStreams(t *testing.T) {
 	fmt.Fprintln(input, "hello")
 	out.expect("hello billing 7 yes arg")
 	errs.expect("bad")
-	if exit := wait(t, p); exit.Code != 0 {
+	if exit := waitForExit(t, p); exit.Code != 0 {
 		t.Error(exit)
 	}
 }

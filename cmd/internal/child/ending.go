@@ -3,6 +3,8 @@ package child
 import (
 	"syscall"
 	"time"
+
+	"github.com/simba-go/simba/internal/wait"
 )
 
 // An Ending has the signs that a command has not finished its work, whatever its exit code.
@@ -46,7 +48,7 @@ func (p *Process) examineEnding(settled <-chan time.Time) {
 		case <-p.kill:
 		}
 	}
-	if isClosed(p.group.signalled) {
+	if wait.IsClosed(p.group.signalled) {
 		p.ending.Signal = p.group.outsideSignal
 		p.ending.Typed = p.group.foreground() && (p.ending.Signal == interruptSignal || p.ending.Signal == quitSignal)
 	}

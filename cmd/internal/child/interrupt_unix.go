@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/simba-go/simba/internal/wait"
 	"golang.org/x/sys/unix"
 )
 
@@ -48,7 +49,7 @@ func notifyUnlessIgnored(signals ...os.Signal) chan os.Signal {
 // interruptedWithUs reports whether the command is in our process group, and ^C or ^\ may have
 // reached both. Call it once.
 func (g *group) interruptedWithUs() bool {
-	return g.ownInterrupts != nil && g.ownInterrupts(isClosed(g.exited) && (g.interrupted || g.expectInterrupt))
+	return g.ownInterrupts != nil && g.ownInterrupts(wait.IsClosed(g.exited) && (g.interrupted || g.expectInterrupt))
 }
 
 // interruptedAlone reports whether the command has failed after ^C or ^\ had reached its own

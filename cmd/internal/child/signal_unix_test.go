@@ -15,7 +15,7 @@ func TestSignal(t *testing.T) {
 	p.Signal(syscall.SIGHUP)
 	out.expect("reload")
 	p.Signal(syscall.SIGUSR1)
-	if exit := wait(t, p); exit.Code != 5 {
+	if exit := waitForExit(t, p); exit.Code != 5 {
 		t.Errorf("got %+v, want 5", exit)
 	}
 	p.Signal(syscall.SIGKILL) // must have no effect: the id of the group may have been reused

@@ -24,7 +24,7 @@ func TestStopAsksFirst(t *testing.T) {
 	out.expect("ready")
 	p.Stop(t.Context())
 	out.expect("asked")
-	if exit := wait(t, p); exit.Code != 3 {
+	if exit := waitForExit(t, p); exit.Code != 3 {
 		t.Error(exit)
 	}
 }
@@ -49,7 +49,7 @@ func TestGraceThenKill(t *testing.T) {
 	p, out := start(t, Config{Grace: 20 * time.Millisecond}, ignoresTerm)
 	out.expect("ready")
 	p.Stop(t.Context())
-	if exit := wait(t, p); exit.Signal != syscall.SIGKILL || exit.Code != 137 {
+	if exit := waitForExit(t, p); exit.Signal != syscall.SIGKILL || exit.Code != 137 {
 		t.Errorf("got %+v, want SIGKILL", exit)
 	}
 	out.readToEnd()
@@ -66,7 +66,7 @@ func TestKillBeforeGrace(t *testing.T) {
 	cancel()
 	out.readToEnd()
 	<-stopped
-	if exit := wait(t, p); exit.Signal != syscall.SIGKILL {
+	if exit := waitForExit(t, p); exit.Signal != syscall.SIGKILL {
 		t.Error(exit)
 	}
 }
@@ -94,7 +94,7 @@ func TestGraceIsTheWholeGroups(t *testing.T) {
 	fmt.Fprintln(input, "clean")
 	out.expect("clean")
 	<-stopped
-	if exit := wait(t, p); exit.Signal != syscall.SIGTERM {
+	if exit := waitForExit(t, p); exit.Signal != syscall.SIGTERM {
 		t.Error(exit)
 	}
 }
@@ -106,7 +106,7 @@ func TestLeftoversAreAsked(t *testing.T) {
 	out.expect("ready")
 	input.Close()
 	out.expect("asked")
-	if exit := wait(t, p); exit.Code != 6 {
+	if exit := waitForExit(t, p); exit.Code != 6 {
 		t.Error(exit)
 	}
 	out.readToEnd()
@@ -128,7 +128,7 @@ func TestLeftoversThatIgnoreTermAreKilled(t *testing.T) {
 			input.Close()
 			<-p.group.exited
 			end(p)
-			if exit := wait(t, p); exit.Code != 6 {
+			if exit := waitForExit(t, p); exit.Code != 6 {
 				t.Error(exit)
 			}
 			out.readToEnd()
@@ -142,7 +142,7 @@ func TestStoppedGroupIsEnded(t *testing.T) {
 		out.expect("ready")
 		stopGroup(t, p)
 		p.Stop(t.Context())
-		if exit := wait(t, p); exit.Code != 3 {
+		if exit := waitForExit(t, p); exit.Code != 3 {
 			t.Error(exit)
 		}
 	})
@@ -151,7 +151,7 @@ func TestStoppedGroupIsEnded(t *testing.T) {
 		out.expect("ready")
 		stopGroup(t, p)
 		stopNow(p)
-		if exit := wait(t, p); exit.Signal != syscall.SIGKILL {
+		if exit := waitForExit(t, p); exit.Signal != syscall.SIGKILL {
 			t.Error(exit)
 		}
 		out.readToEnd()
@@ -190,7 +190,7 @@ func TestCommandThatLeavesTheGroup(t *testing.T) {
 		t.Fatal("the command did not leave the group")
 	}
 	p.Stop(t.Context())
-	if exit := wait(t, p); exit.Code != 3 {
+	if exit := waitForExit(t, p); exit.Code != 3 {
 		t.Error(exit)
 	}
 }
@@ -207,7 +207,7 @@ func TestTimeUpOutsideTheGroup(t *testing.T) {
 	}}, withoutGroup+`sh -c 'trap "" TERM; echo ready; read never'`)
 	out.expect("ready")
 	over.Store(true)
-	if exit := wait(t, p); exit.Signal != syscall.SIGKILL {
+	if exit := waitForExit(t, p); exit.Signal != syscall.SIGKILL {
 		t.Error(exit)
 	}
 }
@@ -250,7 +250,7 @@ func TestTimeUp(t *testing.T) {
 		}
 	}
 	over.Store(true)
-	if exit := wait(t, p); exit.Signal != syscall.SIGKILL {
+	if exit := waitForExit(t, p); exit.Signal != syscall.SIGKILL {
 		t.Error(exit)
 	}
 	out.readToEnd()

@@ -307,7 +307,7 @@ func TestLeaderOfTheSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wait(t, p)
+	waitForExit(t, p)
 	if modes, err := unix.IoctlGetTermios(0, getModes); err != nil || modes.Lflag&unix.ECHO != 0 {
 		t.Errorf("the modes that a command has set were undone: %v", err)
 	}
@@ -317,7 +317,7 @@ func TestLeaderOfTheSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p, err = Start(t.Context(), Config{Args: []string{"cat"}}); err != nil || wait(t, p).Code != 0 {
+	if p, err = Start(t.Context(), Config{Args: []string{"cat"}}); err != nil || waitForExit(t, p).Code != 0 {
 		t.Errorf("in the background: got %v", err)
 	}
 	if stopNow(front); !hasTerminal() || descriptors(t) > before {

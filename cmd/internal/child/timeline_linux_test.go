@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/internal/testkit/testprocess"
+	"github.com/simba-go/simba/internal/wait"
 )
 
 // TestTimelines supervises a group whose guard is a script in virtual time. The grace is 10 s, and
@@ -128,7 +129,7 @@ func play(t *testing.T, script string) string {
 			break
 		}
 	}
-	if !isClosed(g.gone) {
+	if !wait.IsClosed(g.gone) {
 		close(g.gone)
 	}
 	exit, err := p.Wait()
@@ -159,8 +160,8 @@ func TestDeadlineUpdates(t *testing.T) {
 			return answers[len(asked)-1]
 		}}
 		p.updateDeadline()
-		if got := fmt.Sprint(asked); got != "[0s 1h0m0s 1h0m0.01s]" || !isClosed(p.kill) {
-			t.Errorf("asked at %s, killed: %t", got, isClosed(p.kill))
+		if got := fmt.Sprint(asked); got != "[0s 1h0m0s 1h0m0.01s]" || !wait.IsClosed(p.kill) {
+			t.Errorf("asked at %s, killed: %t", got, wait.IsClosed(p.kill))
 		}
 		control.Close()
 		var first int64
@@ -193,7 +194,7 @@ func TestReports(t *testing.T) {
 	guard.Close()
 	g := &group{stops: make(chan struct{}, 1), exited: make(chan struct{}), gone: make(chan struct{}), signalled: make(chan struct{})}
 	g.readGuard(reports)
-	if g.outsideSignal != syscall.SIGHUP || len(g.stops) != 1 || !g.expired || !isClosed(g.exited) || g.exit() != (Exit{Code: 137, Signal: syscall.SIGKILL}) {
+	if g.outsideSignal != syscall.SIGHUP || len(g.stops) != 1 || !g.expired || !wait.IsClosed(g.exited) || g.exit() != (Exit{Code: 137, Signal: syscall.SIGKILL}) {
 		t.Errorf("got %+v", g)
 	}
 }

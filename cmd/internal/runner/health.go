@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/child"
 	"github.com/simba-go/simba/cmd/internal/output"
+	"github.com/simba-go/simba/internal/wait"
 )
 
 // startInterval is the longest pause between two checks until CMD is healthy for the first time, so
@@ -72,7 +73,7 @@ func (h *HealthCheck) watch(ctx context.Context, check func(context.Context) err
 	h.healthy.Add(1)
 	defer h.healthy.Add(-1)
 	lastSuccess := time.Now()
-	for failures := 0; sleep(ctx, h.Interval); {
+	for failures := 0; wait.Sleep(ctx, h.Interval); {
 		switch err := check(ctx); {
 		case err == nil || ctx.Err() != nil:
 			failures, lastSuccess = 0, time.Now()
@@ -90,7 +91,7 @@ func (h *HealthCheck) watch(ctx context.Context, check func(context.Context) err
 func (h *HealthCheck) awaitStart(ctx context.Context, check func(context.Context) error) (started bool, err error) {
 	began := time.Now()
 	countsFrom := began.Add(max(h.StartPeriod, h.Interval))
-	for failures := 0; sleep(ctx, min(h.Interval, startInterval)); {
+	for failures := 0; wait.Sleep(ctx, min(h.Interval, startInterval)); {
 		counts := !time.Now().Before(countsFrom)
 		switch err := check(ctx); {
 		case ctx.Err() != nil:
@@ -105,16 +106,6 @@ func (h *HealthCheck) awaitStart(ctx context.Context, check func(context.Context
 		}
 	}
 	return false, nil
-}
-
-// sleep waits for d, and returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // checkHealth runs the command of the health check once. Its error has the end of the output.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/session"
+	"github.com/simba-go/simba/internal/wait"
 	"github.com/simba-go/simba/term"
 )
 
@@ -121,7 +121,7 @@ func (c *Client) Take(msg actor.Message) *backend.NoteAnswer {
 // [Client.Reset]. The message does not arrive if a call begins first, or after [Client.Cancel].
 func (c *Client) RetryLater(ctx actor.Context, msg actor.Message) {
 	c.Cancel()
-	c.retry = ctx.After(Backoff(c.MinBackoff, c.Timeout, c.failures), msg)
+	c.retry = ctx.After(wait.Backoff(c.MinBackoff, c.Timeout, c.failures), msg)
 	c.failures++
 }
 
@@ -145,8 +145,3 @@ func (c *Client) Calling() bool { return c.calling }
 
 // Busy reports whether a call is under way, or the actor has still to make a planned retry.
 func (c *Client) Busy() bool { return c.calling || c.retry != nil }
-
-// Backoff returns least, doubled for each failure, up to most.
-func Backoff(least, most time.Duration, failures int) time.Duration {
-	return session.Params{MinBackoff: least, RenewInterval: most}.Pause(failures)
-}

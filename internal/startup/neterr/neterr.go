@@ -1,11 +1,10 @@
-// Package neterr recognizes errors of the network. It imports neither net nor crypto/tls, which
-// would then be linked into each program that uses Simba.
+// Package neterr recognizes errors of the network.
 package neterr
 
 import (
 	"errors"
-	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 
@@ -25,11 +24,13 @@ func IsUnreachable(err error) bool {
 var restartStatuses = []int{500, 502, 503, 504}
 
 func isLostConnection(err error) bool {
-	if response, ok := err.(interface{ HTTPStatusCode() int }); ok {
-		return slices.Contains(restartStatuses, response.HTTPStatusCode())
+	switch err := err.(type) {
+	case interface{ HTTPStatusCode() int }:
+		return slices.Contains(restartStatuses, err.HTTPStatusCode())
+	case *net.OpError, *net.DNSError:
+		return true
 	}
-	return err == io.EOF || err == io.ErrUnexpectedEOF ||
-		HasType(err, "*net.OpError") || HasType(err, "*net.DNSError") || isHTTPShutdown(err)
+	return err == io.EOF || err == io.ErrUnexpectedEOF || isHTTPShutdown(err)
 }
 
 // isHTTPShutdown reports whether err is one of the unexported errors of net/http for a server that
@@ -46,9 +47,6 @@ type unreachableError struct{ error }
 
 func (e *unreachableError) Is(target error) bool { return target == backend.ErrUnreachable }
 func (e *unreachableError) Unwrap() error        { return e.error }
-
-// HasType reports whether err itself has the type with this name, such as "*net.OpError".
-func HasType(err error, name string) bool { return fmt.Sprintf("%T", err) == name }
 
 // Find returns the first error in the tree of err that matches, or nil.
 func Find(err error, matches func(error) bool) error {
