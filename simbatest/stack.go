@@ -3,8 +3,9 @@ package simbatest
 import (
 	"bytes"
 	"runtime"
-	"strconv"
 	"sync"
+
+	"github.com/simba-go/simba/internal/task"
 )
 
 // traceBuffer has room for about 50 frames.
@@ -18,19 +19,13 @@ func inspectCaller() (goroutine uint64, call sqlCall) {
 	buffer := traceBuffers.Get().(*traceBuffer)
 	defer traceBuffers.Put(buffer)
 	trace := buffer[:runtime.Stack(buffer[:], false)]
-	return parseGoroutineID(trace), sqlCallOf(trace)
+	return task.GoroutineOf(trace), sqlCallOf(trace)
 }
 
 // goroutineID returns the id of the calling goroutine, or 0 if its stack trace has an unknown form.
 func goroutineID() uint64 {
 	var trace [32]byte
-	return parseGoroutineID(trace[:runtime.Stack(trace[:], false)])
-}
-
-func parseGoroutineID(trace []byte) uint64 {
-	digits, _, _ := bytes.Cut(bytes.TrimPrefix(trace, []byte("goroutine ")), []byte(" "))
-	id, _ := strconv.ParseUint(string(digits), 10, 64)
-	return id
+	return task.GoroutineOf(trace[:runtime.Stack(trace[:], false)])
 }
 
 // sqlCall says which locks database/sql holds for the caller of an effect.

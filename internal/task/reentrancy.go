@@ -116,11 +116,11 @@ func (c *CallerTracker) OnEngineLoop() bool {
 // "goroutine 42 [running]:".
 func goroutine() uint64 {
 	var buf [64]byte
-	return goroutineOf(buf[:runtime.Stack(buf[:], false)])
+	return GoroutineOf(buf[:runtime.Stack(buf[:], false)])
 }
 
-// goroutineOf returns the id at the start of a stack trace.
-func goroutineOf(stack []byte) uint64 {
+// GoroutineOf returns the id at the start of a stack trace, or 0 if that has an unknown form.
+func GoroutineOf(stack []byte) uint64 {
 	line := bytes.TrimPrefix(stack, []byte("goroutine "))
 	line, _, _ = bytes.Cut(line, []byte(" "))
 	id, _ := strconv.ParseUint(string(line), 10, 64)

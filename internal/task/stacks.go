@@ -39,7 +39,7 @@ func (s *Stacks) Of(ids ...uint64) string {
 	var own, workers [][]byte
 	startedBy := make(map[uint64][][]byte)
 	for stack := range bytes.SplitSeq(bytes.TrimSpace(allStacks()), []byte("\n\n")) {
-		if slices.Contains(ids, goroutineOf(stack)) {
+		if slices.Contains(ids, GoroutineOf(stack)) {
 			own = append(own, stack)
 		} else if creator := creatorOf(stack); creator != 0 {
 			startedBy[creator] = append(startedBy[creator], stack)
@@ -50,7 +50,7 @@ func (s *Stacks) Of(ids ...uint64) string {
 		delete(startedBy, id) // ids may have it twice
 	}
 	for i := 0; i < len(workers); i++ {
-		workers = append(workers, startedBy[goroutineOf(workers[i])]...)
+		workers = append(workers, startedBy[GoroutineOf(workers[i])]...)
 	}
 	return string(bytes.TrimSpace(appendWorkers(bytes.Join(own, []byte("\n\n")), workers)))
 }
