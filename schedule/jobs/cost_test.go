@@ -104,7 +104,7 @@ func TestListDoesNotTransferKeys(t *testing.T) {
 	})
 }
 
-// A name of v0.3 has no summary.
+// A name may have buckets, but no summary.
 func TestBucketsRevealTheirName(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.put(job.BucketName("billing", "k"), "once 0123456789abcdef")

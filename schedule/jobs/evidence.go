@@ -101,7 +101,7 @@ func (e evidence) isSchedule() bool {
 }
 
 // hasOrphanedRun reports whether the record has a run without a result, whose process does not lead.
-// A record without a writer is from v0.4. A greater token is newer than the holder that was read.
+// A record may lack its writer. A greater token is newer than the holder that was read.
 func (e evidence) hasOrphanedRun() bool {
 	if e.line != nil {
 		_, found := e.line.orphan()

@@ -242,7 +242,7 @@ func TestRequestsWithLongErrors(t *testing.T) {
 func TestListHasAllPages(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		const n = backend.MaxBatch + 1
-		session := must(f.store.Open(ctx, time.Minute, "an earlier release")).Session
+		session := must(f.store.Open(ctx, time.Minute, "web-1")).Session
 		for i := range n {
 			o := must(f.store.Acquire(ctx, session, []string{fmt.Sprint("job-", i)}, backend.Each))[0]
 			note := backend.Note{Version: 1, Text: "tick 1000000000"}
@@ -252,7 +252,7 @@ func TestListHasAllPages(t *testing.T) {
 		if len(all) != n {
 			t.Fatalf("the list has %d jobs, want %d", len(all), n)
 		}
-		if j := all[n-1]; j.Tick.Unix() != 1 || j.Leader != "an earlier release" || j.State != jobs.Unknown {
+		if j := all[n-1]; j.Tick.Unix() != 1 || j.Leader != "web-1" || j.State != jobs.Unknown {
 			t.Errorf("%+v", j)
 		}
 	})

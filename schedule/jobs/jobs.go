@@ -3,8 +3,8 @@
 // its leader step down. The commands simba jobs, simba checkpoint and simba stepdown use it.
 //
 // All calls work through the store, which must have [backend.ExtendedNoteStore]. A leader notices a
-// request within its renew interval, and confirms it. A leader that does not, such as one of an
-// older release, causes a [*NotConfirmedError].
+// request within its renew interval, and confirms it. A leader that does not, such as a frozen
+// one, causes a [*NotConfirmedError].
 package jobs
 
 import (
@@ -45,10 +45,10 @@ type NotConfirmedError struct {
 // Error names the leader and the possible causes.
 func (e *NotConfirmedError) Error() string {
 	if e.Leader == "" {
-		return fmt.Sprintf("simba: the store shows only callers of %q with an older release, which cannot obey", e.Name)
+		return fmt.Sprintf("simba: the store shows no caller of %q that would obey", e.Name)
 	}
-	return fmt.Sprintf("simba: %q is held by %q, which has not confirmed the request: it runs an older release, which cannot obey, "+
-		"or it is frozen, or it holds the name as a lock or without a task", e.Name, e.Leader)
+	return fmt.Sprintf("simba: %q is held by %q, which has not confirmed the request: "+
+		"it is frozen, or it holds the name as a lock or without a task", e.Name, e.Leader)
 }
 
 // Operator makes requests to the jobs of one store. It needs no Close, because each call opens and

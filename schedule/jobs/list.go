@@ -127,7 +127,7 @@ func (r reader) jobsOf(ctx context.Context, name string) ([]Job, error) {
 		return nil, err
 	}
 	if n[name].Text == "" && n[job.SummaryName(name)].Text == "" && n[job.RunsName(name)].Text == "" {
-		buckets, err := r.notes(ctx, job.BucketNames(name)...) // v0.3 writes no summary
+		buckets, err := r.notes(ctx, job.BucketNames(name)...) // a name may have keys, but no summary
 		if err != nil {
 			return nil, err
 		}

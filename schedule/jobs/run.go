@@ -38,7 +38,7 @@ type Request struct {
 
 func requestOf(name string, r job.Request) Request {
 	request := Request{Name: name, ID: r.ID, Tick: time.Unix(0, r.Tick).UTC(), State: "cancelled", Attempt: r.Attempt}
-	if !r.IsCancelled() { // older releases store errors as they are
+	if !r.IsCancelled() { // a stored error may contain secrets
 		request.State, request.Error, request.ExitCode = string(r.State), hide.Text(r.Error), r.Code
 	}
 	return request

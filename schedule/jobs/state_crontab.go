@@ -136,7 +136,7 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 // times wait for the retry of a time.
 func (v *verdict) addLineRetry(c job.Control) {
 	for _, r := range c.Runs {
-		if r.State != job.RequestAccepted || r.After <= 0 || isSkippedRetry(r, c.Skip) { // older releases have no After
+		if r.State != job.RequestAccepted || r.After <= 0 || isSkippedRetry(r, c.Skip) {
 			continue
 		}
 		if due := fromMilli(r.Ended + r.After); v.Next.IsZero() || due.Before(v.Next) || r.By == cronnote.RetryLabel {

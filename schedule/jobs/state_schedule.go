@@ -20,7 +20,7 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	v.LastSuccess, v.LastFailure = fromMoment(r.Success), fromMoment(r.Failure)
 	v.Error, v.FailedBy, v.FailedTick = r.Error, r.FailedBy, fromMoment(r.FailedTick)
 	// The process that deletes the records holds the lease too. A leader would have cleared the mark,
-	// unless it is paused or in its initial delay. v0.12 shows the job as overdue for that moment.
+	// unless it is paused or in its initial delay.
 	isExpired := r.Set != "" && e.pause.Since.IsZero() && now.Sub(fromMoment(max(r.Retired, r.DelayEnd))) >= purge.Retention
 	if r.Retired != 0 && (!e.holder.Held || isExpired) {
 		v.Tick, v.removed = fromMoment(r.Tick), "the set "+r.Set+" does not have it any more"
@@ -92,9 +92,9 @@ func beforeUnwrittenTick(r schedule.Record, last schedule.Moment) schedule.Recor
 func whyOutdated(e evidence, r schedule.Record) string {
 	switch {
 	case r.Volatile && e.holder.Held && r.Writer < e.holder.Token:
-		return "its leader has recorded nothing: it has just begun, or runs an older release"
+		return "its leader has recorded nothing: it may have just begun"
 	case !r.Volatile && (e.record == nil || r.Next != 0 && *e.tick >= r.Next):
-		return "its last tick has no record, as with an older release"
+		return "its last tick has no record"
 	}
 	return ""
 }

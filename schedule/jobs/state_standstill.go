@@ -58,7 +58,7 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 		v.overdue = "a run is due, and no process leads"
 	case e.pause != Pause{}: // its leader may still obey the pause before this one
 		v.doubt = unconfirmedPause
-	case r.When == "": // v0.4 records neither the times nor the slack, so its leader may just be waiting
+	case r.When == "": // the record has neither the times nor the slack, so its leader may just be waiting
 	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumeSeen()).Add(r.Slack)) > startGrace:
 		v.overdue = "a run is due, and its leader has not recorded a start"
 		if delay := describeDelay(e, r, now); delay != "" {
@@ -131,7 +131,7 @@ func timesOf(r schedule.Record, known time.Time) func(time.Time) time.Time {
 	}
 	plan, err := schedule.NewPlan("", r.Cron(), schedule.Options{})
 	return func(t time.Time) time.Time {
-		if err != nil { // v0.4 records no expression
+		if err != nil { // the record has no expression
 			return time.Time{}
 		}
 		tick, _ := plan.Next(schedule.Moment(t.UnixNano()))

@@ -104,13 +104,13 @@ func TestGroupWithoutResultsIsUnknown(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		must(f.start("old").Share("orders", 2, func(context.Context, int, *simba.Term) error { return nil }))
 		time.Sleep(time.Minute)
-		if j := f.wantState("orders", jobs.Unknown); !strings.Contains(j.Reason, "older release") {
+		if j := f.wantState("orders", jobs.Unknown); !strings.Contains(j.Reason, "recorded no result") {
 			t.Errorf("got %+v", j)
 		}
 	})
 }
 
-// beginPeriod writes the record of simba once --per 24h for today, in the format of v0.4.
+// beginPeriod writes the record of simba once --per 24h for today, without a zone.
 func (f *fleet) beginPeriod(name string) (key string) {
 	now := time.Now().UTC()
 	run := job.PeriodRun{Key: job.PeriodKey(now.Truncate(24*time.Hour), 24*time.Hour), At: now, By: "a"}
@@ -181,7 +181,7 @@ func TestPeriodWithoutAResultIsUnknown(t *testing.T) {
 	})
 }
 
-// A leader of v0.4 records only the requested runs of a schedule that is not durable.
+// The store may have only the requested runs of a schedule that is not durable.
 func TestRequestSaysNothingAboutLaterTicks(t *testing.T) {
 	for _, state := range []job.RequestState{job.RequestSucceeded, job.RequestFailed} {
 		inFleet(t, func(t *testing.T, f *fleet) {

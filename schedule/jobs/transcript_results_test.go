@@ -87,8 +87,7 @@ func showError(err error) []string {
 		kinds = append(kinds, "NotConfirmed")
 	}
 	slices.Sort(kinds)
-	const causes = ": it runs an older release, which cannot obey, or it is frozen, " +
-		"or it holds the name as a lock or without a task"
+	const causes = ": it is frozen, or it holds the name as a lock or without a task"
 	text := strings.ReplaceAll(err.Error(), causes, "...")
 	if _, ok := errors.AsType[*simba.NotAcquiredError](err); ok {
 		text, _, _ = strings.Cut(text, " (") // the rest depends on the time of the last attempt

@@ -86,7 +86,6 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 			hint := cmp.Or(suggestJob(ctx, op, args), "; check the name")
 			fmt.Fprintf(os.Stderr, "simba: the store has no other record of %q, and no process leads it%s\n", name, hint)
 		case found[0].Kind == jobs.KindOnce:
-			fmt.Fprintln(os.Stderr, "simba: callers with an older release do not obey a pause")
 			if found[0].Running {
 				fmt.Fprintln(os.Stderr, "simba: a run that is under way goes on")
 			}
