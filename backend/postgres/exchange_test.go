@@ -74,7 +74,7 @@ func TestConcurrentExchanges(t *testing.T) {
 	wg.Wait()
 }
 
-// The next owner receives the token, and then the name alone for programs of revision 0. By then, the
+// The next owner receives the token, and then the name alone. By then, the
 // disk has the handover. Observers receive the name.
 func TestExchangeNotifies(t *testing.T) {
 	s, conn, _ := newTestStore(t)
@@ -91,7 +91,8 @@ func TestExchangeNotifies(t *testing.T) {
 	}
 	for _, want := range [][2]string{
 		{sessionChannel(next), fmt.Sprint(next, " name ", s.Holder("name").Token)},
-		{sessionChannel(next), "name"}, {s.options.observerChannel(), "name"},
+		{sessionChannel(next), "name"}, // without the bare name, v0.16 swallows the next notification of it
+		{s.options.observerChannel(), "name"},
 	} {
 		if n, err := conn.WaitForNotification(s.Ctx); err != nil || [2]string{n.Channel, n.Payload} != want {
 			t.Fatalf("got %+v and the error %v, want %q", n, err, want)

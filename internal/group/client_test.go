@@ -205,6 +205,19 @@ func TestSmallGroupsSpreadOverAllProcesses(t *testing.T) {
 	})
 }
 
+// v0.16 computes different shares beside a member without this flag.
+func TestMemberHoldsTheFlagOfItsSeat(t *testing.T) {
+	withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
+		w := start()
+		w.share("g", 2)
+		time.Sleep(lease)
+		h, err := w.Holders(t.Context(), "g:member:0", "g:0.v2")
+		if err != nil || !h[0].Held || h[1].Session != h[0].Session {
+			t.Errorf("got %+v, %v, want one session with the seat and its flag", h, err)
+		}
+	})
+}
+
 func TestPlainLockThatBlocksAGroupIsNamed(t *testing.T) {
 	for _, name := range []string{"g:3", "g:member:7", "g:join", "g:0.v2"} {
 		withWorkers(t, func(t *testing.T, start func(...simba.Option) *worker) {
