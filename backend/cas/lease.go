@@ -13,7 +13,7 @@ import (
 )
 
 // maxWaiting is the largest number of sessions in the queue of a name. Further ones try again later.
-// The 500 holders of a semaphore wait there to keep plain locks out. Earlier releases can read up to 1,000.
+// The 500 holders of a semaphore wait there to keep plain locks out.
 const maxWaiting = 600
 
 // Acquire implements [backend.Driver].

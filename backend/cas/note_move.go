@@ -18,8 +18,8 @@ import (
 //
 // No note goes back, if reads are current:
 //
-//   - A note in lease/NAME counts before a moved one, even if v0.2 or v0.3 wrote it. Readers look
-//     there first, so they miss no move.
+//   - A note in lease/NAME counts before a moved one. Readers look there first, so they miss
+//     no move.
 //   - A late write fails, because each change of owner changes the record.
 //   - A late move revives nothing; see moveNote. A newer note leaves lease/ only after note/NAME
 //     was replaced or deleted, so the late move either fails or is hidden by the newer note.

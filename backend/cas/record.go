@@ -43,7 +43,7 @@ type leaseRecord struct {
 	// Created says that the record is new, and that Token was not compared with the floor yet.
 	Created bool `json:"created,omitempty"`
 	// Claims counts how often an owner has written the record to find out that it owns the name. So the record changes, even if
-	// versions are hashes, and an earlier release that arrives late has no effect.
+	// versions are hashes, and a delayed request to release the name has no effect.
 	Claims uint64 `json:"claims,omitempty"`
 }
 
@@ -52,7 +52,7 @@ type noteRecord struct {
 	Version uint64 `json:"version"`
 	Text    string `json:"text"`
 	// Expires is the time of the store, in microseconds, from which the note is gone. It is 0 for a
-	// permanent note. Earlier releases drop it when they write the record, and keep the note.
+	// permanent note.
 	Expires  uint64        `json:"expires_us,omitempty"`
 	Lifetime time.Duration `json:"lifetime_ns,omitempty"`
 }

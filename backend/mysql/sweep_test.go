@@ -63,7 +63,7 @@ func TestSweepDuringBackup(t *testing.T) {
 	}
 }
 
-// A user who has grants only on the tables of v0.4 can sweep.
+// A user who has grants only on the tables of revision 2 can sweep.
 func TestSweepWithoutNewGrants(t *testing.T) {
 	url, conn := oldDatabase(t, revision2)
 	grants := []string{"EXECUTE ON *"}

@@ -87,7 +87,7 @@ func TestJournalIsBounded(t *testing.T) {
 	}
 }
 
-// Grants that name the tables of v0.4 keep working during a backup, and the doctor has advice.
+// Grants that lack the table journal keep working during a backup, and the doctor has advice.
 func TestBackupWithoutGrantOnJournal(t *testing.T) {
 	db := server.For(t)
 	url, o := newSchema(t, db)

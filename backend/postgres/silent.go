@@ -15,8 +15,7 @@ import (
 //
 // The leases of Once are silent: callers wait for them only in their queues, so the release of one
 // without a queue notifies no client. A caller whose attempt has failed may be in no queue, and polls
-// instead. If its process is of v0.10 or older, it learns of the release only at its next attempt,
-// within about a renew interval.
+// instead.
 
 // silentRoles are in the names that package job derives for keys, buckets and summaries.
 var silentRoles = []string{":simba.key.", ":simba.once.", ":simba.summary"}

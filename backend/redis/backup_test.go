@@ -60,7 +60,7 @@ func TestBackupIsNoLoss(t *testing.T) {
 		if again := s.MustAcquire(session, "held"); again != token {
 			t.Errorf("%s: the token has changed from %d to %d", name, token, again)
 		}
-		// Earlier releases compare only this field.
+		// The field names the current replication id.
 		if got := s.admin("HGET", s.key("leases"), "#granting"); got != "master_replid:"+s.replication("master_replid") {
 			t.Errorf("%s: #granting is still %v", name, got)
 		}

@@ -52,7 +52,7 @@ var (
 	deletedNote   = backend.NoteWrite{Note: backend.Note{Version: 3}, Delete: true}
 )
 
-// Earlier releases read "VERSION DAY TEXT", and delete a note 400 days after DAY.
+// A permanent note is "VERSION DAY TEXT", and stays whatever its DAY is.
 func TestPermanentNotesStay(t *testing.T) {
 	s := testStore(t)
 	s.admin("HSET", s.key("notes"), "old", "7 10000 from 1997")
@@ -67,8 +67,8 @@ func TestPermanentNotesStay(t *testing.T) {
 	}
 }
 
-// An earlier release does not see a note with a lifetime, so its version can be lower.
-func TestLaterNoteOfEarlierRelease(t *testing.T) {
+// A permanent note may have been stored after one with a lifetime, and with a lower version.
+func TestLaterPermanentNoteWithALowerVersion(t *testing.T) {
 	s := testStore(t)
 	session := s.OpenSession(waitLimit)
 	lease := s.MustAcquireAll(session, "name")[0]

@@ -42,8 +42,8 @@ func (g *group) tasksWork(ctx actor.Context) bool {
 
 // tryBeforeTakingOver begins a trial if the member would grow beyond its capacity, and returns how
 // many partitions it accepts in this look. The flags of the trial make resting members keep the
-// others, even if they run an older release. The member fills its capacity first, or one partition
-// that fails everywhere could be all that it tries.
+// others. The member fills its capacity first, or one partition that fails everywhere could be all
+// that it tries.
 //
 // Tasks that take longer than a trial to fail pass it, so a new member can still get all of them.
 func (g *group) tryBeforeTakingOver(ctx actor.Context, v View, owned map[string][]int) int {

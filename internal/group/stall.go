@@ -9,7 +9,7 @@ import (
 )
 
 // After a stall, a member rests by the rule of package recovery (R73), and at least as long as after
-// ordinary failures. It shows that with the same flags, so older releases respect it.
+// ordinary failures. It shows that with the same flags.
 
 // stalls is what a member knows about stalls in its group.
 type stalls struct {

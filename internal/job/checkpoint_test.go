@@ -81,7 +81,7 @@ func TestUnknownSave(t *testing.T) {
 }
 
 // TestCheckpointOfDurableSchedule: the checkpoint stays with the name, and the note of the name
-// keeps the only form that older versions read.
+// has only the tick.
 func TestCheckpointOfDurableSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, name := newStore(), strings.Repeat("n", backend.MaxName)

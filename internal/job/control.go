@@ -26,10 +26,10 @@ type Control struct {
 	StepDown  StepDown     `json:"stepdown,omitzero"`  // the last such request
 	Runs      []Request    `json:"runs,omitempty"`     // the oldest first
 
-	// Resumed is when an operator has ended the last pause, or 0. v0.4 drops the field.
+	// Resumed is when an operator has ended the last pause, or 0.
 	Resumed int64 `json:"resumed,omitempty"`
 	// Skip is the time of the last resume that has skipped the missed runs, or 0. Ticks and retries
-	// of ticks that were due by then get no run. v0.4 ignores the field, and drops it.
+	// of ticks that were due by then get no run.
 	Skip int64 `json:"skip,omitempty"`
 }
 
@@ -69,8 +69,7 @@ type StepDown struct {
 	Until    int64         `json:"until,omitempty"`
 	Obeyed   uint64        `json:"obeyed,omitempty"` // the token of the last leader that has confirmed it
 
-	// Now cancels the run without its drain. It may be set after the confirmation. v0.4 ignores the
-	// field, and drops it.
+	// Now cancels the run without its drain. It may be set after the confirmation.
 	Now bool `json:"now,omitempty"`
 }
 

@@ -14,21 +14,20 @@ type Request struct {
 	Token     uint64 `json:"token,omitempty"`     // of the leader, while the request is started
 	Adopted   bool   `json:"adopted,omitempty"`   // an earlier leader has started the attempt
 
-	Began int64  `json:"at,omitempty"`    // when the first attempt began, in seconds; v0.4 drops it
+	Began int64  `json:"at,omitempty"`    // when the first attempt began, in seconds
 	Ended int64  `json:"ended,omitempty"` // when the last attempt with a result ended, if known
 	Code  int    `json:"code,omitempty"`  // its exit code, if it was a command
 	Error string `json:"error,omitempty"` // the start of its error
 
 	// After is the pause that the last attempt with a result has chosen instead of the back-off, in
-	// milliseconds, or 0. For a line of simba cron --failover, it is the back-off. v0.8 ignores the
-	// field, and drops it.
+	// milliseconds, or 0. For a line of simba cron --failover, it is the back-off.
 	After int64 `json:"after,omitempty"`
 
 	// Deaths counts the attempts that have died. A line of simba cron --failover uses its record.
 	Deaths Deaths `json:"deaths,omitzero"`
 
 	// Finishing is the token of the leader whose attempt was under way at the cancellation, until
-	// that attempt ends. v0.4 drops the field.
+	// that attempt ends.
 	Finishing uint64 `json:"finishing,omitempty"`
 }
 
@@ -51,8 +50,7 @@ func (r Request) IsOpen() bool {
 }
 
 // A cancelled request is stored as a failed one with this code and error, and without an end.
-// v0.4 keeps these fields, starts no further attempt, and shows neither a success nor a failure of
-// the job. It would report a new state as a success.
+// It counts as neither a success nor a failure of the job.
 const (
 	cancelledCode  = -1
 	cancelledError = "cancelled"

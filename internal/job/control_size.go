@@ -7,14 +7,13 @@ import (
 	"github.com/simba-go/simba/backend"
 )
 
-// MaxID is the greatest id that operators give to a pause or a request. Those of v0.4 are longer.
+// MaxID is the greatest id that operators give to a pause or a request. Stored ids may be greater.
 const MaxID = math.MaxUint32
 
 // answerSize is the room that operators leave for a confirmation and the fields of a started run.
 const answerSize = 241
 
-// HasRoom reports whether the answers of leaders still fit into the note. A leader of v0.4 drops
-// the last request if its answer does not fit.
+// HasRoom reports whether the answers of leaders still fit into the note.
 func (c Control) HasRoom() bool {
 	return len(encode(c.withoutAnswers())) <= backend.MaxNote-answerSize
 }
@@ -133,7 +132,7 @@ func (c *Control) shortenResults() bool {
 	switch {
 	case longest >= 0 && len(results) <= keptResults:
 		c.Runs[longest].Error = Shorten(c.Runs[longest].Error, len(c.Runs[longest].Error)/2)
-	case cancelled >= 0: // only v0.4 shows this error, and an operator may wait for each of them
+	case cancelled >= 0: // the code marks a cancellation, and an operator may wait for each of them
 		c.Runs[cancelled].Error = ""
 	case len(results) > 0:
 		c.Runs = slices.Delete(c.Runs, results[0], results[0]+1)

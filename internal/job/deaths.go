@@ -10,7 +10,7 @@ import (
 // Deaths counts the runs of a job whose process has died during the run. The job may be the cause,
 // for example by using up the memory, and quick retries would then kill one replica after another.
 //
-// It is a stored format. v0.12 ignores it, and drops it when it writes, so the count begins again.
+// It is a stored format.
 type Deaths struct {
 	InRow  int `json:"row,omitempty"`    // since the last run that has returned, across ticks
 	Total  int `json:"total,omitempty"`  // for the current tick or request

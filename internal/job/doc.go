@@ -45,7 +45,7 @@
 //	checkpoint.go              checkpoints
 //	deaths.go                  [Deaths], in the record of a schedule and in a request
 //	copy.go                    the mark of an unfinished copy
-//	kept.go, bucket.go         the record of a completed key, and the lists of v0.16
+//	kept.go, bucket.go         the record of a completed key, and the lists of fingerprints
 //	format_summary.go          [Summary]
 //	format_starts.go           [Starts]
 //	format_period.go           the runs of a job with a period

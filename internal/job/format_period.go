@@ -14,7 +14,7 @@ type PeriodRun struct {
 	Key  string    `json:"key"`            // see [PeriodKey]
 	At   time.Time `json:"at"`             // in the zone of the periods
 	By   string    `json:"by"`             // the label of the process
-	Zone string    `json:"zone,omitempty"` // the name of that zone; older versions omit it
+	Zone string    `json:"zone,omitempty"` // the name of that zone; it may be missing
 	// Since is the start of the first period of those that lead up to this one without a gap. It is
 	// zero if the period before had no run.
 	Since time.Time `json:"since,omitzero"`

@@ -12,10 +12,10 @@ import (
 const recentName = RequestsName + ":simba.recent"
 
 // recent lists the controls of consecutive announcements. It is a stored format: "recent", the
-// version of the last announcement, and a short hash of each control, the oldest first. Operators
-// of v0.4 do not write it, so it may lack announcements.
+// version of the last announcement, and a short hash of each control, the oldest first. It may lack
+// announcements.
 //
-// It is not in the note of [RequestsName], whose whole text v0.4 takes for a name.
+// It is not in the note of [RequestsName], whose whole text is one name.
 type recent struct {
 	version uint64
 	hashes  []string

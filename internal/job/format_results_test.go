@@ -59,7 +59,7 @@ func TestSummaryAddsResults(t *testing.T) {
 	}
 }
 
-// The records of v0.4 have no zone, but show their periods.
+// A record without a zone still shows its period.
 func TestPeriodOfARun(t *testing.T) {
 	for value, want := range map[Value]string{
 		`{"key":"2027-01-31T20:30:00_24h0m0s","at":"2027-01-31T20:31:00+01:00"}`: "2027-01-31T19:30:00Z 24h0m0s",

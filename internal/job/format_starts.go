@@ -6,8 +6,7 @@ import "encoding/json"
 func StartsName(name string) string { return derive(name, "starts") }
 
 // Starts counts the starts of a task that have died with their process. Only a task with
-// simba.CrashBackoff has it. It is a stored format, which v0.13 neither reads nor writes. Times are
-// milliseconds since 1970.
+// simba.CrashBackoff has it. It is a stored format. Times are milliseconds since 1970.
 type Starts struct {
 	Token  uint64 `json:"token"`            // of the term that has written it
 	Began  int64  `json:"began,omitempty"`  // when that term has started the task; 0 once it has survived

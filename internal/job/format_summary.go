@@ -15,7 +15,7 @@ func SummaryName(name string) string { return derive(name, "summary") }
 func IsSummaryName(lease string) bool { return strings.Contains(lease, SummaryName("")) }
 
 // Summary has the last results of a name of Once, or of a task, for operators. It is
-// a stored format. Times are milliseconds since 1970. Older versions keep only the first four fields.
+// a stored format. Times are milliseconds since 1970.
 // Sent to the actor from [NewSummarizer], it adds a result.
 type Summary struct {
 	Name    string `json:"name"`              // the argument of Once, the task, the partition or the group
@@ -37,11 +37,11 @@ type Summary struct {
 
 	// Previous is when a task failed before Failure, or 0.
 	Previous int64 `json:"previous,omitempty"`
-	// Lasted is for how many milliseconds the task had run at Failure, or 0. v0.14 drops it.
+	// Lasted is for how many milliseconds the task had run at Failure, or 0.
 	Lasted int64 `json:"lasted,omitempty"`
 	// Restarted is since when a failed task runs again under Token, while it is on probation.
 	Restarted int64 `json:"restarted,omitempty"`
-	// Next is when the task starts, if Failure is the beginning of its pause after deaths. v0.13 drops it.
+	// Next is when the task starts, if Failure is the beginning of its pause after deaths.
 	Next int64 `json:"next,omitempty"`
 	// Runs says that the task was running at its last result. It is not stored.
 	Runs bool `json:"-"`

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"strconv"
 	"strings"
 	"testing"
 
@@ -33,19 +32,7 @@ func TestStoredFormat(t *testing.T) {
 	}
 }
 
-// parseCompletionV04 is ParseCompletion of v0.4.
-func parseCompletionV04(text string) (c Completion, complete bool) {
-	rest, complete := strings.CutPrefix(text, "done ")
-	if !complete {
-		return c, false
-	}
-	at, by, _ := strings.Cut(rest, " ")
-	c.AtMilli, _ = strconv.ParseInt(at, 10, 64)
-	c.By = by
-	return c, true
-}
-
-// FuzzResults: a record with any result fits and reads back, and is complete for v0.4.
+// FuzzResults: a record with any result fits and reads back.
 func FuzzResults(f *testing.F) {
 	for _, size := range []int{0, 1, MaxResult, MaxResult + 1} {
 		f.Add(strings.Repeat(" ", size), "web-1 a:b")
@@ -57,9 +44,6 @@ func FuzzResults(f *testing.F) {
 		got, complete := ParseCompletion(text)
 		if !complete || got.AtMilli != want.AtMilli || got.Outcome != want.Outcome || len(text) > backend.MaxNote {
 			t.Errorf("the record %q reads as %+v", text, got)
-		}
-		if old, complete := parseCompletionV04(text); !complete || old != (Completion{By: got.By}) {
-			t.Errorf("v0.4 reads the record %q as %+v, %t", text, old, complete)
 		}
 	})
 }

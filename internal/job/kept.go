@@ -13,7 +13,7 @@ import (
 // format: "done", the milliseconds since 1970, and the label.
 //
 // A result follows the milliseconds: ":" and the value in base64, or ":!" and the size of a value
-// that was too large. v0.4 reads such a key as complete, with the right label and without a time.
+// that was too large.
 type Completion struct {
 	AtMilli int64   // by the wall clock of the process
 	By      string  // the label of its client

@@ -36,7 +36,7 @@ func (s *store) link(delay time.Duration) *link {
 	return &link{store: s, delay: delay, pool: make(chan struct{}, 4)}
 }
 
-// bothKinds runs a test on a store with extended notes, and on one that was written for v0.3.
+// bothKinds runs a test on a store with extended notes, and on one with only basic notes.
 func bothKinds(t *testing.T, test func(t *testing.T, basic bool)) {
 	for name, basic := range map[string]bool{"extended": false, "basic": true} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, basic) }) })

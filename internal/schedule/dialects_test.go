@@ -46,7 +46,7 @@ func TestErrorsRecogniseLinesOfAWS(t *testing.T) {
 	}
 }
 
-// v0.9 reads the expression in a record, and refuses seven fields.
+// A year of * is not stored in the record.
 func TestAnyYearLeavesTheRecordUnchanged(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		const line = "TZ=UTC 0 0 3 * * ?"

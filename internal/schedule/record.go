@@ -12,11 +12,11 @@ import (
 )
 
 // Record says how the runs of a schedule have ended. It is a stored format: JSON in the note of a
-// second lease, because older versions accept nothing but a tick in the note of the schedule's name.
-// A moment is zero if there is none. Older versions drop the optional fields when they write.
+// second lease, because the note of the schedule's name holds nothing but a tick.
+// A moment is zero if there is none.
 //
-// A record without a result means an interrupted run only if its tick was written. If v0.2 has
-// written a later tick, that one supersedes the record.
+// A record without a result means an interrupted run only if its tick was written. A later tick
+// without a record supersedes it.
 type Record struct {
 	Plan string `json:"plan"` // identifies the times from which Next follows
 	Next Moment `json:"next"` // the first tick whose run has not begun
@@ -36,17 +36,17 @@ type Record struct {
 	RetryAt Moment `json:"retry"`   // when the next attempt for Tick is due
 
 	// RetryAfter is the pause that the last run has chosen instead of the back-off. It is stored only
-	// with RetryAt. v0.8 ignores the field, so it waits no longer than the back-off.
+	// with RetryAt.
 	RetryAfter time.Duration `json:"after,omitempty"`
 
 	// Handovers counts the attempts for Tick that a handover has stopped. They do not count towards
-	// the limit. Older versions ignore the field.
+	// the limit.
 	Handovers int `json:"handovers,omitempty"`
 
 	// Deaths counts the runs of ticks that have died, if Reliable has chosen the retries.
 	Deaths job.Deaths `json:"deaths,omitzero"`
 	// Closing identifies the attempt of a tick or request whose process is shutting down, so that its
-	// loss is no death. v0.13 ignores the field, and drops it.
+	// loss is no death.
 	Closing string `json:"closing,omitempty"`
 
 	Unfinished Moment `json:"unfinished"` // the first tick since the last success
@@ -77,7 +77,7 @@ type Record struct {
 	Last Moment `json:"last,omitempty"`
 
 	// Pending says that the schedule is durable, but no leader has got through its initial delay. Such
-	// a record is also Volatile, so older versions list the job. Next is the first tick that it has had.
+	// a record is also Volatile. Next is the first tick that it has had.
 	Pending bool `json:"pending,omitempty"`
 	// DelayEnd is when the initial delay of the last leader ends, if it was in one at its last write.
 	DelayEnd Moment `json:"delay,omitempty"`
@@ -128,14 +128,12 @@ func (r *Record) describeTimes(p *Plan) {
 	if p.calendar != nil {
 		r.When, r.Zone = strings.Join(strings.Fields(p.when.line), " "), p.calendar.zoneName
 		if _, fields := splitLine(r.When); hasAnyYear(fields) {
-			r.When = strings.TrimSuffix(r.When, " *") // v0.9 cannot read a year
+			r.When = strings.TrimSuffix(r.When, " *") // any year is the default
 		}
 	}
 }
 
 // Cron returns the times of a record with a cron expression. Programs do not use it.
-//
-// v0.8 refuses an expression with seconds, so it shows only the ticks that the record names.
 func (r Record) Cron() When {
 	if _, fields := splitLine(r.When); len(fields) == len(cronFields)+1 {
 		return CronWithSeconds(r.When, r.Zone)
@@ -192,7 +190,7 @@ func (p *Plan) identify() string {
 	fmt.Fprintln(h, p.when.interval)
 	if c := p.calendar; c != nil {
 		fmt.Fprintln(h, c.minutes, c.hours, c.days, c.months, c.weekdays, c.eitherDay, c.every, c.zoneName)
-		if c.seconds != onlySecondZero { // the five fields of older versions keep their value
+		if c.seconds != onlySecondZero { // an expression of five fields keeps its stored hash
 			fmt.Fprintln(h, "seconds", c.seconds)
 		}
 		for _, d := range c.relative {

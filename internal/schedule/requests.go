@@ -10,7 +10,7 @@ import (
 )
 
 // requests writes the attempts of requested runs to the job's control. They are not in the [Record],
-// which older versions rewrite without the fields that they do not know.
+// because an operator must be able to withdraw or cancel a request.
 //
 // Invariant: an attempt is claimed with the term's token before it begins, so no later leader repeats
 // it unknowingly. Its result replaces only a claim with that token.

@@ -38,7 +38,7 @@ func ticks(ctx context.Context, c config, s *store, _ library) (figures, error) 
 }
 
 // oneTick returns the time from the start of new schedules, which are due immediately, to the last
-// of their runs. It uses only what v0.2 has, so that it can measure that release too.
+// of their runs.
 func oneTick(ctx context.Context, store simba.Store, schedules int) (took time.Duration, warnings int64, err error) {
 	var count atomic.Int64
 	client, err := simba.Open(ctx, store, simba.WithLogger(slog.New(warningCounter{slog.DiscardHandler, &count})))

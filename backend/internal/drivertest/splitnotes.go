@@ -54,17 +54,17 @@ func (o *NoteOwner) ReleaseAndSweep() {
 	}
 }
 
-// SplitNotes is a store that keeps permanent notes where v0.3 does, and the others elsewhere. Its
+// SplitNotes is a store that keeps permanent notes in one place, and the others elsewhere. Its
 // functions access the data directly.
 type SplitNotes struct {
 	Driver         backend.Driver                  // with extended notes
 	ReadPermanent  func(name string) (json string) // "" if there is none
-	WritePermanent func(name, json string)         // creates it, as v0.3 would
+	WritePermanent func(name, json string)         // creates it, without a change of the others
 	DeleteTimed    func(name string)               // deletes only the note, as an operator would
 	Timed          func() int                      // counts the records that belong to single timed notes
 }
 
-// RunSplitNotes checks such a store beside processes of v0.3, and after an operator's changes.
+// RunSplitNotes checks such a store after direct changes of its data, as by an operator.
 func RunSplitNotes(t *testing.T, open func(t *testing.T) SplitNotes) {
 	one, two := backend.Note{Version: 1, Text: "one"}, backend.Note{Version: 2, Text: "two"}
 	for name, check := range map[string]func(t *testing.T, s SplitNotes, o *NoteOwner){

@@ -1,7 +1,7 @@
 -- The keys of notes. No script for sessions or leases uses them.
 --
--- Hash: name -> "VERSION DAY TEXT", the notes without a lifetime. Earlier releases know only this
--- key, and delete a note 400 days after DAY, so these scripts write a day that never comes.
+-- Hash: name -> "VERSION DAY TEXT", the notes without a lifetime. DAY has no effect. These
+-- scripts write a day that never comes.
 local NOTES = PREFIX .. 'notes'
 -- Hash: name -> "VERSION END TEXT", the notes with a lifetime. A deleted note has the END 0. A write
 -- to this key deletes the record in NOTES, so a record in NOTES is always the newer one. The outdated

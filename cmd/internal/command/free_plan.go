@@ -109,7 +109,8 @@ func (p freePlan) commandsForSlots() string {
 	return text.String()
 }
 
-// further returns the names that go with the leases of the holders.
+// further returns the leases that the plan may take in addition to those in holders: shared, unless
+// it is among them, and queues.
 func (p freePlan) further() []string {
 	if p.shared == "" || slices.Contains(namesOf(p.holders), p.shared) {
 		return p.queues

@@ -24,7 +24,7 @@ func withRelatedHolders(ctx context.Context, c *connection, holders []simba.Hold
 
 // readWritersLeases returns the holders of the queues and signs of names. It reports false after an
 // error, or if a name may have held slots: one of the first is held, or a queue has a note. A
-// read-write lock gets that before it has further slots, and a semaphore has it from v0.16.
+// read-write lock gets that before it has further slots, and so does a semaphore in v0.16.
 func readWritersLeases(ctx context.Context, c *connection, names []string) ([]simba.Holder, bool) {
 	store, ok := c.store.(backend.ExtendedNoteStore)
 	if !ok {

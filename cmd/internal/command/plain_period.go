@@ -70,7 +70,8 @@ func (r *onceRunner) withPlainKey(ctx context.Context, once func(plainComplete b
 }
 
 // ranUnderPlainKey reports whether the run that has completed the plain key belongs to this period.
-// It does not if a crontab has several lines for the name, at different times. v0.3 saves no start.
+// It does not if a crontab has several lines for the name, at different times.
+// The start of that run may not be stored.
 func (r *onceRunner) ranUnderPlainKey(ctx context.Context) bool {
 	last, err := loadPeriodRun(ctx, r.conn, r.name)
 	if err != nil || last.Key == r.key {

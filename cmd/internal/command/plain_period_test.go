@@ -46,7 +46,7 @@ func TestAddingPeriodStartRepeatsNoRun(t *testing.T) {
 		}
 		return code == 127
 	}
-	// oldLine runs for a minute, and saves no start, like v0.3.
+	// oldLine runs for a minute, and saves no start.
 	oldLine := func(e *localEnv, result error) {
 		go e.client("old").Once(e.t.Context(), "x", plain, func(context.Context, *simba.Term) error {
 			time.Sleep(time.Minute)

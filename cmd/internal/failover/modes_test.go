@@ -13,7 +13,8 @@ import (
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
-// spread runs a line as a process without --failover does. One of an older release does not wait.
+// spread runs a line as a process without --failover does. Unless waits is set, it does not
+// wait for a process with --failover.
 func (c *cluster) spread(name string, waits bool, e entry) *machine {
 	m := c.connect(name)
 	set, err := m.client.ScheduleSet("shop")

@@ -38,7 +38,7 @@ const (
 // listBlockers returns blockers as JSON. $1 is the lock key, $2 the table, $3 the xmax of the row
 // and $4 its slot. A transaction that waits for a lock is not idle, and may be a further waiter.
 //
-// Rows share 32 slots, and v0.5 announces none. So in a view, after a released savepoint, or with
+// Rows share 32 slots. So in a view, after a released savepoint, or with
 // several locks on a row, a Column can also end an idle transaction with a lower token that has a
 // different row.
 var listBlockers = fmt.Sprintf(`SELECT COALESCE(json_agg(b), '[]')::text FROM (

@@ -222,8 +222,9 @@ func (w *Watcher) beginQuietTime(names []string, now actor.Instant) *quietTime {
 	return q
 }
 
-// postponedBy counts c as suppressed, and makes it due again at the end of q. A limit in the log
-// would drop its report, and so could hide a deadlock behind a queue that is only long.
+// postponedBy returns c with its report moved to the end of q, and counts it as suppressed. The
+// report is postponed and not dropped: c may be in a deadlock, even if the call that was just
+// reported for the same name only waits in a long queue.
 func (c call) postponedBy(q *quietTime) call {
 	if !c.suppressed {
 		q.suppressed++

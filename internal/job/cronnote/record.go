@@ -46,7 +46,7 @@ type Runner struct {
 	By      string          `json:"by"`      // its label
 	Tick    schedule.Moment `json:"tick"`    // of the oldest of those runs
 	// Closing says that the process is shutting down, so that its loss is no death of a reliable
-	// line. v0.13 ignores the field, and drops it.
+	// line.
 	Closing bool `json:"closing,omitempty"`
 }
 

@@ -144,7 +144,7 @@ func TestEntryWithAnOldMarkLosesNothingIfAProcessHasIt(t *testing.T) {
 	}
 }
 
-// Like v0.12, the process with the entries renews no mark, because it cannot list notes.
+// The process with the entries renews no mark, because it cannot list notes.
 func TestProcessesWithDifferentListsLoseNothing(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		list := []simba.ScheduleEntry{c.daily("a"), c.entry("b", "@never")}

@@ -22,8 +22,8 @@ import (
 const Retention = 30 * 24 * time.Hour
 
 // A process may have a job without leading it, so that the mark stays: its entry is invalid, or it
-// is a standby of cron --failover with a different file. It then renews the mark. v0.12 does not,
-// so such a job loses its last results and its source, but no run.
+// is a standby of cron --failover with a different file. It then renews the mark. If that fails,
+// the job loses its last results and its source, but no run.
 const (
 	renewalAge = Retention / 2
 	renewedAge = 24 * time.Hour // old enough for the job to count as a new one, as before

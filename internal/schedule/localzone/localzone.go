@@ -30,7 +30,7 @@ func Name() (name, warning string, err error) {
 	if name := search(local, now); name != "" {
 		return name, "this machine's time zone has no name, so jobs follow " + name + ", which has the same clock", nil
 	}
-	// v0.9 starts with UTC if a mount has replaced this file, so that must not be an error.
+	// A mount of /etc/localtime can replace this file. The jobs must still start, so they follow UTC.
 	if mounted, err := time.LoadLocation("Etc/UTC"); err == nil && SameClock(mounted, local, now) {
 		return "UTC", "cannot find the name of the zone in /etc/localtime, so jobs follow UTC and not the local time", nil
 	}

@@ -125,7 +125,7 @@ func (c *census) take(ctx actor.Context) {
 		return
 	}
 	config := lock.Config{Names: []string{c.seats[c.next].Name}, Session: c.Env.Session, Sink: c.LockSink}
-	if c.Session.Load().ExtendedNotes { // v0.16 makes no plan while a seat lacks its mark
+	if hasQueues(c.Session.Load()) { // v0.16 makes no plan while a seat lacks its mark
 		config.Names = append(config.Names, job.SeatMarkName(c.Name, c.next))
 	}
 	c.trying = ctx.Spawn("seat "+c.Name, lock.New(config))

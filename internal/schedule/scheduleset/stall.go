@@ -9,9 +9,8 @@ import (
 )
 
 // After a stall, a process rests by the rule of package recovery (R73). It gives up its seat, so the
-// others offer it nothing, even if they run an older release. It still contends for all jobs, because
-// it may be the only one left, but its schedules pass each new term on once. For its trial, it has a
-// seat until one job has arrived.
+// others offer it nothing. It still contends for all jobs, because it may be the only one left, but
+// its schedules pass each new term on once. For its trial, it has a seat until one job has arrived.
 //
 // These cases delay or unbalance work, but give no job two leaders:
 //

@@ -43,10 +43,14 @@ type (
 	movesDue   struct{}
 )
 
-// needsPlan reports whether the order of the queues matters. Stores with extended notes have queues.
+// needsPlan reports whether the order of the queues matters.
 func (s *set) needsPlan() bool {
-	return len(s.members) > fewMembers && s.Session.Load().ExtendedNotes
+	return len(s.members) > fewMembers && hasQueues(s.Session.Load())
 }
+
+// hasQueues reports whether the store is assumed to pass a released lease to its first waiter. A
+// store does not declare that, so extended notes stand for it: each built-in store has both.
+func hasQueues(v *session.Snapshot) bool { return v.ExtendedNotes }
 
 // restartSteering is called when the members have changed.
 func (s *set) restartSteering() {

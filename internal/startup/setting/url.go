@@ -9,8 +9,8 @@ import (
 
 // StoreURL trims the URL of a store, and the path of a SQLite file, in which it also expands ~.
 //
-// Earlier releases took such a path literally. If that file exists, other processes may be using it,
-// so StoreURL returns url unchanged, with a warning for the log.
+// If a file with the literal path exists, it may have leases and job records, so StoreURL returns
+// url unchanged, with a warning for the log.
 func StoreURL(url string) (clean, warning string) {
 	clean = Trim(url)
 	path, ok := sqlitePath(clean)
