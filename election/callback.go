@@ -105,7 +105,7 @@ func (e *election) callbackRefused(ctx actor.Context, m CallbackRefused) {
 	}
 	e.callbacks.refused = m.Term
 	e.nextCallback(ctx)
-	if e.machine.Allows(StepDownAsked) {
+	if e.machine.Allows(stepDownAsked) {
 		e.stepDown(ctx, StepDown{Cooldown: e.Params.Lease})
 	}
 	if e.machine.State() == SteppingDown {

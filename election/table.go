@@ -36,18 +36,18 @@ type Event uint8
 
 // The events.
 const (
-	// Win: the election won a term.
-	Win Event = iota
-	// Lose: the term ended involuntarily.
-	Lose
-	// StepDownAsked: StepDown was called, or a policy or a failed callback has the same effect.
-	StepDownAsked
-	// StopAsked: Stop was called, or a policy has the same effect.
-	StopAsked
-	// HandedOver: the handover is complete, and the election contends again.
-	HandedOver
-	// HandedOverToStop: the handover is complete, and the election has stopped.
-	HandedOverToStop
+	// win: the election won a term.
+	win Event = iota
+	// lose: the term ended involuntarily.
+	lose
+	// stepDownAsked: StepDown was called, or a policy or a failed callback has the same effect.
+	stepDownAsked
+	// stopAsked: Stop was called, or a policy has the same effect.
+	stopAsked
+	// handedOver: the handover is complete, and the election contends again.
+	handedOver
+	// handedOverToStop: the handover is complete, and the election has stopped.
+	handedOverToStop
 )
 
 // String returns the name that diagrams and errors use.
@@ -57,15 +57,15 @@ func (e Event) String() string {
 
 // Table is the election's state machine.
 var Table = actor.NewTable("election", Candidate,
-	actor.Row[Status, Event]{From: []Status{Candidate}, On: Win, To: Leader},
-	actor.Row[Status, Event]{From: []Status{Candidate}, On: StepDownAsked, To: Candidate},
-	actor.Row[Status, Event]{From: []Status{Candidate}, On: StopAsked, To: Stopped},
-	actor.Row[Status, Event]{From: []Status{Leader}, On: Lose, To: Candidate},
-	actor.Row[Status, Event]{From: []Status{Leader}, On: StepDownAsked, To: SteppingDown},
-	actor.Row[Status, Event]{From: []Status{Leader}, On: StopAsked, To: SteppingDown},
-	actor.Row[Status, Event]{From: []Status{SteppingDown}, On: StepDownAsked, To: SteppingDown},
-	actor.Row[Status, Event]{From: []Status{SteppingDown}, On: StopAsked, To: SteppingDown},
-	actor.Row[Status, Event]{From: []Status{SteppingDown}, On: HandedOver, To: Candidate},
-	actor.Row[Status, Event]{From: []Status{SteppingDown}, On: HandedOverToStop, To: Stopped},
-	actor.Row[Status, Event]{From: []Status{Stopped}, On: StopAsked, To: Stopped},
+	actor.Row[Status, Event]{From: []Status{Candidate}, On: win, To: Leader},
+	actor.Row[Status, Event]{From: []Status{Candidate}, On: stepDownAsked, To: Candidate},
+	actor.Row[Status, Event]{From: []Status{Candidate}, On: stopAsked, To: Stopped},
+	actor.Row[Status, Event]{From: []Status{Leader}, On: lose, To: Candidate},
+	actor.Row[Status, Event]{From: []Status{Leader}, On: stepDownAsked, To: SteppingDown},
+	actor.Row[Status, Event]{From: []Status{Leader}, On: stopAsked, To: SteppingDown},
+	actor.Row[Status, Event]{From: []Status{SteppingDown}, On: stepDownAsked, To: SteppingDown},
+	actor.Row[Status, Event]{From: []Status{SteppingDown}, On: stopAsked, To: SteppingDown},
+	actor.Row[Status, Event]{From: []Status{SteppingDown}, On: handedOver, To: Candidate},
+	actor.Row[Status, Event]{From: []Status{SteppingDown}, On: handedOverToStop, To: Stopped},
+	actor.Row[Status, Event]{From: []Status{Stopped}, On: stopAsked, To: Stopped},
 )

@@ -1,4 +1,6 @@
 // Package lock is part of Simba's engine; programs use simba.Client.WithLock or Lock instead.
+// Its API promises nothing: it serves package simba and the simulator, and may change in any
+// release.
 //
 // It is the actor behind a lock: it acquires one term of a name, or one term of each of several
 // names together, and never contends again after that. The root package starts one actor for each
@@ -136,7 +138,7 @@ func (l *lock) handle(ctx actor.Context, msg actor.Message) {
 	case *actor.Request:
 		l.request(ctx, m)
 	case session.Done: // the answer to session.Join
-		if l.machine.State() == Waiting {
+		if l.machine.State() == waiting {
 			ctx.Send(l.Session, session.Contend{Name: l.Names[0], Candidacy: candidacy, Once: l.once, Report: true, Plain: l.Plain})
 		}
 	case *session.InUseError, *session.ClosedError:
@@ -154,7 +156,7 @@ func (l *lock) handle(ctx actor.Context, msg actor.Message) {
 	case session.Released:
 		l.released(m)
 	case actor.Stopping:
-		if l.machine.State() != Over {
+		if l.machine.State() != over {
 			l.Abort(ctx)
 		}
 	}
@@ -202,7 +204,7 @@ func firstHeld(holders []backend.Holder) (backend.Holder, bool) {
 // won gives the terms to the caller of Acquire. If the lock has given up before the win arrives,
 // its actor has stopped, and the session releases the leases when it handles [session.Leave].
 func (l *lock) won(ctx actor.Context, m session.Won) {
-	l.machine.Apply(ctx, Win)
+	l.machine.Apply(ctx, win)
 	l.terms = append(l.terms, m.Terms...)
 	if !l.isQuiet() {
 		for _, t := range m.Terms {
@@ -225,7 +227,7 @@ func (l *lock) answerAcquire(ctx actor.Context, answer actor.Message) {
 // caller wants only one. An attempt that reports neither a holder nor an error does not count: it
 // overlapped with a release by this client.
 func (l *lock) notWon(ctx actor.Context, m session.NotWon) {
-	if l.machine.State() != Waiting {
+	if l.machine.State() != waiting {
 		return
 	}
 	_, held := firstHeld(m.Holders)
@@ -250,7 +252,7 @@ func (l *lock) termLost(ctx actor.Context, m session.TermLost) {
 	l.terms = slices.Delete(l.terms, i, i+1)
 	l.Sink(observe.Revoked{Name: m.Term.Name(), Token: m.Term.Token(), Reason: m.Reason})
 	if len(l.terms) == 0 {
-		l.machine.Apply(ctx, LastTermLost)
+		l.machine.Apply(ctx, lastTermLost)
 		l.leave(ctx)
 	}
 }
@@ -259,13 +261,13 @@ func (l *lock) termLost(ctx actor.Context, m session.TermLost) {
 // still waits, it gets answer.
 func (l *lock) end(ctx actor.Context, answer actor.Message) {
 	switch l.machine.State() {
-	case Waiting:
-		l.machine.Apply(ctx, GiveUp)
+	case waiting:
+		l.machine.Apply(ctx, giveUp)
 		// Leave first, so that the caller can join the names again as soon as it has the answer.
 		l.leave(ctx)
 		l.answerAcquire(ctx, answer)
-	case Held:
-		l.machine.Apply(ctx, ReleaseAsked)
+	case held:
+		l.machine.Apply(ctx, releaseAsked)
 		for _, t := range l.terms {
 			l.releaseTerm(ctx, t)
 		}
@@ -308,10 +310,10 @@ func (l *lock) released(m session.Released) {
 // stopWhenOver answers the callers of Release and stops the actor when the lock is OVER. Later
 // requests are answered with [actor.Unanswered] by the runtime.
 func (l *lock) stopWhenOver(ctx actor.Context) {
-	if l.machine.State() == Releasing && len(l.releasing) == 0 {
-		l.machine.Apply(ctx, AllReleased)
+	if l.machine.State() == releasing && len(l.releasing) == 0 {
+		l.machine.Apply(ctx, allReleased)
 	}
-	if l.machine.State() != Over {
+	if l.machine.State() != over {
 		return
 	}
 	var answer actor.Message = session.Done{}

@@ -8,14 +8,14 @@ import (
 type State uint8
 
 const (
-	// Waiting means that the lock contends for its names.
-	Waiting State = iota
-	// Held means that at least one of the lock's terms has not ended.
-	Held
-	// Releasing means that the terms have ended, but the store has not confirmed all releases yet.
-	Releasing
-	// Over is final: a lock never has a second term of a name (R34).
-	Over
+	// waiting means that the lock contends for its names.
+	waiting State = iota
+	// held means that at least one of the lock's terms has not ended.
+	held
+	// releasing means that the terms have ended, but the store has not confirmed all releases yet.
+	releasing
+	// over is final: a lock never has a second term of a name (R34).
+	over
 )
 
 // String returns the state's name in diagrams and errors.
@@ -27,17 +27,17 @@ func (s State) String() string {
 type Event uint8
 
 const (
-	// Win means that all names were won.
-	Win Event = iota
-	// GiveUp means that the lock ends without a win: its caller has released or abandoned it, its
+	// win means that all names were won.
+	win Event = iota
+	// giveUp means that the lock ends without a win: its caller has released or abandoned it, its
 	// only attempt has failed, or the client is closed.
-	GiveUp
-	// LastTermLost means that the session has ended the last of the lock's terms.
-	LastTermLost
-	// ReleaseAsked means that the caller has released the lock.
-	ReleaseAsked
-	// AllReleased means that the store has confirmed all releases, or that the session has ended.
-	AllReleased
+	giveUp
+	// lastTermLost means that the session has ended the last of the lock's terms.
+	lastTermLost
+	// releaseAsked means that the caller has released the lock.
+	releaseAsked
+	// allReleased means that the store has confirmed all releases, or that the session has ended.
+	allReleased
 )
 
 // String returns the event's name in diagrams and errors.
@@ -46,10 +46,10 @@ func (e Event) String() string {
 }
 
 // Table is the lock's state machine.
-var Table = actor.NewTable("lock", Waiting,
-	actor.Row[State, Event]{From: []State{Waiting}, On: Win, To: Held},
-	actor.Row[State, Event]{From: []State{Waiting}, On: GiveUp, To: Over},
-	actor.Row[State, Event]{From: []State{Held}, On: LastTermLost, To: Over},
-	actor.Row[State, Event]{From: []State{Held}, On: ReleaseAsked, To: Releasing},
-	actor.Row[State, Event]{From: []State{Releasing}, On: AllReleased, To: Over},
+var Table = actor.NewTable("lock", waiting,
+	actor.Row[State, Event]{From: []State{waiting}, On: win, To: held},
+	actor.Row[State, Event]{From: []State{waiting}, On: giveUp, To: over},
+	actor.Row[State, Event]{From: []State{held}, On: lastTermLost, To: over},
+	actor.Row[State, Event]{From: []State{held}, On: releaseAsked, To: releasing},
+	actor.Row[State, Event]{From: []State{releasing}, On: allReleased, To: over},
 )

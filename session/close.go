@@ -26,7 +26,7 @@ type (
 // cancelOpen closes the client while it has no session.
 func (l *lifecycle) cancelOpen(ctx actor.Context) {
 	l.opening.forget()
-	l.machine.Apply(ctx, CloseAsked)
+	l.machine.Apply(ctx, closeAsked)
 	l.publish()
 }
 

@@ -28,18 +28,18 @@ func (s State) String() string {
 type Event uint8
 
 const (
-	// Opened means that the store granted a session.
-	Opened Event = iota
-	// Renewed means that a renewal succeeded before the deadline.
-	Renewed
-	// RenewalFailed means that the store answered a renewal with an error, or not in time.
-	RenewalFailed
-	// DeadlinePassed means that the local deadline has passed.
-	DeadlinePassed
-	// Expired means that the store reported the session as expired.
-	Expired
-	// CloseAsked means that the client is closing.
-	CloseAsked
+	// opened means that the store granted a session.
+	opened Event = iota
+	// renewed means that a renewal succeeded before the deadline.
+	renewed
+	// renewalFailed means that the store answered a renewal with an error, or not in time.
+	renewalFailed
+	// deadlinePassed means that the local deadline has passed.
+	deadlinePassed
+	// expired means that the store reported the session as expired.
+	expired
+	// closeAsked means that the client is closing.
+	closeAsked
 )
 
 // String returns the event's name in diagrams and errors.
@@ -49,10 +49,10 @@ func (e Event) String() string {
 
 // Table is the session's state machine.
 var Table = actor.NewTable("session", Opening,
-	actor.Row[State, Event]{From: []State{Opening}, On: Opened, To: Live},
-	actor.Row[State, Event]{From: []State{Live, Suspended}, On: Renewed, To: Live},
-	actor.Row[State, Event]{From: []State{Live, Suspended}, On: RenewalFailed, To: Suspended},
-	actor.Row[State, Event]{From: []State{Live, Suspended}, On: DeadlinePassed, To: Opening},
-	actor.Row[State, Event]{From: []State{Live, Suspended}, On: Expired, To: Opening},
-	actor.Row[State, Event]{From: []State{Opening, Live, Suspended}, On: CloseAsked, To: Closed},
+	actor.Row[State, Event]{From: []State{Opening}, On: opened, To: Live},
+	actor.Row[State, Event]{From: []State{Live, Suspended}, On: renewed, To: Live},
+	actor.Row[State, Event]{From: []State{Live, Suspended}, On: renewalFailed, To: Suspended},
+	actor.Row[State, Event]{From: []State{Live, Suspended}, On: deadlinePassed, To: Opening},
+	actor.Row[State, Event]{From: []State{Live, Suspended}, On: expired, To: Opening},
+	actor.Row[State, Event]{From: []State{Opening, Live, Suspended}, On: closeAsked, To: Closed},
 )

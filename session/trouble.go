@@ -84,7 +84,7 @@ func (s *session) termLost(ctx actor.Context, m Disowned) {
 	switch h := s.names.held[m.Term.Name()]; {
 	case h == nil || h.term != m.Term:
 	case m.Reason == term.SessionExpired:
-		s.lost(ctx, Expired, term.SessionExpired)
+		s.lost(ctx, expired, term.SessionExpired)
 	default:
 		delete(s.names.held, m.Term.Name())
 		s.names.leasesMayHaveChanged()

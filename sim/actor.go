@@ -107,7 +107,7 @@ func (a *simActor) Random(n int64) int64 {
 
 func (a *simActor) Send(to actor.Ref, msg actor.Message) {
 	w := a.node.world
-	if address, ok := to.(*Address); ok {
+	if address, ok := to.(*address); ok {
 		to = address.ref
 	}
 	for _, f := range w.onSend {

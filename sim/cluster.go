@@ -42,7 +42,7 @@ type Cluster struct {
 	setBack           time.Duration // by how much the store's wall clock was set back before that
 	withheldUntil     actor.Instant // by the store's clock; until then it grants no lease; 0 if it grants leases
 	custom            *customStore  // nil with the reference store
-	storeAddress      Address
+	storeAddress      address
 	resource          *Node     // the machine of the two protected resources
 	checkedResource   actor.Ref // checks fencing tokens
 	uncheckedResource actor.Ref // accepts every write

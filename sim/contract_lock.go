@@ -49,7 +49,7 @@ func (c *lockContract) check(s *step) {
 		s.violate(FreeAfterReturn, "ends before the release of %s is complete", describeTerm(c.releasing[0]))
 	}
 	if _, first := s.received.(actor.Started); !first {
-		s.wantAction(TrueAnswers, c.left, c.caller == nil && c.terms == 0, "give up", "its names")
+		s.wantAction(trueAnswers, c.left, c.caller == nil && c.terms == 0, "give up", "its names")
 	}
 }
 
@@ -58,12 +58,12 @@ func (c *lockContract) onReceived(s *step) {
 	case lock.Acquire:
 		c.once, c.caller = m.Once, s.replyTo
 		join, _ := firstSent[session.Join](s)
-		s.wantAction(TrueAnswers, join.Wait, !m.Once, "wait for", "other locks of its client")
+		s.wantAction(trueAnswers, join.Wait, !m.Once, "wait for", "other locks of its client")
 	case session.Won:
 		c.terms = len(m.Terms)
 		a, _ := s.sentTo(c.caller).(lock.Acquired)
 		if !slices.EqualFunc(a.Terms, c.names, func(t *term.Term, name string) bool { return t.Name() == name }) {
-			s.violate(TrueAnswers, "does not answer with the terms of %q, in this order", c.names)
+			s.violate(trueAnswers, "does not answer with the terms of %q, in this order", c.names)
 		}
 	case session.NotWon:
 		failed := m.Err != nil || slices.ContainsFunc(m.Holders, isHeld)
@@ -74,7 +74,7 @@ func (c *lockContract) onReceived(s *step) {
 		if answer := s.sentTo(c.caller); c.once && failed || closed {
 			c.checkReason(s, answer)
 		} else if answer != nil {
-			s.violate(TrueAnswers, "gives up with the answer %v, want it to try again", answer)
+			s.violate(trueAnswers, "gives up with the answer %v, want it to try again", answer)
 		}
 	case lock.Abandon:
 		c.checkReason(s, s.sentTo(s.replyTo))
@@ -95,6 +95,6 @@ func (c *lockContract) checkReason(s *step, answer actor.Message) {
 		ok = c.failure.Err == nil && c.failure.Holders == nil
 	}
 	if !ok {
-		s.violate(TrueAnswers, "answers %v after the attempt %+v", answer, c.failure)
+		s.violate(trueAnswers, "answers %v after the attempt %+v", answer, c.failure)
 	}
 }

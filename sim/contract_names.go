@@ -466,7 +466,7 @@ func (c *namesContract) onAttempt(s *step, r *backend.AcquireRequest) {
 		case o.candidacy.Once && r.Mode == backend.EachOrQueue:
 			s.violate(NoPlaceLeft, "joins the queue of %q for a lock that tries only once", name)
 		case r.Mode != backend.Each && (n.held || !paired && slices.ContainsFunc(c.releasing, func(l backend.Lease) bool { return l.Name == name })):
-			s.violate(OneInFlight, "attempts %q before the release of its last lease is complete", name)
+			s.violate(oneInFlight, "attempts %q before the release of its last lease is complete", name)
 		}
 	}
 	if c.attempts = append(c.attempts, a); len(c.attempts) > maxAttempts {

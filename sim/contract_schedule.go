@@ -115,7 +115,7 @@ func (c *scheduleContract) checkNotes(s *step) {
 		c.note, c.failures = nil, 0
 	case answered || emits[observe.NoteFailed](s):
 		if pause := s.monitor.doubled(c.failures); !c.cancelled {
-			s.wantTimer(PauseAfterFailure, "the next call for the note", pause, pause)
+			s.wantTimer(pauseAfterFailure, "the next call for the note", pause, pause)
 		}
 		c.note, c.failures = nil, c.failures+1
 	}

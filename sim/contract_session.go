@@ -61,7 +61,7 @@ func (c *sessionContract) check(s *step) {
 		}
 	}
 	if c.id != "" && s.now >= c.deadline && !onlyCollects(s) {
-		s.violate(RenewsInTime, "keeps session %s %v after its deadline", short(c.id), s.now.Sub(c.deadline))
+		s.violate(renewsInTime, "keeps session %s %v after its deadline", short(c.id), s.now.Sub(c.deadline))
 	}
 }
 
@@ -155,7 +155,7 @@ func wantFailureShown(s *step, v *session.Snapshot) {
 }
 
 func wantBackoff(s *step, purpose string, failures int) {
-	s.wantTimer(PauseAfterFailure, purpose, s.monitor.leastBackoff(failures), s.monitor.doubled(failures))
+	s.wantTimer(pauseAfterFailure, purpose, s.monitor.leastBackoff(failures), s.monitor.doubled(failures))
 }
 
 func (c *sessionContract) checkRenewal(s *step, v *session.Snapshot, e observe.Renewed) {
@@ -171,7 +171,7 @@ func (c *sessionContract) checkRenewal(s *step, v *session.Snapshot, e observe.R
 	wantShown(s, "State", v.State, session.Suspended)
 	wantFailureShown(s, v)
 	least := min(c.client.cluster.Params.MinBackoff, v.RenewInterval/2)
-	s.wantTimer(RenewsInTime, "the retry of a renewal", least, max(least, min(left/2, v.RenewInterval))) // R12
+	s.wantTimer(renewsInTime, "the retry of a renewal", least, max(least, min(left/2, v.RenewInterval))) // R12
 }
 
 // checkGrant checks the deadline and the next renewal after the store has granted a duration.
@@ -190,11 +190,11 @@ func (c *sessionContract) checkGrant(s *step, v *session.Snapshot, granted time.
 	}
 	fits := 2*(p.RenewInterval+p.MinBackoff) <= valid
 	if i := v.RenewInterval; 2*i >= valid || fits && i != p.RenewInterval || i < min(valid/3, p.RenewInterval) { // R49
-		s.violate(RenewsInTime, "renews every %v; it can rely on its grant for %v, and the configured interval is %v", i, valid, p.RenewInterval)
+		s.violate(renewsInTime, "renews every %v; it can rely on its grant for %v, and the configured interval is %v", i, valid, p.RenewInterval)
 	}
 	next, left := c.askedAt.Add(v.RenewInterval).Sub(s.now), c.deadline.Sub(s.now)
-	s.wantTimer(RenewsInTime, "the next renewal", next, next)
-	s.wantTimer(RenewsInTime, "the deadline", left, left)
+	s.wantTimer(renewsInTime, "the next renewal", next, next)
+	s.wantTimer(renewsInTime, "the deadline", left, left)
 }
 
 func (c *sessionContract) checkReceived(s *step) {
@@ -203,12 +203,12 @@ func (c *sessionContract) checkReceived(s *step) {
 		if c.id == "" {
 			return
 		}
-		s.wantTimer(RenewsInTime, "the deadline", 0, c.deadline.Sub(s.now))
+		s.wantTimer(renewsInTime, "the deadline", 0, c.deadline.Sub(s.now))
 		if c.renewing {
 			left := c.askedAt.Add(c.client.Snapshot().RenewInterval).Sub(s.now)
-			s.wantTimer(RenewsInTime, "the timeout of the pending renewal", left, left)
+			s.wantTimer(renewsInTime, "the timeout of the pending renewal", left, left)
 		} else {
-			s.wantTimer(RenewsInTime, "a renewal after the sleep", 0, 0)
+			s.wantTimer(renewsInTime, "a renewal after the sleep", 0, 0)
 		}
 	case *backend.OpenAnswer:
 		if r, ok := firstSent[*backend.CloseRequest](s); m.Err == nil && m.Grant.Session != c.id && (!ok || r.Session != m.Grant.Session) {
@@ -227,6 +227,6 @@ func (c *sessionContract) checkFailedClose(s *step) {
 	c.closeFailures++
 	left := c.deadline.Sub(s.now)
 	if len(s.timers) > 0 || sends[session.Done](s) && left > c.client.cluster.Params.RenewInterval {
-		s.wantTimer(PauseAfterFailure, "the next call to close the session", s.monitor.leastBackoff(c.closeFailures), left)
+		s.wantTimer(pauseAfterFailure, "the next call to close the session", s.monitor.leastBackoff(c.closeFailures), left)
 	}
 }

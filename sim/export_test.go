@@ -64,7 +64,7 @@ func (c *Cluster) BrokenResource() actor.Ref {
 }
 
 // StopReturned tells the host that the caller's Stop has returned.
-func (h *FakeHost) StopReturned() { h.onStopReturned() }
+func (h *fakeHost) StopReturned() { h.onStopReturned() }
 
 // Ref returns the election's actor.
 func (e *Election) Ref() actor.Ref { return e.ref }
@@ -82,3 +82,57 @@ func (c *Cluster) Hide(kind string, hidden func(any) bool) {
 		}
 	})
 }
+
+// The names that only the tests of this package need.
+
+type (
+	Address  = address
+	FakeHost = fakeHost
+)
+
+const (
+	CallbackInline        = callbackInline
+	CallbackPanicked      = callbackPanicked
+	CallbackRefused       = callbackRefused
+	ClockSetBack          = clockSetBack
+	DataRestored          = dataRestored
+	DurableTick           = durableTick
+	ExpiredEarly          = expiredEarly
+	GrantsWithheld        = grantsWithheld
+	LateNote              = lateNote
+	LateRelease           = lateRelease
+	LeaseRemoved          = leaseRemoved
+	LeaseShortened        = leaseShortened
+	LockHeld              = lockHeld
+	LostDuringHandover    = lostDuringHandover
+	NoteReverted          = noteReverted
+	OpenFailed            = openFailed
+	ReentrantCall         = reentrantCall
+	ReleaseUnknown        = releaseUnknown
+	RenewalUnknown        = renewalUnknown
+	ScheduleRan           = scheduleRan
+	ServerChanged         = serverChanged
+	SleptPastDeadline     = sleptPastDeadline
+	SuspendedAndRecovered = suspendedAndRecovered
+	TakenOver             = takenOver
+	TaskPanicked          = taskPanicked
+	TicksContinued        = ticksContinued
+	TicksSkipped          = ticksSkipped
+)
+
+var (
+	EndedIsInvalid        = endedIsInvalid
+	ExpiredIsFinal        = expiredIsFinal
+	NewFakeHost           = newFakeHost
+	NoStaleWin            = noStaleWin
+	NoStaleWrite          = noStaleWrite
+	OneInFlight           = oneInFlight
+	OneTermPerLock        = oneTermPerLock
+	OneTimer              = oneTimer
+	PassedDeadlineStays   = passedDeadlineStays
+	PauseAfterFailure     = pauseAfterFailure
+	RenewalEndsOlderTerms = renewalEndsOlderTerms
+	RenewsInTime          = renewsInTime
+	TrueAnswers           = trueAnswers
+	UniqueSessions        = uniqueSessions
+)

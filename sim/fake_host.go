@@ -79,9 +79,9 @@ var (
 	errTaskPanicked     = errors.New("sim: the task panicked")
 )
 
-// FakeHost simulates the part of a client that runs an election's callbacks and task. It
+// fakeHost simulates the part of a client that runs an election's callbacks and task. It
 // checks that callbacks are paired and do not overlap (invariant 16).
-type FakeHost struct {
+type fakeHost struct {
 	cluster *Cluster
 	code    UserCode
 	name    string
@@ -103,9 +103,9 @@ type FakeHost struct {
 	watched  *watchedRun // nil unless the task runs with a watchdog
 }
 
-// NewFakeHost returns a host for an election of name.
-func NewFakeHost(c *Cluster, name string, code UserCode) *FakeHost {
-	return &FakeHost{cluster: c, name: name, code: code}
+// newFakeHost returns a host for an election of name.
+func newFakeHost(c *Cluster, name string, code UserCode) *fakeHost {
+	return &fakeHost{cluster: c, name: name, code: code}
 }
 
 // The messages that a host sends to itself.
@@ -119,7 +119,7 @@ type (
 )
 
 // Receive handles the requests of the election.
-func (h *FakeHost) Receive(ctx actor.Context, msg actor.Message) {
+func (h *fakeHost) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case election.RunElected:
 		h.runElected(ctx, m)
@@ -145,13 +145,13 @@ func (h *FakeHost) Receive(ctx actor.Context, msg actor.Message) {
 }
 
 // require reports a violation unless ok is true.
-func (h *FakeHost) require(ok bool, what string, t *term.Term) {
+func (h *fakeHost) require(ok bool, what string, t *term.Term) {
 	if !ok {
 		h.cluster.Monitor.violate(PairedCallbacks, "%s: election %q, token %d", what, h.name, t.Token())
 	}
 }
 
-func (h *FakeHost) runElected(ctx actor.Context, m election.RunElected) {
+func (h *fakeHost) runElected(ctx actor.Context, m election.RunElected) {
 	h.require(!h.callbackRunning, "OnElected runs during another callback", m.Term)
 	h.require(h.electedTerm == nil, "OnElected runs before the OnRevoked of the previous term", m.Term)
 	h.require(!h.stopReturned, "OnElected runs after Stop has returned", m.Term)
@@ -164,7 +164,7 @@ func (h *FakeHost) runElected(ctx actor.Context, m election.RunElected) {
 	h.runCallback(ctx, m.ReplyTo, m.Term, term.None)
 }
 
-func (h *FakeHost) runRevoked(ctx actor.Context, m election.RunRevoked) {
+func (h *fakeHost) runRevoked(ctx actor.Context, m election.RunRevoked) {
 	h.require(!h.callbackRunning, "OnRevoked runs during another callback", m.Term)
 	h.require(h.electedTerm == m.Term, "OnRevoked runs without the OnElected of its term", m.Term)
 	h.require(!h.stopReturned, "OnRevoked runs after Stop has returned", m.Term)
@@ -175,7 +175,7 @@ func (h *FakeHost) runRevoked(ctx actor.Context, m election.RunRevoked) {
 
 // onStopReturned is called when Stop of the election has returned. From then on, no
 // callback may run.
-func (h *FakeHost) onStopReturned() {
+func (h *fakeHost) onStopReturned() {
 	if t := h.electedTerm; t != nil {
 		h.require(false, "Stop returned before OnRevoked ran", t)
 	}
@@ -185,18 +185,18 @@ func (h *FakeHost) onStopReturned() {
 	h.stopReturned = true
 }
 
-func (h *FakeHost) runCallback(ctx actor.Context, replyTo actor.Ref, t *term.Term, reason term.Reason) {
+func (h *fakeHost) runCallback(ctx actor.Context, replyTo actor.Ref, t *term.Term, reason term.Reason) {
 	c := h.code.Callback(t, reason)
 	answer := election.CallbackDone{Term: t}
 	if c.Panics {
 		answer.Err = errCallbackPanicked
 	}
 	if c.OnStart != nil {
-		h.cluster.Monitor.Occurred[ReentrantCall]++
+		h.cluster.Monitor.Occurred[reentrantCall]++
 		c.OnStart()
 	}
 	if c.Inline {
-		h.cluster.Monitor.Occurred[CallbackInline]++
+		h.cluster.Monitor.Occurred[callbackInline]++
 		ctx.Send(replyTo, answer)
 		return
 	}
@@ -208,7 +208,7 @@ func (h *FakeHost) runCallback(ctx actor.Context, replyTo actor.Ref, t *term.Ter
 	ctx.After(c.Duration, callbackReturned{replyTo, answer})
 }
 
-func (h *FakeHost) startTask(ctx actor.Context, m election.StartTask) {
+func (h *fakeHost) startTask(ctx actor.Context, m election.StartTask) {
 	h.checkOneRun(m)
 	h.taskTerm, h.replyTo, h.taskRun, h.exitTimer = m.Term, m.ReplyTo, h.code.Task(m.Term), nil
 	h.cancelled = false
@@ -226,20 +226,20 @@ func (h *FakeHost) startTask(ctx actor.Context, m election.StartTask) {
 		h.write(ctx, nextWrite{h.runNumber})
 	}
 	if h.taskRun.OnStart != nil {
-		h.cluster.Monitor.Occurred[ReentrantCall]++
+		h.cluster.Monitor.Occurred[reentrantCall]++
 		h.taskRun.OnStart()
 	}
 }
 
 // checkOneRun checks that a run of the task starts only after the previous one has
 // returned. With a schedule, a term has many runs.
-func (h *FakeHost) checkOneRun(m election.StartTask) {
+func (h *fakeHost) checkOneRun(m election.StartTask) {
 	if h.taskTerm != nil {
 		h.cluster.Monitor.violate(OneTask, "a run of the task starts under %s before the run with token %d has returned", describeTerm(m.Term), h.taskTerm.Token())
 	}
 }
 
-func (h *FakeHost) cancelTask(ctx actor.Context, m election.CancelTask) {
+func (h *fakeHost) cancelTask(ctx actor.Context, m election.CancelTask) {
 	if h.awaitingCancel == m.Term {
 		h.awaitingCancel = nil
 		ctx.After(h.returnDelay, h.pendingReturn)
@@ -255,7 +255,7 @@ func (h *FakeHost) cancelTask(ctx actor.Context, m election.CancelTask) {
 	h.exitTimer = ctx.After(h.taskRun.Cleanup, taskReturned{m.Term})
 }
 
-func (h *FakeHost) write(ctx actor.Context, m nextWrite) {
+func (h *fakeHost) write(ctx actor.Context, m nextWrite) {
 	if h.taskTerm == nil || h.runNumber != m.run {
 		return
 	}

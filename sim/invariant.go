@@ -19,22 +19,22 @@ var (
 	DeadlineBeforeExpiry  = Invariant{2, "deadline before expiry", "A session's local deadline comes before its expiry at the store."}
 	TokensIncrease        = Invariant{3, "tokens increase", "The tokens of a name strictly increase over its terms, are above zero, and are fixed within a term."}
 	NeverValidAgain       = Invariant{4, "never valid again", "A term's validity never goes from false to true."}
-	EndedIsInvalid        = Invariant{5, "ended is invalid", "An ended term has no remaining time, and EnsureValid fails."}
+	endedIsInvalid        = Invariant{5, "ended is invalid", "An ended term has no remaining time, and EnsureValid fails."}
 	OneReason             = Invariant{6, "one true reason", "Each term ends for exactly one reason, and that reason has occurred."}
 	EndBeforeRelease      = Invariant{7, "end before release", "A term has ended before its lease is released."}
 	ReleaseOwnLease       = Invariant{8, "release own leases", "A release frees only leases of its own session with its own tokens."}
-	ExpiredIsFinal        = Invariant{9, "expired is final", "An expired session never renews and never acquires."}
-	UniqueSessions        = Invariant{10, "unique sessions", "The id of a session is never used twice."}
-	NoStaleWin            = Invariant{11, "no stale win", "No term comes from an abandoned attempt, from an answer after the deadline, or with a token that was released."}
-	PassedDeadlineStays   = Invariant{12, "passed deadline stays", "No answer moves a deadline that has passed."}
-	OneInFlight           = Invariant{13, "one in flight", "At most one renewal of a session and one attempt for a name are under way."}
+	expiredIsFinal        = Invariant{9, "expired is final", "An expired session never renews and never acquires."}
+	uniqueSessions        = Invariant{10, "unique sessions", "The id of a session is never used twice."}
+	noStaleWin            = Invariant{11, "no stale win", "No term comes from an abandoned attempt, from an answer after the deadline, or with a token that was released."}
+	passedDeadlineStays   = Invariant{12, "passed deadline stays", "No answer moves a deadline that has passed."}
+	oneInFlight           = Invariant{13, "one in flight", "At most one renewal of a session and one attempt for a name are under way."}
 	HandoverInOrder       = Invariant{14, "handover in order", "In a handover, the old leader's OnElected and task have returned, or its time is up, before those of the next leader start."}
 	OneTask               = Invariant{15, "one task", "An election contends again only after the OnElected and the task of its last term have returned, so two never overlap in one process."}
 	PairedCallbacks       = Invariant{16, "paired callbacks", "Callbacks run in pairs and in order, never overlap, and none runs after Stop has returned."}
 	NoUnwantedAttempt     = Invariant{17, "no unwanted attempt", "No client attempts a name after Stop or during a cooldown, which counts from the call of StepDown."}
-	OneTermPerLock        = Invariant{18, "one term per lock", "A lock never has a second term."}
-	NoStaleWrite          = Invariant{19, "no stale write", "A resource that checks tokens never accepts a smaller token after a larger one."}
-	RenewalEndsOlderTerms = Invariant{20, "renewals end older terms", "The answer to a renewal only ends terms that were won before the renewal was sent."}
+	oneTermPerLock        = Invariant{18, "one term per lock", "A lock never has a second term."}
+	noStaleWrite          = Invariant{19, "no stale write", "A resource that checks tokens never accepts a smaller token after a larger one."}
+	renewalEndsOlderTerms = Invariant{20, "renewals end older terms", "The answer to a renewal only ends terms that were won before the renewal was sent."}
 	ReachableStates       = Invariant{21, "reachable states", "Sessions and elections change their state as their state tables allow, and no actor reports a bug."}
 	NameHasLeader         = Invariant{22, "a name has a leader", "With a healthy store and a candidate, a name has a leader within a lease, an attempt period and a round trip."}
 	DroppedRenewal        = Invariant{23, "a dropped renewal", "One dropped renewal costs no term."}
@@ -56,15 +56,15 @@ var (
 	EventsTellHistory     = Invariant{39, "events tell the history", "Each term has one event at its beginning and one at its end, in order, and the events alone tell at any moment whether an election leads, and with which token."}
 	LikeNew               = Invariant{40, "like new", "A client that has given up its names is like one that has just started: no earlier session, term or fault has left a counter, a flag, an entry or a timer behind."}
 	LostLeaseNoticed      = Invariant{41, "lost lease noticed", "A term whose lease an operator has deleted ends within 9 renewals, however many leases its session has."}
-	PauseAfterFailure     = Invariant{42, "pause after a failure", "After a failed call to open or close a session, to release leases or to write a note, the client waits before the next one, for longer after each failure in a row."}
-	OneTimer              = Invariant{43, "one timer", "No actor sets a timer that it has already, with the same message."}
+	pauseAfterFailure     = Invariant{42, "pause after a failure", "After a failed call to open or close a session, to release leases or to write a note, the client waits before the next one, for longer after each failure in a row."}
+	oneTimer              = Invariant{43, "one timer", "No actor sets a timer that it has already, with the same message."}
 	KeepsRhythm           = Invariant{44, "a schedule keeps its rhythm", "Runs of a schedule begin at its ticks, whatever the time that runs, pauses and handovers take. After a delay, one run covers all ticks that have passed."}
 	TrueSnapshots         = Invariant{45, "true snapshots", "The snapshot of each session, election, schedule and group agrees with its messages and events."}
-	RenewsInTime          = Invariant{46, "renews in time", "After each grant, failed renewal and sleep, a session plans its next renewal early enough, and its end for the deadline."}
+	renewsInTime          = Invariant{46, "renews in time", "After each grant, failed renewal and sleep, a session plans its next renewal early enough, and its end for the deadline."}
 	NoNeedlessWait        = Invariant{47, "no needless wait", "A client contends, makes attempts, watches names and ends handovers as soon as it can, and does not leave that to a later retry. A slow store (R72) and the jobs of a set after an outage (R26a) are exceptions."}
 	TrueResults           = Invariant{48, "true results", "Each renewal, attempt and release has one event, with its true result and duration. The note of a schedule is reported as failed only if the call has failed."}
 	FollowsPolicy         = Invariant{49, "policies are followed", "An election starts its task, pauses, steps down and stops exactly when its user or a policy asks for it."}
-	TrueAnswers           = Invariant{50, "true answers", "The answers of a lock fit its attempts. Those of the store fit its earlier grants and notes."}
+	trueAnswers           = Invariant{50, "true answers", "The answers of a lock fit its attempts. Those of the store fit its earlier grants and notes."}
 	OrderlyMember         = Invariant{51, "orderly members", "A member of a group starts only its own partitions, while it has a seat, and leaves nothing behind. Members agree on the number of partitions."}
 	SuccessIsFinal        = Invariant{52, "success is final", "No key or tick runs after its success was recorded, and a handover without faults records a success."}
 	NoFalseSuccess        = Invariant{53, "no false success", "Once returns nil only if a run of the key has succeeded and the store has recorded that."}
@@ -108,24 +108,24 @@ var (
 	RunsWithinLimit = Invariant{94, "runs within the limit", "Schedules that share a limit never have more runs under valid terms than it allows."}
 )
 
-// OnlyHangsStall is the invariant of the watchdog. The others also apply to work that has stalled.
-var OnlyHangsStall = Invariant{95, "only hangs stall", "A watchdog expires if its run hangs under a term that was not lost, never before its time, and not because of a pause."}
+// onlyHangsStall is the invariant of the watchdog. The others also apply to work that has stalled.
+var onlyHangsStall = Invariant{95, "only hangs stall", "A watchdog expires if its run hangs under a term that was not lost, never before its time, and not because of a pause."}
 
 // Invariants returns all invariants.
 func Invariants() []Invariant {
 	return []Invariant{
-		OneValidTerm, DeadlineBeforeExpiry, TokensIncrease, NeverValidAgain, EndedIsInvalid, OneReason, EndBeforeRelease, ReleaseOwnLease,
-		ExpiredIsFinal, UniqueSessions, NoStaleWin, PassedDeadlineStays, OneInFlight, HandoverInOrder, OneTask, PairedCallbacks,
-		NoUnwantedAttempt, OneTermPerLock, NoStaleWrite, RenewalEndsOlderTerms, ReachableStates,
+		OneValidTerm, DeadlineBeforeExpiry, TokensIncrease, NeverValidAgain, endedIsInvalid, OneReason, EndBeforeRelease, ReleaseOwnLease,
+		expiredIsFinal, uniqueSessions, noStaleWin, passedDeadlineStays, oneInFlight, HandoverInOrder, OneTask, PairedCallbacks,
+		NoUnwantedAttempt, oneTermPerLock, noStaleWrite, renewalEndsOlderTerms, ReachableStates,
 		NameHasLeader, DroppedRenewal, QuickHandover, CallsReturn, NoUnusedLease, PartitionsOwned, ConstantCallRate, TickRunsOnce, NoTickLost, ScheduleRuns,
-		FreeAfterReturn, LockIsWon, ServedInOrder, FewCallsPerLock, NoPlaceLeft, EvenShares, FewMoves, EventsTellHistory, LikeNew, LostLeaseNoticed, PauseAfterFailure, OneTimer, KeepsRhythm,
-		TrueSnapshots, RenewsInTime, NoNeedlessWait, TrueResults, FollowsPolicy, TrueAnswers, OrderlyMember,
+		FreeAfterReturn, LockIsWon, ServedInOrder, FewCallsPerLock, NoPlaceLeft, EvenShares, FewMoves, EventsTellHistory, LikeNew, LostLeaseNoticed, pauseAfterFailure, oneTimer, KeepsRhythm,
+		TrueSnapshots, renewsInTime, NoNeedlessWait, TrueResults, FollowsPolicy, trueAnswers, OrderlyMember,
 		SuccessIsFinal, NoFalseSuccess, WorkFinishes, FreshCheckpoint, RunDrains,
 		KeptForItsTime, GoneStaysGone,
 		PartitionsRun, SharesFollowWeights, PartitionsStay, NoIdleProcess, BlockerNamed, WithinLimit, WriterAlone, WaitersServed, WaiterNotPassed,
 		PauseHolds, RequestRunsOnce, RequestsObeyed, CheapListening,
 		SetCancelsNoRun, SetFollowsList, SetComesToRest, EditKeepsTicks, RunsWithinLimit,
-		OnlyHangsStall,
+		onlyHangsStall,
 	}
 }
 

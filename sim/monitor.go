@@ -144,7 +144,7 @@ func (m *Monitor) onSend(from, to actor.Ref, msg actor.Message) {
 	case election.CallbackDone:
 		m.onCallbackEnd(sender, to, msg.Term, msg.Err != nil)
 	case election.CallbackRefused:
-		m.Occurred[CallbackRefused]++
+		m.Occurred[callbackRefused]++
 		m.onCallbackEnd(sender, to, msg.Term, true)
 	}
 }
@@ -182,7 +182,7 @@ func (m *Monitor) onDeliver(to actor.Ref, msg actor.Message) {
 	case session.Contend:
 		rec := m.nodeRecord(receiver.node)
 		if rec.holds(msg.Name) {
-			m.Occurred[ContendedBeforeWinArrived]++
+			m.Occurred[contendedBeforeWinArrived]++
 		}
 		rec.onContend(msg)
 	case session.Check:
@@ -200,7 +200,7 @@ func (m *Monitor) onDeliver(to actor.Ref, msg actor.Message) {
 func (m *Monitor) onTimer(a *simActor, d time.Duration, msg actor.Message) {
 	m.step.timers = append(m.step.timers, d)
 	if slices.ContainsFunc(a.timers, func(t *event) bool { return t.msg == msg }) {
-		m.violate(OneTimer, "%s sets a timer with the message %T%+[2]v, and has the same timer already", a.name, msg)
+		m.violate(oneTimer, "%s sets a timer with the message %T%+[2]v, and has the same timer already", a.name, msg)
 	}
 }
 
@@ -235,12 +235,12 @@ func (m *Monitor) onEvent(c *Client, e observe.Event) {
 		if a, ok := m.message.(*backend.RenewAnswer); ok && e.Result == observe.Succeeded { // the new deadline may have passed already
 			at := m.cluster.Params.ClockBound().Deadline(c.Now().Add(-e.Took), a.Renewal.Remaining)
 			if at < rec.deadlines[rec.session] {
-				m.Occurred[DeadlineMovedBack]++
+				m.Occurred[deadlineMovedBack]++
 				rec.deadlines[rec.session] = at
 			}
 		}
 		if e.Result == observe.Unknown {
-			m.Occurred[RenewalUnknown]++
+			m.Occurred[renewalUnknown]++
 			rec.abandonedRenewal = rec.renewalsSent
 		}
 	case observe.Attempted:
@@ -251,20 +251,20 @@ func (m *Monitor) onEvent(c *Client, e observe.Event) {
 	case observe.Released:
 		m.checkResult(rec, release, e.Result, e.Took)
 		if e.Result == observe.Unknown {
-			m.Occurred[ReleaseUnknown]++
+			m.Occurred[releaseUnknown]++
 		}
 	case observe.SessionOpened:
 		if rec.sessionsOpened++; rec.sessionsOpened > 1 {
 			m.Occurred[SessionReopened]++
 		}
 	case observe.SessionShortened:
-		m.Occurred[LeaseShortened]++
+		m.Occurred[leaseShortened]++
 	case observe.SessionResumed:
-		m.Occurred[SuspendedAndRecovered]++
+		m.Occurred[suspendedAndRecovered]++
 	case observe.SessionEnded:
 		rec.endedSessions[e.Session] = true
 	case observe.OpenFailed:
-		m.Occurred[OpenFailed]++
+		m.Occurred[openFailed]++
 	case observe.Elected:
 		m.onWinAccepted(rec, e)
 	case observe.Revoked:
@@ -281,7 +281,7 @@ func (m *Monitor) onEvent(c *Client, e observe.Event) {
 	case observe.TaskOverrunning:
 		m.Occurred[TaskOverran]++
 	case observe.CallbackFailed:
-		m.Occurred[CallbackPanicked]++
+		m.Occurred[callbackPanicked]++
 	case observe.TaskEnded:
 		m.countTaskError(e.Err)
 	case observe.RunEnded:

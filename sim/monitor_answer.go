@@ -15,7 +15,7 @@ func (m *Monitor) checkOutcomes(r *backend.AcquireRequest, outcomes []backend.Ou
 	for _, o := range outcomes {
 		last, known := m.store.leases[o.Name]
 		wrong := func(what string) {
-			m.violate(TrueAnswers, "the store %s: %+v for session %s in mode %v", what, o, short(r.Session), r.Mode)
+			m.violate(trueAnswers, "the store %s: %+v for session %s in mode %v", what, o, short(r.Session), r.Mode)
 		}
 		switch {
 		case o.Queued != (o.Holder.Held && r.Mode == backend.EachOrQueue && m.cluster.storeHasQueues()):
@@ -39,18 +39,18 @@ func (m *Monitor) checkHolder(h backend.Holder) {
 		return // a session that no simulated client has opened
 	}
 	if h.Held != m.store.isAlive(now, last.session) || h.Held && (last != storeLease{h.Session, h.Token} || h.Remaining != s.expires.Sub(now)) {
-		m.violate(TrueAnswers, "the store reports the holder %+v, which does not fit its last grant, %+v, and the renewals since", h, last)
+		m.violate(trueAnswers, "the store reports the holder %+v, which does not fit its last grant, %+v, and the renewals since", h, last)
 	}
 }
 
 // checkList checks that a renewal lists no other leases than those of its session.
 func (m *Monitor) checkList(r *backend.RenewRequest, a backend.Renewal) {
 	if !a.Complete && (r.Full || r.Known != a.Revision) {
-		m.violate(TrueAnswers, "the store does not list the leases of session %s", short(r.Session))
+		m.violate(trueAnswers, "the store does not list the leases of session %s", short(r.Session))
 	}
 	for _, l := range a.Leases {
 		if id, token := m.cluster.StoreData().Recorded(l.Name); id != r.Session || token != l.Token {
-			m.violate(TrueAnswers, "the store lists %v for session %s, which does not hold it", l, short(r.Session))
+			m.violate(trueAnswers, "the store lists %v for session %s, which does not hold it", l, short(r.Session))
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (m *Monitor) checkBackoff(rec *nodeRecord, kind int, call backend.Call, ses
 	}
 	if last.failed {
 		if least, waited := m.leastBackoff(last.failures), now.Sub(last.failedAt); waited < least-2*timerRounding {
-			m.violateOn(rec.node, PauseAfterFailure, "tries to %s %v after failure number %d in a row, want a pause of at least %v",
+			m.violateOn(rec.node, pauseAfterFailure, "tries to %s %v after failure number %d in a row, want a pause of at least %v",
 				retriedCallNames[kind], waited, last.failures, least)
 		}
 	}

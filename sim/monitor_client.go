@@ -169,7 +169,7 @@ func (m *Monitor) onRenewRequest(from *simActor, msg *backend.RenewRequest) {
 	m.checkSessionAlive(rec, msg.Session, "renews")
 	now := rec.node.timerTime()
 	if r := rec.renewal; r.session == msg.Session && now.Before(r.timeoutAt) {
-		m.violateOn(rec.node, OneInFlight, "session %s sends a renewal while renewal #%d is under way, want one at a time", short(msg.Session), r.id)
+		m.violateOn(rec.node, oneInFlight, "session %s sends a renewal while renewal #%d is under way, want one at a time", short(msg.Session), r.id)
 	}
 	rec.renewalsSent++
 	rec.rememberCall(renewal, msg.Call, msg.Session)
@@ -188,7 +188,7 @@ func (rec *nodeRecord) onAwake() {
 // checkSessionAlive checks that the client does not use a session after its end.
 func (m *Monitor) checkSessionAlive(rec *nodeRecord, id, what string) {
 	if rec.endedSessions[id] || rec.knownExpired[id] {
-		m.violateOn(rec.node, ExpiredIsFinal, "session %s %s after its end", short(id), what)
+		m.violateOn(rec.node, expiredIsFinal, "session %s %s after its end", short(id), what)
 	}
 }
 
@@ -235,7 +235,7 @@ func (m *Monitor) onAcquireRequest(from *simActor, msg *backend.AcquireRequest) 
 			m.violateOn(rec.node, NoUnwantedAttempt, "attempts %q, for which no election or lock contends", name)
 		}
 		if last := rec.lastAttempts[name]; last.session == msg.Session && now.Before(last.timeoutAt) {
-			m.violateOn(rec.node, OneInFlight, "attempts %q while attempt #%d is under way, want one at a time", name, last.id)
+			m.violateOn(rec.node, oneInFlight, "attempts %q while attempt #%d is under way, want one at a time", name, last.id)
 		}
 		a.candidacies[i] = candidacy
 		rec.lastAttempts[name] = a.pendingCall
@@ -284,24 +284,24 @@ func (m *Monitor) checkWin(rec *nodeRecord, msg session.Won) {
 		m.checkAnsweredWin(rec, msg, cause.ID)
 	case *backend.Granted:
 		if len(msg.Terms) != 1 || cause.Session != first.Session() || cause.Name != first.Name() || cause.Token != first.Token() {
-			m.violateOn(rec.node, NoStaleWin, "%s begins after a notification of %v for session %s", describeTerm(first), cause.Lease, short(cause.Session))
+			m.violateOn(rec.node, noStaleWin, "%s begins after a notification of %v for session %s", describeTerm(first), cause.Lease, short(cause.Session))
 		}
 	default:
-		m.violateOn(rec.node, NoStaleWin, "%s begins without an answer to an attempt or a notification", describeTerm(first))
+		m.violateOn(rec.node, noStaleWin, "%s begins without an answer to an attempt or a notification", describeTerm(first))
 		return
 	}
 	switch {
 	case rec.endedSessions[first.Session()]:
-		m.violateOn(rec.node, NoStaleWin, "%s belongs to session %s, which has ended", describeTerm(first), short(first.Session()))
+		m.violateOn(rec.node, noStaleWin, "%s belongs to session %s, which has ended", describeTerm(first), short(first.Session()))
 	case !rec.node.Now().Before(rec.deadline):
-		m.violateOn(rec.node, NoStaleWin, "%s comes from an answer after the deadline of the session", describeTerm(first))
+		m.violateOn(rec.node, noStaleWin, "%s comes from an answer after the deadline of the session", describeTerm(first))
 	}
 	for _, t := range msg.Terms {
 		if wanted, ok := rec.wanted[t.Name()]; !ok || msg.Candidacy != wanted {
-			m.violateOn(rec.node, NoStaleWin, "%s begins for a candidacy that has been withdrawn or replaced", describeTerm(t))
+			m.violateOn(rec.node, noStaleWin, "%s begins for a candidacy that has been withdrawn or replaced", describeTerm(t))
 		}
 		if m.wasReleased(rec, t) {
-			m.violateOn(rec.node, NoStaleWin, "%s has a token that the client has already released", describeTerm(t))
+			m.violateOn(rec.node, noStaleWin, "%s has a token that the client has already released", describeTerm(t))
 		}
 	}
 }
@@ -310,7 +310,7 @@ func (m *Monitor) checkWin(rec *nodeRecord, msg session.Won) {
 // server, a greater one proves nothing: a replica knows the same sessions, but has its own tokens.
 func (m *Monitor) wasReleased(rec *nodeRecord, t *term.Term) bool {
 	return slices.ContainsFunc(rec.releasedTokens[releasedName{t.Session(), t.Name()}], func(released uint64) bool {
-		return released == t.Token() || released > t.Token() && m.Occurred[ServerChanged] == 0
+		return released == t.Token() || released > t.Token() && m.Occurred[serverChanged] == 0
 	})
 }
 
@@ -319,13 +319,13 @@ func (m *Monitor) checkAnsweredWin(rec *nodeRecord, msg session.Won, id uint64) 
 	first, call := msg.Terms[0], rec.attempts[id]
 	switch {
 	case call.session != first.Session():
-		m.violateOn(rec.node, NoStaleWin, "%s belongs to session %s, but comes from an attempt of session %s", describeTerm(first), short(first.Session()), short(call.session))
+		m.violateOn(rec.node, noStaleWin, "%s belongs to session %s, but comes from an attempt of session %s", describeTerm(first), short(first.Session()), short(call.session))
 	case rec.node.arrivalTime() > call.timeoutAt.Add(2*timerRounding): // at the same instant, the answer or the timeout may come first
-		m.violateOn(rec.node, NoStaleWin, "%s comes from attempt #%d, which had timed out", describeTerm(first), id)
+		m.violateOn(rec.node, noStaleWin, "%s comes from attempt #%d, which had timed out", describeTerm(first), id)
 	}
 	for _, t := range msg.Terms {
 		if call.candidacy(t.Name()) != msg.Candidacy {
-			m.violateOn(rec.node, NoStaleWin, "%s comes from an attempt of another candidacy", describeTerm(t))
+			m.violateOn(rec.node, noStaleWin, "%s comes from an attempt of another candidacy", describeTerm(t))
 		}
 	}
 }
@@ -403,7 +403,7 @@ func (m *Monitor) checkActor(rec *nodeRecord, handler *simActor, msg actor.Messa
 func (m *Monitor) checkExpiredSessions(rec *nodeRecord) {
 	for _, t := range rec.terms {
 		if rec.knownExpired[t.term.Session()] && t.valid() {
-			m.violateOn(rec.node, ExpiredIsFinal, "%s is still valid after the store has reported session %s as expired", describeTerm(t.term), short(t.term.Session()))
+			m.violateOn(rec.node, expiredIsFinal, "%s is still valid after the store has reported session %s as expired", describeTerm(t.term), short(t.term.Session()))
 		}
 	}
 }
@@ -451,7 +451,7 @@ func (m *Monitor) checkDeadline(rec *nodeRecord, v *session.Snapshot) {
 		return
 	}
 	if now := rec.node.Now(); at > now && rec.deadline <= now {
-		m.violateOn(rec.node, PassedDeadlineStays, "the deadline of session %s passed %v ago, and an answer moves it", short(v.Session), now.Sub(rec.deadline))
+		m.violateOn(rec.node, passedDeadlineStays, "the deadline of session %s passed %v ago, and an answer moves it", short(v.Session), now.Sub(rec.deadline))
 	}
 	rec.deadline, rec.deadlines[v.Session] = at, at
 	m.checkDeadlineBeforeExpiry(rec)

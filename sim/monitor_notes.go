@@ -54,13 +54,13 @@ func (m *Monitor) onNotesAnswer(answer actor.Message) {
 // checkWrites checks that the store accepts notes from the current term only, and keeps the newest.
 func (m *Monitor) checkWrites(session string, writes []backend.NoteWrite, results []backend.NoteResult) {
 	if len(results) != len(writes) {
-		m.violate(TrueAnswers, "the store answers %d writes of notes with %d results", len(writes), len(results))
+		m.violate(trueAnswers, "the store answers %d writes of notes with %d results", len(writes), len(results))
 		return
 	}
 	for i, w := range writes {
 		name, got := w.Lease.Name, results[i]
 		if held := m.store.leases[name] == (storeLease{session, w.Lease.Token}); got.Held != held {
-			m.violate(TrueAnswers, "the store answers a note under %v with Held=%v, want %v", w.Lease, got.Held, held)
+			m.violate(trueAnswers, "the store answers a note under %v with Held=%v, want %v", w.Lease, got.Held, held)
 		}
 		if !got.Held {
 			continue
@@ -75,7 +75,7 @@ func (m *Monitor) checkWrites(session string, writes []backend.NoteWrite, result
 		}
 		m.checkNote(name, got.Note)
 		if w.Note.Version > 0 && got.Note.Version > w.Note.Version {
-			m.Occurred[LateNote]++
+			m.Occurred[lateNote]++
 		}
 	}
 }
@@ -90,7 +90,7 @@ func (m *Monitor) checkEntries(entries []backend.NoteEntry) {
 
 func (m *Monitor) checkNote(name string, got backend.Note) {
 	n := m.store.notes[name]
-	want, rule := n.at(m.cluster.Store.Now()), TrueAnswers
+	want, rule := n.at(m.cluster.Store.Now()), trueAnswers
 	switch {
 	case n.mortal && want.Text == "":
 		rule = GoneStaysGone

@@ -11,12 +11,12 @@ import (
 func (m *Monitor) onHandovers() {
 	now := m.cluster.Store.Now()
 	for _, h := range m.cluster.StoreData().Handovers() {
-		m.Occurred[LeaseFromQueue]++
+		m.Occurred[leaseFromQueue]++
 		queue, last := m.store.queues[h.Name], m.store.leases[h.Name]
 		first := slices.IndexFunc(queue, func(id string) bool { return m.store.isAlive(now, id) })
 		switch {
 		case !m.store.isAlive(now, h.Session):
-			m.violate(ExpiredIsFinal, "the store gives %q from the queue to session %s after its end", h.Name, short(h.Session))
+			m.violate(expiredIsFinal, "the store gives %q from the queue to session %s after its end", h.Name, short(h.Session))
 		case first < 0 || queue[first] != h.Session:
 			m.violate(ServedInOrder, "the store gives %q to session %s, but the sessions in the queue are %v", h.Name, short(h.Session), shortAll(queue))
 		case h.Token <= last.token:

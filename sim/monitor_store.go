@@ -71,7 +71,7 @@ func (m *Monitor) onStoreRequest(msg actor.Message) {
 	}
 	for _, l := range r.Leases {
 		if id, token := m.cluster.StoreData().Recorded(l.Name); id != "" && (id != r.Session || token != l.Token) {
-			m.Occurred[LateRelease]++
+			m.Occurred[lateRelease]++
 		}
 	}
 }
@@ -110,7 +110,7 @@ func (m *Monitor) onStoreAnswer(answer actor.Message) {
 // onOpen checks that the id of a new session was never used before.
 func (m *Monitor) onOpen(g backend.Grant) {
 	if m.store.sessions[g.Session] != nil {
-		m.violate(UniqueSessions, "the store opens session %s a second time", short(g.Session))
+		m.violate(uniqueSessions, "the store opens session %s a second time", short(g.Session))
 	}
 	m.store.sessions[g.Session] = &storeSession{expires: m.cluster.Store.Now().Add(g.Remaining)}
 }
@@ -119,7 +119,7 @@ func (m *Monitor) onOpen(g backend.Grant) {
 func (m *Monitor) onRenew(id string, r backend.Renewal) {
 	now := m.cluster.Store.Now()
 	if !m.store.isAlive(now, id) {
-		m.violate(ExpiredIsFinal, "the store renews session %s after its end", short(id))
+		m.violate(expiredIsFinal, "the store renews session %s after its end", short(id))
 		return
 	}
 	*m.store.sessions[id] = storeSession{expires: now.Add(r.Remaining)}
@@ -130,7 +130,7 @@ func (m *Monitor) onRenew(id string, r backend.Renewal) {
 func (m *Monitor) onAcquire(id string, outcomes []backend.Outcome) {
 	now := m.cluster.Store.Now()
 	if !m.store.isAlive(now, id) {
-		m.violate(ExpiredIsFinal, "the store lets session %s acquire after its end", short(id))
+		m.violate(expiredIsFinal, "the store lets session %s acquire after its end", short(id))
 	}
 	for _, o := range outcomes {
 		last := m.store.leases[o.Name]
@@ -270,14 +270,14 @@ func (m *Monitor) onServerChanged(withholds bool) {
 	for _, n := range m.names { //deterministic:ignore all get the same value
 		n.token = 0
 	}
-	m.Occurred[ServerChanged]++
+	m.Occurred[serverChanged]++
 }
 
 // onStoreClockSet records that the clock by which the store ends sessions was set ahead or back.
 func (m *Monitor) onStoreClockSet(d time.Duration) {
 	now := m.cluster.Store.Now()
 	if d < 0 {
-		m.Occurred[ClockSetBack]++
+		m.Occurred[clockSetBack]++
 		// This limits the sessions to one lease from now.
 		m.cluster.StoreData().Records(now)
 		for id, session := range m.store.sessions { //deterministic:ignore the sessions do not affect each other
@@ -291,7 +291,7 @@ func (m *Monitor) onStoreClockSet(d time.Duration) {
 	}
 	for _, rec := range m.nodes {
 		if s := m.store.sessions[rec.session]; s != nil && !s.ended && !now.Before(s.expires) && rec.node.Now().Before(rec.deadline) {
-			m.Occurred[ExpiredEarly]++
+			m.Occurred[expiredEarly]++
 		}
 	}
 }
@@ -302,7 +302,7 @@ func (m *Monitor) onLeaseRemoved(name string) {
 	m.store.leases[name] = storeLease{token: token}
 	m.store.removed[backend.Lease{Name: name, Token: token}] = true
 	m.markLost(false, func(t *termRecord) bool { return t.term.Name() == name })
-	m.Occurred[LeaseRemoved]++
+	m.Occurred[leaseRemoved]++
 }
 
 // markLost marks the terms whose leases the store has just lost: those for which isLost

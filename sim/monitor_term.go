@@ -62,7 +62,7 @@ func (m *Monitor) onWon(from *simActor, owner actor.Ref, msg session.Won) {
 	m.checkWin(rec, msg)
 	if o := rec.actorRecord(owner); o.lock {
 		if o.won {
-			m.violateOn(from.node, OneTermPerLock, "a lock of %q wins a second time", msg.Terms[0].Name())
+			m.violateOn(from.node, oneTermPerLock, "a lock of %q wins a second time", msg.Terms[0].Name())
 		}
 		o.won = true
 		m.Occurred[LockAcquired]++
@@ -155,7 +155,7 @@ func (m *Monitor) checkTerms(rec *nodeRecord) {
 	for _, t := range rec.terms {
 		last, expiresAt := t.expiresAt, term.ExpiresAt(t.term)
 		if left := expiresAt.Sub(now); left > 0 && t.term.Remaining() != left { // reading a valid term does not change it
-			m.violateOn(rec.node, EndedIsInvalid, "%s reports a remaining time of %v, want %v", describeTerm(t.term), t.term.Remaining(), left)
+			m.violateOn(rec.node, endedIsInvalid, "%s reports a remaining time of %v, want %v", describeTerm(t.term), t.term.Remaining(), left)
 		}
 		if expiresAt > now && last <= now {
 			m.violateOn(rec.node, NeverValidAgain, "%s is valid again %v after its deadline", describeTerm(t.term), now.Sub(last))
@@ -175,7 +175,7 @@ func (m *Monitor) ReadTerms() {
 		for _, t := range rec.terms {
 			valid := t.valid() // read before Valid, which may change the term
 			if !t.processEnded && t.term.Valid() != valid {
-				m.violateOn(rec.node, EndedIsInvalid, "%s with the deadline %v reports valid=%v at %v, want %v",
+				m.violateOn(rec.node, endedIsInvalid, "%s with the deadline %v reports valid=%v at %v, want %v",
 					describeTerm(t.term), time.Duration(term.ExpiresAt(t.term)), !valid, time.Duration(rec.node.Now()), valid)
 			}
 			if !t.processEnded {
@@ -190,7 +190,7 @@ func (m *Monitor) checkMethodsAgree(t *termRecord) {
 	left := t.term.Remaining()
 	enough, tooMuch := t.term.EnsureValid(left-1), t.term.EnsureValid(left)
 	if _, ended := errors.AsType[*term.EndedError](tooMuch); tooMuch == nil || ended != (left == 0) || (enough == nil) != (left > 0) {
-		m.violateOn(t.node, EndedIsInvalid, "%s has %v left, but EnsureValid returns %v for this time, and %v for less", describeTerm(t.term), left, tooMuch, enough)
+		m.violateOn(t.node, endedIsInvalid, "%s has %v left, but EnsureValid returns %v for this time, and %v for less", describeTerm(t.term), left, tooMuch, enough)
 	}
 	if t.context == nil {
 		t.context = t.term.Context()
@@ -200,7 +200,7 @@ func (m *Monitor) checkMethodsAgree(t *termRecord) {
 		cause = e.Reason
 	}
 	if cause != t.term.Reason() {
-		m.violateOn(t.node, EndedIsInvalid, "%s has the reason %v, but the cause of its context is %v", describeTerm(t.term), t.term.Reason(), context.Cause(t.context))
+		m.violateOn(t.node, endedIsInvalid, "%s has the reason %v, but the cause of its context is %v", describeTerm(t.term), t.term.Reason(), context.Cause(t.context))
 	}
 }
 
@@ -216,7 +216,7 @@ func (m *Monitor) onTermEndedBySession(from *simActor, msg session.TermLost) {
 	rec := m.nodeRecord(from.node)
 	t := rec.findTerm(msg.Term)
 	if t != nil && t.valid() {
-		m.violateOn(rec.node, EndedIsInvalid, "%s is still valid after its session has ended it", describeTerm(t.term))
+		m.violateOn(rec.node, endedIsInvalid, "%s is still valid after its session has ended it", describeTerm(t.term))
 	}
 	if t == nil || msg.Reason != term.TakenOver {
 		return
@@ -226,7 +226,7 @@ func (m *Monitor) onTermEndedBySession(from *simActor, msg session.TermLost) {
 	case !ok || !a.Renewal.Complete || isListed(a.Renewal.Leases, t):
 		m.violateOn(rec.node, OneReason, "%s ends with TAKEN_OVER, but no renewal has reported its lease as lost", describeTerm(t.term))
 	case t.renewalsBefore >= rec.answeredRenewal:
-		m.violateOn(rec.node, RenewalEndsOlderTerms, "renewal #%d ends %s, which was won after the renewal had been sent", a.ID, describeTerm(t.term))
+		m.violateOn(rec.node, renewalEndsOlderTerms, "renewal #%d ends %s, which was won after the renewal had been sent", a.ID, describeTerm(t.term))
 	}
 }
 
@@ -249,19 +249,19 @@ func (m *Monitor) onTermEnd(rec *nodeRecord, e observe.Revoked) {
 		m.violateOn(rec.node, OneReason, "%s ends with reason %v, which has not occurred", describeTerm(t.term), e.Reason)
 	}
 	if t.term.Remaining() != 0 || t.term.EnsureValid(-1) == nil {
-		m.violateOn(rec.node, EndedIsInvalid, "%s has ended, but has a remaining time of %v, or EnsureValid returns no error", describeTerm(t.term), t.term.Remaining())
+		m.violateOn(rec.node, endedIsInvalid, "%s has ended, but has a remaining time of %v, or EnsureValid returns no error", describeTerm(t.term), t.term.Remaining())
 	}
 	m.checkUnchanged(t)
 	m.onCleanEnd(t)
 	if t.handoverStarted && !e.Reason.Voluntary() {
-		m.Occurred[LostDuringHandover]++
+		m.Occurred[lostDuringHandover]++
 	}
 	m.Occurred[situationOfEnd[e.Reason]]++
 }
 
 var situationOfEnd = map[term.Reason]Situation{
 	term.Stopped: Stopped, term.SteppedDown: SteppedDown, term.DeadlinePassed: DeadlinePassed,
-	term.SessionExpired: SessionExpired, term.TakenOver: TakenOver,
+	term.SessionExpired: SessionExpired, term.TakenOver: takenOver,
 }
 
 // hasOccurred reports whether the cause of an end with reason r has occurred.
@@ -314,7 +314,7 @@ func (m *Monitor) checkNoOverlap(from *simActor, started *term.Term) {
 	rec := m.nodeRecord(from.node)
 	for _, t := range m.nameRecord(started.Name()).terms {
 		switch {
-		case t.term == started || !t.userCodeRuns(): // FakeHost checks that the runs under one term do not overlap
+		case t.term == started || !t.userCodeRuns(): // fakeHost checks that the runs under one term do not overlap
 		case t.node == rec.node:
 			m.violateOn(rec.node, OneTask, "OnElected or the task starts under %s while that of token %d still runs", describeTerm(started), t.token)
 		case t.handoverStarted && t.reason.Voluntary() && t.node.Now().Before(t.handoverDeadline) && !t.leaseLost && !m.store.expiresEarly(t.term.Session()):

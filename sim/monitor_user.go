@@ -106,10 +106,10 @@ func (m *Monitor) onWinAccepted(rec *nodeRecord, e observe.Elected) {
 		return
 	}
 	if a.stopAsked || rec.node.Now().Before(a.cooldownEnd) {
-		m.violate(NoStaleWin, "%s accepts the win of %q with token %d after Stop or StepDown", m.handler, e.Name, e.Token)
+		m.violate(noStaleWin, "%s accepts the win of %q with token %d after Stop or StepDown", m.handler, e.Name, e.Token)
 	}
 	if won, ok := m.message.(session.Won); ok && won.Candidacy != a.candidacy {
-		m.violate(NoStaleWin, "%s accepts the win of %q with token %d for candidacy %d, want candidacy %d", m.handler, e.Name, e.Token, won.Candidacy, a.candidacy)
+		m.violate(noStaleWin, "%s accepts the win of %q with token %d for candidacy %d, want candidacy %d", m.handler, e.Name, e.Token, won.Candidacy, a.candidacy)
 	}
 }
 
@@ -148,7 +148,7 @@ func (m *Monitor) onCallbackEnd(from *simActor, to actor.Ref, of *term.Term, fai
 func (m *Monitor) countTaskError(err error) {
 	switch {
 	case errors.Is(err, errTaskPanicked):
-		m.Occurred[TaskPanicked]++
+		m.Occurred[taskPanicked]++
 	case err != nil:
 		m.Occurred[TaskFailed]++
 	}
@@ -168,7 +168,7 @@ func (m *Monitor) onWrite(write Write, checksTokens, accepted bool) {
 	stale := write.Token < highest[write.Name]
 	switch {
 	case checksTokens && stale && accepted:
-		m.violate(NoStaleWrite, "the resource accepts token %d of %q after token %d, want it refused", write.Token, write.Name, highest[write.Name])
+		m.violate(noStaleWrite, "the resource accepts token %d of %q after token %d, want it refused", write.Token, write.Name, highest[write.Name])
 	case checksTokens && stale:
 		m.Occurred[StaleRefused]++
 	case stale:

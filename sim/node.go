@@ -247,15 +247,15 @@ func (n *Node) Stop(ref actor.Ref) {
 	}
 }
 
-// Address is the address of a service, such as the store. It stays the same when a new actor
+// address is the address of a service, such as the store. It stays the same when a new actor
 // provides the service after a restart.
-type Address struct{ ref actor.Ref }
+type address struct{ ref actor.Ref }
 
 // Bind makes ref serve the address from now on.
-func (a *Address) Bind(ref actor.Ref) { a.ref = ref }
+func (a *address) Bind(ref actor.Ref) { a.ref = ref }
 
 // Tell sends msg to the actor that serves the address now.
-func (a *Address) Tell(msg actor.Message) { a.ref.Tell(msg) }
+func (a *address) Tell(msg actor.Message) { a.ref.Tell(msg) }
 
 // String returns the name of that actor.
-func (a *Address) String() string { return a.ref.String() }
+func (a *address) String() string { return a.ref.String() }

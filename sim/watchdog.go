@@ -27,7 +27,7 @@ type watchedRun struct {
 }
 
 // startWatchdog gives the run the watchdog of a real client.
-func (h *FakeHost) startWatchdog(ctx actor.Context) {
+func (h *fakeHost) startWatchdog(ctx actor.Context) {
 	t, node := h.taskTerm, h.election.client.Node
 	run := &watchedRun{hangsAt: actor.MaxInstant}
 	if h.taskRun.HangsAfter > 0 {
@@ -48,7 +48,7 @@ func (h *FakeHost) startWatchdog(ctx actor.Context) {
 }
 
 // progress calls the watchdog, unless the run has begun to hang.
-func (h *FakeHost) progress(ctx actor.Context, m nextProgress) {
+func (h *fakeHost) progress(ctx actor.Context, m nextProgress) {
 	run := h.watched
 	if run == nil || h.runNumber != m.run {
 		return
@@ -64,32 +64,32 @@ func (h *FakeHost) progress(ctx actor.Context, m nextProgress) {
 
 // awaitStall checks that the watchdog notices a hang. It counts timers and not the time, because a
 // pause, a sleep or a lag delays the watchdog, too.
-func (h *FakeHost) awaitStall(ctx actor.Context, m stallDue) {
+func (h *fakeHost) awaitStall(ctx actor.Context, m stallDue) {
 	const mostChecks = 40
 	run := h.watched
 	if run == nil || h.runNumber != m.run || run.watchdog.HasStalled() || term.IsLost(h.taskTerm) {
 		return
 	}
 	if run.checks++; run.checks > mostChecks {
-		h.cluster.Monitor.violate(OnlyHangsStall, "the run under %s hangs, and its watchdog does not expire", describeTerm(h.taskTerm))
+		h.cluster.Monitor.violate(onlyHangsStall, "the run under %s hangs, and its watchdog does not expire", describeTerm(h.taskTerm))
 	}
 	ctx.After(h.taskRun.Watchdog/8, m)
 }
 
 // checkStall checks that only a run that hangs is reported, and not before its time.
-func (h *FakeHost) checkStall(ctx actor.Context, t *term.Term, run *watchedRun, limit time.Duration) {
+func (h *fakeHost) checkStall(ctx actor.Context, t *term.Term, run *watchedRun, limit time.Duration) {
 	m := h.cluster.Monitor
 	m.Stalls++
 	switch now := ctx.Now(); {
 	case h.watched != run, now < run.hangsAt:
-		m.violate(OnlyHangsStall, "the watchdog under %s expires, but no run hangs", describeTerm(t))
+		m.violate(onlyHangsStall, "the watchdog under %s expires, but no run hangs", describeTerm(t))
 	case now < run.lastProgress.Add(limit):
-		m.violate(OnlyHangsStall, "the watchdog under %s expires %v early", describeTerm(t), run.lastProgress.Add(limit).Sub(now))
+		m.violate(onlyHangsStall, "the watchdog under %s expires %v early", describeTerm(t), run.lastProgress.Add(limit).Sub(now))
 	}
 }
 
 // exit returns the message about the end of the run, as a real host does.
-func (h *FakeHost) exit(t *term.Term) election.TaskExited {
+func (h *fakeHost) exit(t *term.Term) election.TaskExited {
 	m := election.TaskExited{Term: t, Err: h.taskRun.Err, Late: !t.Valid()}
 	if h.watched == nil {
 		return m
