@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -213,12 +214,13 @@ level=WARN msg="simba: revoked" name=led reason=DEADLINE_PASSED
 level=WARN msg="simba: OnElected or a task still runs although its term has ended" name=led
 level=ERROR msg="simba: a task panicked" name=led err="simba: task of \"led\" panicked: oh"
 level=WARN msg="simba: cannot open a session" err="simba: backend: open: the store is unavailable"
-level=WARN msg="simba: session opened"
+level=WARN msg="simba: session opened" after=D
 level=INFO msg="simba: elected" name=led
 level=ERROR msg="simba: a task panicked" name=led err="simba: task of \"led\" panicked: oh"
 level=INFO msg="simba: revoked" name=led reason=STOPPED`
 		lines := make(map[string]bool)
 		for _, line := range strings.Split(strings.TrimSpace(logs.String()), "\n") {
+			line = regexp.MustCompile(`after=[\d.]+s$`).ReplaceAllString(line, "after=D") // the back-off is random
 			lines[line] = true
 			if !strings.Contains(want, line) {
 				t.Errorf("unexpected line: %s", line)
