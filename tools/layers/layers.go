@@ -91,7 +91,7 @@ func (row layer) check(imported string, test bool) string {
 	case ours:
 		return ""
 	case standard(imported) && row.core && !test && covers(heavy, imported) && imported != "net/url" &&
-		!slices.Contains(strings.Fields(outside), imported):
+		!(row.usesNet && imported == "net"):
 		return fmt.Sprintf("%s is core and must not import %q", label(row.pkg), imported)
 	case !standard(imported) && !covers(outside, imported):
 		return fmt.Sprintf("%s must not import %q; allowed modules: %s", label(row.pkg), imported, list(outside))

@@ -24,13 +24,16 @@ func TestCoreImportsNoDriver(t *testing.T) {
 			continue
 		}
 		core[row.pkg] = true
+		if row.usesNet && row.pkg != "internal/startup" && row.pkg != "internal/startup/neterr" {
+			t.Errorf("%s is core and may import net; only the packages that classify its errors may", row.pkg)
+		}
 		for _, outside := range strings.Fields(row.outside) {
 			if !slices.Contains(light, outside) {
 				t.Errorf("%s is core and may import %s; allowed are only %s", row.pkg, outside, light)
 			}
 		}
 	}
-	for _, pkg := range strings.Fields("actor term backend session election lock task schedule sim .") {
+	for _, pkg := range strings.Fields("actor term backend session election lock internal/task internal/schedule sim .") {
 		if !core[pkg] {
 			t.Errorf("%s is not core in the table", pkg)
 		}
