@@ -24,7 +24,7 @@ func (c *Client) Lock(once bool, names ...string) *Lock {
 	c.cluster.Monitor.nodeRecord(c.Node).actorRecord(l.ref).lock = true
 	ask(l.ref, lock.Acquire{Once: once}, func(answer actor.Message) {
 		if _, held := answer.(*lock.HeldError); held {
-			c.cluster.Monitor.Occurred[lockHeld]++
+			c.cluster.Monitor.Occurred[LockHeld]++
 		}
 		l.Acquired.Tell(answer)
 	})

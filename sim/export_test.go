@@ -90,36 +90,6 @@ type (
 	FakeHost = fakeHost
 )
 
-const (
-	CallbackInline        = callbackInline
-	CallbackPanicked      = callbackPanicked
-	CallbackRefused       = callbackRefused
-	ClockSetBack          = clockSetBack
-	DataRestored          = dataRestored
-	DurableTick           = durableTick
-	ExpiredEarly          = expiredEarly
-	GrantsWithheld        = grantsWithheld
-	LateNote              = lateNote
-	LateRelease           = lateRelease
-	LeaseRemoved          = leaseRemoved
-	LeaseShortened        = leaseShortened
-	LockHeld              = lockHeld
-	LostDuringHandover    = lostDuringHandover
-	NoteReverted          = noteReverted
-	OpenFailed            = openFailed
-	ReentrantCall         = reentrantCall
-	ReleaseUnknown        = releaseUnknown
-	RenewalUnknown        = renewalUnknown
-	ScheduleRan           = scheduleRan
-	ServerChanged         = serverChanged
-	SleptPastDeadline     = sleptPastDeadline
-	SuspendedAndRecovered = suspendedAndRecovered
-	TakenOver             = takenOver
-	TaskPanicked          = taskPanicked
-	TicksContinued        = ticksContinued
-	TicksSkipped          = ticksSkipped
-)
-
 var (
 	EndedIsInvalid        = endedIsInvalid
 	ExpiredIsFinal        = expiredIsFinal

@@ -192,11 +192,11 @@ func (h *fakeHost) runCallback(ctx actor.Context, replyTo actor.Ref, t *term.Ter
 		answer.Err = errCallbackPanicked
 	}
 	if c.OnStart != nil {
-		h.cluster.Monitor.Occurred[reentrantCall]++
+		h.cluster.Monitor.Occurred[ReentrantCall]++
 		c.OnStart()
 	}
 	if c.Inline {
-		h.cluster.Monitor.Occurred[callbackInline]++
+		h.cluster.Monitor.Occurred[CallbackInline]++
 		ctx.Send(replyTo, answer)
 		return
 	}
@@ -226,7 +226,7 @@ func (h *fakeHost) startTask(ctx actor.Context, m election.StartTask) {
 		h.write(ctx, nextWrite{h.runNumber})
 	}
 	if h.taskRun.OnStart != nil {
-		h.cluster.Monitor.Occurred[reentrantCall]++
+		h.cluster.Monitor.Occurred[ReentrantCall]++
 		h.taskRun.OnStart()
 	}
 }

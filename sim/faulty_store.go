@@ -74,7 +74,7 @@ func (s *faultyStore) withhold(ctx actor.Context, r *backend.AcquireRequest, lef
 	if !known || !ctx.Now().Before(expires) {
 		return &backend.AcquireAnswer{ID: r.ID, Err: backend.ErrExpired}
 	}
-	s.cluster.Monitor.Occurred[grantsWithheld]++
+	s.cluster.Monitor.Occurred[GrantsWithheld]++
 	outcomes := make([]backend.Outcome, len(r.Names))
 	for i, h := range s.cluster.Model.Inspect(ctx.Now(), r.Names) {
 		outcomes[i] = backend.Outcome{Name: h.Name, Holder: h}
@@ -224,7 +224,7 @@ func (c *Cluster) RestoreData(earlier *memory.Model) {
 	c.keepTokensGrowing()
 	c.withholdGrants(false)
 	c.Monitor.onRestore(false)
-	c.Monitor.Occurred[dataRestored]++
+	c.Monitor.Occurred[DataRestored]++
 	c.logFault(c.Store.name, "restored", "the store restarts with older data")
 	c.RestartStore()
 }

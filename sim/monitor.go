@@ -144,7 +144,7 @@ func (m *Monitor) onSend(from, to actor.Ref, msg actor.Message) {
 	case election.CallbackDone:
 		m.onCallbackEnd(sender, to, msg.Term, msg.Err != nil)
 	case election.CallbackRefused:
-		m.Occurred[callbackRefused]++
+		m.Occurred[CallbackRefused]++
 		m.onCallbackEnd(sender, to, msg.Term, true)
 	}
 }
@@ -182,7 +182,7 @@ func (m *Monitor) onDeliver(to actor.Ref, msg actor.Message) {
 	case session.Contend:
 		rec := m.nodeRecord(receiver.node)
 		if rec.holds(msg.Name) {
-			m.Occurred[contendedBeforeWinArrived]++
+			m.Occurred[ContendedBeforeWinArrived]++
 		}
 		rec.onContend(msg)
 	case session.Check:
@@ -235,12 +235,12 @@ func (m *Monitor) onEvent(c *Client, e observe.Event) {
 		if a, ok := m.message.(*backend.RenewAnswer); ok && e.Result == observe.Succeeded { // the new deadline may have passed already
 			at := m.cluster.Params.ClockBound().Deadline(c.Now().Add(-e.Took), a.Renewal.Remaining)
 			if at < rec.deadlines[rec.session] {
-				m.Occurred[deadlineMovedBack]++
+				m.Occurred[DeadlineMovedBack]++
 				rec.deadlines[rec.session] = at
 			}
 		}
 		if e.Result == observe.Unknown {
-			m.Occurred[renewalUnknown]++
+			m.Occurred[RenewalUnknown]++
 			rec.abandonedRenewal = rec.renewalsSent
 		}
 	case observe.Attempted:
@@ -251,20 +251,20 @@ func (m *Monitor) onEvent(c *Client, e observe.Event) {
 	case observe.Released:
 		m.checkResult(rec, release, e.Result, e.Took)
 		if e.Result == observe.Unknown {
-			m.Occurred[releaseUnknown]++
+			m.Occurred[ReleaseUnknown]++
 		}
 	case observe.SessionOpened:
 		if rec.sessionsOpened++; rec.sessionsOpened > 1 {
 			m.Occurred[SessionReopened]++
 		}
 	case observe.SessionShortened:
-		m.Occurred[leaseShortened]++
+		m.Occurred[LeaseShortened]++
 	case observe.SessionResumed:
-		m.Occurred[suspendedAndRecovered]++
+		m.Occurred[SuspendedAndRecovered]++
 	case observe.SessionEnded:
 		rec.endedSessions[e.Session] = true
 	case observe.OpenFailed:
-		m.Occurred[openFailed]++
+		m.Occurred[OpenFailed]++
 	case observe.Elected:
 		m.onWinAccepted(rec, e)
 	case observe.Revoked:
@@ -281,7 +281,7 @@ func (m *Monitor) onEvent(c *Client, e observe.Event) {
 	case observe.TaskOverrunning:
 		m.Occurred[TaskOverran]++
 	case observe.CallbackFailed:
-		m.Occurred[callbackPanicked]++
+		m.Occurred[CallbackPanicked]++
 	case observe.TaskEnded:
 		m.countTaskError(e.Err)
 	case observe.RunEnded:

@@ -310,7 +310,7 @@ func (m *Monitor) checkWin(rec *nodeRecord, msg session.Won) {
 // server, a greater one proves nothing: a replica knows the same sessions, but has its own tokens.
 func (m *Monitor) wasReleased(rec *nodeRecord, t *term.Term) bool {
 	return slices.ContainsFunc(rec.releasedTokens[releasedName{t.Session(), t.Name()}], func(released uint64) bool {
-		return released == t.Token() || released > t.Token() && m.Occurred[serverChanged] == 0
+		return released == t.Token() || released > t.Token() && m.Occurred[ServerChanged] == 0
 	})
 }
 

@@ -75,7 +75,7 @@ func (m *Monitor) checkWrites(session string, writes []backend.NoteWrite, result
 		}
 		m.checkNote(name, got.Note)
 		if w.Note.Version > 0 && got.Note.Version > w.Note.Version {
-			m.Occurred[lateNote]++
+			m.Occurred[LateNote]++
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 func (m *Monitor) onHandovers() {
 	now := m.cluster.Store.Now()
 	for _, h := range m.cluster.StoreData().Handovers() {
-		m.Occurred[leaseFromQueue]++
+		m.Occurred[LeaseFromQueue]++
 		queue, last := m.store.queues[h.Name], m.store.leases[h.Name]
 		first := slices.IndexFunc(queue, func(id string) bool { return m.store.isAlive(now, id) })
 		switch {

@@ -71,7 +71,7 @@ func (m *Monitor) onStoreRequest(msg actor.Message) {
 	}
 	for _, l := range r.Leases {
 		if id, token := m.cluster.StoreData().Recorded(l.Name); id != "" && (id != r.Session || token != l.Token) {
-			m.Occurred[lateRelease]++
+			m.Occurred[LateRelease]++
 		}
 	}
 }
@@ -270,14 +270,14 @@ func (m *Monitor) onServerChanged(withholds bool) {
 	for _, n := range m.names { //deterministic:ignore all get the same value
 		n.token = 0
 	}
-	m.Occurred[serverChanged]++
+	m.Occurred[ServerChanged]++
 }
 
 // onStoreClockSet records that the clock by which the store ends sessions was set ahead or back.
 func (m *Monitor) onStoreClockSet(d time.Duration) {
 	now := m.cluster.Store.Now()
 	if d < 0 {
-		m.Occurred[clockSetBack]++
+		m.Occurred[ClockSetBack]++
 		// This limits the sessions to one lease from now.
 		m.cluster.StoreData().Records(now)
 		for id, session := range m.store.sessions { //deterministic:ignore the sessions do not affect each other
@@ -291,7 +291,7 @@ func (m *Monitor) onStoreClockSet(d time.Duration) {
 	}
 	for _, rec := range m.nodes {
 		if s := m.store.sessions[rec.session]; s != nil && !s.ended && !now.Before(s.expires) && rec.node.Now().Before(rec.deadline) {
-			m.Occurred[expiredEarly]++
+			m.Occurred[ExpiredEarly]++
 		}
 	}
 }
@@ -302,7 +302,7 @@ func (m *Monitor) onLeaseRemoved(name string) {
 	m.store.leases[name] = storeLease{token: token}
 	m.store.removed[backend.Lease{Name: name, Token: token}] = true
 	m.markLost(false, func(t *termRecord) bool { return t.term.Name() == name })
-	m.Occurred[leaseRemoved]++
+	m.Occurred[LeaseRemoved]++
 }
 
 // markLost marks the terms whose leases the store has just lost: those for which isLost

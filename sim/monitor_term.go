@@ -254,14 +254,14 @@ func (m *Monitor) onTermEnd(rec *nodeRecord, e observe.Revoked) {
 	m.checkUnchanged(t)
 	m.onCleanEnd(t)
 	if t.handoverStarted && !e.Reason.Voluntary() {
-		m.Occurred[lostDuringHandover]++
+		m.Occurred[LostDuringHandover]++
 	}
 	m.Occurred[situationOfEnd[e.Reason]]++
 }
 
 var situationOfEnd = map[term.Reason]Situation{
 	term.Stopped: Stopped, term.SteppedDown: SteppedDown, term.DeadlinePassed: DeadlinePassed,
-	term.SessionExpired: SessionExpired, term.TakenOver: takenOver,
+	term.SessionExpired: SessionExpired, term.TakenOver: TakenOver,
 }
 
 // hasOccurred reports whether the cause of an end with reason r has occurred.

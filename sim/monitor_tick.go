@@ -36,14 +36,14 @@ func (m *Monitor) tickRecord(name string) *tickRecord {
 func (m *Monitor) onScheduleEvent(c *Client, e observe.Event) {
 	switch e := e.(type) {
 	case observe.RunStarted:
-		m.Occurred[scheduleRan]++
+		m.Occurred[ScheduleRan]++
 		if r := m.scheduleOf(c); r != nil && r.plan.Attempts > 0 {
 			return // ticks repeat; package swarm checks invariants 52 and 54 instead
 		}
 		m.checkRhythm(c, e)
 		m.onRunStarted(c, e)
 	case observe.TicksSkipped:
-		m.Occurred[ticksSkipped]++
+		m.Occurred[TicksSkipped]++
 		m.tickRecord(e.Name).skipped = e.Ticks
 	case observe.ScheduleChanged:
 		m.tickRecord(e.Name).excused[0] = true // until the next run
@@ -85,13 +85,13 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 	if e.Tick == 0 {
 		return
 	}
-	m.Occurred[durableTick]++
+	m.Occurred[DurableTick]++
 	early := false // the next leader may have run later ticks already
 	if t := m.nodeRecord(c.Node).term(e.Name, e.Token); t != nil {
 		if m.store.isLost(t.term.Session()) {
 			return // the note was lost with the store's data
 		}
-		if m.Occurred[dataRestored] > 0 && m.Note(e.Name) == "" {
+		if m.Occurred[DataRestored] > 0 && m.Note(e.Name) == "" {
 			return // a restore has come between the write of the note and its answer
 		}
 		early = m.store.expiresEarly(t.term.Session())
@@ -104,7 +104,7 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 	}
 	delete(rec.excused, e.Token)
 	if rec.last != 0 && lastToken != e.Token {
-		m.Occurred[ticksContinued]++
+		m.Occurred[TicksContinued]++
 	}
 	if rec.last != 0 && len(rec.excused) == 0 && !rec.isOwed(e.Tick, skipped) && !m.isLeftByPlainSchedule(e, skipped) {
 		m.checkNoTickLost(c, e, rec.last, skipped)
@@ -165,7 +165,7 @@ func (m *Monitor) onNoteRequest(from *simActor, r *backend.NoteRequest) {
 	rec := m.nodeRecord(from.node)
 	rec.actorRecord(from).note = rec.sentCall(noteWrite, r.Call, r.Session)
 	if t := rec.term(r.Lease.Name, r.Lease.Token); t != nil && t.handoverStarted && r.Note.Version > 0 && !job.IsCheckpoint(r.Note.Text) {
-		m.Occurred[noteReverted]++
+		m.Occurred[NoteReverted]++
 	}
 }
 

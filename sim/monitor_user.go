@@ -148,7 +148,7 @@ func (m *Monitor) onCallbackEnd(from *simActor, to actor.Ref, of *term.Term, fai
 func (m *Monitor) countTaskError(err error) {
 	switch {
 	case errors.Is(err, errTaskPanicked):
-		m.Occurred[taskPanicked]++
+		m.Occurred[TaskPanicked]++
 	case err != nil:
 		m.Occurred[TaskFailed]++
 	}

@@ -12,51 +12,51 @@ const (
 	AnswerAfterDeadline                        // a renewal's answer came after the deadline of its session
 	ExpiryWhilePaused                          // a session's deadline passed while its process was paused
 	TakeoverWhileTaskRuns                      // a client won a name while the previous leader's task still ran in another process
-	lateRelease                                // a release arrived when another session or a later term had the lease
+	LateRelease                                // a release arrived when another session or a later term had the lease
 	WinAfterStop                               // a win arrived after its election had been stopped
-	contendedBeforeWinArrived                  // an election contended again before it learnt that its session had already won the name
+	ContendedBeforeWinArrived                  // an election contended again before it learnt that its session had already won the name
 	WinAnswerLost                              // the answer that reported a win never arrived
-	lostDuringHandover                         // a term was lost during its handover
+	LostDuringHandover                         // a term was lost during its handover
 	SessionReopened                            // a client opened a new session after it had lost one
-	suspendedAndRecovered                      // a renewal succeeded after one had failed
-	sleptPastDeadline                          // a machine slept past a session's deadline
+	SuspendedAndRecovered                      // a renewal succeeded after one had failed
+	SleptPastDeadline                          // a machine slept past a session's deadline
 	HandoverTimedOut                           // the time of a handover was up before its task had returned
-	callbackRefused                            // an executor refused a callback
-	callbackInline                             // a callback ran on the election's own loop
-	callbackPanicked                           // a callback panicked
-	reentrantCall                              // a callback or task called Stop, StepDown or Close
+	CallbackRefused                            // an executor refused a callback
+	CallbackInline                             // a callback ran on the election's own loop
+	CallbackPanicked                           // a callback panicked
+	ReentrantCall                              // a callback or task called Stop, StepDown or Close
 	TaskFailed                                 // a task returned an error
-	taskPanicked                               // a task panicked
+	TaskPanicked                               // a task panicked
 	TaskOverran                                // a task ran on after the end of its term
 	DataLost                                   // the store restarted without its data
-	dataRestored                               // the store restarted with older data
-	leaseRemoved                               // an operator deleted a lease
-	leaseShortened                             // the store granted a shorter lease than requested
+	DataRestored                               // the store restarted with older data
+	LeaseRemoved                               // an operator deleted a lease
+	LeaseShortened                             // the store granted a shorter lease than requested
 	StaleRefused                               // the resource that checks tokens refused a stale write
 	StaleAccepted                              // the resource without a check accepted a stale write
 	SessionExpired                             // a term ended because the store reported the session as expired
-	takenOver                                  // a term ended because a renewal did not list its lease
+	TakenOver                                  // a term ended because a renewal did not list its lease
 	DeadlinePassed                             // a term ended because no renewal succeeded in time
 	SteppedDown                                // a term ended because its election stepped down
 	Stopped                                    // a term ended because its election, lock or client was stopped
-	openFailed                                 // a session could not be opened
-	renewalUnknown                             // a renewal had an error, or no answer in time
+	OpenFailed                                 // a session could not be opened
+	RenewalUnknown                             // a renewal had an error, or no answer in time
 	AttemptUnknown                             // an attempt had an error, or no answer in time
-	releaseUnknown                             // a release had an error, or no answer in time
+	ReleaseUnknown                             // a release had an error, or no answer in time
 	LockAcquired                               // a lock was acquired
-	lockHeld                                   // a lock was held by another session
-	scheduleRan                                // a schedule began a run
-	durableTick                                // a run of a durable schedule began
-	ticksSkipped                               // one run of a schedule covered several ticks
-	ticksContinued                             // a leader continued the durable ticks of another term
-	noteReverted                               // a handover undid the note of a tick that had not run
-	lateNote                                   // a note arrived when the store already had a newer one
-	leaseFromQueue                             // a session got a lease from the queue of its name
-	expiredEarly                               // a session expired before its deadline, because the store's clock was set ahead
-	clockSetBack                               // the store's clock was set back
-	serverChanged                              // the address of the store has led to another server
-	grantsWithheld                             // the store granted no lease, because earlier leases might still be valid
-	deadlineMovedBack                          // a renewal granted so little that the deadline became earlier
+	LockHeld                                   // a lock was held by another session
+	ScheduleRan                                // a schedule began a run
+	DurableTick                                // a run of a durable schedule began
+	TicksSkipped                               // one run of a schedule covered several ticks
+	TicksContinued                             // a leader continued the durable ticks of another term
+	NoteReverted                               // a handover undid the note of a tick that had not run
+	LateNote                                   // a note arrived when the store already had a newer one
+	LeaseFromQueue                             // a session got a lease from the queue of its name
+	ExpiredEarly                               // a session expired before its deadline, because the store's clock was set ahead
+	ClockSetBack                               // the store's clock was set back
+	ServerChanged                              // the address of the store has led to another server
+	GrantsWithheld                             // the store granted no lease, because earlier leases might still be valid
+	DeadlineMovedBack                          // a renewal granted so little that the deadline became earlier
 	situationCount
 )
 

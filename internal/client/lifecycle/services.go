@@ -17,8 +17,8 @@ type Service interface {
 
 // ServiceName names an election or a group.
 type ServiceName struct {
-	Name  string
-	Group bool
+	Name  string // as the program has passed it
+	Group bool   // a group and an election may have the same name
 }
 
 // Services finds the names that a client uses twice. The zero value is ready for use, and all methods
