@@ -16,8 +16,8 @@
 //	requests.go        the same for requested runs, in the job's control
 //	limiter.go         the permit that an attempt may need
 //	runner.go          the run that is under way, and whether it ignores its timeout
-//	ticknote.go        the last tick of a durable schedule, at the store
-//	recorder.go        the Record, at the store
+//	tick_record.go     the last tick of a durable schedule, at the store
+//	result_recorder.go the Record, at the store
 //	reporter.go        the same for a schedule that is not durable, in the background
 //	stop.go            its last write after Stop: a removal, or a shutdown
 //	orders.go          what operators want: a pause, or a run
@@ -51,6 +51,6 @@
 // plan.go has the options and the arithmetic of ticks, and defaults.go has what a schedule gets
 // without options. edit.go has the rule for changed times: it
 // applies edits to the Record, and finds where to continue. when.go, cron.go, calendar.go and
-// relative.go parse times. record.go has the stored format of the Record, and config.go has the
-// actor's configuration.
+// relative.go parse times. result_record.go has the stored format of the Record, and config.go has
+// the actor's configuration.
 package schedule
