@@ -37,8 +37,8 @@ func SetValues(t *Term, from *context.Context) {
 // Such a lock succeeds, but its context may lack the values that were added in between.
 const maxNesting = 16
 
-// CallerKey is the key of a value that marks the calls of a callback, which must not wait for it
-// (ADR 10). A term may outlast that callback, so its context does not get such values.
+// CallerKey is the key of a value by which a client recognizes a function's own context. A term may
+// outlast that function, so its context does not get such values.
 type CallerKey interface {
 	// IdentifiesCaller only marks the type.
 	IdentifiesCaller()

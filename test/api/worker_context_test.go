@@ -316,3 +316,34 @@ func TestSearchForTheCallerDoesNotReenterAContext(t *testing.T) {
 		}
 	})
 }
+
+// mergedContext has the values of second too, as the contexts of libraries that merge two do.
+type mergedContext struct {
+	context.Context
+	second context.Context
+}
+
+func (c mergedContext) Value(key any) any {
+	if v := c.Context.Value(key); v != nil {
+		return v
+	}
+	return c.second.Value(key)
+}
+
+func TestWorkerWithAMergedContextIsServed(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		unrelated := must(env.start().Lock(t.Context(), "unrelated"))
+		result := make(chan error, 1)
+		drainingFunctions["run"](p, func(ctx context.Context, _ *simba.Term) error {
+			time.Sleep(time.Minute)
+			merged := mergedContext{unrelated.Context(), ctx}
+			result <- <-async(func() error { return p.WithLock(merged, "inner", lasting(0)) })
+			return nil
+		})
+		time.Sleep(time.Second)
+		if err := errors.Join(p.Close(t.Context()), <-result); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -9,8 +9,10 @@ import (
 // ParseTime reads a time in RFC 3339, or as simba jobs prints it: in the zone of now, and without
 // the date if it is on the day of now.
 func ParseTime(text string, now time.Time) (time.Time, error) {
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		return t, nil
+	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05Z07:00"} { // as from date --rfc-3339
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
 	}
 	if _, err := time.Parse(time.TimeOnly, text); err == nil {
 		text = now.Format(time.DateOnly) + " " + text

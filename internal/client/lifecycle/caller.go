@@ -52,7 +52,17 @@ func (g *Gate) NewFunction(ctx context.Context, lock *term.Term) *Function {
 }
 
 // FunctionOf returns the function from whose own context ctx is derived, or nil.
-func (g *Gate) FunctionOf(ctx context.Context) *Function { return g.callerByContext(ctx).Function }
+// Unlike [term.Scopes], it finds that function even behind the first parent of a merged context.
+func (g *Gate) FunctionOf(ctx context.Context) *Function {
+	f, _ := ctx.Value(functionKey{g}).(*Function)
+	return f
+}
+
+// functionKey is the key under which a context has the innermost function of a client.
+type functionKey struct{ gate *Gate }
+
+// IdentifiesCaller implements [term.CallerKey].
+func (functionKey) IdentifiesCaller() {}
 
 // MayBeUnderLock reports whether TermsAround would return a term. It does not allocate.
 func (g *Gate) MayBeUnderLock(ctx context.Context) bool {
@@ -92,7 +102,7 @@ func (f *Function) ShareWith(t *term.Term) {
 
 // Value implements [context.Context].
 func (f *Function) Value(key any) any {
-	if key == (term.ScopeKey{}) {
+	if key == (term.ScopeKey{}) || key == (functionKey{f.gate}) {
 		return f
 	}
 	return f.Context.Value(key)
@@ -185,17 +195,13 @@ func (g *Gate) QuickCallerOf(ctx context.Context) Caller {
 	return g.callerByContext(ctx)
 }
 
-// callerByContext finds the innermost function of this client among the scopes of ctx.
 func (g *Gate) callerByContext(ctx context.Context) Caller {
-	viaTerm := false
+	if f := g.FunctionOf(ctx); f != nil {
+		return Caller{Function: f}
+	}
 	for scope := range term.Scopes(ctx) {
-		switch f, isFunction := scope.(*Function); {
-		case !isFunction:
-			viaTerm = true
-		case f.gate == g && viaTerm:
+		if f, ok := scope.(*Function); ok && f.gate == g {
 			return Caller{origin: f}
-		case f.gate == g:
-			return Caller{Function: f}
 		}
 	}
 	return Caller{}
