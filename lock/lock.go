@@ -5,9 +5,9 @@
 // The store grants the lease; see Acquire in the lease.go of each folder in backend. The session
 // turns that grant into a term.
 //
-// This package is the actor behind a lock: it acquires one term of a name, or one term of each of several
-// names together, and never contends again after that. The root package starts one actor for each
-// lock that a user takes; read the messages below and the table in table.go first.
+// This package is the actor behind a lock: it acquires one term of a name, or one term of each of
+// several names together, and never contends again after that. The root package starts one actor for
+// each lock that a user takes; read the messages below and the table in table.go first.
 package lock
 
 import (
