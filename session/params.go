@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/wait"
+	"github.com/simba-go/simba/internal/wait/backoff"
 	"github.com/simba-go/simba/term"
 )
 
@@ -109,7 +109,7 @@ func (p Params) backoff(ctx actor.Context, failures int) time.Duration {
 // Pause returns the pause of an election or a group after a number of failures in a row. It doubles from MinBackoff to
 // RenewInterval.
 func (p Params) Pause(failures int) time.Duration {
-	return wait.Backoff(p.MinBackoff, p.RenewInterval, failures)
+	return backoff.Pause(p.MinBackoff, p.RenewInterval, failures)
 }
 
 // ParamsError reports invalid [Params]. Broken has one error for each broken rule.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/simba-go/simba/internal/wait"
+	"github.com/simba-go/simba/internal/wait/backoff"
 )
 
 // Deaths counts the runs of a job whose process has died during the run. The job may be the cause,
@@ -63,7 +63,7 @@ func (d Deaths) Pause(name string) time.Duration {
 		return 0
 	}
 	doublings := min(n-suspiciousDeaths, MaxDoublings)
-	return wait.Backoff(firstDeathPause, longestDeathPause, doublings) + share(firstDeathPause, name, n)
+	return backoff.Pause(firstDeathPause, longestDeathPause, doublings) + share(firstDeathPause, name, n)
 }
 
 // Explain returns the error for a run without a result. That is usual, unless d is suspicious.

@@ -7,7 +7,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/batchsize"
-	"github.com/simba-go/simba/internal/wait"
+	"github.com/simba-go/simba/internal/wait/backoff"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -168,7 +168,7 @@ func (l *listener) failed(ctx actor.Context, controls []string, asked [][]*subsc
 		}
 	}
 	if l.subscribers.hasStale() || l.announcements.haveGap() {
-		l.timer = ctx.After(wait.Backoff(l.MinBackoff, l.Timeout, l.failures-1), readControls{})
+		l.timer = ctx.After(backoff.Pause(l.MinBackoff, l.Timeout, l.failures-1), readControls{})
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/wait"
+	"github.com/simba-go/simba/internal/wait/backoff"
 	"github.com/simba-go/simba/term"
 )
 
@@ -40,7 +40,7 @@ func (o *once) readAnswered(ctx actor.Context, m *backend.ReadNotesAnswer) {
 	case errors.Is(m.Err, backend.ErrNoExtendedNotes) && state != Recording:
 		o.useBasicNotes(ctx, m.Err)
 	default:
-		ctx.After(wait.Backoff(o.MinBackoff, o.Timeout, o.failures), retryRead{o.callID})
+		ctx.After(backoff.Pause(o.MinBackoff, o.Timeout, o.failures), retryRead{o.callID})
 		o.failed(ctx, m.Err)
 	}
 }

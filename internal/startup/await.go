@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba/internal/redact/hide"
 	"github.com/simba-go/simba/internal/wait"
+	"github.com/simba-go/simba/internal/wait/backoff"
 )
 
 // Timeout limits one attempt to open a store and a session.
@@ -33,7 +34,7 @@ func Retry[T any](ctx context.Context, attempt func() (T, error), shouldRetry fu
 			return result, err
 		}
 		// The pause is random, because cron starts all machines at the same time.
-		pause := wait.Backoff(minPause, maxPause, failures)
+		pause := backoff.Pause(minPause, maxPause, failures)
 		if !wait.Sleep(ctx, pause/2+rand.N(pause/2)) {
 			return result, err
 		}

@@ -1,18 +1,10 @@
-// Package wait has the small functions with which loops pause and retry.
+// Package wait has the small functions with which goroutines wait.
 package wait
 
 import (
 	"context"
 	"time"
 )
-
-// Backoff returns least, doubled for each failure, up to most.
-func Backoff(least, most time.Duration, failures int) time.Duration {
-	if shift := min(failures, 62); least <= most>>shift { // least<<shift could overflow
-		return least << shift
-	}
-	return most
-}
 
 // Sleep waits for d, or until ctx is done. It reports whether ctx is still live.
 func Sleep(ctx context.Context, d time.Duration) bool {

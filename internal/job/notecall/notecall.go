@@ -16,7 +16,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/wait"
+	"github.com/simba-go/simba/internal/wait/backoff"
 	"github.com/simba-go/simba/term"
 )
 
@@ -121,7 +121,7 @@ func (c *Client) Take(msg actor.Message) *backend.NoteAnswer {
 // [Client.Reset]. The message does not arrive if a call begins first, or after [Client.Cancel].
 func (c *Client) RetryLater(ctx actor.Context, msg actor.Message) {
 	c.Cancel()
-	c.retry = ctx.After(wait.Backoff(c.MinBackoff, c.Timeout, c.failures), msg)
+	c.retry = ctx.After(backoff.Pause(c.MinBackoff, c.Timeout, c.failures), msg)
 	c.failures++
 }
 

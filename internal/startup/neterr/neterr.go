@@ -4,7 +4,7 @@ package neterr
 import (
 	"errors"
 	"io"
-	"net"
+	"net" //deterministic:ignore only the types of its errors are used
 	"slices"
 	"strings"
 
