@@ -260,6 +260,9 @@ func heldOr(a, b backend.Holder) backend.Holder {
 
 // blocks reports whether the holder of the queue will keep it for a while: it is a writer, or has
 // stopped. A reader needs it for a moment only, so the next read follows soon if that is unknown.
+//
+// If the store passes the queue to this client without a notification, the session learns of that
+// only at its next attempt. Meanwhile the client counts itself as stopped, and refuses its tries.
 func (r *rwlock) blocks(ctx actor.Context, queue, sign backend.Holder) bool {
 	if queue.Token != r.seenToken || !queue.Held {
 		r.seenToken, r.seenSince = queue.Token, ctx.Now()

@@ -190,6 +190,7 @@ func TestReadWriteLockNeedsNoNotes(t *testing.T) {
 		must(open().Lock(f.Context())).Release(f.Context())
 		for range 2 * slots.FirstSpan {
 			must(open().TryRLock(f.Context()))
+			synctest.Wait() // for the release of the queue, of which this store would notify no waiter
 		}
 		f.wantHeld(open().TryLock)
 	})
