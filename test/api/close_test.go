@@ -192,7 +192,7 @@ func TestCloseIsNoFailureOfARunThatUsesTheClient(t *testing.T) {
 							})
 						}
 						return err
-					}, simba.Retry(3, time.Minute)))
+					}, simba.Retry(3, time.Minute), simba.Drain(0)))
 					time.Sleep(time.Duration(10+trial) * time.Millisecond)
 					c.Close(t.Context())
 					if runs := eventsOf[observe.RunEnded](events); len(runs) != 1 || !runs[0].Stopped {
