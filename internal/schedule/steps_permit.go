@@ -53,6 +53,14 @@ func (s *schedule) permitAnswered(ctx actor.Context, m permitAnswer) {
 	s.timetable.readAgainLater(ctx)
 }
 
+// permitEnded cancels a run whose permit is gone, although its term goes on: the store has lost the
+// permit, or an operator has freed it. A different run may get it now.
+func (s *schedule) permitEnded(ctx actor.Context, m permitEnded) {
+	if m.id == s.limiter.id && s.limiter.permit != nil && s.runner.running {
+		s.retryHandover.stepDownNow(ctx, s.election)
+	}
+}
+
 // forgoPermit is called when findWork has found nothing that may start now. Work that has
 // waited under the last leader counts as waiting until this one has looked at the ticks.
 func (s *schedule) forgoPermit(ctx actor.Context) {

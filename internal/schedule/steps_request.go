@@ -107,6 +107,9 @@ func (s *schedule) claimAnswered(ctx actor.Context, r *job.Request) {
 	case s.requests.isLate(ctx, *r):
 		s.machine.Apply(ctx, Finish)
 		s.requests.drop(ctx, *r, s.orders.pausedSince(ctx, began(*r)))
+	case !s.limiter.allowsRun(): // the permit was lost during the claim
+		s.machine.Apply(ctx, Finish)
+		s.requests.giveBack(ctx, *r)
 	case s.term.Valid():
 		s.startRequest(ctx, *r)
 	}

@@ -69,11 +69,7 @@ func (w *world) runningExports() int {
 
 func (w *world) judgeLimit() {
 	gaveUp := filter(w.efforts, func(e *effort) bool { return strings.HasPrefix(e.job, "exports.") && w.isFenced(e) })
-	// A run continues if the store loses its permit; see docs/durability.md.
-	withoutPermit := filter(w.openRuns(), func(r *run) bool {
-		return strings.HasPrefix(r.job, "exports.") && w.wasLost(r.tick.Time, r.began)
-	})
-	if n := w.runningExports() - len(gaveUp) - len(withoutPermit); w.Limit > 0 && n > w.Limit {
+	if n := w.runningExports() - len(gaveUp); w.Limit > 0 && n > w.Limit {
 		w.fail("broken limit: %d exports run, and %d may", n, w.Limit)
 	}
 }
