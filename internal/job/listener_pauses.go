@@ -36,8 +36,9 @@ type keptPause struct {
 // pollsUntilReport is the number of polls in which a live session renews at least once.
 const pollsUntilReport = 2
 
-// maxWriteBackTime is how long new leaders leave to the last ones, after grants have resumed.
-const maxWriteBackTime = time.Second
+// MaxWriteBackTime is how long new leaders and operators leave to the last leaders, after grants
+// have resumed.
+const MaxWriteBackTime = time.Second
 
 func (k *keptPauses) session() session.Snapshot {
 	if k.View != nil {
@@ -136,5 +137,5 @@ func (k *keptPauses) writeBackTime(ctx actor.Context) time.Duration {
 	if resumed == 0 || ctx.Now() < resumed {
 		return 0
 	}
-	return max(resumed.Add(min(k.Timeout, maxWriteBackTime)).Sub(ctx.Now()), 0)
+	return max(resumed.Add(min(k.Timeout, MaxWriteBackTime)).Sub(ctx.Now()), 0)
 }

@@ -535,6 +535,16 @@ func TestPausesAroundALoss(t *testing.T) {
 			s.outage("2m", "3m", teststore.NoData())
 			s.wantPaused("5m", p.name, false)
 		})
+		tell("a resume before the write-back counts", func(s *lossStory) {
+			s.replica("a", p.work)
+			data := s.backupAt("1m5s")
+			pause(s)
+			s.outage("2m", "3m", data)
+			if r := must(s.operator.Resume(s.Context(), p.name, jobs.ResumeOptions{})); !r.WasPaused {
+				s.Errorf("got %+v, want the end of a pause", r)
+			}
+			s.wantPaused("5m", p.name, false)
+		})
 		tell("a resume that the leader has missed counts", func(s *lossStory) {
 			a := s.replica("a", p.work)
 			pause(s)
@@ -589,5 +599,16 @@ func TestPauseOfAStoppedJob(t *testing.T) {
 		if found, err := s.operator.List(s.Context()); len(found) > 0 || err != nil && !errors.Is(err, jobs.ErrNotFound) {
 			s.Errorf("got %+v and %v, want no job", found, err)
 		}
+	})
+}
+
+func TestSetIsResumedBeforeItsPausesAreWrittenBack(t *testing.T) {
+	tellLoss(t, "the store has lost them", func(s *lossStory) {
+		s.replica("a", pausables()["entry"].work)
+		data := s.backupAt("1m5s")
+		must(s.operator.PauseSet(s.Context(), "set", jobs.PauseOptions{}))
+		s.outage("2m", "3m", data)
+		must(s.operator.ResumeSet(s.Context(), "set", jobs.ResumeOptions{}))
+		s.wantPaused("5m", "set.job", false)
 	})
 }

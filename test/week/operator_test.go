@@ -119,7 +119,6 @@ func (p pause) plan(w *world) {
 func (o *operator) resume(job string, skip bool) error {
 	return o.command(fmt.Sprintf("resume %s --skip-missed=%v", job, skip), func(ctx context.Context) error {
 		defer o.record(&order{verb: "resume", job: job})()
-		began := time.Now()
 		o.w.do(func() { o.paused[job], o.resuming = false, time.Now() })
 		_, err := o.Resume(ctx, job, jobs.ResumeOptions{SkipMissed: skip})
 		o.w.do(func() {
@@ -127,9 +126,7 @@ func (o *operator) resume(job string, skip bool) error {
 			if skip {
 				o.skipped[job] = time.Now()
 			}
-			if o.precedesWriteBack(job, began) {
-				o.lostResumes = append(o.lostResumes, job)
-			} else if err == nil {
+			if err == nil {
 				delete(o.paused, job)
 			}
 		})

@@ -54,14 +54,6 @@ func (o *operator) doubtOrders(l loss) {
 	}
 }
 
-// precedesWriteBack reports whether a resume may have found no pause, because the store had lost it
-// and granted no lease yet. The caller holds w.mu.
-func (o *operator) precedesWriteBack(job string, began time.Time) bool {
-	return o.wasOrderLost("pause", func(l loss, c *order) bool {
-		return c.job == job && began.After(l.down) && began.Before(l.up.Add(o.w.Lease))
-	})
-}
-
 // repeatLostResumes resumes the jobs of doubtOrders again, unless they have a new pause.
 func (o *operator) repeatLostResumes() {
 	var lost []string
