@@ -74,11 +74,11 @@ case "$*" in
 esac
 `
 
-// newSample draws mutants of the packages that match the patterns.
-func newSample(ctx context.Context, r *runner, patterns []string, size int, seed uint64) (*sample, error) {
+// newSample draws mutants of the packages that match o.names.
+func newSample(ctx context.Context, r *runner, o options) (*sample, error) {
 	s := &sample{runner: r, texts: map[string]string{}}
 	var err error
-	if s.packages, err = s.list(ctx, patterns...); err != nil {
+	if s.packages, err = s.list(ctx, o.names...); err != nil {
 		return nil, err
 	}
 	var all []edit
@@ -91,16 +91,23 @@ func newSample(ctx context.Context, r *runner, patterns []string, size int, seed
 			all = append(all, edits...)
 		}
 	}
+	if o.since != "" {
+		changed, err := r.changesSince(ctx, o.since)
+		if err != nil {
+			return nil, err
+		}
+		all = slices.DeleteFunc(all, func(e edit) bool { return !changed.touch(e) })
+	}
 	s.population = len(all)
-	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	rand.New(rand.NewPCG(o.seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	for _, e := range all {
-		if len(s.edits) < size && !slices.ContainsFunc(s.edits, e.overlaps) {
+		if len(s.edits) < o.generate && !slices.ContainsFunc(s.edits, e.overlaps) {
 			e.number = len(s.edits) + 1
 			s.edits = append(s.edits, e)
 		}
 	}
 	if len(s.edits) == 0 {
-		return nil, fmt.Errorf("no mutants of %v", patterns)
+		return nil, fmt.Errorf("no mutants of %v", o.names)
 	}
 	return s, nil
 }

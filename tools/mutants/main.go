@@ -33,7 +33,7 @@ func main() {
 // options are the values of the command line.
 type options struct {
 	root, keep string
-	pkg        string
+	pkg, since string
 	json, list bool
 	dry        bool
 	seeds      int
@@ -64,6 +64,7 @@ func parseArgs(args []string, stderr io.Writer) (options, error) {
 	f.BoolVar(&o.dry, "n", false, "check only that the mutants apply and compile")
 	f.IntVar(&o.seeds, "seeds", 5000, "how many seeds to try for each mutant")
 	f.IntVar(&o.generate, "generate", 0, "generate this many mutants of the packages, in place of those in "+folder)
+	f.StringVar(&o.since, "since", "", "with -generate: draw only from the lines that have changed since this `commit`")
 	f.Uint64Var(&o.seed, "seed", 1, "choose the generated mutants with this seed")
 	f.DurationVar(&o.limit, "time", 0, "with -generate: stop after this time, and count the undecided mutants as survivors")
 	f.BoolVar(&o.confine, "confine", true, "with -generate: hide other processes and the network from the tests (needs Linux, unshare and ip)")
@@ -147,7 +148,7 @@ func (o options) testSample(ctx context.Context, root string, stdout io.Writer) 
 		return err
 	}
 	defer cleanUp()
-	s, err := newSample(ctx, r, o.names, o.generate, o.seed)
+	s, err := newSample(ctx, r, o)
 	if err != nil {
 		return err
 	}
