@@ -59,10 +59,12 @@ func (w *world) mayRepeat(p piece, last *effect) bool {
 
 // wasSplit reports whether the store has served others while r could not reach it, and has then
 // lost their record of a run that began at a time. Even a tick without retries may then run again.
+// An outage lasts for r until its next attempt to connect, which is up to a renew interval later.
 func (w *world) wasSplit(r *replica, began time.Time) bool {
 	return slices.ContainsFunc(w.losses, func(l loss) bool {
 		return l.covers(began, began) && slices.ContainsFunc(w.troubles, func(t *trouble) bool {
-			return !t.isCrash && !t.isFailover && includes(t.machine, r.machine) && t.overlaps(l.snapshot, began)
+			isCutOff := !t.isCrash && !t.isFailover && includes(t.machine, r.machine)
+			return isCutOff && t.overlaps(l.snapshot.Add(-w.renewInterval()), began)
 		})
 	})
 }
