@@ -15,6 +15,9 @@ type StoreFaults struct {
 	// has carried it out, and one in FailOneIn after that, so that the caller does not know
 	// the outcome. Zero means no errors.
 	FailOneIn int64
+	// NoteFailOneIn is the odds that a read or write of notes fails before the store has carried it
+	// out. Calls without notes still work, so terms last and meet these errors. Zero means never.
+	NoteFailOneIn int64
 	// AnswerDelay is how long the store delays each answer; nil means no delay.
 	AnswerDelay Distribution
 	// NoNotifications stops the store's notifications of names that have become free.
@@ -47,7 +50,7 @@ func (s *faultyStore) Receive(ctx actor.Context, msg actor.Message) {
 	}
 	if to, answer := s.errorForRequest(msg); answer != nil {
 		s.cluster.setMessageScope(msg, to, s.cluster.Store)
-		fails := s.injectError("error before")
+		fails := s.injectError("error before") || s.injectNoteError(msg)
 		s.cluster.setScope("")
 		if fails {
 			ctx.Send(to, answer)

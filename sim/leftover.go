@@ -9,7 +9,7 @@ import (
 	"github.com/simba-go/simba/actor"
 )
 
-// Leftover compares the state of the client's session actor with that of another client, which has just been started. It
+// Leftover compares the client's session actor, and what it knows of an outage, with a client that has just been started. It
 // describes the first difference that an earlier session, term or fault has left behind: a counter, a flag, a duration, the
 // size of a table or a timer. It returns an empty string if there is none. Both clients must have a live session, and must have
 // given up all names.
@@ -17,6 +17,9 @@ func (c *Client) Leftover(fresh *Client) string {
 	old, new := c.Session.(*simActor), fresh.Session.(*simActor)
 	if d := difference(reflect.ValueOf(old.behavior), reflect.ValueOf(new.behavior), make(map[uintptr]bool)); d != "" {
 		return strings.TrimPrefix(d, ".behavior.")
+	}
+	if d := difference(reflect.ValueOf(c.outage), reflect.ValueOf(fresh.outage), make(map[uintptr]bool)); d != "" {
+		return "outage" + d
 	}
 	for _, t := range old.timers {
 		msg := reflect.TypeOf(t.msg)

@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"flag"
+	"strings"
 	"testing"
 
 	"github.com/simba-go/simba/sim"
@@ -35,6 +36,51 @@ func runKind(t *testing.T, kind int64, seeds uint64) {
 	for seed := range seeds {
 		if err := New(withKind{sim.Random(seed), kind}).Run(); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
+// failedAccesses turns errors of notes on, and records which calls have failed.
+type failedAccesses struct {
+	sim.Chooser
+	seen       map[string]bool
+	basicNotes bool
+}
+
+func (c failedAccesses) OneIn(label string, odds int64) bool {
+	yes := c.Chooser.OneIn(label, odds)
+	if access, ok := strings.CutPrefix(label, "failed "); ok && yes {
+		c.seen[access] = true
+	}
+	return yes || label == "jobs" || label == "basic notes" && c.basicNotes
+}
+
+func (c failedAccesses) Choose(label string, n int64) int64 {
+	switch label {
+	case "real elections":
+		return 4
+	case "no data losses", "no other servers", "no clock jumps": // simulations with jobs have none
+		return 1
+	}
+	return c.Chooser.Choose(label, n)
+}
+
+func TestEachKindOfNoteMeetsErrors(t *testing.T) {
+	t.Parallel()
+	seen := make(map[string]bool)
+	for _, kind := range []int64{0, 27, 28, 30} {
+		for seed := range uint64(10) {
+			if err := New(failedAccesses{withKind{sim.Random(seed), kind}, seen, seed%2 == 1}).Run(); err != nil {
+				t.Errorf("kind %d, seed %d: %v", kind, seed, err)
+			}
+		}
+	}
+	kinds := []string{"own", "runs", "checkpoint", "key", "once", "control", "requests", "recent", "span"}
+	for _, kind := range kinds {
+		for _, access := range []string{"read of " + kind, "write of " + kind} {
+			if !seen[access] {
+				t.Errorf("no %s has failed", access)
+			}
 		}
 	}
 }

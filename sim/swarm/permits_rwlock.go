@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -42,4 +43,39 @@ func (s *Simulation) checkReadersMeetWriters() {
 			"a reader or writer still waits after %v, although all holders release", limit)
 	}
 	s.RunFor(2 * lease)
+}
+
+// checkWriterFindsACrowd lets more clients read than the first slots can hold. A new client then
+// wants to write, and must learn of the further slots although calls for notes fail. The readers
+// leave in any order, and the monitor checks that the writer waits for the last.
+func (s *Simulation) checkWriterFindsACrowd() {
+	if !s.yes("crowd of readers") {
+		return
+	}
+	s.StoreFaults.NoteFailOneIn = 2
+	defer func() { s.StoreFaults.NoteFailOneIn = 0 }()
+	join := func(r slots.Request) *sim.Lock {
+		return s.NewClient(fmt.Sprint("client-", len(s.Clients)), 0, 1).Permit(false, r)
+	}
+	var readers []*sim.Lock
+	for range slots.FirstSpan + 2 {
+		readers = append(readers, join(readRequest))
+	}
+	limit := time.Duration(len(readers)) * lease
+	if !s.within(limit, func() bool { return countHolders(readers) == len(readers) }, sim.WaitersServed,
+		"a reader still waits after %v, without a writer", limit) {
+		return
+	}
+	writer := join(writeRequest)
+	s.RunFor(lease / 4)
+	for len(readers) > 0 {
+		i := int(s.Choose("reader", int64(len(readers))))
+		readers[i].Release()
+		readers = slices.Delete(readers, i, i+1)
+		s.RunFor(lookTime)
+	}
+	s.within(limit, func() bool { return holds(writer) }, sim.WaitersServed,
+		"the writer still waits %v after the last reader", limit)
+	writer.Release()
+	s.RunFor(lease)
 }

@@ -35,7 +35,7 @@ func (s *Simulation) recoverAndCheck() {
 	case s.permits != nil:
 		checks = []func(){
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder,
-			s.checkReadersMeetWriters, s.checkLikeNew, s.checkClose,
+			s.checkReadersMeetWriters, s.checkLikeNew, s.checkWriterFindsACrowd, s.checkClose,
 		}
 	case s.fleet != nil:
 		checks = []func(){
@@ -334,7 +334,7 @@ func (s *Simulation) replaceSessions() {
 func leftover(clients []*sim.Client, fresh *sim.Client) string {
 	for _, cl := range clients {
 		if left := cl.Leftover(fresh); left != "" {
-			return fmt.Sprintf("%s has given up all names, but something is left in its session actor: %s", cl, left)
+			return fmt.Sprintf("%s has given up all names, but something is left: %s", cl, left)
 		}
 	}
 	return ""

@@ -78,6 +78,8 @@ const (
 	maxTaskDuration = 5 * time.Second
 	// actionCount is the number of random actions and faults.
 	actionCount = 25
+	// noteErrorOdds lets most steps with several calls for notes meet an error, and still finish.
+	noteErrorOdds = 4
 )
 
 // New draws a simulation. Run runs it.
@@ -146,9 +148,13 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 		s.drawJobs()
 	}
 	// The harmless choice is the election of Lead, without the gate for operators. Older traces have it.
-	// Hangs share that choice, so that the seeds of all other simulations keep their meaning.
+	// Hangs and errors of notes share that choice, so that the seeds of all other simulations keep
+	// their meaning.
 	elections := s.Choose("real elections", 8)
 	s.RealElections, s.faults.hangs = elections > 0, elections >= 6
+	if elections == 4 || elections == 5 {
+		s.StoreFaults.NoteFailOneIn = noteErrorOdds
+	}
 	if log != nil {
 		s.Cluster.Log(log)
 	}
