@@ -55,6 +55,9 @@ func drawWeek(t *rapid.T) week {
 	w.Unwatched = oneOf(t, "unwatched", 0, 0, 50, 100)
 	w.Workers = rapid.Bool().Draw(t, "workers")
 	w.StopsEarly = rapid.Bool().Draw(t, "stops early")
+	if rapid.Bool().Draw(t, "resignation") {
+		w.Events = append(w.Events, resignation{between(t, "time", time.Hour, 2*day)})
+	}
 	return w
 }
 

@@ -198,6 +198,25 @@ func (s stepDown) plan(w *world) {
 	w.trafficAround(s.At)
 }
 
+// resignation makes each process step down from the clean-up, with a deadline that leaves its drain
+// whole. Later drains are judged as usual, so the call must leave no limit behind.
+type resignation struct{ At time.Duration }
+
+func (s resignation) plan(w *world) {
+	w.at(s.At, func() {
+		var ready []*replica
+		w.do(func() { w.operator.steppedDown, ready = time.Now(), w.readyReplicas() })
+		for _, r := range ready {
+			w.begin(func() {
+				ctx, cancel := context.WithTimeout(context.Background(), 3*cleanupDrain)
+				defer cancel()
+				err := r.service.cleanup.StepDown(ctx, 0)
+				w.do(func() { w.tell(r.label, "has stepped down from the clean-up: %v", err) })
+			})
+		}
+	})
+}
+
 // rewind makes the consumer of a queue handle its last messages again.
 type rewind struct {
 	At       time.Duration

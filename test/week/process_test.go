@@ -39,7 +39,7 @@ func runProcess(dir, label, url string) error {
 		return err
 	}
 	// The first tick of a rate comes immediately.
-	s := &service{folder{dir, label, journal}, client, simba.Rate(day), time.Second, 10 * time.Minute, 0, 2, false, false}
+	s := &service{folder{dir, label, journal}, client, simba.Rate(day), time.Second, 10 * time.Minute, 0, 2, false, false, nil}
 	if err := s.start(); err != nil {
 		return err
 	}

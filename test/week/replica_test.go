@@ -55,7 +55,7 @@ func (r *replica) main() {
 	client, err := simba.Open(r.running, store, r.w.options(r.label, r.alive)...)
 	if err == nil {
 		defer client.Close(context.Background())
-		s := &service{r, client, simba.Cron("0 3 * * *", "UTC"), backoff, r.w.Drain, r.w.Frequent, r.w.Limit, r.w.Workers, r.w.StopsEarly}
+		s := &service{r, client, simba.Cron("0 3 * * *", "UTC"), backoff, r.w.Drain, r.w.Frequent, r.w.Limit, r.w.Workers, r.w.StopsEarly, nil}
 		err = s.start()
 		r.w.do(func() { r.service = s })
 	}

@@ -31,6 +31,7 @@ type service struct {
 	frequent, limit int // see week
 	workers         bool
 	stopsEarly      bool
+	cleanup         *simba.Schedule
 }
 
 // outside is all that the service uses besides Simba.
@@ -60,7 +61,8 @@ func (s *service) start() error {
 		return s.consume(ctx, t)
 	})
 	_, errOutbox := s.client.Run("outbox", s.consume)
-	_, errCleanup := s.client.Schedule("cleanup", s.nightly, s.simpleJob("cleanup"))
+	cleanup, errCleanup := s.client.Schedule("cleanup", s.nightly, s.simpleJob("cleanup"))
+	s.cleanup = cleanup
 	_, errStock := s.client.Share("stock", 2, func(ctx context.Context, _ int, t *simba.Term) error {
 		return s.simpleJob(t.Name())(ctx, t)
 	}, simba.OnSchedule(s.nightly, simba.Retry(attempts, s.backoff), simba.Drain(s.drain)))

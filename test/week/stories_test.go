@@ -27,7 +27,10 @@ func checkStories(t *testing.T, store string) {
 	for name, plan := range map[string]week{
 		"a deployment lets the report finish": {Lease: simba.DefaultLease, Drain: time.Hour, Events: []event{deploy}},
 		"a deployment stops the report":       {Lease: time.Minute, Events: []event{deploy}},
-		"a deployment lets workers finish":    {Lease: time.Minute, Drain: time.Hour, Workers: true, Events: []event{deploy}},
+		"a deployment follows a resignation": {Lease: time.Minute, Events: []event{
+			resignation{day}, deployment{At: tuesdayNight + time.Second},
+		}},
+		"a deployment lets workers finish": {Lease: time.Minute, Drain: time.Hour, Workers: true, Events: []event{deploy}},
 		"a deployment stops the report between invoices": {
 			Lease: time.Minute, Drain: time.Hour, StopsEarly: true, Events: []event{deploy},
 		},
