@@ -19,6 +19,7 @@ import (
 type sample struct {
 	*runner
 	packages   []goPackage
+	testers    []string          // further packages whose tests run
 	texts      map[string]string // the unchanged source files, by name
 	population int               // how many mutants the packages have
 	edits      []edit
@@ -77,6 +78,9 @@ esac
 // newSample draws mutants of the packages that match o.names.
 func newSample(ctx context.Context, r *runner, o options) (*sample, error) {
 	s := &sample{runner: r, texts: map[string]string{}}
+	if o.tests != "" {
+		s.testers = strings.Split(o.tests, ",")
+	}
 	var err error
 	if s.packages, err = s.list(ctx, o.names...); err != nil {
 		return nil, err
@@ -163,7 +167,7 @@ func (s *sample) overlay() (string, error) {
 	return writeOverlay(filepath.Join(s.dir, "source"), s.root, texts)
 }
 
-// build compiles the command, and the tests of the packages, of the public API and of the simulator.
+// build compiles the command, and the tests of the packages, the testers, the public API and the simulator.
 func (s *sample) build(ctx context.Context) error {
 	overlay, err := s.overlay()
 	if err != nil {
@@ -178,7 +182,7 @@ func (s *sample) build(ctx context.Context) error {
 		}
 		return nil
 	}
-	patterns := []string{s.pkg, "./test/api"}
+	patterns := append([]string{s.pkg, "./test/api"}, s.testers...)
 	for _, p := range s.packages {
 		patterns = append(patterns, p.ImportPath)
 	}

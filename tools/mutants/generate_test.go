@@ -84,3 +84,13 @@ func TestGenerate(t *testing.T) {
 		}
 	}
 }
+
+func TestFurtherTests(t *testing.T) {
+	keep := t.TempDir()
+	code, stdout, stderr := runMutants(t, "-root", project, "-seeds", "100", "-keep", keep, "-confine=false",
+		"-generate", "10", "-tests", "./queue", ".")
+	tests, err := os.ReadFile(filepath.Join(keep, "tests.txt"))
+	if code != 0 || err != nil || !strings.Contains(string(tests), "queue.TestAdd") || strings.Contains(stdout, "queue.go") {
+		t.Errorf("want the tests of queue, but none of its mutants; got the code %d, %v and\n%s%s%s", code, err, tests, stdout, stderr)
+	}
+}

@@ -34,6 +34,7 @@ func main() {
 type options struct {
 	root, keep string
 	pkg, since string
+	tests      string
 	json, list bool
 	dry        bool
 	seeds      int
@@ -65,6 +66,7 @@ func parseArgs(args []string, stderr io.Writer) (options, error) {
 	f.IntVar(&o.seeds, "seeds", 5000, "how many seeds to try for each mutant")
 	f.IntVar(&o.generate, "generate", 0, "generate this many mutants of the packages, in place of those in "+folder)
 	f.StringVar(&o.since, "since", "", "with -generate: draw only from the lines that have changed since this `commit`")
+	f.StringVar(&o.tests, "tests", "", "with -generate: also run the tests of these `packages`, separated by commas")
 	f.Uint64Var(&o.seed, "seed", 1, "choose the generated mutants with this seed")
 	f.DurationVar(&o.limit, "time", 0, "with -generate: stop after this time, and count the undecided mutants as survivors")
 	f.BoolVar(&o.confine, "confine", true, "with -generate: hide other processes and the network from the tests (needs Linux, unshare and ip)")
