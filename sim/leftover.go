@@ -9,8 +9,8 @@ import (
 	"github.com/simba-go/simba/actor"
 )
 
-// Leftover compares the client's session actor, and what it knows of an outage, with a client that has just been started. It
-// describes the first difference that an earlier session, term or fault has left behind: a counter, a flag, a duration, the
+// Leftover compares the client's session actor, its permits and what it knows of an outage with a client that has just
+// been started. It describes the first difference that an earlier session, term or fault has left behind: a counter, a flag, a duration, the
 // size of a table or a timer. It returns an empty string if there is none. Both clients must have a live session, and must have
 // given up all names.
 func (c *Client) Leftover(fresh *Client) string {
@@ -20,6 +20,12 @@ func (c *Client) Leftover(fresh *Client) string {
 	}
 	if d := difference(reflect.ValueOf(c.outage), reflect.ValueOf(fresh.outage), make(map[uintptr]bool)); d != "" {
 		return "outage" + d
+	}
+	if c.permits != nil {
+		used, unused := c.permits.(*simActor).behavior, fresh.permitManager().(*simActor).behavior
+		if d := difference(reflect.ValueOf(used), reflect.ValueOf(unused), make(map[uintptr]bool)); d != "" {
+			return "permits" + d
+		}
 	}
 	for _, t := range old.timers {
 		msg := reflect.TypeOf(t.msg)
