@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,4 +89,14 @@ func TestBlockedMigrationLeavesTimeToOpen(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMissingTablesGetAdviceOnlyWithoutTheMigration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		err := attemptOnSQL(t.Context(), t, func(context.Context) error { return nil },
+			func(context.Context) error { return setting.ErrNoTables })
+		if !errors.Is(err, setting.ErrNoTables) || strings.Contains(err.Error(), "WithMigration") {
+			t.Errorf("got %v, want the error without advice about an option that is set", err)
+		}
+	})
 }

@@ -86,6 +86,24 @@ func TestTryReturnsAfterAnyFailedCall(t *testing.T) {
 	})
 }
 
+func TestTryReturnsTheErrorOfAStoreThatGrantsNothing(t *testing.T) {
+	refuseAttempts := teststore.Before(func(_ context.Context, call *teststore.Call) error {
+		if call.Method == "Acquire" || call.Method == "Exchange" {
+			return errBroken
+		}
+		return nil
+	})
+	withFleet(t, func(f *fleet) {
+		for kind, try := range tries(f.open(teststore.Intercept(f.store, refuseAttempts))) {
+			ctx, cancel := context.WithTimeout(f.Context(), lease)
+			if _, err := try(ctx); !errors.Is(err, errBroken) || ctx.Err() != nil {
+				f.Errorf("%s: got %v, want the store's error before the deadline", kind, err)
+			}
+			cancel()
+		}
+	})
+}
+
 func TestWaiterOutlastsAnyFailedCall(t *testing.T) {
 	eachFailure(t, func(f *fleet, kind string, open func() *simba.Client) {
 		other := f.start().Client

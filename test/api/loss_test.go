@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -30,6 +31,7 @@ type lossReplica struct {
 	*simba.Client
 	story    *lossStory
 	name     string
+	log      logBuffer // has the errors
 	isCutOff atomic.Bool
 	isSlow   atomic.Bool // it loses each race for a lease
 	refuses  atomic.Pointer[func(*teststore.Call) bool]
@@ -62,7 +64,7 @@ func (s *lossStory) replica(name string, work func(*lossReplica)) *lossReplica {
 		}
 		return nil
 	}))
-	r.Client = must(s.env.open(s.Context(), store, simba.WithLabel(name)))
+	r.Client = must(s.env.open(s.Context(), store, simba.WithLabel(name), simba.WithLogger(r.log.logger(slog.LevelError))))
 	s.Cleanup(func() {
 		r.isCutOff.Store(false)
 		r.close()

@@ -30,6 +30,9 @@ func TestScheduleOutlastsAnyFailedCall(t *testing.T) {
 			s.until("21m")
 			scheduled(tenMinutes)(a)
 			s.wantAt("31m", "a@10m0s a@20m0s a@30m0s", "set.job", jobs.OK)
+			if log := a.log.String(); log != "" {
+				s.Errorf("after the failure of call %d, the log has\n%s", n, log)
+			}
 			isReached = calls.Load() >= n && !s.Failed()
 		})
 	}
@@ -86,6 +89,17 @@ func TestEventsOfARunThatAHandoverStops(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFinishedRunIsNotAnnouncedAsRepeated(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		must(p.Schedule("job", simba.Every(time.Hour), noTask))
+		time.Sleep(time.Second)
+		if ends := eventsOf[observe.RunEnded](p.events); len(ends) != 1 || ends[0].Stopped || ends[0].Repeats {
+			t.Errorf("got %+v, want a plain success", ends)
+		}
+	})
 }
 
 func TestOnceStartsNoRunAfterItsContextHasEnded(t *testing.T) {
