@@ -93,10 +93,12 @@ func TestEventsOfARunThatAHandoverStops(t *testing.T) {
 
 func TestFinishedRunIsNotAnnouncedAsRepeated(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
-		p := env.start()
-		must(p.Schedule("job", simba.Every(time.Hour), noTask))
+		events := &eventLog{wait: env.wait}
+		c := must(env.open(t.Context(), env.store, simba.WithEvents(events.add)))
+		defer c.Close(context.Background())
+		must(c.Schedule("job", simba.Every(time.Hour), noTask))
 		time.Sleep(time.Second)
-		if ends := eventsOf[observe.RunEnded](p.events); len(ends) != 1 || ends[0].Stopped || ends[0].Repeats {
+		if ends := eventsOf[observe.RunEnded](events); len(ends) != 1 || ends[0].Stopped || ends[0].Repeats {
 			t.Errorf("got %+v, want a plain success", ends)
 		}
 	})
