@@ -16,6 +16,11 @@ func RunsName(name string) string { return derive(name, "runs") }
 // itself has a different use.
 func CheckpointName(name string) string { return derive(name, "checkpoint") }
 
+// RecordNames returns the leases of the notes that the leader of name may hold besides its own.
+func RecordNames(name string) []string {
+	return []string{RunsName(name), CheckpointName(name), ControlName(name), SummaryName(name), StartsName(name)}
+}
+
 // PeriodName returns the lease whose checkpoint has the last run of simba once --per for name.
 func PeriodName(name string) string { return derive(name, "period") }
 

@@ -15,26 +15,18 @@ type owner struct {
 
 func newOwner(name string, isGroup bool) owner {
 	o := owner{name, isGroup, map[string]bool{job.PeriodName(name): true, job.SourceName(name): true}}
-	for _, lease := range append(job.BucketNames(name), leaderNotes(name)...) {
+	for _, lease := range append(job.BucketNames(name), job.RecordNames(name)...) {
 		o.derived[lease] = true
 	}
 	if isGroup {
 		o.derived[joinName(name)] = true
 		for p := range group.MaxPartitions { // the group may have been larger
-			for _, lease := range leaderNotes(group.PartitionName(name, p)) {
+			for _, lease := range job.RecordNames(group.PartitionName(name, p)) {
 				o.derived[lease] = true
 			}
 		}
 	}
 	return o
-}
-
-// leaderNotes returns the leases of the notes that a job or a partition may have.
-func leaderNotes(name string) []string {
-	return []string{
-		job.RunsName(name), job.CheckpointName(name), job.ControlName(name),
-		job.SummaryName(name), job.StartsName(name),
-	}
 }
 
 // uses reports whether the holder of a lease has the job.

@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/registry"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/slots"
 )
 
@@ -371,4 +372,34 @@ func TestFreeTakesTheTurnOfADeadWaiter(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFreeNowFreesTheRecordsOfAJob(t *testing.T) {
+	for _, name := range []string{"x", "group:3", strings.Repeat("x", 128)} {
+		inVirtualTime(t, func(e *localEnv) {
+			records := []string{job.RunsName(name), job.CheckpointName(name), job.ControlName(name), job.StartsName(name)}
+			dead := e.hold("dead", name, time.Hour)
+			must(e.memory.Acquire(e.t.Context(), dead, append(records, "other"), backend.Each))
+			e.expectAfter(0, "free --yes --now "+name, 0, "dead has lost … No process waits for it.")
+			for _, record := range records {
+				if h := e.holder(record); h.Held {
+					t.Errorf("the successor has to wait for %+v", h)
+				}
+			}
+			if !e.holder("other").Held {
+				t.Error("the lease of a different job is free")
+			}
+		})
+	}
+}
+
+func TestFreeNowSparesARecordThatADifferentProcessHolds(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		e.hold("dead", "x", time.Hour)
+		e.hold("operator", job.ControlName("x"), time.Hour)
+		e.expect("free x --yes --now", 0, "dead has lost…")
+		if h := e.holder(job.ControlName("x")); h.Label != "operator" {
+			t.Errorf("the record is %+v", h)
+		}
+	})
 }

@@ -28,8 +28,12 @@ func (a *app) takeAway(ctx context.Context, l stores.Location, store takingStore
 	var current []backend.Holder
 	err := withConnectTimeout(ctx, func(ctx context.Context) (err error) {
 		// The holders may have renewed their sessions while the question was open.
-		if current, err = store.Inspect(ctx, slices.Concat(namesOf(p.holders), p.queues)); err != nil {
-			return err
+		for names := range slices.Chunk(slices.Concat(namesOf(p.holders), p.further), backend.MaxBatch) {
+			more, err := store.Inspect(ctx, names)
+			if err != nil {
+				return err
+			}
+			current = append(current, more...)
 		}
 		var longest time.Duration
 		for i, h := range p.holders {

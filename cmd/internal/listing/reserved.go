@@ -34,8 +34,8 @@ func foldReserved(leases, all []simba.Holder) (rows []row) {
 	type place struct{ name, session string }
 	led := make(map[place]bool)
 	for _, h := range all {
-		for _, derive := range []func(string) string{job.RunsName, job.CheckpointName, job.ControlName, job.StartsName} {
-			led[place{derive(h.Name), h.Session}] = true
+		for _, record := range job.RecordNames(h.Name) {
+			led[place{record, h.Session}] = true
 		}
 	}
 	index := make(map[place]int)
