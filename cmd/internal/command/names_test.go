@@ -72,7 +72,7 @@ func TestEachKindOfNameWorksInEachCommand(t *testing.T) {
 		},
 		"semaphore": {
 			func(e *localEnv, c *simba.Client) { must(c.Semaphore("x", 2).Acquire(e.t.Context())) },
-			answers{"status x": "x semaphore 2 a, b", "watch x": "simba status x", "jobs x": "simba status what is held"},
+			answers{"status x": "x semaphore 2 a, b", "watch x": " a, b ", "jobs x": "simba status what is held"},
 		},
 		"first run of Once": {
 			func(e *localEnv, c *simba.Client) { go c.Once(e.t.Context(), "x", "k", untilStopped) },

@@ -24,6 +24,9 @@ the change. At the end, a table sums up how long each holder had the lease.
 This only reads from the store and never acquires a lease. It can miss a holder
 that had the lease very briefly.
 
+For a semaphore or a read lock, each line has all holders. To find them, simba
+watch lists the store's leases while no process holds NAME itself.
+
 For a group of simba share, it shows how many partitions each member owns. For
 one partition, write simba watch GROUP:3. A set of schedules or a crontab is like
 a group of jobs. With cron --failover, it shows the active process. A task with
@@ -74,7 +77,9 @@ func (a *app) watch(ctx context.Context, name string, asJSON bool) (err error) {
 	if kind == listing.KindGroup || kind == listing.KindSet {
 		return a.watchMembers(ctx, c, name, kind, asJSON)
 	}
-	printHint(kind, name)
+	if kind != listing.KindPermits {
+		printHint(kind, name)
+	}
 	own := watched{lease: name, format: c.format}
 	active := watched{lease: cronnote.ActiveName(name), format: c.format}
 	active.format.Crontabs = []string{name}
@@ -117,7 +122,7 @@ func (a *app) watchLeases(ctx context.Context, c *connection, name string, asJSO
 		histories = append(histories, history)
 		shown := i == 0
 		firstAnswer, answered := context.WithCancel(ctx)
-		write := func(at time.Time, h simba.Holder) error {
+		write := func(at time.Time, h simba.Holder, permits ...simba.Holder) error {
 			defer answered()
 			h.Name = name
 			if i == 0 {
@@ -126,6 +131,10 @@ func (a *app) watchLeases(ctx context.Context, c *connection, name string, asJSO
 			switch shown = shown || h.Held; {
 			case !shown:
 				return nil
+			case len(permits) > 0 && asJSON:
+				return w.format.WriteEvent(os.Stdout, at, h, permits...)
+			case len(permits) > 0:
+				return history.AddPermits(at, permits)
 			case asJSON && !h.Held && first.Load() != nil: // the name stands for the first lease again
 				return leases[0].format.WriteEvent(os.Stdout, at, *first.Load())
 			case asJSON:
@@ -133,7 +142,11 @@ func (a *app) watchLeases(ctx context.Context, c *connection, name string, asJSO
 			}
 			return history.Add(at, h)
 		}
-		observers.Go(func() { cancel(a.observe(ctx, c, w.lease, write, history.Interrupt)) })
+		observe := a.observe
+		if i == 0 && w.lease == name {
+			observe = a.observeWithPermits
+		}
+		observers.Go(func() { cancel(observe(ctx, c, w.lease, write, history.Interrupt)) })
 		<-firstAnswer.Done()
 	}
 	observers.Wait()
@@ -156,8 +169,12 @@ func kindOf(ctx context.Context, c *connection, leases listing.Leases, name stri
 	return listing.KindLease
 }
 
+// onChange receives the holder of a lease. If that is free, permits has the holders of the
+// semaphore or read lock with its name.
+type onChange func(at time.Time, h simba.Holder, permits ...simba.Holder) error
+
 // observe calls changed for each change of the holder, and failed when the store does not answer, until ctx is done.
-func (a *app) observe(ctx context.Context, c *connection, name string, changed func(time.Time, simba.Holder) error, failed func(time.Time)) error {
+func (a *app) observe(ctx context.Context, c *connection, name string, changed onChange, failed func(time.Time)) error {
 	for h, err := range c.Observe(ctx, name) {
 		switch {
 		case errors.Is(err, simba.ErrClosed):

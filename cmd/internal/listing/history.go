@@ -58,10 +58,20 @@ func (h *History) writeRow(columns ...any) error {
 // Add writes a line for the holder that the store has returned at a time.
 func (h *History) Add(at time.Time, next simba.Holder) error {
 	token := any("-")
-	if next.Held {
+	if next.Held && next.Token != 0 {
 		token = next.Token
 	}
 	return h.writeRow(at.Format("15:04:05.000"), holderName(next), token, h.change(at, next)+h.Remark)
+}
+
+// AddPermits writes one line for the holders of a semaphore or a read lock. They count as one
+// holder, which has no token.
+func (h *History) AddPermits(at time.Time, permits []simba.Holder) error {
+	next := simba.Holder{Held: true, Label: joinLabels(permits)}
+	for _, p := range permits {
+		next.Session += fmt.Sprint(p.Name, p.Token)
+	}
+	return h.Add(at, next)
 }
 
 // change makes next the current holder, and describes what was before.

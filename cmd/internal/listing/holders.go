@@ -43,13 +43,13 @@ type holderJSON struct {
 // GrantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
 // store's tokens do not say, as when they are more than a minute ahead of the clock.
 func (s Format) GrantedAt(h simba.Holder) time.Time {
-	if !h.Held || !s.TokensAreTimes {
+	if h.Token == 0 || !h.Held || !s.TokensAreTimes {
 		return time.Time{}
 	}
 	return backend.GrantedAt(h.Token, time.Now())
 }
 
-func (s Format) toJSON(h simba.Holder) holderJSON {
+func (s Format) toJSON(h simba.Holder, permits ...simba.Holder) holderJSON {
 	o := holderJSON{
 		Name: h.Name, Held: h.Held, Holder: h.Label, Token: h.Token, Session: h.Session,
 		RemainingMS: h.Remaining.Milliseconds(),
@@ -59,6 +59,9 @@ func (s Format) toJSON(h simba.Holder) holderJSON {
 	}
 	if slices.Contains(s.Crontabs, h.Name) {
 		o.Kind = "crontab"
+	}
+	for _, slot := range permits {
+		o.Holders = append(o.Holders, s.toJSON(slot))
 	}
 	return o
 }
@@ -81,22 +84,24 @@ func Time(t time.Time) string {
 func (s Format) writeArray(w io.Writer, holders []simba.Holder) error {
 	array := make([]holderJSON, len(holders))
 	for i, h := range holders {
-		array[i] = s.toJSON(h)
-		for _, slot := range s.Leases.PermitHolders(h.Name) {
-			array[i].Holders = append(array[i].Holders, s.toJSON(slot))
-		}
+		array[i] = s.toJSON(h, s.Leases.PermitHolders(h.Name)...)
 	}
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(array)
 }
 
-// WriteEvent writes a holder as a JSON object on one line.
-func (s Format) WriteEvent(w io.Writer, at time.Time, h simba.Holder) error {
+// WriteEvent writes a holder as a JSON object on one line. If a name has permits or read locks, the
+// object describes the first of their holders, and lists all.
+func (s Format) WriteEvent(w io.Writer, at time.Time, h simba.Holder, permits ...simba.Holder) error {
+	if name := h.Name; len(permits) > 0 {
+		h = permits[0]
+		h.Name = name
+	}
 	return json.NewEncoder(w).Encode(struct {
 		Time string `json:"time"`
 		holderJSON
-	}{at.UTC().Format(timeJSON), s.toJSON(h)})
+	}{at.UTC().Format(timeJSON), s.toJSON(h, permits...)})
 }
 
 // writeTable writes holders as a table for people.

@@ -103,23 +103,28 @@ func (l Leases) PermitHolders(name string) (holders []simba.Holder) {
 
 // writePermits writes a line for each semaphore and read-write lock.
 func writePermits(w io.Writer, found []*permitStatus) error {
-	const mostLabels = 8
 	modes := map[slots.Kind]string{slots.Permit: "semaphore", slots.Read: "shared"}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "LOCK\tMODE\tHELD\tHOLDERS\tNEXT")
 	for _, p := range found {
-		var labels []string
-		for _, h := range p.holders {
-			labels = append(labels, Printable(h.Label))
-		}
-		if len(labels) > mostLabels {
-			labels = append(labels[:mostLabels], "...")
-		}
 		mode := modes[p.kind]
 		if p.kind == slots.Read && len(p.holders) == 0 { // a reader has the queue only for a moment
 			mode = "exclusive"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", p.name, mode, len(p.holders), cmp.Or(strings.Join(labels, ", "), "-"), cmp.Or(Printable(p.next.Label), "-"))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", p.name, mode, len(p.holders), cmp.Or(joinLabels(p.holders), "-"), cmp.Or(Printable(p.next.Label), "-"))
 	}
 	return t.Flush()
+}
+
+// joinLabels returns the labels of the first few holders.
+func joinLabels(holders []simba.Holder) string {
+	const mostLabels = 8
+	var labels []string
+	for _, h := range holders {
+		labels = append(labels, Printable(h.Label))
+	}
+	if len(labels) > mostLabels {
+		labels = append(labels[:mostLabels], "...")
+	}
+	return strings.Join(labels, ", ")
 }
