@@ -74,7 +74,7 @@ func errNoGroup(name string) error {
 // checkpoint returns the checkpoint of name, or nil. n has both notes that can hold it.
 func (r reader) checkpoint(ctx context.Context, n notes, name string) ([]byte, error) {
 	text := n[name].Text
-	if text != "" && !job.IsCheckpoint(text) {
+	if !job.IsCheckpoint(text) {
 		text = n[job.CheckpointName(name)].Text
 	}
 	if text == "" && job.HasUnknownFormat(n[name].Text) {
