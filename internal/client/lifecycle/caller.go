@@ -17,6 +17,8 @@ type Gate struct {
 	Stopped    Milestone // Close has stopped waiting for functions: the client serves no caller
 	LocksEnded Milestone // it has also stopped waiting for the holders of locks
 	callers    *task.CallerTracker
+
+	hasDefaultDrain atomic.Bool // the client has had a [DefaultDrainer] with such a drain
 }
 
 // Milestone is a point in the course of Close. It is a context that is done from then on.
@@ -156,6 +158,9 @@ type Caller struct {
 	// origin is the function from whose lock or term the call has its context; may be nil. Such a
 	// context does not end when the function is cancelled, so Close cannot leave the call to it.
 	origin *Function
+	// nested says that a short call has begun on the goroutine of a function, with a different
+	// context. Close has to cancel it, but not during a default drain.
+	nested bool
 }
 
 // WorksFor returns the function with a Drain whose worker has made the call, with the context of a
@@ -180,6 +185,11 @@ func (from Caller) WorksFor() *Function {
 // to that function.
 func (from Caller) isInside() bool { return from.onStack || from.Function.IsActive() }
 
+// isUnrelated reports whether the call is known to be no part of a function that still works.
+func (from Caller) isUnrelated() bool {
+	return !from.isInside() && !from.nested && from.WorksFor() == nil
+}
+
 // CallerOf finds the caller by its context and, failing that, by its goroutine.
 func (g *Gate) CallerOf(ctx context.Context) Caller {
 	from := g.callerByContext(ctx)
@@ -187,12 +197,15 @@ func (g *Gate) CallerOf(ctx context.Context) Caller {
 	return from
 }
 
-// QuickCallerOf is CallerOf for short calls. It looks only at the context, unless the client is closing.
+// QuickCallerOf is CallerOf for short calls. It looks only at the context, unless the client is
+// closing or has a default drain.
 func (g *Gate) QuickCallerOf(ctx context.Context) Caller {
 	if g.Closing.Err() != nil {
 		return g.CallerOf(ctx)
 	}
-	return g.callerByContext(ctx)
+	from := g.callerByContext(ctx)
+	from.nested = g.hasDefaultDrain.Load() && !from.isInside() && g.callers.InCallback(context.Background())
+	return from
 }
 
 func (g *Gate) callerByContext(ctx context.Context) Caller {

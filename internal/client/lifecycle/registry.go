@@ -41,6 +41,7 @@ type Registry struct {
 	deadline    time.Time             // of the first Close; may stay zero
 	lease       time.Duration         // of the session
 	drain       time.Duration         // the longest one
+	askedDrain  time.Duration         // the longest one that is no default
 	firstPhase  time.Duration         // how long the second phase waits for the first
 	afterDrains time.Duration         // how long Close waits for functions after the last drain
 	drainsUntil time.Time             // when the longest drain is over
@@ -56,14 +57,17 @@ type Registry struct {
 
 // New returns an empty registry.
 func New(c Config) *Registry {
-	gate := Gate{
-		Closing:    newMilestone(),
-		Drained:    newMilestone(),
-		Stopped:    newMilestone(),
-		LocksEnded: newMilestone(),
-		callers:    c.Callers,
+	return &Registry{
+		Gate: Gate{
+			Closing:    newMilestone(),
+			Drained:    newMilestone(),
+			Stopped:    newMilestone(),
+			LocksEnded: newMilestone(),
+			callers:    c.Callers,
+		},
+		config:    c,
+		resources: make(map[Resource]Caller),
 	}
-	return &Registry{Gate: gate, config: c, resources: make(map[Resource]Caller)}
 }
 
 // Add adds r if the client serves its caller, and reports whether it does. It needs the mutex.
@@ -72,6 +76,9 @@ func (g *Registry) Add(from Caller, r Resource) bool {
 		return false
 	}
 	g.resources[r] = from
+	if drainsByDefault(r) {
+		g.hasDefaultDrain.Store(true)
+	}
 	if !g.drainsUntil.IsZero() && drainOf(r) > 0 {
 		g.draining++
 		g.planGivingUp()

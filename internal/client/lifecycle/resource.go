@@ -37,6 +37,12 @@ type Drainer interface {
 	Drain() time.Duration
 }
 
+// DefaultDrainer is a resource whose work may have a drain that the program has not asked for.
+type DefaultDrainer interface {
+	// DrainsByDefault reports whether it has. The result never changes.
+	DrainsByDefault() bool
+}
+
 // Contender is a resource that Close must stop before the others, while it waits for a name.
 type Contender interface {
 	// Waits reports whether it could win a name that a different resource frees.
@@ -48,6 +54,11 @@ func drainOf(r Resource) time.Duration {
 		return d.Drain()
 	}
 	return 0
+}
+
+func drainsByDefault(r Resource) bool {
+	d, ok := r.(DefaultDrainer)
+	return ok && d.DrainsByDefault()
 }
 
 func waits(r Resource) bool {
