@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/internal/testkit/teststore"
+	"github.com/simba-go/simba/simbatest"
 )
 
 type lockCall = func(context.Context) (*simba.Lock, error)
@@ -231,4 +232,22 @@ func TestRoundTripsOfAFreeLock(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTryBehindAFrozenWaiterHasAFixedLimit(t *testing.T) {
+	for _, duration := range []time.Duration{lease, 2 * time.Minute, time.Hour} {
+		withFleet(t, func(f *fleet) {
+			frozen, _ := f.hold(name + ":reader.queue")
+			p := simbatest.NewCluster(f.T, f.store).Start("trying", quiet, simba.WithLease(duration))
+			for _, try := range []lockCall{p.RWLock(name).TryLock, p.RWLock(name).TryRLock} {
+				began := time.Now()
+				_, err := try(f.Context())
+				held, ok := errors.AsType[*simba.HeldError](err)
+				if took := time.Since(began); !ok || held.Holder.Session != frozen || took > 2500*time.Millisecond {
+					f.Errorf("lease %v: got %v after %v, want the waiter within 2.5s", duration, err, took)
+				}
+				synctest.Wait()
+			}
+		})
+	}
 }

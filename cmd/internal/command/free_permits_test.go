@@ -403,3 +403,21 @@ func TestFreeNowSparesARecordThatADifferentProcessHolds(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusNamesAFrozenWaiter(t *testing.T) {
+	for _, queue := range []string{"x:reader.queue", "x:slot.queue"} {
+		inVirtualTime(t, func(e *localEnv) {
+			e.hold("frozen", queue, time.Hour)
+			e.expect("status x", 0, "LOCK…NEXT", "x …0 … frozen")
+			var status []struct {
+				Held bool
+				Next struct{ Name, Holder string }
+			}
+			_, out := e.start("status --json x").wait()
+			err := json.NewDecoder(strings.NewReader(out)).Decode(&status)
+			if err != nil || status[0].Held || status[0].Next.Holder != "frozen" || status[0].Next.Name != queue {
+				t.Errorf("got %s, want the waiter as next", out)
+			}
+		})
+	}
+}

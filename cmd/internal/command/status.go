@@ -34,7 +34,8 @@ other fields are empty or 0. The array has all leases of groups and jobs. If an
 object describes the active process of a crontab, it also has "kind": "crontab".
 If a task leads the name of a set or crontab, the object describes that task.
 A semaphore or read-write lock in use also has the field holders: an array with
-such an object for each holder, whose name is the lease, such as NAME:slot.2.`
+such an object for each holder, whose name is the lease, such as NAME:slot.2.
+The field next has such an object for its first waiter, if there is one.`
 
 func (a *app) statusCommand() *cobra.Command {
 	var asJSON bool

@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/redact/hide"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // Format writes the holders of one store.
@@ -38,6 +39,7 @@ type holderJSON struct {
 	Kind        string `json:"kind,omitempty"` // "crontab", or empty for the lease of that name
 
 	Holders []holderJSON `json:"holders,omitempty"` // of a semaphore or read-write lock
+	Next    *holderJSON  `json:"next,omitempty"`    // its first waiter
 }
 
 // GrantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
@@ -85,6 +87,11 @@ func (s Format) writeArray(w io.Writer, holders []simba.Holder) error {
 	array := make([]holderJSON, len(holders))
 	for i, h := range holders {
 		array[i] = s.toJSON(h, s.Leases.PermitHolders(h.Name)...)
+		for _, p := range s.Leases.byStem[slots.Stem(h.Name)] {
+			if p.next.Held {
+				array[i].Next = new(s.toJSON(p.next))
+			}
+		}
 	}
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
