@@ -11,7 +11,7 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// Config configures a manager. All fields except Costly are required.
+// Config configures a manager. All fields except Costly and ExtendedNotes are required.
 type Config struct {
 	Session actor.Ref      // of this client
 	Store   actor.Ref      // of this client
@@ -20,6 +20,9 @@ type Config struct {
 	// Spawn starts the actor of a lock. On the session's goroutine, attempts share calls.
 	Spawn  func(name string, b actor.Behavior) actor.Ref
 	Costly bool // the store needs a request for each slot that is read
+	// ExtendedNotes reports whether the store has them. If not, the number of slots for readers
+	// stays.
+	ExtendedNotes func() bool
 }
 
 // key identifies a semaphore or a read-write lock within a client. Callers with different limits or

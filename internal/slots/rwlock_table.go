@@ -14,7 +14,7 @@ const (
 	Checking
 	// Waiting means that it waits for the lease of the queue.
 	Waiting
-	// Measuring means that it holds that lease, and reads or raises the number of slots.
+	// Measuring means that it holds that lease, and reads, raises or renews the number of slots.
 	Measuring
 	// Draining means that a writer waits for the readers that it has found.
 	Draining
@@ -38,7 +38,8 @@ const (
 	NeedSlot RWEvent = iota
 	// HasSlot means that a reader is next, and the client has a slot but not the queue.
 	HasSlot
-	// NeedQueue means that a writer is next, or that readers have met a writer or too few slots.
+	// NeedQueue means that a writer is next, or that readers have met a writer, or need more slots
+	// or a renewal of their number.
 	NeedQueue
 	// NeedSpan means that the holder of the queue needs the number of slots.
 	NeedSpan
@@ -65,7 +66,7 @@ var RWTable = actor.NewTable("read-write lock", Resting,
 	rwRow{From: []RWState{Resting, Waiting, Measuring}, On: NeedSlot, To: Reserving},
 	rwRow{From: []RWState{Resting, Reserving}, On: HasSlot, To: Checking},
 	rwRow{From: []RWState{Resting, Reserving, Checking}, On: NeedQueue, To: Waiting},
-	rwRow{From: []RWState{Waiting, Reserving}, On: NeedSpan, To: Measuring},
+	rwRow{From: []RWState{Waiting, Reserving, Draining}, On: NeedSpan, To: Measuring},
 	rwRow{From: []RWState{Measuring}, On: SpanKnown, To: Draining},
 	rwRow{From: []RWState{Draining}, On: Drained, To: Naming},
 	rwRow{From: []RWState{Naming}, On: NameWon, To: Writing},
