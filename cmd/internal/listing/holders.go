@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/redact/hide"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // Format writes the holders of one store.
@@ -38,18 +39,19 @@ type holderJSON struct {
 	Kind        string `json:"kind,omitempty"` // "crontab", or empty for the lease of that name
 
 	Holders []holderJSON `json:"holders,omitempty"` // of a semaphore or read-write lock
+	Next    *holderJSON  `json:"next,omitempty"`    // its first waiter
 }
 
 // GrantedAt returns when the holder has got the lease, by the clock of the store. It is zero if the lease is free, or if the
 // store's tokens do not say, as when they are more than a minute ahead of the clock.
 func (s Format) GrantedAt(h simba.Holder) time.Time {
-	if !h.Held || !s.TokensAreTimes {
+	if h.Token == 0 || !h.Held || !s.TokensAreTimes {
 		return time.Time{}
 	}
 	return backend.GrantedAt(h.Token, time.Now())
 }
 
-func (s Format) toJSON(h simba.Holder) holderJSON {
+func (s Format) toJSON(h simba.Holder, permits ...simba.Holder) holderJSON {
 	o := holderJSON{
 		Name: h.Name, Held: h.Held, Holder: h.Label, Token: h.Token, Session: h.Session,
 		RemainingMS: h.Remaining.Milliseconds(),
@@ -59,6 +61,9 @@ func (s Format) toJSON(h simba.Holder) holderJSON {
 	}
 	if slices.Contains(s.Crontabs, h.Name) {
 		o.Kind = "crontab"
+	}
+	for _, slot := range permits {
+		o.Holders = append(o.Holders, s.toJSON(slot))
 	}
 	return o
 }
@@ -81,9 +86,11 @@ func Time(t time.Time) string {
 func (s Format) writeArray(w io.Writer, holders []simba.Holder) error {
 	array := make([]holderJSON, len(holders))
 	for i, h := range holders {
-		array[i] = s.toJSON(h)
-		for _, slot := range s.Leases.PermitHolders(h.Name) {
-			array[i].Holders = append(array[i].Holders, s.toJSON(slot))
+		array[i] = s.toJSON(h, s.Leases.PermitHolders(h.Name)...)
+		for _, p := range s.Leases.byStem[slots.Stem(h.Name)] {
+			if p.next.Held {
+				array[i].Next = new(s.toJSON(p.next))
+			}
 		}
 	}
 	e := json.NewEncoder(w)
@@ -91,12 +98,17 @@ func (s Format) writeArray(w io.Writer, holders []simba.Holder) error {
 	return e.Encode(array)
 }
 
-// WriteEvent writes a holder as a JSON object on one line.
-func (s Format) WriteEvent(w io.Writer, at time.Time, h simba.Holder) error {
+// WriteEvent writes a holder as a JSON object on one line. If a name has permits or read locks, the
+// object describes the first of their holders, and lists all.
+func (s Format) WriteEvent(w io.Writer, at time.Time, h simba.Holder, permits ...simba.Holder) error {
+	if name := h.Name; len(permits) > 0 {
+		h = permits[0]
+		h.Name = name
+	}
 	return json.NewEncoder(w).Encode(struct {
 		Time string `json:"time"`
 		holderJSON
-	}{at.UTC().Format(timeJSON), s.toJSON(h)})
+	}{at.UTC().Format(timeJSON), s.toJSON(h, permits...)})
 }
 
 // writeTable writes holders as a table for people.
