@@ -26,7 +26,8 @@ func (c *Client) permitManager() actor.Ref {
 	if c.permits == nil {
 		c.permits = c.Spawn("permits", slots.New(slots.Config{
 			Session: c.Session, Store: &c.cluster.storeAddress, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn,
-			Costly: c.cluster.CostlyReads,
+			Costly:        c.cluster.CostlyReads,
+			ExtendedNotes: func() bool { return c.Snapshot().ExtendedNotes },
 		}))
 	}
 	return c.permits

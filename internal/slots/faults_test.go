@@ -228,7 +228,7 @@ func TestStoppedManagerEndsAllTermsAndWaits(t *testing.T) {
 			parts := access.Of(f.open(f.store))
 			manager := parts.System.Spawn("permits", slots.New(slots.Config{
 				Session: parts.Env.Session, Store: parts.Store, Params: session.Defaults(lease),
-				Sink: func(observe.Event) {}, Spawn: parts.System.Spawn,
+				Sink: func(observe.Event) {}, Spawn: parts.System.Spawn, ExtendedNotes: func() bool { return true },
 			}))
 			var ended atomic.Int32
 			got := make(answers, 2)

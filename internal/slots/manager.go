@@ -11,7 +11,7 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// Config configures a manager. All fields except Costly and ExtendedNotes are required.
+// Config configures a manager. All fields except Costly are required.
 type Config struct {
 	Session actor.Ref      // of this client
 	Store   actor.Ref      // of this client

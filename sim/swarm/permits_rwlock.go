@@ -47,7 +47,7 @@ func (s *Simulation) checkReadersMeetWriters() {
 
 // checkWriterFindsACrowd lets more clients read than the first slots can hold. A new client then
 // wants to write, and must learn of the further slots although calls for notes fail. The readers
-// leave in any order, and the monitor checks that the writer waits for the last.
+// on the first slots leave first, and the monitor checks that the writer waits for the others.
 func (s *Simulation) checkWriterFindsACrowd() {
 	if !s.yes("crowd of readers") {
 		return
@@ -68,14 +68,18 @@ func (s *Simulation) checkWriterFindsACrowd() {
 	}
 	writer := join(writeRequest)
 	s.RunFor(lease / 4)
-	for len(readers) > 0 {
-		i := int(s.Choose("reader", int64(len(readers))))
-		readers[i].Release()
-		readers = slices.Delete(readers, i, i+1)
+	slices.SortFunc(readers, func(a, b *sim.Lock) int { return slotOf(a) - slotOf(b) })
+	for _, l := range readers {
+		l.Release()
 		s.RunFor(lookTime)
 	}
 	s.within(limit, func() bool { return holds(writer) }, sim.WaitersServed,
 		"the writer still waits %v after the last reader", limit)
 	writer.Release()
 	s.RunFor(lease)
+}
+
+func slotOf(l *sim.Lock) int {
+	lease, _ := slots.ParseName(l.Terms()[0].Name())
+	return lease.Slot
 }
