@@ -119,6 +119,16 @@ func (c *client) expectRead(name string, want backend.Note, lifetime time.Durati
 func (c *client) list(q backend.NoteQuery) map[string]backend.Note {
 	c.Helper()
 	found := make(map[string]backend.Note)
+	c.eachPage(q, func(page backend.NotePage) {
+		for _, e := range page.Entries {
+			found[e.Name] = e.Note
+		}
+	})
+	return found
+}
+
+func (c *client) eachPage(q backend.NoteQuery, f func(backend.NotePage)) {
+	c.Helper()
 	for range 10_000 {
 		ctx, cancel := c.callContext()
 		page, err := c.notes().ListNotes(ctx, q)
@@ -126,15 +136,12 @@ func (c *client) list(q backend.NoteQuery) map[string]backend.Note {
 		if err != nil {
 			c.Fatalf("ListNotes(%+v): %v", q, err)
 		}
-		for _, e := range page.Entries {
-			found[e.Name] = e.Note
-		}
+		f(page)
 		if q.Cursor = page.Next; q.Cursor == "" {
-			return found
+			return
 		}
 	}
 	c.Fatalf("ListNotes(%+v) has no last page", q)
-	return nil
 }
 
 func (c *client) sweep() {
@@ -275,20 +282,19 @@ func notesAreListedByPrefix(s *suite) {
 // A folded list has a note of each series that has one, and all other notes unchanged.
 func expectFolding(s *suite, c *client) {
 	var writes []backend.NoteWrite
-	for _, l := range c.winAll("f.n.1", "f.n.2", "f.n.3", "f.n.4", "f.o", "ff.n.1", "fg.n.1") {
+	for _, l := range c.winAll("f.n.1", "f.n.2", "f.n.3", "f.n.4", "f.o", "ff.n.1", "fg.n.1", "f.m.1", "f.m.2", "fh.m.1") {
 		writes = append(writes, backend.NoteWrite{Lease: l, Note: note(1, l.Name)})
 	}
 	writes[0].Note.Text, writes[6].Note.Text = "", ""
 	c.write(writes...)
 	for _, limit := range []int{1, 2, 3, backend.MaxBatch} {
-		q := backend.NoteQuery{Prefix: "f", Permanent: true, Fold: ".n.", Limit: limit}
+		q := backend.NoteQuery{Prefix: "f", Permanent: true, Fold: ".n.", AlsoFold: ".m.", Limit: limit}
 		got, series := c.list(q), make(map[string]bool)
 		for name := range got {
-			start, _, _ := strings.Cut(name, q.Fold)
-			series[start] = true
+			series[strings.TrimRight(name, "1234")] = true
 		}
-		if len(series) != 3 || !series["f"] || !series["ff"] || got["f.o"] != note(1, "f.o") {
-			s.Fatalf("ListNotes(%+v) returned %v, want f.o, ff.n.1, and some of f.n.2 to f.n.4", q, got)
+		if len(series) != 5 || !series["f.n."] || !series["ff.n."] || !series["f.m."] || !series["fh.m."] || got["f.o"] != note(1, "f.o") {
+			s.Fatalf("ListNotes(%+v) returned %v, want f.o, ff.n.1, fh.m.1, and some of f.m.1, f.m.2 and of f.n.2 to f.n.4", q, got)
 		}
 	}
 }

@@ -100,6 +100,20 @@ func extendedFaults() []fault {
 		foundBy: []string{"NotesAreListedByPrefix"},
 		inject:  func(d *faultyStore) { d.editQuery = func(q *backend.NoteQuery) { q.Permanent = false } },
 	}, {
+		name:    "lists unlisted notes",
+		foundBy: []string{"ListsCostTheSameWithManyKeys"},
+		inject:  func(d *faultyStore) { d.editWrite = func(w *backend.NoteWrite) { w.Unlisted = false } },
+	}, {
+		name:    "gives unlisted notes a lifetime",
+		foundBy: []string{"UnlistedNotesArePermanent"},
+		inject: func(d *faultyStore) {
+			d.editWrite = func(w *backend.NoteWrite) {
+				if w.Unlisted {
+					w.Lifetime = backend.MaxNoteLifetime
+				}
+			}
+		},
+	}, {
 		name:    "ends a lifetime early",
 		foundBy: []string{"NotesExpire"},
 		inject:  func(d *faultyStore) { d.editWrite = func(w *backend.NoteWrite) { w.Lifetime /= 2 } },

@@ -10,11 +10,13 @@ import (
 	"strconv"
 
 	"github.com/simba-go/simba/backend/internal/backoff"
+	"github.com/simba-go/simba/backend/internal/notelist"
 )
 
 // A note is written into its lease's record. After an unknown outcome, the owner rewrites the
 // record before it confirms any note. A note with a lifetime moves to note/NAME before that record
-// is deleted, and after its expiry was entered under due.
+// is deleted, and after its expiry was entered under due. An unlisted note moves too, but is never
+// due.
 //
 // No note goes back, if reads are current:
 //
@@ -97,7 +99,7 @@ func (s *Store) announceExpiry(ctx context.Context, states []nameState, t timeRa
 	due := make(map[uint64][]string)
 	var times []uint64
 	for _, state := range states {
-		if note := state.Note; note != nil && !note.isGone(t) {
+		if note := state.Note; note != nil && !note.isGone(t) && !notelist.IsEndless(note.Lifetime) {
 			at := dueAt(note)
 			if due[at] = append(due[at], state.name); len(due[at]) == 1 {
 				times = append(times, at)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
+	"github.com/simba-go/simba/backend/internal/notelist"
 )
 
 // PutNote implements [backend.NoteStore].
@@ -125,13 +126,13 @@ func newNote(w backend.NoteWrite, now timeOnce) (noteRecord, error) {
 	switch {
 	case w.Delete:
 		note.Text, note.Expires = "", deleted
-	case w.Lifetime > 0:
+	case notelist.IsTimed(w):
 		t, err := now()
 		if err != nil {
 			return note, err
 		}
-		note.Lifetime = w.Lifetime
-		note.Expires = t.latest + uint64((w.Lifetime + time.Microsecond - 1).Microseconds())
+		note.Lifetime = notelist.Lifetime(w)
+		note.Expires = t.latest + uint64((note.Lifetime + time.Microsecond - 1).Microseconds())
 	}
 	return note, nil
 }

@@ -20,8 +20,9 @@ func TestConformance(t *testing.T) {
 		t.Fatal(err)
 	}
 	backendtest.Run(t, backendtest.Config{
-		Lease:    time.Second,
-		Patience: waitLimit,
+		OmitsUnlisted: true,
+		Lease:         time.Second,
+		Patience:      waitLimit,
 		Open: func(tb testing.TB) backendtest.Store {
 			options := Options{Namespace: newNamespace()}
 			open := func(tb testing.TB, addr string) backend.Driver { return openStore(tb, options, addr).Store }

@@ -9,6 +9,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
 	"github.com/simba-go/simba/backend/internal/dataformat"
+	"github.com/simba-go/simba/backend/internal/notelist"
 )
 
 // PutNote implements [backend.NoteStore].
@@ -50,7 +51,7 @@ func (sess *session) writeNotes(ctx context.Context, names []string, writes []ba
 	for i, w := range writes {
 		leases[i] = w.Lease
 	}
-	timed := slices.ContainsFunc(writes, func(w backend.NoteWrite) bool { return w.Lifetime > 0 })
+	timed := slices.ContainsFunc(writes, func(w backend.NoteWrite) bool { return notelist.Lifetime(w) > 0 })
 	for retries := 0; ; retries = backoff.Wait(ctx, retries) {
 		notes, r, err := s.readNotes(ctx, names, timed)
 		if err != nil {
@@ -95,7 +96,7 @@ func (s *Store) noteStep(own entry, w backend.NoteWrite, stored storedNote, r re
 		return st, kept
 	}
 	data, value := dataformat.NewNote(w, r.latest(now))
-	isTimed := w.Delete || w.Lifetime > 0
+	isTimed := notelist.IsTimed(w)
 	if isTimed {
 		st.then = append(st.then, clientv3.OpPut(timed, string(value)), clientv3.OpPut(s.keys.end(data.Ends, name), ""))
 	} else {

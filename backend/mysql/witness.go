@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/notelist"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
@@ -21,13 +22,11 @@ const witnessSQL = `SELECT GREATEST(COALESCE(l.token, 0), f.token) < w.token OR 
 FROM (SELECT ? AS token, ? AS version) w JOIN simba_floor f
 	LEFT JOIN simba_lease l ON l.name = ? LEFT JOIN simba_note n ON n.name = l.name`
 
-func isTimed(w backend.NoteWrite) bool { return w.Delete || w.Lifetime > 0 }
-
 // relaxWitness forgets the version before a write that may remove the row, because its outcome may
 // stay unknown.
 func (s *Store) relaxWitness(writes []backend.NoteWrite) {
 	old := s.witness.Load()
-	if old != nil && slices.ContainsFunc(writes, func(w backend.NoteWrite) bool { return isTimed(w) && w.Lease.Name == old.lease.Name }) {
+	if old != nil && slices.ContainsFunc(writes, func(w backend.NoteWrite) bool { return notelist.IsTimed(w) && w.Lease.Name == old.lease.Name }) {
 		s.witness.CompareAndSwap(old, &witness{lease: old.lease})
 	}
 }
@@ -38,7 +37,7 @@ func (s *Store) updateWitness(writes []backend.NoteWrite, results []backend.Note
 		if !results[i].Held || w.Note.Version == 0 || results[i].Note != w.Note {
 			continue
 		}
-		if isTimed(w) {
+		if notelist.IsTimed(w) {
 			w.Note.Version = 0
 		}
 		s.witness.Store(&witness{w.Lease, w.Note.Version})

@@ -12,8 +12,9 @@ import (
 func TestConformance(t *testing.T) {
 	server := startServer(t, t.TempDir(), -1)
 	backendtest.Run(t, backendtest.Config{
-		OneByOne: true,
-		Lease:    500 * time.Millisecond,
+		OmitsUnlisted: true,
+		OneByOne:      true,
+		Lease:         500 * time.Millisecond,
 		Open: func(tb testing.TB) backendtest.Store {
 			url := newBucket(server.Addr().String())
 			open := func(tb testing.TB) *nats.Store { return openStore(tb, url) }

@@ -23,8 +23,9 @@ func runConformance(t *testing.T, lease time.Duration, addresses []string, empty
 		return openStore(tb, addresses[next%len(addresses):][:1], options)
 	}
 	backendtest.Run(t, backendtest.Config{
-		Lease:    lease,
-		Patience: waitLimit,
+		OmitsUnlisted: true,
+		Lease:         lease,
+		Patience:      waitLimit,
 		Open: func(tb testing.TB) backendtest.Store {
 			options := Options{Namespace: newNamespace()}
 			first := open(tb, options)

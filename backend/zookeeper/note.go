@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -39,7 +38,7 @@ func (n storedNote) entry(name string, now int64) backend.NoteEntry {
 	case n.permanent.exists:
 		e.Note = backend.Note{Version: n.permanent.Version, Text: n.permanent.Text}
 	case n.timed.Ends > max(now, 0):
-		e.Note.Text, e.Remaining = n.timed.Text, time.Duration(min(n.timed.Ends-now, n.timed.Lifetime))*time.Millisecond
+		e.Note.Text, e.Remaining = n.timed.Text, n.timed.Remaining(now)
 	}
 	return e
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/backoff"
 	"github.com/simba-go/simba/backend/internal/dataformat"
+	"github.com/simba-go/simba/backend/internal/notelist"
 )
 
 // notesTogether is the number of notes in one transaction, with up to five operations each. So many
@@ -94,7 +95,7 @@ func (b *noteBatch) try(leases []backend.Lease) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	starts := len(mine) > 0 && slices.ContainsFunc(b.writes, func(w backend.NoteWrite) bool { return w.Lifetime > 0 })
+	starts := len(mine) > 0 && slices.ContainsFunc(b.writes, func(w backend.NoteWrite) bool { return notelist.Lifetime(w) > 0 })
 	notes, r, err := s.withTime(b.ctx, b.client, starts, func() ([]storedNote, error) { return b.read(mine) })
 	if err != nil || !b.client.isCurrent(conn) {
 		return false, err
@@ -107,7 +108,7 @@ func (b *noteBatch) try(leases []backend.Lease) (done bool, err error) {
 			continue
 		}
 		changes, kept := s.noteOps(w, notes[i], r)
-		moves = moves || len(changes) > 0 && notes[i].timed.exists && !isTimed(w)
+		moves = moves || len(changes) > 0 && notes[i].timed.exists && !notelist.IsTimed(w)
 		operations = append(append(operations, own...), changes...)
 		names = append(names, slices.Repeat([]string{w.Lease.Name}, len(operations)-len(names))...)
 		b.results[i] = backend.NoteResult{Held: true, Note: kept}
@@ -221,8 +222,6 @@ func (b *noteBatch) removeStrayEnd(failed any) error {
 	return nil
 }
 
-func isTimed(w backend.NoteWrite) bool { return w.Delete || w.Lifetime > 0 }
-
 // noteOps returns the operations of a write, and the note after it.
 func (s *Store) noteOps(w backend.NoteWrite, stored storedNote, r reading) (operations []any, kept backend.Note) {
 	name, now := w.Lease.Name, s.clock.Now()
@@ -231,7 +230,7 @@ func (s *Store) noteOps(w backend.NoteWrite, stored storedNote, r reading) (oper
 	}
 	note, data := dataformat.NewNote(w, r.latest(now))
 	usedPath, used, otherPath, other := s.tree.note(name), stored.permanent, s.tree.timedNote(name), stored.timed
-	if isTimed(w) {
+	if notelist.IsTimed(w) {
 		usedPath, used, otherPath, other = otherPath, other, usedPath, used
 	}
 	if used.exists {
@@ -245,7 +244,7 @@ func (s *Store) noteOps(w backend.NoteWrite, stored storedNote, r reading) (oper
 	if stored.timed.exists {
 		operations = append(operations, &zk.DeleteRequest{Path: s.tree.end(name, stored.timed.noteData), Version: -1})
 	}
-	if isTimed(w) {
+	if notelist.IsTimed(w) {
 		operations = append(operations, &zk.CreateRequest{Path: s.tree.end(name, note), Acl: s.nodeACL(), Flags: zk.FlagPersistent})
 	}
 	return operations, backend.Note{Version: note.Version, Text: note.Text}

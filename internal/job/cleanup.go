@@ -70,7 +70,7 @@ func (c *cleanup) newCall(ctx actor.Context) backend.Call {
 }
 
 func (c *cleanup) list(ctx actor.Context) {
-	query := backend.NoteQuery{Permanent: true, Fold: KeyInfix, Cursor: c.cursor, Limit: cleanupPage}
+	query := RecordsQuery("", c.cursor, cleanupPage)
 	c.timer = ctx.After(c.Timeout, listTimeout{})
 	ctx.Send(c.Store, &backend.ListNotesRequest{Call: c.newCall(ctx), Query: query})
 }

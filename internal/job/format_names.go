@@ -3,6 +3,8 @@ package job
 import (
 	"strconv"
 	"strings"
+
+	"github.com/simba-go/simba/backend"
 )
 
 // BucketInfix is part of each [BucketName].
@@ -10,6 +12,14 @@ const BucketInfix = ":simba.once."
 
 // KeyInfix is part of each [KeyName].
 const KeyInfix = ":simba.key."
+
+// RecordsQuery selects the records of the jobs whose names have a prefix. Of the keys and buckets
+// that are still listed, the store needs to send only one for each name.
+func RecordsQuery(prefix, cursor string, limit int) backend.NoteQuery {
+	return backend.NoteQuery{
+		Prefix: prefix, Permanent: true, Cursor: cursor, Limit: limit, Fold: KeyInfix, AlsoFold: BucketInfix,
+	}
+}
 
 // Stem returns the name from which a lease is derived, and whether it is derived at all. For a long
 // name, it returns only the start.

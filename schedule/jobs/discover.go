@@ -11,7 +11,7 @@ import (
 	"github.com/simba-go/simba/internal/schedule"
 )
 
-// discovery is the result of going through all notes without a lifetime.
+// discovery is the result of going through the records of all jobs.
 type discovery struct {
 	names    []string          // of all jobs that have notes, and of their groups
 	withKeys []string          // those for which Once has buckets
@@ -23,11 +23,10 @@ type discovery struct {
 func (r reader) discover(ctx context.Context) (notes, discovery, error) {
 	var d discovery
 	n, hasKeys := make(notes), make(map[string]bool)
-	query := backend.NoteQuery{Permanent: true, Fold: job.KeyInfix}
-	err := r.pages(ctx, query, func(entries []backend.NoteEntry) error {
+	err := r.pages(ctx, job.RecordsQuery("", "", backend.MaxBatch), func(entries []backend.NoteEntry) error {
 		d.pages++
 		for _, e := range entries {
-			if job.HasRole(e.Name, job.KeyInfix) { // there may be millions, and the summary reveals their job
+			if job.HasRole(e.Name, job.KeyInfix) { // the summary reveals their job
 				continue
 			}
 			name, isBucket := jobOf(e)

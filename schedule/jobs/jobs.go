@@ -96,14 +96,23 @@ func (o *Operator) write(ctx context.Context, name string, f func(*session) erro
 	if err := o.check(name); err != nil {
 		return err
 	}
-	client, err := openClient(ctx, o.store, o.options)
+	s, err := o.openSession(ctx)
 	if err != nil {
 		return err
 	}
-	defer closeClient(ctx, client)
+	defer closeClient(ctx, s.client)
+	return f(s)
+}
+
+// openSession opens a session, whose client the caller must close.
+func (o *Operator) openSession(ctx context.Context) (*session, error) {
+	client, err := openClient(ctx, o.store, o.options)
+	if err != nil {
+		return nil, err
+	}
 	r := readerOf(client)
 	r.lineLeaders = make(map[string]string)
-	return f(&session{r, client, access.Of(client)})
+	return &session{r, client, access.Of(client)}, nil
 }
 
 // openClient opens a client, and gives up after the time of one call.

@@ -19,12 +19,12 @@ import (
 // matches [ErrNotFound].
 //
 // It works while all processes are down. With names, its cost does not depend on other jobs.
-// Without, it goes through all notes without a lifetime, so use a [Poller] to ask repeatedly. Only
+// Without, it goes through the records of all jobs, so use a [Poller] to ask repeatedly. Only
 // the records of durable schedules are current; the others show a changed result within a renew
 // interval, and a repeated one within 45 s, or ten minutes on a [backend.CostlyStore].
 //
-// A name without recorded runs causes a search. A name of Once has a note for each key without Keep.
-// PostgreSQL, Redis and SQLite skip most of those; the other stores send them.
+// A name without recorded runs causes a search. The number of keys of Once does not matter, once
+// [Operator.MoveKeys] has moved those of v0.17 and earlier releases.
 func (o *Operator) List(ctx context.Context, names ...string) (jobs []Job, err error) {
 	return o.list(ctx, names, reader.jobsOf)
 }

@@ -132,10 +132,10 @@ func (r reader) jobNotes(ctx context.Context, names ...string) (notes, error) {
 	return n, err
 }
 
-// list calls f with each page of the notes that may belong to name, or of all notes if it is empty.
-func (r reader) list(ctx context.Context, name string, permanent bool, f func([]backend.NoteEntry) error) error {
-	const kept = 60 // characters of a long name that all its derived names begin with
-	return r.pages(ctx, backend.NoteQuery{Prefix: name[:min(len(name), kept)], Permanent: permanent}, f)
+// prefixOf returns a text with which all names that are derived from name begin.
+func prefixOf(name string) string {
+	const kept = 60 // characters of a long name
+	return name[:min(len(name), kept)]
 }
 
 // pages calls f with each page of the notes that q selects.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/notelist"
 )
 
 // Note is a note as etcd and ZooKeeper store it.
@@ -17,13 +18,18 @@ type Note struct {
 	Lifetime int64 `json:"lifetime,omitempty"`
 }
 
+// Remaining returns [backend.NoteEntry.Remaining] at a time before Ends.
+func (n Note) Remaining(now int64) time.Duration {
+	return notelist.Remaining(time.Duration(min(n.Ends-now, n.Lifetime)) * time.Millisecond)
+}
+
 // NewNote returns the note that a write stores, and its JSON. A lifetime counts from now.
 func NewNote(w backend.NoteWrite, now int64) (Note, []byte) {
 	note := Note{Version: w.Note.Version, Text: w.Note.Text}
 	if w.Delete {
 		note.Text = ""
-	} else if w.Lifetime > 0 {
-		note.Lifetime = (w.Lifetime + time.Millisecond - 1).Milliseconds()
+	} else if lifetime := notelist.Lifetime(w); lifetime > 0 {
+		note.Lifetime = (lifetime + time.Millisecond - 1).Milliseconds()
 		note.Ends = now + note.Lifetime
 	}
 	data, err := json.Marshal(note)

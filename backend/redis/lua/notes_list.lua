@@ -1,16 +1,21 @@
 -- Lists some notes.
 -- ARGV: "notes" or "timed", cursor ("0" in the first call), pattern of the names, size of the page,
--- NoteQuery.Fold.
+-- NoteQuery.Fold, NoteQuery.AlsoFold.
 -- Returns the cursor for the next call ("0" at the end), the names, and their read_notes.
 local page = redis.call('HSCAN', PREFIX .. ARGV[1], ARGV[2], 'MATCH', ARGV[3], 'COUNT', ARGV[4])
 local names, permanent, timed, folded = {}, {}, {}, {}
 
+-- Returns where the first occurrence of an infix ends in name, or false or nil.
+local function end_of(infix, name)
+  return infix and infix ~= '' and select(2, string.find(name, infix, 1, true))
+end
+
 -- Returns what the page has of a permanent record: nil if it has a note of the same series.
 local function fold(name, record)
-  local at = ARGV[5] and ARGV[5] ~= '' and string.find(name, ARGV[5], 1, true)
+  local at = end_of(ARGV[5], name) or end_of(ARGV[6], name)
   local head = at and string.match(record, '^(%d+ %d+ ).')
   if not head then return record end
-  local series = string.sub(name, 1, at - 1)
+  local series = string.sub(name, 1, at)
   if folded[series] then return nil end
   folded[series] = true
   return head .. '+'

@@ -69,12 +69,14 @@ func (j *jobsForget) run(ctx context.Context, args []string) error {
 	})
 }
 
+// progressInterval is the time between two lines about the progress of long work.
+const progressInterval = 2 * time.Second
+
 // forgetProgress returns a function that prints the progress of long work, every few seconds.
 func forgetProgress() func(jobs.ForgetProgress) {
-	const interval = 2 * time.Second
 	last := time.Now()
 	return func(p jobs.ForgetProgress) {
-		if time.Since(last) < interval {
+		if time.Since(last) < progressInterval {
 			return
 		}
 		last = time.Now()

@@ -53,14 +53,14 @@ func countKeys(ctx context.Context, notes backend.ExtendedNoteStore) (counts map
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	counts = make(map[string]int)
-	query := backend.NoteQuery{Permanent: true, Limit: backend.MaxBatch}
+	query := backend.NoteQuery{Limit: backend.MaxBatch}
 	for ctx.Err() == nil {
 		page, err := notes.ListNotes(ctx, query)
 		if err != nil {
 			break
 		}
 		for _, entry := range page.Entries {
-			if job.HasRole(entry.Name, job.KeyInfix) {
+			if entry.Remaining == 0 && job.HasRole(entry.Name, job.KeyInfix) {
 				name, _ := job.Stem(entry.Name)
 				counts[name]++
 			}

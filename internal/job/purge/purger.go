@@ -142,7 +142,7 @@ func (p *purger) list(ctx actor.Context, cursor string) {
 	p.timer = ctx.After(p.Env.Timeout, pageTimeout{})
 	ctx.Send(p.Env.Store, &backend.ListNotesRequest{
 		Call:  backend.Call{ID: p.callID, ReplyTo: ctx.Self(), Timeout: p.Env.Timeout},
-		Query: backend.NoteQuery{Prefix: job.InSet(p.Set, ""), Permanent: true, Limit: pageSize, Cursor: cursor},
+		Query: job.RecordsQuery(job.InSet(p.Set, ""), cursor, pageSize),
 	})
 }
 

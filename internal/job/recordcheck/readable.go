@@ -16,13 +16,13 @@ func IsReadable(lease, text string) bool {
 		return true
 	}
 	hasRole := func(name func(string) string) bool { return job.HasRole(lease, name("")) }
+	const folded = "+" // see backend.NoteQuery.Fold
 	switch {
 	case job.HasRole(lease, job.KeyInfix):
 		_, isComplete := job.ParseCompletion(text)
-		const folded = "+" // see backend.NoteQuery.Fold
 		return isComplete || text == folded || isCheckpoint(text)
 	case job.HasRole(lease, job.BucketInfix):
-		return job.IsBucket(text) || isCheckpoint(text)
+		return job.IsBucket(text) || text == folded || isCheckpoint(text)
 	case hasRole(job.CheckpointName):
 		return isCheckpoint(text)
 	case hasRole(job.RunsName):

@@ -143,7 +143,7 @@ func (r *retirement) scan(ctx actor.Context, cursor string) {
 		r.advance(ctx)
 		return
 	}
-	query := backend.NoteQuery{Prefix: job.InSet(r.Name, ""), Permanent: true, Limit: backend.MaxBatch, Cursor: cursor}
+	query := job.RecordsQuery(job.InSet(r.Name, ""), cursor, backend.MaxBatch)
 	ctx.Send(r.Store, &backend.ListNotesRequest{Call: r.newCall(ctx), Query: query})
 }
 

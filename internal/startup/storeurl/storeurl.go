@@ -22,6 +22,9 @@ import (
 // ownKinds are the stores whose drivers take a password from [passwordfile.FromContext], or have none.
 var ownKinds = []string{"etcd", "kubernetes", "memory", "mysql", "nats", "postgres", "redis", "s3", "sqlite", "zookeeper"}
 
+// IsOwnKind reports whether a kind of store is part of Simba, and not a custom one.
+func IsOwnKind(kind string) bool { return slices.Contains(ownKinds, kind) }
+
 // URL is the URL of a store, with its reading.
 type URL struct {
 	kind, text string
@@ -43,7 +46,7 @@ func (u URL) IsPlain() bool { return u.isPlain }
 
 // ForDriver returns the arguments with which to open or migrate the store.
 func (u URL) ForDriver(ctx context.Context) (context.Context, string) {
-	if !u.isPlain || u.reading.password == "" || !slices.Contains(ownKinds, u.kind) {
+	if !u.isPlain || u.reading.password == "" || !IsOwnKind(u.kind) {
 		return passwordfile.NewContext(ctx, u.file), u.text
 	}
 	file := u.file
@@ -69,7 +72,7 @@ func (u URL) Error(err error) error {
 }
 
 func (u URL) mayShow(err error) bool {
-	if slices.Contains(ownKinds, u.kind) {
+	if IsOwnKind(u.kind) {
 		return u.isPlain
 	}
 	// A custom store gets the whole URL, in a notation of its own.
