@@ -20,8 +20,8 @@ const (
 // ask, it puts only a small load on the store. It is safe for concurrent use, and needs no Close.
 //
 // It reads the known jobs at most once a second, and less often if there are many: every 30 s for
-// 5,000. It searches for new jobs every 10 s, and less often in a large store: each 1,000 notes
-// without a lifetime take 2 s of that pause.
+// 5,000. It searches for new jobs every 10 s, and less often in a large store: each 1,000 records
+// of jobs take 2 s of that pause.
 type Poller struct {
 	reader reader
 	turn   chan struct{} // has a value while a call uses the fields below

@@ -38,7 +38,7 @@ kind, state, reason, leader, last_success, last_failure and next; the Go type
 jobs.Job has all of them. error, failed_by and failed_key describe the last
 failure, even after a success. Times that are not set are left out.
 
-Without names, the command reads all permanent job records, so a script that
+Without names, the command reads the records of all jobs, so a script that
 asks often should name its jobs.`
 
 const jobsExamples = `  simba jobs
