@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/cas"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -59,17 +60,23 @@ func TestOtherWorkReadsNoKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		check(store.MigrateNew(ctx))
 		done := func(context.Context, *simba.Term) error { return nil }
-		start := func() *simba.Client {
-			c, err := simba.Open(ctx, store, simba.WithLogger(slog.New(slog.DiscardHandler)), simba.WithLease(time.Minute))
+		open := func(lease time.Duration) *simba.Client {
+			c, err := simba.Open(ctx, store, simba.WithLogger(slog.New(slog.DiscardHandler)),
+				simba.WithClock(testclock.New(t)), simba.WithLease(lease))
 			check(err)
+			return c
+		}
+		start := func() *simba.Client {
+			c := open(time.Minute)
 			set, err := c.ScheduleSet("reports")
 			check(err)
 			check(set.Update([]simba.ScheduleEntry{{Name: "acme", When: simba.Rate(time.Hour), Func: done}}))
-			time.Sleep(time.Minute)
+			time.Sleep(time.Second)
 			return c
 		}
-		mailer := start()
+		mailer := open(time.Minute)
 		for key := range 20 {
 			_, err := mailer.Once(ctx, "reports.mail", fmt.Sprint(key), done)
 			check(err)
@@ -79,10 +86,13 @@ func TestOtherWorkReadsNoKeys(t *testing.T) {
 		kv.keys.Store(0)
 		first, second := start(), start()
 		check(first.Close(ctx))
+		time.Sleep(time.Minute)
+		check(second.Close(ctx))
+		idle := open(time.Hour)
 		time.Sleep(7 * time.Hour)
+		check(idle.Close(ctx))
 		all, err := jobs.New(store).List(ctx)
 		check(err)
-		check(second.Close(ctx))
 		if read := kv.keys.Load(); read > 0 || len(all) != 2 {
 			t.Errorf("%d records of keys were read, and %d jobs are listed; want 0 and 2", read, len(all))
 		}
