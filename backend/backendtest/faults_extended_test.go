@@ -104,6 +104,10 @@ func extendedFaults() []fault {
 		foundBy: []string{"ListsCostTheSameWithManyKeys"},
 		inject:  func(d *faultyStore) { d.editWrite = func(w *backend.NoteWrite) { w.Unlisted = false } },
 	}, {
+		name:    "folds only one kind of series",
+		foundBy: []string{"ListsSkipSeries"},
+		inject:  func(d *faultyStore) { d.editQuery = func(q *backend.NoteQuery) { q.AlsoFold = "" } },
+	}, {
 		name:    "gives unlisted notes a lifetime",
 		foundBy: []string{"UnlistedNotesArePermanent"},
 		inject: func(d *faultyStore) {

@@ -26,7 +26,7 @@ type fault struct {
 }
 
 func (f fault) config() Config {
-	c := Config{Lease: 60 * time.Millisecond, Patience: f.patience, MayRaiseTokens: true, OmitsUnlisted: true}
+	c := Config{Lease: 60 * time.Millisecond, Patience: f.patience, MayRaiseTokens: true, OmitsUnlisted: true, SkipsSeries: true}
 	c.Open = func(tb testing.TB) Store {
 		model := memory.NewModel(memory.Config{Wall: wall})
 		store, clock := newHealthyStore(model)

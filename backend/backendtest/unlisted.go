@@ -95,3 +95,24 @@ func listsCostTheSameWithManyKeys(s *suite) {
 	expectSameCost("notes with a lifetime", backend.NoteWrite{Note: note(1, "done"), Lifetime: time.Hour})
 	expectSameCost("unlisted notes", backend.NoteWrite{Note: note(1, "done"), Unlisted: true})
 }
+
+// Earlier releases have stored keys and buckets as listed notes. Each series takes at most one page.
+func listsSkipSeries(s *suite) {
+	if !s.config.SkipsSeries {
+		s.Skip("the store may go through all notes of a series; if it skips them, set Config.SkipsSeries")
+	}
+	c, names := s.openExtended(), []string{"job.runs"}
+	for i := range 12 {
+		names = append(names, fmt.Sprint("job.key.", i), fmt.Sprint("job.once.", i))
+	}
+	var writes []backend.NoteWrite
+	for _, l := range c.winAll(names...) {
+		writes = append(writes, backend.NoteWrite{Lease: l, Note: note(1, "done")})
+	}
+	c.write(writes...)
+	q, pages := backend.NoteQuery{Permanent: true, Fold: ".key.", AlsoFold: ".once.", Limit: 3}, 0
+	c.eachPage(q, func(backend.NotePage) { pages++ })
+	if pages > 3 || c.list(q)["job.runs"] != note(1, "done") {
+		s.Fatalf("ListNotes(%+v) has %d pages for two series and job.runs; want at most 3, with job.runs", q, pages)
+	}
+}

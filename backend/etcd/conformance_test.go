@@ -21,6 +21,7 @@ func TestConformance(t *testing.T) {
 	}
 	backendtest.Run(t, backendtest.Config{
 		OmitsUnlisted: true,
+		SkipsSeries:   true,
 		Lease:         time.Second,
 		Patience:      waitLimit,
 		Open: func(tb testing.TB) backendtest.Store {

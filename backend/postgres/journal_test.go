@@ -111,7 +111,7 @@ const alwaysJournal = `ALTER TABLE {{schema}}.session ALTER journaling SET DEFAU
 
 func TestConformanceWithJournal(t *testing.T) {
 	fewerChecks(t)
-	backendtest.Run(t, backendtest.Config{MayRaiseTokens: true, Open: func(tb testing.TB) backendtest.Store {
+	backendtest.Run(t, backendtest.Config{OmitsUnlisted: true, MayRaiseTokens: true, Open: func(tb testing.TB) backendtest.Store {
 		url, o := newSchema(tb, server.For(tb))
 		connect(tb, server.For(tb)).MustExec(o.expand(alwaysJournal))
 		peer := func(tb testing.TB) backend.Driver { return openStore(tb, url) }

@@ -41,7 +41,8 @@ func TestConformance(t *testing.T) {
 		keepAwake(t, d)
 	}
 	backendtest.Run(t, backendtest.Config{
-		Notifies: true, OneByOne: d.OneByOne, Lease: time.Second, Patience: 2 * time.Minute,
+		OmitsUnlisted: true,
+		Notifies:      true, OneByOne: d.OneByOne, Lease: time.Second, Patience: 2 * time.Minute,
 		Open: func(tb testing.TB) backendtest.Store {
 			open, err := d.NewNamespace(t.Context())
 			must(tb, err)
