@@ -96,7 +96,7 @@ func listsCostTheSameWithManyKeys(s *suite) {
 	expectSameCost("unlisted notes", backend.NoteWrite{Note: note(1, "done"), Unlisted: true})
 }
 
-// Earlier releases have stored keys and buckets as listed notes. Each series takes at most one page.
+// Earlier releases have stored keys and buckets as listed notes. A series takes at most one page.
 func listsSkipSeries(s *suite) {
 	if !s.config.SkipsSeries {
 		s.Skip("the store may go through all notes of a series; if it skips them, set Config.SkipsSeries")
