@@ -83,7 +83,7 @@ func (s *stage) jobRecords() (n int) {
 	must(s, err)
 	records := recordsOf(calls)
 	for _, record := range records {
-		if n++; kindOf(record) == keptKind {
+		if n++; kindOf(record) != checkpointKind {
 			n += s.d.LifetimeIndex
 		}
 	}
