@@ -23,7 +23,7 @@ func TestMigrateMovesKeysOfEarlierReleases(t *testing.T) {
 	must(store.WriteNotes(ctx, session, []backend.NoteWrite{{Lease: lease, Note: backend.Note{Version: 1, Text: "done 1 web-1"}}}))
 
 	// The key is locked, so the time runs out.
-	if got := w.mustRun("migrate", "--json", "--timeout", "1s"); !strings.Contains(got, `"steps":[],"skipped":["move `) {
+	if got := w.mustRun("migrate", "--json", "--timeout", "3s"); !strings.Contains(got, `"steps":[],"skipped":["move `) {
 		t.Errorf("got %s, want a step that is left", got)
 	}
 	must(0, store.CloseSession(ctx, session))
