@@ -156,3 +156,14 @@ func TestServerWithoutFlushIsNotDurable(t *testing.T) {
 	s.reviewedAt.Store(new(time.Time))
 	drivertest.Eventually(t, "a renewal has the new setting", func() bool { return s.MustRenew(grant.Session).NotDurable == nil })
 }
+
+// A session that only renews must date a failover too, or a later client would wait from its own start.
+func TestRenewalAfterABrokenConnectionReviewsTheServer(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, newDatabase(t, ownServer(t)))
+	session := s.OpenSession(time.Hour)
+	began := time.Now()
+	s.doubtServer()
+	s.MustRenew(session)
+	drivertest.Eventually(t, "a review", func() bool { return s.reviewedAt.Load().After(began) })
+}

@@ -176,6 +176,17 @@ func TestBrokenConnectionIsNoticed(t *testing.T) {
 	drivertest.WantBrokenConnection(t, openStore(t, url).Client, db.Kill)
 }
 
+// A session that only renews must date a failover too, or a later client would wait from its own start.
+func TestRenewalAfterABrokenConnectionChecksTheOrigin(t *testing.T) {
+	t.Parallel()
+	url, _ := newSchema(t, ownPrimary(t))
+	s := openStore(t, url)
+	session := s.OpenSession(time.Hour)
+	s.origin.doubt()
+	s.MustRenew(session)
+	drivertest.Eventually(t, "a check", func() bool { return !s.origin.isDoubted() })
+}
+
 func TestRestartCausesNoWait(t *testing.T) {
 	t.Parallel()
 	db := ownPrimary(t)

@@ -57,7 +57,7 @@ func (p *program) operate() {
 	}
 	// The calls take turns, because a program has the time for only a few.
 	turns := []func(context.Context, string) error{
-		o.request, o.pauseJob, o.forgetKey, o.stepDown, o.request, o.rewind, o.pauseOthers, o.forget, o.list,
+		o.request, o.pauseJob, o.forgetKey, o.stepDown, o.request, o.rewind, o.pauseOthers, o.forget, o.list, o.moveKeys,
 	}
 	for turn := p.roll(operatorKey, len(turns)); o.isOpen(); turn++ {
 		o.sleep(operatorKey, 4*time.Second)
@@ -276,6 +276,17 @@ func (o *operator) forgetKey(ctx context.Context, _ string) error {
 		}
 	})
 	return except(err, jobs.ErrBusy)
+}
+
+// moveKeys must find nothing to move, because each key is stored apart from the start.
+func (o *operator) moveKeys(ctx context.Context, _ string) error {
+	reported := 0
+	opts := jobs.MoveKeysOptions{DryRun: o.roll(operatorKey, 2) == 0, Progress: func(n int) { reported = n }}
+	moved, err := draw(o.calls.MoveKeys)(ctx, drawFields(opts))
+	if moved != 0 || reported != 0 {
+		o.judge.violate(sim.TrueSnapshots, "MoveKeys has moved %d records of this release, and reported %d", moved, reported)
+	}
+	return err
 }
 
 // forget removes the checkpoint of one of the names that are only locked and led.
