@@ -206,6 +206,16 @@ func ExampleOperator_Forget() {
 	// Output: [] <nil>
 }
 
+func ExampleOperator_MoveKeys() {
+	client, operator := service()
+	defer client.Close(ctx)
+	must(client.Once(ctx, "mail", "order-7", func(context.Context, *simba.Term) error { return nil }))
+
+	// Only the keys of v0.17 and earlier releases have to move.
+	fmt.Println(operator.MoveKeys(ctx, jobs.MoveKeysOptions{}))
+	// Output: 0 <nil>
+}
+
 func ExampleOperator_ForgetKey() {
 	client, operator := service()
 	defer client.Close(ctx)
