@@ -547,6 +547,14 @@ func TestPausesAroundALoss(t *testing.T) {
 			}
 			s.wantPaused("5m", p.name, false)
 		})
+		tell("a resume counts if the operator is told of no loss", func(s *lossStory) {
+			s.replica("a", p.work)
+			pause(s)
+			s.outage("2m", "3m", teststore.NoData())
+			s.operator = jobs.New(s.ConnectAsNew(), simba.WithClock(s.env.clock), simba.WithLogger(discardLogs))
+			resume(s)
+			s.wantPaused("5m", p.name, false)
+		})
 		tell("a resume that the leader has missed counts", func(s *lossStory) {
 			a := s.replica("a", p.work)
 			pause(s)

@@ -83,11 +83,11 @@ func (s *Server) Start(data *memory.Model, withheld time.Duration) {
 // Connect returns the store for one client. Its calls pass through hook, unless that is nil.
 func (s *Server) Connect(hook CallHook) backend.Store {
 	if hook == nil {
-		return connection{Intercept(s.Memory, s.serve), s}
+		return connection{Driver: Intercept(s.Memory, s.serve), server: s}
 	}
-	return connection{Intercept(s.Memory, func(ctx context.Context, call *Call, do func(context.Context) error) error {
+	return connection{server: s, Driver: Intercept(s.Memory, func(ctx context.Context, call *Call, do func(context.Context) error) error {
 		return hook(ctx, call, func(ctx context.Context) error { return s.serve(ctx, call, do) })
-	}), s}
+	})}
 }
 
 func (s *Server) serve(ctx context.Context, call *Call, do func(context.Context) error) error {
@@ -125,22 +125,31 @@ func (s *Server) state() (sinceLoss, withheld time.Duration) {
 	return max(time.Since(s.lostAt), 1), max(time.Until(s.withheldUntil), 0)
 }
 
+// ConnectAsNew returns the store for a client that is told of no loss, like one that starts at an
+// empty Redis. For all that it knows, the server withholds leases because it is new.
+func (s *Server) ConnectAsNew() backend.Store {
+	return connection{Driver: Intercept(s.Memory, s.serve), server: s, hidesLoss: true}
+}
+
 type connection struct {
 	*Driver
-	server *Server
+	server    *Server
+	hidesLoss bool
 }
 
 func (c connection) Behavior() actor.Behavior { return backend.ServeExtended(c) }
 
 func (c connection) Open(ctx context.Context, lease time.Duration, label string) (backend.Grant, error) {
 	grant, err := c.Driver.Open(ctx, lease, label)
-	grant.SinceLoss, _ = c.server.state()
+	if !c.hidesLoss {
+		grant.SinceLoss, _ = c.server.state()
+	}
 	return grant, err
 }
 
 func (c connection) Renew(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error) {
 	renewal, err := c.Driver.Renew(ctx, session, known, full)
-	if ago, _ := c.server.state(); ago > 0 && err == nil {
+	if ago, _ := c.server.state(); ago > 0 && err == nil && !c.hidesLoss {
 		backend.Warn(ctx, backend.StoreWarning{Cause: "data", Text: "the server has restarted", SinceLoss: ago})
 	}
 	return renewal, err
