@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/term"
 )
 
 // This file has the steps for a plan with a [Limit]. They come before those of a tick or a request,
@@ -53,10 +54,11 @@ func (s *schedule) permitAnswered(ctx actor.Context, m permitAnswer) {
 	s.timetable.readAgainLater(ctx)
 }
 
-// permitEnded cancels a run whose permit is gone, although its term goes on: the store has lost the
-// permit, or an operator has freed it. A different run may get it now.
+// permitEnded ends the term of a run whose permit is gone: the store has lost the permit, or an
+// operator has freed it. A different run may get it now, so this one has no time for a handover.
 func (s *schedule) permitEnded(ctx actor.Context, m permitEnded) {
 	if m.id == s.limiter.id && s.limiter.permit != nil && s.runner.running {
+		term.CapDeadline(s.term, ctx.Now())
 		s.retryHandover.stepDownNow(ctx, s.election)
 	}
 }

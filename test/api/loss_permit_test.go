@@ -14,14 +14,14 @@ import (
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
-// limitedJob has runs of a minute that need the only permit of "vendor".
+// limitedJob has runs of a minute that need the only permit of "vendor", and use their whole term.
 func limitedJob(running *atomic.Int32, opts ...simba.ScheduleOption) func(*lossReplica) {
 	return func(r *lossReplica) {
 		must(r.Schedule("job", tenMinutes, func(ctx context.Context, t *simba.Term) error {
 			running.Add(1)
 			defer running.Add(-1)
 			select {
-			case <-ctx.Done():
+			case <-t.Context().Done(): // it finishes its work during a handover
 				return ctx.Err()
 			case <-time.After(time.Minute):
 				return r.run(ctx, t)
@@ -63,6 +63,21 @@ func TestRunEndsWithItsPermit(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The next holder begins when the deadline has passed that the permit had before the operator came.
+func TestRunEndsWithAPermitThatAnOperatorFrees(t *testing.T) {
+	tellLoss(t, "free", func(s *lossStory) {
+		var running atomic.Int32
+		s.replica("a", limitedJob(&running))
+		b := s.replica("b", func(*lossReplica) {})
+		s.until("10m1s")
+		slot := slots.LeasesOf("vendor", slots.Permit).Slot(0)
+		left := must(s.Memory.Inspect(s.Context(), []string{slot}))[0].Remaining
+		s.Memory.Remove(slot)
+		time.Sleep(left)
+		s.holdVendor(b, "12m", &running)
+	})
 }
 
 // The permit is lost while the store is slow to take the note that precedes the run.

@@ -34,8 +34,8 @@ the name of a set or crontab is shown too. A group, set or crontab is recognised
 only if it already has members.
 
 --json prints one object per line, with the time at which simba watch has
-noticed the change, and the fields of simba status --json. For a group, it is
-one object for each partition that has changed.`
+noticed the change, and the fields of simba status --json, except next. For a
+group, it is one object for each partition that has changed.`
 
 func (a *app) watchCommand() *cobra.Command {
 	var asJSON bool
