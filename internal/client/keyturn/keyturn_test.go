@@ -17,7 +17,9 @@ func TestTurnStaysWhileItHasCallers(t *testing.T) {
 	if other := table.Join("name", "other"); other == first {
 		t.Error("two keys share a turn")
 	}
-	first.Leave()
+	if first.Leave(); table.Len() != 2 {
+		t.Errorf("the table has %d keys while both have callers", table.Len())
+	}
 	if first.Leave(); table.Len() != 1 {
 		t.Errorf("the table has %d keys, want only the other one", table.Len())
 	}
