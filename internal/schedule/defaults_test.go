@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -177,7 +178,7 @@ func TestTickOfAVolatileLeaderIsNotRepeated(t *testing.T) {
 			f.wantRuns("00:03 old 00:03 #1")
 			if r := f.record(); r.Volatile || r.Next != momentAt(24*time.Hour+3*minute) {
 				t.Errorf("the record is %+v, want a durable one that waits for the next night", r)
-			} else if r.Error == schedule.DoubtedTick {
+			} else if strings.Contains(r.Error, "may have lost records") {
 				t.Errorf("the record blames the store, which has lost nothing: %+v", r)
 			}
 		})
