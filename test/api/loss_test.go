@@ -376,7 +376,42 @@ func TestResultThatTheStoreHasLost(t *testing.T) {
 	})
 }
 
-// The edit owes the tick of 20m, and the store has lost its run.
+// The store loses the record of a run, takes its tick afterwards, and the leader then dies.
+func TestRunWithoutARecordIsNotForgotten(t *testing.T) {
+	for name, c := range map[string]struct {
+		opts  []simba.ScheduleOption
+		runs  string
+		state jobs.State
+	}{
+		"default":  {nil, "a@10m0s", jobs.Failed},
+		"Reliable": {[]simba.ScheduleOption{simba.Reliable()}, "a@10m0s b@20m0s", jobs.OK},
+	} {
+		tellLoss(t, name, func(s *lossStory) {
+			work := func(r *lossReplica) {
+				must(r.Schedule("job", tenMinutes, func(ctx context.Context, t *simba.Term) error {
+					if r.name == "a" && time.Since(s.midnight) > 20*time.Minute {
+						r.isCutOff.Store(true)
+						<-ctx.Done()
+						return ctx.Err()
+					}
+					return r.run(ctx, t)
+				}, c.opts...))
+			}
+			a, _ := s.replica("a", work), s.replica("b", work)
+			data := s.backupAt("19m59.9s")
+			delaysTick := func(call *teststore.Call) bool { return strings.Contains(fmt.Sprint(call.Note, call.Writes), "tick 9") }
+			a.refuses.Store(&delaysTick)
+			s.outage("20m0.5s", "20m1s", data)
+			a.refuses.Store(nil)
+			s.until("25m")
+			j := must(s.operator.List(s.Context(), "job"))[0]
+			if !a.isCutOff.Load() || s.runs.String() != c.runs || j.State != c.state {
+				s.Errorf("got the runs %q and %+v; want %q and the state %s", s.runs.String(), j, c.runs, c.state)
+			}
+		})
+	}
+}
+
 func TestLeaderThatOutlastsALossWritesItsNotesAgain(t *testing.T) {
 	for name, opts := range map[string][]simba.ScheduleOption{"default": nil, "reliable": {simba.Reliable()}} {
 		tellLoss(t, name, func(s *lossStory) {
@@ -390,6 +425,7 @@ func TestLeaderThatOutlastsALossWritesItsNotesAgain(t *testing.T) {
 	}
 }
 
+// The edit owes the tick of 20m, and the store has lost its run.
 func TestOwedTickIsNotRepeatedAfterALoss(t *testing.T) {
 	tellLoss(t, "the successor has the new times", func(s *lossStory) {
 		a := s.replica("a", scheduled(tenMinutes))
