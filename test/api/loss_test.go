@@ -412,6 +412,26 @@ func TestRunWithoutARecordIsNotForgotten(t *testing.T) {
 	}
 }
 
+// The leader records the failure after the loss, and hands the retry over before it has written the
+// tick again.
+func TestRetryRestoresItsLostTick(t *testing.T) {
+	tellLoss(t, "the success of the retry is final", func(s *lossStory) {
+		work := func(r *lossReplica) {
+			must(r.Schedule("job", tenMinutes, func(ctx context.Context, t *simba.Term) error {
+				if r.name == "a" {
+					time.Sleep(3 * time.Second)
+					return errUnavailable
+				}
+				return r.run(ctx, t)
+			}, simba.Retry(3, time.Second)))
+		}
+		s.replica("a", work)
+		s.replica("b", work)
+		s.outage("10m1s", "10m2s", s.backupAt("9m59.9s"))
+		s.wantAt("15m", "b@10m0s", "job", jobs.OK)
+	})
+}
+
 func TestLeaderThatOutlastsALossWritesItsNotesAgain(t *testing.T) {
 	for name, opts := range map[string][]simba.ScheduleOption{"default": nil, "reliable": {simba.Reliable()}} {
 		tellLoss(t, name, func(s *lossStory) {
