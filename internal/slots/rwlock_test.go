@@ -180,7 +180,12 @@ func TestWriterReadsAsManySlotsAsTheNoteSays(t *testing.T) {
 		withFleet(t, func(f *fleet) {
 			f.storeNote(name+":reader.queue", text)
 			f.hold(fmt.Sprint(name, ":reader.", slot))
-			f.wantHeld(f.rwlock().TryLock)
+			var longest atomic.Int64
+			f.wantHeld(f.open(teststore.Intercept(f.store, recordLongestRead(&longest))).RWLock(name).TryLock)
+			const others = 3 // the name, the queue and the sign
+			if got := int(longest.Load()) - others; got != slot+1 {
+				f.Errorf("%q: the writer has read %d slots, want %d", text, got, slot+1)
+			}
 		})
 	}
 }

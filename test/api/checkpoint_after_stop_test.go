@@ -2,12 +2,15 @@ package api_test
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -82,4 +85,24 @@ func TestCheckpointOutlastsATickThatExpires(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An empty result would make the job start from the beginning.
+func TestLoadFailsIfItCannotReadTheSeparateCheckpoint(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := must(env.open(t.Context(), teststore.Intercept(env.store, teststore.Before(func(_ context.Context, call *teststore.Call) error {
+			if call.Method == "ReadNotes" && slices.Contains(call.Names, job.CheckpointName("sync")) {
+				return errUnavailable
+			}
+			return nil
+		}))))
+		defer c.Close(context.Background())
+		l := must(c.Lock(t.Context(), "sync"))
+		defer l.Release(t.Context())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if value, err := l.LoadCheckpoint(ctx); !errors.Is(err, errUnavailable) {
+			t.Errorf("got %q and %v, want the store's error", value, err)
+		}
+	})
 }
