@@ -41,7 +41,7 @@ func repeatedCall(s *stage) {
 	s.begin(s.d.Open)
 	asynchronous := slices.Contains(s.d.LosesRecords, deployment.Failover)
 	lease := stagePatience
-	if asynchronous {
+	if s.d.Withholds(stageLease, false) > 0 {
 		lease = stageLease // the next primary would withhold leases for longer
 	}
 	store := s.openDriver(s.d.Open)
@@ -72,6 +72,9 @@ func repeatedCall(s *stage) {
 				confirmed, err := call(ctx, session, leases[0])
 				cancel()
 				s.Logf("%s, attempt %d: confirmed: %t, error: %v", name, attempt, confirmed, err)
+				if attempt <= 2 && errors.Is(err, backend.ErrExpired) {
+					s.Errorf("the session has ended before %s was repeated", name)
+				}
 				if confirmed && !asynchronous {
 					s.Errorf("attempt %d of %s was confirmed, although no replica can have it", attempt, name)
 				}

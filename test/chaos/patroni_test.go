@@ -38,7 +38,7 @@ type patroniClient struct {
 }
 
 func newPatroniStage(t *testing.T, p *deployment.Patroni) *patroniStage {
-	s := &patroniStage{stage: stage{T: t, dir: t.TempDir()}}
+	s := &patroniStage{stage: stage{T: t, dir: t.TempDir(), patience: outlastingLease + stagePatience}}
 	t.Cleanup(func() {
 		s.running.Wait()
 		s.closeClients()

@@ -45,6 +45,7 @@ var scenarios = []struct {
 	{"LeastPrivileges", nil, leastPrivileges},
 	{"ReadOnlyUser", needs{deployment.Reader}, readOnlyUser},
 	{"ShortLivedClients", nil, shortLivedClients},
+	{"ManyNames", nil, manyNames}, // before any loss, after which its long lease would be withheld
 	{"CallsKilled", needs{deployment.KillCalls}, callsKilled},
 	{"CredentialsRefused", needs{deployment.Passwords}, credentialsRefused},
 	{"PrimaryKilled", needs{deployment.Server}, func(s *stage) { s.begin(s.d.Open); s.losePrimary(killPrimary) }},
@@ -57,7 +58,6 @@ var scenarios = []struct {
 	{"OtherNodeSilent", needs{deployment.Replicas}, func(s *stage) { s.begin(s.d.Open); s.survive(silenceOther, deployment.Harmless, 0) }},
 	{"BackupRestored", nil, func(s *stage) { s.restore(s.d.Backup) }},
 	{"DumpRestored", needs{deployment.TextDump}, func(s *stage) { s.restore(s.d.Dump) }},
-	{"ManyNames", nil, manyNames},
 	{"AllNodesSilent", needs{deployment.Server}, allNodesSilent},
 	{"Full", needs{deployment.Limit}, fullStore},
 	{"Slow", needs{deployment.SlowLink}, slowStore},

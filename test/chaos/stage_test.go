@@ -40,12 +40,13 @@ type stage struct {
 	leave    []func()
 	records  int // before the scenario
 	jobs     recorder
+	patience time.Duration // of a wait for a term
 }
 
 // newStage returns a stage that checks exclusion, tokens, job records and growth when the test ends.
 func newStage(t *testing.T, d *deployment.Deployment) *stage {
 	must(t, d.Settle(t.Context()))
-	s := &stage{T: t, d: d, dir: t.TempDir()}
+	s := &stage{T: t, d: d, dir: t.TempDir(), patience: stagePatience}
 	calls, err := openCallLog(s.dir)
 	must(t, err)
 	t.Cleanup(func() { calls.file.Close() })
@@ -202,7 +203,7 @@ func (s *stage) awaitTurns() error {
 
 // awaitTerm waits until one of the journals has a wanted term, and returns when the first one began.
 func (s *stage) awaitTerm(what string, journals []string, wanted func(term) bool) (actor.Instant, error) {
-	for end := time.Now().Add(stagePatience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(s.patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		var begins []actor.Instant
 		for _, path := range journals {
 			terms, err := readJournal(path, 0)
@@ -219,7 +220,7 @@ func (s *stage) awaitTerm(what string, journals []string, wanted func(term) bool
 			return slices.Min(begins), nil
 		}
 	}
-	return 0, fmt.Errorf("waited %v for %s", stagePatience, what)
+	return 0, fmt.Errorf("waited %v for %s", s.patience, what)
 }
 
 // recovered checks the clients from the moment at which the store serves again. Within one lease plus
