@@ -53,6 +53,19 @@ func TestClientRefusesAPlainLockBesideAPermitOrReadLock(t *testing.T) {
 	}
 }
 
+func TestLostNameOfSeveralLocksAllowsAPermit(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		c := f.start().Client
+		must(c.LockAll(f.Context(), name, "other"))
+		f.store.Remove(name)
+		time.Sleep(lease)
+		must(c.Semaphore(name, 1).Acquire(f.Context()))
+		if _, err := c.Semaphore("other", 1).Acquire(f.Context()); !isNameError(err) {
+			f.Errorf("got %v for the name that is still held, want a NameError", err)
+		}
+	})
+}
+
 func TestPlainLockThatHasWaitedIsRefusedBesideAPermit(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		ctx, other, calls := f.Context(), must(f.start().Lock(f.Context(), name)), kinds(f.start().Client, name)

@@ -3,6 +3,7 @@ package slots_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -158,6 +159,35 @@ func TestCallersThatGiveUpAskForFrequentPollsOnceForEachHolder(t *testing.T) {
 				f.Errorf("after %d holders, the client has asked %d times", holders, awaited)
 			}
 			p.Release(f.Context())
+		}
+	})
+}
+
+// The slots that the try reads first are the only ones that are still held.
+func TestTryCountsAllSlotsAfterAnUnluckySample(t *testing.T) {
+	const limit = 100
+	withFleet(t, func(f *fleet) {
+		held, first := f.take(f.start().Semaphore(name, limit), limit), f.start()
+		f.ask(first.Semaphore(name, limit))
+		var isArmed atomic.Bool
+		releaseOthers := teststore.Before(func(ctx context.Context, call *teststore.Call) error {
+			if call.Method != "Inspect" || !isArmed.Swap(false) {
+				return nil
+			}
+			for _, p := range held {
+				if !slices.Contains(call.Names, p.Name()) {
+					p.Release(ctx)
+				}
+			}
+			return nil
+		})
+		s := f.open(teststore.Intercept(f.store, releaseOthers)).Semaphore(name, limit)
+		f.ask(s) // finds no room
+		first.Crash()
+		isArmed.Store(true)
+		began := time.Now()
+		if _, err := s.TryAcquire(f.Context()); err != nil || time.Since(began) > 0 {
+			f.Errorf("got %v after %v, although most permits are free", err, time.Since(began))
 		}
 	})
 }

@@ -77,7 +77,7 @@ func TestCheckpointOutlastsATickThatExpires(t *testing.T) {
 				must(env.store.Acquire(ctx, session, []string{"sync"}, backend.Each))
 				must(env.store.WriteNotes(ctx, session, []backend.NoteWrite{{
 					Lease:    backend.Lease{Name: "sync", Token: env.holder("sync").Token},
-					Note:     backend.Note{Version: 3, Text: job.TickText(time.Now().UnixMicro())},
+					Note:     backend.Note{Version: 3, Text: job.TickText(time.Now().UnixNano())},
 					Lifetime: time.Hour,
 				}}))
 				must(0, env.store.CloseSession(ctx, session))

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -123,4 +125,65 @@ func TestOnceStartsNoRunAfterItsContextHasEnded(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The end of the context races with the answer to a call, so each call gets many rounds.
+func TestOnceStartsNoRunIfItsContextEndsDuringACall(t *testing.T) {
+	for round := range 400 {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var calls atomic.Int64
+			cancelling := teststore.Before(func(_ context.Context, call *teststore.Call) error {
+				if call.Method != "Open" && calls.Add(1) == int64(round%4+1) {
+					cancel()
+				}
+				return nil
+			})
+			c := must(env.open(t.Context(), teststore.Intercept(env.store, cancelling)))
+			defer c.Close(context.Background())
+			c.Once(ctx, "mail", "1", func(context.Context, *simba.Term) error {
+				if ctx.Err() != nil {
+					t.Errorf("the run starts after call %d has ended its context", round%4+1)
+				}
+				return nil
+			})
+		})
+	}
+}
+
+func TestStopOfEveryIsPromptWhileItReadsThePause(t *testing.T) {
+	const trip = 10 * time.Millisecond
+	for wait := trip / 2; wait < 6*trip; wait += trip {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			c := must(env.open(t.Context(), distantStore(env, trip)))
+			defer c.Close(context.Background())
+			s := must(c.Schedule("job", simba.Every(time.Hour), noTask))
+			time.Sleep(wait)
+			began := time.Now()
+			must(0, s.Stop(t.Context()))
+			if took := time.Since(began); took > 20*trip {
+				t.Errorf("a Stop after %v has taken %v", wait, took)
+			}
+		})
+	}
+}
+
+// The record of a Stop names the last tick, for the case that the note of the tick is gone.
+func TestTickInTheRecordOfAStopDoesNotReplaceALaterOne(t *testing.T) {
+	tellLoss(t, "a later tick", func(s *lossStory) {
+		var first *simba.Schedule
+		s.replica("a", func(r *lossReplica) { first = must(r.Schedule("set.job", tenMinutes, r.run)) })
+		s.until("11m")
+		must(0, first.Stop(s.Context()))
+		s.until("21m")
+		ctx, store := s.Context(), s.Memory
+		session := must(store.Open(ctx, time.Minute, "b")).Session
+		token := must(store.Acquire(ctx, session, []string{"set.job"}, backend.Each))[0].Token
+		tick := backend.Note{Version: 9, Text: job.TickText(s.midnight.Add(20 * time.Minute).UnixNano())}
+		must(store.WriteNotes(ctx, session, []backend.NoteWrite{{Lease: backend.Lease{Name: "set.job", Token: token}, Note: tick}}))
+		must(0, store.CloseSession(ctx, session))
+		s.replica("c", scheduled(tenMinutes))
+		s.wantAt("31m", "a@10m0s c@30m0s", "set.job", jobs.OK)
+	})
 }

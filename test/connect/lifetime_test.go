@@ -152,6 +152,9 @@ func TestWaitsOnlyForAnOutage(t *testing.T) {
 						t.Errorf("got %v, want %v", err, want)
 					}
 				}
+				if open, ok := errors.AsType[*simba.OpenError](err); ok && errors.As(open.Last, &open) {
+					t.Errorf("the error has a second OpenError: %v", err)
+				}
 				if took < c.took || took > c.took+slack {
 					t.Errorf("took %v, want %v", took, c.took)
 				}
