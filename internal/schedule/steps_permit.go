@@ -18,7 +18,9 @@ func (s *schedule) awaitPermit(ctx actor.Context, due Moment) bool {
 		return false
 	}
 	s.snapshot.Next = 0
-	if !s.limiter.isWaiting() {
+	if s.limiter.isWaiting() {
+		s.watchForLoss(ctx)
+	} else {
 		s.limiter.request(ctx, due)
 		s.attempts.record.WaitsFor = s.Plan.Limit.Name
 		s.saveRecord(ctx, planning) // for operators

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -441,6 +442,40 @@ func TestLeaderThatOutlastsALossWritesItsNotesAgain(t *testing.T) {
 			s.replica("b", scheduled(tenMinutes, opts...))
 			a.close()
 			s.wantAt("12m", "a@10m0s", "set.job", jobs.OK)
+		})
+	}
+}
+
+// Neither of these waits reads the wall clock.
+func TestWaitingLeaderWritesItsNotesAgain(t *testing.T) {
+	for name, opts := range map[string][]simba.ScheduleOption{"default": nil, "reliable": {simba.Reliable()}} {
+		tellLoss(t, "in a pause/"+name, func(s *lossStory) {
+			a := s.replica("a", scheduled(tenMinutes, opts...))
+			data := s.backupAt("9m59.9s")
+			s.until("10m0.1s")
+			must(s.operator.Pause(s.Context(), "set.job", jobs.PauseOptions{}))
+			s.outage("10m6s", "10m7s", data)
+			s.until("12m")
+			s.replica("b", scheduled(tenMinutes, opts...))
+			a.close()
+			must(s.operator.Resume(s.Context(), "set.job", jobs.ResumeOptions{}))
+			s.wantAt("14m", "a@10m0s", "set.job", jobs.OK)
+		})
+		tellLoss(t, "for a permit/"+name, func(s *lossStory) {
+			work := scheduled(simba.CronWithSeconds("0,2 */10 * * * *", "UTC"), append(opts, simba.LimitRuns("vendor", 1))...)
+			s.until("1m")
+			a := s.replica("a", work)
+			data := s.backupAt("9m59.9s")
+			s.until("10m1s")
+			refusesPermits := func(call *teststore.Call) bool {
+				return slices.ContainsFunc(call.Names, func(name string) bool { return strings.HasPrefix(name, "vendor") })
+			}
+			a.refuses.Store(&refusesPermits)
+			s.outage("10m3s", "10m4s", data)
+			s.until("12m")
+			if j := must(s.operator.List(s.Context(), "set.job"))[0]; j.LastSuccess.IsZero() || s.runs.String() != "a@10m0s" {
+				s.Errorf("got the runs %q and %+v, want one run and its success", s.runs.String(), j)
+			}
 		})
 	}
 }
