@@ -50,7 +50,9 @@ func (w *world) expectExport(history []exportTime) {
 		written, tick := w.start.Add(row.At), lastTick(row.timeOfDay(), until)
 		if w.wasAgreed(written, tick) {
 			later := filter(w.runs, func(r *run) bool { return r.job == row.job() && r.tick.Time.After(tick) })
-			if len(later) > 0 && len(w.runsOf(row.job(), tick)) == 0 {
+			// A tick whose start the store has lost is a missed one, for all that the next leader knows.
+			isMissed := !slices.ContainsFunc(w.runsOf(row.job(), tick), func(r *run) bool { return !w.wasStartLost(r) })
+			if len(later) > 0 && isMissed && w.done[tickPiece(row.job(), tick)] == nil {
 				tick = later[0].tick.Time
 			}
 			w.expectTick(row.job(), tick)

@@ -30,6 +30,17 @@ func (w *world) wasStartLost(r *run) bool {
 	return w.wasLost(r.began.Add(-20*time.Millisecond), r.began)
 }
 
+// countedRuns returns the runs of a tick, without those that the store has lost before the count of
+// attempts began again.
+func (w *world) countedRuns(job string, tick time.Time) []*run {
+	runs := w.runsOf(job, tick)
+	return filter(runs, func(r *run) bool {
+		return !w.wasStartLost(r) || !slices.ContainsFunc(runs, func(later *run) bool {
+			return later.began.After(r.began) && later.tick.Attempt <= r.tick.Attempt && w.wasLost(r.began, later.began)
+		})
+	})
+}
+
 // isRunningLost reports whether the store has lost the last record that says whether a job runs.
 func (w *world) isRunningLost(runs []*run) bool {
 	if len(runs) == 0 {

@@ -10,7 +10,7 @@ import (
 
 // judgeAttempt expects that a run which begins has an attempt left, and has waited for its back-off.
 func (w *world) judgeAttempt(r *run) {
-	failed := filter(w.runsOf(r.job, r.tick.Time), func(r *run) bool {
+	failed := filter(w.countedRuns(r.job, r.tick.Time), func(r *run) bool {
 		return r.failedByItself() && !w.wasResultLost(r.ended)
 	})
 	if len(failed) == 0 {
@@ -30,7 +30,7 @@ func (w *world) judgeGivingUp() {
 		if !r.failedByItself() || w.operator.hasDropped(r.job, r.tick.Time) {
 			continue
 		}
-		failed := filter(w.runsOf(r.job, r.tick.Time), (*run).failedByItself)
+		failed := filter(w.countedRuns(r.job, r.tick.Time), (*run).failedByItself)
 		if len(failed) < attempts || r != failed[len(failed)-1] || w.wasHit(r.by, r.ended, r.ended.Add(time.Second)) {
 			continue
 		}
