@@ -17,7 +17,7 @@ jobs:
           fetch-depth: 0 # make versions reads earlier commits
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26.x" # go.mod names the oldest patch release, which lacks security fixes
+          go-version: "1.27.x" # go.mod names the oldest patch release, which lacks security fixes
           check-latest: true
           cache-dependency-path: "**/go.sum"
       - run: make versions dist VERSION="$GITHUB_REF_NAME"

@@ -4,7 +4,7 @@
 #
 # The binary is static, so the image of your job can take it: COPY --from=simba /usr/local/bin/simba /usr/local/bin/
 # This file has never been built.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN CGO_ENABLED=0 go -C cmd/simba-all build -trimpath -ldflags='-s -w' -o /simba

@@ -21,7 +21,7 @@ func TestFindsMistakesForOtherSystems(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		for name, text := range map[string]string{
-			"go.mod":     "module example.com/a\ngo 1.26",
+			"go.mod":     "module example.com/a\ngo 1.27",
 			"a.go":       "package a",
 			"a_linux.go": "package a; const onlyOnLinux = 1",
 			c.file:       "package a; " + c.code,

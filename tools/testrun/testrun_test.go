@@ -15,7 +15,7 @@ import (
 func inProject(t *testing.T, dir, source string) {
 	t.Chdir(t.TempDir())
 	err := os.CopyFS(".", fstest.MapFS{
-		"go.mod":           {Data: []byte("module example.com/p\n\ngo 1.26\n")},
+		"go.mod":           {Data: []byte("module example.com/p\n\ngo 1.27\n")},
 		dir + "/p_test.go": {Data: []byte("package p\n" + source)},
 	})
 	if err != nil {

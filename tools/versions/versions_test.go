@@ -51,11 +51,11 @@ func TestSetAndCheck(t *testing.T) {
 	git("config", "user.email", "test@example.com")
 	t.Setenv("GIT_COMMITTER_DATE", "2026-01-01T00:00:00Z")
 	commit(map[string]string{
-		"go.mod":     "module SIMBA\ngo 1.26",
+		"go.mod":     "module SIMBA\ngo 1.27",
 		"a.go":       "package simba; const A = 1",
-		"lib/go.mod": "module SIMBA/lib\ngo 1.26\nrequire SIMBA ZERO\nreplace SIMBA => ..",
+		"lib/go.mod": "module SIMBA/lib\ngo 1.27\nrequire SIMBA ZERO\nreplace SIMBA => ..",
 		"lib/a.go":   `package lib; import "SIMBA"; const A = simba.A`,
-		"cmd/go.mod": "module SIMBA/cmd\ngo 1.26\nrequire SIMBA/lib ZERO",
+		"cmd/go.mod": "module SIMBA/cmd\ngo 1.27\nrequire SIMBA/lib ZERO",
 		"cmd/go.sum": "",
 		"cmd/a.go":   `package main; import "SIMBA/lib"; func main() { println(lib.A) }`,
 	})
