@@ -191,7 +191,7 @@ func leaseDuration(record resourcelock.LeaderElectionRecord) time.Duration {
 // must pass these calls on.
 func (l *Lock) RecordEvent(event string) {
 	switch event {
-	case "became leader":
+	case "became leader", "resumed leading":
 		l.elected.Store(true)
 	case "stopped leading":
 		l.elected.Store(false)
