@@ -3,7 +3,6 @@ package simbatest
 import (
 	"flag"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -36,9 +35,8 @@ type budget struct {
 	first  int  // this number of the most important ones
 	finite bool // those of work that ends
 
-	unpausedStatements bool         // see [plan]
-	endedLoop          *atomic.Bool // see [plan]
-	start              time.Time    // no case begins before it; see [resource.TooEarly]
+	unpausedStatements bool      // see [plan]
+	start              time.Time // no case begins before it; see [resource.TooEarly]
 }
 
 // beginning returns the virtual time at which a case begins, or zero for that of synctest.

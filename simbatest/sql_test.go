@@ -76,7 +76,7 @@ func transfers(bug bool) Spec {
 	}
 }
 
-// A context that ends during a statement makes database/sql wait for a mutex.
+// A context that ends during a statement makes database/sql wait for that statement.
 func TestFaultsInATransaction(t *testing.T) {
 	for _, fault := range allFaults {
 		for _, steps := range [][]step{

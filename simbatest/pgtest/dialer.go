@@ -69,7 +69,7 @@ func (d *Dialer) DialTimeout(network, address string, _ time.Duration) (net.Conn
 var errCancelled = &net.OpError{Op: "read", Net: "tcp", Err: errors.New("pgtest: the client has cancelled its request")}
 
 // cancel breaks the connection with this key. The server's own answer would take virtual time,
-// which cannot pass while database/sql waits for the statement with a mutex, in order to roll back.
+// which cannot pass while a goroutine waits for the connection with a mutex.
 func (d *Dialer) cancel(key uint32) {
 	d.mu.Lock()
 	wires := d.wires

@@ -102,3 +102,26 @@ func TestLoopWithASleepEndsInTheMigrationAndInAProperty(t *testing.T) {
 		return simbatest.Spec{Start: execute(db, "SELECT 1"), Always: db.NoRows(poll)}
 	})
 }
+
+// As in production, database/sql rolls back only after a statement that has a context of its own.
+func TestStatementOutlastsTheDeadlineOfItsTransaction(t *testing.T) {
+	checkBriefly(t, newServer(t, "CREATE TABLE counter AS SELECT 0 AS n"), func(db *pgtest.Database) simbatest.Spec {
+		return simbatest.Spec{
+			Faults: []simbatest.Fault{simbatest.Crash, simbatest.Pause},
+			Start: func(ctx context.Context, p *simbatest.Process) error {
+				short, cancel := context.WithTimeout(ctx, time.Second)
+				defer cancel()
+				tx, err := db.DB(p).BeginTx(short, nil)
+				if err != nil {
+					return err
+				}
+				tx.ExecContext(ctx, "UPDATE counter SET n = 1; SELECT pg_sleep(2)")
+				if tx.Commit() == nil {
+					t.Error("a transaction has committed after its deadline")
+				}
+				return nil
+			},
+			Always: db.NoRows("SELECT n FROM counter WHERE n > 0"),
+		}
+	})
+}

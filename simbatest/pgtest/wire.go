@@ -33,8 +33,6 @@ type wire struct {
 	err      error // of Read after the answers; set when the connection has ended
 	deadline time.Time
 	number   int // of its session in the case, from 1
-
-	transactionEnded <-chan struct{} // see [transactionGuard]
 }
 
 func newWire(d *Database, host resource.Host) *wire {
@@ -58,7 +56,7 @@ func (w *wire) failure() error {
 	switch {
 	case wait.IsClosed(w.relay.host.Died()):
 		return net.ErrClosed
-	case !w.deadline.IsZero() && !time.Now().Before(w.deadline), wait.IsClosed(w.transactionEnded):
+	case !w.deadline.IsZero() && !time.Now().Before(w.deadline):
 		return os.ErrDeadlineExceeded
 	}
 	return w.err
@@ -76,12 +74,11 @@ func (w *wire) Read(buffer []byte) (int, error) {
 		if !w.deadline.IsZero() {
 			timeout = time.After(time.Until(w.deadline))
 		}
-		changed, transactionEnded := w.changed, w.transactionEnded
+		changed := w.changed
 		w.mu.Unlock()
 		select {
 		case <-changed:
 		case <-timeout:
-		case <-transactionEnded:
 		case <-w.relay.host.Died():
 		}
 		w.mu.Lock()

@@ -50,7 +50,7 @@ func TestCrashEndsALoopThatRepeatsAStatement(t *testing.T) {
 	}
 }
 
-// If the crash ends this loop, the deferred Rollback waits forever for a lock of database/sql.
+// When the crash ends this loop, the deferred Rollback waits forever for a lock of database/sql.
 func TestLoopInATransactionWithoutAContextPasses(t *testing.T) {
 	checkCrashes(t, func(db *sql.DB) error {
 		return inTransaction(context.Background(), db, func(tx *sql.Tx) error {
@@ -63,9 +63,9 @@ func TestLoopInATransactionWithoutAContextPasses(t *testing.T) {
 	})
 }
 
-// The new start that such a loop causes must not take the pauses out of other statements.
+// A crash ends such a loop, and other statements still get their pauses.
 func TestLoopInATransactionLeavesThePauses(t *testing.T) {
-	var sparedLoop, pausedLater atomic.Bool
+	var wentOn, paused atomic.Bool
 	simbatest.Check(t, func(t *rapid.T) simbatest.Spec {
 		data := newDatabase(t, `CREATE TABLE report(ready)`)
 		use := func(tx *sql.Tx) error {
@@ -74,9 +74,9 @@ func TestLoopInATransactionLeavesThePauses(t *testing.T) {
 			switch {
 			case err != nil:
 			case !untilAnswered(read):
-				sparedLoop.Store(true)
-			case time.Since(began) > time.Second && sparedLoop.Load():
-				pausedLater.Store(true)
+				wentOn.Store(true)
+			case time.Since(began) > time.Second:
+				paused.Store(true)
 			}
 			return err
 		}
@@ -88,7 +88,10 @@ func TestLoopInATransactionLeavesThePauses(t *testing.T) {
 			Always: func() error { return nil },
 		}
 	})
-	if !pausedLater.Load() {
-		t.Errorf("no statement was paused after the new start; there was one: %v", sparedLoop.Load())
+	if wentOn.Load() {
+		t.Error("a process that had crashed has kept repeating its statement")
+	}
+	if !paused.Load() {
+		t.Error("no statement was paused")
 	}
 }
