@@ -57,7 +57,7 @@ func (o *observer) sample(stop <-chan struct{}, states []string) string {
 			goroutine, state, _ := strings.Cut(stack, " [")
 			// The runtime often fires the store's timer together with that of the sample. The goroutine
 			// is then runnable, but has not left its sleep.
-			if strings.Contains(state, "]:\ntime.Sleep(") {
+			if _, frames, _ := strings.Cut(state, "\n"); strings.HasPrefix(frames, "time.Sleep(") {
 				state = "sleep"
 			}
 			_, observed := o.goroutines.Load(goroutine)
