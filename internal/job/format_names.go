@@ -24,11 +24,11 @@ func RecordsQuery(prefix, cursor string, limit int) backend.NoteQuery {
 // Stem returns the name from which a lease is derived, and whether it is derived at all. For a long
 // name, it returns only the start.
 func Stem(lease string) (name string, ok bool) {
-	i := strings.LastIndex(lease, ":simba.")
-	if i <= 0 {
+	name, _, ok = strings.CutLast(lease, ":simba.")
+	if !ok || name == "" {
 		return "", false
 	}
-	return lease[:i], true
+	return name, true
 }
 
 // HasRole reports whether a lease is derived with a suffix or an infix, such as RunsName("") or

@@ -59,11 +59,11 @@ func KeyName(name, key string) string { return derive(name, "key."+hexDigest(key
 
 // IsKeyName reports whether lease is the [KeyName] of name and some key.
 func IsKeyName(lease, name string) bool {
-	i := strings.LastIndex(lease, KeyInfix)
-	if i < 0 {
+	_, rest, ok := strings.CutLast(lease, KeyInfix)
+	if !ok {
 		return false
 	}
-	hash, _, _ := strings.Cut(lease[i+len(KeyInfix):], ".")
+	hash, _, _ := strings.Cut(rest, ".")
 	return len(hash) == len(hexDigest("")) && lease == derive(name, "key."+hash)
 }
 
