@@ -10,7 +10,6 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/client/lifecycle"
 	"github.com/simba-go/simba/internal/task"
-	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/term"
 )
 
@@ -136,7 +135,7 @@ func (c *client) add(ctx context.Context, r *resource) *resource {
 		if r.onStop != nil {
 			r.onStop()
 		}
-		testclock.AfterFunc(r.takes, r.end)
+		time.AfterFunc(r.takes, r.end)
 	})
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -185,7 +184,7 @@ func (c *client) startJob(drain, cleanup time.Duration) job {
 		phase:  lifecycle.HandOver,
 		drain:  drain,
 		takes:  drain + cleanup,
-		onStop: func() { testclock.AfterFunc(drain, func() { cancel(task.ErrHandover) }) },
+		onStop: func() { time.AfterFunc(drain, func() { cancel(task.ErrHandover) }) },
 		onEnd:  j.run.End,
 	})
 	j.run.Leads = j.term
