@@ -54,12 +54,7 @@ func (o *observer) sample(stop <-chan struct{}, states []string) string {
 			runtime.Gosched()
 		}
 		for stack := range strings.SplitSeq(string(dump[:runtime.Stack(dump, true)]), "\n\n") {
-			goroutine, state, _ := strings.Cut(stack, " [")
-			// The runtime often fires the store's timer together with that of the sample. The goroutine
-			// is then runnable, but has not left its sleep.
-			if _, frames, _ := strings.Cut(state, "\n"); strings.HasPrefix(frames, "time.Sleep(") {
-				state = "sleep"
-			}
+			goroutine, state := stateOf(stack)
 			_, observed := o.goroutines.Load(goroutine)
 			waiting := slices.ContainsFunc(states, func(s string) bool { return strings.HasPrefix(state, s) })
 			if observed && waiting && strings.Contains(stack, "(*observer).observe") {
@@ -70,4 +65,16 @@ func (o *observer) sample(stop <-chan struct{}, states []string) string {
 		}
 	}
 	return ""
+}
+
+// stateOf returns the goroutine of a stack trace, and a text that begins with its state.
+func stateOf(stack string) (goroutine, state string) {
+	header, frames, _ := strings.Cut(stack, "\n")
+	goroutine, state, _ = strings.Cut(header, " [")
+	// The runtime often fires the store's timer together with that of the sample. The goroutine is
+	// then runnable, but has not left its sleep.
+	if strings.HasPrefix(frames, "time.Sleep(") {
+		state = "sleep"
+	}
+	return goroutine, state
 }
