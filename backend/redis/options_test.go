@@ -100,3 +100,19 @@ func TestOptionsOfConnections(t *testing.T) {
 		r.close()
 	}
 }
+
+// A user without a password logs in only if its parameter reaches the connection.
+func TestEmptyPasswordReachesEachServer(t *testing.T) {
+	parse := func(query string) clientConfig {
+		c, err := parseURL("redis://u:@h:1?"+query, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	expectText(t, "a node of a cluster", nodeOptions(parse("addr=g:2&auth_empty_password=true").cluster).AuthEmptyPassword, "true")
+	for parameter, want := range map[string]string{"auth_empty_password": "[true false]", "sentinel_auth_empty_password": "[false true]"} {
+		server, sentinel := sentinelOptions(*parse("master_name=m&" + parameter + "=true").sentinel)
+		expectText(t, parameter, list{server.AuthEmptyPassword, sentinel.AuthEmptyPassword}, want)
+	}
+}

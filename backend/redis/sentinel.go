@@ -19,7 +19,7 @@ func sentinelOptions(o goredis.FailoverOptions) (server, sentinel goredis.Option
 	server.Dialer, server.PushNotificationProcessor, server.MinIdleConns = o.Dialer, nil, idle
 	sentinel = server
 	sentinel.Username, sentinel.Password, sentinel.DB = o.SentinelUsername, o.SentinelPassword, 0
-	sentinel.CredentialsProvider = nil
+	sentinel.AuthEmptyPassword, sentinel.CredentialsProvider = o.SentinelAuthEmptyPassword, nil
 	return server, sentinel
 }
 
