@@ -183,6 +183,26 @@ func TestReaderThatWaitsBehindAWriterOutlastsTheLossOfItsClientsSlot(t *testing.
 	})
 }
 
+// Exclusion does not depend on the sign.
+func TestWriterOutlastsTheLossOfItsSign(t *testing.T) {
+	const sign = name + ":reader.alone"
+	withFleet(t, func(f *fleet) {
+		writer := must(f.rwlock().Lock(f.Context()))
+		if synctest.Wait(); !must(f.store.Inspect(f.Context(), []string{sign}))[0].Held {
+			f.Fatal("the writer has no sign")
+		}
+		f.store.Remove(sign)
+		reader := f.waiting(f.rwlock().RLock)
+		if time.Sleep(lease); !writer.Valid() || len(reader) > 0 {
+			f.Fatalf("the write lock has the reason %v, and %d readers are served", writer.Reason(), len(reader))
+		}
+		writer.Release(f.Context())
+		if time.Sleep(time.Second); len(reader) == 0 {
+			f.Error("the reader is not served after the release")
+		}
+	})
+}
+
 func TestWaiterFollowsTheExpiryOfACrashedHolderWithoutNotifications(t *testing.T) {
 	for _, kind := range []string{"write", "permit"} {
 		for offset := time.Duration(0); offset < 2*time.Second; offset += 700 * time.Millisecond {

@@ -114,6 +114,26 @@ func TestWriterAndPlainLockExcludeEachOther(t *testing.T) {
 	})
 }
 
+// The writer only tries, so it leaves the reader nothing to wait for.
+func TestTryOfAReaderSucceedsBehindARefusedTryOfAWriter(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		must(f.rwlock().RLock(f.Context()))
+		rw := f.open(teststore.Intercept(f.store, roundTrip(10*time.Millisecond))).RWLock(name)
+		refusal := make(chan error, 1)
+		go func() {
+			_, err := rw.TryLock(f.Context())
+			refusal <- err
+		}()
+		synctest.Wait()
+		if _, err := rw.TryRLock(f.Context()); err != nil {
+			f.Errorf("the reader got %v, although only a reader holds the lock", err)
+		}
+		if err := <-refusal; !errors.As(err, new(*simba.HeldError)) {
+			f.Errorf("the writer got %v, want a HeldError", err)
+		}
+	})
+}
+
 func TestTimeoutNamesTheWriter(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		w, other := must(f.rwlock().Lock(f.Context())), f.rwlock()
@@ -185,6 +205,52 @@ func TestWriterReadsAsManySlotsAsTheNoteSays(t *testing.T) {
 			const others = 3 // the name, the queue and the sign
 			if got := int(longest.Load()) - others; got != slot+1 {
 				f.Errorf("%q: the writer has read %d slots, want %d", text, got, slot+1)
+			}
+		})
+	}
+}
+
+// Without a note, or on a costly store, a reader adds slots only if all are held.
+func TestReaderThatCollidesDoublesTheSlotsIfOverAQuarterAreHeld(t *testing.T) {
+	for _, tt := range []struct {
+		slots, held int
+		costly      bool
+		wantNote    string
+	}{
+		{32, 8, false, "limit 32"},
+		{32, 9, false, "limit 64"},
+		{32, 31, true, "limit 32"},
+		{slots.FirstSpan, slots.FirstSpan - 1, false, ""},
+	} {
+		withFleet(t, func(f *fleet) {
+			if tt.slots > slots.FirstSpan {
+				f.storeNote(queue, fmt.Sprint("limit ", tt.slots))
+			}
+			var hasCollided atomic.Bool
+			collideOnce := teststore.Before(func(_ context.Context, call *teststore.Call) error {
+				if call.Method != "Acquire" && call.Method != "Exchange" {
+					return nil
+				}
+				for _, tried := range call.Names {
+					if l, ok := slots.ParseName(tried); ok && l.Slot >= 0 && !hasCollided.Swap(true) {
+						var names []string
+						for i := range tt.held {
+							names = append(names, fmt.Sprint(name, ":reader.", (l.Slot+i)%tt.slots))
+						}
+						f.hold(names...)
+					}
+				}
+				return nil
+			})
+			var store simba.Store = teststore.Intercept(f.store, collideOnce)
+			if tt.costly {
+				store = costlyStore{store}
+			}
+			rw := f.open(store).RWLock(name)
+			must(rw.Lock(f.Context())).Release(f.Context()) // the client learns the number of slots
+			must(rw.RLock(f.Context()))
+			if got := f.spanNote().Note.Text; got != tt.wantNote || !hasCollided.Load() {
+				f.Errorf("%+v: the note is %q, and the reader has collided: %t", tt, got, hasCollided.Load())
 			}
 		})
 	}
