@@ -115,6 +115,26 @@ func TestDeadStoreGetsNoFurtherTime(t *testing.T) {
 	}
 }
 
+// After a late cleanup, Close waits for the release only if the last renewal has succeeded.
+func TestStoreThatFailsRenewalsGetsNoTimeAfterACleanup(t *testing.T) {
+	const takes = interval + 2*time.Second // a renewal fails meanwhile, and the term lasts longer
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		must(p.Run("n", func(ctx context.Context, _ *simba.Term) error {
+			<-ctx.Done()
+			time.Sleep(takes)
+			return ctx.Err()
+		}))
+		time.Sleep(time.Second)
+		p.store.inject(p.store.ignoreContext)
+		p.store.inject(fail, opRenew)
+		began := time.Now()
+		if err := p.Close(canceledContext); err == nil || time.Since(began) != takes {
+			t.Errorf("Close returned %v after %v, want an error after %v", err, time.Since(began), takes)
+		}
+	})
+}
+
 // heldLocks take each kind of lock that the program has to release.
 var heldLocks = map[string]func(context.Context, *process) (*simba.Term, func(context.Context) error){
 	"Lock": func(ctx context.Context, p *process) (*simba.Term, func(context.Context) error) {

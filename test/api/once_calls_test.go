@@ -183,6 +183,25 @@ func TestErrorOfAFailedRun(t *testing.T) {
 	})
 }
 
+// A function may get ErrPaused from a different job. Its own call has started all the same.
+func TestRunThatReturnsErrPausedHasFailed(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c, ctx := env.openDirectly(), t.Context()
+		must(c.Schedule("report", simba.Rate(time.Hour), noTask))
+		time.Sleep(interval)
+		operator := jobs.New(env.store, simba.WithClock(env.clock), simba.WithLogger(discardLogs))
+		must(operator.Pause(ctx, "report", jobs.PauseOptions{}))
+		var own error
+		ran, err := c.Once(ctx, "n", "key", func(ctx context.Context, _ *simba.Term) error {
+			_, own = operator.Run(ctx, "report", jobs.RunOptions{})
+			return own
+		})
+		if !ran || !errors.Is(own, simba.ErrPaused) || err != own {
+			t.Errorf("got %v and %T (%[2]v), want the function's own %T (%[3]v)", ran, err, own)
+		}
+	})
+}
+
 func TestArgumentsAtAndBeyondTheLimits(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		c, ctx := env.openDirectly(), t.Context()

@@ -115,6 +115,49 @@ func TestScheduleDoesNotWaitForAStoreThatIsSilentAboutNotes(t *testing.T) {
 	})
 }
 
+// Stop reads the notes of the job in order to remove them. It gives that up if the read fails.
+func TestStopDoesNotWaitAfterAFailedRead(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var isStopping atomic.Bool
+		var refused atomic.Int32
+		store := teststore.Intercept(env.store, teststore.Before(func(_ context.Context, call *teststore.Call) error {
+			if isStopping.Load() && call.Method == "ReadNotes" {
+				refused.Add(1)
+				return errUnavailable
+			}
+			return nil
+		}))
+		c := must(env.open(t.Context(), store))
+		defer c.Close(t.Context())
+		s := must(c.Schedule("job", simba.Rate(time.Hour), noTask))
+		time.Sleep(time.Minute + time.Second)
+		isStopping.Store(true)
+		began := time.Now()
+		if err := s.Stop(t.Context()); err != nil || time.Since(began) != 0 || refused.Load() == 0 {
+			t.Errorf("Stop returned %v after %v and %d failed reads, want nil immediately after a failed read",
+				err, time.Since(began), refused.Load())
+		}
+		if env.wait(); env.holder("job").Held {
+			t.Error("the lease is still held")
+		}
+	})
+}
+
+// With a checkpoint, the note of the tick stays, so Stop ends with the write of the record.
+func TestStopOfAJobWithACheckpointIsPrompt(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		s := must(env.openDirectly().Schedule("job", simba.Rate(time.Hour), func(ctx context.Context, term *simba.Term) error {
+			must(0, term.SaveCheckpoint(ctx, []byte("7")))
+			return nil
+		}))
+		time.Sleep(time.Minute + time.Second)
+		began := time.Now()
+		if err := s.Stop(t.Context()); err != nil || time.Since(began) != 0 {
+			t.Errorf("Stop returned %v after %v, want nil immediately", err, time.Since(began))
+		}
+	})
+}
+
 // lossAnswers passes the answers of a store on, and adds a loss of notes to each new session.
 type lossAnswers struct {
 	actor.Ref

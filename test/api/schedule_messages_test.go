@@ -34,6 +34,30 @@ func TestNilAfterACancellationWarnsOnceForEachJob(t *testing.T) {
 	})
 }
 
+func TestNilInAHandoverWarnsOnlyIfItCountsAsASuccess(t *testing.T) {
+	for attempts, isRepeated := range map[int]bool{1: false, 2: true} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			var log logBuffer
+			var runs textLog
+			p := env.start(simba.WithLogger(log.logger(slog.LevelWarn)))
+			s := must(p.Schedule("job", simba.Rate(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+				runs.add("run")
+				if simba.TickOf(ctx).Attempt == 1 {
+					<-ctx.Done()
+				}
+				return nil
+			}, simba.Retry(attempts, time.Second)))
+			time.Sleep(time.Second)
+			must(0, s.StepDown(t.Context(), 0))
+			time.Sleep(time.Minute)
+			warns := strings.Contains(log.String(), "counts as a success")
+			if (runs.String() == "run run") != isRepeated || warns == isRepeated {
+				t.Errorf("with %d attempts, got the runs %q and the log:\n%s", attempts, &runs, &log)
+			}
+		})
+	}
+}
+
 func TestWarningsFitTheSchedule(t *testing.T) {
 	for _, c := range []struct {
 		overrun      time.Duration

@@ -26,6 +26,7 @@ func TestListsThatStayDifferentCauseAWarning(t *testing.T) {
 	const often, yearly = "* * * * *", "0 3 1 7 *"
 	short, long := backupList(noTask, often, "shop"), backupList(noTask, often, "shop", "wiki")
 	slow := backupList(returnsAfter(50*time.Minute, nil), often, "wiki")
+	busy := slices.Concat(short, backupList(returnsAfter(2*time.Minute, nil), often, "wiki"))
 	type lists = [2][]simba.ScheduleEntry
 	for name, c := range map[string]struct {
 		first, second lists
@@ -34,6 +35,7 @@ func TestListsThatStayDifferentCauseAWarning(t *testing.T) {
 		"removed in one":              {lists{long, long}, lists{long, short}, true},
 		"added in one":                {lists{short, short}, lists{long, short}, true},
 		"a job that has never run":    {lists{short, short}, lists{slices.Concat(short, backupList(noTask, yearly, "wiki")), short}, true},
+		"a job that always runs":      {lists{short, short}, lists{busy, short}, true},
 		"removed in both":             {lists{long, long}, lists{short, short}, false},
 		"removed during a long run":   {lists{slow, slow}, lists{short, short}, false},
 		"equal, beside a longer name": {lists{short, short}, lists{short, short}, false},

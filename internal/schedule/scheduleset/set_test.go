@@ -134,6 +134,35 @@ func TestWhichMemberSearchesForUnlistedJobs(t *testing.T) {
 	}
 }
 
+// Lists can differ only between members, so the pause before a search begins with the second one.
+func TestSearchIsRepeatedOnlyWithOtherMembers(t *testing.T) {
+	f := newSet(t, 1)
+	searches := func(d time.Duration, peers int) (n int) {
+		for end := f.now.Add(d); f.now < end; {
+			f.count(peers)
+			if r, ok := step[*retirement](f.recorder); ok {
+				if r.mustScan {
+					n++
+				}
+				f.tell(retired{scanned: true})
+			}
+			for len(f.spawned) == 0 {
+				f.fireNext()
+			}
+		}
+		return n
+	}
+	if n := searches(3*leastScanPause, 0); n != 1 {
+		t.Errorf("the only member has searched %d times, want only at its start", n)
+	}
+	if n := searches(leastScanPause*9/10, 1); n != 0 {
+		t.Errorf("got %d searches within the pause after a second member has joined", n)
+	}
+	if n := searches(leastScanPause/2, 1); n != 1 {
+		t.Errorf("got %d searches after that pause, want 1", n)
+	}
+}
+
 func TestRemovedJobIsWatchedUntilItIsMarked(t *testing.T) {
 	f := newSet(t, 2)
 	f.count(1)
