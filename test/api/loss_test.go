@@ -380,12 +380,16 @@ func TestResultThatTheStoreHasLost(t *testing.T) {
 // The store loses the record of a run, takes its tick afterwards, and the leader then dies.
 func TestRunWithoutARecordIsNotForgotten(t *testing.T) {
 	for name, c := range map[string]struct {
-		opts  []simba.ScheduleOption
-		runs  string
-		state jobs.State
+		opts      []simba.ScheduleOption
+		firstEnds string // the run of the tick before
+		runs      string
+		state     jobs.State
 	}{
-		"default":  {nil, "a@10m0s", jobs.Failed},
-		"Reliable": {[]simba.ScheduleOption{simba.Reliable()}, "a@10m0s b@20m0s", jobs.OK},
+		"default":  {nil, "10m1s", "a@10m0s", jobs.Failed},
+		"Reliable": {[]simba.ScheduleOption{simba.Reliable()}, "10m1s", "a@10m0s b@20m0s", jobs.OK},
+
+		"default, after a lost result":  {nil, "19m59.95s", "a@10m0s", jobs.Failed},
+		"Reliable, after a lost result": {[]simba.ScheduleOption{simba.Reliable()}, "19m59.95s", "a@10m0s b@20m0s", jobs.OK},
 	} {
 		tellLoss(t, name, func(s *lossStory) {
 			work := func(r *lossReplica) {
@@ -395,6 +399,7 @@ func TestRunWithoutARecordIsNotForgotten(t *testing.T) {
 						<-ctx.Done()
 						return ctx.Err()
 					}
+					s.until(c.firstEnds)
 					return r.run(ctx, t)
 				}, c.opts...))
 			}
@@ -406,8 +411,8 @@ func TestRunWithoutARecordIsNotForgotten(t *testing.T) {
 			a.refuses.Store(nil)
 			s.until("25m")
 			j := must(s.operator.List(s.Context(), "job"))[0]
-			if !a.isCutOff.Load() || s.runs.String() != c.runs || j.State != c.state {
-				s.Errorf("got the runs %q and %+v; want %q and the state %s", s.runs.String(), j, c.runs, c.state)
+			if !a.isCutOff.Load() || s.runs.String() != c.runs || j.State != c.state || j.FailedTick.Sub(s.midnight) != 20*time.Minute {
+				s.Errorf("got the runs %q and %+v; want %q, the state %s and the failed tick 20m", s.runs.String(), j, c.runs, c.state)
 			}
 		})
 	}
