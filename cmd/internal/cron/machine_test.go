@@ -79,7 +79,7 @@ func TestPrint(t *testing.T) {
 	file.Path = "f"
 	table := file.Check([]byte(`CRON_TZ=Europe/Berlin
 # simba: name=backup attempts=3
-30 2 * * * mysql -phunter2%yes
+30 2 * * * mysqldump -phunter2%yes
 @reboot root warm-up
 `))
 	var out strings.Builder
@@ -87,7 +87,7 @@ func TestPrint(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `LINE  NAME                TIMES       NEXT RUN                            COMMAND
-3     cron.backup         30 2 * * *  Fri 2027-01-01 02:30 Europe/Berlin  (attempts=3, with input) mysql -pxxxxx
+3     cron.backup         30 2 * * *  Fri 2027-01-01 02:30 Europe/Berlin  (attempts=3, with input) mysqldump -pxxxxx
 4     cron.root-2e9e05c2  @reboot     at each start, on each machine      root warm-up
 
 warning: f:4: the command starts with the name of a user; for a file with users, add --system
