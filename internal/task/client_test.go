@@ -37,16 +37,21 @@ type client struct {
 	closeOnce sync.Once
 }
 
-// openClient opens a client.
+// openClient opens a client that discards its events.
 func openClient(t *testing.T, clock actor.Clock, store backend.Driver) *client {
+	return openObservedClient(t, clock, store, observe.Discard)
+}
+
+// openObservedClient opens a client. Its session may call sink before this function returns.
+func openObservedClient(t *testing.T, clock actor.Clock, store backend.Driver, sink observe.Sink) *client {
 	c := &client{
 		t: t, callers: task.NewCallerTracker(), executor: task.Go, params: session.Defaults(lease),
-		sink: observe.Discard, closed: make(chan struct{}),
+		sink: sink, closed: make(chan struct{}),
 	}
 	c.system = actor.NewSystem(actor.WithClock(clock), actor.WithErrors(func(err error) { t.Errorf("the actor system reports: %v", err) }))
 	c.session = c.system.Spawn("session", session.New(session.Config{
 		Params: c.params, Store: c.system.Spawn("store", backend.Serve(store)), Clock: clock,
-		Sink: func(e observe.Event) { c.sink(e) },
+		Sink: c.sink,
 	}))
 	return c
 }
@@ -64,7 +69,7 @@ func (c *client) elect(name string, listener *task.Listener, work task.Func, aft
 	ec := election.Config{
 		Name: name, Session: c.session, HasTask: work != nil, Params: c.params, View: &h.view,
 		AfterReturn: election.PolicyHold, AfterFailure: election.PolicyStepDown,
-		Sink: func(e observe.Event) { c.sink(e) },
+		Sink: c.sink,
 	}
 	if len(after) > 0 {
 		ec.AfterReturn, ec.AfterFailure = after[0], after[0]
