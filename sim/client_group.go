@@ -5,6 +5,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/group"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/term"
 )
 
@@ -15,8 +16,10 @@ type Group struct {
 	ref       actor.Ref
 	code      func(lease string) UserCode
 	elections map[int]*Election
-	seatedIn  map[string]bool           // the sessions in which the member has had a seat
-	survived  map[string]*atomic.Uint64 // by partition; see [crashloop.Config]
+	seatedIn  map[string]bool             // the sessions in which the member has had a seat
+	survived  map[string]*atomic.Uint64   // by partition; see [crashloop.Config]
+	since     actor.Instant               // when ShareWith was called
+	memories  map[string]*schedule.Memory // by partition
 	departure departure
 	view      atomic.Pointer[group.Snapshot]
 }
@@ -30,6 +33,7 @@ func (c *Client) Share(name string, partitions int, code func(lease string) User
 func (c *Client) ShareWith(config group.Config, code func(lease string) UserCode) *Group {
 	g := &Group{client: c, config: config, code: code, elections: make(map[int]*Election), seatedIn: make(map[string]bool)}
 	g.survived = make(map[string]*atomic.Uint64)
+	g.since, g.memories = c.Now(), make(map[string]*schedule.Memory)
 	if c.spreader == nil {
 		c.spreader = c.Spawn("spreader", group.NewSpreader())
 	}
@@ -55,6 +59,14 @@ func (g *Group) elect(partition int, gate *group.Gate) actor.Ref {
 	}
 	g.elections[partition] = g.client.elect(name, code, electionOwner{group: g.config.Name, gate: gate, member: g})
 	return g.elections[partition].ref
+}
+
+// memory returns what the schedules of a partition share.
+func (g *Group) memory(name string) *schedule.Memory {
+	if g.memories[name] == nil {
+		g.memories[name] = &schedule.Memory{Since: g.since}
+	}
+	return g.memories[name]
 }
 
 // Tell sends a message to the member's actor.

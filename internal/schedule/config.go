@@ -56,6 +56,8 @@ type Config struct {
 	ShortenDrain func(drain time.Duration) time.Duration
 	// Loss returns the last loss of writes that the store has reported. It may be nil.
 	Loss func() session.Loss
+	// Memory is that of earlier schedules of the job. If it is nil, the schedule has its own.
+	Memory *Memory
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.

@@ -21,6 +21,7 @@
 //	reporter.go        the same for a schedule that is not durable, in the background
 //	stop.go            its last write after Stop: a removal, or a shutdown
 //	orders.go          what operators want: a pause, or a run
+//	memory.go          the notes of the last term, for a store that loses them
 //	retry_handover.go  the step-down that lets a different process make a retry
 //
 // The pure function [job.RetryPolicy.FollowUp] has the back-off and the count of attempts, which

@@ -129,14 +129,29 @@ func inSet(when simba.When, opts ...simba.ScheduleOption) func(*lossReplica) {
 	}
 }
 
+func inGroup(when simba.When, opts ...simba.ScheduleOption) func(*lossReplica) {
+	return func(r *lossReplica) {
+		run := func(ctx context.Context, _ int, t *simba.Term) error { return r.run(ctx, t) }
+		must(r.Share("group", 1, run, simba.OnSchedule(when, opts...)))
+	}
+}
+
 // In each story, the ticks are at 10m, 20m and 30m.
 func TestTicksAroundALoss(t *testing.T) {
-	const name = "set.job"
 	for kind, start := range map[string]func(simba.When, ...simba.ScheduleOption) func(*lossReplica){
-		"schedule": scheduled, "set": inSet,
+		"schedule": scheduled, "set": inSet, "group": inGroup,
 	} {
+		name := "set.job"
+		if kind == "group" {
+			name = "group:0"
+		}
 		work, reliable := start(tenMinutes), start(tenMinutes, simba.Reliable())
 		tell := func(name string, story func(*lossStory)) { tellLoss(t, kind+"/"+name, story) }
+		tellStepDown := func(name string, story func(*lossStory)) {
+			if kind != "group" { // a partition stays with its member
+				tell(name, story)
+			}
+		}
 
 		tell("the leader makes up for a tick of the outage", func(s *lossStory) {
 			s.replica("a", work)
@@ -192,7 +207,9 @@ func TestTicksAroundALoss(t *testing.T) {
 			s.wantAt("22m", "a@10m0s a@20m0s", name, jobs.Failed)
 		})
 		tell("the failure is stored before the tick", func(s *lossStory) {
-			s.replica("a", work).close()
+			a := s.replica("a", work)
+			s.until("1m")
+			a.close()
 			s.outage("9m", "11m", nil)
 			b := s.replica("b", work)
 			refuses := func(call *teststore.Call) bool {
@@ -252,7 +269,7 @@ func TestTicksAroundALoss(t *testing.T) {
 			s.outage("19m", "21m", s.backupAt("9m"))
 			s.wantAt("22m", "a@10m0s a@20m0s", name, jobs.OK)
 		})
-		tell("the leader keeps the newer tick of a successor", func(s *lossStory) {
+		tellStepDown("the leader keeps the newer tick of a successor", func(s *lossStory) {
 			_, b := s.replica("a", work), s.replica("b", work)
 			s.until("19m50s")
 			must(s.operator.StepDown(s.Context(), name, jobs.StepDownOptions{}))
@@ -322,7 +339,7 @@ func TestTicksAroundALoss(t *testing.T) {
 			b.isCutOff.Store(true)
 			s.wantAt("22m", "a@10m0s b@20m0s", name, jobs.Failed)
 		})
-		tell("a leader that has stepped down does not repeat the tick of its successor", func(s *lossStory) {
+		tellStepDown("a leader that has stepped down does not repeat the tick of its successor", func(s *lossStory) {
 			_, b := s.replica("a", work), s.replica("b", work)
 			data := s.backupAt("19m50s")
 			must(s.operator.StepDown(s.Context(), name, jobs.StepDownOptions{}))

@@ -44,6 +44,7 @@ type Schedule struct {
 	Budget        *job.Budget                        // for their routine writes
 	Permits       actor.Ref                          // of the process; needed if the plan has a limit
 	LastOutage    *atomic.Int64                      // of the process
+	Memory        *schedule.Memory                   // of a partition; otherwise nil
 	IsClosing     func() bool                        // reports whether the client has begun to close
 	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
 	// That of a partition always does, because its group decides where it runs.
@@ -137,7 +138,7 @@ func (e Election) spawnSchedule() actor.Ref {
 		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label, ExtendedNotes: s.ExtendedNotes,
 		Reporters: s.Reporters, Budget: s.Budget, LastOutage: s.LastOutage, IsPartition: e.GroupGate != nil,
 		Permits: s.Permits, IsClosing: s.IsClosing, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
-		OthersWaitUntil: othersWaitUntil, Loss: loss, ShortenDrain: e.ShortenDrain,
+		OthersWaitUntil: othersWaitUntil, Loss: loss, Memory: s.Memory, ShortenDrain: e.ShortenDrain,
 	}))
 }
 
