@@ -435,6 +435,29 @@ func TestRunWithoutARecordIsNotForgotten(t *testing.T) {
 	}
 }
 
+// After a tick without a record, an edit moves the note of the last tick to the start of the term.
+func TestEditAfterALossInventsNoTick(t *testing.T) {
+	tellLoss(t, "the store has a tick without its record", func(s *lossStory) {
+		a := s.replica("a", scheduled(tenMinutes, simba.Reliable()))
+		data := s.backupAt("19m59.9s")
+		delaysTick := func(call *teststore.Call) bool {
+			return strings.Contains(fmt.Sprint(call.Note, call.Writes), "tick 9")
+		}
+		a.refuses.Store(&delaysTick)
+		s.outage("20m0.5s", "20m1s", data)
+		diesAfterTick := func(call *teststore.Call) bool {
+			if delaysTick(call) {
+				a.isCutOff.Store(true) // after this call
+			}
+			return false
+		}
+		a.refuses.Store(&diesAfterTick)
+		s.until("25m")
+		s.replica("b", scheduled(simba.Cron("22 * * * *", "UTC"), simba.Reliable()))
+		s.wantAt("59m", "a@10m0s a@20m0s", "set.job", jobs.OK)
+	})
+}
+
 // The leader records the failure after the loss, and hands the retry over before it has written the
 // tick again.
 func TestRetryRestoresItsLostTick(t *testing.T) {
