@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -20,9 +21,16 @@ type edit struct {
 	condition  bool // the old code is an expression, and not statements
 }
 
-// overlaps reports whether both edits change the same code.
-func (e edit) overlaps(other edit) bool {
-	return e.file == other.file && e.start < other.end && other.start < e.end
+// contains reports whether the old code of e has all of other's.
+func (e edit) contains(other edit) bool {
+	return e.file == other.file && e.start <= other.start && other.end <= e.end
+}
+
+// crosses reports whether the edits share some code, and neither contains the other. That happens if
+// both swap the same statement with a neighbour. One build cannot have both.
+func (e edit) crosses(other edit) bool {
+	overlaps := e.file == other.file && e.start < other.end && other.start < e.end
+	return overlaps && !e.contains(other) && !other.contains(e)
 }
 
 // findEdits returns all edits of the functions of a file.
@@ -173,23 +181,34 @@ func isCall(s ast.Stmt) bool {
 	return ok
 }
 
-// withEdits returns the text of a file in which the function isMutant selects one of the edits, by its number. The edits
-// do not overlap.
+// withEdits returns the text of a file in which the function isMutant selects one of the edits, by
+// its number. No two edits cross.
 func withEdits(text string, edits []edit) string {
-	edits = slices.Clone(edits)
-	slices.SortFunc(edits, func(a, b edit) int { return b.start - a.start }) // from the end, so that the other offsets stay valid
-	for _, e := range edits {
-		text = text[:e.start] + e.choice() + text[e.end:]
-	}
-	return text
+	outerFirst := func(a, b edit) int { return cmp.Or(a.start-b.start, b.end-a.end) }
+	return rewrite(text, 0, len(text), slices.SortedStableFunc(slices.Values(edits), outerFirst))
 }
 
-// choice returns code that behaves like the new code if the edit is active, and otherwise like the old code.
-func (e edit) choice() string {
-	if e.condition {
-		return fmt.Sprintf("(!isMutant(%d) && (%s) || isMutant(%[1]d) && (%[3]s))", e.number, e.old, e.new)
+// rewrite returns a part of text with its edits. Each edit comes before those that it contains.
+func rewrite(text string, start, end int, edits []edit) string {
+	var code strings.Builder
+	for len(edits) > 0 {
+		e, next := edits[0], 1
+		for next < len(edits) && e.contains(edits[next]) {
+			next++
+		}
+		code.WriteString(text[start:e.start])
+		code.WriteString(e.choice(rewrite(text, e.start, e.end, edits[1:next])))
+		start, edits = e.end, edits[next:]
 	}
-	return fmt.Sprintf("if isMutant(%d) {\n%s\n} else {\n%s\n}", e.number, e.new, e.old)
+	return code.String() + text[start:end]
+}
+
+// choice returns code that behaves like the new code if the edit is active, and else like otherwise.
+func (e edit) choice(otherwise string) string {
+	if e.condition {
+		return fmt.Sprintf("(!isMutant(%d) && (%s) || isMutant(%[1]d) && (%[3]s))", e.number, otherwise, e.new)
+	}
+	return fmt.Sprintf("if isMutant(%d) {\n%s\n} else {\n%s\n}", e.number, e.new, otherwise)
 }
 
 // diff returns the lines that the edit changes, in the format of a hunk of a mutant.

@@ -105,7 +105,7 @@ func newSample(ctx context.Context, r *runner, o options) (*sample, error) {
 	s.population = len(all)
 	rand.New(rand.NewPCG(o.seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	for _, e := range all {
-		if len(s.edits) < o.generate && !slices.ContainsFunc(s.edits, e.overlaps) {
+		if len(s.edits) < o.generate && !slices.ContainsFunc(s.edits, e.crosses) {
 			e.number = len(s.edits) + 1
 			s.edits = append(s.edits, e)
 		}

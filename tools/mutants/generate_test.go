@@ -57,6 +57,42 @@ func TestFindEdits(t *testing.T) {
 	}
 }
 
+func TestOneBuildHasNestedEdits(t *testing.T) {
+	const code = "package p\nfunc f() { if a < b { g() } }"
+	edits, err := findEdits("p.go", code)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range edits {
+		edits[i].number = i + 1
+	}
+	got := strings.Join(strings.Fields(withEdits(code, edits)), " ")
+	want := "package p func f() { if isMutant(1) { } else { " +
+		"if (!isMutant(2) && ((!isMutant(3) && (a < b) || isMutant(3) && (a <= b))) || isMutant(2) && (a >= b)) { " +
+		"if isMutant(4) { } else { g() } } } }"
+	if got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestOnlySwapsOfOneStatementCross(t *testing.T) {
+	edits, err := findEdits("p.go", "package p\nfunc f() { a(); b(); c() }")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for i, e := range edits {
+		for _, other := range edits[i+1:] {
+			if e.crosses(other) {
+				got = append(got, e.old+" | "+other.old)
+			}
+		}
+	}
+	if want := []string{"a(); b() | b(); c()"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // TestGenerate tests the mutants of a project: one for the simulator, one for the tests of its package, one for a child process
 // of the API's tests, one without an effect, and one that no test reaches.
 func TestGenerate(t *testing.T) {
@@ -77,7 +113,7 @@ func TestGenerate(t *testing.T) {
 		" queue/queue.go:16 removed statement caught: TestSame ",
 		" queue/queue.go:11 removed statement survives 1 of 1 tests @@ queue/queue.go - q.unused++ ",
 		" queue/queue.go:21 removed statement survives: no test reaches it ",
-		" 5 mutants: 3 caught, 2 survived (1 not reached, 0 with tests left to run)",
+		" 6 mutants: 4 caught, 2 survived (1 not reached, 0 with tests left to run)",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the output lacks %q:\n%s", want, stdout)
