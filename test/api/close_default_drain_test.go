@@ -121,3 +121,25 @@ func TestFunctionsOfARunShareItsDefaultDrain(t *testing.T) {
 		}
 	}
 }
+
+func TestFunctionsAreCancelledAfterTheDrainThatAGroupHasAskedFor(t *testing.T) {
+	for name, call := range functionCalls {
+		t.Run(name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				c := env.start().Client
+				run, _ := cancellation(time.Second)
+				fn, cancelled := cancellation(0)
+				must(c.Share("group", 1, forEachPartition(run), simba.OnSchedule(simba.Rate(time.Hour), simba.Drain(time.Minute))))
+				go call(t.Context(), c, fn)
+				time.Sleep(time.Minute)
+				began := time.Now()
+				ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second) // it halves only a default drain
+				defer cancel()
+				must(0, c.Close(ctx))
+				if got := (<-cancelled).Sub(began); got != 61*time.Second {
+					t.Errorf("the function was cancelled after %v, want 61s", got)
+				}
+			})
+		})
+	}
+}

@@ -257,3 +257,30 @@ func TestUnwatchedLockDoesNotExtendAHandover(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyARunThatWouldBeLostKeepsItsTermForTheDrainOfOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		options []simba.ScheduleOption
+		isValid bool
+	}{
+		"a single attempt": {[]simba.ScheduleOption{simba.Retry(1, time.Second)}, true},
+		"no drain":         {[]simba.ScheduleOption{simba.Drain(0)}, true},
+		"a retry":          {[]simba.ScheduleOption{simba.Retry(2, time.Second), simba.Drain(0)}, false},
+		"its own drain":    {[]simba.ScheduleOption{simba.Drain(time.Second)}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualTime(t, func(t *testing.T, env *testEnv) {
+				client := env.openDirectly()
+				s := must(client.Schedule("job", simba.Rate(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+					return onceWithDrain(10*lease)(ctx, client, "item", untilDone)
+				}, c.options...))
+				time.Sleep(time.Second)
+				term := s.Term()
+				go s.StepDown(t.Context(), time.Hour)
+				if time.Sleep(5 * lease); term.Valid() != c.isValid {
+					t.Errorf("the term is valid: %t, want %t", term.Valid(), c.isValid)
+				}
+			})
+		})
+	}
+}

@@ -154,3 +154,17 @@ func TestCloseBlamesNoWorkForAStoreThatHangs(t *testing.T) {
 		}
 	})
 }
+
+func TestCloseNamesEachLockThatItFreesOnce(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var log logBuffer
+		p := env.start(simba.WithLogger(log.logger(slog.LevelWarn)))
+		for _, name := range strings.Fields("d b c a d b c a") {
+			must(p.Semaphore(name, 2).Acquire(t.Context()))
+		}
+		must(0, p.Close(t.Context()))
+		if got := log.String(); !strings.Contains(got, "names=a,b,c,d count=4 ") {
+			t.Errorf("want the names of the semaphores, in order:\n%s", got)
+		}
+	})
+}

@@ -123,3 +123,39 @@ func TestShareAcceptsNamesThatTheClientHasGivenUp(t *testing.T) {
 		must(p.Share("orders", 4, forEachPartition(longTask)))
 	})
 }
+
+func TestShareAcceptsNamesOfOtherGroups(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		must(p.Lock(t.Context(), "users:3"))
+		must(p.Share("orders", 4, forEachPartition(longTask)))
+	})
+}
+
+func TestShareAcceptsNamesThatTheStoreHasYetToFree(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		p := env.start()
+		released := must(p.Lock(t.Context(), "orders:0"))
+		p.store.inject(delayReply(2*time.Second), opAcquire, opRelease)
+		go released.Release(t.Context())
+		waiting, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := p.Lock(waiting, "orders:1"); !errors.Is(err, simba.ErrNotAcquired) {
+			t.Fatal(err)
+		}
+		must(p.Share("orders", 4, forEachPartition(longTask)))
+	})
+}
+
+func TestSetRefusesALimitWithTheNameOfAGroup(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := env.openDirectly()
+		must(c.Share("orders", 4, forEachPartition(longTask)))
+		err := must(c.ScheduleSet("jobs")).Update([]simba.ScheduleEntry{{
+			Name: "a", When: simba.Rate(time.Hour), Func: noTask, Options: []simba.ScheduleOption{simba.LimitRuns("orders:3", 1)},
+		}})
+		if !strings.Contains(fmt.Sprint(err), `the group "orders"`) {
+			t.Errorf("got %v, want an error that names the group", err)
+		}
+	})
+}

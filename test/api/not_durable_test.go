@@ -10,6 +10,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/startup/setting"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -48,6 +49,9 @@ func TestLossyStoreRefusesKeysAndCheckpoints(t *testing.T) {
 			}
 		}
 		wantRefusals()
+		if err := lock.SaveCheckpoint(setting.AllowLoss(ctx), []byte("6")); err != nil {
+			t.Errorf("a checkpoint that may be lost: %v", err)
+		}
 		if runs > 0 {
 			t.Error("the key has run")
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
+	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -190,3 +191,33 @@ func TestSnapshotsWithoutADurableRecord(t *testing.T) {
 }
 
 func noPartitionTask(context.Context, int, *simba.Term) error { return nil }
+
+func TestSnapshotOfAScheduleThatRunsOnlyOnRequest(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := env.openDirectly()
+		must(c.Semaphore("vendor", 1).Acquire(t.Context()))
+		s := must(c.Schedule("n", simba.Cron("@never", "UTC"), noTask, simba.Durable(), simba.LimitRuns("vendor", 1)))
+		time.Sleep(time.Second)
+		if v := s.Snapshot(); !v.OnRequest || v.Token != s.Term().Token() || !v.Due.IsZero() {
+			t.Errorf("as the leader: %+v", v)
+		}
+		operator := jobs.New(env.store, simba.WithClock(env.clock), simba.WithLogger(discardLogs))
+		go operator.Run(t.Context(), "n", jobs.RunOptions{})
+		time.Sleep(lease)
+		if v := s.Snapshot(); !v.Waiting || !v.Due.IsZero() {
+			t.Errorf("while a request waits for its permit: %+v", v)
+		}
+	})
+}
+
+// simba cron --failover runs its lines without schedules of the client.
+func TestSnapshotHasTheSchedulesOfATool(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c := env.openDirectly()
+		must(c.Schedule("own", simba.Rate(time.Hour), noTask))
+		access.ShowSchedules(c, func() []simba.ScheduleSnapshot { return []simba.ScheduleSnapshot{{Name: "line"}} })
+		if all := c.Snapshot().Schedules; len(all) != 2 || all[0].Name != "line" {
+			t.Errorf("got %+v, want both in the order of their names", all)
+		}
+	})
+}
