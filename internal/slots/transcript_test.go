@@ -47,6 +47,8 @@ func (s *stage) do(verb, arg string) {
 		for name := range strings.FieldsSeq(arg) {
 			s.tell(s.caller(name, verb), verb)
 		}
+	case "timers":
+		s.Logf("%d timers run", s.Pending())
 	case "stop":
 		s.stopped = true
 		s.root.Tell(transcript.Kill{})
