@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba/internal/slots"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 )
@@ -82,10 +84,20 @@ func TestProblems(t *testing.T) {
 	}
 }
 
+func TestLimitMayHaveAsManyRunsAsASemaphoreHasPermits(t *testing.T) {
+	for runs, isValid := range map[int]bool{slots.MaxSlots: true, slots.MaxSlots + 1: false} {
+		_, err := NewPlan("job", Rate(time.Hour), Options{Durable: true, Limit: Limit{"vendor", runs}})
+		if (err == nil) != isValid {
+			t.Errorf("%d runs: got the error %v", runs, err)
+		}
+	}
+}
+
 // Records in stores have these ids. With different ones, an upgrade would look like an edit.
 func TestPlanIDsAreStable(t *testing.T) {
 	for when, want := range map[When]string{
 		Rate(10 * time.Minute):                          "8fecb6d63ec410b4",
+		CronWithSeconds("15 0 3 * * *", "UTC"):          "76500ce6e798881a",
 		Cron("@every 10m", ""):                          "52ec7facde91ad38",
 		Cron("TZ=Asia/Tokyo 0 3 13 * FRI", "UTC"):       "5258c092dea37cee",
 		Cron("0 0 L,9W,L-2,L * FRIL,MON#2,SUNL", "UTC"): "ac9207977598def4",

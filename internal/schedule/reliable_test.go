@@ -64,3 +64,11 @@ func TestReliableKeepsAPlannedRetryUnlessTheLimitIsGiven(t *testing.T) {
 		}
 	}
 }
+
+// A caller's deadline shortens only a drain that no option has asked for.
+func TestDrainOfReliableIsNoDefault(t *testing.T) {
+	p := reliablePlan(t, Rate(time.Hour))
+	if p.ChooseDefaults(true); p.Drain != reliableDrain || p.DrainsByDefault {
+		t.Errorf("got the drain %v and the defaults %+v", p.Drain, p.Defaults)
+	}
+}

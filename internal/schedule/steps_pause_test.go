@@ -18,6 +18,7 @@ func TestPauseLeft(t *testing.T) {
 		"the leader's clock is ahead": {"every 10m0s", time.Hour, interval},
 		"the pause is over":           {"every 1m0s", 0, 0},
 		"the job had a Cron":          {"0 3 * * *", time.Minute, 0},
+		"the interval is unreadable":  {"every day", time.Minute, 0},
 		"the job had a Rate":          {"10m0s", time.Minute, 0},
 	} {
 		if got := (Record{When: tt.when, Next: now + Moment(tt.next)}).pauseLeft(now, interval); got != tt.want {
@@ -33,5 +34,13 @@ func TestReportKeepsAPauseThatItsTermHasNotRead(t *testing.T) {
 		if got, _ := parseRecord(text); got.When != want.When || got.Next != want.Next {
 			t.Errorf("keepsTimes %t: got %s", keeps, text)
 		}
+	}
+}
+
+func TestReportThatKeepsTheStoredTimesKeepsTheirZone(t *testing.T) {
+	old := Record{When: "0 3 * * *", Zone: "Asia/Tokyo", Next: 500}.text()
+	text, _ := report{news: Record{When: "every 1m0s", Next: 7}, keepsTimes: true}.Apply(old)
+	if got, _ := parseRecord(text); got.When != "0 3 * * *" || got.Zone != "Asia/Tokyo" {
+		t.Errorf("got %s", text)
 	}
 }

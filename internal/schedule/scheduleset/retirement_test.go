@@ -3,12 +3,14 @@ package scheduleset
 import (
 	"errors"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 )
 
@@ -34,6 +36,13 @@ func (s *recorder) answerReads(held bool, record string) {
 		records.ID = wantSent[*backend.ReadNotesRequest](s, "store")[0].ID
 		s.tell(records)
 	}
+}
+
+// answerRecords answers the read of one record.
+func (s *recorder) answerRecords(record string) {
+	s.t.Helper()
+	id := wantSent[*backend.ReadNotesRequest](s, "store")[0].ID
+	s.tell(&backend.ReadNotesAnswer{ID: id, Entries: []backend.NoteEntry{{Note: backend.Note{Text: record}}}})
 }
 
 func TestWhichJobsAreMarked(t *testing.T) {
@@ -92,6 +101,28 @@ func TestSearchFindsOnlyUnlistedJobs(t *testing.T) {
 	got := wantSent[retired](s, "set")[0]
 	if !got.scanned || !maps.Equal(got.open, map[string]bool{"set.a": true, "set.b": true}) {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestSearchThatFailsIsNotComplete(t *testing.T) {
+	s := startRetirement(t, &retirement{mustScan: true, open: map[string]bool{}})
+	failure := errors.New("the store is down")
+	s.tell(&backend.ListNotesAnswer{ID: wantSent[*backend.ListNotesRequest](s, "store")[0].ID, Err: failure})
+	if got := wantSent[retired](s, "set")[0]; got.scanned || got.err != failure {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestLaterReadMarksTheJobThatHasBecomeVacant(t *testing.T) {
+	s := startRetirement(t, &retirement{open: map[string]bool{"a": true, "b": true}, justLeft: true})
+	wantSent[session.Inspect](s, "session")
+	s.tell(&backend.InspectAnswer{Holders: []backend.Holder{{Name: "a"}, {Name: "b", Held: true}}})
+	s.answerRecords("")
+	s.fireNext()
+	s.answerReads(false, ofThisSet)
+	s.tell(job.Amended{From: ref("retire b")})
+	if !slices.Equal(s.events, []observe.Event{Retired{Name: "b"}}) {
+		t.Errorf("got the events %v, want that b is retired", s.events)
 	}
 }
 
