@@ -109,6 +109,31 @@ func TestStoreWithoutQueuesNeedsNoPlan(t *testing.T) {
 	}
 }
 
+func TestFewMembersNeedNoPlan(t *testing.T) {
+	f := setWithHolders(t, "me", "peer0", "peer1", "peer1")
+	f.hold("me", "me", "me", "peer1")
+	f.newcomers = map[int]string{0: "newcomer"}
+	if got := f.round(fewMembers - 1); len(got) != 1 || f.surveys > 0 {
+		t.Errorf("%q were offered after %d surveys, want one job immediately", got, f.surveys)
+	}
+}
+
+// The plan leaves nothing to a process without a seat, so it would give away all of its jobs.
+func TestProcessThatRestsFollowsNoPlan(t *testing.T) {
+	f := setWithHolders(t, "me", "peer0", "peer1", "peer2", "peer3")
+	f.stall(4)
+	for range maxSurveys {
+		if got := f.round(4); len(got) > 0 {
+			t.Fatalf("%q were offered, but the process has only its share", got)
+		}
+	}
+	f.hold("me", "me", "peer1", "peer2", "peer3")
+	f.newcomers = map[int]string{0: "newcomer"}
+	if got := f.round(4); len(got) != 1 {
+		t.Errorf("%q were offered, want the job above the share immediately", got)
+	}
+}
+
 func TestSurveyReadsAllBatches(t *testing.T) {
 	const jobs = 2*backend.MaxBatch + 1
 	v := &survey{set: ref("set"), unread: make([]string, jobs)}
