@@ -32,6 +32,14 @@ func TestStoredFormat(t *testing.T) {
 	}
 }
 
+func TestStemNeedsANameBeforeTheRole(t *testing.T) {
+	for lease, want := range map[string]string{RunsName("job"): "job", "job": "", ":simba.runs": ""} {
+		if got, isDerived := Stem(lease); got != want || isDerived != (want != "") {
+			t.Errorf("%q: got %q, %t; want %q", lease, got, isDerived, want)
+		}
+	}
+}
+
 // FuzzResults: a record with any result fits and reads back.
 func FuzzResults(f *testing.F) {
 	for _, size := range []int{0, 1, MaxResult, MaxResult + 1} {

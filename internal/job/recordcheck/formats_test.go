@@ -143,3 +143,11 @@ func TestOnlyDamagedRecordsAreUnreadable(t *testing.T) {
 		}
 	}
 }
+
+func TestNotesOfKeysAreReadable(t *testing.T) {
+	for text, want := range map[string]bool{job.Completion{AtMilli: 5, By: "web"}.Text(): true, "+": true, "don": false} {
+		if got := IsReadable(job.KeyName("a", "k"), text); got != want {
+			t.Errorf("%q: readable is %v, want %v", text, got, want)
+		}
+	}
+}
