@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/group"
+	"github.com/simba-go/simba/internal/schedule/scheduleset"
 	"github.com/simba-go/simba/internal/task"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
@@ -76,6 +78,7 @@ func TestLineOfEachEvent(t *testing.T) {
 	bad, secret := errors.New("bad"), errors.New("postgres://u:hunter2@db/x")
 	panicked := &task.PanicError{Name: "n", What: "task", Value: "oh", Stack: []byte("here")}
 	const oh = ` err=simba: task of "n" panicked: oh stack=here`
+	resized := &group.SizeError{Name: "g", Mine: 2, Size: 3}
 	crash := &actor.PanicError{Where: "x", Value: "oh", Stack: []byte("here")}
 	election, lock := observe.Record{Kind: observe.KindElection}, observe.Record{Kind: observe.KindLock}
 	seat, partition := observe.Record{Kind: observe.KindSeat, Group: "g"}, observe.Record{Kind: observe.KindPartition, Group: "g"}
@@ -99,6 +102,11 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.Dropped{Count: 3}, "WARN|lines are missing|events=3"},
 		{SlowTakeover{bad}, "WARN|WithFastTakeover does not work|err=bad"},
 		{DeadSessionClosed{"s"}, "INFO|closed the session|session=s"},
+		{LocksLeft{Names: []string{"a", "b"}, Count: 2}, "WARN|not released in time|names=a,b count=2 advice=release each lock before Close, or when its context ends"},
+		{
+			scheduleset.ListsDiffer{Set: "s", Name: "n", Holder: "h", Jobs: 2},
+			"WARN|different lists|set=s name=n holder=h jobs=2 advice=let each process read the list from the same place, and call Update regularly",
+		},
 		{receiverPanicked{1, 2}, "ERROR|function for events panicked|event=1 panic=2"},
 		{observe.Renewed{}, ""}, {observe.Attempted{}, ""}, {observe.Released{}, ""},
 
@@ -125,8 +133,12 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.Elected{Name: "n", Token: 7}, "DEBUG|: locked|" + n},
 		{observe.Revoked{Name: "n", Token: 7, Reason: term.Stopped}, "DEBUG|unlocked|" + n + " reason=STOPPED"},
 		{observe.Revoked{Name: "n", Token: 7, Reason: term.TakenOver}, "WARN|unlocked|" + n + " reason=TAKEN_OVER"},
+		{observe.Revoked{Name: "n:slot.0", Token: 7, Reason: term.TakenOver}, "WARN|unlocked|name=n:slot.0 token=7 reason=TAKEN_OVER permit_of=n"},
+		{observe.Revoked{Name: "n:reader.0", Token: 7, Reason: term.TakenOver}, "WARN|unlocked|name=n:reader.0 token=7 reason=TAKEN_OVER"},
+		{observe.Revoked{Name: "n:slot.x", Token: 7, Reason: term.TakenOver}, "WARN|unlocked|name=n:slot.x token=7 reason=TAKEN_OVER"},
 
 		{election, ""},
+		{observe.Revoked{Name: "n:slot.0", Token: 7, Reason: term.TakenOver}, "WARN|revoked|name=n:slot.0 token=7 reason=TAKEN_OVER"},
 		{observe.Elected{Name: "n", Token: 7}, "INFO|elected|" + n},
 		{observe.Revoked{Name: "n", Token: 7, Reason: term.SteppedDown}, "INFO|revoked|" + n + " reason=STEPPED_DOWN"},
 		{observe.HandoverStarted{}, ""}, {observe.TaskStarted{}, ""}, {observe.RunStarted{}, ""},
@@ -160,6 +172,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.RetryPlanned{Name: "n", Token: 7, Attempt: 2, In: 1}, "INFO|will run again|" + n + " " + epoch + " attempt=2 in=1ns"},
 		{observe.TickAbandoned{Name: "n", Token: 7, Attempts: 2, TooLate: true}, "ERROR|giving up|" + n + " " + epoch + " attempts=2 too_late=true"},
 		{observe.TickLost{Name: "n", Token: 7}, "WARN|ended before a tick|" + n + " " + epoch},
+		{observe.TickLost{Name: "n", Token: 7, InDoubt: true}, "WARN|may have had one|" + n + " " + epoch},
 		{observe.PausedTickSkipped{Name: "n", Token: 7}, "INFO|during a pause|" + n + " " + epoch},
 		{observe.RunDraining{Name: "n", Token: 7, Limit: 1}, "INFO|waits for a run|" + n + " limit=1ns"},
 		{observe.RunDraining{Name: "n", Token: 7}, "INFO|waits for a run|" + n + " cause=its set moves, edits or removes the job; Drain applies only if the set stops meanwhile"},
@@ -180,6 +193,11 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.Revoked{Name: "n", Token: 7, Reason: term.Stopped}, "INFO|left the group|" + n + " reason=STOPPED group=g"},
 		{observe.GroupBlocked{Name: "n", Err: bad}, "WARN|do not run|name=n err=bad group=g"},
 		{observe.GroupUnblocked{}, "WARN|can run again|group=g"}, {observe.GroupUnblocked{}, ""},
+		{
+			observe.GroupBlocked{Name: "n", Err: resized},
+			"ERROR|different number of partitions|err=" + resized.Error() +
+				" advice=give all members the same number; if you change it on purpose, use AwaitResize group=g",
+		},
 		{partition, ""},
 		{observe.RequestsFailed{Name: "g:0", Err: bad}, "WARN|requests of simba jobs|name=g:0 err=bad group=g"},
 		{observe.RequestsFailed{Name: "g:1", Err: bad}, ""},

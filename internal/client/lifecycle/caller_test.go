@@ -70,6 +70,57 @@ func TestWhichCallsAreServedDuringClose(t *testing.T) {
 	}
 }
 
+func TestWhichRunACallWorksFor(t *testing.T) {
+	underLock := func(c *client, ctx context.Context) context.Context { return c.lock(ctx).context() }
+	foreignRun := func(c *client, ctx context.Context) context.Context {
+		f := newClient(c.t, interval, lease).NewFunction(ctx, nil)
+		f.Drains = true
+		return f
+	}
+	for _, tt := range []struct {
+		name               string
+		onItsStack, forRun bool
+		ctx                func(*client, job) context.Context
+	}{
+		{name: "through two locks", forRun: true, ctx: func(c *client, j job) context.Context {
+			return underLock(c, c.NewFunction(underLock(c, j.run), c.newTerm(never)))
+		}},
+		{name: "through a run of a different client", forRun: true, ctx: func(c *client, j job) context.Context {
+			return underLock(c, c.NewFunction(foreignRun(c, j.run), c.newTerm(never)))
+		}},
+		{name: "only in a run of a different client", ctx: func(c *client, _ job) context.Context {
+			return underLock(c, foreignRun(c, context.Background()))
+		}},
+		{name: "on the goroutine of a function", onItsStack: true, ctx: func(_ *client, j job) context.Context { return j.context() }},
+	} {
+		run(t, tt.name, func(t *testing.T, c *client) {
+			j := c.startJob(20*s, 0)
+			ctx := tt.ctx(c, j)
+			if tt.onItsStack {
+				_, leave := c.callers.Enter(context.Background())
+				defer leave()
+			}
+			var want *lifecycle.Function
+			if tt.forRun {
+				want = j.run
+			}
+			if got := c.CallerOf(ctx).WorksFor(); got != want {
+				t.Errorf("the call works for %p, want %p", got, want)
+			}
+		})
+	}
+}
+
+func TestLockOfAFunctionCountsOnlyInItsClient(t *testing.T) {
+	run(t, "", func(t *testing.T, c *client) {
+		f := c.NewFunction(context.Background(), c.newTerm(never))
+		other := newClient(t, interval, lease)
+		if !c.MayBeUnderLock(f) || other.MayBeUnderLock(f) {
+			t.Errorf("its client finds %v, and a different one %v", c.TermsAround(f), other.TermsAround(f))
+		}
+	})
+}
+
 func TestWaitingCallAsksAgain(t *testing.T) {
 	run(t, "", func(t *testing.T, c *client) {
 		j := c.startJob(20*s, never)

@@ -232,3 +232,47 @@ func seconds(from, to int) (all []int) {
 	}
 	return all
 }
+
+// A run has a default drain of a minute, and uses all of it.
+func TestDefaultDrainDelaysOnlyTheCallsOfFunctions(t *testing.T) {
+	call := func(c *client, ctx context.Context) *resource {
+		return c.add(ctx, &resource{phase: lifecycle.Cancel, isShort: true})
+	}
+	for _, tt := range []struct {
+		name    string
+		start   func(c *client) *resource
+		stopped time.Duration
+	}{
+		{"an unrelated call", func(c *client) *resource { return call(c, context.Background()) }, 0},
+		{"beside a drain that the program has asked for", func(c *client) *resource {
+			c.startJob(20*s, 0)
+			return call(c, context.Background())
+		}, 20 * s},
+		{"beside a task that hangs", func(c *client) *resource {
+			c.startJob(0, never)
+			return call(c, context.Background())
+		}, interval},
+		{"a call on the goroutine of a function", func(c *client) *resource {
+			_, leave := c.callers.Enter(context.Background())
+			defer leave()
+			return call(c, context.Background())
+		}, 60 * s},
+		{"a call that a function has left behind", func(c *client) *resource {
+			ctx, cancel := context.WithCancel(context.Background())
+			defer cancel()
+			f := c.NewFunction(ctx, nil)
+			defer f.End()
+			_, leave := c.callers.Enter(context.Background())
+			defer leave()
+			return call(c, f)
+		}, 0},
+		{"a lock that the program holds", func(c *client) *resource { return c.lock(context.Background()) }, 60*s + releaseWait},
+	} {
+		run(t, tt.name, func(t *testing.T, c *client) {
+			c.add(context.Background(), &resource{phase: lifecycle.HandOver, drain: 60 * s, takes: 60 * s, byDefault: true})
+			r := tt.start(c)
+			c.close(0)
+			c.wantTime("it is stopped", r.stoppedAt(), tt.stopped)
+		})
+	}
+}

@@ -34,5 +34,8 @@ func TestDrainLimitLastsForItsCall(t *testing.T) {
 		want("late in the call", time.Nanosecond)
 		done()
 		want("after the call", time.Minute)
+		defer own.Await(in(40 * time.Second))()
+		defer own.Await(in(20 * time.Second))()
+		want("during a less patient call", 10*time.Second)
 	})
 }

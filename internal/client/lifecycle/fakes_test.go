@@ -30,6 +30,9 @@ type client struct {
 	callers *task.CallerTracker
 	clock   actor.Clock
 	began   time.Time
+
+	isTool      bool           // no work runs under its locks; set it before close
+	notReleased [][]*term.Term // each report; guarded by mu
 }
 
 // run runs a subtest with a new client, and lets all fakes end afterwards.
@@ -50,8 +53,12 @@ func newClient(t *testing.T, interval, granted time.Duration) *client {
 		RenewInterval:  interval,
 		DefaultLease:   lease,
 		Granted:        func() (time.Duration, time.Duration) { return interval, granted },
-		AwaitsReleases: func() bool { return true },
-		NotReleased:    func([]*term.Term) {},
+		AwaitsReleases: func() bool { return !c.isTool },
+		NotReleased: func(left []*term.Term) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.notReleased = append(c.notReleased, left)
+		},
 	})
 	return c
 }
@@ -109,6 +116,9 @@ type resource struct {
 	takes time.Duration // from Stop to its end
 	waits bool
 
+	byDefault bool // the program has not asked for its drain
+	isShort   bool // its caller is found with QuickCallerOf
+
 	client    *client
 	term      *term.Term
 	onStop    func() // may be nil
@@ -120,6 +130,7 @@ type resource struct {
 func (r *resource) Stop()                  { r.stop() }
 func (r *resource) Phase() lifecycle.Phase { return r.phase }
 func (r *resource) Drain() time.Duration   { return r.drain }
+func (r *resource) DrainsByDefault() bool  { return r.byDefault }
 func (r *resource) Waits() bool            { return r.waits }
 func (r *resource) Terms() []*term.Term    { return []*term.Term{r.term} }
 
@@ -137,9 +148,13 @@ func (c *client) add(ctx context.Context, r *resource) *resource {
 		}
 		time.AfterFunc(r.takes, r.end)
 	})
+	callerOf := c.CallerOf
+	if r.isShort {
+		callerOf = c.QuickCallerOf
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.Add(c.CallerOf(ctx), r) {
+	if !c.Add(callerOf(ctx), r) {
 		c.t.Fatal("the client has refused the call")
 	}
 	return r
