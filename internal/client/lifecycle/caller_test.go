@@ -111,6 +111,17 @@ func TestWhichRunACallWorksFor(t *testing.T) {
 	}
 }
 
+// A look at the goroutine would cost each short call some microseconds.
+func TestShortCallUsuallyLooksOnlyAtItsContext(t *testing.T) {
+	run(t, "", func(t *testing.T, c *client) {
+		_, leave := c.callers.Enter(context.Background())
+		defer leave()
+		if got := c.QuickCallerOf(context.Background()); got != (lifecycle.Caller{}) {
+			t.Errorf("got the caller %+v", got)
+		}
+	})
+}
+
 func TestLockOfAFunctionCountsOnlyInItsClient(t *testing.T) {
 	run(t, "", func(t *testing.T, c *client) {
 		f := c.NewFunction(context.Background(), c.newTerm(never))
