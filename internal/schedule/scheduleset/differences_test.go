@@ -32,7 +32,7 @@ func TestWhichHoldersListAJob(t *testing.T) {
 	}
 }
 
-// nextRetirement completes the census of a round beside one peer, and returns the retirement that follows.
+// nextRetirement completes a census beside one peer, and returns the retirement that follows.
 func (f *fixture) nextRetirement() (*retirement, bool) {
 	f.t.Helper()
 	for len(f.spawned) == 0 {
