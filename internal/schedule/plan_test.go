@@ -7,10 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/simba-go/simba/internal/slots"
-
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/slots"
 )
 
 // TestProblems compares whole messages, on both sides of each limit.
