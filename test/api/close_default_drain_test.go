@@ -143,3 +143,23 @@ func TestFunctionsAreCancelledAfterTheDrainThatAGroupHasAskedFor(t *testing.T) {
 		})
 	}
 }
+
+func TestKeyOfARunGetsNoMoreThanADefaultDrainThatADeadlineHasShortened(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		c, closing := env.openDirectly(), make(chan struct{})
+		fn, cancelled := cancellation(0)
+		must(c.Schedule("job", simba.Rate(time.Hour), func(ctx context.Context, _ *simba.Term) error {
+			<-closing
+			return onceWithDrain(time.Hour)(ctx, c, "item", fn)
+		}))
+		time.Sleep(time.Minute)
+		began := time.Now()
+		time.AfterFunc(time.Second, func() { close(closing) })
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		must(0, c.Close(ctx))
+		if got := (<-cancelled).Sub(began); got != 15*time.Second {
+			t.Errorf("the key was cancelled after %v, want half of the caller's time", got)
+		}
+	})
+}
