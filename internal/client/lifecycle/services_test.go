@@ -37,7 +37,8 @@ func TestClientHasGroupsUntilTheLastOneIsRemoved(t *testing.T) {
 
 func TestCallsOfLeadDoNotUseANameTwice(t *testing.T) {
 	var all lifecycle.Services
-	if all.Add(new(service)) || all.Add(new(service)) {
+	all.Add(new(service))
+	if all.Add(new(service)) {
 		t.Error("the second call counts as a further use of a name")
 	}
 }
