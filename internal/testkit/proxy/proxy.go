@@ -48,7 +48,7 @@ const (
 // connPair is a connection from a client and the one to the server.
 type connPair struct {
 	client, server net.Conn
-	lose           *atomic.Bool // if it is not nil, the next response resets the connection, and sets it; guarded by Proxy.mu
+	lose           *lostAnswer // that a request has matched, or nil; guarded by Proxy.mu
 
 	held atomic.Pointer[Hold] // whose request waits for the answer, or nil
 }
@@ -109,8 +109,8 @@ func (p *Proxy) DropAnswers(after int) { p.set(drop, after) }
 // connections. The server has handled their requests.
 func (p *Proxy) CutAnswers(after int) { p.set(cut, after) }
 
-// CutNextAnswer resets one connection instead of forwarding the response to the next request that contains text, which may be
-// empty. It is independent of the faults. done reports whether that has happened.
+// CutNextAnswer resets one connection instead of forwarding the first response to a later request that contains text, which may
+// be empty. A request without a response does not count. It is independent of the faults. done reports whether that has happened.
 func (p *Proxy) CutNextAnswer(text string) (done func() bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -223,7 +223,7 @@ func (p *Proxy) admitRequest(l *connPair, data []byte) (allowed int, ok bool) {
 		return 0, false
 	}
 	if p.toLose != nil && bytes.Contains(data, p.toLose.request) {
-		l.lose, p.toLose = &p.toLose.done, nil
+		l.lose = p.toLose
 	}
 	return len(data), true
 }
@@ -238,8 +238,9 @@ func (p *Proxy) admitResponse(l *connPair, data []byte) (allowed int, ok bool) {
 	if !p.waitWhileStalled() {
 		return 0, false
 	}
-	if l.lose != nil {
-		l.lose.Store(true)
+	if l.lose != nil && l.lose == p.toLose {
+		p.toLose = nil
+		l.lose.done.Store(true)
 		return 0, false
 	}
 	n := len(data)

@@ -23,6 +23,9 @@ const (
 	silence = 50 * time.Millisecond
 )
 
+// hangUp is the line at which an echoServer closes the connection without an answer.
+const hangUp = "hang up"
+
 // echoServer answers each line with the same line, and counts the lines.
 type echoServer struct {
 	addr  string
@@ -44,7 +47,7 @@ func startEcho(t *testing.T) *echoServer {
 			}
 			running.Go(func() {
 				defer c.Close()
-				for lines := bufio.NewScanner(c); lines.Scan(); {
+				for lines := bufio.NewScanner(c); lines.Scan() && lines.Text() != hangUp; {
 					e.lines.Add(1)
 					fmt.Fprintln(c, lines.Text())
 				}
@@ -168,6 +171,20 @@ func TestCut(t *testing.T) {
 	c := dial(t, p)
 	c.writeLine("c")
 	c.expectLine("c")
+}
+
+// After a broken connection, pgx sends such a request in the background, to cancel its call.
+func TestCutNextAnswerOutlastsARequestWithoutAnAnswer(t *testing.T) {
+	p, _ := startProxy(t)
+	done := p.CutNextAnswer("")
+	a, b := dial(t, p), dial(t, p)
+	a.writeLine(hangUp)
+	a.expectClosed()
+	b.writeLine("is lost")
+	b.expectClosed()
+	if !done() {
+		t.Error("no answer was lost")
+	}
 }
 
 func TestCutNextAnswer(t *testing.T) {
