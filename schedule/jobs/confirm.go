@@ -113,12 +113,13 @@ func (r reader) leader(ctx context.Context, n notes, name string) (h backend.Hol
 		h = holders[name]
 		return h.Held || time.Since(start) > handover || n.partitions(name) > 0, nil
 	})
+	summary, hasSummary := job.ParseSummary(n[job.SummaryName(name)].Text)
 	switch {
 	case err != nil, h.Held:
 		return h, err
 	case n.partitions(name) > 0:
 		return h, errorf(ErrInvalid, "%q is a group; name one of its partitions, such as %s:0", name, name)
-	case n[job.SummaryName(name)].Text != "" && n.groupOf(name) == "":
+	case hasSummary && !summary.IsFailingTask() && n.groupOf(name) == "":
 		return h, errorf(ErrInvalid, "%q is a name of Once, which has no leader; forget a key to let the next caller run it again", name)
 	}
 	if record, _ := schedule.ParseRecord(n[job.RunsName(name)].Text); record.Retired != 0 {
