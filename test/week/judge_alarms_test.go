@@ -37,8 +37,6 @@ func (w *world) hasCause(a alarm) bool {
 			return r.job == a.attr("name") && w.wasHit(r.by, r.began, r.ended)
 		}):
 		return true // a leader takes up a requested run only after the pause
-	case w.isOutlastedByKey(a):
-		return true
 	case isRecovery:
 		return slices.ContainsFunc(w.alarms, func(earlier alarm) bool { return earlier.process == a.process })
 	case w.wasRemoved(a.attr("name"), a.tick()) && w.hadTrouble(a.tick(), a.tick().Add(time.Hour)):
@@ -51,22 +49,6 @@ func (w *world) hasCause(a alarm) bool {
 	return slices.ContainsFunc(w.mishaps, func(m mishap) bool {
 		isAbout := m.job == a.attr("name") || m.job == "invoices" && a.attr("name") == "report"
 		return isAbout && a.at.Sub(m.at) < w.settleTime()
-	})
-}
-
-// isOutlastedByKey reports whether a says that a run of the report has outlasted its term, while the
-// key of its worker was draining. Such a key has the context of a lock, so it begins its drain after
-// that of the run, and does not extend the run's term (R74).
-func (w *world) isOutlastedByKey(a alarm) bool {
-	texts := []string{"before its term was over", "although its term has ended", "SimbaTaskOverran"}
-	isOverrun := slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(a.text, text) })
-	if !isOverrun || a.attr("name") != "report" || !w.Workers || w.Drain == 0 {
-		return false
-	}
-	return slices.ContainsFunc(w.runs, func(r *run) bool {
-		isUnderWay := r.ended.IsZero() || a.at.Sub(r.ended) < time.Second
-		age := a.at.Sub(r.began)
-		return r.job == "report" && r.by.label == a.process && isUnderWay && age > w.Drain
 	})
 }
 
