@@ -362,6 +362,22 @@ func TestTicksAroundALoss(t *testing.T) {
 	}
 }
 
+func TestEachPartitionWritesBackItsOwnResult(t *testing.T) {
+	tellLoss(t, "the store has lost everything", func(s *lossStory) {
+		s.replica("a", func(r *lossReplica) {
+			run := func(_ context.Context, partition int, _ *simba.Term) error { return []error{nil, errTask}[partition] }
+			must(r.Share("group", 2, run, simba.OnSchedule(tenMinutes)))
+		})
+		s.outage("11m", "12m", teststore.NoData())
+		s.until("13m")
+		for name, want := range map[string]string{"group:0": "", "group:1": errTask.Error()} {
+			if j := must(s.operator.List(s.Context(), name))[0]; j.Error != want || j.LastSuccess.IsZero() == (want == "") {
+				s.Errorf("got %+v, want the error %q", j, want)
+			}
+		}
+	})
+}
+
 func TestResultThatTheStoreHasLost(t *testing.T) {
 	slow := func(opts ...simba.ScheduleOption) func(*lossReplica) {
 		return func(r *lossReplica) {
