@@ -59,6 +59,12 @@ func TestExpiredSessionDoesNotProlongTheWait(t *testing.T) {
 	f.WantOnlyLiveSessions(t)
 }
 
+func TestLostSessionDoesNotEndTheWait(t *testing.T) {
+	t.Parallel()
+	f, _ := newFailover(t)
+	f.WantWaitAfterALostSession(t)
+}
+
 // A database that was loaded from a dump has tokens from before its tables and procedures.
 func TestRestoreIsALoss(t *testing.T) {
 	t.Parallel()

@@ -105,6 +105,11 @@ func TestExpiredSessionDoesNotProlongTheWait(t *testing.T) {
 	newPair(t, false).WantOnlyLiveSessions(t)
 }
 
+func TestLostSessionDoesNotEndTheWait(t *testing.T) {
+	t.Parallel()
+	newPair(t, false).WantWaitAfterALostSession(t)
+}
+
 func TestPromotionIsNoticedWithoutSomeFunctions(t *testing.T) {
 	t.Parallel()
 	for function, hidesTimeline := range map[string]bool{
@@ -185,6 +190,17 @@ func TestRenewalAfterABrokenConnectionChecksTheOrigin(t *testing.T) {
 	s.origin.doubt()
 	s.MustRenew(session)
 	drivertest.Eventually(t, "a check", func() bool { return !s.origin.isDoubted() })
+}
+
+// The statement that opens a session checks the origin, so the first note needs no further one.
+func TestNewSessionPostponesTheCheckOfTheOrigin(t *testing.T) {
+	t.Parallel()
+	url, _ := newSchema(t, server.For(t))
+	s := openStore(t, url)
+	s.OpenSession(time.Hour)
+	if s.origin.due() {
+		t.Error("a check is due")
+	}
 }
 
 func TestRestartCausesNoWait(t *testing.T) {

@@ -1,6 +1,7 @@
 package drivertest
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -214,4 +215,24 @@ func (f Failover) WantOnlyLiveSessions(t *testing.T) {
 	if withheld, isNamed := attempt(); withheld < 5*time.Minute || withheld > 10*time.Minute || isNamed {
 		t.Errorf("got a wait of %v, and the session is named: %t; want almost ten minutes", withheld, isNamed)
 	}
+}
+
+// WantWaitAfterALostSession checks that the call of a session which the new primary lacks does not
+// end the wait for the other sessions of its store.
+func (f Failover) WantWaitAfterALostSession(t *testing.T) {
+	s := f.newSurvivor(t, "old")
+	lost := s.OpenSession(time.Hour)
+	if err := s.Driver.CloseSession(s.Ctx, lost); err != nil {
+		t.Fatal(err)
+	}
+	f.Promote(t)
+	other := f.Open(t)
+	other.OpenSession(time.Millisecond) // dates the loss
+	other.MustRenew(s.session)          // so no session from before the loss counts
+	outcomes, err := s.Driver.Acquire(s.Ctx, lost, []string{"free"}, backend.Each)
+	if err != nil && !errors.Is(err, backend.ErrExpired) {
+		t.Fatal(err)
+	}
+	wantWithheld(t, outcomes...)
+	wantWithheld(t, s.TryAcquire(s.session, "free"))
 }
