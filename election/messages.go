@@ -16,6 +16,10 @@ type (
 		// Finish lets the task drain without a time limit, until a request without Finish
 		// starts the limit of [Config.Drain]. The host must handle [DrainTask].
 		Finish bool
+		// Patience is how long the task may take to return, if that is longer than usual. Its term goes
+		// on meanwhile. A default drain lasts that long. A later request without Patience, or a
+		// stall, leaves the task the usual time from then on.
+		Patience time.Duration
 	}
 	// StepDown hands the term over. The election contends again after Cooldown, counted
 	// from now. The answer is [session.Done] as for Stop, a [*CooldownError] or a
@@ -54,8 +58,9 @@ type (
 	// context intact, and starts no more. TaskExited follows when it has returned.
 	DrainTask struct {
 		Term      *term.Term
-		Reason    term.Reason // why the term ends
-		Unlimited bool        // the request had Finish
+		Reason    term.Reason   // why the term ends
+		Unlimited bool          // the request had Finish
+		Limit     time.Duration // of the drain, unless it is Unlimited; a later request may shorten it
 	}
 	// CancelTask cancels the context of OnElected and the task, because the term is being
 	// handed over or has ended. It has no answer: CallbackDone and TaskExited follow when

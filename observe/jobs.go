@@ -62,6 +62,22 @@ type (
 		Token uint64
 		Limit time.Duration
 	}
+	// DrainEnded says that the drain of a schedule's run is over after Took: the run has returned, or
+	// it is Cancelled now.
+	DrainEnded struct {
+		Name      string
+		Token     uint64
+		Took      time.Duration
+		Cancelled bool
+	}
+	// RunLate says that the run for Tick begins Late, because the tick has passed without a leader or in
+	// a pause, or has waited for such a tick of a different job.
+	RunLate struct {
+		Name  string
+		Token uint64
+		Tick  int64
+		Late  time.Duration
+	}
 	// RunOverdue says that a run ignores its timeout, and has been running for Took. No other run starts
 	// until it returns, unless the leader changes. The event is repeated at growing intervals, of an hour
 	// at most, until the run returns. After a stall, it comes only while no other process leads.
@@ -87,6 +103,9 @@ type (
 		Name  string
 		Token uint64
 	}
+	// TimesDiffer says that this process stands by for a schedule whose Leader has had different times
+	// from its Own for a quarter of an hour. It is repeated each hour.
+	TimesDiffer struct{ Name, Own, Leader string }
 	// CronAmbiguous says that dialects of cron disagree about a part of the expression When. Reading
 	// says how Simba reads it. It is emitted when the schedule is created.
 	CronAmbiguous struct{ Name, When, Reading string }
@@ -107,6 +126,10 @@ func aboutTick(e Event) (name string, token uint64) {
 		return e.Name, e.Token
 	case RunDraining:
 		return e.Name, e.Token
+	case DrainEnded:
+		return e.Name, e.Token
+	case RunLate:
+		return e.Name, e.Token
 	case RunOverdue:
 		return e.Name, e.Token
 	case TickMissed:
@@ -115,6 +138,8 @@ func aboutTick(e Event) (name string, token uint64) {
 		return e.Name, e.Token
 	case ScheduleStalled:
 		return e.Name, e.Token
+	case TimesDiffer:
+		return e.Name, 0
 	case CronAmbiguous:
 		return e.Name, 0
 	}

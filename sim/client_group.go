@@ -40,7 +40,7 @@ func (c *Client) ShareWith(config group.Config, code func(lease string) UserCode
 	config.Session, config.Store, config.Elect, config.Spreader = c.Session, &c.cluster.storeAddress, g.elect, c.spreader
 	config.Params, config.Sink, config.View = c.cluster.Params, c.sink, &g.view
 	g.ref = c.Spawn("group "+config.Name, group.New(config))
-	withContracts(g.ref, &groupContract{group: g, before: g.Snapshot(), running: make(map[int]bool)})
+	withContracts(g.ref, &groupContract{group: g, before: g.Snapshot(), running: make(map[int]bool), moving: make(map[int]bool)})
 	c.Group = g
 	return g
 }

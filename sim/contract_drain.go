@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
+	"github.com/simba-go/simba/term"
 )
 
 // drain returns how long a run may go on before a handover cancels it.
@@ -63,6 +64,26 @@ func (c *electionContract) checkDrain(s *step, v *election.Snapshot) bool {
 	}
 	c.drainUntil, c.finishing = 0, false
 	return false
+}
+
+// endPatience checks that a second request or a stall leaves the task of a partition that moves no
+// more than the usual time, and lets the monitor expect that end.
+func (c *electionContract) endPatience(s *step) {
+	isRequest, _ := handoverRequest(s.received)
+	stall, _ := s.received.(election.Stall)
+	t := c.before.Term
+	if t == nil || !isRequest && stall.Term != t {
+		return
+	}
+	record := s.monitor.nodeRecord(s.actor.node).findTerm(t)
+	if c.before.Status != election.SteppingDown || !record.handoverStarted {
+		return
+	}
+	end, left := term.Cap(t)
+	if left > t.Remaining() {
+		s.violate(HandoverInOrder, "lets renewals extend a term for %v after a second request to end it", left)
+	}
+	record.handoverDeadline = min(record.handoverDeadline, end)
 }
 
 // handoverRequest reports whether msg asks for a handover, and whether it lets the run finish first.

@@ -215,6 +215,7 @@ func (c *electionContract) checkHandover(s *step, v *election.Snapshot) {
 			s.violate(HandoverInOrder, "does not cancel the code that runs under %s", describeTerm(c.working))
 		}
 	}
+	c.endPatience(s)
 	for _, event := range s.events {
 		switch e := event.(type) {
 		case observe.HandoverStarted:

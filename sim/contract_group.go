@@ -13,6 +13,7 @@ type groupContract struct {
 	before  *group.Snapshot // after the last step
 	seated  bool
 	running map[int]bool // the partitions that the host runs; false after Stop
+	moving  map[int]bool // those whose last Stop had patience
 	watches int
 }
 
@@ -20,6 +21,7 @@ func (c *groupContract) check(s *step) {
 	v := c.group.Snapshot()
 	if m, ok := s.received.(group.Stopped); ok {
 		delete(c.running, m.Partition)
+		delete(c.moving, m.Partition)
 	}
 	for _, sent := range s.sent {
 		switch m := sent.msg.(type) {
@@ -32,7 +34,8 @@ func (c *groupContract) check(s *step) {
 			}
 			c.running[m.Partition] = true
 		case group.Stop:
-			if !c.running[m.Partition] || slices.Contains(v.Partitions, m.Partition) {
+			mayStop := c.running[m.Partition] || c.moving[m.Partition] && m.Patience == 0
+			if c.moving[m.Partition] = m.Patience > 0; !mayStop || slices.Contains(v.Partitions, m.Partition) {
 				s.violate(OrderlyMember, "stops partition %d, which does not run, or which it should own", m.Partition)
 			}
 			c.running[m.Partition] = false

@@ -42,10 +42,13 @@ func NewTerm(t TB, name string) *simba.Term {
 	return <-elected
 }
 
-// WithTick returns a context for which [simba.TickOf] returns tick. As in a real run, its time is in
-// UTC, and its attempt is at least 1.
+// WithTick returns a context for which [simba.TickOf] returns tick. As in a real run, its times are in
+// UTC, and its attempt is at least 1. Without a First, that is its Time.
 func WithTick(ctx context.Context, tick simba.Tick) context.Context {
-	tick.Time = tick.Time.UTC()
+	if tick.First.IsZero() {
+		tick.First = tick.Time
+	}
+	tick.Time, tick.First = tick.Time.UTC(), tick.First.UTC()
 	tick.Attempt = max(tick.Attempt, 1)
 	return context.WithValue(ctx, job.TickKey{}, tick)
 }

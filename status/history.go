@@ -190,6 +190,14 @@ func describe(r observe.Record) (event, bool) {
 		return set(warning, "the executor has refused a callback", v.Err)
 	case observe.RunDraining:
 		return set(neutral, "the handover waits for the run", nil)
+	case observe.DrainEnded:
+		if v.Cancelled {
+			return set(warning, "the drain has ended, so the run is cancelled", nil)
+		}
+	case observe.RunLate:
+		return set(neutral, "a run begins "+duration(v.Late)+" late", nil)
+	case observe.TimesDiffer:
+		return set(bad, "its leader has different times: "+v.Leader, nil)
 	case observe.RunOverdue:
 		return set(bad, "a run ignores its timeout, and keeps later runs from starting in this process", nil)
 	case observe.TickLost:

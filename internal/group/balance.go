@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 )
@@ -96,10 +97,23 @@ func partitionsOf(target []string, session string) (partitions []int) {
 	return partitions
 }
 
-// stop makes the host stop a partition, if it does not do so already.
-func (g *group) stop(ctx actor.Context, p int) {
+// MoveTime is how long a task may take to return if its partition moves only to even the load. Its
+// process stays, so cutting a message off would gain nothing. The limit is for a task that hangs.
+const MoveTime = 10 * time.Minute
+
+// move makes the host stop a partition, and gives its task MoveTime.
+func (g *group) move(ctx actor.Context, p int) {
 	if !g.running[p] {
+		g.running[p], g.moving[p] = true, true
+		ctx.Send(g.Host, Stop{Partition: p, Patience: MoveTime})
+	}
+}
+
+// stop makes the host stop a partition in the usual time, if it does not do so already.
+func (g *group) stop(ctx actor.Context, p int) {
+	if !g.running[p] || g.moving[p] {
 		g.running[p] = true
+		delete(g.moving, p)
 		ctx.Send(g.Host, Stop{Partition: p})
 	}
 }

@@ -73,7 +73,7 @@ type Snapshot struct {
 func New(c Config) actor.Behavior {
 	g := &group{
 		Config: c, machine: actor.NewMachine(Table),
-		running: make(map[int]bool), watched: make(map[string]bool),
+		running: make(map[int]bool), moving: make(map[int]bool), watched: make(map[string]bool),
 		health: health{
 			failures: make(map[int]failures),
 			started:  make(map[int]actor.Instant),
@@ -110,6 +110,7 @@ type group struct {
 	look    look
 	watched map[string]bool // names for which the session notifies this actor
 	running map[int]bool    // partitions with an election in this process; true if it is stopping
+	moving  map[int]bool    // the stopping ones whose tasks have MoveTime to return
 	leavers []actor.Ref     // callers of Leave
 	closed  bool            // the client is closed
 
@@ -193,9 +194,10 @@ func (g *group) handle(ctx actor.Context, msg actor.Message) {
 		}
 	case Stopped:
 		delete(g.running, m.Partition)
+		delete(g.moving, m.Partition)
 		delete(g.health.started, m.Partition)
 		delete(g.health.overruns, m.Partition)
-		if h := g.scheduleHost(); h != nil { // a schedule that yields stops by itself
+		if h, ok := g.Host.(*host); ok { // it still has one that has moved, or has yielded
 			delete(h.elections, m.Partition)
 		}
 	case *actor.Request: // Leave

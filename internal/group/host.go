@@ -45,8 +45,10 @@ func (h *host) Tell(msg actor.Message) {
 			h.elections[m.Partition].Tell(h.supervision)
 		}
 	case Stop:
-		h.elections[m.Partition].Tell(actor.NewRequest(election.Stop{}, discard{}))
-		delete(h.elections, m.Partition)
+		h.elections[m.Partition].Tell(actor.NewRequest(election.Stop{Patience: m.Patience}, discard{}))
+		if m.Patience == 0 {
+			delete(h.elections, m.Partition)
+		}
 	case Seated:
 		h.seat = m.Session
 		h.tellAll(m)
@@ -71,7 +73,7 @@ func (h *host) supervise(on bool) {
 	}
 }
 
-// tell sends msg to the election of a partition, unless it is stopping already.
+// tell sends msg to the election of a partition, unless it is stopping without patience.
 func (h *host) tell(partition int, msg actor.Message) {
 	if ref, ok := h.elections[partition]; ok {
 		ref.Tell(msg)

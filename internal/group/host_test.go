@@ -82,7 +82,7 @@ func (s *gateStage) do(verb, arg string) {
 	case "start":
 		s.host.Tell(Start{3})
 	case "stop":
-		s.host.Tell(Stop{3})
+		s.host.Tell(Stop{Partition: 3})
 
 	// The election.
 	case "win": // in this session

@@ -1,6 +1,9 @@
 package group
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // Leave asks a member to leave the group, as an [actor.Request]. It hands over its partitions first. The answer is
 // [session.Done], sent when the member has left.
@@ -14,7 +17,11 @@ type (
 	// Start makes the host contend for the lease of Partition, and run its task.
 	Start struct{ Partition int }
 	// Stop makes the host stop the election of Partition, with a handover. The host answers with [Stopped].
-	Stop struct{ Partition int }
+	// After one with Patience, a second may follow, which ends that; see [election.Stop].
+	Stop struct {
+		Partition int
+		Patience  time.Duration
+	}
 	// Seated says that the member has a seat in a session, or none if Session is empty. In a term of another session,
 	// the host must not start the task: the number of partitions may have changed since the member lost its seat, so
 	// that another member does the same work. The host waits until the member has a seat in the session of the term.

@@ -142,8 +142,12 @@ func (s *stage) host(msg actor.Message) {
 	case Start:
 		s.Logf("start %d", m.Partition)
 	case Stop:
-		s.Logf("stop %d", m.Partition)
-		s.Serve("stop", func() { s.member.Tell(Stopped(m)) })
+		if m.Patience > 0 {
+			s.Logf("move %d", m.Partition)
+		} else {
+			s.Logf("stop %d", m.Partition)
+		}
+		s.Serve("stop", func() { s.member.Tell(Stopped{m.Partition}) })
 	case Seated:
 		s.Detailf("joining", "seated in %s", cmp.Or(m.Session, "no session"))
 	case Refused:

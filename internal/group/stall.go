@@ -102,8 +102,10 @@ func (g *group) trackRests(v View) {
 func (g *group) giveAway(ctx actor.Context, p int) {
 	schedules, interval := g.scheduleHost(), g.Params.RenewInterval
 	switch {
-	case schedules == nil, !g.stalls.rested[g.sightings[p].target], !g.wasSeenHere(p), g.keepsFailing(ctx, p):
+	case g.keepsFailing(ctx, p):
 		g.stop(ctx, p)
+	case schedules == nil, !g.stalls.rested[g.sightings[p].target], !g.wasSeenHere(p), g.running[p]:
+		g.move(ctx, p)
 	case ctx.Now().Sub(g.sightings[p].since) >= interval:
 		schedules.tell(p, recovery.Yield{Until: ctx.Now().Add(2 * interval)})
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"time"
 
@@ -31,6 +32,22 @@ type Control struct {
 	// Skip is the time of the last resume that has skipped the missed runs, or 0. Ticks and retries
 	// of ticks that were due by then get no run.
 	Skip int64 `json:"skip,omitempty"`
+
+	Conflict Conflict `json:"conflict,omitzero"` // the last one, which may have ended
+}
+
+// Conflict says that a standby of a schedule keeps different times from its leader. That standby
+// renews it.
+type Conflict struct {
+	By    string `json:"by"`    // the label of the standby
+	Times string `json:"times"` // its times and zone
+	Until int64  `json:"until"`
+}
+
+// NewConflict returns a conflict whose texts fit into a control.
+func NewConflict(label, times string, until time.Time) Conflict {
+	const maxTimes = 80
+	return Conflict{By: ShortLabel(label), Times: Shorten(times, maxTimes), Until: until.UnixMilli()}
 }
 
 // Pause keeps runs from starting. The zero value is no pause.
@@ -49,6 +66,15 @@ func (p Pause) At(now int64) Pause {
 	}
 	return p
 }
+
+// IDForSet returns the id that marks p as the pause of a whole set. It is a stored format. A new
+// field would not do, because released leaders drop it when they confirm the pause.
+func (p Pause) IDForSet(set string) uint64 {
+	return 1 + uint64(crc32.ChecksumIEEE(fmt.Append(nil, set, " ", p.Since)))%MaxID
+}
+
+// IsOfSet reports whether p is the pause of a whole set.
+func (p Pause) IsOfSet(set string) bool { return p.ID == p.IDForSet(set) }
 
 // Confirmation says which pauses the leader with Token obeys: that of its name, and that of its group.
 type Confirmation struct {

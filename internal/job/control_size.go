@@ -26,7 +26,7 @@ func (c Control) withoutAnswers() Control {
 			open = append(open, Request{ID: r.ID, By: r.By, Tick: r.Tick, State: RequestAccepted})
 		}
 	}
-	c.Runs, c.Confirmed, c.StepDown.Obeyed = open, Confirmation{}, 0
+	c.Runs, c.Confirmed, c.StepDown.Obeyed, c.Conflict = open, Confirmation{}, 0, Conflict{}
 	return c
 }
 
@@ -92,12 +92,16 @@ func shorten(text string) string {
 // text returns the control as a note. To make it fit, it drops old results and shortens texts.
 func (c Control) text() string {
 	if c.Pause == (Pause{}) && c.Confirmed == (Confirmation{}) && c.StepDown == (StepDown{}) &&
-		len(c.Runs) == 0 && c.Resumed == 0 && c.Skip == 0 {
+		len(c.Runs) == 0 && c.Resumed == 0 && c.Skip == 0 && c.Conflict == (Conflict{}) {
 		return ""
 	}
 	for {
 		if text := encode(c); len(text) <= backend.MaxNote {
 			return text
+		}
+		if c.Conflict != (Conflict{}) { // its standby still warns
+			c.Conflict = Conflict{}
+			continue
 		}
 		if !c.shortenResults() && !c.dropPause() && !c.shortenText() { // only after an edit by hand
 			c.Runs, c.Name = c.Runs[:max(0, len(c.Runs)-1)], halve(c.Name)

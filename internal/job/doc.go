@@ -32,7 +32,7 @@
 //     the controls of the jobs that the client leads (listener_*.go). It writes back the pauses
 //     that the store has lost.
 //   - A [Gate] is the part of an election that obeys those controls (gate_controls.go), and
-//     confirms that (gate_confirmer.go).
+//     confirms that (gate_confirmer.go). A new job of a set has an [Inheritance] of pauses.
 //
 // # Stored formats
 //

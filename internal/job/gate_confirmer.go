@@ -19,9 +19,12 @@ type leaderAnswer struct {
 	now    int64 // in milliseconds since 1970
 	pauses Confirmation
 	runs   RequestState // for each new request
+
+	inheritance Inheritance
 }
 
 func (a leaderAnswer) addTo(c *Control) {
+	a.inheritance.ApplyTo(c, a.now)
 	c.Confirmed = a.pauses
 	if c.StepDown.appliesTo(a.token, a.now) {
 		c.StepDown.Obeyed = a.token

@@ -1,25 +1,57 @@
 package job
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // controls are the requests of operators that a leader has read during its term.
 //
 // Invariant: each control comes from a read that began after the term, so it has every request
-// that was complete by then. Only areRead may be called before both were read.
+// that was complete by then. Only areRead may be called before all were read.
 type controls struct {
 	names      []string // of the notes to listen to
 	own, group *Control // nil until they were read
+	// sources has the controls from which the job may inherit a pause, by their leases: that of its
+	// whole set, and those of the jobs that it replaces. Each is nil until it was read.
+	sources map[string]*Control
 }
 
-// newControls returns the unread controls of a job. group may be empty.
-func newControls(name, group string) controls {
-	if group == "" {
-		return controls{names: []string{ControlName(name)}, group: &Control{}}
+// newControls returns the unread controls of a job.
+func newControls(g GateConfig) controls {
+	c := controls{names: []string{ControlName(g.Name)}, group: &Control{}}
+	if g.Group != "" {
+		c.names, c.group = append(c.names, ControlName(g.Group)), nil
 	}
-	return controls{names: []string{ControlName(name), ControlName(group)}}
+	if g.Set != "" {
+		c.sources = make(map[string]*Control)
+		for _, name := range append([]string{AllName(g.Set)}, g.Replaces...) {
+			c.names, c.sources[ControlName(name)] = append(c.names, ControlName(name)), nil
+		}
+	}
+	return c
 }
 
-func (c *controls) areRead() bool { return c.own != nil && c.group != nil }
+func (c *controls) areRead() bool {
+	return c.own != nil && c.group != nil && !slices.ContainsFunc(c.names, c.isUnreadSource)
+}
+
+func (c *controls) isUnreadSource(lease string) bool {
+	control, isSource := c.sources[lease]
+	return isSource && control == nil
+}
+
+// inheritance returns the pauses that the job takes over.
+func (c *controls) inheritance(g GateConfig, now int64) Inheritance {
+	if g.Set == "" {
+		return Inheritance{}
+	}
+	h := Inheritance{Name: g.Name, Set: g.Set, All: *c.sources[ControlName(AllName(g.Set))]}
+	for _, name := range g.Replaces {
+		h.Replaced = cmp.Or(h.Replaced, c.sources[ControlName(name)].Pause.At(now))
+	}
+	return h
+}
 
 // pausesAt returns the pauses that are in force. Each may be the zero Pause.
 func (c *controls) pausesAt(now int64) (own, group Pause) {

@@ -52,12 +52,12 @@ type Config struct {
 	// OthersWaitUntil returns the time before which other processes may not contend for the job,
 	// because they leave it to its last leader after an outage. It is nil if they never do.
 	OthersWaitUntil func() actor.Instant
-	// ShortenDrain is that of [election.Config].
-	ShortenDrain func(drain time.Duration) time.Duration
 	// Loss returns the last loss of writes that the store has reported. It may be nil.
 	Loss func() session.Loss
 	// Memory is that of earlier schedules of the job. If it is nil, the schedule has its own.
 	Memory *Memory
+	// Backlog is shared by the schedules of the process. If it is nil, the schedule has its own.
+	Backlog *Backlog
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.

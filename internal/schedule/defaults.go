@@ -6,10 +6,13 @@ import "time"
 // soon has its next tick, so the writes and the wait would cost more than they save.
 const infrequent = time.Minute
 
+// defaultDrain leaves a run 3 s for its cleanup, within the 10 s after which Docker kills a container.
+const defaultDrain = 7 * time.Second
+
 // Defaults says what [Plan.ChooseDefaults] has added to the options.
 type Defaults struct {
 	DurableByDefault bool // no option has asked for Durable, so Stop removes the records
-	DrainsByDefault  bool // no option has asked for Drain, so a caller's deadline shortens it
+	DrainsByDefault  bool // no option has asked for Drain, so a caller's deadline decides it
 	KeepsPause       bool // the pause of Every continues from leader to leader
 }
 
@@ -23,7 +26,7 @@ func (p *Plan) ChooseDefaults(hasExtendedNotes bool) {
 		return
 	}
 	if !p.DrainGiven && p.Drain == 0 {
-		p.Drain, p.DrainsByDefault = reliableDrain, true
+		p.Drain, p.DrainsByDefault = defaultDrain, true
 	}
 	switch {
 	case !hasExtendedNotes, p.Durable:

@@ -36,7 +36,8 @@
 //
 //	steps_tick.go      from a tick to its result
 //	steps_request.go   from a request to its result
-//	steps_permit.go    waiting for a permit, before either
+//	steps_order.go     waiting for the late ticks of other jobs, which backlog.go keeps
+//	steps_permit.go    waiting for a permit, before a tick or a request
 //	steps_drain.go     letting a run finish, or stop early, in a handover
 //	steps_shutdown.go  recording that the process of a run is about to end
 //	steps_skip.go      leaving out what has passed in a pause
@@ -53,5 +54,5 @@
 // without options. edit.go has the rule for changed times: it
 // applies edits to the Record, and finds where to continue. when.go, cron.go, calendar.go and
 // relative.go parse times. result_record.go has the stored format of the Record, and config.go has
-// the actor's configuration.
+// the actor's configuration. comparer.go finds the schedules whose leaders have different times.
 package schedule

@@ -31,7 +31,7 @@ func (p *Plan) findEdit(r Record, last, listed, termStart Moment) (e edit, edite
 	}
 	switch {
 	case p.when.kind != cron: // a rate continues from the last tick, so only a missed one matters
-		return edit{from: r.Next, owed: dueTick{tick: r.Next}}, isCurrent(r, last) && r.Plan != p.id && r.Next <= oldUntil
+		return edit{from: r.Next, owed: dueTick{tick: r.Next, first: r.firstMissed()}}, isCurrent(r, last) && r.Plan != p.id && r.Next <= oldUntil
 	case !isCurrent(r, last):
 		// Only the last tick is known. The note from before the first tick is not a whole minute.
 		tick, _ := p.Next(last - 1)
@@ -47,18 +47,27 @@ func (p *Plan) findEdit(r Record, last, listed, termStart Moment) (e edit, edite
 // lastMissed returns the last tick that earlier leaders have missed, from r.Next on. The cron
 // expression of the record counts up to oldUntil. A rate or a shortened expression adds no tick.
 func (r Record) lastMissed(oldUntil, now Moment) dueTick {
-	last := dueTick{tick: r.Next}
+	last := dueTick{tick: r.Next, first: r.firstMissed()}
 	if r.Next <= r.Owed && r.Owed <= now {
-		last = dueTick{r.Owed, r.OwedSkipped}
+		last.tick, last.skipped = r.Owed, r.OwedSkipped
 	}
 	old, err := NewPlan("", r.Cron(), Options{})
 	if err != nil {
 		return last
 	}
 	if m := old.nextTicks(oldUntil, r.Next-1, false); last.tick < m.last && m.last <= oldUntil {
-		return dueTick{m.last, m.missed}
+		last.tick, last.skipped = m.last, m.missed
 	}
 	return last
+}
+
+// firstMissed returns the first tick without a run. That is Next, unless an attempt was taken back
+// that would have made up for earlier ticks.
+func (r Record) firstMissed() Moment {
+	if r.Tick == r.Next {
+		return r.FirstTick()
+	}
+	return r.Next
 }
 
 // edit makes the record follow the times of next from its EditedAt on. last is the tick at the

@@ -35,6 +35,10 @@ type Record struct {
 	Running bool   `json:"running"` // the last run has no result
 	RetryAt Moment `json:"retry"`   // when the next attempt for Tick is due
 
+	// Span is the time from the first tick that the last run makes up for, until Tick. v0.17 drops it,
+	// so after an attempt there, later attempts for the same tick know only Skipped.
+	Span time.Duration `json:"span,omitempty"`
+
 	// RetryAfter is the pause that the last run has chosen instead of the back-off. It is stored only
 	// with RetryAt.
 	RetryAfter time.Duration `json:"after,omitempty"`
@@ -106,6 +110,9 @@ func (e Retire) Apply(old string) (string, bool) {
 	return r.text(), true
 }
 
+// FirstTick returns the first tick that the last run stands for.
+func (r Record) FirstTick() Moment { return r.Tick - Moment(r.Span) }
+
 // isFromVolatileLeader reports whether the last leader has kept no ticks at the store.
 func (r Record) isFromVolatileLeader() bool { return r.Volatile && !r.Pending && r.Last == 0 }
 
@@ -175,7 +182,7 @@ func parseRecord(text string) (r Record, ok bool) {
 	err := json.Unmarshal([]byte(text), &stored)
 	r.Pending, _ = stored.Pending.(bool)
 	if err != nil || len(r.Plan) > maxPlan || len(r.Closing) > maxClosing ||
-		r.Skipped < 0 || r.OwedSkipped < 0 || r.RetryAfter < 0 ||
+		r.Skipped < 0 || r.OwedSkipped < 0 || r.RetryAfter < 0 || r.Span < 0 ||
 		r.Handovers < 0 || r.Handovers > r.Attempt ||
 		r.Attempt < 0 || r.Attempt > maxAttempts || r.Attempt == 0 && (r.Running || r.RetryAt != 0) ||
 		min(r.Next, r.Tick, r.RetryAt, r.Unfinished, r.Success, r.Failure, r.Last) < 0 {

@@ -19,6 +19,7 @@ type succession struct {
 	stepsDown    bool          // the last handover began as a step-down; a Stop during it is not announced
 	edit         *Plan         // the next version of the entry; nil if there is none
 	mayStopUntil actor.Instant // see [Progress.MayStopUntil]
+	drainBegan   actor.Instant // of the last drain
 }
 
 // drain lets the current run finish. Without a run, it is the same as a cancellation.
@@ -28,17 +29,21 @@ func (s *schedule) drain(ctx actor.Context, m election.DrainTask) {
 		return
 	}
 	s.succession.stepsDown = m.Reason == term.SteppedDown
-	limit := s.Plan.Drain
-	if s.ShortenDrain != nil {
-		limit = s.ShortenDrain(limit)
-	}
 	if m.Unlimited {
-		limit = 0
 		s.succession.isReplaced = m.Reason == term.Stopped // otherwise the set moves the job
 	}
 	if s.machine.Apply(ctx, Drain) {
-		s.Sink(observe.RunDraining{Name: s.Name, Token: s.term.Token(), Limit: limit})
+		s.succession.drainBegan = ctx.Now()
+		s.Sink(observe.RunDraining{Name: s.Name, Token: s.term.Token(), Limit: m.Limit})
 		s.watchForShutdown(ctx, m.Reason == term.Stopped && !m.Unlimited)
+	}
+}
+
+// reportDrainEnd reports the end of a drain, if the schedule was in one before this step.
+func (s *schedule) reportDrainEnd(ctx actor.Context, was State) {
+	if was == Draining {
+		took := ctx.Now().Sub(s.succession.drainBegan)
+		s.Sink(observe.DrainEnded{Name: s.Name, Token: s.term.Token(), Took: took, Cancelled: s.runner.running})
 	}
 }
 

@@ -31,6 +31,7 @@ func (s *schedule) followOrders(ctx actor.Context) bool {
 	case !s.mayFollowOrders(ctx):
 		return false
 	case s.orders.isPaused():
+		s.leaveBacklog(ctx)
 		s.watchForLoss(ctx)
 		s.forgoPermit(ctx)
 	case !s.orders.wantRun():

@@ -43,7 +43,8 @@ type timetable struct {
 // dueTick is a tick that needs a run now.
 type dueTick struct {
 	tick    Moment
-	skipped int // earlier ticks that the run makes up for
+	skipped int    // earlier ticks that the run makes up for
+	first   Moment // the earliest of those; zero or tick if there are none
 }
 
 // tickTimer checks the next tick. It is never stopped: a timer of an earlier generation is ignored.
@@ -145,8 +146,9 @@ func (t *timetable) takeByOwnClock(ctx actor.Context) (due dueTick, ok bool) {
 	interval := t.Plan.when.interval
 	passed := now.Sub(t.at) / interval
 	last := t.at.Add(passed * interval)
+	due = dueTick{Moment(last), int(passed), Moment(t.at)}
 	t.setTick(ctx, last.Add(interval))
-	return dueTick{Moment(last), int(passed)}, true
+	return due, true
 }
 
 // skipByOwnClock leaves out the ticks of Every or Rate that have passed. Rate keeps its phase.
@@ -229,7 +231,7 @@ func (t *timetable) dueByWallClock(ctx actor.Context, m clockReading) (due dueTi
 		t.checkLater(ctx, left)
 		return dueTick{}, false
 	}
-	return dueTick{m.last, m.missed}, true
+	return dueTick{m.last, m.missed, min(m.tick, cmp.Or(t.owed.first, m.tick))}, true
 }
 
 // take takes the tick that dueByWallClock has returned.

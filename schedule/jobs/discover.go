@@ -68,6 +68,9 @@ func jobOf(e backend.NoteEntry) (name string, isBucket bool) {
 	if job.IsBucketName(e.Name, start) {
 		return start, true
 	}
+	if job.IsAllName(start) {
+		return "", false
+	}
 	if describes(e.Name, start) {
 		return start, false
 	}
@@ -75,7 +78,7 @@ func jobOf(e backend.NoteEntry) (name string, isBucket bool) {
 	summary, _ := job.ParseSummary(e.Note.Text)
 	record, _ := schedule.ParseRecord(e.Note.Text)
 	name = cmp.Or(summary.Name, record.Job, job.ParseControl(e.Note.Text).Name)
-	if !describes(e.Name, name) {
+	if !describes(e.Name, name) || job.IsAllName(name) {
 		return "", false
 	}
 	return name, false

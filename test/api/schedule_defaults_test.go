@@ -61,7 +61,7 @@ func TestDefaultDrainLeavesHalfOfTheCallersTime(t *testing.T) {
 			{nil, time.Hour, 20 * time.Second},
 			{nil, 30 * time.Second, 15 * time.Second},
 			{nil, 2 * time.Second, time.Second},
-			{nil, -time.Second, 20 * time.Second}, // as after SIGTERM
+			{nil, -time.Second, 7 * time.Second}, // as after SIGTERM
 			{[]simba.ScheduleOption{simba.Drain(25 * time.Second)}, 30 * time.Second, 25 * time.Second},
 			{[]simba.ScheduleOption{simba.Drain(0)}, 30 * time.Second, 0},
 		} {

@@ -36,9 +36,13 @@ type Launch struct {
 	killed                []string   // the programs that needed SIGKILL
 }
 
-// TickVariables returns the variables that tell the job its Tick.
-func (l *Launch) TickVariables() []string {
-	return []string{"SIMBA_TICK=" + l.Tick.Time.Format(time.RFC3339Nano), fmt.Sprint("SIMBA_ATTEMPT=", l.Tick.Attempt)}
+// TickVariables returns the variables that tell a command what its run is for.
+func TickVariables(tick simba.Tick) []string {
+	return []string{
+		"SIMBA_TICK=" + tick.Time.Format(time.RFC3339Nano),
+		"SIMBA_FIRST_TICK=" + tick.First.Format(time.RFC3339Nano),
+		fmt.Sprint("SIMBA_ATTEMPT=", tick.Attempt),
+	}
 }
 
 // closeStreams closes this process's copies of the streams, once the command has its own.

@@ -2,9 +2,13 @@ package cron
 
 import (
 	"context"
+	"maps"
+	"strings"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/failover"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/schedule"
 )
 
 // spreadMode runs each line as a schedule of a set, on any machine. Two crontabs without --name are
@@ -12,6 +16,9 @@ import (
 type spreadMode struct {
 	*Service
 	set *simba.ScheduleSet
+
+	times    failover.Times    // of the jobs in the last table, or at first in the store
+	replaces map[string]string // by job, its [schedule.Options.Replaces]
 }
 
 func (m *spreadMode) start(ctx context.Context, t *Table) (err error) {
@@ -21,6 +28,10 @@ func (m *spreadMode) start(ctx context.Context, t *Table) (err error) {
 	if err := m.Client.Subscribe(m.reportEvent); err != nil {
 		return err
 	}
+	// This comes first, because AwaitEnd removes the jobs of --failover, whose names may differ.
+	if m.times, err = failover.RecordedTimes(ctx, m.Client, t.file.Name, m.Log); err != nil {
+		return err
+	}
 	if err := failover.AwaitEnd(ctx, m.Client, t.file.Name, t.lines(nil), m.Log); err != nil {
 		return err
 	}
@@ -28,14 +39,33 @@ func (m *spreadMode) start(ctx context.Context, t *Table) (err error) {
 	return m.update(t)
 }
 
+// findReplaced finds the jobs that the new lines of t may be edits of, and whose pauses they take over.
+func (m *spreadMode) findReplaced(t *Table) {
+	removed, times, replaces := maps.Clone(m.times), failover.Times{}, map[string]string{}
+	for _, l := range t.lines(nil) {
+		delete(removed, l.SpreadName)
+		times[l.SpreadName] = l.Times
+	}
+	for name, when := range times {
+		replaces[name] = m.replaces[name] // a change of the option would restart the schedule
+		if _, isKnown := m.times[name]; !isKnown {
+			replaces[name] = strings.Join(failover.Replaced(name, when, removed), " ")
+		}
+	}
+	m.times, m.replaces = times, replaces
+}
+
 func (m *spreadMode) update(t *Table) error {
+	m.findReplaced(t)
 	var entries []simba.ScheduleEntry
 	for _, j := range t.Jobs {
 		if j.AtStart() {
 			continue
 		}
+		replaced := m.replaces[job.InSet(t.file.Name, j.Name)]
+		inheritPause := func(o *schedule.Options) { o.Replaces = replaced }
 		entries = append(entries, simba.ScheduleEntry{
-			Name: j.Name, When: j.When(), Options: j.Options.ForSchedule(),
+			Name: j.Name, When: j.When(), Options: append(j.Options.ForSchedule(), inheritPause),
 			Func: func(ctx context.Context, term *simba.Term) error {
 				tick := simba.TickOf(ctx)
 				log := m.Log.With("name", term.Name(), "tick", tick.Time, "attempt", tick.Attempt)

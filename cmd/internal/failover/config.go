@@ -40,6 +40,7 @@ type Line struct {
 // A Run is one attempt for one time of a line.
 type Run struct {
 	Tick    time.Time // when it was due
+	First   time.Time // the first time that it stands for; before Tick if earlier times share the run
 	Attempt int       // from 1
 	// Term is that of the line's lease for an exclusive line. Otherwise it is the term of the crontab
 	// in which the run was claimed, and may have ended.

@@ -71,6 +71,7 @@ type termState struct {
 	active    bool             // the term runs the lines
 	listed    []*line          // in the order of the file
 	byControl map[string]*line // the same lines, by the lease of their control
+	all       job.Control      // of [job.AllName], which pauses the lines that are new
 	due       *dueTime         // while Checking, Claiming or Leaving
 	missing   map[uint64]int   // by process, the rounds in a row in which it had no presence
 }

@@ -8,6 +8,7 @@
 //	dispatcher.go  begins and ends terms
 //	survey.go      reads the notes of the crontab, and finds processes without --failover
 //	takeover.go    continues from those notes, with this process's version of the lines
+//	replaced.go    lets a new line take over the pause of the crontab, or of a line that it replaces
 //	unloaded.go    reports the times of lines that were edited during an outage
 //	times.go       finds the next time, and drops those that are too late
 //	clock.go       handles steps of the wall clock

@@ -101,10 +101,6 @@ func (h *handback) convert(ctx context.Context, claims cronnote.Claims) error {
 			tick = job.TickText(int64(p.Tick - 1))
 		}
 		ticks[l.SpreadName] = editFunc(func(old string) string { return cmp.Or(old, tick) })
-		if l.Name != l.SpreadName && job.ParseControl(n[job.ControlName(l.Name)].Text).Pause.At(milli(now)).ID != 0 {
-			h.log.Warn("simba: the job was paused, and now runs under a new name, without the pause",
-				"name", l.Name, "new", l.SpreadName)
-		}
 		if l.Exclusive && len(r.Runners) > 0 {
 			delete(ticks, l.SpreadName) // its run holds that lease
 		}

@@ -32,6 +32,8 @@ type line struct {
 	timer   actor.Timer // for the next jitter or back-off, or nil
 	totals  totals
 
+	replacedPause job.Pause // of the line that an edit has replaced by this one
+
 	controlStale bool      // a different process may have added a retry, and the listener is reading it
 	taking       moment    // the pending time that this process is taking, or zero
 	postponed    moment    // the last time that this process has made the pending one

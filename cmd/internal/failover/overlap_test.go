@@ -1,6 +1,8 @@
 package failover
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -136,5 +138,28 @@ func TestLateResultEndsTheHoldOfALostRun(t *testing.T) {
 		a.cutOff.Store(false)
 		c.until("8m1s")
 		c.wantStarts("report 1m0s a", "report 8m0s b")
+	})
+}
+
+func TestSharedRunKnowsItsFirstTime(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		runs := make(chan string, 8)
+		line := withRetry("* * * * *")
+		line.command = func(_ context.Context, _ *machine, r Run) error {
+			runs <- fmt.Sprint(r.First.Sub(c.midnight), " to ", r.Tick.Sub(c.midnight), " #", r.Attempt)
+			switch {
+			case r.Tick.Sub(c.midnight) == time.Minute:
+				time.Sleep(3*time.Minute + time.Second)
+			case r.First != r.Tick && r.Attempt == 1:
+				return errors.New("disk full")
+			}
+			return nil
+		}
+		c.start("a", line)
+		for _, want := range []string{"1m0s to 1m0s #1", "2m0s to 4m0s #1", "2m0s to 4m0s #2", "5m0s to 5m0s #1"} {
+			if got := <-runs; got != want {
+				c.Errorf("got the run %q, want %q", got, want)
+			}
+		}
 	})
 }

@@ -79,3 +79,64 @@ func TestClockThatIsSetBackIntoAnEndedPauseSkipsNoTime(t *testing.T) {
 		c.wantStarts("report 3m0s a")
 	})
 }
+
+// withEachEdit runs a story whose edit is a reload, and one in which it comes with a different machine.
+func withEachEdit(t *testing.T, file []entry, story func(c *cluster, edit func(...entry) (machine string))) {
+	for _, isReload := range []bool{true, false} {
+		t.Run(fmt.Sprint("reload=", isReload), func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				active := c.start("a", file...)
+				c.until("10s")
+				story(c, func(edited ...entry) string {
+					if isReload {
+						active.Update(active.lines(edited...))
+					} else {
+						active.terminate()
+						active = c.start(active.name+"a", edited...)
+					}
+					return active.name
+				})
+			})
+		})
+	}
+}
+
+func TestPauseOfACrontabCoversLaterLines(t *testing.T) {
+	withEachEdit(t, []entry{minutely}, func(c *cluster, edit func(...entry) string) {
+		_, err := c.operator.PauseSet(c.Context(), "shop", jobs.PauseOptions{})
+		c.check(err)
+		machine := edit(entry{name: "remind", times: "*/2 * * * *"})
+		c.until("3m")
+		c.wantStarts()
+		c.wantJob("remind", jobs.Paused, "")
+		_, err = c.operator.ResumeSet(c.Context(), "shop", jobs.ResumeOptions{})
+		c.check(err)
+		c.until("4m10s")
+		c.wantStarts("remind 4m0s " + machine)
+		machine = edit(entry{name: "report", times: "5 * * * *"})
+		c.until("5m10s")
+		c.wantStarts("report 5m0s " + machine)
+	})
+}
+
+func TestEditedLineKeepsItsPause(t *testing.T) {
+	file := []entry{{name: "bill-0000000a", times: "* * * * *"}, {name: "remind-0000000a", times: "* * * * *"}}
+	for _, edited := range []entry{
+		{name: "bill-0000000b", times: "* * * * *"},
+		{name: "bill-0000000b", times: "0-59 * * * *"},
+		{name: "charge-0000000b", times: "* * * * *"},
+	} {
+		withEachEdit(t, file, func(c *cluster, edit func(...entry) string) {
+			c.pause("bill-0000000a", 0)
+			machine := edit(edited, entry{name: "remind-0000000b", times: "* * * * *"})
+			c.until("1m10s")
+			c.wantStarts("remind-0000000b 1m0s " + machine)
+			c.wantJob(edited.name, jobs.Paused, "")
+			_, err := c.operator.Resume(c.Context(), "shop."+edited.name, jobs.ResumeOptions{})
+			c.check(err)
+			machine = edit(edited)
+			c.until("2m10s")
+			c.wantStarts(edited.name + " 2m0s " + machine)
+		})
+	}
+}

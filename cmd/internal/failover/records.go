@@ -2,6 +2,7 @@ package failover
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
@@ -109,6 +110,7 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 	l, tick, attempt, label := started.line, started.tick, started.attempt, d.label
 	now, limit := d.Wall(), started.version.Plan.RunTimeout
+	span := time.Duration(started.span)
 	var taken cronnote.Pending
 	exclusive := l.Exclusive
 	if (exclusive || l.Plan.Jitter == 0) && started.request.ID == 0 { // no earlier time may follow this one
@@ -123,7 +125,7 @@ func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 			r.Deaths = r.Deaths.NextTick()
 		}
 		if tick >= r.Tick {
-			r.Tick, r.Attempt, r.By = tick, attempt, label
+			r.Tick, r.Span, r.Attempt, r.By = tick, span, attempt, label
 		}
 	})
 }

@@ -26,6 +26,9 @@ func (d *dispatcher) readControl(ctx actor.Context, l *line) {
 // controlRead takes a control from the listener, and ignores other messages.
 func (d *dispatcher) controlRead(ctx actor.Context, msg actor.Message) {
 	lease, control, ok := job.Followed(msg, d.term)
+	if ok && lease == job.ControlName(job.AllName(d.Name)) {
+		d.allRead(ctx, control)
+	}
 	if l := d.byControl[lease]; ok && l != nil {
 		hasWaited := d.mayLackPause(ctx)
 		l.control, l.controlStale = control, false
@@ -90,7 +93,9 @@ func (d *dispatcher) confirm(ctx actor.Context, l *line, now moment) bool {
 			r.stop(errCancelled)
 		}
 	}
+	inheritance := d.inheritance(l)
 	answer := d.controlWrite(l, nil, func(c *job.Control) {
+		inheritance.ApplyTo(c, milli(now))
 		c.Confirmed = obeyed
 		if cancels && c.StepDown.Token == token {
 			c.StepDown.Obeyed = token
@@ -136,7 +141,13 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 				Name: l.Name, Token: t.Token(), By: r.By, Request: r.ID, Tick: r.Tick, Attempt: r.Attempt,
 			})
 		}
-		d.startOrReturn(ctx, &run{line: l, term: t, tick: moment(r.Tick), attempt: r.Attempt, request: claimed})
+		next := &run{line: l, term: t, tick: moment(r.Tick), attempt: r.Attempt, request: claimed}
+		// The record has only the last time. If a later one has overtaken the retry of a line that is not
+		// exclusive, the times that have shared its run are not known any more.
+		if r.By == retryLabel && l.record.Tick == next.tick {
+			next.span = moment(l.record.Span)
+		}
+		d.startOrReturn(ctx, next)
 	}
 	d.changeControl(ctx, l, start, func(c *job.Control) {
 		r := c.Find(claimed.ID)

@@ -22,6 +22,7 @@ type run struct {
 	version Line // of the line, at the claim
 	term    *term.Term
 	tick    moment
+	span    moment // from the first time that shares the run, until tick
 	attempt int
 	request job.Request // zero for the first attempt for a time
 	late    *lateTime   // nil unless later times wait for it
@@ -126,6 +127,9 @@ func (d *dispatcher) removeRun(ctx actor.Context, r *run) {
 // serve starts the work of a line that need not wait any longer, and answers its control.
 func (d *dispatcher) serve(ctx actor.Context, l *line) {
 	stopTimer(&l.timer)
+	if l.listed {
+		d.inheritance(l).ApplyTo(&l.control, milli(d.Wall()))
+	}
 	for _, r := range l.runs {
 		if !r.started && d.mustReturn(r) {
 			r.stop(errReturned)
@@ -186,7 +190,7 @@ func (r *run) execute() error {
 		defer cancel()
 	}
 	defer r.returned.Store(true)
-	return r.version.Execute(ctx, Run{Tick: timeOf(r.tick), Attempt: r.attempt, Term: t})
+	return r.version.Execute(ctx, Run{Tick: timeOf(r.tick), First: timeOf(r.tick - r.span), Attempt: r.attempt, Term: t})
 }
 
 func (d *dispatcher) runEnded(ctx actor.Context, m runEnded) {

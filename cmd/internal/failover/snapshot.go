@@ -25,7 +25,7 @@ func (d *dispatcher) publish(l *line) {
 	s := simba.ScheduleSnapshot{
 		Name: l.Name, Status: simba.StatusLeader, Token: d.term.Token(), Running: len(r.Runners) > 0,
 		Next: timeOf(l.next), Last: timeOf(t.last), Took: t.took, Runs: t.runs, Failed: t.failed, Skipped: t.skipped,
-		Tick:        simba.Tick{Time: timeOf(r.Tick), Attempt: r.Attempt},
+		Tick:        simba.Tick{Time: timeOf(r.Tick), First: timeOf(r.FirstTick()), Attempt: r.Attempt},
 		LastSuccess: timeOf(r.Success), LastFailure: timeOf(r.Failure), Failure: r.Error,
 		Paused: l.pause(d.Wall()).ID != 0, OnRequest: l.next == never,
 	}

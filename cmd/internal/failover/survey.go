@@ -18,6 +18,7 @@ import (
 type survey struct {
 	spreaders []backend.Holder // processes without --failover; if there are any, the rest is empty
 	notes     notes
+	all       job.Control // pauses the whole crontab
 	records   map[string]cronnote.Record
 	ticks     map[string]moment // by name, the last time that such a process has started
 }
@@ -37,6 +38,12 @@ func (s store) survey(ctx context.Context, file []Line) (v *survey, err error) {
 	if v.notes, err = s.list(ctx); err != nil {
 		return v, err
 	}
+	lease := job.ControlName(job.AllName(s.name))
+	all, err := s.read(ctx, lease)
+	if err != nil {
+		return v, err
+	}
+	v.all = job.ParseControl(all[lease].Text)
 	v.records = v.notes.records(s.name)
 	names := slices.Collect(maps.Keys(v.records))
 	for _, l := range file {

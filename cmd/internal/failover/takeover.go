@@ -39,6 +39,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 	d.offset = now - moment(ctx.Now())
 	d.unlist(ctx)
 	d.loadSurvey()
+	ctx.Send(d.listener, job.Follow(job.AllName(d.Name), d.term, ctx.Self()))
 	d.resolveDoubt(ctx, d.claims, false)
 	d.correctClaims(now)
 
@@ -67,6 +68,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 		d.late.firstNew = min(d.late.firstNew, l.after(now))
 		replaced[l.next] = replaced[l.next] || last == nil
 	}
+	d.findReplaced(now)
 	// The loop serves the pending times, which must wait for the late runs in the records.
 	d.inheritLateRuns(ctx, now)
 	removedInTime := d.settleUnloaded(ctx, now, wasActive)
@@ -102,6 +104,7 @@ func (d *dispatcher) loadSurvey() {
 	for _, l := range d.file {
 		d.line(l.Name)
 	}
+	d.all = d.survey.all
 	for name, l := range d.lines {
 		runs, control := job.RunsName(name), job.ControlName(name)
 		l.record = cronnote.ParseRecord(d.writer.learn(runs, d.survey.notes[runs]))
@@ -129,6 +132,7 @@ func (d *dispatcher) list(ctx actor.Context, version Line) *line {
 // unlist undoes list for all lines, and returns them.
 func (d *dispatcher) unlist(ctx actor.Context) []*line {
 	former := d.listed
+	ctx.Send(d.listener, job.Unfollow(job.AllName(d.Name), d.term, ctx.Self()))
 	for _, l := range former {
 		l.listed = false
 		ctx.Send(d.listener, job.Unfollow(l.Name, d.term, ctx.Self()))
@@ -181,11 +185,7 @@ func (d *dispatcher) reconcile(ctx actor.Context, l *line, now moment, covered b
 	case wasListed && was.RetryAt != 0:
 		d.notify(l, "the retry for %s is given up, because the crontab was switched to --failover", format(was.Tick))
 	}
-	switch {
-	case wasListed && !l.listed && l.pause(now).ID != 0:
-		d.notify(l, "the removed job was paused; if its line was only edited, "+
-			"it now runs under a new name, without the pause")
-	case wasListed && l.listed && was.Zone != l.Zone && was.Failover && !l.isFrequency():
+	if wasListed && l.listed && was.Zone != l.Zone && was.Failover && !l.isFrequency() {
 		d.notify(l, "the time zone has changed from %s to %s, so today's run may be repeated or left out; "+
 			"give all machines the same --tz", was.Zone, l.Zone)
 	}

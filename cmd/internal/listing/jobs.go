@@ -116,6 +116,9 @@ func details(j jobs.Job, routine bool) (lines []string) {
 	if j.Reason != "" && (routine || !isRoutine) && isNews {
 		lines = append(lines, string(j.State)+": "+Printable(j.Reason))
 	}
+	if j.Conflict != "" && j.State != jobs.Conflict {
+		lines = append(lines, string(jobs.Conflict)+": "+Printable(j.Conflict))
+	}
 	unresolved := j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess)
 	if unresolved && j.Error != "" && j.Kind != jobs.KindGroup { // a group has the error of a partition
 		lines = append(lines, failure(j))

@@ -45,6 +45,7 @@ type Schedule struct {
 	Permits       actor.Ref                          // of the process; needed if the plan has a limit
 	LastOutage    *atomic.Int64                      // of the process
 	Memory        *schedule.Memory                   // of a partition; otherwise nil
+	Backlog       *schedule.Backlog                  // of the process
 	IsClosing     func() bool                        // reports whether the client has begun to close
 	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
 	// That of a partition always does, because its group decides where it runs.
@@ -138,14 +139,17 @@ func (e Election) spawnSchedule() actor.Ref {
 		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label, ExtendedNotes: s.ExtendedNotes,
 		Reporters: s.Reporters, Budget: s.Budget, LastOutage: s.LastOutage, IsPartition: e.GroupGate != nil,
 		Permits: s.Permits, IsClosing: s.IsClosing, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
-		OthersWaitUntil: othersWaitUntil, Loss: loss, Memory: s.Memory, ShortenDrain: e.ShortenDrain,
+		OthersWaitUntil: othersWaitUntil, Loss: loss, Memory: s.Memory, Backlog: s.Backlog,
 	}))
 }
 
 func (e Election) operatorGate() *job.Gate {
-	return &job.Gate{GateConfig: job.GateConfig{
+	gate := &job.Gate{GateConfig: job.GateConfig{
 		Env: e.Env, Name: e.Name, Group: e.Group, Listener: e.Operators.Listener, Wall: e.Operators.Wall,
 		View: e.View, Events: e.Sink, HasTask: e.HasTask, Scheduled: e.Schedule != nil,
-		InSet: e.Set != nil,
 	}}
+	if e.Set != nil {
+		gate.Set, gate.Replaces = e.Schedule.Plan.Set, strings.Fields(e.Schedule.Plan.Replaces)
+	}
+	return gate
 }

@@ -50,6 +50,11 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 			"name", e.Name, "token", e.Token, "tick", at(e.Tick))
 	case observe.RunDraining:
 		l.runDraining(r.Kind, e)
+	case observe.DrainEnded:
+		l.drainEnded(e)
+	case observe.RunLate:
+		l.log.Info("simba: a run of a schedule begins late",
+			"name", e.Name, "token", e.Token, "tick", at(e.Tick), "late", e.Late.Round(time.Second))
 	case observe.RunOverdue:
 		l.log.Error("simba: a run of a schedule ignores its timeout, and no other run starts until it returns, unless the leader changes",
 			"name", e.Name, "token", e.Token, "took", e.Took.Round(time.Millisecond))
@@ -62,6 +67,10 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 	case observe.ScheduleStalled:
 		l.log.Error("simba: a schedule has no next tick and does not run; check its times and this machine's clock",
 			"name", e.Name, "token", e.Token)
+	case observe.TimesDiffer:
+		l.log.Warn("simba: the leader of a schedule has different times, so those of this process get no runs",
+			"name", e.Name, "times", e.Own, "leader_times", e.Leader,
+			"advice", "give all replicas the same times and zone; if a different service has a job of this name, give each a namespace in its URL")
 	case observe.CronAmbiguous:
 		l.log.Warn("simba: dialects of cron disagree about this expression",
 			"name", e.Name, "schedule", e.When, "reading", e.Reading)
@@ -126,6 +135,14 @@ func (l *eventLog) runDraining(kind observe.Kind, e observe.RunDraining) {
 		detail = slog.String("cause", "its set moves, edits or removes the job; Drain applies only if the set stops meanwhile")
 	}
 	l.log.Info(text, "name", e.Name, "token", e.Token, detail)
+}
+
+func (l *eventLog) drainEnded(e observe.DrainEnded) {
+	text := "simba: the drain has ended, because the run has returned"
+	if e.Cancelled {
+		text = "simba: the drain has ended, so the run is cancelled"
+	}
+	l.log.Info(text, "name", e.Name, "token", e.Token, "took", e.Took.Round(time.Millisecond))
 }
 
 // runEnded logs the result of a run, at debug level if it succeeded like the one before.

@@ -1,6 +1,7 @@
 package cronnote
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/simba-go/simba/internal/schedule"
@@ -12,6 +13,7 @@ type Pending struct {
 	Tick      schedule.Moment `json:"tick"`            // zero if the line has had none
 	NotBefore schedule.Moment `json:"at,omitempty"`    // the end of its jitter
 	Taker     uint64          `json:"taker,omitempty"` // the process that starts or drops it; 0 while it waits
+	First     schedule.Moment `json:"first,omitempty"` // the earliest time that shares its run, or 0
 }
 
 // UnmarshalJSON ignores [schedule.Record.Pending], which is stored under the same name.
@@ -41,9 +43,19 @@ func (p *Pending) Advance(next Pending) {
 // Take gives tick to a process, if it still waits.
 func (p *Pending) Take(tick schedule.Moment, process uint64) {
 	if p.Tick == tick && p.Taker == 0 {
-		*p = Pending{Tick: tick, Taker: process}
+		*p = Pending{Tick: tick, Taker: process, First: p.First}
 	}
 }
+
+// Share says that the waiting time also makes up for the times from first on.
+func (p *Pending) Share(first schedule.Moment) {
+	if p.Waits() && first < p.FirstTick() {
+		p.First = first
+	}
+}
+
+// FirstTick returns the first time that the run of p stands for.
+func (p Pending) FirstTick() schedule.Moment { return cmp.Or(p.First, p.Tick) }
 
 // Return makes tick wait again, if the process still has it.
 func (p *Pending) Return(tick schedule.Moment, process uint64) {

@@ -9,8 +9,8 @@ import (
 	"github.com/simba-go/simba/internal/schedule"
 )
 
-// A job that this process does not list, and that keeps a leader, shows that the lists differ. An
-// entry with different times or options goes unnoticed.
+// A job that this process does not list, and that keeps a leader, shows that the lists differ. The
+// client's [schedule.NewComparer] finds an entry with different times; different options go unnoticed.
 
 const (
 	// longestDifference is how long lists may differ without a warning, as they do in a deployment.

@@ -1,0 +1,139 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/observe"
+)
+
+// This file has the steps by which a late tick waits for its turn in the [Backlog]. They come before
+// those of its permit and its run, so a tick that waits has not begun, and the next leader finds it due.
+
+// lateness is a schedule's part of the backlog.
+type lateness struct {
+	unknown bool   // the backlog counts this schedule as one that does not know its tick
+	tick    Moment // with which it is in the backlog, or zero
+	started bool   // that tick waits no more
+
+	notBefore actor.Instant // the end of its startDelay
+	limit     actor.Instant // it starts then in any case
+}
+
+// isOrdered reports whether the ticks have an order among jobs. Those of a rate have none, because
+// their times depend on when the job first ran.
+func (p *Plan) isOrdered() bool { return p.Durable && p.when.kind == cron }
+
+// availableSince returns from when this leader could have started a tick. Earlier ticks are late.
+func (s *schedule) availableSince() actor.Instant {
+	since := max(s.timetable.termStart, s.timetable.delayEnd)
+	if s.orders.current().Term != nil {
+		since = max(since, s.orders.resumedAt)
+	}
+	return since
+}
+
+// lateBy returns how late a tick was when this leader could first take it; zero or less if it was not.
+func (s *schedule) lateBy(ctx actor.Context, tick Moment) time.Duration {
+	return s.since(ctx, tick) - ctx.Now().Sub(s.availableSince())
+}
+
+// awaitTurn reports whether a tick that is due has to wait. If so, findWork follows.
+func (s *schedule) awaitTurn(ctx actor.Context, tick Moment) bool {
+	l, now := &s.lateness, ctx.Now()
+	s.setUnknown(false)
+	if !s.Plan.isOrdered() || s.limiter.ticket != nil { // with a ticket, it has had its turn
+		return false
+	}
+	if l.tick != tick {
+		s.leaveBacklog(ctx)
+		s.joinBacklog(ctx, tick)
+	}
+	if l.tick == 0 || l.started {
+		return false
+	}
+	start := max(l.notBefore, s.Backlog.holdOf(tick))
+	if start = min(start, l.limit); now.Before(start) {
+		s.timetable.checkLater(ctx, start.Sub(now))
+		s.snapshot.Next = 0 // a set must not move the job, which would then wait anew
+		return true
+	}
+	l.started = true
+	s.Backlog.start(ctx, tick)
+	return false
+}
+
+// joinBacklog enters a tick that is late, or that would overtake a late one because that one waits.
+func (s *schedule) joinBacklog(ctx actor.Context, tick Moment) {
+	l, since := &s.lateness, s.availableSince()
+	if late := s.lateBy(ctx, tick); late > 0 {
+		// The limits keep the order too, for the ticks that reach theirs behind a long run.
+		l.notBefore, l.limit = since, since.Add(longestWait-longestStartDelay+startDelay(late))
+		if late >= leastDelayedAge {
+			l.notBefore = since.Add(startDelay(late))
+		} else if s.Backlog.hasUnknown() {
+			l.notBefore = ctx.Now().Add(findingTime)
+		}
+	} else if limit, ok := s.Backlog.limitBefore(tick); ok {
+		// With a limit of its own, each such tick could delay the next one, and so on forever.
+		l.notBefore, l.limit = since, limit.Add(turnSpacing)
+	} else {
+		return
+	}
+	l.tick, l.limit = tick, min(l.limit, ctx.Now().Add(s.spareTime(ctx, tick)/2))
+	s.Backlog.join(tick, l.limit, ctx.Self())
+}
+
+// spareTime returns for how long a tick can wait before it loses something: its own run, if the next
+// tick comes, or the time that StartWithin and RetryWithin leave it.
+func (s *schedule) spareTime(ctx actor.Context, tick Moment) time.Duration {
+	age := s.since(ctx, tick)
+	spare := min(s.Plan.timeLeft(s.Plan.StartWithin, age), s.Plan.timeLeft(s.Plan.RetryWithin, age), maxDelay)
+	if next, ok := s.Plan.Next(s.wallNow(ctx)); ok {
+		spare = min(spare, -s.since(ctx, next))
+	}
+	return spare
+}
+
+// enterRetry lets later ticks wait for the retry of a run that the downtime has interrupted. The
+// retry does not wait itself, because it has had its back-off.
+func (s *schedule) enterRetry(ctx actor.Context, tick Moment) {
+	s.leaveBacklog(ctx)
+	if s.Plan.isOrdered() && s.lateBy(ctx, tick) > 0 {
+		s.lateness.tick, s.lateness.started = tick, true
+		s.Backlog.join(tick, ctx.Now(), ctx.Self())
+		s.Backlog.start(ctx, tick)
+	}
+}
+
+// leaveBacklog says that the schedule has no late tick that others should wait for.
+func (s *schedule) leaveBacklog(ctx actor.Context) {
+	s.setUnknown(false)
+	if l := s.lateness; l.tick != 0 {
+		s.Backlog.leave(ctx, l.tick, l.started)
+	}
+	s.lateness = lateness{}
+}
+
+// setUnknown says whether the schedule may have a late tick that it has yet to find.
+func (s *schedule) setUnknown(unknown bool) {
+	switch was := s.lateness.unknown; {
+	case unknown && !was:
+		s.Backlog.addUnknown(1)
+	case was && !unknown:
+		s.Backlog.addUnknown(-1)
+	}
+	s.lateness.unknown = unknown
+}
+
+// leastReportedLateness keeps the ordinary time of a handover out of the log.
+const leastReportedLateness = time.Second
+
+// reportLateRun reports the first attempt for a tick that had no leader, or has waited for one that had none.
+func (s *schedule) reportLateRun(ctx actor.Context) {
+	r := &s.attempts.record
+	isLate := s.lateness.tick != 0 || s.Plan.Durable && s.lateBy(ctx, r.Tick) > 0
+	if late := s.attempts.age(ctx); isLate && r.Attempt == 1 && late >= leastReportedLateness {
+		s.Sink(observe.RunLate{Name: s.Name, Token: s.term.Token(), Tick: int64(r.Tick), Late: late})
+	}
+}

@@ -1,0 +1,86 @@
+package api_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/schedule/jobs"
+)
+
+func (env *testEnv) operator() *jobs.Operator {
+	return jobs.New(env.store, simba.WithClock(env.clock), simba.WithLogger(discardLogs))
+}
+
+// invoicing is a set with an hourly entry for each customer.
+type invoicing struct {
+	set     *simba.ScheduleSet
+	entries []simba.ScheduleEntry
+	runs    atomic.Int32
+}
+
+func (v *invoicing) signUp(customer string) {
+	v.entries = append(v.entries, simba.ScheduleEntry{
+		Name: customer, When: simba.Cron("0 * * * *", "UTC"),
+		Func: func(context.Context, *simba.Term) error { v.runs.Add(1); return nil },
+	})
+	must(0, v.set.Update(v.entries))
+	time.Sleep(time.Minute)
+}
+
+func TestPauseOfASetCoversLaterEntries(t *testing.T) {
+	ctx := context.Background()
+	skip := jobs.ResumeOptions{SkipMissed: true}
+	for _, c := range []struct {
+		name  string
+		lasts time.Duration
+		end   func(o *jobs.Operator, set, late string)
+		want  int32 // runs in the hour after the pause
+	}{
+		{"resumed", 0, func(o *jobs.Operator, set, _ string) { must(o.ResumeSet(ctx, set, jobs.ResumeOptions{})) }, 4},
+		{"resumed without the missed ticks", 0, func(o *jobs.Operator, set, _ string) { must(o.ResumeSet(ctx, set, skip)) }, 2},
+		{"only the new entry is resumed", 0, func(o *jobs.Operator, _, late string) { must(o.Resume(ctx, late, skip)) }, 1},
+		{"its time is over", 3*time.Hour + 10*time.Minute, func(*jobs.Operator, string, string) {}, 4},
+	} {
+		for _, set := range []string{"invoices", strings.Repeat("n", 120)} {
+			t.Run(c.name+"/"+set[:8], func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					time.Sleep(time.Minute)
+					first, operator := env.startDirect(), env.operator()
+					v := &invoicing{set: must(first.ScheduleSet(set))}
+					v.signUp("acme")
+					must(operator.PauseSet(ctx, set, jobs.PauseOptions{Reason: "wrong prices", For: c.lasts}))
+					must(0, first.Close(ctx))
+					v.set = must(env.startDirect().ScheduleSet(set)) // this process has never seen the pause
+					v.signUp("globex")
+					time.Sleep(3 * time.Hour)
+					if runs := v.runs.Load(); runs != 0 {
+						t.Errorf("%d runs during the pause", runs)
+					}
+					listed := must(operator.List(ctx))
+					isUnpaused := func(j jobs.Job) bool { return j.State != jobs.Paused || j.Pause.Reason != "wrong prices" }
+					if len(listed) != 2 || slices.ContainsFunc(listed, isUnpaused) {
+						t.Errorf("got %+v, want two paused jobs", listed)
+					}
+					c.end(operator, set, set+".globex")
+					time.Sleep(time.Hour)
+					if runs := v.runs.Swap(0); runs != c.want {
+						t.Errorf("%d runs after the pause, want %d", runs, c.want)
+					}
+					if c.want == 1 {
+						return
+					}
+					v.signUp("initech")
+					time.Sleep(time.Hour)
+					if runs := v.runs.Load(); runs != 3 {
+						t.Errorf("%d runs with a customer from after the pause, want 3", runs)
+					}
+				})
+			})
+		}
+	}
+}
