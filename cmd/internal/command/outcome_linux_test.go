@@ -139,7 +139,7 @@ func checkOutcome(t *testing.T, command, flags, action string, steps []string, w
 			p.expectLine("again")
 		}
 		w.waitFor("a success", func() bool {
-			success := map[string]string{"schedule": "schedule returned", "run": "", "share": "holding the lease"}[command]
+			success := map[string]string{"schedule": "schedule returned", "run": "", "share": `running CMD again" name=x:0`}[command]
 			if command == "schedule" && !want.done {
 				success = "runs of a schedule succeed again"
 			}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
 	"github.com/simba-go/simba/internal/testkit/testtier"
@@ -203,17 +204,16 @@ func TestSharePolicies(t *testing.T) {
 	t.Parallel()
 	const script = `echo "begin $SIMBA_TOKEN"; exit `
 	for _, c := range []struct {
-		code, policy string
-		sameTerm     bool
-	}{{"9", "", false}, {"0", "stepdown", false}, {"9", "restart", true}} {
-		t.Run(c.policy+" after "+c.code, func(t *testing.T) {
+		code, flags string
+		sameTerm    bool
+	}{
+		{"0", "", true}, {"9", "", false}, {"0", "--policy stepdown", false}, {"9", "--policy restart", true},
+		{"9", "--hold-after-success", false}, {"9", "--hold-after-success --policy restart", true},
+	} {
+		t.Run(c.flags+" after "+c.code, func(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
-			var flags []string
-			if c.policy != "" {
-				flags = []string{"--policy", c.policy}
-			}
-			p := w.share("a", 1, script+c.code, flags...)
+			p := w.share("a", 1, script+c.code, strings.Fields(c.flags)...)
 			if first, second := p.beginToken(), p.beginToken(); second < first || (second == first) != c.sameTerm {
 				t.Errorf("the tokens are %d and %d", first, second)
 			}
@@ -221,17 +221,19 @@ func TestSharePolicies(t *testing.T) {
 			p.expectExit(0)
 		})
 	}
-	t.Run("after 0", func(t *testing.T) {
-		t.Parallel()
-		w := newTestEnv(t)
-		p := w.share("a", 1, script+"0", "--log-level", "info")
-		p.beginToken()
-		w.waitFor("simba to hold the partition", func() bool { return strings.Contains(p.stderr.String(), "holding the lease without CMD") })
-		w.waitFor("the warning", func() bool { return strings.Contains(p.stderr.String(), "CMD has ended by itself") })
-		p.signal(syscall.SIGTERM)
-		p.expectExit(0)
-		if got := p.readRest(); got != "" {
-			t.Errorf("CMD ran again: %q", got)
-		}
-	})
+	for _, flags := range []string{"--hold-after-success", "--hold-after-success --policy restart", "--policy hold"} {
+		t.Run(flags+" after 0", func(t *testing.T) {
+			t.Parallel()
+			w := newTestEnv(t)
+			p := w.share("a", 1, script+"0", strings.Fields(flags+" --log-level info")...)
+			p.beginToken()
+			w.waitFor("simba to hold the partition", func() bool { return strings.Contains(p.stderr.String(), "holding the lease without CMD") })
+			time.Sleep(1500 * time.Millisecond) // longer than the first back-off of a restart
+			p.signal(syscall.SIGTERM)
+			p.expectExit(0)
+			if got := p.readRest(); got != "" {
+				t.Errorf("CMD ran again: %q", got)
+			}
+		})
+	}
 }
