@@ -152,7 +152,7 @@ func startMachines(t *testing.T, program string, job form, f fault, l *ledger) *
 	work := m.serveWork(l)
 	m.script = "exec " + program + strings.TrimPrefix(strings.Replace(job.command, "WORK", work, 1), "simba")
 	check(t, os.WriteFile(m.dir+"/crontab", []byte(strings.Replace(job.crontab, "WORK", work, 1)+"\n"), 0o600))
-	m.env = []string{"PATH=" + os.Getenv("PATH"), "TZ=UTC", "GOMAXPROCS=1", "SIMBA_STORE=sqlite:leases.db"}
+	m.env = []string{"PATH=" + os.Getenv("PATH"), "TZ=UTC", "GOMAXPROCS=1", "SIMBA_STORE=sqlite:" + m.dir + "/leases.db"}
 	if !*fullTimes && (f == crash || f == outage) {
 		m.env = append(m.env, "SIMBA_LEASE=6s")
 	}

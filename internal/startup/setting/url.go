@@ -1,7 +1,9 @@
 package setting
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,4 +49,21 @@ func expandHome(path string) string {
 		return path
 	}
 	return filepath.Clean(home) + path[1:]
+}
+
+// MissingRelativeFile returns the full path of the SQLite file that a result of [StoreURL] names, if
+// its path is relative and the file does not exist.
+func MissingRelativeFile(url string) (full string, ok bool) {
+	path, ok := sqlitePath(url)
+	if isInvalid := path == "" || path == ":memory:" || strings.Contains(path, "?"); !ok || isInvalid {
+		return "", false // the store says what is wrong
+	}
+	if os.IsPathSeparator(path[0]) || filepath.IsAbs(path) {
+		return "", false
+	}
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return "", false
+	}
+	full, err := filepath.Abs(path)
+	return full, err == nil
 }
