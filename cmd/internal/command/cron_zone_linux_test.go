@@ -48,7 +48,30 @@ func TestCronWarnsOfADateInADifferentZone(t *testing.T) {
 	w.env = append(w.env, "TZ=UTC")
 	w.writeFile("crontab", "@never date +\\%F\n")
 	const warning = "write CRON_TZ=Asia/Tokyo and TZ=Asia/Tokyo"
-	flags := []string{"--tz", "Asia/Tokyo", "--keep-env", "TZ"}
+	flags := []string{"--tz", "Asia/Tokyo"}
 	wantParts(t, "--check", w.mustRun(append([]string{"cron", "--check", "crontab"}, flags...)...), warning)
 	w.waitForLog(w.startCron(flags...), warning)
+}
+
+func TestCronPassesItsZoneOn(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{"", "--failover"} {
+		w := newTestEnv(t)
+		w.env = append(w.env, "TZ=Asia/Tokyo")
+		w.writeFile("crontab", "@every 1s echo $TZ >"+w.path("own")+"\nTZ=Europe/Berlin\n@every 1s echo $TZ >"+w.path("file")+"\n")
+		p := w.startCron(strings.Fields(flags)...)
+		for name, want := range map[string]string{"own": "Asia/Tokyo\n", "file": "Europe/Berlin\n"} {
+			var got []byte
+			w.waitFor("the job", func() bool {
+				got, _ = os.ReadFile(w.path(name))
+				return len(got) > 0
+			})
+			if string(got) != want {
+				t.Errorf("%q: a job has TZ=%q, want %q", flags, got, want)
+			}
+		}
+		if log := p.stderr.String(); strings.Contains(log, "--keep-env") {
+			t.Errorf("%q: simba warns of a variable that the jobs get: %s", flags, log)
+		}
+	}
 }

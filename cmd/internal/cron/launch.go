@@ -83,7 +83,8 @@ func (t *Table) launchOf(j *crontab.Job) (*Launch, error) {
 // launchAs is like launchOf, but checks neither the account nor the folder.
 func (t *Table) launchAs(a *account, j *crontab.Job) *Launch {
 	variables := map[string]string{"HOME": a.home, "PATH": defaultPath}
-	for _, name := range t.file.KeepEnv {
+	// In a container, TZ is the machine's zone. Without it, a dump at 00:30 would get yesterday's date.
+	for _, name := range append([]string{"TZ"}, t.file.KeepEnv...) {
 		if value, ok := os.LookupEnv(name); ok {
 			variables[name] = value
 		}

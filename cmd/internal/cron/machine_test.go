@@ -13,6 +13,8 @@ import (
 func TestEnvironmentAndFolder(t *testing.T) {
 	t.Setenv("KEPT", "1")
 	t.Setenv("SIMBA_STORE", "postgres://app:hunter2@db")
+	t.Setenv("TZ", "")
+	os.Unsetenv("TZ") // the jobs would get it
 	file, home := newFile(t), t.TempDir()
 	for _, c := range []struct{ variables, home, keep, dir, env string }{
 		{"", home, "", home, "HOME=~ LOGNAME=ann PATH=/usr/bin:/bin SHELL=/bin/sh"},

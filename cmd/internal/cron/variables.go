@@ -25,8 +25,8 @@ func (t *Table) checkVariables(j *crontab.Job) {
 	}
 }
 
-// alwaysSet are the variables that each job gets from simba or from its shell.
-var alwaysSet = strings.Fields("HOME PATH SHELL LOGNAME PWD OLDPWD SHLVL _")
+// alwaysSet are the variables that each job gets from its shell, or from simba if that has them.
+var alwaysSet = strings.Fields("HOME PATH SHELL LOGNAME TZ PWD OLDPWD SHLVL _")
 
 func (t *Table) hasVariable(j *crontab.Job, name string) bool {
 	_, inFile := j.Variables[name]

@@ -74,7 +74,7 @@ func readsLocalDate(j *crontab.Job) bool {
 
 // zoneOfJobs returns the zone of a job for which the file sets no TZ, or nil if that is unknown.
 func (f *File) zoneOfJobs() *time.Location {
-	if tz, ok := os.LookupEnv("TZ"); ok && slices.Contains(f.KeepEnv, "TZ") {
+	if tz, ok := os.LookupEnv("TZ"); ok {
 		zone, _ := time.LoadLocation(strings.TrimPrefix(tz, ":")) // it may be a path or a rule
 		return zone
 	}

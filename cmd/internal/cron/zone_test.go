@@ -17,17 +17,17 @@ func TestWarningAboutTheZoneOfDate(t *testing.T) {
 	}
 	const dump = `@daily dump >shop-$(date +\%F).sql`
 	for _, c := range []struct {
-		text, times, machine, keptTZ string
-		want                         int
+		text, times, machine, ownTZ string
+		want                        int
 	}{
 		{text: dump, times: "Asia/Tokyo", want: 1},
 		{text: dump, times: "Europe/London", want: 1},
 		{text: dump, times: "UTC"},
 		{text: dump, times: "UTC", machine: tokyo, want: 1},
 		{text: dump, times: "Asia/Tokyo", machine: tokyo},
-		{text: dump, times: "Asia/Tokyo", keptTZ: "Asia/Tokyo"},
-		{text: dump, times: "Asia/Tokyo", machine: tokyo, keptTZ: "UTC", want: 1},
-		{text: dump, times: "Asia/Tokyo", keptTZ: "JST-9"},
+		{text: dump, times: "Asia/Tokyo", ownTZ: "Asia/Tokyo"},
+		{text: dump, times: "Asia/Tokyo", machine: tokyo, ownTZ: "UTC", want: 1},
+		{text: dump, times: "Asia/Tokyo", ownTZ: "JST-9"},
 		{text: dump + "\n@daily date\nCRON_TZ=Europe/Berlin\n@daily echo `/bin/date`", times: "Asia/Tokyo", want: 2},
 		{text: "CRON_TZ=Asia/Tokyo\nTZ=Asia/Tokyo\n" + dump, times: "UTC"},
 		{text: "CRON_TZ=Asia/Tokyo\nTZ=UTC\n" + dump, times: "UTC"},
@@ -42,14 +42,14 @@ func TestWarningAboutTheZoneOfDate(t *testing.T) {
 		{text: `@daily if true; then /usr/bin/date >f; fi`, times: "Asia/Tokyo", want: 1},
 		{text: "@reboot date", times: "Asia/Tokyo"},
 	} {
-		t.Setenv("TZ", c.keptTZ)
+		t.Setenv("TZ", c.ownTZ)
+		if c.ownTZ == "" {
+			os.Unsetenv("TZ")
+		}
 		file := newFile(t)
 		file.Zone, file.zoneFile = func() (string, error) { return c.times, nil }, c.machine
 		if c.machine == "" {
 			file.zoneFile = tokyo + ".missing"
-		}
-		if c.keptTZ != "" {
-			file.KeepEnv = []string{"TZ"}
 		}
 		if got := fmt.Sprint(file.Load([]byte(c.text)).Warnings); strings.Count(got, " and TZ=") != c.want {
 			t.Errorf("%+v: got %s", c, got)
