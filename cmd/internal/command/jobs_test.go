@@ -32,8 +32,8 @@ func TestOnceRunsUntilSuccess(t *testing.T) {
 	stopped.expectExit(143)
 	w.expect(t, 0, "a b", "once", "x", "--key", "a b", "--", "printenv", "SIMBA_KEY")
 	w.expect(t, 0, "", "once", "x", "--key", "a b", "--", "echo", "again")
-	w.expect(t, 0, "first", "once", "x", "--per", "2400000h", "--", "echo", "first")
-	w.expect(t, 3, "", "once", "x", "--per", "100000d", "--skipped-code", "3", "--", "echo", "again")
+	w.expect(t, 0, "first", "once", "x", "--per", "2400000h", "--tz", "UTC", "--", "echo", "first")
+	w.expect(t, 3, "", "once", "x", "--per", "100000d", "--tz", "UTC", "--skipped-code", "3", "--", "echo", "again")
 	for _, flags := range []string{"", "--key=", "--key a --per 1h", "--per 1ms", "--key a --tz UTC", "--per 1d --period-start Sat", "--per 1d --period-start 25:00", "--per 24h --tz Local"} {
 		w.expect(t, 64, "", strings.Fields("once x "+flags+" -- true")...)
 	}
@@ -186,7 +186,7 @@ func TestCheckpointOfAnUnusedName(t *testing.T) {
 func TestOperatorFindsTheKeyOfAPeriod(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	once := strings.Fields("once x --per 100000d -- printenv SIMBA_KEY")
+	once := strings.Fields("once x --per 100000d --tz UTC -- printenv SIMBA_KEY")
 	key := strings.TrimSpace(w.mustRun(once...))
 	if got := w.mustRun("jobs", "x"); !strings.Contains(got, "--per: "+key) {
 		t.Errorf("got %q, want the key %q", got, key)

@@ -26,12 +26,12 @@ func TestHowLongOnceKeepsAKey(t *testing.T) {
 	}{
 		{flags: "--key k"},
 		{flags: "--key k --keep 3d", want: 3 * day},
-		{flags: "--per 1d", want: 100 * day},
-		{flags: "--per 1d --period-start 1s", want: 100 * day},
-		{flags: "--per 1d --keep 2d", want: 2 * day},
-		{flags: "--per 5w", want: 500 * week},
-		{flags: "--per 6w"}, // 100 periods exceed the longest lifetime
-		{flags: "--per 1d", basic: true},
+		{flags: "--per 1d --tz UTC", want: 100 * day},
+		{flags: "--per 1d --tz UTC --period-start 1s", want: 100 * day},
+		{flags: "--per 1d --tz UTC --keep 2d", want: 2 * day},
+		{flags: "--per 5w --tz UTC", want: 500 * week},
+		{flags: "--per 6w --tz UTC"}, // 100 periods exceed the longest lifetime
+		{flags: "--per 1d --tz UTC", basic: true},
 	} {
 		t.Run(test.flags, func(t *testing.T) {
 			e := newLocalEnv(t)

@@ -34,7 +34,7 @@ func TestTimeoutOfOnceIsShorterThanACall(t *testing.T) {
 		e.expect(line+"--key complete --skipped-code 3 -- true", 3)
 		begun := time.Now()
 		e.expect(line+"--key taken -- true", 75, held)
-		e.expect(line+"--per 1d --period-start 01:00 -- true", 75, held)
+		e.expect(line+"--per 1d --tz UTC --period-start 01:00 -- true", 75, held)
 		if took := time.Since(begun); took > time.Second {
 			e.t.Errorf("two calls for a taken key took %v", took)
 		}

@@ -41,7 +41,7 @@ func TestLimitOfAnOutageAtTheStart(t *testing.T) {
 		e.fail("Connect", errRefused)
 		for line, limit := range map[string]time.Duration{
 			"run x": connectTimeout, "once x --key k": connectTimeout, "lock x --timeout 0s": connectTimeout,
-			"once x --per 1d --timeout 2m": 2 * time.Minute, "lock x --timeout 3s --skipped-code 0": 3 * time.Second,
+			"once x --per 1d --tz UTC --timeout 2m": 2 * time.Minute, "lock x --timeout 3s --skipped-code 0": 3 * time.Second,
 		} {
 			e.expectAfter(limit, line+" -- true", 69, triesAgain, "! simba: …refused")
 		}

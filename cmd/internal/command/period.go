@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/schedule/durations"
+	"github.com/simba-go/simba/internal/schedule/localzone"
 )
 
 const (
@@ -66,6 +67,13 @@ func periodKey(now time.Time, period, offset time.Duration) string {
 		start = start.Add(now.Sub(wallClock(now)))
 	}
 	return job.PeriodKey(start, period)
+}
+
+// needsZone reports whether periods in UTC would not fit the times of this machine's cron. In London,
+// a line at midnight would run twice on one day of UTC each spring, and lose the second run. A change
+// of the clocks does not move periods of up to an hour.
+func needsZone(period time.Duration) bool {
+	return period > time.Hour && !localzone.SameClock(time.Local, time.UTC, time.Now())
 }
 
 // periodLead returns how long before its start a period gets its key.

@@ -67,7 +67,7 @@ func TestAddingPeriodStartRepeatsNoRun(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		oldLine(e, errBoom)
 		expectEqual(e.t, "after a failure of the old line", runs(e, line), true)
-		expectEqual(e.t, "after a failure of the new line", runs(e, "once x --per 24h"), true)
+		expectEqual(e.t, "after a failure of the new line", runs(e, "once x --per 24h --tz UTC"), true)
 	})
 	inVirtualTime(t, func(e *localEnv) {
 		oldLine(e, nil)
@@ -83,7 +83,7 @@ func TestPeriodStartCompletesThePlainKey(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	// The period is so long that the test never crosses its end.
-	const old = "once x --per 5200w -- echo ran"
+	const old = "once x --per 5200w --tz UTC -- echo ran"
 	changed := strings.Replace(old, "--", "--period-start 1h --", 1)
 	expectEqual(t, "the new line", w.mustRun(strings.Fields(changed)...), "ran\n")
 	expectEqual(t, "the new line again", w.mustRun(strings.Fields(changed)...), "")

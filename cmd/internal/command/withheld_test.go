@@ -12,7 +12,7 @@ var commandsWithTimeouts = []string{
 	"lock x --timeout 0s", "lock x --timeout 20s", "lock x --timeout 0s --skipped-code 0",
 	"lock x --timeout 0s --limit 2", "lock x --timeout 20s --limit 2",
 	"lock x --timeout 0s --shared", "lock x --timeout 1ms --exclusive",
-	"once x --key k --timeout 20s", "once x --per 1d --timeout 1s",
+	"once x --key k --timeout 20s", "once x --per 1d --tz UTC --timeout 1s",
 }
 
 func TestCommandsWaitWhileLeasesAreWithheld(t *testing.T) {
