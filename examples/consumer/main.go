@@ -72,6 +72,7 @@ func run(delay time.Duration) error {
 		return err
 	}
 	<-ctx.Done()
+	signal.Reset(os.Interrupt) // a second Ctrl-C does not wait for running work
 	return nil
 }
 

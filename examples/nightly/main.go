@@ -39,6 +39,7 @@ func run() error {
 		return err
 	}
 	<-ctx.Done()
+	signal.Reset(os.Interrupt) // a second Ctrl-C does not wait for running work
 	return nil
 }
 

@@ -50,6 +50,7 @@ func run(when simba.When) error {
 	}
 	fmt.Println("process", os.Getpid())
 	<-ctx.Done()
+	signal.Reset(os.Interrupt) // a second Ctrl-C does not wait for running work
 	return nil
 }
 

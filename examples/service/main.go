@@ -72,6 +72,7 @@ func run(address, pageAddress string) error {
 	routes.Store(mux)
 	fmt.Printf("status page at http://%s\n", pageListener.Addr())
 	<-ctx.Done()
+	signal.Reset(os.Interrupt) // a second Ctrl-C does not wait for running work
 	return nil
 }
 

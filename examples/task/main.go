@@ -65,6 +65,7 @@ func run(dir string) (err error) {
 	}
 	out.Printf("process %d takes part in %s", os.Getpid(), dir)
 	<-ctx.Done()
+	signal.Reset(os.Interrupt) // a second Ctrl-C does not wait for running work
 	return nil
 }
 

@@ -36,6 +36,7 @@ func run() error {
 	}
 	log.Print("started as process ", os.Getpid())
 	<-ctx.Done()
+	signal.Reset(os.Interrupt) // a second Ctrl-C does not wait for running work
 	return nil
 }
 

@@ -49,6 +49,7 @@ func run(address string) error {
 	case err := <-failed:
 		return err
 	case <-ctx.Done():
+		signal.Reset(os.Interrupt)                   // a second Ctrl-C does not wait for running work
 		return server.Shutdown(context.Background()) // answers the current requests before Close
 	}
 }
