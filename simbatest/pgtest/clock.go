@@ -16,12 +16,6 @@ func RealTime() Option {
 	return func(s *Server) { s.isVirtual = false }
 }
 
-// VirtualTime overrides an earlier [RealTime], such as one among the options that several tests
-// share. The package's documentation says which clocks follow virtual time.
-func VirtualTime() Option {
-	return func(s *Server) { s.isVirtual = true }
-}
-
 // Each statement passes the relay or the proxy, which put this schema before the name of each
 // clock. A search path could not do that, because CURRENT_TIMESTAMP is a keyword.
 const clockSchema = "pgtest_clock"

@@ -104,12 +104,8 @@ func TestRealClockEndsACheckInVirtualTime(t *testing.T) {
 	}
 }
 
-func TestLaterOptionChoosesTheClock(t *testing.T) {
-	const sql = "SELECT timeofday()"
-	t.Run("real", checkStatement("", sql, pgtest.VirtualTime(), pgtest.RealTime()))
-	t.Run("virtual", func(t *testing.T) {
-		wantFailure(t, 1, checkStatement("", sql, pgtest.RealTime(), pgtest.VirtualTime()), "reads the server's real clock")
-	})
+func TestRealTimeAllowsTheRealClock(t *testing.T) {
+	checkStatement("", "SELECT timeofday()", pgtest.RealTime())(t)
 }
 
 func TestSummaryNamesRealTime(t *testing.T) {

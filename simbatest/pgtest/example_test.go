@@ -75,14 +75,6 @@ func ExampleRealTime() {
 	}
 }
 
-// This test needs holds that expire, although the options that all tests share have RealTime.
-func ExampleVirtualTime() {
-	_ = func(t *testing.T, shared []pgtest.Option) *pgtest.Server {
-		migrate := script("CREATE TABLE holds (seat int, expires timestamptz DEFAULT now() + interval '1 minute')")
-		return pgtest.New(t, os.Getenv("TEST_DATABASE_URL"), migrate, append(shared, pgtest.VirtualTime())...)
-	}
-}
-
 // In real time too, the check ends if Reset cannot restore a table, or if the service writes through
 // db.Conn.
 func ExampleStrict() {
