@@ -2,8 +2,8 @@ package kubernetes
 
 import (
 	"bytes"
-	"crypto/x509"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"sync"
 
@@ -21,31 +21,34 @@ type podTransport struct {
 	caFile string
 
 	mu           sync.Mutex
-	certificates []byte          // the last valid content of the file
-	trusting     *http.Transport // trusts these
+	certificates []byte          // the last content of the file
+	trusting     *http.Transport // trusts the last valid content
 }
 
 // current returns a transport for the CAs in the file. If the file is missing or invalid, it
 // returns the last transport, and an error only if there is none.
 func (t *podTransport) current() (*http.Transport, error) {
-	certificates, err := pemfile.Read(t.caFile)
+	file, err := pemfile.Read(t.caFile)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err == nil && !bytes.Equal(certificates, t.certificates) {
-		if roots := x509.NewCertPool(); roots.AppendCertsFromPEM(certificates) {
+	if err == nil && (t.trusting == nil || !bytes.Equal(file.Text, t.certificates)) {
+		switch roots, invalid := file.Pool(); {
+		case invalid == nil:
 			if t.trusting != nil {
 				t.trusting.CloseIdleConnections()
 			}
-			t.certificates, t.trusting = certificates, newTransport(roots)
+			t.trusting = newTransport(roots)
+		case t.trusting == nil:
+			return nil, invalid
+		default:
+			slog.Warn("simba: kubernetes: the earlier CAs stay in use", "err", invalid)
 		}
+		t.certificates = file.Text
 	}
-	switch {
-	case t.trusting != nil:
-		return t.trusting, nil
-	case err != nil:
+	if t.trusting == nil {
 		return nil, fmt.Errorf("the pod has no service account: %w; set automountServiceAccountToken: true", err)
 	}
-	return nil, fmt.Errorf("%s has no certificate", t.caFile)
+	return t.trusting, nil
 }
 
 // RoundTrip implements [http.RoundTripper].

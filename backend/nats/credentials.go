@@ -10,9 +10,9 @@ import (
 // login reads the file again.
 func userCredentials(path string) nats.Option {
 	read := func() (login nats.Options, err error) {
-		text, err := pemfile.Read(path)
+		file, err := pemfile.Read(path)
 		if err == nil {
-			err = nats.UserCredentialBytes(text)(&login)
+			err = nats.UserCredentialBytes(file.Text)(&login)
 		}
 		return login, err
 	}

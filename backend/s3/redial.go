@@ -4,11 +4,14 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net/http"
 	"sync/atomic"
 
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/simba-go/simba/backend/internal/pemfile"
 )
 
 // redialer starts a new pool of connections after a request has timed out. Otherwise each idle
@@ -42,7 +45,11 @@ func (r *redialer) Do(request *http.Request) (*http.Response, error) {
 		r.pool.CompareAndSwap(pool, pool.WithTransportOptions()) // a copy without connections
 	}
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted && r.caFile != "" {
-		r.pool.CompareAndSwap(pool, pool.WithTransportOptions(trustFile(r.caFile)))
+		roots, fileErr := pemfile.CAs(r.caFile)
+		if fileErr != nil {
+			return response, fmt.Errorf("%w; the earlier CAs stay in use: %v", err, fileErr)
+		}
+		r.pool.CompareAndSwap(pool, pool.WithTransportOptions(trust(roots)))
 	}
 	return response, err
 }

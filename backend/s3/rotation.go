@@ -13,8 +13,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
-
-	"github.com/simba-go/simba/backend/internal/pemfile"
 )
 
 // fileCredentials follows changes of the keys in the files of ~/.aws, which the library reads only
@@ -69,15 +67,10 @@ func stampOf(file string) string {
 	return fmt.Sprintln(info.ModTime().UnixNano(), info.Size())
 }
 
-// trustFile makes a transport trust the CAs that a file has now, if it has any.
-func trustFile(file string) func(*http.Transport) {
-	certificates, _ := pemfile.Read(file)
-	roots := x509.NewCertPool()
-	found := roots.AppendCertsFromPEM(certificates)
+// trust makes a transport trust roots.
+func trust(roots *x509.CertPool) func(*http.Transport) {
 	return func(t *http.Transport) {
-		if found {
-			t.TLSClientConfig = cmp.Or(t.TLSClientConfig.Clone(), &tls.Config{})
-			t.TLSClientConfig.RootCAs = roots
-		}
+		t.TLSClientConfig = cmp.Or(t.TLSClientConfig.Clone(), &tls.Config{})
+		t.TLSClientConfig.RootCAs = roots
 	}
 }
