@@ -9,12 +9,15 @@ import (
 	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
+// parameterNames are the parameters of a URL.
+var parameterNames = []string{"tls", "ca", "cert", "key", maxlease.Parameter}
+
 // defaultPort is the port on which members accept clients.
 const defaultPort = "2379"
 
 // parseURL parses a URL. Errors contain no part of it that could be a password.
 func parseURL(url string) (endpoints []string, options Options, err error) {
-	u, err := hosturl.Parse(url, "etcd://HOST:2379,HOST:2379/NAMESPACE", "tls", "ca", "cert", "key", maxlease.Parameter)
+	u, err := hosturl.Parse(url, "etcd://HOST:2379,HOST:2379/NAMESPACE", parameterNames...)
 	if err == nil {
 		options, err = optionsOf(u)
 	}

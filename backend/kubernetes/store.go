@@ -24,6 +24,9 @@ import (
 	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
+// parameterNames are the parameters of a URL.
+var parameterNames = []string{"server", maxlease.Parameter}
+
 // ErrURL is the error for a URL or an option that is invalid.
 var ErrURL = backend.NewError(backend.ErrURL, "invalid configuration")
 
@@ -69,7 +72,7 @@ func parseURL(url string) (Options, error) {
 		return Options{}, fmt.Errorf("%w: want kubernetes:NAMESPACE", ErrURL)
 	}
 	namespace, query, _ := strings.Cut(rest, "?")
-	parameters, err := hosturl.ParseParameters(query, "server", maxlease.Parameter)
+	parameters, err := hosturl.ParseParameters(query, parameterNames...)
 	options := Options{Namespace: namespace, Server: parameters.Get("server")}
 	if err == nil {
 		options.MaxLease, err = parameters.MaxLease()

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/simba-go/simba/backend/internal/durability"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
@@ -59,4 +61,23 @@ func parseWithParameters(name, query string) (*mysql.Config, error) {
 	}
 	config.User, config.Passwd = cmp.Or(config.User, login["user"]), cmp.Or(config.Passwd, login["password"])
 	return config, demand.apply(config)
+}
+
+// serverVariable matches the usual variables that the driver passes to the server without knowing them.
+var serverVariable = regexp.MustCompile(`(?i)^(?:autocommit|sql_mode|time_zone|(?:transaction|tx)_isolation|[a-z_]+_timeout)$`)
+
+// isParameter reports whether the driver, the server or this package knows a parameter.
+func isParameter(name string) bool {
+	switch {
+	case name == durability.Parameter, serverVariable.MatchString(name):
+		return true
+	case sqlstore.AboutTLS(name):
+		return sqlstore.IsTLSName(name)
+	}
+	config, err := parseWithParameters("tcp(db)/", name+"=1")
+	if err != nil { // the driver has checked the value
+		return true
+	}
+	_, isPassedOn := config.Params[name]
+	return !isPassedOn
 }

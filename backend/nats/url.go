@@ -19,6 +19,9 @@ import (
 	"github.com/simba-go/simba/backend/internal/pemfile"
 )
 
+// parameterNames are the parameters of a URL.
+var parameterNames = []string{"bucket", "replicas", maxlease.Parameter, durability.Parameter, "creds", "tls", "ca", "cert", "key"}
+
 // parseURL splits a URL into the servers with the user, in the form of package nats, and the options. Errors contain no part of the URL
 // that could be a password.
 func parseURL(url string) (servers string, connect []nats.Option, options Options, err error) {
@@ -26,7 +29,7 @@ func parseURL(url string) (servers string, connect []nats.Option, options Option
 	if servers, err = parseServers(url); err != nil {
 		return "", nil, options, err
 	}
-	parameters, err := hosturl.ParseParameters(query, "bucket", "replicas", maxlease.Parameter, durability.Parameter, "creds", "tls", "ca", "cert", "key")
+	parameters, err := hosturl.ParseParameters(query, parameterNames...)
 	if err != nil {
 		return "", nil, options, err
 	}

@@ -8,9 +8,10 @@ import (
 
 func init() {
 	registry.Register(registry.Scheme{
-		Names:   []string{"postgres", "postgresql"},
-		Usage:   "postgres://HOST/DATABASE",
-		Open:    func(ctx context.Context, url string) (registry.Store, error) { return OpenURL(ctx, url) },
-		Migrate: MigrateURL,
+		Names:       []string{"postgres", "postgresql"},
+		Usage:       "postgres://HOST/DATABASE",
+		Open:        func(ctx context.Context, url string) (registry.Store, error) { return OpenURL(ctx, url) },
+		Migrate:     MigrateURL,
+		IsParameter: isParameter,
 	})
 }

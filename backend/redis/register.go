@@ -8,9 +8,10 @@ import (
 
 func init() {
 	registry.Register(registry.Scheme{
-		Names:   []string{"redis", "rediss", "valkey", "valkeys"},
-		Usage:   "redis[s]://HOST:PORT",
-		Open:    func(ctx context.Context, url string) (registry.Store, error) { return Open(ctx, url) },
-		Migrate: MigrateURL,
+		Names:       []string{"redis", "rediss", "valkey", "valkeys"},
+		Usage:       "redis[s]://HOST:PORT",
+		Open:        func(ctx context.Context, url string) (registry.Store, error) { return Open(ctx, url) },
+		Migrate:     MigrateURL,
+		IsParameter: isParameter,
 	})
 }

@@ -14,6 +14,9 @@ import (
 // tlsInValue matches a query in which a parameter about TLS follows a second question mark.
 var tlsInValue = regexp.MustCompile(`(?i)\?\w*(ssl|tls)\w*=`)
 
+// aboutTLS matches the name of a parameter that may demand encryption.
+var aboutTLS = regexp.MustCompile(`(?i)ssl|tls`)
+
 // splitTLS removes the parameters for TLS from u, including the spellings of other clients. It
 // returns nil for a URL without TLS. A parameter that it does not know stays, and is refused later.
 func splitTLS(u *url.URL) (*tlsSource, error) {
@@ -32,7 +35,7 @@ func splitTLS(u *url.URL) (*tlsSource, error) {
 		return nil, fmt.Errorf("invalid ssl_cert_reqs %.40q: want required or none", value)
 	}
 	for name := range p.values {
-		if lower := strings.ToLower(name); strings.Contains(lower, "ssl") || strings.Contains(lower, "tls") {
+		if aboutTLS.MatchString(name) {
 			return nil, fmt.Errorf("unknown parameter %.40q: for TLS, write rediss://, and if needed ca, cert, key or skip_verify", name)
 		}
 	}

@@ -56,6 +56,10 @@ type Scheme struct {
 	Open func(ctx context.Context, url string) (Store, error)
 	// Migrate brings the stored data up to date. It is nil if there is never anything to do.
 	Migrate func(ctx context.Context, url string, options backend.MigrateOptions) (backend.Migration, error)
+	// IsParameter reports whether the store knows a parameter of its URLs, even if it ignores or refuses
+	// it. It may be nil. Errors have no details if a URL has password= and an unknown parameter, which
+	// may be the rest of that password.
+	IsParameter func(name string) bool
 }
 
 var (
@@ -136,5 +140,5 @@ func resolve(url string) (Scheme, storeurl.URL, error) {
 	}
 	url, _ = pgkeywords.ToURL(url) // Lookup has checked it
 	url, file, err := passwordfile.Resolve(s.Names[0], url)
-	return s, storeurl.Read(s.Names[0], url, file), err
+	return s, storeurl.Read(s.Names[0], url, file, s.IsParameter), err
 }

@@ -2,15 +2,17 @@ package s3
 
 import (
 	"context"
+	"slices"
 
 	"github.com/simba-go/simba/backend/registry"
 )
 
 func init() {
 	registry.Register(registry.Scheme{
-		Names:   []string{"s3"},
-		Usage:   "s3://BUCKET/PREFIX",
-		Open:    func(ctx context.Context, url string) (registry.Store, error) { return Open(ctx, url) },
-		Migrate: MigrateURL,
+		Names:       []string{"s3"},
+		Usage:       "s3://BUCKET/PREFIX",
+		Open:        func(ctx context.Context, url string) (registry.Store, error) { return Open(ctx, url) },
+		Migrate:     MigrateURL,
+		IsParameter: func(name string) bool { return slices.Contains(parameterNames, name) },
 	})
 }

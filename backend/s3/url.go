@@ -16,6 +16,9 @@ import (
 	"github.com/simba-go/simba/backend/internal/pemfile"
 )
 
+// parameterNames are the parameters of a URL.
+var parameterNames = []string{"region", "endpoint", maxlease.Parameter}
+
 // parameters are the parameters of a URL. Each may be empty.
 type parameters struct{ region, endpoint string }
 
@@ -34,7 +37,7 @@ func parseURL(url string) (options Options, p parameters, err error) {
 	if strings.Count(options.Bucket, ":") == 1 || strings.HasSuffix(options.Bucket, ".amazonaws.com") {
 		return options, p, fmt.Errorf("%w: the URL has a server in place of the bucket; want s3://BUCKET/PREFIX?endpoint=https://HOST:PORT", ErrURL)
 	}
-	values, err := hosturl.ParseParameters(query, "region", "endpoint", maxlease.Parameter)
+	values, err := hosturl.ParseParameters(query, parameterNames...)
 	if err == nil {
 		options.MaxLease, err = values.MaxLease()
 	}
@@ -57,7 +60,11 @@ func parseURL(url string) (options Options, p parameters, err error) {
 func newClient(ctx context.Context, p parameters) (*s3.Client, error) {
 	var options []func(*config.LoadOptions) error
 	if path := os.Getenv("AWS_CA_BUNDLE"); path != "" {
-		text, err := pemfile.Read(path)
+		var text []byte
+		file, err := pemfile.Read(path)
+		if err == nil {
+			text, err = file.Certificates()
+		}
 		if err != nil {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 		}

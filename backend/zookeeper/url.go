@@ -8,12 +8,15 @@ import (
 	"github.com/simba-go/simba/backend/internal/maxlease"
 )
 
+// parameterNames are the parameters of a URL.
+var parameterNames = []string{"tls", "ca", "cert", "key", maxlease.Parameter}
+
 // defaultPort is the port on which servers accept clients.
 const defaultPort = "2181"
 
 // parseURL parses a URL. Errors contain no part of it that could be a password.
 func parseURL(url string) (servers []string, options Options, err error) {
-	u, err := hosturl.Parse(url, "zookeeper://HOST:2181,HOST:2181/NAMESPACE", "tls", "ca", "cert", "key", maxlease.Parameter)
+	u, err := hosturl.Parse(url, "zookeeper://HOST:2181,HOST:2181/NAMESPACE", parameterNames...)
 	if err != nil {
 		return nil, options, err
 	}

@@ -37,7 +37,9 @@ func Parse(url string) (Address, error) {
 }
 
 // Read returns the reading of the URL, which keeps its password from the driver's errors.
-func (a Address) Read() storeurl.URL { return storeurl.Read(a.Kind, a.URL, a.PasswordFile) }
+func (a Address) Read() storeurl.URL {
+	return storeurl.Read(a.Kind, a.URL, a.PasswordFile, a.Scheme.IsParameter)
+}
 
 // MayMigrateAtStart reports whether the store is one of Simba's SQL databases. The others work
 // without a migration, which would wait while they withhold leases.

@@ -52,6 +52,12 @@ func AboutTLS(name string) bool {
 		strings.Contains(name, "certificate") || name == "encrypt"
 }
 
+// tlsName matches the forms that clients give to the names of their parameters about TLS.
+var tlsName = regexp.MustCompile(`^(?:(?i:ssl|tls)[\w-]*|[A-Z]?[a-z]{3,}(?:[A-Z_-][a-z]+|SSL|TLS)*)$`)
+
+// IsTLSName is a stricter [AboutTLS], which rejects a piece of a password that happens to contain ssl.
+func IsTLSName(name string) bool { return AboutTLS(name) && tlsName.MatchString(name) }
+
 var tlsInValue = regexp.MustCompile(`(?i)[?;&#][\w-]*(ssl|tls)[\w-]*=`)
 
 // HidesTLS reports whether a parameter about TLS was appended with the wrong separator to a part of

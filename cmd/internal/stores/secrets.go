@@ -38,7 +38,7 @@ func (p *Parser) Parse(url string) (Location, error) {
 func (p *Parser) Reveals(text, url string) bool {
 	l, _ := p.Parse(url) // after an error, only the URL itself counts
 	url = setting.Trim(url)
-	secrets := slices.Concat([]string{url}, l.read().Secrets(), storeurl.Read(l.Kind, url, nil).Secrets())
+	secrets := slices.Concat([]string{url}, l.read().Secrets(), storeurl.Read(l.Kind, url, nil, l.scheme.IsParameter).Secrets())
 	for _, name := range secretVariables[l.Kind] {
 		secrets = append(secrets, os.Getenv(name))
 	}

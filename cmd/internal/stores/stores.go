@@ -82,7 +82,9 @@ func (l Location) Private() bool { return l.Kind == "memory" }
 // IsOutage reports whether an error of opening the store may end by itself.
 func (l Location) IsOutage(err error) bool { return startup.IsOutage(l.Kind, err) }
 
-func (l Location) read() storeurl.URL { return storeurl.Read(l.Kind, l.URL, l.PasswordFile) }
+func (l Location) read() storeurl.URL {
+	return storeurl.Read(l.Kind, l.URL, l.PasswordFile, l.scheme.IsParameter)
+}
 
 // OpeningError returns an error of opening the store or its first session, for any output.
 func (l Location) OpeningError(err error) error { return l.read().Error(err) }

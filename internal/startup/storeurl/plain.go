@@ -3,6 +3,7 @@ package storeurl
 import (
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -34,11 +35,8 @@ var (
 	fileParameter = regexp.MustCompile(`(?i)^(?:(?:ssl[-_]?)?key(?:[-_]?file)?|passfile|password_file|serverPubKey|password_encryption)=` +
 		`(?:[\w./~-]{0,39}|[\w./~:\\ -]*\.[\w./-]*|/[\w./-]*)$`)
 	switchParameter = regexp.MustCompile(`(?i)^\w*(?:passwords|key_checks|primary_key|keyretrieval)=(?:true|false|on|off|yes|no|\d)$`)
-	// knownName matches the parameters that may stand beside a parameter password. Any other one may be
-	// the rest of that password.
-	knownName = regexp.MustCompile(`(?i)^(?:host|port|user|username|dbname|db|addr|master_name|namespace|replicas|max_lease|service|` +
-		`options|search_path|timezone|application_name|client_encoding|channel_binding|target_session_attrs|ca|cert|key|` +
-		`(?:ssl|tls|simba_|pool_)[\w-]*|\w+_timeout)=`)
+	// nameOfPair matches the start of NAME=VALUE. Its group is the name.
+	nameOfPair = regexp.MustCompile(`^([\w-]+)=`)
 )
 
 // standIn replaces the password, so that a driver still sees that there is one.
@@ -52,7 +50,7 @@ type reading struct {
 
 // readPlain reads a URL, and reports whether it is plain. fromFile says that Simba has put the password
 // into it, so its end is certain.
-func readPlain(kind, text string, fromFile bool) (r reading, ok bool) {
+func readPlain(kind, text string, fromFile bool, isParameter func(string) bool) (r reading, ok bool) {
 	pattern := patternFor(kind, text)
 	if kind == "nats" {
 		text = withOneLogin(text)
@@ -76,8 +74,9 @@ func readPlain(kind, text string, fromFile bool) (r reading, ok bool) {
 	if group("user").String() != "" && strings.Contains(group("address").String(), "://") {
 		return r, false // a further server of NATS without the login
 	}
-	parameter, ok := findPassword(parameters, fromFile)
-	if !ok || secretName.MatchString(decoded(group("address").String())) {
+	parameter, ok := findPassword(parameters, fromFile, isParameter)
+	// JDBC and .NET put their parameters after a ;, and a password may be among them under any name.
+	if address := decoded(group("address").String()); !ok || secretName.MatchString(address) || strings.Contains(address, ";") {
 		return r, false
 	}
 	// Behind Sentinel, the password of the login is that of Sentinel. A driver takes only one from its
@@ -124,24 +123,34 @@ func withOneLogin(text string) string {
 
 // findPassword returns the value of the parameter password, if there is one, and whether all other
 // parameters are harmless.
-func findPassword(parameters span, fromFile bool) (password span, ok bool) {
+func findPassword(parameters span, fromFile bool, isParameter func(string) bool) (password span, ok bool) {
 	const name = "password="
-	allKnown, start := true, parameters.start
+	var others []string
+	start := parameters.start
 	for parameter := range strings.SplitSeq(parameters.String(), "&") {
 		switch {
 		case strings.HasPrefix(parameter, name) && password.text == "":
 			password = span{parameters.text, start + len(name), start + len(parameter)}
 		case !isHarmless(decoded(parameter)):
 			return span{}, false
-		case !knownName.MatchString(parameter):
-			allKnown = false
+		default:
+			others = append(others, parameter)
 		}
 		start += len(parameter) + len("&")
 	}
+	if password.text == "" || fromFile {
+		return password, true
+	}
+	// A parameter that the driver does not know may be the rest of a password with an &.
+	isUnknown := func(parameter string) bool {
+		m := nameOfPair.FindStringSubmatch(parameter)
+		return m == nil || !isUser(m[1]) && (isParameter == nil || !isParameter(m[1]))
+	}
 	// Some drivers read a + as a space, or end a value at one of the others.
-	isCertain := fromFile || allKnown && !strings.ContainsAny(password.String(), "+#; ")
-	return password, password.text == "" || isCertain
+	return password, !strings.ContainsAny(password.String(), "+#; ") && !slices.ContainsFunc(others, isUnknown)
 }
+
+func isUser(name string) bool { return name == "user" || name == "username" }
 
 // isHarmless reports whether a decoded NAME=VALUE has no secret.
 func isHarmless(parameter string) bool {
@@ -150,9 +159,9 @@ func isHarmless(parameter string) bool {
 	case fileParameter.MatchString(parameter), switchParameter.MatchString(parameter):
 		return true
 	case name == "simba_direct" && strings.Contains(value, "://"):
-		direct, ok := readPlain("postgres", value, false)
+		direct, ok := readPlain("postgres", value, false, nil)
 		return ok && direct.password == ""
-	case name == "user", name == "username": // may be user@server
+	case isUser(name): // may be user@server
 		return !secretName.MatchString(value) && !strings.Contains(value, ":")
 	}
 	return !secretName.MatchString(parameter) && !strings.Contains(parameter, "@")

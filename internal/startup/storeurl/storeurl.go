@@ -34,10 +34,10 @@ type URL struct {
 }
 
 // Read reads a result of [passwordfile.Resolve]. kind is the usual scheme of the store, and file may
-// be nil.
-func Read(kind, text string, file *passwordfile.File) URL {
+// be nil. isParameter reports whether the store's driver knows a name; if it is nil, it knows none.
+func Read(kind, text string, file *passwordfile.File, isParameter func(name string) bool) URL {
 	u := URL{kind: kind, text: text, file: file}
-	u.reading, u.isPlain = readPlain(kind, text, file != nil)
+	u.reading, u.isPlain = readPlain(kind, text, file != nil, isParameter)
 	return u
 }
 
@@ -63,7 +63,9 @@ func (u URL) Error(err error) error {
 		return err
 	}
 	text := "simba: " + u.kind + ": " + reasonOf(err) + "; the details could show a password. To see them, "
-	if advice := passwordfile.Alternative(u.kind); advice != "" {
+	if u.hasSemicolon() {
+		text += "remove the ; from the host and the path; parameters follow a ?, with & between them, and a password has %3B for ;"
+	} else if advice := passwordfile.Alternative(u.kind); advice != "" {
 		text += "remove it from the URL; this store has no password: " + advice
 	} else {
 		text += "move it to a file and name that with password_file=PATH, or write %40, %2F, %3F, %23 and %25 for @, /, ?, # and % in it"
@@ -75,10 +77,19 @@ func (u URL) mayShow(err error) bool {
 	if IsOwnKind(u.kind) {
 		return u.isPlain
 	}
+	if u.hasSemicolon() {
+		return false
+	}
 	// A custom store gets the whole URL, in a notation of its own.
 	secrets := u.Secrets()
 	isQuoted := func(secret string) bool { return strings.Contains(err.Error(), secret) }
 	return len(secrets) == 0 || u.isPlain && !slices.ContainsFunc(secrets, isQuoted)
+}
+
+// hasSemicolon reports whether a ; stands after the login and before the parameters.
+func (u URL) hasSemicolon() bool {
+	address, _, _ := strings.Cut(u.text, "?")
+	return strings.Contains(decoded(address[strings.LastIndex(address, "@")+1:]), ";")
 }
 
 func reasonOf(err error) string {

@@ -11,6 +11,10 @@ import (
 	"github.com/simba-go/simba/internal/startup/passwordfile"
 )
 
+func isParameter(name string) bool {
+	return slices.Contains([]string{"TimeZone", "host", "master_name"}, name)
+}
+
 func TestDriverGetsAPlainURLWithoutItsPassword(t *testing.T) {
 	for _, c := range []struct{ kind, url, rest, password string }{
 		{"postgres", "postgres://app:p%40ss+w:&=@db:5432,[::1]/shop?sslmode=require", "postgres://app:xxxxx@db:5432,[::1]/shop?sslmode=require", "p@ss+w:&="},
@@ -31,7 +35,7 @@ func TestDriverGetsAPlainURLWithoutItsPassword(t *testing.T) {
 		{"kubernetes", "kubernetes:shop?server=http://127.0.0.1:8001", "", ""},
 		{"custom", "custom://app:word@db", "", ""},
 	} {
-		u := Read(c.kind, c.url, nil)
+		u := Read(c.kind, c.url, nil, isParameter)
 		ctx, rest := u.ForDriver(t.Context())
 		want, password := c.rest, ""
 		if want == "" {
@@ -71,9 +75,16 @@ func TestOtherURLsGetAFixedText(t *testing.T) {
 		"nats://a:QZ@one,nats://two":                        "nats",
 		"kubernetes:shop?server=http://QZ@api":              "kubernetes",
 		"sqlite://app:QZ@db/shop":                           "sqlite",
+		"postgres://db/shop;pw=QZ":                          "postgres",
+		"postgres://app:a@db;QZ/shop":                       "postgres",
+		"mysql://db/shop%3BQZ?tls=true":                     "mysql",
+		"app@tcp(db)/shop;QZ":                               "mysql",
+		"redis://cache/0;QZ":                                "redis",
+		"sqlite:a.db;QZ":                                    "sqlite",
+		"custom://db/shop;QZ":                               "custom",
 		"custom://app:a/QZ@db":                              "custom",
 	} {
-		u := Read(kind, url, nil)
+		u := Read(kind, url, nil, isParameter)
 		if _, given := u.ForDriver(t.Context()); given != url {
 			t.Errorf("%s: the driver gets %s", url, given)
 		}
@@ -90,7 +101,7 @@ func TestOtherURLsGetAFixedText(t *testing.T) {
 func TestCustomStoreMayNotQuoteItsPassword(t *testing.T) {
 	const url = "custom://app:Q%2FZ@db"
 	for _, quoted := range []string{url, "Q/Z"} {
-		if err := Read("custom", url, nil).Error(errors.New("cannot use " + quoted)); strings.Contains(err.Error(), quoted) {
+		if err := Read("custom", url, nil, isParameter).Error(errors.New("cannot use " + quoted)); strings.Contains(err.Error(), quoted) {
 			t.Errorf("got %q", err)
 		}
 	}
@@ -108,12 +119,12 @@ func TestSecrets(t *testing.T) {
 		"nats://s3cret@host":                               "s3cret",
 		"mysql://host/db?trustStorePassword=123":           "123",
 	} {
-		if got := Read("", url, nil).Secrets(); !slices.Contains(got, secret) {
+		if got := Read("", url, nil, isParameter).Secrets(); !slices.Contains(got, secret) {
 			t.Errorf("%s: got %q, want %q among them", url, got, secret)
 		}
 	}
 	for _, url := range []string{"sqlite:/var/lib/leases.db", "mysql://app@tcp(db)/shop", "postgres://app@db:5432/shop?sslkey=a.key"} {
-		if got := Read("", url, nil).Secrets(); len(got) > 0 {
+		if got := Read("", url, nil, isParameter).Secrets(); len(got) > 0 {
 			t.Errorf("%s: got %q, want none", url, got)
 		}
 	}
