@@ -19,12 +19,12 @@ import (
 )
 
 // parseWithFiles calls a parser of pgx, which reads the files for TLS itself, whatever their size,
-// and skips the certificates that it cannot decode. If it would skip one, it gets a plain copy.
+// and skips the certificates that it cannot decode. If it would skip a CA, it gets a plain copy.
 func parseWithFiles[T *pgx.ConnConfig | *pgxpool.Config](text string, parse func(string) (T, error)) (T, error) {
 	files := tlsFiles{text: text}
-	defer files.removeCopies()
+	defer files.removeCopy()
 	cert, key := files.path(certFile), files.path(keyFile)
-	if err := errors.Join(files.prepareCAs(), files.prepareChain(cert, key)); err != nil {
+	if err := errors.Join(files.prepareCAs(), files.checkPair(cert, key)); err != nil {
 		if config, parseErr := parse(text); parseErr == nil && !usesTLS(config) {
 			return config, nil
 		}
@@ -32,8 +32,7 @@ func parseWithFiles[T *pgx.ConnConfig | *pgxpool.Config](text string, parse func
 	}
 	config, err := parse(files.text)
 	if err != nil && cert != "" && key != "" && aboutKeyPair.MatchString(withoutURL(err).Error()) {
-		err = fmt.Errorf("%s and %s: %w; the file of the key must have only the key, in UTF-8 without indentation "+
-			"or a byte order mark", cert, key, err)
+		err = fmt.Errorf("%s and %s: %w; want a certificate and its key, saved %s", cert, key, err, asPlainPEM)
 	}
 	return config, err
 }
@@ -61,10 +60,10 @@ func newFileParameter(name string) fileParameter {
 	return fileParameter{name, regexp.MustCompile(`[?&]` + name + `=([^&]*)|(?:^|\s)` + name + `=([^\s'\\]+)`)}
 }
 
-// tlsFiles is a connection string in which copies replace some files.
+// tlsFiles is a connection string in which a copy may replace the file of CAs.
 type tlsFiles struct {
-	text   string
-	copies []string
+	text string
+	copy string // its path, or ""
 }
 
 // path returns the file that pgx will read for a parameter, or "" if that is unknown.
@@ -104,12 +103,33 @@ func (f *tlsFiles) prepareCAs() error {
 	if err == nil {
 		certificates, err = file.Certificates()
 	}
-	return f.use(caFile, path, certificates, err)
+	if isUnreadable(err) {
+		return nil // pgx decides whether it needs the file
+	}
+	if err != nil {
+		return fmt.Errorf("sslrootcert: %w", err)
+	}
+	if pgxFindsAll(path, certificates) {
+		return nil
+	}
+	plain, err := os.CreateTemp("", "simba-ca-")
+	if err == nil {
+		f.copy = plain.Name()
+		_, err = plain.Write(certificates)
+		err = errors.Join(err, plain.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("sslrootcert: save %s %s; cannot make such a copy: %w", path, asPlainPEM, err)
+	}
+	f.setPath(caFile, f.copy)
+	return nil
 }
 
-// prepareChain checks the client's files. The key is never copied, because a crash would leave it
-// in the temporary folder.
-func (f *tlsFiles) prepareChain(cert, key string) error {
+const asPlainPEM = "as UTF-8 without a byte order mark or indentation, with a line end after each block"
+
+// checkPair checks the client's files. A copy cannot replace them, because pgx reads them again
+// during each handshake.
+func (f *tlsFiles) checkPair(cert, key string) error {
 	isRegular := func(path string) bool { // a pipe would be empty for pgx
 		info, err := os.Stat(path)
 		return err == nil && info.Mode().IsRegular()
@@ -117,35 +137,27 @@ func (f *tlsFiles) prepareChain(cert, key string) error {
 	if !isRegular(cert) || !isRegular(key) || strings.Contains(f.text, "sslcertmode=disable") {
 		return nil
 	}
-	chain, _, err := pemfile.ChainAndKey(cert, key)
-	return f.use(certFile, cert, chain, err)
-}
-
-// use makes pgx find the certificates that were read from path, with the result err.
-func (f *tlsFiles) use(p fileParameter, path string, certificates []byte, err error) error {
-	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
-		return nil // pgx decides whether it needs the file
+	switch chain, _, err := pemfile.ChainAndKey(cert, key); {
+	case isUnreadable(err):
+	case err != nil:
+		return fmt.Errorf("sslcert and sslkey: %w", err)
+	case !pgxFindsAll(cert, chain):
+		return fmt.Errorf("sslcert: the driver would skip a certificate of %s; save it %s", cert, asPlainPEM)
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", p.name, err)
-	}
-	if original, _ := os.ReadFile(path); countCertificates(original) >= countCertificates(certificates) {
-		return nil
-	}
-	file, err := os.CreateTemp("", "simba-pem-")
-	if err == nil {
-		f.copies = append(f.copies, file.Name())
-		_, err = file.Write(certificates)
-		err = errors.Join(err, file.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("%s: save %s as UTF-8 without a byte order mark or indentation; cannot make such a copy: %w", p.name, path, err)
-	}
-	f.setPath(p, file.Name())
 	return nil
 }
 
-// countCertificates returns how many certificates pgx finds in a text.
+func isUnreadable(err error) bool {
+	_, ok := errors.AsType[*fs.PathError](err)
+	return ok
+}
+
+// pgxFindsAll reports whether pgx finds as many certificates in a file as Simba has found.
+func pgxFindsAll(path string, certificates []byte) bool {
+	original, _ := os.ReadFile(path)
+	return countCertificates(original) >= countCertificates(certificates)
+}
+
 func countCertificates(text []byte) (n int) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
@@ -155,15 +167,11 @@ func countCertificates(text []byte) (n int) {
 	return n
 }
 
-func (f *tlsFiles) removeCopies() {
-	for _, path := range f.copies {
-		os.Remove(path)
+func (f *tlsFiles) removeCopy() {
+	if f.copy != "" {
+		os.Remove(f.copy)
 	}
 }
 
-var copyOfCAs, copyOfChain = regexp.MustCompile(`sslrootcert=[^&\s]*simba-pem-\d+`), regexp.MustCompile(`sslcert=[^&\s]*simba-pem-\d+`)
-
-// withoutCopies lets pgx parse a text again that it has kept. The copies in it no longer exist.
-func withoutCopies(text string) string {
-	return copyOfChain.ReplaceAllString(copyOfCAs.ReplaceAllString(text, "sslrootcert=system"), "sslcertmode=disable")
-}
+// cleanCopy matches the copy of the CAs in a text that pgx has kept. The file no longer exists.
+var cleanCopy = regexp.MustCompile(`sslrootcert=[^&\s]*simba-ca-\d+`)

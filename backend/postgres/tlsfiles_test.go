@@ -36,13 +36,16 @@ func TestPgxLosesNoCertificate(t *testing.T) {
 		return parseWithFiles(text, pgx.ParseConfig)
 	}
 
-	config, err := parse("verify-full", "  "+cert, cert+"\ufeff"+cert, key)
-	if err != nil || len(config.TLSConfig.Certificates[0].Certificate) != 2 {
-		t.Fatalf("joined files: got %v, or an incomplete chain", err)
+	config, err := parse("verify-full", "  "+cert, cert+cert, key)
+	if err != nil {
+		t.Fatalf("an indented CA: %v", err)
+	}
+	if _, err := parse("verify-full", cert, cert+"\ufeff"+cert, key); err == nil || !strings.Contains(err.Error(), "sslcert.pem") {
+		t.Errorf("a chain of which pgx would skip a part: got %v", err)
 	}
 	clear(config.RuntimeParams)
 	if got := ignoredSchema(config, Options{}); got != "shop" {
-		t.Errorf("after the removal of the copies, the search path is %q", got)
+		t.Errorf("after the removal of the copy, the search path is %q", got)
 	}
 	for file, texts := range map[string][3]string{
 		"sslrootcert.pem": {cert + cert[:100], cert, key},
@@ -53,7 +56,7 @@ func TestPgxLosesNoCertificate(t *testing.T) {
 			t.Errorf("got %v, want an error that names %s", err, file)
 		}
 	}
-	if _, err := parse("disable", "", "", ""); err != nil {
+	if _, err := parse("disable", cert+cert[:100], "", ""); err != nil {
 		t.Errorf("files without a use: %v", err)
 	}
 }
