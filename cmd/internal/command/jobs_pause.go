@@ -15,8 +15,8 @@ import (
 
 const jobsPauseHelp = `Keep the runs of NAME from starting, on all processes and across restarts. NAME
 is a schedule, a task of simba run, a group, a partition or a name of simba once.
-With --all, NAME is a crontab or a set of schedules, and each job that it has
-now is paused.
+With --all, NAME is a crontab or a set of schedules, and each of its jobs is
+paused, including those that it gets before resume --all.
 
 A scheduled run that is under way goes on; simba stepdown --now stops it. After
 the pause, one run makes up for the ticks in between, unless you resume with
