@@ -19,7 +19,7 @@ func (e *election) stall(ctx actor.Context, m Stall) {
 	case e.machine.State() == SteppingDown && !e.handover.draining():
 		// The task is cancelled already. Its term loses the extension, and the host learns why.
 		if e.handover.extended {
-			ctx.After(e.capTerm(ctx), handoverTimeout{e.term})
+			e.shortenTerm(ctx)
 		}
 		e.cancelTask(e.handover.reason)
 	default:

@@ -83,7 +83,7 @@ func TestEveryKeepsItsPause(t *testing.T) {
 		"deployment in the pause":    {takes(minute), 3 * minute, false, every, "00:11 b 00:11 #1"},
 		"crash in the pause":         {takes(minute), 3 * minute, true, every, "00:11 b 00:11 #1"},
 		"after a failure":            {fails, 3 * minute, false, every, "00:10 b 00:10 #1"},
-		"the run ends in the drain":  {takes(minute), 50 * second, false, every, "00:11 b 00:11 #1"},
+		"the run ends in the drain":  {takes(minute), 54 * second, false, every, "00:11 b 00:11 #1"},
 		"the run is stopped":         {hangs, 2 * minute, false, every, "00:02 b 00:02 #1"},
 		"it is stopped with nil":     {quits, 2 * minute, false, every, "00:02 b 00:02 #1"},
 		"it is stopped with a kill":  {killed, 2 * minute, false, every, "00:02 b 00:02 #1"},

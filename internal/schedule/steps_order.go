@@ -69,7 +69,9 @@ func (s *schedule) joinBacklog(ctx actor.Context, tick Moment) {
 	if late := s.lateBy(ctx, tick); late > 0 {
 		// The limits keep the order too, for the ticks that reach theirs behind a long run.
 		l.notBefore, l.limit = since, since.Add(longestWait-longestStartDelay+startDelay(late))
-		if late >= leastDelayedAge {
+		// Only the jobs of a set are resumed together. An operator who resumes one job waits for its run.
+		isResumedAlone := s.Plan.Set == "" && since == s.orders.resumedAt
+		if late >= leastDelayedAge && !isResumedAlone {
 			l.notBefore = since.Add(startDelay(late))
 		} else if s.Backlog.hasUnknown() {
 			l.notBefore = ctx.Now().Add(findingTime)

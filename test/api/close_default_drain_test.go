@@ -113,7 +113,7 @@ func TestFunctionsOfARunShareItsDefaultDrain(t *testing.T) {
 					time.Sleep(time.Minute)
 					began := time.Now()
 					must(0, c.Close(t.Context()))
-					if got := (<-cancelled).Sub(began); got < 20*time.Second {
+					if got := (<-cancelled).Sub(began); got < 7*time.Second {
 						t.Errorf("the function was cancelled after %v, within the drain", got)
 					}
 				})

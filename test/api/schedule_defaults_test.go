@@ -80,8 +80,12 @@ func TestDefaultDrainLeavesHalfOfTheCallersTime(t *testing.T) {
 					if err := end(ctx); err != nil {
 						t.Error(err)
 					}
-					if got := (<-cancelled).Sub(began).Round(time.Millisecond); got != c.want {
-						t.Errorf("the run was cancelled after %v, want %v", got, c.want)
+					want := c.want
+					if name == "Close during a drain" && c.opts == nil { // the step-down has no deadline
+						want = min(want, 7*time.Second)
+					}
+					if got := (<-cancelled).Sub(began).Round(time.Millisecond); got != want {
+						t.Errorf("the run was cancelled after %v, want %v", got, want)
 					}
 				})
 			})

@@ -229,7 +229,7 @@ func TestWorkerExtendsTheTermWithADrainingKey(t *testing.T) {
 // Close never cancels the function of WithLock here, so only ErrClosed ends its worker.
 func TestWorkerOfADetachedFunctionEndsWithTheDrain(t *testing.T) {
 	for drain, options := range map[time.Duration][]simba.ScheduleOption{
-		0: {simba.Drain(0)}, 20 * time.Second: nil, time.Minute: {simba.Drain(time.Minute)},
+		0: {simba.Drain(0)}, 7 * time.Second: nil, time.Minute: {simba.Drain(time.Minute)},
 	} {
 		virtualTime(t, func(t *testing.T, env *testEnv) {
 			p := env.start()

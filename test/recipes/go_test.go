@@ -20,7 +20,7 @@ import (
 
 // virtualTiming goes with the default lease duration, and with the printed options.
 var virtualTiming = timing{
-	rest: 10 * time.Second, outage: 75 * time.Second, patience: time.Hour, quiet: 3 * time.Minute, lag: 1,
+	rest: 6 * time.Second, outage: 75 * time.Second, patience: time.Hour, quiet: 3 * time.Minute, lag: 1,
 }
 
 // A starter starts a job in one replica. ctx ends with that replica.

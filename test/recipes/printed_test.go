@@ -130,8 +130,7 @@ func reportWithSimba(client *simba.Client, report func(context.Context) error) e
 func remindWithSimba(client *simba.Client, remind func(ctx context.Context, from, before time.Time) error) error {
 	_, err := client.Schedule("reminders", simba.Cron("* * * * *", "UTC"), func(ctx context.Context, _ *simba.Term) error {
 		tick := simba.TickOf(ctx)
-		from := tick.Time.Add(-time.Duration(tick.Skipped) * time.Minute)
-		return remind(ctx, from, tick.Time.Add(time.Minute))
+		return remind(ctx, tick.First, tick.Time.Add(time.Minute))
 	}, simba.Reliable())
 	return err
 }

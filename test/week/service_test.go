@@ -16,7 +16,7 @@ const (
 	itemsPerCustomer = 2
 	partitions       = 4
 	attempts         = 3
-	cleanupDrain     = 20 * time.Second // the default
+	cleanupDrain     = 7 * time.Second // the default
 	exportTimeout    = 9 * time.Minute
 	keepWebhooks     = 3 * day
 	reliablePoll     = "poll-1"

@@ -150,16 +150,18 @@ func TestScheduleResumesAfterDeployment(t *testing.T) {
 	w := newTestEnv(t)
 	args := []string{"schedule", "x", "--rate", "24h", "--attempts", "3", "--backoff", "1ms", "--", "sh", "-c",
 		`trap 'exit 0' TERM; at=$("$0" checkpoint load); "$0" checkpoint save half
-		echo "$SIMBA_TICK"; echo "$SIMBA_ATTEMPT:$at"; while :; do sleep 0.1; done`, binary}
+		echo "$SIMBA_FIRST_TICK"; echo "$SIMBA_TICK"; echo "$SIMBA_ATTEMPT:$at"; while :; do sleep 0.1; done`, binary}
 	first := w.start(args...)
 	tick := first.line()
 	if _, err := time.Parse(time.RFC3339, tick); err != nil {
 		t.Error(err)
 	}
+	first.expectLine(tick)
 	first.expectLine("1:")
 	first.signal(syscall.SIGTERM)
 	first.expectExit(143)
 	second := w.start(args...)
+	second.expectLine(tick)
 	second.expectLine(tick)
 	second.expectLine("2:half")
 }

@@ -124,7 +124,10 @@ func checkOutcome(t *testing.T, command, flags, action string, steps []string, w
 			w.endSessions()
 		case "draining":
 			limit := "limit=1h"
-			if !strings.Contains(flags, "--drain") {
+			switch flags {
+			case "":
+				limit = "limit=7s"
+			case "--reliable":
 				limit = "limit=20s"
 			}
 			w.waitFor("the drain", func() bool { return strings.Contains(p.stderr.String(), limit) })
