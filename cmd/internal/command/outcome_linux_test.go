@@ -124,11 +124,10 @@ func checkOutcome(t *testing.T, command, flags, action string, steps []string, w
 			w.endSessions()
 		case "draining":
 			limit := "limit=1h"
-			switch flags {
-			case "":
-				limit = "limit=7s"
-			case "--reliable":
+			if strings.Contains(flags, "--reliable") {
 				limit = "limit=20s"
+			} else if !strings.Contains(flags, "--drain") {
+				limit = "limit=7s"
 			}
 			w.waitFor("the drain", func() bool { return strings.Contains(p.stderr.String(), limit) })
 		case "interrupt":
