@@ -14,7 +14,7 @@ var background = context.Background()
 
 // instruments are all metrics.
 type instruments struct {
-	callDuration, renewalTimeLeft, handoverDuration, runDuration, lockWait metric.Float64Histogram
+	callDuration, renewalTimeLeft, handoverDuration, runDuration, lockWait, limiterWait metric.Float64Histogram
 
 	openFailures, sessionsEnded, engineFailures          metric.Int64Counter
 	termsEnded, taskFailures, taskOverruns, ticksSkipped namedCounter
@@ -75,6 +75,7 @@ func (m *meter) create() error {
 	histogram(&m.renewalTimeLeft, "simba.session.renewal.time_left", "Time that was left before all leases would have ended, when a renewal succeeded.", timeLeftBuckets)
 	histogram(&m.handoverDuration, "simba.handover.duration", "Time from the beginning of a handover to the end of the term.", workBuckets)
 	histogram(&m.lockWait, "simba.lock.wait.duration", "Time until a call for a lock or permit succeeded or was refused.", waitBuckets)
+	histogram(&m.limiterWait, "simba.limiter.wait.duration", "Time until a call of a rate limiter passed, was refused or failed.", waitBuckets)
 	histogram(&m.runDuration, "simba.schedule.run.duration", "Duration of the runs of a schedule.", workBuckets)
 
 	counter(&m.openFailures, "simba.session.open.failures", "{failure}", "Failed attempts to open a session at the store.")
@@ -155,6 +156,7 @@ var (
 	nameKeys     = &[maxKeys]attribute.Key{"simba.kind", "simba.name"}
 	handoverKeys = &[maxKeys]attribute.Key{"simba.kind", "error.type"}
 	waitKeys     = &[maxKeys]attribute.Key{"simba.kind", "error.type"}
+	limiterKeys  = &[maxKeys]attribute.Key{"simba.name", "simba.outcome"}
 	failureKeys  = &[maxKeys]attribute.Key{"simba.kind", "simba.name", "error.type"}
 	eventKeys    = &[maxKeys]attribute.Key{"simba.event", "simba.name", "simba.reason"}
 	runKeys      = &[maxKeys]attribute.Key{"simba.name", "error.type"}

@@ -49,8 +49,13 @@ func Register(c *simba.Client, options ...Option) error {
 	return nil
 }
 
-// recordWait measures a call for a lock or permit, on the goroutine of that call.
+// recordWait measures a call for a lock, a permit or a limiter, on the goroutine of that call.
 func (m *meter) recordWait(w access.Wait) {
+	if w.Limiter != "" {
+		series := seriesKey{keys: limiterKeys, values: [maxKeys]string{w.Limiter, string(w.Outcome)}}
+		m.limiterWait.Record(background, w.Took.Seconds(), series.option())
+		return
+	}
 	series := seriesKey{keys: waitKeys, values: [maxKeys]string{w.Kind, w.Refusal}}
 	m.lockWait.Record(background, w.Took.Seconds(), series.option())
 }

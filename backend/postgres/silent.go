@@ -13,12 +13,12 @@ import (
 // that notifies grows with the number of clients. A brief lock notifies only if a client has an
 // interest in it; see interest.go.
 //
-// The leases of Once are silent: callers wait for them only in their queues, so the release of one
-// without a queue notifies no client. A caller whose attempt has failed may be in no queue, and polls
-// instead.
+// The leases of Once and of limiters are silent: callers wait for them only in their queues, so the
+// release of one without a queue notifies no client. A caller whose attempt has failed may be in no
+// queue, and polls instead.
 
-// silentRoles are in the names that package job derives for keys, buckets and summaries.
-var silentRoles = []string{":simba.key.", ":simba.once.", ":simba.summary"}
+// silentRoles are in the names that package job derives for keys, buckets, summaries and rates.
+var silentRoles = []string{":simba.key.", ":simba.once.", ":simba.summary", ":simba.rate."}
 
 func isSilent(name string) bool {
 	return slices.ContainsFunc(silentRoles, func(role string) bool { return strings.Contains(name, role) })

@@ -53,6 +53,7 @@
 //	format_tick.go             the last tick of a schedule
 //	format_group.go            the partitions and members of a group
 //	format_source.go           the line of a crontab
+//	format_rate.go             the debt of a key of a limiter
 //	control.go                 [Control], with control_request.go; control_size.go makes it fit, and
 //	                           lists the fields that operators write
 package job

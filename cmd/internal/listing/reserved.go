@@ -29,7 +29,8 @@ func (r row) remark() string {
 
 // foldReserved returns rows in which each process appears once for a job, under the name of that
 // job, whichever of its reserved names it holds. all has the leases that other tables show as well.
-// The lease of a summary gets no row, because its holder need not have the job.
+// The lease of a summary gets no row, because its holder need not have the job. Neither does
+// the key of a limiter, which is held only for a round trip.
 func foldReserved(leases, all []simba.Holder) (rows []row) {
 	type place struct{ name, session string }
 	led := make(map[place]bool)
@@ -48,7 +49,7 @@ func foldReserved(leases, all []simba.Holder) (rows []row) {
 	plain := len(rows)
 	for _, h := range leases {
 		name, isReserved := job.Stem(h.Name)
-		if !isReserved || job.IsSummaryName(h.Name) || led[place{h.Name, h.Session}] {
+		if !isReserved || job.IsSummaryName(h.Name) || job.HasRole(h.Name, job.RateInfix) || led[place{h.Name, h.Session}] {
 			continue
 		}
 		i, found := index[place{name, h.Session}]

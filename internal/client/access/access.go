@@ -31,21 +31,36 @@ type Parts struct {
 	// MarkAsTool says that only Simba's own code uses the client. It may then take the reserved names,
 	// and its Close frees held locks without a wait, because no work runs under them by then.
 	MarkAsTool func()
-	// ObserveWaits adds a function that gets each call for a lock or permit when that returns. It runs
-	// on the goroutine of the call.
+	// ObserveWaits adds a function that gets each call for a lock, a permit or a limiter when that
+	// returns. It runs on the goroutine of the call.
 	ObserveWaits func(func(Wait))
 	// LoadCheckpoint is like that method of a *simba.Term, but warns if it finds only a note of an
 	// unknown format. The method cannot do that, because its program may have written the note.
 	LoadCheckpoint func(context.Context, *term.Term) ([]byte, error)
 }
 
-// Wait describes a call for a lock or permit that has returned.
+// Wait describes a call for a lock, a permit or a limiter that has returned.
 type Wait struct {
 	Kind string // "lock", "permit", "read" or "write"
 	// Refusal is empty if the call has succeeded, "held" if others were in its way, and otherwise "error".
 	Refusal string
 	Took    time.Duration // from the call to its return
+
+	// The call of a limiter has its name and an Outcome, instead of Kind and Refusal.
+	Limiter string
+	Outcome Outcome
 }
+
+// Outcome says how the call of a limiter has ended.
+type Outcome string
+
+// The outcomes, as the metrics name them.
+const (
+	Passed        Outcome = "passed"
+	PassedLocally Outcome = "local" // within the share of OrLocal
+	Refused       Outcome = "refused"
+	Undecided     Outcome = "error" // the store has failed, or the caller has left
+)
 
 // Handle is the field by which a client offers its parts. Snapshot is simba.ScheduleSnapshot, which
 // this package cannot import.

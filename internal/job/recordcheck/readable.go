@@ -23,6 +23,9 @@ func IsReadable(lease, text string) bool {
 		return isComplete || text == folded || isCheckpoint(text)
 	case job.HasRole(lease, job.BucketInfix):
 		return job.IsBucket(text) || text == folded || isCheckpoint(text)
+	case job.HasRole(lease, job.RateInfix):
+		_, ok := job.ParseRate(text)
+		return ok
 	case hasRole(job.CheckpointName):
 		return isCheckpoint(text)
 	case hasRole(job.RunsName):
