@@ -89,6 +89,12 @@ var (
 	WaiterNotPassed     = Invariant{68, "no waiter is passed", "Later callers leave the last free permit to a waiting client. Unless they are unordered, they also leave half of all permits."}
 )
 
+// The invariants of limiters, which package swarm checks.
+var (
+	RateHolds = Invariant{69, "the rate holds", "No time has more calls of a key than its rate and its burst allow, if each call may be late by up to a renew interval."}
+	TurnsCome = Invariant{70, "turns come", "Once all faults have ended, each waiter of a limiter gets its turn."}
+)
+
 // The invariants of the requests of operators. Package swarm checks 80 and 81 when a run starts, and
 // the others after all faults have ended.
 var (
@@ -123,6 +129,7 @@ func Invariants() []Invariant {
 		SuccessIsFinal, NoFalseSuccess, WorkFinishes, FreshCheckpoint, RunDrains,
 		KeptForItsTime, GoneStaysGone,
 		PartitionsRun, SharesFollowWeights, PartitionsStay, NoIdleProcess, BlockerNamed, WithinLimit, WriterAlone, WaitersServed, WaiterNotPassed,
+		RateHolds, TurnsCome,
 		PauseHolds, RequestRunsOnce, RequestsObeyed, CheapListening,
 		SetCancelsNoRun, SetFollowsList, SetComesToRest, EditKeepsTicks, RunsWithinLimit,
 		onlyHangsStall,

@@ -9,8 +9,9 @@ import (
 )
 
 var (
-	setSeeds    = flag.Uint64("set-seeds", 25, "number of simulations in TestSets")
-	permitSeeds = flag.Uint64("permit-seeds", 25, "number of simulations in TestPermits and in TestRWLocks")
+	setSeeds     = flag.Uint64("set-seeds", 25, "number of simulations in TestSets")
+	permitSeeds  = flag.Uint64("permit-seeds", 25, "number of simulations in TestPermits and in TestRWLocks")
+	limiterSeeds = flag.Uint64("limiter-seeds", 25, "number of simulations in TestLimiter")
 )
 
 // withKind makes each simulation one of a kind that is otherwise rare; see [Config.New].
@@ -30,6 +31,7 @@ func TestSets(t *testing.T)    { runKind(t, 27, *setSeeds) }
 func TestPermits(t *testing.T) { runKind(t, 26, *permitSeeds) }
 
 func TestRWLocks(t *testing.T) { runKind(t, 30, *permitSeeds) }
+func TestLimiter(t *testing.T) { runKind(t, 25, *limiterSeeds) }
 
 func runKind(t *testing.T, kind int64, seeds uint64) {
 	t.Parallel()

@@ -37,6 +37,10 @@ func (s *Simulation) recoverAndCheck() {
 			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder,
 			s.checkReadersMeetWriters, s.checkLikeNew, s.checkWriterFindsACrowd, s.checkClose,
 		}
+	case s.limiter != nil:
+		checks = []func(){
+			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkWaitersGetTurns, s.checkNoUnusedLeases, s.checkClose,
+		}
 	case s.fleet != nil:
 		checks = []func(){
 			s.restartEndlessTasks, s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkFleet, s.checkNoUnusedLeases, s.checkClose,

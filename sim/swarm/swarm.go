@@ -40,6 +40,7 @@ type Simulation struct {
 	crowd         *crowd          // nil in a simulation of elections
 	fleet         *fleet          // nil unless the members of the group differ
 	permits       *permits        // nil unless the clients use a semaphore or read-write lock
+	limiter       *limiter        // nil unless the clients use a limiter
 	operators     *operators      // nil unless operators make requests
 	set           *scheduleSet    // nil unless the clients share a set of schedules
 	partitions    int             // of the group that the clients share; 0 in a simulation without a group
@@ -103,6 +104,10 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	s.OnDeliver(s.triggerHook(false))
 	s.names = []string{"a", "b"}
 	switch s.Choose("many names", 32) { // the rare kinds of simulations
+	case 25:
+		if config.Store == nil { // a limiter needs extended notes
+			s.drawLimiter()
+		}
 	case 26:
 		s.drawSemaphore()
 	case 27:
@@ -136,7 +141,7 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 		s.Lag, s.slowElections = s.slowElectionLag, true
 	}
 	s.drawFaults()
-	if s.set != nil && s.set.limit.Runs > 0 { // a limit holds only while the store keeps its leases
+	if s.set != nil && s.set.limit.Runs > 0 || s.limiter != nil { // a limit holds only while the store keeps its data
 		s.faults.dataLosses, s.faults.otherServers, s.faults.clockJumps = false, false, false
 	}
 	s.drawNet()
@@ -144,7 +149,7 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	if config.Store != nil {
 		s.useCustomStore(config.Store())
 	}
-	if s.drawOperators(); s.operators == nil {
+	if s.drawOperators(); s.operators == nil && s.limiter == nil {
 		s.drawJobs()
 	}
 	// The harmless choice is the election of Lead, without the gate for operators. Older traces have it.
@@ -324,6 +329,7 @@ func (s *Simulation) Run() error {
 		s.NextPhase()
 		s.useLocks()
 		s.usePermits()
+		s.useLimiter()
 		s.useKeys()
 		s.operate()
 		s.RunFor(s.drawDuration("phase length", 1500*time.Millisecond))

@@ -15,7 +15,7 @@ import (
 )
 
 // Most seeds have three clients with elections, locks and schedules. Others have up to 30 clients
-// with many locks, or groups, jobs, sets with differing lists, semaphores and read-write locks. In
+// with many locks, or groups, jobs, sets with differing lists, limiters, semaphores and read-write locks. In
 // seven of eight seeds, elections have all the parts that they have in a program, including the
 // gate for operators; the others are those of Lead.
 //

@@ -43,7 +43,7 @@ func TestUsageErrors(t *testing.T) {
 		{"rnu", 64, `unknown command "rnu"; did you mean run?`},
 		{"rnu --lease 3s x", 64, `unknown command "rnu"; did you mean run?`},
 		{"rnu --nonsense", 64, `unknown command "rnu"; did you mean run?`},
-		{"nonsense", 64, `unknown command "nonsense"; want one of run, lock, schedule, cron, share, once, checkpoint, jobs, status, watch, doctor, stepdown, free, demo, migrate, copy, completion, help`},
+		{"nonsense", 64, `unknown command "nonsense"; want one of run, lock, schedule, cron, share, once, checkpoint, jobs, status, watch, doctor, stepdown, free, rate, demo, migrate, copy, completion, help`},
 		{"help nonsense", 64, `unknown command "nonsense"; ...`},
 		{"--leese 3s status", 64, `unknown flag --leese; did you mean --lease?`},
 		{"--leese", 64, `unknown flag --leese; did you mean --lease?`},

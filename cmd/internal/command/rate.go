@@ -1,0 +1,109 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/internal/ratelimit"
+	"github.com/spf13/cobra"
+)
+
+const rateHelp = `Wait for a turn within the rate limit NAME, and exit with 0. Put your command
+after it, with &&.
+
+Each key may have --burst calls at the same time, and regains --calls of them
+in the time --per. All machines share that limit, also with Go programs that
+use the same NAME. A turn holds no lease, and counts even if your command fails.
+
+--timeout limits the wait, and with 0 simba tries once. If the next turn is
+later than that, simba exits as soon as it knows, and says when to retry.
+
+A store that is new, or has restarted or failed over, may grant no turn for
+about one lease duration. simba waits for that, even beyond --timeout.`
+
+const rateExitCodes = `Exit codes:
+  0      the call has its turn
+  64     the command line is wrong, or no store is set
+  69     the store is unavailable, or has not decided in time
+  70     simba itself failed
+  75     the key has no turn within --timeout
+  128+N  simba was ended by signal N`
+
+const rateExamples = `  simba rate vendor --calls 10 --per 1s --burst 5 && ./ask.sh
+  simba rate mail --key "$SENDER" --calls 100 --per 1d --burst 20 --timeout 0`
+
+type rateFlags struct {
+	calls, burst int
+	per          duration
+	key          string
+	timeout      nonNegative
+	bounded      bool // the user has set --timeout
+}
+
+func (a *app) rateCommand() *cobra.Command {
+	f := &rateFlags{}
+	cmd := &cobra.Command{
+		Use:               "rate NAME --calls N --per DURATION --burst N",
+		Short:             "Wait for a turn within a rate limit",
+		Long:              rateHelp,
+		Example:           rateExamples,
+		GroupID:           groupMore,
+		Annotations:       map[string]string{endOfHelp: rateExitCodes},
+		Args:              oneName,
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	flags := cmd.Flags()
+	flags.SortFlags = false
+	flags.IntVar(&f.calls, "calls", 0, "allow `N` calls in the time --per (required)")
+	flags.Var(&f.per, "per", "the time for --calls (required)")
+	flags.IntVar(&f.burst, "burst", 0, "allow `N` calls at the same time (required)")
+	flags.StringVar(&f.key, "key", "", "any `TEXT`; each has its own limit")
+	flags.Var(&f.timeout, "timeout", "how long to wait for the turn, 0 to try once (default no limit)")
+	cmd.RunE = runE(func(ctx context.Context, args []string) error {
+		if !flags.Changed("calls") || !flags.Changed("per") || !flags.Changed("burst") {
+			return exit.Usagef("simba rate needs --calls, --per and --burst, such as --calls 10 --per 1s --burst 5")
+		}
+		if _, err := ratelimit.NewRate(f.calls, time.Duration(f.per), f.burst); err != nil {
+			return exit.Usagef("a rate limit cannot have %w", err)
+		}
+		f.bounded = flags.Changed("timeout")
+		return a.rate(ctx, args[0], f)
+	})
+	return cmd
+}
+
+func (a *app) rate(ctx context.Context, name string, f *rateFlags) error {
+	c, err := a.connect(ctx, connectOptions{startTimeout: time.Duration(f.timeout.duration)})
+	if err != nil {
+		return err
+	}
+	defer a.handOver(c, name)
+	if c.location.Private() {
+		return errPrivate
+	}
+	limiter := c.Limiter(name, f.calls, time.Duration(f.per), f.burst)
+	switch err := outlastWithholding(ctx, func() error { return f.takeTurn(ctx, c, limiter) }); {
+	case err == nil:
+		return nil
+	case errors.Is(err, simba.ErrRateLimited):
+		return exit.With(exit.NotAcquired, err)
+	default: // even a held key, because scripts take 75 to mean that the rate is used up
+		return exit.SignalOr(ctx, exit.With(exit.Unavailable, err))
+	}
+}
+
+func (f *rateFlags) takeTurn(ctx context.Context, c *connection, limiter *simba.Limiter) error {
+	if !f.bounded {
+		return limiter.Wait(ctx, f.key)
+	}
+	waiting, cancel := context.WithTimeout(ctx, c.leftOf(time.Duration(f.timeout.duration)))
+	defer cancel()
+	if err := limiter.Wait(waiting, f.key); !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	// The time was too short for an answer, and only an answer tells a used rate from a failing store.
+	return limiter.Allow(ctx, f.key)
+}

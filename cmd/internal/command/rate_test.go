@@ -1,0 +1,63 @@
+//go:build unix
+
+package command
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/simba-go/simba/cmd/internal/exit"
+)
+
+func TestRateRefusesAKeyAfterItsBurst(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	args := func(key string, more ...string) []string {
+		return slices.Concat([]string{"rate", "mail", "--calls", "1", "--per", "1d", "--burst", "2", "--key", key}, more)
+	}
+	if out := w.mustRun(args("alice")...) + w.mustRun(args("alice", "--timeout", "0")...); out != "" {
+		t.Errorf("a call that passes prints %q", out)
+	}
+	for _, timeout := range []string{"0", "1ns", "1h"} {
+		code, _, stderr := w.run(args("alice", "--timeout", timeout)...)
+		if code != exit.NotAcquired || !strings.Contains(stderr, `the rate of "mail" is used up; retry in 23h5`) {
+			t.Errorf("--timeout %s: got %d and %q", timeout, code, stderr)
+		}
+	}
+	w.mustRun(args("bob", "--timeout", "0")...)
+	for _, command := range []string{"jobs", "status"} {
+		if code, stdout, stderr := w.run(command); code != 0 || strings.Contains(stdout+stderr, "mail") {
+			t.Errorf("simba %s exits with %d, and prints %q and %q", command, code, stdout, stderr)
+		}
+	}
+}
+
+func TestRateWaitsForItsTurn(t *testing.T) {
+	t.Parallel()
+	w, began := newTestEnv(t), time.Now()
+	for range 3 {
+		w.mustRun("rate", "vendor", "--calls", "5", "--per", "1s", "--burst", "1")
+	}
+	if took := time.Since(began); took < 390*time.Millisecond {
+		t.Errorf("three calls have passed within %v", took)
+	}
+}
+
+func TestRateRefusesInvalidArguments(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	for args, want := range map[string]string{
+		"x --calls 1 --per 1s":                           "needs --calls, --per and --burst",
+		"x --calls 0 --per 1s --burst 1":                 "want at least 1 call",
+		"x --calls 1 --per 1s --burst -1":                "a burst of -1",
+		"x --calls 1 --per 1s --burst 1 --store memory:": "exists in this process only",
+		"x:simba.a --calls 1 --per 1s --burst 1":         "reserves",
+		"x --calls 1 --per 1s --burst 1 -- true":         "takes one name",
+	} {
+		if code, _, stderr := w.run(strings.Fields("rate " + args)...); code != exit.Usage || !strings.Contains(stderr, want) {
+			t.Errorf("%s: got %d and %q, want %q", args, code, stderr, want)
+		}
+	}
+}
