@@ -1,5 +1,5 @@
 // Package limits has the code of docs/recipes/limits.md: a limit on concurrent calls that outlasts an
-// outage of the store, and a limit on a rate.
+// outage of the store.
 package limits
 
 import (

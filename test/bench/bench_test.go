@@ -26,12 +26,14 @@ func TestMeasurements(t *testing.T) {
 	simba := []string{"Simba"}
 	locks := []string{"Simba", "redislock", "redsync", "rueidislock"}
 	all := []string{"Simba", "redislock", "redsync", "rueidislock", "SET, DEL"}
+	limiters := []string{"Simba", "redis_rate"}
 	tests := map[string]map[string][]string{
 		"memory": {"alone": simba, "names": simba, "contend": simba, "queue8": simba, "unlock": simba, "held100": simba, "million": simba, "killed": nil, "clients100": nil},
 		"redis": {
 			"alone": all, "names": all, "fresh": all, "hot20": locks, "work": locks, "contend": locks, "queue8": locks,
 			"held100": locks, "clients100": locks, "million": simba, "once": {"Simba", "SET NX, SET"}, "ticks": simba,
 			"fleetonce3": simba, "fleetlocks3": simba, "fleetidle3": simba,
+			"ratehot": limiters, "ratenew": limiters, "ratekeys": limiters,
 		},
 		// These mostly wait, so a second server saves time.
 		"redis takeover": {"unlock": locks, "killed": locks, "cutoff": locks, "crash": simba},

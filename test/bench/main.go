@@ -70,13 +70,16 @@ const fleetRuns = "fleetonce3,fleetonce20,fleetonce100,fleetlocks3,fleetlocks20,
 // requestRuns are the measurements for which the name requests stands.
 const requestRuns = "reqlocks,reqhot,reqread,reqmixed,reqfull,reqover,reqpermits,reqpermits600"
 
+// rateRuns are the measurements for which the name rates stands.
+const rateRuns = "ratehot,ratehot1000,rateopen,ratenew,ratekeys"
+
 func main() {
 	runOwner()
 	runSetReplica()
 	c := config{limit: 30 * time.Second, observe: 20 * time.Second, lease: 6 * time.Second, schedules: 5000}
 	flag.DurationVar(&c.deadline, "deadline", time.Minute, "after which a call of a library counts as hung")
 	chosenStores := flag.String("store", "", "the stores (default "+usualStores+"; with -sets, "+setStores+")")
-	runNames := flag.String("run", usualRuns, "the measurements; requests, million, keys and cron are four more, and take long")
+	runNames := flag.String("run", usualRuns, "the measurements; requests, rates, million, keys and cron are five more, and take long")
 	asJSON := flag.Bool("json", false, "print JSON instead of tables")
 	flag.StringVar(&c.chart, "chart", "", "also draw a chart, and write it to this SVG file")
 	flag.DurationVar(&c.turn, "time", 500*time.Millisecond, "how long a library is measured before it is the turn of the next one")
@@ -106,6 +109,8 @@ func main() {
 			name = fleetRuns
 		case "requests":
 			name = requestRuns
+		case "rates":
+			name = rateRuns
 		}
 		runs = append(runs, strings.Split(name, ",")...)
 	}

@@ -53,6 +53,12 @@ var measurements = map[string]measurement{
 	"reqpermits":    requests{"permits", 120, 50 * time.Millisecond}.measurement(),
 	"reqpermits600": requests{"permits", 600, 50 * time.Millisecond}.measurement(),
 
+	"ratehot":     rateLoad{rate{100, time.Second, 20}, 4, false}.measurement(),
+	"ratehot1000": rateLoad{rate{1000, time.Second, 200}, 4, false}.measurement(),
+	"rateopen":    rateLoad{rate{1_000_000, time.Second, 1_000_000}, 4, false}.measurement(),
+	"ratenew":     rateLoad{rate{100, time.Second, 20}, 1, true}.measurement(),
+	"ratekeys":    {run: manyRateKeys, limiters: true, clients: 1, rounds: 1},
+
 	"fleetonce3":    fleet{3, completeKey}.measurement(),
 	"fleetonce20":   fleet{20, completeKey}.measurement(),
 	"fleetonce100":  fleet{100, completeKey}.measurement(),
@@ -74,6 +80,7 @@ type measurement struct {
 	onlySimba bool
 	processes bool // only for stores that a second process can open
 	once      bool // with the libraries for Once, and only for stores that have them
+	limiters  bool // with the rate limiters, and only for stores that have them
 	commands  bool // with the commands, and only for stores that have them
 	requests  bool // with the versions of Simba, and only for stores that have them
 	permits   bool // like requests, and with the other semaphores
@@ -91,6 +98,8 @@ func (m measurement) of(s *store) []library {
 	switch {
 	case m.once:
 		all = s.once
+	case m.limiters:
+		all = s.limiters
 	case m.commands:
 		all = s.commands
 	case m.requests && len(s.versions) == 0:

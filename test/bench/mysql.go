@@ -80,6 +80,7 @@ func startInnoDB(c config, start func(...string) (*servers.Server, error), durab
 				"--no-defaults", "--ssl-mode=DISABLED", "-h", host, "-P", port, "-u", "root", "-N", "simba", "-e"),
 		},
 		once:       []library{onceOn(mysql.Open)},
+		limiters:   []library{limiterOn(mysql.Open)},
 		versions:   c.versions(),
 		open:       func(ctx context.Context) (closableStore, error) { return mysql.Open(ctx, server.URL) },
 		maxClients: 101,

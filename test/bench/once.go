@@ -24,6 +24,8 @@ var errComplete = errors.New("the key was complete")
 // lastKey numbers the keys of all turns, so that each is new.
 var lastKey atomic.Int64
 
+func newKey() string { return strconv.FormatInt(lastKey.Add(1), 10) }
+
 func nothingToUnlock(context.Context) error { return nil }
 
 // newKeys measures goroutines that complete keys without work. Its libraries do that in place of a lock.
@@ -35,7 +37,7 @@ func newKeys(ctx context.Context, c config, s *store, l library) (figures, error
 		return nil, err
 	}
 	f, _, err := repeat(ctx, c, s, goroutines, func(ctx context.Context, _ int) error {
-		return lockOnce(ctx, complete[0], strconv.FormatInt(lastKey.Add(1), 10), 0)
+		return lockOnce(ctx, complete[0], newKey(), 0)
 	})
 	return f, errors.Join(err, closeAll())
 }

@@ -50,6 +50,7 @@ func startPostgres(c config) (*store, error) {
 			postgresTable.script("WITH r AS (%s RETURNING 1) SELECT count(*) FROM r", psql, "-XAt", server.URL, "-c"),
 		},
 		once:       []library{onceOn(postgres.Open), insertAndUpdate},
+		limiters:   []library{limiterOn(postgres.Open)},
 		versions:   c.versions(),
 		open:       func(ctx context.Context) (closableStore, error) { return postgres.Open(ctx, server.URL) },
 		maxClients: 101,

@@ -40,6 +40,7 @@ func startRedis(c config) (*store, error) {
 			onRedis("SET, DEL", false, withCommands),
 		},
 		once:       []library{onceOn(openRedis), onRedis("SET NX, SET", false, withSetNX)},
+		limiters:   []library{limiterOn(redis.Open), onRedis("redis_rate", false, withRedisRate)},
 		versions:   c.versions(),
 		semaphores: []library{{name: sortedSet}},
 		open:       func(ctx context.Context) (closableStore, error) { return openRedis(ctx, server.URL) },

@@ -51,6 +51,7 @@ type store struct {
 	prepare    func(context.Context) error                  // creates what the libraries need
 	libraries  []library                                    // the first one is Simba
 	once       []library                                    // for keys that run once; the first one is Simba; may be nil
+	limiters   []library                                    // limit a rate; like once
 	commands   []library                                    // run a program under a lock; like once
 	versions   []library                                    // of Simba, for requests; like once
 	semaphores []library                                    // the peers for requests with permits
@@ -102,6 +103,7 @@ type options struct {
 	poll      time.Duration // between two attempts of redislock and of a lockTable
 	pool      int           // how many connections a client of a lockTable has
 	keep      time.Duration // for which Once remembers a key
+	rate      rate          // of a limiter
 	sessions  int           // how many sessions share the connections of the client, and lock names in turn
 	// renewed is called after each renewal of Simba, with the time since the one before. If it is not nil, the locks of libraries that
 	// leave renewals to the program are renewed as well.

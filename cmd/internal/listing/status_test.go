@@ -39,6 +39,14 @@ func TestStatusFoldsReservedNames(t *testing.T) {
 	}
 }
 
+func TestStatusHidesKeysOfLimiters(t *testing.T) {
+	all := leases("report=a " + job.RateName("mail", "alice") + "=b")
+	var out strings.Builder
+	if err := (Format{}).WriteStatus(&out, nil, all, all); err != nil || strings.Contains(out.String(), "mail") {
+		t.Errorf("got %v and\n%s", err, &out)
+	}
+}
+
 // Any process may hold a summary for a moment: the owner, the one before it, or one that cleans up.
 func TestStatusHidesSummaries(t *testing.T) {
 	long := strings.Repeat("n", 128)
