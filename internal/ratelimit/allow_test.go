@@ -83,7 +83,7 @@ func TestInvalidArgumentsFailImmediately(t *testing.T) {
 			"with a burst of 2147483647":      c.Limiter("mail", 1, time.Hour, math.MaxInt32),
 			"OrLocal(0): want at least 1":     c.Limiter("mail", 1, time.Second, 1).OrLocal(0).OrLocal(1),
 			"one call in two years":           c.Limiter("mail", 1, time.Second, 1).OrLocal(math.MaxInt),
-			`invalid name "a b"`:        c.Limiter("a b", 1, time.Second, 1),
+			`invalid name "a b"`:              c.Limiter("a b", 1, time.Second, 1),
 			"Simba reserves the names that c": c.Limiter("a:simba.rate", 1, time.Second, 1),
 		} {
 			for _, call := range []func(context.Context, string) error{l.Allow, l.Wait} {
