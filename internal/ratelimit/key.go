@@ -1,22 +1,15 @@
 package ratelimit
 
 import (
+	"container/list"
 	"errors"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/session"
 )
-
-// A call is a [Take] that has no answer yet.
-type call struct {
-	take     *Take
-	caller   actor.Ref
-	deadline actor.Instant // of a waiter: the time of the last turn that it can use
-}
 
 // keyState has the calls for one key, and what this process knows of the key.
 //
@@ -27,8 +20,8 @@ type keyState struct {
 	limiter *limiter
 
 	paidAt    actor.Instant // the debt lasts at least until then
-	tries     []call        // that do not wait for a turn, and that no plan has decided yet
-	waiters   []call        // in the order in which they came
+	tries     []*Take       // that do not wait for a turn, and that no plan has decided yet
+	waiters   list.List     // of *Take, in the order in which they came; any of them may leave
 	turns     []turn        // that are paid for, the earliest first
 	bookAfter actor.Instant // until then, waiters without a turn start no round
 	round     *round        // nil between rounds
@@ -43,21 +36,22 @@ type wake struct{ key *keyState }
 var errNoSession = errors.New("simba: the client has no session")
 
 // add queues a call, unless the known debt leaves no turn for a waiter before its deadline.
-func (k *keyState) add(ctx actor.Context, c call) {
-	if !c.take.Waits {
+func (k *keyState) add(ctx actor.Context, c *Take) {
+	if !c.Waits {
 		k.tries = append(k.tries, c)
 		return
 	}
 	now := ctx.Now()
-	if at := k.earliestTurn(now, len(k.waiters)); at > max(now, c.deadline) {
+	if at := k.earliestTurn(now); at > max(now, c.deadline) {
 		ctx.Send(c.caller, Refused{at.Sub(now)})
 		return
 	}
-	k.waiters = append(k.waiters, c)
+	c.place = k.waiters.PushBack(c)
 }
 
-// earliestTurn returns the time before which the waiter with this index cannot pass.
-func (k *keyState) earliestTurn(now actor.Instant, index int) actor.Instant {
+// earliestTurn returns the time before which a further waiter cannot pass.
+func (k *keyState) earliestTurn(now actor.Instant) actor.Instant {
+	index := k.waiters.Len()
 	if index < len(k.turns) {
 		return k.turns[index].at
 	}
@@ -65,16 +59,15 @@ func (k *keyState) earliestTurn(now actor.Instant, index int) actor.Instant {
 	return max(k.paidAt, now).Add(-k.Rate.credit).Add(ahead)
 }
 
-func (k *keyState) cancel(take *Take) {
-	calls := &k.tries
-	if take.Waits {
-		calls = &k.waiters
-	}
-	// Most callers leave in the order in which they came, so it is cheaper to move the earlier ones.
-	if i := slices.IndexFunc(*calls, func(c call) bool { return c.take == take }); i >= 0 {
-		copy((*calls)[1:], (*calls)[:i])
-		*calls = (*calls)[1:]
-	}
+func (k *keyState) removeWaiter(w *Take) {
+	k.waiters.Remove(w.place)
+	w.place = nil
+}
+
+func (k *keyState) answerWaiter(ctx actor.Context, place *list.Element, msg actor.Message) {
+	w := place.Value.(*Take)
+	k.removeWaiter(w)
+	ctx.Send(w.caller, msg)
 }
 
 // advance does all that is due for the key. It follows each event.
@@ -92,14 +85,13 @@ func (k *keyState) advance(ctx actor.Context) {
 	k.sleep(ctx, now)
 }
 
-func (k *keyState) lacksTurns() bool { return len(k.waiters) > len(k.turns) }
+func (k *keyState) lacksTurns() bool { return k.waiters.Len() > len(k.turns) }
 
 // passWaiters gives each turn that is due to the first waiter.
 func (k *keyState) passWaiters(ctx actor.Context) {
 	for now := ctx.Now(); len(k.turns) > 0 && k.turns[0].at <= now; k.turns = k.turns[1:] {
-		if t := k.turns[0]; len(k.waiters) > 0 && now <= t.lapses {
-			ctx.Send(k.waiters[0].caller, Passed{Local: t.local})
-			k.waiters = k.waiters[1:]
+		if t := k.turns[0]; k.waiters.Len() > 0 && now <= t.lapses {
+			k.answerWaiter(ctx, k.waiters.Front(), Passed{Local: t.local})
 		}
 	}
 }
@@ -136,8 +128,11 @@ func (k *keyState) decideWithoutStore(ctx actor.Context, why error) {
 // failAll answers each call with an error that neither waiting nor a local share may hide.
 func (k *keyState) failAll(ctx actor.Context, err error) {
 	k.takeBackPlan()
-	answer(ctx, slices.Concat(k.tries, k.waiters), Failed{err})
-	k.tries, k.waiters = nil, nil
+	answer(ctx, k.tries, Failed{err})
+	k.tries = nil
+	for k.waiters.Len() > 0 {
+		k.answerWaiter(ctx, k.waiters.Front(), Failed{err})
+	}
 }
 
 // sleep sets the timer for the next thing that is due after now, or forgets the key.
@@ -149,7 +144,7 @@ func (k *keyState) sleep(ctx actor.Context, now actor.Instant) {
 	if k.lacksTurns() && (k.round == nil || k.bookAfter > now) {
 		at = min(at, k.bookAfter)
 	}
-	isIdle := k.round == nil && len(k.turns) == 0 && len(k.waiters) == 0 && len(k.tries) == 0
+	isIdle := k.round == nil && len(k.turns) == 0 && k.waiters.Len() == 0 && len(k.tries) == 0
 	if len(k.tries) > 0 && k.round == nil { // their turns have lapsed
 		at = now
 	} else if isIdle {
@@ -175,7 +170,7 @@ func (k *keyState) usefulUntil() actor.Instant {
 	return k.paidAt.Add(-k.Rate.credit)
 }
 
-func answer(ctx actor.Context, calls []call, msg actor.Message) {
+func answer(ctx actor.Context, calls []*Take, msg actor.Message) {
 	for _, c := range calls {
 		ctx.Send(c.caller, msg)
 	}

@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"container/list"
 	"errors"
 	"time"
 
@@ -34,6 +35,12 @@ type Take struct {
 	Waits bool
 	// Within is how far away the turn of a call that waits may be.
 	Within time.Duration
+
+	// Only the actor uses the remaining fields.
+	caller   actor.Ref
+	deadline actor.Instant // from Within
+	place    *list.Element // among the waiters of the key, or nil
+	hasLeft  bool          // see [Cancel]
 }
 
 // Cancel says that the caller of Take has left.
@@ -71,8 +78,10 @@ func (l *limiter) Receive(ctx actor.Context, msg actor.Message) {
 	case *actor.Request:
 		l.take(ctx, m.Message.(*Take), m.ReplyTo())
 	case Cancel:
-		if k := l.keys[m.Take.Key]; k != nil {
-			k.cancel(m.Take)
+		m.Take.hasLeft = true
+		if m.Take.place != nil {
+			k := l.keys[m.Take.Key]
+			k.removeWaiter(m.Take)
 			k.advance(ctx)
 		}
 	case wake:
@@ -92,7 +101,8 @@ func (l *limiter) take(ctx actor.Context, take *Take, caller actor.Ref) {
 		k = &keyState{Key: take.Key, limiter: l, paidAt: actor.MinInstant, bookAfter: actor.MinInstant}
 		l.keys[take.Key] = k
 	}
-	k.add(ctx, call{take: take, caller: caller, deadline: ctx.Now().Add(take.Within)})
+	take.caller, take.deadline = caller, ctx.Now().Add(take.Within)
+	k.add(ctx, take)
 	k.advance(ctx)
 }
 

@@ -19,7 +19,7 @@ type plan struct {
 	paidAt    actor.Instant // with the calls of the plan
 	turns     []turn        // for waiters
 	bookAfter actor.Instant // for the waiters that are left without one
-	tries     []call        // that pass
+	tries     []*Take       // that pass
 	tryTurn   turn          // of the first of them, which lapses first
 }
 
@@ -50,11 +50,15 @@ func (k *keyState) makePlan(ctx actor.Context, local bool) *plan {
 		return t
 	}
 
-	booked := min(len(k.turns), len(k.waiters))
-	kept, ahead, at := k.waiters[:booked], len(k.turns), p.paidAt.Add(-k.Rate.credit)
-	for _, w := range k.waiters[booked:] {
-		if at > max(now, w.deadline) {
-			ctx.Send(w.caller, Refused{at.Sub(now)})
+	next := k.waiters.Front()
+	for range min(len(k.turns), k.waiters.Len()) {
+		next = next.Next()
+	}
+	for ahead, at := len(k.turns), p.paidAt.Add(-k.Rate.credit); next != nil; {
+		w := next
+		next = w.Next()
+		if at > max(now, w.Value.(*Take).deadline) {
+			k.answerWaiter(ctx, w, Refused{at.Sub(now)})
 			continue
 		}
 		if at > now && p.bookAfter == now {
@@ -64,11 +68,13 @@ func (k *keyState) makePlan(ctx actor.Context, local bool) *plan {
 		if p.bookAfter == now {
 			p.turns = append(p.turns, charge())
 		}
-		kept, at = append(kept, w), at.Add(step)
+		at = at.Add(step)
 	}
-	k.waiters = kept
 
 	for _, c := range k.tries {
+		if c.hasLeft {
+			continue
+		}
 		if wait := p.paidAt.Add(-k.Rate.credit).Sub(now); wait > 0 {
 			ctx.Send(c.caller, Refused{wait})
 			continue
