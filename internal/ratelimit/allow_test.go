@@ -25,7 +25,7 @@ func TestBurstPassesAndThenOneCallInEachStep(t *testing.T) {
 		wantTime(t, "after the burst", wantBurst(t, mail, "key", 5), 100*ms, 100*ms)
 		time.Sleep(100*ms - 1)
 		wantTime(t, "just before the turn", wantBurst(t, mail, "key", 0), 1, 1)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		wantBurst(t, mail, "key", 1)
 		time.Sleep(time.Hour)
 		wantBurst(t, mail, "key", 5)
