@@ -12,10 +12,10 @@ import (
 
 // Config has the parts of a client that its limiters use. All fields are required.
 type Config struct {
-	Session actor.Ref // of the client
-	Notes   actor.Ref // its batcher of notes
-	Params  session.Params
-	View    func() *session.Snapshot
+	Session actor.Ref                                     // of the client
+	Notes   actor.Ref                                     // its batcher of notes
+	Params  session.Params                                // of that session
+	View    func() *session.Snapshot                      // returns its state
 	Wall    func() int64                                  // reads the wall clock, in nanoseconds since 1970
 	Spawn   func(name string, b actor.Behavior) actor.Ref // starts the lock of a round
 	Sink    observe.Sink                                  // receives the warnings about unreadable notes
@@ -24,7 +24,7 @@ type Config struct {
 // Key is a key of a limiter. Limiters with different rates share its note, and nothing else.
 type Key struct {
 	Lease string // from job.RateName
-	Rate  Rate
+	Rate  Rate   // of the limiter
 }
 
 // Take asks to count one call. A pointer to it is sent as an [actor.Request]. The answer is [Passed],
@@ -52,7 +52,7 @@ type (
 	Passed struct{ Local bool }
 	// Refused says that the key has no turn before RetryAfter.
 	Refused struct{ RetryAfter time.Duration }
-	// Failed says why the store has not decided. The call may have been counted.
+	// Failed says in Err why the store has not decided. The call may have been counted.
 	Failed struct{ Err error }
 )
 

@@ -30,6 +30,22 @@ func TestWaitersPassInOrderAtTheirTurns(t *testing.T) {
 	})
 }
 
+func TestWaitersUseABurstThatExceedsTheTurnsBookedInAdvance(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		mail, began := s.open(t, 10*ms).Limiter("mail", 1, time.Hour, 20), time.Now()
+		var waiters sync.WaitGroup
+		for range 20 {
+			waiters.Go(func() {
+				if err := mail.Wait(t.Context(), "key"); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		waiters.Wait()
+		wantTime(t, "one round of four calls", time.Since(began), 40*ms, 40*ms)
+	})
+}
+
 func TestReplicasGetEqualTurnsAtAnyDistance(t *testing.T) {
 	for name, c := range map[string]struct {
 		step    time.Duration

@@ -90,6 +90,8 @@ func (a *app) rate(ctx context.Context, name string, f *rateFlags) error {
 		return nil
 	case errors.Is(err, simba.ErrRateLimited):
 		return exit.With(exit.NotAcquired, err)
+	case errors.As(err, new(*simba.NameError)): // only the client knows the reserved names
+		return err
 	default: // even a held key, because scripts take 75 to mean that the rate is used up
 		return exit.SignalOr(ctx, exit.With(exit.Unavailable, err))
 	}

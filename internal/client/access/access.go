@@ -48,7 +48,7 @@ type Wait struct {
 
 	// The call of a limiter has its name and an Outcome, instead of Kind and Refusal.
 	Limiter string
-	Outcome Outcome
+	Outcome Outcome // empty for other calls
 }
 
 // Outcome says how the call of a limiter has ended.
