@@ -70,7 +70,7 @@ type HeldError struct {
 	// ThisClient says that the name is in use by this client. Holder then has only the Name.
 	ThisClient bool
 	// Permits is the limit of a semaphore if all of its permits are taken, and otherwise 0. Holder then
-	// has one of them.
+	// has one of them. If the local permits of [Semaphore.OrLocal] are taken, it is their number.
 	Permits int
 }
 
@@ -92,6 +92,9 @@ func (e *HeldError) Error() string {
 	return (&lock.HeldError{Holder: backend.Holder(e.Holder)}).Error()
 }
 
+// isLocal reports whether the client has used up its share of a semaphore while the store fails.
+func (e *HeldError) isLocal() bool { return e.Permits > 0 && !e.Holder.Held }
+
 // Is makes the error match [ErrNotAcquired].
 func (e *HeldError) Is(target error) bool { return target == ErrNotAcquired }
 
@@ -100,7 +103,7 @@ func (e *HeldError) Is(target error) bool { return target == ErrNotAcquired }
 // the lease. The error matches [ErrNotAcquired], Cause and Last.
 type NotAcquiredError struct {
 	Names []string
-	Cause error // of the context, or of the last attempt
+	Cause error // of the context or of the last attempt, or [ErrBusy] or [ErrUnavailable]
 	Last  error // of the last attempt before the context was done, for example a [*HeldError]; may be nil
 }
 

@@ -42,7 +42,7 @@ func (c *Client) reportWait(kind string, began time.Time, err error) {
 		return
 	}
 	w := access.Wait{Kind: cmp.Or(kind, "lock"), Took: time.Since(began)}
-	if _, held := errors.AsType[*HeldError](err); held {
+	if _, held := errors.AsType[*HeldError](err); held || errors.Is(err, ErrBusy) {
 		w.Refusal = "held"
 	} else if err != nil {
 		w.Refusal = "error"

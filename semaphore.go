@@ -40,18 +40,50 @@ func (s *Semaphore) Unordered() *Semaphore {
 	return &form
 }
 
+// OrLocal returns the same semaphore for callers that continue while the store fails. This process
+// then grants up to limit/replicas local permits, and at least one. So the limit is no guarantee any
+// more: do not use it if an extra holder can damage data. replicas must be at least 1.
+//
+// The store fails if it returns an error, withholds leases after a restart, or leaves a call without
+// an answer for 250 ms; on Kubernetes, NATS and S3, for 2 s. Beyond the share, Acquire waits, and
+// TryAcquire returns a [*HeldError].
+//
+// A local permit has no lease. Its token is 0, which each guard of package fence refuses, its slot is
+// -1, and it has no checkpoint. It outlasts the outage, and its Release needs no store. [Client.Close]
+// and [Term.Watchdog] end it like any permit, and so does a freeze of the process for a lease duration.
+// A permit from the store still ends if its lease is lost.
+//
+// WithPermit does not wait for the store to confirm a release.
+func (s *Semaphore) OrLocal(replicas int) *Semaphore {
+	form := *s
+	form.request.OrLocal, form.request.Replicas = true, replicas
+	return &form
+}
+
 // Permit is the lock of one slot of a semaphore. Its token can be compared only with those of the
 // same slot.
 type Permit struct{ *Lock }
 
 // Slot returns the number of the slot, from 0 to the limit minus 1. With a limit of up to 16, a caller
 // tries the lowest free slot first, unless it is unordered or passes a waiting client. Otherwise the
-// slot is a random one.
+// slot is a random one. A local permit of [Semaphore.OrLocal] has no slot, and returns -1.
 func (p *Permit) Slot() int { return slotOf(p.Term) }
 
 func slotOf(t *Term) int {
+	if t.isLocal() {
+		return -1
+	}
 	l, _ := slots.ParseName(t.Name())
 	return l.Slot
+}
+
+// isLocal reports whether t is the term of a local permit.
+func (t *Term) isLocal() bool { return t.Token() == 0 }
+
+// mayBeLocal reports whether l is a permit of a semaphore with OrLocal.
+func (l *Locks) mayBeLocal() bool {
+	ticket, ok := l.ref.(*slots.Ticket)
+	return ok && ticket.OrLocal
 }
 
 func asPermit(l *Lock, err error) (*Permit, error) {
@@ -61,7 +93,8 @@ func asPermit(l *Lock, err error) (*Permit, error) {
 	return &Permit{l}, nil
 }
 
-// Acquire waits for a permit, like [Client.Lock]. A free one takes two round trips to the store.
+// Acquire waits for a permit, like [Client.Lock]. A free one usually takes one round trip to the
+// store. With a limit of up to 16, and on Kubernetes, NATS and S3, it takes two.
 //
 // Each client serves its callers in order. It passes a waiting client only while more than half of the
 // permits are free, so clients take turns in the order in which they came whenever permits are scarce.
@@ -95,7 +128,7 @@ func (c *Client) withRequest(ctx context.Context, r slots.Request, fn TaskFunc) 
 // request waits until the client's manager of permits has granted r.
 func (c *Client) request(ctx context.Context, r slots.Request, how lock.Acquire) (*Lock, error) {
 	began := c.beginWait()
-	l, err := c.askWithTicket(ctx, r, how)
+	l, err := withinWaitLimit(ctx, c, func(ctx context.Context) (*Lock, error) { return c.askWithTicket(ctx, r, how) })
 	c.reportWait(string(r.Kind), began, err)
 	return l, err
 }

@@ -11,6 +11,7 @@ import (
 // inspection is a pending [Inspect] request.
 type inspection struct {
 	replyTo actor.Ref
+	sentAt  actor.Instant
 	timeout actor.Timer
 	polls   []poll // in place of replyTo
 }
@@ -34,7 +35,7 @@ func (s *session) inspect(ctx actor.Context, m Inspect, replyTo actor.Ref) {
 
 func (s *session) sendInspection(ctx actor.Context, names []string, i inspection) {
 	c := s.newCall(ctx, s.interval)
-	i.timeout = ctx.After(c.Timeout, inspectTimeout{c.ID})
+	i.sentAt, i.timeout = ctx.Now(), ctx.After(c.Timeout, inspectTimeout{c.ID})
 	s.inspections[c.ID] = i
 	ctx.Send(s.Store, &backend.InspectRequest{Call: c, Names: names})
 }

@@ -32,6 +32,10 @@ type (
 	// Inspect asks the store who holds the leases with these Names; without names, who holds any
 	// lease. The answer is a [*backend.InspectAnswer] or a [*ClosedError].
 	Inspect struct{ Names []string }
+	// Diagnose asks whether the store works, as far as the session knows without a further call. The
+	// answer is [Done], a [*ClosedError], or the error that says why not. A call that has had no
+	// answer for the time Patience counts as a failure.
+	Diagnose struct{ Patience time.Duration }
 	// Poll is an [Inspect] of one Name that may wait for a few milliseconds to share a call.
 	Poll struct{ Name string }
 	// Close ends the session and all of its terms at once. The answer is [Done], sent when the

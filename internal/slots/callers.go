@@ -65,8 +65,13 @@ func (r *resource) grant(ctx actor.Context, l *lease) {
 	if t.Kind == Read {
 		t.term = term.Fork(l.term)
 	}
+	r.admit(ctx, t, &l.users)
+}
+
+// admit sends a waiter its term, and adds it to holders.
+func (r *resource) admit(ctx actor.Context, t *Ticket, holders *list.List) {
 	r.answer(ctx, t, lock.Acquired{Terms: []*term.Term{t.term}})
-	t.place = l.users.PushBack(t)
+	t.holders, t.place = holders, holders.PushBack(t)
 }
 
 // answer ends the wait of a ticket.
@@ -88,9 +93,9 @@ func (r *resource) end(ctx actor.Context, t *Ticket, err error) {
 	switch {
 	case t.caller != nil:
 		r.answer(ctx, t, err)
-	case t.lease != nil:
+	case t.holders != nil:
 		term.End(t.term, term.Stopped)
-		t.lease.users.Remove(t.place)
+		t.holders.Remove(t.place)
 		r.protocol.left(ctx, t)
 	}
 	t.finish(ctx)
@@ -121,6 +126,10 @@ func (r *resource) failed(ctx actor.Context, err error) {
 	case *session.ClosedError, *lock.AbortedError:
 		r.refuse(ctx, &r.waiters, err)
 	default:
-		r.refuse(ctx, &r.tries, err)
+		if r.localShare > 0 {
+			r.locals.storeFails = true
+		} else {
+			r.refuse(ctx, &r.tries, err)
+		}
 	}
 }

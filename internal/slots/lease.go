@@ -15,6 +15,7 @@ type lease struct {
 	id        uint64
 	name      string
 	lock      actor.Ref
+	askedAt   actor.Instant
 	term      *term.Term // nil until it is won
 	users     list.List  // the tickets that have a term of it
 	announced bool       // Elected was emitted, so Revoked must follow
@@ -49,7 +50,7 @@ func (r *resource) acquire(ctx actor.Context, name string, isSlot bool) *lease {
 	if !isSlot {
 		config.Delayed = func(why error) { news.Tell(delayed{why}) }
 	}
-	l := &lease{id: news.id, name: name, lock: r.Spawn("lock "+name, lock.New(config))}
+	l := &lease{id: news.id, name: name, askedAt: ctx.Now(), lock: r.Spawn("lock "+name, lock.New(config))}
 	r.leases[l.id] = l
 	ctx.Send(l.lock, actor.NewRequest(lock.Acquire{Once: isSlot}, news))
 	return l
@@ -85,10 +86,10 @@ func (r *resource) forget(ctx actor.Context, l *lease) {
 	}
 }
 
-// revoke ends the terms that callers have of l.
-func (r *resource) revoke(ctx actor.Context, l *lease, reason term.Reason) {
-	for l.users.Len() > 0 {
-		t := l.users.Front().Value.(*Ticket)
+// revoke ends the terms of the tickets in a list.
+func (r *resource) revoke(ctx actor.Context, holders *list.List, reason term.Reason) {
+	for holders.Len() > 0 {
+		t := holders.Front().Value.(*Ticket)
 		term.End(t.term, reason)
 		r.end(ctx, t, nil)
 	}
@@ -113,7 +114,7 @@ func (r *resource) leaseChanged(ctx actor.Context, l *lease, msg actor.Message) 
 		if !l.givenUp { // the session has ended the term, and the lock has ended too
 			r.giveUp(l)
 			r.forget(ctx, l)
-			r.revoke(ctx, l, m.Reason)
+			r.revoke(ctx, &l.users, m.Reason)
 			r.protocol.lost(ctx, l)
 		}
 	case session.Done:

@@ -11,7 +11,7 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// Config configures a manager. All fields except Costly are required.
+// Config configures a manager. All fields are required, except Costly and the last two.
 type Config struct {
 	Session actor.Ref      // of this client
 	Store   actor.Ref      // of this client
@@ -23,14 +23,18 @@ type Config struct {
 	// ExtendedNotes reports whether the store has them. If not, the number of slots for readers
 	// stays.
 	ExtendedNotes func() bool
+	// Clock and Client are those of [session.Config]. Only the terms of local permits need them.
+	Clock  actor.Clock
+	Client any
 }
 
 // key identifies a semaphore or a read-write lock within a client. Callers with different limits or
 // forms wait separately, like those of different clients.
 type key struct {
-	name  string
-	limit int // 0 for a read-write lock
-	form  Form
+	name       string
+	limit      int // 0 for a read-write lock
+	form       Form
+	localShare int // the local permits that the client may have; 0 without OrLocal
 }
 
 // envelope is a message for a resource, about the lease or the call with this id.
@@ -53,18 +57,22 @@ func (a address) String() string         { return a.manager.String() }
 // New returns the behaviour of a manager, the actor of all semaphores and read-write locks of a
 // client. Send requests to it through [NewTicket].
 func New(c Config) actor.Behavior {
-	return actor.AbortOnPanic(&manager{Config: c, resources: make(map[key]*resource), inUse: make(map[string]bool)})
+	return actor.AbortOnPanic(&manager{
+		Config: c, resources: make(map[key]*resource), inUse: make(map[string]bool), localPermits: make(map[string]int),
+	})
 }
 
 // manager passes each message on to the resource that it concerns.
 //
-// Invariant: between two messages, it has exactly the resources that have a waiter or a lease, or
-// that remember something.
+// Invariant: between two messages, it has exactly the resources that have a waiter, a holder or a
+// lease, or that remember something.
 type manager struct {
 	Config
 	resources map[key]*resource
 	inUse     map[string]bool // the names of the slots that they hold or try
 	lastID    uint64          // never used again, because answers may be late
+
+	localPermits map[string]int // how many are held, by the name of the semaphore
 }
 
 func (m *manager) newID() uint64 {
@@ -96,14 +104,14 @@ func (m *manager) Receive(ctx actor.Context, msg actor.Message) {
 		return
 	}
 	r.protocol.advance(ctx)
-	if r.waiters.Len() == 0 && len(r.leases) == 0 && r.memory == nil {
+	if r.waiters.Len() == 0 && len(r.leases) == 0 && r.locals.holders.Len() == 0 && r.memory == nil {
 		delete(m.resources, r.key)
 	}
 }
 
 // open returns the resource of a request, which may be new.
 func (m *manager) open(request Request) *resource {
-	k := key{request.Name, request.Limit, request.Form}
+	k := key{request.Name, request.Limit, request.Form, request.localShare()}
 	if r := m.resources[k]; r != nil {
 		return r
 	}
@@ -120,7 +128,7 @@ func (m *manager) open(request Request) *resource {
 // Abort ends all terms and answers all callers, after a bug or when the actor is stopped.
 func (m *manager) Abort(ctx actor.Context) {
 	inOrder := func(a, b key) int {
-		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.limit, b.limit), cmp.Compare(a.form, b.form))
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.limit, b.limit), cmp.Compare(a.form, b.form), cmp.Compare(a.localShare, b.localShare))
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(m.resources), inOrder) {
 		m.resources[k].dropAll(ctx)

@@ -20,6 +20,7 @@ const (
 	readerInfix = ":reader."
 	queueWord   = "queue"
 	aloneWord   = "alone"
+	localWord   = "local"
 )
 
 // Stem returns what stands for name in the names of its slots: name itself, or if that is longer
@@ -52,6 +53,9 @@ func (l Leases) Queue() string { return l.prefix + queueWord }
 
 // Sign returns the name of the lease with which the holder of the queue shows that it is a writer.
 func (l Leases) Sign() string { return l.prefix + aloneWord }
+
+// Local returns the name of the terms of local permits. No lease has it.
+func (l Leases) Local() string { return l.prefix + localWord }
 
 // Lease is the meaning of a name such as NAME:slot.0, NAME:slot.queue or NAME:reader.0.
 type Lease struct {

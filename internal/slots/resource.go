@@ -25,6 +25,7 @@ type resource struct {
 
 	leases map[uint64]*lease // by id, from the start of each lock to its end
 	reads  reads
+	locals locals      // only of a semaphore
 	memory actor.Timer // keeps the resource for later callers; see remember
 }
 
@@ -96,6 +97,7 @@ func stopTimer(timer *actor.Timer) {
 // dropAll ends all terms and answers all callers, without waiting for the store.
 func (r *resource) dropAll(ctx actor.Context) {
 	r.refuse(ctx, &r.waiters, &lock.AbortedError{Names: []string{r.name}})
+	r.refuse(ctx, &r.locals.holders, nil)
 	ids := slices.Sorted(maps.Keys(r.leases))
 	for _, id := range ids {
 		r.refuse(ctx, &r.leases[id].users, nil)

@@ -62,7 +62,7 @@ func (r *rwlock) checkLifetime(ctx actor.Context) {
 	r.renewal.timer = nil
 	switch slot := r.slot; {
 	case r.readersNeedNote() && r.span.until.Sub(ctx.Now()) < 2*checkInterval:
-		r.revoke(ctx, slot, term.DeadlinePassed)
+		r.revoke(ctx, &slot.users, term.DeadlinePassed)
 		r.release(ctx, slot, nil)
 		r.lost(ctx, slot)
 	case r.is(Draining):

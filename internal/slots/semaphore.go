@@ -24,12 +24,18 @@ const shortRun = time.Second
 //
 // Invariant: between two messages, it is Idle exactly if no caller waits. If there are more waiters
 // than attempts, a look is under way or planned; for schedules, once all attempts have their answers.
+// A look is under way until its guess has an answer too.
 type semaphore struct {
 	*resource
-	machine  actor.Machine[SemaphoreState, SemaphoreEvent]
-	attempts map[uint64]*lease // for slots, without an answer yet; the first waiters get them
-	queue    *lease            // nil unless the client is Queueing or First
-	looks    looks
+	machine   actor.Machine[SemaphoreState, SemaphoreEvent]
+	attempts  map[uint64]*lease // for slots, without an answer yet; the first waiters get them
+	queue     *lease            // nil unless the client is Queueing or First
+	looks     looks
+	guess     guess
+	givenBack *lease // the last guess that has won a slot in vain, or nil
+	// wasScarce says that the last look has found a waiter, or few free slots, so the next makes no
+	// guess. It outlasts the callers by up to the longest pause.
+	wasScarce bool
 	// awaited is looks.tokens as of when the last caller of the first client gave up, or 0. A store
 	// that polls has read those holders more often already (R67b).
 	awaited uint64
@@ -58,6 +64,10 @@ func (s *semaphore) arrived(ctx actor.Context) {
 }
 
 func (s *semaphore) left(ctx actor.Context, t *Ticket) {
+	if t.lease == nil {
+		s.leftLocal()
+		return
+	}
 	if s.form == Scheduled && ctx.Now().Sub(t.granted) < shortRun {
 		s.looks.shortRuns++
 	} else {
@@ -71,7 +81,12 @@ func (s *semaphore) won(ctx actor.Context, l *lease) {
 		s.queueWon(ctx)
 		return
 	}
+	if l == s.guess.lease {
+		s.settleGuess(ctx)
+		return
+	}
 	delete(s.attempts, l.id)
+	s.locals.storeFails = false
 	s.reads.due, s.reads.pauses, s.looks.collisions = true, 0, 0
 	if !l.valid() { // the process was frozen
 		s.release(ctx, l, nil)
@@ -84,10 +99,15 @@ func (s *semaphore) won(ctx actor.Context, l *lease) {
 }
 
 func (s *semaphore) missed(ctx actor.Context, l *lease, err error) {
+	if l == s.guess.lease { // whatever the reason, the look decides
+		s.guess.lease = nil
+		s.settleGuess(ctx)
+		return
+	}
 	delete(s.attempts, l.id)
 	switch err.(type) {
 	case *lock.HeldError:
-		s.why = err
+		s.why, s.locals.storeFails = err, false
 		s.collided(ctx)
 	case *session.InUseError: // the store may not show that yet, so a pause follows
 	default:
@@ -116,14 +136,26 @@ func (s *semaphore) lost(ctx actor.Context, l *lease) {
 	}
 }
 
-func (s *semaphore) handle(_ actor.Context, e envelope) {
-	if _, ok := e.msg.(memoryTimeUp); ok {
-		s.awaited = 0
+func (s *semaphore) handle(ctx actor.Context, e envelope) {
+	switch e.msg.(type) {
+	case memoryTimeUp:
+		s.awaited, s.wasScarce = 0, false
+	case silenceTimeUp:
+		s.locals.silence = nil
+	case localRenewalDue:
+		s.renewLocals(ctx)
 	}
 }
 
 func (s *semaphore) advance(ctx actor.Context) {
+	if s.localShare > 0 {
+		s.serveLocally(ctx)
+	}
+	if s.guess.holders == nil && s.guess.lookID != s.reads.id { // its look has failed
+		s.dropGuess(ctx)
+	}
 	switch {
+	case s.wanted() > 0 && s.awaitsGuess():
 	case s.wanted() > 0 && s.form == Scheduled && len(s.attempts) > 0:
 		// A look between the answers would split the free slots into ever smaller batches.
 	case s.wanted() > 0:
@@ -131,6 +163,8 @@ func (s *semaphore) advance(ctx actor.Context) {
 	case s.waiters.Len() == 0 && !s.is(Idle):
 		if s.is(First) {
 			s.awaited = s.looks.tokens
+		}
+		if s.is(First) || s.wasScarce && s.memory == nil {
 			s.remember(ctx, s.longestPause())
 		}
 		s.leaveQueue(ctx, NoWaiter)
@@ -138,8 +172,10 @@ func (s *semaphore) advance(ctx actor.Context) {
 			s.release(ctx, s.attempts[id], nil)
 		}
 		clear(s.attempts)
+		s.dropGuess(ctx)
 		s.stopReads()
-		s.looks, s.why = looks{}, nil
+		s.locals.forgetFailure()
+		s.looks, s.why, s.givenBack = looks{}, nil, nil
 	}
 }
 

@@ -3,6 +3,7 @@ package slots
 import (
 	"container/list"
 	"fmt"
+	"strings"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
@@ -40,14 +41,28 @@ type Request struct {
 	Kind  Kind   // Permit, Read or Write
 	Limit int    // of a semaphore: 1 to [MaxSlots]
 	Form  Form   // of a semaphore
+	// OrLocal asks for a local permit while the store fails. Each of Replicas clients has its share of Limit.
+	OrLocal  bool
+	Replicas int
 }
 
-// Check returns an error for an invalid limit.
+// Check returns an error for an invalid limit or number of replicas.
 func (r Request) Check() error {
 	if r.Kind == Permit && (r.Limit < 1 || r.Limit > MaxSlots) {
 		return fmt.Errorf("simba: invalid limit %d of the semaphore %q: want 1 to %d", r.Limit, r.Name, MaxSlots)
 	}
+	if r.OrLocal && r.Replicas < 1 {
+		return fmt.Errorf("simba: invalid number of replicas %d for the semaphore %q: want at least 1", r.Replicas, r.Name)
+	}
 	return nil
+}
+
+// localShare returns how many local permits a client may have.
+func (r Request) localShare() int {
+	if !r.OrLocal {
+		return 0
+	}
+	return max(1, r.Limit/r.Replicas)
 }
 
 // Ticket is the address of one caller at a manager. It answers [lock.Acquire], [lock.Release] and
@@ -65,9 +80,10 @@ type Ticket struct {
 	// Only the manager uses these.
 	arrival   uint64        // an id, so that it orders tickets and reads
 	caller    actor.Ref     // of Acquire, until it is answered
-	place     *list.Element // among the waiters, or among the users of its lease
+	place     *list.Element // among the waiters, or in holders
+	holders   *list.List    // the users of its lease, or the holders of local permits; nil until the grant
 	tryPlace  *list.Element // among the tries, or nil
-	lease     *lease        // nil until the grant
+	lease     *lease        // nil until the grant, and for a local permit
 	term      *term.Term
 	granted   actor.Instant
 	ended     bool
@@ -109,14 +125,17 @@ type call struct {
 	msg    actor.Message
 }
 
-// FullError means that all permits of a semaphore are taken.
+// FullError means that all permits of a semaphore are taken, or all of the client's local ones.
 type FullError struct {
-	Limit  int            // of the caller
-	Holder backend.Holder // of the slot that expires first
+	Limit  int            // of the caller, or its share
+	Holder backend.Holder // of the slot that expires first; for local permits, only their Name
 }
 
 // Error names the semaphore, its limit and one holder.
 func (e *FullError) Error() string {
+	if name, isLocal := strings.CutSuffix(e.Holder.Name, slotInfix+localWord); isLocal {
+		return fmt.Sprintf("simba: semaphore %q is full: the store fails, and this process has used its share of %d", name, e.Limit)
+	}
 	slot, _ := ParseName(e.Holder.Name)
 	if e.Limit == 1 {
 		return fmt.Sprintf("simba: semaphore %q is full: its only permit is held by %.256q", slot.Name, e.Holder.Label)
