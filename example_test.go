@@ -770,6 +770,26 @@ func ExampleSemaphore_Unordered() {
 	// <nil>
 }
 
+// While the store fails, each of 4 replicas admits 25 calls.
+func ExampleSemaphore_OrLocal() {
+	ctx := context.Background()
+	client, err := simba.Connect(ctx, "memory:")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close(ctx)
+
+	vendor := client.Semaphore("vendor", 100).OrLocal(4)
+	err = vendor.WithPermit(ctx, func(context.Context, int, *simba.Term) error {
+		fmt.Println("calling the vendor")
+		return nil
+	})
+	fmt.Println(err)
+	// Output:
+	// calling the vendor
+	// <nil>
+}
+
 func ExampleNameFor() {
 	fmt.Println(simba.NameFor("nightly-report"))
 	fmt.Println(simba.NameFor("user:ada@example.com"))

@@ -3,6 +3,7 @@ package switching
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"log"
 	"net/http"
 	"time"
@@ -21,22 +22,18 @@ type bank struct {
 
 func (b *bank) handleSettle(w http.ResponseWriter, r *http.Request) {
 	account := r.PathValue("account")
-	wait, cancel := context.WithTimeout(r.Context(), 2*time.Second)
-	defer cancel()
-	lock, err := b.client.Lock(wait, simba.NameFor("account-"+account))
-	if err != nil {
-		http.Error(w, "try again later", http.StatusServiceUnavailable)
-		return
-	}
-	defer lock.Release(wait) // works even after the deadline
-
-	ctx, stop := context.WithCancel(lock.Context())
-	defer stop()
-	context.AfterFunc(r.Context(), stop) // the work ends with the request too
-	err = b.guard.Do(ctx, b.db, lock.Name(), lock.Token(), func(tx *sql.Tx) error {
-		return b.settle(ctx, tx, account)
+	ctx := simba.WaitAtMost(r.Context(), 2*time.Second)
+	err := b.client.WithLock(ctx, simba.NameFor("account-"+account), func(ctx context.Context, t *simba.Term) error {
+		return b.guard.Do(ctx, b.db, t.Name(), t.Token(), func(tx *sql.Tx) error { return b.settle(ctx, tx, account) })
 	})
-	if err != nil {
+	writeError(w, err)
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	switch {
+	case errors.Is(err, simba.ErrNotAcquired), errors.Is(err, simba.ErrClosed):
+		http.Error(w, "try again later", http.StatusServiceUnavailable)
+	case err != nil:
 		log.Print(err)
 		http.Error(w, "internal error", http.StatusInternalServerError)
 	}

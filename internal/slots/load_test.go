@@ -109,13 +109,22 @@ func median(waits []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(waits))[len(waits)/2]
 }
 
-func TestFreePermitTakesTwoRoundTrips(t *testing.T) {
+func TestFreePermitTakesOneRoundTrip(t *testing.T) {
 	for formName, form := range forms {
 		for _, replicas := range []int{12, 100} {
 			l := load{replicas: replicas, rate: 600, requests: 600, trip: 2 * time.Millisecond}
-			if waits, calls := l.run(t, withPermit(form, 100)); median(waits) > 2*l.trip || calls > 3.5 {
+			if waits, calls := l.run(t, withPermit(form, 100)); median(waits) > l.trip || calls > 3.5 {
 				t.Errorf("%s, %d replicas: the median wait is %v, and a permit takes %.1f calls", formName, replicas, median(waits), calls)
 			}
+		}
+	}
+}
+
+func TestSmallLimitTakesTwoRoundTrips(t *testing.T) {
+	for formName, form := range forms {
+		l := load{replicas: 3, rate: 2, requests: 100, trip: 2 * time.Millisecond}
+		if waits, _ := l.run(t, withPermit(form, 16)); slices.Min(waits) <= l.trip || median(waits) != 2*l.trip {
+			t.Errorf("%s: the shortest wait is %v, and the median %v", formName, slices.Min(waits), median(waits))
 		}
 	}
 }

@@ -29,7 +29,8 @@ type locals struct {
 	renewal  actor.Timer    // of that deadline
 }
 
-// The messages of the timers of [locals].
+// The messages of the timers of [locals]. Each needs a new id: with 0, it could pass for the answer of
+// a read.
 type (
 	silenceTimeUp   struct{}
 	localRenewalDue struct{}
@@ -58,7 +59,7 @@ func (s *semaphore) watchSilence(ctx actor.Context) {
 		patience = costlyLocalPatience
 	}
 	if left := patience - ctx.Now().Sub(s.oldestCall(ctx.Now())); left > 0 {
-		l.silence = ctx.After(left, envelope{key: s.key, msg: silenceTimeUp{}})
+		l.silence = ctx.After(left, envelope{s.key, s.newID(), silenceTimeUp{}})
 	} else {
 		l.storeFails = true
 	}
@@ -104,7 +105,7 @@ func (s *semaphore) grantLocal(ctx actor.Context) {
 }
 
 func (s *semaphore) planLocalRenewal(ctx actor.Context) {
-	s.locals.renewal = ctx.After(s.Params.RenewInterval, envelope{key: s.key, msg: localRenewalDue{}})
+	s.locals.renewal = ctx.After(s.Params.RenewInterval, envelope{s.key, s.newID(), localRenewalDue{}})
 }
 
 // renewLocals extends the deadline of the local permits. They have one because a stall or Close ends

@@ -75,9 +75,9 @@ func newStage(t *testing.T, kind Kind) *stage {
 		inUse: map[string]bool{}, elected: map[string]bool{},
 	}
 	s.session = s.open("me", longLease)
-	s.manager = &manager{resources: map[key]*resource{}, inUse: map[string]bool{}, Config: Config{
+	s.manager = &manager{resources: map[key]*resource{}, inUse: map[string]bool{}, localPermits: map[string]int{}, Config: Config{
 		Session: s.Fake(s.playSession), Store: s.Fake(s.playStore), Sink: s.event, Spawn: s.spawnLock,
-		Params: session.Defaults(15 * time.Second), ExtendedNotes: func() bool { return true },
+		Params: session.Defaults(15 * time.Second), ExtendedNotes: func() bool { return true }, Clock: s,
 	}}
 	s.root = s.Spawn(nil, s.manager)
 	t.Cleanup(s.wantNothingLeft)

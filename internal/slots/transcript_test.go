@@ -29,7 +29,7 @@ func play(t *testing.T, pattern string, kind Kind) {
 // do runs the commands for the client and its callers. Most take several callers.
 func (s *stage) do(verb, arg string) {
 	switch verb {
-	case "limit": // of the next callers, like the following three
+	case "limit": // of the next callers, like the following four
 		s.request.Limit = transcript.Number(s.t, arg)
 	case "unordered":
 		s.request.Form = Unordered
@@ -37,6 +37,8 @@ func (s *stage) do(verb, arg string) {
 		s.request.Form = Scheduled
 	case "rank":
 		s.rank = int64(transcript.Number(s.t, arg))
+	case "or-local": // with this number of replicas
+		s.request.OrLocal, s.request.Replicas = true, transcript.Number(s.t, arg)
 	case "costly":
 		s.manager.Costly = true
 	case "basic-notes":
@@ -204,6 +206,9 @@ func (s *stage) describe(answer actor.Message) string {
 	case *lock.HeldError:
 		return fmt.Sprintf("%s is held by %s", s.word(err.Holder.Name), err.Holder.Label)
 	case *FullError:
+		if !err.Holder.Held {
+			return fmt.Sprintf("the share of %d is taken", err.Limit)
+		}
 		return fmt.Sprintf("all %d are taken, %s by %s", err.Limit, s.word(err.Holder.Name), err.Holder.Label)
 	case *session.InUseError:
 		return s.word(err.Name) + " is in use"

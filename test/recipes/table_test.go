@@ -83,7 +83,7 @@ var table = []row{
 }
 
 // withoutTicks lists the recipes that schedule nothing. The tests of their examples have faults.
-var withoutTicks = []string{"connections.md", "consumer.md", "limits.md", "one-instance.md", "webhooks.md"}
+var withoutTicks = []string{"connections.md", "consumer.md", "one-instance.md", "webhooks.md"}
 
 func (r row) String() string { return filepath.Base(r.page) + ":" + r.part }
 
