@@ -71,6 +71,7 @@ func (s *store) acquireWith(statement string) ([]backend.Outcome, error) {
 	case "simba_exchange":
 		return s.Acquire(s.Ctx, "me", []string{"a", "b"}, backend.Each)
 	}
+	s.known.attempted([]backend.Outcome{{Name: "a"}})
 	return s.Acquire(s.Ctx, "me", []string{"a"}, backend.Each)
 }
 

@@ -38,7 +38,7 @@ func (s *Store) acquireEach(
 		return nil, err
 	case wait > 0:
 		return sqlstore.Withhold(ctx, s, session, names, wait)
-	case len(names) == 1 && !s.contention.has(names[0]):
+	case len(names) == 1 && s.known.has(names[0]) && !s.contention.has(names[0]):
 		won, token, err := s.exec(ctx, s.acquire, session, names[0], session, *at)
 		if won || err != nil {
 			return []backend.Outcome{{Name: names[0], Won: true, Token: uint64(token)}}, err
@@ -53,6 +53,7 @@ func (s *Store) acquireEach(
 		return nil, err
 	}
 	outcomes, err := result.get()
+	s.known.attempted(outcomes)
 	s.contention.attempted(outcomes)
 	s.wakeWatches(session, outcomes)
 	return outcomes, s.wrapErr(err)

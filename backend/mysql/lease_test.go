@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -79,5 +80,29 @@ func TestLabels(t *testing.T) {
 				t.Errorf("%s: the label is %q, want %q", name, h.Label, labels.want)
 			}
 		}
+	}
+}
+
+// A lock for each order or user has a new name each time.
+func TestNewNameTakesOneStatement(t *testing.T) {
+	s, conn := newTestStore(t)
+	session := s.OpenSession(time.Hour)
+	s.MustRelease(session, "old", s.MustAcquire(session, "old"))
+	for name, want := range map[string]int64{"new": 0, "old": 1} {
+		before := conn.globalStatus("Com_stmt_execute")
+		s.MustAcquire(session, name)
+		if got := conn.globalStatus("Com_stmt_execute") - before; got != want {
+			t.Errorf("the name %q took %d prepared statements, want %d", name, got, want)
+		}
+	}
+}
+
+func TestKnownNamesAreLimited(t *testing.T) {
+	var k knownNames
+	for i := range maxKnown + 1 {
+		k.attempted([]backend.Outcome{{Name: fmt.Sprint(i)}})
+	}
+	if n := len(k.names); n > maxKnown || !k.has(fmt.Sprint(maxKnown)) {
+		t.Errorf("%d names are left, or the last is not among them", n)
 	}
 }
