@@ -23,9 +23,9 @@ type Config struct {
 	// ExtendedNotes reports whether the store has them. If not, the number of slots for readers
 	// stays.
 	ExtendedNotes func() bool
-	// Clock and Client are those of [session.Config]. Only the terms of local permits need them.
-	Clock  actor.Clock
-	Client any
+
+	Clock  actor.Clock // of the session, for the terms of local permits
+	Client any         // of the session, for those terms too
 }
 
 // key identifies a semaphore or a read-write lock within a client. Callers with different limits or

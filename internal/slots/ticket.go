@@ -41,9 +41,9 @@ type Request struct {
 	Kind  Kind   // Permit, Read or Write
 	Limit int    // of a semaphore: 1 to [MaxSlots]
 	Form  Form   // of a semaphore
-	// OrLocal asks for a local permit while the store fails. Each of Replicas clients has its share of Limit.
-	OrLocal  bool
-	Replicas int
+
+	OrLocal  bool // a local permit will do while the store fails
+	Replicas int  // with OrLocal: the clients that each have a share of Limit
 }
 
 // Check returns an error for an invalid limit or number of replicas.
