@@ -80,10 +80,16 @@ func (l *Limiter) Allow(ctx context.Context, key string) error {
 }
 
 // Wait is like [Limiter.Allow], but waits for the key's next turn, and for a store that fails. It returns
-// a [*RateError] as soon as it knows that the turn is after the deadline of ctx.
+// a [*RateError] as soon as it knows that the turn is after the deadline of ctx, or the limit of
+// [WaitAtMost], which counts like a deadline.
 //
 // Each process serves its waiters in order, and the processes take turns.
 func (l *Limiter) Wait(ctx context.Context, key string) error {
+	if d, ok := waitLimitOf(ctx); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, d)
+		defer cancel()
+	}
 	take := &ratelimit.Take{Waits: true, Within: math.MaxInt64}
 	if deadline, ok := ctx.Deadline(); ok {
 		take.Within = time.Until(deadline)
