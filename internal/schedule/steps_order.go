@@ -90,7 +90,10 @@ func (s *schedule) joinBacklog(ctx actor.Context, tick Moment) {
 // tick comes, or the time that StartWithin and RetryWithin leave it.
 func (s *schedule) spareTime(ctx actor.Context, tick Moment) time.Duration {
 	age := s.since(ctx, tick)
-	spare := min(s.Plan.timeLeft(s.Plan.StartWithin, age), s.Plan.timeLeft(s.Plan.RetryWithin, age), maxDelay)
+	spare := min(s.Plan.timeLeft(s.Plan.StartWithin, age), maxDelay)
+	if left := s.Plan.timeLeft(s.Plan.RetryWithin, age); left > 0 { // otherwise its retries are lost already
+		spare = min(spare, left)
+	}
 	if next, ok := s.Plan.Next(s.wallNow(ctx)); ok {
 		spare = min(spare, -s.since(ctx, next))
 	}

@@ -102,6 +102,9 @@ func goDown(env *testEnv, start func(*process), until time.Duration) time.Time {
 func TestLateTicksKeepTheirOrder(t *testing.T) {
 	const hour, minute, second = time.Hour, time.Minute, time.Second
 	export := func(takes time.Duration) lateJob { return lateJob{name: "export", times: "0 1 * * *", takes: takes} }
+	retriesWithin := func(d time.Duration) []simba.ScheduleOption {
+		return []simba.ScheduleOption{simba.Reliable(), simba.RetryWithin(d)}
+	}
 	type window struct{ least, most time.Duration }
 	for _, c := range []struct {
 		name   string
@@ -126,6 +129,10 @@ func TestLateTicksKeepTheirOrder(t *testing.T) {
 			[]lateJob{export(minute), {name: "cleanup", times: "0 7 * * *"}}, 7*hour - 5*second, window{75 * second, 76 * second}},
 		{"a later one is on time",
 			[]lateJob{export(hour), {name: "cleanup", times: "0 7 * * *"}}, 7*hour - minute, window{minute, minute}},
+		{"a tick that is too late for retries still waits",
+			[]lateJob{export(minute), {name: "cleanup", times: "0 2 * * *", opts: retriesWithin(hour)}}, 7 * hour, window{75 * second, 75 * second}},
+		{"the wait leaves time for RetryWithin",
+			[]lateJob{export(hour), {name: "cleanup", times: "58 6 * * *", opts: retriesWithin(4 * minute)}}, 7 * hour, window{minute, minute}},
 		{"the wait leaves time for StartWithin",
 			[]lateJob{export(hour), {name: "cleanup", times: "59 6 * * *", opts: []simba.ScheduleOption{simba.StartWithin(2 * minute)}}},
 			7 * hour, window{30 * second, 30 * second}},

@@ -174,6 +174,8 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.TickLost{Name: "n", Token: 7}, "WARN|ended before a tick|" + n + " " + epoch},
 		{observe.TickLost{Name: "n", Token: 7, InDoubt: true}, "WARN|may have had one|" + n + " " + epoch},
 		{observe.PausedTickSkipped{Name: "n", Token: 7}, "INFO|during a pause|" + n + " " + epoch},
+		{observe.DrainEnded{Name: "n", Token: 7, Took: time.Second}, "INFO|the run has returned|" + n + " took=1s"},
+		{observe.DrainEnded{Name: "n", Token: 7, Took: time.Second, Cancelled: true}, "INFO|the run is cancelled|" + n + " took=1s"},
 		{observe.RunDraining{Name: "n", Token: 7, Limit: 1}, "INFO|waits for a run|" + n + " limit=1ns"},
 		{observe.RunDraining{Name: "n", Token: 7}, "INFO|waits for a run|" + n + " cause=its set moves, edits or removes the job; Drain applies only if the set stops meanwhile"},
 		{observe.RunOverdue{Name: "n", Token: 7, Took: odd}, "ERROR|ignores its timeout|" + n + " took=1.235s"},
