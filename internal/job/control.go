@@ -41,7 +41,7 @@ type Control struct {
 type Conflict struct {
 	By    string `json:"by"`    // the label of the standby
 	Times string `json:"times"` // its times and zone
-	Until int64  `json:"until"`
+	Until int64  `json:"until"` // when it ends without a renewal
 }
 
 // NewConflict returns a conflict whose texts fit into a control.

@@ -39,9 +39,9 @@ type ComparerConfig struct {
 type (
 	// Compare adds a schedule, with the snapshots of its election. It replaces one with the same name.
 	Compare struct {
-		Name string
-		Plan *Plan
-		View *atomic.Pointer[election.Snapshot]
+		Name string                             // of the lease
+		Plan *Plan                              // has this process's times
+		View *atomic.Pointer[election.Snapshot] // shows whether it stands by
 	}
 	// StopComparing undoes an equal Compare.
 	StopComparing Compare

@@ -26,7 +26,7 @@ var (
 
 // File is a file that was read.
 type File struct {
-	Path string
+	Path string // as the user has given it
 	Text []byte // in UTF-8, without indentation, and with each block on its own lines
 }
 
