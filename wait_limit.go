@@ -31,27 +31,15 @@ var (
 // so it does not apply to the calls of that function. Other calls, such as [Client.Once] and
 // [Client.Lead], ignore it; [Limiter.Wait] takes it as a deadline.
 func WaitAtMost(ctx context.Context, d time.Duration) context.Context {
-	return context.WithValue(ctx, waitLimitKey{}, waitLimit{d, innermostScope(ctx)})
+	return context.WithValue(ctx, waitLimitKey, d)
 }
 
-type waitLimitKey struct{}
+const waitLimitKey term.UnscopedKey = "the limit of a wait"
 
-// waitLimit is the value of [WaitAtMost].
-type waitLimit struct {
-	length time.Duration
-	scope  term.Scope // the function or term in which it was set; nil outside of all
-}
-
-func innermostScope(ctx context.Context) term.Scope {
-	scope, _ := ctx.Value(term.ScopeKey{}).(term.Scope)
-	return scope
-}
-
-// waitLimitOf returns the limit for a call with ctx. Functions and terms inherit all values, so it
-// ignores a limit that was set outside of the innermost one.
+// waitLimitOf returns the limit for a call with ctx.
 func waitLimitOf(ctx context.Context) (d time.Duration, ok bool) {
-	limit, ok := ctx.Value(waitLimitKey{}).(waitLimit)
-	return limit.length, ok && limit.scope == innermostScope(ctx)
+	d, ok = ctx.Value(waitLimitKey).(time.Duration)
+	return d, ok
 }
 
 // withinWaitLimit calls wait with a context that also ends at the limit of [WaitAtMost], if ctx has one.

@@ -16,6 +16,9 @@ type Scope interface {
 // ScopeKey is the key under which a context has its innermost [Scope].
 type ScopeKey struct{}
 
+// UnscopedKey is the type of the keys whose values the context of a [Scope] does not inherit.
+type UnscopedKey string
+
 // maxScopes ends the search through contexts. A framework that reuses them can form a loop.
 const maxScopes = 256
 

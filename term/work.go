@@ -66,6 +66,9 @@ func (c *workContext) Value(key any) any {
 	if key == (ScopeKey{}) {
 		return c.term
 	}
+	if _, isUnscoped := key.(UnscopedKey); isUnscoped {
+		return nil
+	}
 	if v := c.Context.Value(key); v != nil { // the cause of the cancellation is the term's own
 		return v
 	}

@@ -31,7 +31,7 @@ func (b *bank) handleSettle(w http.ResponseWriter, r *http.Request) {
 
 func writeError(w http.ResponseWriter, err error) {
 	switch {
-	case errors.Is(err, simba.ErrNotAcquired), errors.Is(err, simba.ErrClosed):
+	case errors.Is(err, simba.ErrNotAcquired), errors.Is(err, simba.ErrClosed), errors.Is(err, context.Canceled):
 		http.Error(w, "try again later", http.StatusServiceUnavailable)
 	case err != nil:
 		log.Print(err)

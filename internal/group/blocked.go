@@ -58,13 +58,14 @@ func (g *group) checkStuck(ctx actor.Context) {
 			unwanted = p
 		case s.owner == s.target: // it has arrived
 		case g.moving[p]: // its task is finishing a message
+		case peers[s.owner].Held && s.target != g.me() && ctx.Now().Sub(s.since) < MoveTime: // so may be that of a peer
 		case s.owner != "" && !peers[s.owner].Held: // its holder is no member
 			blocker = g.look.holders[PartitionName(g.Name, p)]
 		case s.owner == "" && !peers[s.target].v2: // the seat of its target may be a plain lock
 			blocker = peers[s.target].Holder
 		case g.mayBeOverlooked(): // the others may compute the shares without this member
-			// A slow move between two other members looks the same. This one then rejoins without need,
-			// but only once, because it takes a low seat.
+			// A slow move to this member looks the same. It then rejoins without need, but only once,
+			// because it takes a low seat.
 			g.rejoin(ctx)
 			return
 		}

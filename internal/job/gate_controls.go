@@ -1,9 +1,6 @@
 package job
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // controls are the requests of operators that a leader has read during its term.
 //
@@ -42,13 +39,13 @@ func (c *controls) isUnreadSource(lease string) bool {
 }
 
 // inheritance returns the pauses that the job takes over.
-func (c *controls) inheritance(g GateConfig, now int64) Inheritance {
+func (c *controls) inheritance(g GateConfig) Inheritance {
 	if g.Set == "" {
 		return Inheritance{}
 	}
 	h := Inheritance{Name: g.Name, Set: g.Set, All: *c.sources[ControlName(AllName(g.Set))]}
 	for _, name := range g.Replaces {
-		h.Replaced = cmp.Or(h.Replaced, c.sources[ControlName(name)].Pause.At(now))
+		h.Replaced = append(h.Replaced, *c.sources[ControlName(name)])
 	}
 	return h
 }

@@ -178,7 +178,7 @@ func (a *attempts) idleTime(ctx actor.Context) time.Duration {
 func (a *attempts) beginFirst(ctx actor.Context, due dueTick) {
 	r := &a.record
 	r.Tick, r.Skipped, r.Attempt, r.Handovers = due.tick, due.skipped, 0, 0
-	r.Span = 0
+	r.Span, r.Found = 0, 0
 	if due.first != 0 {
 		r.Span = time.Duration(due.tick - due.first)
 	}

@@ -141,7 +141,7 @@ func (c *comparer) compare(ctx actor.Context, name, note string) {
 	leader, _ := ParseRecord(note)
 	s, now := c.suspects[name], ctx.Now()
 	switch {
-	case !c.standsBy(name), leader.When == "", leader.Retired != 0, leader.DelayEnd > c.Wall(), c.jobs[name].Plan.hasTimesOf(leader):
+	case !c.standsBy(name), leader.When == "", leader.Retired != 0, leader.DelayEnd > c.Wall(), c.jobs[name].Plan.hasTimesOf(leader, c.Wall()):
 		delete(c.suspects, name)
 	case s == nil && len(c.suspects) < mostSuspects:
 		c.suspects[name] = &suspect{since: now}
@@ -166,15 +166,28 @@ func (c *comparer) report(ctx actor.Context, name string, s *suspect, leader Rec
 	})))
 }
 
-// hasTimesOf reports whether a record has the times of the plan, however they are spelled.
-func (p *Plan) hasTimesOf(r Record) bool {
+// hasTimesOf reports whether a record has the times of the plan. It compares the next ticks of cron
+// expressions, because both they and their zones have several spellings, such as UTC and Etc/UTC.
+func (p *Plan) hasTimesOf(r Record, now Moment) bool {
 	var own Record
 	own.describeTimes(p)
 	if r.When == job.Shorten(own.When, maxWhen) && r.Zone == job.Shorten(own.Zone, maxZone) {
 		return true
 	}
 	stored, err := NewPlan("", r.Cron(), Options{})
-	return err == nil && stored.id == p.id
+	if err != nil || p.when.kind != cron {
+		return false
+	}
+	const compared = 100
+	for range compared {
+		own, hasOwn := p.Next(now)
+		next, hasNext := stored.Next(now)
+		if !hasOwn || !hasNext || own != next {
+			return !hasOwn && !hasNext
+		}
+		now = next
+	}
+	return true
 }
 
 // times returns the times of the record for people.

@@ -39,6 +39,9 @@ type Record struct {
 	// so after an attempt there, later attempts for the same tick know only Skipped.
 	Span time.Duration `json:"span,omitempty"`
 
+	// Found is when a leader first found that the tick Next was late, or zero. See startAfter.
+	Found Moment `json:"found,omitempty"`
+
 	// RetryAfter is the pause that the last run has chosen instead of the back-off. It is stored only
 	// with RetryAt.
 	RetryAfter time.Duration `json:"after,omitempty"`

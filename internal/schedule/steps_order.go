@@ -72,7 +72,7 @@ func (s *schedule) joinBacklog(ctx actor.Context, tick Moment) {
 		// Only the jobs of a set are resumed together. An operator who resumes one job waits for its run.
 		isResumedAlone := s.Plan.Set == "" && since == s.orders.resumedAt
 		if late >= leastDelayedAge && !isResumedAlone {
-			l.notBefore = since.Add(startDelay(late))
+			l.notBefore = s.startAfter(ctx, tick, late)
 		} else if s.Backlog.hasUnknown() {
 			l.notBefore = ctx.Now().Add(findingTime)
 		}
@@ -84,6 +84,29 @@ func (s *schedule) joinBacklog(ctx actor.Context, tick Moment) {
 	}
 	l.tick, l.limit = tick, min(l.limit, ctx.Now().Add(s.spareTime(ctx, tick)/2))
 	s.Backlog.join(tick, l.limit, ctx.Self())
+}
+
+// recordLateness puts into the record since when leaders have waited to start a late tick.
+func (s *schedule) recordLateness(ctx actor.Context, m clockReading) {
+	r := &s.attempts.record
+	if !s.Plan.isOrdered() || s.orders.isPaused() || s.lateBy(ctx, m.last) < leastDelayedAge {
+		r.Found = 0
+	} else if r.Found <= m.last {
+		r.Found = s.wallNow(ctx) - Moment(ctx.Now().Sub(s.availableSince()))
+	}
+}
+
+// startAfter returns the end of the startDelay of a tick. It counts from the first term that has found
+// the tick, or processes that each live for ten seconds would never run it. A later term still waits
+// for a tenth of the time, to keep the order after a second downtime.
+func (s *schedule) startAfter(ctx actor.Context, tick Moment, late time.Duration) actor.Instant {
+	since, found := s.availableSince(), s.attempts.record.Found
+	whole := since.Add(startDelay(late))
+	if found <= tick || since == s.orders.resumedAt {
+		return whole
+	}
+	continued := ctx.Now().Add(startDelay(time.Duration(found-tick)) - s.since(ctx, found))
+	return min(max(continued, since.Add(startDelay(late)/10)), whole)
 }
 
 // spareTime returns for how long a tick can wait before it loses something: its own run, if the next

@@ -25,6 +25,8 @@ func TestStandbyWithDifferentTimesAsksForAttention(t *testing.T) {
 		{simba.Rate(time.Hour), simba.Rate(2 * time.Hour), true},
 		{simba.Cron("0 0 * * *", "UTC"), simba.Cron("@daily", "UTC"), false},
 		{simba.Cron("0 3 * * MON", "UTC"), simba.Cron("0  3 * * 1", "UTC"), false},
+		{simba.Cron("0 3 * * *", "UTC"), simba.Cron("0 3 * * *", "Etc/UTC"), false},
+		{simba.Cron("0 3 * * *", "UTC"), simba.Cron("@never", "UTC"), true},
 		{simba.Every(10 * time.Second), simba.Every(10 * time.Second), false},
 	} {
 		t.Run(fmt.Sprint(c.leader, c.standby), func(t *testing.T) {

@@ -262,6 +262,24 @@ func TestTickThatWaitsOutlastsItsProcess(t *testing.T) {
 	})
 }
 
+// Each process lives for less than the wait of the tick, as in a crash loop.
+func TestShortTermsDoNotStarveALateTick(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var runs lateRuns
+		start := func(p *process) {
+			runs.schedule(p, lateJob{name: "b", times: "5 1 * * *"}, lateJob{name: "a", times: "0 1 * * *"})
+		}
+		goDown(env, start, 70*time.Minute)
+		for range 4 {
+			p := env.startDistant()
+			start(p)
+			time.Sleep(10 * time.Second)
+			must(0, p.Close(t.Context()))
+		}
+		runs.wantOrder(t, "a", "b")
+	})
+}
+
 func TestRunKnowsTheFirstTickThatItStandsFor(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		midnight := time.Now().UTC()
@@ -279,12 +297,21 @@ func TestRunKnowsTheFirstTickThatItStandsFor(t *testing.T) {
 		start(env.startDirect())
 		start(env.startDirect())
 		at := func(hour time.Duration) time.Time { return midnight.Add(hour * time.Hour) }
-		for _, want := range []simba.Tick{
-			{First: at(1), Time: at(5), Skipped: 2, Attempt: 1},
-			{First: at(1), Time: at(5), Skipped: 2, Attempt: 2}, // on the other replica
-			{First: at(9), Time: at(9), Attempt: 1},
+		for _, want := range []struct {
+			simba.Tick
+			isRequested bool
+		}{
+			{simba.Tick{First: at(1), Time: at(5), Skipped: 2, Attempt: 1}, false},
+			{simba.Tick{First: at(1), Time: at(5), Skipped: 2, Attempt: 2}, false}, // on the other replica
+			{simba.Tick{First: at(1), Time: at(5), Skipped: 2, Attempt: 1}, true},
+			{simba.Tick{First: at(1), Time: at(5), Skipped: 2, Attempt: 2}, false},
+			{simba.Tick{First: at(9), Time: at(9), Attempt: 1}, false},
 		} {
-			if got := <-ticks; got != want {
+			if want.isRequested {
+				time.Sleep(time.Minute)
+				must(env.operator().Run(t.Context(), "report", jobs.RunOptions{Tick: at(5)}))
+			}
+			if got := <-ticks; got != want.Tick {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		}

@@ -97,6 +97,19 @@ func (c *programClient) useSemaphore(key string) {
 	})
 }
 
+// useLocalPermit takes a permit that each process gets in time, from the store or from its own share.
+func (c *programClient) useLocalPermit() {
+	ctx := draw(simba.WaitAtMost)(context.Background(), c.lease+time.Second)
+	var err error
+	c.judge.call(c, "a call for a local permit", func() {
+		vendor := draw(c.Semaphore("vendor", 100).OrLocal)(3)
+		err = vendor.WithPermit(ctx, func(context.Context, int, *simba.Term) error { return nil })
+	})
+	if err != nil && c.calm && !c.isClosing() {
+		c.judge.locked(func() { c.judge.violate(sim.WaitersServed, "%s: gets no permit despite OrLocal: %v", c.id, err) })
+	}
+}
+
 func (c *programClient) useRWLock(key string) {
 	rw := draw(c.RWLock)(rwLockName)
 	slot, wait, try, with := readSlot, rw.RLock, rw.TryRLock, rw.WithRLock

@@ -177,9 +177,10 @@ func TestJitterOfANewLeader(t *testing.T) {
 		name        string
 		returnAfter time.Duration
 		least, most int // runs in the first seconds
+		first       time.Duration
 	}{
-		{"within the window", 16 * time.Minute, 0, 15},
-		{"after the window", 32 * time.Minute, jobs, jobs},
+		{"within the window", 16 * time.Minute, 0, 15, 5 * time.Second},
+		{"after the window", 32 * time.Minute, jobs, jobs, 25 * time.Second}, // a late tick waits by its age,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -188,7 +189,7 @@ func TestJitterOfANewLeader(t *testing.T) {
 			f.stop(1)
 			time.Sleep(tt.returnAfter)
 			f.start(1)
-			time.Sleep(5 * time.Second)
+			time.Sleep(tt.first)
 			first := f.takeCounts().runs
 			time.Sleep(31*time.Minute + time.Second - time.Since(began))
 			if all := first + f.takeCounts().runs; first < tt.least || first > tt.most || all != jobs {

@@ -94,7 +94,7 @@ func (g *group) termIsPending() bool {
 // play runs a script in steps of 100 ms, and describes what happens.
 func play(t *testing.T, script string) string {
 	g := newScriptedGroup(t)
-	p := &Process{group: g, grace: 10 * time.Second, settle: 2 * time.Second, stop: make(chan struct{}), kill: make(chan struct{}), done: make(chan struct{})}
+	p := &Process{group: g, grace: 10 * time.Second, settle: 2 * time.Second, stop: make(chan struct{}), graceFrom: make(chan struct{}), kill: make(chan struct{}), done: make(chan struct{})}
 	counted := countedCommands(t)
 	sharedCount().add()
 	var story []string

@@ -27,16 +27,25 @@ func TestShareLetsCMDFinishInAMove(t *testing.T) {
 		first.expectPartitions(1, "asked %d")
 		return w, first, second
 	}
-	t.Run("for longer than a lease", func(t *testing.T) {
-		w, first, second := begin(t)
-		time.Sleep(must(time.ParseDuration(shortLease)) * 3 / 2)
-		if err := os.WriteFile(w.path("done"), nil, 0o600); err != nil {
+	for name, flags := range map[string][]string{"for longer than a lease": nil, "also within a long --grace": {"--grace", "1h"}} {
+		t.Run(name, func(t *testing.T) {
+			w, first, second := begin(t, flags...)
+			time.Sleep(must(time.ParseDuration(shortLease)) * 3 / 2)
+			if err := os.WriteFile(w.path("done"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			first.expectLine("finished")
+			second.expectPartitions(1, "begin %d of 2")
+		})
+	}
+	t.Run("but not while it is unhealthy", func(t *testing.T) {
+		w, _, second := begin(t, "--health-cmd", "test ! -e ill", "--health-interval", "100ms")
+		if err := os.WriteFile(w.path("ill"), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		first.expectLine("finished")
 		second.expectPartitions(1, "begin %d of 2")
 	})
-	t.Run("but not beyond --grace", func(t *testing.T) {
+	t.Run("nor beyond --grace", func(t *testing.T) {
 		_, _, second := begin(t, "--grace", "100ms")
 		second.expectPartitions(1, "begin %d of 2")
 	})

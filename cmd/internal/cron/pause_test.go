@@ -65,13 +65,14 @@ func (p *pausing) job(program string) (found jobs.Job) {
 func TestPauseOfACrontabCoversEditedAndNewLines(t *testing.T) {
 	withEachEdit(t, "* * * * * bill\n", func(p *pausing) {
 		p.check(p.operator.PauseSet(p.Context(), DefaultName, jobs.PauseOptions{}))
-		p.edit("* * * * * bill -v\n*/2 * * * * remind\n")
+		p.edit("0-59 * * * * charge -v\n*/2 * * * * remind\n")
 		expectRuns(p.T, p.ran, 3*time.Minute)
+		p.machine.expectLog("was paused;", 0)
 		if j := p.job("remind"); j.State != jobs.Paused {
 			p.Errorf("the new line is %q, want paused", j.State)
 		}
 		p.check(p.operator.ResumeSet(p.Context(), DefaultName, jobs.ResumeOptions{SkipMissed: true}))
-		expectRuns(p.T, p.ran, time.Minute, "00:04 bill -v", "00:04 remind")
+		expectRuns(p.T, p.ran, time.Minute, "00:04 charge -v", "00:04 remind")
 		p.edit("* * * * * report\n")
 		expectRuns(p.T, p.ran, time.Minute, "00:05 report")
 	})
@@ -97,6 +98,11 @@ func TestEditedLineKeepsItsPause(t *testing.T) {
 				p.edit(c.edited)
 				_, command, _ := strings.Cut(c.edited, "* * * * ")
 				expectRuns(p.T, p.ran, time.Minute, "00:03 "+strings.Trim(command, "* \n"))
+				p.edit("* * * * * bill\n") // a rollback must not bring the pause back
+				time.Sleep(30 * time.Second)
+				p.ran.take() // it may make up for its missed times
+				expectRuns(p.T, p.ran, 30*time.Second, "00:04 bill")
+				p.machine.expectLog("was paused;", 0)
 			})
 		})
 	}
@@ -109,5 +115,18 @@ func TestDifferentLineDoesNotInheritAPause(t *testing.T) {
 		}
 		p.edit("* * * * * report\n")
 		expectRuns(p.T, p.ran, time.Minute, "00:01 report")
+		p.machine.expectLog("the removed job was paused", 2)
+	})
+}
+
+func TestPauseThatHasEndedDoesNotHideANewOne(t *testing.T) {
+	withEachEdit(t, "* * * * * bill\n", func(p *pausing) {
+		p.check(p.operator.Pause(p.Context(), p.job("bill").Name, jobs.PauseOptions{For: 10 * time.Second}))
+		time.Sleep(15 * time.Second)
+		p.edit("* * * * * bill -v\n")
+		expectRuns(p.T, p.ran, time.Minute, "00:01 bill -v")
+		p.check(p.operator.Pause(p.Context(), p.job("bill").Name, jobs.PauseOptions{}))
+		p.edit("* * * * * bill\n")
+		expectRuns(p.T, p.ran, 2*time.Minute)
 	})
 }

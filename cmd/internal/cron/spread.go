@@ -3,12 +3,15 @@ package cron
 import (
 	"context"
 	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/failover"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/schedule"
+	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // spreadMode runs each line as a schedule of a set, on any machine. Two crontabs without --name are
@@ -40,23 +43,50 @@ func (m *spreadMode) start(ctx context.Context, t *Table) (err error) {
 }
 
 // findReplaced finds the jobs that the new lines of t may be edits of, and whose pauses they take over.
-func (m *spreadMode) findReplaced(t *Table) {
+// It returns the other jobs that t has removed.
+func (m *spreadMode) findReplaced(t *Table) []string {
 	removed, times, replaces := maps.Clone(m.times), failover.Times{}, map[string]string{}
 	for _, l := range t.lines(nil) {
 		delete(removed, l.SpreadName)
 		times[l.SpreadName] = l.Times
 	}
+	withoutHeir := maps.Clone(removed)
 	for name, when := range times {
 		replaces[name] = m.replaces[name] // a change of the option would restart the schedule
 		if _, isKnown := m.times[name]; !isKnown {
-			replaces[name] = strings.Join(failover.Replaced(name, when, removed), " ")
+			replaced := failover.Replaced(name, when, removed)
+			replaces[name] = strings.Join(replaced, " ")
+			for _, old := range replaced {
+				delete(withoutHeir, old)
+			}
 		}
 	}
 	m.times, m.replaces = times, replaces
+	return slices.Sorted(maps.Keys(withoutHeir))
+}
+
+// warnOfPauses warns of those removed jobs that have their own pause. That of the whole crontab covers
+// each new line.
+func (m *spreadMode) warnOfPauses(crontab string, removed []string) {
+	if len(removed) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(m.Abort, 5*time.Second)
+	defer cancel()
+	found, err := jobs.Lookup(ctx, m.Client, append(removed, job.AllName(crontab))...)
+	if err != nil { // the client logs the trouble of the store
+		return
+	}
+	all := found[len(removed)].Pause
+	for _, j := range found[:len(removed)] {
+		if !j.Pause.Since.IsZero() && !j.Pause.Since.Equal(all.Since) {
+			m.Log.Warn("simba: "+failover.LostPause, "name", j.Name)
+		}
+	}
 }
 
 func (m *spreadMode) update(t *Table) error {
-	m.findReplaced(t)
+	defer m.warnOfPauses(t.file.Name, m.findReplaced(t))
 	var entries []simba.ScheduleEntry
 	for _, j := range t.Jobs {
 		if j.AtStart() {

@@ -32,7 +32,7 @@ type line struct {
 	timer   actor.Timer // for the next jitter or back-off, or nil
 	totals  totals
 
-	replacedPause job.Pause // of the line that an edit has replaced by this one
+	replaced []job.Control // of the lines that an edit may have replaced by this one
 
 	controlStale bool      // a different process may have added a retry, and the listener is reading it
 	taking       moment    // the pending time that this process is taking, or zero

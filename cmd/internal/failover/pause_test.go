@@ -137,6 +137,9 @@ func TestEditedLineKeepsItsPause(t *testing.T) {
 			machine = edit(edited)
 			c.until("2m10s")
 			c.wantStarts(edited.name + " 2m0s " + machine)
+			machine = edit(file[0]) // a rollback must not bring the pause back
+			c.until("3m10s")
+			c.wantStarts("bill-0000000a 3m0s " + machine)
 		})
 	}
 }

@@ -76,7 +76,10 @@ func RecordedTimes(ctx context.Context, client *simba.Client, name string, log *
 	}
 }
 
-// findReplaced gives each new line the pause of a line that the file has lost at the same time.
+// LostPause is the warning about a paused job that an edit has removed, and that no new one replaces.
+const LostPause = "the removed job was paused; if its line was only edited, it now runs under a new name, without the pause"
+
+// findReplaced finds the lines that the file has lost, and whose pauses its new lines take over.
 func (d *dispatcher) findReplaced(now moment) {
 	isRecorded := func(l *line) bool { return l.record.Set == d.Name && l.record.Retired == 0 }
 	removed := Times{}
@@ -85,21 +88,27 @@ func (d *dispatcher) findReplaced(now moment) {
 			removed[name] = l.record.When
 		}
 	}
+	withoutHeir := maps.Clone(removed)
 	for _, l := range d.listed {
 		if isRecorded(l) {
 			continue
 		}
+		l.replaced = nil
 		for _, name := range Replaced(l.Name, l.Times, removed) {
-			if pause := d.lines[name].pause(now); pause.ID != 0 {
-				l.replacedPause = pause
-			}
+			l.replaced = append(l.replaced, d.lines[name].control)
+			delete(withoutHeir, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(withoutHeir)) {
+		if pause := d.lines[name].pause(now); pause.ID != 0 && !pause.IsOfSet(d.Name) {
+			d.notify(d.lines[name], LostPause)
 		}
 	}
 }
 
 // inheritance returns the pauses that a line takes over. confirm writes them into its control.
 func (d *dispatcher) inheritance(l *line) job.Inheritance {
-	return job.Inheritance{Name: l.Name, Set: d.Name, All: d.all, Replaced: l.replacedPause}
+	return job.Inheritance{Name: l.Name, Set: d.Name, All: d.all, Replaced: l.replaced}
 }
 
 // allRead takes the control that pauses the whole crontab.

@@ -144,7 +144,7 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 		next := &run{line: l, term: t, tick: moment(r.Tick), attempt: r.Attempt, request: claimed}
 		// The record has only the last time. If a later one has overtaken the retry of a line that is not
 		// exclusive, the times that have shared its run are not known any more.
-		if r.By == retryLabel && l.record.Tick == next.tick {
+		if l.record.Tick == next.tick {
 			next.span = moment(l.record.Span)
 		}
 		d.startOrReturn(ctx, next)

@@ -156,11 +156,11 @@ func TestTakeoverReportsWhatADifferentFileLeavesUndone(t *testing.T) {
 		if active, err := b.Differs(c.Context(), b.lines(report)); active != "a" {
 			c.Errorf("got %q, %v; want that a has a different file", active, err)
 		}
-		c.pause("tick", 0) // so its missed time needs no notice
+		c.pause("tick", 0)
 		c.until("59s")
 		a.kill()
 		c.until("2m")
-		c.wantNotices("changed or removed before it could start", "time zone has changed")
+		c.wantNotices("was paused", "changed or removed before it could start", "time zone has changed")
 	})
 }
 

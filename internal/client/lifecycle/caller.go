@@ -107,6 +107,9 @@ func (f *Function) Value(key any) any {
 	if key == (term.ScopeKey{}) || key == (functionKey{f.gate}) {
 		return f
 	}
+	if _, isUnscoped := key.(term.UnscopedKey); isUnscoped {
+		return nil
+	}
 	return f.Context.Value(key)
 }
 
