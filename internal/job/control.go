@@ -45,9 +45,9 @@ type Conflict struct {
 }
 
 // NewConflict returns a conflict whose texts fit into a control.
-func NewConflict(label, times string, until time.Time) Conflict {
+func NewConflict(label, times string, until int64) Conflict {
 	const maxTimes = 80
-	return Conflict{By: ShortLabel(label), Times: Shorten(times, maxTimes), Until: until.UnixMilli()}
+	return Conflict{By: ShortLabel(label), Times: Shorten(times, maxTimes), Until: until}
 }
 
 // Pause keeps runs from starting. The zero value is no pause.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"sync"
+	"sync" //deterministic:ignore no step blocks under the mutex, and the simulator takes one step at a time
 	"time"
 
 	"github.com/simba-go/simba/actor"

@@ -159,7 +159,7 @@ func (c *comparer) report(ctx actor.Context, name string, s *suspect, leader Rec
 		c.Log(observe.TimesDiffer{Name: name, Own: own.times(), Leader: leader.times()})
 	}
 	const lifetime = 2*comparisonPause + time.Minute // it outlasts one round that fails
-	conflict := job.NewConflict(c.Label, own.times(), time.Unix(0, int64(c.Wall())).Add(lifetime))
+	conflict := job.NewConflict(c.Label, own.times(), (time.Duration(c.Wall()) + lifetime).Milliseconds())
 	control := job.NoteConfig{Env: c.Env, Name: job.ControlName(name), ReplyTo: ctx.Self()}
 	ctx.Spawn("amend "+control.Name, job.NewAmend(control, job.Change(func(c *job.Control) {
 		c.Name, c.Conflict = job.HiddenName(name, control.Name), conflict

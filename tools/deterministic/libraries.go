@@ -21,6 +21,7 @@ var libraries = map[string]string{
 	"encoding/json":   "",
 	"errors":          "",
 	"fmt":             "Append Appendf Appendln Errorf Fprint Fprintf Fprintln Sprint Sprintf Sprintln Stringer",
+	"hash/crc32":      "",
 	"hash/fnv":        "",
 	"io":              "",
 	"iter":            "",
