@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/listing"
 	"github.com/simba-go/simba/schedule/jobs"
 	"github.com/spf13/cobra"
 )
@@ -85,6 +86,8 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 		case unknown:
 			hint := cmp.Or(suggestJob(ctx, op, args), "; check the name")
 			fmt.Fprintf(os.Stderr, "simba: the store has no other record of %q, and no process leads it%s\n", name, hint)
+		case found[0].State == jobs.Removed:
+			printRemoval(found[0])
 		case found[0].Kind == jobs.KindOnce:
 			if found[0].Running {
 				fmt.Fprintln(os.Stderr, "simba: a run that is under way goes on")
@@ -100,6 +103,11 @@ func (j *jobsPause) run(ctx context.Context, args []string) error {
 			jobs.Pause
 		}{name, p}, "%q is %v.", name, p)
 	})
+}
+
+// printRemoval says that the pause of a job has no effect. An edited line runs under a new name.
+func printRemoval(j jobs.Job) {
+	fmt.Fprintf(os.Stderr, "simba: %q does not run: %s; simba jobs lists the current jobs\n", j.Name, listing.Printable(j.Reason))
 }
 
 // runningJobs lists names, and returns the wanted jobs that have a run under way.

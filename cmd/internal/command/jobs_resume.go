@@ -66,14 +66,19 @@ func (j *jobsResume) run(ctx context.Context, args []string) error {
 		text := "%q was not paused."
 		if r.WasPaused {
 			text = "%q is resumed."
-		} else if _, err := op.List(ctx, name); errors.Is(err, jobs.ErrNotFound) && len(namesInSet(ctx, op, name)) > 0 {
+		}
+		found, err := op.List(ctx, name) // the pause has ended even if this fails
+		isRemoved := err == nil && found[0].State == jobs.Removed
+		if !r.WasPaused && errors.Is(err, jobs.ErrNotFound) && len(namesInSet(ctx, op, name)) > 0 {
 			fmt.Fprintf(os.Stderr, "simba: %q is a crontab or a set of schedules; add --all to resume its jobs\n", name)
 		}
 		err = printResult(j.asJSON, struct {
 			Name string `json:"name"`
 			jobs.Resumption
 		}{name, r}, text, name)
-		if !j.asJSON {
+		if isRemoved {
+			printRemoval(found[0])
+		} else if !j.asJSON {
 			printWhatFollows(name, r)
 		}
 		if r.WasPaused {

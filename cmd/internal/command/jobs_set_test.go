@@ -63,6 +63,23 @@ func TestRunOfARemovedJobSaysSo(t *testing.T) {
 	})
 }
 
+// An edited line of a crontab has a new name, and the operator may still know only the old one.
+func TestPauseAndResumeOfARemovedJobSaySo(t *testing.T) {
+	inVirtualTime(t, func(e *localEnv) {
+		const removed = `! simba: "shop.a" does not run: the set shop does not have it any more; simba jobs lists the current jobs`
+		set := e.addSet("a")
+		e.expect("jobs pause shop --all", 0, `Jobs of "shop" that are paused: 1.`)
+		if err := set.Update([]simba.ScheduleEntry{{Name: "b", When: simba.Cron("@never", "UTC"), Func: untilStopped}}); err != nil {
+			e.t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		e.expect("jobs resume shop --all", 0, `Jobs of "shop" that are resumed: 1.`)
+		e.expect("jobs resume shop.a", 0, `"shop.a" was not paused.`, removed)
+		e.expect("jobs pause shop.a", 0, `"shop.a" is paused …`, removed)
+		e.expect("jobs resume shop.a", 0, `"shop.a" is resumed.`, removed)
+	})
+}
+
 func TestPauseOfASetKeepsSeparatePauses(t *testing.T) {
 	inVirtualTime(t, func(e *localEnv) {
 		const kept = "! simba: these jobs were paused separately, and keep that pause: shop.a"
