@@ -73,21 +73,24 @@ func (l *Limiter) withRate(rate ratelimit.Rate, err error) *Limiter {
 // Allow counts one call for key, which is any text, and returns nil. If the key has used up its rate, the
 // error is a [*RateError], and nothing is counted.
 //
-// Any other error means that the call is not allowed either, but may have been counted: ctx is done, or
-// the store has failed, or has not answered within a renew interval.
+// Any other error means that the call is not allowed either, but may have been counted. It matches
+// [ErrUnavailable] if the store has failed, or has not answered within a renew interval.
 func (l *Limiter) Allow(ctx context.Context, key string) error {
 	return l.take(ctx, key, &ratelimit.Take{})
 }
 
 // Wait is like [Limiter.Allow], but waits for the key's next turn, and for a store that fails. It returns
 // a [*RateError] as soon as it knows that the turn is after the deadline of ctx, or the limit of
-// [WaitAtMost], which counts like a deadline.
+// [WaitAtMost]. If the store has not decided by that limit, the error matches [ErrUnavailable].
 //
 // Each process serves its waiters in order, and the processes take turns.
 func (l *Limiter) Wait(ctx context.Context, key string) error {
 	if d, ok := waitLimitOf(ctx); ok {
+		if err := checkWaitLimit(d); err != nil {
+			return err
+		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, d)
+		ctx, cancel = context.WithTimeoutCause(ctx, d, ErrUnavailable) // a late turn is refused before that
 		defer cancel()
 	}
 	take := &ratelimit.Take{Waits: true, Within: math.MaxInt64}
@@ -114,10 +117,10 @@ func (l *Limiter) take(ctx context.Context, key string, take *ratelimit.Take) er
 	case ratelimit.Refused:
 		outcome, err = access.Refused, &RateError{Name: l.name, RetryAfter: a.RetryAfter}
 	case ratelimit.Failed:
-		err = l.undecided(errorOf(a.Err), nil)
+		err = l.undecided(undecidedError{cause: errorOf(a.Err), storeFails: true})
 	default:
 		limiters.Tell(ratelimit.Cancel{Take: take})
-		err = l.undecided(err, c.view.Load().LastErr)
+		err = l.undecided(undecidedError{cause: err, last: c.view.Load().LastErr})
 	}
 	if !began.IsZero() && err != ErrClosed {
 		(*c.waitObserver.Load())(access.Wait{Limiter: l.name, Outcome: outcome, Took: time.Since(began)})
@@ -125,23 +128,27 @@ func (l *Limiter) take(ctx context.Context, key string, take *ratelimit.Take) er
 	return err
 }
 
-// undecided returns the error of a call that has neither passed nor been refused. last may be nil.
-func (l *Limiter) undecided(cause, last error) error {
-	if cause == ErrClosed {
+// undecided returns the error of a call that has neither passed nor been refused.
+func (l *Limiter) undecided(e undecidedError) error {
+	if e.cause == ErrClosed {
 		return ErrClosed
 	}
-	return &undecidedError{name: l.name, cause: cause, last: last}
+	e.name = l.name
+	return &e
 }
 
 // undecidedError matches its cause, and last, which is the store's error from before a context was done.
 type undecidedError struct {
 	name        string
 	cause, last error
+	storeFails  bool
 }
 
 func (e *undecidedError) Error() string {
 	return fmt.Sprintf("simba: the limiter %q has not allowed the call: %s", e.name, describe(e.cause, e.last))
 }
+
+func (e *undecidedError) Is(target error) bool { return e.storeFails && target == ErrUnavailable }
 
 func (e *undecidedError) Unwrap() []error { return nonNil(e.cause, e.last) }
 

@@ -14,7 +14,8 @@ import (
 var (
 	// ErrBusy: other callers have had the lock or the permits for the whole wait.
 	ErrBusy = errors.New("simba: it was busy until the limit of the wait")
-	// ErrUnavailable: the store has failed, was too slow, or withholds leases after a restart.
+	// ErrUnavailable: the store has failed, was too slow, or withholds leases after a restart. Such
+	// errors of a [Limiter] match it too.
 	ErrUnavailable = errors.New("simba: the store was unavailable at the limit of the wait")
 )
 
@@ -42,14 +43,21 @@ func waitLimitOf(ctx context.Context) (d time.Duration, ok bool) {
 	return d, ok
 }
 
+func checkWaitLimit(d time.Duration) error {
+	if d <= 0 {
+		return fmt.Errorf("simba: invalid limit %v of WaitAtMost: want more than 0", d)
+	}
+	return nil
+}
+
 // withinWaitLimit calls wait with a context that also ends at the limit of [WaitAtMost], if ctx has one.
 func withinWaitLimit[L any](ctx context.Context, c *Client, wait func(context.Context) (*L, error)) (*L, error) {
 	d, ok := waitLimitOf(ctx)
 	if !ok {
 		return wait(ctx)
 	}
-	if d <= 0 {
-		return nil, fmt.Errorf("simba: invalid limit %v of WaitAtMost: want more than 0", d)
+	if err := checkWaitLimit(d); err != nil {
+		return nil, err
 	}
 	limitPassed := errors.New("the limit of the wait has passed") // new, so that no cause of ctx matches it
 	ctx, cancel := context.WithTimeoutCause(ctx, d, limitPassed)

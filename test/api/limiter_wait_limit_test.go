@@ -1,11 +1,14 @@
 package api_test
 
 import (
+	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/internal/testkit/teststore"
 )
 
 func TestLimiterWaitsAtMost(t *testing.T) {
@@ -17,6 +20,37 @@ func TestLimiterWaitsAtMost(t *testing.T) {
 		}
 		if err := mail.Wait(simba.WaitAtMost(t.Context(), 11*time.Second), "alice"); err != nil {
 			t.Errorf("got %v for a turn within the limit", err)
+		}
+		if err := mail.Wait(simba.WaitAtMost(t.Context(), 0), "bob"); err == nil || !strings.Contains(err.Error(), "invalid limit 0s") {
+			t.Errorf("got %v for a limit of 0", err)
+		}
+	})
+}
+
+func TestLimiterSaysUnavailableOnlyForItsStore(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		server := teststore.NewServer(env.clock)
+		c := must(env.open(t.Context(), server.Connect(nil)))
+		defer c.Close(t.Context())
+		mail := c.Limiter("mail", 1, time.Hour, 1)
+		must(0, mail.Allow(t.Context(), "alice"))
+		server.Stop()
+		defer server.Start(nil, 0)
+		request, hangUp := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, hangUp)
+		for _, c := range []struct {
+			name string
+			err  error
+			want bool
+		}{
+			{"a caller that hangs up", mail.Wait(limited(request), "bob"), false},
+			{"a used rate", mail.Allow(t.Context(), "alice"), false},
+			{"a try", mail.Allow(t.Context(), "bob"), true},
+			{"a limited wait", mail.Wait(limited(t.Context()), "bob"), true},
+		} {
+			if c.err == nil || errors.Is(c.err, simba.ErrUnavailable) != c.want {
+				t.Errorf("%s: got %v, want an error for which ErrUnavailable is %t", c.name, c.err, c.want)
+			}
 		}
 	})
 }

@@ -180,7 +180,7 @@ func TestJitterOfANewLeader(t *testing.T) {
 		first       time.Duration
 	}{
 		{"within the window", 16 * time.Minute, 0, 15, 5 * time.Second},
-		{"after the window", 32 * time.Minute, jobs, jobs, 25 * time.Second}, // a late tick waits by its age,
+		{"after the window", 32 * time.Minute, jobs, jobs, 25 * time.Second}, // a late tick waits by its age
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
