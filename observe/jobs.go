@@ -47,6 +47,7 @@ type (
 		// InDoubt says instead that a durable schedule without retries does not make up for Tick and the
 		// ticks before it, because they may have had runs that the store does not show.
 		InDoubt bool
+		First   int64 // the earliest of the ticks before it; zero if there are none
 	}
 	// PausedTickSkipped says that Tick and the ticks before it get no further run, because they were due
 	// during a pause: the operator has resumed the job without them, or it is too late. It is no failure.

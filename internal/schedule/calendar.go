@@ -205,3 +205,6 @@ func localAsUTC(t time.Time, offset time.Duration) time.Time { return t.UTC().Ad
 
 // WallClock reads the machine's wall clock.
 func WallClock() Moment { return Moment(time.Now().UnixNano()) }
+
+// inRFC3339 writes a moment as simba jobs run --tick reads it.
+func inRFC3339(m Moment) string { return time.Unix(0, int64(m)).UTC().Format(time.RFC3339Nano) }

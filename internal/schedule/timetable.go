@@ -242,23 +242,23 @@ func (t *timetable) take(due dueTick) {
 	}
 }
 
-// takeUntil takes the ticks of a reading up to a moment, if there are any, and returns the last one.
-func (t *timetable) takeUntil(m clockReading, until Moment) (last Moment, ok bool) {
+// takeUntil takes the ticks of a reading up to a moment, if there are any, and returns their span.
+func (t *timetable) takeUntil(m clockReading, until Moment) (first, last Moment, ok bool) {
 	switch {
 	case until <= 0:
-		return 0, false
+		return 0, 0, false
 	case m.tick <= until:
 		last = t.Plan.lastTick(m.tick, until)
 	case t.owed.tick != 0 && t.owed.tick <= until:
 		last = t.owed.tick
 	default:
-		return 0, false
+		return 0, 0, false
 	}
-	t.after = last
+	t.after, first = last, min(m.tick, last)
 	if t.owed.tick <= until {
-		t.owed = dueTick{}
+		first, t.owed = min(first, cmp.Or(t.owed.first, t.owed.tick, first)), dueTick{}
 	}
-	return last, true
+	return first, last, true
 }
 
 // termStartByWall returns the start of the term as a moment of the wall clock.

@@ -174,6 +174,17 @@ func TestTicksAroundALoss(t *testing.T) {
 			}
 			s.wantAt("31m", "a@10m0s b@30m0s", name, jobs.OK)
 		})
+		tell("the failure names the first of several such ticks", func(s *lossStory) {
+			a := s.replica("a", work)
+			s.outage("19m", "41m", nil)
+			a.isCutOff.Store(true)
+			s.replica("b", work)
+			s.until("42m")
+			j := must(s.operator.List(s.Context(), name))[0]
+			if first := "earlier ticks from 2000-01-01T00:20:00Z"; j.FailedTick.Sub(s.midnight) != 40*time.Minute || !strings.Contains(j.Error, first) {
+				s.Errorf("the tick %v has failed with %q, want it to name the %s", j.FailedTick, j.Error, first)
+			}
+		})
 		tell("a tick after the loss runs", func(s *lossStory) {
 			a := s.replica("a", work)
 			s.outage("19m", "19m59s", nil)

@@ -44,7 +44,11 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 		}
 		l.log.Error("simba: giving up on a tick of a schedule", args...)
 	case observe.TickLost:
-		l.log.Warn(lostTickText(e), "name", e.Name, "token", e.Token, "tick", at(e.Tick))
+		args := []any{"name", e.Name, "token", e.Token, "tick", at(e.Tick)}
+		if e.First != 0 {
+			args = append(args, "first_tick", at(e.First))
+		}
+		l.log.Warn(lostTickText(e), args...)
 	case observe.PausedTickSkipped:
 		l.log.Info("simba: a tick of a schedule gets no run, because it was due during a pause",
 			"name", e.Name, "token", e.Token, "tick", at(e.Tick))
@@ -77,7 +81,6 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 	}
 }
 
-// adviceForLostRun returns the advice for a run that has not finished, and is not repeated.
 func lostTickText(e observe.TickLost) string {
 	if e.InDoubt {
 		return "simba: a tick of a schedule gets no run, because it may have had one that the store does not show; " +
@@ -86,6 +89,7 @@ func lostTickText(e observe.TickLost) string {
 	return "simba: the term ended before a tick of a schedule could run here; only a durable schedule makes up for it"
 }
 
+// adviceForLostRun returns the advice for a run that has not finished, and is not repeated.
 func adviceForLostRun(isEvery bool) string {
 	if isEvery {
 		return "the unfinished work of this run is lost, and the next run starts anew; " +
