@@ -52,7 +52,7 @@ func (a *app) rateCommand() *cobra.Command {
 		Example:           rateExamples,
 		GroupID:           groupMore,
 		Annotations:       map[string]string{endOfHelp: rateExitCodes},
-		Args:              oneName,
+		Args:              rateArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags := cmd.Flags()
@@ -73,6 +73,13 @@ func (a *app) rateCommand() *cobra.Command {
 		return a.rate(ctx, args[0], f)
 	})
 	return cmd
+}
+
+func rateArgs(cmd *cobra.Command, args []string) error {
+	if dash := cmd.ArgsLenAtDash(); dash > 0 && dash < len(args) {
+		return exit.Usagef("simba rate runs no command; put it after && instead of --")
+	}
+	return oneName(cmd, args)
 }
 
 func (a *app) rate(ctx context.Context, name string, f *rateFlags) error {

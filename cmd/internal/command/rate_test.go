@@ -54,7 +54,7 @@ func TestRateRefusesInvalidArguments(t *testing.T) {
 		"x --calls 1 --per 1s --burst -1":                "a burst of -1",
 		"x --calls 1 --per 1s --burst 1 --store memory:": "exists in this process only",
 		"x:simba.a --calls 1 --per 1s --burst 1":         "reserves",
-		"x --calls 1 --per 1s --burst 1 -- true":         "takes one name",
+		"x --calls 1 --per 1s --burst 1 -- true":         "put it after &&",
 	} {
 		if code, _, stderr := w.run(strings.Fields("rate " + args)...); code != exit.Usage || !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %d and %q, want %q", args, code, stderr, want)
