@@ -99,10 +99,10 @@ func TestNewNameTakesOneStatement(t *testing.T) {
 
 func TestKnownNamesAreLimited(t *testing.T) {
 	var k knownNames
-	for i := range maxKnown + 1 {
+	for i := range maxHints + 1 {
 		k.attempted([]backend.Outcome{{Name: fmt.Sprint(i)}})
 	}
-	if n := len(k.names); n > maxKnown || !k.has(fmt.Sprint(maxKnown)) {
+	if n := len(k.byName); n > maxHints || !k.has(fmt.Sprint(maxHints)) {
 		t.Errorf("%d names are left, or the last is not among them", n)
 	}
 }

@@ -134,10 +134,10 @@ func TestContentionIsForgotten(t *testing.T) {
 	if c.release("name") || c.has("name") {
 		t.Error("a name is left after a win without a wait")
 	}
-	for i := range maxContended + 1 {
+	for i := range maxHints + 1 {
 		c.attempted([]backend.Outcome{{Name: fmt.Sprint(i), Queued: true}})
 	}
-	if n := len(c.hasWaited); n > maxContended {
+	if n := len(c.byName); n > maxHints {
 		t.Errorf("%d names are left", n)
 	}
 }
