@@ -78,11 +78,11 @@ func (s *Store) pollWhileCrowded(ctx context.Context, set *backend.NameSet, vaca
 
 // newPoolWhenFree does what newPool does, and retries while the server is full: processes that
 // started at the same time may be about to close their second connections.
-func newPoolWhenFree(ctx context.Context, config *pgxpool.Config) (*pool, error) {
+func newPoolWhenFree(ctx context.Context, config *pgxpool.Config, side *sideQuery) (*pool, error) {
 	patience, cancel := context.WithTimeout(ctx, fullPatience)
 	defer cancel()
 	for retries := 0; ; {
-		p, err := newPool(ctx, config)
+		p, err := newPool(ctx, config, side)
 		if !isServerFull(err) {
 			return p, err
 		}

@@ -360,3 +360,33 @@ func TestNoPasswordInErrors(t *testing.T) {
 		}
 	}
 }
+
+// Open reads the format in the statement that opens the session. If the format has changed, that
+// statement opens none.
+func TestSessionAfterAChangeOfTheFormat(t *testing.T) {
+	t.Parallel()
+	db := server.For(t)
+	url, o := newSchema(t, db)
+	s, conn := openStore(t, url), connect(t, db)
+	comment := func(oldestClient int) string {
+		return fmt.Sprintf("COMMENT ON TABLE {{schema}}.version IS 'Simba revision 1000, oldest client %d'", oldestClient)
+	}
+	for _, tt := range []struct {
+		change   string
+		want     error
+		sessions int64
+	}{
+		{comment(1000), ErrVersion, 0},
+		{comment(1), nil, 1},
+		{"UPDATE {{schema}}.version SET version = version + 1", ErrVersion, 1},
+		{"DROP FUNCTION {{schema}}.session_open", ErrVersion, 1},
+		{"DELETE FROM {{schema}}.version", ErrNoSchema, 1},
+	} {
+		conn.MustExec(o.expand(tt.change))
+		_, err := s.Open(s.Ctx, time.Hour, "")
+		sessions := conn.QueryNumber(o.expand("SELECT count(*) FROM {{schema}}.session"))
+		if !errors.Is(err, tt.want) || sessions != tt.sessions {
+			t.Errorf("%s: got the error %v and %d sessions, want %v and %d", tt.change, err, sessions, tt.want, tt.sessions)
+		}
+	}
+}
