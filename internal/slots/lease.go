@@ -4,6 +4,7 @@ import (
 	"container/list"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -16,11 +17,12 @@ type lease struct {
 	name      string
 	lock      actor.Ref
 	askedAt   actor.Instant
-	term      *term.Term // nil until it is won
-	users     list.List  // the tickets that have a term of it
-	announced bool       // Elected was emitted, so Revoked must follow
-	givenUp   bool       // the lease only waits for the end of its lock
-	releaser  *Ticket    // waits for that too, or nil
+	term      *term.Term          // nil until it is won
+	notes     []backend.NoteEntry // that were read after the win, or nil
+	users     list.List           // the tickets that have a term of it
+	announced bool                // Elected was emitted, so Revoked must follow
+	givenUp   bool                // the lease only waits for the end of its lock
+	releaser  *Ticket             // waits for that too, or nil
 }
 
 // valid reports whether the client holds l, which may be nil.
@@ -36,17 +38,19 @@ func (r *resource) try(ctx actor.Context, n int) *lease {
 	return r.acquire(ctx, name, true)
 }
 
-// await waits for a lease in the store's queue.
-func (r *resource) await(ctx actor.Context, name string) *lease { return r.acquire(ctx, name, false) }
+// await waits for a lease in the store's queue. The notes of these names may come with the win.
+func (r *resource) await(ctx actor.Context, name string, notes ...string) *lease {
+	return r.acquire(ctx, name, false, notes...)
+}
 
-func (r *resource) acquire(ctx actor.Context, name string, isSlot bool) *lease {
+func (r *resource) acquire(ctx actor.Context, name string, isSlot bool, notes ...string) *lease {
 	news := r.address(ctx, r.newID())
 	reportEnd := func(e observe.Event) {
 		if _, ok := e.(observe.Revoked); ok {
 			news.Tell(e)
 		}
 	}
-	config := lock.Config{Names: []string{name}, Session: r.Session, Sink: reportEnd, Plain: isSlot}
+	config := lock.Config{Names: []string{name}, Session: r.Session, Sink: reportEnd, Plain: isSlot, Notes: notes}
 	if !isSlot {
 		config.Delayed = func(why error) { news.Tell(delayed{why}) }
 	}
@@ -100,7 +104,7 @@ func (r *resource) leaseChanged(ctx actor.Context, l *lease, msg actor.Message) 
 	switch m := msg.(type) {
 	case lock.Acquired:
 		if !l.givenUp {
-			l.term = m.Terms[0]
+			l.term, l.notes = m.Terms[0], m.Notes
 			r.protocol.won(ctx, l)
 		}
 	case delayed:

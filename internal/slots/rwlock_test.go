@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/internal/testkit/teststore"
@@ -301,6 +302,17 @@ func TestRoundTripsOfAFreeLock(t *testing.T) {
 			if l.Release(f.Context()); acquired > tt.trips*trip || time.Since(began) > acquired+trip {
 				f.Errorf("%s: acquired after %v and released after %v, want %d round trips and one more", l.Name(), acquired, time.Since(began), tt.trips)
 			}
+		}
+	})
+}
+
+func TestWriterNeedsNoCallForANoteThatDoesNotExist(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		var calls atomic.Int64
+		isForNote := func(msg actor.Message) bool { _, ok := msg.(*backend.NoteRequest); return ok }
+		must(f.open(teststore.Count(f.store, &calls, isForNote)).RWLock(name).Lock(f.Context()))
+		if calls.Load() > 0 {
+			f.Errorf("got %d calls for the note, want that it is read with the queue", calls.Load())
 		}
 	})
 }
