@@ -15,6 +15,7 @@ import (
 type lease struct {
 	id        uint64
 	name      string
+	slot      int // its number, if it is one
 	lock      actor.Ref
 	askedAt   actor.Instant
 	term      *term.Term          // nil until it is won
@@ -35,7 +36,9 @@ type delayed struct{ why error }
 func (r *resource) try(ctx actor.Context, n int) *lease {
 	name := r.names.Slot(n)
 	r.inUse[name] = true
-	return r.acquire(ctx, name, true)
+	l := r.acquire(ctx, name, true)
+	l.slot = n
+	return l
 }
 
 // await waits for a lease in the store's queue. The notes of these names may come with the win.

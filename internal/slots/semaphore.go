@@ -18,6 +18,7 @@ const (
 )
 
 // shortRun is the length below which runs of schedules may end faster than looks start them.
+// The slot of a permit that is as short is guessed again.
 const shortRun = time.Second
 
 // semaphore is the protocol of a semaphore.
@@ -32,7 +33,8 @@ type semaphore struct {
 	queue     *lease            // nil unless the client is Queueing or First
 	looks     looks
 	guess     guess
-	givenBack *lease // the last guess that has won a slot in vain, or nil
+	givenBack *lease   // the last guess that has won a slot in vain, or nil
+	released  []*lease // of short permits, for guesses; the latest is last, and none outlasts the longest pause
 	// wasScarce says that the last look has found a waiter, or few free slots, so the next makes no
 	// guess. It outlasts the callers by up to the longest pause.
 	wasScarce bool
@@ -68,7 +70,11 @@ func (s *semaphore) left(ctx actor.Context, t *Ticket) {
 		s.leftLocal()
 		return
 	}
-	if s.form == Scheduled && ctx.Now().Sub(t.granted) < shortRun {
+	isShort := ctx.Now().Sub(t.granted) < shortRun
+	if isShort {
+		s.rememberSlot(ctx, t.lease)
+	}
+	if s.form == Scheduled && isShort {
 		s.looks.shortRuns++
 	} else {
 		s.looks.shortRuns = 0
@@ -139,7 +145,7 @@ func (s *semaphore) lost(ctx actor.Context, l *lease) {
 func (s *semaphore) handle(ctx actor.Context, e envelope) {
 	switch e.msg.(type) {
 	case memoryTimeUp:
-		s.awaited, s.wasScarce = 0, false
+		s.awaited, s.wasScarce, s.released = 0, false, nil
 	case silenceTimeUp:
 		s.locals.silence = nil
 	case localRenewalDue:

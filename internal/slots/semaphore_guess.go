@@ -1,11 +1,13 @@
 package slots
 
 import (
+	"slices"
+
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 )
 
-// guess is an attempt for a random slot that is sent together with a look, instead of after it. The
+// guess is an attempt for a slot that is sent together with a look, instead of after it. The
 // client keeps the slot only if that look finds the queue free, so it passes no waiter (R69a).
 type guess struct {
 	lease   *lease           // nil if there is no guess, or it has missed
@@ -26,8 +28,32 @@ func (s *semaphore) guessSlot(ctx actor.Context) {
 	if !s.hasGuesses() || !s.is(Seeking) || s.wasScarce || s.looks.collisions > 0 || s.why != nil {
 		return
 	}
-	if n := int(ctx.Random(int64(s.limit))); !s.inUse[s.names.Slot(n)] {
+	if n := s.likelyFreeSlot(ctx); !s.inUse[s.names.Slot(n)] {
 		s.guess = guess{lease: s.try(ctx, n), lookID: s.reads.id}
+	}
+}
+
+// likelyFreeSlot returns the last slot that the client has released, or else a random one. Busy
+// clients then keep to different slots, and SQL stores grant a slot to its last owner with less work.
+func (s *semaphore) likelyFreeSlot(ctx actor.Context) int {
+	for i, l := range slices.Backward(s.released) {
+		if s.leases[l.id] == nil && !s.inUse[l.name] { // the store has confirmed the release
+			s.released = slices.Delete(s.released, i, i+1)
+			return l.slot
+		}
+	}
+	return int(ctx.Random(int64(s.limit)))
+}
+
+// rememberSlot keeps the slot of a short permit for a later guess. After a long one, the last look is
+// old, and a waiter may need just this slot.
+func (s *semaphore) rememberSlot(ctx actor.Context, l *lease) {
+	if !s.hasGuesses() || s.wasScarce {
+		return
+	}
+	s.released = append(slices.DeleteFunc(s.released, func(old *lease) bool { return old.slot == l.slot }), l)
+	if s.memory == nil {
+		s.remember(ctx, s.longestPause())
 	}
 }
 
