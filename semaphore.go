@@ -31,7 +31,7 @@ func (c *Client) Semaphore(name string, limit int) *Semaphore {
 
 // Unordered returns the same semaphore for callers that pass a waiting process whenever two permits
 // are free. That keeps more permits in use under overload. No waiter starves: the last free permit is
-// left to the first, even if that has a lower limit or has crashed. The slot is always a random one.
+// left to the first, even if that has a lower limit or has crashed. The slot may be any free one.
 //
 // Both forms share their slots, so processes may use either at the same time.
 func (s *Semaphore) Unordered() *Semaphore {
@@ -66,7 +66,7 @@ type Permit struct{ *Lock }
 
 // Slot returns the number of the slot, from 0 to the limit minus 1. With a limit of up to 16, a caller
 // tries the lowest free slot first, unless it is unordered or passes a waiting client. Otherwise the
-// slot is a random one. A local permit of [Semaphore.OrLocal] has no slot, and returns -1.
+// slot may be any free one. A local permit of [Semaphore.OrLocal] has no slot, and returns -1.
 func (p *Permit) Slot() int { return slotOf(p.Term) }
 
 func slotOf(t *Term) int {
