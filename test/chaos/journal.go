@@ -63,8 +63,11 @@ func (j *journal) write(line int64, t term) error {
 	return err
 }
 
-// hold records a term while it is valid, for the given time, or until ctx is done. One call in ten ignores ctx, like a program that reacts
-// late.
+// lateReaction outlasts the deadline of an ordinary handover. A partition that moves to even the load
+// waits for it.
+const lateReaction = 15 * time.Second
+
+// hold records a term while it is valid, for the given time, or until ctx is done. One call in ten ignores ctx for lateReaction.
 func (j *journal) hold(ctx context.Context, t *simba.Term, duration time.Duration) error {
 	var clock actor.SystemClock
 	entry := term{name: t.Name(), token: t.Token(), asked: clock.Now()}
@@ -83,6 +86,9 @@ func (j *journal) hold(ctx context.Context, t *simba.Term, duration time.Duratio
 		}
 		if err := j.write(line, entry); err != nil {
 			return err
+		}
+		if ctx.Err() != nil {
+			end = min(end, called.Add(lateReaction))
 		}
 		if !valid || !entry.last.Before(end) || ctx.Err() != nil && !ignoresContext {
 			return nil
