@@ -258,6 +258,7 @@ func (a *attempts) failed(ctx actor.Context, err error) {
 // recordFailure replaces the last failure, which need not be that of a tick.
 func (a *attempts) recordFailure(ctx actor.Context, f failure) {
 	r := &a.record
+	r.FailedSpan = r.SpanOf(f.tick)
 	r.Failure, r.Error, r.FailedBy, r.FailedTick = a.wallNow(ctx), f.text, f.by, f.tick
 }
 

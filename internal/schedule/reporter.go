@@ -201,7 +201,7 @@ func (r *reporter) newReport(ctx actor.Context, s status) report {
 	}
 	if own.Failure != r.before.Failure {
 		news.Failure, news.Error = byWall(own.Failure), own.Error
-		news.FailedBy, news.FailedTick = own.FailedBy, own.FailedTick
+		news.FailedBy, news.FailedTick, news.FailedSpan = own.FailedBy, own.FailedTick, own.FailedSpan
 	}
 	return report{news: news, keepsTimes: r.reading}
 }
@@ -273,6 +273,7 @@ func (e report) Apply(old string) (string, bool) {
 	}
 	if r.Failure == 0 {
 		r.Failure, r.Error, r.FailedBy, r.FailedTick = stored.Failure, stored.Error, stored.FailedBy, stored.FailedTick
+		r.FailedSpan = stored.FailedSpan
 	}
 	text := r.text()
 	return text, text != old

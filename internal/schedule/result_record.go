@@ -65,6 +65,9 @@ type Record struct {
 	FailedTick Moment `json:"failed_tick,omitempty"` // the tick of that failure
 	By         string `json:"by,omitempty"`          // the label of the process of the last run
 
+	// FailedSpan is the Span of the run for FailedTick.
+	FailedSpan time.Duration `json:"failed_span,omitempty"`
+
 	Began Moment        `json:"began,omitempty"` // when the run began; stored only while it goes on
 	Limit time.Duration `json:"limit,omitempty"` // the timeout of each run, or zero
 
@@ -115,6 +118,17 @@ func (e Retire) Apply(old string) (string, bool) {
 
 // FirstTick returns the first tick that the last run stands for.
 func (r Record) FirstTick() Moment { return r.Tick - Moment(r.Span) }
+
+// SpanOf returns the Span of the run for a tick. It is known only for the last run and the last failure.
+func (r Record) SpanOf(tick Moment) time.Duration {
+	switch tick {
+	case r.Tick:
+		return r.Span
+	case r.FailedTick:
+		return r.FailedSpan
+	}
+	return 0
+}
 
 // isFromVolatileLeader reports whether the last leader has kept no ticks at the store.
 func (r Record) isFromVolatileLeader() bool { return r.Volatile && !r.Pending && r.Last == 0 }
@@ -185,7 +199,7 @@ func parseRecord(text string) (r Record, ok bool) {
 	err := json.Unmarshal([]byte(text), &stored)
 	r.Pending, _ = stored.Pending.(bool)
 	if err != nil || len(r.Plan) > maxPlan || len(r.Closing) > maxClosing ||
-		r.Skipped < 0 || r.OwedSkipped < 0 || r.RetryAfter < 0 || r.Span < 0 ||
+		r.Skipped < 0 || r.OwedSkipped < 0 || r.RetryAfter < 0 || r.Span < 0 || r.FailedSpan < 0 ||
 		r.Handovers < 0 || r.Handovers > r.Attempt ||
 		r.Attempt < 0 || r.Attempt > maxAttempts || r.Attempt == 0 && (r.Running || r.RetryAt != 0) ||
 		min(r.Next, r.Tick, r.RetryAt, r.Unfinished, r.Success, r.Failure, r.Last) < 0 {

@@ -85,7 +85,7 @@ func (s *schedule) endStall(end runEnd) {
 	s.runner.stall = nil
 	if st != nil && end.err == nil {
 		r.Failure, r.Error = st.before.Failure, st.before.Error
-		r.FailedBy, r.FailedTick = st.before.FailedBy, st.before.FailedTick
+		r.FailedBy, r.FailedTick, r.FailedSpan = st.before.FailedBy, st.before.FailedTick, st.before.FailedSpan
 	}
 }
 

@@ -16,7 +16,8 @@ import (
 // RunOptions are the options of [Operator.Run].
 type RunOptions struct {
 	// Tick is the time that [simba.TickOf] gives to the run, so that it can repeat an earlier tick.
-	// The default is the time of the request. It must not be in the future.
+	// The default is the time of the request. It must not be in the future. With the tick of the
+	// last run or of the last failure, the run stands for the same ticks as that one.
 	Tick time.Time
 	// Wait makes the call wait for the result of the run.
 	Wait bool

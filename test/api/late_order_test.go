@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -314,6 +315,36 @@ func TestRunKnowsTheFirstTickThatItStandsFor(t *testing.T) {
 			if got := <-ticks; got != want.Tick {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
+		}
+	})
+}
+
+// The operator finds the failure only after the next tick has had its run.
+func TestRequestForAFailedLateRunRepeatsItsSpan(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		midnight := time.Now().UTC()
+		at := func(hour time.Duration) time.Time { return midnight.Add(hour * time.Hour) }
+		ticks := make(chan simba.Tick, 8)
+		start := func(p *process) {
+			must(p.Schedule("report", simba.Cron("0 1,2,5,9 * * *", "UTC"), func(ctx context.Context, _ *simba.Term) error {
+				if ticks <- simba.TickOf(ctx); time.Now().Before(at(8)) {
+					return errors.New("disk full")
+				}
+				return nil
+			}))
+		}
+		goDown(env, start, 7*time.Hour)
+		start(env.startDirect())
+		<-ticks
+		<-ticks
+		time.Sleep(time.Minute)
+		failed := must(env.operator().List(t.Context(), "report"))[0].FailedTick
+		for tick, first := range map[time.Time]time.Time{failed: at(1), at(2): at(2)} {
+			must(env.operator().Run(t.Context(), "report", jobs.RunOptions{Tick: tick}))
+			if got := <-ticks; !got.First.Equal(first) || !got.Time.Equal(tick) {
+				t.Errorf("the request for %v has got %+v, want the first tick %v", tick, got, first)
+			}
+			time.Sleep(time.Minute)
 		}
 	})
 }

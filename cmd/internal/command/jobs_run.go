@@ -28,7 +28,8 @@ further request exits with 75.
 --tick last is the last scheduled tick, even if it has failed, or was too late
 to start. Ticks that a pause has skipped do not count. During a run, it is the
 tick of that run. To repeat a failure, it is safer to give the tick that simba
-jobs shows for it.
+jobs shows for it. If the last run or the last failure stood for several ticks,
+a request for its tick repeats them all.
 
 With simba cron --failover, or before a schedule's first tick, an earlier
 request without --tick also counts as a tick. If --failover has dropped several

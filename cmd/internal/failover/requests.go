@@ -142,11 +142,7 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 			})
 		}
 		next := &run{line: l, term: t, tick: moment(r.Tick), attempt: r.Attempt, request: claimed}
-		// The record has only the last time. If a later one has overtaken the retry of a line that is not
-		// exclusive, the times that have shared its run are not known any more.
-		if l.record.Tick == next.tick {
-			next.span = moment(l.record.Span)
-		}
+		next.span = moment(l.record.SpanOf(next.tick))
 		d.startOrReturn(ctx, next)
 	}
 	d.changeControl(ctx, l, start, func(c *job.Control) {

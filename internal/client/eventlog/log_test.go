@@ -173,7 +173,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.TickAbandoned{Name: "n", Token: 7, Attempts: 2, TooLate: true}, "ERROR|giving up|" + n + " " + epoch + " attempts=2 too_late=true"},
 		{observe.TickLost{Name: "n", Token: 7}, "WARN|ended before a tick|" + n + " " + epoch},
 		{observe.TickLost{Name: "n", Token: 7, InDoubt: true}, "WARN|may have had one|" + n + " " + epoch},
-		{observe.TickLost{Name: "n", Token: 7, InDoubt: true, First: -60e9}, "WARN|may have had one|" + n + " " + epoch + " first_tick=1969-12-31 23:59:00 +0000 UTC"},
+		{observe.TickLost{Name: "n", Token: 7, InDoubt: true, First: -60e9}, "WARN|may have had one|" + n + " " + epoch + " first_tick=1969-12-31 23:59:00 +0000 UTC advice=each tick from first_tick on needs its own request"},
 		{observe.PausedTickSkipped{Name: "n", Token: 7}, "INFO|during a pause|" + n + " " + epoch},
 		{observe.DrainEnded{Name: "n", Token: 7, Took: time.Second}, "INFO|the run has returned|" + n + " took=1s"},
 		{observe.DrainEnded{Name: "n", Token: 7, Took: time.Second, Cancelled: true}, "INFO|the run is cancelled|" + n + " took=1s"},

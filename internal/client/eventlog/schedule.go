@@ -46,7 +46,7 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 	case observe.TickLost:
 		args := []any{"name", e.Name, "token", e.Token, "tick", at(e.Tick)}
 		if e.First != 0 {
-			args = append(args, "first_tick", at(e.First))
+			args = append(args, "first_tick", at(e.First), "advice", "each tick from first_tick on needs its own request")
 		}
 		l.log.Warn(lostTickText(e), args...)
 	case observe.PausedTickSkipped:

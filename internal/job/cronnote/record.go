@@ -99,7 +99,7 @@ func (r *Record) Fail(at, tick schedule.Moment, by, text string) bool {
 
 func (r *Record) setFailure(f Failure) {
 	r.Failure = f.At
-	r.FailedTick = f.Tick
+	r.FailedTick, r.FailedSpan = f.Tick, r.SpanOf(f.Tick)
 	r.FailedBy = f.By
 	r.Error = f.Error
 	r.Lost = f.Lost
