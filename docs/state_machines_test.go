@@ -11,7 +11,7 @@ import (
 
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/group"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/once"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/schedule/scheduleset"
 	"github.com/simba-go/simba/internal/slots"
@@ -42,7 +42,7 @@ func TestStateMachines(t *testing.T) {
 	section("Schedule", "A schedule runs a function repeatedly while its election leads. For the election, the schedule is a task, which "+
 		"has returned when the schedule is IDLE.", schedule.Table.Mermaid())
 	section("Set of schedules", "A round spreads the jobs and marks removed ones. A new list takes effect in each state but STOPPING.", scheduleset.Table.Mermaid())
-	section("Once", "A call of Once holds the lease of its key from RECHECKING to RECORDING.", job.Table.Mermaid())
+	section("Once", "A call of Once holds the lease of its key from RECHECKING to RECORDING.", once.Table.Mermaid())
 	section("Group", "A member of a group owns partitions while it is JOINED. It loses its seat when its session ends, and joins again. LEFT is "+
 		"final.", group.Table.Mermaid())
 	// This package cannot import the command's table, so a test beside that table checks the copy.

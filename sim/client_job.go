@@ -6,22 +6,25 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/checkpoint"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/once"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/term"
 )
 
 // directEnv is jobEnv without the batcher.
-func (c *Client) directEnv() job.Env {
+func (c *Client) directEnv() notestore.Env {
 	p := c.cluster.Params
-	return job.Env{
+	return notestore.Env{
 		Session: c.Session, Store: &c.cluster.storeAddress, Timeout: p.RenewInterval, MinBackoff: p.MinBackoff, Sink: c.sink,
 	}
 }
 
-func (c *Client) jobEnv() job.Env {
+func (c *Client) jobEnv() notestore.Env {
 	p := c.cluster.Params
 	if c.batcher == nil {
-		c.batcher = c.Spawn("notes", job.NewBatcher(job.BatcherConfig{
+		c.batcher = c.Spawn("notes", notestore.NewBatcher(notestore.BatcherConfig{
 			Store: &c.cluster.storeAddress, Timeout: p.RenewInterval, Sink: c.sink,
 			Session: c.Snapshot,
 		}))
@@ -44,19 +47,19 @@ func (c *Client) OnceKept(name, key string, keep time.Duration, task func(*term.
 	c.Spawn("caller of "+name, actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
 		switch m := msg.(type) {
 		case actor.Started:
-			call = ctx.Spawn("once "+name, job.NewOnce(job.OnceConfig{
+			call = ctx.Spawn("once "+name, once.New(once.Config{
 				Env: c.jobEnv(), Name: name, Key: key, Keep: keep, Caller: ctx.Self(), KeySink: c.sink, Patience: 2 * c.cluster.Params.Lease,
 				Wall: c.wallNanos,
 			}))
-		case job.Run:
+		case once.Run:
 			var run TaskRun
 			if m.Term.Valid() {
 				run = task(m.Term)
 			}
-			ctx.After(run.Duration, job.Returned{Err: run.Err})
-		case job.Returned:
+			ctx.After(run.Duration, once.Returned{Err: run.Err})
+		case once.Returned:
 			ctx.Send(call, m)
-		case job.Finished:
+		case once.Finished:
 			if m.Err != nil {
 				msg = m.Err
 			}
@@ -95,24 +98,24 @@ type Checkpoint struct{ ref actor.Ref }
 
 // Checkpoint returns the checkpoint of one of the client's terms. Close it when the term has ended.
 func (c *Client) Checkpoint(t *term.Term) *Checkpoint {
-	return &Checkpoint{c.Spawn("checkpoint "+t.Name(), job.NewCheckpoint(c.jobEnv(), t, 0))}
+	return &Checkpoint{c.Spawn("checkpoint "+t.Name(), checkpoint.New(c.jobEnv(), t, 0))}
 }
 
 // Load reads the checkpoint, and calls loaded if that succeeds.
-func (c *Checkpoint) Load(loaded func(value string)) { c.ask(job.Load{}, loaded) }
+func (c *Checkpoint) Load(loaded func(value string)) { c.ask(checkpoint.Load{}, loaded) }
 
 // Save replaces the checkpoint, and calls confirmed if the store confirms that.
 func (c *Checkpoint) Save(value string, confirmed func()) {
-	c.ask(job.Save{Value: job.Value(value)}, func(string) { confirmed() })
+	c.ask(checkpoint.Save{Value: job.Checkpoint(value)}, func(string) { confirmed() })
 }
 
 func (c *Checkpoint) ask(request actor.Message, then func(value string)) {
 	ask(c.ref, request, func(answer actor.Message) {
-		if value, ok := answer.(job.Value); ok {
+		if value, ok := answer.(job.Checkpoint); ok {
 			then(string(value))
 		}
 	})
 }
 
 // Close ends the checkpoint's actor.
-func (c *Checkpoint) Close() { c.ref.Tell(job.Close{}) }
+func (c *Checkpoint) Close() { c.ref.Tell(notestore.Close{}) }

@@ -4,6 +4,8 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/client/assembly"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/operator"
 )
 
 func (c *Client) wallNanos() int64 { return int64(c.wallClock()) }
@@ -11,7 +13,7 @@ func (c *Client) wallNanos() int64 { return int64(c.wallClock()) }
 // operatorsPart returns the connection of an election to the requests of operators.
 func (c *Client) operatorsPart() *assembly.Operators {
 	if c.listener == nil {
-		c.listener = c.Spawn("listener", job.NewListener(c.jobEnv()))
+		c.listener = c.Spawn("listener", operator.NewListener(c.jobEnv()))
 	}
 	return &assembly.Operators{Listener: c.listener, Wall: c.wallNanos}
 }
@@ -26,8 +28,8 @@ func (c *Client) Request(name string, change func(*Control)) *Reply {
 	c.Spawn("operator of "+name, actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
 		switch m := msg.(type) {
 		case actor.Started:
-			ctx.Spawn("request "+name, job.NewRequest(c.jobEnv(), name, change, ctx.Self()))
-		case job.Amended:
+			ctx.Spawn("request "+name, operator.NewRequest(c.jobEnv(), name, change, ctx.Self()))
+		case notestore.Amended:
 			if m.Err != nil {
 				msg = m.Err
 			}

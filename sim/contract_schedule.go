@@ -8,7 +8,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
@@ -108,7 +108,7 @@ func (c *scheduleContract) checkNotes(s *step) {
 	if c.plan.Durable && emits[observe.RunStarted](s) && !emits[observe.RunRequested](s) && !confirmed {
 		s.violate(TickRunsOnce, "starts a run whose note the store has not confirmed")
 	}
-	_, aboutRecord := s.received.(job.Result) // the actor of that note does the retries
+	_, aboutRecord := s.received.(notestore.Result) // the actor of that note does the retries
 	switch {
 	case aboutRecord:
 	case confirmed:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 )
@@ -48,7 +49,7 @@ func (m *Monitor) onScheduleEvent(c *Client, e observe.Event) {
 	case observe.ScheduleChanged:
 		m.tickRecord(e.Name).excused[0] = true // until the next run
 	case observe.NoteFailed:
-		if _, aboutRecord := m.message.(job.Result); aboutRecord {
+		if _, aboutRecord := m.message.(notestore.Result); aboutRecord {
 			return
 		}
 		m.checkNoteFailed(m.nodeRecord(c.Node))

@@ -99,7 +99,8 @@ type StepDown struct {
 	Now bool `json:"now,omitempty"`
 }
 
-func (s StepDown) appliesTo(token uint64, now int64) bool { return s.Token == token || now < s.Until }
+// AppliesTo reports whether the leader with this token must step down.
+func (s StepDown) AppliesTo(token uint64, now int64) bool { return s.Token == token || now < s.Until }
 
 // ParseControl returns the control in the text of a note. An invalid text has no requests.
 func ParseControl(text string) (c Control) {
@@ -119,11 +120,11 @@ func encode(v any) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// Change is an [Edit] of a [Control]. It must depend on nothing but its argument, and have no
+// Change is an [notestore.Edit] of a [Control]. It must depend on nothing but its argument, and have no
 // further effect on its own result.
 type Change func(c *Control)
 
-// Apply implements [Edit].
+// Apply implements [notestore.Edit].
 func (change Change) Apply(old string) (string, bool) {
 	c := ParseControl(old)
 	before := c.text()

@@ -104,7 +104,7 @@ func (e exitError) Error() string { return strings.Repeat("é", MaxError) }
 func (e exitError) ExitCode() int { return int(e) }
 
 func TestTextsOfNotesAndErrors(t *testing.T) {
-	apply := func(e Edit, old string) string { return fmt.Sprintln(e.Apply(old)) }
+	apply := func(e Change, old string) string { return fmt.Sprintln(e.Apply(old)) }
 	line := fmt.Sprintln
 	long, two := strings.Repeat("n", backend.MaxName), "once ungWv48Bz-pBQUDe"+string(fingerprintOf("b"))
 	_, addsAgain := fingerprintOf("abc").Apply(two)
@@ -112,11 +112,11 @@ func TestTextsOfNotesAndErrors(t *testing.T) {
 	_, otherIsCheckpoint := ParseCheckpoint("YWJj")
 	for i, test := range [][2]string{
 		{apply(Change(func(c *Control) { c.Name = "n" }), ""), " false\n"},
-		{apply(Change(func(c *Control) { c.Pause = Pause{} }), paused), " true\n"},
+		{apply(Change(func(c *Control) { c.Pause = Pause{} }), `{"pause":{"id":4,"by":"ann","reason":"why","since":0}}`), " true\n"},
 		{apply(Change(func(c *Control) { c.Pause.By = "<a>" }), `{"stepdown":{"token":1},"runs":1}`), `{"pause":{"id":0,"by":"<a>","since":0}} true` + "\n"},
 		{apply(Change(func(c *Control) { c.Confirmed.Token = 1 }), ""), `{"confirmed":{"token":1}} true` + "\n"},
 		{line(Pause{ID: 1, Until: 5}.At(4).ID, Pause{ID: 1, Until: 5}.At(5).ID, Pause{ID: 1}.At(5).ID, Pause{By: "ann"}.At(0) == Pause{}), "1 0 1 true\n"},
-		{line(ExitCode(exitError(-1)), ExitCode(fmt.Errorf("%w", exitError(1))), ExitCode(exitError(255)), ExitCode(exitError(256)), ExitCode(errDown), ExitCode((*exitError)(nil))), "0 1 255 0 0 0\n"},
+		{line(ExitCode(exitError(-1)), ExitCode(fmt.Errorf("%w", exitError(1))), ExitCode(exitError(255)), ExitCode(exitError(256)), ExitCode(errors.New("down")), ExitCode((*exitError)(nil))), "0 1 255 0 0 0\n"},
 		{ErrorText(exitError(1)), strings.Repeat("é", 115) + " ... " + strings.Repeat("é", 232)},
 		{(&PausedError{"job", Pause{By: "ann", Reason: "why"}}).Error(), `simba: "job" was paused by "ann" ("why"); simba jobs resume ends the pause`},
 		{line(errors.Is(&PausedError{}, ErrPaused), addsAgain, addsToOther, otherIsCheckpoint), "true false false false\n"},

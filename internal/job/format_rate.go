@@ -11,7 +11,7 @@ const RateInfix = ":simba.rate."
 const ratePrefix = "rate "
 
 // RateName returns the lease whose note says when a key of a limiter has paid for all its calls.
-func RateName(name, key string) string { return derive(name, "rate."+hexDigest(key)) }
+func RateName(name, key string) string { return derive(name, "rate."+HexDigest(key)) }
 
 // RateText returns the note of a key that has paid at this time, in nanoseconds since 1970.
 func RateText(paidAt int64) string { return ratePrefix + strconv.FormatInt(paidAt, 10) }

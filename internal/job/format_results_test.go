@@ -61,16 +61,22 @@ func TestSummaryAddsResults(t *testing.T) {
 
 // A record without a zone still shows its period.
 func TestPeriodOfARun(t *testing.T) {
-	for value, want := range map[Value]string{
+	for value, want := range map[Checkpoint]string{
 		`{"key":"2027-01-31T20:30:00_24h0m0s","at":"2027-01-31T20:31:00+01:00"}`: "2027-01-31T19:30:00Z 24h0m0s",
 		`{"key":"2027-01-31T19:30:00_10m0s","at":"2027-01-31T20:31:00+01:00"}`:   "2027-01-31T19:30:00Z 10m0s",
 		`{"key":"x_1h"}`: "0001-01-01T00:00:00Z 0s",
 	} {
-		text, _ := Save{value}.Apply("")
+		text := CheckpointText(value)
 		run, ok := ParsePeriodRun(text)
 		start, length := run.Period()
 		if got := start.Format(time.RFC3339) + " " + length.String(); !ok || got != want {
 			t.Errorf("%s: got %s, want %s", value, got, want)
 		}
+	}
+}
+
+func TestInvalidSummaryIsEmpty(t *testing.T) {
+	if got, ok := ParseSummary(`{"name":"job","success":"1"}`); ok || got != (Summary{}) {
+		t.Errorf("an invalid summary is %+v, %t", got, ok)
 	}
 }

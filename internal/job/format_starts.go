@@ -23,11 +23,11 @@ func ParseStarts(text string) (s Starts, ok bool) {
 	return s, true
 }
 
-// ChangeStarts is an [Edit] of [Starts], with the rules of [Change]. It replaces a damaged note, but
+// ChangeStarts is an [notestore.Edit] of [Starts], with the rules of [Change]. It replaces a damaged note, but
 // keeps the checkpoint or tick of a program that uses the reserved name.
 type ChangeStarts func(s *Starts)
 
-// Apply implements [Edit].
+// Apply implements [notestore.Edit].
 func (change ChangeStarts) Apply(old string) (string, bool) {
 	s, ok := ParseStarts(old)
 	if !ok && old != "" && !HasUnknownFormat(old) {

@@ -16,7 +16,7 @@ func IsSummaryName(lease string) bool { return strings.Contains(lease, SummaryNa
 
 // Summary has the last results of a name of Once, or of a task, for operators. It is
 // a stored format. Times are milliseconds since 1970.
-// Sent to the actor from [NewSummarizer], it adds a result.
+// Sent to the actor from [summary.NewSummarizer], it adds a result.
 type Summary struct {
 	Name    string `json:"name"`              // the argument of Once, the task, the partition or the group
 	Success int64  `json:"success,omitempty"` // when a key last succeeded, or 0
@@ -71,9 +71,9 @@ func (s Summary) IsObsolete(now int64) bool {
 	return s.Expires != 0 && now >= s.Expires && !s.IsFailing() && s.Members != MembersWork
 }
 
-// with returns s with the results of next, unless they are older. The same results may be added
+// With returns s with the results of next, unless they are older. The same results may be added
 // twice, after a write whose answer was lost.
-func (s Summary) with(next Summary) Summary {
+func (s Summary) With(next Summary) Summary {
 	failing := s.IsFailing()
 	if next.continuesPause(s) {
 		next.Failure, next.FailedLast = s.Failure, s.FailedLast
@@ -115,9 +115,9 @@ func (s Summary) continuesPause(old Summary) bool {
 	return s.Next != 0 && s.Error == old.Error && old.IsFailing() && old.Restarted == 0
 }
 
-// showsRecovery reports whether s is the first to say that a task runs after its last failure.
+// ShowsRecovery reports whether s is the first to say that a task runs after its last failure.
 // old is the text that s has replaced.
-func (s Summary) showsRecovery(old string) bool {
+func (s Summary) ShowsRecovery(old string) bool {
 	if !s.Runs {
 		return false
 	}
@@ -125,14 +125,14 @@ func (s Summary) showsRecovery(old string) bool {
 	return s.Failure != 0 || stored.IsFailingTask() && stored.Restarted == 0
 }
 
-// Apply implements [Edit].
+// Apply implements [notestore.Edit].
 func (s Summary) Apply(old string) (string, bool) {
 	stored, _ := ParseSummary(old)
 	isOnlyRestart := s.Restarted != 0 && s.Success == 0 && s.Failure == 0
 	if isOnlyRestart && !stored.IsFailing() {
 		return old, false
 	}
-	s = stored.with(s)
+	s = stored.With(s)
 	text := EncodeWithin(backend.MaxNote, &s, &s.Error, &s.FailedKey, &s.FailedBy)
 	return text, text != old
 }

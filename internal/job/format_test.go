@@ -10,15 +10,12 @@ import (
 // TestStoredFormat pins what other versions of Simba must find. SHA-256 of "abc" is ba7816bf…15ad.
 func TestStoredFormat(t *testing.T) {
 	bucket, _ := fingerprintOf("abc").Apply("")
-	recentList, _ := announcement{7, "abc"}.Apply("")
-	checkpoint, _ := Save{"abc"}.Apply("")
 	for got, want := range map[string]string{
-		bucket: "once ungWv48Bz-pBQUDe", checkpoint: "checkpoint YWJj",
+		bucket: "once ungWv48Bz-pBQUDe", CheckpointText("abc"): "checkpoint YWJj",
 		BucketName("job", "abc"): "job:simba.once.173", KeyName("job", "abc"): "job:simba.key.ba7816bf8f01cfea414140de",
 		Completion{AtMilli: 1798254000000, By: "web-1 a"}.Text(): "done 1798254000000 web-1 a",
 		Completion{5, "web-1", OutcomeOf("a b")}.Text():          "done 5:YSBi web-1",
 		Completion{5, "web-1", Outcome{Dropped: 701}}.Text():     "done 5:!701 web-1",
-		recentName: "simba.requests:simba.recent", recentList: "recent 7 ba7816bf",
 		TickText(5): "tick 5", SizeText(8): "partitions 8", JoinName("job"): "job:join",
 		RunsName("job"): "job:simba.runs", CheckpointName("job"): "job:simba.checkpoint",
 	} {
@@ -68,8 +65,8 @@ func FuzzNotes(f *testing.F) {
 		if text, write := fingerprintOf(value).Apply(old); write && (len(text) > backend.MaxNote || !ListsKey(text, value)) {
 			t.Errorf("the bucket is %q", text)
 		}
-		want := Value(value[:min(len(value), MaxCheckpoint)])
-		text, _ := Save{want}.Apply(old)
+		want := Checkpoint(value[:min(len(value), MaxCheckpoint)])
+		text := CheckpointText(want)
 		if got, ok := ParseCheckpoint(text); !ok || got != want || len(text) > backend.MaxNote {
 			t.Errorf("the checkpoint is %q", text)
 		}

@@ -52,8 +52,5 @@ func EncodeWithin(size int, value any, texts ...*string) string {
 	return data
 }
 
-// HiddenName returns name if a hash has replaced its end in the derived name, and otherwise "".
-func HiddenName(name, derived string) string { return hiddenName(name, derived) }
-
 // InDelay begins the reason of a job whose leader waits for its initial delay. A time follows.
 const InDelay = "its leader is in its initial delay until "

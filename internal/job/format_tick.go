@@ -17,3 +17,7 @@ func ParseTick(text string) (tick int64, ok bool) {
 	tick, err := strconv.ParseInt(digits, 10, 64)
 	return tick, ok && err == nil
 }
+
+// TickKey is the key under which the context of a run has its simba.Tick. Package simbatest sets it
+// too.
+type TickKey struct{}

@@ -23,7 +23,7 @@ type Completion struct {
 // Outcome is the result that a function has returned for later callers. The zero value is none.
 type Outcome struct {
 	Value   string // any bytes
-	Saved   bool   // Value is the result, even if it is empty
+	Saved   bool   // Checkpoint is the result, even if it is empty
 	Dropped int    // the size of a result that was larger than [MaxResult], or 0
 }
 
@@ -104,6 +104,6 @@ func CheckpointLifetime(keep time.Duration) time.Duration {
 	return max(keep, minCheckpointLifetime)
 }
 
-// checkpointVersions exceeds the number of checkpoints that one term can save. A run's checkpoint
+// CheckpointVersions exceeds the number of checkpoints that one term can save. A run's checkpoint
 // is in the same note as its record, which must replace even a save whose outcome is unknown.
-const checkpointVersions = 1 << 32
+const CheckpointVersions = 1 << 32

@@ -32,7 +32,7 @@ func SeatName(set string, seat int) string { return derive(set, "seat."+strconv.
 
 // BucketName returns the lease of the bucket that may list key as complete.
 func BucketName(name, key string) string {
-	_, bucket, _ := locate(name, key)
+	_, bucket, _ := Locate(name, key)
 	return bucket
 }
 
@@ -45,9 +45,9 @@ func BucketNames(name string) []string {
 	return names
 }
 
-// locate returns the [KeyName] and the [BucketName] of a key, and its fingerprint.
-func locate(name, key string) (keyName, bucketName string, f fingerprint) {
-	sum := digest(key)
+// Locate returns the [KeyName] and the [BucketName] of a key, and its fingerprint.
+func Locate(name, key string) (keyName, bucketName string, f Fingerprint) {
+	sum := Digest(key)
 	keyName = derive(name, "key."+hex.EncodeToString(sum[:12]))
 	bucketName = derive(name, "once."+strconv.Itoa(int(sum[sha256.Size-1])%Buckets))
 	return keyName, bucketName, fingerprintIn(sum)
@@ -55,7 +55,7 @@ func locate(name, key string) (keyName, bucketName string, f fingerprint) {
 
 // KeyName returns the lease that the caller holds while it works on key. Its note is the
 // checkpoint of an unfinished run, or the [Completion] of the key.
-func KeyName(name, key string) string { return derive(name, "key."+hexDigest(key)) }
+func KeyName(name, key string) string { return derive(name, "key."+HexDigest(key)) }
 
 // IsKeyName reports whether lease is the [KeyName] of name and some key.
 func IsKeyName(lease, name string) bool {
@@ -64,22 +64,32 @@ func IsKeyName(lease, name string) bool {
 		return false
 	}
 	hash, _, _ := strings.Cut(rest, ".")
-	return len(hash) == len(hexDigest("")) && lease == derive(name, "key."+hash)
+	return len(hash) == len(HexDigest("")) && lease == derive(name, "key."+hash)
 }
 
 // derive returns a valid name for a role of name. A hash replaces the end of a long name.
 func derive(name, role string) string {
 	suffix := ":simba." + role
 	if len(name)+len(suffix) > backend.MaxName {
-		suffix += "." + hexDigest(name)
+		suffix += "." + HexDigest(name)
 		name = name[:backend.MaxName-len(suffix)]
 	}
 	return name + suffix
 }
 
-func digest(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text)) }
+// Digest is the hash in all stored names and fingerprints.
+func Digest(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text)) }
 
-func hexDigest(text string) string {
-	sum := digest(text)
+// HexDigest returns the short form of [Digest] that is part of a name.
+func HexDigest(text string) string {
+	sum := Digest(text)
 	return hex.EncodeToString(sum[:12])
+}
+
+// HiddenName returns name if a hash has replaced its end in the derived name, and otherwise "".
+func HiddenName(name, derived string) string {
+	if len(derived) > len(name) && derived[:len(name)+1] == name+":" {
+		return ""
+	}
+	return name
 }

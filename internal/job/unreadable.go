@@ -23,37 +23,11 @@ func HasUnknownFormat(text string) bool {
 	_, isTick := ParseTick(text)
 	_, isComplete := ParseCompletion(text)
 	isSize := HasSizePrefix(text) && ParseSize(text, math.MaxInt) > 0
-	return hasOtherUse(text) && !isTick && !isComplete && !isSize
+	return HasOtherUse(text) && !isTick && !isComplete && !isSize
 }
 
-// nameUnreadable warns of the unreadable notes in a valid outcome. It skips those that the call has
-// written.
-func (b *batcher) nameUnreadable(call *batch, o outcome) {
-	if b.IsReadable == nil {
-		return
-	}
-	for _, e := range o.entries {
-		if !b.IsReadable(e.Name, e.Note.Text) {
-			WarnUnreadable(b.Sink, e.Name)
-		}
-	}
-	if call.lane != &b.writes {
-		return
-	}
-	results := o.results
-	for _, q := range call.requests {
-		_, writes := q.content()
-		for i, w := range writes {
-			if text := results[i].Note.Text; text != w.Note.Text && !b.IsReadable(w.Lease.Name, text) {
-				WarnUnreadable(b.Sink, w.Lease.Name)
-			}
-		}
-		results = results[len(writes):]
-	}
-}
-
-// checkControl warns of an unreadable control, which may have had a pause.
-func checkControl(sink observe.Sink, lease, text string) {
+// CheckControl warns of an unreadable control, which may have had a pause.
+func CheckControl(sink observe.Sink, lease, text string) {
 	if text != "" && json.Unmarshal([]byte(text), new(Control)) != nil {
 		WarnUnreadable(sink, lease)
 	}

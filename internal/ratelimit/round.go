@@ -8,6 +8,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -44,7 +45,7 @@ type (
 
 var (
 	errNoAnswer    = errors.New("simba: the store has not answered in time")
-	errUnconfirmed = fmt.Errorf("%w: the store has not confirmed that it has counted the call", job.ErrUnknown)
+	errUnconfirmed = fmt.Errorf("%w: the store has not confirmed that it has counted the call", notestore.ErrUnknown)
 )
 
 // Tell implements [actor.Ref].
@@ -143,7 +144,7 @@ func (k *keyState) noteRead(ctx actor.Context, entry backend.NoteEntry) {
 		Lifetime: min(debt+noteMargin, backend.MaxNoteLifetime),
 	}
 	k.beginStep(ctx, errUnconfirmed)
-	ctx.Send(l.Notes, job.WillExpire{Lifetime: write.Lifetime})
+	ctx.Send(l.Notes, notestore.WillExpire{Lifetime: write.Lifetime})
 	ctx.Send(r.lock, actor.NewRequest(lock.Release{Note: write}, r))
 	r.lock, r.plan, r.writtenAt = nil, p, now
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -29,7 +30,7 @@ const (
 
 // ComparerConfig configures [NewComparer].
 type ComparerConfig struct {
-	job.Env
+	notestore.Env
 	Label string        // of the process
 	Wall  func() Moment // reads the wall clock
 	Log   observe.Sink  // receives [observe.TimesDiffer]
@@ -160,8 +161,8 @@ func (c *comparer) report(ctx actor.Context, name string, s *suspect, leader Rec
 	}
 	const lifetime = 2*comparisonPause + time.Minute // it outlasts one round that fails
 	conflict := job.NewConflict(c.Label, own.times(), (time.Duration(c.Wall()) + lifetime).Milliseconds())
-	control := job.NoteConfig{Env: c.Env, Name: job.ControlName(name), ReplyTo: ctx.Self()}
-	ctx.Spawn("amend "+control.Name, job.NewAmend(control, job.Change(func(c *job.Control) {
+	control := notestore.NoteConfig{Env: c.Env, Name: job.ControlName(name), ReplyTo: ctx.Self()}
+	ctx.Spawn("amend "+control.Name, notestore.NewAmend(control, job.Change(func(c *job.Control) {
 		c.Name, c.Conflict = job.HiddenName(name, control.Name), conflict
 	})))
 }

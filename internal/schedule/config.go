@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 )
@@ -40,7 +39,7 @@ type Config struct {
 	// Reporters counts the schedules of the process that write such records. It may be nil.
 	Reporters *atomic.Int64
 	// Budget spaces their routine writes. If it is nil, the schedule has its own.
-	Budget *job.Budget
+	Budget *Budget
 	// HandsRetriesOver makes the election step down after a failed run that will be repeated.
 	HandsRetriesOver bool
 	Permits          actor.Ref // the manager of package slots; needed if the plan has a Limit

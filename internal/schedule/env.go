@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -15,7 +15,7 @@ type env struct {
 	term       *term.Term // nil while the schedule is idle
 	wallOffset Moment     // the wall clock minus the actor's clock, at the last reading
 	snapshot   Snapshot   // is published at the end of each step
-	stop       *job.Stop  // nil unless the program has stopped the schedule
+	stop       *Stop      // nil unless the program has stopped the schedule
 	outbox     []outgoing
 }
 
@@ -69,9 +69,9 @@ func (e *env) reportNoteFailure(err error) {
 }
 
 // noteConfig configures an actor that works on the note of name, and retries until the term ends.
-func (e *env) noteConfig(ctx actor.Context, name string) job.NoteConfig {
-	return job.NoteConfig{
-		Env: job.Env{
+func (e *env) noteConfig(ctx actor.Context, name string) notestore.NoteConfig {
+	return notestore.NoteConfig{
+		Env: notestore.Env{
 			Session: e.Session, Store: e.Store, Sink: e.LockSink,
 			Timeout: e.Timeout, MinBackoff: e.MinBackoff, Paced: e.Paced,
 		},
@@ -82,7 +82,7 @@ func (e *env) noteConfig(ctx actor.Context, name string) job.NoteConfig {
 // closeNote ends the actor of a note, if there is one.
 func closeNote(ctx actor.Context, ref *actor.Ref) {
 	if *ref != nil {
-		ctx.Send(*ref, job.Close{})
+		ctx.Send(*ref, notestore.Close{})
 		*ref = nil
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/operator"
 )
 
 // orders keeps what operators want, as the election's gate has told it.
@@ -13,8 +13,8 @@ import (
 // orders do not repeat it.
 type orders struct {
 	*env
-	last       job.Orders
-	unanswered bool          // the gate waits for [job.Obeyed]
+	last       operator.Orders
+	unanswered bool          // the gate waits for [operator.Obeyed]
 	resumedAt  actor.Instant // when a pause has ended in the term of last, or zero
 	notBefore  actor.Instant // the oldest open request waits until then, or zero
 	timer      actor.Timer   // for notBefore, or nil
@@ -24,9 +24,9 @@ type orders struct {
 type retryRequest struct{}
 
 // accept replaces the orders. The first ones of a term come before its task starts.
-func (o *orders) accept(ctx actor.Context, m job.Orders) {
+func (o *orders) accept(ctx actor.Context, m operator.Orders) {
 	if m.Term != o.last.Term {
-		o.last, o.resumedAt = job.Orders{}, 0
+		o.last, o.resumedAt = operator.Orders{}, 0
 	}
 	if o.last.Paused && !m.Paused {
 		o.resumedAt = ctx.Now()
@@ -40,14 +40,14 @@ func (o *orders) accept(ctx actor.Context, m job.Orders) {
 func (o *orders) confirm() {
 	if o.unanswered {
 		o.unanswered = false
-		o.sendLater(o.last.ReplyTo, job.Obeyed{ID: o.last.ID})
+		o.sendLater(o.last.ReplyTo, operator.Obeyed{ID: o.last.ID})
 	}
 }
 
 // current returns the orders for the current term.
-func (o *orders) current() job.Orders {
+func (o *orders) current() operator.Orders {
 	if o.last.Term != o.term {
-		return job.Orders{}
+		return operator.Orders{}
 	}
 	return o.last
 }
@@ -72,7 +72,9 @@ func (o *orders) pausedSince(ctx actor.Context, m Moment) bool {
 func (o *orders) skipUntil(ctx actor.Context) Moment { return o.fromMilli(ctx, o.current().Skip) }
 
 // isNewSkip reports whether m says that an operator has skipped the missed ticks during this term.
-func (o *orders) isNewSkip(m job.Orders) bool { return m.Term == o.term && m.Skip > o.current().Skip }
+func (o *orders) isNewSkip(m operator.Orders) bool {
+	return m.Term == o.term && m.Skip > o.current().Skip
+}
 
 // fromMilli converts a time of an operator, whose clock may be ahead, to a moment that has passed.
 func (o *orders) fromMilli(ctx actor.Context, ms int64) Moment {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 )
 
 // reporter writes the [Record] of a schedule that is not durable, for operators. It does not report
@@ -78,7 +79,7 @@ func (r *reporter) beginTerm(ctx actor.Context, record Record) {
 	*r = reporter{env: r.env, id: r.id, before: record, sent: status{record: record}}
 	r.delayEnd = ctx.Now().Add(r.Plan.Delay)
 	if r.Budget == nil {
-		r.Budget = new(job.Budget)
+		r.Budget = new(Budget)
 	}
 	r.active = r.hasExtendedNotes()
 	if r.active {
@@ -87,7 +88,7 @@ func (r *reporter) beginTerm(ctx actor.Context, record Record) {
 	switch {
 	case r.Plan.KeepsPause:
 		r.id, r.reading = r.id+1, true
-		ctx.Send(r.open(ctx), job.Update{ID: r.id})
+		ctx.Send(r.open(ctx), notestore.Update{ID: r.id})
 	case r.active:
 		r.timer = ctx.After(r.wait(), reportDue{})
 	}
@@ -97,13 +98,13 @@ func (r *reporter) beginTerm(ctx actor.Context, record Record) {
 func (r *reporter) open(ctx actor.Context) actor.Ref {
 	if r.note == nil {
 		name := job.RunsName(r.Name)
-		r.note = ctx.Spawn("note "+name, job.NewNote(r.noteConfig(ctx, name)))
+		r.note = ctx.Spawn("note "+name, notestore.NewNote(r.noteConfig(ctx, name)))
 	}
 	return r.note
 }
 
 // readAnswered reports whether a result is that of the read, which goes on after an error.
-func (r *reporter) readAnswered(m job.Result) bool {
+func (r *reporter) readAnswered(m notestore.Result) bool {
 	if !r.reading || r.flushing || m.ID != r.id {
 		return false
 	}
@@ -114,7 +115,7 @@ func (r *reporter) readAnswered(m job.Result) bool {
 // plan makes sure that a write follows if s is new.
 func (r *reporter) plan(ctx actor.Context, s status) {
 	if r.active && s.next != 0 && s.record.Tick != 0 {
-		r.setFrequent(time.Duration(s.next-s.record.Tick) < job.MaxRoutinePause)
+		r.setFrequent(time.Duration(s.next-s.record.Tick) < MaxRoutinePause)
 	}
 	if !r.active || r.reading || r.writing || s == r.sent {
 		return
@@ -139,7 +140,7 @@ func (r *reporter) isRoutine(s status) bool {
 		return false // this term has written no result yet
 	case now.Tick == sent.Tick, sent.Running && !now.Running:
 		return false
-	case time.Duration(now.Tick-sent.Tick) >= job.MaxRoutinePause:
+	case time.Duration(now.Tick-sent.Tick) >= MaxRoutinePause:
 		return false // even if the wall clock has jumped
 	case sent.Failure > sent.Success:
 		return now.Failure > now.Success
@@ -162,7 +163,7 @@ func (r *reporter) write(ctx actor.Context, s status) {
 	r.sent, r.writing, r.notBefore = s, true, ctx.Now().Add(r.Timeout)
 	r.routineAt = ctx.Now().Add(r.Budget.Pause(r.Timeout))
 	edit := r.newReport(ctx, s)
-	var update job.Update
+	var update notestore.Update
 	if r.flushing && r.stop != nil {
 		update = r.lastUpdate(ctx, &edit.news)
 	}
@@ -207,7 +208,7 @@ func (r *reporter) newReport(ctx actor.Context, s status) report {
 }
 
 // answered takes in a result of the note's actor, and reports whether it was about the last write.
-func (r *reporter) answered(m job.Result) bool {
+func (r *reporter) answered(m notestore.Result) bool {
 	if !r.writing || m.ID != r.id {
 		return false
 	}
@@ -243,7 +244,7 @@ func (r *reporter) close(ctx actor.Context) {
 	closeNote(ctx, &r.note)
 }
 
-// report is a [job.Edit] that adds the news of a term to the results of earlier leaders.
+// report is a [notestore.Edit] that adds the news of a term to the results of earlier leaders.
 //
 // Its record names no plan. A durable leader of any version takes that for an edit of the times, so
 // it does not make up for ticks before Next, which have had their runs.
@@ -252,7 +253,7 @@ type report struct {
 	keepsTimes bool // the term has not learned when the pause of Every ends
 }
 
-// Apply implements [job.Edit].
+// Apply implements [notestore.Edit].
 func (e report) Apply(old string) (string, bool) {
 	r := e.news
 	stored, _ := parseRecord(old)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -215,10 +216,10 @@ func (q *requests) settle(ctx actor.Context, o outcome) {
 
 func (q *requests) write(ctx actor.Context, change job.Change) {
 	name := job.ControlName(q.Name)
-	q.amend, q.failures = ctx.Spawn("amend "+name, job.NewAmend(q.noteConfig(ctx, name), change)), 0
+	q.amend, q.failures = ctx.Spawn("amend "+name, notestore.NewAmend(q.noteConfig(ctx, name), change)), 0
 }
 
-func (q *requests) awaits(m job.Amended) bool { return m.From == q.amend }
+func (q *requests) awaits(m notestore.Amended) bool { return m.From == q.amend }
 
 // confirmed ends the write, and reports whether it was a claim.
 func (q *requests) confirmed() (claimed bool) {

@@ -3,6 +3,7 @@ package schedule
 import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 )
 
 // recorder reads and writes the [Record] of a durable schedule, which waits for each update. The
@@ -40,31 +41,31 @@ func (r *recorder) load(ctx actor.Context) {
 }
 
 func (r *recorder) save(ctx actor.Context, record Record, p purpose) {
-	r.update(ctx, r.note, job.Replace(record.text()), p)
+	r.update(ctx, r.note, notestore.Replace(record.text()), p)
 }
 
 // moveCheckpoint copies a checkpoint from the note of the name, before the first tick replaces it.
 func (r *recorder) moveCheckpoint(ctx actor.Context, text string) {
 	r.mover = r.open(ctx, job.CheckpointName(r.Name))
-	r.update(ctx, r.mover, job.Replace(text), moving)
+	r.update(ctx, r.mover, notestore.Replace(text), moving)
 }
 
 func (r *recorder) open(ctx actor.Context, name string) actor.Ref {
-	return ctx.Spawn("note "+name, job.NewNote(r.noteConfig(ctx, name)))
+	return ctx.Spawn("note "+name, notestore.NewNote(r.noteConfig(ctx, name)))
 }
 
-func (r *recorder) update(ctx actor.Context, note actor.Ref, edit job.Edit, p purpose) {
-	r.send(ctx, note, job.Update{Edit: edit}, p)
+func (r *recorder) update(ctx actor.Context, note actor.Ref, edit notestore.Edit, p purpose) {
+	r.send(ctx, note, notestore.Update{Edit: edit}, p)
 }
 
 // send gives an update its ID, and sends it.
-func (r *recorder) send(ctx actor.Context, note actor.Ref, u job.Update, p purpose) {
+func (r *recorder) send(ctx actor.Context, note actor.Ref, u notestore.Update, p purpose) {
 	r.id, r.purpose = r.id+1, p
 	u.ID = r.id
 	ctx.Send(note, u)
 }
 
-func (r *recorder) awaits(m job.Result) bool { return m.ID == r.id && r.purpose != noUpdate }
+func (r *recorder) awaits(m notestore.Result) bool { return m.ID == r.id && r.purpose != noUpdate }
 
 // confirmed ends the last update, and returns its purpose.
 func (r *recorder) confirmed(ctx actor.Context) purpose {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/job"
 )
 
 // This file has the steps by which a schedule leaves a process that leads too many jobs of its set.
@@ -14,12 +13,12 @@ const maxWaits = 2
 
 // occupancy is a schedule's part of the capacity of its set.
 type occupancy struct {
-	capacity *job.Capacity // nil outside a set
-	counted  bool          // the capacity includes the current term
-	passes   int           // terms in a row that were passed on
-	writer   uint64        // of the record, in those terms
+	capacity *Capacity // nil outside a set
+	counted  bool      // the capacity includes the current term
+	passes   int       // terms in a row that were passed on
+	writer   uint64    // of the record, in those terms
 
-	steppedDown uint64 // see [job.SteppedDown]
+	steppedDown uint64 // see [operator.SteppedDown]
 }
 
 // isMovedByOperator reports whether no term has written the record between an operator's step-down
@@ -46,7 +45,7 @@ func (s *schedule) passOnIfFull(ctx actor.Context) {
 	// Just after an outage, a job comes back because the other processes have yet to reconnect.
 	var wait time.Duration
 	if o.passes > 0 && o.passes <= maxWaits && s.Plan.Delay == 0 {
-		wait = job.TimeToReconnect(s.LastOutage, int64(s.wallNow(ctx)), s.Timeout)
+		wait = TimeToReconnect(s.LastOutage, int64(s.wallNow(ctx)), s.Timeout)
 	}
 	returns := o.passes
 	if wait > 0 {

@@ -25,7 +25,7 @@ func (s *schedule) recordDelay(ctx actor.Context) {
 	s.recorder.update(ctx, s.recorder.note, d, noUpdate)
 }
 
-// delay is a [job.Edit] that adds the initial delay of a term to a [Record].
+// delay is a [notestore.Edit] that adds the initial delay of a term to a [Record].
 type delay struct {
 	name  string
 	plan  *Plan
@@ -36,7 +36,7 @@ type delay struct {
 	last  Moment // otherwise that tick
 }
 
-// Apply implements [job.Edit].
+// Apply implements [notestore.Edit].
 func (d delay) Apply(old string) (string, bool) {
 	r, _ := parseRecord(old)
 	d.addTo(&r)

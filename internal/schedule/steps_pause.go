@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 )
 
 // This file lets Every continue its pause from leader to leader. The [reporter] writes the end of
@@ -13,7 +13,7 @@ import (
 // a different process may repeat a run, like one that was cut off.
 
 // pauseRead begins the work of a term with the record of the last leader.
-func (s *schedule) pauseRead(ctx actor.Context, m job.Result) {
+func (s *schedule) pauseRead(ctx actor.Context, m notestore.Result) {
 	if m.Err != nil {
 		s.reportNoteFailure(m.Err)
 		return

@@ -5,6 +5,8 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/operator"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -17,7 +19,7 @@ import (
 //
 // They take the same states as the steps of a tick, so the two never overlap.
 
-func (s *schedule) ordersChanged(ctx actor.Context, m job.Orders) {
+func (s *schedule) ordersChanged(ctx actor.Context, m operator.Orders) {
 	if s.orders.isNewSkip(m) && !s.Plan.usesWallClock() {
 		s.timetable.skipByOwnClock(ctx)
 	}
@@ -63,7 +65,7 @@ func (s *schedule) mayFollowOrders(ctx actor.Context) bool {
 	return s.Plan.when.kind != cron || !s.timetable.fresh
 }
 
-func (s *schedule) controlAnswered(ctx actor.Context, m job.Amended) {
+func (s *schedule) controlAnswered(ctx actor.Context, m notestore.Amended) {
 	if !s.requests.awaits(m) {
 		return
 	}

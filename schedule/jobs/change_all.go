@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/storecall"
 )
 
@@ -51,13 +52,13 @@ func (s *session) changeBatch(ctx context.Context, n notes, names []string, chan
 	answers, underWay := make(storecall.Replies, len(names)), make(map[actor.Ref]string)
 	defer func() {
 		for ref := range underWay {
-			ref.Tell(job.Close{})
+			ref.Tell(notestore.Close{})
 		}
 	}()
 	begin := func(name string) {
 		lease, change := job.ControlName(name), changeOf(name)
-		note := job.NoteConfig{Env: s.parts.Env, Name: lease, Known: n[lease], ReplyTo: answers}
-		amend := job.NewAmend(note, job.Change(func(c *job.Control) {
+		note := notestore.NoteConfig{Env: s.parts.Env, Name: lease, Known: n[lease], ReplyTo: answers}
+		amend := notestore.NewAmend(note, job.Change(func(c *job.Control) {
 			c.Name = job.HiddenName(name, lease)
 			change(c)
 			c.MakeRoom()
@@ -74,7 +75,7 @@ func (s *session) changeBatch(ctx context.Context, n notes, names []string, chan
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case answer := <-answers:
-			result := answer.(job.Amended)
+			result := answer.(notestore.Amended)
 			name := underWay[result.From]
 			delete(underWay, result.From)
 			if result.Err == nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/checkpoint"
 )
 
 // HasUnfinishedCopy reports whether a [Copy] to the store has begun, and has not verified all records.
@@ -75,7 +76,7 @@ func (c *copier) writeMark(ctx context.Context, version uint64, unfinished bool)
 		Delete: !unfinished,
 	}
 	if unfinished {
-		write.Note.Text, _ = job.Save{Value: "unfinished"}.Apply("")
+		write.Note.Text, _ = checkpoint.Save{Value: "unfinished"}.Apply("")
 	}
 	results, err := readerOf(c.client).write(ctx, c.claim.Session(), []backend.NoteWrite{write})
 	if err == nil && (!results[0].Held || results[0].Note.Text != write.Note.Text) {

@@ -20,6 +20,8 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/operator"
 	"github.com/simba-go/simba/internal/startup/setting"
 	"github.com/simba-go/simba/internal/storecall"
 )
@@ -145,14 +147,14 @@ func (s *session) by() string {
 // change changes the control of name, tells its leader, and returns the new control.
 func (s *session) change(ctx context.Context, name string, change job.Change) (job.Control, error) {
 	done := make(storecall.Replies, 1)
-	ref := s.parts.System.Spawn("request "+name, job.NewRequest(s.parts.Env, name, func(c *job.Control) {
+	ref := s.parts.System.Spawn("request "+name, operator.NewRequest(s.parts.Env, name, func(c *job.Control) {
 		change(c)
 		c.MakeRoom()
 	}, done))
 	var err error
 	select {
 	case answer := <-done:
-		result := answer.(job.Amended)
+		result := answer.(notestore.Amended)
 		if err = result.Err; err == nil {
 			return job.ParseControl(result.Text), nil
 		}
@@ -161,7 +163,7 @@ func (s *session) change(ctx context.Context, name string, change job.Change) (j
 	case <-time.After(lockTimeout):
 		err = fmt.Errorf("no answer for %v; simba status shows whether %q or %q has a holder", lockTimeout, job.RequestsName, job.ControlName(name))
 	}
-	ref.Tell(job.Close{})
+	ref.Tell(notestore.Close{})
 	return job.Control{}, fmt.Errorf("%w: writing the request for %q: %w", simba.ErrUnknownOutcome, name, err)
 }
 

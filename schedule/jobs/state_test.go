@@ -13,6 +13,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/checkpoint"
 	"github.com/simba-go/simba/internal/job/cronnote"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -115,7 +116,7 @@ func (f *fleet) beginPeriod(name string) (key string) {
 	now := time.Now().UTC()
 	run := job.PeriodRun{Key: job.PeriodKey(now.Truncate(24*time.Hour), 24*time.Hour), At: now, By: "a"}
 	last, _ := job.ParsePeriodRun(must(f.store.ReadNotes(ctx, []string{job.PeriodName(name)}))[0].Note.Text)
-	text, _ := job.Save{Value: job.Value(must(json.Marshal(run.After(last))))}.Apply("")
+	text, _ := checkpoint.Save{Value: job.Checkpoint(must(json.Marshal(run.After(last))))}.Apply("")
 	f.put(job.PeriodName(name), text)
 	return run.Key
 }

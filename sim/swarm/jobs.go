@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/sim"
@@ -102,7 +103,7 @@ func (s *Simulation) checkLifetimes(writes []backend.NoteWrite) {
 // onRunRecord follows the records that the store has confirmed to the schedule with retries.
 func (s *Simulation) onRunRecord(to actor.Ref, msg actor.Message) {
 	var r schedule.Record
-	result, ok := msg.(job.Result)
+	result, ok := msg.(notestore.Result)
 	if !ok || !strings.HasSuffix(to.String(), "schedule "+retriedName) || json.Unmarshal([]byte(result.Text), &r) != nil {
 		return
 	}

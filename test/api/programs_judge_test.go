@@ -14,7 +14,7 @@ import (
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
@@ -461,7 +461,7 @@ func (j *judge) checkUnused() {
 // idle is called when the users of a client have stopped everything.
 func (j *judge) idle(c *programClient) {
 	if !c.isClosing() {
-		time.Sleep(job.ShutdownTime) // after which the client records that a job was stopped
+		time.Sleep(schedule.ShutdownTime) // after which the client records that a job was stopped
 	}
 	time.Sleep(3 * c.lease) // for releases and records that have failed
 	j.awaitCheckSizes(c)

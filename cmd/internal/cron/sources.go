@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/cmd/internal/crontab"
 	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/storecall"
 )
 
@@ -73,16 +74,16 @@ func writeChangedSources(ctx context.Context, client access.Parts, byLease map[s
 	writes, replies := 0, make(storecall.Replies, len(byLease))
 	for _, e := range stored.Entries {
 		if _, changed := byLease[e.Name].Apply(e.Note.Text); changed {
-			note := job.NoteConfig{Env: client.Env, Name: e.Name, ReplyTo: replies}
-			writer := client.System.Spawn("source "+e.Name, job.NewAmend(note, byLease[e.Name]))
-			defer writer.Tell(job.Close{})
+			note := notestore.NoteConfig{Env: client.Env, Name: e.Name, ReplyTo: replies}
+			writer := client.System.Spawn("source "+e.Name, notestore.NewAmend(note, byLease[e.Name]))
+			defer writer.Tell(notestore.Close{})
 			writes++
 		}
 	}
 	for range writes {
 		select {
 		case m := <-replies:
-			if err := m.(job.Amended).Err; err != nil {
+			if err := m.(notestore.Amended).Err; err != nil {
 				return err
 			}
 		case <-ctx.Done():

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/once"
 )
 
 const (
@@ -25,7 +26,7 @@ func (e *examination) checkKeys(ctx context.Context) {
 	if !ok {
 		return
 	}
-	many := job.ManyKeys
+	many := once.ManyKeys
 	if costly, ok := e.driver.(backend.CostlyStore); ok && costly.WritesAreCostly() {
 		many = manyCostlyKeys
 	}

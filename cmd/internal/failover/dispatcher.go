@@ -10,6 +10,8 @@ import (
 	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/operator"
 	"github.com/simba-go/simba/internal/job/purge"
 	"github.com/simba-go/simba/term"
 )
@@ -36,7 +38,7 @@ type wake struct{}
 type dispatcher struct {
 	Config
 	crontab  *Crontab
-	env      job.Env
+	env      notestore.Env
 	label    string
 	process  uint64 // identifies this process in all its sessions
 	machine  actor.Machine[State, Event]
@@ -80,7 +82,7 @@ type termState struct {
 func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
-		d.listener = ctx.Spawn("crontab listener", job.NewListener(d.env))
+		d.listener = ctx.Spawn("crontab listener", operator.NewListener(d.env))
 		d.purger = ctx.Spawn("purger "+d.Name, purge.New(purge.Config{
 			Set: d.Name, Env: d.env, Wall: d.Wall, Log: access.Of(d.Client).Log,
 		}))
@@ -99,7 +101,7 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.surveyed(ctx, m)
 	case checked:
 		d.checked(ctx, m)
-	case job.Result:
+	case notestore.Result:
 		d.claimsAnswered(ctx, m)
 	case serveLine:
 		d.serve(ctx, m.line)
@@ -125,7 +127,7 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.shutdown.overdue = true
 	case flushWrites:
 		d.writer.flush(ctx)
-	case job.Amended:
+	case notestore.Amended:
 		d.amended(ctx, m)
 	case *actor.PanicError:
 		panic(m)
@@ -153,7 +155,7 @@ func (d *dispatcher) beginTerm(ctx actor.Context, m lead) {
 		d.writer.forgetAll() // a note may have been deleted since, and then its versions begin again
 	}
 	d.lead = m
-	d.note = ctx.Spawn("claims", job.NewNote(job.NoteConfig{
+	d.note = ctx.Spawn("claims", notestore.NewNote(notestore.NoteConfig{
 		Env: d.env, Name: m.term.Name(), Guard: m.term, Retry: true, ReplyTo: ctx.Self(),
 	}))
 	d.read(ctx)
@@ -177,7 +179,7 @@ func (d *dispatcher) endTerm(ctx actor.Context) {
 	d.machine.Apply(ctx, End)
 	d.deactivate(ctx)
 	stopTimer(&d.timer)
-	ctx.Send(d.note, job.Close{})
+	ctx.Send(d.note, notestore.Close{})
 	close(d.left)
 	d.termState, d.termEnd = termState{}, d.Wall()
 	d.writer.flush(ctx)
@@ -234,7 +236,7 @@ func (d *dispatcher) notify(l *line, format string, args ...any) {
 }
 
 // retryPause returns the time after which a failed call to the store is repeated.
-func retryPause(env job.Env) time.Duration { return min(env.Timeout, time.Second) }
+func retryPause(env notestore.Env) time.Duration { return min(env.Timeout, time.Second) }
 
 func stopTimer(timer *actor.Timer) {
 	if *timer != nil {

@@ -3,19 +3,20 @@ package failover
 import (
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/job/notestore"
 )
 
-// editFunc is a [job.Edit] that returns the new text of a note.
+// editFunc is a [notestore.Edit] that returns the new text of a note.
 type editFunc func(old string) string
 
-// Apply implements [job.Edit].
+// Apply implements [notestore.Edit].
 func (f editFunc) Apply(old string) (string, bool) {
 	text := f(old)
 	return text, text != old
 }
 
 // combine returns one edit for the writes of a note. Of edits of the whole text, the last counts.
-func combine(writes []write) job.Edit {
+func combine(writes []write) notestore.Edit {
 	switch last := writes[len(writes)-1].edit.(type) {
 	case cronnote.Change:
 		return inOrder[cronnote.Change](writes)

@@ -14,6 +14,7 @@ import (
 	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/storecall"
 )
@@ -89,7 +90,7 @@ func (h *handback) convert(ctx context.Context, claims cronnote.Claims) error {
 		return err
 	}
 	now, records := schedule.WallClock(), n.records(h.name)
-	ticks, removals := map[string]job.Edit{}, map[string]job.Edit{}
+	ticks, removals := map[string]notestore.Edit{}, map[string]notestore.Edit{}
 	for _, l := range h.lines {
 		r := records[l.Name]
 		if !r.Failover || !l.isDescribedBy(r) {
@@ -115,28 +116,28 @@ func (h *handback) convert(ctx context.Context, claims cronnote.Claims) error {
 			})
 		}
 	}
-	for _, edits := range []map[string]job.Edit{ticks, removals} {
+	for _, edits := range []map[string]notestore.Edit{ticks, removals} {
 		if err := h.apply(ctx, edits); err != nil {
 			return err
 		}
 	}
-	return h.apply(ctx, map[string]job.Edit{cronnote.ActiveName(h.name): job.Replace("")})
+	return h.apply(ctx, map[string]notestore.Edit{cronnote.ActiveName(h.name): notestore.Replace("")})
 }
 
 // apply edits notes, which are given by their leases.
-func (h *handback) apply(ctx context.Context, edits map[string]job.Edit) error {
+func (h *handback) apply(ctx context.Context, edits map[string]notestore.Edit) error {
 	for leases := range slices.Chunk(slices.Sorted(maps.Keys(edits)), maxWrites) {
 		answers := make(storecall.Replies, len(leases))
 		for _, lease := range leases {
-			note := job.NoteConfig{Env: h.parts.Env, Name: lease, ReplyTo: answers}
-			h.parts.System.Spawn("amend "+lease, job.NewAmend(note, edits[lease]))
+			note := notestore.NoteConfig{Env: h.parts.Env, Name: lease, ReplyTo: answers}
+			h.parts.System.Spawn("amend "+lease, notestore.NewAmend(note, edits[lease]))
 		}
 		for range leases {
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case answer := <-answers:
-				if err := answer.(job.Amended).Err; err != nil {
+				if err := answer.(notestore.Amended).Err; err != nil {
 					return err
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -158,7 +159,7 @@ func (d *dispatcher) recordResult(ctx actor.Context, m runEnded) {
 }
 
 // amended passes an answer on to the writer, and reports a note that keeps failing.
-func (d *dispatcher) amended(ctx actor.Context, m job.Amended) {
+func (d *dispatcher) amended(ctx actor.Context, m notestore.Amended) {
 	if lease := d.writer.amended(ctx, m); lease != "" {
 		d.Events(observe.NoteFailed{Name: lease, Token: d.claims.Token, Err: m.Err})
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/operator"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -18,14 +19,14 @@ var errCancelled = errors.New("an operator has cancelled it")
 func (d *dispatcher) readControl(ctx actor.Context, l *line) {
 	if l.listed {
 		l.controlStale = true
-		ctx.Send(d.listener, job.Unfollow(l.Name, d.term, ctx.Self()))
-		ctx.Send(d.listener, job.Follow(l.Name, d.term, ctx.Self()))
+		ctx.Send(d.listener, operator.Unfollow(l.Name, d.term, ctx.Self()))
+		ctx.Send(d.listener, operator.Follow(l.Name, d.term, ctx.Self()))
 	}
 }
 
 // controlRead takes a control from the listener, and ignores other messages.
 func (d *dispatcher) controlRead(ctx actor.Context, msg actor.Message) {
-	lease, control, ok := job.Followed(msg, d.term)
+	lease, control, ok := operator.Followed(msg, d.term)
 	if ok && lease == job.ControlName(job.AllName(d.Name)) {
 		d.allRead(ctx, control)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/job/operator"
 )
 
 // open enters this term in the claims. No time that either mode has started is due afterwards.
@@ -39,7 +40,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 	d.offset = now - moment(ctx.Now())
 	d.unlist(ctx)
 	d.loadSurvey()
-	ctx.Send(d.listener, job.Follow(job.AllName(d.Name), d.term, ctx.Self()))
+	ctx.Send(d.listener, operator.Follow(job.AllName(d.Name), d.term, ctx.Self()))
 	d.resolveDoubt(ctx, d.claims, false)
 	d.correctClaims(now)
 
@@ -132,10 +133,10 @@ func (d *dispatcher) list(ctx actor.Context, version Line) *line {
 // unlist undoes list for all lines, and returns them.
 func (d *dispatcher) unlist(ctx actor.Context) []*line {
 	former := d.listed
-	ctx.Send(d.listener, job.Unfollow(job.AllName(d.Name), d.term, ctx.Self()))
+	ctx.Send(d.listener, operator.Unfollow(job.AllName(d.Name), d.term, ctx.Self()))
 	for _, l := range former {
 		l.listed = false
-		ctx.Send(d.listener, job.Unfollow(l.Name, d.term, ctx.Self()))
+		ctx.Send(d.listener, operator.Unfollow(l.Name, d.term, ctx.Self()))
 	}
 	d.listed, d.byControl = nil, map[string]*line{}
 	return former

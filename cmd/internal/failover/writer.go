@@ -6,6 +6,8 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/operator"
 )
 
 // writer changes notes in the background, each under its own lease, and in any session. A change
@@ -14,7 +16,7 @@ import (
 // Invariant: the writes of a note are applied in order, and repeated until the store confirms them.
 // A note with writes is in exactly one of waiting, ready and underWay.
 type writer struct {
-	env      job.Env
+	env      notestore.Env
 	known    notes               // the newest that the store has shown
 	backlogs map[string]*backlog // by lease
 	waiting  []*backlog          // for the timer
@@ -26,7 +28,7 @@ type writer struct {
 
 // A write is one change of a note. Only edit is required.
 type write struct {
-	edit    job.Edit
+	edit    notestore.Edit
 	control string                      // the job, if edit is a [job.Change] of its control that must be announced
 	done    func(actor.Context, string) // receives the text that the store has confirmed
 	wanted  func() bool                 // false withdraws the write
@@ -49,7 +51,7 @@ const (
 	failuresToReport = 3
 )
 
-func newWriter(env job.Env) *writer {
+func newWriter(env notestore.Env) *writer {
 	return &writer{env: env, known: notes{}, backlogs: map[string]*backlog{}, underWay: map[actor.Ref]*backlog{}}
 }
 
@@ -118,17 +120,17 @@ func (w *writer) send(ctx actor.Context) {
 			continue
 		}
 		edit := combine(b.writes)
-		note := job.NoteConfig{Env: w.env, Name: b.lease, Known: w.known[b.lease], ReplyTo: ctx.Self()}
-		amend := job.NewAmend(note, edit)
+		note := notestore.NoteConfig{Env: w.env, Name: b.lease, Known: w.known[b.lease], ReplyTo: ctx.Self()}
+		amend := notestore.NewAmend(note, edit)
 		if i := slices.IndexFunc(b.writes, func(c write) bool { return c.control != "" }); i >= 0 {
-			amend = job.NewRequest(w.env, b.writes[i].control, edit.(job.Change), ctx.Self())
+			amend = operator.NewRequest(w.env, b.writes[i].control, edit.(job.Change), ctx.Self())
 		}
 		w.underWay[ctx.Spawn("amend "+b.lease, amend)] = b
 	}
 }
 
 // amended takes the answer to a write. It returns the lease if a failure should be reported.
-func (w *writer) amended(ctx actor.Context, m job.Amended) (failing string) {
+func (w *writer) amended(ctx actor.Context, m notestore.Amended) (failing string) {
 	b := w.underWay[m.From]
 	if b == nil {
 		return ""
@@ -136,7 +138,7 @@ func (w *writer) amended(ctx actor.Context, m job.Amended) (failing string) {
 	delete(w.underWay, m.From)
 	defer w.send(ctx)
 	if m.Err != nil {
-		ctx.Send(m.From, job.Close{})
+		ctx.Send(m.From, notestore.Close{})
 		w.postpone(ctx, b)
 		if w.failures++; w.failures == failuresToReport {
 			return b.lease

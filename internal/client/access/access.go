@@ -9,14 +9,14 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/client/eventlog"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
 
 // Parts are the inner parts of a client.
 type Parts struct {
-	Env    job.Env         // for the actors of package job
+	Env    notestore.Env   // for the actors of package job
 	Store  actor.Ref       // the store's own actor, which answers every request of package backend
 	System *actor.System   // runs the actors of the client
 	Label  string          // see simba.WithLabel

@@ -9,8 +9,9 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/group"
-	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/crashloop"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/operator"
 	"github.com/simba-go/simba/internal/recovery"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/session"
@@ -22,12 +23,12 @@ import (
 type Election struct {
 	election.Config // its Host runs the user's code
 
-	Env       job.Env     // of the client; needed with a schedule or operators
-	Schedule  *Schedule   // nil to run the task once per term
-	Operators *Operators  // nil if operators cannot pause the election or make it step down
-	Group     string      // the name of the group; empty unless the election is for a partition
-	GroupGate *group.Gate // nil unless the election is for a partition
-	Set       actor.Ref   // learns of stalls; nil unless the election is for an entry of a set
+	Env       notestore.Env // of the client; needed with a schedule or operators
+	Schedule  *Schedule     // nil to run the task once per term
+	Operators *Operators    // nil if operators cannot pause the election or make it step down
+	Group     string        // the name of the group; empty unless the election is for a partition
+	GroupGate *group.Gate   // nil unless the election is for a partition
+	Set       actor.Ref     // learns of stalls; nil unless the election is for an entry of a set
 
 	Crashes *crashloop.Config // nil unless the task is slowed after deaths; not with a schedule
 }
@@ -41,7 +42,7 @@ type Schedule struct {
 	Label         string                             // of the process
 	ExtendedNotes func() bool                        // reports whether the store has them
 	Reporters     *atomic.Int64                      // shared by the schedules of the process
-	Budget        *job.Budget                        // for their routine writes
+	Budget        *schedule.Budget                   // for their routine writes
 	Permits       actor.Ref                          // of the process; needed if the plan has a limit
 	LastOutage    *atomic.Int64                      // of the process
 	Memory        *schedule.Memory                   // of a partition; otherwise nil
@@ -66,7 +67,7 @@ func (s *Schedule) awaitsLastLeader() bool {
 	return p.Set != "" && p.StartWithin == 0 && p.RetryWithin == 0 && p.Delay == 0
 }
 
-// Operators connects an election to the requests of operators. The fields are those of [job.GateConfig].
+// Operators connects an election to the requests of operators. The fields are those of [operator.GateConfig].
 type Operators struct {
 	Listener actor.Ref    // reads the requests for the client
 	Wall     func() int64 // reads the wall clock, in nanoseconds since 1970
@@ -88,7 +89,7 @@ func (e Election) behavior() actor.Behavior {
 		config.Host, config.Drain = e.spawnSchedule(), e.Schedule.Plan.Drain
 		config.Courteous = e.Schedule.awaitsLastLeader()
 	}
-	var operators *job.Gate
+	var operators *operator.Gate
 	if e.Operators != nil {
 		operators = e.operatorGate()
 		config.Host, config.Sink = operators.Host(config.Host), operators.Sink()
@@ -143,8 +144,8 @@ func (e Election) spawnSchedule() actor.Ref {
 	}))
 }
 
-func (e Election) operatorGate() *job.Gate {
-	gate := &job.Gate{GateConfig: job.GateConfig{
+func (e Election) operatorGate() *operator.Gate {
+	gate := &operator.Gate{GateConfig: operator.GateConfig{
 		Env: e.Env, Name: e.Name, Group: e.Group, Listener: e.Operators.Listener, Wall: e.Operators.Wall,
 		View: e.View, Events: e.Sink, HasTask: e.HasTask, Scheduled: e.Schedule != nil,
 	}}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/summary"
 	"github.com/simba-go/simba/term"
 )
 
@@ -211,7 +212,7 @@ func (r *Recorder) record(next job.Summary, err error) {
 		r.last.Success = now.UnixMilli()
 	}
 	if isRecovery && !wasFailing {
-		r.Tell(job.Recovery(r.last))
+		r.Tell(summary.Recovery(r.last))
 	} else {
 		r.Tell(r.last)
 	}

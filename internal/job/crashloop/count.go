@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 )
 
 // A start that is still open may have died with its process, or may only have lost its term. The
@@ -26,7 +27,7 @@ type owner struct {
 
 // edit returns an edit that judges the start of the last owner, and then applies change. Each edit
 // of a term does both, because the store may not have received the earlier ones.
-func (o owner) edit(change func(*job.Starts)) job.Edit {
+func (o owner) edit(change func(*job.Starts)) notestore.Edit {
 	return job.ChangeStarts(func(s *job.Starts) {
 		if s.Token != o.token {
 			o.takeOver(s)

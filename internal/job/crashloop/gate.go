@@ -9,7 +9,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/job/taskgate"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
@@ -23,7 +23,7 @@ const longestExit = time.Second
 
 // Config configures a [Gate]. All fields are required, and no function may block.
 type Config struct {
-	job.Env
+	notestore.Env
 	Wall       func() int64  // reads the wall clock, in nanoseconds since 1970
 	LastOutage *atomic.Int64 // when the process last could not keep its session, by that clock
 	// Survived has the token of the last start that this process has survived, unless the store knows
@@ -133,7 +133,7 @@ func (g *Gate) receive(ctx actor.Context, msg actor.Message) {
 		return
 	case clientCloses:
 		g.isClosing = true
-	case job.Result:
+	case notestore.Result:
 		g.written(ctx, m)
 	case phaseOver:
 		g.phaseOver(ctx)

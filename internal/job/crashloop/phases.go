@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/notecall"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -25,8 +26,8 @@ func (g *Gate) begin(ctx actor.Context, t *term.Term) {
 		survived:   g.Survived.Swap(0),
 	}
 	name := job.StartsName(t.Name())
-	config := job.NoteConfig{Env: g.Env, Name: name, Guard: t, Retry: true, ReplyTo: ctx.Self()}
-	g.note = ctx.Spawn("note "+name, job.NewNote(config))
+	config := notestore.NoteConfig{Env: g.Env, Name: name, Guard: t, Retry: true, ReplyTo: ctx.Self()}
+	g.note = ctx.Spawn("note "+name, notestore.NewNote(config))
 	g.record(ctx, g.owner.startUnlessPaused)
 }
 
@@ -38,7 +39,7 @@ func (g *Gate) record(ctx actor.Context, change func(*job.Starts)) {
 }
 
 // written handles the result of a write. The note's actor repeats one that has failed.
-func (g *Gate) written(ctx actor.Context, m job.Result) {
+func (g *Gate) written(ctx actor.Context, m notestore.Result) {
 	switch {
 	case m.ID != g.lastUpdate:
 	case g.phase == recording:
@@ -49,7 +50,7 @@ func (g *Gate) written(ctx actor.Context, m job.Result) {
 	}
 }
 
-func (g *Gate) recorded(ctx actor.Context, m job.Result) {
+func (g *Gate) recorded(ctx actor.Context, m notestore.Result) {
 	starts, isValid := job.ParseStarts(m.Text)
 	switch pause := g.owner.pauseLeft(starts); {
 	case errors.Is(m.Err, backend.ErrNoNotes):
@@ -120,7 +121,7 @@ func (g *Gate) settle(ctx actor.Context, change func(*job.Starts)) {
 }
 
 func (g *Gate) release(ctx actor.Context) {
-	ctx.Send(g.note, job.Close{})
+	ctx.Send(g.note, notestore.Close{})
 	g.enter(ctx, releasing, longestExit)
 }
 
@@ -133,7 +134,7 @@ func (g *Gate) finish(ctx actor.Context) {
 		g.Survived.Store(g.owner.token)
 	}
 	if g.phase != releasing {
-		ctx.Send(g.note, job.Close{})
+		ctx.Send(g.note, notestore.Close{})
 	}
 	g.timer.Stop()
 	g.phase, g.timer, g.note = idle, nil, nil
@@ -141,7 +142,7 @@ func (g *Gate) finish(ctx actor.Context) {
 
 func (g *Gate) write(ctx actor.Context, change func(*job.Starts)) {
 	g.lastUpdate++
-	ctx.Send(g.note, job.Update{ID: g.lastUpdate, Edit: g.owner.edit(change)})
+	ctx.Send(g.note, notestore.Update{ID: g.lastUpdate, Edit: g.owner.edit(change)})
 }
 
 // enter begins a phase that lasts for limit at most.

@@ -141,10 +141,10 @@ func (r *Record) WithdrawLoss(process uint64) {
 	r.Deaths.InRow, r.Deaths.Total = 0, max(r.Deaths.Total-1, 0)
 }
 
-// Change is a [job.Edit] of a [Record]. It must be harmless if it is applied twice.
+// Change is a [notestore.Edit] of a [Record]. It must be harmless if it is applied twice.
 type Change func(*Record)
 
-// Apply implements [job.Edit].
+// Apply implements [notestore.Edit].
 func (change Change) Apply(old string) (string, bool) {
 	r := ParseRecord(old)
 	change(&r)

@@ -12,6 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 )
@@ -31,7 +32,7 @@ const (
 // Config configures a purger. All fields are required.
 type Config struct {
 	Set  string                 // the name of the set or crontab
-	Env  job.Env                // of the client; its Store must be the batcher
+	Env  notestore.Env          // of the client; its Store must be the batcher
 	Wall func() schedule.Moment // reads the wall clock
 	Log  observe.Sink           // takes [Deleted] and [Failed]
 }
@@ -40,7 +41,7 @@ type Config struct {
 // call on any goroutine.
 type List func(name string) bool
 
-// New returns the behaviour of a purger. It does nothing before its first [List], and [job.Close]
+// New returns the behaviour of a purger. It does nothing before its first [List], and [notestore.Close]
 // ends it. A failure loses nothing, and the next search repeats the work.
 func New(c Config) actor.Behavior {
 	return &purger{Config: c, report: reporter{set: c.Set, log: c.Log}}
@@ -101,7 +102,7 @@ func (p *purger) Receive(ctx actor.Context, msg actor.Message) {
 			p.visit = nil
 			p.startOver(ctx)
 		}
-	case job.Close:
+	case notestore.Close:
 		p.closing = true
 	}
 	if p.closing && p.visit == nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
@@ -34,7 +34,7 @@ var (
 // Invariant: each write follows from a read under all leases, and begins after the store has
 // confirmed the one before. The token refuses a write that arrives after the release.
 type visit struct {
-	job.Env
+	notestore.Env
 	leases  []string
 	plan    planner
 	replyTo actor.Ref
@@ -126,7 +126,7 @@ func (v *visit) writeNext(ctx actor.Context) {
 	t := v.terms[slices.Index(v.leases, w.Lease.Name)]
 	w.Lease.Token = t.Token()
 	if w.Delete {
-		ctx.Send(v.Store, job.WillExpire{})
+		ctx.Send(v.Store, notestore.WillExpire{})
 	}
 	ctx.Send(v.Store, &backend.WriteNotesRequest{Call: v.newCall(ctx), Session: t.Session(), Writes: []backend.NoteWrite{w}})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/checkpoint"
 	"github.com/simba-go/simba/internal/job/cronnote"
 	"github.com/simba-go/simba/internal/schedule"
 )
@@ -40,7 +41,7 @@ var formats = []format{
 func asJSON[T any](record T) string { return job.EncodeWithin(1<<20, &record) }
 
 func asCheckpoint[T any](record T) string {
-	text, _ := job.Save{Value: job.Value(asJSON(record))}.Apply("")
+	text, _ := checkpoint.Save{Value: job.Checkpoint(asJSON(record))}.Apply("")
 	return text
 }
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -27,7 +27,7 @@ import (
 // Config configures a set. All fields but LastOutage are required.
 type Config struct {
 	Name     string                            // of the set
-	Env      job.Env                           // of the client; its Timeout is the renew interval
+	Env      notestore.Env                     // of the client; its Timeout is the renew interval
 	Store    actor.Ref                         // the store's own actor
 	Session  *atomic.Pointer[session.Snapshot] // of the client
 	Wall     func() schedule.Moment            // reads the wall clock

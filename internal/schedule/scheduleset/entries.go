@@ -8,7 +8,6 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/recovery"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/term"
@@ -30,7 +29,7 @@ type entries struct {
 	young    map[string]youth  // the jobs whose wanted version is not [schedule.Established] yet
 
 	supervision recovery.Supervise // zero while the process is healthy
-	capacity    job.Capacity
+	capacity    schedule.Capacity
 }
 
 // youth counts the rounds with a working store since a version has started.

@@ -12,7 +12,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
@@ -133,7 +133,7 @@ func (s *recorder) config() Config {
 	view.Store(&session.Snapshot{Session: "me", State: session.Live, Granted: lease, ExtendedNotes: true})
 	return Config{
 		Name:    "set",
-		Env:     job.Env{Session: ref("session"), Timeout: interval},
+		Env:     notestore.Env{Session: ref("session"), Timeout: interval},
 		Store:   ref("store"),
 		Session: view,
 		Wall:    func() schedule.Moment { return schedule.Moment(s.now) },

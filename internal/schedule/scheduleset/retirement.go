@@ -9,6 +9,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/session"
 )
@@ -94,7 +95,7 @@ func (r *retirement) Receive(ctx actor.Context, msg actor.Message) {
 		if m.ID == r.wait {
 			err = r.recordsRead(ctx, m)
 		}
-	case job.Amended:
+	case notestore.Amended:
 		err = r.marked(ctx, m)
 	case waitTimeUp:
 		if m.wait == r.wait {
@@ -171,8 +172,8 @@ func (r *retirement) advance(ctx actor.Context) {
 	switch {
 	case len(r.unmarked) > 0:
 		for _, name := range takeFirst(&r.unmarked, maxRetirements) {
-			note := job.NoteConfig{Env: r.Env, Name: job.RunsName(name), ReplyTo: ctx.Self()}
-			amend := ctx.Spawn("retire "+name, job.NewAmend(note, r.mark()))
+			note := notestore.NoteConfig{Env: r.Env, Name: job.RunsName(name), ReplyTo: ctx.Self()}
+			amend := ctx.Spawn("retire "+name, notestore.NewAmend(note, r.mark()))
 			r.marking = append(r.marking, marking{amend, name})
 		}
 	case len(r.unchecked) > 0:
@@ -192,7 +193,7 @@ func takeFirst(names *[]string, n int) []string {
 	return slices.Clip(first)
 }
 
-func (r *retirement) mark() job.Edit { return schedule.Retire{Set: r.Name, Now: r.Wall()} }
+func (r *retirement) mark() notestore.Edit { return schedule.Retire{Set: r.Name, Now: r.Wall()} }
 
 func (r *retirement) holdersRead(ctx actor.Context, a *backend.InspectAnswer) error {
 	if a.Err != nil {
@@ -231,9 +232,9 @@ func (r *retirement) recordsRead(ctx actor.Context, a *backend.ReadNotesAnswer) 
 	return nil
 }
 
-func (r *retirement) marked(ctx actor.Context, a job.Amended) error {
+func (r *retirement) marked(ctx actor.Context, a notestore.Amended) error {
 	i := slices.IndexFunc(r.marking, func(m marking) bool { return m.amend == a.From })
-	if i < 0 || job.IsWaiting(a.Err) { // timeUp follows, and skips the record
+	if i < 0 || notestore.IsWaiting(a.Err) { // timeUp follows, and skips the record
 		return nil
 	}
 	if a.Err != nil {
@@ -250,7 +251,7 @@ func (r *retirement) marked(ctx actor.Context, a job.Amended) error {
 
 func (r *retirement) stopMarking(ctx actor.Context) {
 	for _, m := range r.marking {
-		ctx.Send(m.amend, job.Close{})
+		ctx.Send(m.amend, notestore.Close{})
 	}
 	r.marking = nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/session"
 )
@@ -48,13 +49,15 @@ func (s *recorder) answerRecords(record string) {
 func TestWhichJobsAreMarked(t *testing.T) {
 	failure := errors.New("the store is down")
 	amended := func(err error) func(*recorder) {
-		return func(s *recorder) { s.tell(job.Amended{From: ref("retire j"), Result: job.Result{Err: err}}) }
+		return func(s *recorder) {
+			s.tell(notestore.Amended{From: ref("retire j"), Result: notestore.Result{Err: err}})
+		}
 	}
 	staysLocked := func(s *recorder) {
 		for !s.stopped {
 			s.fireNext()
 		}
-		wantSent[job.Close](s, "retire j")
+		wantSent[notestore.Close](s, "retire j")
 	}
 	for _, tt := range []struct {
 		name             string
@@ -120,7 +123,7 @@ func TestLaterReadMarksTheJobThatHasBecomeVacant(t *testing.T) {
 	s.answerRecords("")
 	s.fireNext()
 	s.answerReads(false, ofThisSet)
-	s.tell(job.Amended{From: ref("retire b")})
+	s.tell(notestore.Amended{From: ref("retire b")})
 	if !slices.Equal(s.events, []observe.Event{Retired{Name: "b"}}) {
 		t.Errorf("got the events %v, want that b is retired", s.events)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/recovery"
 	"github.com/simba-go/simba/internal/schedule"
 )
@@ -122,7 +121,7 @@ func (s *set) awaitsPlan(ctx actor.Context, excess int) bool {
 // limitCapacity makes the schedules pass on the jobs that arrive above about two and a half shares.
 // In a fleet that has shrunk, it allows only two, because the missing processes may be restarting.
 func (s *set) limitCapacity() {
-	if job.TimeToReconnect(s.LastOutage, int64(s.Wall()), s.Env.Timeout) > 0 {
+	if schedule.TimeToReconnect(s.LastOutage, int64(s.Wall()), s.Env.Timeout) > 0 {
 		return // the count lacks the members that have yet to reconnect
 	}
 	limit := 0
