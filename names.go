@@ -122,7 +122,7 @@ func namesInUse(r resource) []string {
 		}
 	case *groupResource:
 		if !r.HasStopped() {
-			return limitNames(r.run.plan)
+			return limitNames(r.plan)
 		}
 	case *lockResource:
 		waits := len(r.terms) == 0 && !r.abandoned

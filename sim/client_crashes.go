@@ -17,14 +17,6 @@ func (c *Client) noteOutage(e observe.Event) {
 	}
 }
 
-// outageForSchedules returns the time of the last outage, or nil without [Cluster.TracksOutages].
-func (c *Client) outageForSchedules() *atomic.Int64 {
-	if !c.cluster.TracksOutages {
-		return nil
-	}
-	return c.lastOutage
-}
-
 // crashesPart returns the part of an election for [UserCode.CrashBackoff]. member is nil unless name
 // is a partition.
 func (c *Client) crashesPart(name string, member *Group) *crashloop.Config {

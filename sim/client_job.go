@@ -13,14 +13,6 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
-// directEnv is jobEnv without the batcher.
-func (c *Client) directEnv() notestore.Env {
-	p := c.cluster.Params
-	return notestore.Env{
-		Session: c.Session, Store: &c.cluster.storeAddress, Timeout: p.RenewInterval, MinBackoff: p.MinBackoff, Sink: c.sink,
-	}
-}
-
 func (c *Client) jobEnv() notestore.Env {
 	p := c.cluster.Params
 	if c.batcher == nil {
@@ -29,9 +21,14 @@ func (c *Client) jobEnv() notestore.Env {
 			Session: c.Snapshot,
 		}))
 	}
-	env := c.directEnv()
-	env.Store, env.Paced = c.batcher, true
-	return env
+	return notestore.Env{
+		Session: c.Session, Store: c.batcher, Paced: true, View: c.Snapshot, IsClosing: c.isClosing,
+		Timeout: p.RenewInterval, MinBackoff: p.MinBackoff, Sink: c.sink,
+	}
+}
+
+func (c *Client) isClosing() bool {
+	return c.closing
 }
 
 // Once runs a task unless key is complete, like Once of a real client. Of the [TaskRun], only

@@ -24,7 +24,7 @@ func (c *Client) ScheduleSet(name string) *Set {
 	s := &Set{client: c}
 	behavior := scheduleset.New(scheduleset.Config{
 		Name: name, Env: c.jobEnv(), Store: &c.cluster.storeAddress, Session: &c.view,
-		Wall: c.wallClock, Log: observe.Discard, LockSink: c.sink, LastOutage: c.outageForSchedules(),
+		Wall: c.wallClock, Log: observe.Discard, LockSink: c.sink, LastOutage: c.lastOutage,
 	})
 	s.ref = c.Spawn("set "+name, withEnd{behavior, s.end})
 	c.sets = append(c.sets, s)

@@ -23,15 +23,6 @@ type Cluster struct {
 	// Withholds makes a store that has lost all data, or is used for the first time, grant no lease for the duration of a lease, as
 	// the drivers for Redis, etcd, ZooKeeper and stores with compare-and-swap do.
 	Withholds bool
-	// BatchesTicks makes schedules write their notes through the client's batcher, as Once and
-	// checkpoints do. Set it before the first schedule starts.
-	BatchesTicks bool
-	// RealElections gives each election all parts that a real client gives it: it implies BatchesTicks
-	// and [UserCode.Obeys]. Set it before the first election starts.
-	RealElections bool
-	// TracksOutages tells sets and schedules when their process last lost the store, so they wait for
-	// the other replicas as those of a real client do. Set it before the first of them starts.
-	TracksOutages bool
 	// CostlyReads tells semaphores to read few slots. Set it before the first permit.
 	CostlyReads bool
 	Monitor     *Monitor

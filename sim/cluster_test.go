@@ -71,6 +71,7 @@ func TestFailOver(t *testing.T) {
 func TestHandOver(t *testing.T) {
 	c, cls := newElectionCluster(t, taskCode(sim.TaskRun{Cleanup: time.Second}), "a", "b")
 	within(t, c, time.Second, "a leads", c.LeaderIs("job", cls[0]))
+	c.RunFor(0) // until the task has started
 	stopped := cls[0].Elections["job"].Stop()
 	c.RunFor(999 * time.Millisecond)
 	if c.Leader("job") != cls[0] {

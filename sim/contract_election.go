@@ -14,7 +14,6 @@ import (
 // electionContract checks that an election does what its user and its policies ask for, and nothing else.
 type electionContract struct {
 	election *Election
-	obeys    bool               // it has the gate for operators
 	before   *election.Snapshot // after the last step
 
 	started   bool
@@ -45,7 +44,7 @@ func (c *electionContract) check(s *step) {
 	if _, exited := s.received.(election.TaskExited); exited && v == c.before && c.election.host.code.CrashBackoff {
 		c.heldExit = s.received
 	}
-	if c.obeys && v == c.before {
+	if v == c.before {
 		// The gate has handled the message alone. The election's own timers may be in the mailbox.
 		c.checkAnnouncement(s)
 		return
@@ -109,7 +108,7 @@ func (c *electionContract) onReceived(s *step, msg actor.Message) {
 			c.failures = 0
 		}
 	case election.TaskExited:
-		if c.announced || !c.obeys {
+		if c.announced {
 			s.wantEvent(observe.TaskEnded{Name: name, Token: m.Term.Token(), Err: m.Err})
 		} else if emits[observe.TaskEnded](s) {
 			s.violate(EventsTellHistory, "reports the end of a task that a gate has held back")
@@ -174,9 +173,6 @@ func (c *electionContract) onSent(s *step, msg actor.Message) {
 		}
 	case election.StartTask:
 		c.taskRuns, c.working, c.startedAt = true, m.Term, s.now
-		if !c.obeys {
-			s.wantEvent(observe.TaskStarted{Name: m.Term.Name(), Token: m.Term.Token()})
-		}
 	}
 }
 

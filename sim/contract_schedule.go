@@ -8,7 +8,7 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
@@ -19,7 +19,7 @@ import (
 type scheduleContract struct {
 	*rhythm
 	view     atomic.Pointer[schedule.Snapshot]
-	progress atomic.Pointer[schedule.Progress] // only in a set
+	progress atomic.Pointer[schedule.Progress]
 	ref      actor.Ref
 
 	want      schedule.Snapshot // from the events, without State, Next and LastErr
@@ -31,9 +31,12 @@ type scheduleContract struct {
 	running   bool
 	stalled   bool                 // the schedule has seen that the run has stalled
 	counted   bool                 // the term of that run is over, which counts as its failure
-	note      *backend.NoteRequest // the call under way, or nil
+	note      *backend.NoteRequest // the call for the tick that is under way, or nil
 	failures  int                  // of such calls, in a row
-	covered   schedule.Moment      // ticks of a cron line up to this moment need no run
+	// locksNote says that the schedule waits for the lease of its record, or of a moved checkpoint. A
+	// read of its own name then only asks whether it still leads.
+	locksNote bool
+	covered   schedule.Moment // ticks of a cron line up to this moment need no run
 }
 
 // maxScheduleSleep is the longest time after which a schedule notices that the machine has slept, or that the wall clock was set.
@@ -43,7 +46,7 @@ func (c *scheduleContract) check(s *step) {
 	switch m := s.received.(type) {
 	case election.StartTask:
 		c.term, c.cancelled, c.covered = m.Term, false, c.wallClock+schedule.Moment(c.plan.Delay)-1
-		if c.plan.Durable {
+		if c.locksNote = c.plan.Durable; c.plan.Durable {
 			ticks := s.monitor.tickRecord(m.Term.Name())
 			ticks.plans = append(ticks.plans, c.plan)
 		}
@@ -108,19 +111,24 @@ func (c *scheduleContract) checkNotes(s *step) {
 	if c.plan.Durable && emits[observe.RunStarted](s) && !emits[observe.RunRequested](s) && !confirmed {
 		s.violate(TickRunsOnce, "starts a run whose note the store has not confirmed")
 	}
-	_, aboutRecord := s.received.(notestore.Result) // the actor of that note does the retries
 	switch {
-	case aboutRecord:
 	case confirmed:
-		c.note, c.failures = nil, 0
-	case answered || emits[observe.NoteFailed](s):
+		c.note, c.failures, c.locksNote = nil, 0, job.IsCheckpoint(a.Note.Text)
+	case answered:
 		if pause := s.monitor.doubled(c.failures); !c.cancelled {
 			s.wantTimer(pauseAfterFailure, "the next call for the note", pause, pause)
 		}
 		c.note, c.failures = nil, c.failures+1
 	}
-	if r, ok := firstSent[*backend.NoteRequest](s); ok {
-		c.note = r
+	for _, m := range s.sent {
+		r, ok := m.msg.(*backend.NoteRequest)
+		switch {
+		case !ok || c.term == nil:
+		case r.Lease.Name != c.term.Name():
+			c.locksNote = false
+		case !c.locksNote:
+			c.note = r
+		}
 	}
 }
 

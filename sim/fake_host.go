@@ -25,10 +25,8 @@ type UserCode struct {
 	Plan *schedule.Plan
 	// AfterReturn and AfterFailure are the election's policies.
 	AfterReturn, AfterFailure election.Policy
-	// Obeys makes the election follow the requests of operators, as those of a real client do.
-	Obeys bool
-	// CrashBackoff delays the task after deaths of its process, like simba.CrashBackoff. It implies
-	// Obeys, and excludes a Plan.
+	// CrashBackoff delays the task after deaths of its process, like simba.CrashBackoff. It
+	// excludes a Plan.
 	CrashBackoff bool
 }
 

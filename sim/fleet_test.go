@@ -16,7 +16,6 @@ import (
 // Replicas join one after the other, and share a set of twelve jobs.
 func ExampleClient_ScheduleSet() {
 	c := sim.NewCluster(sim.Random(1), session.Defaults(15*time.Second))
-	c.RealElections, c.TracksOutages = true, true
 	task := func(*term.Term) sim.TaskRun { return sim.TaskRun{Duration: time.Second} }
 	for _, replica := range []string{"a", "b", "c"} {
 		jobs := make(map[string]*sim.UserCode)
@@ -86,31 +85,27 @@ func TestSetNeedsOnlyDurablePlans(t *testing.T) {
 
 // With StartWithin, the jobs do not wait for their last leaders.
 func TestFirstReplicaWaitsForTheOthersAfterAnOutage(t *testing.T) {
-	for _, tracks := range []bool{false, true} {
-		c := sim.NewCluster(sim.Random(1), session.Defaults(15*time.Second))
-		c.RealElections, c.TracksOutages = true, tracks
-		startReplicas(t, c, 8, schedule.Options{Durable: true, Set: "reports", StartWithin: time.Hour})
-		first := c.Clients[0]
-		for _, other := range c.Clients[1:] {
-			other.Crash()
-		}
-		c.Store.Pause()
-		c.RunFor(40 * time.Second)
-		c.Store.Resume()
-		c.RunUntil(time.Minute, first.Live)
-		c.RunFor(3 * time.Second)
-		early := countLed(first)
-		c.RunFor(time.Minute)
-		if waited := early <= 15; waited != tracks || countLed(first) != 40 || c.Err() != nil {
-			t.Errorf("TracksOutages %t: it led %d and then %d jobs, with the error %v", tracks, early, countLed(first), c.Err())
-		}
+	c := sim.NewCluster(sim.Random(1), session.Defaults(15*time.Second))
+	startReplicas(t, c, 8, schedule.Options{Durable: true, Set: "reports", StartWithin: time.Hour})
+	first := c.Clients[0]
+	for _, other := range c.Clients[1:] {
+		other.Crash()
+	}
+	c.Store.Pause()
+	c.RunFor(40 * time.Second)
+	c.Store.Resume()
+	c.RunUntil(time.Minute, first.Live)
+	c.RunFor(3 * time.Second)
+	early := countLed(first)
+	c.RunFor(time.Minute)
+	if early > 15 || countLed(first) != 40 || c.Err() != nil {
+		t.Errorf("it led %d and then %d jobs, with the error %v", early, countLed(first), c.Err())
 	}
 }
 
 func TestCrashBackoffDelaysATaskAfterDeaths(t *testing.T) {
 	for _, backoff := range []bool{false, true} {
 		c := sim.NewCluster(sim.Random(1), session.Defaults(15*time.Second))
-		c.RealElections = true
 		a := c.NewClient("a", 0, 1)
 		delayed := false
 		a.Sink = func(e observe.Event) {
@@ -138,7 +133,6 @@ func TestCrashBackoffDelaysATaskAfterDeaths(t *testing.T) {
 func TestCrashBackoffSlowsAFatalPartition(t *testing.T) {
 	for seed := range uint64(10) {
 		c := sim.NewCluster(sim.Random(seed), session.Defaults(15*time.Second))
-		c.RealElections = true
 		join := func(member *sim.Client) {
 			member.Share("orders", 6, func(string) sim.UserCode { return sim.UserCode{Task: sim.RunUntilCancelled, CrashBackoff: true} })
 		}

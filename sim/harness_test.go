@@ -143,6 +143,9 @@ func (h *harness) reportEnd(tm *term.Term, r term.Reason) {
 func (h *harness) lead(code sim.UserCode) (*sim.Election, *term.Term) {
 	e := h.client.Elect("x", code)
 	h.RunUntil(time.Second, e.Leads)
+	if code.Task != nil {
+		h.RunFor(0) // the task starts after the gate for operators has read the control
+	}
 	return e, e.Term()
 }
 

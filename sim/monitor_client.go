@@ -95,7 +95,8 @@ type actorRecord struct {
 	contending     bool                          // it has told its session to contend
 	candidacy      uint64                        // the last one that it has told its session, or 0 after a withdrawal
 	cooldownEnd    actor.Instant                 // by its node's clock
-	note           sentCall                      // the last call of a schedule for a note
+	note           sentCall                      // the last call of a schedule for the note of its own name
+	recordCall     uint64                        // the ID of its last call for a different note
 	awaited        map[actor.Ref][][]*termRecord // for each request, the terms whose end a caller of Stop, StepDown or Release waits for
 	status         election.Status
 }

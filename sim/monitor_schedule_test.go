@@ -135,7 +135,6 @@ func TestMonitorChecksTicks(t *testing.T) {
 	stepDown := func(e *sim.Election) { e.StepDown(0) }
 	// afterPlain lets a schedule that is not durable lead in between, and returns its next tick.
 	afterPlain := func(h *harness) int64 {
-		h.RealElections = true // for the records of plain schedules
 		plain := code
 		plain.Plan = newPlan(t, schedule.Cron("0 3 * * *", "UTC"), schedule.Options{})
 		replace := func(next sim.UserCode) {

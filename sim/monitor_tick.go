@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/backend"
@@ -49,7 +50,7 @@ func (m *Monitor) onScheduleEvent(c *Client, e observe.Event) {
 	case observe.ScheduleChanged:
 		m.tickRecord(e.Name).excused[0] = true // until the next run
 	case observe.NoteFailed:
-		if _, aboutRecord := m.message.(notestore.Result); aboutRecord {
+		if m.isAboutRecord(c) {
 			return
 		}
 		m.checkNoteFailed(m.nodeRecord(c.Node))
@@ -57,6 +58,17 @@ func (m *Monitor) onScheduleEvent(c *Client, e observe.Event) {
 			t.noteMayRemain = true // the handover may have failed to undo it
 		}
 	}
+}
+
+// isAboutRecord reports whether the message that a schedule handles concerns its record, and not its tick.
+func (m *Monitor) isAboutRecord(c *Client) bool {
+	switch msg := m.message.(type) {
+	case notestore.Result, notestore.Signal:
+		return true
+	case *backend.NoteAnswer:
+		return msg.ID == m.nodeRecord(c.Node).actorRecord(m.handler).recordCall
+	}
+	return false
 }
 
 // HasRun reports whether a schedule of the name has started a run with this token or a
@@ -164,7 +176,15 @@ func clockTime(tick int64) string {
 // onNoteRequest counts the notes that a handover undoes.
 func (m *Monitor) onNoteRequest(from *simActor, r *backend.NoteRequest) {
 	rec := m.nodeRecord(from.node)
-	rec.actorRecord(from).note = rec.sentCall(noteWrite, r.Call, r.Session)
+	a := rec.actors[from]
+	if a == nil || a.schedule == nil { // such as the batcher, which passes the same request on
+		return
+	}
+	if strings.Contains(r.Lease.Name, ":simba.") {
+		a.recordCall = r.ID
+		return
+	}
+	a.note = rec.sentCall(noteWrite, r.Call, r.Session)
 	if t := rec.term(r.Lease.Name, r.Lease.Token); t != nil && t.handoverStarted && r.Note.Version > 0 && !job.IsCheckpoint(r.Note.Text) {
 		m.Occurred[NoteReverted]++
 	}

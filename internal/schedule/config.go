@@ -9,7 +9,7 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// Config configures a schedule.
+// Config configures a schedule. Each field is required, unless its comment says otherwise.
 type Config struct {
 	Name string    // of the lease
 	Plan *Plan     // when to run the function
@@ -26,44 +26,42 @@ type Config struct {
 	Sink  observe.Sink // receives the events
 	// View receives a snapshot after each change.
 	View *atomic.Pointer[Snapshot]
-	// Progress is like View. The host can read the tick of its run there. It may be nil.
+	// Progress is like View. The host can read the tick of its run there.
 	Progress *atomic.Pointer[Progress]
-	// Session locks the lease that has the [Record]. If it is nil, the next leader of a durable plan
-	// learns only the last tick.
-	Session  actor.Ref
+	Session  actor.Ref    // locks the lease that has the [Record]
 	LockSink observe.Sink // receives the events of that lock
 	Label    string       // names this process in the record
 	// ExtendedNotes reports whether the store has them, so that operators can read the record. A plan
-	// that is not durable then writes it too, which needs Session. Nil means that it has none.
+	// that is not durable then writes it too.
 	ExtendedNotes func() bool
-	// Reporters counts the schedules of the process that write such records. It may be nil.
+	// Reporters counts the schedules of the process that write such records.
 	Reporters *atomic.Int64
-	// Budget spaces their routine writes. If it is nil, the schedule has its own.
+	// Budget spaces their routine writes.
 	Budget *Budget
 	// HandsRetriesOver makes the election step down after a failed run that will be repeated.
 	HandsRetriesOver bool
 	Permits          actor.Ref // the manager of package slots; needed if the plan has a Limit
 	IsPartition      bool      // the schedule is that of a group's partition
-	// LastOutage has the last [Moment] at which this process could not keep its session. It may be nil.
+	// LastOutage has the last [Moment] at which this process could not keep its session.
 	LastOutage *atomic.Int64
-	// IsClosing reports whether the client has begun to close. It may be nil.
+	// IsClosing reports whether the client has begun to close.
 	IsClosing func() bool
 	// OthersWaitUntil returns the time before which other processes may not contend for the job,
 	// because they leave it to its last leader after an outage. It is nil if they never do.
 	OthersWaitUntil func() actor.Instant
-	// Loss returns the last loss of writes that the store has reported. It may be nil.
+	// Loss returns the last loss of writes that the store has reported.
 	Loss func() session.Loss
 	// Memory is that of earlier schedules of the job. If it is nil, the schedule has its own.
 	Memory *Memory
-	// Backlog is shared by the schedules of the process. If it is nil, the schedule has its own.
+	// Backlog is shared by the schedules of the process.
 	Backlog *Backlog
 }
 
 // Progress is what a schedule knows about its runs, including those of earlier leaders.
 type Progress struct {
 	Record
-	// Stalled says that the schedule finds no next tick. It has nothing to do with a watchdog.
-	Stalled bool
+	// HasNoTick says that the schedule finds no next tick.
+	HasNoTick bool
 	// Monotonic says that the moments of the record are values of [actor.Instant], because the plan
 	// does not follow the wall clock.
 	Monotonic bool

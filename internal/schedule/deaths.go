@@ -49,7 +49,7 @@ func (e *env) survived(ctx actor.Context, id attemptID) survivor {
 }
 
 func (e *env) sawOutageSince(m Moment) bool {
-	return e.LastOutage != nil && Moment(e.LastOutage.Load()) > m
+	return Moment(e.LastOutage.Load()) > m
 }
 
 // correctDeaths takes back the death that a different leader has counted for the survived attempt,

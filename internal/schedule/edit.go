@@ -107,9 +107,9 @@ func (r *Record) replay(edits []*Plan, last Moment) {
 func (s *schedule) recordEdit(ctx actor.Context, next *Plan) {
 	r := &s.attempts.record
 	sameTimes := next.id == s.Plan.id && !r.Edited
-	if !sameTimes && s.runner.running && s.resumed && s.recorder.isOpen() {
+	if !sameTimes && s.runner.running && s.resumed && s.recordNote.isOpen() {
 		r.edit(next, s.tickNote.kept)
-		s.recorder.save(ctx, *r, noUpdate)
+		s.saveRecordAside(ctx)
 	}
 }
 

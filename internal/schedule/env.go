@@ -60,8 +60,6 @@ func (e *env) offsetToWall(ctx actor.Context) Moment {
 	return e.Wall() - Moment(ctx.Now())
 }
 
-func (e *env) hasExtendedNotes() bool { return e.ExtendedNotes != nil && e.ExtendedNotes() }
-
 // reportNoteFailure reports a failed call for the tick or the record.
 func (e *env) reportNoteFailure(err error) {
 	e.snapshot.LastErr = err

@@ -11,12 +11,14 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
 
-// fakeStore is a store that keeps the note of one name.
+// fakeStore is a store that keeps the tick of one schedule. It confirms each write of the record, but
+// forgets it, so each term has only the tick to go by.
 type fakeStore struct {
 	note          backend.Note
 	err           error         // returned instead of reading or writing
@@ -32,6 +34,10 @@ type fakeStore struct {
 func (s *fakeStore) Receive(ctx actor.Context, msg actor.Message) {
 	m, ok := msg.(*backend.NoteRequest)
 	if !ok {
+		return
+	}
+	if m.Lease.Name == job.RunsName("report") {
+		ctx.Send(m.ReplyTo, &backend.NoteAnswer{ID: m.ID, Held: true, Note: m.Note})
 		return
 	}
 	late := *m

@@ -149,10 +149,10 @@ func TestLastOfManyMissedTicks(t *testing.T) {
 
 // No note can hold such a checkpoint, so the schedule would wait forever for it to move.
 func TestOversizedCheckpointIsNotMoved(t *testing.T) {
-	s := &schedule{env: &env{Config: Config{Session: struct{ actor.Ref }{}}}, machine: actor.NewMachine(Table)}
+	s := &schedule{env: &env{}, machine: actor.NewMachine(Table)}
 	s.machine.Apply(nil, Lead)
 	for size, want := range map[int]bool{backend.MaxNote: true, backend.MaxNote + 1: false} {
-		if got := s.mustMove(fmt.Sprintf("%-*s", size, "checkpoint ")); got != want {
+		if got := s.mustMoveCheckpoint(fmt.Sprintf("%-*s", size, "checkpoint ")); got != want {
 			t.Errorf("%d bytes: got %t, want %t", size, got, want)
 		}
 	}

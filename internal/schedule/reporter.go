@@ -54,13 +54,6 @@ type reportDue struct{}
 // It is also the longest time for which a report delays a handover.
 const maxReportWait = time.Second
 
-// count adds to the number of active reporters in the process.
-func (r *reporter) count(change int64) {
-	if r.Reporters != nil {
-		r.Reporters.Add(change)
-	}
-}
-
 // setFrequent joins or leaves the users of the budget.
 func (r *reporter) setFrequent(frequent bool) {
 	switch {
@@ -78,12 +71,9 @@ func (r *reporter) wait() time.Duration { return min(maxReportWait, r.Timeout/2)
 func (r *reporter) beginTerm(ctx actor.Context, record Record) {
 	*r = reporter{env: r.env, id: r.id, before: record, sent: status{record: record}}
 	r.delayEnd = ctx.Now().Add(r.Plan.Delay)
-	if r.Budget == nil {
-		r.Budget = new(Budget)
-	}
-	r.active = r.hasExtendedNotes()
+	r.active = r.ExtendedNotes()
 	if r.active {
-		r.count(1)
+		r.Reporters.Add(1)
 	}
 	switch {
 	case r.Plan.KeepsPause:
@@ -236,7 +226,7 @@ func (r *reporter) flush(ctx actor.Context, s status) {
 // close releases the lease of the note, and ignores the answer that is under way.
 func (r *reporter) close(ctx actor.Context) {
 	if r.active {
-		r.count(-1)
+		r.Reporters.Add(-1)
 		r.setFrequent(false)
 	}
 	r.active, r.reading, r.writing, r.flushing = false, false, false, false

@@ -15,6 +15,7 @@ import (
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/testtier"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/sim"
 	"github.com/simba-go/simba/term"
 )
@@ -63,13 +64,47 @@ func newHarnessWithStore(t *testing.T, w schedule.When, o schedule.Options, note
 	if notes != nil {
 		store = h.node.Spawn("store", notes)
 	}
-	h.ref = h.node.Spawn("schedule", schedule.New(schedule.Config{
-		Name: "report", Plan: plan, Host: h.host, Wall: h.wallClock, View: &h.view,
-		Store: store, Timeout: 3 * second, MinBackoff: second,
-		Sink: h.record,
-	}))
+	config := h.config(plan)
+	config.Store = store
+	h.ref = h.node.Spawn("schedule", schedule.New(config))
 	h.world.OnStep(h.checkSnapshot)
 	return h
+}
+
+// config returns a schedule on a store with basic notes, in a process that has no other schedule.
+func (h *harness) config(plan *schedule.Plan) schedule.Config {
+	return alone(schedule.Config{
+		Name: "report", Plan: plan, Host: h.host, Wall: h.wallClock, Sink: h.record,
+		View: &h.view, Progress: new(atomic.Pointer[schedule.Progress]),
+		Session: h.node.Spawn("session", grantingLocks(h.node)), Timeout: 3 * second, MinBackoff: second,
+		ExtendedNotes: func() bool { return false },
+		Loss:          func() session.Loss { return session.Loss{} },
+	})
+}
+
+// alone adds what the schedules of a process share.
+func alone(c schedule.Config) schedule.Config {
+	c.Reporters, c.LastOutage = new(atomic.Int64), new(atomic.Int64)
+	c.Budget, c.Backlog = new(schedule.Budget), new(schedule.Backlog)
+	c.LockSink, c.IsClosing = observe.Discard, func() bool { return false }
+	return c
+}
+
+// grantingLocks returns a session that wins each lease immediately.
+func grantingLocks(clock actor.Clock) actor.Behavior {
+	owners := map[string]actor.Ref{}
+	return actor.BehaviorFunc(func(ctx actor.Context, msg actor.Message) {
+		switch m := msg.(type) {
+		case *actor.Request:
+			if join, ok := m.Message.(session.Join); ok {
+				owners[join.Names[0]] = join.Owner
+				ctx.Send(m, session.Done{})
+			}
+		case session.Contend:
+			won := term.New(m.Name, "s", 1, term.NewDeadline(clock, actor.MaxInstant))
+			ctx.Send(owners[m.Name], session.Won{Terms: []*term.Term{won}})
+		}
+	})
 }
 
 func (h *harness) record(e observe.Event) {
@@ -579,15 +614,14 @@ func TestWallClockThatPanics(t *testing.T) {
 	h.startedAt = h.startedAt.Add(schedule.MaxSleep - minute) // the next check falls on a tick
 	broken := true
 	plan, _ := schedule.NewPlan("report", schedule.Cron("* * * * *", "UTC"), schedule.Options{})
-	h.ref = h.node.Spawn("another", schedule.New(schedule.Config{
-		Name: "report", Plan: plan, Host: h.host, View: &h.view, Sink: h.record,
-		Wall: func() schedule.Moment {
-			if broken {
-				panic("no clock")
-			}
-			return h.wallClock()
-		},
-	}))
+	config := h.config(plan)
+	config.Wall = func() schedule.Moment {
+		if broken {
+			panic("no clock")
+		}
+		return h.wallClock()
+	}
+	h.ref = h.node.Spawn("another", schedule.New(config))
 	h.lead(time.Hour)
 	h.sleep(second)
 	broken = false
@@ -632,7 +666,9 @@ func TestAbort(t *testing.T) {
 func TestCancelWithoutTask(t *testing.T) {
 	h := newHarness(t, schedule.Every(second), 0, 0)
 	plan, _ := schedule.NewPlan("report", schedule.Every(second), schedule.Options{Delay: minute})
-	h.ref = h.node.Spawn("another", schedule.New(schedule.Config{Plan: plan, Host: electionRef{h}}))
+	config := h.config(plan)
+	config.Host, config.View = electionRef{h}, new(atomic.Pointer[schedule.Snapshot])
+	h.ref = h.node.Spawn("another", schedule.New(config))
 	h.term = term.New("report", "s", 99, term.NewDeadline(h.node, actor.MaxInstant))
 	h.cancel(term.Stopped)
 	h.lead(time.Hour)

@@ -65,9 +65,7 @@ func (s *schedule) stalledRunOverdue(ctx actor.Context) {
 		s.runner.overdue = ctx.After(left, runOverdue{})
 		return
 	}
-	if s.Session != nil {
-		ctx.Send(s.Session, actor.NewRequest(session.Inspect{Names: []string{s.Name}}, ctx.Self()))
-	}
+	ctx.Send(s.Session, actor.NewRequest(session.Inspect{Names: []string{s.Name}}, ctx.Self()))
 	s.runner.planNextOverdue(ctx)
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job/notestore"
 )
 
 // This file shows operators that a durable schedule is in its initial delay. The term takes over the
@@ -12,7 +13,7 @@ import (
 // recordDelay writes the delay to the record, once in a term. The schedule does not wait for that.
 func (s *schedule) recordDelay(ctx actor.Context) {
 	t := &s.timetable
-	if s.resumed || t.delayRecorded || !t.inDelay(ctx) || !s.recorder.isOpen() {
+	if s.resumed || t.delayRecorded || !t.inDelay(ctx) || !s.recordNote.isOpen() {
 		return
 	}
 	t.delayRecorded = true
@@ -22,7 +23,7 @@ func (s *schedule) recordDelay(ctx actor.Context) {
 		end: s.wallNow(ctx) + Moment(t.delayEnd.Sub(ctx.Now())), fresh: t.fresh, last: t.after,
 	}
 	d.addTo(&s.attempts.record)
-	s.recorder.update(ctx, s.recorder.note, d, noUpdate)
+	s.recordNote.update(ctx, notestore.Update{Edit: d}, nil)
 }
 
 // delay is a [notestore.Edit] that adds the initial delay of a term to a [Record].

@@ -23,7 +23,7 @@ func (s *schedule) awaitPermit(ctx actor.Context, due Moment) bool {
 	} else {
 		s.limiter.request(ctx, due)
 		s.attempts.record.WaitsFor = s.Plan.Limit.Name
-		s.saveRecord(ctx, planning) // for operators
+		s.saveRecord(ctx, s.awaitNextRun) // for operators
 	}
 	return true
 }
@@ -72,6 +72,6 @@ func (s *schedule) forgoPermit(ctx actor.Context) {
 	if s.resumed && s.attempts.record.WaitsFor != "" {
 		s.attempts.record.WaitsFor = ""
 		s.timetable.forgetTimers()
-		s.saveRecord(ctx, planning)
+		s.saveRecord(ctx, s.awaitNextRun)
 	}
 }

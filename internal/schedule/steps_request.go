@@ -132,8 +132,8 @@ func (s *schedule) adoptRequest(ctx actor.Context, r job.Request) {
 
 func (s *schedule) startRequest(ctx actor.Context, r job.Request) {
 	s.machine.Apply(ctx, Tick)
-	if changed := s.attempts.beginRequest(); changed && s.recorder.isOpen() {
-		s.recorder.save(ctx, s.attempts.record, noUpdate) // if this process dies, the next leader names it
+	if changed := s.attempts.beginRequest(); changed {
+		s.saveRecordAside(ctx) // if this process dies, the next leader names it
 	}
 	s.requests.begin(r)
 	s.runner.start(ctx, 0)
@@ -171,5 +171,5 @@ func (s *schedule) resultWritten(ctx actor.Context, control job.Control) {
 			s.retryHandover.plan(ctx, o.request.Attempt-o.request.Handovers, idle)
 		}
 	}
-	s.saveRecord(ctx, ending)
+	s.saveResult(ctx)
 }

@@ -22,7 +22,7 @@ type shutdownCheck struct {
 
 // watchForShutdown is called when a handover begins to wait for the run.
 func (s *schedule) watchForShutdown(ctx actor.Context, isStopped bool) {
-	if s.Plan.hasChosenRetries() && s.recorder.isOpen() {
+	if s.Plan.hasChosenRetries() && s.recordNote.isOpen() {
 		// A group also stops the partitions that it moves.
 		ctx.After(job.ShutdownNotice, shutdownCheck{s.term, isStopped && !s.IsPartition})
 	}
@@ -32,13 +32,13 @@ func (s *schedule) checkShutdown(ctx actor.Context, m shutdownCheck) {
 	if m.term != s.term || !s.runner.running || !s.term.Valid() {
 		return
 	}
-	isClosing := s.IsClosing != nil && s.IsClosing()
+	isClosing := s.IsClosing()
 	if !m.isStopped && !isClosing {
 		ctx.After(job.ShutdownNotice, m)
 		return
 	}
 	s.attempts.record.Closing = s.runningAttempt().String()
-	s.recorder.save(ctx, s.attempts.record, noUpdate)
+	s.saveRecordAside(ctx)
 }
 
 func (s *schedule) runningAttempt() attemptID {

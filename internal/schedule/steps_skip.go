@@ -37,5 +37,8 @@ func (s *schedule) skipTicks(ctx actor.Context, last Moment) {
 		return
 	}
 	s.attempts.planAfter(last)
-	s.saveRecord(ctx, skipping)
+	s.saveRecord(ctx, s.writeSkippedTick)
 }
+
+// writeSkippedTick writes the last tick that the timetable has taken, after the record.
+func (s *schedule) writeSkippedTick(ctx actor.Context) { s.moveTick(ctx, s.timetable.after) }

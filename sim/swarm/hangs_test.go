@@ -14,7 +14,7 @@ import (
 func withHangs(seed uint64) sim.Chooser {
 	random := sim.Random(seed)
 	return sim.ChooserFunc(func(label string, n int64) int64 {
-		if label == "real elections" {
+		if label == "errors of notes, or hangs" {
 			return n - 1
 		}
 		return random.Choose(label, n)

@@ -11,7 +11,6 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
-	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/sim"
@@ -60,7 +59,6 @@ func (s *Simulation) drawJobs() {
 			s.jobs.keys = append(s.jobs.keys, &work{key: key, keyName: job.KeyName(onceName, key), bucketName: job.BucketName(onceName, key)}) // three share a bucket
 		}
 	}
-	s.BatchesTicks = true
 	if s.StoreFaults.BasicNotes = s.OneIn("basic notes", 4); !s.StoreFaults.BasicNotes {
 		s.jobs.keys[1].keep, s.jobs.keys[2].keep = time.Hour, s.drawDuration("time to keep a key", lease)+job.MinKeep
 	}
@@ -103,8 +101,9 @@ func (s *Simulation) checkLifetimes(writes []backend.NoteWrite) {
 // onRunRecord follows the records that the store has confirmed to the schedule with retries.
 func (s *Simulation) onRunRecord(to actor.Ref, msg actor.Message) {
 	var r schedule.Record
-	result, ok := msg.(notestore.Result)
-	if !ok || !strings.HasSuffix(to.String(), "schedule "+retriedName) || json.Unmarshal([]byte(result.Text), &r) != nil {
+	a, ok := msg.(*backend.NoteAnswer)
+	isConfirmed := ok && a.Err == nil && a.Held && strings.HasSuffix(to.String(), "schedule "+retriedName)
+	if !isConfirmed || json.Unmarshal([]byte(a.Note.Text), &r) != nil {
 		return
 	}
 	w := s.jobs.tick(r.Tick)

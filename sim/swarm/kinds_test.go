@@ -59,7 +59,7 @@ func (c failedAccesses) OneIn(label string, odds int64) bool {
 
 func (c failedAccesses) Choose(label string, n int64) int64 {
 	switch label {
-	case "real elections":
+	case "errors of notes, or hangs":
 		return 4
 	case "no data losses", "no other servers", "no clock jumps": // simulations with jobs have none
 		return 1
@@ -71,7 +71,7 @@ func TestEachKindOfNoteMeetsErrors(t *testing.T) {
 	t.Parallel()
 	seen := make(map[string]bool)
 	for _, kind := range []int64{0, 27, 28, 30} {
-		for seed := range uint64(10) {
+		for seed := range uint64(20) {
 			if err := New(failedAccesses{withKind{sim.Random(seed), kind}, seen, seed%2 == 1}).Run(); err != nil {
 				t.Errorf("kind %d, seed %d: %v", kind, seed, err)
 			}

@@ -58,7 +58,7 @@ func (s *Simulation) drawOperators() {
 }
 
 func (s *Simulation) drawObeyingCode(cl *sim.Client, name string) sim.UserCode {
-	code := sim.UserCode{Obeys: true, AfterReturn: election.PolicyRestart, AfterFailure: election.PolicyRestart}
+	code := sim.UserCode{AfterReturn: election.PolicyRestart, AfterFailure: election.PolicyRestart}
 	if name == taskName {
 		code.Task = func(t *term.Term) sim.TaskRun {
 			s.checkNotPaused(cl, name, t.Token())

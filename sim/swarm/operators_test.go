@@ -32,32 +32,3 @@ func TestOperators(t *testing.T) {
 		t.Error("no requested run was repeated, so the simulations miss that situation")
 	}
 }
-
-// Real elections, except those of Lead, ask the listener for the requests of operators. So must most
-// simulated ones, including those of partitions.
-func TestMostElectionsHaveTheGateForOperators(t *testing.T) {
-	const seeds = 200
-	gated := 0
-	for seed := range uint64(seeds) {
-		if New(sim.Random(seed)).RealElections {
-			gated++
-		}
-	}
-	if 4*gated < 3*seeds {
-		t.Errorf("%d of %d simulations have real elections, want three quarters or more", gated, seeds)
-	}
-
-	s := New(sim.Decisions{
-		{Label: "many names", Number: 1, Value: 29}, {Label: "real elections", Number: 1, Value: 1},
-	}.Chooser())
-	s.recovering = true // tasks run until they are cancelled
-	working := func() bool { return len(s.working(s.Clients...)) > 0 }
-	if !s.RunUntil(maxShareTime, working) {
-		t.Fatalf("no partition runs: %v", s.Err())
-	}
-	s.Clients[0].Request(s.fleet.name, func(c *sim.Control) { c.Pause.ID = 1 })
-	s.RunFor(2 * lease)
-	if working() || s.Err() != nil {
-		t.Errorf("a partition runs during the pause of its group: %v; error %v", working(), s.Err())
-	}
-}

@@ -152,13 +152,11 @@ func (config Config) New(c sim.Chooser, log func(sim.Entry)) *Simulation {
 	if s.drawOperators(); s.operators == nil && s.limiter == nil {
 		s.drawJobs()
 	}
-	// The harmless choice is the election of Lead, without the gate for operators. Older traces have it.
-	// Hangs and errors of notes share that choice, so that the seeds of all other simulations keep
-	// their meaning.
-	elections := s.Choose("real elections", 8)
-	s.RealElections, s.faults.hangs = elections > 0, elections >= 6
-	if elections == 4 || elections == 5 {
+	switch s.Choose("errors of notes, or hangs", 8) {
+	case 4, 5:
 		s.StoreFaults.NoteFailOneIn = noteErrorOdds
+	case 6, 7:
+		s.faults.hangs = true
 	}
 	if log != nil {
 		s.Cluster.Log(log)

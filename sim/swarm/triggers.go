@@ -7,7 +7,6 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/sim"
@@ -54,8 +53,8 @@ func (s *Simulation) addTrigger(cl *sim.Client, name string) {
 // isRecordOfARun reports whether a message confirms the record of a run that is about to begin.
 func isRecordOfARun(msg actor.Message) bool {
 	var r schedule.Record
-	result, ok := msg.(notestore.Result)
-	return ok && json.Unmarshal([]byte(result.Text), &r) == nil && r.Unfinished > 0
+	a, ok := msg.(*backend.NoteAnswer)
+	return ok && json.Unmarshal([]byte(a.Note.Text), &r) == nil && r.Unfinished > 0
 }
 
 // isWinOf returns a function that reports whether a message is the answer to an attempt

@@ -35,24 +35,20 @@ type Election struct {
 
 // Schedule makes the host run the task at each tick. The fields are those of [schedule.Config].
 type Schedule struct {
-	Plan          *schedule.Plan                     // the times and options
-	Wall          func() schedule.Moment             // reads the wall clock
-	View          *atomic.Pointer[schedule.Snapshot] // receives the snapshots
-	Progress      *atomic.Pointer[schedule.Progress] // receives the ticks and results
-	Label         string                             // of the process
-	ExtendedNotes func() bool                        // reports whether the store has them
-	Reporters     *atomic.Int64                      // shared by the schedules of the process
-	Budget        *schedule.Budget                   // for their routine writes
-	Permits       actor.Ref                          // of the process; needed if the plan has a limit
-	LastOutage    *atomic.Int64                      // of the process
-	Memory        *schedule.Memory                   // of a partition; otherwise nil
-	Backlog       *schedule.Backlog                  // of the process
-	IsClosing     func() bool                        // reports whether the client has begun to close
-	// KeepsRetries makes the leader repeat its own failed runs, as in old traces of the simulator.
-	// That of a partition always does, because its group decides where it runs.
-	KeepsRetries bool
-	// Spawn starts the schedule's actor. The caller stops it when the election has ended.
-	Spawn func(name string, behavior actor.Behavior) actor.Ref
+	Plan       *schedule.Plan                     // the times and options
+	Wall       func() schedule.Moment             // reads the wall clock
+	View       *atomic.Pointer[schedule.Snapshot] // receives the snapshots
+	Progress   *atomic.Pointer[schedule.Progress] // receives the ticks and results
+	Label      string                             // of the process
+	Reporters  *atomic.Int64                      // shared by the schedules of the process
+	Budget     *schedule.Budget                   // for their routine writes
+	Permits    actor.Ref                          // of the process; needed if the plan has a limit
+	LastOutage *atomic.Int64                      // of the process
+	Memory     *schedule.Memory                   // of a partition; otherwise nil
+	Backlog    *schedule.Backlog                  // of the process
+	IsClosing  func() bool                        // reports whether the client has begun to close
+
+	Actor actor.Ref // runs [Election.ScheduleBehavior]; the caller stops it when the election has ended
 }
 
 // losesTicks reports whether a tick without a leader gets no run. Intervals begin anew in each term.
@@ -73,7 +69,7 @@ type Operators struct {
 	Wall     func() int64 // reads the wall clock, in nanoseconds since 1970
 }
 
-// Behavior spawns the schedule, if there is one, and returns the behaviour of the election's actor.
+// Behavior returns the behaviour of the election's actor.
 func (e Election) Behavior() actor.Behavior {
 	if e.Crashes == nil {
 		return e.behavior()
@@ -86,7 +82,7 @@ func (e Election) Behavior() actor.Behavior {
 func (e Election) behavior() actor.Behavior {
 	config := e.Config
 	if e.Schedule != nil {
-		config.Host, config.Drain = e.spawnSchedule(), e.Schedule.Plan.Drain
+		config.Host, config.Drain = e.Schedule.Actor, e.Schedule.Plan.Drain
 		config.Courteous = e.Schedule.awaitsLastLeader()
 	}
 	var operators *operator.Gate
@@ -124,24 +120,24 @@ func reportingStalls(set actor.Ref, behavior actor.Behavior) actor.Behavior {
 	})
 }
 
-func (e Election) spawnSchedule() actor.Ref {
-	s := e.Schedule
+// ScheduleBehavior returns the behaviour of [Schedule.Actor].
+func (e Election) ScheduleBehavior() actor.Behavior {
+	s, view := e.Schedule, e.Env.View
 	var othersWaitUntil func() actor.Instant
-	if view := e.Env.View; view != nil && s.awaitsLastLeader() {
+	if s.awaitsLastLeader() {
 		othersWaitUntil = func() actor.Instant { return view().OthersWaitUntil }
 	}
-	var loss func() session.Loss
-	if view := e.Env.View; view != nil {
-		loss = func() session.Loss { return view().Loss }
-	}
-	return s.Spawn("schedule "+e.Name, schedule.New(schedule.Config{
+	isPartition := e.GroupGate != nil
+	return schedule.New(schedule.Config{
 		Name: e.Name, Plan: s.Plan, Host: e.Host, Wall: s.Wall, Sink: e.Sink, View: s.View, Progress: s.Progress,
 		Store: e.Env.Store, Paced: e.Env.Paced, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
-		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label, ExtendedNotes: s.ExtendedNotes,
-		Reporters: s.Reporters, Budget: s.Budget, LastOutage: s.LastOutage, IsPartition: e.GroupGate != nil,
-		Permits: s.Permits, IsClosing: s.IsClosing, HandsRetriesOver: !s.KeepsRetries && e.GroupGate == nil,
-		OthersWaitUntil: othersWaitUntil, Loss: loss, Memory: s.Memory, Backlog: s.Backlog,
-	}))
+		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label,
+		Reporters: s.Reporters, Budget: s.Budget, LastOutage: s.LastOutage, Permits: s.Permits, IsClosing: s.IsClosing,
+		OthersWaitUntil: othersWaitUntil, Memory: s.Memory, Backlog: s.Backlog,
+		IsPartition: isPartition, HandsRetriesOver: !isPartition, // the group decides where a partition runs
+		ExtendedNotes: func() bool { return view().ExtendedNotes },
+		Loss:          func() session.Loss { return view().Loss },
+	})
 }
 
 func (e Election) operatorGate() *operator.Gate {
