@@ -149,7 +149,7 @@ func (m *Monitor) isLeftByPlainSchedule(e observe.RunStarted, skipped int) bool 
 
 // onNoteKept remembers the next tick, if the note is the record of a schedule that is not durable.
 func (m *Monitor) onNoteKept(name, text string) {
-	if r, ok := schedule.ParseRecord(text); ok && r.Volatile && !r.Pending {
+	if r, ok := schedule.ParseRecord(text); ok && r.Volatile && !r.InFirstDelay {
 		m.store.plainNext[name] = int64(r.Next)
 	}
 }

@@ -68,13 +68,13 @@ func (a *attempts) load(ctx actor.Context, note string) {
 	}
 	a.followsVolatile = record.isFromVolatileLeader()
 	if record.Last != 0 { // Stop has made the record of a durable leader volatile
-		record.Volatile = record.Pending
+		record.Volatile = record.InFirstDelay
 	}
 	if record.Volatile { // its run may have ended after the last write
 		record.Running, record.RetryAt = false, 0
 	}
 	if record.Edited { // Next does not follow from that plan any more
-		record.Plan = editedPlan
+		record.PlanID = editedPlan
 	}
 	if record.WaitsFor != "" { // the work goes on waiting, unless this plan has no limit
 		record.WaitsFor = a.Plan.Limit.Name
@@ -110,8 +110,8 @@ func (a *attempts) forgetUnwritten(last Moment) {
 		if a.Plan.when.kind == cron {
 			last = r.Tick - 1 // the run may make up for earlier ticks of this plan
 		}
-		if next, ok := a.Plan.Next(last); r.Plan == a.Plan.id && (!ok || next > r.Tick) {
-			r.Plan = editedPlan // the tick is one of earlier times, so findEdit must owe it again
+		if next, ok := a.Plan.Next(last); r.PlanID == a.Plan.id && (!ok || next > r.Tick) {
+			r.PlanID = editedPlan // the tick is one of earlier times, so findEdit must owe it again
 			r.Owed, r.OwedSkipped = r.Tick, r.Skipped
 		}
 	}
@@ -154,7 +154,7 @@ func (a *attempts) planAfter(m Moment) {
 	if !ok {
 		next = never
 	}
-	a.record.Plan, a.record.Next = a.Plan.id, next
+	a.record.PlanID, a.record.Next = a.Plan.id, next
 	a.record.Owed, a.record.OwedSkipped = 0, 0
 }
 

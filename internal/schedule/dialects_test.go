@@ -53,7 +53,7 @@ func TestAnyYearLeavesTheRecordUnchanged(t *testing.T) {
 		f.start("a", simba.CronWithSeconds(line, ""), succeeds, simba.Durable()).Close(ctx)
 		before := f.record()
 		f.start("a", simba.CronWithSeconds(line+" *", ""), succeeds, simba.Durable()).Close(ctx)
-		if r := f.record(); r.When != line || r.Plan != before.Plan {
+		if r := f.record(); r.When != line || r.PlanID != before.PlanID {
 			t.Errorf("the record has changed from %+v to %+v", before, r)
 		}
 	})

@@ -16,9 +16,9 @@
 //	requests.go        the same for requested runs, in the job's control
 //	limiter.go         the permit that an attempt may need
 //	runner.go          the run that is under way, and whether it ignores its timeout
-//	tick_record.go     the last tick of a durable schedule, at the store
-//	result_recorder.go the Record, at the store
-//	reporter.go        the same for a schedule that is not durable, in the background
+//	notes.go           the Record of a durable schedule at the store, and the step that waits for it
+//	notes_tick.go      the same for its last tick
+//	reporter.go        the Record of a schedule that is not durable, written in the background
 //	stop.go            its last write after Stop: a removal, or a shutdown
 //	orders.go          what operators want: a pause, or a run
 //	memory.go          the notes of the last term, for a store that loses them
@@ -31,10 +31,13 @@
 //
 // # Steps
 //
-// The type schedule moves through [Table], and calls the parts in the right order. Start reading at
-// schedule.go, which begins and ends terms.
+// The type schedule moves through [Table], and calls the parts in the right order. schedule.go passes
+// each message to its step. Start reading at steps_tick.go.
 //
+//	steps_begin.go     from the start of a term to its first tick
 //	steps_tick.go      from a tick to its result
+//	steps_end.go       from a cancellation to the end of the term
+//	steps_timeout.go   a run that has not returned in time
 //	steps_request.go   from a request to its result
 //	steps_order.go     waiting for the late ticks of other jobs, which backlog.go keeps
 //	steps_permit.go    waiting for a permit, before a tick or a request

@@ -31,14 +31,14 @@ func (p *Plan) findEdit(r Record, last, listed, termStart Moment) (e edit, edite
 	}
 	switch {
 	case p.when.kind != cron: // a rate continues from the last tick, so only a missed one matters
-		return edit{from: r.Next, owed: dueTick{tick: r.Next, first: r.firstMissed()}}, isCurrent(r, last) && r.Plan != p.id && r.Next <= oldUntil
+		return edit{from: r.Next, owed: dueTick{tick: r.Next, first: r.firstMissed()}}, isCurrent(r, last) && r.PlanID != p.id && r.Next <= oldUntil
 	case !isCurrent(r, last):
 		// Only the last tick is known. The note from before the first tick is not a whole minute.
 		tick, _ := p.Next(last - 1)
 		return edit{from: termStart}, last%Moment(time.Minute) == 0 && tick != last
-	case r.Plan == p.id && r.Owed == 0:
+	case r.PlanID == p.id && r.Owed == 0:
 		return edit{}, false
-	case r.Plan == p.id, r.Next <= oldUntil: // with the same plan, a second edit has undone the first
+	case r.PlanID == p.id, r.Next <= oldUntil: // with the same plan, a second edit has undone the first
 		return edit{from: r.Next, owed: r.lastMissed(oldUntil, termStart)}, true
 	}
 	return edit{from: oldUntil}, true
@@ -95,9 +95,9 @@ func (r *Record) edit(next *Plan, last Moment) {
 // replay applies the edits that this process has received after those of the last leader.
 func (r *Record) replay(edits []*Plan, last Moment) {
 	for _, p := range edits {
-		if p.EditedAt > r.Listed && (p.id != r.Plan || r.Next == 0) {
+		if p.EditedAt > r.Listed && (p.id != r.PlanID || r.Next == 0) {
 			r.edit(p, last)
-			r.Plan = editedPlan
+			r.PlanID = editedPlan
 		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 // A record without a result means an interrupted run only if its tick was written. A later tick
 // without a record supersedes it.
 type Record struct {
-	Plan string `json:"plan"` // identifies the times from which Next follows
-	Next Moment `json:"next"` // the first tick whose run has not begun
+	PlanID string `json:"plan"` // identifies the times from which Next follows
+	Next   Moment `json:"next"` // the first tick whose run has not begun
 
 	// Owed is the last missed tick from before an edit of the times, until its run begins.
 	Owed Moment `json:"owed,omitempty"`
@@ -86,9 +86,9 @@ type Record struct {
 	// record is also Volatile, because the note of the tick expires.
 	Last Moment `json:"last,omitempty"`
 
-	// Pending says that the schedule is durable, but no leader has got through its initial delay. Such
+	// InFirstDelay says that the schedule is durable, but no leader has got through its initial delay. Such
 	// a record is also Volatile. Next is the first tick that it has had.
-	Pending bool `json:"pending,omitempty"`
+	InFirstDelay bool `json:"pending,omitempty"`
 	// DelayEnd is when the initial delay of the last leader ends, if it was in one at its last write.
 	DelayEnd Moment `json:"delay,omitempty"`
 
@@ -131,7 +131,7 @@ func (r Record) SpanOf(tick Moment) time.Duration {
 }
 
 // isFromVolatileLeader reports whether the last leader has kept no ticks at the store.
-func (r Record) isFromVolatileLeader() bool { return r.Volatile && !r.Pending && r.Last == 0 }
+func (r Record) isFromVolatileLeader() bool { return r.Volatile && !r.InFirstDelay && r.Last == 0 }
 
 // Limits of the texts in a [Record], in bytes. They leave room for an error.
 const (
@@ -197,8 +197,8 @@ func parseRecord(text string) (r Record, ok bool) {
 		Pending any `json:"pending"`
 	}{Record: &r}
 	err := json.Unmarshal([]byte(text), &stored)
-	r.Pending, _ = stored.Pending.(bool)
-	if err != nil || len(r.Plan) > maxPlan || len(r.Closing) > maxClosing ||
+	r.InFirstDelay, _ = stored.Pending.(bool)
+	if err != nil || len(r.PlanID) > maxPlan || len(r.Closing) > maxClosing ||
 		r.Skipped < 0 || r.OwedSkipped < 0 || r.RetryAfter < 0 || r.Span < 0 || r.FailedSpan < 0 ||
 		r.Handovers < 0 || r.Handovers > r.Attempt ||
 		r.Attempt < 0 || r.Attempt > maxAttempts || r.Attempt == 0 && (r.Running || r.RetryAt != 0) ||

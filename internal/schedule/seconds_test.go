@@ -100,7 +100,7 @@ func TestOnlyDifferentSecondsAreAnEdit(t *testing.T) {
 		var plans []string
 		for _, when := range []simba.When{nightly, simba.CronWithSeconds("0 3 0 * * *", "UTC"), simba.CronWithSeconds("1 3 0 * * *", "UTC")} {
 			f.start("a", when, succeeds, simba.Durable()).Close(ctx)
-			plans = append(plans, f.record().Plan)
+			plans = append(plans, f.record().PlanID)
 		}
 		if plans[0] != plans[1] || plans[1] == plans[2] {
 			t.Errorf("the plans are %q, want the first two to be equal", plans)

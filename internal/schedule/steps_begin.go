@@ -63,7 +63,7 @@ func (s *schedule) continueFromTick(ctx actor.Context) {
 func (s *schedule) resume(ctx actor.Context, m clockReading) {
 	s.recallRetriedTick()
 	last := s.tickNote.kept
-	s.attempts.record.forgetPending()
+	s.attempts.record.forgetFirstDelay()
 	s.attempts.forgetUnwritten(last)
 	if s.attempts.wasRemoved(ctx, s.timetable.termStart) {
 		s.attempts.forgetOpenWork(ctx)

@@ -51,18 +51,23 @@ func (d delay) addTo(r *Record) {
 	if away := time.Duration(d.start - r.Retired); away >= 0 && away <= minRemoval {
 		r.Retired = 0 // the next leader could not know that the job was back in time; see wasRemoved
 	}
-	isNew := r.Pending || r.Next == 0 || d.fresh && r.Volatile
+	// The record of a job that has had a durable leader says what the next one must do, such as a
+	// retry or a missed tick. Overwriting that for the sake of a display would lose the work.
+	isNew := r.InFirstDelay || r.Next == 0 || d.fresh && r.Volatile
 	if !isNew || r.Running || r.RetryAt != 0 {
 		return
 	}
-	if !d.fresh || !r.Pending || r.Plan != d.plan.id { // otherwise each term would postpone it
+	// Deployments may come more often than the delay ends. Keep the first tick that an earlier term
+	// has recorded, or the job would never show as overdue.
+	isStillInFirstDelay := d.fresh && r.InFirstDelay && r.PlanID == d.plan.id
+	if !isStillInFirstDelay {
 		r.Next = d.firstTick()
 	}
 	retired := r.Retired
 	r.describe(d.name, d.plan, d.token)
-	r.Plan = d.plan.id
+	r.PlanID = d.plan.id
 	r.Volatile = true
-	r.Pending = true
+	r.InFirstDelay = true
 	if d.plan.Set != "" { // see wasRemoved
 		r.Retired = retired
 	}
@@ -83,11 +88,12 @@ func (d delay) firstTick() Moment {
 	return never
 }
 
-// forgetPending removes from a pending record what was meant only for operators.
-func (r *Record) forgetPending() {
-	if r.Pending {
-		r.Pending = false
-		r.Plan = ""
+// forgetFirstDelay removes what addTo has written only for operators. Otherwise the tick that it
+// shows would count as missed, and get a run.
+func (r *Record) forgetFirstDelay() {
+	if r.InFirstDelay {
+		r.InFirstDelay = false
+		r.PlanID = ""
 		r.Next = 0
 	}
 }

@@ -205,8 +205,8 @@ func (t *timetable) accept(ctx actor.Context, m clockReading) {
 // continueAfter says that ticks up to last need no run.
 func (t *timetable) continueAfter(last Moment) { t.after, t.fresh = last, false }
 
-// stall reports that there is no next tick, and checks again later: the wall clock may be wrong.
-func (t *timetable) stall(ctx actor.Context) {
+// reportNoTick reports that there is no next tick, and checks again later: the wall clock may be wrong.
+func (t *timetable) reportNoTick(ctx actor.Context) {
 	if !t.exhausted {
 		t.Sink(observe.ScheduleStalled{Name: t.Name, Token: t.term.Token()})
 	}

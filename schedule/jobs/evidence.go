@@ -60,7 +60,7 @@ func (n notes) evidence(name string, holders map[string]backend.Holder, now time
 	}
 	if record, ok := schedule.ParseRecord(n[job.RunsName(name)].Text); ok {
 		e.record = &record
-		if record.Pending { // the schedule is durable, and may have no tick yet
+		if record.InFirstDelay { // the schedule is durable, and may have no tick yet
 			record.Volatile = false
 			e.tick = cmp.Or(e.tick, new(schedule.Moment))
 		}

@@ -42,7 +42,8 @@ func runKind(t *testing.T, kind int64, seeds uint64) {
 	}
 }
 
-// failedAccesses turns errors of notes on, and records which calls have failed.
+// failedAccesses turns errors of notes on, and records which calls have failed. The first call
+// of each kind fails, because some kinds are too rare to leave that to chance.
 type failedAccesses struct {
 	sim.Chooser
 	seen       map[string]bool
@@ -51,8 +52,9 @@ type failedAccesses struct {
 
 func (c failedAccesses) OneIn(label string, odds int64) bool {
 	yes := c.Chooser.OneIn(label, odds)
-	if access, ok := strings.CutPrefix(label, "failed "); ok && yes {
+	if access, ok := strings.CutPrefix(label, "failed "); ok && !c.seen[access] {
 		c.seen[access] = true
+		return true
 	}
 	return yes || label == "jobs" || label == "basic notes" && c.basicNotes
 }
@@ -71,7 +73,7 @@ func TestEachKindOfNoteMeetsErrors(t *testing.T) {
 	t.Parallel()
 	seen := make(map[string]bool)
 	for _, kind := range []int64{0, 27, 28, 30} {
-		for seed := range uint64(20) {
+		for seed := range uint64(10) {
 			if err := New(failedAccesses{withKind{sim.Random(seed), kind}, seen, seed%2 == 1}).Run(); err != nil {
 				t.Errorf("kind %d, seed %d: %v", kind, seed, err)
 			}

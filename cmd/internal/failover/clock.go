@@ -58,7 +58,7 @@ func (d *dispatcher) correctClaims(now moment) {
 	}
 }
 
-// claimedFor returns the moment up to which the times of a line must not start any more.
+// claimedFor returns the moment up to which the ticks of a line must not start any more.
 func (d *dispatcher) claimedFor(l *line) moment {
 	if l.isFrequency() {
 		return d.claims.Through

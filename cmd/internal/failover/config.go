@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-// DefaultStartWithin is how late a time may start, unless the user has chosen a limit.
+// DefaultStartWithin is how late a tick may start, unless the user has chosen a limit.
 const DefaultStartWithin = 5 * time.Minute
 
 // Config configures a [Crontab]. All fields but LeaveRuns are required.
@@ -40,7 +40,7 @@ type Line struct {
 // A Run is one attempt for one time of a line.
 type Run struct {
 	Tick    time.Time // when it was due
-	First   time.Time // the first time that it stands for; before Tick if earlier times share the run
+	First   time.Time // the first tick that it stands for; before Tick if earlier ticks share the run
 	Attempt int       // from 1
 	// Term is that of the line's lease for an exclusive line. Otherwise it is the term of the crontab
 	// in which the run was claimed, and may have ended.

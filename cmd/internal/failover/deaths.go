@@ -10,7 +10,7 @@ import (
 
 // The record of a reliable line counts the runs whose process has disappeared, so that a line that
 // takes its machine down is slowed; see [job.Deaths]. A process that was only cut off corrects the
-// count with its late result. Times and requests share the count, because such a line is exclusive.
+// count with its late result. Ticks and requests share the count, because such a line is exclusive.
 
 // hasChosenRetries reports whether reliable has chosen the retries, and the line has not.
 func (l *line) hasChosenRetries() bool { return l.hasRetries() && l.Plan.Reliable && !l.Plan.Retry }
@@ -23,7 +23,7 @@ func (l *line) deaths() job.Deaths {
 	return l.record.Deaths
 }
 
-// deathsAfterLoss returns the deaths after the loss of a request's attempt, or of a time's first one.
+// deathsAfterLoss returns the deaths after the loss of a request's attempt, or of a tick's first one.
 func (l *line) deathsAfterLoss(runner cronnote.Runner, isRequest bool) job.Deaths {
 	if !l.hasChosenRetries() {
 		return job.Deaths{}
@@ -47,7 +47,7 @@ func (d *dispatcher) recordShutdown(ctx actor.Context) {
 	}
 }
 
-// deathPauseLeft returns for how long the next time of the line must wait.
+// deathPauseLeft returns for how long the next tick of the line must wait.
 func (l *line) deathPauseLeft(now moment) time.Duration {
 	return min(time.Duration(l.record.PauseEnd(l.Name)-now), l.deaths().Pause(l.Name))
 }

@@ -33,7 +33,7 @@ type wake struct{}
 // dispatcher is the actor of a [Crontab].
 //
 // Invariant: a run starts only after the store has shown this process's claim of it: in the claims
-// for a time, in the line's record for a time that has waited, and in the line's control for a
+// for a tick, in the line's record for a tick that has waited, and in the line's control for a
 // request or a retry.
 type dispatcher struct {
 	Config
@@ -51,7 +51,7 @@ type dispatcher struct {
 	unloaded []unloadedLine    // the oldest first
 	lines    map[string]*line  // by name
 	claims   cronnote.Claims   // the last ones of this process that the store has confirmed
-	doubtful *dueTime          // its term has ended before the store answered its claim; or nil
+	doubtful *dueTick          // its term has ended before the store answered its claim; or nil
 	late     lateRuns
 	runs     int      // of all lines
 	notices  []Notice // of this step
@@ -74,7 +74,7 @@ type termState struct {
 	listed    []*line          // in the order of the file
 	byControl map[string]*line // the same lines, by the lease of their control
 	all       job.Control      // of [job.AllName], which pauses the lines that are new
-	due       *dueTime         // while Checking, Claiming or Leaving
+	due       *dueTick         // while Checking, Claiming or Leaving
 	missing   map[uint64]int   // by process, the rounds in a row in which it had no presence
 }
 
@@ -105,8 +105,8 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.claimsAnswered(ctx, m)
 	case serveLine:
 		d.serve(ctx, m.line)
-	case lateTimeOver:
-		d.lateTimeOver(ctx)
+	case lateTickOver:
+		d.lateTickOver(ctx)
 	case locked:
 		d.locked(ctx, m)
 	case runOverdue:

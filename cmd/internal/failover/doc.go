@@ -1,5 +1,5 @@
 // Package failover decides when the lines of a crontab start, for simba cron --failover. One
-// process is elected, claims each due time with one fenced write, and then starts its lines. Runs
+// process is elected, claims each due tick with one fenced write, and then starts its lines. Runs
 // belong to the process and not to its term, so they outlast a handover or an outage. ADR 60 has
 // the design, and package cronnote the stored formats.
 //
@@ -9,15 +9,15 @@
 //	survey.go      reads the notes of the crontab, and finds processes without --failover
 //	takeover.go    continues from those notes, with this process's version of the lines
 //	replaced.go    lets a new line take over the pause of the crontab, or of a line that it replaces
-//	unloaded.go    reports the times of lines that were edited during an outage
-//	times.go       finds the next time, and drops those that are too late
+//	unloaded.go    reports the ticks of lines that were edited during an outage
+//	ticks.go       finds the next tick, and drops those that are too late
 //	clock.go       handles steps of the wall clock
-//	order.go       keeps the late times of different lines in order
+//	order.go       keeps the late ticks of different lines in order
 //	overlap.go     keeps a line from overlapping itself while it catches up
-//	claim.go       claims a time, and starts its lines
+//	claim.go       claims a tick, and starts its lines
 //	doubt.go       resolves a claim whose outcome is unknown
-//	loss.go        drops the times whose claims the store may have lost
-//	pending.go     keeps a time that must wait in the store, for the process that is active then
+//	loss.go        drops the ticks whose claims the store may have lost
+//	pending.go     keeps a tick that must wait in the store, for the process that is active then
 //	runs.go        starts runs, and takes their results
 //	requests.go    obeys operators
 //	retries.go     stores a retry as a requested run
@@ -39,24 +39,24 @@
 //	edits.go       the combination of several changes into one write
 //	handback.go    the part that a process without --failover calls
 //
-// # Why a due time waits
+// # Why a due tick waits
 //
-// A time can wait for six reasons. After its claim, it waits in the store as [cronnote.Pending],
-// where the next active process finds it. The gap of a line is the distance to its next time.
+// A tick can wait for six reasons. After its claim, it waits in the store as [cronnote.Pending],
+// where the next active process finds it. The gap of a line is the distance to its next tick.
 //
 //	Wait                Field              End                         Survives a takeover
 //
 //	its jitter          Pending.NotBefore  that moment                 yes
 //
-//	a late run of its   Record.HoldUntil   that run has a result, or   yes
+//	a late run of its   Record.BlocksUntil that run has a result, or   yes
 //	own line                               has had the line's gap
 //
-//	late runs of other  dispatcher.late    those runs end, holdFor     only for the last
-//	lines, before the                      has passed, or the first    late time, from
-//	claim (claimDelay)                     new time is due             Claims.LateTick
+//	late runs of other  dispatcher.late    those runs end, blocksFor   only for the last
+//	lines, before the                      has passed, or the first    late tick, from
+//	claim (claimDelay)                     new tick is due             Claims.LateTick
 //
-//	late runs of other  dispatcher.late    those runs end, holdFor     only for the last
-//	lines, after the                       has passed, or half of the  late time, from
+//	late runs of other  dispatcher.late    those runs end, blocksFor   only for the last
+//	lines, after the                       has passed, or half of the  late tick, from
 //	claim (startDelay)                     line's gap has passed       Claims.LateTick
 //
 //	earlier work of an  line.runs,         no run, retry or request    yes
@@ -66,5 +66,5 @@
 //	repeated deaths of  Record.Deaths      Record.PauseEnd, or a run   yes
 //	a reliable line                        has a result
 //
-// The two waits for other lines also end before start-within would drop a time.
+// The two waits for other lines also end before start-within would drop a tick.
 package failover

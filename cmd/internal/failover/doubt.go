@@ -9,7 +9,7 @@ import (
 	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
-// beginDoubt remembers the time whose claim has no answer at the end of the term.
+// beginDoubt remembers the tick whose claim has no answer at the end of the term.
 func (d *dispatcher) beginDoubt(ctx actor.Context) {
 	d.doubtful = d.due
 	for _, l := range d.doubtfulLines() {
@@ -17,7 +17,7 @@ func (d *dispatcher) beginDoubt(ctx actor.Context) {
 	}
 }
 
-// doubtfulLines returns the exclusive lines of the doubtful time. Only the active process may start
+// doubtfulLines returns the exclusive lines of the doubtful tick. Only the active process may start
 // them, so they are handed over through their records.
 func (d *dispatcher) doubtfulLines() []*line {
 	if d.doubtful == nil {
@@ -26,8 +26,8 @@ func (d *dispatcher) doubtfulLines() []*line {
 	return slices.DeleteFunc(slices.Clone(d.doubtful.lines), func(l *line) bool { return !l.Exclusive })
 }
 
-// contestedLines returns the lines of the doubtful time for which a successor may have started or
-// retried a time of this process. Their records must be read again before the doubt is resolved.
+// contestedLines returns the lines of the doubtful tick for which a successor may have started or
+// retried a tick of this process. Their records must be read again before the doubt is resolved.
 func (d *dispatcher) contestedLines() []*line {
 	if d.doubtful == nil {
 		return nil
@@ -37,7 +37,7 @@ func (d *dispatcher) contestedLines() []*line {
 	})
 }
 
-// doubtfulTick returns the doubtful time if l is one of doubtfulLines, and otherwise zero.
+// doubtfulTick returns the doubtful tick if l is one of doubtfulLines, and otherwise zero.
 func (d *dispatcher) doubtfulTick(l *line) moment {
 	if d.doubtful == nil || !l.Exclusive || !slices.Contains(d.doubtful.lines, l) {
 		return 0
@@ -45,12 +45,12 @@ func (d *dispatcher) doubtfulTick(l *line) moment {
 	return d.doubtful.tick
 }
 
-// resolveDoubt learns from claims whether the write of the doubtful time has happened. If so, no
-// other process will start that time, so this one does, even if it is no longer active. It then
+// resolveDoubt learns from claims whether the write of the doubtful tick has happened. If so, no
+// other process will start that tick, so this one does, even if it is no longer active. It then
 // leaves only the exclusive lines to the active one.
 //
 // The note keeps the claim of the term before for this purpose. A line does not start if a later
-// time of it was claimed meanwhile.
+// tick of it was claimed meanwhile.
 //
 // isFenced says that fenceClaims has succeeded before claims were read.
 func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims, isFenced bool) {
@@ -68,7 +68,7 @@ func (d *dispatcher) resolveDoubt(ctx actor.Context, claims cronnote.Claims, isF
 	}
 	d.doubtful = nil
 	if isClaimed {
-		d.startTime(ctx, due, claims.Through)
+		d.startTick(ctx, due, claims.Through)
 		return
 	}
 	isUnknown := own.Token > token
@@ -97,8 +97,8 @@ func fenceClaims(ctx context.Context, client *simba.Client, s store) bool {
 	return true
 }
 
-// isPassedOn reports whether a successor has retried a time whose claim was in doubt, or has
+// isPassedOn reports whether a successor has retried a tick whose claim was in doubt, or has
 // replaced it by a later one.
-func (l *line) isPassedOn(due *dueTime) bool {
+func (l *line) isPassedOn(due *dueTick) bool {
 	return !due.term.Valid() && l.hasRetries() && l.record.Pending.Tick >= due.tick
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // AwaitEnd is for a process without --failover. It returns when no process runs the crontab with
-// that flag, and the lines continue after the last time that was claimed. For a crontab that has
+// that flag, and the lines continue after the last tick that was claimed. For a crontab that has
 // never had the flag, that takes one read. The only error is the cause of ctx.
 func AwaitEnd(ctx context.Context, client *simba.Client, name string, lines []Line, log *slog.Logger) error {
 	h := handback{store: newStore(client, name, log), parts: access.Of(client), lines: lines, log: log}

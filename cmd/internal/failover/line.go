@@ -16,7 +16,7 @@ import (
 
 type moment = schedule.Moment
 
-// never is the next time of a line that has none.
+// never is the next tick of a line that has none.
 const never = moment(math.MaxInt64)
 
 // line is what the dispatcher knows about a job. It outlasts terms and versions of the file.
@@ -35,13 +35,13 @@ type line struct {
 	replaced []job.Control // of the lines that an edit may have replaced by this one
 
 	controlStale bool      // a different process may have added a retry, and the listener is reading it
-	taking       moment    // the pending time that this process is taking, or zero
-	postponed    moment    // the last time that this process has made the pending one
-	retrying     moment    // the time whose retry this process is storing, or zero
-	late         *lateTime // of the pending time, or nil
+	taking       moment    // the pending tick that this process is taking, or zero
+	postponed    moment    // the last tick that this process has made the pending one
+	retrying     moment    // the tick whose retry this process is storing, or zero
+	late         *lateTick // of the pending tick, or nil
 }
 
-// after returns the first time of the line after m, or never.
+// after returns the first tick of the line after m, or never.
 func (l *Line) after(m moment) moment {
 	if next, ok := l.Plan.Next(m); ok {
 		return next
@@ -63,13 +63,13 @@ func (l *Line) planID() string { return digest(l.Times + " " + l.Zone) }
 
 // isDescribedBy reports whether a record is that of a current line with the same times.
 func (l *Line) isDescribedBy(r cronnote.Record) bool {
-	sameTimes := r.Plan == l.planID() || !r.Failover && r.When == l.Times && r.Zone == l.Zone
+	sameTimes := r.PlanID == l.planID() || !r.Failover && r.When == l.Times && r.Zone == l.Zone
 	return r.Retired == 0 && sameTimes
 }
 
 func (l *line) pause(now moment) job.Pause { return l.control.Pause.At(milli(now)) }
 
-// skips reports whether a pause keeps a time from running, now or when it was due. now is before
+// skips reports whether a pause keeps a tick from running, now or when it was due. now is before
 // tick if the clock has been set back, perhaps into a pause that had ended by then.
 func (l *line) skips(tick, now moment) bool {
 	return l.pause(max(now, tick)).ID != 0 || tick < l.pauseEnd()

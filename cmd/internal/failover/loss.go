@@ -35,7 +35,7 @@ func (d *dispatcher) mayLackPause(ctx actor.Context) bool {
 		slices.ContainsFunc(d.listed, func(l *line) bool { return l.controlStale })
 }
 
-// dropDoubted drops the times that may have had a run, of the lines without retries.
+// dropDoubted drops the ticks that may have had a run, of the lines without retries.
 func (d *dispatcher) dropDoubted(ctx actor.Context, now moment) {
 	a := d.afterLoss
 	d.afterLoss = afterLoss{}

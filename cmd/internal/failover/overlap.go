@@ -8,20 +8,20 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-// A run that starts late holds the next time of its line back for as long as it would have been
+// A run that starts late holds the next tick of its line back for as long as it would have been
 // alone under cron. The hold is in the line's record, so it outlasts a handover.
 //
-// A line runs each minute, and its run for 03:01 starts at 03:05:10. The times up to 03:05 share
+// A line runs each minute, and its run for 03:01 starts at 03:05:10. The ticks up to 03:05 share
 // one run, which starts when the first one ends, or at 03:06:10 at the latest.
 //
 // The hold is written after the start, and follows the wall clock. So R75e leaves these cases out:
 //
 //   - A takeover just as a late run starts can make it overlap the next one, and the log can miscount
-//     shared times.
-//   - If the clock is set forward during a run, the line's next times can overlap that run and each
+//     shared ticks.
+//   - If the clock is set forward during a run, the line's next ticks can overlap that run and each
 //     other.
 
-// gapAfter returns the distance from a time of the line to the next one, or zero for the last.
+// gapAfter returns the distance from a tick of the line to the next one, or zero for the last.
 func (l *Line) gapAfter(tick moment) moment {
 	if next := l.after(tick); next != never {
 		return next - tick
@@ -29,37 +29,37 @@ func (l *Line) gapAfter(tick moment) moment {
 	return 0
 }
 
-// holdLeft returns how long the times of the line still wait for a late run. It may be negative.
-func (l *line) holdLeft(now moment) time.Duration {
-	return time.Duration(l.record.HoldUntil - now)
+// blockLeft returns how long the ticks of the line still wait for a late run. It may be negative.
+func (l *line) blockLeft(now moment) time.Duration {
+	return time.Duration(l.record.BlocksUntil - now)
 }
 
-// beginHold makes later times wait for r, if that is late. r must not be among the runs yet.
-func (d *dispatcher) beginHold(ctx actor.Context, r *run) {
+// beginBlock makes later ticks wait for r, if that is late. r must not be among the runs yet.
+func (d *dispatcher) beginBlock(ctx actor.Context, r *run) {
 	l, now := r.line, d.Wall()
 	if l.Exclusive || r.request.ID != 0 || now-r.tick-moment(l.Plan.Jitter) < minLate {
 		return
 	}
 	// A run has outlasted its hold, so the line overlaps under cron too. Holds would keep it late.
-	if r.tick < l.record.HoldUntil && len(l.runs) > 0 {
+	if r.tick < l.record.BlocksUntil && len(l.runs) > 0 {
 		return
 	}
 	until, plan := now+l.gapAfter(r.tick), l.planID()
-	r.holdUntil = until
+	r.blocksUntil = until
 	d.change(ctx, l, func(r *cronnote.Record) {
-		if r.Plan == plan && r.Began <= now {
-			r.HoldUntil = until
+		if r.PlanID == plan && r.Began <= now {
+			r.BlocksUntil = until
 		}
 	})
 }
 
 // endHold ends the hold of a run that has a result.
 func (d *dispatcher) endHold(ctx actor.Context, ended *run) {
-	until, tick := ended.holdUntil, ended.tick
+	until, tick := ended.blocksUntil, ended.tick
 	d.change(ctx, ended.line, func(r *cronnote.Record) {
-		isShortened := r.HoldUntil < until && r.Tick == tick // by limitHold, and no later run has begun
-		if r.HoldUntil == until || isShortened {
-			r.HoldUntil = 0
+		isShortened := r.BlocksUntil < until && r.Tick == tick // by limitHold, and no later run has begun
+		if r.BlocksUntil == until || isShortened {
+			r.BlocksUntil = 0
 		}
 	})
 }
@@ -68,11 +68,11 @@ func (d *dispatcher) endHold(ctx actor.Context, ended *run) {
 // Otherwise a daily line would start late again on the next day.
 func limitHold(r *cronnote.Record, now moment) {
 	if len(r.Runners) == 0 {
-		r.HoldUntil = min(r.HoldUntil, now+moment(maxHold))
+		r.BlocksUntil = min(r.BlocksUntil, now+moment(maxBlock))
 	}
 }
 
-// countShared reports a time for which the run of a later one makes up.
+// countShared reports a tick for which the run of a later one makes up.
 func (d *dispatcher) countShared(l *line, tick moment) {
 	text := "simba: a late time shares the run of a later one, so that its line does not overlap itself"
 	if l.deathPauseLeft(d.Wall()) > 0 {

@@ -47,10 +47,10 @@ func (d *dispatcher) recordPlan(ctx actor.Context, l *line) {
 	version, id, next, latest := l.Line, l.planID(), l.next, d.Wall()+smallStep
 	pending := l.record.Pending.Tick
 	d.changeAsActive(ctx, l, func(r *cronnote.Record) {
-		if r.Plan != id || r.Began > latest { // an edit, or the clock was set back
-			r.HoldUntil = 0
+		if r.PlanID != id || r.Began > latest { // an edit, or the clock was set back
+			r.BlocksUntil = 0
 		}
-		r.Plan, r.When, r.Zone = id, job.Shorten(version.Times, maxTimes), version.Zone
+		r.PlanID, r.When, r.Zone = id, job.Shorten(version.Times, maxTimes), version.Zone
 		r.Next, r.Retired = next, 0
 		if pending >= next && r.Pending.Tick == pending { // the clock was set back
 			r.Pending = cronnote.Pending{}
@@ -86,7 +86,7 @@ func (d *dispatcher) changeAsActive(ctx actor.Context, l *line, change cronnote.
 }
 
 // recordRuns records whether this process owes a result of the line. It does so until a retry is
-// stored, so that a later time cannot pass that retry.
+// stored, so that a later tick cannot pass that retry.
 func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 	own := cronnote.Runner{Process: d.process, By: d.label, Tick: l.retrying}
 	taking, doubtful := l.taking, d.doubtfulTick(l)
@@ -99,7 +99,7 @@ func (d *dispatcher) recordRuns(ctx actor.Context, l *line) {
 		if runner.Tick == 0 && r.Pending.IsTaken(taking, own.Process) {
 			runner.Tick = taking
 		}
-		// A successor has passed the doubtful time, or removed its line. It reads the record only while
+		// A successor has passed the doubtful tick, or removed its line. It reads the record only while
 		// a result is owed.
 		if runner.Tick == 0 && r.Pending.Tick < doubtful && doubtful < max(r.Next, r.Retired) {
 			runner.Tick = doubtful
@@ -114,7 +114,7 @@ func (d *dispatcher) recordStart(ctx actor.Context, started *run) {
 	span := time.Duration(started.span)
 	var taken cronnote.Pending
 	exclusive := l.Exclusive
-	if (exclusive || l.Plan.Jitter == 0) && started.request.ID == 0 { // no earlier time may follow this one
+	if (exclusive || l.Plan.Jitter == 0) && started.request.ID == 0 { // no earlier tick may follow this one
 		taken = cronnote.Pending{Tick: tick, Taker: d.process}
 	}
 	d.change(ctx, l, func(r *cronnote.Record) {

@@ -154,7 +154,7 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 	})
 }
 
-// isSkipped reports whether r is the retry of a time that an operator has skipped.
+// isSkipped reports whether r is the retry of a tick that an operator has skipped.
 func (l *line) isSkipped(r job.Request) bool {
 	return r.By == retryLabel && milli(moment(r.Tick)) <= l.control.Skip
 }

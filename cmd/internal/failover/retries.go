@@ -10,15 +10,15 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-// retryLabel replaces the operator in a request that repeats a time.
+// retryLabel replaces the operator in a request that repeats a tick.
 const retryLabel = cronnote.RetryLabel
 
-// retryTime stores the retry of a time whose first attempt has failed, if the line has retries.
+// retryTick stores the retry of a tick whose first attempt has failed, if the line has retries.
 //
-// If a run fails on a formerly active machine after a later time of its line was reported to have no
-// result, only the later time is retried. If a process dies just as a retry starts, and a second
+// If a run fails on a formerly active machine after a later tick of its line was reported to have no
+// result, only the later tick is retried. If a process dies just as a retry starts, and a second
 // takeover follows before the report, that attempt counts as failed without that report.
-func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err error) {
+func (d *dispatcher) retryTick(ctx actor.Context, l *line, tick moment, err error) {
 	if !l.hasRetries() {
 		return
 	}
@@ -32,7 +32,7 @@ func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err erro
 	}
 	r.Error = ""   // the record has it
 	wall := d.Wall // a retry in the future is from before a step of the clock
-	// While this process was cut off, the active one has retried the time, and gone on to later ones.
+	// While this process was cut off, the active one has retried the tick, and gone on to later ones.
 	isOutdated := func(c *job.Control) bool {
 		return slices.ContainsFunc(c.Runs, func(other job.Request) bool {
 			return other.By == retryLabel && other.Tick > r.Tick && moment(other.Tick) <= wall()
@@ -59,7 +59,7 @@ func (d *dispatcher) retryTime(ctx actor.Context, l *line, tick moment, err erro
 	})
 }
 
-// dropRetry cancels the waiting retry of a time for which a requested run has succeeded.
+// dropRetry cancels the waiting retry of a tick for which a requested run has succeeded.
 func dropRetry(c *job.Control, tick int64) {
 	for i, r := range c.Runs {
 		if r.By == retryLabel && r.Tick == tick && r.State == job.RequestAccepted {

@@ -22,17 +22,17 @@ type run struct {
 	version Line // of the line, at the claim
 	term    *term.Term
 	tick    moment
-	span    moment // from the first time that shares the run, until tick
+	span    moment // from the first tick that shares the run, until tick
 	attempt int
-	request job.Request // zero for the first attempt for a time
-	late    *lateTime   // nil unless later times wait for it
+	request job.Request // zero for the first attempt for a tick
+	late    *lateTick   // nil unless later ticks wait for it
 	started bool
 	lock    *simba.Lock // of an exclusive line, once the run has started
 	overdue actor.Timer // of a run with a time limit, once it has started
 	ctx     context.Context
 	stop    context.CancelCauseFunc
 
-	holdUntil moment // zero unless the next time of its line waits for it
+	blocksUntil moment // zero unless the next tick of its line waits for it
 
 	returned atomic.Bool // execute only waits for the release of the lock
 }
@@ -83,7 +83,7 @@ func (d *dispatcher) addRun(ctx actor.Context, r *run) {
 	l, client := r.line, d.Client
 	r.version = l.Line
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
-	d.beginHold(ctx, r)
+	d.beginBlock(ctx, r)
 	l.runs = append(l.runs, r)
 	d.runs++
 	d.limitToDrain(ctx, r)
@@ -204,7 +204,7 @@ func (d *dispatcher) runEnded(ctx actor.Context, m runEnded) {
 	d.recordResult(ctx, m)
 	d.endHold(ctx, r)
 	if r.request.ID == 0 && m.err != nil {
-		d.retryTime(ctx, l, r.tick, m.err)
+		d.retryTick(ctx, l, r.tick, m.err)
 	}
 	d.recordRuns(ctx, l)
 	if r.request.ID != 0 {

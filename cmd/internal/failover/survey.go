@@ -20,7 +20,7 @@ type survey struct {
 	notes     notes
 	all       job.Control // pauses the whole crontab
 	records   map[string]cronnote.Record
-	ticks     map[string]moment // by name, the last time that such a process has started
+	ticks     map[string]moment // by name, the last tick that such a process has started
 }
 
 // surveyed is the result of read.

@@ -11,9 +11,9 @@ const (
 	Reading               // it reads the notes of the crontab
 	Yielding              // it waits for processes without --failover
 	Opening               // it enters its term and its version in the claims
-	Waiting               // it waits for the next time
-	Checking              // a time is due, and it looks for processes without --failover
-	Claiming              // it writes the claim of that time
+	Waiting               // it waits for the next tick
+	Checking              // a tick is due, and it looks for processes without --failover
+	Claiming              // it writes the claim of that tick
 	Leaving               // a handover waits for the answer to that write
 )
 
@@ -32,7 +32,7 @@ const (
 	Yield                // processes without --failover may be running
 	Proceed              // there are none
 	Written              // the store has confirmed the claims
-	Due                  // a time is due
+	Due                  // a tick is due
 	Leave                // the term is being handed over during a claim
 	End                  // the term is over
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/simba-go/simba/internal/job/operator"
 )
 
-// open enters this term in the claims. No time that either mode has started is due afterwards.
+// open enters this term in the claims. No tick that either mode has started is due afterwards.
 func (d *dispatcher) open(ctx actor.Context) {
 	d.machine.Apply(ctx, Proceed)
 	d.outdated = false
@@ -44,7 +44,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 	d.resolveDoubt(ctx, d.claims, false)
 	d.correctClaims(now)
 
-	// A new line has no missed times. But it may replace a line whose time this takeover has delayed.
+	// A new line has no missed ticks. But it may replace a line whose tick this takeover has delayed.
 	newFrom := min(now, d.firstUnclaimed()-1)
 	if d.active {
 		newFrom = 0
@@ -56,7 +56,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 	wasActive := d.active || d.claims.Former.Process == d.process
 	isReload := d.active
 	d.active = true
-	replaced := map[moment]bool{} // the first times of the lines that are new
+	replaced := map[moment]bool{} // the first ticks of the lines that are new
 	continued := map[string]bool{}
 	for _, version := range d.file {
 		l := d.list(ctx, version)
@@ -70,7 +70,7 @@ func (d *dispatcher) takeOver(ctx actor.Context) {
 		replaced[l.next] = replaced[l.next] || last == nil
 	}
 	d.findReplaced(now)
-	// The loop serves the pending times, which must wait for the late runs in the records.
+	// The loop serves the pending ticks, which must wait for the late runs in the records.
 	d.inheritLateRuns(ctx, now)
 	removedInTime := d.settleUnloaded(ctx, now, wasActive)
 	for _, name := range slices.Sorted(maps.Keys(d.lines)) {
@@ -142,7 +142,7 @@ func (d *dispatcher) unlist(ctx actor.Context) []*line {
 	return former
 }
 
-// firstUnclaimed returns the first time of the recorded lines that has no claim, or never.
+// firstUnclaimed returns the first tick of the recorded lines that has no claim, or never.
 func (d *dispatcher) firstUnclaimed() moment {
 	first := never
 	for _, l := range d.lines {
@@ -164,7 +164,7 @@ func (d *dispatcher) predecessor(l *line) *line {
 }
 
 // reconcile brings the record of a line up to date, and reports what the takeover or the new file
-// leaves undone. covered says that a current line takes the record's next time, or that it needs no run.
+// leaves undone. covered says that a current line takes the record's next tick, or that it needs no run.
 func (d *dispatcher) reconcile(ctx actor.Context, l *line, now moment, covered bool) {
 	was := l.record
 	wasListed := was.Set == d.Name && was.Retired == 0
@@ -192,27 +192,27 @@ func (d *dispatcher) reconcile(ctx actor.Context, l *line, now moment, covered b
 	}
 }
 
-// expectResult enters the former process as a runner, if it has claimed a time of the line and
-// recorded nothing. Its next write corrects that. If it has died, watch reports the time.
+// expectResult enters the former process as a runner, if it has claimed a tick of the line and
+// recorded nothing. Its next write corrects that. If it has died, watch reports the tick.
 func (d *dispatcher) expectResult(ctx actor.Context, l *line) {
 	former, token := d.claims.Former, d.claims.Token
 	if former.Process == d.process || l.record.Next > former.Through {
 		return
 	}
-	var holdUntil moment
+	var blocksUntil moment
 	if l.listed && !l.Exclusive && l.record.Next <= d.claims.LateTick {
-		holdUntil = d.claims.LateAt + l.gapAfter(l.record.Next)
+		blocksUntil = d.claims.LateAt + l.gapAfter(l.record.Next)
 	}
 	d.change(ctx, l, func(r *cronnote.Record) {
 		if _, ok := r.Runner(former.Process); !ok && r.Writer < token && r.Next <= former.Through {
 			r.SetRunner(cronnote.Runner{Process: former.Process, By: former.By, Tick: r.Next})
-			r.HoldUntil = max(r.HoldUntil, holdUntil)
+			r.BlocksUntil = max(r.BlocksUntil, blocksUntil)
 		}
 	})
 }
 
 // clearTicks removes the last ticks of the mode without --failover. If it returns, it must not make
-// up for the times that this mode has run.
+// up for the ticks that this mode has run.
 func (d *dispatcher) clearTicks(ctx actor.Context) {
 	t := d.term
 	for name, tick := range d.survey.ticks {

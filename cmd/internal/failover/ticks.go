@@ -12,8 +12,8 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
-// A dueTime is a time with the lines that it starts.
-type dueTime struct {
+// A dueTick is a tick with the lines that it starts.
+type dueTick struct {
 	tick  moment
 	lines []*line
 	term  *term.Term // that claims it
@@ -22,7 +22,7 @@ type dueTime struct {
 // maxSleep is the longest time between two readings of the wall clock, which may be set.
 const maxSleep = 5 * time.Second
 
-// advance begins the claim of the next time, or waits for it. It acts only in the state Waiting.
+// advance begins the claim of the next tick, or waits for it. It acts only in the state Waiting.
 func (d *dispatcher) advance(ctx actor.Context) {
 	if d.machine.State() != Waiting || !d.term.Valid() {
 		return
@@ -37,7 +37,7 @@ func (d *dispatcher) advance(ctx actor.Context) {
 	}
 	now := d.readClock(ctx)
 	d.dropDoubted(ctx, now)
-	due := &dueTime{tick: never, term: d.term}
+	due := &dueTick{tick: never, term: d.term}
 	for _, l := range d.listed {
 		d.dropLate(ctx, l, now)
 		if l.next < due.tick {
@@ -61,7 +61,7 @@ func (d *dispatcher) advance(ctx actor.Context) {
 	d.check(ctx)
 }
 
-// oldestAllowed returns the oldest time of the line that may still start.
+// oldestAllowed returns the oldest tick of the line that may still start.
 func (l *line) oldestAllowed(now moment) moment {
 	if l.Plan.StartWithin == 0 {
 		return 0
@@ -69,14 +69,14 @@ func (l *line) oldestAllowed(now moment) moment {
 	return now - moment(l.Plan.StartWithin+l.excused)
 }
 
-// dropLate drops the times of a line that are too late to start.
+// dropLate drops the ticks of a line that are too late to start.
 func (d *dispatcher) dropLate(ctx actor.Context, l *line, now moment) {
 	if oldest := l.oldestAllowed(now); l.next < oldest {
 		d.dropBefore(ctx, l, oldest, now, l.tooLate())
 	}
 }
 
-// dropBefore drops the times of a line before oldest. It reports the first that no pause explains.
+// dropBefore drops the ticks of a line before oldest. It reports the first that no pause explains.
 func (d *dispatcher) dropBefore(ctx actor.Context, l *line, oldest, now moment, why string) {
 	first := l.next
 	l.next = l.after(oldest - 1)
@@ -97,7 +97,7 @@ func (l *line) tooLate() string {
 	return fmt.Sprintf("it was missed by more than %v (start-within)", l.Plan.StartWithin)
 }
 
-// drop reports a time that gets no run.
+// drop reports a tick that gets no run.
 func (d *dispatcher) drop(ctx actor.Context, l *line, tick moment, why string) {
 	now, text := d.Wall(), droppedText(tick, why)
 	if strings.HasPrefix(why, schedule.DoubtedTick) {

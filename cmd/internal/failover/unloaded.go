@@ -8,9 +8,9 @@ import (
 )
 
 // unloadedLine is a line, or earlier times of one, that the file has lost since this process last
-// wrote the records. It tells which times were due during an outage.
+// wrote the records. It tells which ticks were due during an outage.
 //
-// A dropped time can still run, if a machine with the earlier file takes over before the crontab has
+// A dropped tick can still run, if a machine with the earlier file takes over before the crontab has
 // caught up.
 type unloadedLine struct {
 	Line
@@ -30,8 +30,8 @@ func (d *dispatcher) unload(next map[string]moment, now moment) {
 	}
 }
 
-// settleUnloaded reports the times that were due in the file, but have reached no record. It returns
-// the names of the lines whose recorded time was removed before it was due.
+// settleUnloaded reports the ticks that were due in the file, but have reached no record. It returns
+// the names of the lines whose recorded tick was removed before it was due.
 func (d *dispatcher) settleUnloaded(ctx actor.Context, now moment, wasActive bool) (removedInTime map[string]bool) {
 	removedInTime = map[string]bool{}
 	for _, u := range d.unloaded {
@@ -50,7 +50,7 @@ func (d *dispatcher) settleUnloaded(ctx actor.Context, now moment, wasActive boo
 	return removedInTime
 }
 
-// whyRemovedUntil is the reason for the first of the late times that an edit has dropped.
+// whyRemovedUntil is the reason for the first of the late ticks that an edit has dropped.
 func whyRemovedUntil(end moment) string {
 	return whyRemoved + "; the same holds for any later times before " + format(end)
 }

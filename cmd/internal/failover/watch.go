@@ -27,7 +27,7 @@ type watched struct {
 	present   []backend.Holder
 	notes     notes    // the records of lines, and the claims if one is doubtful
 	isVacant  bool     // this process drains, and no process is active
-	fenced    *dueTime // the doubtful time, if its claim could no longer arrive when notes were read
+	fenced    *dueTick // the doubtful tick, if its claim could no longer arrive when notes were read
 	err       error
 }
 
@@ -50,7 +50,7 @@ func (d *dispatcher) watch(ctx actor.Context) {
 		for _, process := range others {
 			m.processes[cronnote.PresenceName(d.Name, process)] = process
 		}
-		// A process that was only cut off may still report a result, or give its time back.
+		// A process that was only cut off may still report a result, or give its tick back.
 		mayReturn := l.listed && l.record.Lost != 0 && l.record.Failure > l.record.Success
 		if len(others) > 0 || mayReturn {
 			m.lines, leases = append(m.lines, l), append(leases, job.RunsName(l.Name))
@@ -162,7 +162,7 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 	})
 	d.notify(l, "%s (%s, on %q)", err, format(runner.Tick), runner.By)
 	d.change(ctx, l, func(r *cronnote.Record) {
-		// The failure of a later time stays, because it says more about the line.
+		// The failure of a later tick stays, because it says more about the line.
 		hasFailedSince := r.Failure > r.Success && r.FailedTick > runner.Tick
 		_, owes := r.Runner(process)
 		owes = owes || isUnrecorded && !showsStart(r, runner.Tick, attempt)
@@ -181,11 +181,11 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 		}
 		taken := cronnote.Pending{Tick: runner.Tick, Taker: d.process}
 		d.change(ctx, l, func(r *cronnote.Record) {
-			if r.Pending.Tick <= taken.Tick { // the retry does the work, so the time must not come back
+			if r.Pending.Tick <= taken.Tick { // the retry does the work, so the tick must not come back
 				r.Pending = taken
 			}
 		})
-		d.retryTime(ctx, l, runner.Tick, err)
+		d.retryTick(ctx, l, runner.Tick, err)
 	}
 }
 

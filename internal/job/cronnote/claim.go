@@ -24,7 +24,7 @@ type Claim struct {
 	Token   uint64          `json:"token"`   // of the term
 	Process uint64          `json:"process"` // see [PresenceName]
 	By      string          `json:"by"`      // the label of that process
-	Through schedule.Moment `json:"through"` // no other term may start a time up to this one
+	Through schedule.Moment `json:"through"` // no other term may start a tick up to this one
 }
 
 // Claims is the note of [ActiveName].
@@ -35,7 +35,7 @@ type Claims struct {
 	// Peak is the greatest Through. The two differ only after a clock was set back.
 	Peak    schedule.Moment `json:"peak"`
 	Version string          `json:"version"` // a digest of the lines that the last term runs
-	// LateTick is the last time that was claimed late, at LateAt. Later times may wait for its runs.
+	// LateTick is the last tick that was claimed late, at LateAt. Later ticks may wait for its runs.
 	LateTick schedule.Moment `json:"late_tick,omitempty"`
 	LateAt   schedule.Moment `json:"late_at,omitempty"` // by the wall clock
 }

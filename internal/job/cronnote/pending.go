@@ -7,13 +7,13 @@ import (
 	"github.com/simba-go/simba/internal/schedule"
 )
 
-// Pending is the last time of a line that could not start with its claim, or that has replaced such
-// a time. It stays after its start, so that a repeated write cannot make it wait again.
+// Pending is the last tick of a line that could not start with its claim, or that has replaced such
+// a tick. It stays after its start, so that a repeated write cannot make it wait again.
 type Pending struct {
 	Tick      schedule.Moment `json:"tick"`            // zero if the line has had none
 	NotBefore schedule.Moment `json:"at,omitempty"`    // the end of its jitter
 	Taker     uint64          `json:"taker,omitempty"` // the process that starts or drops it; 0 while it waits
-	First     schedule.Moment `json:"first,omitempty"` // the earliest time that shares its run, or 0
+	First     schedule.Moment `json:"first,omitempty"` // the earliest tick that shares its run, or 0
 }
 
 // UnmarshalJSON ignores [schedule.Record.Pending], which is stored under the same name.
@@ -25,7 +25,7 @@ func (p *Pending) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*fields)(p))
 }
 
-// Waits reports whether there is a time that no process has taken.
+// Waits reports whether there is a tick that no process has taken.
 func (p Pending) Waits() bool { return p.Tick != 0 && p.Taker == 0 }
 
 // IsTaken reports whether a process has taken tick.
@@ -33,7 +33,7 @@ func (p Pending) IsTaken(tick schedule.Moment, process uint64) bool {
 	return p.Tick == tick && p.Taker == process
 }
 
-// Advance replaces p by next, if that is about a later time.
+// Advance replaces p by next, if that is about a later tick.
 func (p *Pending) Advance(next Pending) {
 	if next.Tick > p.Tick {
 		*p = next
@@ -47,14 +47,14 @@ func (p *Pending) Take(tick schedule.Moment, process uint64) {
 	}
 }
 
-// Share says that the waiting time also makes up for the times from first on.
+// Share says that the waiting tick also makes up for the ticks from first on.
 func (p *Pending) Share(first schedule.Moment) {
 	if p.Waits() && first < p.FirstTick() {
 		p.First = first
 	}
 }
 
-// FirstTick returns the first time that the run of p stands for.
+// FirstTick returns the first tick that the run of p stands for.
 func (p Pending) FirstTick() schedule.Moment { return cmp.Or(p.First, p.Tick) }
 
 // Return makes tick wait again, if the process still has it.

@@ -17,15 +17,15 @@ type Record struct {
 	schedule.Record
 	Failover bool     `json:"failover"`          // false if a schedule has written the record
 	Runners  []Runner `json:"runners,omitempty"` // the processes that owe a result, the oldest first
-	Pending  Pending  `json:"pending,omitzero"`  // the time that may wait for its start
+	Pending  Pending  `json:"pending,omitzero"`  // the tick that may wait for its start
 	// Lost is the process whose silence is the last failure, or 0. It may still report a result.
 	Lost uint64 `json:"lost,omitempty"`
 	// Earlier is the failure that the report of that silence has replaced, if it fits into the note.
 	Earlier Failure `json:"earlier,omitzero"`
-	// Dropped says that the last failure is about times that got no run.
+	// Dropped says that the last failure is about ticks that got no run.
 	Dropped bool `json:"dropped,omitempty"`
-	// HoldUntil is the moment up to which times wait for a late run without a result, or 0.
-	HoldUntil schedule.Moment `json:"hold,omitempty"`
+	// BlocksUntil is the moment up to which ticks wait for a late run without a result, or 0.
+	BlocksUntil schedule.Moment `json:"hold,omitempty"`
 	// Left is when a process has last ended without waiting for a run, or 0.
 	Left schedule.Moment `json:"left,omitempty"`
 }

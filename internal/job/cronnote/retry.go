@@ -1,4 +1,4 @@
 package cronnote
 
-// RetryLabel replaces the operator in a request that repeats a time of a line.
+// RetryLabel replaces the operator in a request that repeats a tick of a line.
 const RetryLabel = "simba.retry"

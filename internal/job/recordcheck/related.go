@@ -31,7 +31,7 @@ func (c *Checker) CheckRelated(notes map[string]backend.Note) {
 func keepsTick(notes map[string]backend.Note, lease string) bool {
 	text := notes[job.RunsName(lease)].Text
 	record, ok := schedule.ParseRecord(text)
-	return ok && (!record.Volatile || record.Pending || cronnote.ParseRecord(text).Failover)
+	return ok && (!record.Volatile || record.InFirstDelay || cronnote.ParseRecord(text).Failover)
 }
 
 // keepsSize reports whether lease is the [job.JoinName] of a group.
