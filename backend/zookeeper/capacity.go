@@ -39,8 +39,8 @@ func (s *Store) diagnoseCapacity(ctx context.Context, cl *client) (backend.Findi
 	if err != nil {
 		return backend.Finding{}, err
 	}
-	for i := 0; timed != nil && i < buckets; i++ {
-		parents = append(parents, s.tree.bucket(i))
+	for i := 0; timed != nil && i < shards; i++ {
+		parents = append(parents, s.tree.shard(i))
 	}
 	var count atomic.Int64
 	err = parallel(len(parents), func(i int) error {

@@ -14,11 +14,11 @@ import (
 const maxListings = 16
 
 // ListNotes implements [backend.ExtendedNoteStore]. ZooKeeper lists children only as a whole, so a
-// page has whole buckets of names, and grows with the number of notes.
+// page has whole shards of names, and grows with the number of notes.
 func (s *Store) ListNotes(ctx context.Context, query backend.NoteQuery) (page backend.NotePage, err error) {
 	first := 0
 	if query.Cursor != "" {
-		if first, err = strconv.Atoi(query.Cursor); err != nil || first < 0 || first >= buckets {
+		if first, err = strconv.Atoi(query.Cursor); err != nil || first < 0 || first >= shards {
 			return page, s.wrapErr(fmt.Errorf("invalid cursor %.40q: want that of the previous page", query.Cursor))
 		}
 	}
@@ -36,7 +36,7 @@ func (s *Store) ListNotes(ctx context.Context, query backend.NoteQuery) (page ba
 		page = backend.NotePage{Entries: slices.DeleteFunc(entries, func(e backend.NoteEntry) bool {
 			return e.Note.Text == "" || query.Permanent && e.Remaining > 0
 		})}
-		if next < buckets {
+		if next < shards {
 			page.Next = strconv.Itoa(next)
 		}
 		return err
@@ -47,8 +47,8 @@ func (s *Store) ListNotes(ctx context.Context, query backend.NoteQuery) (page ba
 	return page, nil
 }
 
-// listNames returns the names of a page that begins with a bucket, and the bucket after it.
-func (s *Store) listNames(ctx context.Context, cl *client, query backend.NoteQuery, bucket int, timed bool) (names []string, next int, err error) {
+// listNames returns the names of a page that begins with a shard, and the shard after it.
+func (s *Store) listNames(ctx context.Context, cl *client, query backend.NoteQuery, shard int, timed bool) (names []string, next int, err error) {
 	unwanted := func(name string) bool {
 		return !strings.HasPrefix(name, query.Prefix) || backend.CheckName(name) != nil
 	}
@@ -57,14 +57,14 @@ func (s *Store) listNames(ctx context.Context, cl *client, query backend.NoteQue
 		return nil, 0, err
 	}
 	all = slices.DeleteFunc(all, unwanted)
-	var permanent [buckets][]string
+	var permanent [shards][]string
 	for _, name := range all {
-		permanent[bucketOf(name)] = append(permanent[bucketOf(name)], name)
+		permanent[shardOf(name)] = append(permanent[shardOf(name)], name)
 	}
-	for ; bucket < buckets && len(names) < max(query.Limit, len(all)/maxListings, 1); bucket++ {
-		names = append(names, permanent[bucket]...)
+	for ; shard < shards && len(names) < max(query.Limit, len(all)/maxListings, 1); shard++ {
+		names = append(names, permanent[shard]...)
 		if timed {
-			children, err := childNodes(ctx, cl, s.tree.bucket(bucket))
+			children, err := childNodes(ctx, cl, s.tree.shard(shard))
 			if err != nil {
 				return nil, 0, err
 			}
@@ -72,5 +72,5 @@ func (s *Store) listNames(ctx context.Context, cl *client, query backend.NoteQue
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), bucket, nil
+	return slices.Compact(names), shard, nil
 }

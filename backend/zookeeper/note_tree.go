@@ -18,10 +18,10 @@ import (
 //
 //	root/timed                          see withoutMoves
 //	root/timed/clock                    see readTime
-//	root/timed/notes/BUCKET/NAME        the note
+//	root/timed/notes/SHARD/NAME        the note
 //	root/timed/ends/START.PART/END.NAME tells the sweep when to remove it; END is not before START
 const (
-	buckets   = 64
+	shards    = 64
 	slotParts = 16
 	// A slot covers up to this fraction of its notes' lifetime, and at least minSlot milliseconds.
 	// So there are few slots, however long the lifetimes are.
@@ -29,18 +29,18 @@ const (
 	minSlot          = 1 << 16
 )
 
-func bucketOf(name string) int { return int(crc32.ChecksumIEEE([]byte(name)) % buckets) }
+func shardOf(name string) int { return int(crc32.ChecksumIEEE([]byte(name)) % shards) }
 
 func (t tree) timed() string                { return t.root + "/timed" }
 func (t tree) clock() string                { return t.timed() + "/clock" }
 func (t tree) ends() string                 { return t.timed() + "/ends" }
-func (t tree) bucket(n int) string          { return t.timed() + "/notes/" + strconv.Itoa(n) }
-func (t tree) timedNote(name string) string { return t.bucket(bucketOf(name)) + "/" + name }
+func (t tree) shard(n int) string           { return t.timed() + "/notes/" + strconv.Itoa(n) }
+func (t tree) timedNote(name string) string { return t.shard(shardOf(name)) + "/" + name }
 
 // end returns the node that tells the sweep of a timed note.
 func (t tree) end(name string, note noteData) string {
 	slot := int64(1) << (bits.Len64(uint64(max(note.Lifetime/slotsPerLifetime, minSlot))) - 1)
-	return fmt.Sprintf("%s/%d.%d/%d.%s", t.ends(), note.Ends/slot*slot, bucketOf(name)%slotParts, note.Ends, name)
+	return fmt.Sprintf("%s/%d.%d/%d.%s", t.ends(), note.Ends/slot*slot, shardOf(name)%slotParts, note.Ends, name)
 }
 
 // parseEnd splits the name of a slot or an end. due says whether its time has come.

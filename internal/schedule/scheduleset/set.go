@@ -43,7 +43,7 @@ type set struct {
 	search      seatSearch
 	steering    steering
 	offersLeft  int           // in this round
-	excessSince actor.Instant // since when jobs above the share wait for a plan, or zero
+	excessSince actor.Instant // since when jobs above the share wait for an assignment, or zero
 
 	left          []string        // the unlisted jobs whose schedules have just ended, here or elsewhere
 	watched       map[string]bool // the unlisted jobs whose release the session reports
@@ -199,7 +199,7 @@ func (s *set) surveyed(ctx actor.Context, m surveyed) {
 	if m.err == nil {
 		s.lookForMembers(m.holders)
 	} else {
-		s.Log(RoundFailed{Set: s.Name, Err: m.err}) // the jobs spread without a plan, too
+		s.Log(RoundFailed{Set: s.Name, Err: m.err}) // the jobs spread without an assignment, too
 	}
 	s.steer(ctx, m)
 	s.spread(ctx)

@@ -57,7 +57,7 @@ func (s *set) spread(ctx actor.Context) {
 		}
 	}
 	s.offerSome(ctx, lent, len(lent))
-	if s.awaitsPlan(ctx, excess) {
+	if s.awaitsAssignment(ctx, excess) {
 		return
 	}
 	// The jobs that retries have brought here go first, so that the others can stay.
@@ -77,7 +77,7 @@ func (s *set) share(members int) int {
 // offerPlanned offers the jobs whose targets are ready. They may take the process to its share
 // rounded down, or a newcomer in a large fleet would get nothing. That is not worth an initial delay.
 func (s *set) offerPlanned(ctx actor.Context) {
-	if !s.followsPlan() {
+	if !s.followsAssignment() {
 		return
 	}
 	led := 0
@@ -102,20 +102,20 @@ func (s *set) offerPlanned(ctx actor.Context) {
 	}
 }
 
-// followsPlan is false after a stall, because the plan leaves nothing to a process without a seat.
-func (s *set) followsPlan() bool { return s.needsPlan() && s.isMember() }
+// followsAssignment is false after a stall, because the assignment leaves nothing to a process without a seat.
+func (s *set) followsAssignment() bool { return s.needsPlan() && s.isMember() }
 
 func (s *set) isMember() bool { return s.seat.isTaken() && s.wantsSeat() }
 
-// awaitsPlan reports whether an excess should stay for now. A plan may never settle, or may choose
+// awaitsAssignment reports whether an excess should stay for now. An assignment may never settle, or may choose
 // jobs that cannot move, so the wait has a limit.
-func (s *set) awaitsPlan(ctx actor.Context, excess int) bool {
-	if excess <= 0 || !s.followsPlan() || s.steering.surveysLeft == 0 || s.isStarting() {
+func (s *set) awaitsAssignment(ctx actor.Context, excess int) bool {
+	if excess <= 0 || !s.followsAssignment() || s.steering.surveysLeft == 0 || s.isStarting() {
 		s.excessSince = 0
 		return false
 	}
 	s.excessSince = cmp.Or(s.excessSince, ctx.Now())
-	return ctx.Now().Sub(s.excessSince) < s.duration(planPatience)
+	return ctx.Now().Sub(s.excessSince) < s.duration(movePatience)
 }
 
 // limitCapacity makes the schedules pass on the jobs that arrive above about two and a half shares.

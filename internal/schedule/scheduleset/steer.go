@@ -13,15 +13,15 @@ import (
 
 // A job that is offered goes to the first process in its queue. This file makes that a process below
 // its share. After a change of the members, each process reads the holders of its jobs, and computes
-// the same plan with [group.Assign]. For each job that has to move, all processes but its target go to
+// the same assignment with [group.Assign]. For each job that has to move, all processes but its target go to
 // the end of its queue. The leader offers the job when all have had time for that.
 //
-// No process stays out of a queue, so a wrong plan costs only moves. It can be wrong while lists
+// No process stays out of a queue, so a wrong assignment costs only moves. It can be wrong while lists
 // differ, and while retries move jobs. A job then passes through further processes, as does a new
-// entry. The jobs of a process that closes or dies cannot wait for a plan, so [set.limitCapacity]
+// entry. The jobs of a process that closes or dies cannot wait for an assignment, so [set.limitCapacity]
 // bounds how many of them one process gets.
 
-// steering is the state of the plan.
+// steering is the state of the assignment.
 type steering struct {
 	surveysLeft  int
 	usualMembers int  // the most since the set was last even
@@ -30,7 +30,7 @@ type steering struct {
 	hasTimer     bool // for movesDue
 }
 
-// A move is the part of the plan for one job. It is zero if the job stays.
+// A move is the part of the assignment for one job. It is zero if the job stays.
 type move struct {
 	token  uint64        // of the term that has to end
 	target string        // the session that should get the job
@@ -72,16 +72,16 @@ func (s *set) noteColdStart(oldestSeat uint64) {
 	s.steering.isColdStart = max(age, -age) < s.duration(longestPause).Microseconds()
 }
 
-// isStarting reports whether the process offers its excess without waiting for a plan. Processes that
+// isStarting reports whether the process offers its excess without waiting for an assignment. Processes that
 // start together have their rounds in the order of the queues, so each passes the excess to the next
-// just in time. That is faster than a plan, which would destroy this order.
+// just in time. That is faster than an assignment, which would destroy this order.
 func (s *set) isStarting() bool { return s.round <= 1 || s.round == 2 && s.steering.isColdStart }
 
 // expectsNewcomers reports whether members have just left. A deployment soon replaces them, and then
-// stops further ones. Unless a plan has ordered the queues by then, their jobs go to the next to stop.
+// stops further ones. Unless an assignment has ordered the queues by then, their jobs go to the next to stop.
 func (s *set) expectsNewcomers() bool {
 	isRecent := s.steering.surveysLeft > maxSurveys-earlyRounds
-	return isRecent && s.followsPlan() && len(s.members) < s.steering.usualMembers
+	return isRecent && s.followsAssignment() && len(s.members) < s.steering.usualMembers
 }
 
 // newSurvey returns the survey that this round needs, which may have no jobs.
@@ -105,17 +105,17 @@ func (s *set) steer(ctx actor.Context, m surveyed) {
 	}
 	s.steering.surveysLeft--
 	if m.err == nil {
-		s.makePlan(ctx, m.holders)
+		s.assign(ctx, m.holders)
 	}
 }
 
-// makePlan plans the moves for these holders, and gives way where a job should go to a different process.
-func (s *set) makePlan(ctx actor.Context, holders []backend.Holder) {
+// assign chooses the moves for these holders, and gives way where a job should go to a different process.
+func (s *set) assign(ctx actor.Context, holders []backend.Holder) {
 	view := group.View{Seats: s.members}
 	for _, h := range holders {
 		view.Owners = append(view.Owners, group.Owner{Session: h.Session, Token: h.Token})
 	}
-	// Processes join all queues in the same order. So in its first plan, a process gives way for all
+	// Processes join all queues in the same order. So in its first assignment, a process gives way for all
 	// jobs, in case their leaders leave.
 	shuffles := !s.steering.hasPlanned
 	s.steering.hasPlanned = true
@@ -129,7 +129,7 @@ func (s *set) makePlan(ctx actor.Context, holders []backend.Holder) {
 			continue
 		}
 		isEven = isEven && h.Session == target
-		isNew := e.plan(h, target, ctx.Now().Add(wait))
+		isNew := e.planMove(h, target, ctx.Now().Add(wait))
 		if (isNew || shuffles) && target != me && h.Session != me {
 			giveWay = append(giveWay, h.Name)
 		}
@@ -157,8 +157,8 @@ func (s *set) checkMoves(ctx actor.Context) {
 	}
 }
 
-// plan records where a job should go, and reports whether that is a new move.
-func (e *entry) plan(h backend.Holder, target string, ready actor.Instant) (isNew bool) {
+// planMove records where a job should go, and reports whether that is a new move.
+func (e *entry) planMove(h backend.Holder, target string, ready actor.Instant) (isNew bool) {
 	switch {
 	case !h.Held || h.Session == target:
 		e.move = move{}
@@ -169,7 +169,7 @@ func (e *entry) plan(h backend.Holder, target string, ready actor.Instant) (isNe
 	return false
 }
 
-// hasMove reports whether the plan moves the job away from this process.
+// hasMove reports whether the assignment moves the job away from this process.
 func (e *entry) hasMove() bool {
 	t := e.Status.Load().Term
 	return t != nil && t.Token() == e.move.token

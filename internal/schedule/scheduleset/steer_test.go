@@ -88,7 +88,7 @@ func TestLeaderWaitsForTheThirdMembers(t *testing.T) {
 func TestDifferentJobMovesIfThePlannedOneNeverEnds(t *testing.T) {
 	f := setWithHolders(t, "me", "me", "peer0", "peer1")
 	f.versions[1].job.View.Store(&schedule.Snapshot{})
-	if got, after := f.firstOffer(3); !slices.Equal(got, []string{"j0"}) || after > planPatience.of(interval)+3*interval {
+	if got, after := f.firstOffer(3); !slices.Equal(got, []string{"j0"}) || after > movePatience.of(interval)+3*interval {
 		t.Errorf("%q were offered after %v", got, after)
 	}
 }
@@ -96,7 +96,7 @@ func TestDifferentJobMovesIfThePlannedOneNeverEnds(t *testing.T) {
 func TestJobsSpreadAlthoughSurveysFail(t *testing.T) {
 	f := setWithHolders(t, "me", "me", "peer0", "peer1")
 	f.surveyErr = errors.New("the store is slow")
-	if got, after := f.firstOffer(3); len(got) != 1 || after > planPatience.of(interval)+3*interval {
+	if got, after := f.firstOffer(3); len(got) != 1 || after > movePatience.of(interval)+3*interval {
 		t.Errorf("%q were offered after %v", got, after)
 	}
 }

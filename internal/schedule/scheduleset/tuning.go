@@ -7,8 +7,8 @@ import "time"
 
 // Counts.
 const (
-	// fewMembers is the largest number of members that need no plan. A job then has at most one
-	// detour, which is faster than a plan, and no member can have more than three shares.
+	// fewMembers is the largest number of members that need no assignment. A job then has at most one
+	// detour, which is faster than an assignment, and no member can have more than three shares.
 	fewMembers = 3
 	// maxSurveys is the number of rounds after a change in which a process reads the holders.
 	maxSurveys = 12
@@ -17,7 +17,7 @@ const (
 	// requeueSlots is the number of moments among which a process divides its new places, at random.
 	// Each queue thus gets a different order, and the jobs of a process that leaves go to many others.
 	requeueSlots = 8
-	// sampledJobs is the number of holders that a process without a plan reads.
+	// sampledJobs is the number of holders that a process without an assignment reads.
 	sampledJobs = 16
 	// maxOffers is the number of jobs that a process offers in one round.
 	maxOffers = 1000
@@ -47,5 +47,5 @@ var (
 	requeueTime     = intervals{1, 4}  // in which a process takes its new places in the queues
 	requeueMargin   = intervals{1, 10} // for the calls that do that
 	movesPause      = intervals{1, 4}  // between two looks for planned moves
-	planPatience    = intervals{5, 1}  // for which an excess waits for the moves of a plan
+	movePatience    = intervals{5, 1}  // for which an excess waits for the moves of an assignment
 )
