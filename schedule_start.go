@@ -34,8 +34,8 @@ func (c *Client) startSchedule(name string, fn TaskFunc, sc scheduleConfig) (*Sc
 	return s, err
 }
 
-// electOnSchedule starts an election whose task is the actor of a schedule. That actor lets the host
-// run cfg.task at each tick.
+// electOnSchedule starts an election that starts the actor of a schedule in each term, in place of a
+// task. That actor lets the host run cfg.task at each tick.
 func (c *Client) electOnSchedule(name string, cfg electionConfig, sc scheduleConfig) (*Schedule, error) {
 	plan, limit := sc.plan, limitNames(sc.plan)
 	if err := joinErrors(c.checkName(name), checkNames(limit, c.checkName)); err != nil {

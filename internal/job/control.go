@@ -120,7 +120,7 @@ func encode(v any) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// Change is an [notestore.Edit] of a [Control]. It must depend on nothing but its argument, and have no
+// Change is a [notestore.Edit] of a [Control]. It must depend on nothing but its argument, and have no
 // further effect on its own result.
 type Change func(c *Control)
 

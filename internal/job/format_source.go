@@ -11,7 +11,7 @@ import (
 func SourceName(name string) string { return derive(name, "source") }
 
 // Source is the line of a crontab that defines a job. It lacks the command, because any argument
-// may be a password. As an [notestore.Edit], it replaces the note.
+// may be a password. As a [notestore.Edit], it replaces the note.
 type Source struct {
 	File string `json:"file"` // may be shortened
 	Line int    `json:"line"` // counts from 1

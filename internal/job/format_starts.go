@@ -23,7 +23,7 @@ func ParseStarts(text string) (s Starts, ok bool) {
 	return s, true
 }
 
-// ChangeStarts is an [notestore.Edit] of [Starts], with the rules of [Change]. It replaces a damaged note, but
+// ChangeStarts is a [notestore.Edit] of [Starts], with the rules of [Change]. It replaces a damaged note, but
 // keeps the checkpoint or tick of a program that uses the reserved name.
 type ChangeStarts func(s *Starts)
 

@@ -49,7 +49,7 @@
 //	steps_stop.go      removing a job that is durable only by default
 //	steps_delay.go     showing operators an initial delay
 //	steps_capacity.go  leaving a replica that leads too many jobs of its set
-//	steps_recovery.go  staying away from a replica that has stalled, and returning to it
+//	steps_resting.go   staying away from a replica that has stalled, and returning to it
 //
 // # Plans
 //

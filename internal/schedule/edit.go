@@ -13,7 +13,7 @@ type edit struct {
 	owed dueTick // the last missed tick of the old times, if from is the first one; otherwise zero
 }
 
-// editedPlan is a [Record.Plan] that no plan has, so that findEdit finds an edit.
+// editedPlan is a [Record.PlanID] that no plan has, so that findEdit finds an edit.
 const editedPlan = ""
 
 // findEdit reports whether the last leader had different times than this plan. r and last are its

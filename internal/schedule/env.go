@@ -66,7 +66,7 @@ func (e *env) reportNoteFailure(err error) {
 	e.Sink(observe.NoteFailed{Name: e.Name, Token: e.term.Token(), Err: err})
 }
 
-// noteConfig configures an actor that works on the note of name, and retries until the term ends.
+// noteConfig configures the note of name, which retries until the term ends.
 func (e *env) noteConfig(ctx actor.Context, name string) notestore.NoteConfig {
 	return notestore.NoteConfig{
 		Env: notestore.Env{

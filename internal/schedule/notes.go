@@ -68,7 +68,7 @@ func (s *schedule) openNotes(ctx actor.Context) {
 
 // openNote opens the note of a different lease than that of the term, for n.
 func (s *schedule) openNote(ctx actor.Context, name string, n *storedNote) *notestore.Note {
-	onResult := func(ctx actor.Context, r notestore.Result) { s.recordAnswered(ctx, n, r) }
+	onResult := func(ctx actor.Context, r notestore.Result) { s.noteAnswered(ctx, n, r) }
 	return notestore.Open(ctx, s.noteConfig(ctx, name), s.newID, onResult)
 }
 
@@ -119,7 +119,8 @@ func (s *schedule) saveResult(ctx actor.Context) {
 
 func (s *schedule) awaitsResult() bool { return s.recordNote.isAwaited() && s.recordNote.hasResult }
 
-func (s *schedule) recordAnswered(ctx actor.Context, n *storedNote, r notestore.Result) {
+// noteAnswered handles a result for the record, or for a moved checkpoint.
+func (s *schedule) noteAnswered(ctx actor.Context, n *storedNote, r notestore.Result) {
 	switch {
 	case !n.isAwaited():
 	case r.Err != nil:

@@ -85,7 +85,7 @@ func (s *schedule) tickAnswered(ctx actor.Context, r notestore.Result) {
 	case r.Text != "":
 		ctx.Report(fmt.Errorf("simba: replacing the note %.64q of %q: it is not the note of a schedule", r.Text, s.Name))
 	}
-	n.takeStep()(ctx)
+	n.takeStep()(ctx) // each update of the tick has one
 }
 
 // mustMoveCheckpoint reports whether the note has a checkpoint from before the job was a durable

@@ -23,7 +23,7 @@ type Plan struct {
 	wasLed   bool     // an earlier version of the entry was Established
 
 	calendar *calendar // of a cron line
-	id       string    // see Record.Plan
+	id       string    // see Record.PlanID
 }
 
 // Options are the options of a schedule.

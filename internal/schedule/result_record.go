@@ -26,7 +26,7 @@ type Record struct {
 	// OwedSkipped counts the missed ticks before it.
 	OwedSkipped int `json:"owed_skipped,omitempty"`
 	// Edited says that a set has changed the times during the last run. Next and When then follow the
-	// edit. Plan stays, so that an older version with the original times continues them.
+	// edit. PlanID stays, so that an older version with the original times continues them.
 	Edited bool `json:"edited,omitempty"`
 
 	Tick    Moment `json:"tick"`    // of the last run
@@ -208,7 +208,7 @@ func parseRecord(text string) (r Record, ok bool) {
 	return r, true
 }
 
-// identify returns the value of [Record.Plan]. It does not depend on how an expression is spelled.
+// identify returns the value of [Record.PlanID]. It does not depend on how an expression is spelled.
 func (p *Plan) identify() string {
 	h := fnv.New64a()
 	fmt.Fprintln(h, p.when.interval)

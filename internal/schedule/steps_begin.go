@@ -51,7 +51,7 @@ func (s *schedule) recordLoaded(ctx actor.Context) {
 	s.tickNote.update(ctx, notestore.Update{}, s.continueFromTick)
 }
 
-// continueFromTick follows each call for the last tick after which no run begins.
+// continueFromTick follows the first read of the last tick, and each moveTick.
 func (s *schedule) continueFromTick(ctx actor.Context) {
 	if !s.restoreTick(ctx) && !s.restoreAfterLoss(ctx) {
 		s.findWork(ctx)

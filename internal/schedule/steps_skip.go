@@ -37,8 +37,8 @@ func (s *schedule) skipTicks(ctx actor.Context, last Moment) {
 		return
 	}
 	s.attempts.planAfter(last)
-	s.saveRecord(ctx, s.writeSkippedTick)
+	s.saveRecord(ctx, s.writeLastTick)
 }
 
-// writeSkippedTick writes the last tick that the timetable has taken, after the record.
-func (s *schedule) writeSkippedTick(ctx actor.Context) { s.moveTick(ctx, s.timetable.after) }
+// writeLastTick writes the last tick that the timetable has taken, after the record.
+func (s *schedule) writeLastTick(ctx actor.Context) { s.moveTick(ctx, s.timetable.after) }

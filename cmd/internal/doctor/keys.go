@@ -15,7 +15,7 @@ import (
 const (
 	// countTimeout limits the count of keys, because a store may have millions.
 	countTimeout = 5 * time.Second
-	// manyCostlyKeys replaces job.ManyKeys on a [backend.CostlyStore]. Kubernetes has room for a few
+	// manyCostlyKeys replaces once.ManyKeys on a [backend.CostlyStore]. Kubernetes has room for a few
 	// thousand.
 	manyCostlyKeys = 1000
 )

@@ -16,7 +16,7 @@ import (
 
 // Parts are the inner parts of a client.
 type Parts struct {
-	Env    notestore.Env   // for the actors of package job
+	Env    notestore.Env   // for the actors of jobs
 	Store  actor.Ref       // the store's own actor, which answers every request of package backend
 	System *actor.System   // runs the actors of the client
 	Label  string          // see simba.WithLabel

@@ -16,7 +16,7 @@ type Pending struct {
 	First     schedule.Moment `json:"first,omitempty"` // the earliest tick that shares its run, or 0
 }
 
-// UnmarshalJSON ignores [schedule.Record.Pending], which is stored under the same name.
+// UnmarshalJSON ignores [schedule.Record.InFirstDelay], which is stored under the same name.
 func (p *Pending) UnmarshalJSON(data []byte) error {
 	if string(data) == "true" {
 		return nil

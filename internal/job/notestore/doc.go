@@ -1,7 +1,7 @@
 // Package notestore reads and writes the notes of a client's jobs (ADRs 51 and 54).
 //
-//   - A note's actor ([NewNote]) locks one note, and changes it by compare-and-swap. [NewAmend] uses
-//     it for a single change.
+//   - A [Note] locks one note, and changes it by compare-and-swap. [Open] makes it a part of an actor,
+//     [NewNote] gives it an actor of its own, and [NewAmend] uses that for a single change.
 //   - The batcher ([NewBatcher]) is one actor for each client, between those actors and the store. It
 //     queues their calls in two lanes (lane.go), combines them (batch.go), and removes the notes that
 //     have expired (sweeper.go). It also has the client's [throttle.Throttle].

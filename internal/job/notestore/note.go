@@ -92,9 +92,9 @@ func (s signaller) Tell(answer actor.Message) { s.Ref.Tell(Signal{s.note, answer
 // A Note reads and changes one note. It is a part of an actor, which passes it each [Signal],
 // [actor.Exited] and answer of the store. [NewNote] gives it an actor of its own.
 //
-// Each write has the version after the last one that the store has shown, and a store keeps the
-// first note of a version. A write is therefore a compare-and-swap: it replaces only the text that
-// its edit has seen, however late it arrives. The first write assumes that the note is Known.
+// Without SoleWriter, each write has the version after the last one that the store has shown, and a
+// store keeps the first note of a version. A write is therefore a compare-and-swap: it replaces only
+// the text that its edit has seen, however late it arrives. The first write assumes that the note is Known.
 //
 // Invariant: known is a note that the store has shown.
 type Note struct {

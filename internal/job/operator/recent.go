@@ -52,7 +52,7 @@ func (r recent) announcedIn(v versions) func(control string) bool {
 	return func(control string) bool { return slices.Contains(hashes, controlHash(control)) }
 }
 
-// announcement is an [notestore.Edit] that adds itself to a [recent] list.
+// announcement is a [notestore.Edit] that adds itself to a [recent] list.
 type announcement struct {
 	version uint64 // of the note of RequestsName
 	control string

@@ -1,6 +1,6 @@
 // Package taskgate holds back the task of an election until a condition admits it. There are three
 // conditions: a partition needs a seat in its group (group.Gate), a job must not be paused
-// (job.Gate), and a task that keeps killing its process must wait (crashloop.Gate).
+// (operator.Gate), and a task that keeps killing its process must wait (crashloop.Gate).
 package taskgate
 
 import (
