@@ -37,6 +37,15 @@ func (e *RateError) Is(target error) bool { return target == ErrRateLimited }
 
 // Limiter limits the rate of calls for each key, across all processes. All methods are safe for
 // concurrent use.
+//
+// A call that passes takes two round trips, and processes take turns at a busy key. The calls of
+// one process share those round trips, and a key that it knows to be over its limit needs none. If
+// a process crashes while it asks the store about a key, that key is blocked for up to a lease
+// duration.
+//
+// A key is one small record, which expires a minute after the key has regained its burst. The store
+// and the log get only a hash of the key, and neither simba jobs nor simba status shows it. The
+// metric simba_limiter_wait_duration_seconds has the waits and refusals of each name.
 type Limiter struct {
 	client  *Client
 	name    string
@@ -53,6 +62,9 @@ type Limiter struct {
 //
 // The wall clocks of the processes must roughly agree. A store that loses its data may allow one
 // further burst.
+//
+// After a change of the rate, a key first pays for its earlier calls at their old rate. A clock
+// that is ahead adds the calls of that difference.
 func (c *Client) Limiter(name string, n int, per time.Duration, burst int) *Limiter {
 	l := &Limiter{client: c, name: name, invalid: c.checkName(name)}
 	return l.withRate(ratelimit.NewRate(n, per, burst))
@@ -61,6 +73,9 @@ func (c *Client) Limiter(name string, n int, per time.Duration, burst int) *Limi
 // OrLocal returns the same limiter for callers that prefer too many calls to none. While the store
 // fails, or takes longer than a fifth of the renew interval, this process allows one of so many shares
 // of the rate and the burst. The rate is then no guarantee.
+//
+// The share of the burst is rounded up, and each new process brings its own. The share also applies
+// to a key that a crash has blocked, and while a new or restarted store grants no lease.
 func (l *Limiter) OrLocal(replicas int) *Limiter { return l.withRate(l.rate.OrLocal(replicas)) }
 
 func (l *Limiter) withRate(rate ratelimit.Rate, err error) *Limiter {
@@ -84,6 +99,9 @@ func (l *Limiter) Allow(ctx context.Context, key string) error {
 // [WaitAtMost]. If the store has not decided by that limit, the error matches [ErrUnavailable].
 //
 // Each process serves its waiters in order, and the processes take turns.
+//
+// The turns do not depend on the distance from the store, because waiters book them in advance. A
+// process that ends loses the turns that it has booked: those of up to a renew interval, or one.
 func (l *Limiter) Wait(ctx context.Context, key string) error {
 	if d, ok := waitLimitOf(ctx); ok {
 		if err := checkWaitLimit(d); err != nil {

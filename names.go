@@ -18,6 +18,8 @@ import (
 // semaphores and read-write locks such as "api:slot.0" and "api:reader.queue", "simba.requests" and
 // "simba.copy". [Client.Holders] and [Client.Observe] accept those. See [Client.Share] for the names
 // of a group.
+//
+// Do not use "simba-doctor-N" either, which simba doctor takes.
 func CheckName(name string) error { return names.Check(name) }
 
 // NameFor turns any text, such as an e-mail address, a path or a title in Chinese, into a name that

@@ -13,6 +13,12 @@ type ReadersError = slots.ReadersError
 // RWLock is held by one writer, or by any number of readers in up to 500 clients. Readers that come
 // after a waiting writer wait behind it. So, as with [sync.RWMutex], a reader must not wait for the
 // same lock again, for reading or for writing. All methods are safe for concurrent use.
+//
+// A waiter that crashes can delay the others for up to a lease duration. A try gives up on it after
+// at most 2.5 s, and simba status shows it as NEXT.
+//
+// A name leaves nothing in the store. Only if more than 16 clients read at the same time, it has
+// one record, which expires 36 hours after the last use.
 type RWLock struct {
 	client      *Client
 	read, write slots.Request

@@ -25,6 +25,10 @@ type Semaphore struct {
 //
 // A plain lock of the same name excludes no permit. So a client that holds one of the two gets a
 // [*NameError] for the other.
+//
+// A new limit counts from the next call, and holders continue. Callers that already wait keep their
+// old limit, and free permits stay reserved for them. So a small raise can have no effect
+// meanwhile.
 func (c *Client) Semaphore(name string, limit int) *Semaphore {
 	return &Semaphore{c, slots.Request{Name: name, Kind: slots.Permit, Limit: limit}}
 }
@@ -99,6 +103,8 @@ func asPermit(l *Lock, err error) (*Permit, error) {
 // Each client serves its callers in order. It passes a waiting client only while more than half of the
 // permits are free, so clients take turns in the order in which they came whenever permits are scarce.
 // Then a waiting client that crashes can delay the others for up to a lease duration.
+//
+// On Kubernetes, NATS and S3, a caller that finds few free slots needs a request for each slot.
 func (s *Semaphore) Acquire(ctx context.Context) (*Permit, error) {
 	return asPermit(s.client.request(ctx, s.request, lock.Acquire{}))
 }
@@ -106,6 +112,9 @@ func (s *Semaphore) Acquire(ctx context.Context) (*Permit, error) {
 // TryAcquire returns a [*HeldError] instead of waiting for a holder, like [Client.TryLock].
 //
 // It also does that if the free permits are left to a client that waits.
+//
+// With a limit above 16, a client that arrives behind a waiter may hold a free permit for one round
+// trip, which can also fail a try. If all permits are taken, [HeldError.Permits] has their number.
 func (s *Semaphore) TryAcquire(ctx context.Context) (*Permit, error) {
 	return asPermit(s.client.request(ctx, s.request, lock.Acquire{Once: true}))
 }

@@ -5,6 +5,23 @@
 // These schedulers do not cancel a job when its term ends. Jobs that take long should check the term of the election
 // themselves, and pass its token to whatever they write to. Client.Schedule of package simba does more: it cancels runs
 // whose term has ended, and a durable schedule runs no tick twice when another process becomes the leader.
+//
+// # asynq
+//
+// asynq has no hook for an election. Run its scheduler as a task instead:
+//
+//	client.Run("asynq-scheduler", func(ctx context.Context, t *simba.Term) error {
+//		scheduler := asynq.NewScheduler(redis, nil) // it cannot start again after Shutdown
+//		if _, err := scheduler.Register("0 3 * * *", asynq.NewTask("report", nil)); err != nil {
+//			return err
+//		}
+//		if err := scheduler.Start(); err != nil { // not Run, which waits for a signal
+//			return err
+//		}
+//		defer scheduler.Shutdown()
+//		<-ctx.Done()
+//		return nil
+//	})
 package adapters
 
 import (

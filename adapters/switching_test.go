@@ -15,7 +15,7 @@ import (
 	"github.com/simba-go/simba/internal/testkit/testclock"
 )
 
-// These two functions are in docs/recipes/switching.md.
+// These two functions show a job before and after its move to Simba; see docs/switching.md.
 
 func reportWithRobfig(report func(context.Context) error) (*cron.Cron, error) {
 	c := cron.New(cron.WithSeconds())

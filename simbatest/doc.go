@@ -25,6 +25,20 @@
 //		})
 //	}
 //
-// docs/testing.md and docs/testing-fakes.md explain both, and their limits. The package pgtest lets
-// Check run SQL on a real PostgreSQL.
+// The task m.run is ordinary code, which sends a letter each minute. Its database is a fake with a
+// fence.Guard; example_test.go has both. If your code takes a client, pass it a.Client.
+//
+//   - Go cannot stop goroutines, so Crash and Pause stop your code only at [Process.Effect]. A fake
+//     may call them between two writes.
+//   - Time starts at midnight UTC on Saturday, 1 January 2000, which is a tick of most cron
+//     expressions.
+//   - Renewals cost about 10 s of computing time for a week. For a weekly job, sleep until shortly
+//     before its tick, and only then start the cluster.
+//   - The first process to contend leads. Call AwaitTerm before the next one starts.
+//   - Events at the same instant happen in any order. Call synctest.Wait after time.Sleep, before
+//     you check a result; otherwise the race detector reports the read.
+//   - t.Parallel belongs before synctest.Test.
+//
+// docs/testing.md explains Check and its limits. The package pgtest lets Check run SQL on a real
+// PostgreSQL.
 package simbatest

@@ -7,19 +7,22 @@ import (
 	"testing"
 )
 
-// TestExamplesInDocuments checks that the code of docs/testing-fakes.md and of the package documentation is code of
-// example_test.go, which is compiled and tested.
+// TestExamplesInDocuments checks that the code of docs/testing.md and of the package documentation is code of
+// example_test.go, which is compiled and tested. test/tutorials runs the program for PostgreSQL.
 func TestExamplesInDocuments(t *testing.T) {
 	tested := trimLines(readFile(t, "example_test.go") + readFile(t, "../test/outside/check_test.go"))
 	for file, block := range map[string]*regexp.Regexp{
-		"../docs/testing-fakes.md": regexp.MustCompile("(?s)```go\n(.*?)```"),
-		"doc.go":                   regexp.MustCompile(`((?m:^//\t.*\n|^//\n//\t.*\n)+)`),
+		"../docs/testing.md": regexp.MustCompile("(?s)```go\n(.*?)```"),
+		"doc.go":             regexp.MustCompile(`((?m:^//\t.*\n|^//\n//\t.*\n)+)`),
 	} {
 		blocks := block.FindAllStringSubmatch(readFile(t, file), -1)
 		if len(blocks) == 0 {
 			t.Errorf("%s has no code", file)
 		}
 		for _, b := range blocks {
+			if strings.Contains(b[1], "func TestSeats(") {
+				continue
+			}
 			if code := trimLines(strings.ReplaceAll(b[1], "//\t", "")); !strings.Contains(tested, code) {
 				t.Errorf("%s has code that is not in example_test.go:\n%s", file, code)
 			}

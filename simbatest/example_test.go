@@ -15,7 +15,7 @@ import (
 	"github.com/simba-go/simba/simbatest"
 )
 
-// These tests are the examples of docs/testing-fakes.md and of the package documentation; see TestExamplesInDocuments.
+// These tests are the examples of docs/testing.md and of the package documentation; see TestExamplesInDocuments.
 
 // mailer is a task. It sends a letter each minute, and continues after the last one that was sent.
 type mailer struct{ db *database }

@@ -25,7 +25,27 @@ of one kind.
 The clocks drift by --drift. As long as that is at most --bound and the store's clock
 does not jump, all invariants are checked, and a violation ends the experiment. Beyond
 that, two leaders at once are expected. The experiment counts how often and for how long
-that happens, and what becomes of the old leader's writes.`
+that happens, and what becomes of the old leader's writes. Such a row has a *.
+
+Each leader writes to two resources, of which only one checks fencing tokens. A write is
+stale if it arrives after one with a greater token. The columns are:
+  failover       the time from a crash to the next valid term: the median, the 99th
+                 percentile and the longest. It counts as 20 lease durations at most
+  no leader      the share of time without a valid term; that of a frozen process is
+                 valid until its deadline
+  needless/h     terms per hour that were lost although their process had been running
+                 and connected for a lease duration
+  pauses lost    the share of the leader's freezes that cost it the term
+  calls/s        the load on the store, from all clients together
+  overlaps       how often a second valid term began; only shown if that has happened
+  per fault      the overlaps divided by the faults
+  mean           the mean time with two leaders
+  stale refused  the stale writes that the fenced resource has refused, in the whole row
+  accepted       the stale writes that the resource without fencing has accepted
+
+--out saves the parameters, seed and version too, and never overwrites a different result.
+NAME.samples.csv has each sample with its seed. Bars in the figure show the 5th to 95th
+percentile. Each parameter except jump is also a flag that sets a constant.`
 
 const experimentExamples = `  simba-sim experiment lease
   simba-sim experiment lease --values 2s,4s,8s --seeds 500

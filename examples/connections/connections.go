@@ -1,5 +1,25 @@
-// Package connections has the code of docs/recipes/connections.md. It keeps one connection for each
-// feed of a changing list, and spreads them over the replicas.
+// Package connections keeps one connection for each feed of a changing list, and spreads them over
+// the replicas. Each replica calls shareFeeds. A change of the list applies within about 10 s, and
+// does not touch the other connections.
+//
+// Each feed has its own lease, and so its own checkpoint, fencing token and watchdog. Its task
+// connects again when the connection ends. simba jobs names a feed that fails, and CrashBackoff
+// slows one whose message kills the process.
+//
+// Before you copy it:
+//
+//   - All replicas need the same hash and number of partitions. hash/maphash differs in each
+//     process.
+//   - Name a feed by an id. A URL is not a valid name.
+//   - A handover closes a connection before the next owner opens it, if follow returns within about
+//     10 s. A frozen replica can still overlap with its successor.
+//   - Save each feed's position, in its checkpoint or your database. Each move leaves a gap, and so
+//     does an outage of the store that outlasts the lease.
+//   - Give each read a timeout. Only the owner of its partition runs a feed, so one that hangs does
+//     not move.
+//   - The records of a removed feed stay until you run simba jobs forget feed.NAME.
+//   - Each partition reads the list, about three times a second in total. Cache it in the process
+//     if that is too much.
 package connections
 
 import (

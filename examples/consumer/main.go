@@ -1,6 +1,16 @@
-// Consumer adds up the orders in a SQL table, with four partitions that are spread over the replicas.
-// Each order counts exactly once, whenever you kill or freeze them. Start the replicas in one folder,
-// with the same SIMBA_STORE. It is the program of docs/recipes/consumer.md.
+// Consumer adds up the orders in a SQL table, with four partitions that are spread over the
+// replicas. Each order counts exactly once, whenever you kill or freeze them. docs/groups.md has
+// the limits of this design. Start it in two terminals, in one folder:
+//
+//	export SIMBA_STORE="sqlite:$PWD/leases.db"
+//	go run ./examples/consumer
+//
+// After about two minutes of work, this prints 4000:
+//
+//	sqlite3 shop.db 'SELECT total FROM revenue'
+//
+// For a different database, change the Dialect of the guard. That database need not be Simba's
+// store.
 package main
 
 import (
@@ -77,6 +87,9 @@ func run(delay time.Duration) error {
 }
 
 // shareOrders calls next again and again for each partition of this process.
+//
+// Keep the timeout in consumeNext, the watchdog and CrashBackoff. They are for an order that is
+// slow, hangs, or kills its process. An order that always fails stops its partition.
 func shareOrders(client *simba.Client, delay time.Duration, next simba.PartitionFunc) (*simba.Group, error) {
 	return client.Share("orders", 4, func(ctx context.Context, part int, t *simba.Term) error {
 		for {
@@ -94,6 +107,9 @@ func shareOrders(client *simba.Client, delay time.Duration, next simba.Partition
 }
 
 // consumeNext reads the offset, handles the next order and moves the offset, in one transaction.
+//
+// Because it also reads the offset there, it continues at the right place even after a commit whose
+// outcome is unknown. guard.Do refuses a former owner that was frozen.
 func consumeNext(ctx context.Context, db *sql.DB, part int, t *simba.Term) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

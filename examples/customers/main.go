@@ -63,6 +63,14 @@ func printReport(ctx context.Context, customer string) error {
 }
 
 // scheduleReports keeps the schedules equal to the table, until ctx is done.
+//
+// A set needs no options. Those of ScheduleSetWith apply to all entries:
+//
+//   - LimitRuns lets five reports run on all replicas together, even if 300 customers choose the
+//     same time. Jitter would spread their starts.
+//   - Reliable repeats a report that has failed or died.
+//   - RunTimeout limits each attempt, so a report that hangs frees its place. A frequent report
+//     also needs RetryWithin.
 func scheduleReports(ctx context.Context, client *simba.Client, db *sql.DB, reload time.Duration, send sendFunc) error {
 	reports, err := client.ScheduleSetWith("reports", simba.LimitRuns("mail-server", 5),
 		simba.Reliable(), simba.RunTimeout(time.Hour))

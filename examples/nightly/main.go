@@ -1,5 +1,12 @@
 // Nightly sends each customer an invoice at three in the morning, from one of the replicas that use
-// the store in SIMBA_STORE. It is the program of docs/recipes/nightly-job.md.
+// the store in SIMBA_STORE. To try it, request a run from a second terminal with the same variable:
+//
+//	export SIMBA_STORE="sqlite:$PWD/leases.db"
+//	go run ./examples/nightly
+//	simba jobs run invoices --wait
+//
+// A second request on the same day sends nothing, because the keys are complete. If all replicas
+// are down at three, the first one that starts makes up for it, unless the job is new.
 package main
 
 import (
@@ -56,8 +63,16 @@ func scheduleInvoices(client *simba.Client, sendAll simba.TaskFunc) error {
 	return err
 }
 
-// invoiceEach returns a job that sends each customer one invoice for the date of its tick. A job
-// in an hour before midnight that summer time skips needs the whole tick in its key.
+// invoiceEach returns a job that sends each customer one invoice for the date of its tick. If one
+// invoice fails or times out, the others are sent, and the retry skips those. If send may panic or
+// ignore its context, use sendOnce of examples/patterns.
+//
+// A crash between an invoice and its record sends it again, so pass the key to the mail service as
+// an idempotency key.
+//
+// The date is that of the schedule's zone. In UTC, two nights can have the same date when summer
+// time starts, and the second would send nothing. Put the whole tick into the key if the job runs
+// more than once a day, or in an hour before midnight that summer time skips.
 func invoiceEach(client *simba.Client, send sendFunc) simba.TaskFunc {
 	return func(ctx context.Context, _ *simba.Term) error {
 		zone, err := time.LoadLocation("Europe/Berlin")

@@ -1,6 +1,10 @@
-// Service relays an outbox on one of the replicas that use the store in SIMBA_STORE, while the others
-// stand by. All replicas serve requests, even while that store is down. It is the program of
-// docs/recipes/one-instance.md and docs/recipes/kubernetes.md.
+// Service relays an outbox on one of the replicas that use the store in SIMBA_STORE, while the
+// others stand by. All replicas serve requests, even while that store is down. It is the program of
+// docs/elections.md, and examples/deploy/shop.yaml runs it in Kubernetes.
+//
+// It adds CrashBackoff, in case a message kills its process, and WithAwaitStore, in case the store
+// is down at the start. Run it in two terminals: only the first prints "active with token". Press
+// Ctrl-C there, and the second continues with a greater token.
 package main
 
 import (
@@ -94,6 +98,9 @@ func routesWhileConnecting() *http.ServeMux {
 }
 
 // relay runs while this process leads.
+//
+// Keep the watchdog, or the client renews the lease while a round hangs.
+// A message that always fails or hangs stops the relay on each replica in turn.
 func relay(ctx context.Context, t *simba.Term) error {
 	fmt.Println("active with token", t.Token())
 	defer fmt.Println("no longer active")

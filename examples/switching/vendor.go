@@ -8,7 +8,8 @@ import (
 	"github.com/simba-go/simba"
 )
 
-// shop has the request handler of docs/semaphores.md.
+// shop has a request handler with a permit. It waits for at most 2 s, and answers 503 during an
+// outage of the store. Unordered is optional: it keeps more permits in use under load.
 type shop struct {
 	client    *simba.Client
 	askVendor func(ctx context.Context, w http.ResponseWriter) error

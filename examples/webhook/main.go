@@ -1,5 +1,13 @@
 // Webhook handles each event once, whichever replica it reaches, and gives a repeated request the
-// first answer. It is the program of docs/recipes/webhooks.md.
+// first answer. Read "Each webhook once" in docs/once.md before you copy it. To try it, send the
+// same event to two replicas:
+//
+//	export SIMBA_STORE="sqlite:$PWD/leases.db"
+//	go build ./examples/webhook
+//	./webhook -http 127.0.0.1:8081 &
+//	./webhook -http 127.0.0.1:8082 &
+//	curl -X POST -H 'Idempotency-Key: evt_1' 127.0.0.1:8081
+//	curl -X POST -H 'Idempotency-Key: evt_1' 127.0.0.1:8082
 package main
 
 import (
@@ -71,6 +79,20 @@ func book(_ context.Context, event string) (answer, error) {
 	return answer{http.StatusOK, "receipt " + rand.Text()[:8]}, nil
 }
 
+// handler books an event once, and gives each copy the first answer, even a refusal such as 402.
+//
+//   - A copy that arrives while the first still runs waits for the result. After 5 s, it gets 409,
+//     and the sender tries again later.
+//   - If the sender hangs up, or the work takes over 5 s, the work continues for up to 15 s more,
+//     because of Drain.
+//   - A key that returns with a different body gets 422. If your provider changes a field between
+//     copies, leave that field out of the digest.
+//   - Only the first request gets an answer of more than 667 bytes, or a refusal of more than 663.
+//     Copies get 208.
+//   - If the work fails, nothing is recorded, and the next copy runs it again.
+//   - If the work ignores its context and hangs, its copies get 409, and other events continue. A
+//     watchdog would free the key.
+//   - While the store is down, nothing runs, and the sender gets 503.
 func handler(client *simba.Client, book bookFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		event := r.Header.Get("Idempotency-Key")

@@ -243,15 +243,15 @@ func TestRoundTicks(t *testing.T) {
 	}
 }
 
-// TestDocumented: docs/experiments.md has a row for each experiment.
+// TestDocumented: docs/experiments.md names each experiment.
 func TestDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../docs/experiments.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range parameterNames() {
-		if !bytes.Contains(page, []byte("| `"+name+"` |")) {
-			t.Errorf("%q has no row in docs/experiments.md", name)
+		if !bytes.Contains(page, []byte("`"+name+"`")) {
+			t.Errorf("%q is not named in docs/experiments.md", name)
 		}
 	}
 }

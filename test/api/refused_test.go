@@ -109,7 +109,7 @@ func (c *refusedClient) calls(ctx context.Context) map[string]func() error {
 }
 
 func TestCallsWaitForARestartUnlessTheManualNamesThem(t *testing.T) {
-	page, err := os.ReadFile("../../docs/outage.md")
+	page, err := os.ReadFile("../../docs/how-it-works.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,11 @@ func (r row) requireCopy(t *testing.T) {
 	t.Helper()
 	indentation := regexp.MustCompile(`(?m)^\t+`)
 	copies := indentation.ReplaceAllString(read(t, "printed_test.go")+read(t, "printed_loops_test.go"), "")
-	if code := r.snippet(t).code; !strings.Contains(copies, indentation.ReplaceAllString(code, "")) {
+	code := r.snippet(t).code
+	if isGoExample(r.page) {
+		_, code, _ = strings.Cut(code, "\n") // the copy may take a fake as its parameter
+	}
+	if !strings.Contains(copies, indentation.ReplaceAllString(code, "")) {
 		t.Fatalf("copy the printed code to printed_test.go or printed_loops_test.go:\n%s", code)
 	}
 }

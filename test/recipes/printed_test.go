@@ -43,6 +43,22 @@ func scheduleOfTheReference(client *simba.Client, writeReport func(context.Conte
 	return schedule, err
 }
 
+func scheduleOfThePlainSet(client *simba.Client, sendReport simba.TaskFunc) error {
+	reports, err := client.ScheduleSet("reports")
+	if err != nil {
+		return err
+	}
+	err = reports.Update([]simba.ScheduleEntry{
+		{Name: "acme", When: simba.Cron("0 3 * * *", "Europe/Berlin"), Func: sendReport},
+	})
+	return err
+}
+
+func scheduleOfThePlainTicker(client *simba.Client, cleanUp simba.TaskFunc) (err error) {
+	_, err = client.Schedule("cleanup", simba.Rate(24*time.Hour), cleanUp)
+	return err
+}
+
 func scheduleReports(ctx context.Context, client *simba.Client, db []string, reload time.Duration, send sendFunc) error {
 	reports, err := client.ScheduleSetWith("reports", simba.LimitRuns("mail-server", 5),
 		simba.Reliable(), simba.RunTimeout(time.Hour))

@@ -21,6 +21,7 @@ type snippet struct {
 var (
 	markdownBlock = regexp.MustCompile("(?s)```(\\w+)\n(.*?)```")
 	commentBlock  = regexp.MustCompile(`(?m)(?:^//\t.*\n)+`)
+	goFunction    = regexp.MustCompile(`(?m)((?:^//.*\n)*)(^func .*\{\n(?s:.*?)^\}\n)`)
 	helpExamples  = regexp.MustCompile("Examples = `([^`]*)`")
 
 	scheduleCall  = regexp.MustCompile(`\.Schedule(Set|SetWith)?\(`)
@@ -46,7 +47,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// snippetsOf returns the code in a page of the manual, in doc.go, or in a help's examples.
+// snippetsOf returns the code in a page of the manual, in doc.go, in a help's examples, or in a file
+// of an example.
 func snippetsOf(t *testing.T, page string) (all []snippet) {
 	t.Helper()
 	text := read(t, root+page)
@@ -56,6 +58,12 @@ func snippetsOf(t *testing.T, page string) (all []snippet) {
 			for _, at := range commentBlock.FindAllStringIndex(section, -1) {
 				all = append(all, goSnippet(strings.ReplaceAll(section[at[0]:at[1]], "//\t", ""), section[:at[0]]))
 			}
+		}
+	case strings.HasPrefix(page, "examples/deploy/"):
+		return commandSnippets(text, text)
+	case isGoExample(page):
+		for _, function := range goFunction.FindAllStringSubmatch(text, -1) {
+			all = append(all, goSnippet(function[2], function[1]))
 		}
 	case strings.HasSuffix(page, ".go"):
 		for section := range strings.SplitSeq(helpExamples.FindStringSubmatch(text)[1], "  # ") {
@@ -75,6 +83,11 @@ func snippetsOf(t *testing.T, page string) (all []snippet) {
 		}
 	}
 	return all
+}
+
+// isGoExample reports whether page is Go code whose functions readers copy.
+func isGoExample(page string) bool {
+	return strings.HasSuffix(page, ".go") && (strings.HasPrefix(page, "examples/") || strings.HasPrefix(page, "adapters/"))
 }
 
 // goSnippet returns a block of code. Of a whole program, it returns only the call of Schedule.

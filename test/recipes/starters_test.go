@@ -50,6 +50,14 @@ func reference(_ context.Context, client *simba.Client, work workFunc) error {
 	return err
 }
 
+func plainSet(_ context.Context, client *simba.Client, work workFunc) error {
+	return scheduleOfThePlainSet(client, work.task)
+}
+
+func plainTicker(_ context.Context, client *simba.Client, work workFunc) error {
+	return scheduleOfThePlainTicker(client, work.task)
+}
+
 func reportOfEachCustomer(ctx context.Context, client *simba.Client, work workFunc) error {
 	go scheduleReports(ctx, client, customers, time.Minute, work.forItem) // after an error, no run begins
 	return nil

@@ -1,8 +1,8 @@
 //go:build unix
 
-// Package recipes_test runs each scheduled job that the manual or the help prints, on three
-// replicas, with a fault during a run. The work of that tick must be finished, and no two runs of
-// it may overlap. A deployment must not repeat it either, and the job must continue afterwards.
+// Package recipes_test runs each scheduled job that the manual, its examples or the help print, on
+// three replicas, with a fault during a run. The work of that tick must be finished, and no two runs
+// of it may overlap. A deployment must not repeat it either, and the job must continue afterwards.
 //
 // A newly printed job needs a row in the table below, and a loop over items one in loops_test.go.
 package recipes_test
@@ -28,13 +28,13 @@ type row struct {
 }
 
 const (
-	nightlyPage   = "docs/recipes/nightly-job.md"
-	switchingPage = "docs/recipes/switching.md"
-	crontabPage   = "docs/recipes/crontab.md"
-	podsPage      = "docs/recipes/kubernetes.md"
-	patternsPage  = "docs/schedule-patterns.md"
-	rootHelp      = "cmd/internal/command/root.go"
-	scheduleHelp  = "cmd/internal/command/schedule.go"
+	schedulesPage    = "docs/schedules.md"
+	crontabPage      = "docs/cron.md"
+	nightlyExample   = "examples/nightly/main.go"
+	switchingExample = "examples/switching/switching.go"
+	patternsExample  = "examples/patterns/patterns.go"
+	rootHelp         = "cmd/internal/command/root.go"
+	scheduleHelp     = "cmd/internal/command/schedule.go"
 )
 
 // A plain line of a crontab runs on during a restart of simba and during an outage.
@@ -49,25 +49,29 @@ var table = []row{
 	{page: "README.md", part: `"invoices"`, start: readme, loses: withoutRetries},
 	{page: "doc.go", part: `"report"`, start: tour, loses: withoutRetries},
 	{page: "docs/getting-started.md", part: `"report"`, start: tutorial},
-	{page: "docs/schedules.md", part: `"report"`, start: reference, loses: withoutRetries},
-	{page: nightlyPage, part: `"invoices"`, start: invoices},
-	{page: nightlyPage, part: "invoiceEach", start: invoicesWithKeys},
-	{page: "docs/recipes/customers.md", part: `"reports"`, start: reportOfEachCustomer},
-	{page: switchingPage, part: "cleanUpWithSimba", start: formerTicker},
-	{page: switchingPage, part: "refreshAll", start: formerTickerWithPool},
-	{page: switchingPage, part: "reportWithSimba", start: formerRobfig, due: 210 * time.Minute},
-	{page: switchingPage, part: "remindWithSimba", start: reminders},
-	{page: patternsPage, part: "scheduleInWindow", start: inWindow, due: 7 * time.Hour},
+	{page: schedulesPage, part: `Schedule("report"`, start: reference, loses: withoutRetries},
+	{page: schedulesPage, part: `"invoices"`, start: invoices},
+	{page: schedulesPage, part: `"reports"`, start: plainSet, loses: withoutRetries},
+	{page: "docs/switching.md", part: `"cleanup"`, start: plainTicker, loses: withoutRetries},
 
-	{page: nightlyPage, part: "schedule invoices"},
-	{page: nightlyPage, part: "invoices.sh", daily: true},
+	{page: nightlyExample, part: "func scheduleInvoices", start: invoices},
+	{page: nightlyExample, part: "func invoiceEach", start: invoicesWithKeys},
+	{page: "examples/customers/main.go", part: "func scheduleReports", start: reportOfEachCustomer},
+	{page: switchingExample, part: "func cleanUpWithSimba", start: formerTicker},
+	{page: switchingExample, part: "func refreshAll", start: formerTickerWithPool},
+	{page: switchingExample, part: "func remindWithSimba", start: reminders},
+	{page: "adapters/switching_test.go", part: "func reportWithSimba", start: formerRobfig, due: 210 * time.Minute},
+	{page: patternsExample, part: "func scheduleInWindow", start: inWindow, due: 7 * time.Hour},
+
+	{page: schedulesPage, part: "schedule invoices"},
+	{page: schedulesPage, part: "invoices.sh", daily: true},
 	{page: rootHelp, part: "schedule report", daily: true, loses: withoutRetries},
 	{page: scheduleHelp, part: "schedule report"},
 	{page: scheduleHelp, part: "schedule mailbox", loses: faults},
 	{page: scheduleHelp, part: "schedule metrics", loses: faults},
 
 	{page: "cmd/internal/command/once.go", part: "once backup"},
-	{page: podsPage, part: "once backup"},
+	{page: "examples/deploy/backup.yaml", part: "once backup"},
 	{page: "docs/deployment.md", part: "once backup"},
 	{page: "docs/deployment.md", part: "lock sync", loses: faults},
 
@@ -78,12 +82,12 @@ var table = []row{
 	{page: "README.md", part: "simba cron", line: &plainLine, loses: plainLineLoses},
 	{page: rootHelp, part: "simba cron", line: &plainLine, loses: plainLineLoses},
 	{page: crontabPage, part: "--failover /etc/shop/crontab", line: &safeLine},
-	{page: crontabPage, part: "--leave-runs", line: &safeLine},
-	{page: podsPage, part: "simba cron", line: &safeLine},
+	{page: "examples/deploy/shop-cron.service", part: "--leave-runs", line: &safeLine},
+	{page: "examples/deploy/shop-cron.yaml", part: "simba cron", line: &safeLine},
 }
 
-// withoutTicks lists the recipes that schedule nothing. The tests of their examples have faults.
-var withoutTicks = []string{"connections.md", "consumer.md", "one-instance.md", "webhooks.md"}
+// recipePages has the pages and files whose jobs readers copy, even if they have no row yet.
+var recipePages = []string{"docs/once.md", "docs/elections.md", "docs/groups.md", "docs/locks.md", "examples/deploy/*.yaml", "examples/deploy/*.service"}
 
 func (r row) String() string { return filepath.Base(r.page) + ":" + r.part }
 
@@ -102,13 +106,14 @@ func TestEachPrintedJobHasARow(t *testing.T) {
 	for _, r := range table {
 		pages[r.page] = true
 	}
-	recipes, _ := filepath.Glob(root + "docs/recipes/*.md")
-	for _, path := range recipes {
-		page := strings.TrimPrefix(path, root)
-		if !pages[page] && !slices.Contains(withoutTicks, filepath.Base(page)) {
-			t.Errorf("the recipe %s has no row", page)
+	for _, pattern := range recipePages {
+		paths, _ := filepath.Glob(root + pattern)
+		if len(paths) == 0 {
+			t.Errorf("no file matches %s", pattern)
 		}
-		pages[page] = true
+		for _, path := range paths {
+			pages[strings.TrimPrefix(path, root)] = true
+		}
 	}
 	for page := range pages {
 		for _, s := range snippetsOf(t, page) {
