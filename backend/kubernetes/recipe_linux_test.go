@@ -22,17 +22,17 @@ func TestPodsOfTheRecipe(t *testing.T) {
 	namespace := fmt.Sprint("restricted-", namespaces.Add(1))
 	s.create(t, "/api/v1/namespaces", "metadata: {name: "+namespace+", labels: {pod-security.kubernetes.io/enforce: restricted}}")
 	s.create(t, "/api/v1/namespaces/"+namespace+"/serviceaccounts", "metadata: {name: default}")
-	page, err := os.ReadFile("../../docs/recipes/kubernetes.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	manifests := regexp.MustCompile("(?s)```yaml\n(apiVersion: (\\S+)\nkind: (\\w+).*?)```").FindAllStringSubmatch(string(page), -1)
-	if len(manifests) != 3 {
-		t.Fatalf("the recipe has %d manifests, want 3", len(manifests))
-	}
 	image := buildImage(t)
-	for _, m := range manifests {
-		t.Run(m[3], func(t *testing.T) {
+	for _, file := range []string{"shop.yaml", "shop-cron.yaml", "backup.yaml"} {
+		t.Run(file, func(t *testing.T) {
+			text, err := os.ReadFile("../../examples/deploy/" + file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			m := regexp.MustCompile(`(?s)(apiVersion: (\S+)\nkind: (\w+).*)`).FindStringSubmatch(string(text))
+			if m == nil {
+				t.Fatal("the file has no manifest")
+			}
 			path := "/apis/" + m[2] + "/namespaces/" + namespace + "/" + strings.ToLower(m[3]) + "s"
 			spec := decode[workload](t, s.create(t, path+"?dryRun=All&fieldValidation=Strict", m[1])).podSpec()
 			s.create(t, "/api/v1/namespaces/"+namespace+"/pods?dryRun=All", "metadata: {name: pod}\nspec: "+string(spec))

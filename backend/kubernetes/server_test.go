@@ -88,15 +88,14 @@ func (s realServer) newNamespace(tb testing.TB) kubernetes.Options {
 	s.create(tb, "/api/v1/namespaces", "apiVersion: v1\nkind: Namespace\nmetadata: {name: "+namespace+"}")
 	accounts := "/api/v1/namespaces/" + namespace + "/serviceaccounts"
 	s.create(tb, accounts, "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: default}")
-	manual, err := os.ReadFile("../../docs/backends/kubernetes.md")
+	manifest, err := os.ReadFile("../../examples/deploy/kubernetes-role.yaml")
 	if err != nil {
 		tb.Fatal(err)
 	}
-	_, manifest, _ := strings.Cut(string(manual), "```yaml\n")
-	manifest, _, _ = strings.Cut(manifest, "```")
-	role, binding, ok := strings.Cut(strings.ReplaceAll(manifest, "billing", namespace), "---\n")
+	_, objects, _ := strings.Cut(string(manifest), "\napiVersion:") // after the comment
+	role, binding, ok := strings.Cut(strings.ReplaceAll("apiVersion:"+objects, "billing", namespace), "---\n")
 	if !ok {
-		tb.Fatalf("the manual has no role and no binding, but %q", manifest)
+		tb.Fatalf("the manifest has no role and no binding, but %q", manifest)
 	}
 	s.create(tb, "/apis/rbac.authorization.k8s.io/v1/namespaces/"+namespace+"/roles", role)
 	s.create(tb, "/apis/rbac.authorization.k8s.io/v1/namespaces/"+namespace+"/rolebindings", binding)

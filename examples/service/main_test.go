@@ -75,9 +75,9 @@ func TestStandbyIsReadyAndTakesOver(t *testing.T) {
 	}
 }
 
-// printedReadinessProbe returns the path that the recipe for Kubernetes probes in this program.
+// printedReadinessProbe returns the path that the manifest for Kubernetes probes in this program.
 func printedReadinessProbe(t *testing.T) string {
-	page, err := os.ReadFile("../../docs/recipes/kubernetes.md")
+	page, err := os.ReadFile("../deploy/shop.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestServesBeforeItsStoreIsUp(t *testing.T) {
 	server := strings.TrimSpace(p.SkipTo("serving at "))
 	statuses := map[string]int{"/": 200, "/livez": 200, "/readyz": 503}
 	if path := printedReadinessProbe(t); statuses[path] != 200 {
-		t.Errorf("with the recipe's probe of %s, an outage of the store takes all pods out of their Service", path)
+		t.Errorf("with the manifest's probe of %s, an outage of the store takes all pods out of their Service", path)
 	}
 	for path, want := range statuses {
 		answer, err := http.Get(server + path)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	durabilityPage   = "../../docs/durability.md"
+	durabilityPage   = "../../docs/stores.md"
 	durabilityHeader = "| Event | Store | The latest [job records](how-it-works.md#job-records) | Grants | A tick during the outage |"
 )
 

@@ -11,14 +11,11 @@ import (
 	"time"
 )
 
-// manualBlock returns a code block of docs/deployment.md. Its store and its /usr/local/bin are in the
-// test's folder, which gets simba and the given programs.
-func (w *testEnv) manualBlock(language, script string, programs ...string) string {
+// localize moves the store and the /usr/local/bin of a crontab or unit into the test's folder, which
+// gets simba and the given programs.
+func (w *testEnv) localize(block, script string, programs ...string) string {
 	w.t.Helper()
-	page, err := os.ReadFile("../../../docs/deployment.md")
-	if err == nil {
-		err = os.Symlink(binary, w.path("simba"))
-	}
+	err := os.Symlink(binary, w.path("simba"))
 	for _, name := range programs {
 		if err == nil { // a process that is being forked would keep the file busy, if this one wrote it
 			err = exec.Command("sh", "-c", `printf '#!/bin/sh\n%s\n' "$1" >"$0"; chmod +x "$0"`, w.path(name), script).Run()
@@ -27,8 +24,6 @@ func (w *testEnv) manualBlock(language, script string, programs ...string) strin
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	_, block, _ := strings.Cut(string(page), "```"+language+"\n")
-	block, _, _ = strings.Cut(block, "```")
 	block = regexp.MustCompile(`SIMBA_STORE=\S+`).ReplaceAllLiteralString(block, "SIMBA_STORE=sqlite:"+w.path("leases.db"))
 	return strings.ReplaceAll(block, "/usr/local/bin", w.home)
 }
@@ -38,7 +33,8 @@ func TestCrontabOfTheManual(t *testing.T) {
 	w := newTestEnv(t)
 	w.env = []string{"PATH=/usr/bin:/bin", "HOME=" + w.home} // as cron sets it
 	var commands []string
-	for line := range strings.Lines(w.manualBlock("crontab", `basename "$0"`, "backup", "sync-all")) {
+	crontab := recipePart(t, deploymentPage, "(?s)```crontab\n(.*?)```")
+	for line := range strings.Lines(w.localize(crontab, `basename "$0"`, "backup", "sync-all")) {
 		if fields := strings.Fields(line); len(fields) == 1 {
 			w.env = append(w.env, fields[0])
 		} else if !strings.HasPrefix(line, "#") {
@@ -64,7 +60,7 @@ func TestCrontabOfTheManual(t *testing.T) {
 func TestUnitOfTheManual(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	text := w.manualBlock("ini", exitsOnTerm, "mailer")
+	text := w.localize(recipePart(t, serviceUnit, "(?s)(.*)"), exitsOnTerm, "mailer")
 	unit, section := map[string]string{}, ""
 	for line := range strings.Lines(text) {
 		if key, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {

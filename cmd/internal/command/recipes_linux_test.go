@@ -12,10 +12,23 @@ import (
 	"time"
 )
 
-// recipePart returns the first group of a pattern in a page of docs/recipes.
+// The files with the commands that users copy, relative to the top folder.
+const (
+	schedulesPage  = "docs/schedules.md"
+	electionsPage  = "docs/elections.md"
+	crontabPage    = "docs/cron.md"
+	deploymentPage = "docs/deployment.md"
+	serviceUnit    = "examples/deploy/mailer@.service"
+	crontabUnit    = "examples/deploy/shop-cron.service"
+	crontabPods    = "examples/deploy/shop-cron.yaml"
+	cronJob        = "examples/deploy/backup.yaml"
+	ciSteps        = "examples/deploy/ci-lock.sh"
+)
+
+// recipePart returns the first group of a pattern in one of those files.
 func recipePart(t *testing.T, page, pattern string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/recipes/" + page)
+	text, err := os.ReadFile("../../../" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,10 +46,10 @@ func (w *testEnv) startRecipe(line string) *process {
 	return w.startCommand(exec.Command("/bin/sh", "-c", line, binary))
 }
 
-// containerCommand returns the command of a container in the recipe for Kubernetes, as a shell line.
-func containerCommand(t *testing.T, subcommand string) string {
+// containerCommand returns the command of a container in a manifest, as a shell line.
+func containerCommand(t *testing.T, manifest string) string {
 	t.Helper()
-	list := recipePart(t, "kubernetes.md", `command: \[(simba, `+subcommand+`, .*)\]`)
+	list := recipePart(t, manifest, `command: \[(simba, .*)\]`)
 	return strings.ReplaceAll(list, ", ", " ")
 }
 
@@ -44,7 +57,7 @@ func TestRecipeOfANightlyJob(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.writeFile("invoices.sh", "#!/bin/sh\necho attempt $SIMBA_ATTEMPT\n")
-	p := w.startRecipe(recipePart(t, "nightly-job.md", "(?s)\n(simba schedule .*?)\n```"))
+	p := w.startRecipe(recipePart(t, schedulesPage, "(?s)\n(simba schedule invoices .*?)\n```"))
 	w.requestRun("invoices")
 	p.expectLine("attempt 1")
 }
@@ -53,7 +66,7 @@ func TestRecipeOfOneInstance(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.writeFile("relay.sh", "#!/bin/sh\necho active\nexec sleep 1000\n")
-	line := recipePart(t, "one-instance.md", "\n(simba run .*)\n")
+	line := recipePart(t, electionsPage, "\n(simba run .*)\n")
 	active := w.startRecipe(line)
 	active.expectLine("active")
 	standby := w.startRecipe(line)
@@ -64,15 +77,15 @@ func TestRecipeOfOneInstance(t *testing.T) {
 func TestRecipesOfACrontab(t *testing.T) {
 	t.Parallel()
 	for name, line := range map[string]string{
-		"shell":      recipePart(t, "crontab.md", "\n(simba cron --name .*?) +#") + " --http 0",
-		"systemd":    recipePart(t, "crontab.md", "ExecStart=/usr/local/bin/(.*)") + " --http 0",
-		"Kubernetes": strings.Replace(containerCommand(t, "cron"), "0.0.0.0:8080", "0", 1),
+		"shell":      recipePart(t, crontabPage, "\n(simba cron --name .*?) +#") + " --http 0",
+		"systemd":    recipePart(t, crontabUnit, "ExecStart=/usr/local/bin/(.*)") + " --http 0",
+		"Kubernetes": strings.Replace(containerCommand(t, crontabPods), "0.0.0.0:8080", "0", 1),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
 			w.stubSendmail()
-			w.writeFile("crontab", strings.Replace(recipePart(t, "crontab.md", "(?s)```crontab\n(.*?)```"),
+			w.writeFile("crontab", strings.Replace(recipePart(t, crontabPage, "(?s)```crontab\n(.*?)```"),
 				"30 2 * * *", "@never", 1)) // the backup must not run here, at any time of day
 			p := w.startRecipe(strings.Replace(line, "/etc/shop/", "", 1) + " --log-level info")
 			page := p.pageURL(w)
@@ -100,7 +113,7 @@ func TestRecipeOfACronJob(t *testing.T) {
 	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"))
 	var keys [2]string
 	for i := range keys {
-		p := w.startRecipe(containerCommand(t, "once"))
+		p := w.startRecipe(containerCommand(t, cronJob))
 		keys[i] = p.readRest()
 		p.expectExit(0)
 	}
@@ -110,22 +123,22 @@ func TestRecipeOfACronJob(t *testing.T) {
 }
 
 func TestTheUnitOfACrontabAwaitsMountsAndSurvivesAJob(t *testing.T) {
-	wantParts(t, "After", recipePart(t, "crontab.md", "\nAfter=(.*)"), "remote-fs.target", "nss-user-lookup.target")
-	wantParts(t, "ExecStart", recipePart(t, "crontab.md", "\nExecStart=(.*)"), "--leave-runs")
-	expectEqual(t, "KillMode", recipePart(t, "crontab.md", "\nKillMode=(.*)"), "process")
-	expectEqual(t, "OOMPolicy", recipePart(t, "crontab.md", "\nOOMPolicy=(.*)"), "continue")
+	wantParts(t, "After", recipePart(t, crontabUnit, "\nAfter=(.*)"), "remote-fs.target", "nss-user-lookup.target")
+	wantParts(t, "ExecStart", recipePart(t, crontabUnit, "\nExecStart=(.*)"), "--leave-runs")
+	expectEqual(t, "KillMode", recipePart(t, crontabUnit, "\nKillMode=(.*)"), "process")
+	expectEqual(t, "OOMPolicy", recipePart(t, crontabUnit, "\nOOMPolicy=(.*)"), "continue")
 }
 
 func TestTheUnitOfACrontabShowsFailures(t *testing.T) {
-	expectEqual(t, "Type", recipePart(t, "crontab.md", "\nType=(.*)"), "notify")
-	expectEqual(t, "final exit codes", recipePart(t, "crontab.md", "\nRestartPreventExitStatus=(.*)"), "64 65")
+	expectEqual(t, "Type", recipePart(t, crontabUnit, "\nType=(.*)"), "notify")
+	expectEqual(t, "final exit codes", recipePart(t, crontabUnit, "\nRestartPreventExitStatus=(.*)"), "64 65")
 }
 
 func TestRecipesGiveTimesAndJobsOneZone(t *testing.T) {
 	for _, c := range []struct{ page, times, jobs string }{
-		{"crontab.md", `\nCRON_TZ=(\S+)`, `\nTZ=(\S+)`},
-		{"kubernetes.md", `timeZone: (\S+)`, `name: TZ, value: ([\w/]+)`},
-		{"nightly-job.md", `simba schedule .*--tz (\S+)`, `export TZ=(\S+)`},
+		{crontabPage, `\nCRON_TZ=(\S+)`, `\nTZ=(\S+)`},
+		{cronJob, `timeZone: (\S+)`, `name: TZ, value: ([\w/]+)`},
+		{schedulesPage, `simba schedule .*--tz (\S+)`, `export TZ=(\S+)`},
 	} {
 		expectEqual(t, "the zone in "+c.page, recipePart(t, c.page, c.jobs), recipePart(t, c.page, c.times))
 	}
@@ -135,13 +148,13 @@ func TestARebootFailsTheRunsOfTheUnit(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.writeFile("crontab", "# simba: name=backup\n@never echo begun; sleep 30\n")
-	p := w.startRecipe(recipePart(t, "crontab.md", "ExecStart=/usr/local/bin/(.*)/etc/shop/crontab") + "crontab")
+	p := w.startRecipe(recipePart(t, crontabUnit, "ExecStart=/usr/local/bin/(.*)/etc/shop/crontab") + "crontab")
 	w.requestRun("shop.backup")
 	w.waitForLog(p, "text=begun")
 
 	w.writeScripts(map[string]string{"systemctl": "echo stopping"})
 	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"), fmt.Sprint("MAINPID=", p.cmd.Process.Pid))
-	w.startCommand(exec.Command("sh", "-c", recipePart(t, "crontab.md", `ExecStop=\+(.*)`))).expectExit(0)
+	w.startCommand(exec.Command("sh", "-c", recipePart(t, crontabUnit, `ExecStop=\+(.*)`))).expectExit(0)
 	p.signal(syscall.SIGTERM)
 	p.expectExit(143)
 	code, out, _ := w.run("jobs")
@@ -150,10 +163,10 @@ func TestARebootFailsTheRunsOfTheUnit(t *testing.T) {
 
 func TestSupervisorsOfTheRecipesOutlastTheDrain(t *testing.T) {
 	for _, c := range []struct{ page, supervisor, limit, unit string }{
-		{"nightly-job.md", "nightly-job.md", `TimeoutStopSec=(\d+)`, "s"},
-		{"nightly-job.md", "../deployment.md", `TimeoutStopSec=(\d+)\n`, "s"},
-		{"crontab.md", "crontab.md", `TimeoutStopSec=(\d+)min`, "m"},
-		{"kubernetes.md", "kubernetes.md", `GracePeriodSeconds: (\d+) # --drain`, "s"},
+		{schedulesPage, schedulesPage, `TimeoutStopSec=(\d+)`, "s"},
+		{schedulesPage, serviceUnit, `TimeoutStopSec=(\d+)\n`, "s"},
+		{crontabUnit, crontabUnit, `TimeoutStopSec=(\d+)min`, "m"},
+		{crontabPods, crontabPods, `GracePeriodSeconds: (\d+) # --drain`, "s"},
 	} {
 		drain := must(time.ParseDuration(recipePart(t, c.page, `--drain[ =](\d+\w)`)))
 		limit := must(time.ParseDuration(recipePart(t, c.supervisor, c.limit) + c.unit))
@@ -168,7 +181,7 @@ func TestRecipeOfALockOverSeveralSteps(t *testing.T) {
 	w := newTestEnv(t)
 	w.writeScripts(map[string]string{"simba": "exec " + binary + ` "$@"`, "deploy.sh": "true"})
 	w.env = append(w.env, "PATH="+w.home+":"+os.Getenv("PATH"))
-	steps := strings.Split(recipePart(t, "../deployment.md", "(?s)(# First step.*?)```"), "\n\n")
+	steps := strings.Split(recipePart(t, ciSteps, "(?s)(# First step.*)"), "\n\n")
 	run := func(step, want int) {
 		t.Helper()
 		p := w.startCommand(exec.Command("sh", "-ec", steps[step]))

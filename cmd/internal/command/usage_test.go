@@ -240,7 +240,7 @@ func TestErrorsShowNoPassword(t *testing.T) {
 
 func TestReferenceHasEachCommandAndFlag(t *testing.T) {
 	var pages string
-	for _, page := range []string{"cli.md", "cli-run.md", "cli-operators.md", "cron.md"} {
+	for _, page := range []string{"cli.md", "cron.md", "runbook.md", "stores.md", "upgrading.md", "backends/postgres.md"} {
 		text, err := os.ReadFile(filepath.Join("../../../docs", page))
 		if err != nil {
 			t.Fatal(err)
