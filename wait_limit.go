@@ -14,8 +14,8 @@ import (
 var (
 	// ErrBusy: other callers have had the lock or the permits for the whole wait.
 	ErrBusy = errors.New("simba: it was busy until the limit of the wait")
-	// ErrUnavailable: the store has failed, was too slow, or withholds leases after a restart. Such
-	// errors of a [Limiter] match it too.
+	// ErrUnavailable: the store has failed, withholds leases after a restart, or has left a call
+	// without an answer for half of the limit. Such errors of a [Limiter] match it too.
 	ErrUnavailable = errors.New("simba: the store was unavailable at the limit of the wait")
 )
 
