@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestMissingFencingIsFound makes the edit that docs/testing-fakes.md suggests, and then runs the command
+// TestMissingFencingIsFound makes the edit that docs/testing.md suggests, and then runs the command
 // that the failure prints.
 func TestMissingFencingIsFound(t *testing.T) {
 	folder := t.TempDir()
