@@ -21,7 +21,7 @@ import (
 type Option func(*meter)
 
 // WithMeterProvider sets the provider, by default that of otel.GetMeterProvider. It must allow as many series per metric as
-// there are elections; see the cardinality limit of the OpenTelemetry SDK.
+// there are elections; see WithCardinalityLimit of the OpenTelemetry SDK, whose default is 2,000.
 func WithMeterProvider(p metric.MeterProvider) Option { return func(m *meter) { m.provider = p } }
 
 // LockPrefixes sets how locks are named in metrics: a lock whose name begins with one of the prefixes counts under the

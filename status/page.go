@@ -33,6 +33,10 @@ type page struct {
 //
 // Its tables have up to 100 rows. Like the log, stored records and the JSON of snapshots, it hides
 // the URLs, passwords and tokens that it recognises in an error. Go values keep the original error.
+//
+// The page shows names, labels, errors and the beginning of a failed key, so keep it off the port
+// that users reach. The JSON document has the fields leaders and client, which is
+// [simba.Client.Snapshot].
 func Page(c *simba.Client) http.Handler {
 	p := &page{client: c, history: newHistory(c), holders: holders{client: c}, jobs: newJobFacts(c)}
 	_ = c.Subscribe(p.history.record) // fails only if the client is closed, and the page says that

@@ -1,7 +1,7 @@
 // Package etcd stores leases in etcd.
 //
 // A session is a key that is attached to an etcd lease, and a lease is valid if and only if the key of its session exists. See
-// docs/backends/etcd.md for the keys, the guarantees and their limits, and the errors.
+// docs/backends/etcd.md for the guarantees and their limits, and the errors.
 //
 // While the cluster has no leader, sessions are neither renewed nor ended. A new leader starts the
 // time of each session again, and adds an election timeout, so it never shortens a lease.

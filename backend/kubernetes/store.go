@@ -1,5 +1,9 @@
 // Package kubernetes keeps leases as Lease objects of the Kubernetes API, in one namespace. It needs no library of Kubernetes. See
-// docs/backends/kubernetes.md for the guarantees and their limits, the role, and the objects.
+// docs/backends/kubernetes.md for the limits and the role.
+//
+// In a pod, the store follows rotations of the service account's token and of the CA. The API
+// server goes through all objects of a namespace for each list, so clients warn from 5,000 objects
+// on.
 package kubernetes
 
 import (
@@ -100,6 +104,13 @@ func MigrateURL(ctx context.Context, url string, options backend.MigrateOptions)
 const serviceAccount = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 // New opens a store. It sends no requests.
+//
+// A program with a *rest.Config of client-go can use its credentials. Its Timeout must be 0, and
+// its Host must begin with https://.
+//
+//	client, err := rest.HTTPClientFor(config)
+//	// ...
+//	store, err := kubernetes.New(kubernetes.Options{Namespace: "billing", Server: config.Host, Client: client})
 func New(options Options) (*Store, error) {
 	store, err := open(options, serviceAccount)
 	if err != nil {

@@ -1,5 +1,11 @@
-// Package nats keeps leases in a key-value bucket of NATS JetStream. See docs/backends/nats.md for the guarantees and their limits,
-// the permissions, and the records.
+// Package nats keeps leases in a key-value bucket of NATS JetStream. See docs/backends/nats.md for the limits and
+// the permissions.
+//
+// The client discovers the other servers of a cluster. A bucket needs only a history of 1. Clients
+// warn at 80% of its max_bytes or max_msgs.
+//
+// Each key of Once leaves a marker for a minute. Starts and simba jobs read the markers, so they
+// are slower right after thousands of new keys.
 package nats
 
 import (
@@ -69,6 +75,9 @@ func Open(ctx context.Context, url string) (*Store, error) {
 }
 
 // New opens a bucket over a connection of the caller, who closes the connection after the store.
+//
+// Give the connection the options MaxReconnects(-1) and IgnoreAuthErrorAbort(), or an outage can
+// close it forever.
 func New(ctx context.Context, conn *nats.Conn, options Options) (*Store, error) {
 	options.Bucket = cmp.Or(options.Bucket, defaultBucket)
 	b, err := openBucket(ctx, conn, options)

@@ -1,22 +1,3 @@
-// Package redis stores leases in Redis or Valkey: one server, servers behind Sentinel, or a cluster.
-//
-// Every operation is one Lua script, which the server runs as one atomic step and by its own clock. See
-// docs/backends/redis.md for the keys, the guarantees and their limits, the permissions and the errors.
-//
-// The store reconnects when it finds a replica at the master's address, and refuses a replica even
-// if that accepts writes. If client-output-buffer-limit disconnects a slow subscriber, it
-// reconnects and checks its names.
-//
-// A jump back of the server's clock prolongs a dead owner's lease by up to one duration. A failover
-// to a clock that is ahead is safe. If the new clock is behind by more than a lease duration, and
-// writes were lost, tokens can go back.
-//
-// Deleting the key {NAMESPACE}:leases, or all keys, makes the server withhold grants. Deleting only
-// {NAMESPACE}:sessions does not. The wait continues if the client that has begun it exits.
-//
-// SCRIPT FLUSH and a frozen server are harmless. If replicas have not confirmed a write after a
-// second, its outcome is unknown. During a failover of Sentinel, calls for job records fail, and
-// the client repeats them.
 package redis
 
 import (

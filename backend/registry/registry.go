@@ -20,6 +20,15 @@
 // with the same parameters.
 //
 // The URL "memory:" always works. It opens a new store that no other process can see.
+//
+// The function Open of a store's own package does not know password_file. Errors show no password.
+// If a URL has an unescaped one, they have no details either; use password_file to see them. The
+// same holds for a URL with a ; in its path, or with password= and a parameter that the store does
+// not know. Errors of all stores match [backend.ErrURL], [backend.ErrPermission],
+// [backend.ErrVersion] and [backend.ErrClosed].
+//
+// PEM files may be indented, or joined from several. A damaged block is an error that names the
+// file. An intact block that Simba cannot use, such as a revocation list, causes a warning.
 package registry
 
 import (

@@ -1,5 +1,3 @@
-// Package s3 keeps leases as objects in a bucket of Amazon S3, or of a compatible server that has conditional writes. See
-// docs/backends/s3.md for the guarantees and their limits, the costs, the permissions, and the objects.
 package s3
 
 import (
@@ -66,6 +64,9 @@ func clientOf(ctx context.Context, url string) (client *s3.Client, options Optio
 // New opens a store with a client of the caller. It writes an object to find out whether the server obeys the conditions of writes, and
 // deletes it. If the user may only read, or the bucket is full, that check is put off until the
 // first write.
+//
+// If the program's transfers can exhaust the client's MaxConnsPerHost, give the store a separate
+// client.
 func New(ctx context.Context, client *s3.Client, options Options) (*Store, error) {
 	b, err := openBucket(ctx, client, options)
 	if err != nil {

@@ -2,11 +2,26 @@
 // leases without a server. Start with [Open].
 //
 // It uses a port of SQLite to Go, so it needs no C compiler. The file must be on a local disk, and all of the
-// processes must run under one kernel. The manual, docs/backends/sqlite.md, explains this and other limits, the
-// tables, and common errors.
+// processes must run under one kernel. The manual, docs/backends/sqlite.md, explains this and other limits, and
+// common errors.
 //
 // The guarantees hold even if processes are killed, are suspended in a write, or run out of disk
 // space.
+//
+// The store needs Linux with /proc, macOS or Windows, whose clock all processes share. It refuses
+// cluster file systems, most folders that a virtual machine shares with its host, gVisor and Kata
+// containers. It refuses a folder that Docker Desktop shares, or warns of it.
+//
+// Sessions expire by the time since the start of the machine. So a process that CRIU has saved must
+// not continue after a restart of the machine. Kept keys expire by the wall clock, so setting it
+// forward shortens their time.
+//
+// Job records wait for the disk, and locks rarely do. The file -wal has the last writes, so copy or
+// move it with the database. It grows to 4 MB. If it keeps growing, a reader is stopped, or a shell
+// has an open transaction. The files -queue and -next are only locks that put writers in order.
+//
+// The command .dump of sqlite3 also makes a backup. After a restore, wait for at least a second, so
+// that the wall clock passes the last token.
 package sqlite
 
 import (

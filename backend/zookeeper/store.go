@@ -1,15 +1,3 @@
-// Package zookeeper stores leases in ZooKeeper.
-//
-// A session is an ephemeral node, and a lease is valid if and only if the node of its session exists. See
-// docs/backends/zookeeper.md for the nodes, the effect of the servers' timeouts, the guarantees and their limits, and the errors.
-//
-// Some details are not on that page:
-//   - A new session copies the read-only ACL entries of the node leases to its own nodes. Each such
-//     entry enlarges requests, which the servers limit to 1 MB.
-//   - A read-only user may see an expired key until a client removes it.
-//   - A call for more than 124 names can take several writes.
-//   - A server of version 3.8.0 occasionally overlooks a request until the next one arrives from
-//     any client. In an idle ensemble, a call can then wait for up to a renew interval.
 package zookeeper
 
 import (

@@ -1,4 +1,3 @@
-// Package prometheus serves the metrics of a client to Prometheus. The folder has alert rules, and a dashboard for Grafana.
 package prometheus
 
 import (

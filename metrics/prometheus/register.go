@@ -19,7 +19,8 @@ import (
 //
 // If the registry already has controller-runtime's gauge leader_election_master_status, the client's
 // series join it, and take its help text. Then pass the registry without a wrapper, and give no
-// election the name of the manager's lease.
+// election the name of the manager's lease. Otherwise the whole scrape fails, as it does if the two
+// meet through [prometheus.Gatherers]. In those cases, serve [Handler] on a separate path.
 //
 // A new client replaces one that was closed. Two open clients would have the same series, so the
 // second is an error, unless each has its own value of a label:

@@ -13,7 +13,9 @@ anywhere. list and restore show and set all partitions of a group.
 
 const refusedCheckpointHelp = `A server that loses records in a crash refuses checkpoints. Within CMD, the call
 then does not return: simba kills CMD without a grace, so that it cannot repeat
-its work, and the run fails with 69. simba run and simba share then exit.`
+its work, and the run fails with 69. simba run and simba share then exit,
+whatever their --policy, and a schedule or crontab continues. With
+simba cron --failover, only an exclusive line has a checkpoint.`
 
 const checkpointExamples = `  offset=$(simba checkpoint load) || exit
   simba checkpoint save "$offset" || exit
@@ -60,7 +62,9 @@ it; - is standard input.
 
 It asks the owners of those partitions to step down, all at the same time, and
 names each partition that it could not set. A file with a mistake changes
-nothing. A task that does not load its checkpoint is not rewound.
+nothing. A task that does not load its checkpoint is not rewound. Each partition
+starts again when its value is saved, so pause the group first if all must start
+together.
 
 The store knows a group from its first start. Before that, set each value with
 simba checkpoint save --name GROUP:NUMBER VALUE.

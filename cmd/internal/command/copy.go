@@ -39,6 +39,11 @@ is safe to interrupt and to repeat. A target that has only a part of the records
 is marked: simba doctor and simba jobs say so, and a copy from it is refused.
 Use --dry-run while the service still runs, to see all refusals.
 
+Do not reuse an unfinished target for a different source. If the source is gone,
+the clients' error says how to accept the target. Copy from a replica only if it
+has caught up. A service with only elections and locks has no records; simba
+copy then exits with 66, and says whether its tokens allow the move.
+
 Fencing tokens must go on growing, so simba copy takes a lease in each store and
 compares their tokens, even with --dry-run. It waits for up to two minutes if
 the target is behind. With --raise-tokens, it raises those of a SQLite,

@@ -20,6 +20,11 @@ const doctorHelp = `Check the store: its configuration, the rights of the user, 
 how fast waiting clients learn of a release, the clocks, and whether --lease
 suits all that. Each check is ok, a warning, or a problem with what to do.
 
+A problem means that the store is unusable or unsafe, and a warning that a fault
+has worse effects than necessary. The check lease recommends the shortest
+--lease that survives a lost renewal and a freeze of one second. For longer
+freezes, add three times their length.
+
 It is safe in production: it makes some 200 short calls within a few seconds, and
 uses only a lease and a job record of its own, named simba-doctor-N in the
 namespace of the URL, which it removes. Like any client, it removes expired keys.

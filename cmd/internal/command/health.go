@@ -14,7 +14,9 @@ import (
 // healthHelp is the part of the help that simba run and share have in common.
 const healthHelp = `To replace a CMD that hangs, set --health-cmd. The shell runs it while CMD runs,
 with CMD's environment. If it fails --health-retries times in a row, simba stops
-CMD, which then counts as failed, whatever it exits with.
+CMD, which then counts as failed, whatever it exits with. The command is for
+/bin/sh, without Docker's CMD or brackets. A check that succeeds ends the start
+period.
 
 `
 

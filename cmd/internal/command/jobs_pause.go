@@ -24,6 +24,11 @@ the pause, one run makes up for the ticks in between, unless you resume with
 --skip-missed, or the job is a line of simba cron --failover. A task without a
 schedule is stopped. simba once exits with 75, unless its key is complete.
 
+The leader keeps its lease during the pause, and simba jobs run exits with 75. A
+schedule that is not durable makes up only for the ticks of its current term. If
+the command exits with 68, the pause stays stored. If it is interrupted with
+--all, repeat it.
+
 The command returns when each leader has confirmed the pause. --json prints an
 object with the fields name, by, reason, since, group and confirmed, and with
 --for also until.

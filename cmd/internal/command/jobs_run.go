@@ -29,7 +29,9 @@ further request exits with 75.
 to start. Ticks that a pause has skipped do not count. During a run, it is the
 tick of that run. To repeat a failure, it is safer to give the tick that simba
 jobs shows for it. If the last run or the last failure stood for several ticks,
-a request for its tick repeats them all.
+a request for its tick repeats them all. Any other time, or a tick in doubt,
+stands only for itself. With simba cron, a successful run replaces the waiting
+retry of its tick.
 
 With simba cron --failover, or before a schedule's first tick, an earlier
 request without --tick also counts as a tick. If --failover has dropped several

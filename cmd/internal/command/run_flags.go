@@ -37,7 +37,7 @@ func (f descendantFlags) mode() child.Descendants {
 }
 
 // recordStderrUsage describes the flag --record-stderr.
-const recordStderrUsage = "if CMD fails, add the end of its standard error to the failure that simba jobs shows"
+const recordStderrUsage = "if CMD fails, add the last 600 bytes of its standard error to the failure that simba jobs shows"
 
 func checkSkippedCode(code int) error {
 	if code < 0 || code > 255 {

@@ -26,7 +26,8 @@ read-write lock has one line too, with its holders and the first waiter.
 So has a set of schedules or a crontab. With cron --failover, the holder of a
 crontab is its active process, and the line names the standbys.
 In a pipe or file, each job of a set also has its own line.
-The reserved names of a job, such as NAME:simba.runs, appear as that job.
+The reserved names of a job, such as NAME:simba.runs, appear as that job. For a
+name of simba once, it shows who runs keys.
 
 --json prints an array of objects with the fields name, held, holder, token,
 session, since and remaining_ms. For a lease that is free, held is false and the

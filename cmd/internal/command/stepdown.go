@@ -36,6 +36,9 @@ term, here or at another member, and --for is 0s by default. The partition
 usually has no owner for that time, because the other members have their shares.
 To hand over all partitions of a process, send it SIGTERM.
 
+This also ends the wait of --crash-backoff; for a task of simba run, add --for
+0s. To end all waits of a group, pause and resume it.
+
 For simba cron --failover, NAME is the crontab or one of its jobs. The whole
 crontab moves, and its runs go on. --now cancels those of the named job.
 

@@ -22,7 +22,7 @@ simba watch. The column BEFORE says how long the lease was held or free before
 the change. At the end, a table sums up how long each holder had the lease.
 
 This only reads from the store and never acquires a lease. It can miss a holder
-that had the lease very briefly.
+that had the lease for less than half of --renew-interval.
 
 For a semaphore or a read lock, each line has all holders. To find them, simba
 watch lists the store's leases while no process holds NAME itself.

@@ -14,8 +14,8 @@ import (
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
-// spreadMode runs each line as a schedule of a set, on any machine. Two crontabs without --name are
-// one set, so while one of them is down, the jobs that only it has show as removed.
+// spreadMode runs each line as a schedule of a set, on any machine. Two crontabs with the same
+// --name are one set, so while one of them is down, the jobs that only it has show as removed.
 type spreadMode struct {
 	*Service
 	set *simba.ScheduleSet

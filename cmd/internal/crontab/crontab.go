@@ -1,7 +1,7 @@
 // Package crontab reads a crontab as crontab(5) of Debian describes it, and gives each job a name.
 // The result depends only on the text and the [Config], so all machines get the same jobs.
 //
-// docs/cron-failover.md compares simba cron with Debian's cron. These unusual cases differ too:
+// docs/cron.md compares simba cron with Debian's cron. These unusual cases differ too:
 //   - CRLF, a byte order mark, a missing last line end, A= and a command above 1,000 bytes work.
 //     Debian's cron puts a CR into the command, or does not run the line.
 //   - A=" b " keeps its last blank, and A="'b'" its inner quotes, as crontab(5) says.
