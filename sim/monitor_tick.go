@@ -2,10 +2,12 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 )
@@ -48,7 +50,7 @@ func (m *Monitor) onScheduleEvent(c *Client, e observe.Event) {
 	case observe.ScheduleChanged:
 		m.tickRecord(e.Name).excused[0] = true // until the next run
 	case observe.NoteFailed:
-		if _, aboutRecord := m.message.(job.Result); aboutRecord {
+		if m.isAboutRecord(c) {
 			return
 		}
 		m.checkNoteFailed(m.nodeRecord(c.Node))
@@ -56,6 +58,17 @@ func (m *Monitor) onScheduleEvent(c *Client, e observe.Event) {
 			t.noteMayRemain = true // the handover may have failed to undo it
 		}
 	}
+}
+
+// isAboutRecord reports whether the message that a schedule handles concerns its record, and not its tick.
+func (m *Monitor) isAboutRecord(c *Client) bool {
+	switch msg := m.message.(type) {
+	case notestore.Result, notestore.Signal:
+		return true
+	case *backend.NoteAnswer:
+		return msg.ID == m.nodeRecord(c.Node).actorRecord(m.handler).recordCall
+	}
+	return false
 }
 
 // HasRun reports whether a schedule of the name has started a run with this token or a
@@ -136,7 +149,7 @@ func (m *Monitor) isLeftByPlainSchedule(e observe.RunStarted, skipped int) bool 
 
 // onNoteKept remembers the next tick, if the note is the record of a schedule that is not durable.
 func (m *Monitor) onNoteKept(name, text string) {
-	if r, ok := schedule.ParseRecord(text); ok && r.Volatile && !r.Pending {
+	if r, ok := schedule.ParseRecord(text); ok && r.Volatile && !r.InFirstDelay {
 		m.store.plainNext[name] = int64(r.Next)
 	}
 }
@@ -163,7 +176,15 @@ func clockTime(tick int64) string {
 // onNoteRequest counts the notes that a handover undoes.
 func (m *Monitor) onNoteRequest(from *simActor, r *backend.NoteRequest) {
 	rec := m.nodeRecord(from.node)
-	rec.actorRecord(from).note = rec.sentCall(noteWrite, r.Call, r.Session)
+	a := rec.actors[from]
+	if a == nil || a.schedule == nil { // such as the batcher, which passes the same request on
+		return
+	}
+	if strings.Contains(r.Lease.Name, ":simba.") {
+		a.recordCall = r.ID
+		return
+	}
+	a.note = rec.sentCall(noteWrite, r.Call, r.Session)
 	if t := rec.term(r.Lease.Name, r.Lease.Token); t != nil && t.handoverStarted && r.Note.Version > 0 && !job.IsCheckpoint(r.Note.Text) {
 		m.Occurred[NoteReverted]++
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job/notestore"
 )
 
 // This file shows operators that a durable schedule is in its initial delay. The term takes over the
@@ -12,7 +13,7 @@ import (
 // recordDelay writes the delay to the record, once in a term. The schedule does not wait for that.
 func (s *schedule) recordDelay(ctx actor.Context) {
 	t := &s.timetable
-	if s.resumed || t.delayRecorded || !t.inDelay(ctx) || !s.recorder.isOpen() {
+	if s.resumed || t.delayRecorded || !t.inDelay(ctx) || !s.recordNote.isOpen() {
 		return
 	}
 	t.delayRecorded = true
@@ -22,10 +23,10 @@ func (s *schedule) recordDelay(ctx actor.Context) {
 		end: s.wallNow(ctx) + Moment(t.delayEnd.Sub(ctx.Now())), fresh: t.fresh, last: t.after,
 	}
 	d.addTo(&s.attempts.record)
-	s.recorder.update(ctx, s.recorder.note, d, noUpdate)
+	s.recordNote.update(ctx, notestore.Update{Edit: d}, nil)
 }
 
-// delay is a [job.Edit] that adds the initial delay of a term to a [Record].
+// delay is a [notestore.Edit] that adds the initial delay of a term to a [Record].
 type delay struct {
 	name  string
 	plan  *Plan
@@ -36,7 +37,7 @@ type delay struct {
 	last  Moment // otherwise that tick
 }
 
-// Apply implements [job.Edit].
+// Apply implements [notestore.Edit].
 func (d delay) Apply(old string) (string, bool) {
 	r, _ := parseRecord(old)
 	d.addTo(&r)
@@ -50,18 +51,23 @@ func (d delay) addTo(r *Record) {
 	if away := time.Duration(d.start - r.Retired); away >= 0 && away <= minRemoval {
 		r.Retired = 0 // the next leader could not know that the job was back in time; see wasRemoved
 	}
-	isNew := r.Pending || r.Next == 0 || d.fresh && r.Volatile
+	// The record of a job that has had a durable leader says what the next one must do, such as a
+	// retry or a missed tick. Overwriting that for the sake of a display would lose the work.
+	isNew := r.InFirstDelay || r.Next == 0 || d.fresh && r.Volatile
 	if !isNew || r.Running || r.RetryAt != 0 {
 		return
 	}
-	if !d.fresh || !r.Pending || r.Plan != d.plan.id { // otherwise each term would postpone it
+	// Deployments may come more often than the delay ends. Keep the first tick that an earlier term
+	// has recorded, or the job would never show as overdue.
+	isStillInFirstDelay := d.fresh && r.InFirstDelay && r.PlanID == d.plan.id
+	if !isStillInFirstDelay {
 		r.Next = d.firstTick()
 	}
 	retired := r.Retired
 	r.describe(d.name, d.plan, d.token)
-	r.Plan = d.plan.id
+	r.PlanID = d.plan.id
 	r.Volatile = true
-	r.Pending = true
+	r.InFirstDelay = true
 	if d.plan.Set != "" { // see wasRemoved
 		r.Retired = retired
 	}
@@ -82,11 +88,12 @@ func (d delay) firstTick() Moment {
 	return never
 }
 
-// forgetPending removes from a pending record what was meant only for operators.
-func (r *Record) forgetPending() {
-	if r.Pending {
-		r.Pending = false
-		r.Plan = ""
+// forgetFirstDelay removes what addTo has written only for operators. Otherwise the tick that it
+// shows would count as missed, and get a run.
+func (r *Record) forgetFirstDelay() {
+	if r.InFirstDelay {
+		r.InFirstDelay = false
+		r.PlanID = ""
 		r.Next = 0
 	}
 }

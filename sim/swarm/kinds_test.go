@@ -42,7 +42,8 @@ func runKind(t *testing.T, kind int64, seeds uint64) {
 	}
 }
 
-// failedAccesses turns errors of notes on, and records which calls have failed.
+// failedAccesses turns errors of notes on, and records which calls have failed. The first call
+// of each kind fails, because some kinds are too rare to leave that to chance.
 type failedAccesses struct {
 	sim.Chooser
 	seen       map[string]bool
@@ -51,15 +52,16 @@ type failedAccesses struct {
 
 func (c failedAccesses) OneIn(label string, odds int64) bool {
 	yes := c.Chooser.OneIn(label, odds)
-	if access, ok := strings.CutPrefix(label, "failed "); ok && yes {
+	if access, ok := strings.CutPrefix(label, "failed "); ok && !c.seen[access] {
 		c.seen[access] = true
+		return true
 	}
 	return yes || label == "jobs" || label == "basic notes" && c.basicNotes
 }
 
 func (c failedAccesses) Choose(label string, n int64) int64 {
 	switch label {
-	case "real elections":
+	case "errors of notes, or hangs":
 		return 4
 	case "no data losses", "no other servers", "no clock jumps": // simulations with jobs have none
 		return 1

@@ -10,6 +10,8 @@ import (
 	"github.com/simba-go/simba/internal/client/access"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/cronnote"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/operator"
 	"github.com/simba-go/simba/internal/job/purge"
 	"github.com/simba-go/simba/term"
 )
@@ -31,12 +33,12 @@ type wake struct{}
 // dispatcher is the actor of a [Crontab].
 //
 // Invariant: a run starts only after the store has shown this process's claim of it: in the claims
-// for a time, in the line's record for a time that has waited, and in the line's control for a
+// for a tick, in the line's record for a tick that has waited, and in the line's control for a
 // request or a retry.
 type dispatcher struct {
 	Config
 	crontab  *Crontab
-	env      job.Env
+	env      notestore.Env
 	label    string
 	process  uint64 // identifies this process in all its sessions
 	machine  actor.Machine[State, Event]
@@ -49,7 +51,7 @@ type dispatcher struct {
 	unloaded []unloadedLine    // the oldest first
 	lines    map[string]*line  // by name
 	claims   cronnote.Claims   // the last ones of this process that the store has confirmed
-	doubtful *dueTime          // its term has ended before the store answered its claim; or nil
+	doubtful *dueTick          // its term has ended before the store answered its claim; or nil
 	late     lateRuns
 	runs     int      // of all lines
 	notices  []Notice // of this step
@@ -72,7 +74,7 @@ type termState struct {
 	listed    []*line          // in the order of the file
 	byControl map[string]*line // the same lines, by the lease of their control
 	all       job.Control      // of [job.AllName], which pauses the lines that are new
-	due       *dueTime         // while Checking, Claiming or Leaving
+	due       *dueTick         // while Checking, Claiming or Leaving
 	missing   map[uint64]int   // by process, the rounds in a row in which it had no presence
 }
 
@@ -80,7 +82,7 @@ type termState struct {
 func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
-		d.listener = ctx.Spawn("crontab listener", job.NewListener(d.env))
+		d.listener = ctx.Spawn("crontab listener", operator.NewListener(d.env))
 		d.purger = ctx.Spawn("purger "+d.Name, purge.New(purge.Config{
 			Set: d.Name, Env: d.env, Wall: d.Wall, Log: access.Of(d.Client).Log,
 		}))
@@ -99,12 +101,12 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.surveyed(ctx, m)
 	case checked:
 		d.checked(ctx, m)
-	case job.Result:
+	case notestore.Result:
 		d.claimsAnswered(ctx, m)
 	case serveLine:
 		d.serve(ctx, m.line)
-	case lateTimeOver:
-		d.lateTimeOver(ctx)
+	case lateTickOver:
+		d.lateTickOver(ctx)
 	case locked:
 		d.locked(ctx, m)
 	case runOverdue:
@@ -125,7 +127,7 @@ func (d *dispatcher) Receive(ctx actor.Context, msg actor.Message) {
 		d.shutdown.overdue = true
 	case flushWrites:
 		d.writer.flush(ctx)
-	case job.Amended:
+	case notestore.Amended:
 		d.amended(ctx, m)
 	case *actor.PanicError:
 		panic(m)
@@ -153,7 +155,7 @@ func (d *dispatcher) beginTerm(ctx actor.Context, m lead) {
 		d.writer.forgetAll() // a note may have been deleted since, and then its versions begin again
 	}
 	d.lead = m
-	d.note = ctx.Spawn("claims", job.NewNote(job.NoteConfig{
+	d.note = ctx.Spawn("claims", notestore.NewNote(notestore.NoteConfig{
 		Env: d.env, Name: m.term.Name(), Guard: m.term, Retry: true, ReplyTo: ctx.Self(),
 	}))
 	d.read(ctx)
@@ -177,7 +179,7 @@ func (d *dispatcher) endTerm(ctx actor.Context) {
 	d.machine.Apply(ctx, End)
 	d.deactivate(ctx)
 	stopTimer(&d.timer)
-	ctx.Send(d.note, job.Close{})
+	ctx.Send(d.note, notestore.Close{})
 	close(d.left)
 	d.termState, d.termEnd = termState{}, d.Wall()
 	d.writer.flush(ctx)
@@ -234,7 +236,7 @@ func (d *dispatcher) notify(l *line, format string, args ...any) {
 }
 
 // retryPause returns the time after which a failed call to the store is repeated.
-func retryPause(env job.Env) time.Duration { return min(env.Timeout, time.Second) }
+func retryPause(env notestore.Env) time.Duration { return min(env.Timeout, time.Second) }
 
 func stopTimer(timer *actor.Timer) {
 	if *timer != nil {
