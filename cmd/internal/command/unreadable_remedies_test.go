@@ -11,7 +11,7 @@ import (
 	"github.com/simba-go/simba/internal/job/cronnote"
 )
 
-// These are the remedies of docs/cli-operators.md for a job that no process runs.
+// These are the remedies of docs/runbook.md for a job that no process runs.
 func TestRemediesForUnreadableRecords(t *testing.T) {
 	const forget = "jobs forget shop --yes"
 	for lease, commands := range map[string][]string{
