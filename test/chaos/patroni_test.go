@@ -13,7 +13,7 @@ import (
 	"github.com/simba-go/simba/test/chaos/deployment"
 )
 
-// The timing that docs/outage.md advises for outlasting a failover.
+// The timing that docs/how-it-works.md advises for outlasting a failover.
 const outlastingLease, outlastingInterval = time.Minute, 5 * time.Second
 
 func patroniScenarios(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/simba-go/simba/backend/memory"
 )
 
-// serverEvent is a row of the table in docs/durability.md.
+// serverEvent is a row of the table in docs/stores.md.
 type serverEvent string
 
 const (

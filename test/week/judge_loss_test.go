@@ -9,7 +9,7 @@ import (
 	"github.com/simba-go/simba/observe"
 )
 
-// The limits of the rules after a failover. Each is stated in docs/durability.md, or at
+// The limits of the rules after a failover. Each is stated in docs/stores.md, or at
 // session.Loss.MayHaveRun.
 
 // covers reports whether l has removed a write that was made between two times.

@@ -71,7 +71,7 @@ func (h *lineHandler) expect(t *testing.T, after any, want string) {
 	}
 }
 
-// Each event has the line and the level of docs/operations.md. A repeated warning comes once a minute,
+// Each event has the line and the level of docs/alerts.md. A repeated warning comes once a minute,
 // and the end of an incident once.
 func TestLineOfEachEvent(t *testing.T) {
 	const n, odd, epoch = "name=n token=7", 1234567 * time.Microsecond, "tick=1970-01-01 00:00:00 +0000 UTC"
