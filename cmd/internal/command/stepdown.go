@@ -40,7 +40,8 @@ This also ends the wait of --crash-backoff; for a task of simba run, add --for
 0s. To end all waits of a group, pause and resume it.
 
 For simba cron --failover, NAME is the crontab or one of its jobs. The whole
-crontab moves, and its runs go on. --now cancels those of the named job.
+crontab moves, and its runs go on. --now cancels those of the named job, but
+only on the active machine.
 
 The request goes through the store, and the leader obeys within its renew
 interval. A lock cannot step down: simba then exits with 68, after about one
