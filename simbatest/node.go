@@ -3,11 +3,14 @@ package simbatest
 import (
 	"math"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/job/summary"
 )
 
 // node is the clock and the [actor.Scheduler] of one process, or of the store, in [Check].
@@ -29,7 +32,7 @@ type node struct {
 }
 
 // sweepTimers only remove notes that are gone or obsolete.
-var sweepTimers = []string{"job.sweepDue", "job.cleanupDue"}
+var sweepTimers = []string{reflect.TypeFor[notestore.SweepDue]().String(), reflect.TypeFor[summary.CleanupDue]().String()}
 
 // innerActors get most messages of a client, and answer no call of the user's code directly.
 var innerActors = []string{"store", "session", "notes", "listener"}

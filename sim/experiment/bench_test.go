@@ -102,6 +102,7 @@ func realFailover(ctx context.Context, address, name string, lease, calm time.Du
 			case elected <- time.Now():
 			case <-ctx.Done():
 			}
+			<-ctx.Done() // a task that returns would start again, and report a second election
 			return nil
 		})
 		if err != nil {

@@ -38,15 +38,16 @@ type sweeper struct {
 	busyUntil actor.Instant // when the last note of this client is gone and swept; zero if it had none
 }
 
-type sweepDue struct{}
+// SweepDue is the timer of the next sweep. Package simbatest skips idle time although it runs.
+type SweepDue struct{}
 
 func (s *sweeper) receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case actor.Started:
-		s.timer = ctx.After(idleSweep, sweepDue{})
+		s.timer = ctx.After(idleSweep, SweepDue{})
 	case WillExpire:
 		s.willExpire(ctx, m.Lifetime)
-	case sweepDue:
+	case SweepDue:
 		switch {
 		case s.call != 0:
 			s.answered(ctx, false, notecall.ErrNoAnswer)
@@ -80,7 +81,7 @@ func (s *sweeper) isBusy(now actor.Instant) bool { return s.busyUntil != 0 && no
 func (s *sweeper) begin(ctx actor.Context) {
 	s.lastID++
 	s.timer.Stop()
-	s.call, s.writes, s.timer = s.lastID, 0, ctx.After(s.Timeout, sweepDue{})
+	s.call, s.writes, s.timer = s.lastID, 0, ctx.After(s.Timeout, SweepDue{})
 	call := backend.Call{ID: s.call, ReplyTo: ctx.Self(), Timeout: s.Timeout}
 	ctx.Send(s.Store, &backend.SweepNotesRequest{Call: call})
 }
@@ -111,5 +112,5 @@ func (s *sweeper) plan(ctx actor.Context, more bool) {
 		pause = busySweep
 	}
 	s.timer.Stop()
-	s.call, s.timer = 0, ctx.After(pause, sweepDue{})
+	s.call, s.timer = 0, ctx.After(pause, SweepDue{})
 }

@@ -63,6 +63,9 @@ func storedFields(v reflect.Value) map[string]reflect.Value {
 			fields[f.Name] = v.FieldByIndex(f.Index)
 		}
 	}
+	if v.Type() == reflect.TypeFor[cronnote.Record]() {
+		delete(fields, "InFirstDelay") // a line has no initial delay, and stores its pending tick under that name
+	}
 	return fields
 }
 

@@ -17,7 +17,8 @@ const (
 // cleanupOdds is the number of new names for which one client begins a cleanup immediately.
 const cleanupOdds = 16
 
-type cleanupDue struct{}
+// CleanupDue is the timer of the next cleanup. Package simbatest skips idle time although it runs.
+type CleanupDue struct{}
 
 // cleaner is the part of the summarizer that decides when to look for obsolete summaries. A summary
 // cannot have a lifetime instead, because operators find jobs by listing the notes without one.
@@ -40,7 +41,7 @@ func (c *cleaner) plan(ctx actor.Context) {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
-	c.timer = ctx.After(pause, cleanupDue{})
+	c.timer = ctx.After(pause, CleanupDue{})
 }
 
 // summaryWritten is called when the store has the summary of a kept key.

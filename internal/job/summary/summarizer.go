@@ -92,7 +92,7 @@ func (s *summarizer) Receive(ctx actor.Context, msg actor.Message) {
 		s.cleaner.exited(m.Ref)
 	case actor.Started:
 		s.cleaner.plan(ctx)
-	case cleanupDue:
+	case CleanupDue:
 		s.cleaner.begin(ctx)
 	}
 	s.writeQueue(ctx)
