@@ -22,7 +22,7 @@ func (c *Client) jobEnv() notestore.Env {
 		}))
 	}
 	return notestore.Env{
-		Session: c.Session, Store: c.batcher, Paced: true, View: c.Snapshot, IsClosing: c.isClosing,
+		Session: c.Session, Store: c.batcher, View: c.Snapshot, IsClosing: c.isClosing,
 		Timeout: p.RenewInterval, MinBackoff: p.MinBackoff, Sink: c.sink,
 	}
 }

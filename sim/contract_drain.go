@@ -71,6 +71,9 @@ func (c *electionContract) checkDrain(s *step, v *election.Snapshot) bool {
 func (c *electionContract) endPatience(s *step) {
 	isRequest, _ := handoverRequest(s.received)
 	stall, _ := s.received.(election.Stall)
+	if stop, _ := s.received.(election.Stop); stop.Patience > 0 {
+		c.isPatient = true
+	}
 	t := c.before.Term
 	if t == nil || !isRequest && stall.Term != t {
 		return
@@ -80,7 +83,8 @@ func (c *electionContract) endPatience(s *step) {
 		return
 	}
 	end, left := term.Cap(t)
-	if left > t.Remaining() {
+	// Without patience, the cap is beyond the deadline only if a shorter grant has moved that back.
+	if c.isPatient && left > t.Remaining() {
 		s.violate(HandoverInOrder, "lets renewals extend a term for %v after a second request to end it", left)
 	}
 	record.handoverDeadline = min(record.handoverDeadline, end)

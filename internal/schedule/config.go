@@ -17,13 +17,11 @@ type Config struct {
 	// Wall reads the wall clock, for plans that need it and for the record. It must be safe for
 	// concurrent use.
 	Wall func() Moment
-	// Store keeps the notes of durable plans. A call fails after Timeout. It is repeated after a
-	// back-off, which begins with MinBackoff and doubles up to Timeout.
+	// Store is the client's batcher, which answers each call. A call that has failed is repeated after
+	// a back-off, which begins with MinBackoff and doubles up to Timeout.
 	Store               actor.Ref
 	Timeout, MinBackoff time.Duration // above zero
-	// Paced says that Store answers each request, even after a timeout, so one may wait for its turn.
-	Paced bool
-	Sink  observe.Sink // receives the events
+	Sink                observe.Sink  // receives the events
 	// View receives a snapshot after each change.
 	View *atomic.Pointer[Snapshot]
 	// Progress is like View. The host can read the tick of its run there.

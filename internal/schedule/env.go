@@ -71,7 +71,7 @@ func (e *env) noteConfig(ctx actor.Context, name string) notestore.NoteConfig {
 	return notestore.NoteConfig{
 		Env: notestore.Env{
 			Session: e.Session, Store: e.Store, Sink: e.LockSink,
-			Timeout: e.Timeout, MinBackoff: e.MinBackoff, Paced: e.Paced,
+			Timeout: e.Timeout, MinBackoff: e.MinBackoff,
 		},
 		Name: name, Guard: e.term, CheckGuard: true, Retry: true, ReplyTo: ctx.Self(),
 	}

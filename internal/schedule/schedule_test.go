@@ -11,6 +11,7 @@ import (
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/election"
+	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/testkit/testclock"
 	"github.com/simba-go/simba/internal/testkit/testtier"
@@ -62,7 +63,10 @@ func newHarnessWithStore(t *testing.T, w schedule.When, o schedule.Options, note
 	h.startedAt = h.node.Now()
 	var store actor.Ref
 	if notes != nil {
-		store = h.node.Spawn("store", notes)
+		store = h.node.Spawn("notes", notestore.NewBatcher(notestore.BatcherConfig{
+			Store: h.node.Spawn("store", notes), Timeout: 3 * second, Sink: observe.Discard,
+			Session: func() *session.Snapshot { return &session.Snapshot{} },
+		}))
 	}
 	config := h.config(plan)
 	config.Store = store

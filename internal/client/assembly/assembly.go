@@ -130,7 +130,7 @@ func (e Election) ScheduleBehavior() actor.Behavior {
 	isPartition := e.GroupGate != nil
 	return schedule.New(schedule.Config{
 		Name: e.Name, Plan: s.Plan, Host: e.Host, Wall: s.Wall, Sink: e.Sink, View: s.View, Progress: s.Progress,
-		Store: e.Env.Store, Paced: e.Env.Paced, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
+		Store: e.Env.Store, Timeout: e.Env.Timeout, MinBackoff: e.Env.MinBackoff,
 		Session: e.Env.Session, LockSink: e.Env.Sink, Label: s.Label,
 		Reporters: s.Reporters, Budget: s.Budget, LastOutage: s.LastOutage, Permits: s.Permits, IsClosing: s.IsClosing,
 		OthersWaitUntil: othersWaitUntil, Memory: s.Memory, Backlog: s.Backlog,

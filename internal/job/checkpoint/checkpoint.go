@@ -156,9 +156,6 @@ func (c *checkpoint) readOrphan(ctx actor.Context) {
 		Call:  backend.Call{ID: c.answered, ReplyTo: ctx.Self(), Timeout: c.env.Timeout},
 		Names: []string{job.CheckpointName(c.name)},
 	})
-	if !c.env.Paced {
-		ctx.After(c.env.Timeout, notestore.Result{ID: c.answered, Err: notecall.ErrNoAnswer})
-	}
 }
 
 func (c *checkpoint) orphanRead(ctx actor.Context, m *backend.ReadNotesAnswer) {

@@ -14,11 +14,10 @@ import (
 // Env has the parts of a client that the actors of its jobs use. All fields but
 // View and IsClosing are required.
 type Env struct {
-	Session, Store actor.Ref     // the actors of the client
+	Session, Store actor.Ref     // the actors of the client; Store is its batcher, which answers each call
 	Timeout        time.Duration // of one call to the store, and the longest back-off
 	MinBackoff     time.Duration // the first pause after a failure
 	Sink           observe.Sink  // receives the events of the locks that protect notes
-	Paced          bool          // Store is a batcher, which has the timeouts of the calls; see [NewBatcher]
 
 	View      func() *session.Snapshot // like [BatcherConfig.Session]
 	IsClosing func() bool              // reports whether the client has begun to close

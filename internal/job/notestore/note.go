@@ -120,7 +120,7 @@ type Note struct {
 // tell their answers apart. Only [Note.Receive] calls onResult.
 func Open(ctx actor.Context, c NoteConfig, newID func() uint64, onResult func(actor.Context, Result)) *Note {
 	n := &Note{NoteConfig: c, id: newID(), onResult: onResult, known: c.Known, newest: c.Known.Version}
-	n.calls = notecall.Client{Store: c.Store, Timeout: c.Timeout, MinBackoff: c.MinBackoff, Paced: c.Paced, NewID: newID}
+	n.calls = notecall.Client{Store: c.Store, Timeout: c.Timeout, MinBackoff: c.MinBackoff, Paced: true, NewID: newID}
 	if c.Guard != nil && c.Guard.Name() == c.Name {
 		n.term = c.Guard
 	}
@@ -167,7 +167,7 @@ func (n *Note) Close(ctx actor.Context) {
 // Receive handles a message of the actor, and ignores it unless it is for this note.
 func (n *Note) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
-	case *backend.NoteAnswer, *backend.WriteNotesAnswer, notecall.Timeout:
+	case *backend.NoteAnswer, *backend.WriteNotesAnswer:
 		n.answered(ctx, n.calls.Take(msg))
 	case Signal:
 		if m.note == n.id {

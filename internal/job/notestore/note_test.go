@@ -55,8 +55,6 @@ func (s *noteStage) noteConfig(options string) notestore.NoteConfig {
 		switch name, value, _ := strings.Cut(option, "="); name {
 		case "retry":
 			c.Retry = true
-		case "unpaced":
-			c.Paced = false
 		case "known":
 			c.Known.Version = s.ParseVersion(value)
 		case "guard":

@@ -84,7 +84,7 @@ func NewStage(t *testing.T) *Stage {
 	}
 	s.Env = notestore.Env{
 		Session: s.Fake(s.session), Store: s.Fake(s.store), Sink: observe.Discard,
-		Timeout: 5 * time.Second, MinBackoff: 100 * time.Millisecond, Paced: true,
+		Timeout: 5 * time.Second, MinBackoff: 100 * time.Millisecond,
 	}
 	s.Caller = s.Fake(s.logMessage)
 	s.LogCall = func(event string) { s.Logf("%s", event) }
@@ -119,8 +119,6 @@ func (s *Stage) Do(verb, arg string) {
 		s.exchanges = true
 	case "count-calls": // calls for a lease and its note are costs, unless the scenario shows calls
 		s.LogCall = func(event string) { s.Costf("calls", "%s", event) }
-	case "unpaced": // for later actors, the store may never answer a request
-		s.Paced = false
 	case "print-timers":
 		s.Logf("%d timers run", s.Pending())
 	case "close":
