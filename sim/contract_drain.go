@@ -71,20 +71,19 @@ func (c *electionContract) checkDrain(s *step, v *election.Snapshot) bool {
 func (c *electionContract) endPatience(s *step) {
 	isRequest, _ := handoverRequest(s.received)
 	stall, _ := s.received.(election.Stall)
-	if stop, _ := s.received.(election.Stop); stop.Patience > 0 {
-		c.isPatient = true
-	}
 	t := c.before.Term
 	if t == nil || !isRequest && stall.Term != t {
 		return
 	}
-	record := s.monitor.nodeRecord(s.actor.node).findTerm(t)
+	node := s.monitor.nodeRecord(s.actor.node)
+	record := node.findTerm(t)
 	if c.before.Status != election.SteppingDown || !record.handoverStarted {
 		return
 	}
 	end, left := term.Cap(t)
-	// Without patience, the cap is beyond the deadline only if a shorter grant has moved that back.
-	if c.isPatient && left > t.Remaining() {
+	// A shorter grant during the handover moves the deadline in front of the cap. That is no extension.
+	isMovedBack := node.deadlinesMovedBack > record.movedBackBefore
+	if left > t.Remaining() && !isMovedBack {
 		s.violate(HandoverInOrder, "lets renewals extend a term for %v after a second request to end it", left)
 	}
 	record.handoverDeadline = min(record.handoverDeadline, end)

@@ -37,7 +37,6 @@ type electionContract struct {
 
 	drainUntil actor.Instant // while the task drains; otherwise zero
 	finishing  bool          // the task drains without a limit
-	isPatient  bool          // it has got a Stop with Patience
 }
 
 func (c *electionContract) check(s *step) {

@@ -236,6 +236,7 @@ func (m *Monitor) onEvent(c *Client, e observe.Event) {
 			at := m.cluster.Params.ClockBound().Deadline(c.Now().Add(-e.Took), a.Renewal.Remaining)
 			if at < rec.deadlines[rec.session] {
 				m.Occurred[DeadlineMovedBack]++
+				rec.deadlinesMovedBack++
 				rec.deadlines[rec.session] = at
 			}
 		}
@@ -272,6 +273,7 @@ func (m *Monitor) onEvent(c *Client, e observe.Event) {
 	case observe.HandoverStarted:
 		if t := rec.term(e.Name, e.Token); t != nil {
 			t.handoverStarted, t.handoverDeadline = true, rec.node.Now().Add(e.Remaining)
+			t.movedBackBefore = rec.deadlinesMovedBack
 		}
 	case observe.HandoverTimedOut:
 		m.Occurred[HandoverTimedOut]++

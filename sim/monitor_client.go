@@ -21,18 +21,19 @@ type nodeRecord struct {
 	termsByName map[string][]*termRecord // the same, by name
 
 	// The session.
-	session          string
-	deadline         actor.Instant // as last seen; after the end of the session, its last one
-	state            session.State
-	sessionsOpened   int
-	endedSessions    map[string]bool          // the sessions that the client has closed, or whose end it has reported
-	expiredSessions  map[string]bool          // the sessions that the store has reported as expired, in any answer
-	knownExpired     map[string]bool          // the sessions of which the client must know that they have expired, because it has handled such an answer
-	deadlines        map[string]actor.Instant // the last deadline of each session
-	renewal          pendingCall
-	renewalsSent     uint64 // the number of renewals so far
-	answeredRenewal  uint64 // the number of the renewal whose answer is being handled, or 0
-	abandonedRenewal uint64 // the number of the last renewal whose outcome the session reported as unknown
+	session            string
+	deadline           actor.Instant // as last seen; after the end of the session, its last one
+	state              session.State
+	sessionsOpened     int
+	endedSessions      map[string]bool          // the sessions that the client has closed, or whose end it has reported
+	expiredSessions    map[string]bool          // the sessions that the store has reported as expired, in any answer
+	knownExpired       map[string]bool          // the sessions of which the client must know that they have expired, because it has handled such an answer
+	deadlines          map[string]actor.Instant // the last deadline of each session
+	renewal            pendingCall
+	renewalsSent       uint64 // the number of renewals so far
+	answeredRenewal    uint64 // the number of the renewal whose answer is being handled, or 0
+	abandonedRenewal   uint64 // the number of the last renewal whose outcome the session reported as unknown
+	deadlinesMovedBack int    // how often a renewal has made the deadline earlier
 
 	retried [retriedCalls]retriedCall
 

@@ -36,6 +36,7 @@ type termRecord struct {
 	handoverStarted    bool          // its owner hands it over, or has done so
 	draining           bool          // its task may finish first, or did so
 	handoverDeadline   actor.Instant // by its node's clock
+	movedBackBefore    int           // deadlinesMovedBack of its node, when the handover began
 	noteMayRemain      bool          // the schedule may have left the note of a tick that has not run
 	reason             term.Reason   // why it has ended, as the owner reported it
 }
