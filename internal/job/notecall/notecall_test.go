@@ -72,10 +72,10 @@ func TestOnlyTheLastCallHasAnAnswerAndOnlyOne(t *testing.T) {
 	if c.Take(ctx.answer(0)) != nil || c.Take(ctx.timers[0].msg) != nil || c.Take("other") != nil {
 		t.Error("took a message that is not about the last call")
 	}
-	if !c.Calling() || c.Take(ctx.answer(1)) == nil {
+	if !c.calling || c.Take(ctx.answer(1)) == nil {
 		t.Error("did not take the answer to the last call")
 	}
-	if c.Take(ctx.answer(1)) != nil || c.Busy() || c.Take(ctx.timers[1].msg) != nil {
+	if c.Take(ctx.answer(1)) != nil || c.calling || c.retry != nil || c.Take(ctx.timers[1].msg) != nil {
 		t.Error("the call is still under way after its answer")
 	}
 }
@@ -102,11 +102,11 @@ func TestBackoffDoublesUpToTheTimeoutUntilReset(t *testing.T) {
 	for range 4 {
 		c.RetryLater(ctx, "retry")
 	}
-	if !c.Busy() || c.Calling() {
-		t.Error("a planned retry must be busy, and not calling")
+	if c.retry == nil || c.calling {
+		t.Error("no retry is planned, or a call is under way")
 	}
 	c.Reset()
-	if c.Busy() || !ctx.timers[3].stopped {
+	if c.calling || c.retry != nil || !ctx.timers[3].stopped {
 		t.Error("the retry is still planned after Reset")
 	}
 	c.RetryLater(ctx, "retry")
