@@ -23,7 +23,7 @@ type Completion struct {
 // Outcome is the result that a function has returned for later callers. The zero value is none.
 type Outcome struct {
 	Value   string // any bytes
-	Saved   bool   // Checkpoint is the result, even if it is empty
+	Saved   bool   // Value is the result, even if it is empty
 	Dropped int    // the size of a result that was larger than [MaxResult], or 0
 }
 

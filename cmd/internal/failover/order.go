@@ -38,10 +38,10 @@ type lateTick struct {
 const (
 	// minLate is the delay from which a start counts as late.
 	minLate = moment(time.Second)
-	// maxBlock is the longest time for which a run holds later times back.
+	// maxBlock is the longest time for which a run blocks later ticks.
 	maxBlock = 5 * time.Minute
-	// shortHold replaces it for lines that were due together with that run, and so cannot rely on it.
-	shortHold = time.Second
+	// shortBlock replaces it for lines that were due together with that run, and so cannot rely on it.
+	shortBlock = time.Second
 	// claimMargin is the part of start-within that is kept for the claim.
 	claimMargin = 5 * time.Second
 )
@@ -124,7 +124,7 @@ func (l *line) patience(tick, now moment) time.Duration {
 // claimDelay returns how long the claim of a tick must still wait. It may be negative.
 func (d *dispatcher) claimDelay(ctx actor.Context, due *dueTick, now moment) (delay time.Duration) {
 	for _, t := range d.late.ticks {
-		delay = max(delay, t.claimed.Add(min(shortHold, t.blocksFor(due.tick))).Sub(ctx.Now()))
+		delay = max(delay, t.claimed.Add(min(shortBlock, t.blocksFor(due.tick))).Sub(ctx.Now()))
 	}
 	for _, l := range due.lines {
 		delay = max(delay, d.late.delay(l, due.tick, ctx.Now()))

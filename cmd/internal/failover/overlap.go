@@ -53,20 +53,20 @@ func (d *dispatcher) beginBlock(ctx actor.Context, r *run) {
 	})
 }
 
-// endHold ends the hold of a run that has a result.
-func (d *dispatcher) endHold(ctx actor.Context, ended *run) {
+// endBlock ends the block of a run that has a result.
+func (d *dispatcher) endBlock(ctx actor.Context, ended *run) {
 	until, tick := ended.blocksUntil, ended.tick
 	d.change(ctx, ended.line, func(r *cronnote.Record) {
-		isShortened := r.BlocksUntil < until && r.Tick == tick // by limitHold, and no later run has begun
+		isShortened := r.BlocksUntil < until && r.Tick == tick // by limitBlock, and no later run has begun
 		if r.BlocksUntil == until || isShortened {
 			r.BlocksUntil = 0
 		}
 	})
 }
 
-// limitHold shortens the hold of a run that may go on, but whose end no process will report.
+// limitBlock shortens the block of a run that may go on, but whose end no process will report.
 // Otherwise a daily line would start late again on the next day.
-func limitHold(r *cronnote.Record, now moment) {
+func limitBlock(r *cronnote.Record, now moment) {
 	if len(r.Runners) == 0 {
 		r.BlocksUntil = min(r.BlocksUntil, now+moment(maxBlock))
 	}

@@ -202,7 +202,7 @@ func (d *dispatcher) runEnded(ctx actor.Context, m runEnded) {
 	d.Events(observe.RunEnded{Name: l.Name, Token: r.term.Token(), Took: m.took, Err: m.err})
 	d.removeRun(ctx, r)
 	d.recordResult(ctx, m)
-	d.endHold(ctx, r)
+	d.endBlock(ctx, r)
 	if r.request.ID == 0 && m.err != nil {
 		d.retryTick(ctx, l, r.tick, m.err)
 	}

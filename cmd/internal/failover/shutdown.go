@@ -78,7 +78,7 @@ func (d *dispatcher) runLeft(ctx actor.Context, r *run) {
 	d.recordRuns(ctx, l)
 	d.change(ctx, l, func(r *cronnote.Record) {
 		r.Left = max(r.Left, now)
-		limitHold(r, now)
+		limitBlock(r, now)
 	})
 	if r.request.ID != 0 {
 		d.settle(ctx, l, r.request, ErrLeft)

@@ -173,7 +173,7 @@ func (d *dispatcher) reportLoss(ctx actor.Context, l *line, process uint64) {
 			r.SetDeaths(process, deaths)
 		}
 		r.SetRunner(cronnote.Runner{Process: process})
-		limitHold(r, now)
+		limitBlock(r, now)
 	})
 	if !requested && l.listed && l.hasRetries() {
 		if p := l.record.Pending; p.Waits() && p.Tick < runner.Tick {

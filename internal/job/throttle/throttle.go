@@ -177,7 +177,7 @@ func (t *Throttle) CallTook(d time.Duration) {
 	}
 }
 
-// arrive takes the first read of a call while the throttle is on. [Throttle.next] returns it.
+// arrive takes the first read of a call while the throttle is on. [Throttle.Next] returns it.
 func (t *Throttle) arrive(ctx actor.Context, read *backend.ReadNotesRequest) {
 	var answer Counted
 	if !t.hasRoom() {

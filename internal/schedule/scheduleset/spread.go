@@ -103,7 +103,7 @@ func (s *set) offerPlanned(ctx actor.Context) {
 }
 
 // followsAssignment is false after a stall, because the assignment leaves nothing to a process without a seat.
-func (s *set) followsAssignment() bool { return s.needsPlan() && s.isMember() }
+func (s *set) followsAssignment() bool { return s.needsAssignment() && s.isMember() }
 
 func (s *set) isMember() bool { return s.seat.isTaken() && s.wantsSeat() }
 
@@ -125,7 +125,7 @@ func (s *set) limitCapacity() {
 		return // the count lacks the members that have yet to reconnect
 	}
 	limit := 0
-	if s.needsPlan() && s.isMember() {
+	if s.needsAssignment() && s.isMember() {
 		jobs := len(s.entries.wanted)
 		limit = max(shrunkCapacity*jobs/(2*len(s.members)), usualCapacity*jobs/(2*s.steering.usualMembers)) + 1
 	}

@@ -43,8 +43,8 @@ type (
 	movesDue   struct{}
 )
 
-// needsPlan reports whether the order of the queues matters.
-func (s *set) needsPlan() bool {
+// needsAssignment reports whether the order of the queues matters.
+func (s *set) needsAssignment() bool {
 	return len(s.members) > fewMembers && hasQueues(s.Session.Load())
 }
 
@@ -55,7 +55,7 @@ func hasQueues(v *session.Snapshot) bool { return v.ExtendedNotes }
 // restartSteering is called when the members have changed.
 func (s *set) restartSteering() {
 	s.steering.usualMembers = max(s.steering.usualMembers, len(s.members))
-	if s.needsPlan() {
+	if s.needsAssignment() {
 		s.steering.surveysLeft = maxSurveys
 		return
 	}

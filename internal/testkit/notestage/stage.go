@@ -93,7 +93,7 @@ func NewStage(t *testing.T) *Stage {
 }
 
 // Play plays a file of testdata. actor returns the commands of the actor that the file is about.
-// Those of [Stage.do] and of [transcript.Stage] come in addition.
+// Those of [Stage.Do] and of [transcript.Stage] come in addition.
 func Play(t *testing.T, file string, actor func(*Stage) func(verb, arg string)) {
 	transcript.Play(t, "testdata/"+file, func(t *testing.T) transcript.Player {
 		s := NewStage(t)
