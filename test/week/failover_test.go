@@ -15,17 +15,18 @@ const (
 	cleanRestart serverEvent = "clean restart" // as on Redis, which reports a loss
 	durableCrash serverEvent = "durable crash" // the server keeps its writes, and reports nothing
 	switchover   serverEvent = "switchover"
-	promotion    serverEvent = "promotion" // of a replica that lags, or a crash with an old snapshot
-	restore      serverEvent = "restore"   // of a dump
+	promotion    serverEvent = "promotion"     // of a replica that lags, or a crash with an old snapshot
+	restore      serverEvent = "restore"       // of a dump
+	emptyRestart serverEvent = "empty restart" // as on Redis without persistence
 )
 
-func (e serverEvent) losesWrites() bool { return e == promotion || e == restore }
+func (e serverEvent) hasSnapshot() bool { return e == promotion || e == restore }
 
 // failover takes the server of the memory store away from all machines, and brings one back.
 type failover struct {
 	At, For time.Duration
 	Kind    serverEvent
-	Lag     time.Duration // the age of the data at At, if Kind loses writes
+	Lag     time.Duration // the age of the data at At, if Kind has a snapshot
 	// Restarts ends all processes when the outage begins, and starts new ones after it. For a
 	// restore, they get SIGTERM before the outage, as the manual demands.
 	Restarts bool
@@ -39,7 +40,7 @@ type loss struct {
 }
 
 func (f failover) plan(w *world) {
-	if !f.Kind.losesWrites() {
+	if !f.Kind.hasSnapshot() {
 		f.Lag = 0
 	}
 	w.at(max(f.At-f.Lag, time.Minute), func() {
@@ -47,9 +48,13 @@ func (f failover) plan(w *world) {
 		defer func() { <-w.failingOver }()
 		var l loss
 		var data *memory.Model
-		if f.Kind.losesWrites() {
+		if f.Kind.hasSnapshot() {
 			l.snapshot, data = time.Now(), w.server.snapshot()
 			w.do(func() { w.tell("store", "takes a SNAPSHOT") })
+		}
+		if f.Kind == emptyRestart {
+			l.snapshot, data = w.start, w.server.snapshot()
+			data.Reset()
 		}
 		time.Sleep(f.Lag)
 		f.replaceServer(w, l, data)

@@ -55,8 +55,8 @@ func (r *replica) main() {
 	client, err := simba.Open(r.running, store, r.w.options(r.label, r.alive)...)
 	if err == nil {
 		defer client.Close(context.Background())
-		s := &service{r, client, simba.Cron("0 3 * * *", "UTC"), backoff, r.w.Drain, r.w.Frequent, r.w.Limit, r.w.Workers, r.w.StopsEarly, nil}
-		err = s.start()
+		var s *service
+		s, err = r.w.program.serve(r, client)
 		r.w.do(func() { r.service = s })
 	}
 	if err != nil && r.running.Err() == nil {
@@ -64,6 +64,12 @@ func (r *replica) main() {
 	}
 	close(r.ready)
 	<-r.running.Done()
+}
+
+// serve implements [program].
+func (w *world) serve(r *replica, client *simba.Client) (*service, error) {
+	s := &service{r, client, simba.Cron("0 3 * * *", "UTC"), backoff, w.Drain, w.Frequent, w.Limit, w.Workers, w.StopsEarly, nil}
+	return s, s.start()
 }
 
 // stop sends SIGTERM, and waits for the end of the process.
@@ -98,6 +104,9 @@ func (w *world) readyReplicas() []*replica {
 
 // supervise starts a process on a machine that has none, and waits until it is ready.
 func (w *world) supervise(machine int) {
+	if machine >= w.size {
+		return
+	}
 	var r *replica
 	w.do(func() {
 		if r = w.replicaOn(machine); r == nil {

@@ -90,7 +90,7 @@ func (s *server) report(ctx context.Context) (sinceLoss time.Duration) {
 	}
 	sinceLoss = max(time.Since(s.lostAt), 1)
 	if sinceLoss < 2*s.withhold {
-		backend.Warn(ctx, backend.StoreWarning{Cause: "data", Text: "records may be lost", SinceLoss: sinceLoss})
+		backend.Warn(ctx, lossWarning(sinceLoss))
 	}
 	return sinceLoss
 }

@@ -101,7 +101,7 @@ func (s *service) scheduleFrequent() error {
 
 // sendMail sends one mail of a newsletter, within the rate of the mail server.
 func (s *service) sendMail(ctx context.Context, p piece) error {
-	if err := s.client.Limiter("smtp", 10, time.Second, 30).Wait(ctx, p.job); err != nil {
+	if err := newLimiter(s.client, "smtp", 10, time.Second, 30).Wait(ctx, p.job); err != nil {
 		return err
 	}
 	_, err := s.client.Once(ctx, p.job, p.key, func(ctx context.Context, _ *simba.Term) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba"
@@ -82,10 +83,12 @@ type link struct {
 	driver driver
 	clock  *leaseClock
 	fault  func() (kind storeFault, latency time.Duration) // the current one, or ""
+	calls  atomic.Int64
 }
 
 // call makes a call over the link. It takes a few milliseconds even without a fault.
 func call[T any](ctx context.Context, l *link, do func(context.Context) (T, error)) (none T, _ error) {
+	l.calls.Add(1)
 	_, latency := l.fault()
 	time.Sleep(latency + time.Millisecond + time.Duration(l.clock.Random(int64(4*time.Millisecond))))
 	l.clock.awaitRunning()

@@ -13,8 +13,8 @@ var queueNames = []string{"outbox", "orders:0", "orders:1", "orders:2", "orders:
 
 // trafficAround makes sure that work is in progress at a time of the week, and that more follows.
 func (w *world) trafficAround(at time.Duration) {
-	w.at(max(0, at-3*time.Second), w.traffic)
-	w.at(at+20*time.Second, w.traffic)
+	w.at(max(0, at-3*time.Second), w.program.traffic)
+	w.at(at+20*time.Second, w.program.traffic)
 }
 
 // traffic adds a message to two of the queues, and sends a webhook to two machines.

@@ -32,6 +32,9 @@ type world struct {
 	failingOver chan struct{} // has an element during a failover
 	operator    *operator
 	dashboard   *jobs.Operator // of the judge
+	disconnect  func()         // of the dashboard
+	program     program
+	size        int // the number of machines that get a replica
 
 	mu sync.Mutex // guards the rest
 	ledger
@@ -58,25 +61,39 @@ type action struct {
 	do func()
 }
 
-// live lets a week pass, and returns its ledger. It must be called in a synctest bubble.
-func live(plan week, newStore func(*leaseClock) store) *ledger {
+// program is what the replicas run.
+type program interface {
+	// serve starts all that runs until the client is closed.
+	serve(r *replica, client *simba.Client) (*service, error)
+	// traffic sends a few requests.
+	traffic()
+}
+
+// newWorld returns a world with the week's service, whose agenda starts the replicas. It must be
+// called in a synctest bubble.
+func newWorld(plan week, newStore func(*leaseClock) store) *world {
 	time.Sleep(2 * day) // a bubble begins on a Saturday
 	w := &world{
 		week: plan, start: time.Now(), clock: newLeaseClock(plan.Seed), deploying: make(chan struct{}, 1),
 		ledger: newLedger(), queues: make(map[string]int), queuesGrown: make(chan struct{}),
 		tableChanged: make(chan struct{}), workEnded: make(chan struct{}), failingOver: make(chan struct{}, 1),
 	}
-	w.store = newStore(w.clock)
+	w.store, w.program, w.size = newStore(w.clock), w, machines
 	w.operator = newOperator(w)
 	direct, disconnect := w.store(&link{clock: w.clock, fault: func() (storeFault, time.Duration) { return "", 0 }})
-	defer disconnect()
 	if l, ok := direct.(exchangingLink); ok {
 		w.server = l.store
 	}
-	w.dashboard = jobs.New(direct)
+	w.dashboard, w.disconnect = jobs.New(direct), disconnect
 	for machine := range machines {
 		w.at(0, func() { w.supervise(machine) })
 	}
+	return w
+}
+
+// live lets a week pass, and returns its ledger. It must be called in a synctest bubble.
+func live(plan week, newStore func(*leaseClock) store) *ledger {
+	w := newWorld(plan, newStore)
 	for night := range 7 {
 		w.trafficAround(time.Duration(night)*day + reportHour)
 	}
@@ -177,6 +194,7 @@ func (w *world) shutDown() {
 	}
 	w.goroutines.Wait()
 	w.operator.disconnect()
+	w.disconnect()
 }
 
 // connect returns the store as a process on a machine sees it, as long as it is alive.
