@@ -1,0 +1,40 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+)
+
+// exceptions has the deliberate changes since the last release, for example:
+//
+//	{entry: "A missed tick waits for a second", score: "seconds from ticks to runs", plus: 20},
+var exceptions []exception
+
+// exception lets one score of each story grow by a part of its old value, and by a fixed amount.
+type exception struct {
+	entry         string // a heading in the section "Unreleased" of CHANGELOG.md
+	score         string
+	percent, plus float64
+}
+
+// checkExceptions refuses an exception without an entry. So a release ends all of them.
+func checkExceptions(all []exception, changelog string) error {
+	_, unreleased, _ := strings.Cut(changelog, "\n## Unreleased\n")
+	unreleased, _, _ = strings.Cut(unreleased, "\n## ")
+	for _, e := range all {
+		if !strings.Contains(unreleased, "### "+e.entry+"\n") {
+			return fmt.Errorf("the exception %q needs a heading with that text under Unreleased in CHANGELOG.md", e.entry)
+		}
+	}
+	return nil
+}
+
+// allowance returns by how much the exceptions let a score grow.
+func allowance(all []exception, old score) (growth float64) {
+	for _, e := range all {
+		if e.score == old.Name {
+			growth += old.Value*e.percent/100 + e.plus
+		}
+	}
+	return growth
+}
