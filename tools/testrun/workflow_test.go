@@ -12,7 +12,7 @@ func TestWorkflowRunsEachPart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := []string{"check", "test"}
+	names := []string{"check", "test", "regressions"}
 	for _, p := range parts {
 		if p != quick { // .ci/run calls it test
 			names = append(names, string(p))
