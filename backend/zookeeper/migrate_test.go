@@ -103,8 +103,8 @@ func TestFormat1(t *testing.T) {
 	}
 }
 
-// refuseFormat1, in v0.17 too, refuses a session whose node was not written exactly once, in the
-// transaction that created it.
+// refuseFormat1 refuses a session whose node was not written exactly once, in the transaction that
+// created it.
 func TestSessionShowsItsFormat(t *testing.T) {
 	t.Parallel()
 	s := testStore(t)

@@ -165,7 +165,7 @@ func (sess *session) createNode(ctx context.Context) (*zk.Stat, error) {
 	operations := []any{
 		&zk.CreateRequest{Path: node, Acl: sess.store.nodeACL(), Flags: zk.FlagEphemeral},
 		// Only this answer has a time. The write also tells the session from one of format 1, which
-		// refuseFormat1 refuses, in v0.17 too.
+		// refuseFormat1 refuses.
 		&zk.SetDataRequest{Path: node, Data: data, Version: -1},
 	}
 	return do(ctx, sess.client, func(c *zk.Conn) (*zk.Stat, error) {

@@ -120,7 +120,7 @@ func TestReaderEndsBeforeANoteThatItCannotRenew(t *testing.T) {
 	}
 }
 
-// Readers of v0.17 rely on the note, and do not renew it.
+// Readers that have found such a note do not renew it.
 func TestPermanentNoteOfTheSlotsStaysPermanent(t *testing.T) {
 	for _, text := range []string{"limit 16", "limit 32"} {
 		withFleet(t, func(f *fleet) {
@@ -134,20 +134,20 @@ func TestPermanentNoteOfTheSlotsStaysPermanent(t *testing.T) {
 	}
 }
 
-// Readers of v0.17 use all slots while the store has the version of a note without its text.
-func TestExpiredNoteOfTheSlotsHidesNoReader(t *testing.T) {
+// A store may keep the version of a note without its text.
+func TestExpiredNoteOfTheSlotsCountsAsNone(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		session, leases := f.hold(queue)
 		must(f.store.WriteNotes(f.Context(), session, []backend.NoteWrite{{Lease: leases[0], Note: backend.Note{Version: 1}, Delete: true}}))
 		must(0, f.store.CloseSession(f.Context(), session))
-		f.hold(name + ":reader.499")
+		f.hold(name + ":reader.499") // no reader can use this slot without a note
 		rw := f.slowLock(f.store)
-		f.wantHeld(rw.TryLock)
+		must(0, must(rw.TryLock(f.Context())).Release(f.Context()))
 		if n := f.spanNote(); n.Note.Text != "" {
 			f.Errorf("a writer has written %+v", n)
 		}
 		f.readBeyondTheFirstSlots(rw)
-		if n := f.spanNote(); !strings.HasSuffix(n.Note.Text, "500") || n.Remaining == 0 {
+		if n := f.spanNote(); strings.HasSuffix(n.Note.Text, "500") || n.Remaining == 0 {
 			f.Errorf("a reader relies on %+v", n)
 		}
 	})

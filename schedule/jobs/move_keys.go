@@ -23,9 +23,9 @@ type MoveKeysOptions struct {
 // jobs, where they slow down each list of those records. simba migrate calls it. It returns the
 // number of moved records, even after an error.
 //
-// Each key stays complete at all times, for v0.17 too. So it is safe to interrupt, to repeat, and
-// to run beside any process. With nothing to move, it costs about as much as [Operator.List], and
-// only reads. It has no effect on a store that ignores [backend.NoteWrite.Unlisted].
+// Each key stays complete at all times. So it is safe to interrupt, to repeat, and to run beside
+// any process. With nothing to move, it costs about as much as [Operator.List], and only reads.
+// It has no effect on a store that ignores [backend.NoteWrite.Unlisted].
 func (o *Operator) MoveKeys(ctx context.Context, opts MoveKeysOptions) (moved int, err error) {
 	m := &keyMover{MoveKeysOptions: opts, operator: o}
 	defer m.close(ctx)

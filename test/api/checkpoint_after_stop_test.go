@@ -56,8 +56,6 @@ func TestCheckpointStaysIfAStoppedJobGoesOnWithoutTicks(t *testing.T) {
 				time.Sleep(90 * time.Second)
 				must(0, s.Stop(t.Context()))
 				must(0, p.Close(t.Context()))
-				// A leader of v0.17 would lose a checkpoint that it saves beside a tick that
-				// expires.
 				if own := must(env.store.ReadNotes(t.Context(), []string{"sync"}))[0]; own.Remaining > 0 {
 					t.Errorf("Stop has left %+v", own)
 				}

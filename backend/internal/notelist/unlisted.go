@@ -11,8 +11,8 @@ import (
 const (
 	year = 365 * 24 * time.Hour
 	// endless is the lifetime with which a store keeps an unlisted note. So the note stands among
-	// those with a lifetime, where v0.17 finds it too. It outlasts a clock that was at 1970 during
-	// the write, and its end in microseconds stays below 2^53 until the year 2105.
+	// those with a lifetime. It outlasts a clock that was at 1970 during the write, and its end in
+	// microseconds stays below 2^53 until the year 2105.
 	endless = 150 * year
 	// minEndless separates the rest of that lifetime from real ones, even after such a jump.
 	minEndless = endless / 2

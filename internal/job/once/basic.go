@@ -11,7 +11,7 @@ import (
 // It records a success in the same order.
 //
 // Only such a call writes buckets. It writes no summary and obeys no pause, so an operator that has
-// extended notes, in v0.17 too, learns of its keys only from the buckets.
+// extended notes learns of its keys only from the buckets.
 type basicAccess struct {
 	note  actor.Ref // the actor of the update that is under way, or nil
 	place int       // of that note: ofKey or ofBucket

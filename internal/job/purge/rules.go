@@ -94,8 +94,8 @@ func (r rules) deletions(notes []backend.NoteEntry) (writes []backend.NoteWrite)
 	if age < Retention || hasNewTick || stillRuns || r.awaitsTick(runs.Note.Text) || r.hasOrders(control) {
 		return nil
 	}
-	// Older clients find the separate checkpoint only through the tick, and a tick without its run
-	// record would be listed as a job. So they stay together.
+	// A job with a checkpoint keeps its tick, and a tick without its run record would be listed as a
+	// job. So they stay together.
 	if hasUserData(checkpoint) || !isTick && hasUserData(own) {
 		return nil
 	}
