@@ -105,7 +105,7 @@ type command struct {
 }
 
 func (c command) addTo(p *play) {
-	p.at(c.At, func() {
+	p.at(c.At+p.anyPhase(), func() {
 		p.operator.command(fmt.Sprintf("%+v", c), func(ctx context.Context) (err error) {
 			if !c.Pauses { // a late run may begin before the response
 				p.do(func() { p.intent.resume(c.Name, p.now()) })
@@ -163,7 +163,7 @@ type requests struct {
 
 func (q requests) addTo(p *play) {
 	p.requests = &q
-	for at := 10 * time.Second; at < lastCounted; at += 20 * time.Second {
+	for at := 10*time.Second + p.anyPhase(); at < lastCounted; at += 20 * time.Second {
 		p.at(at, p.traffic)
 	}
 }

@@ -51,7 +51,7 @@ func playStory(parts []part, seed uint64, newStore func(*leaseClock) store) *pla
 		return connect(l)
 	}
 	for machine := range w.agenda {
-		w.agenda[machine].at = time.Duration(1+w.random(5000)) * time.Millisecond
+		w.agenda[machine].at = p.anyPhase()
 	}
 	for _, part := range parts {
 		part.addTo(p)
@@ -70,6 +70,12 @@ func playStory(parts []part, seed uint64, newStore func(*leaseClock) store) *pla
 }
 
 func (p *play) now() time.Duration { return time.Since(p.start) }
+
+// anyPhase draws a delay of up to a renew interval. Without it, an action would meet the same phase
+// of the renewals in each variation, and a harmless shift of that phase would count as worse.
+func (p *play) anyPhase() time.Duration {
+	return time.Duration(1+p.random(int(p.renewInterval().Milliseconds()))) * time.Millisecond
+}
 
 // serve implements [program].
 func (p *play) serve(r *replica, client *simba.Client) (*service, error) {

@@ -1,8 +1,11 @@
 package week_test
 
 import (
+	"cmp"
 	"slices"
 	"time"
+
+	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // score is a number of a story that a user would notice. Less is better.
@@ -86,6 +89,10 @@ func (h history) runsAt(tick time.Duration) []*run {
 // succeeds reports whether r has succeeded, or the end of the story has stopped it.
 func (h history) succeeds(r *run) bool { return r.err == nil || r.ended.Sub(h.start) >= storyEnd }
 
+func (h history) hasSuccess(tick time.Duration) bool {
+	return slices.ContainsFunc(h.runsAt(tick), h.succeeds)
+}
+
 // nextStart returns when the first run for a tick or a later one has begun. So a lost tick counts
 // as a late one, and a new run cannot make the score worse.
 func (h history) nextStart(tick time.Duration) time.Duration {
@@ -117,8 +124,8 @@ func (h history) countTicks(t *tally) {
 }
 
 // countLooks judges the list of jobs in hindsight, by the last tick that was due at each look. A job
-// is healthy if that tick succeeds, and no run has failed since the last success. It has stopped if
-// that tick never succeeds, although it has been due for half a minute.
+// is healthy if that tick succeeds, and no run has failed or got lost since the last success. It has
+// stopped if that tick never succeeds, although it has been due for half a minute.
 func (h history) countLooks(t *tally, name string) {
 	ticks := h.dueTicks()
 	for _, l := range h.looks {
@@ -129,11 +136,15 @@ func (h history) countLooks(t *tally, name string) {
 		last := due[len(due)-1]
 		ended := filter(h.runs, func(r *run) bool { return r.ended.Sub(h.start) < l.at })
 		hasFailed := len(ended) > 0 && !h.succeeds(ended[len(ended)-1])
-		succeeds := slices.ContainsFunc(h.runsAt(last.tick), h.succeeds)
-		switch needsAttention := findJob(l.jobs, name).NeedsAttention(); {
-		case needsAttention && succeeds && !hasFailed && l.isServing:
+		listed := findJob(l.jobs, name)
+		if len(due) > 1 && !h.hasSuccess(due[len(due)-2].tick) && listed.State != jobs.Overdue {
+			// That tick may be lost, which is a failure until the last one has succeeded.
+			hasFailed = hasFailed || !slices.Contains(ended, cmp.Or(h.runsAt(last.tick)...))
+		}
+		switch succeeds := h.hasSuccess(last.tick); {
+		case listed.NeedsAttention() && succeeds && !hasFailed && l.isServing:
 			t.falseAlarms++
-		case !needsAttention && !succeeds && l.at-last.due > 30*time.Second:
+		case !listed.NeedsAttention() && !succeeds && l.at-last.due > 30*time.Second:
 			t.silences++
 		}
 	}

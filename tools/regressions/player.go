@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/simba-go/simba/tools/internal/repo"
 )
@@ -102,8 +103,13 @@ func extract(commit, dest string) (string, error) {
 }
 
 func (p *player) play(r request) (res result, _ error) {
+	const limit = 2 * time.Minute // a story takes less than a second, unless the code spins
+	watchdog := time.AfterFunc(limit, func() { p.cmd.Process.Kill() })
 	errSend := json.NewEncoder(p.in).Encode(r)
 	line, errReceive := p.out.ReadBytes('\n')
+	if !watchdog.Stop() {
+		return res, fmt.Errorf("story %v has not ended within %v on %s", r.story, limit, describe(p.commit))
+	}
 	if cmp.Or(errSend, errReceive, json.Unmarshal(line, &res)) != nil {
 		p.in.Close()
 		rest, _ := io.ReadAll(p.out) // the test's own report
