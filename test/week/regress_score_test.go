@@ -125,7 +125,7 @@ func (h history) countTicks(t *tally) {
 
 // countLooks judges the list of jobs in hindsight, by the last tick that was due at each look. A job
 // is healthy if that tick succeeds, and no run has failed or got lost since the last success. It has
-// stopped if that tick never succeeds, although it has been due for half a minute.
+// stopped if it is not running, and that tick never succeeds and has been due for half a minute.
 func (h history) countLooks(t *tally, name string) {
 	ticks := h.dueTicks()
 	for _, l := range h.looks {
@@ -136,6 +136,7 @@ func (h history) countLooks(t *tally, name string) {
 		last := due[len(due)-1]
 		ended := filter(h.runs, func(r *run) bool { return r.ended.Sub(h.start) < l.at })
 		hasFailed := len(ended) > 0 && !h.succeeds(ended[len(ended)-1])
+		isRunning := len(filter(h.runs, func(r *run) bool { return r.began.Sub(h.start) < l.at })) > len(ended)
 		listed := findJob(l.jobs, name)
 		if len(due) > 1 && !h.hasSuccess(due[len(due)-2].tick) && listed.State != jobs.Overdue {
 			// That tick may be lost, which is a failure until the last one has succeeded.
@@ -144,7 +145,7 @@ func (h history) countLooks(t *tally, name string) {
 		switch succeeds := h.hasSuccess(last.tick); {
 		case listed.NeedsAttention() && succeeds && !hasFailed && l.isServing:
 			t.falseAlarms++
-		case !listed.NeedsAttention() && !succeeds && l.at-last.due > 30*time.Second:
+		case !listed.NeedsAttention() && !succeeds && !isRunning && l.at-last.due > 30*time.Second:
 			t.silences++
 		}
 	}
