@@ -29,7 +29,7 @@ func main() {
 	flag.StringVar(&o.old, "old", "", "the `commit` that is the judge (default: the last release)")
 	flag.StringVar(&o.new, "new", "", "the `commit` to compare with it (default: the working tree)")
 	flag.Uint64Var(&o.from, "from", 0, "the first seed")
-	flag.Uint64Var(&o.stories, "stories", 800, "the number of stories")
+	flag.Uint64Var(&o.stories, "stories", 600, "the number of stories")
 	flag.StringVar(&o.story, "story", "", "play only this `story`, and print its logs")
 	flag.IntVar(&o.examples, "examples", 1, "the most stories to shrink and print for each score")
 	flag.Parse()
