@@ -8,8 +8,9 @@ import (
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
-	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/schedule"
+	"github.com/simba-go/simba/internal/slots"
+	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
 	"github.com/simba-go/simba/term"
 )
@@ -33,8 +34,9 @@ type scheduleContract struct {
 	counted   bool                 // the term of that run is over, which counts as its failure
 	note      *backend.NoteRequest // the call for the tick that is under way, or nil
 	failures  int                  // of such calls, in a row
-	// locksNote says that the schedule waits for the lease of its record, or of a moved checkpoint. A
-	// read of its own name then only asks whether it still leads.
+	// locksNote says that the schedule waits for the lease of its record, or of a moved checkpoint: for
+	// the first time, or after it has lost that lease. A read of its own name then only asks whether it
+	// still leads, and shares the back-off of that note.
 	locksNote bool
 	covered   schedule.Moment // ticks of a cron line up to this moment need no run
 }
@@ -46,7 +48,7 @@ func (c *scheduleContract) check(s *step) {
 	switch m := s.received.(type) {
 	case election.StartTask:
 		c.term, c.cancelled, c.covered = m.Term, false, c.wallClock+schedule.Moment(c.plan.Delay)-1
-		if c.locksNote = c.plan.Durable; c.plan.Durable {
+		if c.plan.Durable {
 			ticks := s.monitor.tickRecord(m.Term.Name())
 			ticks.plans = append(ticks.plans, c.plan)
 		}
@@ -113,7 +115,7 @@ func (c *scheduleContract) checkNotes(s *step) {
 	}
 	switch {
 	case confirmed:
-		c.note, c.failures, c.locksNote = nil, 0, job.IsCheckpoint(a.Note.Text)
+		c.note, c.failures = nil, 0
 	case answered:
 		if pause := s.monitor.doubled(c.failures); !c.cancelled {
 			s.wantTimer(pauseAfterFailure, "the next call for the note", pause, pause)
@@ -122,11 +124,15 @@ func (c *scheduleContract) checkNotes(s *step) {
 	}
 	for _, m := range s.sent {
 		r, ok := m.msg.(*backend.NoteRequest)
+		_, acquires := m.msg.(lock.Acquire)
+		_, isPermit := m.to.(*slots.Ticket)
 		switch {
+		case acquires && !isPermit:
+			c.locksNote = true
 		case !ok || c.term == nil:
 		case r.Lease.Name != c.term.Name():
 			c.locksNote = false
-		case !c.locksNote:
+		case !c.locksNote || r.Note.Version > 0:
 			c.note = r
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/group"
+	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/lock"
 	"github.com/simba-go/simba/observe"
@@ -94,4 +95,36 @@ func useAllActors(t *testing.T, c *sim.Cluster) {
 	c.StartStore()
 	c.RunFor(10 * time.Second)
 	c.RunUntil(time.Minute, c.Clients[0].Close().Done)
+}
+
+// A schedule that locks its record again first reads its own name, to learn whether it still leads.
+// That call belongs to the record, so the pause after its failure continues the record's back-off.
+func TestContractFollowsTheBackoffOfARecord(t *testing.T) {
+	c := sim.NewCluster(sim.NoFaults(), session.Defaults(3*time.Second))
+	cl := c.NewClient("a", 0, 1)
+	runs := 0
+	cl.Elect("x", sim.UserCode{
+		Plan: newPlan(t, schedule.Rate(time.Second), schedule.Options{Durable: true}),
+		Task: func(*term.Term) sim.TaskRun { runs++; return sim.TaskRun{Duration: time.Millisecond} },
+	})
+	dropCallFor := func(name string) {
+		t.Helper()
+		dropped := false
+		c.Net.DropNext(cl.Node, c.Store, func(msg actor.Message) bool {
+			r, ok := msg.(*backend.NoteRequest)
+			dropped = ok && r.Lease.Name == name
+			return dropped
+		})
+		if !c.RunUntil(5*time.Second, func() bool { return dropped }) {
+			t.Fatalf("no call for the note of %q: %v", name, c.Err())
+		}
+	}
+	c.RunFor(2500 * time.Millisecond)
+	dropCallFor(job.RunsName("x"))
+	c.RemoveLease(job.RunsName("x"))
+	dropCallFor("x")
+	before := runs
+	if c.RunFor(5 * time.Second); c.Err() != nil || runs == before {
+		t.Errorf("%d further runs, and the error %v; want some, and no error", runs-before, c.Err())
+	}
 }
