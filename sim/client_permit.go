@@ -1,11 +1,14 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/internal/slots"
 	"github.com/simba-go/simba/lock"
+	"github.com/simba-go/simba/session"
 	"github.com/simba-go/simba/term"
 )
 
@@ -14,18 +17,52 @@ import (
 func (c *Client) Permit(once bool, r slots.Request) *Lock {
 	l := &Lock{Acquired: &Reply{}, names: []string{r.Name}, ref: slots.NewTicket(c.permitManager(), r, func() {})}
 	ask(l.ref, lock.Acquire{Once: once}, func(answer actor.Message) {
-		if a, ok := answer.(lock.Acquired); ok {
+		switch a, ok := answer.(lock.Acquired); {
+		case ok && a.Terms[0].Token() == 0:
+			c.cluster.Monitor.onLocalPermit(c, r, a.Terms[0])
+		case ok:
 			c.cluster.Monitor.onPermit(c, r, a.Terms[0])
+		case isShareUsed(answer):
+			c.cluster.Monitor.onFallback(c, "refuses a try because its local share is used")
 		}
 		l.Acquired.Tell(answer)
 	})
 	return l
 }
 
+// WaitAtMost abandons l unless it has its answer after d. Like simba.WaitAtMost, it then finds out
+// whether the store was unavailable.
+func (c *Client) WaitAtMost(l *Lock, d time.Duration) {
+	generation := c.generation
+	c.world.In(d, func() {
+		if l.Acquired.Done() || c.generation != generation {
+			return
+		}
+		ask(l.ref, lock.Abandon{}, func(why actor.Message) {
+			if isShareUsed(why) {
+				c.cluster.Monitor.onFallback(c, "ends a wait because its local share is used")
+				return
+			}
+			ask(c.Session, session.Diagnose{Patience: d / 2}, func(answer actor.Message) {
+				if err, fails := answer.(error); fails {
+					c.cluster.Monitor.onFallback(c, fmt.Sprintf("ends a wait with %q", err))
+				}
+			})
+		})
+	})
+}
+
+// isShareUsed reports whether an answer says that the client has no local permit left.
+func isShareUsed(answer actor.Message) bool {
+	full, ok := answer.(*slots.FullError)
+	return ok && !full.Holder.Held
+}
+
 func (c *Client) permitManager() actor.Ref {
 	if c.permits == nil {
 		c.permits = c.Spawn("permits", slots.New(slots.Config{
 			Session: c.Session, Store: &c.cluster.storeAddress, Params: c.cluster.Params, Sink: c.sink, Spawn: c.Spawn,
+			Clock:         c.Node,
 			Costly:        c.cluster.CostlyReads,
 			ExtendedNotes: func() bool { return c.Snapshot().ExtendedNotes },
 		}))

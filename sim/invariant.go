@@ -95,6 +95,12 @@ var (
 	TurnsCome = Invariant{70, "turns come", "Once all faults have ended, each waiter of a limiter gets its turn."}
 )
 
+// The invariants of what semaphores and limiters do while the store fails.
+var (
+	FallbacksEnd = Invariant{71, "fallbacks end", "Some time after the last fault, no fallback is in use: no caller gets a local permit or a local turn of a limiter, or hears that the store fails."}
+	WithinShare  = Invariant{72, "within the share", "Only callers with OrLocal get local permits and local turns, and no process exceeds its share of them."}
+)
+
 // The invariants of the requests of operators. Package swarm checks 80 and 81 when a run starts, and
 // the others after all faults have ended.
 var (
@@ -129,7 +135,7 @@ func Invariants() []Invariant {
 		SuccessIsFinal, NoFalseSuccess, WorkFinishes, FreshCheckpoint, RunDrains,
 		KeptForItsTime, GoneStaysGone,
 		PartitionsRun, SharesFollowWeights, PartitionsStay, NoIdleProcess, BlockerNamed, WithinLimit, WriterAlone, WaitersServed, WaiterNotPassed,
-		RateHolds, TurnsCome,
+		RateHolds, TurnsCome, FallbacksEnd, WithinShare,
 		PauseHolds, RequestRunsOnce, RequestsObeyed, CheapListening,
 		SetCancelsNoRun, SetFollowsList, SetComesToRest, EditKeepsTicks, RunsWithinLimit,
 		onlyHangsStall,

@@ -41,7 +41,8 @@ type Monitor struct {
 	nodes         []*nodeRecord // in the order of their creation
 	store         storeRecord
 	ticks         map[string]*tickRecord
-	permits       []heldPermit               // those that may still be valid
+	permits       []heldPermit // those that may still be valid
+	fallbacks     fallbackWindow
 	highestTokens map[bool]map[string]uint64 // the largest token of each name, by whether the resource checks tokens
 }
 

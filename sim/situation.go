@@ -57,6 +57,8 @@ const (
 	ServerChanged                              // the address of the store has led to another server
 	GrantsWithheld                             // the store granted no lease, because earlier leases might still be valid
 	DeadlineMovedBack                          // a renewal granted so little that the deadline became earlier
+	LocalPermit                                // a caller got a permit without a lease
+	LocalTurn                                  // a call passed a limiter on the share of its process
 	situationCount
 )
 
@@ -72,6 +74,7 @@ var situationNames = []string{
 	"durable ticks continued in another term", "note of a tick undone", "note older than the stored one",
 	"lease given from a queue", "session expired early because the store's clock was set ahead", "store's clock set back",
 	"another server at the store's address", "attempt while the store withholds leases", "deadline moved back by a renewal",
+	"local permit", "local turn of a limiter",
 }
 
 // String returns a short description.

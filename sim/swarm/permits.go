@@ -13,9 +13,10 @@ import (
 
 // permits is the state of a simulation in which the clients use a semaphore or a read-write lock.
 type permits struct {
-	limit int          // of most callers; 0 for a read-write lock
-	forms []slots.Form // that the callers of a semaphore use
-	calls []clientLock
+	limit    int          // of most callers; 0 for a read-write lock
+	forms    []slots.Form // that the callers of a semaphore use
+	replicas int          // for the callers with OrLocal; 0 if there are none
+	calls    []clientLock
 }
 
 const permitName = "p"
@@ -37,7 +38,9 @@ func (s *Simulation) drawRequest() slots.Request {
 	case s.permits.limit == 0:
 		return readRequest
 	case !s.recovering && s.OneIn("another limit", 5):
-		return s.drawPermit(1 + int(s.Choose("limit", 5)))
+		return s.drawPermit(max(1, s.permits.limit-3) + int(s.Choose("limit", 6)))
+	case !s.recovering && s.OneIn("run of a schedule", 8):
+		return slots.Request{Name: permitName, Kind: slots.Permit, Limit: s.permits.limit, Form: slots.Scheduled}
 	}
 	return s.drawPermit(s.permits.limit)
 }
@@ -56,19 +59,29 @@ func (s *Simulation) usePermits() {
 		for i := 0; i < 3 && s.OneIn("shares the turn", 4); i++ {
 			s.callPermit(cl, r)
 		}
+		if s.permits.limit > fewSlots && s.OneIn("rush", 12) { // or so many slots would never be scarce
+			for range s.Choose("callers of the rush", int64(s.permits.limit)+1) {
+				s.callPermit(cl, r)
+			}
+		}
 	}
 }
 
 func (s *Simulation) callPermit(cl *sim.Client, r slots.Request) {
-	l := cl.Permit(s.OneIn("tries once", 4), r)
+	l := cl.Permit(r.Form != slots.Scheduled && s.OneIn("tries once", 4), r)
 	s.permits.calls = append(s.permits.calls, clientLock{l, cl, cl.Generation()})
 	held := s.upTo("time held", lease/2)
+	if r.OrLocal && s.OneIn("long work", 20) { // a local permit has to extend its deadline
+		held += lease
+	}
 	l.Acquired.Then(func(actor.Message) {
 		s.In(held, func() { l.Release() })
 		s.In(2*held, func() { l.Release() })
 	})
 	if s.OneIn("gives up", 4) {
 		s.In(s.upTo("patience", lease/4), func() { l.Abandon() })
+	} else if s.OneIn("waits at most", 4) {
+		cl.WaitAtMost(l, time.Millisecond+s.upTo("limit of the wait", lease))
 	}
 }
 
@@ -100,11 +113,16 @@ func (s *Simulation) checkPermitOrder() {
 	var holders, waiters []caller
 	fits := func(c caller) bool {
 		if s.permits.limit > 0 {
-			return len(holders) < s.permits.limit
+			return len(holders) < min(s.permits.limit, fewSlots)
 		}
 		return len(holders) == 0 || !c.writes && !holders[0].writes
 	}
 	s.drainPermitQueue()
+	if further := s.permits.limit - fewSlots; further > 0 { // or the callers below would never wait
+		idle := askForPermits(s.Clients[0], further, s.drawRequest(), false)
+		s.RunFor(lookTime)
+		defer s.releaseAll(idle)
+	}
 	pause := 50 * time.Millisecond
 	if !s.storeNotifies {
 		pause = time.Duration(len(s.Clients)+1) * lease
@@ -163,6 +181,7 @@ func (s *Simulation) freezeInTurn(cl *sim.Client, steps int64) time.Duration {
 		steps--
 		return steps < 0
 	})
+	s.Monitor.AllowFallbacks()
 	cl.Pause()
 	return queue().Remaining
 }
@@ -170,7 +189,12 @@ func (s *Simulation) freezeInTurn(cl *sim.Client, steps int64) time.Duration {
 func (s *Simulation) thawAndRelease(cl *sim.Client, calls []*sim.Lock) {
 	cl.Resume()
 	s.RunFor(2 * lease)
-	for _, l := range calls {
+	s.releaseAll(calls)
+}
+
+// releaseAll ends the calls, the latest first, so that no waiter is served in vain.
+func (s *Simulation) releaseAll(calls []*sim.Lock) {
+	for _, l := range slices.Backward(calls) {
 		l.Release()
 	}
 	s.RunFor(2 * lease)

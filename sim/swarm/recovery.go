@@ -29,8 +29,8 @@ func (s *Simulation) recoverAndCheck() {
 		}
 	case s.permits != nil && s.permits.limit > 0:
 		checks = []func(){
-			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkPermitsServed, s.checkPermitOrder,
-			s.checkTriesFindRoom, s.checkSlotsAreLeft, s.checkLikeNew, s.checkClose,
+			s.checkCallsReturn, s.restartStuckClients, s.checkFallbacksEnd, s.checkPermitsServed, s.checkPermitOrder,
+			s.checkTriesFindRoom, s.checkLocalPermitsEnd, s.checkSlotsAreLeft, s.checkLikeNew, s.checkClose,
 		}
 	case s.permits != nil:
 		checks = []func(){
@@ -39,7 +39,8 @@ func (s *Simulation) recoverAndCheck() {
 		}
 	case s.limiter != nil:
 		checks = []func(){
-			s.checkCallsReturn, s.restartStuckClients, s.checkSessionsOpen, s.checkWaitersGetTurns, s.checkNoUnusedLeases, s.checkClose,
+			s.checkCallsReturn, s.restartStuckClients, s.checkFallbacksEnd, s.checkWaitersGetTurns, s.checkDebtLasts,
+			s.checkLocalTurnsEnd, s.checkNoUnusedLeases, s.checkClose,
 		}
 	case s.fleet != nil:
 		checks = []func(){
