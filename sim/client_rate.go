@@ -36,9 +36,9 @@ func (c *Client) Limit(take *ratelimit.Take) *Reply {
 // CancelTake tells the limiters of the current process that the caller of take has left.
 func (c *Client) CancelTake(take *ratelimit.Take) { c.limiters.Tell(ratelimit.Cancel{Take: take}) }
 
-// slowSpin lets a limiter's timers of one nanosecond fire after spinPause. The waiters of a local share
-// can set that timer again and again; see the known limit at whenToBook in package ratelimit. A second
-// of that would take a billion steps.
+// slowSpin lets a limiter's timers of one nanosecond fire after spinPause. The waiters of a local
+// share can set that timer again and again; see the known limit at whenToBook in package ratelimit.
+// A second of that would take a billion steps.
 type slowSpin struct{ actor.Behavior }
 
 const spinPause = 10 * time.Millisecond

@@ -34,9 +34,9 @@ type scheduleContract struct {
 	counted   bool                 // the term of that run is over, which counts as its failure
 	note      *backend.NoteRequest // the call for the tick that is under way, or nil
 	failures  int                  // of such calls, in a row
-	// locksNote says that the schedule waits for the lease of its record, or of a moved checkpoint: for
-	// the first time, or after it has lost that lease. A read of its own name then only asks whether it
-	// still leads, and shares the back-off of that note.
+	// locksNote says that the schedule waits for the lease of its record, or of a moved checkpoint:
+	// for the first time, or after it has lost that lease. A read of its own name then only asks
+	// whether it still leads, and shares the back-off of that note.
 	locksNote bool
 	covered   schedule.Moment // ticks of a cron line up to this moment need no run
 }

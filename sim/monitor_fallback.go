@@ -9,8 +9,8 @@ import (
 	"github.com/simba-go/simba/term"
 )
 
-// ExpectNoFallback makes each fallback violate [FallbacksEnd] once the time d has passed. Call it when
-// the last fault has ended.
+// ExpectNoFallback makes each fallback violate [FallbacksEnd] once the time d has passed. Call it
+// when the last fault has ended.
 func (m *Monitor) ExpectNoFallback(d time.Duration) {
 	m.fallbacks = fallbackWindow{isClosing: true, lastFault: m.cluster.Now(), length: d}
 }
@@ -18,15 +18,16 @@ func (m *Monitor) ExpectNoFallback(d time.Duration) {
 // AllowFallbacks undoes [Monitor.ExpectNoFallback]. Call it before a further fault.
 func (m *Monitor) AllowFallbacks() { m.fallbacks = fallbackWindow{} }
 
-// fallbackWindow is the time in which clients may act as if the store fails. The zero value has no end.
+// fallbackWindow is the time in which clients may act as if the store fails. The zero value has no
+// end.
 type fallbackWindow struct {
 	isClosing bool
 	lastFault actor.Instant // in true time
 	length    time.Duration // after lastFault
 }
 
-// onFallback is called when a client has given a caller an answer that is only right while the store
-// fails. The client is the subject of what.
+// onFallback is called when a client has given a caller an answer that is only right while the
+// store fails. The client is the subject of what.
 func (m *Monitor) onFallback(c *Client, what string) {
 	w := m.fallbacks
 	if since := m.cluster.Now().Sub(w.lastFault); w.isClosing && since >= w.length {

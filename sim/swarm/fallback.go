@@ -8,8 +8,8 @@ import (
 
 // The longest times for which a fallback may outlast the faults, once all sessions are live.
 const (
-	// permitFallbackTime is the lease for which a store may withhold its grants, and a further one for
-	// the timeout of a call and the pause after it.
+	// permitFallbackTime is the lease for which a store may withhold its grants, and a further one
+	// for the timeout of a call and the pause after it.
 	permitFallbackTime = 2 * lease
 	// limiterFallbackTime adds the two leases for which a waiter may book a turn in advance.
 	limiterFallbackTime = permitFallbackTime + 2*lease
@@ -34,8 +34,8 @@ func (s *Simulation) endFallbacks() time.Duration {
 // checkFallbacksEnd leaves the check to the monitor, for the callers of all later checks.
 func (s *Simulation) checkFallbacksEnd() { s.endFallbacks() }
 
-// interrupt keeps a client from the store for a drawn time, while load runs. When it returns, the time
-// for fallbacks is over.
+// interrupt keeps a client from the store for a drawn time, while load runs. When it returns, the
+// time for fallbacks is over.
 //
 // A client forgets a failure when no caller is left, and the random faults rarely end under a load
 // that is steady enough to show what it remembers.

@@ -28,16 +28,16 @@ type process struct {
 }
 
 const (
-	// lateness is by how much a call may miss its turn: the longest grace of a limiter, and the drift
-	// of two clocks during the longest wait for a booked turn.
+	// lateness is by how much a call may miss its turn: the longest grace of a limiter, and the
+	// drift of two clocks during the longest wait for a booked turn.
 	lateness = lease/3 + lease/10
 	// noDeadline is the limit of a wait that has none.
 	noDeadline time.Duration = math.MaxInt64
 )
 
 // steps has ranges for the step of a rate, on both sides of the constants of package ratelimit: the
-// shortest grace of 100 ms, the renew interval, the two leases for which waiters book their turns, and
-// the minute by which a note outlives its debt.
+// shortest grace of 100 ms, the renew interval, the two leases for which waiters book their turns,
+// and the minute by which a note outlives its debt.
 var steps = []struct{ least, most time.Duration }{
 	{time.Second / 2, 5 * time.Second / 2},
 	{time.Second / 2, 5 * time.Second / 2},
@@ -88,8 +88,9 @@ func (s *Simulation) useLimiter() {
 	}
 }
 
-// limit makes a call, and checks the rate if it passes. As with WaitAtMost, the caller leaves after the
-// time within. During the faults, some callers leave earlier, like those whose context is cancelled.
+// limit makes a call, and checks the rate if it passes. As with WaitAtMost, the caller leaves after
+// the time within. During the faults, some callers leave earlier, like those whose context is
+// cancelled.
 func (s *Simulation) limit(cl *sim.Client, orLocal, waits bool, within time.Duration) (hasPassed func() bool) {
 	take := &ratelimit.Take{Key: s.limiter.key(orLocal), Waits: waits, Within: within}
 	caller, passed, reply := process{cl, cl.Generation()}, false, cl.Limit(take)
@@ -152,8 +153,8 @@ func (s *Simulation) checkWaitersGetTurns() {
 	}
 }
 
-// checkDebtLasts lets a new client use what is left of the burst shortly before the next turn. It knows
-// the debt only from the store's note.
+// checkDebtLasts lets a new client use what is left of the burst shortly before the next turn. It
+// knows the debt only from the store's note.
 func (s *Simulation) checkDebtLasts() {
 	s.RunFor(s.limiter.step - s.upTo("time before the next turn", s.limiter.step/4))
 	cl := s.NewClient(fmt.Sprint("client-", len(s.Clients)), 0, 1)
@@ -164,8 +165,8 @@ func (s *Simulation) checkDebtLasts() {
 	s.RunFor(lookTime)
 }
 
-// checkLocalTurnsEnd interrupts a client whose callers keep using the key. The monitor checks that none
-// passes on the local share long after that.
+// checkLocalTurnsEnd interrupts a client whose callers keep using the key. The monitor checks that
+// none passes on the local share long after that.
 func (s *Simulation) checkLocalTurnsEnd() {
 	if s.limiter.replicas == 0 {
 		return

@@ -19,8 +19,8 @@ import (
 // seven of eight seeds, elections have all the parts that they have in a program, including the
 // gate for operators; the others are those of Lead.
 //
-// The sizes of semaphores and the steps of limiters lie on both sides of the constants in their code,
-// and their callers use OrLocal and WaitAtMost.
+// The sizes of semaphores and the steps of limiters lie on both sides of the constants in their
+// code, and their callers use OrLocal and WaitAtMost.
 //
 // Each class of faults occurs in half of the seeds, because some faults hide others. In the end the
 // faults stop, and everything must recover: sessions open, each name gets a leader, all calls
