@@ -253,3 +253,25 @@ func TestMonitorChecksTicks(t *testing.T) {
 		}, sim.NoTickLost},
 	})
 }
+
+// A durable cron schedule does not make up for the ticks of the time in which the job was not durable.
+func TestMonitorAcceptsTicksLeftToAPlainSchedule(t *testing.T) {
+	c := sim.NewCluster(sim.NoFaults(), params)
+	lead := func(cl *sim.Client, when schedule.When, durable bool, leads time.Duration) {
+		cl.Elect("x", sim.UserCode{
+			Plan: newPlan(t, when, schedule.Options{Durable: durable}),
+			Task: func(*term.Term) sim.TaskRun { return sim.TaskRun{Duration: time.Millisecond} },
+		})
+		c.RunFor(leads)
+		c.RunUntil(time.Minute, cl.Close().Done)
+	}
+	first, last := c.NewClient("first", 0, 1), c.NewClient("last", 0, 1)
+	lead(first, schedule.Rate(time.Second), true, 15500*time.Millisecond)
+	// The wall clock of this client is behind, so its record does not show that the times have changed.
+	lead(c.NewClient("behind", 0, 1), schedule.Every(time.Second), false, 10*time.Second)
+	before := c.Monitor.Occurred[sim.DurableTick]
+	lead(last, schedule.Cron("* * * * *", "UTC"), true, 2*time.Minute)
+	if runs := c.Monitor.Occurred[sim.DurableTick] - before; runs == 0 || c.Err() != nil {
+		t.Errorf("%d runs of the cron schedule, and the error %v; want some, and no error", runs, c.Err())
+	}
+}

@@ -19,6 +19,7 @@ type tickRecord struct {
 	last    int64            // the last tick that has run
 	plans   []*schedule.Plan // of that run, and of the leaders since
 	skipped int              // the number of earlier ticks that the next run covers as well
+	dropped int64            // the last tick that a leader has left out because the one before was not durable
 	// excused has the tokens of the terms since the last run that may have lost a tick: a
 	// term without a clean handover may end between the note of a tick and its run.
 	excused map[uint64]bool
@@ -47,6 +48,13 @@ func (m *Monitor) onScheduleEvent(c *Client, e observe.Event) {
 	case observe.TicksSkipped:
 		m.Occurred[TicksSkipped]++
 		m.tickRecord(e.Name).skipped = e.Ticks
+	case observe.TickLost:
+		// A schedule that is not durable keeps no ticks, so it may have run those that have passed
+		// (R57c).
+		r, _ := schedule.ParseRecord(m.Note(job.RunsName(e.Name)))
+		if s := m.scheduleOf(c); e.InDoubt && r.Volatile && s != nil && schedule.Moment(e.Tick) <= s.wallClock {
+			m.tickRecord(e.Name).dropped = e.Tick
+		}
 	case observe.ScheduleChanged:
 		m.tickRecord(e.Name).excused[0] = true // until the next run
 	case observe.NoteFailed:
@@ -120,7 +128,7 @@ func (m *Monitor) onRunStarted(c *Client, e observe.RunStarted) {
 		m.Occurred[TicksContinued]++
 	}
 	if rec.last != 0 && len(rec.excused) == 0 && !rec.isOwed(e.Tick, skipped) && !m.isLeftByPlainSchedule(e, skipped) {
-		m.checkNoTickLost(c, e, rec.last, skipped)
+		m.checkNoTickLost(c, e, rec, skipped)
 	}
 	rec.last, rec.plans = e.Tick, nil
 	if r := m.scheduleOf(c); r != nil {
@@ -155,17 +163,23 @@ func (m *Monitor) onNoteKept(name, text string) {
 }
 
 // checkNoTickLost checks that the run covers all ticks since the last one.
-func (m *Monitor) checkNoTickLost(c *Client, e observe.RunStarted, last int64, skipped int) {
+func (m *Monitor) checkNoTickLost(c *Client, e observe.RunStarted, rec *tickRecord, skipped int) {
 	plan := c.electionWithTerm(e.Name, e.Token).host.code.Plan
-	due := 0
-	tick, ok := schedule.Moment(last), true
-	for ok && tick < schedule.Moment(e.Tick) {
-		tick, ok = plan.Next(tick)
-		due++
+	coversSince := func(last int64) (due int, covers bool) {
+		tick, ok := schedule.Moment(last), true
+		for ok && tick < schedule.Moment(e.Tick) {
+			tick, ok = plan.Next(tick)
+			due++
+		}
+		return due, tick == schedule.Moment(e.Tick) && due == skipped+1
 	}
-	if tick != schedule.Moment(e.Tick) || due != skipped+1 {
+	due, covers := coversSince(rec.last)
+	if !covers && rec.dropped > rec.last {
+		_, covers = coversSince(rec.dropped)
+	}
+	if !covers {
 		m.violate(NoTickLost, "%s: a run of %q with token %d covers the tick of %s and %d skipped ones, but %d ticks were due since the last run, for the tick of %s",
-			c, e.Name, e.Token, clockTime(e.Tick), skipped, due, clockTime(last))
+			c, e.Name, e.Token, clockTime(e.Tick), skipped, due, clockTime(rec.last))
 	}
 }
 
