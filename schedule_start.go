@@ -22,7 +22,7 @@ type scheduleConfig struct {
 	plan       *schedule.Plan
 	drainLimit *lifecycle.DrainLimit // of the set, the group or the client
 	set        actor.Ref             // the set that starts the schedule, or nil
-	memory     *schedule.Memory      // of a partition; otherwise nil
+	memory     *schedule.Memory      // of a partition or an entry of a set; otherwise nil
 }
 
 // startSchedule starts a schedule of the client or of a set.
@@ -41,7 +41,10 @@ func (c *Client) electOnSchedule(name string, cfg electionConfig, sc scheduleCon
 	if err := joinErrors(c.checkName(name), checkNames(limit, c.checkName)); err != nil {
 		return nil, err
 	}
-	s := &Schedule{plan: plan, set: sc.set, runs: task.NewCallerTracker()}
+	if sc.memory == nil {
+		sc.memory = c.newMemory()
+	}
+	s := &Schedule{plan: plan, memory: sc.memory, set: sc.set, runs: task.NewCallerTracker()}
 	e := &Election{client: c, name: name, limitNames: limit, drain: plan.Drain, schedule: s, done: make(chan struct{})}
 	s.election = e
 
@@ -75,7 +78,12 @@ func (c *Client) electOnSchedule(name string, cfg electionConfig, sc scheduleCon
 
 // comparison returns the schedule as the client's comparer knows it.
 func (s *Schedule) comparison() schedule.Compare {
-	return schedule.Compare{Name: s.election.name, Plan: s.plan, View: &s.election.view}
+	return schedule.Compare{Name: s.election.name, Plan: s.plan, Memory: s.memory}
+}
+
+// newMemory returns the memory of a job that the program adds now.
+func (c *Client) newMemory() *schedule.Memory {
+	return &schedule.Memory{Since: c.system.Clock().Now()}
 }
 
 // withTick returns a task that runs fn with the tick and the timeout of the current run.

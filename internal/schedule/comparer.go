@@ -3,12 +3,10 @@ package schedule
 import (
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/election"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/notestore"
 	"github.com/simba-go/simba/observe"
@@ -17,7 +15,7 @@ import (
 // Two services on one store may each have a job "cleanup". They are then one job, and the one that
 // does not lead never runs. Usually their times differ, which shows the mistake.
 const (
-	firstComparison   = time.Minute // after the first schedule was added
+	firstComparison   = time.Second // after the first schedule was added
 	comparisonPause   = 5 * time.Minute
 	longestDifference = 15 * time.Minute // times differ for a while in each deployment that edits them
 	warningPause      = time.Hour
@@ -38,11 +36,11 @@ type ComparerConfig struct {
 
 // The messages of a comparer.
 type (
-	// Compare adds a schedule, with the snapshots of its election. It replaces one with the same name.
+	// Compare adds a schedule. It replaces one with the same name.
 	Compare struct {
-		Name string                             // of the lease
-		Plan *Plan                              // has this process's times
-		View *atomic.Pointer[election.Snapshot] // shows whether it stands by
+		Name   string  // of the lease
+		Plan   *Plan   // has this process's times; nil for a partition, whose times are not compared
+		Memory *Memory // shows whether it stands by, and keeps the record that was read
 	}
 	// StopComparing undoes an equal Compare.
 	StopComparing Compare
@@ -51,8 +49,8 @@ type (
 )
 
 // NewComparer returns the actor that compares the times of a client's schedules with those of their
-// leaders. If they keep differing, it warns, and shows a [job.Conflict] to operators. Env.Store must
-// be a batcher.
+// leaders. If they keep differing, it warns, and shows a [job.Conflict] to operators. Its reads also
+// let a standby continue a job that the store has lost; see [Memory]. Env.Store must be a batcher.
 func NewComparer(c ComparerConfig) actor.Behavior {
 	return &comparer{ComparerConfig: c, jobs: map[string]Compare{}, suspects: map[string]*suspect{}}
 }
@@ -103,7 +101,7 @@ func (c *comparer) Receive(ctx actor.Context, msg actor.Message) {
 
 func (c *comparer) standsBy(name string) bool {
 	j, ok := c.jobs[name]
-	return ok && j.View.Load().Term == nil
+	return ok && !j.Memory.leads.Load()
 }
 
 // read reads the records of the suspects, and of the next jobs that other processes lead.
@@ -140,9 +138,12 @@ func (c *comparer) read(ctx actor.Context) {
 
 func (c *comparer) compare(ctx actor.Context, name, note string) {
 	leader, _ := ParseRecord(note)
-	s, now := c.suspects[name], ctx.Now()
+	j, s, now := c.jobs[name], c.suspects[name], ctx.Now()
+	if c.standsBy(name) {
+		j.Memory.keep(leader, c.Wall())
+	}
 	switch {
-	case !c.standsBy(name), leader.When == "", leader.Retired != 0, leader.DelayEnd > c.Wall(), c.jobs[name].Plan.hasTimesOf(leader, c.Wall()):
+	case !c.standsBy(name), j.Plan == nil, leader.When == "", leader.Retired != 0, leader.DelayEnd > c.Wall(), j.Plan.hasTimesOf(leader, c.Wall()):
 		delete(c.suspects, name)
 	case s == nil && len(c.suspects) < mostSuspects:
 		c.suspects[name] = &suspect{since: now}

@@ -21,7 +21,7 @@
 //	reporter.go        the Record of a schedule that is not durable, written in the background
 //	stop.go            its last write after Stop: a removal, or a shutdown
 //	orders.go          what operators want: a pause, or a run
-//	memory.go          the notes of the last term, for a store that loses them
+//	memory.go          the last notes that the process knows, for a store that loses them
 //	retry_handover.go  the step-down that lets a different process make a retry
 //
 // The pure function [job.RetryPolicy.FollowUp] has the back-off and the count of attempts, which
@@ -57,5 +57,6 @@
 // without options. edit.go has the rule for changed times: it
 // applies edits to the Record, and finds where to continue. when.go, cron.go, calendar.go and
 // relative.go parse times. result_record.go has the stored format of the Record, and config.go has
-// the actor's configuration. comparer.go finds the schedules whose leaders have different times.
+// the actor's configuration. comparer.go reads the records of other leaders, and finds those with
+// different times.
 package schedule

@@ -41,4 +41,7 @@ func (s *schedule) skipTicks(ctx actor.Context, last Moment) {
 }
 
 // writeLastTick writes the last tick that the timetable has taken, after the record.
-func (s *schedule) writeLastTick(ctx actor.Context) { s.moveTick(ctx, s.timetable.after) }
+func (s *schedule) writeLastTick(ctx actor.Context) {
+	s.lossRepair.isRecalled = false
+	s.moveTick(ctx, s.timetable.after)
+}

@@ -36,6 +36,7 @@ type lossReplica struct {
 	isCutOff atomic.Bool
 	isSlow   atomic.Bool // it loses each race for a lease
 	refuses  atomic.Pointer[func(*teststore.Call) bool]
+	before   func(context.Context) error // can fail each run before it counts; or nil
 }
 
 func tellLoss(t *testing.T, name string, story func(*lossStory)) {
@@ -84,6 +85,11 @@ func (r *lossReplica) close() {
 }
 
 func (r *lossReplica) run(ctx context.Context, _ *simba.Term) error {
+	if r.before != nil {
+		if err := r.before(ctx); err != nil {
+			return err
+		}
+	}
 	r.story.runs.add(fmt.Sprint(r.name, "@", simba.TickOf(ctx).Time.Sub(r.story.midnight).Round(time.Second)))
 	return nil
 }
@@ -304,7 +310,7 @@ func TestTicksAroundALoss(t *testing.T) {
 				s.wantAt("22m", "a@10m0s "+survivor+"@20m0s", name, jobs.OK)
 			})
 			tell("a lost job without a tick in the outage has no failure at "+survivor, func(s *lossStory) {
-				story(s, work, "20m30s")
+				story(s, work, "20m30s") // the standby has read the record a few seconds after the tick
 				s.wantAt("22m", "a@10m0s a@20m0s", name, jobs.OK)
 			})
 		}

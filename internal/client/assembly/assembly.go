@@ -44,7 +44,7 @@ type Schedule struct {
 	Budget     *schedule.Budget                   // for their routine writes
 	Permits    actor.Ref                          // of the process; needed if the plan has a limit
 	LastOutage *atomic.Int64                      // of the process
-	Memory     *schedule.Memory                   // of a partition; otherwise nil
+	Memory     *schedule.Memory                   // is shared by the schedules of one job; or nil
 	Backlog    *schedule.Backlog                  // of the process
 	IsClosing  func() bool                        // reports whether the client has begun to close
 
