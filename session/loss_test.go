@@ -93,13 +93,24 @@ func TestLossKnowsItsOutage(t *testing.T) {
 			h.runAndRenew(time.Minute + time.Second)
 			began := h.runAndFail(time.Minute)[0]
 			loss := tt.story(h)
-			want := session.Loss{At: loss.At, Unseen: loss.At.Add(-params.Lease)}
+			want := session.Loss{At: loss.At, Unseen: min(began, loss.At).Add(-params.Lease)}
 			if tt.belongsTo {
-				want.Unreachable, want.Unseen = began, began.Add(-params.Lease)
+				want.Unreachable = began
 			}
 			check(t, "the loss", loss, want)
 		})
 	}
+}
+
+func TestUnseenSpansLossesInQuickSuccession(t *testing.T) {
+	h := newOpenHarness(t)
+	h.runAndRenew(time.Minute)
+	first := h.reportLoss(0)
+	h.runAndRenew(6 * params.RenewInterval)
+	check(t, "before clients have recovered", h.reportLoss(0).Unseen, first.Unseen)
+	h.runAndRenew(7 * params.RenewInterval)
+	last := h.reportLoss(0)
+	check(t, "afterwards", last.Unseen, last.At.Add(-params.Lease))
 }
 
 func TestOnlyTheLastOutageCounts(t *testing.T) {

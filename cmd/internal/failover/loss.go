@@ -14,18 +14,27 @@ import (
 type afterLoss struct {
 	loss           session.Loss // zero if nothing is left to do
 	claimsWereLost bool         // the store had no claim of the crontab at all
+	// waiting has the pending ticks that were lost with the claims, if this process was active then.
+	waiting map[*line]moment
 }
 
-// noticeLoss is called when the process becomes active. If the store has lost the whole crontab, it
-// returns the moment from which this process has seen no times run, and otherwise never.
-func (d *dispatcher) noticeLoss(ctx actor.Context) (unseenFrom moment) {
+// noticeLoss is called when the process becomes active, before it loads the records. If the store
+// has lost the whole crontab, it returns the moment from which this process has seen no times run,
+// and otherwise never.
+func (d *dispatcher) noticeLoss() (unseenFrom moment) {
 	loss := d.env.View().Loss
-	isEmpty := d.claims.Former.Token == 0 && loss.Unseen != 0 && loss.IsRecent(ctx.Now(), d.env.Timeout)
-	d.afterLoss = afterLoss{loss, isEmpty}
+	isEmpty := d.claims.Former.Token == 0 && loss.Unseen != 0
+	d.afterLoss = afterLoss{loss, isEmpty, map[*line]moment{}}
 	if !isEmpty {
 		return never
 	}
-	return d.offset + moment(loss.Unseen)
+	unseenFrom = d.offset + moment(loss.Unseen)
+	for _, l := range d.lines {
+		if p := l.record.Pending; p.Waits() && d.termEnd >= unseenFrom {
+			d.afterLoss.waiting[l] = p.Tick
+		}
+	}
+	return unseenFrom
 }
 
 // mayLackPause reports whether the controls in memory may be those that a loss has left. The
@@ -35,7 +44,8 @@ func (d *dispatcher) mayLackPause(ctx actor.Context) bool {
 		slices.ContainsFunc(d.listed, func(l *line) bool { return l.controlStale })
 }
 
-// dropDoubted drops the ticks that may have had a run, of the lines without retries.
+// dropDoubted drops the ticks that may have had a run, of the lines without retries, and the
+// pending ticks that were lost.
 func (d *dispatcher) dropDoubted(ctx actor.Context, now moment) {
 	a := d.afterLoss
 	d.afterLoss = afterLoss{}
@@ -44,6 +54,9 @@ func (d *dispatcher) dropDoubted(ctx actor.Context, now moment) {
 	}
 	until := min(d.offset+moment(a.loss.At), now)
 	for _, l := range d.listed {
+		if tick, ok := a.waiting[l]; ok && !l.skips(tick, now) {
+			d.drop(ctx, l, tick, schedule.DoubtedTick)
+		}
 		if l.next > until || l.hasRetries() {
 			continue
 		}

@@ -39,6 +39,13 @@ func TestTimesAroundALoss(t *testing.T) {
 			c.Errorf("got the runs %q for the time after the loss", later)
 		}
 	}
+	jittered := entry{name: "report", times: "2 0 * * *", options: schedule.Options{Jitter: 20 * time.Hour}}
+	wantDoubt := func(c *cluster) {
+		c.Helper()
+		c.until("4m30s")
+		c.wantStarts()
+		c.wantNotices("00:02:00 UTC was dropped: " + schedule.DoubtedTick)
+	}
 	for name, story := range map[string]func(*cluster){
 		"the active machine makes up for a time of the outage": func(c *cluster) {
 			c.start("a", report)
@@ -108,6 +115,29 @@ func TestTimesAroundALoss(t *testing.T) {
 			c.outage("1m30s", "3m", teststore.NoData())
 			a.kill()
 			want(c, jobs.Failed)
+		},
+		"a lost crontab is not new after a second loss": func(c *cluster) {
+			c.start("a", report)
+			c.outage("1m30s", "2m30s", teststore.NoData())
+			c.outage("2m40s", "3m", teststore.NoData())
+			want(c, jobs.Failed)
+		},
+		"a lost crontab is not new after a further outage": func(c *cluster) {
+			a := c.start("a", report)
+			c.outage("1m30s", "2m30s", teststore.NoData())
+			a.cutOffBetween("2m40s", "3m50s")
+			want(c, jobs.Failed)
+		},
+		"a lost time that waits for its jitter is reported by the active machine": func(c *cluster) {
+			c.start("a", jittered)
+			c.outage("2m40s", "3m", teststore.NoData())
+			wantDoubt(c)
+		},
+		"a lost time that waits for its jitter is reported by a standby": func(c *cluster) {
+			a, _ := both(c, jittered)
+			c.outage("2m40s", "3m", teststore.NoData())
+			a.kill()
+			wantDoubt(c)
 		},
 		"a lost line with retries is not new": func(c *cluster) {
 			a, _ := both(c, retried)
