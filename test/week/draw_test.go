@@ -77,7 +77,7 @@ func drawDeadlock(t *rapid.T, lease time.Duration) []event {
 func drawFailovers(t *rapid.T, lease time.Duration) []event {
 	return slices.Concat(rapid.SliceOfN(rapid.Custom(func(t *rapid.T) []event {
 		f := failover{
-			Kind:     oneOf(t, "kind", cleanRestart, durableCrash, switchover, promotion, promotion, restore),
+			Kind:     oneOf(t, "kind", cleanRestart, durableCrash, switchover, promotion, promotion, restore, emptyRestart, emptyRestart),
 			For:      between(t, "down", 0, oneOf(t, "longest", lease/4, 3*lease)),
 			Lag:      between(t, "lag", 0, oneOf(t, "longest lag", 5*time.Second, time.Minute, 5*time.Minute)),
 			Restarts: oneOf(t, "restarts", false, false, true),
@@ -93,12 +93,30 @@ func drawFailovers(t *rapid.T, lease time.Duration) []event {
 		default:
 			f.At += between(t, "time", time.Hour, 20*time.Hour)
 		}
-		if oneOf(t, "pause", false, false, true) {
-			job := oneOf(t, "job", "report", "exports.0", "orders", "outbox")
-			return []event{f, pause{f.At - between(t, "lead", 0, f.Lag), between(t, "length", 0, 2*day), job, false}}
-		}
-		return []event{f}
+		return drawEventsAround(t, f, lease)
 	}), 0, 3).Draw(t, "failovers")...)
+}
+
+// drawEventsAround returns a failover with what may meet it: a pause before it, and a second loss, a
+// crash or a further outage while the replicas recover.
+func drawEventsAround(t *rapid.T, f failover, lease time.Duration) []event {
+	events := []event{f}
+	if oneOf(t, "second loss", false, false, true) && (f.Kind.hasSnapshot() || f.Kind == emptyRestart) {
+		after, down := between(t, "after", 0, 2*lease), between(t, "down", 0, oneOf(t, "longest", lease/4, 3*lease))
+		events[0] = doubleLoss{f, after, down, rapid.Bool().Draw(t, "empty")}
+	}
+	if oneOf(t, "pause", false, false, true) {
+		job := oneOf(t, "job", "report", "exports.0", "orders", "outbox")
+		events = append(events, pause{f.At - between(t, "lead", 0, f.Lag), between(t, "length", 0, 2*day), job, false})
+	}
+	at, length := f.At+between(t, "offset", -lease, f.For+2*lease), between(t, "length", 0, 4*lease)
+	switch machine := oneOf(t, "machine", 0, 1, 2, everyMachine); oneOf(t, "trouble", "none", "none", "crash", "outage") {
+	case "crash":
+		events = append(events, crash{at, length, machine})
+	case "outage":
+		events = append(events, outage{at, length, machine, oneOf(t, "fault", refuses, hangs), 0})
+	}
+	return events
 }
 
 // drawTiming draws any valid timing with a lease of up to five minutes, and a renew interval of at

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend/memory"
 )
 
@@ -37,25 +38,24 @@ type loss struct {
 	snapshot time.Time // writes from then until down are lost; zero if none are
 	down, up time.Time // the outage; the server reports up as the time of the loss
 	isSilent bool      // clients notice the outage only when a renewal times out
+
+	downByClock actor.Instant // down, by the clock of the replicas
 }
 
-func (f failover) plan(w *world) {
+// isTotal reports whether the server has come back without any record.
+func (w *world) isTotal(l loss) bool { return l.snapshot.Equal(w.start) }
+
+func (f failover) plan(w *world) { f.planWith(w, func(loss, *memory.Model) {}) }
+
+// planWith calls next when the server is back, with the loss and the data that it has begun with.
+func (f failover) planWith(w *world, next func(loss, *memory.Model)) {
 	if !f.Kind.hasSnapshot() {
 		f.Lag = 0
 	}
 	w.at(max(f.At-f.Lag, time.Minute), func() {
 		w.failingOver <- struct{}{}
 		defer func() { <-w.failingOver }()
-		var l loss
-		var data *memory.Model
-		if f.Kind.hasSnapshot() {
-			l.snapshot, data = time.Now(), w.server.snapshot()
-			w.do(func() { w.tell("store", "takes a SNAPSHOT") })
-		}
-		if f.Kind == emptyRestart {
-			l.snapshot, data = w.start, w.server.snapshot()
-			data.Reset()
-		}
+		l, data := w.takeSnapshot(f.Kind)
 		time.Sleep(f.Lag)
 		f.replaceServer(w, l, data)
 		if f.Restarts {
@@ -63,6 +63,7 @@ func (f failover) plan(w *world) {
 				w.begin(func() { w.supervise(machine) })
 			}
 		}
+		next(l, data)
 		time.Sleep(w.Lease + w.renewInterval()) // grants resume, and leaders write pauses back
 		w.operator.repeatLostResumes()
 	})
@@ -70,12 +71,45 @@ func (f failover) plan(w *world) {
 	w.trafficAround(f.At)
 }
 
+// takeSnapshot returns the data with which the server comes back, or nil if it keeps its own.
+func (w *world) takeSnapshot(kind serverEvent) (l loss, data *memory.Model) {
+	switch {
+	case kind.hasSnapshot():
+		l.snapshot, data = time.Now(), w.server.snapshot()
+		w.do(func() { w.tell("store", "takes a SNAPSHOT") })
+	case kind == emptyRestart:
+		l.snapshot, data = w.start, w.server.snapshot()
+		data.Reset()
+	}
+	return l, data
+}
+
+// doubleLoss is a failover that loses writes, and a second one that removes all that was written
+// in between.
+type doubleLoss struct {
+	First      failover
+	After, For time.Duration // the second outage; After counts from the end of the first
+	Empty      bool          // the second server is empty, and otherwise begins like the first
+}
+
+func (d doubleLoss) plan(w *world) {
+	d.First.planWith(w, func(l loss, data *memory.Model) {
+		second := failover{For: d.For, Kind: promotion}
+		if d.Empty {
+			second.Kind = emptyRestart
+			l, data = w.takeSnapshot(emptyRestart)
+		}
+		time.Sleep(d.After)
+		second.replaceServer(w, l, data)
+	})
+}
+
 func (f failover) replaceServer(w *world, l loss, data *memory.Model) {
 	if f.Restarts && f.Kind == restore {
 		w.stopAll()
 	}
 	// The machine of a primary dies without closing its connections.
-	l.down, l.isSilent = time.Now(), f.Kind == promotion
+	l.down, l.downByClock, l.isSilent = time.Now(), w.clock.Now(), f.Kind == promotion
 	o, t := &outage{Machine: everyMachine, Fault: refuses}, &trouble{from: l.down, machine: everyMachine, isFailover: true}
 	if l.isSilent {
 		o.Fault = hangs

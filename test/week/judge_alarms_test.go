@@ -62,8 +62,8 @@ func isAboutOthers(a alarm) bool {
 }
 
 func (w *world) machineOf(process string) int {
-	if i := slices.IndexFunc(w.replicas, func(r *replica) bool { return r.label == process }); i >= 0 {
-		return w.replicas[i].machine
+	if r := w.replicaOf(process); r != nil {
+		return r.machine
 	}
 	return laptop
 }

@@ -94,7 +94,7 @@ func (w *world) expectReport(tick time.Time) {
 // expectTick expects that the work of a tick is done, or that it has failed in each attempt.
 func (w *world) expectTick(job string, tick time.Time) {
 	isSkipped := !slices.ContainsFunc(w.operator.accepted, tick.Equal) && tick.Before(w.operator.skipped[job])
-	if !isSkipped && w.failedAttempts(job, tick) < attempts {
+	if !isSkipped && !w.wasForgotten(job, tick) && w.failedAttempts(job, tick) < attempts {
 		w.expectDone(tickPiece(job, tick))
 	}
 }
@@ -103,7 +103,7 @@ func (w *world) expectTick(job string, tick time.Time) {
 // run before its function is called, but not in silence.
 func (w *world) expectRun(job string, tick time.Time) {
 	runs := w.runsOf(job, tick)
-	isPrevented := w.operator.mayBePaused(job) || tick.Before(w.operator.skipped[job])
+	isPrevented := w.operator.mayBePaused(job) || tick.Before(w.operator.skipped[job]) || w.wasForgotten(job, tick)
 	if len(runs) > 1 && !w.wasSplit(runs[1].by, runs[0].began) {
 		w.fail("repeated work: %v has had %d runs", tickPiece(job, tick), len(runs))
 	} else if len(runs) == 0 && !isPrevented && w.failedAttempts(job, tick) == 0 && !w.isInDoubt(tick) {

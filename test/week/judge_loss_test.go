@@ -61,7 +61,7 @@ func (w *world) mayRepeat(p piece, last *effect) bool {
 	case p.job == "cleanup":
 		return false
 	case slices.ContainsFunc(w.runs, isStartLost):
-		return true
+		return !w.isKnownToAll(last)
 	case !last.confirmed.IsZero():
 		return w.wasLost(last.at, last.confirmed)
 	}
@@ -121,7 +121,7 @@ func (w *world) isAboutDoubt(a alarm) bool {
 func (w *world) judgeDoubt(v view) {
 	tick := lastTick(reportHour, time.Now())
 	hasEnded := slices.ContainsFunc(w.runsOf(v.Name, tick), func(r *run) bool { return r.err != errCrashed })
-	if v.atRest && tick.After(w.start) && !hasEnded && w.isInDoubt(tick) {
+	if v.atRest && tick.After(w.start) && !hasEnded && w.isInDoubt(tick) && !w.wasForgotten(v.Name, tick) {
 		v.expect(v.NeedsAttention(), "no run of its last tick has ended")
 	}
 }

@@ -71,7 +71,7 @@ func (w *world) judgeBlackout(list []jobs.Job) {
 		due = append(due, "orders")
 	}
 	for _, job := range due {
-		if j := findJob(list, job); !w.operator.mayBePaused(job) && !w.operator.hasDropped(job, down) {
+		if j := findJob(list, job); !w.operator.mayBePaused(job) && !w.operator.hasDropped(job, down) && !w.isUnwritten(job) {
 			view{w: w, Job: j}.expect(j.NeedsAttention(), "all processes have died")
 		}
 	}

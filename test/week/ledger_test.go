@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 )
 
 // ledger is what has really happened in a week. The methods of [world] in this file write it, and
@@ -27,6 +28,7 @@ type ledger struct {
 	lockWaits []*lockWait
 	troubles  []*trouble
 	losses    []loss
+	elections []electionWon
 	alarms    []alarm
 	story     []line
 	failures  []string // the rules that were broken
@@ -52,6 +54,7 @@ type effort struct {
 // effect is a piece of work that was done.
 type effect struct {
 	began, at time.Time
+	atByClock actor.Instant // at, by the clock of the replicas
 	by        *replica
 	confirmed time.Time // when Simba has first said that it is recorded, or zero
 	released  bool      // an operator has allowed it to be done again
@@ -73,6 +76,12 @@ type run struct {
 	began, ended time.Time
 	err          error
 	cancelled    bool // its context was cancelled when it returned
+}
+
+// electionWon is the start of a term.
+type electionWon struct {
+	name, process string
+	at            time.Time
 }
 
 // trouble is a crash, or a fault of the store.
@@ -119,7 +128,7 @@ func (w *world) endEffort(e *effort, err error) error {
 	}
 	w.tell(e.by.label, "has done %v", e.piece)
 	w.judgeRepetition(e)
-	w.done[e.piece] = &effect{began: e.began, at: time.Now(), by: e.by}
+	w.done[e.piece] = &effect{began: e.began, at: time.Now(), atByClock: w.clock.Now(), by: e.by}
 	return nil
 }
 

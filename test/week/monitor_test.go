@@ -62,6 +62,8 @@ func (m *monitor) Handle(_ context.Context, r slog.Record) error {
 func (m *monitor) count(r observe.Record) {
 	alert := ""
 	switch e := r.Event.(type) {
+	case observe.Elected:
+		m.w.do(func() { m.w.elections = append(m.w.elections, electionWon{r.Name, m.process, time.Now()}) })
 	case observe.RunEnded:
 		if e.Err != nil && !e.Stopped {
 			alert = "SimbaRunsFail"

@@ -28,6 +28,7 @@ type replica struct {
 
 	// Guarded by w.mu.
 	service             *service  // nil until it is ready
+	serving             time.Time // when it became ready
 	terminated, crashed time.Time // zero before
 	crowdedRests        int       // see judgeSpread
 }
@@ -57,7 +58,7 @@ func (r *replica) main() {
 		defer client.Close(context.Background())
 		var s *service
 		s, err = r.w.program.serve(r, client)
-		r.w.do(func() { r.service = s })
+		r.w.do(func() { r.service, r.serving = s, time.Now() })
 	}
 	if err != nil && r.running.Err() == nil {
 		r.w.do(func() { r.w.fail("%s cannot start: %v", r.label, err) })

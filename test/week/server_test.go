@@ -63,7 +63,7 @@ func (s *server) takeOver(snapshot *memory.Model, lease time.Duration) {
 	s.lostAt, s.withhold = time.Now(), lease
 	s.withModel(func() {
 		if snapshot != nil {
-			*s.model = *snapshot
+			*s.model = *snapshot.Clone()
 		}
 		emptyQueues(s.model, s.clock.Now())
 	})

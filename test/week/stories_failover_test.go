@@ -9,7 +9,7 @@ import (
 // TestFailovers has a week for each event at the server. On three nights, the tick comes before,
 // during and after the outage.
 func TestFailovers(t *testing.T) {
-	for _, kind := range []serverEvent{cleanRestart, durableCrash, switchover, promotion, restore} {
+	for _, kind := range []serverEvent{cleanRestart, durableCrash, switchover, promotion, restore, emptyRestart} {
 		for _, restarts := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, restarts=%t", kind, restarts), func(t *testing.T) {
 				plan := week{Lease: time.Minute, Drain: 10 * time.Second, Frequent: 3}
@@ -50,6 +50,35 @@ func TestFailoverStories(t *testing.T) {
 		"a lost resume brings the pause back": {
 			pause{At: time.Hour, For: day - time.Hour, Job: "report"},
 			failover{At: day + time.Minute, For: 5 * time.Second, Kind: promotion, Lag: 2 * time.Minute},
+		},
+	} {
+		t.Run(name, func(t *testing.T) { checkStory(t, week{Lease: time.Minute, Events: events}) })
+	}
+}
+
+// In each story, a tick still needs its run when the store comes back empty.
+func TestEmptyStoreStories(t *testing.T) {
+	const night = day + reportHour
+	aroundTick := failover{At: night - 10*time.Second, For: 2 * time.Minute, Kind: emptyRestart}
+	for name, events := range map[string][]event{
+		"the leaders of paused jobs crash": {
+			pause{At: night - time.Minute, For: time.Hour, Job: "report"},
+			pause{At: night - time.Minute, For: time.Hour, Job: "exports.0"},
+			pause{At: night - time.Minute, For: time.Hour, Job: "stock"},
+			failover{At: night + 3*time.Minute, For: time.Minute, Kind: emptyRestart},
+			crash{At: night + 3*time.Minute, For: 5 * time.Minute, Machine: 0},
+			crash{At: night + 3*time.Minute, For: 5 * time.Minute, Machine: 1},
+		},
+		"an outage follows": {
+			aroundTick,
+			outage{At: night + 2*time.Minute, For: 5 * time.Minute, Machine: everyMachine, Fault: refuses},
+		},
+		"a second loss comes before grants resume": {
+			doubleLoss{First: aroundTick, After: 50 * time.Second, For: time.Minute, Empty: true},
+		},
+		"a second loss removes what was written back": {
+			pause{At: night - time.Minute, For: time.Hour, Job: "report"},
+			doubleLoss{First: aroundTick, After: 70 * time.Second, For: time.Minute},
 		},
 	} {
 		t.Run(name, func(t *testing.T) { checkStory(t, week{Lease: time.Minute, Events: events}) })
