@@ -102,6 +102,7 @@ func (m *monitor) report(a alarm) {
 		m.w.tell(m.process, "%v", a)
 		if a.attr("reason") == "STOPPED" && strings.HasPrefix(a.attr("name"), "exports.") {
 			m.w.stayAwake(m.w.renewInterval()*3/2 + time.Second) // the next round of the set may mark it
+			m.w.stayAwake(lateTickDelay + m.w.renewInterval())   // its next version may have a late tick
 		}
 		if a.level >= slog.LevelWarn {
 			m.w.stayAwake(4*backoff + m.w.renewInterval())

@@ -123,8 +123,8 @@ func (o *operator) resume(job string, skip bool) error {
 		_, err := o.Resume(ctx, job, jobs.ResumeOptions{SkipMissed: skip})
 		o.w.do(func() {
 			o.resumed = time.Now()
-			if strings.HasPrefix(job, "exports.") { // the late tick of a set waits for up to 30 s
-				o.w.stayAwake(30*time.Second + o.w.renewInterval())
+			if strings.HasPrefix(job, "exports.") {
+				o.w.stayAwake(lateTickDelay + o.w.renewInterval())
 			}
 			if skip {
 				o.skipped[job] = time.Now()

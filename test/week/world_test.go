@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	day        = 24 * time.Hour
-	reportHour = 3 * time.Hour
-	backoff    = 15 * time.Second
+	day           = 24 * time.Hour
+	reportHour    = 3 * time.Hour
+	backoff       = 15 * time.Second
+	lateTickDelay = 30 * time.Second // the longest one of a late tick
 )
 
 // world is one week in progress.
