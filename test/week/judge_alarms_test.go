@@ -182,7 +182,7 @@ func (w *world) judgeUnfinished(s simba.ScheduleSnapshot) {
 		return
 	}
 	last := runs[len(runs)-1]
-	isGivenUp := last.failedByItself() && !last.isRequested() &&
+	isGivenUp := last.failedByItself() && !last.isRequested() && !w.wasForgotten(s.Name, last.tick.Time) &&
 		!w.operator.hasDropped(s.Name, last.tick.Time) && !w.wasRemoved(s.Name, last.began)
 	if isGivenUp && (s.Due.IsZero() || s.Due.After(last.tick.Time)) {
 		w.fail("silence: SimbaScheduleOverdue misses %v: %+v", tickPiece(s.Name, last.tick.Time), s)

@@ -106,7 +106,8 @@ func (w *world) allWereCutOff(tick time.Time, l loss) bool {
 	hasNewProcess := slices.ContainsFunc(w.replicas, func(r *replica) bool {
 		return r.started.After(l.down.Add(-time.Second)) && r.started.Before(after)
 	})
-	return tick.After(noticed) && isAlone && !hasNewProcess && !l.covers(tick.Add(-day), tick.Add(-day))
+	hasRecord := !w.isTotal(l) && !l.covers(tick.Add(-day), tick.Add(-day))
+	return tick.After(noticed) && isAlone && !hasNewProcess && hasRecord
 }
 
 // isAboutDoubt reports whether a is the warning, or its alert, that a tick in doubt gets no run.
