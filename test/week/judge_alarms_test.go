@@ -62,8 +62,8 @@ func isAboutOthers(a alarm) bool {
 }
 
 func (w *world) machineOf(process string) int {
-	if i := slices.IndexFunc(w.replicas, func(r *replica) bool { return r.label == process }); i >= 0 {
-		return w.replicas[i].machine
+	if r := w.replicaOf(process); r != nil {
+		return r.machine
 	}
 	return laptop
 }
@@ -182,7 +182,7 @@ func (w *world) judgeUnfinished(s simba.ScheduleSnapshot) {
 		return
 	}
 	last := runs[len(runs)-1]
-	isGivenUp := last.failedByItself() && !last.isRequested() &&
+	isGivenUp := last.failedByItself() && !last.isRequested() && !w.wasForgotten(s.Name, last.tick.Time) &&
 		!w.operator.hasDropped(s.Name, last.tick.Time) && !w.wasRemoved(s.Name, last.began)
 	if isGivenUp && (s.Due.IsZero() || s.Due.After(last.tick.Time)) {
 		w.fail("silence: SimbaScheduleOverdue misses %v: %+v", tickPiece(s.Name, last.tick.Time), s)

@@ -61,7 +61,7 @@ func (w *world) mayRepeat(p piece, last *effect) bool {
 	case p.job == "cleanup":
 		return false
 	case slices.ContainsFunc(w.runs, isStartLost):
-		return true
+		return !w.isKnownToAll(last)
 	case !last.confirmed.IsZero():
 		return w.wasLost(last.at, last.confirmed)
 	}
@@ -106,7 +106,8 @@ func (w *world) allWereCutOff(tick time.Time, l loss) bool {
 	hasNewProcess := slices.ContainsFunc(w.replicas, func(r *replica) bool {
 		return r.started.After(l.down.Add(-time.Second)) && r.started.Before(after)
 	})
-	return tick.After(noticed) && isAlone && !hasNewProcess && !l.covers(tick.Add(-day), tick.Add(-day))
+	hasRecord := !w.isTotal(l) && !l.covers(tick.Add(-day), tick.Add(-day))
+	return tick.After(noticed) && isAlone && !hasNewProcess && hasRecord
 }
 
 // isAboutDoubt reports whether a is the warning, or its alert, that a tick in doubt gets no run.
@@ -121,7 +122,7 @@ func (w *world) isAboutDoubt(a alarm) bool {
 func (w *world) judgeDoubt(v view) {
 	tick := lastTick(reportHour, time.Now())
 	hasEnded := slices.ContainsFunc(w.runsOf(v.Name, tick), func(r *run) bool { return r.err != errCrashed })
-	if v.atRest && tick.After(w.start) && !hasEnded && w.isInDoubt(tick) {
+	if v.atRest && tick.After(w.start) && !hasEnded && w.isInDoubt(tick) && !w.wasForgotten(v.Name, tick) {
 		v.expect(v.NeedsAttention(), "no run of its last tick has ended")
 	}
 }

@@ -62,6 +62,8 @@ func (m *monitor) Handle(_ context.Context, r slog.Record) error {
 func (m *monitor) count(r observe.Record) {
 	alert := ""
 	switch e := r.Event.(type) {
+	case observe.Elected:
+		m.w.do(func() { m.w.elections = append(m.w.elections, electionWon{r.Name, m.process, time.Now()}) })
 	case observe.RunEnded:
 		if e.Err != nil && !e.Stopped {
 			alert = "SimbaRunsFail"
@@ -100,6 +102,7 @@ func (m *monitor) report(a alarm) {
 		m.w.tell(m.process, "%v", a)
 		if a.attr("reason") == "STOPPED" && strings.HasPrefix(a.attr("name"), "exports.") {
 			m.w.stayAwake(m.w.renewInterval()*3/2 + time.Second) // the next round of the set may mark it
+			m.w.stayAwake(lateTickDelay + m.w.renewInterval())   // its next version may have a late tick
 		}
 		if a.level >= slog.LevelWarn {
 			m.w.stayAwake(4*backoff + m.w.renewInterval())

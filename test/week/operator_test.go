@@ -123,6 +123,9 @@ func (o *operator) resume(job string, skip bool) error {
 		_, err := o.Resume(ctx, job, jobs.ResumeOptions{SkipMissed: skip})
 		o.w.do(func() {
 			o.resumed = time.Now()
+			if strings.HasPrefix(job, "exports.") {
+				o.w.stayAwake(lateTickDelay + o.w.renewInterval())
+			}
 			if skip {
 				o.skipped[job] = time.Now()
 			}
