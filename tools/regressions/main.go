@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -49,8 +51,8 @@ func (o options) run(out io.Writer) error {
 	if err := cmp.Or(errRelease, errChangelog, checkExceptions(exceptions, string(changelog))); err != nil {
 		return err
 	}
-	temp, err := os.MkdirTemp("", "simba-regressions-")
-	if err != nil {
+	temp, err := filepath.Abs(".tmp/regressions") // the same each time, so that the build cache helps
+	if err = cmp.Or(err, os.RemoveAll(temp)); err != nil {
 		return err
 	}
 	defer os.RemoveAll(temp)
@@ -61,7 +63,7 @@ func (o options) run(out io.Writer) error {
 	var builds errgroup.Group
 	for i, commit := range []string{oldCommit, o.new} {
 		builds.Go(func() (err error) {
-			players[i], err = startPlayer(commit, temp)
+			players[i], err = startPlayer(commit, filepath.Join(temp, strconv.Itoa(i)))
 			return err
 		})
 	}

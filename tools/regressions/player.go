@@ -48,15 +48,12 @@ type player struct {
 
 func describe(commit string) string { return cmp.Or(commit, "the working tree") }
 
-// startPlayer builds the stories below temp, with a commit or with the working tree if that is empty.
-func startPlayer(commit, temp string) (*player, error) {
-	dir, err := os.MkdirTemp(temp, "")
-	if err != nil {
-		return nil, err
-	}
+// startPlayer builds the stories in dir, with a commit or with the working tree if that is empty.
+func startPlayer(commit, dir string) (_ *player, err error) {
 	source, tags := ".", ""
 	if commit != "" {
 		source = filepath.Join(dir, "source")
+		defer os.RemoveAll(source)
 		if tags, err = extract(commit, source); err != nil {
 			return nil, err
 		}
