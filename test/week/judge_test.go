@@ -5,8 +5,11 @@ package week_test
 // judgeAtRest and judgeStates.
 
 // judgeAtRest is called when nothing has happened for a while, so all that was due must be done.
-func (w *world) judgeAtRest() {
-	w.judgeStates(true)
+// It reports false if the rest has ended meanwhile, for example because a partition moves.
+func (w *world) judgeAtRest() bool {
+	if w.judgeStates(true); !w.isAtRest() {
+		return false
+	}
 	w.do(func() {
 		w.judgeDueWork()
 		w.judgeSilence()
@@ -14,4 +17,5 @@ func (w *world) judgeAtRest() {
 		w.judgeGivingUp()
 		w.judgeSpread()
 	})
+	return true
 }

@@ -135,8 +135,7 @@ func (w *world) passTime(t time.Time) bool {
 		restless = 3 * time.Hour
 	)
 	for began := time.Now(); time.Now().Before(t) && !w.hasFailed(); {
-		if w.isAtRest() && time.Until(t) > 2*warmUp {
-			w.judgeAtRest()
+		if w.isAtRest() && time.Until(t) > 2*warmUp && w.judgeAtRest() {
 			if *skipIdle {
 				w.clock.skipTo(t.Add(-warmUp))
 			}
