@@ -51,8 +51,8 @@ func (o options) run(out io.Writer) error {
 	if err := cmp.Or(errRelease, errChangelog, checkExceptions(exceptions, string(changelog))); err != nil {
 		return err
 	}
-	temp, err := filepath.Abs(".tmp/regressions") // the same each time, so that the build cache helps
-	if err = cmp.Or(err, os.RemoveAll(temp)); err != nil {
+	temp, err := newFolder()
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(temp)
@@ -74,6 +74,21 @@ func (o options) run(out io.Writer) error {
 		return err
 	}
 	return o.compare(out, newJudge(players[0].play, players[1].play, exceptions), stories)
+}
+
+// newFolder creates a folder that no other run uses. Unlike a random name, its path usually stays the
+// same, so the build cache has the old commit.
+func newFolder() (string, error) {
+	parent, err := filepath.Abs(".tmp")
+	if err = cmp.Or(err, os.MkdirAll(parent, 0o777)); err != nil {
+		return "", err
+	}
+	for n := 0; ; n++ {
+		dir := filepath.Join(parent, "regressions-"+strconv.Itoa(n))
+		if err := os.Mkdir(dir, 0o777); !errors.Is(err, os.ErrExist) {
+			return dir, err
+		}
+	}
 }
 
 func (o options) chooseStories() (stories []story, _ error) {

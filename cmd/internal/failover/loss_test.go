@@ -139,6 +139,22 @@ func TestTimesAroundALoss(t *testing.T) {
 			a.kill()
 			wantDoubt(c)
 		},
+		"the active machine does not repeat a time whose jitter has not passed": func(c *cluster) {
+			e := withRetry("2 0 * * *")
+			e.failures, e.options.Jitter = 0, 30*time.Minute
+			c.start("a", e)
+			for i := 0; len(c.takeStarts()) == 0; i++ {
+				if time.Sleep(10 * time.Second); i == 200 {
+					c.Fatal("the time has had no run")
+				}
+			}
+			time.Sleep(30 * time.Second)
+			c.server.Stop()
+			time.Sleep(10 * time.Second)
+			c.server.Start(teststore.NoData(), simba.DefaultLease)
+			time.Sleep(35 * time.Minute)
+			c.wantStarts()
+		},
 		"a lost line with retries is not new": func(c *cluster) {
 			a, _ := both(c, retried)
 			c.outage("1m30s", "3m", teststore.NoData())
