@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// exceptions has the deliberate changes since the last release, for example:
-//
-//	{entry: "A missed tick waits for a second", score: "seconds from ticks to runs", plus: 20},
-var exceptions []exception
+// exceptions has the deliberate changes since the last release.
+var exceptions = []exception{
+	// A standby doubts a tick that has run since its last read, until the next one succeeds.
+	{entry: "A job continues after its store has come back empty", score: "minutes of attention for a healthy job", plus: 10},
+}
 
 // exception lets one score of each story grow by a part of its old value, and by a fixed amount.
 type exception struct {
