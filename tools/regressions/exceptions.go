@@ -8,13 +8,17 @@ import (
 // exceptions has the deliberate changes since the last release.
 var exceptions = []exception{
 	// A standby doubts a tick that has run since its last read, until the next one succeeds.
-	{entry: "A job continues after its store has come back empty", score: "minutes of attention for a healthy job", plus: 10},
+	{
+		entry: "A job continues after its store has come back empty",
+		score: "minutes of attention for a healthy job", with: "Kind:empty restart", plus: 10,
+	},
 }
 
-// exception lets one score of each story grow by a part of its old value, and by a fixed amount.
+// exception lets one score grow by a part of its old value, and by a fixed amount.
 type exception struct {
 	entry         string // a heading in the section "Unreleased" of CHANGELOG.md
 	score         string
+	with          string // if not empty, it applies only to stories that have a part with this text
 	percent, plus float64
 }
 
@@ -30,10 +34,10 @@ func checkExceptions(all []exception, changelog string) error {
 	return nil
 }
 
-// allowance returns by how much the exceptions let a score grow.
-func allowance(all []exception, old score) (growth float64) {
+// allowance returns by how much the exceptions let a score grow in a story with those parts.
+func allowance(all []exception, old score, parts []string) (growth float64) {
 	for _, e := range all {
-		if e.score == old.Name {
+		if e.score == old.Name && strings.Contains(strings.Join(parts, "\n"), e.with) {
 			growth += old.Value*e.percent/100 + e.plus
 		}
 	}

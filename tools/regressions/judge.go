@@ -71,7 +71,7 @@ func (j *judge) playBoth(r request) (pair, error) {
 // excess returns by how much a score has grown, beyond its exceptions.
 func (j *judge) excess(p pair, score int) float64 {
 	old := p.old.Scores[score]
-	return p.new.Scores[score].Value - old.Value - allowance(j.exceptions, old)
+	return p.new.Scores[score].Value - old.Value - allowance(j.exceptions, old, p.parts())
 }
 
 func (j *judge) isWorse(p pair, score int) bool {
