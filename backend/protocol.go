@@ -319,6 +319,8 @@ type (
 		Exchanges bool
 		// ExtendedNotes says that the store answers [ReadNotesRequest] and the requests beside it.
 		ExtendedNotes bool
+		// Counts says that the store also answers [CountRequest].
+		Counts bool
 		// BatchLimits are those of a [BatchLimiter], or zero.
 		BatchLimits BatchLimits
 	}

@@ -34,6 +34,7 @@ type server struct {
 	watchLoop *watchLoop
 	exchanger Exchanger         // nil unless the actor is from ServeExchanger or ServeExtended
 	notes     ExtendedNoteStore // nil unless the actor is from ServeExtended
+	counts    CountingStore     // nil unless the actor is from ServeCounting
 	warnTo    actor.Ref         // from the last OpenRequest; may be nil
 	pairing   pairing
 }
@@ -72,6 +73,8 @@ func (s *server) Receive(ctx actor.Context, msg actor.Message) {
 		s.writeNotes(ctx, m)
 	case *SweepNotesRequest:
 		s.sweepNotes(ctx, m)
+	case *CountRequest:
+		s.count(ctx, m)
 	case *WatchRequest:
 		s.watchLoop.update(ctx, m)
 	case *namesFreed:
@@ -98,7 +101,10 @@ func (s *server) open(ctx actor.Context, m *OpenRequest) {
 		}
 		return grant, err
 	}, func(grant Grant, err error) actor.Message {
-		answer := &OpenAnswer{ID: m.ID, Err: err, Grant: grant, Exchanges: s.exchanger != nil, ExtendedNotes: s.notes != nil}
+		answer := &OpenAnswer{
+			ID: m.ID, Err: err, Grant: grant,
+			Exchanges: s.exchanger != nil, ExtendedNotes: s.notes != nil, Counts: s.counts != nil,
+		}
 		if limiter, ok := s.driver.(BatchLimiter); ok {
 			answer.BatchLimits = limiter.BatchLimits()
 		}

@@ -13,7 +13,9 @@ import (
 //
 // Serve does not look for these methods by itself: a type that embeds a store and overrides PutNote
 // would inherit methods that bypass it.
-func ServeExtended(driver ExtendedNoteStore) actor.Behavior {
+func ServeExtended(driver ExtendedNoteStore) actor.Behavior { return newExtendedServer(driver) }
+
+func newExtendedServer(driver ExtendedNoteStore) *server {
 	s := newServer(driver)
 	s.exchanger, _ = driver.(Exchanger)
 	s.notes = driver

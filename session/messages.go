@@ -179,6 +179,7 @@ type Snapshot struct {
 	Leases        int            // held by the session
 	LastErr       error          // why the last call failed, nil if it succeeded
 	ExtendedNotes bool           // the store has them, as the last session was told
+	Counts        bool           // the store counts the calls of rate limits, likewise
 	NotDurable    error          // see [backend.Grant.NotDurable]; from the last grant or renewal
 
 	FailedAttempts, FailedReleases Failures // since the last call of its kind that succeeded

@@ -44,6 +44,7 @@ type actorDriver struct {
 	store    actor.Ref
 	ids      atomic.Uint64
 	extended atomic.Bool              // from the last OpenAnswer
+	counts   atomic.Bool              // the same for Counts
 	observer atomic.Pointer[observer] // of Receive; usually nil
 }
 
@@ -95,6 +96,7 @@ func (a *actorDriver) Open(ctx context.Context, lease time.Duration, label strin
 		func(r *backend.OpenAnswer) (uint64, backend.Grant, error) {
 			if r.Err == nil {
 				a.extended.Store(r.ExtendedNotes)
+				a.counts.Store(r.Counts)
 			}
 			return r.ID, r.Grant, r.Err
 		})

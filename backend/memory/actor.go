@@ -54,6 +54,8 @@ func (a *storeActor) Receive(ctx actor.Context, msg actor.Message) {
 		a.writeNotes(ctx, m)
 	case *backend.SweepNotesRequest:
 		a.sweepNotes(ctx, m)
+	case *backend.CountRequest:
+		a.count(ctx, m)
 	case *backend.WatchRequest:
 		a.subscribers.Update(m)
 		if names := a.available(ctx, m.Session, m.Add); len(names) > 0 {
@@ -68,7 +70,7 @@ func (a *storeActor) Receive(ctx actor.Context, msg actor.Message) {
 }
 
 func (a *storeActor) open(ctx actor.Context, m *backend.OpenRequest) {
-	answer := &backend.OpenAnswer{ID: m.ID, Err: m.Check("open"), ExtendedNotes: true}
+	answer := &backend.OpenAnswer{ID: m.ID, Err: m.Check("open"), ExtendedNotes: true, Counts: true}
 	if answer.Err == nil {
 		answer.Grant, answer.Err = a.model.Open(ctx.Now(), newID(ctx), m.Lease, m.Label)
 	}

@@ -44,6 +44,7 @@ type Model struct {
 	lastToken uint64 // of all names
 	handovers []backend.Granted
 	notes     noteTable
+	tallies   tallyTable
 	clones    uint64 // calls of Clone
 	sweepAt   int    // the number of sessions at which to remove expired ones
 }
@@ -85,6 +86,7 @@ func (m *Model) Reset() {
 	m.sessions = make(map[string]*session)
 	m.leases = make(map[string]*record)
 	m.notes = noteTable{byName: make(map[string]storedNote)}
+	m.tallies = tallyTable{byKey: make(map[string]storedTally)}
 	m.lastToken, m.handovers = 0, nil
 	m.sweepAt = minSweep
 }
@@ -93,7 +95,7 @@ func (m *Model) Reset() {
 func (m *Model) Clone() *Model {
 	m.clones++
 	c := &Model{
-		config: m.config, sweepAt: m.sweepAt, lastToken: m.lastToken, notes: m.notes.clone(),
+		config: m.config, sweepAt: m.sweepAt, lastToken: m.lastToken, notes: m.notes.clone(), tallies: m.tallies.clone(),
 		sessions: make(map[string]*session, len(m.sessions)), leases: make(map[string]*record, len(m.leases)),
 	}
 	for id, s := range m.sessions { //deterministic:ignore the copies do not depend on each other

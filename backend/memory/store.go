@@ -55,8 +55,8 @@ func New(options ...Option) *Store {
 
 func systemWall(actor.Instant) uint64 { return uint64(time.Now().UnixMicro()) }
 
-// Behavior implements [backend.Store] with [backend.ServeExtended].
-func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }
+// Behavior implements [backend.Store] with [backend.ServeCounting].
+func (s *Store) Behavior() actor.Behavior { return backend.ServeCounting(s) }
 
 // Open implements [backend.Driver].
 func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (grant backend.Grant, err error) {
@@ -175,6 +175,24 @@ func (s *Store) SweepNotes(ctx context.Context) (more bool, err error) {
 		return nil
 	})
 	return more, err
+}
+
+// Count implements [backend.CountingStore].
+func (s *Store) Count(ctx context.Context, counts []backend.Count) (results []backend.CountResult, err error) {
+	err = s.do(ctx, func(now actor.Instant) error {
+		results = s.model.Count(now, counts)
+		return nil
+	})
+	return results, err
+}
+
+// ListTallies implements [backend.CountingStore].
+func (s *Store) ListTallies(ctx context.Context, _ string) (page backend.TallyPage, err error) {
+	err = s.do(ctx, func(now actor.Instant) error {
+		page = s.model.ListTallies(now)
+		return nil
+	})
+	return page, err
 }
 
 // Take implements [backend.Taker].
