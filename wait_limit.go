@@ -30,7 +30,7 @@ var (
 //
 // Each call has the whole of d. The contexts of its function and of its term do not have the limit,
 // so it does not apply to the calls of that function. Other calls, such as [Client.Once] and
-// [Client.Lead], ignore it; [Limiter.Wait] takes it as a deadline.
+// [Client.Lead], ignore it. The calls of a [Limiter] take it as a deadline.
 func WaitAtMost(ctx context.Context, d time.Duration) context.Context {
 	return context.WithValue(ctx, waitLimitKey, d)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/session"
 )
@@ -25,14 +26,18 @@ type Cluster struct {
 	Withholds bool
 	// CostlyReads tells semaphores to read few slots. Set it before the first permit.
 	CostlyReads bool
-	Monitor     *Monitor
-	Clients     []*Client // in the order of their creation
+	// StalledReturns is the number of calls that limiters have given back with a request that has
+	// stalled. Each may let a further call pass.
+	StalledReturns int64
+	Monitor        *Monitor
+	Clients        []*Client // in the order of their creation
 
-	tokenLead         time.Duration // how far new tokens are ahead of the store's clock; see StoreWallClock
-	lostData          bool          // the store has lost data
-	setBack           time.Duration // by how much the store's wall clock was set back before that
-	withheldUntil     actor.Instant // by the store's clock; until then it grants no lease; 0 if it grants leases
-	custom            *customStore  // nil with the reference store
+	tokenLead         time.Duration                    // how far new tokens are ahead of the store's clock; see StoreWallClock
+	lostData          bool                             // the store has lost data
+	setBack           time.Duration                    // by how much the store's wall clock was set back before that
+	withheldUntil     actor.Instant                    // by the store's clock; until then it grants no lease; 0 if it grants leases
+	custom            *customStore                     // nil with the reference store
+	returns           map[*backend.Count]actor.Instant // when each request that gives turns back was sent, by its first count
 	storeAddress      address
 	resource          *Node     // the machine of the two protected resources
 	checkedResource   actor.Ref // checks fencing tokens
@@ -49,7 +54,7 @@ func NewCluster(c Chooser, p session.Params) *Cluster {
 	w.Urgent = session.Urgent
 	cl := &Cluster{World: w, Net: w.NewNet(), Params: p, Store: w.NewNode("store", 0, 1), resource: w.NewNode("resource", 0, 1)}
 	cl.Model = memory.NewModel(memory.Config{Wall: cl.StoreWallClock})
-	cl.Monitor = newMonitor(cl)
+	cl.Monitor, cl.returns = newMonitor(cl), make(map[*backend.Count]actor.Instant)
 	cl.checkedResource, cl.uncheckedResource = cl.newResource("guarded", true), cl.newResource("unguarded", false)
 	cl.StartStore()
 	return cl

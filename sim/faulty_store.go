@@ -31,6 +31,8 @@ type StoreFaults struct {
 	Exchanges bool
 	// BasicNotes makes the store say that it has no extended notes.
 	BasicNotes bool
+	// NoCounts makes the store say that it does not count the calls of limiters.
+	NoCounts bool
 }
 
 // ErrStore is the error of a call that fails because of StoreFaults.
@@ -62,6 +64,9 @@ func (s *faultyStore) Receive(ctx actor.Context, msg actor.Message) {
 			ctx.Send(r.ReplyTo, s.withhold(ctx, r, left))
 			return
 		}
+	}
+	if r, ok := msg.(*backend.CountRequest); ok && !s.cluster.admitsCount(r) {
+		return
 	}
 	if r, ok := msg.(*backend.OpenRequest); ok && s.cluster.MaxLease > 0 {
 		shorter := *r
@@ -116,6 +121,8 @@ func (s *faultyStore) errorForRequest(msg actor.Message) (to actor.Ref, answer a
 		return r.ReplyTo, &backend.WriteNotesAnswer{ID: r.ID, Err: ErrStore}
 	case *backend.SweepNotesRequest:
 		return r.ReplyTo, &backend.SweepNotesAnswer{ID: r.ID, Err: ErrStore}
+	case *backend.CountRequest:
+		return r.ReplyTo, &backend.CountAnswer{ID: r.ID, Err: ErrStore}
 	}
 	return nil, nil
 }
@@ -146,6 +153,7 @@ func (c *faultyContext) Send(to actor.Ref, msg actor.Message) {
 	if a, ok := msg.(*backend.OpenAnswer); ok {
 		a.Exchanges = cl.StoreFaults.Exchanges
 		a.ExtendedNotes = a.ExtendedNotes && !cl.StoreFaults.BasicNotes
+		a.Counts = a.Counts && a.ExtendedNotes && !cl.StoreFaults.NoCounts
 	}
 	cl.setMessageScope(msg, cl.Store, to)
 	defer cl.setScope("")
@@ -186,6 +194,8 @@ func errorForAnswer(answer actor.Message) actor.Message {
 		return &backend.WriteNotesAnswer{ID: a.ID, Err: ErrStore}
 	case *backend.SweepNotesAnswer:
 		return &backend.SweepNotesAnswer{ID: a.ID, Err: ErrStore}
+	case *backend.CountAnswer:
+		return &backend.CountAnswer{ID: a.ID, Err: ErrStore}
 	}
 	return nil
 }

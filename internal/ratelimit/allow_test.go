@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/schedule/jobs"
@@ -102,54 +101,86 @@ func TestErrorNamesTheTimeButNotTheKey(t *testing.T) {
 	}
 }
 
-// countingClient returns a client, and the number of its requests for leases and notes.
-func countingClient(t *testing.T, rtt time.Duration) (*simba.Client, *atomic.Int64) {
-	calls := new(atomic.Int64)
-	c := open(t, teststore.Count(teststore.Intercept(newMemory(), delay(rtt)), calls, func(msg actor.Message) bool {
-		switch msg.(type) {
-		case *backend.AcquireRequest, *backend.ReleaseRequest, *backend.ReadNotesRequest, *backend.WriteNotesRequest:
-			return true
-		}
-		return false
-	}))
-	calls.Store(0)
-	return c, calls
-}
-
-func TestNewKeyTakesTwoCallsAndKnownDebtTakesNone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, calls := countingClient(t, 0)
-		mail := c.Limiter("mail", 1, time.Hour, 1)
+func TestRefusedKeyCostsOneLookInASecond(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		mail := s.open(t, 0).Limiter("mail", 1, time.Minute, 1)
 		wantBurst(t, mail, "key", 1)
-		for range 100 {
+		synctest.Wait()
+		s.calls.Store(0)
+		for range 1000 {
+			time.Sleep(10 * ms)
 			wantBurst(t, mail, "key", 0)
 		}
-		if synctest.Wait(); calls.Load() != 2 {
-			t.Errorf("got %d calls of the store, want 2", calls.Load())
+		if s.calls.Load() != 10 {
+			t.Errorf("got %d calls of the store in 10 s, want 10", s.calls.Load())
 		}
 	})
 }
 
-func TestCallersOfOneProcessShareARound(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, calls := countingClient(t, 10*ms)
+func TestCallTakesOneRoundTripWhereTheStoreCounts(t *testing.T) {
+	counting(t, func(t *testing.T, s *server) {
+		c := s.open(t, 20*ms)
+		for _, per := range []time.Duration{time.Second, 24 * time.Hour} {
+			took, err := timed(t.Context(), c.Limiter("mail", 10, per, 10).Allow)
+			must(t, err)
+			wantTime(t, per.String(), took, 20*ms, 20*ms)
+		}
+	})
+}
+
+func TestCallersOfOneProcessShareRoundTrips(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		mail := s.open(t, 10*ms).Limiter("mail", 60, time.Minute, 60)
+		s.calls.Store(0)
 		var passed atomic.Int64
 		var callers sync.WaitGroup
 		for range 100 {
 			callers.Go(func() {
-				if c.Limiter("mail", 1, time.Hour, 60).Allow(t.Context(), "key") == nil {
+				if mail.Allow(t.Context(), "key") == nil {
 					passed.Add(1)
 				}
 			})
 		}
-		if callers.Wait(); passed.Load() != 60 || calls.Load() != 2 {
-			t.Errorf("%d calls have passed with %d calls of the store, want 60 with 2", passed.Load(), calls.Load())
+		callers.Wait()
+		if most := either[int64](s, 2, 8); passed.Load() != 60 || s.calls.Load() > most { // the first asks alone
+			t.Errorf("%d calls have passed with %d calls of the store, want 60 with %d", passed.Load(), s.calls.Load(), most)
 		}
 	})
 }
 
+func TestCallersThatComeBackStayTogether(t *testing.T) {
+	counting(t, func(t *testing.T, s *server) {
+		mail, tr := s.open(t, 20*ms).Limiter("mail", 1000, time.Second, 1000), newTraffic(t)
+		for range 4 {
+			tr.add(mail.Allow, 0)
+			synctest.Wait()
+		}
+		time.Sleep(2 * time.Second)
+		if tr.stop(); len(tr.passes) < 390 {
+			t.Errorf("four callers have made %d calls in 100 round trips", len(tr.passes))
+		}
+	})
+}
+
+func TestManyKeysShareFewRequests(t *testing.T) {
+	counting(t, func(t *testing.T, s *server) {
+		c, began := s.open(t, 10*ms), time.Now()
+		var callers sync.WaitGroup
+		for i := range 5000 {
+			callers.Go(func() { // both limiters have the same keys at the store
+				mail := c.Limiter("mail", 2, time.Minute, 2+i%2)
+				if err := mail.Allow(t.Context(), fmt.Sprint(i/2)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		callers.Wait()
+		wantTime(t, "5,000 calls", time.Since(began), 10*ms, 40*ms)
+	})
+}
+
 func TestCallThatIsCancelledBeforeItsRoundIsNotCounted(t *testing.T) {
-	virtual(t, func(t *testing.T, s *server) {
+	inRounds(t, func(t *testing.T, s *server) {
 		mail := s.open(t, 10*ms).Limiter("mail", 1, time.Hour, 2)
 		ctx, cancel := context.WithTimeout(t.Context(), ms)
 		defer cancel()
@@ -172,8 +203,8 @@ func TestKeysAreNoJobsAndLeaveNoRecord(t *testing.T) {
 			t.Errorf("got the jobs %v and %v, want none", found, err)
 		}
 		time.Sleep(3 * time.Minute)
-		if data := s.Backup(); data.StoredNotes() > 0 || len(data.Records(0)) > 0 {
-			t.Errorf("%d notes and the leases %q are left", data.StoredNotes(), data.Records(0))
+		if data := s.Backup(); data.StoredNotes()+data.StoredTallies() > 0 || len(data.Records(0)) > 0 {
+			t.Errorf("%d notes and the leases %q are left", data.StoredNotes()+data.StoredTallies(), data.Records(0))
 		}
 	})
 }

@@ -22,9 +22,13 @@ var errBroken = errors.New("the connection has broken")
 
 func TestRateHoldsThroughCrashesDeploymentsAndOutages(t *testing.T) {
 	random := testseed.New(t.Name())
-	for range 12 {
+	for i := range 12 {
 		synctest.Test(t, func(t *testing.T) {
-			cluster, tr, started := simbatest.NewCluster(t, teststore.Intercept(newMemory(), delay(4*ms))), newTraffic(t), 0
+			var store simba.Store = teststore.Intercept(newMemory(), delay(4*ms))
+			if i%2 == 0 {
+				store = teststore.Counting(store)
+			}
+			cluster, tr, started := simbatest.NewCluster(t, store), newTraffic(t), 0
 			start := func() *simbatest.Process {
 				started++
 				p := cluster.Start(fmt.Sprint("p", started), quiet)
@@ -65,7 +69,7 @@ func TestRateHoldsThroughCrashesDeploymentsAndOutages(t *testing.T) {
 	}
 }
 
-func TestDifferentRatesKeepTheHighestAndTheSumOfTheBursts(t *testing.T) {
+func TestDifferentRatesKeepTheHighestAndTheLargestBurst(t *testing.T) {
 	virtual(t, func(t *testing.T, s *server) {
 		a, b, tr := s.open(t, ms), s.open(t, 2*ms), newTraffic(t)
 		for _, c := range []*simba.Client{a, b} {
@@ -73,7 +77,7 @@ func TestDifferentRatesKeepTheHighestAndTheSumOfTheBursts(t *testing.T) {
 			tr.add(c.Limiter("mail", 2, time.Second, 3).Wait, 3*time.Second)
 		}
 		time.Sleep(20 * time.Second)
-		if burst := tr.burst(100 * ms); burst > 8 || len(tr.passes) < 100 {
+		if burst := tr.burst(100 * ms); burst > 5.1 || len(tr.passes) < 100 {
 			t.Errorf("%d calls have passed, with a burst of %.1f", len(tr.passes), burst)
 		}
 	})
@@ -86,9 +90,8 @@ func TestLossOfDataAllowsOneFurtherBurst(t *testing.T) {
 		s.Stop()
 		s.Start(teststore.NoData(), lease)
 		time.Sleep(2 * lease)
-		wantBurst(t, old, "key", 0)
 		wantBurst(t, s.open(t, 0).Limiter("mail", 1, time.Hour, 3), "key", 3)
-		wantBurst(t, s.open(t, 0).Limiter("mail", 1, time.Hour, 3), "key", 0)
+		wantBurst(t, old, "key", 0)
 	})
 }
 
@@ -114,7 +117,7 @@ func TestDuringAnOutageAllowFailsAndWaitWaits(t *testing.T) {
 }
 
 func TestWhileLeasesAreWithheldOnlyALocalSharePasses(t *testing.T) {
-	virtual(t, func(t *testing.T, s *server) {
+	inRounds(t, func(t *testing.T, s *server) {
 		c := s.open(t, 0)
 		s.Start(nil, lease)
 		mail := c.Limiter("mail", 1, time.Hour, 6)
@@ -160,7 +163,7 @@ func TestOutageGivesAKnownKeyNoNewBurst(t *testing.T) {
 }
 
 func TestCrashWithinARoundBlocksItsKeyForALeaseDuration(t *testing.T) {
-	virtual(t, func(t *testing.T, s *server) {
+	inRounds(t, func(t *testing.T, s *server) {
 		mail, local := s.open(t, 0).Limiter("mail", 1, time.Hour, 6), s.open(t, 0).Limiter("mail", 1, time.Hour, 6).OrLocal(3)
 		s.hold(t, "key")
 		began := time.Now()
@@ -186,7 +189,7 @@ func TestCrashWithinARoundBlocksItsKeyForALeaseDuration(t *testing.T) {
 func (s *server) loseWrites() {
 	s.hook.Store(new(teststore.CallHook(func(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
 		err := do(ctx)
-		if call.Method == "WriteNotes" {
+		if call.Method == s.write() {
 			return errBroken
 		}
 		return err
@@ -197,8 +200,8 @@ func TestUnconfirmedCallPassesOnlyWithALocalShare(t *testing.T) {
 	virtual(t, func(t *testing.T, s *server) {
 		mail := s.open(t, 0).Limiter("mail", 1, time.Hour, 5)
 		s.loseWrites()
-		if took, err := timed(t.Context(), mail.Allow); !errors.Is(err, simba.ErrUnknownOutcome) || took != renew {
-			t.Errorf("got %v after %v, want an unknown outcome after %v", err, took, renew)
+		if took, err := timed(t.Context(), mail.Allow); !errors.Is(err, simba.ErrUnknownOutcome) || took != either(s, 0, renew) {
+			t.Errorf("got %v after %v, want an unknown outcome", err, took)
 		}
 		must(t, mail.OrLocal(2).Allow(t.Context(), "other"))
 		s.hook.Store(nil)
@@ -208,7 +211,7 @@ func TestUnconfirmedCallPassesOnlyWithALocalShare(t *testing.T) {
 }
 
 func TestWriteOfALostLeaseLetsNoCallPass(t *testing.T) {
-	virtual(t, func(t *testing.T, s *server) {
+	inRounds(t, func(t *testing.T, s *server) {
 		mail := s.open(t, 0).Limiter("mail", 1, time.Hour, 5)
 		s.onNext("WriteNotes", func(ctx context.Context, do func(context.Context) error) error {
 			holders, _ := s.Memory.Inspect(ctx, nil)
@@ -223,7 +226,7 @@ func TestWriteOfALostLeaseLetsNoCallPass(t *testing.T) {
 }
 
 func TestFailedReadAfterTheQueueFreesTheKey(t *testing.T) {
-	virtual(t, func(t *testing.T, s *server) {
+	inRounds(t, func(t *testing.T, s *server) {
 		mail := s.open(t, 0).Limiter("mail", 1, time.Hour, 1)
 		session, _ := s.hold(t, "key")
 		time.AfterFunc(ms, func() {
@@ -240,7 +243,7 @@ func TestFailedReadAfterTheQueueFreesTheKey(t *testing.T) {
 func TestStalledAnswerDoesNotJoinTwoBursts(t *testing.T) {
 	virtual(t, func(t *testing.T, s *server) {
 		late, other, tr := s.open(t, 2*ms), s.open(t, 2*ms), newTraffic(t)
-		s.onNext("Release", func(ctx context.Context, do func(context.Context) error) error {
+		s.onNext(either(s, "Count", "Release"), func(ctx context.Context, do func(context.Context) error) error {
 			defer time.Sleep(3 * time.Second)
 			return do(ctx)
 		})
@@ -264,14 +267,14 @@ func TestDistantStoreCountsEachCallOnce(t *testing.T) {
 		must(t, mail.Allow(t.Context(), "first")) // shows the speed of the store
 		took, err := timed(t.Context(), mail.Allow)
 		must(t, err)
-		wantTime(t, "one round of four calls", took, 1200*ms, 1200*ms)
+		wantTime(t, "one count", took, 300*ms, either(s, 300*ms, 1200*ms))
 	})
 }
 
 func TestUnreadableNoteCountsAsAUsedBurstAndIsRepaired(t *testing.T) {
 	for _, text := range []string{"rate", "rate x", "rate -1", "17", `{"a":1}`} {
 		t.Run(text, func(t *testing.T) {
-			virtual(t, func(t *testing.T, s *server) {
+			inRounds(t, func(t *testing.T, s *server) {
 				warnings := make(chan string, 10)
 				c := s.open(t, 0, simba.WithEvents(func(r observe.Record) {
 					if w, ok := r.Event.(observe.StoreWarning); ok {
@@ -291,8 +294,10 @@ func TestUnreadableNoteCountsAsAUsedBurstAndIsRepaired(t *testing.T) {
 }
 
 func TestClockThatIsFarAheadBlocksAKeyOnlyWhileItsNoteLives(t *testing.T) {
-	virtual(t, func(t *testing.T, s *server) {
-		s.writeNote(t, "key", job.RateText(time.Now().AddDate(1, 0, 0).UnixNano())+" further fields", time.Minute)
+	inRounds(t, func(t *testing.T, s *server) {
+		at := time.Now().AddDate(1, 0, 0).UnixNano()
+		note := job.RateNote{PaidAt: at + 1e9, Periods: []job.RatePeriod{{Period: time.Second, Used: 1, Since: at, Until: at + 1e9}}}
+		s.writeNote(t, "key", note.Text()+" further fields", time.Minute)
 		wantTime(t, "the first turn", wantBurst(t, s.open(t, 0).Limiter("mail", 1, time.Second, 1), "key", 0), time.Minute, time.Minute)
 	})
 }

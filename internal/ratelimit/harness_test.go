@@ -27,15 +27,40 @@ const (
 
 var quiet = simba.WithLogger(slog.New(slog.DiscardHandler))
 
-// virtual runs a test in virtual time, with a server that has no data.
+// virtual runs a test in virtual time, on a server that counts and on one that does not.
 func virtual(t *testing.T, test func(t *testing.T, s *server)) {
+	t.Run("counts", func(t *testing.T) { counting(t, test) })
+	t.Run("rounds", func(t *testing.T) { inRounds(t, test) })
+}
+
+func counting(t *testing.T, test func(t *testing.T, s *server)) {
+	inRounds(t, func(t *testing.T, s *server) {
+		s.counts = true
+		test(t, s)
+	})
+}
+
+func inRounds(t *testing.T, test func(t *testing.T, s *server)) {
 	synctest.Test(t, func(t *testing.T) { test(t, &server{Server: teststore.NewServer(actor.NewGoClock())}) })
 }
 
 type server struct {
 	*teststore.Server
-	hook atomic.Pointer[teststore.CallHook] // of all clients
+	counts bool                               // for the clients that open from now on
+	hook   atomic.Pointer[teststore.CallHook] // of all clients
+	calls  atomic.Int64                       // that limiters may have made
 }
+
+// either returns the first value if the server counts.
+func either[T any](s *server, counts, rounds T) T {
+	if s.counts {
+		return counts
+	}
+	return rounds
+}
+
+// write returns the method that changes a count.
+func (s *server) write() string { return either(s, "Count", "WriteNotes") }
 
 // delay returns a hook that makes each call take a round trip of this time.
 func delay(rtt time.Duration) teststore.CallHook {
@@ -50,14 +75,18 @@ func delay(rtt time.Duration) teststore.CallHook {
 
 // open returns a client at a distance from the server, which is closed at the end of the test.
 func (s *server) open(t *testing.T, rtt time.Duration, options ...simba.Option) *simba.Client {
-	return open(t, s.Connect(func(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+	store := s.Connect(func(ctx context.Context, call *teststore.Call, do func(context.Context) error) error {
+		if slices.Contains([]string{"Count", "Acquire", "Release", "Exchange", "ReadNotes", "WriteNotes"}, call.Method) {
+			s.calls.Add(1)
+		}
 		return delay(rtt)(ctx, call, func(ctx context.Context) error {
 			if hook := s.hook.Load(); hook != nil {
 				return (*hook)(ctx, call, do)
 			}
 			return do(ctx)
 		})
-	}), options...)
+	})
+	return open(t, either(s, teststore.Counting(store), store), options...)
 }
 
 func open(t *testing.T, store simba.Store, options ...simba.Option) *simba.Client {

@@ -1,177 +1,137 @@
 package ratelimit
 
 import (
-	"container/list"
-	"errors"
-	"math"
 	"time"
 
 	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
-	"github.com/simba-go/simba/session"
+	"github.com/simba-go/simba/internal/ratelimit/counter"
 )
 
 // keyState has the calls for one key, and what this process knows of the key.
-//
-// A turn belongs to no particular waiter: the first one gets it when it is due. So a waiter that leaves
-// passes its turn on, and callers that keep giving up cannot raise the debt without end.
 type keyState struct {
 	Key
 	limiter *limiter
 
-	paidAt    actor.Instant // the debt lasts at least until then
-	tries     []*Take       // that do not wait for a turn, and that no plan has decided yet
-	waiters   list.List     // of *Take, in the order in which they came; any of them may leave
-	turns     []turn        // that are paid for, the earliest first
-	bookAfter actor.Instant // until then, waiters without a turn start no round
-	round     *round        // nil between rounds
+	known   observation   // the store's last answer; other processes have probably used more since
+	spread  time.Duration // by which the moment of that answer may be later
+	refuses actor.Instant // until then, known is enough to refuse calls
+	local   observation   // of the share of this process
+
+	callState
+	waiterState
+	bookingState
 
 	timer  actor.Timer // for wake, or nil
 	wakeAt actor.Instant
 }
 
+// observation is a tally at one moment.
+type observation struct {
+	backend.Tally
+	at actor.Instant
+}
+
+func (o observation) tallyAt(now actor.Instant, r Rate) backend.Tally {
+	return o.After(max(0, now.Sub(o.at)), r.step)
+}
+
+// query is a count that is under way. A key has one for its calls, and one for its waiters.
+type query struct {
+	counter.Query
+	key    *keyState
+	sentAt actor.Instant
+}
+
 // wake makes the limiter advance a key.
 type wake struct{ key *keyState }
 
-var errNoSession = errors.New("simba: the client has no session")
-
-// add queues a call, unless the known debt leaves no turn for a waiter before its deadline.
-func (k *keyState) add(ctx actor.Context, c *Take) {
-	if !c.Waits {
-		k.tries = append(k.tries, c)
-		return
-	}
-	now := ctx.Now()
-	if at := k.earliestTurn(now); at > max(now, c.deadline) {
-		ctx.Send(c.caller, Refused{at.Sub(now)})
-		return
-	}
-	c.place = k.waiters.PushBack(c)
+func newKeyState(l *limiter, key Key, now actor.Instant) *keyState {
+	k := &keyState{Key: key, limiter: l, refuses: now}
+	k.known.at, k.local.at, k.gathersUntil, k.pausedUntil, k.bookedAt = now, now, now, now, now
+	return k
 }
 
-// earliestTurn returns the time before which a further waiter cannot pass.
-func (k *keyState) earliestTurn(now actor.Instant) actor.Instant {
-	index := k.waiters.Len()
-	if index < len(k.turns) {
-		return k.turns[index].at
+// ask sends a count. patience is zero for no limit.
+func (k *keyState) ask(ctx actor.Context, count backend.Count, patience time.Duration) *query {
+	count.Step, count.Size = k.Rate.step, max(1, count.Size)
+	if count.Burst == 0 {
+		count.Burst = k.Rate.burst
 	}
-	ahead := min(time.Duration(index-len(k.turns)), math.MaxInt64/k.Rate.step) * k.Rate.step
-	return max(k.paidAt, now).Add(-k.Rate.credit).Add(ahead)
+	if k.Rate.replicas > 0 {
+		patience = k.limiter.patience()
+	}
+	q := &query{key: k, sentAt: ctx.Now()}
+	q.Query = counter.Query{
+		Name: k.Name, Period: k.Rate.period, Burst: k.Rate.burst, Count: count,
+		Patience: patience, ReplyTo: ctx.Self(), Tag: q,
+	}
+	ctx.Send(k.limiter.Counter, &q.Query)
+	return q
 }
 
-func (k *keyState) removeWaiter(w *Take) {
-	k.waiters.Remove(w.place)
-	w.place = nil
+func (k *keyState) learn(a *counter.Answer) {
+	if a.Latest >= k.known.at {
+		k.known, k.spread = observation{a.Tally, a.Earliest}, a.Latest.Sub(a.Earliest)
+	}
 }
 
-func (k *keyState) answerWaiter(ctx actor.Context, place *list.Element, msg actor.Message) {
-	w := place.Value.(*Take)
-	k.removeWaiter(w)
-	ctx.Send(w.caller, msg)
+// knownWait returns the time before which so many calls cannot pass, unless a different process
+// takes calls back.
+func (k *keyState) knownWait(now actor.Instant, calls int64) time.Duration {
+	return k.Rate.wait(k.known.tallyAt(now, k.Rate), calls)
+}
+
+// refusal returns the answer for so many calls. Its times are never too short.
+func (k *keyState) refusal(now actor.Instant, calls int64) Refused {
+	t := k.known.tallyAt(now.Add(-k.spread), k.Rate)
+	return Refused{k.Rate.quota(t), max(1, k.Rate.wait(t, calls))}
+}
+
+// storeHasRefused lets the process refuse further calls by itself. That ends soon, so that it
+// notices a reset or a refund.
+func (k *keyState) storeHasRefused(now actor.Instant) { k.refuses = now.Add(k.limiter.patience()) }
+
+func (k *keyState) cancel(ctx actor.Context, c *Take) {
+	c.hasLeft = true
+	if c.queue != nil {
+		k.removeWaiter(c)
+		if q := k.booking; q != nil && q.Count.Calls > 0 && k.unbooked.Len() == 0 {
+			ctx.Send(k.limiter.Counter, counter.Withdraw{Query: &q.Query})
+		}
+	} else if len(k.asked) == 1 && k.asked[0] == c {
+		ctx.Send(k.limiter.Counter, counter.Withdraw{Query: &k.asking.Query})
+	}
 }
 
 // advance does all that is due for the key. It follows each event.
 func (k *keyState) advance(ctx actor.Context) {
 	now := ctx.Now()
-	k.passWaiters(ctx)
-	if wait := k.paidAt.Add(-k.Rate.credit).Sub(now); wait > 0 {
-		answer(ctx, k.tries, Refused{wait})
-		k.tries = nil
+	next := min(k.advanceCalls(ctx, now), k.advanceWaiters(ctx, now))
+	isIdle := next == actor.MaxInstant && k.asking == nil && k.booking == nil
+	if isIdle {
+		next = k.usefulUntil(now)
 	}
-	if len(k.tries) > 0 || k.lacksTurns() && now >= k.bookAfter {
-		k.seekDecision(ctx)
-		k.passWaiters(ctx)
-	}
-	k.sleep(ctx, now)
-}
-
-func (k *keyState) lacksTurns() bool { return k.waiters.Len() > len(k.turns) }
-
-// passWaiters gives each turn that is due to the first waiter.
-func (k *keyState) passWaiters(ctx actor.Context) {
-	for now := ctx.Now(); len(k.turns) > 0 && k.turns[0].at <= now; k.turns = k.turns[1:] {
-		if t := k.turns[0]; k.waiters.Len() > 0 && now <= t.lapses {
-			k.answerWaiter(ctx, k.waiters.Front(), Passed{Local: t.local})
-		}
-	}
-}
-
-// seekDecision starts a round, unless one is under way, or the store is known to fail.
-func (k *keyState) seekDecision(ctx actor.Context) {
-	switch view := k.limiter.View(); {
-	case k.round != nil && k.round.isLate:
-		k.decideWithoutStore(ctx, k.round.obstacle)
-	case k.round != nil:
-	case view.State != session.Live && view.LastErr != nil:
-		k.decideWithoutStore(ctx, view.LastErr)
-	case view.State != session.Live:
-		k.decideWithoutStore(ctx, errNoSession)
-	case !view.ExtendedNotes:
-		k.failAll(ctx, backend.ErrNoExtendedNotes)
-	default:
-		k.startRound(ctx)
-	}
-}
-
-// decideWithoutStore uses the share of this process. Without one, tries fail, and waiters ask again.
-func (k *keyState) decideWithoutStore(ctx actor.Context, why error) {
-	if k.Rate.hasLocalShare() {
-		k.carryOut(ctx, k.makePlan(ctx, true))
-		return
-	}
-	answer(ctx, k.tries, Failed{why})
-	k.tries = nil
-	pause := k.limiter.patience()
-	k.bookAfter = ctx.Now().Add(pause/2 + time.Duration(ctx.Random(int64(pause/2)+1)))
-}
-
-// failAll answers each call with an error that neither waiting nor a local share may hide.
-func (k *keyState) failAll(ctx actor.Context, err error) {
-	k.takeBackPlan()
-	answer(ctx, k.tries, Failed{err})
-	k.tries = nil
-	for k.waiters.Len() > 0 {
-		k.answerWaiter(ctx, k.waiters.Front(), Failed{err})
-	}
-}
-
-// sleep sets the timer for the next thing that is due after now, or forgets the key.
-func (k *keyState) sleep(ctx actor.Context, now actor.Instant) {
-	at := actor.MaxInstant
-	if len(k.turns) > 0 {
-		at = k.turns[0].at
-	}
-	if k.lacksTurns() && (k.round == nil || k.bookAfter > now) {
-		at = min(at, k.bookAfter)
-	}
-	isIdle := k.round == nil && len(k.turns) == 0 && k.waiters.Len() == 0 && len(k.tries) == 0
-	if len(k.tries) > 0 && k.round == nil { // their turns have lapsed
-		at = now
-	} else if isIdle {
-		at = k.usefulUntil()
-	}
-	if k.timer != nil && (at != k.wakeAt || at <= now) {
+	if k.timer != nil && (next < k.wakeAt || next <= now) { // an early timer does no harm
 		k.timer.Stop()
 		k.timer = nil
 	}
 	switch {
-	case isIdle && at <= now:
+	case isIdle && next <= now:
 		delete(k.limiter.keys, k.Key)
-	case k.timer == nil && at != actor.MaxInstant:
-		k.timer, k.wakeAt = ctx.After(at.Sub(now), wake{k}), at
+	case k.timer == nil && next != actor.MaxInstant:
+		k.timer, k.wakeAt = ctx.After(next.Sub(now), wake{k}), next
 	}
 }
 
-// usefulUntil returns when the known debt stops to affect any answer.
-func (k *keyState) usefulUntil() actor.Instant {
-	if k.Rate.hasLocalShare() { // in an outage, a forgotten key would get a new burst
-		return k.paidAt
+// usefulUntil returns when an idle key may be forgotten.
+func (k *keyState) usefulUntil(now actor.Instant) actor.Instant {
+	until := k.gathersUntil
+	if k.Rate.replicas > 0 { // in an outage, a forgotten key would get a new burst
+		until = max(until, k.known.at.Add(k.known.Left), k.local.at.Add(k.local.Left))
 	}
-	return k.paidAt.Add(-k.Rate.credit)
-}
-
-func answer(ctx actor.Context, calls []*Take, msg actor.Message) {
-	for _, c := range calls {
-		ctx.Send(c.caller, msg)
+	if k.refuses > k.known.at { // the next call then only looks, which is cheaper where a count needs a lease
+		until = max(until, min(now.Add(k.knownWait(now, k.Rate.burst)), k.refuses.Add(k.limiter.Params.RenewInterval)))
 	}
+	return until
 }

@@ -42,7 +42,7 @@ func TestWaitersUseABurstThatExceedsTheTurnsBookedInAdvance(t *testing.T) {
 			})
 		}
 		waiters.Wait()
-		wantTime(t, "one round of four calls", time.Since(began), 40*ms, 40*ms)
+		wantTime(t, "two counts", time.Since(began), 0, either(s, 20*ms, 80*ms))
 	})
 }
 
@@ -53,8 +53,8 @@ func TestReplicasGetEqualTurnsAtAnyDistance(t *testing.T) {
 		least   int64  // of 300 turns, for each replica
 	}{
 		"one waiter each":                  {100 * ms, [3]int{1, 1, 1}, 95},
-		"the nearest has many more":        {500 * ms, [3]int{200, 20, 20}, 80},
-		"the next turn is too far to book": {time.Minute, [3]int{2, 2, 2}, 50}, // a lottery; six deviations below its mean
+		"the nearest has many more":        {500 * ms, [3]int{200, 20, 20}, 95},
+		"the next turn is too far to book": {time.Minute, [3]int{2, 2, 2}, 95},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T, s *server) {
@@ -197,6 +197,100 @@ func TestDrainingRunIsServed(t *testing.T) {
 		time.Sleep(1500 * ms)
 		if must(t, c.Close(t.Context())); sent != 30 {
 			t.Errorf("the run has sent %d mails, want 30", sent)
+		}
+	})
+}
+
+func TestTurnsOfWaitersThatLeaveComeBack(t *testing.T) {
+	for _, step := range []time.Duration{100 * ms, 2 * time.Second, 25 * time.Second} {
+		t.Run(step.String(), func(t *testing.T) {
+			virtual(t, func(t *testing.T, s *server) {
+				tr := newTraffic(t)
+				for i := range 8 {
+					mail := s.open(t, time.Duration(8-i)*ms).Limiter("mail", 1, step, 1)
+					for range 20 {
+						tr.add(mail.Wait, 0)
+					}
+				}
+				time.Sleep(10*step + step/2)
+				tr.stop()
+				time.Sleep(2 * time.Second)
+				quota, err := s.open(t, 0).Limiter("mail", 1, step, 1).AllowN(t.Context(), "key", 0)
+				must(t, err)
+				wantTime(t, "two seconds after the last waiter", quota.ResetAfter, 0, step/2)
+			})
+		})
+	}
+}
+
+func TestTurnBeforeThatOfADifferentProcessStaysUsed(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		first, leaving, tr := s.open(t, 0).Limiter("mail", 1, 5*time.Second, 1), newTraffic(t), newTraffic(t)
+		must(t, first.Allow(t.Context(), "key"))
+		leaving.add(first.Wait, 0)
+		synctest.Wait()
+		tr.add(s.open(t, 0).Limiter("mail", 1, 5*time.Second, 1).Wait, 0)
+		synctest.Wait()
+		leaving.stop()
+		time.Sleep(time.Second)
+		tr.add(s.open(t, 0).Limiter("mail", 1, 5*time.Second, 1).Wait, 0)
+		time.Sleep(time.Minute)
+		if burst := tr.burst(5 * time.Second); burst != 1 {
+			t.Errorf("got a burst of %.1f", burst)
+		}
+	})
+}
+
+func TestProcessesTakeTurnsInALongQueue(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		tr := newTraffic(t)
+		for i := range 10 {
+			vendor := s.open(t, time.Duration(i)*ms).Limiter("vendor", 100, time.Hour, 5)
+			tr.add(func(ctx context.Context, key string) error {
+				took, err := timed(ctx, vendor.Wait)
+				wantTime(t, "a wait behind nine others", took, 0, 6*time.Minute+time.Second)
+				return err
+			}, time.Second)
+		}
+		time.Sleep(time.Hour)
+		if tr.stop(); len(tr.passes) < 104 {
+			t.Errorf("%d calls have passed", len(tr.passes))
+		}
+	})
+}
+
+func TestSlowAnswerAddsNoCall(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		s.onNext(s.write(), func(ctx context.Context, do func(context.Context) error) error {
+			defer time.Sleep(80 * ms)
+			return do(ctx)
+		})
+		tr := newTraffic(t)
+		for range 2 {
+			vendor := s.open(t, ms).Limiter("vendor", 99, time.Second, 1)
+			for range 100 {
+				tr.add(vendor.Wait, 0)
+			}
+		}
+		time.Sleep(3 * time.Second)
+		if burst := tr.burst(time.Second / 99); burst >= 2 || len(tr.passes) < 270 {
+			t.Errorf("%d calls have passed, with a burst of %.1f", len(tr.passes), burst)
+		}
+	})
+}
+
+func TestWaitersUseAFastRateAtADistance(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		tr := newTraffic(t)
+		for _, c := range []*simba.Client{s.open(t, 20*ms), s.open(t, 20*ms), s.open(t, 20*ms)} {
+			api := c.Limiter("api", 1000, time.Second, 10)
+			for range 200 {
+				tr.add(api.Wait, 0)
+			}
+		}
+		time.Sleep(5 * time.Second)
+		if tr.stop(); len(tr.passes) < 4750 || len(tr.passes) > 5010 {
+			t.Errorf("%d calls have passed, want 95%% of 5,000", len(tr.passes))
 		}
 	})
 }

@@ -13,9 +13,10 @@ import (
 
 // limiter is the state of a simulation in which all clients use one key of a limiter.
 type limiter struct {
-	step     time.Duration
-	burst    int
-	replicas int // for the callers with OrLocal; 0 if there are none
+	step       time.Duration
+	burst      int
+	replicas   int  // for the callers with OrLocal; 0 if there are none
+	hasWeights bool // callers ask for several calls at once
 
 	paidAt      actor.Instant             // in true time, for the calls that the store has counted
 	localPaidAt map[process]actor.Instant // by the clock of a process, for the calls on its share
@@ -31,6 +32,8 @@ const (
 	// lateness is by how much a call may miss its turn: the longest grace of a limiter, and the
 	// drift of two clocks during the longest wait for a booked turn.
 	lateness = lease/3 + lease/10
+	// maxWeight is the most calls of one caller.
+	maxWeight = 3
 	// noDeadline is the limit of a wait that has none.
 	noDeadline time.Duration = math.MaxInt64
 )
@@ -53,8 +56,10 @@ func (s *Simulation) drawLimiter() {
 		step:        step.least + s.upTo("step of the rate", step.most-step.least),
 		burst:       []int{1, 2, 3, 1, 2, 10}[s.Choose("burst", 6)],
 		replicas:    s.drawReplicas(),
+		hasWeights:  s.OneIn("weights", 3),
 		localPaidAt: make(map[process]actor.Instant),
 	}
+	s.StoreFaults.NoCounts = s.OneIn("no counts", 2)
 }
 
 // key returns the key for a caller with OrLocal, or without.
@@ -66,7 +71,7 @@ func (l *limiter) key(orLocal bool) ratelimit.Key {
 	if err != nil {
 		panic(err)
 	}
-	return ratelimit.Key{Lease: job.RateName("mail", "sender"), Rate: rate}
+	return ratelimit.Key{Name: job.RateName("mail", "sender"), Rate: rate}
 }
 
 func (s *Simulation) drawOrLocal() bool {
@@ -92,15 +97,18 @@ func (s *Simulation) useLimiter() {
 // the time within. During the faults, some callers leave earlier, like those whose context is
 // cancelled.
 func (s *Simulation) limit(cl *sim.Client, orLocal, waits bool, within time.Duration) (hasPassed func() bool) {
-	take := &ratelimit.Take{Key: s.limiter.key(orLocal), Waits: waits, Within: within}
+	take := &ratelimit.Take{Key: s.limiter.key(orLocal), Calls: 1, Waits: waits, Within: within}
+	if s.limiter.hasWeights {
+		take.Calls += s.Choose("further calls", min(int64(s.limiter.burst), maxWeight))
+	}
 	caller, passed, reply := process{cl, cl.Generation()}, false, cl.Limit(take)
 	reply.Then(func(answer actor.Message) {
 		var a ratelimit.Passed
 		switch a, passed = answer.(ratelimit.Passed); {
 		case passed && a.Local:
-			s.countLocalCall(caller, orLocal)
+			s.countLocalCalls(caller, take.Calls, orLocal)
 		case passed:
-			s.countCall(cl)
+			s.countCalls(cl, take.Calls)
 		}
 	})
 	if !s.recovering && s.OneIn("gives up", 6) {
@@ -116,25 +124,26 @@ func (s *Simulation) limit(cl *sim.Client, orLocal, waits bool, within time.Dura
 	return func() bool { return passed }
 }
 
-// countCall checks the rate of the calls that the store has counted.
-func (s *Simulation) countCall(cl *sim.Client) {
+// countCalls checks the rate of the calls that the store has counted.
+func (s *Simulation) countCalls(cl *sim.Client, calls int64) {
 	l, now := s.limiter, s.Now()
-	l.paidAt = max(l.paidAt, now).Add(l.step)
-	if debt := l.paidAt.Sub(now); debt > time.Duration(l.burst)*l.step+lateness {
+	l.paidAt = max(l.paidAt, now).Add(time.Duration(calls) * l.step)
+	excused := time.Duration(s.StalledReturns) * l.step
+	if debt := l.paidAt.Sub(now); debt > time.Duration(l.burst)*l.step+lateness+excused {
 		s.Violate(sim.RateHolds, "%s passes a call that raises the debt to %v, with a burst of %d and one call in %v", cl, debt, l.burst, l.step)
 	}
 }
 
-// countLocalCall checks the rate of the calls that a process has passed on its share.
-func (s *Simulation) countLocalCall(p process, orLocal bool) {
+// countLocalCalls checks the rate of the calls that a process has passed on its share.
+func (s *Simulation) countLocalCalls(p process, calls int64, orLocal bool) {
 	if !orLocal {
 		s.Violate(sim.WithinShare, "%s gives a local turn to a caller without OrLocal", p.client)
 		return
 	}
 	l, now := s.limiter, p.client.Now()
 	step, burst := time.Duration(l.replicas)*l.step, (l.burst+l.replicas-1)/l.replicas
-	l.localPaidAt[p] = max(l.localPaidAt[p], now).Add(step)
-	if debt := l.localPaidAt[p].Sub(now); debt > time.Duration(l.burst-1)*l.step+step+lateness {
+	l.localPaidAt[p] = max(l.localPaidAt[p], now).Add(time.Duration(calls) * step)
+	if debt := l.localPaidAt[p].Sub(now); debt > time.Duration(burst)*step {
 		s.Violate(sim.WithinShare, "%s passes a call that raises its local debt to %v, with a burst of %d and one call in %v", p.client, debt, burst, step)
 	}
 }
@@ -145,7 +154,7 @@ func (s *Simulation) checkWaitersGetTurns() {
 	for _, cl := range s.Clients {
 		waiters = append(waiters, s.limit(cl, s.drawOrLocal(), true, noDeadline))
 	}
-	limit := 4*lease + time.Duration(len(s.Clients)*(3*actionCount+1))*s.limiter.step
+	limit := 4*lease + time.Duration(len(s.Clients)*(3*actionCount+1)*maxWeight)*s.limiter.step
 	for i, hasPassed := range waiters {
 		if !s.within(limit, hasPassed, sim.TurnsCome, "a waiter of %s gets no turn without faults", s.Clients[i]) {
 			return
@@ -154,7 +163,7 @@ func (s *Simulation) checkWaitersGetTurns() {
 }
 
 // checkDebtLasts lets a new client use what is left of the burst shortly before the next turn. It
-// knows the debt only from the store's note.
+// knows the debt only from the store.
 func (s *Simulation) checkDebtLasts() {
 	s.RunFor(s.limiter.step - s.upTo("time before the next turn", s.limiter.step/4))
 	cl := s.NewClient(fmt.Sprint("client-", len(s.Clients)), 0, 1)

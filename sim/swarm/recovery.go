@@ -79,7 +79,7 @@ func (s *Simulation) recoverAndCheck() {
 func (s *Simulation) endFaults() {
 	s.recovering, s.triggers = true, nil
 	s.Net.ClearFaults()
-	s.StoreFaults = sim.StoreFaults{Exchanges: s.StoreFaults.Exchanges, BasicNotes: s.StoreFaults.BasicNotes}
+	s.StoreFaults = sim.StoreFaults{Exchanges: s.StoreFaults.Exchanges, BasicNotes: s.StoreFaults.BasicNotes, NoCounts: s.StoreFaults.NoCounts}
 	s.Store.Resume()
 	s.endOutage()
 	for _, cl := range s.Clients {

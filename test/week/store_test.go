@@ -221,8 +221,6 @@ type exchangingLink struct {
 	store *server
 }
 
-func (l exchangingLink) Behavior() actor.Behavior { return backend.ServeExtended(l) }
-
 func (l exchangingLink) Exchange(
 	ctx context.Context, session string, release []backend.Lease, names []string, m backend.Mode,
 ) ([]backend.Outcome, error) {

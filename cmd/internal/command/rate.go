@@ -2,11 +2,15 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"os"
 	"time"
 
 	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/cmd/internal/exit"
+	"github.com/simba-go/simba/cmd/internal/human"
 	"github.com/simba-go/simba/internal/ratelimit"
 	"github.com/spf13/cobra"
 )
@@ -21,11 +25,17 @@ use the same NAME. A turn holds no lease, and counts even if your command fails.
 --timeout limits the wait, and with 0 simba tries once. If the next turn is
 later than that, simba exits as soon as it knows, and says when to retry.
 
-A store that is new, or has restarted or failed over, may grant no turn for
-about one lease duration. simba waits for that, even beyond --timeout.`
+--weight counts several calls, all or none. --show prints the calls that the
+key has left, and --reset gives it its whole burst again. Both need the same
+--calls, --per and --burst as the calls, because each --per is a separate limit.
+
+ZooKeeper, etcd, Kubernetes, NATS and S3 may grant no turn for about one lease
+duration while they are new. simba waits for that, even beyond --timeout.
+
+--json prints an object with the fields remaining and reset_after_seconds.`
 
 const rateExitCodes = `Exit codes:
-  0      the call has its turn
+  0      the call has its turn, or the key is shown or reset
   64     the command line is wrong, or no store is set
   69     the store is unavailable, or has not decided in time
   70     simba itself failed
@@ -33,14 +43,17 @@ const rateExitCodes = `Exit codes:
   128+N  simba was ended by signal N`
 
 const rateExamples = `  simba rate vendor --calls 10 --per 1s --burst 5 && ./ask.sh
-  simba rate mail --key "$SENDER" --calls 100 --per 1d --burst 20 --timeout 0`
+  simba rate mail --key "$SENDER" --calls 100 --per 1d --burst 20 --timeout 0
+  simba rate mail --key "$SENDER" --calls 100 --per 1d --burst 20 --show`
 
 type rateFlags struct {
-	calls, burst int
-	per          duration
-	key          string
-	timeout      nonNegative
-	bounded      bool // the user has set --timeout
+	calls, burst      int
+	per               duration
+	key               string
+	timeout           nonNegative
+	bounded           bool // the user has set --timeout
+	weight            int
+	show, reset, json bool
 }
 
 func (a *app) rateCommand() *cobra.Command {
@@ -62,12 +75,24 @@ func (a *app) rateCommand() *cobra.Command {
 	flags.IntVar(&f.burst, "burst", 0, "allow `N` calls at the same time (required)")
 	flags.StringVar(&f.key, "key", "", "any `TEXT`; each has its own limit")
 	flags.Var(&f.timeout, "timeout", "how long to wait for the turn, 0 to try once (default no limit)")
+	flags.IntVar(&f.weight, "weight", 1, "count `N` calls")
+	flags.BoolVar(&f.show, "show", false, "print the calls that the key has left, and count none")
+	flags.BoolVar(&f.reset, "reset", false, "give the key its whole burst again")
+	flags.BoolVar(&f.json, "json", false, "print the result of --show as JSON")
 	cmd.RunE = runE(func(ctx context.Context, args []string) error {
 		if !flags.Changed("calls") || !flags.Changed("per") || !flags.Changed("burst") {
 			return exit.Usagef("simba rate needs --calls, --per and --burst, such as --calls 10 --per 1s --burst 5")
 		}
 		if _, err := ratelimit.NewRate(f.calls, time.Duration(f.per), f.burst); err != nil {
 			return exit.Usagef("a rate limit cannot have %w", err)
+		}
+		switch {
+		case f.show && f.reset, (f.show || f.reset) && flags.Changed("weight"):
+			return exit.Usagef("use only one of --weight, --show and --reset")
+		case f.json && !f.show:
+			return exit.Usagef("--json needs --show")
+		case f.weight < 1 || f.weight > f.burst:
+			return exit.Usagef("invalid --weight %d: want 1 to the burst of %d", f.weight, f.burst)
 		}
 		f.bounded = flags.Changed("timeout")
 		return a.rate(ctx, args[0], f)
@@ -92,7 +117,7 @@ func (a *app) rate(ctx context.Context, name string, f *rateFlags) error {
 		return errPrivate
 	}
 	limiter := c.Limiter(name, f.calls, time.Duration(f.per), f.burst)
-	switch err := outlastWithholding(ctx, func() error { return f.takeTurn(ctx, c, limiter) }); {
+	switch err := outlastWithholding(ctx, func() error { return f.use(ctx, c, limiter) }); {
 	case err == nil:
 		return nil
 	case errors.Is(err, simba.ErrRateLimited):
@@ -104,15 +129,48 @@ func (a *app) rate(ctx context.Context, name string, f *rateFlags) error {
 	}
 }
 
+// use does with the key what the flags ask for.
+func (f *rateFlags) use(ctx context.Context, c *connection, limiter *simba.Limiter) error {
+	switch {
+	case f.reset:
+		return limiter.Reset(ctx, f.key)
+	case f.show:
+		quota, err := limiter.AllowN(ctx, f.key, 0)
+		if err != nil {
+			return err
+		}
+		return f.print(quota)
+	}
+	return f.takeTurn(ctx, c, limiter)
+}
+
+type quotaJSON struct {
+	Remaining  int     `json:"remaining"`
+	ResetAfter float64 `json:"reset_after_seconds"`
+}
+
+func (f *rateFlags) print(q simba.Quota) error {
+	if f.json {
+		return json.NewEncoder(os.Stdout).Encode(quotaJSON{q.Remaining, q.ResetAfter.Seconds()})
+	}
+	text := fmt.Sprintf("%d of %d calls left", q.Remaining, f.burst)
+	if q.ResetAfter > 0 {
+		text += ", and all again in " + human.Duration(q.ResetAfter)
+	}
+	_, err := fmt.Println(text)
+	return err
+}
+
 func (f *rateFlags) takeTurn(ctx context.Context, c *connection, limiter *simba.Limiter) error {
 	if !f.bounded {
-		return limiter.Wait(ctx, f.key)
+		return limiter.WaitN(ctx, f.key, f.weight)
 	}
 	waiting, cancel := context.WithTimeout(ctx, c.leftOf(time.Duration(f.timeout.duration)))
 	defer cancel()
-	if err := limiter.Wait(waiting, f.key); !errors.Is(err, context.DeadlineExceeded) {
+	if err := limiter.WaitN(waiting, f.key, f.weight); !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	// The time was too short for an answer, and only an answer tells a used rate from a failing store.
-	return limiter.Allow(ctx, f.key)
+	_, err := limiter.AllowN(ctx, f.key, f.weight)
+	return err
 }

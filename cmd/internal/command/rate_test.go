@@ -34,6 +34,25 @@ func TestRateRefusesAKeyAfterItsBurst(t *testing.T) {
 	}
 }
 
+func TestRateWeighsShowsAndResetsAKey(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	args := func(more ...string) []string {
+		return slices.Concat([]string{"rate", "mail", "--calls", "24", "--per", "1d", "--burst", "10"}, more)
+	}
+	w.mustRun(args("--weight", "7")...)
+	if code, _, stderr := w.run(args("--weight", "4", "--timeout", "0")...); code != exit.NotAcquired {
+		t.Errorf("four more calls: got %d and %q", code, stderr)
+	}
+	if got := w.mustRun(args("--show")...); !strings.HasPrefix(got, "3 of 10 calls left, and all again in ") {
+		t.Errorf("--show prints %q", got)
+	}
+	w.mustRun(args("--reset")...)
+	if got := w.mustRun(args("--show", "--json")...); got != `{"remaining":10,"reset_after_seconds":0}`+"\n" {
+		t.Errorf("after the reset, --show --json prints %q", got)
+	}
+}
+
 func TestRateWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
 	w, began := newTestEnv(t), time.Now()
@@ -49,12 +68,17 @@ func TestRateRefusesInvalidArguments(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	for args, want := range map[string]string{
-		"x --calls 1 --per 1s":                           "needs --calls, --per and --burst",
-		"x --calls 0 --per 1s --burst 1":                 "want at least 1 call",
-		"x --calls 1 --per 1s --burst -1":                "a burst of -1",
-		"x --calls 1 --per 1s --burst 1 --store memory:": "exists in this process only",
-		"x:simba.a --calls 1 --per 1s --burst 1":         "reserves",
-		"x --calls 1 --per 1s --burst 1 -- true":         "put it after &&",
+		"x --calls 1 --per 1s":                              "needs --calls, --per and --burst",
+		"x --calls 0 --per 1s --burst 1":                    "want at least 1 call",
+		"x --calls 1 --per 1s --burst -1":                   "a burst of -1",
+		"x --calls 1 --per 1s --burst 1 --store memory:":    "exists in this process only",
+		"x --calls 1 --per 1s --burst 2 --weight 3":         "want 1 to the burst of 2",
+		"x --calls 1 --per 1s --burst 2 --weight 0":         "want 1 to the burst of 2",
+		"x --calls 1 --per 1s --burst 1 --show --reset":     "only one of",
+		"x --calls 1 --per 1s --burst 1 --reset --weight 1": "only one of",
+		"x --calls 1 --per 1s --burst 1 --json":             "needs --show",
+		"x:simba.a --calls 1 --per 1s --burst 1":            "reserves",
+		"x --calls 1 --per 1s --burst 1 -- true":            "put it after &&",
 	} {
 		if code, _, stderr := w.run(strings.Fields("rate " + args)...); code != exit.Usage || !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %d and %q, want %q", args, code, stderr, want)

@@ -22,6 +22,8 @@ type Parts struct {
 	Label  string          // see simba.WithLabel
 	Closed <-chan struct{} // closed when the actors of the client have ended
 
+	// Counter returns the actor that carries out the counts of rate limits.
+	Counter func() actor.Ref
 	// ScheduleEvents takes the events of schedules that the client does not run itself.
 	ScheduleEvents observe.Sink
 	// Log takes events that are for its log only.

@@ -150,7 +150,7 @@ func TestOnlyDamagedRecordsAreUnreadable(t *testing.T) {
 
 func TestNotesOfRatesAreReadable(t *testing.T) {
 	for _, name := range []string{"a", strings.Repeat("a", backend.MaxName)} {
-		for text, want := range map[string]bool{job.RateText(5): true, "rate 5 more": true, "rate ": false, "5": false} {
+		for text, want := range map[string]bool{job.RateNote{PaidAt: 5}.Text(): true, "rate 5 more": true, "rate ": false, "5": false} {
 			if got := IsReadable(job.RateName(name, "k"), text); got != want {
 				t.Errorf("%q: readable is %v, want %v", text, got, want)
 			}

@@ -18,6 +18,7 @@ type Call struct {
 	NoteOf  string              // the name of the lease of PutNote
 	Note    backend.Note        // of PutNote
 	Writes  []backend.NoteWrite // of WriteNotes
+	Counts  []backend.Count     // of Count
 	Watched *backend.NameSet    // of Watch
 }
 
@@ -183,3 +184,17 @@ func (d *Driver) WriteNotes(
 func (d *Driver) SweepNotes(ctx context.Context) (bool, error) {
 	return through(ctx, d, &Call{Method: "SweepNotes"}, d.Store.SweepNotes)
 }
+
+// Count implements [backend.CountingStore]. Clients call it only after [Counting].
+func (d *Driver) Count(ctx context.Context, counts []backend.Count) ([]backend.CountResult, error) {
+	return through(ctx, d, &Call{Method: "Count", Counts: counts}, func(ctx context.Context) ([]backend.CountResult, error) {
+		return d.Store.Count(ctx, counts)
+	})
+}
+
+// Counting returns a store from [Intercept] or [Server.Connect] that also counts the calls of limiters.
+func Counting(store backend.Store) backend.Store { return counting{store.(backend.CountingStore)} }
+
+type counting struct{ backend.CountingStore }
+
+func (c counting) Behavior() actor.Behavior { return backend.ServeCounting(c.CountingStore) }

@@ -111,6 +111,8 @@ func failure(msg actor.Message, err error) (actor.Ref, actor.Message) {
 		return r.ReplyTo, &backend.WriteNotesAnswer{ID: r.ID, Err: err}
 	case *backend.ListNotesRequest:
 		return r.ReplyTo, &backend.ListNotesAnswer{ID: r.ID, Err: err}
+	case *backend.CountRequest:
+		return r.ReplyTo, &backend.CountAnswer{ID: r.ID, Err: err}
 	case *backend.SweepNotesRequest:
 		return r.ReplyTo, &backend.SweepNotesAnswer{ID: r.ID, Err: err}
 	}

@@ -1,0 +1,49 @@
+package counter
+
+import (
+	"time"
+
+	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+)
+
+// isQuota reports whether a key needs so long to regain its burst that the calls in its note matter.
+// A store that counts has such notes from v0.18, from before its migration, or from a copy.
+func (q *Query) isQuota() bool { return time.Duration(q.Burst)*q.Count.Step > time.Minute }
+
+// inherit answers a query with the store's result, unless the key's note has more calls. It then raises
+// the store's count to that number, and carries the query out again. Processes may do that at the same
+// time.
+//
+// The note stays, because a write would need its lease. Instead a second key says that it has been
+// inherited, or it would undo each reset.
+func (c *counter) inherit(ctx actor.Context, q *Query, first Answer, stored backend.NoteEntry) {
+	old := c.read(stored).tally(q)
+	if old.Used <= first.Used {
+		q.answer(ctx, first)
+		return
+	}
+	key := job.TallyKey(q.Name, q.Period)
+	look := backend.Count{Key: key + " inherited", Size: 1, Step: old.Left, Burst: 1}
+	raise := backend.Count{Key: key, Calls: old.Used, Size: 1, Step: q.Count.Step, Burst: min(old.Used, q.Burst)}
+	mark, again := look, q.Count
+	mark.Calls, again.Key = 1, key
+	c.enqueue(ctx, entry{query: q, count: look, then: func(ctx actor.Context, a Answer, _ backend.NoteEntry) {
+		if a.Used > 0 {
+			q.answer(ctx, first)
+		} else {
+			c.countInOrder(ctx, q, raise, mark, again)
+		}
+	}})
+}
+
+// countInOrder carries out one count after the other. The last one answers the query.
+func (c *counter) countInOrder(ctx actor.Context, q *Query, counts ...backend.Count) {
+	e := entry{query: q, count: counts[0]}
+	if len(counts) > 1 {
+		e.then = func(ctx actor.Context, _ Answer, _ backend.NoteEntry) { c.countInOrder(ctx, q, counts[1:]...) }
+	}
+	q.beginStep(ctx, q.obstacle)
+	c.enqueue(ctx, e)
+}

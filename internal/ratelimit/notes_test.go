@@ -1,0 +1,101 @@
+package ratelimit_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/internal/job"
+	"github.com/simba-go/simba/internal/testkit/teststore"
+	"github.com/simba-go/simba/observe"
+)
+
+// writeOldNote stores a key of "mail" as v0.18 does.
+func (s *server) writeOldNote(t *testing.T, debt time.Duration) {
+	s.writeNote(t, "key", fmt.Sprint("rate ", time.Now().Add(debt).UnixNano()), debt+time.Minute)
+}
+
+func TestQuotaOfTheLastReleaseStillCounts(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		s.writeOldNote(t, 20*time.Hour)
+		a, b := s.open(t, ms).Limiter("mail", 24, day, 24), s.open(t, ms).Limiter("mail", 24, day, 24)
+		first := make(chan error)
+		go func() { first <- a.Allow(t.Context(), "key") }()
+		must(t, b.Allow(t.Context(), "key"))
+		must(t, <-first)
+		wantBurst(t, a, "key", 2)
+		must(t, b.Reset(t.Context(), "key"))
+		time.Sleep(time.Minute)
+		wantBurst(t, a, "key", 24)
+	})
+}
+
+func TestFirstCallSeesAUsedQuotaAndResetRemovesIt(t *testing.T) {
+	for _, resets := range []bool{false, true} {
+		virtual(t, func(t *testing.T, s *server) {
+			s.writeOldNote(t, day)
+			mail, want := s.open(t, 0).Limiter("mail", 24, day, 24), 0
+			if resets {
+				must(t, mail.Reset(t.Context(), "key"))
+				want = 24
+			}
+			wantBurst(t, mail, "key", want)
+		})
+	}
+}
+
+func TestQuotaOutlastsTheMigrationOfItsStore(t *testing.T) {
+	counting(t, func(t *testing.T, s *server) {
+		s.hook.Store(new(teststore.Before(func(_ context.Context, call *teststore.Call) error {
+			if call.Method == "Count" {
+				return backend.ErrNoCounts
+			}
+			return nil
+		})))
+		mail := s.open(t, 0).Limiter("mail", 24, day, 24)
+		wantQuota(t, mail, 20, simba.Quota{Remaining: 4, ResetAfter: 20 * time.Hour})
+		s.hook.Store(nil)
+		time.Sleep(renew)
+		wantBurst(t, mail, "key", 4)
+		if s.Backup().StoredTallies() == 0 {
+			t.Error("the store does not count after its migration")
+		}
+	})
+}
+
+func TestNoteHasRoomForTwelvePeriods(t *testing.T) {
+	inRounds(t, func(t *testing.T, s *server) {
+		c := s.open(t, 0)
+		for days := range time.Duration(12) {
+			wantBurst(t, c.Limiter("mail", 1, (700+days)*day, 1), "key", 1)
+		}
+		if err := c.Limiter("mail", 1, day, 1).Allow(t.Context(), "key"); err == nil || !strings.Contains(err.Error(), "at most 12 limits") {
+			t.Errorf("the next period gets %v", err)
+		}
+	})
+}
+
+func TestClockThatIsAheadCausesOneWarningAndAddsNoCall(t *testing.T) {
+	inRounds(t, func(t *testing.T, s *server) {
+		var warnings []string
+		c := s.open(t, 0, simba.WithEvents(func(r observe.Record) {
+			if w, ok := r.Event.(observe.StoreWarning); ok {
+				warnings = append(warnings, w.Text)
+			}
+		}))
+		for _, key := range []string{"a", "b"} {
+			at := time.Now().Add(2 * time.Second).UnixNano()
+			note := job.RateNote{PaidAt: at + 1e9, Periods: []job.RatePeriod{{Period: time.Second, Used: 1, Since: at, Until: at + 1e9}}}
+			s.writeNote(t, key, note.Text(), time.Minute)
+			wantBurst(t, c.Limiter("mail", 1, time.Second, 5), key, 2)
+		}
+		if synctest.Wait(); len(warnings) != 1 || !strings.Contains(warnings[0], "about 2s ahead") {
+			t.Errorf("got the warnings %q", warnings)
+		}
+	})
+}
