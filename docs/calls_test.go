@@ -90,6 +90,23 @@ func callsOfTheLimiter(ctx context.Context, client *simba.Client) error {
 		return err
 	}
 	err = mail.Wait(ctx, sender) // waits for the sender's turn
+	return errors.Join(err, callsWithWeights(ctx, mail, "carol", 2))
+}
+
+func callsWithWeights(ctx context.Context, api *simba.Limiter, key string, n int) error {
+	quota, err := api.AllowN(ctx, key, n) // n calls or none; 0 only looks
+	if err != nil || quota.Remaining == 0 {
+		return errors.Join(err, errors.New("no calls are left"))
+	}
+	err = api.WaitN(ctx, key, n)
+	if err != nil {
+		return err
+	}
+	err = api.Refund(ctx, key, 1) // a later limit has refused the call
+	if err != nil {
+		return err
+	}
+	err = api.Reset(ctx, key) // after a good login, or for an operator
 	return err
 }
 

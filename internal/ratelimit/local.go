@@ -102,8 +102,13 @@ func (k *keyState) passWaitersLocally(ctx actor.Context, now actor.Instant) acto
 // continueLocally serves the waiters after a failure. It ends their pause at the next local turn, so
 // that the share does not add to the rate of a store that is back.
 func (k *keyState) continueLocally(ctx actor.Context, now actor.Instant) {
-	if w := front(&k.unbooked); w != nil && k.Rate.HasShareFor(w.Calls) {
-		k.refuseLate(ctx, func(calls int64) Refused { return k.localRefusal(now, calls) })
+	if w := front(&k.unbooked); w != nil && !k.Rate.HasShareFor(w.Calls) {
+		return
 	}
-	k.pausedUntil = min(k.pausedUntil, max(now.Add(minWindow), k.passWaitersLocally(ctx, now)))
+	k.refuseLate(ctx, func(calls int64) Refused { return k.localRefusal(now, calls) })
+	next := k.passWaitersLocally(ctx, now)
+	if next == actor.MaxInstant {
+		next = now.Add(k.localRefusal(now, 1).RetryAfter)
+	}
+	k.pausedUntil = min(k.pausedUntil, max(now.Add(minWindow), next))
 }

@@ -129,6 +129,9 @@ func (s *Simulation) countCalls(cl *sim.Client, calls int64) {
 	l, now := s.limiter, s.Now()
 	l.paidAt = max(l.paidAt, now).Add(time.Duration(calls) * l.step)
 	excused := time.Duration(s.StalledReturns) * l.step
+	if l.hasWeights { // the clocks also drift while the key regains the further calls of a turn
+		excused += (maxWeight - 1) * l.step / 20
+	}
 	if debt := l.paidAt.Sub(now); debt > time.Duration(l.burst)*l.step+lateness+excused {
 		s.Violate(sim.RateHolds, "%s passes a call that raises the debt to %v, with a burst of %d and one call in %v", cl, debt, l.burst, l.step)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/simba-go/simba/internal/testkit/testtier"
 )
 
-// TestLimiter lets three processes use one key, on each store. On Redis, PostgreSQL and MariaDB, it
-// also kills a process, replaces all three in turn, and kills the server.
+// TestLimiter lets three processes use one key, on each store. It kills a process, replaces all three
+// in turn, and kills the server. On a store that counts, no call may fail while the server is up.
 func TestLimiter(t *testing.T) {
 	testtier.Long(t)
 	for name := range stores {
@@ -29,21 +29,24 @@ func TestLimiter(t *testing.T) {
 			}
 			must(t, r.startAll())
 			awaitPasses(t, r, "the start")
-			if slices.Contains([]string{"redis", "postgres", "mysql"}, name) {
-				disturbLimiter(t, r)
-			}
+			down, up := disturbLimiter(t, r)
 			must(t, r.endAll((*process).stop))
 			var all []holding
 			for i := range r.started {
 				all = append(all, readHoldings(t, fmt.Sprint(r.dir, "/", i+1))...)
 			}
-			must(t, checkRate(all))
-			t.Logf("the calls that have passed are %v", countKinds(all))
+			t.Logf("the calls are %v", countKinds(all))
+			isUnexcused := func(h holding) bool { return h.kind == limiterFailure && (h.last < down || h.first > up) }
+			if slices.Contains([]string{"redis", "postgres", "mysql", "sqlite"}, name) && slices.ContainsFunc(all, isUnexcused) {
+				t.Error("a call has failed while the server was up")
+			}
+			must(t, checkRate(slices.DeleteFunc(all, func(h holding) bool { return h.kind == limiterFailure })))
 		})
 	}
 }
 
-func disturbLimiter(t *testing.T, r *runner) {
+// disturbLimiter returns the time in which the server was down.
+func disturbLimiter(t *testing.T, r *runner) (down, up actor.Instant) {
 	must(t, r.replace((*process).kill))
 	awaitPasses(t, r, "a kill")
 	for range r.config.processes {
@@ -53,15 +56,21 @@ func disturbLimiter(t *testing.T, r *runner) {
 		must(t, old.stop())
 	}
 	awaitPasses(t, r, "a rolling deployment")
+	if r.store.server == nil {
+		return 0, 0
+	}
+	down = actor.SystemClock{}.Now()
 	r.store.server.Kill()
 	must(t, r.store.server.Start(t.Context()))
+	up = actor.SystemClock{}.Now()
 	awaitPasses(t, r, "a restart of the store")
+	return down, up
 }
 
 // awaitPasses waits until each process has had several more turns.
 func awaitPasses(t *testing.T, r *runner, after string) {
 	since, end := actor.SystemClock{}.Now(), time.Now().Add(3*time.Minute)
-	isOld := func(h holding) bool { return h.last < since }
+	isOld := func(h holding) bool { return h.last < since || h.kind == limiterFailure }
 	for _, p := range r.processes {
 		for len(slices.DeleteFunc(readHoldings(t, p.journal), isOld)) < limiterBurst {
 			if p.HasEnded() || time.Now().After(end) {

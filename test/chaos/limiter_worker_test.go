@@ -16,6 +16,7 @@ import (
 
 const (
 	limiterCommand = "limiter-worker"
+	limiterFailure = "failed" // in the journal
 
 	limiterStep  = 100 * time.Millisecond
 	limiterBurst = 5
@@ -31,7 +32,7 @@ func init() {
 }
 
 // useLimiter is a worker that asks for far more calls than the rate allows. Its arguments are those of
-// runWorker. Its journal has the start and the return of each call that has passed.
+// runWorker. Its journal has the start and the return of each call that has passed or failed.
 func useLimiter(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -55,8 +56,13 @@ func useLimiter(args []string) error {
 	for kind, call := range map[string]func(context.Context, string) error{"allow": mail.Allow, "wait": mail.Wait} {
 		callers.Go(func() {
 			for ; ctx.Err() == nil && os.Getppid() == parent; time.Sleep(limiterStep / 10) {
-				if first := (actor.SystemClock{}).Now(); call(ctx, "sender") == nil {
+				first := actor.SystemClock{}.Now()
+				switch err := call(ctx, "sender"); {
+				case err == nil:
 					fmt.Fprintln(journal, kind, first, actor.SystemClock{}.Now())
+				case !errors.Is(err, simba.ErrRateLimited) && ctx.Err() == nil:
+					fmt.Fprintln(journal, limiterFailure, first, actor.SystemClock{}.Now())
+					fmt.Fprintln(os.Stderr, err)
 				}
 			}
 		})
