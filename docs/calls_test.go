@@ -95,8 +95,8 @@ func callsOfTheLimiter(ctx context.Context, client *simba.Client) error {
 
 func callsWithWeights(ctx context.Context, api *simba.Limiter, key string, n int) error {
 	quota, err := api.AllowN(ctx, key, n) // n calls or none; 0 only looks
-	if err != nil || quota.Remaining == 0 {
-		return errors.Join(err, errors.New("no calls are left"))
+	if err != nil {
+		return err
 	}
 	err = api.WaitN(ctx, key, n)
 	if err != nil {
@@ -107,6 +107,9 @@ func callsWithWeights(ctx context.Context, api *simba.Limiter, key string, n int
 		return err
 	}
 	err = api.Reset(ctx, key) // after a good login, or for an operator
+	if quota.Remaining == 0 {
+		return errors.Join(err, errors.New("no calls were left"))
+	}
 	return err
 }
 

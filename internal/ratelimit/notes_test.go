@@ -3,13 +3,16 @@ package ratelimit_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/observe"
@@ -80,7 +83,7 @@ func TestNoteHasRoomForTwelvePeriods(t *testing.T) {
 	})
 }
 
-func TestClockThatIsAheadCausesOneWarningAndAddsNoCall(t *testing.T) {
+func TestClockThatIsAheadCausesOneWarning(t *testing.T) {
 	inRounds(t, func(t *testing.T, s *server) {
 		var warnings []string
 		c := s.open(t, 0, simba.WithEvents(func(r observe.Record) {
@@ -96,6 +99,61 @@ func TestClockThatIsAheadCausesOneWarningAndAddsNoCall(t *testing.T) {
 		}
 		if synctest.Wait(); len(warnings) != 1 || !strings.Contains(warnings[0], "about 2s ahead") {
 			t.Errorf("got the warnings %q", warnings)
+		}
+	})
+}
+
+// skewed is a store as a process uses it whose wall clock is ahead. Virtual time has only one wall
+// clock, so the times in the notes are shifted instead.
+type skewed struct {
+	*memory.Store
+	ahead time.Duration
+}
+
+func (s skewed) Behavior() actor.Behavior { return backend.ServeExtended(s) }
+
+func shift(text string, by time.Duration) string {
+	n, ok := job.ParseRate(text)
+	if !ok {
+		return text
+	}
+	n.PaidAt += int64(by)
+	for i := range n.Periods {
+		n.Periods[i].Since += int64(by)
+		n.Periods[i].Until += int64(by)
+	}
+	return n.Text()
+}
+
+func (s skewed) ReadNotes(ctx context.Context, names []string) ([]backend.NoteEntry, error) {
+	entries, err := s.Store.ReadNotes(ctx, names)
+	for i, e := range entries {
+		entries[i].Note.Text = shift(e.Note.Text, -s.ahead)
+	}
+	return entries, err
+}
+
+func (s skewed) WriteNotes(ctx context.Context, session string, writes []backend.NoteWrite) ([]backend.NoteResult, error) {
+	stored := slices.Clone(writes)
+	for i, w := range writes {
+		stored[i].Note.Text = shift(w.Note.Text, s.ahead)
+	}
+	results, err := s.Store.WriteNotes(ctx, session, stored)
+	for i, r := range results {
+		results[i].Note.Text = shift(r.Note.Text, -s.ahead)
+	}
+	return results, err
+}
+
+func TestRateHoldsAlthoughAClockIsAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, tr := newMemory(), newTraffic(t)
+		for _, ahead := range []time.Duration{time.Second, 0, 0} {
+			tr.add(open(t, skewed{store, ahead}).Limiter("mail", 10, time.Second, 5).Allow, 30*ms)
+		}
+		time.Sleep(10 * time.Second)
+		if burst := tr.burst(100 * ms); burst > 10 || len(tr.passes) < 95 {
+			t.Errorf("%d calls have passed, with a burst of %.1f", len(tr.passes), burst)
 		}
 	})
 }
