@@ -97,6 +97,8 @@ func TestMissingPermissions(t *testing.T) {
 			continue
 		case "+hlen": // optional; see TestRenewalWithoutHLEN
 			continue
+		case "+mget", "+set": // optional; see TestPermissionsForCounts
+			continue
 		case "+ping", "+unsubscribe": // only used later
 			continue
 		}

@@ -90,7 +90,7 @@ func checkReport(info string, refused []string) error {
 
 // checkEviction returns an error if the server may evict keys of the store.
 func checkEviction(info string) error {
-	// The volatile policies evict only keys that expire, and the store has none.
+	// The volatile policies evict only keys that expire, which are those of rate limits.
 	if policy := infoField(info, "maxmemory_policy"); policy != "" && policy != "noeviction" && !strings.HasPrefix(policy, "volatile-") {
 		return fmt.Errorf("%w (maxmemory-policy is %q)", ErrEviction, policy)
 	}
@@ -99,8 +99,8 @@ func checkEviction(info string) error {
 
 // refusedError returns an error if the server refused commands. Each element has the form "COMMAND ARGUMENT: ERROR".
 //
-// The check leaves out TIME, HLEN, WAIT, CLIENT SETNAME and CONFIG GET. Without HLEN, a renewal
-// lists all leases of its session whenever one has changed.
+// The check leaves out TIME, HLEN, WAIT, CLIENT SETNAME, CONFIG GET and the commands of rate limits.
+// Without HLEN, a renewal lists all leases of its session whenever one has changed.
 func refusedError(refused []string) error {
 	if len(refused) == 0 {
 		return nil

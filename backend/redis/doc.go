@@ -56,6 +56,13 @@
 // caller's Sentinel client instead of a URL, a client that starts during a failover can lose
 // records.
 //
+// # Rate limits
+//
+// Each key of a rate limit is a Redis key with an expiry, which a volatile-* policy may evict. Calls
+// are counted while the server withholds grants, and without asking the Sentinels. So a restart or
+// failover that loses writes gives those calls back. A full server still refuses, reads and resets
+// keys, but counts no call.
+//
 // # Hosted services
 //
 // None was run; these statements are from their documentation. Scripts must be able to use

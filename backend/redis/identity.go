@@ -49,11 +49,15 @@ func identityOf(info string) string {
 
 // runScript runs the script of c. If replicas is above zero, it waits for that many.
 func (s *Store) runScript(ctx context.Context, client *goredis.Client, c call, replicas int) (any, error) {
-	switch s.identity {
-	case inScript:
-		return c.script.run(ctx, client, replicas, s.keys, c.args)
-	case noIdentity:
-		return c.script.informed.run(ctx, client, replicas, s.keys, append(c.args, "role:master"))
+	keys := c.keys
+	if keys == nil {
+		keys = s.keys
+	}
+	switch {
+	case s.identity == inScript:
+		return c.script.run(ctx, client, replicas, keys, c.args)
+	case s.identity == noIdentity, c.anyMaster: // a replica of a hosted service refuses writes by itself
+		return c.script.informed.run(ctx, client, replicas, keys, append(c.args, "role:master"))
 	}
 	conn := client.Conn()
 	defer conn.Close()
@@ -65,7 +69,7 @@ func (s *Store) runScript(ctx context.Context, client *goredis.Client, c call, r
 	if identity == "" {
 		return nil, errNoIdentity
 	}
-	answer, err := c.script.informed.run(ctx, conn, replicas, s.keys, append(c.args, identity))
+	answer, err := c.script.informed.run(ctx, conn, replicas, keys, append(c.args, identity))
 	if err != nil && !errors.Is(err, goredis.Nil) {
 		return nil, err
 	}

@@ -59,6 +59,7 @@ var (
 
 	_ backend.ExtendedNoteStore = (*Store)(nil)
 	_ backend.NoteExchanger     = (*Store)(nil)
+	_ backend.CountingStore     = (*Store)(nil)
 )
 
 // Options configure a store that [New] opens. The zero value is ready to use.
@@ -69,7 +70,7 @@ type Options struct {
 	// Replicas is the number of replicas that must confirm a new session, an acquisition, a renewal or a note (the store uses
 	// the command WAIT). If fewer replicas confirm within a second, the outcome of the call is unknown, as if the answer was
 	// lost. This makes it less likely that a failover loses writes; it is not consensus. The default is 0: the store does not
-	// wait for replicas.
+	// wait for replicas. The calls of a rate limit wait too, unless a key regains its burst within a second.
 	Replicas int
 	// MaxLease is the longest lease duration of all clients of the namespace. The store refuses
 	// longer leases, and a server that may have lost data withholds grants for this long. Set it in
@@ -198,7 +199,7 @@ func (s *Store) handoverChannel(name string) string { return s.key("handover:" +
 func (s *Store) sessionChannel(session string) string { return s.key("session:" + session) }
 
 // Behavior implements [backend.Store].
-func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }
+func (s *Store) Behavior() actor.Behavior { return backend.ServeCounting(s) }
 
 // TokensAreTimes implements [backend.TokenClock].
 func (s *Store) TokensAreTimes() bool { return true }

@@ -338,7 +338,7 @@ func TestReplicas(t *testing.T) {
 	}
 	s.MustRenew(session)
 	p.between.Stall()
-	confirmed := map[string]bool{"Open": true, "Renew": true, "Acquire": true, "PutNote": true}
+	confirmed := map[string]bool{"Open": true, "Renew": true, "Acquire": true, "PutNote": true, "Count": true}
 	var calls sync.WaitGroup
 	for name, call := range operations(s, session, lease.Token) {
 		if !confirmed[name] {

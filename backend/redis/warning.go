@@ -14,8 +14,9 @@ const memoryInterval = time.Minute
 
 // serverWatch has what a store needs to warn its clients about the server.
 type serverWatch struct {
-	granted     atomic.Bool // a server has granted leases in this namespace
-	hidesConfig atomic.Bool // it has refused CONFIG GET, and may log each refusal
+	granted       atomic.Bool // a server has granted leases in this namespace
+	hidesConfig   atomic.Bool // it has refused CONFIG GET, and may log each refusal
+	refusedCounts atomic.Bool // it has refused to count calls, and a client was warned
 
 	mu     sync.Mutex
 	last   capacity

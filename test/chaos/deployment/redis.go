@@ -24,8 +24,8 @@ type redisServers struct {
 }
 
 const (
-	redisReads  = "+evalsha +eval +time +info +zscore +hget +hmget +hscan +subscribe +unsubscribe +ping +cluster|slots"
-	redisWrites = "+zadd +zrem +zrangebyscore +zpopmin +zrandmember +hset +hsetnx +hdel +hgetall +hlen +exists +unlink +publish"
+	redisReads  = "+evalsha +eval +time +info +zscore +hget +hmget +hscan +mget +scan +subscribe +unsubscribe +ping +cluster|slots"
+	redisWrites = "+zadd +zrem +zrangebyscore +zpopmin +zrandmember +hset +hsetnx +hdel +hgetall +hlen +exists +set +unlink +publish"
 	redisScope  = "~{" + namespace + "}:* &{" + namespace + "}:* ~{test*}:* &{test*}:*"
 	redisData   = "dir data\nrepl-diskless-sync-delay 0\n" +
 		"user app on >" + Password + " " + redisScope + " " + redisReads + " " + redisWrites + "\n" +
