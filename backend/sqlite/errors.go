@@ -40,6 +40,7 @@ var (
 
 // Primary result codes of SQLite: https://sqlite.org/rescode.html.
 const (
+	codeError       = 1
 	codeBusy        = 5
 	codeReadOnly    = 8
 	codeIO          = 10

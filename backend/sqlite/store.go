@@ -13,8 +13,8 @@
 // containers. It refuses a folder that Docker Desktop shares, or warns of it.
 //
 // Sessions expire by the time since the start of the machine. So a process that CRIU has saved must
-// not continue after a restart of the machine. Kept keys expire by the wall clock, so setting it
-// forward shortens their time.
+// not continue after a restart of the machine. Kept keys and rate limits use the wall clock, so
+// setting it forward shortens their times.
 //
 // Job records wait for the disk, and locks rarely do. The file -wal has the last writes, so copy or
 // move it with the database. It grows to 4 MB. If it keeps growing, a reader is stopped, or a shell
@@ -180,8 +180,8 @@ func (s *Store) openFairLocks() error {
 // TokensAreTimes implements [backend.TokenClock].
 func (s *Store) TokensAreTimes() bool { return true }
 
-// Behavior implements [backend.Store] with [backend.ServeExtended].
-func (s *Store) Behavior() actor.Behavior { return backend.ServeExtended(s) }
+// Behavior implements [backend.Store] with [backend.ServeCounting].
+func (s *Store) Behavior() actor.Behavior { return backend.ServeCounting(s) }
 
 // Close closes the database. Sessions that are still open live until they expire. Close waits only for a
 // transaction that is running: calls that wait for the file return [ErrClosed]. A second Close returns the
