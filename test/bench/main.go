@@ -71,7 +71,7 @@ const fleetRuns = "fleetonce3,fleetonce20,fleetonce100,fleetlocks3,fleetlocks20,
 const requestRuns = "reqlocks,reqhot,reqread,reqmixed,reqfull,reqover,reqpermits,reqpermits600"
 
 // rateRuns are the measurements for which the name rates stands.
-const rateRuns = "ratehot,ratehot1000,rateopen,ratenew,ratekeys"
+const rateRuns = "ratehot,ratehot1000,rateopen,ratenew,rateusers,ratekeys"
 
 func main() {
 	runOwner()

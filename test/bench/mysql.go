@@ -66,8 +66,9 @@ func startInnoDB(c config, start func(...string) (*servers.Server, error), durab
 	return &store{
 		server: server,
 		prepare: func(ctx context.Context) error {
-			_, err := control.ExecContext(ctx, mysqlTable.create)
-			return errors.Join(err, migrateURL(ctx, server.URL))
+			_, err1 := control.ExecContext(ctx, mysqlTable.create)
+			_, err2 := control.ExecContext(ctx, mysqlRates.create)
+			return errors.Join(err1, err2, migrateURL(ctx, server.URL))
 		},
 		libraries: []library{
 			simbaOn(mysql.Open),
@@ -80,7 +81,7 @@ func startInnoDB(c config, start func(...string) (*servers.Server, error), durab
 				"--no-defaults", "--ssl-mode=DISABLED", "-h", host, "-P", port, "-u", "root", "-N", "simba", "-e"),
 		},
 		once:       []library{onceOn(mysql.Open)},
-		limiters:   []library{limiterOn(mysql.Open)},
+		limiters:   []library{limiterOn(mysql.Open), mysqlRates.library(open)},
 		versions:   c.versions(),
 		open:       func(ctx context.Context) (closableStore, error) { return mysql.Open(ctx, server.URL) },
 		maxClients: 101,

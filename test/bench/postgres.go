@@ -36,7 +36,7 @@ func startPostgres(c config) (*store, error) {
 	return &store{
 		server: server,
 		prepare: func(ctx context.Context) error {
-			schema := "CREATE EXTENSION pg_stat_statements; " + createKeys + "; " + postgresTable.create
+			schema := "CREATE EXTENSION pg_stat_statements; " + createKeys + "; " + postgresTable.create + "; " + postgresRates.create
 			_, err := control.ExecContext(ctx, schema)
 			return errors.Join(err, migrateURL(ctx, server.URL))
 		},
@@ -50,7 +50,7 @@ func startPostgres(c config) (*store, error) {
 			postgresTable.script("WITH r AS (%s RETURNING 1) SELECT count(*) FROM r", psql, "-XAt", server.URL, "-c"),
 		},
 		once:       []library{onceOn(postgres.Open), insertAndUpdate},
-		limiters:   []library{limiterOn(postgres.Open)},
+		limiters:   []library{limiterOn(postgres.Open), postgresRates.library(open)},
 		versions:   c.versions(),
 		open:       func(ctx context.Context) (closableStore, error) { return postgres.Open(ctx, server.URL) },
 		maxClients: 101,
@@ -77,10 +77,20 @@ func startPgBouncer(c config) (*store, error) {
 	if err != nil {
 		return nil, errors.Join(err, server.Stop())
 	}
+	// Before version 1.21, PgBouncer cannot pass prepared statements on.
+	open := func(url string) (*sql.DB, error) { return sql.Open("pgx", url+"&default_query_exec_mode=exec") }
 	return &store{
-		server:     pooler,
-		prepare:    func(ctx context.Context) error { return migrateURL(ctx, server.URL) },
+		server: pooler,
+		prepare: func(ctx context.Context) error {
+			control, err := open(server.URL)
+			if err != nil {
+				return err
+			}
+			_, err = control.ExecContext(ctx, postgresRates.create)
+			return errors.Join(err, control.Close(), migrateURL(ctx, server.URL))
+		},
 		libraries:  []library{simbaOn(postgres.Open)},
+		limiters:   []library{limiterOn(postgres.Open), postgresRates.library(open)},
 		versions:   c.versions(),
 		maxClients: requestClients,
 		calls:      uncounted,
