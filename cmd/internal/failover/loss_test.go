@@ -141,7 +141,7 @@ func TestTimesAroundALoss(t *testing.T) {
 		},
 		"the active machine does not repeat a time whose jitter has not passed": func(c *cluster) {
 			e := withRetry("2 0 * * *")
-			e.failures, e.options.Jitter = 0, 30*time.Minute
+			e.failures, e.options.Jitter, e.options.StartWithin = 0, 30*time.Minute, time.Hour
 			c.start("a", e)
 			for i := 0; len(c.takeStarts()) == 0; i++ {
 				if time.Sleep(10 * time.Second); i == 200 {
