@@ -14,6 +14,10 @@ func RightsFindings(missing []string) []backend.Finding {
 	return []backend.Finding{{
 		Check: "rights", Status: backend.Warning,
 		Text:   "the user lacks privileges that a client needs, so calls for leases or job records can fail",
-		Advice: "GRANT " + strings.Join(missing, " TO <user>; GRANT ") + " TO <user>",
+		Advice: grantAdvice(missing),
 	}}
+}
+
+func grantAdvice(missing []string) string {
+	return "GRANT " + strings.Join(missing, " TO <user>; GRANT ") + " TO <user>"
 }

@@ -98,3 +98,18 @@ CREATE TABLE simba_origin (
 
 -- object: row of simba_origin
 INSERT IGNORE INTO simba_origin VALUES (1, @@global.server_id, FALSE, 0)
+
+-- object: table simba_rate_tally
+-- The keys of rate limits; see counts.sql.
+CREATE TABLE simba_rate_tally (
+	name      {{key_type}} NOT NULL PRIMARY KEY,
+	used      BIGINT NOT NULL, -- the calls that the key had not regained at since
+	since     BIGINT NOT NULL,
+	forget_at BIGINT NOT NULL,
+	remove_at BIGINT NOT NULL, -- later than forget_at; it rarely changes, because it has an index
+	writer    BIGINT NOT NULL, -- the random number of the last call that has written the row
+	counted   BIGINT NOT NULL -- by that call
+) ENGINE = InnoDB
+
+-- object: index simba_rate_tally.removal
+ALTER TABLE simba_rate_tally ADD KEY removal (remove_at)

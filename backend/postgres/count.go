@@ -1,0 +1,134 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
+)
+
+var _ backend.CountingStore = (*Store)(nil)
+
+// Count implements [backend.CountingStore]. The batch is one transaction. The error matches
+// [backend.ErrNoCounts] before the migration, and if the user may not write the table rate_tally.
+func (s *Store) Count(ctx context.Context, counts []backend.Count) ([]backend.CountResult, error) {
+	if err := s.countDenial.Err(); err != nil {
+		return nil, err
+	}
+	if err := s.checkCountRevision(ctx); err != nil {
+		return nil, err
+	}
+	var results []backend.CountResult
+	scan := func(row sqlstore.Row) error {
+		var counted, used, elapsed, left []int64
+		err := row.Scan(&counted, &used, &elapsed, &left)
+		for i := range left {
+			results = append(results, backend.CountResult{Counted: counted[i], Tally: sqlstore.Tally(used[i], elapsed[i], left[i])})
+		}
+		return err
+	}
+	sql, args := s.statement("rate_tally_count($1, $2, $3, $4, $5, $6, $7)"), countArguments(counts)
+	err := s.withRetry(ctx, func(ctx context.Context, isRetry bool) error {
+		err := s.mainPool.query(ctx, isRetry, scan, sql, args...)
+		if ended, ok := errors.AsType[*retryableError](err); ok && !isReadOnly(err) && !sqlstore.MayRepeat(counts) {
+			return fmt.Errorf("no answer, because the connection has ended: %w", ended.error)
+		}
+		return err
+	})
+	switch {
+	case err == nil:
+		return results, nil
+	case errors.Is(err, ErrPrivilege):
+		advice := fmt.Sprintf("GRANT SELECT, INSERT, UPDATE, DELETE ON %[1]s.rate_tally TO <user>; "+
+			"GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA %[1]s TO <user>", s.options.schema())
+		err = s.countDenial.Record(ctx, err, s.database, advice)
+	case errors.Is(err, ErrNoSchema):
+		err = s.countDenial.Record(ctx, err, s.database, "run simba migrate")
+	}
+	return nil, err
+}
+
+// countArguments returns the arguments of rate_tally_count.
+func countArguments(counts []backend.Count) []any {
+	n := len(counts)
+	keys := make([]string, n)
+	calls, sizes, steps, bursts, within := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)
+	for i, c := range counts {
+		keys[i], calls[i], sizes[i], bursts[i] = c.Key, c.Calls, c.Size, c.Burst
+		steps[i], within[i] = c.Step.Nanoseconds(), c.Within.Nanoseconds()
+	}
+	return []any{keys, calls, sizes, steps, bursts, within, slices.ContainsFunc(counts, backend.Count.MustLast)}
+}
+
+// hasCountRevision reports whether the tables could count at the last check of their format.
+func (s *Store) hasCountRevision() bool { return s.accepted.Load().format().Revision >= countRevision }
+
+// checkCountRevision returns an error unless the tables can count. It notices a migration.
+func (s *Store) checkCountRevision(ctx context.Context) error {
+	if s.hasCountRevision() {
+		return nil
+	}
+	err := s.withRetry(ctx, s.checkFormat)
+	if err == nil && !s.hasCountRevision() {
+		err = s.wrapErr(sqlstore.ErrOldRevision)
+	}
+	return err
+}
+
+const listTallies = `SELECT * FROM (
+	SELECT key, used, t - since, forget_at - greatest(t, since)
+	FROM {{schema}}.rate_tally, (SELECT (date_part('epoch', clock_timestamp()) * 1000000::float8)::bigint) AS clock (t)
+	WHERE key > $1 ORDER BY key LIMIT $2) AS page`
+
+// ListTallies implements [backend.CountingStore].
+func (s *Store) ListTallies(ctx context.Context, cursor string) (backend.TallyPage, error) {
+	if err := s.checkCountRevision(ctx); err != nil {
+		return backend.TallyPage{}, err
+	}
+	var page sqlstore.TallyPage
+	sql := s.options.expand(listTallies) + s.primaryClause() + " ORDER BY key"
+	if _, err := s.query(ctx, s.mainPool, page.Scan, sql, validText(cursor), backend.MaxBatch); err != nil {
+		if cannotCount(err) {
+			err = sqlstore.NoCounts(err)
+		}
+		return backend.TallyPage{}, err
+	}
+	return page.TallyPage, nil
+}
+
+// sweepTallies removes forgotten keys, unless the store cannot count.
+func (s *Store) sweepTallies(ctx context.Context) (more bool, err error) {
+	if !s.hasCountRevision() || s.countDenial.Err() != nil {
+		return false, nil
+	}
+	err = s.call(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&more) }, "rate_tally_sweep($1)", sweepBatch)
+	if cannotCount(err) {
+		return false, nil
+	}
+	return more && err == nil, err
+}
+
+func cannotCount(err error) bool { return errors.Is(err, ErrPrivilege) || errors.Is(err, ErrNoSchema) }
+
+// missingCountGrants has a row if the user lacks privileges on the table rate_tally.
+const missingCountGrants = `SELECT string_agg(p, ', ') || ' ON ' || format('%I.%I', n.nspname, c.relname)
+	FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) p
+	WHERE n.nspname = $1 AND c.relname = 'rate_tally' AND NOT has_table_privilege(c.oid, p) GROUP BY n.nspname, c.relname`
+
+// diagnoseCounts returns a finding if the store cannot count.
+func (s *Store) diagnoseCounts(ctx context.Context) ([]backend.Finding, error) {
+	if err := s.checkCountRevision(ctx); errors.Is(err, backend.ErrNoCounts) {
+		return sqlstore.CountFindings(true, nil), nil
+	} else if err != nil {
+		return nil, err
+	}
+	var missing []string
+	_, err := s.query(ctx, s.mainPool, func(row sqlstore.Row) error {
+		missing = []string{""}
+		return row.Scan(&missing[0])
+	}, missingCountGrants, s.options.schema())
+	return sqlstore.CountFindings(false, missing), err
+}
