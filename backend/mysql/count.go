@@ -23,6 +23,24 @@ func (s *Store) Count(ctx context.Context, counts []backend.Count) ([]backend.Co
 	if err := s.checkCountRevision(ctx); err != nil {
 		return nil, err
 	}
+	var results []backend.CountResult
+	err := s.call(ctx, s.mainPool, func(ctx context.Context) (isFinal bool, err error) {
+		results, err = s.countOnce(ctx, counts)
+		mayHaveCounted := hasEnded(err) && !errors.Is(err, driver.ErrBadConn) // with that error, nothing was sent
+		return mayHaveCounted && !sqlstore.MayRepeat(counts), err
+	})
+	switch {
+	case errors.Is(err, ErrPrivilege):
+		return nil, s.countDenial.Record(ctx, err, s.database, "GRANT SELECT, INSERT, UPDATE, DELETE ON simba_rate_tally TO <user>, "+
+			"and EXECUTE on the procedures whose names begin with simba_rate_tally")
+	case errors.Is(err, ErrNoSchema):
+		return nil, s.countDenial.Record(ctx, err, s.database, "run simba migrate")
+	}
+	return results, err
+}
+
+// countOnce is one attempt of Count.
+func (s *Store) countOnce(ctx context.Context, counts []backend.Count) ([]backend.CountResult, error) {
 	rows := make(map[string]backend.CountResult, len(counts))
 	scan := func(_ int, row sqlstore.Row) error {
 		var key string
@@ -31,20 +49,16 @@ func (s *Store) Count(ctx context.Context, counts []backend.Count) ([]backend.Co
 		rows[key] = backend.CountResult{Counted: counted, Tally: sqlstore.Tally(used, elapsed, left)}
 		return err
 	}
-	hasRefunds := slices.ContainsFunc(counts, func(c backend.Count) bool { return c.Calls < 0 })
-	err := s.call(ctx, s.mainPool, func(ctx context.Context) (isFinal bool, err error) {
-		clear(rows)
+	var err error
+	if c, ifNew := counts[0], counts[0].Apply(backend.Tally{}); len(counts) == 1 && ifNew.Counted > 0 {
+		rows[c.Key] = ifNew
+		_, err = queryOnce(ctx, s.mainPool, scan, "CALL simba_rate_tally_count_one(?, ?, ?, ?, ?, ?, ?, ?)",
+			rand.Int64(), c.Key, c.Calls, c.Size, c.Step.Nanoseconds(), c.Burst, c.Within.Nanoseconds(), ifNew.Counted)
+	} else {
+		hasRefunds := slices.ContainsFunc(counts, func(c backend.Count) bool { return c.Calls < 0 })
 		_, err = queryOnce(ctx, s.mainPool, scan, "CALL simba_rate_tally_count(?, ?, ?)", rand.Int64(), encodeCounts(counts), hasRefunds)
-		mayHaveCounted := hasEnded(err) && !errors.Is(err, driver.ErrBadConn) // with that error, nothing was sent
-		return mayHaveCounted && !sqlstore.MayRepeat(counts), err
-	})
-	switch {
-	case errors.Is(err, ErrPrivilege):
-		return nil, s.countDenial.Record(ctx, err, s.database, "GRANT SELECT, INSERT, UPDATE, DELETE ON simba_rate_tally TO <user>, "+
-			"and EXECUTE on the procedures simba_rate_tally_count and simba_rate_tally_sweep")
-	case errors.Is(err, ErrNoSchema):
-		return nil, s.countDenial.Record(ctx, err, s.database, "run simba migrate")
-	case err != nil:
+	}
+	if err != nil {
 		return nil, err
 	}
 	results := make([]backend.CountResult, len(counts))

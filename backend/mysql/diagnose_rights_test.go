@@ -12,7 +12,7 @@ func TestDiagnoseNamesMissingRights(t *testing.T) {
 	database := s.database[strings.LastIndex(s.database, "/")+1:]
 	a.MustExec("CREATE USER IF NOT EXISTS partial")
 	a.MustExec("GRANT SELECT, INSERT ON " + database + ".* TO partial")
-	for _, table := range []string{"session", "lease", "queue", "floor", "origin", "sweep_pause", "timed_note"} {
+	for _, table := range []string{"session", "lease", "queue", "floor", "origin", "sweep_pause", "timed_note", "rate_tally"} {
 		a.MustExec("GRANT UPDATE, DELETE ON " + database + ".simba_" + table + " TO partial")
 	}
 	for _, p := range procedures() {

@@ -23,14 +23,15 @@ func (s *Store) Count(ctx context.Context, counts []backend.Count) ([]backend.Co
 	}
 	var results []backend.CountResult
 	scan := func(row sqlstore.Row) error {
-		var counted, used, elapsed, left []int64
-		err := row.Scan(&counted, &used, &elapsed, &left)
-		for i := range left {
-			results = append(results, backend.CountResult{Counted: counted[i], Tally: sqlstore.Tally(used[i], elapsed[i], left[i])})
+		var numbers []int64
+		err := row.Scan(&numbers)
+		for n := range slices.Chunk(numbers, 4) {
+			results = append(results, backend.CountResult{Counted: n[0], Tally: sqlstore.Tally(n[1], n[2], n[3])})
 		}
 		return err
 	}
-	sql, args := s.statement("rate_tally_count($1, $2, $3, $4, $5, $6, $7)"), countArguments(counts)
+	sql := "SELECT " + s.options.quotedSchema() + ".rate_tally_count($1, $2, $3)" + s.primaryClause()
+	args := countArguments(counts)
 	err := s.withRetry(ctx, func(ctx context.Context, isRetry bool) error {
 		err := s.mainPool.query(ctx, isRetry, scan, sql, args...)
 		if ended, ok := errors.AsType[*retryableError](err); ok && !isReadOnly(err) && !sqlstore.MayRepeat(counts) {
@@ -51,16 +52,15 @@ func (s *Store) Count(ctx context.Context, counts []backend.Count) ([]backend.Co
 	return nil, err
 }
 
-// countArguments returns the arguments of rate_tally_count.
+// countArguments returns the arguments of rate_tally_count: the keys, five numbers for each of them,
+// and whether the commit must be durable.
 func countArguments(counts []backend.Count) []any {
-	n := len(counts)
-	keys := make([]string, n)
-	calls, sizes, steps, bursts, within := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)
-	for i, c := range counts {
-		keys[i], calls[i], sizes[i], bursts[i] = c.Key, c.Calls, c.Size, c.Burst
-		steps[i], within[i] = c.Step.Nanoseconds(), c.Within.Nanoseconds()
+	keys, numbers := make([]string, 0, len(counts)), make([]int64, 0, 5*len(counts))
+	for _, c := range counts {
+		keys = append(keys, c.Key)
+		numbers = append(numbers, c.Calls, c.Size, c.Step.Nanoseconds(), c.Burst, c.Within.Nanoseconds())
 	}
-	return []any{keys, calls, sizes, steps, bursts, within, slices.ContainsFunc(counts, backend.Count.MustLast)}
+	return []any{keys, numbers, slices.ContainsFunc(counts, backend.Count.MustLast)}
 }
 
 // hasCountRevision reports whether the tables could count at the last check of their format.

@@ -14,8 +14,11 @@ import (
 
 var (
 	wantSkipped = drivertest.MigrateURL(MigrateURL).WantSkipped
-	keySteps    = []string{"replace the function origin_check", "create the primary key of version", "create the primary key of forgotten",
-		"create the index forgotten_single", "record revision 6"}
+	keySteps    = []string{
+		"create the table rate_tally", "create the index rate_tally_removal", "replace the function origin_check",
+		"create the function rate_tally_count", "create the function rate_tally_sweep",
+		"create the primary key of version", "create the primary key of forgotten", "create the index forgotten_single", "record revision 7",
+	}
 )
 
 // doubleRows adds the rows that a subscription copies into tables that already have one.
@@ -25,7 +28,7 @@ func TestMigrationMergesDoubledRows(t *testing.T) {
 	t.Parallel()
 	url, app, exec := oldSchema(t, revision4)
 	exec(doubleRows + "INSERT INTO {{schema}}.forgotten VALUES (7, 'z', '{}')")
-	steps := slices.Insert(slices.Clone(keySteps), 1, "merge the rows of version", "merge the rows of forgotten")
+	steps := slices.Insert(slices.Clone(keySteps), 5, "merge the rows of version", "merge the rows of forgotten")
 	wantSkipped(t, app, steps...)
 	wantSteps(t, url, steps...)
 	wantSteps(t, url)

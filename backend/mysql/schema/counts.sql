@@ -2,7 +2,8 @@
 -- uses these, or simba_rate_tally: grants that were written for an earlier revision may lack them.
 --
 -- simba_rate_tally_count applies backend.Count.Apply to each key; see encodeCounts in count.go. It returns a row for
--- each key that the table has: the name, the calls counted, and the tally after that, in microseconds.
+-- each key that the table has: the name, the calls counted, and the tally after that, in microseconds. count_rule.go
+-- has the rule. p_writer is a new random number.
 CREATE PROCEDURE simba_rate_tally_count(p_writer BIGINT, p_counts LONGTEXT CHARACTER SET utf8mb4, p_refunds BOOLEAN) SQL SECURITY INVOKER
 BEGIN
 	DECLARE v_now BIGINT DEFAULT {{utc}};
@@ -26,6 +27,26 @@ BEGIN
 	{{check_writable}};
 	SELECT name, IF(writer = p_writer, counted, 0), used, v_now - since, forget_at - GREATEST(v_now, since)
 	FROM JSON_TABLE(p_counts, '$[*]' COLUMNS (id {{key_type}} PATH '$[0]')) c STRAIGHT_JOIN simba_rate_tally FORCE INDEX (PRIMARY) ON name = c.id;
+	COMMIT;
+END
+//
+-- simba_rate_tally_count_one does the same for one count whose if_new is above zero, without the cost of JSON. It
+-- returns no row if the key was new. Its parameters have the names that the rule uses.
+CREATE PROCEDURE simba_rate_tally_count_one(p_writer BIGINT, id {{key_type}}, calls BIGINT, size BIGINT, step BIGINT,
+	burst BIGINT, ahead BIGINT, if_new BIGINT) SQL SECURITY INVOKER
+BEGIN
+	DECLARE v_now BIGINT DEFAULT {{utc}};
+	DECLARE v_latest BIGINT DEFAULT v_now + {{timeout}};
+	DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
+
+	{{check_writable}};
+	START TRANSACTION;
+	INSERT INTO simba_rate_tally (name, used, since, forget_at, remove_at, writer, counted)
+	VALUES (id, if_new, v_now, v_now + (if_new * step + 999) DIV 1000, v_now + if_new * step DIV 1000 + 60000000, p_writer, if_new)
+	ON DUPLICATE KEY UPDATE {{count_rule}};
+	IF ROW_COUNT() <> 1 THEN
+		SELECT name, IF(writer = p_writer, counted, 0), used, v_now - since, forget_at - GREATEST(v_now, since) FROM simba_rate_tally WHERE name = id;
+	END IF;
 	COMMIT;
 END
 //

@@ -1,83 +1,71 @@
 -- The keys of rate limits. See functions.sql for the conventions. No other function uses the table
 -- rate_tally, because grants that were written for an earlier revision may lack it.
 
--- rate_tally_count applies backend.Count.Apply to each key. The keys are sorted. p_steps and p_within
--- are in nanoseconds. It returns the calls counted and the tallies after that, in microseconds.
+-- rate_tally_count applies backend.Count.Apply to each key; see countArguments in count.go. For each key, it
+-- returns four numbers: the calls counted, and the tally after that, in microseconds.
 --
--- It reads the rows without locks, so a refusal writes nothing. It then writes the rows that have not
--- changed meanwhile. That statement also locks the others, so a second round completes them. The
--- statement runs even without rows, so that a user or server that cannot count gives no answer.
-CREATE OR REPLACE FUNCTION {{schema}}.rate_tally_count(p_keys text[], p_calls bigint[], p_sizes bigint[], p_steps bigint[],
-	p_bursts bigint[], p_within bigint[], p_durable boolean,
-	OUT o_counted bigint[], OUT o_used bigint[], OUT o_elapsed bigint[], OUT o_left bigint[]) LANGUAGE plpgsql
-SET search_path = pg_catalog SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off
-SET enable_mergejoin = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+-- It reads a row without a lock, so a refusal writes nothing. If the row changes before the write, it locks
+-- the row and decides again. Set-based statements would nearly double the cost of a single key.
+CREATE OR REPLACE FUNCTION {{schema}}.rate_tally_count(p_keys text[], p_numbers bigint[], p_durable boolean) RETURNS bigint[]
+LANGUAGE plpgsql SET search_path = pg_catalog SET enable_seqscan = off AS $$
 DECLARE
-	pending  text[] := p_keys; -- NULL replaces a key that is done
-	changes  integer[];        -- the places of the keys to write
-	versions xid[];            -- of their rows; a later version is from a transaction that is not among these
-	written  text[];
-	version  xid;
-	i        integer;
-	t        bigint;
-	v_used   bigint;
-	v_since  bigint;
-	v_forget bigint;
-	v_left   bigint;
-	elapsed  bigint;           -- nanoseconds
-	room     bigint;
-	counted  bigint;
+	-- An assignment costs less than PERFORM.
+	durability text := set_config('synchronous_commit', CASE WHEN p_durable THEN 'on' ELSE 'off' END, true);
+	results    bigint[];
+	i          integer := 0; -- the numbers of the key follow this place
+	v_key      text;
+	place      tid;          -- NULL if the key has no row
+	version    xid;
+	v_used     bigint;
+	v_since    bigint;
+	v_forget   bigint;
+	v_remove   bigint;
+	v_left     bigint;
+	t          bigint;
+	elapsed    bigint;       -- nanoseconds
+	room       bigint;
+	counted    bigint;
 BEGIN
-	IF p_durable THEN
-		PERFORM {{schema}}.guard();
-	ELSE
-		PERFORM set_config('synchronous_commit', 'off', true);
+	-- Such a user keeps its counts in notes, so even an answer that needs no write would be wrong.
+	IF NOT (has_table_privilege('{{schema}}.rate_tally'::regclass, 'INSERT') AND has_table_privilege('{{schema}}.rate_tally'::regclass, 'UPDATE')) THEN
+		RAISE insufficient_privilege USING MESSAGE = 'permission denied for table rate_tally';
 	END IF;
-	LOOP
-		t := NULL; changes := '{}'; versions := '{}';
-		FOR i, version, v_used, v_since, v_forget IN
-			SELECT k.place, r.xmin, r.used, r.since, r.forget_at
-			FROM unnest(pending) WITH ORDINALITY k (key, place) LEFT JOIN {{schema}}.rate_tally r ON r.key = k.key
-			WHERE k.key IS NOT NULL
+	FOREACH v_key IN ARRAY p_keys LOOP
+		SELECT ctid, xmin, used, since, forget_at, remove_at INTO place, version, v_used, v_since, v_forget, v_remove
+		FROM {{schema}}.rate_tally WHERE key = v_key;
 		LOOP
-			-- The clock is read after the snapshot, so a row is ahead of it only if it was set back.
-			t := coalesce(t, (date_part('epoch', clock_timestamp()) * 1000000)::bigint);
-			v_left := v_forget - greatest(t, v_since);
-			elapsed := greatest(t - v_since, 0) * 1000;
-			v_used := v_used - elapsed / p_steps[i];
-			IF v_used > 0 AND v_left > 0 THEN
-				elapsed := elapsed % p_steps[i];
-			ELSE
-				v_used := 0; elapsed := 0;
+			-- The clock is read after the row, so a row is ahead of it only if it was set back.
+			t := (date_part('epoch', clock_timestamp()) * 1000000)::bigint;
+			IF place IS NOT NULL THEN
+				v_left := v_forget - greatest(t, v_since);
+				elapsed := greatest(t - v_since, 0) * 1000;
+				v_used := v_used - elapsed / p_numbers[i + 3];
+				elapsed := elapsed % p_numbers[i + 3];
 			END IF;
-			room := p_bursts[i] + (p_within[i] + elapsed) / p_steps[i] - v_used;
-			counted := CASE WHEN room < 0 THEN 0 ELSE greatest(-v_used, least(p_calls[i], room - room % p_sizes[i])) END;
-			o_counted[i] := counted;
-			o_used[i] := v_used + counted;
-			o_elapsed[i] := elapsed / 1000;
-			o_left[i] := CASE WHEN counted > 0 THEN (o_used[i] * p_steps[i] - elapsed + 999) / 1000
-				WHEN o_used[i] > 0 THEN v_left ELSE 0 END;
-			IF counted <> 0 OR v_since > t THEN
-				changes := changes || i;
-				versions := versions || version;
+			IF place IS NULL OR v_used <= 0 OR v_left <= 0 THEN
+				v_used := 0; elapsed := 0; v_left := 0;
 			END IF;
+			room := p_numbers[i + 4] + (p_numbers[i + 5] + elapsed) / p_numbers[i + 3] - v_used;
+			counted := CASE WHEN room < 0 THEN 0 ELSE greatest(-v_used, least(p_numbers[i + 1], room - room % p_numbers[i + 2])) END;
+			EXIT WHEN counted = 0 AND (v_since > t) IS NOT TRUE;
+			v_used := v_used + counted;
+			v_left := CASE WHEN counted > 0 THEN (v_used * p_numbers[i + 3] - elapsed + 999) / 1000 ELSE v_left END;
+			v_remove := CASE WHEN v_remove - t - v_left BETWEEN 0 AND 60000000 + v_left / 8 THEN v_remove
+				ELSE t + v_left + 60000000 + v_left / 8 END;
+			IF place IS NULL THEN
+				INSERT INTO {{schema}}.rate_tally VALUES (v_key, v_used, t, t + v_left, v_remove) ON CONFLICT DO NOTHING;
+			ELSE -- a second lookup of the key would again visit each version that a backup keeps
+				UPDATE {{schema}}.rate_tally SET used = v_used, since = t - elapsed / 1000, forget_at = t + v_left, remove_at = v_remove
+				WHERE ctid = place AND xmin = version;
+			END IF;
+			EXIT WHEN FOUND;
+			SELECT ctid, xmin, used, since, forget_at, remove_at INTO place, version, v_used, v_since, v_forget, v_remove
+			FROM {{schema}}.rate_tally WHERE key = v_key FOR NO KEY UPDATE;
 		END LOOP;
-		WITH done AS (
-			INSERT INTO {{schema}}.rate_tally AS r
-			SELECT p_keys[c], o_used[c], t - o_elapsed[c], t + o_left[c], t + o_left[c] + o_left[c] / 8 + 60000000 FROM unnest(changes) c
-			ON CONFLICT (key) DO UPDATE SET used = excluded.used, since = excluded.since, forget_at = excluded.forget_at,
-				remove_at = CASE WHEN r.remove_at BETWEEN excluded.forget_at AND excluded.remove_at THEN r.remove_at ELSE excluded.remove_at END
-			WHERE r.xmin = ANY (versions)
-			RETURNING r.key)
-		SELECT ARRAY(SELECT key FROM done) INTO written;
-		EXIT WHEN cardinality(written) = cardinality(changes);
-		pending := array_fill(NULL::text, ARRAY[cardinality(p_keys)]);
-		FOREACH i IN ARRAY changes LOOP
-			IF p_keys[i] <> ALL (written) THEN
-				pending[i] := p_keys[i];
-			END IF;
-		END LOOP;
+		results := results || ARRAY[counted, v_used, elapsed / 1000, v_left];
+		i := i + 5;
 	END LOOP;
+	RETURN results;
 END $$;
 
 -- rate_tally_sweep removes up to p_limit keys that are forgotten, and returns whether there may be more.
