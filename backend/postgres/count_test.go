@@ -170,7 +170,7 @@ func TestOnlyRefundsAreNotRepeated(t *testing.T) {
 	s.wantCount(daily("key", 0), 0, 2)
 }
 
-// A commit that does not wait for the disk is lost in this crash, because the WAL writer sleeps.
+// Only the commits of long limits wait for the disk, whatever the server's default is.
 func TestDailyQuotaOutlastsACrash(t *testing.T) {
 	t.Parallel()
 	db := ownServer(t)(servers.Postgres("-c", "synchronous_commit=off", "-c", "wal_writer_delay=10s"))

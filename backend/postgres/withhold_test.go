@@ -158,7 +158,8 @@ func TestMigrateRevision5(t *testing.T) {
 	if _, _, err := s.PutNote(s.Ctx, session, lease, note); err != nil {
 		t.Fatal(err)
 	}
-	wantSteps(t, url, "replace the function origin_check", "record revision 6")
+	wantSteps(t, url, "create the table rate_tally", "create the index rate_tally_removal", "replace the function origin_check",
+		"create the function rate_tally_count", "create the function rate_tally_sweep", "record revision 7")
 	if got := s.warningsAtOpen(); got["data"] != "" || s.note("job").Note != note {
 		t.Errorf("got the warnings %q, and the note %+v", got, s.note("job"))
 	}

@@ -152,7 +152,7 @@ func (p *postgresServers) createSchema(ctx context.Context, name string) (string
 	return p.url("app") + "&simba_schema=" + name, p.admin().exec(ctx, fmt.Sprintf(`
 		GRANT USAGE ON SCHEMA %[1]s TO app, reader;
 		GRANT SELECT ON ALL TABLES IN SCHEMA %[1]s TO app, reader;
-		GRANT INSERT, UPDATE, DELETE ON %[1]s.session, %[1]s.lease, %[1]s.note, %[1]s.forgotten, %[1]s.journal TO app`, name))
+		GRANT INSERT, UPDATE, DELETE ON %[1]s.session, %[1]s.lease, %[1]s.note, %[1]s.forgotten, %[1]s.journal, %[1]s.rate_tally TO app`, name))
 }
 
 // openOwn configures the pool as the manual says.
