@@ -127,7 +127,7 @@ func TestReviewNoticesTheMigration(t *testing.T) {
 	s.revision.Store(6) // doctor has read it
 	s.reviewedAt.Store(new(time.Time))
 	s.MustRenew(session)
-	drivertest.Eventually(t, "the store knows the revision", func() bool { return s.revision.Load() == originRevision })
+	drivertest.Eventually(t, "the store knows the revision", func() bool { return s.revision.Load() == int64(format.Revision) })
 	admin.MustExec("SET GLOBAL server_id = @@global.server_id + 1")
 	if o := s.TryAcquire(session, "after"); o.Withheld == 0 {
 		t.Errorf("got %+v", o)
