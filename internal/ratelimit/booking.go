@@ -77,17 +77,22 @@ func (k *keyState) planBooking(now actor.Instant, first *Take) (backend.Count, a
 	if k.bookedCalls > most/2 {
 		return backend.Count{}, actor.MaxInstant
 	}
+	known := k.known.tallyAt(now, k.Rate)
+	nextLook := k.known.at.Add(k.spread + 2*l.Params.Lease)             // notices a reset
+	if known.Left < k.Rate.untilUsed(known, k.Rate.burst-first.Calls) { // a faster rate has used the key
+		return backend.Count{}, min(now.Add(known.Left), nextLook)
+	}
 	// The horizon applies to the first call of a turn, or small turns would keep a large one out.
 	wait, since := k.knownWait(now, 1), max(first.since, k.bookedAt)
 	horizon := k.horizon(now.Sub(since))
 	if wait > horizon {
 		turn := now.Add(wait)
 		opens := turn.Add(-k.horizon(turn.Add(-2 * l.Params.Lease).Sub(since)))
-		return backend.Count{}, min(opens, k.known.at.Add(k.spread+2*l.Params.Lease)) // the latter notices a reset
+		return backend.Count{}, min(opens, nextLook)
 	}
 	most -= k.bookedCalls
 	count := backend.Count{Size: first.Calls, Within: horizon + time.Duration(first.Calls-1)*step}
-	room := k.Rate.burst - k.known.tallyAt(now, k.Rate).Used
+	room := k.Rate.burst - known.Used
 	if min(room, k.unbookedCalls) > max(most, first.Calls) {
 		most, count.Within = min(most+room, backend.MaxCount), l.window() // others may have used that room
 	}

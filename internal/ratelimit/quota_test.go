@@ -164,3 +164,16 @@ func TestChangedRateAppliesImmediately(t *testing.T) {
 		wantBurst(t, small, "key", 1)
 	})
 }
+
+func TestWaiterOfASmallerPlanRestsUntilTheKeyIsForgotten(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		c := s.open(t, ms)
+		must(t, c.Limiter("api", 60, time.Minute, 20).WaitN(t.Context(), "key", 20))
+		took, err := timed(t.Context(), c.Limiter("api", 1, time.Minute, 1).Wait)
+		must(t, err)
+		wantTime(t, "the wait", took, 19*time.Second, 21*time.Second)
+		if s.calls.Load() > 20 {
+			t.Errorf("got %d calls of the store", s.calls.Load())
+		}
+	})
+}
