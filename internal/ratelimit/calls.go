@@ -22,12 +22,8 @@ type callState struct {
 	gathersUntil actor.Instant
 }
 
-const (
-	// callGrace is more than the usual delay of an answer, even on a busy machine.
-	callGrace = 100 * time.Millisecond
-	// minGatherTrip is the round trip from which a sixteenth is within the reach of a timer.
-	minGatherTrip = 4 * time.Millisecond
-)
+// callGrace is more than the usual delay of an answer, even on a busy machine.
+const callGrace = 100 * time.Millisecond
 
 func (k *keyState) addCall(ctx actor.Context, c *Take) {
 	if now := c.since; c.Calls > 0 && now < k.refuses && k.knownWait(now, c.Calls) > 0 {
@@ -123,8 +119,8 @@ func (k *keyState) callsAnswered(ctx actor.Context, a *counter.Answer) {
 		k.asked = nil
 		// Callers often come back immediately. If the first one asked alone, the others would wait for
 		// two round trips from then on.
-		if trip := now.Sub(q.sentAt); k.gathers > 1 && trip >= minGatherTrip {
-			k.gathersUntil = now.Add(trip / 16)
+		if k.gathers > 1 {
+			k.gathersUntil = now.Add(now.Sub(q.sentAt) / 8)
 		}
 	}
 }

@@ -41,6 +41,7 @@ type batch struct {
 
 type (
 	flush       struct{}
+	gathered    struct{}
 	batchIsLate struct{ id uint64 }
 )
 
@@ -63,17 +64,30 @@ func (c *counter) enqueue(ctx actor.Context, e entry) {
 	c.planFlush(ctx)
 }
 
-// planFlush sends the queue after the messages that have arrived already.
+// planFlush sends the queue after the messages that have arrived already. After a large batch, it
+// waits a moment for those callers to come back, or the first ones would each use up a request.
 func (c *counter) planFlush(ctx actor.Context) {
-	if !c.willFlush && len(c.queue) > 0 && c.prompt < maxBatches {
+	if c.willFlush || len(c.queue) == 0 || c.prompt >= maxBatches {
+		return
+	}
+	if wait := c.gathersUntil.Sub(ctx.Now()); len(c.queue) >= c.gathers || wait <= 0 {
 		c.willFlush = true
 		ctx.After(0, flush{})
+	} else if c.gathering == nil {
+		c.gathering = ctx.After(wait, gathered{})
 	}
 }
 
 func (c *counter) continueBatches(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
+	case gathered:
+		c.gathering = nil
+		c.planFlush(ctx)
 	case flush:
+		if c.gathering != nil {
+			c.gathering.Stop()
+			c.gathering = nil
+		}
 		for c.willFlush = false; len(c.queue) > 0 && c.prompt < maxBatches; {
 			c.send(ctx, c.takeEntries())
 		}
@@ -187,6 +201,8 @@ func (c *counter) completeBatch(ctx actor.Context, id uint64) {
 		}
 		longest = max(longest, a.Left)
 	}
+	now := ctx.Now()
+	c.gathers, c.gathersUntil = min(len(c.queue)+len(b.entries), backend.MaxBatch), now.Add(now.Sub(b.sentAt)/8)
 	c.endBatch(ctx, id)
 	if until := b.answeredAt.Add(longest); longest > 0 && until > c.sweepsUntil {
 		const margin = 10 * time.Second // saves a message for each batch

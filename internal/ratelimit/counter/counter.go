@@ -87,6 +87,11 @@ type counter struct {
 	willFlush   bool
 	sweepsUntil actor.Instant // the batcher of notes knows of keys that expire until then
 
+	// Until gathersUntil, the next batch waits for so many entries.
+	gathers      int
+	gathersUntil actor.Instant
+	gathering    actor.Timer // or nil
+
 	rounds      map[string]*round // under way, by name
 	roundsUntil actor.Instant     // the store is not asked to count until then
 	warnsAfter  actor.Instant     // of clocks that differ
