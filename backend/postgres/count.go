@@ -64,7 +64,7 @@ func countArguments(counts []backend.Count) []any {
 }
 
 // hasCountRevision reports whether the tables could count at the last check of their format.
-func (s *Store) hasCountRevision() bool { return s.accepted.Load().format().Revision >= countRevision }
+func (s *Store) hasCountRevision() bool { return s.accepted.Load().revision >= countRevision }
 
 // checkCountRevision returns an error unless the tables can count. It notices a migration.
 func (s *Store) checkCountRevision(ctx context.Context) error {

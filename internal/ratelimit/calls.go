@@ -102,8 +102,8 @@ func (k *keyState) takeCalls() []*Take {
 	return calls
 }
 
-func (k *keyState) callsAnswered(ctx actor.Context, a *counter.Answer) {
-	now, q := ctx.Now(), k.asking
+func (k *keyState) callsAnswered(ctx actor.Context, now actor.Instant, a *counter.Answer) {
+	q := k.asking
 	k.asking = nil
 	if q.Count.Calls < 0 { // the waiters may have turns now, and the known refusal is outdated
 		k.refuses, k.mustLook = now, true
@@ -115,7 +115,7 @@ func (k *keyState) callsAnswered(ctx actor.Context, a *counter.Answer) {
 		k.decideWithoutStore(ctx, k.takeCalls(), a.Err)
 	default:
 		k.gathers = len(k.asked) + len(k.calls)
-		k.calls = append(k.decideCalls(ctx, a), k.calls...)
+		k.calls = append(k.decideCalls(ctx, now, a), k.calls...)
 		k.asked = nil
 		// Callers often come back immediately. If the first one asked alone, the others would wait for
 		// two round trips from then on.
@@ -126,9 +126,8 @@ func (k *keyState) callsAnswered(ctx actor.Context, a *counter.Answer) {
 }
 
 // decideCalls answers the asked calls, and returns those that need a further query.
-func (k *keyState) decideCalls(ctx actor.Context, a *counter.Answer) (undecided []*Take) {
-	now, counted := ctx.Now(), a.Counted
-	grace := k.limiter.grace(callGrace, k.Rate.step)
+func (k *keyState) decideCalls(ctx actor.Context, now actor.Instant, a *counter.Answer) (undecided []*Take) {
+	counted, grace := a.Counted, k.limiter.grace(callGrace, k.Rate.step)
 	for _, c := range k.asked {
 		switch {
 		case c.hasLeft:

@@ -105,8 +105,7 @@ func (k *keyState) cancel(ctx actor.Context, c *Take) {
 }
 
 // advance does all that is due for the key. It follows each event.
-func (k *keyState) advance(ctx actor.Context) {
-	now := ctx.Now()
+func (k *keyState) advance(ctx actor.Context, now actor.Instant) {
 	next := min(k.advanceCalls(ctx, now), k.advanceWaiters(ctx, now))
 	isIdle := next == actor.MaxInstant && k.asking == nil && k.booking == nil
 	if isIdle {

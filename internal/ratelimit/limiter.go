@@ -102,24 +102,23 @@ func (l *limiter) Receive(ctx actor.Context, msg actor.Message) {
 	case Cancel:
 		if k := l.keys[m.Take.Key]; k != nil {
 			k.cancel(ctx, m.Take)
-			k.advance(ctx)
+			k.advance(ctx, ctx.Now())
 		}
 	case wake:
 		m.key.timer = nil
-		m.key.advance(ctx)
+		m.key.advance(ctx, ctx.Now())
 	case *counter.Answer:
 		l.answered(ctx, m.Query.Tag.(*query), m)
 	}
 }
 
 func (l *limiter) take(ctx actor.Context, take *Take, caller actor.Ref) {
-	k := l.keys[take.Key]
+	now, k := ctx.Now(), l.keys[take.Key]
 	if k == nil {
-		k = newKeyState(l, take.Key, ctx.Now())
+		k = newKeyState(l, take.Key, now)
 		l.keys[take.Key] = k
 	}
-	take.caller, take.since = caller, ctx.Now()
-	take.deadline = take.since.Add(take.Within)
+	take.caller, take.since, take.deadline = caller, now, now.Add(take.Within)
 	switch {
 	case take.Local:
 		k.decideLocally(ctx, take)
@@ -128,7 +127,7 @@ func (l *limiter) take(ctx actor.Context, take *Take, caller actor.Ref) {
 	default:
 		k.addCall(ctx, take)
 	}
-	k.advance(ctx)
+	k.advance(ctx, now)
 }
 
 func (l *limiter) answered(ctx actor.Context, q *query, a *counter.Answer) {
@@ -140,14 +139,14 @@ func (l *limiter) answered(ctx actor.Context, q *query, a *counter.Answer) {
 		l.silentUntil = now.Add(l.Params.RenewInterval)
 	}
 	if q == k.asking {
-		k.callsAnswered(ctx, a)
+		k.callsAnswered(ctx, now, a)
 	} else {
 		k.bookingAnswered(ctx, a)
 	}
 	if a.Err == nil { // only now, so that a slow answer is judged by the speed before it
 		l.trip, l.delay = now.Sub(q.sentAt), now.Sub(a.Earliest)
 	}
-	k.advance(ctx)
+	k.advance(ctx, now)
 }
 
 // patience returns how long calls with a local share wait for the store.

@@ -70,11 +70,11 @@ func (c *counter) planFlush(ctx actor.Context) {
 	if c.willFlush || len(c.queue) == 0 || c.prompt >= maxBatches {
 		return
 	}
-	if wait := c.gathersUntil.Sub(ctx.Now()); len(c.queue) >= c.gathers || wait <= 0 {
+	if len(c.queue) >= c.gathers || c.gathering == nil && ctx.Now() >= c.gathersUntil {
 		c.willFlush = true
 		ctx.After(0, flush{})
 	} else if c.gathering == nil {
-		c.gathering = ctx.After(wait, gathered{})
+		c.gathering = ctx.After(c.gathersUntil.Sub(ctx.Now()), gathered{})
 	}
 }
 
@@ -92,9 +92,13 @@ func (c *counter) continueBatches(ctx actor.Context, msg actor.Message) {
 			c.send(ctx, c.takeEntries())
 		}
 	case *backend.CountAnswer:
-		if b := c.batches[m.ID]; b != nil && m.Err != nil {
+		switch b := c.batches[m.ID]; {
+		case b == nil:
+		case m.Err != nil:
 			c.failBatch(ctx, m.ID, m.Err)
-		} else if b != nil {
+		case len(m.Results) != len(b.entries):
+			c.failBatch(ctx, m.ID, fmt.Errorf("simba: the store has sent %d results for %d counts", len(m.Results), len(b.entries)))
+		default:
 			b.results, b.answeredAt = m.Results, ctx.Now()
 			c.completeBatch(ctx, m.ID)
 		}
